@@ -25,13 +25,13 @@ func (s *Switch) prefixes(p *port) []netip.Prefix {
 // addAddresses assigns the port's addresses to its eth0 in the namespace portNS.
 func (s *Switch) addAddresses(p *port, portNS *os.File) error {
 	for _, ip := range s.prefixes(p) {
-		err := p.conn.Address(p.eth0Index, ip)
+		err := p.conn.AddAddress(p.eth0Index, ip)
 		if ip.Addr().Is6() && errors.Is(err, fs.ErrPermission) { // a host can disable IPv6 for new namespaces
-			on := link.Setting{Path: "ipv6/conf/" + eth0Name + "/disable_ipv6", Value: "0"}
-			if err := link.Sysctl(portNS, on); err != nil {
+			on := link.SysctlSetting{Path: "ipv6/conf/" + eth0Name + "/disable_ipv6", Value: "0"}
+			if err := link.SetSysctls(portNS, on); err != nil {
 				return err
 			}
-			err = p.conn.Address(p.eth0Index, ip)
+			err = p.conn.AddAddress(p.eth0Index, ip)
 		}
 		if err != nil {
 			return err
@@ -46,13 +46,13 @@ func (s *Switch) addNeighbour(p, q *port) error {
 	own := s.prefixes(p)
 	for _, prefix := range s.prefixes(q) {
 		to := prefix.Addr()
-		if err := p.conn.Neighbour(p.eth0Index, to, q.MAC); err != nil {
+		if err := p.conn.AddNeighbour(p.eth0Index, to, q.MAC); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(own, func(subnet netip.Prefix) bool { return subnet.Contains(to) }) {
 			continue
 		}
-		if err := p.conn.HostRoute(p.eth0Index, to, p.Congestion); err != nil {
+		if err := p.conn.AddHostRoute(p.eth0Index, to, p.Congestion); err != nil {
 			return err
 		}
 	}

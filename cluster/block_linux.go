@@ -91,14 +91,14 @@ func (c *Cluster) makeBlockDevice(ctx context.Context, n *Node, uid int) error {
 	if err := makeExt4(ctx, file, blockImageBytes, "-O", journal, "-E", extended); err != nil {
 		return err
 	}
-	loop, err := dm.Attach(file)
+	loop, err := dm.AttachLoop(file)
 	if err != nil {
 		return err
 	}
 	defer loop.Close() // the device mapper keeps the loop device open
 	b := &blockDevice{loopPath: loop.Path()}
 	name := c.owner.String() + "-" + n.name
-	record := undo.Record{Kind: undo.Mapped, Name: name, Run: c.owner.String()}
+	record := undo.Record{Kind: undo.KindDeviceMapper, Name: name, Run: c.owner.String()}
 	err = c.cfg.Journal.Do(record, func() error {
 		b.dev, err = dm.Create(name, b.table(BlockFault{}))
 		return err

@@ -87,7 +87,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	}
 	disk := DiskPlain
 	if cfg.Disk != DiskPlain {
-		err := faultfs.Probe()
+		err := faultfs.CheckSupport()
 		switch {
 		case err == nil:
 			disk = DiskSlowFS
@@ -106,7 +106,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if cfg.NewAddresses {
 		reserveAddresses(c.allNodes, MaxPorts)
 	}
-	if c.owner, err = undo.Self(cfg.ID); err != nil {
+	if c.owner, err = undo.CurrentOwner(cfg.ID); err != nil {
 		return nil, err
 	}
 	// Check for a cluster with the same ID before creating anything. Otherwise the cleanup after the failure would
@@ -207,7 +207,7 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 		return fmt.Errorf("start reaper: %w", err)
 	}
 	endStage("reaper")
-	record := undo.Record{Kind: undo.Cgroup, Name: c.owner.String(), Run: c.owner.String()}
+	record := undo.Record{Kind: undo.KindCgroup, Name: c.owner.String(), Run: c.owner.String()}
 	if err := c.cfg.Journal.Do(record, c.makeCgroups); err != nil {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
@@ -306,12 +306,12 @@ func (c *Cluster) openJournal() (err error) {
 		return err
 	}
 	c.ownsJournal = true
-	c.cfg.Journal, err = undo.Create(filepath.Join(c.cfg.Dir, run.CleanupFile), undo.Revert)
+	c.cfg.Journal, err = undo.CreateJournal(filepath.Join(c.cfg.Dir, run.CleanupFile), undo.Revert)
 	return err
 }
 
 // Owner returns the name that identifies the run on this host. Helper processes carry it in the environment variable
-// [undo.RunEnv], so that orphans can be found.
+// [undo.RunEnvVar], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
 // Boxes returns all nodes that have a sandbox, in order. Unlike [Cluster.Nodes], it includes auxiliary nodes, such as

@@ -319,7 +319,7 @@ func TestUpCreatesAnUndoJournalIfNoneIsGiven(t *testing.T) {
 		t.Fatal(err)
 	}
 	journal, err := os.ReadFile(filepath.Join(cfg.Dir, run.CleanupFile))
-	if err != nil || !strings.Contains(string(journal), string(undo.Undone)) {
+	if err != nil || !strings.Contains(string(journal), string(undo.StateReverted)) {
 		t.Errorf("the journal shows no reverted change: %s, %v", journal, err)
 	}
 	for _, r := range resourcesOfRun(t, cfg.ID) {
@@ -337,7 +337,7 @@ func (missingProgramTarget) Command(*Node) Command {
 // resourcesOfRun returns the host resources that belong to the run id, whether or not that run is still alive.
 func resourcesOfRun(t *testing.T, id string) []undo.Record {
 	t.Helper()
-	found, err := undo.Find(t.Context(), true)
+	found, err := undo.FindLeftovers(t.Context(), true)
 	if err != nil {
 		t.Fatal(err)
 	}

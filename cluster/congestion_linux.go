@@ -21,16 +21,16 @@ const (
 // route can use any algorithm that the kernel has, so the fallback sets the algorithm on the subnet's route.
 func (s *Switch) setCongestion(p *port, portNS *os.File) (string, error) {
 	want := cmp.Or(s.cfg.Congestion, defaultCongestion)
-	if got, err := link.Congestion(portNS, want); err == nil {
+	if got, err := link.SetDefaultCongestionControl(portNS, want); err == nil {
 		return got, nil
 	}
-	err := link.CongestionKnown(portNS, want)
+	err := link.CheckCongestionControl(portNS, want)
 	for _, prefix := range s.prefixes(p) {
 		if err == nil {
-			err = p.conn.RouteCongestion(p.eth0Index, prefix, want)
+			err = p.conn.SetRouteCongestionControl(p.eth0Index, prefix, want)
 		}
 		if err == nil { // also cover the namespace's connections to itself
-			err = p.conn.LocalCongestion(p.eth0Index, prefix.Addr(), want)
+			err = p.conn.SetLocalCongestionControl(p.eth0Index, prefix.Addr(), want)
 		}
 	}
 	switch {
@@ -42,5 +42,5 @@ func (s *Switch) setCongestion(p *port, portNS *os.File) (string, error) {
 			Cure: "modprobe tcp_" + want + ", or choose one from sysctl net.ipv4.tcp_available_congestion_control",
 		}
 	}
-	return link.Congestion(portNS, fallbackCongestion)
+	return link.SetDefaultCongestionControl(portNS, fallbackCongestion)
 }

@@ -230,15 +230,15 @@ const (
 
 // A rootLayer describes how the writable layer of a container's root file system is stored.
 type rootLayer struct {
-	Kind     layerKind `json:"kind"`
-	Fallback string    `json:"fallback,omitempty"` // why an overlay on disk was not possible
+	Kind           layerKind `json:"kind"`
+	FallbackReason string    `json:"fallback,omitempty"` // why an overlay on disk was not possible
 }
 
 func (l rootLayer) String() string {
-	if l.Fallback == "" {
+	if l.FallbackReason == "" {
 		return string(l.Kind)
 	}
-	return fmt.Sprintf("%s (%s)", l.Kind, l.Fallback)
+	return fmt.Sprintf("%s (%s)", l.Kind, l.FallbackReason)
 }
 
 // containerLayer returns the kind of the containers' writable layers; "" until a container has started.

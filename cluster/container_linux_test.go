@@ -162,7 +162,7 @@ func TestContainerGetsItsMountsUserAndLimitsAndKeepsFilesAcrossRestarts(t *testi
 	if got := n.LogTail(1); got != "up" {
 		t.Errorf("the log ends with %q, want what user 999 wrote to /dev/stderr", got)
 	}
-	err = enter.Do(enter.Of(n.InitPid()), func() error {
+	err = enter.Do(enter.NamespacesOf(n.InitPid()), func() error {
 		argv := Entered([]string{"sh", "-c", "test $COLOR$PWD = blue/work && exit 7"})
 		return exec.Command(argv[0], argv[1:]...).Run()
 	})
@@ -173,7 +173,7 @@ func TestContainerGetsItsMountsUserAndLimitsAndKeepsFilesAcrossRestarts(t *testi
 	g := n.Group()
 	must(t, errors.Join(g.SetCPUQuota(50, time.Second/10), g.SetMemoryLimit(1<<30), g.ClearCPUQuota()))
 	quota, _ := g.CPUQuota()
-	must(t, g.SetMemoryLimit(cgroup.NoLimit))
+	must(t, g.SetMemoryLimit(cgroup.NoMemoryLimit))
 	if limit, _ := g.MemoryLimit(); quota.Percent() != 150 || limit != 256<<20 {
 		t.Errorf("after a heal the limits are %v and %d bytes, want the container's", quota, limit)
 	}
@@ -238,9 +238,9 @@ func TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy(t *testing.T) {
 		return filepath.Join(dir, name)
 	}
 	var noOverlay error
-	proc.OnSpareThread(func() {
+	proc.RunOnDisposableThread(func() {
 		if noOverlay = unix.Unshare(unix.CLONE_NEWNS); noOverlay == nil {
-			noOverlay = mount.Private()
+			noOverlay = mount.MakePrivate()
 		}
 		if noOverlay != nil {
 			return

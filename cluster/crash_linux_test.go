@@ -51,7 +51,7 @@ func runOneCluster(dir, disk string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	j, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
+	j, err := undo.CreateJournal(filepath.Join(dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func runOneCluster(dir, disk string) error {
 // holdStuckCluster holds a cluster in the states that are hardest to clean up: one target is blocked on a hung disk,
 // and the others are frozen.
 func holdStuckCluster(dir string) error {
-	j, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
+	j, err := undo.CreateJournal(filepath.Join(dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func supervisorLeftovers(pid int) []string {
 			continue
 		}
 		env, _ := os.ReadFile("/proc/" + d.Name() + "/environ")
-		if bytes.Contains(env, fmt.Appendf(nil, "-%d-", pid)) && bytes.Contains(env, []byte(undo.RunEnv)) {
+		if bytes.Contains(env, fmt.Appendf(nil, "-%d-", pid)) && bytes.Contains(env, []byte(undo.RunEnvVar)) {
 			cmd, _ := os.ReadFile("/proc/" + d.Name() + "/cmdline")
 			found = append(found, fmt.Sprintf("process %s %q", d.Name(), cmd))
 		}
@@ -249,7 +249,7 @@ func TestExclusiveKilledSupervisorLeavesNoResourcesOnTheHost(t *testing.T) {
 	if after := hostResources(); !slices.Equal(before, after) {
 		t.Errorf("the host showed\n%s\nand shows\n%s", strings.Join(before, "\n"), strings.Join(after, "\n"))
 	}
-	found, err := undo.Find(t.Context(), false)
+	found, err := undo.FindLeftovers(t.Context(), false)
 	for _, r := range found {
 		if strings.Contains(r.Run, "-crash-") {
 			t.Errorf("Find: %+v, %v", r, err)
@@ -341,7 +341,7 @@ func TestExclusiveCleanupRemovesLeftoversIfTheCleanupProcessWasKilledToo(t *test
 			_ = syscall.Kill(reaper, syscall.SIGKILL)
 		}
 		v.kill()
-		found, err := undo.Sweep(t.Context(), false)
+		found, err := undo.RemoveLeftovers(t.Context(), false)
 		if err != nil {
 			t.Errorf("sweep: %v", err)
 		}
@@ -380,7 +380,7 @@ func TestExclusiveCleanupOfLeftoversDoesNotAffectARunningCluster(t *testing.T) {
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	c := startCluster(t, cfg)
-	if _, err := undo.Sweep(ctx, false); err != nil {
+	if _, err := undo.RemoveLeftovers(ctx, false); err != nil {
 		t.Errorf("sweep: %v", err)
 	}
 	if got, err := sendTestCommand(ctx, c.Nodes()[0], "status"); err != nil || got != "ready" {

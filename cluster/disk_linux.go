@@ -44,7 +44,7 @@ func (d diskPaths) contains(path string) bool {
 
 // isProbeFile reports whether path is a file that brownout uses to verify a disk fault. Such probes see the disk at
 // /data even if the node is a container.
-func isProbeFile(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
+func isProbeFile(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.ProbeFilePrefix) }
 
 // mount serves the directory backing with slowfs at mountPoint.
 func (d *diskServer) mount(backing, mountPoint string, o faultfs.Options) (err error) {
@@ -73,7 +73,7 @@ func (d *diskServer) startServer() error {
 // trackUnsynced starts tracking the unsynced changes that a power loss drops. k adds to the kinds of changes that are
 // already tracked. While provisioning is set, data written through a shell redirection is durable at once.
 func (d *diskServer) trackUnsynced(k faultfs.Keep, provisioning bool) error {
-	d.server.Load().Provision(provisioning)
+	d.server.Load().SetProvisioning(provisioning)
 	d.trackedChanges.Torn = d.trackedChanges.Torn || k.Torn
 	d.trackedChanges.Names = d.trackedChanges.Names || k.Names
 	return d.server.Load().Arm(d.trackedChanges)
@@ -89,11 +89,11 @@ func (d *diskServer) losePower(torn *float64, names, zeros bool) (faultfs.Loss, 
 	if torn != nil {
 		fraction = *torn
 	}
-	loss, err := d.server.Load().Lose(fraction, names, zeros)
+	loss, err := d.server.Load().LosePower(fraction, names, zeros)
 	if err != nil {
 		return loss, err
 	}
-	d.options.Earlier = d.server.Load().Stats()
+	d.options.PreviousStats = d.server.Load().Stats()
 	if err := d.startServer(); err != nil {
 		return loss, err
 	}
@@ -128,7 +128,7 @@ func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
 
 // DiskCounts is [Node.DiskStats] without histograms: cheap enough to be read ten times a second.
 func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, request{Verb: verbDiskStats, Brief: true})
+	return n.diskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
 }
 
 func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error) {
@@ -146,7 +146,7 @@ func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error
 // write. No file may be open with passthrough.
 //
 // Call ArmDisk once the cluster is ready. It ends the provisioning phase that [Config.Keep] begins, during which files
-// written through a shell redirection are durable at once (see [faultfs.Server.Provision]).
+// written through a shell redirection are durable at once (see [faultfs.Server.SetProvisioning]).
 func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 	return n.KeepForLoss(ctx, faultfs.Keep{Torn: torn})
 }
@@ -157,9 +157,9 @@ func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	if n.sandbox.cluster.cfg.Disk == DiskPlain {
 		return fmt.Errorf("arm disk of %s: %w", n.name, errPlainDisk)
 	}
-	req := request{Verb: verbTrackUnsynced, Names: k.Names}
+	req := request{Verb: verbTrackUnsynced, IncludeDirEntries: k.Names}
 	if k.Torn {
-		req.Torn = new(float64)
+		req.TornFraction = new(float64)
 	}
 	return n.sendRequest(ctx, "arm disk", req)
 }
@@ -172,18 +172,18 @@ func (n *Node) Remounts() int64 { return n.sandbox.remountCounter.Load() }
 // >= 0, that fraction of each file's last write survives. The disk must be tracking unsynced data (see [Node.ArmDisk]),
 // and the node's program must be stopped.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, Torn: tornFraction(torn)})
+	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, TornFraction: tornFraction(torn)})
 }
 
 // LoseNames is like [Node.LoseDisk], but also drops every directory entry whose directory was not synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, Names: true})
+	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, IncludeDirEntries: true})
 }
 
 // LoseToZeros is like [Node.LoseDisk], or like [Node.LoseNames] if names is true, except that a file that has grown
 // keeps its size. The lost part reads as zeros.
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, Torn: tornFraction(torn), Names: names, Zeros: true})
+	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, TornFraction: tornFraction(torn), IncludeDirEntries: names, ZeroFillLostData: true})
 }
 
 // tornFraction returns a pointer to the fraction of a file's last write that survives a power loss. It returns nil if

@@ -34,7 +34,7 @@ func (e *StepError) Error() string {
 
 // Excerpt returns the end of the command's output, which the error message quotes.
 func (e *StepError) Excerpt() run.Excerpt {
-	return run.Excerpt{Source: run.Output, Tail: e.Result.Tail}
+	return run.Excerpt{Source: run.ExcerptFromOutput, Tail: e.Result.Tail}
 }
 
 // shortCommand returns the start of a command on one line, without secrets.

@@ -74,12 +74,12 @@ func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, err
 func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, error) {
 	b := &n.sandbox
 	id := b.lastJobID.Add(1)
-	r, err := b.call(ctx, request{Verb: v, Run: &cmd, Job: id})
+	r, err := b.call(ctx, request{Verb: v, Run: &cmd, JobID: id})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 		cancelCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), jobKillTimeout)
 		defer cancel()
-		r, _ = b.call(cancelCtx, request{Verb: verbCancelJob, Job: id}) // if the request fails, the result has no output
+		r, _ = b.call(cancelCtx, request{Verb: verbCancelJob, JobID: id}) // if the request fails, the result has no output
 	}
 	if r.Result == nil {
 		return ExecResult{Code: -1}, err
@@ -101,7 +101,7 @@ var errResponseDeferred = errors.New("deferred")
 
 // startJob starts a one-off command. [initProcess.reapChildren] sends the response when the command exits.
 func (in *initProcess) startJob(req request) error {
-	j := &job{id: req.Job, seq: req.Seq, outsideCgroup: req.Verb == verbExecOutsideCgroup}
+	j := &job{id: req.JobID, seq: req.Seq, outsideCgroup: req.Verb == verbExecOutsideCgroup}
 	var err error
 	if j.stdout, err = newOutputPipe(jobStream{&j.output, true}); err != nil {
 		return err

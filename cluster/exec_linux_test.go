@@ -21,7 +21,7 @@ func TestSandboxHasStandardSystemFilesAndDirectories(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 2, shellTarget{mainScript: "exec sleep 1000", options: Furniture{TmpBytes: 8 << 20}})
 	n := startCluster(t, cfg).Nodes()[1]
-	must(t, os.WriteFile(n.Data()+"/"+faultfs.Probing+"-1", nil, 0o600))
+	must(t, os.WriteFile(n.Data()+"/"+faultfs.ProbeFilePrefix+"-1", nil, 0o600))
 	for _, step := range [][2]string{
 		{"test -s /sys/devices/system/cpu/possible && cat /sys/class/net/eth0/mtu", "1500"},
 		{"grep -E '^[^ ]+ /sys[^ ]* [^ ]+ rw' /proc/mounts", ""},
@@ -130,13 +130,13 @@ func TestRestartPolicyRestartsACrashedNodeButNotAStoppedOne(t *testing.T) {
 	for _, e := range ev.ofType(run.NodeExited) {
 		d, err := run.Unpack[run.ExitData](e)
 		must(t, err)
-		got = append(got, run.ExitData{Expected: d.Expected, Code: d.Code, Signal: d.Signal, Restarted: d.Restarted})
+		got = append(got, run.ExitData{Expected: d.Expected, ExitCode: d.ExitCode, Signal: d.Signal, Restarted: d.Restarted})
 	}
 	want := []run.ExitData{
-		{Expected: true, Code: 1, Restarted: true},
-		{Code: 5, Restarted: true},
-		{Expected: true, Code: 5, Restarted: true},
-		{Expected: true, Code: 9},
+		{Expected: true, ExitCode: 1, Restarted: true},
+		{ExitCode: 5, Restarted: true},
+		{Expected: true, ExitCode: 5, Restarted: true},
+		{Expected: true, ExitCode: 9},
 	}
 	if !slices.Equal(got, want) || n.Lives() != 4 {
 		t.Errorf("got exits %+v and %d starts, want %+v and 4", got, n.Lives(), want)

@@ -26,7 +26,7 @@ type filteredPair struct {
 	netemDevices   map[uint8]*netemDevice
 	matchedPackets map[wire.Filter]uint64 // total packets that matched each filter, as of the last call of updateCounts
 	// lastCounts holds the eBPF program's packet counter for each slot, as of the last call of updateCounts.
-	lastCounts [bpf.Slots]uint64
+	lastCounts [bpf.NumFilterSlots]uint64
 }
 
 // A filterSlot holds one packet filter and the impairment for the packets that match it. The impairment combines all
@@ -186,7 +186,7 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 	}
 	p := s.filters.pairs[pair]
 	s.filters.updateCounts(pair)
-	var table [bpf.Slots]bpf.Slot
+	var table [bpf.NumFilterSlots]bpf.FilterSlot
 	for i, slot := range slots {
 		if imp := slot.wireImpairment(); imp != p.slots[i].wireImpairment() {
 			err := s.wire.SetStage(ctx, pair[0], pair[1], i+1, imp)
@@ -197,7 +197,7 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 		}
 		p.slots[i] = slot
 		m := slot.filter
-		table[i] = bpf.Slot{Ports: m.PortList(), Protocol: m.Protocol, Above: m.Above, Action: slot.action()}
+		table[i] = bpf.FilterSlot{Ports: m.PortList(), Protocol: m.Protocol, LargerThanBytes: m.Above, Action: slot.action()}
 	}
 	if err := s.filters.prog.Set(pair[0], pair[1], table, devices); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 // call to the totals of the pair's current filters.
 func (f *packetFilters) updateCounts(pair [2]int) {
 	p := f.pairs[pair]
-	now := f.prog.Matched(pair[0], pair[1])
+	now := f.prog.MatchCounts(pair[0], pair[1])
 	// Take the maximum of a filter's slots, because netem and the link emulator may each have a slot for the same
 	// filter.
 	packets := map[wire.Filter]uint64{}

@@ -14,9 +14,9 @@ type Flow = bpf.Flow
 // droppedFlows holds the flows that a switch drops, regardless of the impairments of their links.
 type droppedFlows struct {
 	mu            sync.Mutex
-	prog          *bpf.Flows   // the eBPF program that drops the flows; nil until the first flow is dropped
-	attachedPorts map[int]bool // the ports to which prog is attached
-	portByFlow    map[Flow]int // the port at which each flow is dropped
+	prog          *bpf.FlowBlocker // the eBPF program that drops the flows; nil until the first flow is dropped
+	attachedPorts map[int]bool     // the ports to which prog is attached
+	portByFlow    map[Flow]int     // the port at which each flow is dropped
 }
 
 // CutFlow drops the packets of a flow that port src sends. The eBPF filter is attached only while it is needed.
@@ -31,7 +31,7 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.prog == nil {
-		prog, err := bpf.LoadFlows()
+		prog, err := bpf.LoadFlowBlocker()
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (s *Switch) FlowDropped(f Flow) (n uint64, ok bool) {
 	if c.prog == nil {
 		return 0, false
 	}
-	return c.prog.Dropped(f)
+	return c.prog.DroppedPackets(f)
 }
 
 // Flows returns the number of flows whose packets are being dropped; see [Switch.CutFlow].

@@ -81,7 +81,7 @@ func validateGroups(groups []Group) (errs []error) {
 	owner := map[string]int{} // maps a group or host name to its group's index plus 1
 	for i, g := range groups {
 		for _, name := range slices.Compact([]string{g.Name, cmp.Or(g.Hostname, g.Name)}) {
-			if !selector.ValidGroup(name) || owner[name] != 0 {
+			if !selector.IsValidGroupName(name) || owner[name] != 0 {
 				errs = append(errs, fmt.Errorf("groups: name %q is invalid, reserved or used twice", name))
 			}
 			owner[name] = i + 1
@@ -148,7 +148,7 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 		g := groups[slices.IndexFunc(groups, func(g Group) bool { return g.Name == at.Group })]
 		n := &Node{name: at.Name, group: g, dir: filepath.Join(dir, "nodes", at.Name)}
 		n.instance = instanceOf(g.Target, slices.Index(layout.InGroup(g.Name), at))
-		if number, ok := selector.Number(at.Name); ok {
+		if number, ok := selector.NodeNumber(at.Name); ok {
 			n.index = number - 1
 		} else {
 			port++

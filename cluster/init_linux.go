@@ -129,7 +129,7 @@ func (in *initProcess) run() error {
 				return err
 			}
 		case c := <-in.heldCalls:
-			if err := in.encoder.Encode(response{Held: &c}); err != nil {
+			if err := in.encoder.Encode(response{HeldCall: &c}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
 		case r := <-in.clockReplies:
@@ -138,7 +138,7 @@ func (in *initProcess) run() error {
 			}
 		case err := <-diskExited:
 			diskExited = nil
-			if err := in.encoder.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
+			if err := in.encoder.Encode(response{DiskExitReason: fmt.Sprint(err)}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
 		case err := <-readErr:
@@ -178,7 +178,7 @@ func (in *initProcess) handle(req request) (response, error) {
 	case verbWallClock:
 		return response{}, in.sendClockRequest(req)
 	case verbCancelJob:
-		return response{Result: in.cancelJob(req.Job)}, nil
+		return response{Result: in.cancelJob(req.JobID)}, nil
 	case verbSignal:
 		if in.targetPID == 0 {
 			return response{}, syscall.ESRCH
@@ -189,14 +189,14 @@ func (in *initProcess) handle(req request) (response, error) {
 	case verbTrapRules:
 		return response{}, in.trap.setRules(*req.Rules)
 	case verbTrapStats:
-		if len(in.spec.Trap) == 0 {
+		if len(in.spec.TrappedOps) == 0 {
 			return response{}, errNoSeccompFilter
 		}
 		own := map[faultfs.Op]faultfs.Own{}
 		for op, c := range in.trap.counts {
 			own[op] = c.Stats()
 		}
-		return response{Own: own}, nil
+		return response{TrapStats: own}, nil
 	case verbStartSidecar:
 		pid, notes, err := in.startCommand(req, fdStdout, fdStderr)
 		if err == nil {
@@ -222,7 +222,7 @@ func (in *initProcess) handle(req request) (response, error) {
 	case verbSyncDisk:
 		if s := in.disk.server.Load(); s != nil {
 			return response{}, s.MakeDurable()
-		} else if in.spec.Loop {
+		} else if in.spec.UseLoopDevice {
 			return response{}, syncLoopFS("/")
 		}
 		return response{}, nil
@@ -231,26 +231,26 @@ func (in *initProcess) handle(req request) (response, error) {
 			return response{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
 				"(use power.loss with provider: ext4): %w", in.trap.installErr)
 		}
-		return response{}, in.disk.trackUnsynced(faultfs.Keep{Torn: req.Torn != nil, Names: req.Names}, false)
+		return response{}, in.disk.trackUnsynced(faultfs.Keep{Torn: req.TornFraction != nil, Names: req.IncludeDirEntries}, false)
 	case verbLosePower:
 		if in.targetPID != 0 {
 			return response{}, errors.New("the target is still running")
 		}
-		loss, err := in.disk.losePower(req.Torn, req.Names, req.Zeros)
+		loss, err := in.disk.losePower(req.TornFraction, req.IncludeDirEntries, req.ZeroFillLostData)
 		return response{Loss: &loss}, err
 	case verbArmTrigger:
-		in.watcher.Arm(int(req.Job), *req.Trigger, func(c faultfs.Call) {
+		in.watcher.Arm(int(req.JobID), *req.Trigger, func(c faultfs.Call) {
 			// Do not block: the disk's goroutine must keep checking whether the calling process has died.
-			go func() { in.heldCalls <- heldCall{int(req.Job), c} }()
+			go func() { in.heldCalls <- heldCall{int(req.JobID), c} }()
 		})
 		return response{}, nil
 	case verbReleaseTrigger:
-		return response{Matched: in.watcher.Release(int(req.Job))}, nil
+		return response{MatchedCalls: in.watcher.Release(int(req.JobID))}, nil
 	case verbFileOps:
 		return response{FileOps: in.watcher.Tallies()}, nil
 	case verbDiskStats:
 		st := in.disk.server.Load().Stats()
-		if req.Brief {
+		if req.OmitHistograms {
 			for op, one := range st.Ops {
 				one.Delays = nil
 				one.Backings = nil
@@ -271,15 +271,15 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 	if s.Container != nil {
 		in.disk.paths = s.Container.diskPaths()
 	}
-	if s.Disk == DiskSlowFS || s.Loop {
-		in.trap = newSyscallTrap(s.Trap, in.disk.paths, in.disk.syncfs)
-	} else if len(s.Trap) > 0 {
-		in.trap = newSyscallTrap(s.Trap, in.disk.paths, nil)
+	if s.Disk == DiskSlowFS || s.UseLoopDevice {
+		in.trap = newSyscallTrap(s.TrappedOps, in.disk.paths, in.disk.syncfs)
+	} else if len(s.TrappedOps) > 0 {
+		in.trap = newSyscallTrap(s.TrappedOps, in.disk.paths, nil)
 	}
 	if err := buildRoot(s); err != nil {
 		return fmt.Errorf("build sandbox: %w", err)
 	}
-	if s.Foreign {
+	if s.IsExternalProgram {
 		relaxPortAndFileLimits()
 		var err1, err2 error
 		in.stdout, err1 = s.newLogPipe("1", secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
@@ -297,15 +297,15 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 	if s.Disk != DiskSlowFS {
 		return nil
 	}
-	options := faultfs.Options{Passthrough: s.Pass, Volume: s.Volume, Lean: s.Lean}
-	if s.Watch {
+	options := faultfs.Options{Passthrough: s.Pass, Volume: s.DiskLimits, Lean: s.SkipHostSync}
+	if s.WatchFiles {
 		options.Watcher = &in.watcher
 	}
 	if err := in.disk.mount(backingDir, "/data", options); err != nil {
 		return fmt.Errorf("mount disk: %w", err)
 	}
-	if s.Keep != nil {
-		return in.disk.trackUnsynced(*s.Keep, true)
+	if s.TrackedChanges != nil {
+		return in.disk.trackUnsynced(*s.TrackedChanges, true)
 	}
 	return nil
 }

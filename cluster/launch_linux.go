@@ -150,7 +150,7 @@ func (c *containerSpec) enter() error {
 	if err := mount.Bind(root, root); err != nil {
 		return err
 	}
-	if err := mount.Pivot(root); err != nil {
+	if err := mount.PivotRoot(root); err != nil {
 		return err
 	}
 	var readOnly []string        // made read-only last, because mount points are created inside them
@@ -172,7 +172,7 @@ func (c *containerSpec) enter() error {
 		readOnly = append(readOnly, "/")
 	}
 	for _, at := range readOnly {
-		if err := mount.ReadOnly(at); err != nil {
+		if err := mount.RemountReadOnly(at); err != nil {
 			return err
 		}
 	}
@@ -181,7 +181,7 @@ func (c *containerSpec) enter() error {
 			return fmt.Errorf("set ulimit %s: %w", name, err)
 		}
 	}
-	if err := proc.DropBounding(containerCaps...); err != nil {
+	if err := proc.DropBoundingCapabilities(containerCaps...); err != nil {
 		return err
 	}
 	groups := append([]int{c.GID}, c.Groups...)

@@ -18,7 +18,7 @@ import (
 // with a copy of the image's small directories. The rest of the image is mounted into it from the overlay, because a
 // copy would take too long and a disk fault must not damage code.
 
-const diskRoot = "/data/" + faultfs.Layer
+const diskRoot = "/data/" + faultfs.ContainerLayerDir
 
 // systemDirs are the directories of an image that always stay in the overlay and are never copied to the node's disk.
 var systemDirs = []string{"/bin", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/nix", "/run", "/sbin", "/usr"}

@@ -127,7 +127,7 @@ func (g ReplicaGroup) Agreed() bool {
 // Views returns a message that lists the leader that each node reports, such as "n1 follows n2 in term 3".
 func (g ReplicaGroup) Views() string {
 	if rivals := g.Rivals(); rivals != nil {
-		return run.RivalClaims(rivals)
+		return run.DescribeCompetingLeaders(rivals)
 	}
 	var views []string
 	for _, s := range g.Statuses {

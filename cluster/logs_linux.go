@@ -13,7 +13,7 @@ import (
 
 func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: "."} }
 
-func (n *Node) logSizes() nodelog.Mark { return n.log().End() }
+func (n *Node) logSizes() nodelog.Position { return n.log().End() }
 
 // exitReasonFromLog returns the log line that explains why the process exited, or "" if no line seems to explain it.
 func (n *Node) exitReasonFromLog(t *targetProcess) string {

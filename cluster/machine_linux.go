@@ -41,7 +41,7 @@ func mountSys(r string, s *sandboxSpec) error {
 	const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 	// Some containers forbid mounting sysfs. In that case, mount only the host's /sys/devices/system.
 	if unix.Mount("sysfs", filepath.Join(r, "sys"), "sysfs", flags, "") != nil {
-		return mount.Part("/", r, "/sys/devices/system")
+		return mount.BindSubpath("/", r, "/sys/devices/system")
 	}
 	top := filepath.Join(r, "sys/fs/cgroup")
 	switch {
@@ -58,7 +58,7 @@ func mountSys(r string, s *sandboxSpec) error {
 			return err
 		}
 	}
-	return mount.ReadOnly(top)
+	return mount.RemountReadOnly(top)
 }
 
 // mountV1Cgroup mounts a v1 cgroup as systemd would: at a name such as cpu,cpuacct, with a symlink for each controller.
@@ -132,7 +132,7 @@ func identityFiles(s *sandboxSpec) map[string]string {
 	id := sha256.Sum256([]byte(s.Name))
 	return map[string]string{
 		"hostname":      s.Hostname + "\n",
-		"hosts":         s.Hosts,
+		"hosts":         s.HostsFile,
 		"machine-id":    fmt.Sprintf("%x\n", id[:16]),
 		"resolv.conf":   "",               // empty, because there is no DNS server
 		"nsswitch.conf": "hosts: files\n", // without DNS, the lookup of an unknown name fails at once

@@ -302,7 +302,7 @@ func testConfigIn(tb testing.TB, dir string, nodes int, target Target) (Config, 
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		tb.Fatal(err)
 	}
-	j, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
+	j, err := undo.CreateJournal(filepath.Join(dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		tb.Fatal(err)
 	}

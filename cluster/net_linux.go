@@ -73,7 +73,7 @@ func (c *Cluster) Network() run.Network {
 	for _, p := range c.sw.Ports() {
 		n.Congestion = p.Congestion
 	}
-	n.Offloads, _ = link.Offloads(c.clientNS, eth0Name)
+	n.Offloads, _ = link.EnabledOffloads(c.clientNS, eth0Name)
 	_ = netns.Do(c.clientNS, func() error {
 		for _, name := range tcpSettings {
 			if b, err := os.ReadFile("/proc/sys/net/ipv4/" + name); err == nil {

@@ -49,7 +49,7 @@ func (e *netemState) isActive(pair [2]int) bool {
 // frames to the pair's netem device if that is active, and passes them otherwise.
 func (e *netemState) steeringRule(pair [2]int) bpf.Rule {
 	if e.isActive(pair) {
-		return bpf.To(e.pairs[pair].index)
+		return bpf.RedirectTo(e.pairs[pair].index)
 	}
 	return bpf.Pass
 }
@@ -182,18 +182,18 @@ func (s *Switch) Emulated(src, dst int) wire.Impairment {
 // createNetemDevice creates the veth pair for one netem. The devices remain until the switch is closed.
 func (s *Switch) createNetemDevice(name string, index int) (*netemDevice, error) {
 	if s.netem.conn == nil {
-		conn, err := qdisc.At(s.ns)
+		conn, err := qdisc.OpenIn(s.ns)
 		if err != nil {
 			return nil, err
 		}
 		s.netem = netemState{conn, map[[2]int]*netemDevice{}, map[int]int{}}
 	}
 	p := &netemDevice{index: index}
-	out, err := s.conn.Couple("bo-e"+name, p.index, s.cfg.MTU, "bo-x"+name)
+	out, err := s.conn.AddLocalVethPair("bo-e"+name, p.index, s.cfg.MTU, "bo-x"+name)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.steering.AttachOut(s.conn, out); err != nil {
+	if err := s.steering.AttachForwarder(s.conn, out); err != nil {
 		return nil, errors.Join(err, s.conn.Delete(p.index))
 	}
 	return p, nil
@@ -215,16 +215,16 @@ func (s *Switch) updateGSO(src int) error {
 	saved, limited := s.netem.savedGSOSegments[src]
 	switch {
 	case needsGSOOff && !limited:
-		saved, err := port.conn.Segments(port.eth0Index)
+		saved, err := port.conn.MaxGSOSegments(port.eth0Index)
 		if err != nil {
 			return err
 		}
-		if err := port.conn.SetSegments(port.eth0Index, 1); err != nil {
+		if err := port.conn.SetMaxGSOSegments(port.eth0Index, 1); err != nil {
 			return err
 		}
 		s.netem.savedGSOSegments[src] = saved
 	case !needsGSOOff && limited:
-		if err := port.conn.SetSegments(port.eth0Index, saved); err != nil {
+		if err := port.conn.SetMaxGSOSegments(port.eth0Index, saved); err != nil {
 			return err
 		}
 		delete(s.netem.savedGSOSegments, src)
@@ -242,13 +242,13 @@ func netemParams(imp wire.Impairment, mtu int) qdisc.Netem {
 		Reorder: imp.Reorder, Corrupt: imp.Corrupt, Limit: maxNetemPackets,
 	}
 	if imp.Jitter > 0 {
-		n.Table = jitterQuantiles(imp.Dist)
+		n.JitterDistribution = jitterQuantiles(imp.Dist)
 	}
 	if imp.GE != (wire.GE{}) {
 		// netem's Gilbert-Elliott model replaces its plain loss, so combine the two as independent losses in each
 		// state.
 		either := func(a, b float64) float64 { return a + b - a*b }
-		n.GE = &qdisc.GE{
+		n.BurstLoss = &qdisc.GilbertElliott{
 			ToBad: imp.GE.ToBad, ToGood: imp.GE.ToGood,
 			LossBad: either(imp.GE.LossBad, imp.Loss), LossGood: either(imp.GE.LossGood, imp.Loss),
 		}
@@ -270,9 +270,9 @@ func netemParams(imp wire.Impairment, mtu int) qdisc.Netem {
 
 // jitterQuantiles returns the quantiles of a jitter distribution, scaled as in the link emulator.
 func jitterQuantiles(d wire.Dist) []float64 {
-	table := make([]float64, qdisc.MaxTable)
+	table := make([]float64, qdisc.MaxDistributionPoints)
 	for i := range table {
-		p := (float64(i) + 0.5) / qdisc.MaxTable
+		p := (float64(i) + 0.5) / qdisc.MaxDistributionPoints
 		switch d {
 		case wire.Normal:
 			table[i] = math.Sqrt2 * math.Erfinv(2*p-1)

@@ -130,7 +130,7 @@ func pinToUnassignedCPUs() error {
 		cpuClaims.lock.Close()
 		cpuClaims.lock = nil
 	}
-	return proc.Pin(os.Getpid(), cpus)
+	return proc.PinToCPUs(os.Getpid(), cpus)
 }
 
 // Placement returns the CPUs on which brownout's own processes and each node run; see [Config.Place].

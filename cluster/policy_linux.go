@@ -25,11 +25,11 @@ func (c *Cluster) exemptNodesFromAppArmor() bool {
 		return false
 	}
 	name := c.owner.String()
-	err := c.cfg.Journal.Do(undo.Record{Kind: undo.AppArmor, Name: name, Run: name}, func() error {
+	err := c.cfg.Journal.Do(undo.Record{Kind: undo.KindAppArmor, Name: name, Run: name}, func() error {
 		return lsm.CreateNamespace(name)
 	})
 	if err == nil {
-		err = c.parentThread.do(func() error { return lsm.ExecIn(name) })
+		err = c.parentThread.do(func() error { return lsm.SetExecNamespace(name) })
 	}
 	if err != nil {
 		c.setMechanism("apparmor", "the host's profiles apply: "+err.Error())
@@ -105,7 +105,7 @@ func unusableReason(path string) string {
 		return "" // the attempt to mount the path reports this error
 	case st.Mode()&0o004 == 0: // not world-readable, for example because of a umask of 027
 		return fmt.Sprintf("the nodes' users may not read %s (chmod -R a+rX %[1]s)", path)
-	case st.Mode().IsRegular() && st.Mode()&0o111 != 0 && mount.NoExec(path):
+	case st.Mode().IsRegular() && st.Mode()&0o111 != 0 && mount.IsNoExec(path):
 		return path + " is on a file system that is mounted with noexec (move it to another one)"
 	}
 	return ""

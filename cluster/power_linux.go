@@ -74,7 +74,7 @@ func (n *Node) destroyOrphanedSockets() error {
 		return err
 	}
 	defer diag.Close()
-	conns, err := diag.Closing()
+	conns, err := diag.ClosingConns()
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (n *Node) resetClientConnections() {
 		return
 	}
 	defer diag.Close()
-	conns, _ := diag.Active()
+	conns, _ := diag.ActiveConns()
 	for _, c := range conns {
 		if c.Mark != netns.ProbeMark && slices.Contains(n.ReservedAddrs(), c.Remote.Addr().Unmap()) {
 			_ = diag.Destroy(c)
@@ -121,9 +121,9 @@ func (s *Switch) setMuted(index int, on bool) error {
 	case s.steering == nil:
 		return s.conn.SetBridge(firstPortIndex+index, bridgeIndex)
 	case on:
-		return bpf.Mute(p.conn, p.eth0Index, netns.ProbeMark)
+		return bpf.BlockEgress(p.conn, p.eth0Index, netns.ProbeMark)
 	}
-	return p.conn.RemoveEgress(p.eth0Index)
+	return p.conn.DetachEgressProgram(p.eth0Index)
 }
 
 // DialNode opens a TCP connection from the clients' namespace, for a probe that verifies a fault. If the node at addr

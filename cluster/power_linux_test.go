@@ -91,7 +91,7 @@ func TestPoweredOffNodeSendsNoPackets(t *testing.T) {
 			defer captured.Close()
 			fromNode := func() (frames int) {
 				mustSucceed(t, captured.Read(func(f capture.Frame) {
-					if !f.Out && slices.Equal(f.Data[6:12], c.sw.Ports()[0].MAC) {
+					if !f.Outgoing && slices.Equal(f.Data[6:12], c.sw.Ports()[0].MAC) {
 						frames++
 					}
 				}))
@@ -124,7 +124,7 @@ func TestPoweredOffNodeSendsNoPackets(t *testing.T) {
 			diag, err := tcpdiag.Open(n.NetNS())
 			mustSucceed(t, err)
 			defer diag.Close()
-			if left, err := diag.Closing(); err != nil || len(left) > 0 {
+			if left, err := diag.ClosingConns(); err != nil || len(left) > 0 {
 				t.Errorf("after the reboot, the node has the sockets %v (%v)", left, err)
 			}
 			if frames := fromNode(); frames > 0 {
@@ -179,13 +179,13 @@ func TestKillReturnsOnlyAfterAllProcessesOfTheNodeHaveExited(t *testing.T) {
 		mustSucceed(t, err)
 		var all []*proc.Pidfd
 		for _, pid := range pids {
-			fd, err := proc.Open(pid)
+			fd, err := proc.OpenPidfd(pid)
 			mustSucceed(t, err)
 			defer fd.Close()
 			all = append(all, fd)
 		}
 		mustSucceed(t, n.Kill(t.Context(), sig))
-		if alive := slices.DeleteFunc(all, (*proc.Pidfd).Ended); len(pids) != 13 || len(alive) > 0 {
+		if alive := slices.DeleteFunc(all, (*proc.Pidfd).HasExited); len(pids) != 13 || len(alive) > 0 {
 			t.Errorf("%v: %d of %d processes outlive Kill", sig, len(alive), len(pids))
 		}
 		mustSucceed(t, n.Start(t.Context()), n.WaitReady(t.Context()))

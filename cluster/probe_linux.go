@@ -37,7 +37,7 @@ func Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	owner, err := undo.Self("probe")
+	owner, err := undo.CurrentOwner("probe")
 	if err != nil {
 		return fmt.Errorf("probe cgroups: %w", err)
 	}

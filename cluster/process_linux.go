@@ -72,7 +72,7 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 // emitExit emits the event for t's latest exit. The event of an unexpected exit includes the end of the node's log.
 func (n *Node) emitExit(t *targetProcess, cause string, expected, restarted bool) {
 	d := run.ExitData{
-		Expected: expected, Code: t.exit.Code, Restarted: restarted, Cause: cause, OutOfMemory: t.outOfMemory,
+		Expected: expected, ExitCode: t.exit.Code, Restarted: restarted, Cause: cause, OutOfMemory: t.outOfMemory,
 	}
 	if t.exit.Signal != 0 {
 		d.Signal = signalName(t.exit.Signal)
@@ -185,7 +185,7 @@ func (n *Node) execute(ctx context.Context, t *targetProcess) error {
 	replyCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startReplyTimeout, func() { cancel(context.Cause(ctx)) }) })()
-	r, err := b.call(replyCtx, request{Verb: verbStart, Run: &t.cmd, Offset: offset})
+	r, err := b.call(replyCtx, request{Verb: verbStart, Run: &t.cmd, ClockOffset: offset})
 	if err != nil {
 		return err
 	}

@@ -21,24 +21,24 @@ import (
 
 // A request is a command from the supervisor to a sandbox's init process.
 type request struct {
-	Seq    int            `json:"seq"`
-	Verb   verb           `json:"verb"`
-	Setup  *sandboxSpec   `json:"setup,omitempty"`
-	Run    *Command       `json:"run,omitempty"`
-	Signal syscall.Signal `json:"signal,omitempty"`
-	Offset time.Duration  `json:"offset_ns,omitempty"` // offset of the target's monotonic and boot clocks
-	Rules  *faultfs.Rules `json:"rules,omitempty"`
-	PID    int            `json:"pid,omitempty"`
-	// Job is the ID of a one-off command, or of a trigger that pauses a file operation.
-	Job int64 `json:"job,omitempty"`
-	// Torn is, for verbLosePower, the fraction of each file's last write that survives. For verbTrackUnsynced, any
+	Seq         int            `json:"seq"`
+	Verb        verb           `json:"verb"`
+	Setup       *sandboxSpec   `json:"setup,omitempty"`
+	Run         *Command       `json:"run,omitempty"`
+	Signal      syscall.Signal `json:"signal,omitempty"`
+	ClockOffset time.Duration  `json:"offset_ns,omitempty"` // offset of the target's monotonic and boot clocks
+	Rules       *faultfs.Rules `json:"rules,omitempty"`
+	PID         int            `json:"pid,omitempty"`
+	// JobID is the ID of a one-off command, or of a trigger that pauses a file operation.
+	JobID int64 `json:"job,omitempty"`
+	// TornFraction is, for verbLosePower, the fraction of each file's last write that survives. For verbTrackUnsynced, any
 	// non-nil value enables such partial writes.
-	Torn  *float64 `json:"torn,omitempty"`
-	Brief bool     `json:"brief,omitempty"` // for verbDiskStats: omit the latency histograms
-	// Names makes verbLosePower and verbTrackUnsynced include the directory entries whose directory was not synced.
-	Names bool `json:"names,omitempty"`
-	// Zeros makes verbLosePower keep the size of a file that has grown. The lost part then reads as zeros.
-	Zeros bool `json:"zeros,omitempty"`
+	TornFraction   *float64 `json:"torn,omitempty"`
+	OmitHistograms bool     `json:"brief,omitempty"` // for verbDiskStats: omit the latency histograms
+	// IncludeDirEntries makes verbLosePower and verbTrackUnsynced include the directory entries whose directory was not synced.
+	IncludeDirEntries bool `json:"names,omitempty"`
+	// ZeroFillLostData makes verbLosePower keep the size of a file that has grown. The lost part then reads as zeros.
+	ZeroFillLostData bool `json:"zeros,omitempty"`
 
 	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbArmTrigger: selects the file operation to pause
 	Clock   *wallclock.Request `json:"clock,omitempty"`
@@ -73,38 +73,38 @@ const (
 
 // A sandboxSpec describes the sandbox that a node's init process builds.
 type sandboxSpec struct {
-	Name  string        `json:"name"`            // name of the node
-	Dir   string        `json:"dir"`             // the node's host directory; the new root is mounted over it
-	Disk  string        `json:"disk"`            // what backs /data: [DiskSlowFS] or [DiskPlain]
-	Hosts string        `json:"hosts"`           // content of /etc/hosts
-	UID   int           `json:"uid"`             // user ID of the target; 0 if the host has no free user IDs
-	Pass  bool          `json:"pass"`            // slowfs passes reads and writes directly to the backing files
-	Trap  []faultfs.Op  `json:"trap,omitempty"`  // file operations to intercept with seccomp
-	Block string        `json:"block,omitempty"` // block device with the data; "" if the data is in Dir
-	Loop  bool          `json:"loop,omitempty"`  // the node's disk is an ext4 on a loop device
-	Keep  *faultfs.Keep `json:"keep,omitempty"`  // kinds of unsynced changes to track from the start; may be nil
-	Show  []string      `json:"show,omitempty"`  // host files and directories to mount at the same path
-	Image string        `json:"image,omitempty"` // root directory that replaces the host's programs; optional
-	// Joins is the number of cgroup v1 tasks files that init inherits, starting at fdFirstTasksFile.
-	Joins int  `json:"joins"`
-	Into  bool `json:"into"` // whether the inherited descriptor fdCgroup is a cgroup v2 directory
+	Name           string        `json:"name"`            // name of the node
+	Dir            string        `json:"dir"`             // the node's host directory; the new root is mounted over it
+	Disk           string        `json:"disk"`            // what backs /data: [DiskSlowFS] or [DiskPlain]
+	HostsFile      string        `json:"hosts"`           // content of /etc/hosts
+	UID            int           `json:"uid"`             // user ID of the target; 0 if the host has no free user IDs
+	Pass           bool          `json:"pass"`            // slowfs passes reads and writes directly to the backing files
+	TrappedOps     []faultfs.Op  `json:"trap,omitempty"`  // file operations to intercept with seccomp
+	Block          string        `json:"block,omitempty"` // block device with the data; "" if the data is in Dir
+	UseLoopDevice  bool          `json:"loop,omitempty"`  // the node's disk is an ext4 on a loop device
+	TrackedChanges *faultfs.Keep `json:"keep,omitempty"`  // kinds of unsynced changes to track from the start; may be nil
+	HostPaths      []string      `json:"show,omitempty"`  // host files and directories to mount at the same path
+	Image          string        `json:"image,omitempty"` // root directory that replaces the host's programs; optional
+	// NumTasksFiles is the number of cgroup v1 tasks files that init inherits, starting at fdFirstTasksFile.
+	NumTasksFiles  int  `json:"joins"`
+	HasCgroupV2Dir bool `json:"into"` // whether the inherited descriptor fdCgroup is a cgroup v2 directory
 
-	Procs int `json:"procs"` // number of cgroup.procs files that init inherits, which follow the tasks files
+	NumProcsFiles int `json:"procs"` // number of cgroup.procs files that init inherits, which follow the tasks files
 
-	Watch  bool           `json:"watch,omitempty"` // slowfs observes file operations; see [Config.WatchFiles]
-	Lean   bool           `json:"lean,omitempty"`  // slowfs syncs nothing to the host's disk; see [Config.LeanDisk]
-	Volume faultfs.Volume `json:"volume,omitzero"` // the disk's latency, IOPS and bandwidth limits without faults
-	CPUs   []int          `json:"cpus"`            // the CPUs on which the node's programs run
-	Files  int64          `json:"files,omitempty"` // limit on the number of open files; 0 means no limit is set
+	WatchFiles   bool           `json:"watch,omitempty"` // slowfs observes file operations; see [Config.WatchFiles]
+	SkipHostSync bool           `json:"lean,omitempty"`  // slowfs syncs nothing to the host's disk; see [Config.LeanDisk]
+	DiskLimits   faultfs.Volume `json:"volume,omitzero"` // the disk's latency, IOPS and bandwidth limits without faults
+	CPUs         []int          `json:"cpus"`            // the CPUs on which the node's programs run
+	Files        int64          `json:"files,omitempty"` // limit on the number of open files; 0 means no limit is set
 
 	Hostname string `json:"hostname"`
 	TmpBytes int64  `json:"tmp_bytes"`
 	ShmBytes int64  `json:"shm_bytes"`
-	// Foreign is true if the target is an external program (it implements [Furnished]). Such a program expects more of
+	// IsExternalProgram is true if the target is an external program (it implements [Furnished]). Such a program expects more of
 	// an ordinary machine, such as service directories, than this binary does.
-	Foreign   bool           `json:"foreign,omitempty"`
-	Cgroups   []cgroup.View  `json:"cgroups,omitempty"` // the cgroups to mount at /sys/fs/cgroup
-	Container *containerSpec `json:"container,omitempty"`
+	IsExternalProgram bool           `json:"foreign,omitempty"`
+	Cgroups           []cgroup.View  `json:"cgroups,omitempty"` // the cgroups to mount at /sys/fs/cgroup
+	Container         *containerSpec `json:"container,omitempty"`
 
 	layer rootLayer // how the container's writable layer is stored; set by init
 	loop  *dm.Loop  // loop device of the node's disk; set by init
@@ -126,26 +126,26 @@ type response struct {
 	Error string         `json:"error,omitempty"`
 	PID   int            `json:"pid,omitempty"` // PID of the started program inside the sandbox
 	Stats *faultfs.Stats `json:"stats,omitempty"`
-	// Own is the result of verbTrapStats: how many of the node's calls of each class the fault rules affected.
-	Own    map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
-	Loss   *faultfs.Loss              `json:"loss,omitempty"`
-	Result *ExecResult                `json:"result,omitempty"`
+	// TrapStats is the result of verbTrapStats: how many of the node's calls of each class the fault rules affected.
+	TrapStats map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
+	Loss      *faultfs.Loss              `json:"loss,omitempty"`
+	Result    *ExecResult                `json:"result,omitempty"`
 	// Layer is set for verbStart, and describes how a container's writable layer is stored.
-	Layer rootLayer `json:"layer,omitzero"`
-	Exit  *exitInfo `json:"exit,omitempty"` // notification that the target has exited
-	Disk  string    `json:"disk,omitempty"` // notification with the reason why slowfs exited
+	Layer          rootLayer `json:"layer,omitzero"`
+	Exit           *exitInfo `json:"exit,omitempty"` // notification that the target has exited
+	DiskExitReason string    `json:"disk,omitempty"` // notification with the reason why slowfs exited
 	// Notes describes each privilege that could not be dropped when a program was started.
 	Notes []string `json:"notes,omitempty"`
 
 	// ProbeCPU is the CPU time of a process outside the node's cgroup that has just exited.
 	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"`
 
-	Held *heldCall `json:"held,omitempty"` // notification that a trigger has paused a file operation
-	// Matched is the result of verbReleaseTrigger: the number of file operations that matched the trigger.
-	Matched int             `json:"matched,omitempty"`
-	FileOps []faultfs.Tally `json:"file_ops,omitempty"`
+	HeldCall *heldCall `json:"held,omitempty"` // notification that a trigger has paused a file operation
+	// MatchedCalls is the result of verbReleaseTrigger: the number of file operations that matched the trigger.
+	MatchedCalls int             `json:"matched,omitempty"`
+	FileOps      []faultfs.Tally `json:"file_ops,omitempty"`
 
-	Clocks []wallclock.Reading `json:"clocks,omitempty"`
+	ClockReadings []wallclock.Reading `json:"clocks,omitempty"`
 }
 
 // An exitInfo describes how a process exited.

@@ -17,12 +17,12 @@ import (
 func (c *Cluster) newSandboxSpec(n *Node, hosts string) sandboxSpec {
 	f, isExternal := n.sandboxOptions()
 	s := sandboxSpec{
-		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
-		Keep: c.cfg.Keep, Hosts: extraHostsLines(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
-		Hostname: cmp.Or(f.Hostname, n.name), Foreign: isExternal, Container: n.sandbox.container,
+		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, TrappedOps: c.cfg.Trap, UseLoopDevice: c.cfg.Loop,
+		TrackedChanges: c.cfg.Keep, HostsFile: extraHostsLines(f) + hosts, HostPaths: f.Show, Image: f.Image, UID: n.sandbox.uid,
+		Hostname: cmp.Or(f.Hostname, n.name), IsExternalProgram: isExternal, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
-		Volume: n.diskLimits(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
-		Lean: c.cfg.LeanDisk && c.cfg.Block == "",
+		DiskLimits: n.diskLimits(), CPUs: n.sandbox.cpus, WatchFiles: c.cfg.WatchFiles, Files: n.Resources().Files,
+		SkipHostSync: c.cfg.LeanDisk && c.cfg.Block == "",
 	}
 	if isExternal { // the built-in kvserver sees no cgroup, so that its Go runtime does not adapt to a CPU fault
 		s.Cgroups = n.sandbox.cgroup.Views()

@@ -76,11 +76,11 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 // without an ICMP error.
 func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.File, addrs []netip.Prefix) error {
 	const conf = "ipv4/conf/" + eth0Name
-	err := link.Sysctl(portNS,
+	err := link.SetSysctls(portNS,
 		// Without promote_secondaries, removing the old address would also remove the new one.
-		link.Setting{Path: conf + "/promote_secondaries", Value: "1"},
+		link.SysctlSetting{Path: conf + "/promote_secondaries", Value: "1"},
 		// A new namespace inherits the host's forwarding setting, which may be on.
-		link.Setting{Path: conf + "/forwarding", Value: "0"})
+		link.SysctlSetting{Path: conf + "/forwarding", Value: "0"})
 	if err != nil {
 		return err
 	}
@@ -95,10 +95,10 @@ func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.Fil
 	}
 	var errs []error
 	for _, prefix := range old {
-		errs = append(errs, p.conn.RemoveAddress(p.eth0Index, prefix), p.conn.Neighbour(p.eth0Index, prefix.Addr(), p.MAC))
+		errs = append(errs, p.conn.RemoveAddress(p.eth0Index, prefix), p.conn.AddNeighbour(p.eth0Index, prefix.Addr(), p.MAC))
 	}
 	for _, prefix := range s.prefixes(p) {
-		errs = append(errs, p.conn.Local(ctx, prefix.Addr()))
+		errs = append(errs, p.conn.WaitForLocalRoute(ctx, prefix.Addr()))
 	}
 	for _, q := range s.ports {
 		if q != p && q.connected {
@@ -113,5 +113,5 @@ func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.Fil
 func addProbeRoute(p, q *port) error {
 	from := probeIP(p.Index)
 	to := probeIP(q.Index)
-	return errors.Join(p.conn.Neighbour(p.eth0Index, to, q.MAC), p.conn.HiddenRoute(p.eth0Index, from, to, p.Congestion))
+	return errors.Join(p.conn.AddNeighbour(p.eth0Index, to, q.MAC), p.conn.AddRouteFromUnlistedAddress(p.eth0Index, from, to, p.Congestion))
 }

@@ -94,7 +94,7 @@ func (c *Cluster) describeWait(st []Status) string {
 			first.Err = hinted.Err
 		}
 		why, _, _ := strings.Cut(notReadyReason(first), "\n")
-		text := fmt.Sprintf("%s to be ready: %s", strings.Join(namesWhere(st, isNotReady), ", "), secret.Cut(why, 220))
+		text := fmt.Sprintf("%s to be ready: %s", strings.Join(namesWhere(st, isNotReady), ", "), secret.MaskAndTruncate(why, 220))
 		if n, ok := c.Node(first.Node); ok {
 			if line := n.lastLogLine(); line != "" {
 				text += fmt.Sprintf("; %s last logged: %s", n.name, line)
@@ -217,7 +217,7 @@ func (n *Node) pollStatus(ctx context.Context, interval time.Duration, stable fu
 			report(Status{Node: n.name, Err: ErrNotRunning})
 			continue
 		}
-		cost.Query(func() {
+		cost.MeasureQuery(func() {
 			queryCtx, cancel := context.WithTimeoutCause(ctx, statusTimeout, errNoResponse)
 			defer cancel()
 			inTime := context.AfterFunc(queryCtx, func() { report(Status{Node: n.name, Err: errNoResponse}) })
@@ -350,7 +350,7 @@ func (n *Node) notReadyCause(ctx context.Context, st Status) error {
 
 // withLogTail adds the end of the node's log to an error.
 func (n *Node) withLogTail(err error) error {
-	return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.Log, Tail: n.LogTail(20)}}
+	return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.ExcerptFromLog, Tail: n.LogTail(20)}}
 }
 
 // statusTimeout bounds one status query of one node.

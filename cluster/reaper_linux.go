@@ -30,7 +30,7 @@ func startReaper(exe string, owner undo.Owner) (*reaper, error) {
 	defer r.Close()
 	cmd := exec.Command(exe, "_reaper", owner.String())
 	cmd.Dir = "/"
-	cmd.Env = []string{undo.RunEnv + "=" + owner.String()}
+	cmd.Env = []string{undo.RunEnvVar + "=" + owner.String()}
 	cmd.ExtraFiles = []*os.File{r}
 	// Start a new session, so that the reaper survives a kill of the supervisor's process group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -70,10 +70,10 @@ func ReaperMain(args []string) int {
 	}
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "supervisor"))
 	// Ignore the error: most hosts have no AppArmor namespace to remove.
-	defer undo.Revert(undo.Record{Kind: undo.AppArmor, Name: args[0]})
+	defer undo.Revert(undo.Record{Kind: undo.KindAppArmor, Name: args[0]})
 	const tries, pause = 40, 50 * time.Millisecond // retry, because killed processes may be slow to exit
 	for range tries {
-		err := undo.Revert(undo.Record{Kind: undo.Cgroup, Name: args[0]})
+		err := undo.Revert(undo.Record{Kind: undo.KindCgroup, Name: args[0]})
 		if err == nil || errors.Is(err, os.ErrNotExist) {
 			return 0
 		}

@@ -31,7 +31,7 @@ var hostProgramDirs = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib6
 // views of the host. The mounts are invisible outside the namespace and disappear with it.
 func buildRoot(s *sandboxSpec) error {
 	r := s.Dir // the new root is mounted over this existing directory, in this mount namespace only
-	if err := mount.Private(); err != nil {
+	if err := mount.MakePrivate(); err != nil {
 		return err
 	}
 	mount.AllowExec(r) // the node's disk and a container's scripts may be in a /tmp with noexec
@@ -56,8 +56,8 @@ func buildRoot(s *sandboxSpec) error {
 		return err
 	}
 	defer data.Close()
-	if s.Loop {
-		if s.loop, err = dm.Attach(filepath.Join(r, loopImageFile)); err != nil {
+	if s.UseLoopDevice {
+		if s.loop, err = dm.AttachLoop(filepath.Join(r, loopImageFile)); err != nil {
 			return err
 		}
 	}
@@ -82,13 +82,13 @@ func buildRoot(s *sandboxSpec) error {
 		func() error {
 			if layer != nil {
 				return mount.Attach(layer, at(containerDir))
-			} else if s.Foreign {
+			} else if s.IsExternalProgram {
 				makeServiceDirs(r, s)
 			}
 			return nil
 		},
 		func() error { return makeEtc(r, s) },
-		func() error { return mount.Devices(at("dev"), devices...) },
+		func() error { return mount.CreateDevices(at("dev"), devices...) },
 		func() error { return makeDevLinks(at("dev")) },
 		func() error { return mountTerminals(at("dev")) },
 		func() error { return mount.Proc(at("proc")) },
@@ -103,7 +103,7 @@ func buildRoot(s *sandboxSpec) error {
 			return mount.Bind(fmt.Sprintf("/proc/self/fd/%d", notes.Fd()), at(notesDir))
 		},
 		func() error { return unix.Sethostname([]byte(s.Hostname)) },
-		func() error { return mount.Pivot(r) },
+		func() error { return mount.PivotRoot(r) },
 	} {
 		if err := step(); err != nil {
 			return err
@@ -130,12 +130,12 @@ func mountPrograms(r string, s *sandboxSpec) error {
 		}
 	}
 	for _, p := range parts {
-		if err := mount.Part(cmp.Or(s.Image, "/"), r, p); err != nil {
+		if err := mount.BindSubpath(cmp.Or(s.Image, "/"), r, p); err != nil {
 			return err
 		}
 	}
-	for _, p := range slices.Sorted(slices.Values(s.Show)) { // sorted so that a directory precedes its contents
-		if err := mount.Show(r, p); err != nil {
+	for _, p := range slices.Sorted(slices.Values(s.HostPaths)) { // sorted so that a directory precedes its contents
+		if err := mount.BindHostPath(r, p); err != nil {
 			return fmt.Errorf("mount %s: %w", p, err)
 		}
 	}

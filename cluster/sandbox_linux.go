@@ -171,9 +171,9 @@ func (n *Node) startInit(s sandboxSpec) error {
 		return err
 	}
 	defer closeAll(procs...)
-	s.Joins = len(tasksFiles)
-	s.Procs = len(procs)
-	s.Into = cgroupDir != nil
+	s.NumTasksFiles = len(tasksFiles)
+	s.NumProcsFiles = len(procs)
+	s.HasCgroupV2Dir = cgroupDir != nil
 	if cgroupDir == nil { // fill the slot of fdCgroup, so that later descriptors keep their numbers
 		if cgroupDir, err = os.Open(os.DevNull); err != nil {
 			return err
@@ -193,7 +193,7 @@ func (n *Node) startInit(s sandboxSpec) error {
 		return err
 	}
 	b.init = exec.Command(b.cluster.cfg.Exe, "_init", n.name)
-	b.init.Env = append(secret.Environ(), undo.RunEnv+"="+b.cluster.owner.String())
+	b.init.Env = append(secret.Environ(), undo.RunEnvVar+"="+b.cluster.owner.String())
 	b.init.Dir = "/"
 	b.init.Stderr = initLog
 	b.init.ExtraFiles = slices.Concat([]*os.File{childEnd, stdout, stderr, exe, cgroupDir}, tasksFiles, procs)
@@ -308,12 +308,12 @@ func (n *Node) readResponses() {
 			// Do not block this loop: handleTargetExit waits for processes, which may in turn wait for a request to
 			// init.
 			b.cluster.background.Go(func() { n.handleTargetExit(*r.Exit, r.Exit.String()) })
-		case r.Held != nil:
-			if held, ok := b.triggers.Load(r.Held.Trigger); ok {
-				held.(func(faultfs.Call))(r.Held.Call)
+		case r.HeldCall != nil:
+			if held, ok := b.triggers.Load(r.HeldCall.Trigger); ok {
+				held.(func(faultfs.Call))(r.HeldCall.Call)
 			}
-		case r.Disk != "":
-			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
+		case r.DiskExitReason != "":
+			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.DiskExitReason)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
 			b.cluster.recordFailure(errors.New(text)) // this makes any wait for the node's readiness fail
 		default:
@@ -400,7 +400,7 @@ func (p *parentThread) do(f func() error) error {
 
 func (p *parentThread) start(cmd *exec.Cmd) error {
 	return p.do(func() error {
-		proc.UsualSlack()
+		proc.ResetTimerSlack()
 		return cmd.Start()
 	})
 }

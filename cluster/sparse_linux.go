@@ -22,7 +22,7 @@ const minHolePunchFileBytes = 1 << 20
 // would have to wait for.
 func punchHoles(data string, evict bool) {
 	// These deleted files were kept only so that a power loss could restore them.
-	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash))
+	_ = os.RemoveAll(filepath.Join(data, faultfs.TrashDir))
 	_ = filepath.WalkDir(data, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil

@@ -79,8 +79,8 @@ func (in *initProcess) startCommand(req request, stdout, stderr uintptr) (pid in
 			return 0, nil, err
 		}
 		if req.Verb == verbStart {
-			numTasksFiles = s.Joins
-			attr.Sys.UseCgroupFD = s.Into
+			numTasksFiles = s.NumTasksFiles
+			attr.Sys.UseCgroupFD = s.HasCgroupV2Dir
 			attr.Sys.CgroupFD = fdCgroup
 		}
 	}
@@ -94,8 +94,8 @@ func (in *initProcess) startCommand(req request, stdout, stderr uintptr) (pid in
 	if inNodeCgroup {
 		cpus = s.CPUs
 	}
-	proc.OnSpareThread(func() {
-		err = shiftClocks(req.Offset)
+	proc.RunOnDisposableThread(func() {
+		err = shiftClocks(req.ClockOffset)
 		if err == nil && inNodeCgroup {
 			err = in.useCgroupNamespace(attr.Sys)
 		}
@@ -142,14 +142,14 @@ func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
 
 // joinCgroup moves a launcher process (see launchSpec) into the node's cgroup. If that fails, it kills the process.
 func (in *initProcess) joinCgroup(pid int) error {
-	for i := range in.spec.Procs {
-		if _, err := syscall.Write(fdFirstTasksFile+in.spec.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
+	for i := range in.spec.NumProcsFiles {
+		if _, err := syscall.Write(fdFirstTasksFile+in.spec.NumTasksFiles+i, []byte(strconv.Itoa(pid))); err != nil {
 			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}
 	// Before Linux 6.2, joining a cpuset resets the CPU affinity, so set it again. That fails only while a fault's
 	// cpuset excludes all of these CPUs.
-	_ = proc.Pin(pid, in.spec.CPUs)
+	_ = proc.PinToCPUs(pid, in.spec.CPUs)
 	return nil
 }
 
@@ -194,7 +194,7 @@ func spawn(
 		_ = proc.SetAffinity(0, cpus) // fails only while a fault's cpuset excludes all of these CPUs
 	}
 	if attr.Sys.Credential == nil { // the program runs as root, but without capabilities
-		missing, err := proc.Drop(0, 0)
+		missing, err := proc.DropPrivileges(0, 0)
 		for _, m := range missing {
 			notes = append(notes, m.Error())
 		}
@@ -202,7 +202,7 @@ func spawn(
 			return 0, notes, err
 		}
 	} else {
-		if err := proc.DropBounding(); err != nil {
+		if err := proc.DropBoundingCapabilities(); err != nil {
 			notes = append(notes, err.Error())
 		}
 		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {

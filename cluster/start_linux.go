@@ -149,7 +149,7 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 // refused.
 func isPermanentError(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
-	return (ok && (e.Result.Code == 126 || e.Result.Code == 127)) || access.Refused(err)
+	return (ok && (e.Result.Code == 126 || e.Result.Code == 127)) || access.IsRefused(err)
 }
 
 // unwrapInitError returns the error of a failed [Command.Init] without the [NotReadyError] around it, because the

@@ -71,7 +71,7 @@ type Switch struct {
 	// wire is the client of the link emulator; nil until the emulator has started.
 	wire        *wire.Client
 	wireErr     error
-	wireTimeout time.Duration // reply timeout of the link emulator; see [wire.Process]
+	wireTimeout time.Duration // reply timeout of the link emulator; see [wire.ProcessConfig]
 	tap         *os.File
 	tapIndex    int
 	wireExited  chan struct{} // closed if the link emulator exits before Close
@@ -130,10 +130,10 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	}()
 	s.ns, err = netns.New()
 	if err == nil {
-		s.conn, err = link.At(s.ns)
+		s.conn, err = link.OpenIn(s.ns)
 	}
 	if err == nil {
-		err = s.conn.Bridge(bridgeName, bridgeIndex, cfg.MTU)
+		err = s.conn.AddBridge(bridgeName, bridgeIndex, cfg.MTU)
 	}
 	<-loaded
 	if err != nil {
@@ -142,7 +142,7 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	for _, table := range []string{"iptables", "ip6tables", "arptables"} {
 		// Turn off br_netfilter: the namespace has no firewall rules, and the hooks take 6 % of the time of a send.
 		// Ignore the error, because the module may be absent.
-		_ = link.Sysctl(s.ns, link.Setting{Path: "bridge/bridge-nf-call-" + table, Value: "0"})
+		_ = link.SetSysctls(s.ns, link.SysctlSetting{Path: "bridge/bridge-nf-call-" + table, Value: "0"})
 	}
 	s.hasIPv6 = HasIP6()
 	return s, nil
@@ -170,7 +170,7 @@ func (s *Switch) plug(
 		return Port{}, err
 	}
 	p := &port{staticAddrs: static, Port: Port{
-		Index: index, Name: name, MAC: bpf.MAC(index), IP4: cmp.Or(static.IP4(), IP4(index)), IP6: IP6(index),
+		Index: index, Name: name, MAC: bpf.PortMAC(index), IP4: cmp.Or(static.IP4(), IP4(index)), IP6: IP6(index),
 	}}
 	if err := s.reservePort(p); err != nil {
 		return Port{}, err
@@ -248,13 +248,13 @@ func (s *Switch) connectPort(ctx context.Context, p *port, portNS *os.File) erro
 
 // createDevices creates and configures both ends of a port's veth pair.
 func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) error {
-	conn, err := link.At(portNS)
+	conn, err := link.OpenIn(portNS)
 	if err != nil {
 		return err
 	}
 	p.conn = conn
-	err = s.conn.Veth(link.Veth{
-		Name: fmt.Sprintf("bo-port%d", p.Index), Index: firstPortIndex + p.Index, Bridge: bridgeIndex, MTU: s.cfg.MTU,
+	err = s.conn.AddVeth(link.Veth{
+		Name: fmt.Sprintf("bo-port%d", p.Index), Index: firstPortIndex + p.Index, BridgeIndex: bridgeIndex, MTU: s.cfg.MTU,
 		Peer: eth0Name, PeerMAC: p.MAC, PeerNS: portNS,
 	})
 	if err != nil {
@@ -272,24 +272,24 @@ func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) er
 	if s.steering != nil {
 		// Add the tc hook that setMuted needs while the device is still down. Adding it to a device that is up would
 		// drop frames for a while.
-		if err := p.conn.Ingress(p.eth0Index); err != nil {
+		if err := p.conn.AddClsact(p.eth0Index); err != nil {
 			return err
 		}
 	}
 	const loopback = 1
 	steps := []func() error{
-		func() error { return p.conn.Up(loopback) },
-		func() error { return p.conn.NoLinkLocal(p.eth0Index) },
+		func() error { return p.conn.SetUp(loopback) },
+		func() error { return p.conn.DisableLinkLocal(p.eth0Index) },
 		func() error { return s.addAddresses(p, portNS) },
-		func() error { return p.conn.Up(p.eth0Index) },
-		func() error { return s.conn.Running(ctx, firstPortIndex+p.Index) },
+		func() error { return p.conn.SetUp(p.eth0Index) },
+		func() error { return s.conn.WaitUntilRunning(ctx, firstPortIndex+p.Index) },
 		// Wait for the other end too. Until the kernel has marked this link as ready, IPv6 has no route to the subnet
 		// and replies are lost.
-		func() error { return p.conn.Running(ctx, p.eth0Index) },
+		func() error { return p.conn.WaitUntilRunning(ctx, p.eth0Index) },
 	}
 	for _, prefix := range s.prefixes(p) {
 		if prefix.Addr().Is6() {
-			steps = append(steps, func() error { return p.conn.Local(ctx, prefix.Addr()) })
+			steps = append(steps, func() error { return p.conn.WaitForLocalRoute(ctx, prefix.Addr()) })
 		}
 	}
 	steps = append(steps, func() (err error) {
@@ -408,7 +408,7 @@ func (s *Switch) Prepare(ctx context.Context) error {
 }
 
 func (s *Switch) startWire(ctx context.Context) error {
-	tap, err := link.Tap(s.ns, wireName)
+	tap, err := link.CreateTap(s.ns, wireName)
 	if err != nil {
 		return err
 	}
@@ -416,21 +416,21 @@ func (s *Switch) startWire(ctx context.Context) error {
 	if s.tapIndex, err = s.conn.Index(wireName); err != nil {
 		return err
 	}
-	if err := s.conn.Configure(s.tapIndex, s.cfg.MTU, tapQueueLength); err != nil {
+	if err := s.conn.SetMTUAndQueueLength(s.tapIndex, s.cfg.MTU, tapQueueLength); err != nil {
 		return err
 	}
-	if err := s.conn.NoLinkLocal(s.tapIndex); err != nil {
+	if err := s.conn.DisableLinkLocal(s.tapIndex); err != nil {
 		return err
 	}
-	if err := s.steering.AttachWire(s.conn, s.tapIndex); err != nil {
+	if err := s.steering.AttachLinkEmulator(s.conn, s.tapIndex); err != nil {
 		return err
 	}
-	if err := s.conn.Up(s.tapIndex); err != nil {
+	if err := s.conn.SetUp(s.tapIndex); err != nil {
 		return err
 	}
-	p := wire.Process{Exe: s.cfg.Exe, Args: []string{"_wire"}, Tap: tap, Seed: s.cfg.Seed, Patience: s.wireTimeout}
+	p := wire.ProcessConfig{Exe: s.cfg.Exe, Args: []string{"_wire"}, Tap: tap, Seed: s.cfg.Seed, ReplyTimeout: s.wireTimeout}
 	if s.cfg.Run != "" {
-		p.Env = []string{undo.RunEnv + "=" + s.cfg.Run}
+		p.Env = []string{undo.RunEnvVar + "=" + s.cfg.Run}
 	}
 	w, err := wire.Start(ctx, p)
 	if err != nil {
@@ -491,7 +491,7 @@ func (s *Switch) WireStats(ctx context.Context, reset bool) (st wire.Stats, ok b
 	if st, err = w.Stats(ctx, reset); err != nil {
 		return st, true, err
 	}
-	st.Overruns, err = s.conn.Overruns(s.tapIndex)
+	st.Overruns, err = s.conn.TxDropped(s.tapIndex)
 	return st, true, err
 }
 

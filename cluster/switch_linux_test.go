@@ -719,7 +719,7 @@ func TestSwitchDropsBroadcasts(t *testing.T) {
 	if _, _, err := b.ReadFromUDPAddrPort(make([]byte, 8)); err == nil {
 		t.Error("a broadcast reached another port")
 	}
-	if c, err := r.steering.Groups(0); err != nil || c.Seen == 0 || c.Dropped != c.Seen {
+	if c, err := r.steering.MulticastCounters(0); err != nil || c.Seen == 0 || c.Dropped != c.Seen {
 		t.Errorf("counters of groups = %+v, %v", c, err)
 	}
 }
@@ -940,7 +940,7 @@ func TestSwitchEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
 	}
 	r.ns = append(r.ns, ns)
 	needs.Host(t, needs.File("/proc/sys/net/ipv6"))
-	if err := link.Sysctl(ns, link.Setting{Path: "ipv6/conf/default/disable_ipv6", Value: "1"}); err != nil {
+	if err := link.SetSysctls(ns, link.SysctlSetting{Path: "ipv6/conf/default/disable_ipv6", Value: "1"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := r.Plug(t.Context(), 1, "n2", ns); err != nil {

@@ -32,7 +32,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	}
 	bad := func(format string, a ...any) error { return &TamperedError{fmt.Sprintf(format, a...)} }
 	for _, p := range []*port{from, to} {
-		up, err := s.conn.Passes(firstPortIndex + p.Index)
+		up, err := s.conn.IsRunning(firstPortIndex + p.Index)
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 
 // checkPrograms returns a [*TamperedError] unless the device has exactly the eBPF programs in want.
 func (s *Switch) checkPrograms(index int, where string, want []string) error {
-	got, err := s.conn.Programs(index)
+	got, err := s.conn.IngressFilterNames(index)
 	if err != nil || slices.Equal(got, want) {
 		return err
 	}

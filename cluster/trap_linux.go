@@ -24,7 +24,7 @@ type syscallTrap struct {
 	createdAt    time.Time
 	engine       atomic.Pointer[faultfs.Engine]
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
-	counts       map[faultfs.Op]*faultfs.OwnCounts
+	counts       map[faultfs.Op]*faultfs.StoreOpCounter
 	syncfs       func(tid int) syscall.Errno // implements syncfs(2) and sync(2); nil if those calls go to the kernel
 	// installErr is the reason why the seccomp filter could not be installed. It is set only for a filter that
 	// intercepts nothing but syncfs(2) and sync(2).
@@ -36,15 +36,15 @@ type syscallTrap struct {
 func newSyscallTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *syscallTrap {
 	t := &syscallTrap{
 		classes: classes, disk: disk, syncfs: syncfs, createdAt: time.Now(),
-		opBySyscall: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.OwnCounts{},
+		opBySyscall: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.StoreOpCounter{},
 	}
 	if syncfs != nil {
-		for _, nr := range seccomp.Syncfs {
+		for _, nr := range seccomp.SyncfsCalls {
 			t.opBySyscall[nr] = faultfs.Fsync
 		}
 	}
 	for _, op := range faultfs.Ops {
-		t.counts[op] = new(faultfs.OwnCounts)
+		t.counts[op] = new(faultfs.StoreOpCounter)
 	}
 	add := func(op faultfs.Op, nrs []int) {
 		if slices.Contains(classes, op) || slices.Contains(classes, faultfs.All) {
@@ -53,9 +53,9 @@ func newSyscallTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) s
 			}
 		}
 	}
-	add(faultfs.Fsync, slices.Concat(seccomp.Syncs, seccomp.Syncfs))
-	add(faultfs.Write, seccomp.Writes)
-	add(faultfs.Read, seccomp.Reads)
+	add(faultfs.Fsync, slices.Concat(seccomp.SyncCalls, seccomp.SyncfsCalls))
+	add(faultfs.Write, seccomp.WriteCalls)
+	add(faultfs.Read, seccomp.ReadCalls)
 	add(faultfs.Open, slices.Sorted(maps.Keys(seccomp.Opens)))
 	add(faultfs.Rename, slices.Sorted(maps.Keys(seccomp.Renames)))
 	change := make(chan struct{})
@@ -101,22 +101,22 @@ func (t *syscallTrap) install() error {
 
 // handleCall applies the fault rules to one intercepted call. It does not block.
 func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
-	op := t.opBySyscall[c.NR]
+	op := t.opBySyscall[c.Number]
 	e := t.engine.Load()
-	serves := t.syncfs != nil && slices.Contains(seccomp.Syncfs, c.NR)
-	if !e.Touches(op) && !serves {
+	serves := t.syncfs != nil && slices.Contains(seccomp.SyncfsCalls, c.Number)
+	if !e.HasRulesFor(op) && !serves {
 		l.Continue(c.ID)
 		return
 	}
 	go func() {
 		// Let calls on files outside the node's disk, such as sockets, pipes and logs, continue unaffected.
-		where, err := c.Where()
-		if c.NR != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbeFile(where))) {
+		where, err := c.FilePath()
+		if c.Number != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbeFile(where))) {
 			l.Continue(c.ID)
 			return
 		}
 		d := e.Decide(op, 0, time.Since(t.createdAt))
-		if c.NR == syscall.SYS_SYNC || !isProbeFile(where) {
+		if c.Number == syscall.SYS_SYNC || !isProbeFile(where) {
 			t.counts[op].Begin(faultfs.Call{}, d)
 			defer t.counts[op].End(d, d.Errno)
 		}
@@ -125,17 +125,17 @@ func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 		case d.Hang:
 			t.delayCall(l, c.ID, begin.Add(100*365*24*time.Hour), func(e *faultfs.Engine) bool { return e.Hangs(op) })
 		case d.Delay > 0:
-			t.delayCall(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.Touches(op) })
+			t.delayCall(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.HasRulesFor(op) })
 		}
 		errno := d.Errno
 		switch {
 		case errno == 0 && !serves:
 			l.Continue(c.ID)
 			return
-		case errno == 0 && l.Waits(c.ID):
+		case errno == 0 && l.IsPending(c.ID):
 			errno = t.syncfs(c.TID)
 		}
-		if c.NR == syscall.SYS_SYNC { // sync(2) never returns an error
+		if c.Number == syscall.SYS_SYNC { // sync(2) never returns an error
 			errno = 0
 		}
 		l.Fail(c.ID, errno)
@@ -146,19 +146,19 @@ func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 // process that made the intercepted call is gone.
 func (t *syscallTrap) delayCall(l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool) {
 	const pollInterval = 200 * time.Millisecond // how often to check whether the caller was killed
-	for left := time.Until(end); left > faultfs.Tail; left = time.Until(end) {
+	for left := time.Until(end); left > faultfs.PreciseSleepWindow; left = time.Until(end) {
 		change := *t.rulesChanged.Load()
-		if !stillApplies(t.engine.Load()) || !l.Waits(id) {
+		if !stillApplies(t.engine.Load()) || !l.IsPending(id) {
 			return
 		}
-		timer := time.NewTimer(min(left-faultfs.Tail, pollInterval))
+		timer := time.NewTimer(min(left-faultfs.PreciseSleepWindow, pollInterval))
 		select {
 		case <-timer.C:
 		case <-change:
 			timer.Stop()
 		}
 	}
-	faultfs.Precise(end)
+	faultfs.SleepPreciselyUntil(end)
 }
 
 // SetTrap replaces the fault rules for the system calls that seccomp intercepts. It returns [errors.ErrUnsupported]
@@ -180,7 +180,7 @@ func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error
 	if err != nil {
 		return nil, fmt.Errorf("read the seccomp statistics of %s: %w", n.name, err)
 	}
-	return r.Own, nil
+	return r.TrapStats, nil
 }
 
 // Trapped returns the classes of file operations that seccomp intercepts; see [Config.Trap].

@@ -31,7 +31,7 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	empty := true
 	for _, e := range entries {
 		switch {
-		case strings.HasPrefix(e.Name(), faultfs.Probing), e.Name() == faultfs.Layer:
+		case strings.HasPrefix(e.Name(), faultfs.ProbeFilePrefix), e.Name() == faultfs.ContainerLayerDir:
 		case b.prepareIncomplete:
 			err = errors.Join(err, os.RemoveAll(filepath.Join(n.Data(), e.Name())))
 		default:

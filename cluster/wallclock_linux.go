@@ -23,15 +23,15 @@ func ProbeWallClock(ctx context.Context) error {
 
 // SkewWallClock sets the time of day of the node's processes and commands, including those that start later.
 func (n *Node) SkewWallClock(ctx context.Context, s wallclock.Skew) error {
-	req := &wallclock.Request{Skew: &s, Restore: wallclock.CanRestore()}
+	req := &wallclock.Request{Skew: &s, Restore: wallclock.CanRestoreVDSO()}
 	return n.sendRequest(ctx, "skew the wall clock", request{Verb: verbWallClock, Clock: req})
 }
 
 // ReadWallClock makes each of the node's processes read the time of day, and returns the readings.
 func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
-	req := &wallclock.Request{Read: true, Restore: wallclock.CanRestore()}
+	req := &wallclock.Request{Read: true, Restore: wallclock.CanRestoreVDSO()}
 	r, err := n.sandbox.call(ctx, request{Verb: verbWallClock, Clock: req})
-	return r.Clocks, err
+	return r.ClockReadings, err
 }
 
 // A nodeClock is the init process's handle to the tracer, the helper process that skews the wall clock of the node's
@@ -71,7 +71,7 @@ func (in *initProcess) sendClockRequest(msg request) error {
 		c.skewed = !req.Skew.None()
 	}
 	c.enqueue(req, func(all []wallclock.Reading, err error) {
-		r := response{Seq: msg.Seq, Clocks: all}
+		r := response{Seq: msg.Seq, ClockReadings: all}
 		if err != nil {
 			r.Error = err.Error()
 		}

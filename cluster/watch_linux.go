@@ -35,10 +35,10 @@ func (n *Node) HoldFileOp(
 	release = func(ctx context.Context) int {
 		b.triggers.Delete(int(id))
 		// Ignore the error: if the sandbox has exited, there is no paused call to release.
-		r, _ := b.call(ctx, request{Verb: verbReleaseTrigger, Job: id})
-		return r.Matched
+		r, _ := b.call(ctx, request{Verb: verbReleaseTrigger, JobID: id})
+		return r.MatchedCalls
 	}
-	if err := n.sendRequest(ctx, "watch the files", request{Verb: verbArmTrigger, Job: id, Trigger: &t}); err != nil {
+	if err := n.sendRequest(ctx, "watch the files", request{Verb: verbArmTrigger, JobID: id, Trigger: &t}); err != nil {
 		release(ctx)
 		return nil, err
 	}

@@ -33,17 +33,17 @@ type tapEchoThread struct {
 
 func (r *testSwitch) startTAPEchoThread(tb testing.TB) *tapEchoThread {
 	tb.Helper()
-	tap, err := link.Tap(r.Switch.ns, wireName)
+	tap, err := link.CreateTap(r.Switch.ns, wireName)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	index, err := r.conn.Index(wireName)
 	for _, step := range []func() error{
 		func() error { return err },
-		func() error { return r.conn.Configure(index, r.cfg.MTU, tapQueueLength) },
-		func() error { return r.conn.NoLinkLocal(index) },
-		func() error { return r.steering.AttachWire(r.conn, index) },
-		func() error { return r.conn.Up(index) },
+		func() error { return r.conn.SetMTUAndQueueLength(index, r.cfg.MTU, tapQueueLength) },
+		func() error { return r.conn.DisableLinkLocal(index) },
+		func() error { return r.steering.AttachLinkEmulator(r.conn, index) },
+		func() error { return r.conn.SetUp(index) },
 	} {
 		if err := step(); err != nil {
 			tb.Fatal(err)
@@ -81,8 +81,8 @@ func (e *tapEchoThread) run(fd int) {
 		}
 		const header = 10 // size of the virtio-net header in bytes
 		dst, src := int(b[header])-1, int(b[header+1])-1
-		copy(b[header:], bpf.MAC(dst))
-		copy(b[header+6:], bpf.MAC(src))
+		copy(b[header:], bpf.PortMAC(dst))
+		copy(b[header+6:], bpf.PortMAC(src))
 		unix.Write(fd, b[:n])
 		if e.frames.Add(1)%1024 == 0 && time.Since(rested) > 200*time.Millisecond {
 			time.Sleep(50 * time.Microsecond)
@@ -181,14 +181,14 @@ func (r *testSwitch) dropIncoming(tb testing.TB, i int) {
 		tb.Fatal(err)
 	}
 	defer p.Close() // the device keeps a reference to the program
-	c, err := link.At(r.ns[i])
+	c, err := link.OpenIn(r.ns[i])
 	if err != nil {
 		tb.Fatal(err)
 	}
 	defer c.Close()
 	index, err := c.Index("eth0")
 	if err == nil {
-		err = errors.Join(c.Ingress(index), c.Program(index, p.FD(), "bo_sink"))
+		err = errors.Join(c.AddClsact(index), c.Program(index, p.FD(), "bo_sink"))
 	}
 	if err != nil {
 		tb.Fatal(err)

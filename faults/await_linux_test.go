@@ -30,7 +30,7 @@ func (r reading) isVerified() bool { return r.err == nil && r.Yes }
 // tookEffect reports whether the fault was verified, or was measured as longer than requested. Tests accept the latter
 // for a fault that occurs only once, because more samples cannot correct such a measurement.
 func (r reading) tookEffect() bool {
-	return r.err == nil && (r.Yes || runtest.Overshot(r.dose, r.Values))
+	return r.err == nil && (r.Yes || runtest.MeasuredAtLeastRequested(r.dose, r.Values))
 }
 
 // awaitReading calls m.Measure repeatedly, each time for twice as long, until accept returns true for the reading. The
@@ -76,5 +76,5 @@ func awaitHealed(t *testing.T, m faults.Meter) {
 
 // tookEffect is like [reading.tookEffect] for a [run.FaultMeasured] event.
 func tookEffect(e run.Event, requested plan.Params) bool {
-	return e.Bit == run.BitYes || runtest.Overshot(requested, e.Measured)
+	return e.Bit == run.EffectVerified || runtest.MeasuredAtLeastRequested(requested, e.Measured)
 }

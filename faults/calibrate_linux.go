@@ -57,7 +57,7 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 	defer func() { err = errors.Join(err, shutdown()) }()
 	var rows []fault.Row
 	for _, k := range kinds {
-		provider, _, err := nemesis.Choose(ctx, k.Kind, "", b.Candidates(k.Kind))
+		provider, _, err := nemesis.ChooseProvider(ctx, k.Kind, "", b.Candidates(k.Kind))
 		if u, ok := errors.AsType[*fault.Unsupported](err); ok {
 			rows = append(rows, fault.Row{Kind: k.Kind, Verdict: fault.RowUnavailable, Why: u.Why, Cure: u.Cure})
 			continue
@@ -104,7 +104,7 @@ func calibrateWithLeastSteal(
 		if err := errors.Join(err1, err2); err != nil {
 			return r, err
 		}
-		r.StolenPct = fault.Round1(100 * after.CPU.Sub(before.CPU).Stolen())
+		r.StolenPct = fault.Round1(100 * after.CPU.Sub(before.CPU).StealFraction())
 		if attempt == 0 || r.StolenPct < best.StolenPct {
 			best = r
 		}
@@ -116,11 +116,11 @@ func calibrateWithLeastSteal(
 }
 
 // calibrationSettingsOf returns the calibration settings for a mechanism with the given provider.
-func calibrationSettingsOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.Bench] {
-	if other, ok := k.Trial.Other[provider]; ok {
+func calibrationSettingsOf(k fault.Mechanism[fault.Bench], provider string) fault.Calibration[fault.Bench] {
+	if other, ok := k.Calibration.Other[provider]; ok {
 		return other
 	}
-	return k.Trial
+	return k.Calibration
 }
 
 // maxSamplingTime bounds how long one intensity is measured. If a probability is too small to measure accurately in
@@ -159,7 +159,7 @@ func formatDose(d fault.Dose) string {
 	var out []string
 	for k, v := range d {
 		if at, ok := v.(int64); ok && strings.HasSuffix(k, "_ns") {
-			v = fault.Short(time.Duration(at))
+			v = fault.FormatDuration(time.Duration(at))
 			k = strings.TrimSuffix(k, "_ns")
 		}
 		out = append(out, fmt.Sprintf("%s %v", k, v))
@@ -195,11 +195,11 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 			break
 		}
 		i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
-		provider, _, err := nemesis.Choose(ctx, kind, "", b.Candidates(kind))
+		provider, _, err := nemesis.ChooseProvider(ctx, kind, "", b.Candidates(kind))
 		if err != nil {
 			continue // [Survey] reports why the kind is unavailable
 		}
-		doses := mechanismTable[i].Trial.Doses
+		doses := mechanismTable[i].Calibration.Doses
 		hold := quickMeasureTime
 		if kind == "cpu.quota" { // measuring a CPU quota takes several periods
 			hold *= 2
@@ -223,7 +223,7 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, shutdown
 	if err != nil {
 		return nil, nil, err
 	}
-	journal, err := undo.Create(filepath.Join(dir, "cleanup.json"), undo.Revert)
+	journal, err := undo.CreateJournal(filepath.Join(dir, "cleanup.json"), undo.Revert)
 	if err != nil {
 		return nil, nil, errors.Join(err, os.RemoveAll(dir))
 	}
@@ -242,7 +242,7 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, shutdown
 	b = fault.NewBench(fault.Bed{Cluster: c, Exe: exe}, mechanismTable)
 	b.Idle = true
 	return b, func() error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 		defer cancel()
 		return errors.Join(c.Down(ctx), undoAll())
 	}, nil
@@ -291,7 +291,7 @@ func calibrateOnce(
 	measureCtx, cancel := context.WithTimeout(ctx, hold)
 	reading, answer, err := m.Measure(measureCtx, d)
 	cancel()
-	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 	defer cancel()
 	begun = time.Now()
 	startupWait = b.Ups.Load()

@@ -13,7 +13,7 @@ import (
 func TestCalibrationRowComparesMeasuredWithRequestedValue(t *testing.T) {
 	print := func(kind string) func(*fault.Row, fault.Dose, fault.Dose) {
 		i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
-		return mechanismTable[i].Trial.Print
+		return mechanismTable[i].Calibration.Print
 	}
 	for _, tt := range []struct {
 		kind   string
@@ -68,7 +68,7 @@ func TestCalibrationAccountsForSamplingError(t *testing.T) {
 		if n := sampleSizeFor(p); math.Abs(n-want) > 1 {
 			t.Errorf("share %v: a sample of %v, want %v", p, n, want)
 		}
-		if e := 2 * fault.Sigma(p, int(want)) / p; want > 0 && math.Abs(e-fault.GoalPct/100) > 1e-4 {
+		if e := 2 * fault.ProportionStdErr(p, int(want)) / p; want > 0 && math.Abs(e-fault.GoalPct/100) > 1e-4 {
 			t.Errorf("share %v: chance is %v of it", p, e)
 		}
 	}

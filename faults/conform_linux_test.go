@@ -86,7 +86,7 @@ func startClusterWith(
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	journal, err := undo.Create(filepath.Join(dir, "cleanup.json"), undo.Revert)
+	journal, err := undo.CreateJournal(filepath.Join(dir, "cleanup.json"), undo.Revert)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,11 +213,11 @@ func checkProviderConformance(t *testing.T, prefixes ...string) {
 		{"disk.delay", "fuse", faults.Dose{"op": "read", "add_ns": 5 * ms}, nil, time.Second, noResidue},
 		{"disk.delay", "fuse", faults.Dose{"op": "open", "add_ns": 5 * ms}, nil, time.Second, noResidue},
 		{"disk.delay", "fuse", faults.Dose{"op": "rename", "add_ns": 5 * ms}, nil, time.Second, noResidue},
-		{"process.pause", "freezer2", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.Stopped(node) }},
-		{"process.pause", "sigstop", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.Stopped(node) }},
-		{"process.pause", "freezer1", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.Stopped(node) }},
+		{"process.pause", "freezer2", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.FrozenReason(node) }},
+		{"process.pause", "sigstop", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.FrozenReason(node) }},
+		{"process.pause", "freezer1", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.FrozenReason(node) }},
 		{"gc.pause", "agent", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, noResidue},
-		{"process.kill", "signal", faults.Dose{"restart_ns": 300 * ms}, nil, 600 * time.Millisecond, func() string { return faults.Stopped(node) }},
+		{"process.kill", "signal", faults.Dose{"restart_ns": 300 * ms}, nil, 600 * time.Millisecond, func() string { return faults.FrozenReason(node) }},
 		{"gc.pause", "agent", faults.Dose{"length_ns": 40 * ms, "every_ns": 300 * ms, "dist": "pareto"}, nil, 2500 * time.Millisecond, noResidue},
 		{"gc.storm", "agent", faults.Dose{"heap_bytes": int64(32 << 20), "gogc": int64(10), "alloc_bytes_per_s": int64(32 << 20)}, nil, 2 * time.Second, noResidue},
 		{"lock.hold", "agent", faults.Dose{"add_ns": 10 * ms}, faults.Dose{"add_ns": 25 * ms}, time.Second, noResidue},
@@ -337,7 +337,7 @@ func runFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (problems []st
 	t.Helper()
 	var mu sync.Mutex
 	var events []run.Event
-	cl := clock.At(clock.Raw())
+	cl := clock.NewWithZero(clock.MonotonicNow())
 	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: cl, Seed: 1, Emit: func(e run.Event) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -366,7 +366,7 @@ func runFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (problems []st
 			if e.Fault == f.ID && e.Type == run.FaultMeasured {
 				measured = e
 			}
-			if e.Fault == f.ID && e.Type == run.FaultVerified {
+			if e.Fault == f.ID && e.Type == run.FaultHealVerified {
 				healed = e.Healed
 			}
 		}

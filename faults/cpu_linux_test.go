@@ -34,7 +34,7 @@ func checkCPUProviders(t *testing.T, bench faults.Bench, node *cluster.Node) {
 		if now, err := faults.AllowedCPUs(node); err != nil || now != before {
 			return fmt.Sprintf("the node may run on CPUs %s, %s before (%v)", now, before, err)
 		}
-		return faults.Stopped(node)
+		return faults.FrozenReason(node)
 	}
 	for _, s := range []struct {
 		kind, providers string
@@ -255,7 +255,7 @@ func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 // For each node, a meter must count only the CPU time that was taken on that node's own CPU, even if some fault runs
 // busy loops on another CPU.
 func TestExclusiveMeasuredCPULossIgnoresLoadOnAnotherCPU(t *testing.T) {
-	if faults.Usable() < 2 {
+	if faults.NumUsableCPUs() < 2 {
 		t.Skip("one CPU")
 	}
 	c := startCluster(t, 2)

@@ -43,7 +43,7 @@ func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	query, _ := nameserver.Query(1, name)
+	query, _ := nameserver.EncodeQuery(1, name)
 	if _, err := conn.Write(query); err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +56,8 @@ func answeredYes(r reading) bool { return r.Yes }
 func awaitNoEffect(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 	t.Helper()
 	r := awaitReading(t, m, d, dnsMeasureTime, func(r reading) bool { return r.Yes || strings.Contains(r.Why, why) })
-	if r.Yes || run.CauseOf(r.Values) != run.NotCalled {
-		t.Errorf("verified %t with %v; want %s", r.Yes, r.Values, run.NotCalled)
+	if r.Yes || run.CauseOf(r.Values) != run.CauseNoAffectedCall {
+		t.Errorf("verified %t with %v; want %s", r.Yes, r.Values, run.CauseNoAffectedCall)
 	}
 }
 

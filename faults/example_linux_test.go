@@ -28,19 +28,19 @@ import (
 // from such a declaration.
 var niceKind = plan.Kind{
 	Name: "process.nice", Doc: "have the kernel prefer other programs to a node's",
-	Providers: []string{"setpriority"},
-	Mechanism: "the nice value of each of the node's threads",
-	Probe:     "the nice values that the kernel says they have",
-	Where:     plan.OnNodes, Params: []plan.Param{
-		{Name: "by", Type: plan.Count, Required: true, Min: "1", Max: "19", Worse: plan.Higher, Doc: "levels, of which each costs a tenth of the CPU time that others want, too"},
+	Providers:    []string{"setpriority"},
+	Mechanism:    "the nice value of each of the node's threads",
+	Probe:        "the nice values that the kernel says they have",
+	SelectorForm: plan.OnNodes, Params: []plan.Param{
+		{Name: "by", Type: plan.Count, Required: true, Min: "1", Max: "19", Worse: plan.HigherIsWorse, Doc: "levels, of which each costs a tenth of the CPU time that others want, too"},
 	},
 }
 
 // niceMechanism names the fault's provider, its meter, and the intensities at which `brownout calibrate` measures it.
 var niceMechanism = fault.Mechanism[fault.Bench]{
 	Kind: "process.nice", Meter: newNiceMeter,
-	Sources: []fault.Source[fault.Bench]{fault.By("setpriority", func(b *fault.Bench) faults.Provider { return &niceProvider{b} })},
-	Trial:   fault.Trial[fault.Bench]{Hold: time.Second, Doses: []faults.Dose{{"by": int64(5)}, {"by": int64(19)}}},
+	Providers:   []fault.ProviderSpec[fault.Bench]{fault.NewProviderSpec("setpriority", func(b *fault.Bench) faults.Provider { return &niceProvider{b} })},
+	Calibration: fault.Calibration[fault.Bench]{Hold: time.Second, Doses: []faults.Dose{{"by": int64(5)}, {"by": int64(19)}}},
 }
 
 // A niceProvider injects process.nice.
@@ -137,17 +137,17 @@ func TestExampleOfANewFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	plan.Kinds = append(slices.Clone(savedKinds), niceKind)
 	defer func() { plan.Kinds = savedKinds }()
 	events := map[run.EventType]run.Event{}
-	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.At(clock.Raw()), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
-	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.Table), niceMechanism)), bed.Clock,
+	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.NewWithZero(clock.MonotonicNow()), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
+	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.MechanismTable), niceMechanism)), bed.Clock,
 		bed.Seed, bed.Emit)
 	f := plan.Fault{ID: "f1", Kind: "process.nice", On: "one follower", Start: 900 * time.Millisecond, End: 1300 * time.Millisecond, Params: faults.Dose{"by": int64(10)}}
 	if err := errors.Join(n.Play(t.Context(), []plan.Fault{f}), n.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if e := events[run.FaultMeasured]; e.Bit != run.BitYes {
+	if e := events[run.FaultMeasured]; e.Bit != run.EffectVerified {
 		t.Errorf("did not bite: %s", e.Text)
 	}
-	if e := events[run.FaultVerified]; e.Healed != run.HealedYes {
+	if e := events[run.FaultHealVerified]; e.Healed != run.HealedYes {
 		t.Errorf("was not healed: %s", e.Text)
 	}
 }

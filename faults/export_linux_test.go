@@ -41,48 +41,48 @@ func (b Bench) Applied(l fault.Link) wire.Impairment {
 	return b.Cluster.Switch().Impairment(from, to)
 }
 
-// Emulated returns the impairment that netem applies to a link.
-func (b Bench) Emulated(l fault.Link) wire.Impairment {
+// NetemImpairment returns the impairment that netem applies to a link.
+func (b Bench) NetemImpairment(l fault.Link) wire.Impairment {
 	from, _ := b.Cluster.Index(l.From)
 	to, _ := b.Cluster.Index(l.To)
 	return b.Cluster.Switch().Emulated(from, to)
 }
 
-// ShareMeters maps each kind of fault that affects a fraction of the packets to the constructor of its meter. The
+// PacketMeterConstructors maps each kind of fault that affects a fraction of the packets to the constructor of its meter. The
 // meters work with any provider.
-var ShareMeters = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
-	"net.loss": net.MeterLoss, "net.duplicate": net.MeterDuplicate, "net.reorder": net.MeterReorder,
-	"net.corrupt": net.MeterCorrupt,
+var PacketMeterConstructors = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
+	"net.loss": net.NewLossMeter, "net.duplicate": net.NewDuplicationMeter, "net.reorder": net.NewReorderMeter,
+	"net.corrupt": net.NewCorruptionMeter,
 }
 
-// MeterBy creates a meter with one of the constructors in [ShareMeters].
-func (b Bench) MeterBy(
+// NewMeterWith creates a meter with one of the constructors in [PacketMeterConstructors].
+func (b Bench) NewMeterWith(
 	m func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error), s fault.Site, d fault.Dose,
 ) (fault.Meter, error) {
-	return m(net.At(b.Bench), s, d)
+	return m(net.BenchOf(b.Bench), s, d)
 }
 
 var (
-	Stopped     = cpu.Stopped
-	AllowedCPUs = cpu.AllowedCPUs
-	Usable      = cpu.Usable
+	FrozenReason  = cpu.FrozenReason
+	AllowedCPUs   = cpu.AllowedCPUs
+	NumUsableCPUs = cpu.NumUsableCPUs
 )
 
 // Watch records the nodes' CPU usage until ctx ends, for CPU quotas that are a percentage of that usage.
-func (b Bench) Watch(ctx context.Context) { cpu.At(b.Bench).WatchDemand(ctx) }
+func (b Bench) Watch(ctx context.Context) { cpu.BenchOf(b.Bench).RecordUsage(ctx) }
 
-// KeepHungry reads a large file in a node's cgroup until the test ends, which creates demand for page cache.
-func (b Bench) KeepHungry(ctx context.Context, cleanup func(func()), n *cluster.Node) {
-	cleanup(memory.KeepHungry(ctx, memory.At(b.Bench), n))
+// StartPageCacheLoad reads a large file in a node's cgroup until the test ends, which creates demand for page cache.
+func (b Bench) StartPageCacheLoad(ctx context.Context, cleanup func(func()), n *cluster.Node) {
+	cleanup(memory.StartPageCacheLoad(ctx, memory.BenchOf(b.Bench), n))
 }
 
-// KeepGrowing makes a node allocate memory continuously until the test ends.
-func (b Bench) KeepGrowing(ctx context.Context, cleanup func(func()), n *cluster.Node) {
-	cleanup(memory.KeepGrowing(ctx, memory.At(b.Bench), n))
+// StartAllocationLoad makes a node allocate memory continuously until the test ends.
+func (b Bench) StartAllocationLoad(ctx context.Context, cleanup func(func()), n *cluster.Node) {
+	cleanup(memory.StartAllocationLoad(ctx, memory.BenchOf(b.Bench), n))
 }
 
 // DeviceOf returns the block device that holds a node's data.
 func DeviceOf(n *cluster.Node) (uint64, error) { return disk.DeviceOf(n) }
 
-// Table is the table of all faults, which a test can copy and extend.
-var Table = mechanismTable
+// MechanismTable is the table of all faults, which a test can copy and extend.
+var MechanismTable = mechanismTable

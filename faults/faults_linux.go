@@ -41,7 +41,7 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	bed.Emit = serializeCalls(bed.Emit)
 	b := fault.NewBench(bed, mechanismTable).WithFixes(fix.All)
 	b.Played = true
-	if err := net.At(b).ApplyProfile(ctx); err != nil {
+	if err := net.BenchOf(b).ApplyNetworkSettings(ctx); err != nil {
 		return nil, fmt.Errorf("apply the baseline network profile: %w", err)
 	}
 	watch, err := verifyResources(ctx, b)
@@ -51,10 +51,10 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	env := struct {
 		*fault.Bench
 		*trigger.Triggers
-		disk.Reach
-	}{b, trigger.New(bed.Cluster), disk.Reach{Bench: b}}
-	n := nemesis.New(ctx, env, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch)
-	bed.Cluster.SetRestartHooks(cluster.RestartHooks{Faulted: n.Faulted, Restarted: b.HasStarted})
+		disk.ReachChecker
+	}{b, trigger.New(bed.Cluster), disk.ReachChecker{Bench: b}}
+	n := nemesis.New(ctx, env, bed.Clock, bed.Seed, bed.Emit, cpu.BenchOf(b).RecordUsage, watch)
+	bed.Cluster.SetRestartHooks(cluster.RestartHooks{Faulted: n.Faulted, Restarted: b.RunStartHooks})
 	return n, nil
 }
 
@@ -69,12 +69,12 @@ func BlockFor(fs []plan.Fault) string { return fault.DisksFor(mechanismTable, fs
 
 // Needs returns the disk setup that the nodes must start with to support these faults; see [cluster.Config].
 func Needs(fs []plan.Fault) cluster.Disk {
-	return disksFor(fs, !errors.Is(faultfs.Probe(), errors.ErrUnsupported))
+	return disksFor(fs, !errors.Is(faultfs.CheckSupport(), errors.ErrUnsupported))
 }
 
 func disksFor(fs []plan.Fault, hasSlowFS bool) cluster.Disk {
 	d := fault.DisksFor(mechanismTable, fs, hasSlowFS)
-	d.Keep = disk.KeepFor(fs)
+	d.Keep = disk.JournalSettingsFor(fs)
 	if slices.ContainsFunc(fs, func(f plan.Fault) bool { return f.When.OnFile() }) {
 		d = d.Watched()
 	}
@@ -92,7 +92,9 @@ func NeedsOnPlain(fs []plan.Fault) cluster.Disk {
 
 // DiskCost measures and describes the latency overhead of disk fault injection on this host. It returns "" if the nodes
 // use plain disks.
-func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) { return disk.DiskCost(ctx, c) }
+func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
+	return disk.MeasureOverhead(ctx, c)
+}
 
 // The functions below are the entry points of helper processes, for which brownout re-executes itself with a hidden
 // subcommand.
@@ -101,7 +103,7 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) { return 
 func SpinMain(args []string) int { return cpu.SpinMain(args) }
 
 // TenantMain is the main function of "brownout _tenant", which generates CPU, memory, disk or network load.
-func TenantMain(args []string) int { return tenant.TenantMain(args) }
+func TenantMain(args []string) int { return tenant.LoadProcessMain(args) }
 
 // FileProbeMain is the main function of "brownout _fileprobe", which times operations on a disk.
 func FileProbeMain(args []string) int { return disk.FileProbeMain(args) }

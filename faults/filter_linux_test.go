@@ -33,7 +33,7 @@ func (f filteredFault) inject(t *testing.T, bench faults.Bench, site faults.Site
 	t.Helper()
 	p := bench.Source(f.kind, f.provider)
 	needs.Supported(t, p.Probe(t.Context()))
-	if m, ok := meter.(fault.Firing); ok {
+	if m, ok := meter.(fault.PreInjectionHook); ok {
 		m.Fires()
 	}
 	inj, err := p.Inject(t.Context(), site, f.dose)
@@ -151,7 +151,7 @@ func TestFaultWhoseFilterMatchesTooLittleOrTooMuchTrafficIsNotVerified(t *testin
 			m := newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.dose)
 			defer f.inject(t, bench, site, nil)()
 			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
-				return r.Yes || run.CauseOf(r.Values) == run.NotCalled
+				return r.Yes || run.CauseOf(r.Values) == run.CauseNoAffectedCall
 			})
 			if r.Yes || !strings.Contains(r.Why, f.whyNotVerified) {
 				t.Errorf("verified %t: %s; want %q", r.Yes, r.Why, f.whyNotVerified)

@@ -76,7 +76,7 @@ func checkHalfIntensityIsNotVerified(t *testing.T, families ...string) {
 					startPingLoad(t, c, "n1")
 				}
 				if tt.kind == "memory.pressure" {
-					bench.KeepHungry(t.Context(), t.Cleanup, n1)
+					bench.StartPageCacheLoad(t.Context(), t.Cleanup, n1)
 				}
 				site := faults.Site{Nodes: []string{"n1"}}
 				if tt.kind == "codec.switch" { // only the leader encodes commands, so inject the fault on all nodes

@@ -19,7 +19,7 @@ func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 	n, _ := c.Node("n1")
 	site, nowhere := faults.Site{Nodes: []string{"n1"}}, faults.Site{Nodes: []string{"n9"}}
 	residue := func() string {
-		if l, err := n.Group().MemoryLimit(); err != nil || l != cgroup.NoLimit {
+		if l, err := n.Group().MemoryLimit(); err != nil || l != cgroup.NoMemoryLimit {
 			return fmt.Sprintf("a limit of %d (%v)", l, err)
 		}
 		if m, err := n.Group().Memory(); err != nil || m.UnderOOM {
@@ -46,7 +46,7 @@ func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 					s.dose = faults.Dose{"length_ns": 2000 * ms, "every_ns": 5000 * ms}
 					s.hold = 4 * time.Second
 				}
-				bench.KeepGrowing(t.Context(), t.Cleanup, n)
+				bench.StartAllocationLoad(t.Context(), t.Cleanup, n)
 			}
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: supportedProvider(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.dose,
@@ -65,7 +65,7 @@ func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 			!strings.Contains(err.Error(), "or more") {
 			t.Errorf("a limit that would kill: %v", err)
 		}
-		bench.KeepHungry(t.Context(), t.Cleanup, n)
+		bench.StartPageCacheLoad(t.Context(), t.Cleanup, n)
 		minLimit := (m.Usage - m.File) + 12<<20
 		faultstest.Conform(t, faultstest.Subject{
 			Provider: p, Site: site, Nowhere: nowhere, Hold: 2 * time.Second, Residue: residue,
@@ -88,7 +88,7 @@ func TestSingleMemoryStallIsMeasured(t *testing.T) {
 	if _, version, err := n.Group().Dir("memory"); err == nil && version == 2 {
 		dose = faults.Dose{"length_ns": 2000 * ms}
 	}
-	bench.KeepGrowing(t.Context(), t.Cleanup, n)
+	bench.StartAllocationLoad(t.Context(), t.Cleanup, n)
 	if r, _ := measureOneShotFault(t, bench, "memory.stall", p, site, dose); r.Values["n"] != 1 {
 		t.Errorf("Measure = %v; want one stall", r.Values)
 	}

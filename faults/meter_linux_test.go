@@ -166,7 +166,7 @@ func TestInterruptedPauseResumesTheNode(t *testing.T) {
 			t.Errorf("after a pause by %s: %v", provider, err)
 		}
 		cancel()
-		if s := faults.Stopped(n); s != "" {
+		if s := faults.FrozenReason(n); s != "" {
 			t.Error(provider, s)
 		}
 	}

@@ -28,7 +28,7 @@ func TestPacketLossAndCorruptionAreNotVerifiedWithAWrongRateOrEffect(t *testing.
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dose := faults.Dose{"percent": tt.percent}
-			m, err := bench.MeterBy(faults.ShareMeters[tt.kind], site, dose)
+			m, err := bench.NewMeterWith(faults.PacketMeterConstructors[tt.kind], site, dose)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -56,7 +56,7 @@ func TestNetemFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 				Dose:    s.dose, Changed: s.changed, Hold: s.hold,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 				Residue: func() string {
-					if imp := bench.Emulated(link); imp != (wire.Impairment{}) {
+					if imp := bench.NetemImpairment(link); imp != (wire.Impairment{}) {
 						return fmt.Sprintf("%+v", imp)
 					}
 					return ""
@@ -114,7 +114,7 @@ func TestNetemCoexistsWithPartitionButNotWithLinkEmulator(t *testing.T) {
 		{Loss: 0.1, Duplicate: 0.1},
 		{LossEvery: 3},
 		{LossFirst: 3},
-		{Trace: wire.MakeTrace([]time.Duration{time.Millisecond})},
+		{Trace: wire.EncodeTrace([]time.Duration{time.Millisecond})},
 		{Delay: time.Millisecond, Reorder: 0.1, RateBitsPerSec: 1e6},
 	} {
 		if err := s.Emulate(ctx, 0, 1, bad); !errors.Is(err, errors.ErrUnsupported) {

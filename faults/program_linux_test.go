@@ -97,7 +97,7 @@ func TestVeryShortDowntimeIsVerified(t *testing.T) {
 	for _, kind := range []string{"process.term", "process.kill"} {
 		r, answer := measureOneShotFault(t, bench, kind, bench.Source(kind, "signal"),
 			faults.Site{Nodes: []string{"n1"}}, faults.Dose{"restart_ns": 5 * ms})
-		if !answer.Yes && !runtest.Overshot(nil, r.Values) {
+		if !answer.Yes && !runtest.MeasuredAtLeastRequested(nil, r.Values) {
 			t.Errorf("%s: %v, %s", kind, r.Values, answer.Why)
 		}
 	}

@@ -60,12 +60,12 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 	for _, n := range b.Cluster.Boxes() {
 		if n.Running() { // skip a job that has completed
 			sequential = append(sequential,
-				check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
+				check(n, slices.Concat(cpu.BenchOf(b).Resources(n), memory.BenchOf(b).Resources(n))...)...)
 			sequential = append(sequential, check(n, process.Resources(n)...)...)
-			groups = append(groups, check(n, disk.At(b).Resources(n)...))
+			groups = append(groups, check(n, disk.BenchOf(b).Resources(n)...))
 		}
 	}
-	for _, r := range net.At(b).Resources() {
+	for _, r := range net.BenchOf(b).Resources() {
 		groups = append(groups, check(nil, r))
 	}
 	verify := func(checks []*resourceCheck) {
@@ -91,7 +91,7 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 	verified := map[string]int{}
 	for _, c := range all {
 		c.emit(b)
-		if c.event.Bit == run.BitYes {
+		if c.event.Bit == run.EffectVerified {
 			verified[c.Name]++
 		}
 	}
@@ -116,13 +116,13 @@ func (c *resourceCheck) verify(ctx context.Context) {
 	for range maxResourceAttempts {
 		r, answer, err := c.measure(ctx)
 		c.event.Measured = r.Values
-		c.event.Bit = run.BitNo
+		c.event.Bit = run.EffectAbsent
 		c.event.Text = answer.Why
 		if err != nil {
-			c.event.Bit = run.BitUnmeasured
+			c.event.Bit = run.EffectUnmeasured
 			c.event.Text = err.Error()
 		} else if answer.Yes {
-			c.event.Bit = run.BitYes
+			c.event.Bit = run.EffectVerified
 			return
 		}
 	}
@@ -131,7 +131,7 @@ func (c *resourceCheck) verify(ctx context.Context) {
 func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fault.Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, resourceAttemptTimeout)
 	defer cancel()
-	if c.meter, err = c.Meter(); err != nil {
+	if c.meter, err = c.NewMeter(); err != nil {
 		return r, answer, err
 	}
 	defer c.meter.Close()
@@ -140,7 +140,7 @@ func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fa
 	}
 	for range maxResourceMeasurements {
 		r, answer, err = c.meter.Measure(ctx, c.Dose)
-		if _, unsure := errors.AsType[*fault.UnsureError](err); !unsure {
+		if _, unsure := errors.AsType[*fault.InconclusiveError](err); !unsure {
 			break
 		}
 	}
@@ -150,7 +150,7 @@ func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fa
 // recheck revokes the verdict on a resource that the kernel no longer enforces.
 func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 	m, ok := c.meter.(fault.UndoDetector)
-	if !ok || c.event.Bit != run.BitYes {
+	if !ok || c.event.Bit != run.EffectVerified {
 		return
 	}
 	why := m.Undone(ctx, c.Dose)
@@ -159,7 +159,7 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 		c.failedRechecks = 0
 	}
 	if c.failedRechecks == maxFailedRechecks {
-		c.event.Bit = run.BitNo
+		c.event.Bit = run.EffectAbsent
 		c.event.Text = why + "; before that: " + c.event.Text
 		c.emit(b)
 	}
@@ -167,7 +167,7 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 
 func (c *resourceCheck) emit(b *fault.Bench) {
 	b.Emit(c.event)
-	if c.event.Bit != run.BitYes {
+	if c.event.Bit != run.EffectVerified {
 		emitResourceNote(b, "%s not verified on %s: %s", c.Name, strings.Join(c.event.Nodes, ", "), c.event.Text)
 	}
 }

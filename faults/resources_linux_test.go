@@ -65,7 +65,7 @@ func TestNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
 	}
 	select {
 	case e := <-verdicts:
-		if e.Kind != "cpu" || e.Bit != run.BitNo {
+		if e.Kind != "cpu" || e.Bit != run.EffectAbsent {
 			t.Errorf("after the CPU limit was removed: %+v", e)
 		}
 	case <-time.After(time.Minute):

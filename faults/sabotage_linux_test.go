@@ -47,7 +47,7 @@ func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
 			site := faults.Site{Nodes: []string{"n1"}}
-			if tt.kind == "cpu.pin" && faults.Usable() < 2 {
+			if tt.kind == "cpu.pin" && faults.NumUsableCPUs() < 2 {
 				t.Skip("one CPU")
 			}
 			checkNotVerified(t, bench, tt.kind, site, tt.dose, 700*time.Millisecond, tt.want)

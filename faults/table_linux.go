@@ -24,8 +24,8 @@ import (
 // mechanismTable holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to the
 // table of its family. The commands doctor and calibrate, and the nemesis, iterate over mechanismTable.
 var mechanismTable = sortByKind(slices.Concat(
-	net.Faults, disk.Faults, cpu.Faults, memory.Faults, process.Faults, clock.Faults, server.Faults, neighbour.Faults,
-	dns.Faults,
+	net.Mechanisms, disk.Mechanisms, cpu.Mechanisms, memory.Mechanisms, process.Mechanisms, clock.Mechanisms, server.Mechanisms, neighbour.Mechanisms,
+	dns.Mechanisms,
 ))
 
 func sortByKind(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Bench] {
@@ -44,7 +44,7 @@ func Survey(ctx context.Context) []fault.Row {
 	for _, m := range mechanismTable {
 		row := fault.Row{Kind: m.Kind, Verdict: fault.RowUnavailable}
 		if clusterErr == nil {
-			row = nemesis.Survey(ctx, m.Kind, fault.CandidatesOf(m, nil))
+			row = nemesis.SurveyProviders(ctx, m.Kind, fault.CandidatesOf(m, nil))
 		} else if u, ok := errors.AsType[*fault.Unsupported](clusterErr); ok {
 			// no fault is available if this host cannot run nodes
 			row.Why = u.What + ": " + u.Why
@@ -65,6 +65,6 @@ func Supported(ctx context.Context, kind, provider string) bool {
 	if i < 0 {
 		return false
 	}
-	_, _, err := nemesis.Choose(ctx, kind, provider, fault.CandidatesOf(mechanismTable[i], nil))
+	_, _, err := nemesis.ChooseProvider(ctx, kind, provider, fault.CandidatesOf(mechanismTable[i], nil))
 	return err == nil
 }

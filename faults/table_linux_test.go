@@ -12,7 +12,7 @@ import (
 func TestImplementedFaultProvidersMatchTheDeclaredProviderNames(t *testing.T) {
 	for _, r := range mechanismTable {
 		var names []string
-		for _, s := range r.Sources {
+		for _, s := range r.Providers {
 			names = append(names, s.Name)
 		}
 		if want := plan.Providers[r.Kind]; !slices.Equal(names, want) {
@@ -25,7 +25,7 @@ func TestEveryKindOfFaultHasAnImplementation(t *testing.T) {
 	var rows, kinds []string
 	for _, r := range mechanismTable {
 		rows = append(rows, r.Kind)
-		if len(r.Sources) == 0 || r.Meter == nil || r.Trial.Doses == nil {
+		if len(r.Providers) == 0 || r.Meter == nil || r.Calibration.Doses == nil {
 			t.Errorf("%s: no provider, no meter or no grid", r.Kind)
 		}
 	}
@@ -41,7 +41,7 @@ func TestEveryKindOfFaultHasAnImplementation(t *testing.T) {
 // default intensities.
 func TestEveryFaultProviderHasCalibrationSettings(t *testing.T) {
 	for _, m := range mechanismTable {
-		for _, s := range m.Sources {
+		for _, s := range m.Providers {
 			trial := calibrationSettingsOf(m, s.Name)
 			if len(trial.Doses) == 0 || trial.Hold <= 0 {
 				t.Errorf("%s by %s is calibrated at %v, held for %v", m.Kind, s.Name, trial.Doses, trial.Hold)

@@ -72,7 +72,7 @@ func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
 	n, err := faults.NewNemesis(t.Context(),
-		faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(run.Event) {}})
+		faults.Bed{Cluster: c, Clock: clock.NewWithZero(clock.MonotonicNow()), Emit: func(run.Event) {}})
 	if err != nil {
 		t.Fatal(err)
 	}

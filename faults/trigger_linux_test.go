@@ -119,7 +119,7 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 		defer mu.Unlock()
 		events[e.Fault+" "+string(e.Type)] = e
 	}
-	runClock := clock.At(clock.Raw())
+	runClock := clock.NewWithZero(clock.MonotonicNow())
 	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: runClock, Emit: emit})
 	if err != nil {
 		t.Fatal(err)
@@ -194,7 +194,7 @@ func TestTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
 	if log := n.LogTail(2); !strings.Contains(log, "open /data/"+file+": no space left") {
 		t.Errorf("the trigger held the create of %s, and the program logged %q", file, log)
 	}
-	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "were unaffected") {
+	if e := events["f1 fault.measured"]; e.Bit != run.EffectVerified || !strings.Contains(e.Text, "were unaffected") {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 }
@@ -212,7 +212,7 @@ func TestDiskDamageFaultChangesOnlyTheSelectedFile(t *testing.T) {
 		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
 	})
 	e := events["f1 fault.measured"]
-	if !tookEffect(e, nil) || (e.Bit == run.BitYes && !strings.Contains(e.Text, "1 bit of 1/log flipped")) {
+	if !tookEffect(e, nil) || (e.Bit == run.EffectVerified && !strings.Contains(e.Text, "1 bit of 1/log flipped")) {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 	log, _ := os.ReadFile(filepath.Join(n.Dir(), "data/1/log"))

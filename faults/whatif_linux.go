@@ -13,5 +13,5 @@ func PlayWhatIf(ctx context.Context, n *Nemesis, w *plan.WhatIf) error {
 	if w == nil {
 		return nil
 	}
-	return trials.Play(ctx, n, w)
+	return trials.RunTimeSlices(ctx, n, w)
 }

@@ -63,7 +63,7 @@ func codecByName(name string) (*codec, error) {
 // codecOf returns the codec that an entry was encoded with.
 func codecOf(entry []byte) (*codec, error) {
 	if len(entry) == 0 {
-		return nil, binfmt.ErrShort
+		return nil, binfmt.ErrTruncated
 	}
 	if i := slices.IndexFunc(codecs[:], func(c codec) bool { return c.id == entry[0] }); i >= 0 {
 		return &codecs[i], nil

@@ -32,14 +32,14 @@ func authCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	case string(args[1]) != "default":
 		w.Fail(replyNoSuchUser)
 	default:
-		w.Word("OK")
+		w.SimpleString("OK")
 	}
 }
 
 // helloCommand answers HELLO [version [AUTH user password] [SETNAME name]] and switches the connection to that version
 // of the protocol.
 func helloCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
-	resp3 := w.Version3
+	resp3 := w.UseRESP3
 	name := []byte(nil)
 	if len(args) > 1 {
 		switch n, ok := resp.ParseInt(args[1]); {
@@ -73,14 +73,14 @@ func helloCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 			return
 		}
 	}
-	w.Version3 = resp3
+	w.UseRESP3 = resp3
 	f.withIdentity(cl, func(me *clientIdentity) {
 		me.resp3 = resp3
 		if name != nil {
 			me.name = string(name)
 		}
 	})
-	w.Pairs(7)
+	w.Map(7)
 	for _, s := range []string{"server", "kvserver", "version", redisVersion, "proto"} {
 		w.Bulk(s)
 	}
@@ -95,13 +95,13 @@ func helloCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 
 // resetCommand answers RESET, which returns the connection to its initial state.
 func resetCommand(f *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
-	w.Version3 = false
+	w.UseRESP3 = false
 	cl.allowStaleReads = false
 	f.withIdentity(cl, func(me *clientIdentity) {
 		me.name = ""
 		me.resp3 = false
 	})
-	w.Word("RESET")
+	w.SimpleString("RESET")
 }
 
 // withIdentity calls change with the connection's identity while holding f.mu.
@@ -138,7 +138,7 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 			return
 		}
 		f.withIdentity(cl, func(me *clientIdentity) { me.name = string(rest[0]) })
-		w.Word("OK")
+		w.SimpleString("OK")
 	case equalsAnyFold(sub, "setinfo") && len(rest) == 2:
 		f.clientSetInfo(w, cl, rest[0], rest[1])
 	case equalsAnyFold(sub, "info") && len(rest) == 0:
@@ -147,7 +147,7 @@ func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 		w.Text(f.describeClients())
 	case equalsAnyFold(sub, "no-evict", "no-touch") && onOff, equalsAnyFold(sub, "reply") && len(rest) == 1 &&
 		equalsAnyFold(rest[0], "on"):
-		w.Word("OK")
+		w.SimpleString("OK")
 	case equalsAnyFold(sub, "no-evict", "no-touch") && len(rest) == 1:
 		w.Fail("ERR syntax error")
 	case equalsAnyFold(sub, "tracking") && len(rest) > 0:
@@ -170,7 +170,7 @@ func handleClientTracking(w *resp.Writer, options [][]byte) {
 		slices.ContainsFunc(options[1:], func(o []byte) bool { return equalsAnyFold(o, "optin") })
 	switch {
 	case equalsAnyFold(options[0], "off"), equalsAnyFold(options[0], "on") && optin:
-		w.Word("OK")
+		w.SimpleString("OK")
 	case equalsAnyFold(options[0], "on"):
 		w.Fail("ERR CLIENT TRACKING is not supported but with OPTIN: clients are not told when a value changes")
 	default:
@@ -194,7 +194,7 @@ func (f *frontEnd) clientSetInfo(w *resp.Writer, cl *client, what, value []byte)
 				me.libVersion = string(value)
 			}
 		})
-		w.Word("OK")
+		w.SimpleString("OK")
 	}
 }
 
@@ -224,7 +224,7 @@ func (f *frontEnd) describeClients(clients ...*client) string {
 }
 
 func quitCommand(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
-	w.Word("OK")
+	w.SimpleString("OK")
 	cl.quit = true
 }
 
@@ -233,14 +233,14 @@ func quitCommand(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 func staleReadsCommand(allow bool) func(*frontEnd, *resp.Writer, *client, [][]byte) {
 	return func(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 		cl.allowStaleReads = allow
-		w.Word("OK")
+		w.SimpleString("OK")
 	}
 }
 
 func pingCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	switch len(args) {
 	case 1:
-		w.Word("PONG")
+		w.SimpleString("PONG")
 	case 2:
 		w.Bytes(args[1])
 	default:
@@ -257,6 +257,6 @@ func selectCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	case n != 0:
 		w.Fail("ERR DB index is out of range")
 	default:
-		w.Word("OK")
+		w.SimpleString("OK")
 	}
 }

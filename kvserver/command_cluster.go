@@ -77,7 +77,7 @@ func (f *frontEnd) clusterShards(w *resp.Writer) {
 	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
-		w.Pairs(2)
+		w.Map(2)
 		w.Bulk("slots")
 		w.Array(2)
 		w.Number(int64(first))
@@ -90,7 +90,7 @@ func (f *frontEnd) clusterShards(w *resp.Writer) {
 			if j == lead {
 				role = "master"
 			}
-			w.Pairs(7)
+			w.Map(7)
 			for _, s := range []string{"id", redisNodeID(p.ID), "port"} {
 				w.Bulk(s)
 			}

@@ -67,7 +67,7 @@ func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 				return !slices.ContainsFunc(rest, func(want []byte) bool { return equalsAnyFold(want, name) })
 			})
 		}
-		w.Pairs(len(names))
+		w.Map(len(names))
 		for _, name := range names {
 			w.Bulk(name)
 			f.table[name].writeDocs(w)
@@ -92,10 +92,10 @@ func (s *commandSpec) writeInfo(w *resp.Writer) {
 		w.Set(0)
 	case s.kind.isRead():
 		w.Set(1)
-		w.Word("readonly")
+		w.SimpleString("readonly")
 	default:
 		w.Set(1)
-		w.Word("write")
+		w.SimpleString("write")
 	}
 	w.Number(first)
 	w.Number(last)
@@ -107,7 +107,7 @@ func (s *commandSpec) writeInfo(w *resp.Writer) {
 
 // writeDocs writes the command's entry of COMMAND DOCS.
 func (s *commandSpec) writeDocs(w *resp.Writer) {
-	w.Pairs(4)
+	w.Map(4)
 	for _, word := range []string{"summary", s.summary, "since", "1.0.0", "group", s.group, "arguments"} {
 		w.Bulk(word)
 	}
@@ -116,7 +116,7 @@ func (s *commandSpec) writeDocs(w *resp.Writer) {
 		return
 	}
 	w.Array(1)
-	w.Pairs(2)
+	w.Map(2)
 	for _, word := range []string{"name", s.usage, "type", "string"} {
 		w.Bulk(word)
 	}
@@ -179,7 +179,7 @@ func configCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 			}
 		}
 	}
-	w.Pairs(len(pairs) / 2)
+	w.Map(len(pairs) / 2)
 	for _, s := range pairs {
 		w.Bulk(s)
 	}

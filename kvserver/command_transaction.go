@@ -37,4 +37,4 @@ func (cl *client) trackTransaction(s parsedCommand) parsedCommand {
 }
 
 // okCommand replies OK. It handles MULTI, and DISCARD in a transaction.
-func okCommand(_ *frontEnd, w *resp.Writer, _ *client, _ [][]byte) { w.Word("OK") }
+func okCommand(_ *frontEnd, w *resp.Writer, _ *client, _ [][]byte) { w.SimpleString("OK") }

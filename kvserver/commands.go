@@ -177,9 +177,9 @@ func writeSetNXReply(w *resp.Writer, r *result) {
 
 func writeTypeReply(w *resp.Writer, r *result) {
 	if r.number == 0 {
-		w.Word("none")
+		w.SimpleString("none")
 	} else {
-		w.Word("string")
+		w.SimpleString("string")
 	}
 }
 

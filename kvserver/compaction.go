@@ -11,7 +11,7 @@ func (g *group) limitLogSize(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-g.store.logs.Grown:
+		case <-g.store.logs.SizeCheckCh:
 		}
 		if err := g.compactIfTooLarge(ctx); err != nil && ctx.Err() == nil {
 			g.log.Warn("compact log", "error", err) // compaction is tried again when the log next grows
@@ -33,7 +33,7 @@ func (g *group) compactIfTooLarge(ctx context.Context) error {
 		}
 	}
 	first, err := g.store.logs.FirstIndex()
-	if to := min(index, g.store.logs.IndexWithin(limit)); err == nil && first != 0 && first <= to {
+	if to := min(index, g.store.logs.CompactionIndex(limit)); err == nil && first != 0 && first <= to {
 		return g.store.logs.DeleteRange(first, to)
 	}
 	return err

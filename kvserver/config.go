@@ -234,8 +234,8 @@ func (c Config) check() error {
 		bad("lock: %q is not one of %s", c.Lock, strings.Join(lockModes, ", "))
 	case c.Lock != lockModeSharded && c.LockShards != 0:
 		bad("lock_shards: lock is %s, and only %s has shards", c.Lock, lockModeSharded)
-	case c.Lock == lockModeSharded && (c.LockShards < 1 || c.LockShards > keyspace.Parts):
-		bad("lock_shards: %d is not in 1..%d", c.LockShards, keyspace.Parts)
+	case c.Lock == lockModeSharded && (c.LockShards < 1 || c.LockShards > keyspace.NumPartitions):
+		bad("lock_shards: %d is not in 1..%d", c.LockShards, keyspace.NumPartitions)
 	}
 	if _, err := codecByName(c.Codec); err != nil {
 		bad("codec: %w", err)

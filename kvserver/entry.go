@@ -31,7 +31,7 @@ const binaryCodecID = 1
 // These are size limits in bytes. They must be the same on every node, because the results of commands depend on them.
 const (
 	maxKeyBytes       = 64 << 10
-	maxValueBytes     = resp.MaxValue
+	maxValueBytes     = resp.MaxValueBytes
 	maxSessionIDBytes = 256
 )
 
@@ -136,7 +136,7 @@ func (x *commandExtras) appendTo(b []byte) []byte {
 func skipExtras(r *binfmt.Reader) {
 	n := r.Uvarint()
 	if n > uint64(len(r.Rest)) {
-		r.Short = true
+		r.Truncated = true
 		return
 	}
 	for range 2*n + 1 {
@@ -148,7 +148,7 @@ func decodeCommands(b []byte, ops []op) ([]op, error) {
 	r := binfmt.Reader{Rest: b}
 	count := r.Uvarint()
 	if count > uint64(len(r.Rest)) { // a command takes at least two bytes
-		return nil, binfmt.ErrShort
+		return nil, binfmt.ErrTruncated
 	}
 	flat := make([][]byte, 0, 2*count)
 	for range count {
@@ -163,9 +163,9 @@ func decodeCommands(b []byte, ops []op) ([]op, error) {
 		}
 		nargs := r.Uvarint()
 		if nargs > uint64(len(r.Rest)) {
-			return nil, binfmt.ErrShort
+			return nil, binfmt.ErrTruncated
 		}
-		if !r.Short && !o.kind.acceptsArgCount(int(nargs)) {
+		if !r.Truncated && !o.kind.acceptsArgCount(int(nargs)) {
 			return nil, fmt.Errorf("command kind %d with %d arguments is unknown", o.kind, nargs)
 		}
 		first := len(flat)
@@ -176,8 +176,8 @@ func decodeCommands(b []byte, ops []op) ([]op, error) {
 		ops = append(ops, o)
 	}
 	switch {
-	case r.Short:
-		return nil, binfmt.ErrShort
+	case r.Truncated:
+		return nil, binfmt.ErrTruncated
 	case len(r.Rest) > 0:
 		return nil, fmt.Errorf("entry has %d trailing bytes", len(r.Rest))
 	}

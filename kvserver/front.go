@@ -91,7 +91,7 @@ func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
 // These constants limit one connection's unanswered writes: the number of batches, and their total size in bytes.
 const (
 	maxPendingBatches = 64
-	maxPendingBytes   = 2 * resp.MaxRequest
+	maxPendingBytes   = 2 * resp.MaxRequestBytes
 )
 
 // maxBatchCommands is the largest number of pipelined commands that are executed together.
@@ -389,7 +389,7 @@ func (f *frontEnd) writeReplies(cl *client, r *commandBatch) {
 func (f *frontEnd) writeResult(w *resp.Writer, r *result) {
 	switch r.code {
 	case resOK:
-		w.Word("OK")
+		w.SimpleString("OK")
 	case resNil:
 		w.Null()
 	case resInt:

@@ -70,7 +70,7 @@ func newFSM(c Config) *fsm {
 	if seed := maphash.MakeSeed(); c.Lock == lockModeLockFree {
 		f.keys = keyspace.NewTrie(seed)
 	} else {
-		f.keys = keyspace.NewPartedMap(seed)
+		f.keys = keyspace.NewPartitionedMap(seed)
 	}
 	return f
 }
@@ -288,7 +288,7 @@ func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 
 // A stateView is an immutable view of the state at one instant. It must be released.
 type stateView struct {
-	keys         keyspace.Frozen
+	keys         keyspace.Snapshot
 	sessions     []session
 	appliedIndex uint64
 	release      func()

@@ -147,7 +147,7 @@ func (g *group) startRaft() error {
 	if g.raft, err = raft.NewRaft(conf, g.fsm, g.store.logs, g.store.stable, g.store.snaps, g.trans); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
-	g.store.stable.Retry.Store(true)
+	g.store.stable.RetryTermWrites.Store(true)
 	g.trans.Attach(g.raft)
 	g.reads.raft = g.raft
 	running.Store(g.raft)

@@ -162,7 +162,7 @@ func (m *lockTimings) record(t *criticalSection, held time.Duration) {
 }
 
 // A lockSet is a set of the locks of the lock mode "sharded", with one bit for each lock.
-type lockSet [keyspace.Parts / 64]uint64
+type lockSet [keyspace.NumPartitions / 64]uint64
 
 // add adds the lock that protects the given partition of the keyspace; locks is the number of locks.
 func (s *lockSet) add(partition uint8, locks int) {

@@ -86,7 +86,7 @@ func markdownLimitsTable() string {
 	for _, l := range []struct {
 		what     string
 		maxBytes int
-	}{{"key", maxKeyBytes}, {"value", maxValueBytes}, {"command, with all its arguments", resp.MaxRequest}} {
+	}{{"key", maxKeyBytes}, {"value", maxValueBytes}, {"command, with all its arguments", resp.MaxRequestBytes}} {
 		size := fmt.Sprintf("%d KiB", l.maxBytes>>10)
 		if l.maxBytes >= 1<<20 {
 			size = fmt.Sprintf("%d MiB", l.maxBytes>>20)

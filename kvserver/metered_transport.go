@@ -52,7 +52,7 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 		return err
 	}
 	t.rtt.record(time.Since(sent))
-	if transport.BeginsLease(resp) && resp.Term == req.Term {
+	if transport.CanStartLease(resp) && resp.Term == req.Term {
 		t.onAccepted(id, req.Term, sent)
 	}
 	return nil
@@ -61,7 +61,7 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 // transportConfig returns the settings of the connections to peers.
 func (c Config) transportConfig() transport.Config {
 	t := transport.Config{
-		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat), AcceptStale: c.Bug == bugStaleTermAccepted,
+		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat), AcceptStaleTerm: c.Bug == bugStaleTermAccepted,
 		RPCTimeout: time.Duration(c.RPCTimeout), PeerTimeout: time.Duration(c.PeerTimeout),
 	}
 	for _, p := range c.Peers {

@@ -202,7 +202,7 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 		l := k.nodes[0].srv.groups[0].trans.peerTransport.(*transport.Group)
 		// Each of the two peers has two connections in each direction. The node may also have two to itself, of which
 		// startElection needs one.
-		if n := l.Conns(); n > 2*2*2+2 {
+		if n := l.NumConns(); n > 2*2*2+2 {
 			t.Errorf("%d connections, want at most 10", n)
 		}
 	})

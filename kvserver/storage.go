@@ -36,7 +36,7 @@ func openStorage(
 			UnsyncedSnapshots: c.Bug == bugUnsyncedSnapshotDir,
 		}
 		if c.Bug == bugAckBeforeFsync {
-			o.SyncEvery = ackBeforeFsyncSyncInterval
+			o.SyncInterval = ackBeforeFsyncSyncInterval
 		}
 		disk, snaps, err := logstore.Open(o, log)
 		if err != nil {

@@ -95,7 +95,7 @@ func targetActionsSpec(t *Target) *spec {
 }
 
 // actionLength returns the planned duration of an action: f.For, or the default if f.For is 0.
-func (f Fix) actionLength() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
+func (f Fix) actionLength() time.Duration { return cmp.Or(f.For, plan.DefaultActionDuration) }
 
 // resolveActions converts the timeline's actions to their plan form, and adds their repetitions. The times in the
 // result count from the start of the run.
@@ -166,7 +166,7 @@ func (s *Scenario) validateActions() (out []problem) {
 	for i := range s.Timeline.Actions {
 		a, path := &s.Timeline.Actions[i], fmt.Sprintf("timeline.actions[%d]", i)
 		found := checkTimeRange("at", a.At, maxRunDuration)
-		if k, ok := plan.ActionNamed(a.Kind); ok {
+		if k, ok := plan.LookupActionKind(a.Kind); ok {
 			found = slices.Concat(found, checkTimeRange("for", a.For, maxRunDuration), s.validateFixParams(a, k))
 		} else {
 			hint := nearest.Hint(a.Kind, kindNames(plan.ActionKinds))
@@ -199,14 +199,14 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 		})
 	}
 	t := &s.Target
-	on := cmp.Or(f.On, k.On)
+	on := cmp.Or(f.On, k.DefaultSelector)
 	groups := t.selectableGroups(on)
 	if len(groups) == 0 { // the selector names a node that does not exist yet
 		groups = t.selectableGroups(selector.All)
 	}
 	for _, g := range groups {
 		groupTarget := t.toPlan().Of(g)
-		def, known := target.Named(groupTarget.Kind)
+		def, known := target.LookupKind(groupTarget.Kind)
 		switch {
 		case !known || out != nil:
 		case g.Job:
@@ -220,8 +220,8 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 			supported := slices.Concat(def.Actions, []string{plan.NodeRestart, plan.Exec})
 			reject("", fmt.Sprintf("%s has %s; or map it to a command: target.actions: {%s: COMMAND}", def.Name,
 				strings.Join(supported, ", "), k.Name), "the target %s has no %s", def.Name, k.Name)
-		case t.Actions[k.Name] == nil && def.Refuses != nil:
-			if msg, hint := def.Refuses(k.Name, def.WithDefaults(groupTarget.Config), groupTarget.Nodes); msg != "" {
+		case t.Actions[k.Name] == nil && def.WhyUnsupported != nil:
+			if msg, hint := def.WhyUnsupported(k.Name, def.WithDefaults(groupTarget.Config), groupTarget.Nodes); msg != "" {
 				reject("", hint, "%s", msg)
 			}
 		}
@@ -259,7 +259,7 @@ func (s *Scenario) validateMembership(f *Fix, on string) []problem {
 		case o.Kind == plan.MemberRemove:
 			members -= from.Least(members)
 			maybeRemoved = maybeRemoved || slices.ContainsFunc(from.Words, func(w selector.Word) bool {
-				return w.Text == on || w.Kind == selector.Role || w.Kind == selector.Drawn
+				return w.Text == on || w.Kind == selector.Role || w.Kind == selector.Random
 			})
 		}
 	}
@@ -308,9 +308,9 @@ func (s *Scenario) validateMembership(f *Fix, on string) []problem {
 		case !maybeRemoved:
 			return reject("on", "omit it for a new node, or "+hint, "%s is already a member", on)
 		}
-		def, _ := target.Named(s.Target.Kind)
-		if rejoins := added[f] == "" || s.Timeline.Repeat != nil; rejoins && def.NoRejoin != "" {
-			return reject("", "add a new node once: member.add: {}", "%s", def.NoRejoin)
+		def, _ := target.LookupKind(s.Target.Kind)
+		if rejoins := added[f] == "" || s.Timeline.Repeat != nil; rejoins && def.NoRejoinReason != "" {
+			return reject("", "add a new node once: member.add: {}", "%s", def.NoRejoinReason)
 		}
 	}
 	return nil
@@ -318,12 +318,12 @@ func (s *Scenario) validateMembership(f *Fix, on string) []problem {
 
 // validateCommands checks an action's commands and their placeholders. c may be nil.
 func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []problem) {
-	places := program.Planned(s.Target.toPlan())
+	places := program.PlannedNodeInfos(s.Target.toPlan())
 	if c == nil || len(places) == 0 {
 		return nil
 	}
 	for _, name := range s.addedNodeNames() {
-		places = append(places, program.Place{Name: name, Group: places[0].Group})
+		places = append(places, program.NodeInfo{Name: name, Group: places[0].Group})
 	}
 	if c.Verify == nil && (kind == plan.MemberRemove || strings.HasPrefix(kind, "store.")) {
 		out = append(out, problem{
@@ -335,7 +335,7 @@ func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []proble
 		out = append(out, problem{msg: "node_command and env need a target of kind exec or compose"})
 	}
 	for _, text := range slices.Concat(c.Run, c.Verify, c.Node, slices.Sorted(maps.Values(c.Env))) {
-		if _, err := program.Expand(program.About(text, places[0].Name), 0, places); err != nil {
+		if _, err := program.Expand(program.BindNodePlaceholders(text, places[0].Name), 0, places); err != nil {
 			out = append(out, problemAt("", err, clusterFieldPaths...))
 		}
 	}

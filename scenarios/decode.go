@@ -198,7 +198,7 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		}
 	default:
 		hint := ""
-		if n.Kind == yamldoc.Mapping && s.scalar != nil && n.Flow {
+		if n.Kind == yamldoc.Mapping && s.scalar != nil && n.FlowStyle {
 			hint = "quote text that starts with {"
 		} else if n.Kind == yamldoc.Mapping && s.scalar != nil && len(n.Keys) == 1 {
 			hint = "quote text that contains a colon"
@@ -252,7 +252,7 @@ func (l *scalarSpec) parse(text string) error {
 	err := l.set(text)
 	if e, ok := errors.AsType[*quantity.UnitError](err); ok {
 		typical, _ := quantity.ParseDuration(l.example)
-		e.Near(typical)
+		e.AdjustChoicesForTypical(typical)
 	}
 	return err
 }
@@ -277,7 +277,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 		f := s.findField(e.Key)
 		if f == nil {
 			// Detect a value that YAML has split at an unquoted comma, as in {on: n1,n2}.
-			if i > 0 && n.Flow && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar {
+			if i > 0 && n.FlowStyle && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar {
 				if prev := n.Keys[i-1]; !isSplitNumber(prev, e) {
 					d.addError(joinPath(path, e.Key), e.At, len([]rune(e.Key)),
 						fmt.Sprintf("an unquoted comma ends the value before %q", e.Key),
@@ -307,7 +307,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 		}
 		// Rejoin a number that YAML has split at a comma, as in {rate: 1,000/s}. An error about the value "1" would be
 		// misleading.
-		if n.Flow && i+1 < len(n.Keys) && isSplitNumber(e, n.Keys[i+1]) {
+		if n.FlowStyle && i+1 < len(n.Keys) && isSplitNumber(e, n.Keys[i+1]) {
 			whole := *e.Value
 			whole.Text += "," + n.Keys[i+1].Key
 			whole.Raw, e.Value = whole.Text, &whole

@@ -22,13 +22,13 @@ const (
 func (s Scenario) withDefaults() Scenario {
 	s.Network = s.Network.WithProfile()
 	s = s.withRegionsExpanded()
-	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
+	s.Target.Kind = cmp.Or(s.Target.Kind, target.DefaultKind)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withNodeCountFromGroups().withInferredSlots()
 	s.Timeline = s.Timeline.withDefaultDowntimes()
 	s = s.withHTTPDefaults()
 	w := &s.Workload
-	workloadKind, _ := catalog.Named(w.Kind) // validation reports an unknown kind
+	workloadKind, _ := catalog.ByName(w.Kind) // validation reports an unknown kind
 	w.Keys.Count = cmp.Or(w.Keys.Count, workloadKind.Keys, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
 	w.Value = cmp.Or(w.Value, 256)
@@ -41,7 +41,7 @@ func (s Scenario) withDefaults() Scenario {
 		w.Kind = "" // A plan omits the default workload kind, for compatibility with older plans.
 	}
 	if len(w.Mix) == 0 {
-		k, _ := target.Named(s.Target.clientProtocol())
+		k, _ := target.LookupKind(s.Target.clientProtocol())
 		w.Mix = workloadKind.DefaultMix(k.Operations)
 	}
 	if w.Load.OfMax == 0 && !w.Load.Closed {

@@ -38,7 +38,7 @@ func (doc *document) parseAndExpand() (*document, Errors) {
 	if err := doc.parseText(); err != nil {
 		return nil, Errors{doc.yamlError(err)}
 	}
-	doc.root.EachNode(func(n *yamldoc.Node) { doc.treeDiffersFromText = doc.treeDiffersFromText || n.Aliased })
+	doc.root.EachNode(func(n *yamldoc.Node) { doc.treeDiffersFromText = doc.treeDiffersFromText || n.UsesAnchor })
 	doc.hadSecrets = doc.findSecrets().Len() > 0
 	if e := doc.root.Entry("extends"); e != nil {
 		if doc.analysisOnly {
@@ -92,7 +92,7 @@ func (doc *document) mergeParent(root *yamldoc.Node, chain []string) *Error {
 	if n := len(doc.parents); n > 0 {
 		p.lineOffset = doc.parents[n-1].lineOffset + len(doc.parents[n-1].lines())
 	}
-	p.root.EachNode(func(n *yamldoc.Node) { n.Shift(p.lineOffset) })
+	p.root.EachNode(func(n *yamldoc.Node) { n.ShiftLines(p.lineOffset) })
 	doc.parents = append(doc.parents, p)
 	if err := doc.mergeParent(p.root, append(chain, name)); err != nil {
 		return err
@@ -210,7 +210,7 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 		return key == "description" && child.Entry("name") != nil
 	case "target": // If the child changes the target's kind, it inherits only the fields nodes and disk.
 		kind := value(child, "kind")
-		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
+		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.DefaultKind)
 	case "workload.load":
 		return (key == "closed" && value(child, "rate") != "") ||
 			(key == "rate" && slices.Contains(boolSpellings[0], value(child, "closed")))
@@ -262,7 +262,7 @@ func (doc *document) rebasePaths() {
 // rebaseCommand applies rebase to the file paths in n, which is either the whole command or one word of it.
 func rebaseCommand(n, command *yamldoc.Node, dir string, rebase func(string) string) {
 	if n == command {
-		words, err := program.Split(n.Text)
+		words, err := program.SplitCommand(n.Text)
 		if err != nil {
 			return // the decoder reports the error
 		}

@@ -24,7 +24,7 @@ const placeholderFaultLength = time.Hour
 //
 // Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instantaneous.
 func ParseFault(kind string, args []string, nodes, shards int, cache bool) (plan.Fault, error) {
-	t := plan.Target{Kind: target.Default, Nodes: nodes, Config: map[string]string{"shards": strconv.Itoa(shards)}}
+	t := plan.Target{Kind: target.DefaultKind, Nodes: nodes, Config: map[string]string{"shards": strconv.Itoa(shards)}}
 	if cache {
 		t.Downstream = map[string]string{}
 	}
@@ -35,7 +35,7 @@ func ParseFault(kind string, args []string, nodes, shards int, cache bool) (plan
 // groups and the faults that it supports.
 func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error) {
 	kind = strings.ToLower(kind)
-	if _, ok := plan.KindNamed(kind); !ok {
+	if _, ok := plan.LookupKind(kind); !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
 		if hint := nearest.Hint(kind, faultKindNames()); hint != "" {
 			err = fmt.Errorf("%w — %s", err, hint)
@@ -132,7 +132,7 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 // requiresForField reports whether a scenario file would require a "for" field for a fault with this kind and these
 // arguments.
 func requiresForField(kind string, args []string) bool {
-	k, ok := plan.KindNamed(kind)
+	k, ok := plan.LookupKind(kind)
 	if !ok || !k.Instant {
 		return true
 	}
@@ -184,7 +184,7 @@ var (
 // "length=20ms".
 func toArgSyntax(kind, msg string) string {
 	known := []string{"on", "from", "to", "split", "plane", "for", "every", "follow", "provider"}
-	if k, ok := plan.KindNamed(kind); ok {
+	if k, ok := plan.LookupKind(kind); ok {
 		for _, p := range k.Params {
 			known = append(known, p.Name)
 		}

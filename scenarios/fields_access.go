@@ -54,7 +54,7 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 		out = append(out, problem{path: "target." + field, msg: msg, hint: hint, dependsOn: []string{"target"}})
 	}
 	// A user's program may support any login and TLS, even as a proxy in front of a built-in target.
-	unsupported := k.Logins == nil && t.replicaPrograms() == nil &&
+	unsupported := k.AuthForms == nil && t.replicaPrograms() == nil &&
 		!slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Program != nil })
 	sql := plan.ProtocolOf(t.clientProtocol()).SQL
 	if !sql && t.clientProtocol() != "amqp" && t.Program != nil && t.Program.Database != "" {
@@ -72,7 +72,7 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 		// A user name without a password is valid, because an SQL server may trust the client or its certificate.
 	case a.Token+a.Password == "":
 		reject("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
-	case k.Logins != nil && !slices.Contains(k.Logins, loginMethod(a)):
+	case k.AuthForms != nil && !slices.Contains(k.AuthForms, loginMethod(a)):
 		reject("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginMethod(a)), "write user and password")
 	}
 	switch c := t.TLS; {
@@ -83,7 +83,7 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 		reject("tls", "ca, cert and key are paths, not PEM text", "write the text to a file, and name that")
 	case (c.Cert == "") != (c.Key == ""):
 		reject("tls", "a client certificate needs both cert and key", "add the other, or remove it")
-	case k.Logins != nil && (c.CA == "" || c.Cert == ""):
+	case k.AuthForms != nil && (c.CA == "" || c.Cert == ""):
 		reject("tls", "the nodes of "+k.Name+" need a certificate",
 			"write ca, cert and key; nodes and clients share them")
 	}
@@ -94,9 +94,9 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 func loginMethod(a *plan.Auth) string {
 	switch {
 	case a.Token != "":
-		return kind.Token
+		return kind.AuthToken
 	case a.User != "":
-		return kind.UserPassword
+		return kind.AuthUserPassword
 	}
-	return kind.Password
+	return kind.AuthPassword
 }

@@ -193,7 +193,7 @@ func (s *Scenario) validateCompose() (out []problem) {
 	if t.Kind != compose.Kind.Name {
 		return []problem{{path: "target", msg: "file, images, profiles and services are for kind: compose"}}
 	}
-	places := program.Planned(t.toPlan())
+	places := program.PlannedNodeInfos(t.toPlan())
 	check := func(path string, ready, leader plan.Question) {
 		probes := &plan.Program{Command: []string{"unused"}, Port: 1, Ready: ready, Leader: leader}
 		out = append(out, mistakesToProblems(path, program.Check(probes, 0, places))...)

@@ -50,7 +50,7 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 		f.Params = plan.Params{}
 	}
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
-	switch k.Where {
+	switch k.SelectorForm {
 	case plan.OnNodes:
 		add("on", true, selectorSpec(
 			"nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
@@ -59,7 +59,7 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 	default:
 		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
-		if k.Where == plan.Cut {
+		if k.SelectorForm == plan.OnPartition {
 			add("split", false, selectorSpec(
 				"groups of nodes that cannot reach each other; a node in no group reaches all",
 				"n1 | n2,n3", &f.Split, " | "))
@@ -256,18 +256,18 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		sp.scalar.pattern = countPattern + "|" + ratePattern
 	case p.Type == plan.Selector || p.Type == plan.CPUs || p.Type == plan.Ports:
 		sp.scalar.separators = []string{","}
-	case p.Type.Recorded():
+	case p.Type.IsTrace():
 		sp.scalar.separators = []string{", "}
 	}
 	// YAML reads a value without a unit as a number, so the schema must accept numbers for these types.
 	sp.scalar.isNumber = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)
 	sp.scalar.minValue = 0
 	sp.scalar.maxValue = 1 << 53
-	if p.Never {
+	if p.AllowsNever {
 		sp.scalar.pattern += "|^" + plan.RestartNever + "$"
 	}
 	sp.scalar.set = func(t string) error {
-		if p.Never && strings.EqualFold(t, plan.RestartNever) {
+		if p.AllowsNever && strings.EqualFold(t, plan.RestartNever) {
 			(*params)[p.Name] = plan.RestartNever
 			return nil
 		}
@@ -300,7 +300,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			if n > 1 && n <= 16 && slices.Contains(cpuParams, joinPath(k.Name, p.Name)) {
 				e.Choices = append(e.Choices, e.Number+" cores")
 			}
-			e.Keep(func(c string) bool {
+			e.KeepValidChoices(func(c string) bool {
 				v, err := parseParam(p, sp.scalar.normalize(c))
 				return err == nil && checkBounds(p, v) == nil
 			})
@@ -309,7 +309,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			return err
 		}
 		(*params)[p.Key()] = v
-		if p.Type.Recorded() {
+		if p.Type.IsTrace() {
 			// The bounds of a trace are checked by readDelayTrace or readBandwidthTrace, once sibling fields such as
 			// unit have been decoded.
 			return nil

@@ -100,7 +100,7 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 		if r, ok := groupTarget.Resources[plan.AllNodes]; ok {
 			addResources(&t.Resources, g.Name, r)
 		}
-		if k, ok := target.Named(cmp.Or(g.Kind, t.Kind, target.Default)); ok {
+		if k, ok := target.LookupKind(cmp.Or(g.Kind, t.Kind, target.DefaultKind)); ok {
 			for name, value := range g.Config {
 				if s, ok := k.Setting(name); ok {
 					canonical, _ := s.Canonical(value) // validation reports an invalid value later

@@ -112,7 +112,7 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 		reject("", "the trace already sets the rate over time", remedy{"no profile"})
 	case k.Instant:
 		reject("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})
-	case !p.OnOff() && !k.Scales():
+	case !p.OnOff() && !k.HasScalableParam():
 		reject("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name),
 			remedy{"profile: {flap: 2s}"})
 	}

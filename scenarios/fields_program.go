@@ -71,7 +71,7 @@ func tmpfsSizeSpec(doc string, set func(int64)) *spec {
 func guaranteesSpec(p func() *plan.Program) *spec {
 	return &spec{
 		doc: "exec: guarantees that the program claims; a violation reports whether it breaks one",
-		fields: settingFields(program.Declarable, func(name, value string) {
+		fields: settingFields(program.GuaranteeSettings, func(name, value string) {
 			if p().Guarantees == nil {
 				p().Guarantees = map[string]string{}
 			}
@@ -84,7 +84,7 @@ func guaranteesSpec(p func() *plan.Program) *spec {
 func commandSpec(doc, example string, dest func() *[]string) *spec {
 	sp := stringListSpec(doc, example, dest)
 	sp.scalar = &scalarSpec{example: example, set: func(t string) (err error) {
-		*dest(), err = program.Split(t)
+		*dest(), err = program.SplitCommand(t)
 		return err
 	}}
 	return sp
@@ -94,7 +94,7 @@ func commandSpec(doc, example string, dest func() *[]string) *spec {
 func scriptSpec(doc, example string, dest func() *[]string) *spec {
 	sp := commandSpec(doc+"; as a string it may use shell syntax", example, dest)
 	sp.scalar.set = func(t string) (err error) {
-		*dest(), err = program.Script(t)
+		*dest(), err = program.ScriptArgv(t)
 		return err
 	}
 	return sp

@@ -77,7 +77,7 @@ func (s *Scenario) validateNeverRestartFaults() (out []problem) {
 			})
 		}
 		serves := slices.ContainsFunc(s.Target.selectableGroups(f.On), func(g plan.Group) bool { return g.Serves })
-		_, named := selector.Number(f.On)
+		_, named := selector.NodeNumber(f.On)
 		later := slices.IndexFunc(s.Timeline.Faults, func(o Fault) bool { return named && o.On == f.On && o.At > f.At })
 		switch {
 		case f.On == selector.All || (serves && s.Target.Nodes == 1):

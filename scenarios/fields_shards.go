@@ -19,7 +19,7 @@ import (
 func shardsSpec(v *plan.Slots) *spec {
 	sp := intSpec("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
 		"from redis-cli --cluster create in a command). Only selectors and metrics of a shard need it", "3",
-		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.CreatedSlots(n) })
+		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.DefaultSlotRanges(n) })
 	sp.maxItems = slots.MaxShards
 	sp.beforeDecode = func(*yamldoc.Node) { *v = nil }
 	sp.itemSpec = func(int) *spec {
@@ -55,7 +55,7 @@ func (t Target) withInferredSlots() Target {
 			}
 		}
 	}
-	t.Slots = redis.SlotsIn(strings.Join(words, " "), t.Nodes)
+	t.Slots = redis.PredictSlotRanges(strings.Join(words, " "), t.Nodes)
 	return t
 }
 

@@ -54,16 +54,16 @@ func targetSpec(t *Target) *spec {
 	sp.fields = append(sp.fields, composeFields(t)...)
 	sp.beforeDecode = func(n *yamldoc.Node) {
 		sp.afterDecode = func() (string, error) { return t.readGroups(n) }
-		name := target.Default
+		name := target.DefaultKind
 		if e := n.Entry("kind"); e != nil {
 			name = strings.ToLower(e.Value.Text)
 		}
-		if k, ok := target.Named(name); ok {
+		if k, ok := target.LookupKind(name); ok {
 			rejectProgramFields(sp, n, k.Name)
 			config.doc = "settings of " + k.Name
 			config.fields = settingFields(k.Settings, store)
-			if k.Cache != nil {
-				downstream.fields = settingFields(k.Cache, storeCache)
+			if k.CacheSettings != nil {
+				downstream.fields = settingFields(k.CacheSettings, storeCache)
 			}
 		}
 	}
@@ -72,13 +72,13 @@ func targetSpec(t *Target) *spec {
 
 // targetKindSpec returns a spec that decodes the name of a target kind, such as etcd, and rejects unknown names.
 func targetKindSpec(v *string) *spec {
-	sp := withLowerCasing(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
+	sp := withLowerCasing(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.DefaultKind, v))
 	sp.scalar.set = func(t string) error { *v = t; return validateTargetKind(t) }
 	return sp
 }
 
 func validateTargetKind(kind string) error {
-	if _, ok := target.Named(kind); ok {
+	if _, ok := target.LookupKind(kind); ok {
 		return nil
 	}
 	return newUnknownWordProblem(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),

@@ -39,7 +39,7 @@ func loadToolFields(w *Workload) []field {
 		},
 		fields: []field{
 			{"regex", false, &spec{
-				doc: "regular expression with named groups: " + strings.Join(tool.Measurements(), ", "),
+				doc: "regular expression with named groups: " + strings.Join(tool.MeasurementNames(), ", "),
 				scalar: &scalarSpec{
 					example: `'took (?P<latency_ms>[0-9.]+) ms'`,
 					set:     func(v string) error { t().Output.Regex = v; return nil },
@@ -109,12 +109,12 @@ func (s *Scenario) checksWithDefaults() []plan.Check {
 // placeholders. onNode is true if the command runs on a node, and false if it runs in the clients' network namespace.
 func (s *Scenario) validateCommandPlaceholders(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
 	self := -1
-	places := program.Planned(s.Target.toPlan())
+	places := program.PlannedNodeInfos(s.Target.toPlan())
 	if onNode && len(places) > 0 {
 		self = 0
 	}
 	expand := func(path, text string) {
-		if _, err := program.Expand(tool.Values{}.Expand(text), self, places); err != nil {
+		if _, err := program.Expand(tool.PlaceholderValues{}.Expand(text), self, places); err != nil {
 			p := problemAt(path, err, clusterFieldPaths...)
 			p.hint = "load tools and checks also have {leader}, {port} and {duration}"
 			out = append(out, p)

@@ -15,7 +15,7 @@ import (
 )
 
 // maxTraceBytes is the maximum size of a trace file. It is large enough for the maximum number of delays,
-// [plan.MostDurations], even if each row has many columns.
+// [plan.MaxTraceEntries], even if each row has many columns.
 const maxTraceBytes = 16 << 20
 
 // readDelayTrace replaces the value of the fault's parameter p with an explicit list of delays, if the value is @FILE
@@ -43,10 +43,10 @@ func (f *Fault) readDelayTrace(p plan.Param) error {
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
 		return &hintedError{e.Error(), e.Hint}
 	}
-	if len(t.Delays) > plan.MostDurations {
+	if len(t.Delays) > plan.MaxTraceEntries {
 		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
-			name, t.Lines[plan.MostDurations], len(t.Delays), plan.MostDurations)
-		return &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MostDurations]-1)}
+			name, t.Lines[plan.MaxTraceEntries], len(t.Delays), plan.MaxTraceEntries)
+		return &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MaxTraceEntries]-1)}
 	}
 	words := make([]string, len(t.Delays))
 	for i, d := range t.Delays {
@@ -92,7 +92,7 @@ func readTraceFile(name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(file, maxTraceBytes+1))
 	if err == nil && len(data) > maxTraceBytes {
 		msg := fmt.Sprintf("%s is larger than %s", name, quantity.Size(maxTraceBytes))
-		return nil, &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MostDurations)}
+		return nil, &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MaxTraceEntries)}
 	}
 	return data, err
 }

@@ -28,7 +28,7 @@ func TestDelayTraceFileIsParsedIntoAListOfDurations(t *testing.T) {
 			"d.csv:3: the longest delay of the trace: 1m30s is more",
 		},
 		{"0.05ms\n", "trace: '@d.csv'", nil, "d.csv:1: the longest delay of the trace: 50us is less than 100us"},
-		{"rtt\n" + strings.Repeat("5ms\n", plan.MostDurations+1), "trace: '@d.csv'", nil, "head -n 10001"},
+		{"rtt\n" + strings.Repeat("5ms\n", plan.MaxTraceEntries+1), "trace: '@d.csv'", nil, "head -n 10001"},
 		{"", "add: 5ms, unit: ms", nil, "unit has no effect without trace"},
 	} {
 		dir := t.TempDir()
@@ -53,7 +53,7 @@ func TestDelayTraceFileIsParsedIntoAListOfDurations(t *testing.T) {
 }
 
 func TestLongListOfDelaysIsPrintedAsCountAndRange(t *testing.T) {
-	got := quantity.Field("trace", strings.Repeat("5ms, ", 999)+"80ms")
+	got := quantity.FormatParameter("trace", strings.Repeat("5ms, ", 999)+"80ms")
 	if want := "trace of 1000 delays from 5ms to 80ms"; got != want {
 		t.Errorf("%.100q, want %q", got, want)
 	}

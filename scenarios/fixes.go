@@ -62,11 +62,11 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	}
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
-	case k.Changes != plan.NoFault:
+	case k.Effect != plan.ChangesNoFault:
 		add("fault", true, withLowerCasing(textSpec("id of the fault to change: f1 is the first in the file",
 			"f1", &f.Fault)))
-	case k.On != "":
-		add("on", false, selectorSpec("node selector (default "+k.On+")", k.On, &f.On))
+	case k.DefaultSelector != "":
+		add("on", false, selectorSpec("node selector (default "+k.DefaultSelector+")", k.DefaultSelector, &f.On))
 	case k.Name == plan.MemberAdd:
 		add("on", false, selectorSpec("name of a removed node (default: a new node with the next number)", "n4", &f.On))
 	}
@@ -116,7 +116,7 @@ func (s *Scenario) validateFixes() (out []problem) {
 
 // validateFix validates one entry of timeline.fixes. The paths of the returned problems are relative to that entry.
 func (s *Scenario) validateFix(f *Fix) (out []problem) {
-	k, ok := plan.FixNamed(f.Kind)
+	k, ok := plan.LookupFixKind(f.Kind)
 	if !ok {
 		return []problem{{msg: fmt.Sprintf("unknown fix %q", f.Kind), hint: nearest.Hint(f.Kind, fixKindNames())}}
 	}
@@ -124,7 +124,7 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	t := s.Timeline
 	first, _ := t.entriesTimeRange()
 	hasEntries := len(t.entries()) > 0
-	_, action := plan.ActionNamed(f.Kind)
+	_, action := plan.LookupActionKind(f.Kind)
 	timing := problem{path: "at", dependsOn: timelineEntryPaths}
 	switch end := t.Faulty() + t.Recovery; {
 	case hasEntries && f.At <= first, !hasEntries && !action:
@@ -141,7 +141,7 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 		timing.hint = "apply it earlier, or increase timeline.recovery"
 		out = append(out, timing)
 	}
-	if k.Changes != plan.NoFault {
+	if k.Effect != plan.ChangesNoFault {
 		out = append(out, s.validateChangedFault(f, k)...)
 	}
 	return append(out, s.validateFixParams(f, k)...)
@@ -153,7 +153,7 @@ func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
 	reject := func(name, hint, format string, a ...any) {
 		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint})
 	}
-	if on := cmp.Or(f.On, k.On); on != "" && k.Name != plan.MemberAdd {
+	if on := cmp.Or(f.On, k.DefaultSelector); on != "" && k.Name != plan.MemberAdd {
 		if err := selector.Parse(on).Check(s.selectorCluster()); err != nil {
 			return []problem{problemAt(joinPath(k.Name, "on"), err, clusterFieldPaths...)}
 		}
@@ -178,7 +178,7 @@ func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
 	if k.AnyOf != nil && !slices.ContainsFunc(k.AnyOf, has) {
 		reject("", "set at least one of them", "%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", "))
 	}
-	if _, action := plan.ActionNamed(k.Name); action {
+	if _, action := plan.LookupActionKind(k.Name); action {
 		out = append(out, s.validateAction(f, k)...)
 	}
 	if l := s.Workload.Load; k.Name == "load.thin" && l.Closed && int(f.Params.Float("to")/100*float64(l.Clients)) < 1 {
@@ -197,7 +197,7 @@ func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []proble
 			dependsOn: []string{"target"},
 		})
 	}
-	if (f.Params.Has("gogc") || f.Params.Has("memory_bytes")) && !k.Serves("/collector") {
+	if (f.Params.Has("gogc") || f.Params.Has("memory_bytes")) && !k.ServesAdminPath("/collector") {
 		reject("", "use config, or env for a target of kind exec", "the target %s has no gogc or memory", k.Name)
 	}
 	if c := f.Commands; c != nil && (c.Node != nil || c.Env != nil) && groupTarget.Program == nil {
@@ -208,7 +208,7 @@ func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []proble
 		return out
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Config)) {
-		if k.Fixed == nil || slices.Contains(k.Fixed, name) {
+		if k.FixedSettings == nil || slices.Contains(k.FixedSettings, name) {
 			reject(joinPath("config", name), "", "%s cannot change during a run", name)
 		}
 	}
@@ -250,14 +250,14 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 		return reject("fault", s.faultListHint(), "there is no fault %q in this timeline", f.Fault)
 	case !fault.isActiveAt(f.At):
 		return reject("fault", s.faultTimesHint(), "%s is not active at %s", f.Fault, quantity.Duration(f.At))
-	case k.Changes != plan.LimitFault:
+	case k.Effect != plan.RaisesFaultLimit:
 		return nil
 	}
-	limit, ok := plan.LimitOf(fault.Kind)
+	limit, ok := plan.LimitParamOf(fault.Kind)
 	switch {
 	case !ok:
 		return reject("fault", "", "%s %s has no limit to raise; these faults do: %s",
-			f.Fault, fault.Kind, strings.Join(plan.Limits(), ", "))
+			f.Fault, fault.Kind, strings.Join(plan.LimitFaultKinds(), ", "))
 	case fault.Params.Has("trace"):
 		return reject("fault", "", "%s replays a trace, so its limit is not constant", f.Fault)
 	case fault.Profile != nil:
@@ -311,22 +311,22 @@ func (s *Scenario) faultTimesHint() string {
 // resolveFix converts a fix to its plan form. The time in the result counts from the start of the run. A new limit is
 // stored under the same key, and in the same unit, as the fault parameter that it replaces.
 func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
-	k, _ := plan.FixNamed(f.Kind) // validation has checked the kind
-	on := keysToShards(cmp.Or(f.On, k.On, s.addedNodeNames()[f]), s.Target.toPlan().ShardSlots())
+	k, _ := plan.LookupFixKind(f.Kind) // validation has checked the kind
+	on := keysToShards(cmp.Or(f.On, k.DefaultSelector, s.addedNodeNames()[f]), s.Target.toPlan().ShardSlots())
 	r := plan.Fix{
 		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
 		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,
 	}
 	maps.Copy(r.Params, f.Params)
-	def, _ := target.Named(s.Target.Kind)
+	def, _ := target.LookupKind(s.Target.Kind)
 	for name, value := range def.WithDefaults(f.Config) {
 		if f.Config[name] != "" {
 			r.Config[name] = value // use the canonical spelling of the value
 		}
 	}
-	if k.Changes == plan.LimitFault {
+	if k.Effect == plan.RaisesFaultLimit {
 		kind := s.faultByID(f.Fault).Kind
-		limit, _ := plan.LimitOf(kind)
+		limit, _ := plan.LimitParamOf(kind)
 		to, err := parseParam(limit, normalizeParam(kind, limit, f.Params.String("to")))
 		if err != nil {
 			panic(errors.Join(errors.New("scenarios: limit of a checked fix"), err))

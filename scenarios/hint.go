@@ -121,7 +121,7 @@ func verifyHints(
 	}
 	v := hintVerifier{
 		root: root, check: check,
-		attemptsLeft: min(maxHintAttempts, maxHintAttemptBytes/len(root.Inline())),
+		attemptsLeft: min(maxHintAttempts, maxHintAttemptBytes/len(root.FormatInline())),
 	}
 	for _, e := range errs {
 		v.errs = append(v.errs, new(*e))
@@ -226,10 +226,10 @@ type suggestion struct {
 // newSpellingSuggestion converts the result of a "did you mean" lookup to a suggestion. It returns nil if no word is
 // similar.
 func newSpellingSuggestion(s nearest.Suggestion) *suggestion {
-	if len(s.Words) == 0 {
+	if len(s.Replacements) == 0 {
 		return nil
 	}
-	return &suggestion{wrongText: s.Wrong, replacements: s.Words}
+	return &suggestion{wrongText: s.Wrong, replacements: s.Replacements}
 }
 
 // verifySuggestion tries each replacement that e suggests, and removes those that cause a new error from its message
@@ -242,9 +242,9 @@ func (v *hintVerifier) verifySuggestion(e *Error) {
 	good, why := v.workingReplacements(e.Path, s.wrongText, s.replacements)
 	switch {
 	case s.msgWithoutChoices == "":
-		e.Hint = cmp.Or(nearest.Question(good), why)
+		e.Hint = cmp.Or(nearest.DidYouMean(good), why)
 	case len(good) > 0:
-		e.Msg = quantity.WithChoices(s.msgWithoutChoices, good)
+		e.Msg = quantity.MessageWithChoices(s.msgWithoutChoices, good)
 	default:
 		e.Msg = s.msgWithoutChoices
 		e.Hint = why

@@ -37,7 +37,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	if why == "" {
 		err.Code = UnknownField
 	}
-	words := nearest.Words(key, s.fieldNames())
+	words := nearest.Matches(key, s.fieldNames())
 	if words != nil {
 		// The key is a misspelling of the field words[0], so do not also report that field as missing.
 		d.failedPaths = append(d.failedPaths, joinPath(path, words[0]))
@@ -51,7 +51,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	}
 	all := slices.Concat(s.correctionsIntoSiblings(n, e, from), d.correctionsIntoAncestors(from))
 	for _, w := range words {
-		c := correction{hint: nearest.Question([]string{w}), removeAt: from, addAt: keyLocation{path, w}}
+		c := correction{hint: nearest.DidYouMean([]string{w}), removeAt: from, addAt: keyLocation{path, w}}
 		if s.findField(w).spec.acceptsShape(e.Value) || (n.Entry(w) == nil && d.nearestMappingsWithField(key) == nil) {
 			c.name = w
 		}
@@ -204,7 +204,7 @@ func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 	}
 	shown := abbreviateValue(n)
 	if n.Kind == yamldoc.Scalar {
-		shown = n.Inline()
+		shown = n.FormatInline()
 	}
 	if s.itemSpec != nil {
 		wrap("["+shown+"]", &yamldoc.Node{Kind: yamldoc.List, Items: []*yamldoc.Node{n}})

@@ -25,13 +25,13 @@ func notFoundError(arg string) *Error {
 		}
 	}
 	e := &Error{File: arg, Msg: "no such file or built-in scenario", Err: os.ErrNotExist}
-	similar := nearest.Names(stem, builtinNames())
+	similar := nearest.MultiWordMatches(stem, builtinNames())
 	if _, ok := Get(stem); ok {
 		similar = []string{stem}
 	}
-	e.Hint = cmp.Or(nearest.Question(similar),
+	e.Hint = cmp.Or(nearest.DidYouMean(similar),
 		"brownout list shows the built-in scenarios; brownout init writes a file")
-	if file := cmp.Or(files[stem], files[nearest.Word(stem, stems)]); file != "" {
+	if file := cmp.Or(files[stem], files[nearest.BestMatch(stem, stems)]); file != "" {
 		e.Hint = "did you mean " + file + "?"
 	}
 	return e

@@ -41,13 +41,13 @@ func (doc *document) newUnknownPathError(sp *spec, rest, prefix string) *unknown
 			add(joinPath(l.path, other) + after)
 		}
 	}
-	for _, w := range nearest.Words(name, sp.fieldNames()) {
+	for _, w := range nearest.Matches(name, sp.fieldNames()) {
 		u.guesses = append(u.guesses, pathGuess{joinPath(prefix, w) + after, w})
 	}
 	u.msg = fmt.Sprintf("%s has no field %q", cmp.Or(prefix, "a scenario"), name)
 	u.hint = u.validFields
 	if len(u.guesses) > 0 {
-		u.hint = nearest.Question([]string{u.guesses[0].displayText})
+		u.hint = nearest.DidYouMean([]string{u.guesses[0].displayText})
 	}
 	return u
 }
@@ -71,7 +71,7 @@ func (doc *document) hintForUnknownPath(u *unknownPathError, value string) strin
 			return slices.ContainsFunc(known, func(k *Error) bool { return k.Path == e.Path && k.Msg == e.Msg })
 		})
 		if len(newErrs) == 0 {
-			return nearest.Question([]string{g.displayText})
+			return nearest.DidYouMean([]string{g.displayText})
 		}
 		closest = cmp.Or(closest, closestCorrectionHint(g.path, newErrs[0]))
 	}

@@ -208,7 +208,7 @@ func (e LoadEntry) validate(w *Workload) (out []problem) {
 	if e.For >= 0 && e.For < minChangePeriod {
 		add("for", "write for: 1s", "for %s is too short to be verified", quantity.Duration(e.For))
 	}
-	if e.Name != "" && (!entryNameRegexp().MatchString(e.Name) || metric.Reserved(e.Name)) {
+	if e.Name != "" && (!entryNameRegexp().MatchString(e.Name) || metric.IsReservedWord(e.Name)) {
 		add("name", "write name: burst",
 			"invalid name %q; use a word of a-z, 0-9, _ and - that is not a phase or an id", e.Name)
 	}

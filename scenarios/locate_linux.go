@@ -26,7 +26,7 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 	if doc.parseText() != nil {
 		return err // the plan did not come from a file
 	}
-	if e, ok := errors.AsType[*tool.MissingError](err); ok {
+	if e, ok := errors.AsType[*tool.MissingProgramError](err); ok {
 		if n := doc.root.Find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
 			n = cmp.Or(doc.root.Find(e.Path+".command"), n)
 			return doc.locateError(&Error{

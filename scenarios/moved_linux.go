@@ -41,7 +41,7 @@ func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
 func ServeMain(args []string) int { return livecluster.ServeMain(args) }
 
 // Running returns the ids of the clusters that are up on this host.
-func Running() ([]string, error) { return livecluster.Running() }
+func Running() ([]string, error) { return livecluster.RunningClusterIDs() }
 
 // Connect finds the running cluster called id, or the only one if id is "".
 func Connect(id string) (*Remote, error) { return livecluster.Connect(id) }
@@ -49,7 +49,7 @@ func Connect(id string) (*Remote, error) { return livecluster.Connect(id) }
 // Ask sends one command to a running cluster of the built-in store kvserver. It returns the reply, and the name of the
 // node that sent the reply.
 func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
-	return livecluster.Ask(ctx, info, words)
+	return livecluster.SendKVCommand(ctx, info, words)
 }
 
 // Enter runs argv, or a shell if argv is empty, in the Linux namespaces of the named node, and returns the exit code.
@@ -60,11 +60,11 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 
 // Probe measures the network links between the nodes a and b of a running cluster.
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
-	return livecluster.Probe(ctx, info, a, b, opt)
+	return livecluster.ProbeLinks(ctx, info, a, b, opt)
 }
 
 // Capture writes the network frames between the nodes a and b of a running cluster to w in pcapng format, until ctx
 // ends.
 func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
-	return livecluster.Capture(ctx, info, a, b, w)
+	return livecluster.CapturePackets(ctx, info, a, b, w)
 }

@@ -108,7 +108,7 @@ func (t overrideSite) setInTree(yaml string) error {
 	n.EachNode(func(n *yamldoc.Node) {
 		n.At = t.node.At
 		n.Raw = ""
-		n.Flow = false
+		n.FlowStyle = false
 		for i := range n.Keys {
 			n.Keys[i].At = t.node.At
 		}
@@ -188,11 +188,11 @@ func (doc *document) findOverrideSite(path string) (overrideSite, error) {
 // otherFaultKind returns the fault kind that the timeline entry n has, for an override that names the different fault
 // kind requested. It returns "" if requested is not a fault kind, or if n has no fault kind.
 func otherFaultKind(n *yamldoc.Node, requested string) string {
-	if _, ok := plan.KindNamed(requested); !ok {
+	if _, ok := plan.LookupKind(requested); !ok {
 		return ""
 	}
 	for _, e := range n.Keys {
-		if _, ok := plan.KindNamed(e.Key); ok {
+		if _, ok := plan.LookupKind(e.Key); ok {
 			return e.Key
 		}
 	}
@@ -220,7 +220,7 @@ func (s *spec) matchField(path string) (*field, string) {
 // cutListIndex splits a leading list index off rest. For "[2].more" it returns 2 and ".more". listPath is the path of
 // the list, for the error message.
 func cutListIndex(rest, listPath string) (int, string, error) {
-	i, after, ok := yamldoc.CutIndex(rest)
+	i, after, ok := yamldoc.CutListIndex(rest)
 	if !ok {
 		return 0, "", &hintedError{fmt.Sprintf("%s is a list", listPath), fmt.Sprintf("add an index, such as %s[0]", listPath)}
 	}
@@ -234,12 +234,12 @@ func asYAML(value string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if !n.Flow || strings.Contains(value, "\n") {
+		if !n.FlowStyle || strings.Contains(value, "\n") {
 			return "", fmt.Errorf("%s is not one YAML mapping or list on one line", value)
 		}
 		return value, nil
 	}
-	if yamldoc.IsPlain(value) {
+	if yamldoc.NeedsNoQuotes(value) {
 		return value, nil
 	}
 	return strconv.Quote(value), nil
@@ -274,7 +274,7 @@ func (doc *document) insertFields(t overrideSite, value string) error {
 	if t.node.Kind != yamldoc.Mapping {
 		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.missingFields, "."), t.node.Kind)
 	}
-	if t.node.Flow {
+	if t.node.FlowStyle {
 		at := doc.offset(t.node.At) + 1
 		if len(t.node.Keys) > 0 {
 			added += ", "
@@ -301,10 +301,10 @@ func (doc *document) byteRange(t overrideSite) (from, to int, err error) {
 	switch {
 	case n.Kind == yamldoc.Scalar && n.Raw != "" && strings.HasPrefix(doc.text[from:], n.Raw):
 		return from, from + len(n.Raw), nil
-	case n.Flow && n.End.Line > 0:
+	case n.FlowStyle && n.End.Line > 0:
 		return from, doc.offset(n.End) + 1, nil
 	case n.Kind == yamldoc.Null && t.entry != nil:
-		from = doc.offset(t.entry.Colon) + 1
+		from = doc.offset(t.entry.ColonPosition) + 1
 		line, _, _ := strings.Cut(doc.text[from:], "\n")
 		for _, word := range []string{"~", "null", "Null", "NULL"} {
 			if strings.HasPrefix(strings.TrimLeft(line, " "), word) {
@@ -318,7 +318,7 @@ func (doc *document) byteRange(t overrideSite) (from, to int, err error) {
 			break
 		}
 		if t.entry != nil {
-			from = doc.offset(t.entry.Colon) + 1
+			from = doc.offset(t.entry.ColonPosition) + 1
 		}
 		to = doc.offset(yamldoc.Position{Line: last + 1, Col: 1})
 		if to > 0 && to <= len(doc.text) && doc.text[to-1] == '\n' {

@@ -270,9 +270,9 @@ func (doc *document) resolveTracePaths() {
 	}
 	for _, f := range faults.Items {
 		for _, e := range f.Keys {
-			k, _ := plan.KindNamed(e.Key)
+			k, _ := plan.LookupKind(e.Key)
 			for _, p := range k.Params {
-				if v := e.Value.Entry(p.Name); p.Type.Recorded() && v != nil && v.Value.Kind == yamldoc.Scalar {
+				if v := e.Value.Entry(p.Name); p.Type.IsTrace() && v != nil && v.Value.Kind == yamldoc.Scalar {
 					if name, ok := strings.CutPrefix(v.Value.Text, "@"); ok && !filepath.IsAbs(name) {
 						v.Value.Text = "@" + filepath.Join(dir, name)
 					}

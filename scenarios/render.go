@@ -19,7 +19,7 @@ func (doc *document) storedSource(original []byte) []byte {
 		// Keep the user's formatting if replacing the secrets in the text gives the same tree as replacing them in the
 		// tree.
 		text := secret.Replace(doc.text, secrets.Find(secret.Field{Text: doc.text}, true), secretReference)
-		if same := (&document{text: text}); same.parseText() == nil && same.root.Inline() == root.Inline() {
+		if same := (&document{text: text}); same.parseText() == nil && same.root.FormatInline() == root.FormatInline() {
 			return []byte(text)
 		}
 	case !doc.hasExternalInput && len(doc.overrides) == 0:

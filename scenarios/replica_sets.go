@@ -51,7 +51,7 @@ func (t *Target) validateReplicaSets() (out []problem) {
 		case !g.Serves:
 			reject("set", "remove set, or write replica: true", "%s is not a replica, so it is in no replica set",
 				g.Name)
-		case !selector.ValidGroup(set) || slices.Contains(routingKeywords, set) ||
+		case !selector.IsValidGroupName(set) || slices.Contains(routingKeywords, set) ||
 			nodes.Named(set).Where(outside) != nil:
 			reject("set", "use a-z, 0-9, _ and -, and no selector or name of other nodes",
 				"%q cannot name a replica set", set)

@@ -86,7 +86,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
 	}
-	if err := workload.Check(p.Load); err != nil {
+	if err := workload.ValidateLoad(p.Load); err != nil {
 		return nil, Errors{{File: s.File, Path: "workload", Msg: err.Error()}}
 	}
 	registerSecrets(p, full.Secrets)
@@ -112,7 +112,7 @@ func phasesFromEndTimes(ends ...time.Duration) []plan.Phase {
 // parameters of its kind. Node selectors remain text, because the nodes' roles are known only when the fault is
 // injected. A selector that names a key is changed to name that key's shard.
 func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault {
-	k, _ := plan.KindNamed(f.Kind) // validation has checked the kind
+	k, _ := plan.LookupKind(f.Kind) // validation has checked the kind
 	withShards := func(words string) string { return keysToShards(words, shards) }
 	r := plan.Fault{
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
@@ -123,7 +123,7 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	for _, p := range k.Params {
 		if v, ok := f.Params[p.Key()]; ok {
 			r.Params[p.Key()] = v
-		} else if p.Never && f.Params.StaysDown() {
+		} else if p.AllowsNever && f.Params.StaysDown() {
 			r.Params[p.Name] = plan.RestartNever
 		} else if defaultApplies(k, p, f.Params) {
 			v, err := parseParam(p, p.Default)
@@ -148,7 +148,7 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 // keysToShards replaces each key name in a node selector with the key's shard. For example, "leader of key a" may
 // become "leader of shard 2".
 func keysToShards(text string, shards plan.Slots) string {
-	return selector.InShards(text, func(key string) int { return shards.Shard(slots.Of(key)) })
+	return selector.ReplaceKeysWithShards(text, func(key string) int { return shards.Shard(slots.Of(key)) })
 }
 
 // withDefaultDutyCycle returns a copy of the intensity profile p. If p is an on/off cycle without a duty cycle, the
@@ -172,7 +172,7 @@ func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
 		other, _ := findParam(k, name)
 		return given.Has(other.Key())
 	}
-	return p.Default != "" && (p.With == nil || slices.ContainsFunc(p.With, has)) && (p.Unless == "" || !has(p.Unless))
+	return p.Default != "" && (p.OnlyWith == nil || slices.ContainsFunc(p.OnlyWith, has)) && (p.DefaultUnless == "" || !has(p.DefaultUnless))
 }
 
 // planLoad converts the workload to a [plan.Load]. It sorts the operation mix into the fixed order of the workload
@@ -191,7 +191,7 @@ func (s *Scenario) planLoad() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.distributionParams()
 	l.HTTP = w.planHTTPLoad()
-	workloadKind, _ := catalog.For(l) // validation has checked the kind
+	workloadKind, _ := catalog.ForLoad(l) // validation has checked the kind
 	l.Mix = sharesInOrder(w.Mix, workloadKind.Ops)
 	l.Settings = workloadKind.WithDefaults(w.Settings)
 	return l

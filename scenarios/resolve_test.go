@@ -152,7 +152,7 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 	}
 	for _, k := range plan.Kinds {
 		f := Fault{At: 0, For: time.Second, Kind: k.Name, Params: plan.Params{}}
-		switch k.Where {
+		switch k.SelectorForm {
 		case plan.OnNodes:
 			f.On = "leader"
 		default:
@@ -184,7 +184,7 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 			continue
 		}
 		for _, param := range k.Params {
-			if ((param.Default != "" && param.With == nil) || param.Required) && !p.Faults[0].Params.Has(param.Key()) {
+			if ((param.Default != "" && param.OnlyWith == nil) || param.Required) && !p.Faults[0].Params.Has(param.Key()) {
 				t.Errorf("%s: no %s in the plan", k.Name, param.Key())
 			}
 		}

@@ -155,7 +155,7 @@ type Fault struct {
 	Kind string        // one of the names in [plan.Kinds]
 	// On, From, To and Split are node selectors, such as "leader" or "n1,n2". On selects the affected nodes, From and
 	// To select the senders and receivers of network traffic, and Split lists the sides of a partition. The kind's
-	// [plan.Where] determines which of these fields apply.
+	// [plan.SelectorForm] determines which of these fields apply.
 	On       string
 	From, To string
 	Split    string

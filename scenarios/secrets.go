@@ -22,7 +22,7 @@ func forEachSecretCandidate(n *yamldoc.Node, path, name string, before []string,
 			// Hide the name of one of brownout's own fields, such as "key", because it does not indicate a secret.
 			name = ""
 		}
-		login := secret.IsLogin(strings.Split(path, "."))
+		login := secret.IsLoginField(strings.Split(path, "."))
 		visit(n, path, secret.Field{Name: name, Before: before, Text: n.Text, Secret: login})
 	}
 	var earlier []string
@@ -38,7 +38,7 @@ func forEachSecretCandidate(n *yamldoc.Node, path, name string, before []string,
 
 // isProgramInput reports whether the value at a path of the scenario may be passed to a user's program.
 func isProgramInput(path string) bool {
-	return secret.IsInput(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
+	return secret.IsProgramInputField(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
 		strings.HasPrefix(path, "target.actions.")
 }
 
@@ -48,26 +48,26 @@ func (doc *document) findSecrets() *secret.Set {
 	s := doc.sweepSecrets.Clone()
 	if e := doc.root.Entry("secrets"); e != nil {
 		forEachScalar(e.Value, "", func(n *yamldoc.Node, _ string) {
-			secret.Mark(n.Text)
+			secret.MarkNameSecret(n.Text)
 			s.Add(n.Text, os.Getenv(n.Text))
 		})
 	}
 	doc.root.EachNode(func(n *yamldoc.Node) {
 		for _, v := range n.Variables {
-			if v.Marked {
+			if v.MarkedSecret {
 				s.Add(v.Name, v.Value)
 			}
-			s.Learn(secret.Field{Name: v.Name, Text: v.Value})
+			s.AddFromField(secret.Field{Name: v.Name, Text: v.Value})
 		}
 	})
 	forEachSecretCandidate(doc.root, "", "", nil, func(_ *yamldoc.Node, path string, f secret.Field) {
 		if isProgramInput(path) {
-			s.Learn(f)
+			s.AddFromField(f)
 			return
 		}
 		for word := range strings.FieldsSeq(f.Text) {
 			if strings.Contains(word, "://") {
-				s.Learn(secret.Field{Text: word})
+				s.AddFromField(secret.Field{Text: word})
 			}
 		}
 	})
@@ -85,9 +85,9 @@ func maskOverrides(set []string) (masked []string) {
 	for _, text := range set {
 		path, value, _ := strings.Cut(text, "=")
 		f := secret.Field{Name: path[strings.LastIndexByte(path, '.')+1:], Text: value}
-		f.Secret = secret.IsLogin(strings.Split(path, "."))
-		if isProgramInput(path) || (f.Name != "key" && secret.Named(f.Name)) {
-			s.Learn(f)
+		f.Secret = secret.IsLoginField(strings.Split(path, "."))
+		if isProgramInput(path) || (f.Name != "key" && secret.IsSecretName(f.Name)) {
+			s.AddFromField(f)
 		}
 		masked = append(masked, path+"="+secret.Replace(value, s.Find(f, true), secretReference))
 	}
@@ -112,7 +112,7 @@ func treeForStorage(n *yamldoc.Node, path string, secrets *secret.Set) (out *yam
 		for _, v := range n.Variables {
 			for _, at := range secret.Occurrences(v.Reference(), n.Text, v.Value) {
 				holds := func(s secret.Span) bool { return at.Start <= s.Start && s.End <= at.End }
-				if v.Marked || secret.Is(v.Name, v.Value) || slices.ContainsFunc(found, holds) {
+				if v.MarkedSecret || secret.IsSecretValue(v.Name, v.Value) || slices.ContainsFunc(found, holds) {
 					spans = append(spans, at)
 				}
 			}
@@ -138,14 +138,14 @@ func treeForStorage(n *yamldoc.Node, path string, secrets *secret.Set) (out *yam
 func registerSecrets(p *plan.Plan, names []string) {
 	var s secret.Set
 	for _, name := range names {
-		secret.Mark(name)
+		secret.MarkNameSecret(name)
 		s.Add(name, os.Getenv(name))
 	}
 	// Actions beyond the first maxActions are repetitions, which hold no new secrets.
 	actions := p.Actions[:min(len(p.Actions), maxActions)]
 	// Ignore the error, because plain data always encodes.
 	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
-	s.LearnJSON(doc)
+	s.AddFromPlanJSON(doc)
 	for _, name := range namesNeededForVerdict(p) {
 		s.Public(name)
 	}

@@ -165,7 +165,7 @@ func newSweep(file *document, src []byte, set []string, maxValidated int) (*Swee
 	maskedSet := maskOverrides(set)
 	// If the whole file is one YAML flow mapping, the sweep's fields cannot be removed from the text line by line. Only
 	// the tree is changed then.
-	file.treeDiffersFromText = file.treeDiffersFromText || file.root.Flow
+	file.treeDiffersFromText = file.treeDiffersFromText || file.root.FlowStyle
 	s := &Sweep{
 		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats}, Retries: defaultSweepRetries, file: file,
 		secrets: file.findSecrets(), unmaskedValues: map[string]string{},
@@ -397,10 +397,10 @@ func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
 // that is ambiguous without the field: 500m can be a share of a CPU, a size or a duration.
 func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	switch {
-	case n.Flow && n.End.Line == n.At.Line && !s.file.treeDiffersFromText:
+	case n.FlowStyle && n.End.Line == n.At.Line && !s.file.treeDiffersFromText:
 		return s.file.text[s.file.offset(n.At) : s.file.offset(n.End)+1]
 	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
-		return n.Inline()
+		return n.FormatInline()
 	}
 	if t, err := s.base.findOverrideSite(normalizePath(path)); err == nil && t.spec.scalar != nil &&
 		t.spec.scalar.normalize != nil {

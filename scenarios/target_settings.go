@@ -24,10 +24,10 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 		}
 		return err
 	}}
-	switch s.Form {
-	case kind.Word:
-		l.enum = s.Words
-		l.isBool = slices.Equal(s.Words, []string{"true", "false"})
+	switch s.Type {
+	case kind.Enum:
+		l.enum = s.Choices
+		l.isBool = slices.Equal(s.Choices, []string{"true", "false"})
 	case kind.Time:
 		l.pattern = durationPattern
 	case kind.Bytes:
@@ -37,8 +37,8 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 		l.maxValue = math.MaxInt64
 	case kind.Count:
 		l.isNumber = true
-		l.minValue = s.Least
-		l.maxValue = s.Most
+		l.minValue = s.Min
+		l.maxValue = s.Max
 		l.pattern = countPattern
 	case kind.Text:
 		// The value is either a word or a duration, and the target parses it itself.
@@ -81,11 +81,11 @@ func allTargetSettings(settingsOf func(kind.Kind) []kind.Setting, store func(nam
 func configSettings(k kind.Kind) []kind.Setting { return k.Settings }
 
 // cacheSettings returns the settings that target.downstream may have for the kind k.
-func cacheSettings(k kind.Kind) []kind.Setting { return k.Cache }
+func cacheSettings(k kind.Kind) []kind.Setting { return k.CacheSettings }
 
 // validateConfig validates the settings of a target, individually and in combination.
 func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
-	mistakes := kind.Check(k.Settings, config, k.Name)
+	mistakes := kind.CheckSettings(k.Settings, config, k.Name)
 	if k.Check != nil {
 		mistakes = append(mistakes, k.Check(config)...)
 	}
@@ -94,7 +94,7 @@ func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
 
 // mistakesToProblems converts the errors that package kind finds in a target's settings to problems. The path of each
 // problem is path followed by the setting's name.
-func mistakesToProblems(path string, mistakes []kind.Mistake) (out []problem) {
+func mistakesToProblems(path string, mistakes []kind.SettingError) (out []problem) {
 	for _, m := range mistakes {
 		out = append(out, problem{path: path + m.Setting, msg: m.Msg, hint: m.Hint})
 	}

@@ -44,7 +44,7 @@ func triggerSpec(when **plan.Trigger) *spec {
 			{"file", false, textSpec("glob for the file's name or, with a slash, its path in the data directory",
 				`"*.snap"`, &t.File)},
 			{"previous", false, textSpec("the operation before it on the same file; none for the first since the node's "+
-				"start", "write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoOp)...)},
+				"start", "write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoPreviousOp)...)},
 			{"hold", false, textSpec("hold the call before (default) or after it takes effect", plan.HoldAfter, &t.Hold,
 				plan.HoldBefore, plan.HoldAfter)},
 			{"log", false, textSpec("text or regular expression in a line of stdout or stderr", `"sending snapshot"`,
@@ -132,7 +132,7 @@ func checkGlob(glob string) error {
 func (t Timeline) withDefaultDowntimes() Timeline {
 	t.Faults = slices.Clone(t.Faults)
 	for i, f := range t.Faults {
-		k, _ := plan.KindNamed(f.Kind)
+		k, _ := plan.LookupKind(f.Kind)
 		if f.Params.StaysDown() {
 			t.Faults[i].For = cmp.Or(f.For, neverRestartFaultDuration)
 			continue

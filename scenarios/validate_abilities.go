@@ -16,9 +16,9 @@ func (s *Scenario) validateTargetSupport() (out []problem) {
 	t := &s.Target
 	for i, f := range s.Timeline.Faults {
 		path := fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind)
-		k, _ := plan.KindNamed(f.Kind)
+		k, _ := plan.LookupKind(f.Kind)
 		if !k.Emulated || f.Provider == "agent" {
-			out = append(out, t.validateAdminSupport(path, k.Name, f.On, k.Asks, k.Instead)...)
+			out = append(out, t.validateAdminSupport(path, k.Name, f.On, k.AdminPath, k.Alternative)...)
 		}
 		for _, g := range t.selectableGroups(f.On) {
 			if g.Job && f.On != "" {
@@ -30,8 +30,8 @@ func (s *Scenario) validateTargetSupport() (out []problem) {
 		}
 	}
 	for i, f := range s.Timeline.Fixes {
-		k, _ := plan.FixNamed(f.Kind)
-		out = append(out, t.validateAdminSupport(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.Asks,
+		k, _ := plan.LookupFixKind(f.Kind)
+		out = append(out, t.validateAdminSupport(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.AdminPath,
 			"fault.heal, limit.raise and load.thin work with every target")...)
 	}
 	return out
@@ -42,8 +42,8 @@ func (s *Scenario) validateTargetSupport() (out []problem) {
 // problem's hint.
 func (t *Target) validateAdminSupport(path, name, on, adminPath, alternativeHint string) []problem {
 	for _, g := range t.selectableGroups(on) {
-		k, known := target.Named(t.toPlan().Of(g).Kind)
-		if !known || adminPath == "" || k.Serves(adminPath) {
+		k, known := target.LookupKind(t.toPlan().Of(g).Kind)
+		if !known || adminPath == "" || k.ServesAdminPath(adminPath) {
 			continue
 		}
 		subject := k.Name

@@ -108,7 +108,7 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		case p.Has("age_ns") && !older:
 			reject("age", newRemedies("data: older", "no age"), "age requires data: older")
 		case older && !p.Has("age_ns"):
-			kind, _ := plan.KindNamed(f.Kind)
+			kind, _ := plan.LookupKind(f.Kind)
 			age, _ := findParam(kind, "age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
 				reject("data", []remedy{longerDurationRemedy(10 * time.Second)},

@@ -23,7 +23,7 @@ func MetricScope(s *Scenario) metric.Scope {
 	load.Entries = s.resolveLoadEntries(0)
 	scope := metric.Scope{
 		Repeats: t.Repeat != nil,
-		Ops:     metric.Operations(load),
+		Ops:     metric.OpNames(load),
 		Load:    load.Source(),
 		Cluster: s.selectorCluster(),
 		Target:  s.Target.toPlan(),
@@ -67,7 +67,7 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, dependsOn: needs})
 	}
 	if expectation.NeedsFault() && scope.Entries == nil && expectation.Period.Name == "" && !expectation.IsSeries() &&
-		!expectation.FromHeal() {
+		!expectation.CountsFromHeal() {
 		report("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), timelineEntryPaths...)
 	}
@@ -76,7 +76,7 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		report(p.Word, p.Msg, p.Hint, p.Fields...)
 		out[len(out)-1].suggestion = newSpellingSuggestion(p.Suggestion)
 	}
-	if expectation.Check == expect.Recovery && s.Timeline.Recovery == 0 {
+	if expectation.Kind == expect.Recovery && s.Timeline.Recovery == 0 {
 		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
 	if err := checkDiagnosisLocation(expectation.At, scope.Cluster); err != nil {
@@ -98,20 +98,20 @@ func checkDiagnosisLocation(at string, cluster selector.Cluster) error {
 		return err
 	}
 	if group := cluster.Nodes.InGroup(at); group != nil {
-		return &hintedError{at + " is a group, and a diagnosis names one node", "write " + metric.OneOf(group.Names())}
+		return &hintedError{at + " is a group, and a diagnosis names one node", "write " + metric.JoinWithOr(group.Names())}
 	}
-	return newUnknownWordProblem(fmt.Sprintf("unknown location %q", at), at, known, "write "+metric.OneOf(known))
+	return newUnknownWordProblem(fmt.Sprintf("unknown location %q", at), at, known, "write "+metric.JoinWithOr(known))
 }
 
 // validateCheckName calls report if the expectation names a check that this scenario does not have.
-func (s *Scenario) validateCheckName(expectation expect.Sentence, report func(word, msg, hint string, needs ...string)) {
+func (s *Scenario) validateCheckName(expectation expect.Expression, report func(word, msg, hint string, needs ...string)) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
 		// Without keys, check only the names of the user's own checks here. validateKeylessExpectations reports
 		// expectations about linearizability and durability.
-		known = expectation.Check == expect.Named
+		known = expectation.Kind == expect.NamedCheck
 	}
 	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))

@@ -17,7 +17,7 @@ import (
 // validate checks one fault of the timeline. The paths of the returned problems are relative to the fault. If mustEnd
 // is true, a fault that would last until it is removed is rejected.
 func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem) {
-	k, ok := plan.KindNamed(f.Kind)
+	k, ok := plan.LookupKind(f.Kind)
 	if !ok {
 		return []problem{{path: "", msg: fmt.Sprintf("unknown fault %q", f.Kind), hint: nearest.Hint(f.Kind, faultKindNames())}}
 	}
@@ -37,7 +37,7 @@ func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem)
 				strings.Join(names, ", ")),
 		})
 	}
-	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
+	if r := plan.FindUnsupportedParam(f.Kind, f.Provider, f.Params); r != nil {
 		path := joinPath(k.Name, r.Param)
 		needs := []string(nil)
 		// If the file does not set the unsupported parameter, the error points at the provider field instead.
@@ -59,7 +59,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	known := map[string]bool{}
 	for _, p := range k.Params {
 		known[p.Key()] = true
-		if p.Never && f.Params.StaysDown() && !f.Params.Has(p.Key()) {
+		if p.AllowsNever && f.Params.StaysDown() && !f.Params.Has(p.Key()) {
 			known[p.Name] = true
 		}
 		path := joinPath(k.Name, p.Name)
@@ -86,10 +86,10 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		path := joinPath(k.Name, p.Name)
 		switch {
 		case !has(p.Name):
-		case p.With != nil && !slices.ContainsFunc(p.With, has):
+		case p.OnlyWith != nil && !slices.ContainsFunc(p.OnlyWith, has):
 			out = append(out, problem{
 				path: path,
-				msg:  fmt.Sprintf("%s has no effect without %s", p.Name, strings.Join(p.With, " or ")),
+				msg:  fmt.Sprintf("%s has no effect without %s", p.Name, strings.Join(p.OnlyWith, " or ")),
 			})
 		case p.Needs != "" && !has(p.Needs):
 			out = append(out, problem{
@@ -224,7 +224,7 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	_, hasLength := findParam(k, "length")
 	_, hasRestart := findParam(k, "restart")
 	switch {
-	case f.For == 0 && (!k.InstantWith(f.Params) || every != 0) && mustEnd:
+	case f.For == 0 && (!k.IsInstantWith(f.Params) || every != 0) && mustEnd:
 		out = append(out, problem{
 			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
 			remedies: []remedy{longerDurationRemedy(10 * time.Second)}, dependsOn: []string{"for", joinPath(k.Name, "every")},

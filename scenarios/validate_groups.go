@@ -27,7 +27,7 @@ func (t *Target) isRoutingKeyword(endpoints string) bool {
 func (t *Target) validateGroups() (out []problem) {
 	planned := t.toPlan()
 	total := 0
-	places := program.Planned(planned)
+	places := program.PlannedNodeInfos(planned)
 	for i, g := range t.Groups {
 		reject := func(field, hint, format string, a ...any) {
 			path := strings.TrimSuffix("target.groups."+g.Name+"."+field, ".")
@@ -35,7 +35,7 @@ func (t *Target) validateGroups() (out []problem) {
 		}
 		total += g.Count
 		switch groupTarget := planned.Of(g); {
-		case !selector.ValidGroup(g.Name) || slices.Contains(routingKeywords, g.Name):
+		case !selector.IsValidGroupName(g.Name) || slices.Contains(routingKeywords, g.Name):
 			reject("", "use a-z, 0-9, _ and -, and no node name or selector such as n1, leader or client",
 				"%q cannot name a group", g.Name)
 		case t.groupIndex(g.Name) < i || (g.Name == plan.CacheGroup && t.Downstream != nil):
@@ -87,9 +87,9 @@ func (t *Target) validateGroups() (out []problem) {
 
 // validateGroup checks the settings and the program of a group's nodes. If the group has inherited an invalid value,
 // the problem points at the target's field instead of the group's.
-func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []program.Place) (out []problem) {
+func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []program.NodeInfo) (out []problem) {
 	path := "target.groups." + g.Name + "."
-	if k, ok := target.Named(groupTarget.Kind); !ok {
+	if k, ok := target.LookupKind(groupTarget.Kind); !ok {
 		return []problem{problemAt(path+"kind", validateTargetKind(groupTarget.Kind))}
 	} else if len(g.Config) > 0 {
 		for _, p := range validateConfig(k, groupTarget.Config) {
@@ -100,13 +100,13 @@ func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []p
 	if groupTarget.Kind != plan.ExecKind {
 		return out
 	}
-	self := slices.IndexFunc(places, func(p program.Place) bool { return p.Group == g.Name })
+	self := slices.IndexFunc(places, func(p program.NodeInfo) bool { return p.Group == g.Name })
 	p := cmp.Or(groupTarget.Program, &plan.Program{})
 	base := cmp.Or(t.Program, &plan.Program{})
 	missing := program.Check(&plan.Program{}, self, places)
 	inherited := program.Check(base, self, places)
 	for _, m := range program.Check(p, self, places) {
-		at := mistakesToProblems(path, []kind.Mistake{m})[0]
+		at := mistakesToProblems(path, []kind.SettingError{m})[0]
 		at.dependsOn = []string{"target." + m.Setting}
 		if slices.Contains(missing, m) {
 			if what, required := map[string]string{"command": "command", "port": "client port"}[m.Setting]; required {
@@ -123,7 +123,7 @@ func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []p
 	return out
 }
 
-func (t *Target) validateSetup(places []program.Place) (out []problem) {
+func (t *Target) validateSetup(places []program.NodeInfo) (out []problem) {
 	for i, step := range t.Setup {
 		path := fmt.Sprintf("target.setup[%d]", i)
 		if len(step.Command) == 0 {
@@ -192,10 +192,10 @@ func (s *Scenario) validateEndpoints() []problem {
 	reject := func(hint, format string, a ...any) []problem {
 		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterFieldPaths}}
 	}
-	places := program.Planned(planned)
-	entry := slices.IndexFunc(places, func(p program.Place) bool { return p.Name == endpoints || p.Group == endpoints })
+	places := program.PlannedNodeInfos(planned)
+	entry := slices.IndexFunc(places, func(p program.NodeInfo) bool { return p.Name == endpoints || p.Group == endpoints })
 	if t.isRoutingKeyword(endpoints) {
-		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
+		entry = slices.IndexFunc(places, func(p program.NodeInfo) bool { return !p.Auxiliary })
 	} else if err := cluster.CheckNode(endpoints); err != nil {
 		return []problem{problemAt("workload.endpoints", err, clusterFieldPaths...)}
 	} else if entry < 0 || (len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n")) {

@@ -41,7 +41,7 @@ func TestPlanWithAVeryLowRequestRateHashesFewerOperations(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := p.Ops.Hashed; n < 1000 || n >= workload.HashedOps {
+	if n := p.Ops.Hashed; n < 1000 || n >= workload.MaxHashedOps {
 		t.Errorf("%d operations hashed; want those of the run, and fewer than usual", n)
 	}
 }

@@ -111,7 +111,7 @@ func (s *Scenario) tryRemedy(i int, r remedy, known []problem, maxEdits int) str
 // applyEdit applies one edit of a [remedy] to the fault, such as "for: 5s" or "no profile". It reports whether the
 // edit's values are valid.
 func (f *Fault) applyEdit(edit string) bool {
-	k, _ := plan.KindNamed(f.Kind)
+	k, _ := plan.LookupKind(f.Kind)
 	f.Params = f.Params.Clone()
 	if f.Params == nil {
 		f.Params = plan.Params{}

@@ -134,7 +134,7 @@ func exampleFault(k plan.Kind) editableFault {
 func TestAlternativesSuggestedForAnUnsupportedFaultAreSupported(t *testing.T) {
 	for _, target := range targetsOfEachKind() {
 		for _, k := range plan.Kinds {
-			if k.Asks == "" || k.Emulated {
+			if k.AdminPath == "" || k.Emulated {
 				continue
 			}
 			errs := exampleFault(k).parseErrors(target)
@@ -155,7 +155,7 @@ func TestAlternativesSuggestedForAnUnsupportedFaultAreSupported(t *testing.T) {
 				}
 				suggested++
 				e := exampleFault(other)
-				if other.Where != plan.OnNodes {
+				if other.SelectorForm != plan.OnNodes {
 					e = e.withEdits("no on, from: client, to: n1")
 				}
 				if again := e.parseErrors(target); again != nil {

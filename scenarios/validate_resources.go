@@ -15,7 +15,7 @@ import (
 
 // nodesAndNames returns the target's nodes, and all names that select nodes: node names, group names and "all".
 func (t Target) nodesAndNames() (nodes []plan.Endpoint, names []string) {
-	for _, p := range program.Planned(t.toPlan()) {
+	for _, p := range program.PlannedNodeInfos(t.toPlan()) {
 		nodes = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group})
 		names = append(names, p.Name, p.Group)
 	}
@@ -78,7 +78,7 @@ func (s *Scenario) validateTopology() (out []problem) {
 	regionOf := map[string]string{}
 	for _, region := range regions {
 		path := "network.regions." + region
-		if !selector.ValidGroup(region) || slices.Contains(names, region) {
+		if !selector.IsValidGroupName(region) || slices.Contains(names, region) {
 			out = append(out, problem{
 				path: path, msg: fmt.Sprintf("%q cannot name a region", region),
 				hint: "use a-z, 0-9, _ and -, and no name of a node, a group or a selector",

@@ -17,7 +17,7 @@ func (f *Fault) validateSelectors(k plan.Kind, cluster selector.Cluster) (out []
 			out = append(out, problemAt(joinPath(k.Name, name), err, clusterFieldPaths...))
 		}
 	}
-	if k.Where == plan.OnNodes {
+	if k.SelectorForm == plan.OnNodes {
 		if f.On == "" {
 			out = append(out, problem{
 				path: joinPath(k.Name, "on"), msg: k.Name + " requires on",
@@ -70,11 +70,11 @@ func (f *Fault) validateLinks(k plan.Kind, cluster selector.Cluster) (out []prob
 	}
 	isolate := f.Params.String("isolate")
 	bridge := f.Params.String("bridge")
-	if k.Where == plan.Cut && isolate+bridge != "" {
+	if k.SelectorForm == plan.OnPartition && isolate+bridge != "" {
 		return append(out, f.validatePartition(isolate, bridge, cluster)...)
 	}
 	if f.Split != "" {
-		if k.Where != plan.Cut {
+		if k.SelectorForm != plan.OnPartition {
 			return append(out, problem{path: "", msg: k.Name + " does not take split"})
 		}
 		if f.From+f.To != "" {
@@ -94,7 +94,7 @@ func (f *Fault) validateLinks(k plan.Kind, cluster selector.Cluster) (out []prob
 		remedies := []remedy{
 			{"from: leader, to: followers", pair, "from: client, to: " + first}, {"from: every pair"},
 		}
-		if k.Where == plan.Cut {
+		if k.SelectorForm == plan.OnPartition {
 			remedies = []remedy{{`split: "minority | majority"`}, remedies[0]}
 		}
 		return append(out, problem{

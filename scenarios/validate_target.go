@@ -15,7 +15,7 @@ import (
 
 // validate validates the target and its settings.
 func (t *Target) validate() (out []problem) {
-	k, ok := target.Named(t.Kind)
+	k, ok := target.LookupKind(t.Kind)
 	if !ok {
 		return []problem{problemAt("target.kind", validateTargetKind(t.Kind))}
 	}
@@ -33,13 +33,13 @@ func (t *Target) validate() (out []problem) {
 	out = append(out, t.validateProgram()...)
 	out = append(out, t.validateGroups()...)
 	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestartPolicies(), t.validateShards(k))
-	if t.Downstream != nil && k.Cache == nil {
+	if t.Downstream != nil && k.CacheSettings == nil {
 		return append(out, problem{
 			path: "target.downstream", msg: k.Name + " cannot write through to a cache",
 			dependsOn: []string{"target.kind"},
 		})
 	}
-	return append(out, mistakesToProblems("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
+	return append(out, mistakesToProblems("target.downstream.", kind.CheckSettings(k.CacheSettings, t.Downstream, k.Name))...)
 }
 
 // validateProgram checks the fields that describe a user's program, and rejects them for a built-in target.
@@ -50,7 +50,7 @@ func (t *Target) validateProgram() []problem {
 		}
 		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
 		return mistakesToProblems("target.",
-			program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
+			program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.PlannedNodeInfos(planned)))
 	}
 	if t.Program == nil || slices.ContainsFunc(t.Groups, isComposeService) {
 		return nil

@@ -41,7 +41,7 @@ func expandSelectedVariables(text string, wanted func(reference string) bool) (o
 		operator := m[3]
 		operand := m[4]
 		use := func(value string) string {
-			if v := (yamldoc.Variable{Name: name, Value: value, Marked: m[1] != ""}); !slices.Contains(used, v) {
+			if v := (yamldoc.Variable{Name: name, Value: value, MarkedSecret: m[1] != ""}); !slices.Contains(used, v) {
 				used = append(used, v)
 			}
 			size += len(value)
@@ -95,7 +95,7 @@ func isExemptFromExpansion(path, value string) bool {
 	}
 	for _, def := range target.Defs {
 		for _, s := range def.Settings {
-			if s.Form == kind.Text && strings.HasSuffix(path, ".config."+s.Name) {
+			if s.Type == kind.Text && strings.HasSuffix(path, ".config."+s.Name) {
 				return true
 			}
 		}

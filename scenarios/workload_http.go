@@ -118,7 +118,7 @@ func (w *Workload) inferHTTPKind(root *yamldoc.Node) {
 
 // catalogEntry looks up the workload's kind in package catalog. The result lists the operations of the workload.
 func (w *Workload) catalogEntry() (catalog.Workload, error) {
-	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.planHTTPLoad()})
+	return catalog.ForLoad(plan.Load{Kind: w.Kind, HTTP: w.planHTTPLoad()})
 }
 
 // requests returns the requests of an HTTP load. The default is a single GET /.

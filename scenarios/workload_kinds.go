@@ -30,16 +30,16 @@ func workloadKindFields(w *Workload) (fields []field) {
 				w.Settings[s.Name] = t
 				return nil
 			}}
-			switch s.Form {
+			switch s.Type {
 			case catalog.Count:
 				l.pattern = countPattern
 				l.isNumber = true
-				l.minValue = s.Least
-				l.maxValue = s.Most
+				l.minValue = s.Min
+				l.maxValue = s.Max
 			case catalog.Duration:
 				l.pattern = durationPattern
 			case catalog.Word:
-				doc += "; one of " + strings.Join(s.Words, ", ")
+				doc += "; one of " + strings.Join(s.AllowedWords, ", ")
 			case catalog.Percent:
 				l.pattern = percentPattern
 			}
@@ -53,7 +53,7 @@ func workloadKindFields(w *Workload) (fields []field) {
 // kind.
 func (s *Scenario) validateWorkloadKind() (out []problem) {
 	w := s.Workload
-	workloadKind, err := catalog.Named(w.Kind)
+	workloadKind, err := catalog.ByName(w.Kind)
 	if err != nil {
 		return nil // Workload.validate reports the unknown kind
 	}
@@ -70,7 +70,7 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 	if w.Kind == plan.HTTPKind {
 		return out // validateHTTPEndpoints checks that the target supports an HTTP load
 	}
-	k, known := target.Named(s.Target.clientProtocol())
+	k, known := target.LookupKind(s.Target.clientProtocol())
 	workloads := append([]string{catalog.Default}, k.Workloads...)
 	if p := plan.ProtocolOf(s.Target.clientProtocol()); !known && p.Workloads != nil {
 		k.Name = p.Name
@@ -90,7 +90,7 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 			hint: hint, dependsOn: []string{"target"},
 		})
 	}
-	for _, op := range workloadKind.Optional {
+	for _, op := range workloadKind.OptionalOps {
 		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
@@ -115,7 +115,7 @@ func (s *Scenario) validateKeylessExpectations() (out []problem) {
 	}
 	for i, e := range s.Expect {
 		expectation, err := expect.Parse(e.Text)
-		if err == nil && (expectation.Check == expect.Linearizable || expectation.Check == expect.Durable) {
+		if err == nil && (expectation.Kind == expect.Linearizable || expectation.Kind == expect.Durable) {
 			out = append(out, problem{
 				path: fmt.Sprintf("expect[%d]", i),
 				msg:  "consistency and durability are not checked with " + why,

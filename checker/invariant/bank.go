@@ -73,7 +73,7 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	}
 	check := anomaly.Check{
 		Name: "bank", Main: true, N: evidence, Unit: "reads",
-		Passed: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total, len(unread.ackedWrites)),
+		PassedReason: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total, len(unread.ackedWrites)),
 	}
 	switch {
 	case !slices.ContainsFunc(reads, func(r BankOp) bool { return len(r.Accounts) > 0 }):
@@ -81,9 +81,9 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	case evidence == 0:
 		check.Missing = "no read followed an acknowledged transfer"
 	case len(reads) == 1 && opt.Total == nil:
-		check.Undecided = "the history has only one read, and the initial total is unknown"
+		check.UndecidedReason = "the history has only one read, and the initial total is unknown"
 	default:
-		check.Undecided = unread.undecidedReason("transfers", maxUnreadWriteFraction)
+		check.UndecidedReason = unread.undecidedReason("transfers", maxUnreadWriteFraction)
 	}
 	return found.Finding(check)
 }

@@ -61,10 +61,10 @@ func Counter(ops []CounterOp) checker.Finding {
 	}
 	check := anomaly.Check{
 		Name: "counter", Main: true, N: reads, Unit: "reads",
-		Passed: fmt.Sprintf("%d reads within their bounds", reads), Missing: "no read followed an acknowledged add",
+		PassedReason: fmt.Sprintf("%d reads within their bounds", reads), Missing: "no read followed an acknowledged add",
 	}
 	if reads > 0 {
-		check.Undecided = undecided
+		check.UndecidedReason = undecided
 	}
 	return found.Finding(check)
 }

@@ -33,14 +33,14 @@ func Set(ops []SetOp) checker.Finding {
 	}
 	check := anomaly.Check{
 		Name: "set", Main: true, N: c.checkedAdds, Unit: "adds read back",
-		Passed:  fmt.Sprintf("%d acknowledged adds kept", c.checkedAdds),
-		Missing: "no read began after an acknowledged add",
+		PassedReason: fmt.Sprintf("%d acknowledged adds kept", c.checkedAdds),
+		Missing:      "no read began after an acknowledged add",
 	}
 	if c.uncheckedAdds > 0 {
-		check.Passed += fmt.Sprintf(", and %d during the last read not checked", c.uncheckedAdds)
+		check.PassedReason += fmt.Sprintf(", and %d during the last read not checked", c.uncheckedAdds)
 	}
 	if c.checkedAdds > 0 {
-		check.Undecided = undecided
+		check.UndecidedReason = undecided
 	}
 	return c.anomalies.Finding(check)
 }

@@ -51,7 +51,7 @@ func (k *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 		if s.notBefore > until {
 			break
 		}
-		if s.Ref != l.acquire && s.Returned <= until {
+		if s.OpRef != l.acquire && s.Returned <= until {
 			return s.Returned, true
 		}
 	}
@@ -75,29 +75,29 @@ func (k *lockLog) observationIndexFrom(t int64) int {
 func (c *leaseChecker) buildFindings() []checker.Finding {
 	missing := "no lease was inspected, renewed or contested while it had to hold"
 	if c.numGranted == 0 {
-		missing = "no acquire succeeded" + anomaly.LastError(c.lastAcquireError)
+		missing = "no acquire succeeded" + anomaly.LastErrorSuffix(c.lastAcquireError)
 	}
 	all := []checker.Finding{
 		c.exclusionCheck.finding(anomaly.Check{
 			Name: "exclusive", Main: true, Unit: "leases", Missing: missing,
-			Passed: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusionCheck.evidenceCount, c.numRenewals,
+			PassedReason: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusionCheck.evidenceCount, c.numRenewals,
 				formatAttempts(c.numRaces, "races"), formatAttempts(c.numLateReleases, "late releases")),
 		}),
 		c.expiryCheck.finding(anomaly.Check{
 			Name: "expires", Unit: "expired leases", Missing: "no lease was seen to expire",
-			Passed: fmt.Sprintf("no lease outlived its TTL (%d expired, %s)", c.expiryCheck.evidenceCount,
+			PassedReason: fmt.Sprintf("no lease outlived its TTL (%d expired, %s)", c.expiryCheck.evidenceCount,
 				formatAttempts(c.numLateRenewals, "late renewals")),
 		}),
 	}
 	if c.hasFencingTokens {
 		all = append(all, c.fencingCheck.finding(anomaly.Check{
 			Name: "fenced", Unit: "fencing tokens", Missing: "no lock was granted twice",
-			Passed: fmt.Sprintf("%d fencing tokens rise", c.fencingCheck.evidenceCount),
+			PassedReason: fmt.Sprintf("%d fencing tokens rise", c.fencingCheck.evidenceCount),
 		}))
 	}
 	return append(all, c.availabilityCheck.finding(anomaly.Check{
 		Name: "available", Unit: "acquires of a free lock",
-		Passed: fmt.Sprintf("%d acquires of a free lock granted", c.numGranted),
+		PassedReason: fmt.Sprintf("%d acquires of a free lock granted", c.numGranted),
 	}))
 }
 

@@ -149,7 +149,7 @@ func TestFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var s leaseHistory
 			tt.addOps(&s)
-			report, _ := checktest.Judge(t, s, newMonitoredChecker())
+			report, _ := checktest.RunChecker(t, s, newMonitoredChecker())
 			var got []string
 			for _, f := range report {
 				got = append(got, fmt.Sprintf("%s %s: %s", f.Name, f.Verdict, f.Why))

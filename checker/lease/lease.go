@@ -79,7 +79,7 @@ func (g *guaranteeCheck) markUndecided(why string) {
 
 func (g *guaranteeCheck) finding(c anomaly.Check) checker.Finding {
 	c.N = g.evidenceCount
-	c.Undecided = g.undecidedReason
+	c.UndecidedReason = g.undecidedReason
 	f := g.Finding(c)
 	if f.Verdict == checker.Unknown {
 		f.Code = g.undecidedCode
@@ -99,19 +99,19 @@ type lockLog struct {
 // A lease is the history of one holder name: its acquire, and the renewals and releases that followed.
 type lease struct {
 	name         string
-	acquire      anomaly.Ref
+	acquire      anomaly.OpRef
 	acquired     bool
 	refused      bool // set if the acquire certainly had no effect
 	ttl          int64
 	fencingToken int64 // the fencing token, or -1 if there is none
 
-	renewals           []anomaly.Ref // the successful renewals
-	unknownRenewals    int64         // the number of renewals with an unknown outcome
-	lastRequestEnd     int64         // the time at which the last acquire or renewal returned
-	firstDeniedRenewal *anomaly.Ref  // the first renewal that found the lease gone, or nil
-	firstRelease       *anomaly.Ref  // the first release of any outcome, or nil
-	ackedRelease       *anomaly.Ref  // the first release that succeeded, or nil
-	deniedRenewalCalls []int64       // the call time of each denied renewal
+	renewals           []anomaly.OpRef // the successful renewals
+	unknownRenewals    int64           // the number of renewals with an unknown outcome
+	lastRequestEnd     int64           // the time at which the last acquire or renewal returned
+	firstDeniedRenewal *anomaly.OpRef  // the first renewal that found the lease gone, or nil
+	firstRelease       *anomaly.OpRef  // the first release of any outcome, or nil
+	ackedRelease       *anomaly.OpRef  // the first release that succeeded, or nil
+	deniedRenewalCalls []int64         // the call time of each denied renewal
 
 	// endObservation is the earliest observation that proves that the lease had lost the lock, or nil.
 	endObservation                   *lockObservation
@@ -120,7 +120,7 @@ type lease struct {
 
 // A lockObservation is an operation that observed the state of a lock: an inspect, or a successful acquire.
 type lockObservation struct {
-	anomaly.Ref
+	anomaly.OpRef
 	notBefore int64  // the lock had this state at some time between notBefore and the operation's return
 	holder    *lease // the lease that held the lock, or nil if the lock was free
 	isAcquire bool
@@ -137,7 +137,7 @@ func (k *lockLog) getOrCreateLease(name string) *lease {
 	if k.leasesByName == nil {
 		k.leasesByName = map[string]*lease{}
 	}
-	l := anomaly.Entry(k.leasesByName, name)
+	l := anomaly.GetOrCreate(k.leasesByName, name)
 	if l.name == "" {
 		l.name, k.leases = strings.Clone(name), append(k.leases, l)
 	}
@@ -149,7 +149,7 @@ func (c *leaseChecker) Add(op *history.Op) {
 		c.markMalformed(op, "is not a lease operation")
 		return
 	}
-	k := anomaly.Entry(c.locks, op.Key)
+	k := anomaly.GetOrCreate(c.locks, op.Key)
 	reply := payload.Raw(op.Data).Field("reply")
 	ok := op.Outcome == history.OK
 	if ok {
@@ -158,7 +158,7 @@ func (c *leaseChecker) Add(op *history.Op) {
 	isTrue := func(name string) bool {
 		value := reply.Field(name)
 		if ok && value != "true" && value != "false" && c.malformedReason == "" {
-			c.malformedReason = anomaly.BadReply(op, fmt.Sprintf("%q, true or false", name))
+			c.malformedReason = anomaly.DescribeBadReply(op, fmt.Sprintf("%q, true or false", name))
 		}
 		return ok && value == "true"
 	}
@@ -175,7 +175,7 @@ func (c *leaseChecker) Add(op *history.Op) {
 		if l.ttl > 0 && !l.refused {
 			c.markMalformed(op, "reuses the holder "+l.name+"; give each lease a name of its own")
 		}
-		l.acquire, l.acquired, l.lastRequestEnd = anomaly.RefOf(op), isTrue("acquired"), max(l.lastRequestEnd,
+		l.acquire, l.acquired, l.lastRequestEnd = anomaly.NewOpRef(op), isTrue("acquired"), max(l.lastRequestEnd,
 			op.Return)
 		l.refused = !l.acquired && op.Outcome != history.Unknown
 		l.ttl = int64(payload.GrantedTTL(payload.Raw(op.Data)))
@@ -185,18 +185,18 @@ func (c *leaseChecker) Add(op *history.Op) {
 		if l.ttl <= 0 && l.acquired {
 			c.markMalformed(op, `needs a positive "ttl_ms" in its request or reply`)
 		}
-		k.attempts = append(k.attempts, acquireAttempt{Ref: l.acquire, lease: l, replied: ok, granted: l.acquired})
+		k.attempts = append(k.attempts, acquireAttempt{OpRef: l.acquire, lease: l, replied: ok, granted: l.acquired})
 		if !ok {
 			c.lastAcquireError = strings.Clone(op.Error)
 		}
 		if l.acquired {
-			k.observations = append(k.observations, lockObservation{Ref: l.acquire, notBefore: op.Call, holder: l, isAcquire: true})
+			k.observations = append(k.observations, lockObservation{OpRef: l.acquire, notBefore: op.Call, holder: l, isAcquire: true})
 		}
 	case Renew:
 		l.lastRequestEnd = max(l.lastRequestEnd, op.Return)
 		switch {
 		case isTrue("held"):
-			l.renewals = append(l.renewals, anomaly.RefOf(op))
+			l.renewals = append(l.renewals, anomaly.NewOpRef(op))
 		case ok:
 			l.firstDeniedRenewal = firstSent(l.firstDeniedRenewal, op)
 			l.deniedRenewalCalls = append(l.deniedRenewalCalls, op.Call)
@@ -219,11 +219,11 @@ func (c *leaseChecker) markMalformed(op *history.Op, why string) {
 }
 
 // firstSent returns known or a reference to op, whichever was sent first. known may be nil.
-func firstSent(known *anomaly.Ref, op *history.Op) *anomaly.Ref {
+func firstSent(known *anomaly.OpRef, op *history.Op) *anomaly.OpRef {
 	if known != nil && known.Sent <= op.Call {
 		return known
 	}
-	return new(anomaly.RefOf(op))
+	return new(anomaly.NewOpRef(op))
 }
 
 func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw) {
@@ -232,9 +232,9 @@ func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw)
 		return
 	}
 	if reply.Field("holder") == "" && c.malformedReason == "" {
-		c.malformedReason = anomaly.BadReply(op, `"holder", a string or null`)
+		c.malformedReason = anomaly.DescribeBadReply(op, `"holder", a string or null`)
 	}
-	s := lockObservation{Ref: anomaly.RefOf(op), notBefore: op.Call}
+	s := lockObservation{OpRef: anomaly.NewOpRef(op), notBefore: op.Call}
 	if name := payload.HolderOf(reply); name != "" {
 		s.holder = k.getOrCreateLease(name)
 	}
@@ -243,7 +243,7 @@ func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw)
 
 func (c *leaseChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
 	if c.malformedReason != "" {
-		return []checker.Finding{anomaly.Malformed("lease", c.malformedReason)}, nil
+		return []checker.Finding{anomaly.MalformedFinding("lease", c.malformedReason)}, nil
 	}
 	c.findDisturbances()
 	for _, key := range slices.Sorted(maps.Keys(c.locks)) {
@@ -331,7 +331,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *lockObservation
 	lastValidGrant := l.acquire
 	last := l.acquire
 	ttl := l.ttl - clockTolerance(l.ttl)
-	slices.SortFunc(l.renewals, func(a, b anomaly.Ref) int { return cmp.Compare(a.Sent, b.Sent) })
+	slices.SortFunc(l.renewals, func(a, b anomaly.OpRef) int { return cmp.Compare(a.Sent, b.Sent) })
 	for _, r := range l.renewals {
 		if r.Returned >= last.Sent+ttl || (r.Returned > ended && ended < lastValidGrant.Sent+ttl) {
 			break
@@ -347,7 +347,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *lockObservation
 	}
 	if c.mayHaveDeposedLeader() && ended >= l.acquire.Sent+ttl {
 		c.exclusionCheck.markUnmonitored(fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal", l.name,
-			k.key, quantity.At(ended)))
+			k.key, quantity.TimeOffset(ended)))
 		return
 	}
 	label := "lease ended early"
@@ -368,7 +368,7 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *lockObservation
 	}
 	c.exclusionCheck.Add(label, func() (string, []checker.Step) {
 		return fmt.Sprintf("%s was to hold %s until %s, but %s at %s", l.name, k.key,
-			quantity.At(lastValidGrant.Sent+l.ttl), how, quantity.At(ended)), steps
+			quantity.TimeOffset(lastValidGrant.Sent+l.ttl), how, quantity.TimeOffset(ended)), steps
 	})
 }
 
@@ -381,8 +381,8 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 	}
 	reportRevival := func(end checker.Step) {
 		c.expiryCheck.Add("lease came back", func() (string, []checker.Step) {
-			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key, quantity.At(seen.Sent),
-				quantity.At(end.At)), []checker.Step{l.firstObservation.conflictStep(), end, seen.conflictStep()}
+			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key, quantity.TimeOffset(seen.Sent),
+				quantity.TimeOffset(end.At)), []checker.Step{l.firstObservation.conflictStep(), end, seen.conflictStep()}
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.
@@ -407,10 +407,10 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 	case seen.Sent-idle <= maxLifetime:
 	case !c.opt.Monitored:
 		c.expiryCheck.markUnmonitored(fmt.Sprintf("expiry undecided: %s still held %s at %s", l.name, k.key,
-			quantity.At(seen.Sent)))
+			quantity.TimeOffset(seen.Sent)))
 	case gone == nil && l.ackedRelease == nil:
 		c.expiryCheck.markUndecided(fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed "+
-			"TTL in which to expire it", l.name, k.key, quantity.At(seen.Sent)))
+			"TTL in which to expire it", l.name, k.key, quantity.TimeOffset(seen.Sent)))
 	}
 }
 
@@ -427,8 +427,8 @@ func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 		default:
 			continue
 		}
-		text := fmt.Sprintf("%s renewed %s at %s, after it had ended at %s", l.name, k.key, quantity.At(r.Sent),
-			quantity.At(end.At))
+		text := fmt.Sprintf("%s renewed %s at %s, after it had ended at %s", l.name, k.key, quantity.TimeOffset(r.Sent),
+			quantity.TimeOffset(end.At))
 		switch {
 		case c.clockFaults.overlaps(l.acquire.Sent, r.Returned):
 		case c.maxSlack > 0 && c.disturbedPeriods.overlaps(r.Sent-2*c.maxSlack, r.Returned): // a deposed leader may have replied

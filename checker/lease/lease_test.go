@@ -19,16 +19,16 @@ type leaseHistory []history.Op
 // acquire adds a successful acquire with a TTL of 2 s, which the store declares may expire up to 500 ms late. Every
 // operation of a leaseHistory takes 1 ms.
 func (s *leaseHistory) acquire(at int64, name string, token int64) *history.Op {
-	return checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
+	return checktest.AppendOp(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
 		Acquisition{Acquired: true, Token: token, TTLMS: 2000, SlackMS: 500})
 }
 
 func (s *leaseHistory) renew(at int64, name string, held bool) *history.Op {
-	return checktest.Add(s, Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{Held: held})
+	return checktest.AppendOp(s, Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{Held: held})
 }
 
 func (s *leaseHistory) release(at int64, name string, outcome history.Outcome) *history.Op {
-	return checktest.Add(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
+	return checktest.AppendOp(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
 }
 
 // addRefusalsAfterRelease releases lease "a", and adds acquires that are refused while inspects find the lock free.
@@ -36,7 +36,7 @@ func (s *leaseHistory) addRefusalsAfterRelease(times ...int64) {
 	s.release(100, "a", history.OK)
 	s.inspect(150, 3000, "")
 	for i, at := range times {
-		checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: fmt.Sprint("r", i)}, Acquisition{})
+		checktest.AppendOp(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: fmt.Sprint("r", i)}, Acquisition{})
 	}
 }
 
@@ -47,7 +47,7 @@ func (s *leaseHistory) inspect(from, to int64, name string) (last *history.Op) {
 		found.Holder = &name
 	}
 	for at := from; at <= to; at += 100 {
-		last = checktest.Add(s, Inspect, at, at+1, history.OK, nil, found)
+		last = checktest.AppendOp(s, Inspect, at, at+1, history.OK, nil, found)
 	}
 	return last
 }
@@ -110,11 +110,11 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 			s.inspect(1000, 1000, "")
 		}},
 		{"refused acquire holds the lock", "phantom holder", nil, func(s *leaseHistory) {
-			checktest.Add(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
+			checktest.AppendOp(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
 			s.inspect(3100, 3100, "b")
 		}},
 		{"timed-out acquire holds the lock", "", nil, func(s *leaseHistory) {
-			checktest.Add(s, Acquire, 3000, 3001, history.Unknown, LeaseRequest{Holder: "b"}, nil)
+			checktest.AppendOp(s, Acquire, 3000, 3001, history.Unknown, LeaseRequest{Holder: "b"}, nil)
 			s.inspect(9000, 11000, "b")
 		}},
 		{"never expires", "lease did not expire", nil, func(s *leaseHistory) { s.inspect(10, 4000, "a") }},
@@ -152,7 +152,7 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 		{"later acquire gets the same fencing token", "token reused", nil, func(s *leaseHistory) { s.acquire(3000, "b", 5) }},
 		{"a slow acquire has a lower token", "", nil, func(s *leaseHistory) { s.acquire(-3000, "b", 4).Return = 5000e6 }},
 		{"inspect reply has no holder field", "undecided", nil, func(s *leaseHistory) {
-			checktest.Add(s, Inspect, 10, 11, history.OK, nil, nil)
+			checktest.AppendOp(s, Inspect, 10, 11, history.OK, nil, nil)
 		}},
 		{"no lease at all", "undecided", nil, func(s *leaseHistory) { *s = (*s)[:1]; (*s)[0].Outcome = history.Fail }},
 		{"lease is never inspected", "undecided", nil, func(s *leaseHistory) { *s = (*s)[:1] }},
@@ -179,7 +179,7 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 			s.acquire(0, "a", 5)
 			s.inspect(2, 2, "a")
 			tt.addOps(&s)
-			if report, got := checktest.Judge(t, s,
+			if report, got := checktest.RunChecker(t, s,
 				New(*cmp.Or(tt.opt, &Options{Monitored: true}))); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
@@ -223,7 +223,7 @@ func TestGeneratedLeaseHistoriesFailOnlyIfLeasesEndTooEarlyOrTooLate(t *testing.
 				continue
 			}
 			s := simulateLockHistory(rand.New(rand.NewPCG(n, 0)), 1000, ttl)
-			if report, got := checktest.Judge(t, s, newMonitoredChecker()); (got == "") != correct ||
+			if report, got := checktest.RunChecker(t, s, newMonitoredChecker()); (got == "") != correct ||
 				got == "undecided" {
 				t.Errorf("seed %d, leases that last %d ms: found %q: %+v", n, ttl, got, report)
 			}

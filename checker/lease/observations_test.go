@@ -12,7 +12,7 @@ import (
 func checkedLock(t *testing.T, s leaseHistory, opt Options) (*leaseChecker, *lockLog) {
 	t.Helper()
 	c := New(opt).(*leaseChecker)
-	checktest.Judge(t, s, c)
+	checktest.RunChecker(t, s, c)
 	return c, c.locks["k0"]
 }
 
@@ -101,7 +101,7 @@ func observationID(s *lockObservation) int64 {
 }
 
 func TestFirstSentKeepsTheKnownOperationUnlessTheNewOneWasSentEarlier(t *testing.T) {
-	known := &anomaly.Ref{ID: 1, Sent: 10}
+	known := &anomaly.OpRef{ID: 1, Sent: 10}
 	for call, wantID := range map[int64]int64{9: 2, 10: 1, 11: 1} {
 		if got := firstSent(known, &history.Op{ID: 2, Call: call}); got.ID != wantID {
 			t.Errorf("op 1 was sent at 10 and op 2 at %d: got op %d, want op %d", call, got.ID, wantID)

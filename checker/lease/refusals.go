@@ -13,7 +13,7 @@ import (
 
 // An acquireAttempt is an acquire of any outcome.
 type acquireAttempt struct {
-	anomaly.Ref
+	anomaly.OpRef
 	lease            *lease
 	replied, granted bool
 	raced            bool // set if another acquire of the lock was in flight at the same time
@@ -50,11 +50,11 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 		}
 		unsuccessful = append(unsuccessful, a)
 		if !a.replied || a.raced || c.disturbedPeriods.overlaps(a.Sent-c.maxTTL-c.maxSlack-expiryGraceNs, a.Returned) ||
-			(unknownFrom <= a.Returned && !k.noLeaseFitsAround(a.Ref, c.maxTTL/2)) {
+			(unknownFrom <= a.Returned && !k.noLeaseFitsAround(a.OpRef, c.maxTTL/2)) {
 			continue
 		}
 		text := fmt.Sprintf("%s was refused %s at %s, although no lease held it", a.lease.name, k.key,
-			quantity.At(a.Sent))
+			quantity.TimeOffset(a.Sent))
 		if c.mayHaveDeposedLeader() {
 			c.availabilityCheck.markUnmonitored("availability undecided: " + text)
 			continue
@@ -67,9 +67,9 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 	// Each single failure may be justified, but a lock that is never granted again must not pass.
 	if n := len(unsuccessful); n > 0 && unsuccessful[n-1].Sent-unsuccessful[0].Sent > expiryGraceNs {
 		c.availabilityCheck.markUndecided(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
-			"failed or were refused", k.key, n, quantity.At(unsuccessful[0].Sent)))
+			"failed or were refused", k.key, n, quantity.TimeOffset(unsuccessful[0].Sent)))
 		if !unsuccessful[n-1].replied {
-			c.availabilityCheck.undecidedReason += anomaly.LastError(c.lastAcquireError)
+			c.availabilityCheck.undecidedReason += anomaly.LastErrorSuffix(c.lastAcquireError)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (c *leaseChecker) possiblyHeldPeriods(k *lockLog) (held timeSpans, unknownF
 
 // noLeaseFitsAround reports whether the observations of the lock before and after op are so close together that no
 // lease of the given length fits between them.
-func (k *lockLog) noLeaseFitsAround(op anomaly.Ref, length int64) bool {
+func (k *lockLog) noLeaseFitsAround(op anomaly.OpRef, length int64) bool {
 	before := k.observationBefore(op.Sent)
 	next := k.observationIndexFrom(op.Returned)
 	return before != nil && next < len(k.observations) && k.observations[next].Returned-before.Sent < length

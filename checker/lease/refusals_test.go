@@ -10,7 +10,7 @@ import (
 )
 
 func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testing.T) {
-	refusal := anomaly.Ref{Sent: 50, Returned: 55}
+	refusal := anomaly.OpRef{Sent: 50, Returned: 55}
 	const leaseLength = 30
 	for _, tt := range []struct {
 		name   string
@@ -26,7 +26,7 @@ func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testi
 	} {
 		var lock lockLog
 		for _, at := range tt.sentAt {
-			lock.observations = append(lock.observations, lockObservation{Ref: anomaly.Ref{Sent: at, Returned: at + 5}, notBefore: at})
+			lock.observations = append(lock.observations, lockObservation{OpRef: anomaly.OpRef{Sent: at, Returned: at + 5}, notBefore: at})
 		}
 		if got := lock.noLeaseFitsAround(refusal, leaseLength); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
@@ -47,7 +47,7 @@ func TestAcquiresRaceIfTheyAreInFlightTogether(t *testing.T) {
 	} {
 		var lock lockLog
 		for _, s := range tt.attempts {
-			lock.attempts = append(lock.attempts, acquireAttempt{Ref: anomaly.Ref{Sent: s.start, Returned: s.end}})
+			lock.attempts = append(lock.attempts, acquireAttempt{OpRef: anomaly.OpRef{Sent: s.start, Returned: s.end}})
 		}
 		lock.sortAttempts()
 		var got []bool

@@ -36,7 +36,7 @@ func runLeaseCases(t *testing.T, cases []leaseCase) {
 			var s leaseHistory
 			s.acquire(0, "a", 5)
 			tt.addOps(&s)
-			report, _ := checktest.Judge(t, s, New(*cmp.Or(tt.opt, &Options{Monitored: true})))
+			report, _ := checktest.RunChecker(t, s, New(*cmp.Or(tt.opt, &Options{Monitored: true})))
 			assertLines(t, describeProblems(report), tt.want)
 		})
 	}
@@ -77,7 +77,7 @@ func clockFaultDuring(from, to int64) *Options {
 
 // acquireWithReply adds an acquire that requests a TTL of 2 s and gets the given reply.
 func (s *leaseHistory) acquireWithReply(at int64, name string, reply any) *history.Op {
-	return checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 2000}, reply)
+	return checktest.AppendOp(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 2000}, reply)
 }
 
 // refuse adds an acquire that the store refuses.
@@ -283,7 +283,7 @@ func TestLeaseMustExpireAfterAnUndisturbedTTL(t *testing.T) {
 		}},
 		{"failed inspect interrupts the TTL", nil, func(s *leaseHistory) {
 			outlive(s)
-			checktest.Add(s, Inspect, 1000, 1010, history.Fail, nil, nil)
+			checktest.AppendOp(s, Inspect, 1000, 1010, history.Fail, nil, nil)
 		}, disturbed},
 		{"lease is released after a fault delayed its expiry", faultDuring(1000, 2000), func(s *leaseHistory) {
 			outlive(s)
@@ -441,7 +441,7 @@ func TestFencingTokenMustExceedThoseOfAllEarlierGrants(t *testing.T) {
 }
 
 func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
-	addForeignOp := func(s *leaseHistory) { checktest.Add(s, history.Publish, 10, 11, history.OK, nil, nil) }
+	addForeignOp := func(s *leaseHistory) { checktest.AppendOp(s, history.Publish, 10, 11, history.OK, nil, nil) }
 	foreignOp := []string{"unknown: publish (op 2) is not a lease operation"}
 	runLeaseCases(t, []leaseCase{
 		{"operation of another workload", nil, addForeignOp, foreignOp},
@@ -449,7 +449,7 @@ func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 			`unknown: the reply to acquire (op 2) needs "acquired", true or false in its data, but has no data`,
 		}},
 		{"inspect reply lacks the holder", nil, func(s *leaseHistory) {
-			checktest.Add(s, Inspect, 10, 11, history.OK, nil, Renewal{})
+			checktest.AppendOp(s, Inspect, 10, 11, history.OK, nil, Renewal{})
 		}, []string{
 			`unknown: the reply to inspect (op 2) needs "holder", a string or null in its data, but has {"held":false}`,
 		}},
@@ -464,12 +464,12 @@ func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 			s.acquire(3000, "b", 6)
 		}, nil},
 		{"grant lacks a TTL", nil, func(s *leaseHistory) {
-			checktest.Add(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{Acquired: true})
+			checktest.AppendOp(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{Acquired: true})
 		}, []string{`unknown: acquire (op 2) needs a positive "ttl_ms" in its request or reply`}},
 		{"more problems follow the first", nil, func(s *leaseHistory) {
 			addForeignOp(s)
 			s.acquireWithReply(20, "b", nil)
-			checktest.Add(s, Inspect, 30, 31, history.OK, nil, nil)
+			checktest.AppendOp(s, Inspect, 30, 31, history.OK, nil, nil)
 			s.renew(40, "", true)
 		}, foreignOp},
 	})

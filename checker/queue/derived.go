@@ -35,7 +35,7 @@ func (q *queueLog) yieldLatencies(yield func(*history.Op) bool) bool {
 		case m.firstDelivery != nil:
 			more = emit(history.Delivery, m.Sent, m.firstDelivery, history.OK)
 		case m.outcome == history.OK:
-			more = emit(history.Delivery, m.Sent, &delivery{Ref: q.lastDequeue.Ref, message: m}, history.Unknown)
+			more = emit(history.Delivery, m.Sent, &delivery{OpRef: q.lastDequeue.OpRef, message: m}, history.Unknown)
 		}
 		if !more {
 			return false

@@ -14,7 +14,7 @@ import (
 func describeDerived(t *testing.T, ops []history.Op, limit int) (lines []string) {
 	t.Helper()
 	c := New()
-	checktest.Judge(t, ops, c)
+	checktest.RunChecker(t, ops, c)
 	c.(checker.Deriver).Derived(func(op *history.Op) bool {
 		lines = append(lines, fmt.Sprintf("%s of op %d: %v-%v, %s", op.Kind, op.ID, time.Duration(op.Due),
 			time.Duration(op.Return), op.Outcome))

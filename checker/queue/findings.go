@@ -28,7 +28,7 @@ type queueTotals struct {
 
 func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
 	if c.malformedReason != "" {
-		return []checker.Finding{anomaly.Malformed("complete", c.malformedReason)}, nil
+		return []checker.Finding{anomaly.MalformedFinding("complete", c.malformedReason)}, nil
 	}
 	var t queueTotals
 	for _, key := range slices.Sorted(maps.Keys(c.queues)) {
@@ -43,12 +43,12 @@ func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	passed = strings.NewReplacer(" 1 redeliveries", " 1 redelivery", " 1 messages", " 1 message").Replace(passed)
 	return []checker.Finding{
 		t.lostMessages.Finding(anomaly.Check{
-			Name: "complete", Main: true, N: t.numConfirmed, Unit: "confirmed messages", Passed: passed,
-			Undecided: t.undecidedReason, Missing: "no enqueue was confirmed" + anomaly.LastError(c.lastEnqueueError),
+			Name: "complete", Main: true, N: t.numConfirmed, Unit: "confirmed messages", PassedReason: passed,
+			UndecidedReason: t.undecidedReason, Missing: "no enqueue was confirmed" + anomaly.LastErrorSuffix(c.lastEnqueueError),
 		}),
 		t.phantomMessages.Finding(anomaly.Check{
 			Name: "authentic", N: t.numDeliveries, Unit: "deliveries",
-			Passed: "every delivered message was enqueued and not refused",
+			PassedReason: "every delivered message was enqueued and not refused",
 		}),
 	}, nil
 }
@@ -135,7 +135,7 @@ func (q *queueLog) incompleteDrainReason() string {
 	case !q.drainStarted:
 		return "it was not drained"
 	case q.lastDequeue.Error != "":
-		return "the dequeues of its drain did not complete" + anomaly.LastError(q.lastDequeue.Error)
+		return "the dequeues of its drain did not complete" + anomaly.LastErrorSuffix(q.lastDequeue.Error)
 	case q.reportedMessagesLeft:
 		return "its drain ended while the store still held messages that it did not deliver"
 	}
@@ -144,7 +144,7 @@ func (q *queueLog) incompleteDrainReason() string {
 
 func (q *queueLog) explainLoss(m *message) (string, []checker.Step) {
 	proof := fmt.Sprintf("%s is empty", q)
-	if !q.drain.Stated() {
+	if !q.drain.ReportedEmpty() {
 		proof = fmt.Sprintf("%s delivered nothing for %v", q, q.drain.Wait())
 	}
 	end := q.lastEmptyDequeue.Step(q.lastEmptyDequeue.Returned, "the drain ended: %s", proof)

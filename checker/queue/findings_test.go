@@ -36,7 +36,7 @@ func runQueueCases(t *testing.T, cases []queueCase) {
 	t.Helper()
 	for _, tt := range cases {
 		t.Run(tt.name, func(t *testing.T) {
-			report, _ := checktest.Judge(t, tt.history(), New())
+			report, _ := checktest.RunChecker(t, tt.history(), New())
 			assertLines(t, describeProblems(report), tt.want)
 		})
 	}
@@ -182,7 +182,7 @@ func TestQueueWithoutAConfirmedMessageNamesTheLastEnqueueError(t *testing.T) {
 	ops := parseScript("enq! v1, enq? v2, first v3")
 	ops[0].Error = "no leader"
 	ops[1].Error = "timeout"
-	report, _ := checktest.Judge(t, ops, New())
+	report, _ := checktest.RunChecker(t, ops, New())
 	const want = "nothing observed: no enqueue was confirmed; the last one failed with: timeout"
 	if report[0].Verdict != checker.NotChecked || report[0].Why != want {
 		t.Errorf("got %+v, want %q", report[0], want)
@@ -202,7 +202,7 @@ func TestConsumerHasDisconnectedAfterItsLastDequeueUnlessItJoinedTheDrain(t *tes
 		{"earlier dequeue was part of the drain", "drain, deq v1", time.Minute, false},
 	} {
 		c := New().(*queueChecker)
-		checktest.Judge(t, parseScript(tt.script), c)
+		checktest.RunChecker(t, parseScript(tt.script), c)
 		if got := c.queues["k0"].deliveries[0].abandonedBefore(int64(tt.at)); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}

@@ -50,17 +50,17 @@ type queueLog struct {
 
 	hadConsumer         bool  // set if the queue had a consumer before it was drained at the end of the run
 	numPossiblyDequeued int64 // the number of messages that dequeues with an unknown outcome may have taken
-	lastDequeue         anomaly.Wait
+	lastDequeue         anomaly.LatestRequest
 
 	drain                payload.Drain
-	drainStarted         bool        // set once the final dequeues that empty the queue (the drain) have begun
-	lastEmptyDequeue     anomaly.Ref // the drain's latest dequeue that returned no message
-	reportedMessagesLeft bool        // set if the drain's latest reply reported that messages are left
+	drainStarted         bool          // set once the final dequeues that empty the queue (the drain) have begun
+	lastEmptyDequeue     anomaly.OpRef // the drain's latest dequeue that returned no message
+	reportedMessagesLeft bool          // set if the drain's latest reply reported that messages are left
 }
 
 // A message is a value that was enqueued or delivered.
 type message struct {
-	anomaly.Ref                 // the enqueue operation
+	anomaly.OpRef               // the enqueue operation
 	value                       string
 	outcome                     history.Outcome // the outcome of the enqueue, or "" if the value was never enqueued
 	preloaded                   bool            // set if the message was enqueued before the workload started
@@ -70,7 +70,7 @@ type message struct {
 
 // A delivery is one message in the reply to a dequeue.
 type delivery struct {
-	anomaly.Ref
+	anomaly.OpRef
 	message  *message
 	client   int
 	consumer *consumer
@@ -139,7 +139,7 @@ func (c *queueChecker) addEnqueue(q *queueLog, op *history.Op) (problem string) 
 	if m.outcome != "" {
 		return fmt.Sprintf("%s was enqueued to %s more than once; give each enqueue a unique value", m, q)
 	}
-	m.Ref = anomaly.RefOf(op)
+	m.OpRef = anomaly.NewOpRef(op)
 	m.outcome = history.Outcome(strings.Clone(string(op.Outcome)))
 	// A preloaded message does not show that the store served the workload, so it does not count as confirmed.
 	if op.Phase == history.Preload {
@@ -159,11 +159,11 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 	reply := payload.Raw(op.Data).Field("reply")
 	drain := op.Phase == history.Final || request.Field("drain") == "true"
 	c.recordConsumer(op, drain)
-	q.lastDequeue = anomaly.WaitOf(op)
+	q.lastDequeue = anomaly.NewLatestRequest(op)
 	q.hadConsumer = q.hadConsumer || !drain
 	q.drainStarted = q.drainStarted || drain
 	if drain && q.drain.Add(op) {
-		q.lastEmptyDequeue = q.lastDequeue.Ref
+		q.lastEmptyDequeue = q.lastDequeue.OpRef
 	}
 	if op.Outcome == history.Unknown {
 		q.numPossiblyDequeued += request.Field("max").Number(1)
@@ -174,14 +174,14 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 	q.reportedMessagesLeft = drain && reply.Field("empty") == "false"
 	list := reply.Field("messages")
 	if list != "null" && !strings.HasPrefix(string(list), "[") {
-		return anomaly.BadReply(op, want)
+		return anomaly.DescribeBadReply(op, want)
 	}
 	for item := range list.Items() {
 		if item.Field("value") == "" {
-			return anomaly.BadReply(op, want)
+			return anomaly.DescribeBadReply(op, want)
 		}
 		d := &delivery{
-			Ref: q.lastDequeue.Ref, message: q.getOrCreateMessage(unquote(item.Field("value"))), client: op.Client,
+			OpRef: q.lastDequeue.OpRef, message: q.getOrCreateMessage(unquote(item.Field("value"))), client: op.Client,
 			inDrain: drain,
 		}
 		d.consumer = c.consumers[op.Client]

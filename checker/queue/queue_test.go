@@ -21,7 +21,7 @@ func parseScript(script string) (ops []history.Op) {
 		outcome := outcomes[words[0][len(verb):]]
 		now += 1000
 		add := func(kind history.Kind, request, reply any) *history.Op {
-			return checktest.Add(&ops, kind, now, now+1, outcome, request, reply)
+			return checktest.AppendOp(&ops, kind, now, now+1, outcome, request, reply)
 		}
 		switch verb {
 		case "wait":
@@ -89,7 +89,7 @@ func TestQueueCheckerDetectsLostAndPhantomMessages(t *testing.T) {
 		{"a garbled reply", "enq a, garbled a, empty, empty", "undecided"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if report, got := checktest.Judge(t, parseScript(tt.script), New()); got != tt.want {
+			if report, got := checktest.RunChecker(t, parseScript(tt.script), New()); got != tt.want {
 				t.Errorf("%s: got %q, want %q: %+v", tt.script, got, tt.want, report)
 			}
 		})
@@ -98,7 +98,7 @@ func TestQueueCheckerDetectsLostAndPhantomMessages(t *testing.T) {
 
 func TestRedeliveriesAfterANackAreCountedSeparatelyFromOtherRedeliveries(t *testing.T) {
 	c := New()
-	report, _ := checktest.Judge(t, parseScript("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
+	report, _ := checktest.RunChecker(t, parseScript("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
 	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack or a disconnect; " +
 		"1 message waited for the drain"
 	if report[0].Why != want || report[0].Evidence.N != 2 || report[1].Evidence.N != 4 {
@@ -122,7 +122,7 @@ func TestRedeliveryAfterAConsumerDisconnectsIsCountedAsExpected(t *testing.T) {
 		for _, i := range []int{2, 3, len(ops) - 1} {
 			ops[i].Client = ops[1].Client + 100
 		}
-		if report, _ := checktest.Judge(t, ops, New()); !strings.Contains(report[0].Why, want) {
+		if report, _ := checktest.RunChecker(t, ops, New()); !strings.Contains(report[0].Why, want) {
 			t.Errorf("%s: %s; want %s", script, report[0].Why, want)
 		}
 	}

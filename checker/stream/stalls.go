@@ -15,9 +15,9 @@ import (
 type readerCursor struct {
 	client                  int
 	isFinalRead             bool
-	startOffset, nextOffset int64       // the offset at which the client began, and the offset that it needs next
-	lastAdvance             anomaly.Ref // the latest consume that raised nextOffset, or else the client's first consume
-	lastRequest             anomaly.Wait
+	startOffset, nextOffset int64         // the offset at which the client began, and the offset that it needs next
+	lastAdvance             anomaly.OpRef // the latest consume that raised nextOffset, or else the client's first consume
+	lastRequest             anomaly.LatestRequest
 	batches                 []int // the client's batches, as indexes into streamLog.batches
 }
 
@@ -34,13 +34,13 @@ func (s *streamLog) findCursor(client int, final bool) *readerCursor {
 func (s *streamLog) addBatch(op *history.Op, b fetchedBatch) {
 	cur := s.findCursor(b.client, b.isFinalRead)
 	if cur == nil {
-		cur = &readerCursor{client: b.client, isFinalRead: b.isFinalRead, startOffset: b.requestedOffset, nextOffset: b.requestedOffset, lastAdvance: b.Ref}
+		cur = &readerCursor{client: b.client, isFinalRead: b.isFinalRead, startOffset: b.requestedOffset, nextOffset: b.requestedOffset, lastAdvance: b.OpRef}
 		s.cursors = append(s.cursors, cur)
 	}
-	cur.lastRequest = anomaly.WaitOf(op)
+	cur.lastRequest = anomaly.NewLatestRequest(op)
 	if next := s.lastOffset(&b) + 1; next > cur.nextOffset {
 		cur.nextOffset = next
-		cur.lastAdvance = b.Ref
+		cur.lastAdvance = b.OpRef
 	}
 	if b.isFinalRead || b.end > b.start {
 		cur.batches = append(cur.batches, len(s.batches))
@@ -74,8 +74,8 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 		}
 		since := cur.lastAdvance.Returned
 		text := fmt.Sprintf("%s of %s (client %d) stopped at offset %d, and its requests made no progress for %v "+
-			"from %s on%s", reader, s.key, cur.client, cur.nextOffset, cur.lastRequest.Length(since), quantity.At(since),
-			anomaly.LastError(cur.lastRequest.Error))
+			"from %s on%s", reader, s.key, cur.client, cur.nextOffset, cur.lastRequest.Length(since), quantity.TimeOffset(since),
+			anomaly.LastErrorSuffix(cur.lastRequest.Error))
 		number, marked := s.markerByClient[cur.client]
 		marker := byValueID[number]
 		switch {
@@ -91,7 +91,7 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 			if !cur.isFinalRead {
 				c.numCheckedReaders++
 			}
-		case cur.lastRequest.Stalled(max(since, marker.Returned)):
+		case cur.lastRequest.ProvesStallSince(max(since, marker.Returned)):
 			c.numCheckedReaders++
 			c.stalledConsumers.Add("stalled consumer", func() (string, []checker.Step) {
 				return text, marker.conflictSteps(cur.lastAdvance.Step(since, "client %d reached offset %d",
@@ -110,7 +110,7 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 func (s *streamLog) yieldDeliveryLatencies(yield func(*history.Op) bool) bool {
 	byValueID := s.messagesByValueID()
 	var op history.Op
-	emit := func(m *publishedMessage, client int, end anomaly.Ref, outcome history.Outcome) bool {
+	emit := func(m *publishedMessage, client int, end anomaly.OpRef, outcome history.Outcome) bool {
 		if m.isOutsideWorkload || m.Sent > end.Returned {
 			return true
 		}
@@ -122,7 +122,7 @@ func (s *streamLog) yieldDeliveryLatencies(yield func(*history.Op) bool) bool {
 	}
 	for _, b := range s.batches {
 		for _, d := range s.deliveries[b.start:b.end] {
-			if m := byValueID[d.valueID]; !b.isFinalRead && m != nil && !emit(m, b.client, b.Ref, history.OK) {
+			if m := byValueID[d.valueID]; !b.isFinalRead && m != nil && !emit(m, b.client, b.OpRef, history.OK) {
 				return false
 			}
 		}
@@ -135,7 +135,7 @@ func (s *streamLog) yieldDeliveryLatencies(yield func(*history.Op) bool) bool {
 		for i := range s.messages {
 			m := &s.messages[i]
 			if m.lastBatch != received && m.isExpectedFrom(cur.startOffset) &&
-				!emit(m, cur.client, cur.lastRequest.Ref, history.Unknown) {
+				!emit(m, cur.client, cur.lastRequest.OpRef, history.Unknown) {
 				return false
 			}
 		}

@@ -12,7 +12,7 @@ import (
 func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T) {
 	fail := func(text string) func(*streamHistory) {
 		return func(s *streamHistory) {
-			checktest.Add(s, Consume, 40_019, 40_020, history.Fail, Fetch{From: 2}, nil).Error = text
+			checktest.AppendOp(s, Consume, 40_019, 40_020, history.Fail, Fetch{From: 2}, nil).Error = text
 		}
 	}
 	for _, tt := range []struct {
@@ -37,7 +37,7 @@ func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T
 		tt.addOps(&s)
 		s.consume(50_000, 0, 1, 1, 2, 2, 3, 99).Phase = history.Final
 		c := newChecker()
-		report, got := checktest.Judge(t, s, c)
+		report, got := checktest.RunChecker(t, s, c)
 		var lag int64
 		for op := range c.(checker.Deriver).Derived {
 			lag = max(lag, (op.Return-op.Due)/1e6)
@@ -55,8 +55,8 @@ func TestStreamWithFreeFormValuesIsCheckedFromConsumerReadsAlone(t *testing.T) {
 		for _, m := range all {
 			s.publish(10*m.Offset, 0, history.OK, m.Offset).Value = &m.Value
 		}
-		checktest.Add(&s, Consume, 50, 51, history.OK, Fetch{}, Batch{Messages: received})
-		if report, got := checktest.Judge(t, s, newChecker()); got != want {
+		checktest.AppendOp(&s, Consume, 50, 51, history.OK, Fetch{}, Batch{Messages: received})
+		if report, got := checktest.RunChecker(t, s, newChecker()); got != want {
 			t.Errorf("found %q, want %q: %+v", got, want, report)
 		}
 	}
@@ -148,7 +148,7 @@ func TestReaderMustReachTheMarkerOrProvablyStall(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var s streamHistory
 			tt.addOps(&s)
-			report, _ := checktest.Judge(t, s, newChecker())
+			report, _ := checktest.RunChecker(t, s, newChecker())
 			delivered := report[len(report)-1]
 			assertLines(t, describeProblems(delivered), tt.want)
 			if delivered.Evidence.N != tt.wantReaders {
@@ -184,7 +184,7 @@ func TestConsumerMustReceiveTheWorkloadsMessagesFromItsStartOffsetOn(t *testing.
 func describeLatencies(t *testing.T, s streamHistory, limit int) (lines []string) {
 	t.Helper()
 	c := newChecker()
-	checktest.Judge(t, s, c)
+	checktest.RunChecker(t, s, c)
 	c.(checker.Deriver).Derived(func(op *history.Op) bool {
 		lines = append(lines, fmt.Sprintf("%s of op %d to client %d: %d-%d ms, %s", op.Kind, op.ID, op.Client,
 			op.Due/ms, op.Return/ms, op.Outcome))

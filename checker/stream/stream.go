@@ -73,7 +73,7 @@ type streamLog struct {
 
 // A publishedMessage is a publish operation, and what consumers observed of its message.
 type publishedMessage struct {
-	anomaly.Ref
+	anomaly.OpRef
 	valueID           int64   // identifies the message's value; see [streamChecker.valueID]
 	text              *string // the message's value, if valueID is negative
 	ackedOffset       int64   // the offset in the acknowledgement, or -1
@@ -97,7 +97,7 @@ func (m *publishedMessage) knownOffset() int64 {
 
 // A fetchedBatch is the reply to a consume that returned messages, or to any consume of a final read.
 type fetchedBatch struct {
-	anomaly.Ref
+	anomaly.OpRef
 	requestedOffset int64
 	start, end      int // the batch's messages are streamLog.deliveries[start:end]
 	client          int
@@ -110,14 +110,14 @@ type delivery struct{ offset, valueID int64 }
 func (*streamChecker) Close() {}
 
 func (c *streamChecker) Add(op *history.Op) {
-	s := anomaly.Entry(c.streams, op.Key)
+	s := anomaly.GetOrCreate(c.streams, op.Key)
 	reply := payload.Raw(op.Data).Field("reply")
 	ok := op.Outcome == history.OK
 	final := op.Phase == history.Final
 	switch {
 	case op.Kind == Publish && op.Value != nil:
 		m := publishedMessage{
-			Ref: anomaly.RefOf(op), valueID: c.valueID(*op.Value), ackedOffset: -1,
+			OpRef: anomaly.NewOpRef(op), valueID: c.valueID(*op.Value), ackedOffset: -1,
 			outcome: history.Unknown,
 		}
 		m.isOutsideWorkload = final || op.Phase == history.Preload
@@ -146,7 +146,7 @@ func (c *streamChecker) Add(op *history.Op) {
 		}
 		s.messages = append(s.messages, m)
 	case op.Kind == Consume:
-		b := fetchedBatch{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, isFinalRead: final}
+		b := fetchedBatch{OpRef: anomaly.NewOpRef(op), start: len(s.deliveries), client: op.Client, isFinalRead: final}
 		b.requestedOffset = payload.Raw(op.Data).Field("request").Field("from").Number(0)
 		list := reply.Field("messages")
 		valid := !ok || list == "null" || strings.HasPrefix(string(list), "[")
@@ -156,7 +156,7 @@ func (c *streamChecker) Add(op *history.Op) {
 			s.deliveries = append(s.deliveries, d)
 		}
 		if !valid && c.malformedReason == "" {
-			c.malformedReason = anomaly.BadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
+			c.malformedReason = anomaly.DescribeBadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
 		}
 		b.end = len(s.deliveries)
 		s.addBatch(op, b)
@@ -190,7 +190,7 @@ func (c *streamChecker) valueID(value string) int64 {
 
 func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
 	if c.malformedReason != "" {
-		return []checker.Finding{anomaly.Malformed("stream", c.malformedReason)}, nil
+		return []checker.Finding{anomaly.MalformedFinding("stream", c.malformedReason)}, nil
 	}
 	keys := slices.Sorted(maps.Keys(c.streams))
 	for _, key := range keys {
@@ -202,7 +202,7 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 		byValueID := s.messagesByValueID()
 		if len(byValueID) < len(s.messages) {
 			why := fmt.Sprintf("a value was published to %s more than once; give each publish a unique value", key)
-			return []checker.Finding{anomaly.Malformed("stream", why)}, nil
+			return []checker.Finding{anomaly.MalformedFinding("stream", why)}, nil
 		}
 		c.checkDeliveries(s, byValueID)
 		byOffset := c.checkOffsets(s)
@@ -212,21 +212,21 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 	}
 	complete := anomaly.Check{
 		Name: "complete", Main: true, N: c.numAcknowledged, Unit: "acknowledged messages",
-		Passed:  fmt.Sprintf("%d acknowledged messages kept", c.numAcknowledged),
-		Missing: "no publish was acknowledged" + anomaly.LastError(c.lastPublishError),
+		PassedReason: fmt.Sprintf("%d acknowledged messages kept", c.numAcknowledged),
+		Missing:      "no publish was acknowledged" + anomaly.LastErrorSuffix(c.lastPublishError),
 	}
 	var lag int64
 	for op := range c.Derived {
 		lag = max(lag, op.Return-op.Due)
 	}
 	if lag := time.Duration(lag); lag >= time.Second {
-		complete.Passed += fmt.Sprintf("; consumers lagged by up to %v", lag.Round(100*time.Millisecond))
+		complete.PassedReason += fmt.Sprintf("; consumers lagged by up to %v", lag.Round(100*time.Millisecond))
 	}
 	if c.unreadReason != "" {
-		complete.Undecided = "message loss undecided: " + c.unreadReason
+		complete.UndecidedReason = "message loss undecided: " + c.unreadReason
 	}
 	ofDeliveries := func(name, passed string) anomaly.Check {
-		return anomaly.Check{Name: name, N: c.numDeliveries, Unit: "deliveries", Passed: passed}
+		return anomaly.Check{Name: name, N: c.numDeliveries, Unit: "deliveries", PassedReason: passed}
 	}
 	return []checker.Finding{
 		c.lostMessages.Finding(complete),
@@ -234,9 +234,9 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 		c.misorderedMessages.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
 		c.phantomMessages.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
 		c.stalledConsumers.Finding(anomaly.Check{
-			Name: "delivered", N: c.numCheckedReaders, Unit: "consumers", Undecided: c.laggingConsumerReason,
-			Passed:  fmt.Sprintf("%d consumers reached the end of their stream", c.numCheckedReaders),
-			Missing: "no consumer followed its stream to a marker after the load",
+			Name: "delivered", N: c.numCheckedReaders, Unit: "consumers", UndecidedReason: c.laggingConsumerReason,
+			PassedReason: fmt.Sprintf("%d consumers reached the end of their stream", c.numCheckedReaders),
+			Missing:      "no consumer followed its stream to a marker after the load",
 		}),
 	}, nil
 }

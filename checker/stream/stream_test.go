@@ -23,7 +23,7 @@ func (s *streamHistory) publish(at, n int64, outcome history.Outcome, offset int
 	if outcome == history.OK {
 		reply = Message{Offset: offset}
 	}
-	op := checktest.Add(s, Publish, at, at+1, outcome, nil, reply)
+	op := checktest.AppendOp(s, Publish, at, at+1, outcome, nil, reply)
 	op.Value = new(fmt.Sprint("v", n))
 	return op
 }
@@ -34,13 +34,13 @@ func (s *streamHistory) consume(at, from int64, pairs ...int64) *history.Op {
 	for pair := range slices.Chunk(pairs, 2) {
 		b.Messages = append(b.Messages, Message{Offset: pair[0], Value: fmt.Sprint("v", pair[1])})
 	}
-	return checktest.Add(s, Consume, at, at+1, history.OK, Fetch{From: from}, b)
+	return checktest.AppendOp(s, Consume, at, at+1, history.OK, Fetch{From: from}, b)
 }
 
 // finalRead publishes an end marker at the given offset, and adds a final read that returns pairs and then the marker.
 func (s *streamHistory) finalRead(at, offset int64, pairs ...int64) {
-	s.publish(at, history.Preloaded, history.OK, offset).Phase = history.Final
-	s.consume(at+2, 0, append(pairs, offset, history.Preloaded)...).Phase = history.Final
+	s.publish(at, history.PreloadIDBase, history.OK, offset).Phase = history.Final
+	s.consume(at+2, 0, append(pairs, offset, history.PreloadIDBase)...).Phase = history.Final
 }
 
 func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing.T) {
@@ -66,7 +66,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 		{"one of two final reads lacks a message", "lost message", func(s *streamHistory) {
 			s.finalRead(90, 9, 1, 1, 2, 2)
 			s.publish(90, 99, history.OK, 10).Phase = history.Final
-			s.consume(92, 0, 2, 2, 9, history.Preloaded, 10, 99).Phase = history.Final
+			s.consume(92, 0, 2, 2, 9, history.PreloadIDBase, 10, 99).Phase = history.Final
 			(*s)[4].Client, (*s)[5].Client = 1, 1
 		}},
 		{"an empty stream", "lost message, reused offset", func(s *streamHistory) { s.finalRead(90, 1) }},
@@ -78,7 +78,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 		{"timed out, delivered late, and not in the final read", "lost message", func(s *streamHistory) {
 			s.publish(30, 3, history.Unknown, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2)
-			s.consume(95, 3, 3, 3, 9, history.Preloaded)
+			s.consume(95, 3, 3, 3, 9, history.PreloadIDBase)
 		}},
 		{"final read never reaches the last message", "undecided, stalled consumer", func(s *streamHistory) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
@@ -88,7 +88,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 		{"a final read that is cut short", "undecided", func(s *streamHistory) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
 			s.consume(92, 0, 1, 1).Phase = history.Final
-			checktest.Add(s, Consume, 95, 4000, history.Fail, Fetch{From: 2}, nil).Phase = history.Final
+			checktest.AppendOp(s, Consume, 95, 4000, history.Fail, Fetch{From: 2}, nil).Phase = history.Final
 			s.consume(4001, 2).Phase = history.Final
 		}},
 		{"a final read that may be stale", "undecided", func(s *streamHistory) {
@@ -128,7 +128,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
 		{"consume reply has no message list", "undecided", func(s *streamHistory) {
-			checktest.Add(s, Consume, 30, 31, history.OK, Fetch{}, nil)
+			checktest.AppendOp(s, Consume, 30, 31, history.OK, Fetch{}, nil)
 			s.finalRead(90, 9)
 		}},
 	} {
@@ -137,7 +137,7 @@ func TestStreamCheckerDetectsLostDuplicateReorderedAndPhantomMessages(t *testing
 			s.publish(10, 1, history.OK, 1)
 			s.publish(20, 2, history.OK, 2)
 			tt.addOps(&s)
-			if report, got := checktest.Judge(t, s, newChecker()); got != tt.want {
+			if report, got := checktest.RunChecker(t, s, newChecker()); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
 		})
@@ -175,7 +175,7 @@ func TestGeneratedStreamsPassUnlessAMessageIsRemoved(t *testing.T) {
 		whole, lossy := slices.Clone(s), slices.Clone(s)
 		whole.finalRead(9000, 9000, slices.Clone(log)...)
 		c := newChecker()
-		report, got := checktest.Judge(t, whole, c)
+		report, got := checktest.RunChecker(t, whole, c)
 		if got != "" {
 			t.Fatalf("seed %d: a correct store has %q: %+v", n, got, report)
 		}
@@ -190,7 +190,7 @@ func TestGeneratedStreamsPassUnlessAMessageIsRemoved(t *testing.T) {
 			continue
 		}
 		lossy.finalRead(9000, 9000, slices.Delete(log, at, at+2)...)
-		report, got = checktest.Judge(t, lossy, newChecker())
+		report, got = checktest.RunChecker(t, lossy, newChecker())
 		if got != "lost message" || !strings.Contains(report[0].Why, victim+" ") {
 			t.Fatalf("seed %d: without %s: %+v", n, victim, report)
 		}

@@ -32,7 +32,7 @@ func runStreamCases(t *testing.T, opt Options, cases []streamCase) {
 		t.Run(tt.name, func(t *testing.T) {
 			var s streamHistory
 			tt.addOps(&s)
-			report, _ := checktest.Judge(t, s, New(opt))
+			report, _ := checktest.RunChecker(t, s, New(opt))
 			assertLines(t, describeProblems(report...), tt.want)
 		})
 	}
@@ -456,7 +456,7 @@ func TestStreamFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var s streamHistory
 			tt.addOps(&s)
-			report, _ := checktest.Judge(t, s, newChecker())
+			report, _ := checktest.RunChecker(t, s, newChecker())
 			var got []string
 			for _, f := range report {
 				got = append(got, fmt.Sprintf("%s %s: %s", f.Name, f.Verdict, f.Why))

@@ -107,7 +107,7 @@ func isAppendOrderKnown(all []Transaction) bool {
 func compareWithBruteForce(t *testing.T, seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 2))
 	n := 2 + r.IntN(4)
-	all := simulateHistory(history.Isolations[r.IntN(4)], seed, n, 1+r.IntN(3), 2)
+	all := simulateHistory(history.IsolationLevels[r.IntN(4)], seed, n, 1+r.IntN(3), 2)
 	for range r.IntN(3) {
 		corruptTransaction(r, all)
 	}
@@ -131,7 +131,7 @@ func TestIsolationVerdictsAgreeWithBruteForceSearch(t *testing.T) {
 	for seed := range uint64(4000) {
 		seen[compareWithBruteForce(t, seed)]++
 	}
-	for _, level := range history.Isolations {
+	for _, level := range history.IsolationLevels {
 		if seen[string(level)] < 10 {
 			t.Errorf("too few histories have the strongest level %s: %v", level, seen)
 		}

@@ -38,7 +38,7 @@ func (a *analysis) findCycles(ctx context.Context) error {
 	follows := map[Level]edgeKind{
 		ReadUncommitted: writeWriteEdge, ReadCommitted: writeReadEdge, SnapshotIsolation: readWriteEdge, Serializable: readWriteEdge, StrictSerializable: realTimeEdge,
 	}
-	for _, level := range slices.Backward(history.Isolations) {
+	for _, level := range slices.Backward(history.IsolationLevels) {
 		s.maxKind = follows[level]
 		s.noAdjacentRW = level == SnapshotIsolation
 		if ctx.Err() != nil || !s.findComponents() {

@@ -118,7 +118,7 @@ func TestCycleSearchFindsTheShortestCycleOfTheWeakestViolatedLevel(t *testing.T)
 	lower := func(x, y []int) []int { return slices.MinFunc([][]int{x, y}, slices.Compare) }
 	for seed := range uint64(1500) {
 		a, edges := randomGraph(rand.New(rand.NewPCG(seed, 3)))
-		want := []int{len(history.Isolations), 0}
+		want := []int{len(history.IsolationLevels), 0}
 		got := want
 		for _, first := range edges {
 			visitSimpleCycles(edges, []edge{first}, func(cycle []edge) {

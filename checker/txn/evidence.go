@@ -77,7 +77,7 @@ func (a *analysis) countEvidence() (e isolationEvidence) {
 	}
 	switch {
 	case committed == 0:
-		e.missingReason = "no transaction committed" + anomaly.LastError(a.lastError)
+		e.missingReason = "no transaction committed" + anomaly.LastErrorSuffix(a.lastError)
 	case dependent == 0:
 		e.missingReason = "no transactions conflicted: none read a key that another appended to"
 	default:

@@ -60,10 +60,10 @@ type analysis struct {
 func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checker.Finding, _ error) {
 	for _, level := range c.opt.Levels {
 		if levelRank(level) < 0 {
-			return nil, fmt.Errorf("unknown isolation level %q: want one of %q", level, history.Isolations)
+			return nil, fmt.Errorf("unknown isolation level %q: want one of %q", level, history.IsolationLevels)
 		}
 		if c.malformedReason != "" {
-			all = append(all, anomaly.Malformed(string(level), c.malformedReason))
+			all = append(all, anomaly.MalformedFinding(string(level), c.malformedReason))
 		}
 	}
 	if all != nil {
@@ -127,7 +127,7 @@ func (a *analysis) strongestLevel() string {
 	case a.examples[0].level == ReadUncommitted:
 		return NoLevel
 	}
-	return string(history.Isolations[levelRank(a.examples[0].level)-1])
+	return string(history.IsolationLevels[levelRank(a.examples[0].level)-1])
 }
 
 func (a *analysis) levelFinding(level Level) checker.Finding {

@@ -42,4 +42,4 @@ func ParseLevel(name string) (Level, error) {
 // Implies reports whether every history that satisfies level a also satisfies level b.
 func Implies(a, b Level) bool { return levelRank(b) >= 0 && levelRank(a) >= levelRank(b) }
 
-func levelRank(l Level) int { return slices.Index(history.Isolations, l) }
+func levelRank(l Level) int { return slices.Index(history.IsolationLevels, l) }

@@ -87,7 +87,7 @@ func TestAnomaliesAreClassifiedCorrectlyAtEachIsolationLevel(t *testing.T) {
 		{"x= y+1 unknown | y= x+1; x=1 y=1", "", "", StrictSerializable},
 		{"x+1 fail; x+1; x=1", "", "", StrictSerializable},
 	} {
-		for _, level := range history.Isolations {
+		for _, level := range history.IsolationLevels {
 			f := findingAtLevel(t, parseScript(tt.history), level)
 			if (f.Verdict == checker.Illegal) == Implies(tt.strongest, level) {
 				t.Errorf("%s at %s: %s: %s", tt.history, level, f.Verdict, f.Why)
@@ -127,7 +127,7 @@ func TestAnomalyMessageMentionsACommitUndoneByACrash(t *testing.T) {
 }
 
 func TestCheckerInfersTheIsolationLevelOfASimulatedDatabase(t *testing.T) {
-	for _, level := range history.Isolations {
+	for _, level := range history.IsolationLevels {
 		for seed := range uint64(5) {
 			opt := Options{Levels: []Level{level}, NeedOverlap: true}
 			found, err := Check(t.Context(), simulateHistory(level, seed, 2000, 8, 6), opt)

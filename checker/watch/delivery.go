@@ -13,7 +13,7 @@ import (
 func (c *watchChecker) Derived(yield func(*history.Op) bool) {
 	for _, owner := range c.sortedWatchers() {
 		for _, w := range owner.watches {
-			if w.role == payload.Live && !c.yieldDeliveryLatencies(owner, w, yield) {
+			if w.role == payload.RoleLive && !c.yieldDeliveryLatencies(owner, w, yield) {
 				return
 			}
 		}

@@ -14,7 +14,7 @@ func TestDeliveryRunsFromTheWriteToTheResponseOfALiveWatch(t *testing.T) {
 	ops := parseScript("watch1 1; put k1 v1 =1; poll1 k1:v1@1; watch 1; poll k1:v1@1")
 	ops[0].Node = "n2"
 	ops[1].Due = 7
-	ops[3].Data = history.Payload(Watch, Query{From: 1, Watcher: string(payload.Slow)}.Data(), "")
+	ops[3].Data = history.Payload(Watch, Query{From: 1, Watcher: string(payload.RoleSlow)}.Data(), "")
 	var got []history.Op
 	for op := range finishedChecker(t, ops).Derived {
 		got = append(got, *op)

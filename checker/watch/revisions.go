@@ -212,14 +212,14 @@ func (r *revisionChecker) finding() checker.Finding {
 		passed += fmt.Sprintf(", %d range reads", r.numRanges)
 	}
 	c := anomaly.Check{
-		Name: "revisions", Main: true, N: r.numWithRevision, Unit: "replies with a revision", Passed: passed + ")",
+		Name: "revisions", Main: true, N: r.numWithRevision, Unit: "replies with a revision", PassedReason: passed + ")",
 		Missing: "no reply had a revision",
 	}
 	if r.malformedErr != nil {
-		return anomaly.Malformed(c.Name, r.malformedErr.Error())
+		return anomaly.MalformedFinding(c.Name, r.malformedErr.Error())
 	}
 	if r.rangesWithoutRevision > 0 {
-		c.Undecided = fmt.Sprintf("%d range reads returned no revision", r.rangesWithoutRevision)
+		c.UndecidedReason = fmt.Sprintf("%d range reads returned no revision", r.rangesWithoutRevision)
 	}
 	return r.anomalies.Finding(c)
 }

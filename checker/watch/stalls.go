@@ -34,7 +34,7 @@ type watcher struct {
 	client      int
 	role        payload.Role
 	watches     []*openWatch
-	lastRequest anomaly.Wait
+	lastRequest anomaly.LatestRequest
 }
 
 func (c *watchChecker) sortedWatchers() []*watcher {
@@ -68,9 +68,9 @@ func (c *watchChecker) firstUndelivered(w *openWatch) *keyChange {
 // checkSilence reports a watch that stayed open but stopped receiving events, unless a fault explains that.
 func (c *watchChecker) checkSilence(w *openWatch) {
 	since := max(w.openedAt, w.advancedAt)
-	proven := c.markerWrite != nil && w.lastIdleRequest.Stalled(max(since, c.markerWrite.end))
+	proven := c.markerWrite != nil && w.lastIdleRequest.ProvesStallSince(max(since, c.markerWrite.end))
 	suspect := c.markerWrite == nil && c.opt.AllCuts && w.lastIdleRequest.Sent-since >= suspiciousSilenceNs && w.wasReplaced &&
-		(w.role == payload.Live || w.role == payload.Slow)
+		(w.role == payload.RoleLive || w.role == payload.RoleSlow)
 	if w.hasAnomaly || (!proven && !suspect) {
 		return
 	}
@@ -79,7 +79,7 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 		return
 	}
 	text := fmt.Sprintf("stopped at revision %d and was silent for %v from %s on, without an error", w.nextRevision-1,
-		w.lastIdleRequest.Length(since), quantity.At(since))
+		w.lastIdleRequest.Length(since), quantity.TimeOffset(since))
 	switch cut := c.findExplainingFault(w, pending); {
 	case cut != nil:
 		c.explainedSilences = append(c.explainedSilences, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(),
@@ -127,7 +127,7 @@ func (c *watchChecker) stalledBefore(w *openWatch, pending *keyChange, t int64) 
 
 // checkReachedTarget reports a watcher that did not reach the target revision with any of its watches.
 func (c *watchChecker) checkReachedTarget(owner *watcher) {
-	failure := anomaly.LastError(owner.lastRequest.Error)
+	failure := anomaly.LastErrorSuffix(owner.lastRequest.Error)
 	if len(owner.watches) == 0 {
 		c.undecidedReason = cmp.Or(c.undecidedReason, fmt.Sprintf("client %d could open no watch%s", owner.client, failure))
 		return
@@ -141,11 +141,11 @@ func (c *watchChecker) checkReachedTarget(owner *watcher) {
 	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.nextRevision-1,
 		c.targetRevision, owner.lastRequest.Length(since), failure)
 	// A store that refuses the watch may only be short of connections. A store that accepts it must deliver the events.
-	switch waited := c.markerWrite != nil && owner.lastRequest.Stalled(max(since, c.markerWrite.end)); {
+	switch waited := c.markerWrite != nil && owner.lastRequest.ProvesStallSince(max(since, c.markerWrite.end)); {
 	case waited && w.calledAt > c.markerWrite.end:
 		c.reportAnomaly("stalled watch", w, text, pending.write.conflictStep(), c.markerWrite.conflictStep(), w.stepBefore(0),
 			owner.lastRequest.Step(owner.lastRequest.Returned, "client %d gave up", w.client))
-	case waited || (owner.role != payload.Past && owner.role != payload.Future):
+	case waited || (owner.role != payload.RolePast && owner.role != payload.RoleFuture):
 		c.undecidedReason = cmp.Or(c.undecidedReason, w.name()+" "+text)
 	}
 }

@@ -22,7 +22,7 @@ type laggingWatch struct {
 }
 
 func newLaggingWatch() laggingWatch {
-	w := &openWatch{node: "n1", role: payload.Live, startRevision: 1, nextRevision: 2, advancedAt: 2 * second}
+	w := &openWatch{node: "n1", role: payload.RoleLive, startRevision: 1, nextRevision: 2, advancedAt: 2 * second}
 	c := &watchChecker{
 		opt: Options{AllCuts: true}, watches: []*openWatch{w}, targetRevision: 2,
 		changeLog: []keyChange{
@@ -36,10 +36,12 @@ func newLaggingWatch() laggingWatch {
 func (l laggingWatch) pending() *keyChange { return &l.checker.changeLog[1] }
 
 func (l laggingWatch) finding() checker.Finding {
-	return l.checker.watchAnomalies.Finding(anomaly.Check{N: 1, Undecided: l.checker.undecidedReason})
+	return l.checker.watchAnomalies.Finding(anomaly.Check{N: 1, UndecidedReason: l.checker.undecidedReason})
 }
 
-func requestAt(at int64) anomaly.Wait { return anomaly.WaitOf(&history.Op{Call: at, Return: at}) }
+func requestAt(at int64) anomaly.LatestRequest {
+	return anomaly.NewLatestRequest(&history.Op{Call: at, Return: at})
+}
 
 func TestSilenceBeforeAReplacementIsSuspiciousWithoutAMarker(t *testing.T) {
 	for _, tt := range []struct {
@@ -48,9 +50,9 @@ func TestSilenceBeforeAReplacementIsSuspiciousWithoutAMarker(t *testing.T) {
 		want checker.Verdict
 	}{
 		{"silent for exactly three seconds", func(laggingWatch) {}, checker.Unknown},
-		{"slow watcher", func(l laggingWatch) { l.role = payload.Slow }, checker.Unknown},
+		{"slow watcher", func(l laggingWatch) { l.role = payload.RoleSlow }, checker.Unknown},
 		{"silent for less", func(l laggingWatch) { l.lastIdleRequest.Sent-- }, checker.OK},
-		{"watcher resumes by design", func(l laggingWatch) { l.role = payload.Resuming }, checker.OK},
+		{"watcher resumes by design", func(l laggingWatch) { l.role = payload.RoleResuming }, checker.OK},
 		{"watch was not replaced", func(l laggingWatch) { l.wasReplaced = false }, checker.OK},
 		{"faults were not recorded", func(l laggingWatch) { l.checker.opt.AllCuts = false }, checker.OK},
 		{"there is a marker", func(l laggingWatch) { l.checker.markerWrite = &operation{} }, checker.OK},
@@ -122,19 +124,19 @@ func TestWatchStalledBeforeAFaultOnlyIfItsNodeServedAnotherWatchWellBefore(t *te
 
 func TestWatcherBehindTheMarkerHasStalledOnlyIfAWatchOpenedAfterItStaysSilent(t *testing.T) {
 	const markerEnd = 4 * second
-	const stalledAt = markerEnd + int64(payload.StallAfter)
+	const stalledAt = markerEnd + int64(payload.StallTimeout)
 	for _, tt := range []struct {
 		name                  string
 		role                  payload.Role
 		calledAt, lastRequest int64
 		want                  checker.Verdict
 	}{
-		{"opened after the marker", payload.Live, markerEnd + 1, stalledAt, checker.Illegal},
-		{"opened as the marker returned", payload.Live, markerEnd, stalledAt, checker.Unknown},
-		{"waited too briefly", payload.Live, markerEnd + 1, stalledAt - 1, checker.Unknown},
-		{"watcher of the past waited", payload.Past, markerEnd, stalledAt, checker.Unknown},
-		{"watcher of the past did not wait", payload.Past, markerEnd, stalledAt - 1, checker.OK},
-		{"watcher of the future did not wait", payload.Future, markerEnd, stalledAt - 1, checker.OK},
+		{"opened after the marker", payload.RoleLive, markerEnd + 1, stalledAt, checker.Illegal},
+		{"opened as the marker returned", payload.RoleLive, markerEnd, stalledAt, checker.Unknown},
+		{"waited too briefly", payload.RoleLive, markerEnd + 1, stalledAt - 1, checker.Unknown},
+		{"watcher of the past waited", payload.RolePast, markerEnd, stalledAt, checker.Unknown},
+		{"watcher of the past did not wait", payload.RolePast, markerEnd, stalledAt - 1, checker.OK},
+		{"watcher of the future did not wait", payload.RoleFuture, markerEnd, stalledAt - 1, checker.OK},
 	} {
 		l := newLaggingWatch()
 		l.calledAt = tt.calledAt

@@ -72,11 +72,11 @@ type openWatch struct {
 	hasAnomaly         bool  // set once the watch has an anomaly; later responses are not checked
 	nextRevision       int64 // the first revision that the watch had not passed when it ended
 
-	lastEventRevision int64        // the highest revision among the watch's events
-	advancedAt        int64        // the time at which nextRevision last increased, or 0 if it never did
-	longestPause      int64        // the longest wait for an increase of nextRevision, in ns
-	lastIdleRequest   anomaly.Wait // the latest request during which the watch was open and had no event
-	wasReplaced       bool         // set if lastIdleRequest opened the watcher's next watch
+	lastEventRevision int64                 // the highest revision among the watch's events
+	advancedAt        int64                 // the time at which nextRevision last increased, or 0 if it never did
+	longestPause      int64                 // the longest wait for an increase of nextRevision, in ns
+	lastIdleRequest   anomaly.LatestRequest // the latest request during which the watch was open and had no event
+	wasReplaced       bool                  // set if lastIdleRequest opened the watcher's next watch
 }
 
 // A receivedEvent is an event with its origin: response number responseIndex of a watch.
@@ -158,7 +158,7 @@ func (c *watchChecker) addWatch(op *history.Op, q Query, a Answer) {
 		owner = &watcher{client: op.Client, role: payload.Role(q.Watcher)}
 		c.watchers[op.Client] = owner
 	}
-	owner.lastRequest = anomaly.WaitOf(op)
+	owner.lastRequest = anomaly.NewLatestRequest(op)
 	if old := c.openWatchByClient[op.Client]; old != nil && c.markerWrite == nil {
 		old.lastIdleRequest = owner.lastRequest
 		old.wasReplaced = true
@@ -182,7 +182,7 @@ func (c *watchChecker) addPoll(op *history.Op, a Answer) {
 		return
 	}
 	owner := c.watchers[op.Client]
-	owner.lastRequest = anomaly.WaitOf(op)
+	owner.lastRequest = anomaly.NewLatestRequest(op)
 	owner.lastRequest.Error = cmp.Or(owner.lastRequest.Error, a.Closed)
 	if op.Outcome == history.OK {
 		c.addResponse(w, op, a)
@@ -267,7 +267,7 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		}
 	}
 	if c.malformedErr != nil {
-		return []checker.Finding{revisions, anomaly.Malformed("watch", revisions.Why)}, ctx.Err()
+		return []checker.Finding{revisions, anomaly.MalformedFinding("watch", revisions.Why)}, ctx.Err()
 	}
 	if revisions.Verdict != checker.Illegal { // these two checks rely on the order of revisions
 		c.checkRevisionGaps()
@@ -279,9 +279,9 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		c.undecidedReason = "" // report the lack of evidence instead, which is more informative
 	}
 	watch := c.watchAnomalies.Finding(anomaly.Check{
-		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.undecidedReason,
-		Passed:  fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches), c.caveats()),
-		Missing: fmt.Sprintf("%d watches received no event", len(c.watches)),
+		Name: "watch", Main: true, N: events, Unit: "events", UndecidedReason: c.undecidedReason,
+		PassedReason: fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches), c.caveats()),
+		Missing:      fmt.Sprintf("%d watches received no event", len(c.watches)),
 	})
 	return []checker.Finding{revisions, watch}, ctx.Err()
 }
@@ -415,7 +415,7 @@ func (c *watchChecker) falseCompactionReason(r *pollResponse, needed int64) stri
 }
 
 func (w *openWatch) name() string {
-	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.Live), w.node, w.startRevision)
+	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.RoleLive), w.node, w.startRevision)
 }
 
 func (w *openWatch) matchesKey(key string) bool { return strings.HasPrefix(key, w.prefix) }

@@ -85,7 +85,7 @@ func applyScriptWord(op *history.Op, request *history.Data, a *Answer, word stri
 	case word[0] == 'v':
 		op.Value = &word
 	default:
-		*request = Query{From: last, Watcher: string(payload.Live)}.Data()
+		*request = Query{From: last, Watcher: string(payload.RoleLive)}.Data()
 	}
 }
 
@@ -93,7 +93,7 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 	return workload.Stream(id, kind, key)
 }
 
-var workload, _ = catalog.Named("watch")
+var workload, _ = catalog.ByName("watch")
 
 // faultFreeOptions are the options of a run without faults.
 var faultFreeOptions = Options{Consecutive: true, SoleCompactor: true, AllCuts: true}
@@ -343,7 +343,7 @@ func (m *modelStore) cancelledWatchOps(now int64) []history.Op {
 		return nil
 	}
 	return []history.Op{
-		watchOp(1000, now, Watch, Query{From: m.compactedRevision - 1, Watcher: string(payload.Past)}.Data(), ""),
+		watchOp(1000, now, Watch, Query{From: m.compactedRevision - 1, Watcher: string(payload.RolePast)}.Data(), ""),
 		watchOp(1000, now, Poll, "", Answer{Compacted: m.compactedRevision}.Data()),
 	}
 }
@@ -352,7 +352,7 @@ func (m *modelStore) cancelledWatchOps(now int64) []history.Op {
 func (m *modelStore) recordWatcher(client int) {
 	for sent := 0; sent < len(m.log); {
 		if sent == 0 || m.random.IntN(50) == 0 {
-			from := Query{From: int64(sent + 1), Watcher: string(payload.Resuming)}
+			from := Query{From: int64(sent + 1), Watcher: string(payload.RoleResuming)}
 			m.ops = append(m.ops, watchOp(client, m.times[sent], Watch, from.Data(), ""))
 		}
 		batch := m.log[sent:min(len(m.log), sent+1+m.random.IntN(8)/6)]

@@ -50,18 +50,18 @@ func newBlindtestCommand() *cobra.Command {
 				if len(dirs) == 0 || opt.recordOnly {
 					return err
 				}
-				return errors.Join(err, blindtest.Again(stdout, dirs, diagnoseRun))
+				return errors.Join(err, blindtest.DiagnoseAndScore(stdout, dirs, diagnoseRun))
 			}
-			return blindtest.Again(stdout, opt.rescoreDirs, diagnoseRun)
+			return blindtest.DiagnoseAndScore(stdout, opt.rescoreDirs, diagnoseRun)
 		},
 	}
 	f := cmd.Flags()
 	f.IntVar(&opt.Faults, "cases", 120, "number of cases with injected faults")
 	f.IntVar(&opt.Causes, "causes", 60, "number of cases with other causes")
-	f.StringSliceVar(&opt.Targets, "target", blindtest.Targets,
+	f.StringSliceVar(&opt.Targets, "target", blindtest.DefaultTargets,
 		"targets to alternate between; postgresql is an exec target")
-	f.IntVar(&opt.PerRun, "per-run", 8, "number of injected cases per cluster")
-	f.Float64Var(&opt.Pairs, "pairs", 0.1, "share of cases with two culprits at once")
+	f.IntVar(&opt.MaxFaultsPerRun, "per-run", 8, "number of injected cases per cluster")
+	f.Float64Var(&opt.PairShare, "pairs", 0.1, "share of cases with two culprits at once")
 	f.Uint64Var(&opt.Seed, "seed", 0, "random seed (default: random)")
 	f.StringVar(&opt.outDir, "out", "out/blindtest", "directory of the runs")
 	f.IntSliceVar(&opt.runNumbers, "run", nil, "numbers of the only runs to execute")
@@ -78,17 +78,17 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 // recordBlindRuns generates scenarios with random causes of slowness, runs them, and returns the run directories.
 func recordBlindRuns(ctx context.Context, opt blindtestOptions) (dirs []string, err error) {
 	for _, name := range opt.Targets {
-		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) &&
+		if _, ok := target.Lookup(name); !slices.Contains(blindtest.DefaultTargets, name) &&
 			(!ok || name == program.Kind.Name) {
 			return nil, fmt.Errorf("--target %s: want postgresql or a built-in target, such as etcd", name)
 		}
 	}
-	if err := runner.NeedRoot("blindtest"); err != nil {
+	if err := runner.RequireRoot("blindtest"); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(stdout, "seed %d\n", opt.Seed)
 	var errs []error
-	for i, s := range blindtest.Draw(opt.Options) {
+	for i, s := range blindtest.Generate(opt.Options) {
 		if opt.runNumbers != nil && !slices.Contains(opt.runNumbers, i+1) {
 			continue
 		}
@@ -108,7 +108,7 @@ func recordBlindRuns(ctx context.Context, opt blindtestOptions) (dirs []string, 
 
 // recordBlindRun runs one generated scenario in dir. If the scenario's cause of slowness is not an injected fault, it
 // also writes that cause into dir.
-func recordBlindRun(ctx context.Context, s blindtest.Trial, dir string) error {
+func recordBlindRun(ctx context.Context, s blindtest.GeneratedRun, dir string) error {
 	scenario, err := scenarios.Parse(s.Source, filepath.Join(blindtest.ExampleDir, "blindtest.yaml"))
 	if err != nil {
 		return err
@@ -126,9 +126,9 @@ func recordBlindRun(ctx context.Context, s blindtest.Trial, dir string) error {
 	}
 	defer stop()
 	done := runner.Run(ctx, runner.Options{
-		Plan: p, Source: s.Source, Dir: dir, ID: runner.NewID(p.Scenario), Ended: stop,
+		Plan: p, Source: s.Source, Dir: dir, ID: runner.NewID(p.Scenario), OnExecutionEnded: stop,
 		Event: func(e run.Event) {
-			if line := tui.Line(e); line != "" {
+			if line := tui.EventLine(e); line != "" {
 				fmt.Fprintln(stderr, line)
 			}
 		},

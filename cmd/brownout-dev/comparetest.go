@@ -44,7 +44,7 @@ func newComparetestCommand() *cobra.Command {
 	f.StringArrayVar(&opt.B, "b", nil, "override for target b")
 	f.StringArrayVar(&opt.Gates, "gate", nil, "as for brownout compare")
 	f.IntVar(&opt.Pairs, "pairs", 0, "maximum pairs in a comparison (default: 4, 8 and 16)")
-	f.StringVar(&opt.Within, "within", "10%", "as for brownout compare")
+	f.StringVar(&opt.Margin, "within", "10%", "as for brownout compare")
 	f.StringVar(&opt.Risk, "risk", "0.2%", "as for brownout compare")
 	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "as for brownout compare")
 	f.IntVar(&opt.wantedPairs, "times", 0, "number of pairs that the log should hold; missing ones are run")
@@ -55,7 +55,7 @@ func newComparetestCommand() *cobra.Command {
 func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
 	logged, err := opt.recordPairs(ctx, stderr, scenario)
 	if len(logged) > 1 {
-		e, experimentErr := opt.Experiment(scenario)
+		e, experimentErr := opt.NewExperiment(scenario)
 		if experimentErr != nil {
 			return experimentErr
 		}
@@ -63,7 +63,7 @@ func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
 		e.End()
 		fmt.Fprintf(stdout, "all %d pairs\n", len(logged))
 		for _, a := range e.Answers {
-			fmt.Fprintf(stdout, "  %s: %s\n", a.Question, a.Text(e.Within))
+			fmt.Fprintf(stdout, "  %s: %s\n", a.Question, a.Text(e.Margin))
 		}
 	}
 	sizes := []int{4, 8, 16}
@@ -102,7 +102,7 @@ func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Write
 	if len(logged) >= opt.wantedPairs {
 		return logged, nil
 	}
-	if err := runner.NeedRoot("comparetest"); err != nil {
+	if err := runner.RequireRoot("comparetest"); err != nil {
 		return logged, err
 	}
 	dir, err := os.MkdirTemp("", "brownout-compare-")
@@ -111,7 +111,7 @@ func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Write
 	}
 	defer os.RemoveAll(dir)
 	for len(logged) < opt.wantedPairs {
-		e, err := opt.Experiment(scenario)
+		e, err := opt.NewExperiment(scenario)
 		if err != nil {
 			return logged, err
 		}
@@ -126,7 +126,7 @@ func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Write
 			}
 		}
 		logged, e.Pairs = append(logged, p), append(logged, p)
-		fmt.Fprintf(progress, "%d of %d: %s\n", len(logged), opt.wantedPairs, e.Latest())
+		fmt.Fprintf(progress, "%d of %d: %s\n", len(logged), opt.wantedPairs, e.LatestPairSummary())
 		if err := json.NewEncoder(log).Encode(p); err != nil {
 			return logged, err
 		}
@@ -140,7 +140,7 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 	var all [][]compare.Answer
 	used := 0
 	for left := logged; ; {
-		e, err := opt.Experiment(scenario)
+		e, err := opt.NewExperiment(scenario)
 		if err != nil {
 			return err
 		}
@@ -148,7 +148,7 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 		for !done && len(left) > 0 {
 			e.Pairs = append(e.Pairs, left[0])
 			left = left[1:]
-			done = e.Look()
+			done = e.AnalyzeIfDue()
 		}
 		if !done {
 			break
@@ -164,8 +164,8 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 	for i, q := range all[0] {
 		fmt.Fprintf(w, "  %s:", q.Question)
 		for _, f := range []compare.Finding{
-			compare.More, compare.Less, compare.Same, compare.Unclear, compare.Kept,
-			compare.Broken,
+			compare.Increased, compare.Decreased, compare.Equivalent, compare.Inconclusive, compare.GatePassed,
+			compare.GateFailed,
 		} {
 			var n stats.Ratio
 			for _, answers := range all {
@@ -180,7 +180,7 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 	var found stats.Ratio
 	for _, answers := range all {
 		found.Add(slices.ContainsFunc(answers, func(a compare.Answer) bool {
-			return slices.Contains([]compare.Finding{compare.More, compare.Less, compare.Broken}, a.Finding)
+			return slices.Contains([]compare.Finding{compare.Increased, compare.Decreased, compare.GateFailed}, a.Finding)
 		}))
 	}
 	_, err := fmt.Fprintf(w, "  a difference was found in %s\n", found)

@@ -31,7 +31,7 @@ func newLessonsCommand() *cobra.Command {
 				if !strings.HasPrefix(res.Scenario, lessons.ScenarioPrefix) {
 					return fmt.Errorf("%s is a run of %s, which is not a lesson", dir, res.Scenario)
 				}
-				tables += lessons.Measurements(res) + "\n"
+				tables += lessons.FormatResult(res) + "\n"
 			}
 			if page != "" {
 				return os.WriteFile(page, []byte(tables), 0o644)

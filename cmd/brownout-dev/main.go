@@ -20,7 +20,7 @@ var version = "dev"
 var stdout, stderr = escape.NewWriter(os.Stdout), escape.NewWriter(os.Stderr)
 
 func main() {
-	if code, ok := runner.Helper(os.Args); ok {
+	if code, ok := runner.RunHelperProcess(os.Args); ok {
 		os.Exit(code)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

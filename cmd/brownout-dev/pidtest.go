@@ -20,15 +20,15 @@ func newPidtestCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := pidtest.Run(cmd.Context(), opt)
 			fmt.Fprintf(stdout, "right: %d of %d; healthy servers accused: %d of %d; not verified: %d\n",
-				s.Right, s.Faulty, s.Accused, s.Healthy, s.Unverified)
+				s.Correct, s.Faulty, s.FalsePositives, s.Healthy, s.Unverified)
 			return err
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opt.Brownout, "brownout", "bin/brownout", "binary to score")
+	f.StringVar(&opt.BinaryPath, "brownout", "bin/brownout", "binary to score")
 	f.StringSliceVar(&opt.Suites, "suites", pidtest.Suites, "servers to score")
 	f.Uint64Var(&opt.Seed, "seed", 1, "random seed of the intensities and nodes")
-	f.DurationVar(&opt.For, "for", 5*time.Second, "observation time of each diagnosis")
-	f.StringVar(&opt.Keep, "keep", "", "existing directory for the diagnoses as JSON")
+	f.DurationVar(&opt.ObserveFor, "for", 5*time.Second, "observation time of each diagnosis")
+	f.StringVar(&opt.SaveDir, "keep", "", "existing directory for the diagnoses as JSON")
 	return cmd
 }

@@ -36,7 +36,7 @@ timeline:
 		t.Fatalf("stdout is not a result with 6 actions: %v\n%s\n%s", err, stdout, stderr)
 	}
 	for _, a := range res.Actions[:5] {
-		if a.Verified != run.BitYes {
+		if a.Verified != run.EffectVerified {
 			t.Errorf("%s %s: %s", a.ID, a.Kind, a.Why)
 		}
 	}

@@ -55,7 +55,7 @@ consistency only. To check a run's history.jsonl, name the run: in the file
 alone, missing last lines cannot be detected, and reads may then appear to
 return values that were never written.
 
-` + historyformat.About + `
+` + historyformat.FormatsHelp + `
 
 Exit codes for histories: 0 every check passed; 3 a violation; 4 undecided, or
 nothing to check; 2 not a history, a damaged history or an unsupported workload.
@@ -82,7 +82,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
 				}
 			}
 			if cmd.Flags().Changed("init") {
-				opt.history.Init = &opt.initialValue
+				opt.history.InitialValue = &opt.initialValue
 			}
 			return runCheck(cmd.Context(), args, opt)
 		},
@@ -178,9 +178,9 @@ func concludeChecks(o *output, all []checkResult) error {
 		}
 	}
 	if !o.json && worst.exitCode != exitUsage && (len(all) > 1 || !worst.printed) {
-		_ = o.term.Conclusion(o.out, verdict, subject, worst.exitCode, reason) // trackedStdout records write errors
+		_ = o.term.PrintConclusion(o.out, verdict, subject, worst.exitCode, reason) // trackedStdout records write errors
 	} else if len(all) > 1 && worst.exitCode == exitUsage {
-		_ = text.Terminal{}.Conclusion(o.errOut, verdict, subject, worst.exitCode, reason)
+		_ = text.Terminal{}.PrintConclusion(o.errOut, verdict, subject, worst.exitCode, reason)
 	}
 	if worst.exitCode != 0 {
 		return &silentError{worst.exitCode}
@@ -217,12 +217,12 @@ func callInterruptibly[T any](ctx context.Context, grace time.Duration, do func(
 // expandHistorySources returns the histories in arg if arg is another tool's output directory, and otherwise arg
 // itself.
 func expandHistorySources(arg string, format historyformat.Format) []historyformat.Source {
-	found, err := historyformat.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
+	found, err := historyformat.Find(arg, func(dir string) bool { return run.IsRunDir(run.FS(dir)) })
 	if err != nil || len(found) == 0 || arg == "-" {
 		return []historyformat.Source{{Path: arg, Err: err}}
 	}
 	for i, src := range found {
-		if src.Clients != nil && format != "" && format != historyformat.Etcd {
+		if src.ClientFiles != nil && format != "" && format != historyformat.Etcd {
 			found[i].Err = fmt.Errorf("%s is an etcd robustness report: remove --format %s", src.Path, format)
 		}
 	}
@@ -235,15 +235,15 @@ func checkSource(ctx context.Context, o *output, src historyformat.Source, opt c
 	switch {
 	case src.Err != nil:
 		return checkResult{}, src.Err
-	case src.Clients == nil:
+	case src.ClientFiles == nil:
 		return checkRunOrHistory(ctx, o, src.Path, opt)
 	}
-	r, locate, err := src.JoinClients()
+	r, locate, err := src.JoinClientFiles()
 	if err != nil {
 		return checkResult{}, err
 	}
 	opt.history.Format = historyformat.Etcd
-	c, err := judge.History(ctx, r, opt.history, opt.judgeOptions)
+	c, err := judge.CheckHistory(ctx, r, opt.history, opt.judgeOptions)
 	if err != nil {
 		return checkResult{}, withFilePosition(locate(err))
 	}
@@ -301,10 +301,10 @@ func checkRunOrHistory(ctx context.Context, o *output, arg string, opt checkOpti
 // checkHistory checks the history in f and prints the result. path is the name of the file in messages.
 func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (checkResult, error) {
 	r := newProgressReader(o, f, path)
-	c, err := judge.History(ctx, r, opt.history, opt.judgeOptions)
+	c, err := judge.CheckHistory(ctx, r, opt.history, opt.judgeOptions)
 	r.close()
 	if err == nil && filepath.Base(path) == run.HistoryFile {
-		err = judge.Whole(run.FS(filepath.Dir(path)), c.Ops)
+		err = judge.CheckHistoryComplete(run.FS(filepath.Dir(path)), c.Ops)
 	}
 	if err != nil {
 		return checkResult{}, withFilePosition(path, err)
@@ -320,7 +320,7 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	if o.json {
 		return result, o.printJSON(c)
 	}
-	err := o.term.History(o.out, path, c)
+	err := o.term.PrintHistoryCheck(o.out, path, c)
 	if err == nil && result.exitCode == 0 && c.Format == string(historyformat.Etcd) {
 		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
@@ -333,7 +333,7 @@ func writeConflictDiagrams(o *output, opt checkOptions, c run.Consistency, fault
 	if opt.explainDir == "" {
 		return
 	}
-	if err := text.Violations(opt.explainDir, c, faults); err != nil {
+	if err := text.WriteViolationDiagrams(opt.explainDir, c, faults); err != nil {
 		fmt.Fprintln(o.errOut, "brownout: --explain:", err)
 	}
 }
@@ -341,9 +341,9 @@ func writeConflictDiagrams(o *output, opt checkOptions, c run.Consistency, fault
 // withFilePosition prefixes an error with the file name and, if known, the line number, as compilers do.
 func withFilePosition(path string, err error) error {
 	if l, ok := errors.AsType[*history.LineError](err); ok {
-		return fmt.Errorf("%s:%d: %w", escape.Line(path), l.Line, l.Err)
+		return fmt.Errorf("%s:%d: %w", escape.SingleLine(path), l.Line, l.Err)
 	}
-	return fmt.Errorf("%s: %w", escape.Line(path), err)
+	return fmt.Errorf("%s: %w", escape.SingleLine(path), err)
 }
 
 // A progressReader is a reader that shows on a terminal how much of a file has been read and checked.

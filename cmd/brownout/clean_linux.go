@@ -19,9 +19,9 @@ func runClean(ctx context.Context, format string, dry, all bool) error {
 	if err := requireRoot("clean"); err != nil {
 		return err
 	}
-	found, err := undo.Find(ctx, all)
+	found, err := undo.FindLeftovers(ctx, all)
 	if err == nil && !dry {
-		found, err = undo.Sweep(ctx, all)
+		found, err = undo.RemoveLeftovers(ctx, all)
 	}
 	if !dry {
 		removed, imageErr := removePartialImages()

@@ -99,7 +99,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 		"limit on the change from a to b, such as 'p50(put) < +10%' or 'max(memory) < +50MiB'; repeatable")
 	f.DurationVar(&opt.timeLimit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
 	f.IntVar(&opt.Pairs, "pairs", 0, "maximum number of pairs of runs, instead of --for")
-	f.StringVar(&opt.Within, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
+	f.StringVar(&opt.Margin, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
 	f.StringVar(&opt.Risk, "risk", "0.2%", "allowed error rate of a comparison")
 	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "length of the time slices in which a and b alternate")
 	f.StringArrayVar(&opt.Set, "set", nil, "override for both targets: PATH=VALUE")
@@ -122,7 +122,7 @@ func checkCompareOutputDir(out string, args []string) error {
 	switch {
 	case isComparisonDir(out):
 		return fmt.Errorf("--out %s: the directory already holds a comparison; choose another one", out)
-	case run.Is(run.FS(out)):
+	case run.IsRunDir(run.FS(out)):
 		return fmt.Errorf("--out %s: the directory holds a run; choose another one", out)
 	}
 	return nil
@@ -141,15 +141,15 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 	if opt.timeLimit <= 0 {
 		return &usageError{errors.New("--for must be above 0")}
 	}
-	e, err := opt.Experiment(scenario)
+	e, err := opt.NewExperiment(scenario)
 	if err != nil {
 		return &usageError{err}
 	}
-	outline, err := opt.Outline(e, scenario)
+	outline, err := opt.Preview(e, scenario)
 	if err != nil {
 		return &usageError{err}
 	}
-	if outline.Same {
+	if outline.SamePlans {
 		fmt.Fprintf(o.errOut, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
 			noDifferenceMessage)
 	}
@@ -214,7 +214,7 @@ func (opt compareOptions) printReport(o *output, doc any, r *compare.Report, dir
 func (opt compareOptions) runPairs(
 	ctx context.Context, diag io.Writer, e *compare.Experiment, scenario string,
 ) (dir string, err error) {
-	if err := runner.NeedRoot("compare"); err != nil {
+	if err := runner.RequireRoot("compare"); err != nil {
 		return "", err
 	}
 	dir = cmp.Or(opt.outDir, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
@@ -235,18 +235,18 @@ func (opt compareOptions) runPairs(
 		}
 		e.Pairs = append(e.Pairs, p)
 		took := time.Since(began)
-		if e.Looks == nil {
-			e.Plan(max(2, int(opt.timeLimit/took))) // assume that later pairs of runs take as long as the first pair
+		if e.InterimAnalyses == nil {
+			e.SetMaxPairs(max(2, int(opt.timeLimit/took))) // assume that later pairs of runs take as long as the first pair
 		}
 		fmt.Fprintf(diag, "%7.1fs  pair %d of at most %d  %s\n",
-			took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
+			took.Seconds(), len(e.Pairs), e.InterimAnalyses[len(e.InterimAnalyses)-1].Pairs, e.LatestPairSummary())
 		if err := e.Write(dir); err != nil {
 			return dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
 		// the first pair of runs produced no metrics, so further pairs would produce none either
-		noMeasurements := len(e.Pairs) == 1 && e.Latest() == ""
-		done = e.Look() || violated || noMeasurements || (opt.Pairs == 0 && took > opt.timeLimit)
+		noMeasurements := len(e.Pairs) == 1 && e.LatestPairSummary() == ""
+		done = e.AnalyzeIfDue() || violated || noMeasurements || (opt.Pairs == 0 && took > opt.timeLimit)
 	}
 	return dir, nil
 }

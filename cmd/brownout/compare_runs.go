@@ -35,11 +35,11 @@ func compareRuns(ctx context.Context, o *output, runRefs []string, opt compareOp
 		}
 		both[i] = compare.LoadRun(dir, res)
 	}
-	repeats := [][]run.Result{compare.Repeats(both[0])}
+	repeats := [][]run.Result{compare.FindRepeatedRuns(both[0])}
 	if both[0].Manifest.Hash != both[1].Manifest.Hash {
-		repeats = append(repeats, compare.Repeats(both[1]))
+		repeats = append(repeats, compare.FindRepeatedRuns(both[1]))
 	}
-	two := compare.Runs(both[0], both[1], repeats)
+	two := compare.NewRunComparison(both[0], both[1], repeats)
 	name := "compare-" + filepath.Base(both[0].Dir) + "-vs-" + filepath.Base(both[1].Dir)
 	return opt.printReport(o, two, two.Report(), filepath.Join(run.StoreDir, name))
 }

@@ -63,10 +63,10 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 			return err
 		}
 		binary = path
-		return needs.AtLeast(path, version, "3.5")
+		return needs.CheckMinVersion(path, version, "3.5")
 	}})
 	files := map[string]string{"usr/local/bin/etcd": binary}
-	libraries, err := program.Inspect(binary)
+	libraries, err := program.InspectBinary(binary)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 	}
 	for _, f := range res.Faults {
 		named := len(f.Nodes) == 1 && slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0])
-		if !named || (f.Bit != run.BitYes && res.Verdict == run.Pass) {
+		if !named || (f.Bit != run.EffectVerified && res.Verdict == run.Pass) {
 			t.Errorf("%s on %v: verified %s: %s", f.Kind, f.Nodes, f.Bit, f.Why)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 func newCrashtestCommand() *cobra.Command {
-	opt := searchOptions{Options: hunt.Options{Shrink: 2 * time.Minute, Tries: 3}}
+	opt := searchOptions{Options: hunt.Options{ShrinkTimeout: 2 * time.Minute, Tries: 3}}
 	cmd := &cobra.Command{
 		Use:   "crashtest [FILE|NAME]",
 		Short: "Crash a store at each kind of file operation that it performs (root)",
@@ -36,15 +36,15 @@ Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did n
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.recordChangedFlags(cmd)
-			if opt.For <= 0 && cmd.Flags().Changed("for") {
-				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.For)}
+			if opt.TimeLimit <= 0 && cmd.Flags().Changed("for") {
+				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.TimeLimit)}
 			}
 			return runCrashtest(cmd.Context(), append(args, scenarios.Hunted)[0], opt)
 		},
 	}
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
-	f.DurationVar(&opt.For, "for", 0, "search time, not counting reproducing; spare time repeats the crash points at "+
+	f.DurationVar(&opt.TimeLimit, "for", 0, "search time, not counting reproducing; spare time repeats the crash points at "+
 		"later calls (default: until each was tried once)")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the recording run and exit")
@@ -62,11 +62,11 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 		return err
 	}
 	if file == scenarios.Hunted {
-		s.Like.Settings, _ = hunt.Variant(s.baseScenario.Target.Kind, 0)
+		s.Like.Settings, _ = hunt.SettingsForRun(s.baseScenario.Target.Kind, 0)
 	}
 	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed}
-	t.Brief = true
-	if t.Report, err = hunt.Resumable(s.Dir, s.Campaign, crashtest.Read); err != nil {
+	t.SkipDetailedShrinking = true
+	if t.Report, err = hunt.ReadForResume(s.Dir, s.Campaign, crashtest.Read); err != nil {
 		return &usageError{err}
 	}
 	if !opt.seedSet {
@@ -101,10 +101,10 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 func (s *faultSearch) operatorActions() (all []hunt.Fault, err error) {
 	params, err := scenarios.ActionParams(s.baseScenario, s.source)
 	if len(params) == 0 {
-		return crashtest.Maintenance(s.isValidTimeline), err
+		return crashtest.DefaultMaintenanceActions(s.isValidTimeline), err
 	}
 	for i, a := range s.baseScenario.Timeline.Actions {
-		all = append(all, hunt.Fault{At: a.At, For: cmp.Or(a.For, plan.ActionLength), Kind: a.Kind, Params: params[i]})
+		all = append(all, hunt.Fault{At: a.At, For: cmp.Or(a.For, plan.DefaultActionDuration), Kind: a.Kind, Params: params[i]})
 	}
 	slices.SortStableFunc(all, func(a, b hunt.Fault) int { return cmp.Compare(a.At, b.At) })
 	for i := range slices.Backward(all) {

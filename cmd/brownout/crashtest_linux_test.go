@@ -16,15 +16,15 @@ func TestCrashtestCommandRecordsFileOperationsAndInjectsOneCrash(t *testing.T) {
 	stdout, stderr, code := runBrownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",
 		"--set", "workload.load.rate=100/s", "-o", "json")
 	var got crashtest.Report
-	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 || len(got.Found)+len(got.Stuck) > 0 {
+	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 || len(got.Found)+len(got.FailedRecoveries) > 0 {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
 	syncs := map[crashtest.Phase]bool{}
 	for _, k := range got.Kinds {
 		syncs[k.Phase] = syncs[k.Phase] || k.Op == "fsync"
 	}
-	fired := got.Tested + got.Coverage.Unverified // on a busy host, a fault may be injected but not verified
-	if !syncs[crashtest.Load] || !syncs[crashtest.Recovery] || !syncs[crashtest.Start] || fired != 1 {
+	fired := got.PointsTested + got.Coverage.PointsUnverified // on a busy host, a fault may be injected but not verified
+	if !syncs[crashtest.PhaseLoad] || !syncs[crashtest.PhaseRecovery] || !syncs[crashtest.PhaseFirstStart] || fired != 1 {
 		t.Errorf("phases with an fsync: %v; %d points fired; %s", syncs, fired, got.Coverage)
 	}
 }

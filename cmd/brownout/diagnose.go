@@ -100,7 +100,7 @@ the observation early and prints the diagnosis.`,
 			if err != nil {
 				return &usageError{err}
 			}
-			record, done, err := runner.Record(dir)
+			record, done, err := runner.OpenRunFiles(dir)
 			if err != nil {
 				return &usageError{fmt.Errorf("%s: %w", dir, err)}
 			}

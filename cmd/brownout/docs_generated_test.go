@@ -16,7 +16,7 @@ import (
 var flagUsagePattern = regexp.MustCompile(`(?m)^ +(-.*?)  +(.*)$`)
 
 func TestGeneratedCommandReferenceIsUpToDate(t *testing.T) {
-	doctest.Generated(t, "../../docs/reference/commands.md", "commands", commandSections(newRootCommand()))
+	doctest.CheckGenerated(t, "../../docs/reference/commands.md", "commands", commandSections(newRootCommand()))
 }
 
 // commandSections returns a Markdown section for each subcommand of parent, in alphabetical order.
@@ -30,7 +30,7 @@ func commandSections(parent *cobra.Command) string {
 		usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
 		section := fmt.Sprintf("\n## %s\n\n%s: `%s`\n\n", name, cmd.Short, usage)
 		for _, m := range flagUsagePattern.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages(), -1) {
-			section += doctest.Item(m[1], m[2])
+			section += doctest.ListItem(m[1], m[2])
 		}
 		sections = append(sections, strings.TrimRight(section, "\n")+"\n"+commandSections(cmd))
 	}

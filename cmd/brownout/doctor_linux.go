@@ -29,7 +29,7 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 		}
 	}
 	// Measure the host's background load before the self-test, whose own load would dominate the measurement.
-	noise, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
+	noise, err := telemetry.MeasureHostLoad(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
 		fmt.Fprintf(o.errOut, "host noise not measured: %v\n", err)
 	}
@@ -87,7 +87,7 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 			"Throttling distorts latencies: raise the quota, or limit the job with a cpuset.\n",
 			q.CPUs, q.Cgroup, q.Throttled.Round(time.Millisecond))
 	}
-	if err := stacks.Check(); err != nil {
+	if err := stacks.CheckSupported(); err != nil {
 		fmt.Fprintf(o.out, "Thread stack sampling is not available: %v\n", err)
 	} else {
 		fmt.Fprintln(o.out, "Thread stack sampling is available.")
@@ -120,7 +120,7 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 // is the host's background load shortly before the self-test, or nil if it could not be measured.
 type doctorRow struct {
 	faults.Row
-	Host *telemetry.Now `json:"host"`
+	Host *telemetry.HostLoad `json:"host"`
 }
 
 // commonUnavailableRow returns a single summary row if all faults are unavailable for the same reason, and otherwise

@@ -44,7 +44,7 @@ func readSysctl(path string) string {
 // probeAppArmorNamespace creates and removes an AppArmor namespace, and returns an error if the host does not allow
 // that.
 func probeAppArmorNamespace() error {
-	owner, err := undo.Self("probe")
+	owner, err := undo.CurrentOwner("probe")
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func checkTelemetryMetricsAreKnown(t *testing.T, dir string) {
 		}
 		sources[s.Source] = true
 		for name := range s.Values {
-			if _, ok := run.MetricNamed(s.Source, name); !ok {
+			if _, ok := run.LookupMetric(s.Source, name); !ok {
 				unknown[s.Source+" "+name] = true
 			}
 		}
@@ -93,9 +93,9 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	}
 	slower := 0
 	for _, s := range got.Summary {
-		if s.Explained < 0.5 {
+		if s.ExplainedShare < 0.5 {
 			t.Errorf("%s in %s: %.1f %% of the median response time explained, want most", s.Class, s.Phase,
-				100*s.Explained)
+				100*s.ExplainedShare)
 		}
 		if s.Class != trace.Writes || s.Phase != "fault f1 disk.delay" {
 			continue
@@ -106,9 +106,9 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 			t.Logf("on a busy host: %+v", inc)
 		case inc == nil:
 			t.Errorf("writes took no longer with a slow disk: %+v", s)
-		case inc.Explained < 0.5 || inc.NS < 10e6:
+		case inc.ExplainedShare < 0.5 || inc.NS < 10e6:
 			t.Errorf("%.1f %% of an increase of %.1f ms explained, want most of 10 or more",
-				100*inc.Explained, inc.NS/1e6)
+				100*inc.ExplainedShare, inc.NS/1e6)
 		case inc.Stages[0].Stage != "leader's log: fsync" && inc.Stages[0].Stage != "proposal queue":
 			t.Errorf("most of the increase is in %s, want the leader's fsync or the queue before it",
 				inc.Stages[0].Stage)

@@ -13,7 +13,7 @@ func runEnter(ctx context.Context, name, node string, argv []string) error {
 	if err := requireRoot("enter"); err != nil {
 		return err
 	}
-	info, inRun, err := livecluster.Find(ctx, name, node)
+	info, inRun, err := livecluster.FindClusterToEnter(ctx, name, node)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func TestExitCodeMatchesKindOfError(t *testing.T) {
 		{"a violation", fmt.Errorf("run: %w", &verdictError{run.Violation}), 3},
 		{"inconclusive verdict", &verdictError{run.Inconclusive}, 4},
 		{"a usage error", &usageError{errors.New("unknown flag")}, 2},
-		{"run without a history file", &runner.UnjudgedError{Dir: "out", Err: errors.New("history.jsonl is missing")}, 4},
+		{"run without a history file", &runner.NothingToJudgeError{Dir: "out", Err: errors.New("history.jsonl is missing")}, 4},
 		{"unsupported host", fmt.Errorf("start: %w", errors.ErrUnsupported), 5},
 		{"an interrupt", fmt.Errorf("run: %w", &interruptError{os.Interrupt}), 130},
 		{"exit code whose reason was already printed", &silentError{5}, 5},

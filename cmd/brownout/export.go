@@ -71,7 +71,7 @@ func exportRuns(ctx context.Context, o *output, runRefs []string, format export.
 				continue
 			}
 			seen[res.Run] = true
-			files, done, recordErr := runner.Record(dir)
+			files, done, recordErr := runner.OpenRunFiles(dir)
 			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, recordErr))
 			done()
 			if !more {
@@ -111,7 +111,7 @@ func expandRunDirs(runRefs []string) (dirs []string, err error) {
 			dirs = append(dirs, dir)
 			continue
 		}
-		ids := run.Members(ref)
+		ids := run.ListRunsInside(ref)
 		if len(ids)+len(sweepDirs) == 0 {
 			if isSweepDir(ref) {
 				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", ref)

@@ -55,12 +55,12 @@ func runFaultList(ctx context.Context, name, format string) error {
 		return o.printJSON(list)
 	}
 	for _, f := range list {
-		effect := text.Effect(run.Bit(f.Bit))
+		effect := text.EffectLabel(run.Bit(f.Bit))
 		if f.Why != "" {
 			effect += ": " + f.Why
 		}
 		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
-			tui.Dose(f.Requested), effect)
+			tui.FormatParams(f.Requested), effect)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func findRun(ref string) (string, error) {
 	ids, listErr := run.List(run.StoreDir)
 	_, builtin := scenarios.Get(ref)
 	switch parent := filepath.Dir(ref); {
-	case isFile(ref) && run.Is(run.FS(parent)):
+	case isFile(ref) && run.IsRunDir(run.FS(parent)):
 		return "", usageErrorWithHint(ref+" is a file; want a run's directory", suggestedCommand("show", parent))
 	case builtin || (isYAML(ref) && isRegularFile(ref)):
 		return latestRunOf(ref, ids)

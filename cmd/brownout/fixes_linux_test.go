@@ -41,7 +41,7 @@ expect:
 		t.Fatalf("%d fixes of %d faults, want 2 of 1\n%s", len(res.Fixes), len(res.Faults), stderr)
 	}
 	for _, f := range res.Fixes {
-		if f.TookHold != run.BitYes || f.Before == nil || f.Slow == nil || f.Fixed == nil {
+		if f.TookHold != run.EffectVerified || f.Before == nil || f.Slow == nil || f.Fixed == nil {
 			t.Errorf("%s %s took hold: %s (%s), %+v", f.ID, f.Kind, f.TookHold, f.Why, f)
 		}
 	}
@@ -53,7 +53,7 @@ expect:
 		t.Errorf("the leadership went from %s to %v", was, moved.Measured["leader"])
 	}
 	f := res.Faults[0]
-	if (f.Bit != run.BitYes && !hostWasBusy(res)) || f.Healed != run.HealedYes || f.End < moved.At {
+	if (f.Bit != run.EffectVerified && !hostWasBusy(res)) || f.Healed != run.HealedYes || f.End < moved.At {
 		t.Errorf("the fault bit: %s, healed: %s, lasted %v: %s", f.Bit, f.Healed, time.Duration(f.End-f.Start), f.Why)
 	}
 	if left := awaitHostCleanup(t, before); len(left) > 0 {

@@ -130,7 +130,7 @@ func showHelp(root *cobra.Command, args []string) error {
 	if strings.Contains(topic, ".") {
 		next = "faults"
 	}
-	next = cmp.Or(nearest.Word(topic, helpTopics(root)), next)
+	next = cmp.Or(nearest.BestMatch(topic, helpTopics(root)), next)
 	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")),
 		suggestedCommand("help", next))
 }

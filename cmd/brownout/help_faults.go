@@ -15,7 +15,7 @@ import (
 // printFaultHelp prints the help for topic if topic is "faults", a fault family such as disk, or a fault. It reports
 // whether it printed anything.
 func printFaultHelp(w io.Writer, topic string) bool {
-	if k, ok := plan.KindNamed(topic); ok {
+	if k, ok := plan.LookupKind(topic); ok {
 		printFaultDescription(w, k)
 		return true
 	}
@@ -52,13 +52,13 @@ func printFaultDescription(w io.Writer, k plan.Kind) {
 		fmt.Fprintf(w, "\nExample for timeline.faults (brownout list %s):\n  %s\n", name, entry)
 	}
 	fmt.Fprintln(w, "\nParameters:")
-	if k.Where == plan.OnNodes {
+	if k.SelectorForm == plan.OnNodes {
 		row("  on", "nodes, such as leader, one follower, majority, all or n1 (required)")
 	} else {
 		row("  from, to", "senders and receivers, such as leader, followers, n1 or client; or from: every pair")
 		row("  plane", "affected traffic (peer, client, both; default peer)")
 	}
-	if k.Where == plan.Cut {
+	if k.SelectorForm == plan.OnPartition {
 		row("  split", `groups that cannot reach each other, such as "n1 | n2,n3"; instead of from and to`)
 	}
 	for _, p := range k.Params {

@@ -68,7 +68,7 @@ func newHostileRun(t *testing.T) (dir string, res run.Result) {
 		{Node: hostileText, State: hostileText, FirstError: hostileText, Log: hostileText, LogTail: strings.Split(hostileText, "\n")},
 	}
 	res.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostileText, Count: 1}}
-	if err := text.Write(dir, os.DirFS(dir), res); err != nil {
+	if err := text.WriteReports(dir, os.DirFS(dir), res); err != nil {
 		t.Fatal(err)
 	}
 	return dir, res
@@ -145,13 +145,13 @@ func TestUntrustedTextIsEscapedInEveryOutputFormat(t *testing.T) {
 
 	view := tui.New(&plan.Plan{Scenario: hostileText}, "")
 	view.Event(event, time.Now())
-	if shown = view.Screen(300, 40, time.Now()); strings.Contains(shown, "\x1b[35m\a") {
+	if shown = view.Render(300, 40, time.Now()); strings.Contains(shown, "\x1b[35m\a") {
 		t.Errorf("the live view passes an escape sequence on: %q", shown)
 	}
 	checkEscaped("the live view", ansi.Strip(shown), regexp.MustCompile(`(?m)^\s*::`))
 
 	b.Reset()
-	outcome := text.Outcome{Scenario: hostileText, File: hostileText, Dir: hostileText, Code: res.ExitCode, Result: res}
+	outcome := text.Outcome{Scenario: hostileText, File: hostileText, Dir: hostileText, ExitCode: res.ExitCode, Result: res}
 	(&suiteReporter{o: o, out: o.out, opt: testOptions{github: true}}).reportOutcome(outcome)
 	annotation := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
 	if got, want := len(annotation.FindAllString(b.String(), -1)), len(text.Remarks(outcome)); got != want || got == 0 {
@@ -159,7 +159,7 @@ func TestUntrustedTextIsEscapedInEveryOutputFormat(t *testing.T) {
 	}
 	checkEscaped("--github", annotation.ReplaceAllString(b.String(), "annotation "), ciWorkflowCommandPattern)
 
-	if err := text.Folder(".", []text.Outcome{outcome}); err != nil {
+	if err := text.WriteCombinedReports(".", []text.Outcome{outcome}); err != nil {
 		t.Fatal(err)
 	}
 	for _, in := range []string{dir, "."} {
@@ -170,7 +170,7 @@ func TestUntrustedTextIsEscapedInEveryOutputFormat(t *testing.T) {
 
 	command("report", dir)
 	element := regexp.MustCompile(`<b id`)
-	checkEscaped(htmlpage.File, readFileText(t, dir, htmlpage.File), element)
+	checkEscaped(htmlpage.FileName, readFileText(t, dir, htmlpage.FileName), element)
 	for _, name := range []string{filepath.Join(dir, run.JUnitFile), run.JUnitFile, "explained/1.svg"} {
 		shown = readFileText(t, name)
 		checkEscaped(name, shown, element)

@@ -21,7 +21,7 @@ import (
 )
 
 func newHuntCommand() *cobra.Command {
-	opt := searchOptions{Options: hunt.Options{Shrink: 10 * time.Minute, Tries: 10}}
+	opt := searchOptions{Options: hunt.Options{ShrinkTimeout: 10 * time.Minute, Tries: 10}}
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
 		Short: "Search for violations with random faults, then shrink (root)",
@@ -46,7 +46,7 @@ Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the 
 	}
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
-	f.DurationVar(&opt.For, "for", 30*time.Minute, "time limit of the search, not counting reproducing and shrinking")
+	f.DurationVar(&opt.TimeLimit, "for", 30*time.Minute, "time limit of the search, not counting reproducing and shrinking")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
@@ -60,28 +60,28 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if err != nil {
 		return err
 	}
-	if opt.For <= 0 {
-		return &usageError{fmt.Errorf("--for %v: want more than 0", opt.For)}
+	if opt.TimeLimit <= 0 {
+		return &usageError{fmt.Errorf("--for %v: want more than 0", opt.TimeLimit)}
 	}
 	s, err := newFaultSearch(ctx, o, "hunt", file, opt)
 	if err != nil {
 		return err
 	}
 	h := &hunt.Hunter{Lab: s.Lab}
-	if h.Report, err = hunt.Resumable(s.Dir, s.Campaign, hunt.Read); err != nil {
+	if h.Report, err = hunt.ReadForResume(s.Dir, s.Campaign, hunt.Read); err != nil {
 		return &usageError{err}
 	}
 	if !opt.seedSet {
 		h.Campaign.Seed = h.Report.Campaign.Seed
 		opt.seed = h.Report.Seed
-		if h.Report.Runs == 0 && !h.Report.Begun() {
+		if h.Report.Runs == 0 && !h.Report.HasRunsOrFailures() {
 			opt.seed = uint64(time.Now().UnixNano()) % 1e6
 		}
 	}
 	if file == scenarios.Hunted {
-		h.Vary = s.baseScenario.Target.Kind
+		h.VariedTargetKind = s.baseScenario.Target.Kind
 		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.overrides, overridesWorkloadOps) {
-			def, _ := target.Lookup(h.Vary)
+			def, _ := target.Lookup(h.VariedTargetKind)
 			h.Workloads = def.Kind.Workloads
 		}
 	}
@@ -100,7 +100,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 			"is missing: %w", errors.ErrUnsupported)
 	}
 	if opt.dryRun {
-		return s.printScenario(o, h.First())
+		return s.printScenario(o, h.FirstCase())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
 		fmt.Fprintf(o.errOut, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
@@ -143,22 +143,22 @@ func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 		return run.Result{}, err
 	}
 	p.Search = r.Limits()
-	opt := runner.Options{Plan: p, Source: source, Locate: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
-	opt.Watch = true
-	opt.Lean = !r.Again
+	opt := runner.Options{Plan: p, Source: source, LocateError: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
+	opt.StopOnViolation = true
+	opt.MinimalTelemetry = !r.Again
 	opt.Trials = r.Trials
-	opt.FileOps = r.FileOps
-	opt.Disposable = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }
+	opt.RecordFileOps = r.FileOps
+	opt.WillDiscard = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }
 	live := newProgressPrinter(b.o, r.Label)
 	if r.Label != "" && r.Again {
 		opt.Status = live.showLoad
-		opt.Ended = live.clearStatus
+		opt.OnExecutionEnded = live.clearStatus
 	}
 	full := false
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
 		if !r.Again { // a run that reproduces a failure would print the same warning again
-			fmt.Fprintln(b.o.errOut, "brownout:", run.FirstLine(run.Summary(err)))
+			fmt.Fprintln(b.o.errOut, "brownout:", run.FirstLine(run.ErrorSummary(err)))
 		}
 	}
 	var done text.Outcome
@@ -167,7 +167,7 @@ func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 	} else {
 		done = b.series.Run(ctx, opt)
 	}
-	_, unjudged := errors.AsType[*runner.UnjudgedError](done.Err)
+	_, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err)
 	switch res := done.Result; {
 	case res.Verdict == run.Pass, res.Verdict == run.Violation:
 	case full, isDiskFull(r.Dir): // a store that exits or hangs on a full host disk has violated no guarantee

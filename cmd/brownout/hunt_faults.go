@@ -14,11 +14,11 @@ func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Gener
 		return s.supportsFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
 	if s.plan.NeedsDNS() || (s.baseScenario.Target.Compose != nil && len(s.Like.Nodes) > 1) {
-		g.UseNames(s.plan.ChangesAddresses())
+		g.UseDNSFaults(s.plan.ChangesAddresses())
 	}
 	g.UseAddedFaults(r)
 	for _, name := range s.processNames() {
-		g.UseProcess(name)
+		g.UseProcessFaults(name)
 	}
 	return g
 }
@@ -27,7 +27,7 @@ func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Gener
 // documented guarantees do not depend on the wall clock.
 func (s *faultSearch) mustSurviveClockSteps() bool {
 	t := s.baseScenario.Target
-	k, _ := target.Named(t.Kind)
+	k, _ := target.LookupKind(t.Kind)
 	if k.Guarantees == nil { // the guarantees are unknown, and leases may be designed to expire by the wall clock
 		return s.baseScenario.Workload.Kind != "lease"
 	}

@@ -61,7 +61,7 @@ refers to it, so editors with YAML support complete and validate its fields.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&opt.target, "target", "", "target `kind`: "+strings.Join(target.Names(), ", ")+
-		" (default: "+target.Default+", or that of --from)")
+		" (default: "+target.DefaultKind+", or that of --from)")
 	f.StringVar(&opt.fromScenario, "from", "", "`name` of a built-in scenario to copy; see brownout list")
 	f.StringArrayVar(&opt.composeFiles, "compose", nil,
 		"compose `file` whose services are the nodes, or its directory; repeat it for override files")
@@ -103,7 +103,7 @@ func initScenario(file string, opt initOptions) error {
 		fmt.Fprintf(stdout, "Wrote %s.\n", file)
 		if !fileHasContent(schemaPath, schema) {
 			fmt.Fprintf(stdout, "Kept %s, which differs from this version's; to update it: %s > %s\n",
-				schemaPath, commandLine("schema"), text.ShellWords(schemaPath))
+				schemaPath, commandLine("schema"), text.QuoteCommand(schemaPath))
 		}
 	}
 	if install != "" {
@@ -122,7 +122,7 @@ func (opt initOptions) scenarioSource(file string) (source []byte, install strin
 		source, imageCommands, err := opt.starterFromCompose(file)
 		return source, strings.Join(imageCommands, "\n           "), err
 	}
-	def, ok := target.Lookup(cmp.Or(opt.target, target.Default))
+	def, ok := target.Lookup(cmp.Or(opt.target, target.DefaultKind))
 	if !ok {
 		hint := cmp.Or(nearest.Hint(opt.target, target.Names()), "want "+strings.Join(target.Names(), ", "))
 		return nil, "", fmt.Errorf("--target %q: %s", opt.target, hint)
@@ -146,12 +146,12 @@ func (opt initOptions) scenarioSource(file string) (source []byte, install strin
 		return nil, "", fmt.Errorf("%s does not run on %s; choose another scenario, or remove --from:\n%w",
 			opt.fromScenario, def.Name, err)
 	}
-	return source, missingProgramHint(cmp.Or(sc.Target.Kind, target.Default)), nil
+	return source, missingProgramHint(cmp.Or(sc.Target.Kind, target.DefaultKind)), nil
 }
 
 // missingProgramHint returns installation advice if this host lacks the target's program, and otherwise "".
 func missingProgramHint(kind string) string {
-	if err := target.Installed(kind); err != nil {
+	if err := target.CheckInstalled(kind); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -168,7 +168,7 @@ func starterScenario(file string, def target.Def) ([]byte, error) {
 		File: "FILE", Name: scenarioName(file), Kind: def.Name, Kinds: strings.Join(target.Names(), ", "),
 		Exec: def.Name == program.Kind.Name, Config: def.DurableConfig,
 	}
-	if base := unambiguousScenarioPath(filepath.Base(file)); file != "-" && text.ShellWords(base) == base {
+	if base := unambiguousScenarioPath(filepath.Base(file)); file != "-" && text.QuoteCommand(base) == base {
 		data.File = base
 	}
 	g := target.Guarantees(plan.Target{Kind: def.Name, Nodes: 3, Config: def.DurableConfig})

@@ -32,7 +32,7 @@ func (opt initOptions) starterFromCompose(file string) (source []byte, imageComm
 		spec.Files = append(spec.Files, relativePath(dir, path))
 	}
 	for _, entry := range opt.images {
-		_, path := compose.SplitEntry(entry)
+		_, path := compose.SplitImageEntry(entry)
 		spec.Images = append(spec.Images, strings.TrimSuffix(entry, path)+relativePath(dir, path))
 	}
 	if spec.Images == nil {
@@ -125,7 +125,7 @@ func starterFaults(d compose.Draft) (faults []string) {
 }
 
 // formatServiceRole formats a service's role as a YAML value for target.services.
-func formatServiceRole(r compose.Role) string {
+func formatServiceRole(r compose.ServiceRole) string {
 	var fields []string
 	switch {
 	case r.Replica:

@@ -30,7 +30,7 @@ Kept       the nodes keep running, with all faults healed; from another terminal
 
 // exampleClientCommand returns a command with which the user can contact a node from the clients' namespace.
 func exampleClientCommand(kind, node string) string {
-	if k, ok := target.Named(kind); ok && k.Client != "" {
+	if k, ok := target.LookupKind(kind); ok && k.Client != "" {
 		return strings.ReplaceAll(k.Client, "NODE", node)
 	}
 	return "ping -c 3 " + node

@@ -64,7 +64,7 @@ func listLessons(o *output) error {
 	}
 	for _, l := range lessons.All {
 		var names []string
-		for _, p := range l.Plays {
+		for _, p := range l.Demos {
 			names = append(names, p.Name)
 		}
 		fmt.Fprintf(o.out, "%-14s  %-36s  %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
@@ -74,7 +74,7 @@ func listLessons(o *output) error {
 }
 
 // runLesson runs one guided example of "brownout learn", and explains each phase as it happens.
-func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
+func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Demo, opt runOptions) error {
 	o.term.Details = opt.details
 	opt.onViolation = "stop"
 	loaded, err := loadScenario(lessons.ScenarioPrefix+p.Name, opt, 0)
@@ -86,12 +86,12 @@ func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play,
 	if o.json {
 		w = o.errOut
 	}
-	narrator := lessons.Tell(w, l, p)
+	narrator := lessons.StartNarration(w, l, p)
 	id := runner.NewID(loaded.plan.Scenario)
 	dir := suite.RunDir(opt.outDir, id)
 	r := newRunnerOptions(o, loaded, dir, id, "", false)
-	r.Event, r.Status = narrator.Event, func(now workload.Progress) { narrator.Pace(now.P50) }
-	r.Judged = func(res run.Result) error {
+	r.Event, r.Status = narrator.Event, func(now workload.Progress) { narrator.RecordLatency(now.P50) }
+	r.OnResult = func(res run.Result) error {
 		narrator.End(res)
 		if !o.json && !opt.details {
 			return nil
@@ -109,8 +109,8 @@ func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play,
 	fmt.Fprintf(w, "\nSee more   %-32s  evidence, and what was ruled out\n", "brownout diagnose "+next)
 	fmt.Fprintf(w, "           %-32s  latency breakdown of a request\n", "brownout trace "+next)
 	fmt.Fprintf(w, "           %-32s  the other lessons\n", "brownout learn")
-	if outcome.Code != 0 {
-		return &silentError{outcome.Code}
+	if outcome.ExitCode != 0 {
+		return &silentError{outcome.ExitCode}
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, erro
 			known = slices.Compact(known)
 			problem := fmt.Sprintf("--tag %q matches nothing; want one of %s", tag, strings.Join(known, ", "))
 			return nil, usageErrorWithHint(problem,
-				suggestedCommand("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
+				suggestedCommand("list", "--tag", cmp.Or(nearest.BestMatch(tag, known), "disk")))
 		}
 		all = slices.DeleteFunc(all, func(s scenarios.Entry) bool { return !slices.Contains(s.Tags, tag) })
 	}
@@ -123,6 +123,6 @@ func builtinScenarioSource(name string) ([]byte, error) {
 	for _, s := range slices.Concat(scenarios.List(), scenarios.ListLessons(), scenarios.ListBugs()) {
 		names = append(names, s.Name)
 	}
-	hint := cmp.Or(nearest.Question(nearest.Names(name, names)), "brownout list shows their names")
+	hint := cmp.Or(nearest.DidYouMean(nearest.MultiWordMatches(name, names)), "brownout list shows their names")
 	return nil, fmt.Errorf("no built-in scenario %q: %s", name, hint)
 }

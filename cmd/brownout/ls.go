@@ -49,7 +49,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 			row.Scenario = res.Scenario
 			row.Verdict = string(res.Verdict)
 			row.Why = res.Why
-			row.Notes = text.Notes(res)
+			row.Notes = text.VerdictNotes(res)
 		}
 		rows = append(rows, row)
 	}
@@ -65,7 +65,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 			elsewhere = "  (in " + r.Dir + ")"
 		}
 		why := strings.Join(append([]string{r.Why}, r.Notes...), "; ")
-		fmt.Fprintln(o.out, escape.Line(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
+		fmt.Fprintln(o.out, escape.SingleLine(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
 	}
 	return nil
 }

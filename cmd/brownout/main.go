@@ -27,10 +27,10 @@ const (
 )
 
 func main() {
-	if code, ok := runner.Helper(os.Args); ok { // helper processes re-execute this binary
+	if code, ok := runner.RunHelperProcess(os.Args); ok { // helper processes re-execute this binary
 		os.Exit(code)
 	}
-	runner.GuardCrashes()
+	runner.HandleCrashes()
 	os.Exit(runCLI(os.Args[1:]))
 }
 
@@ -97,7 +97,7 @@ func exitCode(err error) int {
 	if j, ok := errors.AsType[*verdictError](err); ok {
 		return j.verdict.ExitCode()
 	}
-	if u, ok := errors.AsType[*runner.UnjudgedError](err); ok {
+	if u, ok := errors.AsType[*runner.NothingToJudgeError](err); ok {
 		fmt.Fprintln(stderr, "brownout:", quoteLog(u.Error()))
 		return run.Inconclusive.ExitCode()
 	}

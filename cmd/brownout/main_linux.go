@@ -9,7 +9,7 @@ import (
 )
 
 // selfExe is the path of the running binary, from which helper processes are started.
-const selfExe = runner.Self
+const selfExe = runner.SelfExePath
 
 // isForeground reports whether this process is in the terminal's foreground process group. The kernel stops a
 // background process that changes the terminal's mode.
@@ -19,7 +19,7 @@ func isForeground(terminal *os.File) bool {
 }
 
 // requireRoot returns an error that names command if the process lacks root privileges.
-func requireRoot(command string) error { return runner.NeedRoot(command) }
+func requireRoot(command string) error { return runner.RequireRoot(command) }
 
 // terminalWidth returns the number of columns of a terminal, or 0 if it is unknown.
 func terminalWidth(terminal *os.File) int {

@@ -123,7 +123,7 @@ func (s matrixScenario) expectedError() string {
 type matrixCommand struct {
 	args          []string
 	usesStatistic bool // whether the command uses the statistic under test, such as a latency percentile
-	use           metric.Use
+	use           metric.Purpose
 }
 
 func matrixCommands(stat metric.Statistic) []matrixCommand {
@@ -172,12 +172,12 @@ func (c matrixCommand) expectedError(t *testing.T, stat metric.Statistic) string
 	if err != nil {
 		t.Fatal(err)
 	}
-	q, err := metric.Parse(stat.Example, metric.Operations(p.Load)...)
+	q, err := metric.Parse(stat.Example, metric.OpNames(p.Load)...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.use != 0 && q.Refusal(c.use, p.Load) != "" {
-		return q.Refusal(c.use, p.Load)
+	if c.use != 0 && q.UnsuitableReason(c.use, p.Load) != "" {
+		return q.UnsuitableReason(c.use, p.Load)
 	}
 	if problems := q.Check(metric.ScopeOf(p)); problems != nil {
 		return problems[0].Msg

@@ -57,7 +57,7 @@ func addShardFlag(cmd *cobra.Command, value *string) {
 // resolveShard returns the part of the work that this machine runs. The --shard flag selects it or, by default, the job
 // scheduler's environment does.
 func resolveShard(flag string) (shard.Shard, error) {
-	s, err := shard.Of(flag, os.Getenv)
+	s, err := shard.FromFlagOrEnv(flag, os.Getenv)
 	if err != nil {
 		return s, &usageError{err}
 	}
@@ -93,7 +93,7 @@ func runMerge(dirs []string, opt mergeOptions) error {
 	empty := dirs
 	for i, m := range shardMergers {
 		var none []string
-		if found[i], none, err = shard.Find(dirs, m.markerFile); err != nil {
+		if found[i], none, err = shard.FindDirs(dirs, m.markerFile); err != nil {
 			return &usageError{err}
 		}
 		empty = slices.DeleteFunc(none, func(dir string) bool { return !slices.Contains(empty, dir) })
@@ -132,7 +132,7 @@ func matchesDir(dir string) func(string) bool {
 // warn prints each line as a warning.
 func (o *output) warn(lines ...string) {
 	for _, line := range lines {
-		fmt.Fprintln(o.errOut, "brownout:", escape.Line(line))
+		fmt.Fprintln(o.errOut, "brownout:", escape.SingleLine(line))
 	}
 }
 
@@ -159,7 +159,7 @@ func mergeSweeps(o *output, dirs []string, opt mergeOptions) error {
 	}
 	o.warn(notes...)
 	d.Metric.Relative = d.Metric.Relative || opt.relative
-	how, err := d.Mixed(trials)
+	how, err := d.CheckHostsComparable(trials)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -194,7 +194,7 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 	took := time.Duration(0)
 	for _, outcome := range all {
 		t.nameWidth = max(t.nameWidth, len(outcome.Scenario))
-		took += outcome.Took
+		took += outcome.WallTime
 	}
 	for _, outcome := range all {
 		fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))

@@ -14,13 +14,13 @@ const waitTimeout = time.Minute
 
 // faultTookEffect reports whether a fault was verified, or was measured above its requested intensity.
 func faultTookEffect(f run.Fault) bool {
-	return f.Bit == run.BitYes || runtest.Overshot(f.Requested, f.Measured)
+	return f.Bit == run.EffectVerified || runtest.MeasuredAtLeastRequested(f.Requested, f.Measured)
 }
 
 // hostWasBusy reports whether a run's own result shows that the host was busy.
 func hostWasBusy(res run.Result) bool {
 	return res.Host.Noise == "noisy" || res.Load.Verdict == "starved" ||
-		slices.Contains([]run.Reason{run.HostBusy, run.TestbedLate, run.Unsteady, run.LoadNotSent}, res.Reason)
+		slices.Contains([]run.Reason{run.HostBusy, run.TestbedLate, run.BaselineUnstable, run.LoadNotSent}, res.Reason)
 }
 
 // expectPass fails the test unless a run on a correct store passed. It also accepts an inconclusive verdict if the run

@@ -80,7 +80,7 @@ func quoteLog(text string) string {
 
 // redraw replaces the last line of the terminal with text.
 func (o *output) redraw(text string) {
-	fmt.Fprint(escape.Raw(o.errOut), "\r\x1b[K"+escape.Line(text))
+	fmt.Fprint(escape.RawWriter(o.errOut), "\r\x1b[K"+escape.SingleLine(text))
 }
 
 // Commands print only through stdout and stderr. Both escape the sequences that a terminal or a CI runner would

@@ -18,7 +18,7 @@ func runPcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	out := escape.Raw(stdout)
+	out := escape.RawWriter(stdout)
 	if opt.file != "-" {
 		f, err := owner.OpenFile(opt.file, os.O_RDWR|os.O_TRUNC, 0o666)
 		if err != nil {
@@ -34,7 +34,7 @@ func runPcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 		defer cancel()
 	}
 	a, b := info.Pair(pair)
-	got, err := livecluster.Capture(ctx, info, a, b, buffered)
+	got, err := livecluster.CapturePackets(ctx, info, a, b, buffered)
 	if err := errors.Join(err, buffered.Flush()); err != nil {
 		return unknownNodeAsUsageError(err)
 	}

@@ -20,7 +20,7 @@ func runProbe(ctx context.Context, a, b string, opt probeOptions) error {
 	if err != nil {
 		return err
 	}
-	paths, err := livecluster.Probe(ctx, info, a, b,
+	paths, err := livecluster.ProbeLinks(ctx, info, a, b,
 		faults.PathOptions{Ping: opt.udpDuration, Pace: opt.probesPerSecond, Goodput: opt.tcpDuration})
 	if err != nil {
 		return unknownNodeAsUsageError(err)

@@ -34,9 +34,9 @@ func newProgressPrinter(o *output, label string) *progressPrinter {
 
 // printEvent prints a line for an event, unless the event is too minor to show.
 func (p *progressPrinter) printEvent(e run.Event) {
-	line := tui.BriefLine(e)
+	line := tui.BriefEventLine(e)
 	if p.o.term.Details {
-		line = tui.Line(e)
+		line = tui.EventLine(e)
 	}
 	if line == "" {
 		return
@@ -79,7 +79,7 @@ func (p *progressPrinter) stopBuffering() {
 // showLoad shows the load's throughput, latency and requests in flight in the status line.
 func (p *progressPrinter) showLoad(l workload.Progress) {
 	p.setStatus(fmt.Sprintf("%6.0f op/s  p50 %v  p99 %v  in flight %d", l.OKPerS,
-		text.Duration(int64(l.P50)), text.Duration(int64(l.P99)), l.InFlight))
+		text.FormatDuration(int64(l.P50)), text.FormatDuration(int64(l.P99)), l.InFlight))
 }
 
 // setStatus redraws the status line, or erases it if text is empty. It prints nothing unless the output is a terminal.

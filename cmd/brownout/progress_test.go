@@ -15,7 +15,7 @@ func TestProgressLinesShowTimeSinceStartOfLoad(t *testing.T) {
 		T: 13_001e6, Type: run.FaultFired, Fault: "f2", Kind: "net.delay", Nodes: []string{"n1>n2"},
 		Requested: map[string]any{"add_ns": 1e7, "order": "free"},
 	})
-	p.printEvent(run.Event{T: 14e9, Type: run.FaultMeasured, Fault: "f2", Bit: run.BitYes, Text: "statistics"})
+	p.printEvent(run.Event{T: 14e9, Type: run.FaultMeasured, Fault: "f2", Bit: run.EffectVerified, Text: "statistics"})
 	if want := "          before the load\n   13.0s  ▼ f2 net.delay  on n1>n2  add 10ms\n"; b.String() != want {
 		t.Errorf("got:\n%swant:\n%s", &b, want)
 	}

@@ -22,7 +22,7 @@ func newReportCommand() *cobra.Command {
 		Use:   "report [RUN…]",
 		Short: "Regenerate a run's HTML report and print its path",
 		Long: `Regenerate the HTML report of a run (default: latest) and print its path. Every
-run already has a ` + htmlpage.File + `. This command also works on runs of older
+run already has a ` + htmlpage.FileName + `. This command also works on runs of older
 versions, on interrupted runs and on run directories with a damaged file.
 
 The report is one self-contained file: you can mail it or keep it in CI.`,
@@ -68,19 +68,19 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 // writeReport renders the report of a run, to out if that is set, and returns its path. If the run is read-only, it
 // returns the existing report.
 func writeReport(dir, out string) (string, error) {
-	path := cmp.Or(out, filepath.Join(dir, htmlpage.File))
+	path := cmp.Or(out, filepath.Join(dir, htmlpage.FileName))
 	if st, err := os.Stat(out); err == nil && st.IsDir() {
-		file := filepath.Join(out, htmlpage.File)
+		file := filepath.Join(out, htmlpage.FileName)
 		return "", usageErrorWithHint("--out "+out+" is a directory", suggestedCommand("report", dir, "--out", file))
 	}
 	err := htmlpage.Write(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
 	// Return early if there is no error, or if the error does not concern the report's temporary file.
-	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.File) {
+	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.FileName) {
 		return path, err
 	}
 	problem := fmt.Sprintf("cannot write to %s: %v", filepath.Dir(path), e.Err)
-	elsewhere := suggestedCommand("report", dir, "--out", htmlpage.File)
+	elsewhere := suggestedCommand("report", dir, "--out", htmlpage.FileName)
 	readOnly := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 	if out != "" || !readOnly || !isFile(path) {
 		return "", usageErrorWithHint(problem, elsewhere)

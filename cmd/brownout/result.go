@@ -34,9 +34,9 @@ func (o *output) printFindings(res run.Result, dir string) error {
 		return o.printJSON(res)
 	}
 	term := o.term
-	term.Report = filepath.Join(dir, htmlpage.File)
-	if !isFile(term.Report) {
-		term.Report = "create it with: " + commandLine("report", dir)
+	term.ReportLocation = filepath.Join(dir, htmlpage.FileName)
+	if !isFile(term.ReportLocation) {
+		term.ReportLocation = "create it with: " + commandLine("report", dir)
 	}
 	if isFile(filepath.Join(dir, run.ResultFile)) {
 		term.DetailsCommand = commandLine("show", "--details", dir)
@@ -63,7 +63,7 @@ func ignoreClosedPipe(err error) error {
 
 // commandLine returns a brownout command for the user to copy. It uses the program name that the user invoked.
 func commandLine(args ...string) string {
-	return text.ShellWords(append([]string{os.Args[0]}, args...)...)
+	return text.QuoteCommand(append([]string{os.Args[0]}, args...)...)
 }
 
 // sudoCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as

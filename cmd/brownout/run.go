@@ -170,8 +170,8 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if opt.keepNodes && !isInteractive() {
 		fmt.Fprintln(o.errOut, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
-	runs := suite.Runner{Out: opt.outDir, Subdirs: len(all) > 1}
-	runs.Begin = func(job suite.Job) runner.Options {
+	runs := suite.Runner{OutDir: opt.outDir, Subdirs: len(all) > 1}
+	runs.OptionsFor = func(job suite.Job) runner.Options {
 		l := all[job.Index]
 		label := ""
 		if len(all) > 1 {
@@ -184,15 +184,15 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		return newRunnerOptions(o, l, job.Dir, job.ID, label, opt.keepNodes)
 	}
-	runs.Ended = func(outcome text.Outcome) {
+	runs.OnRunEnd = func(outcome text.Outcome) {
 		if outcome.Err != nil {
 			exitCode(outcome.Err) // called only because it prints the error
 		}
 		if res := outcome.Result; res.Schema != "" {
-			if outcome.Code != exitInterrupted && outcome.Code != exitUnsupported {
+			if outcome.ExitCode != exitInterrupted && outcome.ExitCode != exitUnsupported {
 				fmt.Fprint(o.errOut, opt.epilogue)
 			}
-			res.ExitCode = outcome.Code
+			res.ExitCode = outcome.ExitCode
 			_ = o.printVerdict(res) // trackedStdout records write errors
 		}
 	}
@@ -209,7 +209,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 // missing is the number of runs that were not started.
 func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code int) {
 	if dir != "" {
-		if err := text.Folder(dir, done); err != nil {
+		if err := text.WriteCombinedReports(dir, done); err != nil {
 			fmt.Fprintln(o.errOut, "brownout: write the combined reports:", err)
 		}
 	}
@@ -220,7 +220,7 @@ func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code
 		w = o.errOut
 		term = text.Terminal{}
 	}
-	_ = term.Overall(w, done, missing, code) // trackedStdout records write errors
+	_ = term.PrintOverallVerdict(w, done, missing, code) // trackedStdout records write errors
 }
 
 // plansOf returns the plan of each scenario.
@@ -266,14 +266,14 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep b
 	lines := newProgressPrinter(o, label)
 	var printed *run.Result
 	opt := runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.stopOnViolation, KeepData: keep,
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation, KeepData: keep,
 		NoStacks: l.noStacks,
-		Event:    lines.printEvent, Status: lines.showLoad, Locate: scenarios.Locate,
-		Ended: func() {
+		Event:    lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
+		OnExecutionEnded: func() {
 			onlyKeepingNodesUp.Store(false)
 			lines.clearStatus()
 		},
-		Judged: func(res run.Result) error {
+		OnResult: func(res run.Result) error {
 			// This is the second call, after --keep had left the nodes running. The findings have been printed, so
 			// report only the resources that the cleanup left behind.
 			if printed != nil {
@@ -291,7 +291,7 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep b
 		newLiveView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
 	}
 	if keep && isInteractive() {
-		opt.Hold = func(info livecluster.Info) bool {
+		opt.KeepRunning = func(info livecluster.Info) bool {
 			onlyKeepingNodesUp.Store(true)
 			printKeptNodesHelp(o, info)
 			if printed != nil {

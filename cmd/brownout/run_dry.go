@@ -38,14 +38,14 @@ func printPlans(o *output, all []loadedScenario, formatSet bool) error {
 		if i > 0 {
 			fmt.Fprintln(o.out)
 		}
-		var commands []text.Command
-		for _, n := range target.Commands(l.plan.Target, filepath.Dir(l.plan.File)) {
-			commands = append(commands, text.Command{Node: n.Node, Argv: n.Argv, Init: n.Init})
+		var commands []text.NodeCommand
+		for _, n := range target.PreviewCommands(l.plan.Target, filepath.Dir(l.plan.File)) {
+			commands = append(commands, text.NodeCommand{Node: n.Node, Argv: n.Argv, Init: n.Init})
 		}
-		if err := o.term.Plan(o.out, l.plan, commands); err != nil {
+		if err := o.term.PrintPlan(o.out, l.plan, commands); err != nil {
 			return err
 		}
-		if err := target.Installed(l.plan.Target.Kind); err != nil {
+		if err := target.CheckInstalled(l.plan.Target.Kind); err != nil {
 			fmt.Fprintln(o.errOut, "brownout: warning:", err)
 		}
 	}

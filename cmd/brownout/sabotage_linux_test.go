@@ -59,7 +59,7 @@ var (
 	// this time suits faults that last 4 s
 	lateInFault = sabotageTime{"that the fault fired", isFaultFired, 3500 * time.Millisecond}
 	// At onceVerified, brownout has confirmed that the fault takes effect, so the run would pass without the sabotage.
-	onceVerified = sabotageTime{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.BitYes }, 0}
+	onceVerified = sabotageTime{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.EffectVerified }, 0}
 	// beforeFault is shortly before the fault starts, when the fault's probe has already measured the baseline.
 	beforeFault = sabotageTime{"the fault's phase", func(e run.Event) bool { return e.Type == run.PhaseStarted && e.Phase == "fault" }, 700 * time.Millisecond}
 )

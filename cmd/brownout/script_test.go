@@ -17,7 +17,7 @@ import (
 // TestMain lets the test binary act as brownout when it is invoked under that name, and as a helper process when
 // brownout re-executes itself.
 func TestMain(m *testing.M) {
-	if code, ok := runner.Helper(os.Args); ok {
+	if code, ok := runner.RunHelperProcess(os.Args); ok {
 		os.Exit(code)
 	}
 	_ = flag.Set("test.parallel", "6") // end-to-end tests mostly wait, so many can run in parallel

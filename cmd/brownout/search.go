@@ -51,15 +51,15 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.StringVar(&opt.Dir, "out", "", "output directory; an existing one is resumed (default "+cmd.Name()+"s/TIME)")
-	f.BoolVar(&opt.Collect, "collect", false, "continue after a violation and report each distinct one")
-	f.DurationVar(&opt.Shrink, "shrink", opt.Shrink, "time limit for shrinking a plan; 0 disables shrinking")
+	f.BoolVar(&opt.ContinueAfterFinding, "collect", false, "continue after a violation and report each distinct one")
+	f.DurationVar(&opt.ShrinkTimeout, "shrink", opt.ShrinkTimeout, "time limit for shrinking a plan; 0 disables shrinking")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
-	defaults := hunt.MinRecover.String()
+	defaults := hunt.MinRecoveryTimeout.String()
 	for _, d := range target.Defs {
-		if d.RecoverWithin > hunt.MinRecover {
-			defaults += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
+		if d.RecoveryTimeout > hunt.MinRecoveryTimeout {
+			defaults += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoveryTimeout)
 		}
 	}
 	f.DurationVar(&opt.recoverTimeout, "recover", 0, "recovery timeout after each plan (default "+defaults+")")
@@ -93,8 +93,8 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if opt.Jobs < 1 && opt.jobsSet {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
-	if opt.recoverTimeout != 0 && opt.recoverTimeout < hunt.MinRecover {
-		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, hunt.MinRecover)}
+	if opt.recoverTimeout != 0 && opt.recoverTimeout < hunt.MinRecoveryTimeout {
+		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, hunt.MinRecoveryTimeout)}
 	}
 	part, err := resolveShard(opt.shard)
 	if err != nil {
@@ -121,7 +121,7 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	s := &faultSearch{baseScenario: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-		Like:     hunt.CaseOf(p, opt.recoverTimeout), NotChecked: hunt.NotChecked(p),
+		Like:     hunt.NewBaseCase(p, opt.recoverTimeout), NotChecked: hunt.DescribeUnchecked(p),
 		Files:  possibleRelativePaths(base),
 		Status: live.setStatus, Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
 		Log: func(after time.Duration, line string) {
@@ -150,7 +150,7 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if opt.dryRun {
 		return s, nil
 	}
-	if err := runner.NeedRoot(command); err != nil {
+	if err := runner.RequireRoot(command); err != nil {
 		return nil, err
 	}
 	s.hostSupports, err = newFaultSupportCheck(ctx)
@@ -301,7 +301,7 @@ func (s *faultSearch) printResumeNote(o *output, runs int, before hunt.Findings)
 	if runs > 0 {
 		fmt.Fprintf(o.errOut, "resuming after run %d\n", runs)
 	}
-	if len(before.Found) > 0 && !s.Collect {
+	if len(before.Found) > 0 && !s.ContinueAfterFinding {
 		fmt.Fprintf(o.errOut, "%s already has a finding; add --collect to continue\n", s.Dir)
 	}
 }

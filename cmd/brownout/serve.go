@@ -34,7 +34,7 @@ The server writes nothing and reads nothing outside the directory.`,
 }
 
 func serveRuns(ctx context.Context, dir, address string) error {
-	if run.Is(run.FS(dir)) {
+	if run.IsRunDir(run.FS(dir)) {
 		return &usageError{fmt.Errorf("%s is one run: want a directory of runs (for its report: brownout report %[1]s)",
 			dir)}
 	}
@@ -51,11 +51,11 @@ func serveRuns(ctx context.Context, dir, address string) error {
 	if err != nil {
 		return &usageError{fmt.Errorf("%w (choose another address with --addr)", err)}
 	}
-	if !s.Loopback() {
+	if !s.IsLoopbackOnly() {
 		fmt.Fprintf(stderr, "brownout: WARNING: anyone who can reach %s can read all runs in %s without a password\n",
 			l.Addr(), dir)
 	}
-	fmt.Fprintln(stdout, serve.Address(l))
+	fmt.Fprintln(stdout, serve.URL(l))
 	nothingToCleanUp.Store(true)
 	return s.Serve(ctx, l)
 }

@@ -76,12 +76,12 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	}
 	dir := cmp.Or(opt.outDir, shard.Dir(filepath.Join("sweeps", sw.Name)))
 	if opt.dryRun && o.json {
-		return o.printJSON(d.Outline(nil))
+		return o.printJSON(d.RemainingWork(nil))
 	}
 	if opt.dryRun {
 		return d.Describe(o.out, nil)
 	}
-	if err := runner.NeedRoot("sweep"); err != nil {
+	if err := runner.RequireRoot("sweep"); err != nil {
 		return err
 	}
 	state := sweep.State{Name: sw.Name, Hash: sw.Hash, Set: opt.overrides, Version: version, Shard: shard}
@@ -90,11 +90,11 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		return &usageError{err}
 	}
 	defer store.Close()
-	before, err := sweep.Trials(dir)
+	before, err := sweep.ReadTrials(dir)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(o.errOut, d.Estimate(before))
+	fmt.Fprintln(o.errOut, d.RemainingWorkText(before))
 	began := time.Now()
 	n := 0
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
@@ -117,10 +117,10 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 	live := newProgressPrinter(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
-		Plan: j.Plan, Source: j.Source, Locate: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
-		Status: live.showLoad, Ended: live.clearStatus, Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", err) },
+		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
+		Status: live.showLoad, OnExecutionEnded: live.clearStatus, Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", err) },
 	})
-	if _, unjudged := errors.AsType[*runner.UnjudgedError](done.Err); done.Err != nil && !unjudged {
+	if _, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
 	}
 	trials, err := j.Measure(run.FS(dir), done.Result, done.Err, time.Since(began))
@@ -128,7 +128,7 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 		return nil, err
 	}
 	for _, v := range trials {
-		fmt.Fprintln(o.errOut, escape.Line(d.Line(v)))
+		fmt.Fprintln(o.errOut, escape.SingleLine(d.Line(v)))
 	}
 	return trials, nil
 }
@@ -151,14 +151,14 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 			width = max(width, len(m.Setting))
 		}
 		for _, m := range r.Settings {
-			fmt.Fprintf(o.out, "  %-*s %9s  %s\n", width, escape.Line(m.Setting), sweep.Format(m.Mean, r.Unit),
+			fmt.Fprintf(o.out, "  %-*s %9s  %s\n", width, escape.SingleLine(m.Setting), sweep.Format(m.Mean, r.Unit),
 				strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures()))
 		}
-		for _, z := range sweeppage.Zones(d, r) {
-			fmt.Fprintf(o.out, "%s\n", escape.Line(z))
+		for _, z := range sweeppage.DescribeThresholds(d, r) {
+			fmt.Fprintf(o.out, "%s\n", escape.SingleLine(z))
 		}
 		for _, l := range r.LeftOut {
-			fmt.Fprintf(o.out, "excluded %d: %s\n", l.N, escape.Line(l.Why))
+			fmt.Fprintf(o.out, "excluded %d: %s\n", l.N, escape.SingleLine(l.Why))
 		}
 		fmt.Fprintf(o.out, "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File),
 			filepath.Join(dir, "runs.parquet"))
@@ -166,10 +166,10 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 	switch {
 	case len(r.Violations) > 0:
 		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
-		fmt.Fprintf(o.errOut, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
+		fmt.Fprintf(o.errOut, "brownout: the store violated a guarantee: brownout show %s\n", escape.SingleLine(first.Dir()))
 		return &silentError{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
-		fmt.Fprintf(o.errOut, "brownout: no valid trial for: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
+		fmt.Fprintf(o.errOut, "brownout: no valid trial for: %s\n", escape.SingleLine(strings.Join(r.Missing, "; ")))
 		return &silentError{run.Inconclusive.ExitCode()}
 	}
 	return nil

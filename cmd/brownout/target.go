@@ -54,7 +54,7 @@ func buildTarget(ctx context.Context, o *output, what string) error {
 	if given && version == "" {
 		return &usageError{errors.New(what + ": no version after the @")}
 	}
-	r, err := target.Recipe(name)
+	r, err := target.LookupRecipe(name)
 	if err != nil {
 		return err
 	}
@@ -72,24 +72,24 @@ func buildTarget(ctx context.Context, o *output, what string) error {
 
 // targetRow is one store in the output of "brownout target build --list".
 type targetRow struct {
-	Name  string            `json:"name"`
-	Known []string          `json:"known"` // versions that brownout has been tested with
-	Built []install.Program `json:"built"`
+	Name           string            `json:"name"`
+	TestedVersions []string          `json:"known"` // versions that brownout has been tested with
+	BuiltPrograms  []install.Program `json:"built"`
 }
 
 func listTargets(o *output) error {
 	rows := []targetRow{}
 	for _, d := range target.Defs {
 		if r := d.Recipe; r != nil {
-			rows = append(rows, targetRow{r.Name, r.Known, append([]install.Program{}, install.Built(r.Name)...)})
+			rows = append(rows, targetRow{r.Name, r.KnownVersions, append([]install.Program{}, install.ListBuilt(r.Name)...)})
 		}
 	}
 	if o.json {
 		return o.printJSON(rows)
 	}
 	for _, r := range rows {
-		fmt.Fprintf(o.out, "%-8s known to work: %s\n", r.Name, strings.Join(r.Known, ", "))
-		for _, p := range r.Built {
+		fmt.Fprintf(o.out, "%-8s known to work: %s\n", r.Name, strings.Join(r.TestedVersions, ", "))
+		for _, p := range r.BuiltPrograms {
 			fmt.Fprintf(o.out, "%-8s built: %s  %s\n", "", p.Version, p.Path)
 		}
 	}

@@ -128,7 +128,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	id := suiteIdentity(all, part)
 	total := len(all)
-	if part.Of > 1 {
+	if part.Count > 1 {
 		all = runsOfShard(all, part)
 		opt.outDir = cmp.Or(opt.outDir, part.Dir(run.StoreDir))
 		fmt.Fprintf(o.errOut, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.outDir)
@@ -173,7 +173,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		}
 	}
 	runs := suite.Runner{
-		Out: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, Begin: t.beginRun, Ended: t.reportOutcome,
+		OutDir: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun, OnRunEnd: t.reportOutcome,
 	}
 	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
@@ -198,8 +198,8 @@ func (opt testOptions) printValidScenarios(o *output, all []loadedScenario) erro
 		return printPlans(o, distinct, true)
 	}
 	for _, l := range distinct {
-		fmt.Fprintf(o.out, "valid  %s  %s\n", l.plan.Scenario, escape.Line(l.plan.File))
-		if err := target.Installed(l.plan.Target.Kind); err != nil {
+		fmt.Fprintf(o.out, "valid  %s  %s\n", l.plan.Scenario, escape.SingleLine(l.plan.File))
+		if err := target.CheckInstalled(l.plan.Target.Kind); err != nil {
 			warnOnce([]string{err.Error()})
 		}
 	}
@@ -305,7 +305,7 @@ func (t *suiteReporter) beginRun(job suite.Job) runner.Options {
 	if !t.opt.verbose {
 		opt.Event = nil
 		if !t.o.json {
-			opt.Judged = nil
+			opt.OnResult = nil
 		}
 	}
 	return opt
@@ -315,7 +315,7 @@ func (t *suiteReporter) beginRun(job suite.Job) runner.Options {
 func (t *suiteReporter) reportOutcome(outcome text.Outcome) {
 	fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
 	if t.opt.github && !outcome.Again {
-		_ = text.GitHub(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
+		_ = text.WriteGitHubAnnotations(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
 	}
 }
 
@@ -340,11 +340,11 @@ func formatOutcome(o text.Outcome, width int) string {
 		why = "(will be retried) " + why
 	}
 	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n",
-		statusWord(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
-	for _, note := range text.Notes(o.Result) {
-		lines += "    " + escape.Line(note) + "\n"
+		statusWord(o.ExitCode), width, o.Scenario, o.WallTime.Seconds(), escape.SingleLine(why))
+	for _, note := range text.VerdictNotes(o.Result) {
+		lines += "    " + escape.SingleLine(note) + "\n"
 	}
-	if o.Code == 0 || o.Result.Schema == "" {
+	if o.ExitCode == 0 || o.Result.Schema == "" {
 		return lines
 	}
 	var places []string
@@ -353,7 +353,7 @@ func formatOutcome(o text.Outcome, width int) string {
 			places = append(places, r.Place())
 		}
 	}
-	return lines + "    " + escape.Line(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
+	return lines + "    " + escape.SingleLine(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
 }
 
 // conclude prints the totals, writes the combined reports, and returns an error
@@ -364,11 +364,11 @@ func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 	if s, ok := errors.AsType[*silentError](err); ok {
 		code = s.code
 	}
-	text := strings.TrimSuffix(text.Count(done), ": ") // the count ends in ": " if a shard has no runs
+	text := strings.TrimSuffix(text.FormatVerdictCounts(done), ": ") // the count ends in ": " if a shard has no runs
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
 	}
-	if t.shard.Of > 1 {
+	if t.shard.Count > 1 {
 		text += fmt.Sprintf("; only shard %s", t.shard)
 	}
 	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
@@ -384,15 +384,15 @@ func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 func (t *suiteReporter) writeReports(done []text.Outcome) error {
 	errs := []error{t.saveErr}
 	if t.opt.outDir != "" {
-		errs = append(errs, text.Folder(t.opt.outDir, done))
+		errs = append(errs, text.WriteCombinedReports(t.opt.outDir, done))
 	}
 	if t.opt.junit != "" {
 		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC,
-			func(w io.Writer, _ int64) error { return text.JUnitOfAll(w, done) }))
+			func(w io.Writer, _ int64) error { return text.WriteCombinedJUnit(w, done) }))
 	}
 	if page := os.Getenv("GITHUB_STEP_SUMMARY"); t.opt.github && page != "" {
 		errs = append(errs, writeFile(page, os.O_APPEND,
-			func(w io.Writer, before int64) error { return text.StepSummary(w, done, before) }))
+			func(w io.Writer, before int64) error { return text.WriteGitHubStepSummary(w, done, before) }))
 	}
 	return errors.Join(errs...)
 }

@@ -104,16 +104,16 @@ func TestFormatOutcomePrintsStatusDurationAndReasonOfARun(t *testing.T) {
 	}{
 		{text.Outcome{Result: passed}, "ok         s       1.5s  all well\n"},
 		{
-			text.Outcome{Result: missed, Code: 1, Dir: "runs/x"},
+			text.Outcome{Result: missed, ExitCode: 1, Dir: "runs/x"},
 			"FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n",
 		},
-		{text.Outcome{Code: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
+		{text.Outcome{ExitCode: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
 		{
-			text.Outcome{Code: 4, Again: true, Err: errors.New("busy")},
+			text.Outcome{ExitCode: 4, Again: true, Err: errors.New("busy")},
 			"???        s       1.5s  (will be retried) busy\n",
 		},
 	} {
-		tt.one.Scenario, tt.one.Took = "s", 1500*time.Millisecond
+		tt.one.Scenario, tt.one.WallTime = "s", 1500*time.Millisecond
 		if got := formatOutcome(tt.one, 3); got != tt.want {
 			t.Errorf("got\n%s\nwant\n%s", got, tt.want)
 		}

@@ -18,13 +18,13 @@ type traceOptions struct {
 	output       string
 	collectorURL string
 	median       bool
-	selection    trace.Pick
+	selection    trace.Selector
 	liveCommand  string
 	cluster      string
 }
 
 func newTraceCommand() *cobra.Command {
-	opt := traceOptions{selection: trace.Pick{Op: -1}}
+	opt := traceOptions{selection: trace.Selector{Op: -1}}
 	cmd := &cobra.Command{
 		Use:   "trace [RUN]",
 		Short: "Break down request latency by Raft stage",
@@ -43,7 +43,7 @@ the time an operation was due until its response, so they add up to its latency.
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("live") {
-				if len(args) > 0 || opt.median || opt.selection != (trace.Pick{Op: -1}) {
+				if len(args) > 0 || opt.median || opt.selection != (trace.Selector{Op: -1}) {
 					return &usageError{errors.New(
 						"--live traces one new command: remove RUN and the flags that select operations")}
 				}
@@ -82,14 +82,14 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	overview := opt.selection == trace.Pick{Op: -1} && !opt.median && opt.collectorURL == ""
-	record, done, err := runner.Record(dir)
+	overview := opt.selection == trace.Selector{Op: -1} && !opt.median && opt.collectorURL == ""
+	record, done, err := runner.OpenRunFiles(dir)
 	if err != nil {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
 	}
 	defer done()
 	notes, err := trace.Read(record, opt.selection, overview)
-	if errors.Is(err, trace.ErrNoNotes) {
+	if errors.Is(err, trace.ErrNoRecords) {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
 	}
 	if err != nil {
@@ -102,11 +102,11 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 	switch {
 	case overview && opt.output == "json":
 		return o.printJSON(struct {
-			Summary []trace.Summary `json:"summary"`
-			Median  *trace.Story    `json:"median"`
+			Summary []trace.Summary     `json:"summary"`
+			Median  *trace.RequestTrace `json:"median"`
 		}{notes.Summarize(), traces[0]})
 	case overview && !o.json:
-		if err := trace.SummaryText(o.out, notes.Summarize()); err != nil {
+		if err := trace.WriteSummaryText(o.out, notes.Summarize()); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 
 // printTraces prints or sends the traces of operations in the requested format.
 func (opt traceOptions) printTraces(
-	ctx context.Context, o *output, dir string, notes *trace.Notes, traces []*trace.Story,
+	ctx context.Context, o *output, dir string, notes *trace.Records, traces []*trace.RequestTrace,
 ) error {
 	if opt.collectorURL != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()
@@ -123,7 +123,7 @@ func (opt traceOptions) printTraces(
 			fmt.Fprintln(o.errOut, "this run has no exact start time (older version): spans may be a few 100 ms early")
 		}
 		parts := func(yield func(trace.OTLP) bool) {
-			for part := range slices.Chunk(traces, otlp.Batch) {
+			for part := range slices.Chunk(traces, otlp.TracesPerBatch) {
 				if !yield(trace.NewOTLP(filepath.Base(dir), zero, part)) {
 					return
 				}

@@ -55,7 +55,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	requestCtx, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout,
 		fmt.Errorf("no response within %v", liveCommandTimeout))
 	defer cancel()
-	answer, node, err := livecluster.Ask(requestCtx, info, words)
+	answer, node, err := livecluster.SendKVCommand(requestCtx, info, words)
 	if err != nil {
 		return err
 	}
@@ -71,24 +71,24 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if err != nil {
 		return err
 	}
-	return opt.printTraces(ctx, o, info.Dir, notes, []*trace.Story{story})
+	return opt.printTraces(ctx, o, info.Dir, notes, []*trace.RequestTrace{story})
 }
 
 // awaitTraceRecords polls the nodes' trace records until the trace of op is complete, or traceRecordsTimeout has
 // passed.
-func awaitTraceRecords(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes,
-	*trace.Story, error,
+func awaitTraceRecords(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Records,
+	*trace.RequestTrace, error,
 ) {
 	tick := time.NewTicker(traceRecordsPollInterval)
 	defer tick.Stop()
 	timeout := time.After(traceRecordsTimeout)
 	for last := false; ; {
-		notes, err := trace.Live(run.FS(dir), op, clock.At(op.Due).Time(0), active)
+		notes, err := trace.ReadLive(run.FS(dir), op, clock.NewWithZero(op.Due).Time(0), active)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", dir, err)
 		}
-		story := notes.Story(&notes.Ops[0])
-		if story.Whole() || (last && story != nil) {
+		story := notes.TraceOf(&notes.Ops[0])
+		if story.IsComplete() || (last && story != nil) {
 			return notes, story, nil
 		}
 		if last {

@@ -18,7 +18,7 @@ import (
 func checkTraceExports(t *testing.T, dir, name string, begun, ended time.Time) {
 	t.Helper()
 	stdout, stderr, code := runBrownoutIn(t, dir, "trace", name, "--slowest", "1000000", "-o", "perfetto")
-	if err := tracetest.Nested([]byte(stdout)); err != nil || code != 0 {
+	if err := tracetest.CheckSliceNesting([]byte(stdout)); err != nil || code != 0 {
 		t.Errorf("trace -o perfetto: exit %d, %v\n%s", code, err, stderr)
 	}
 	var stories []struct {
@@ -29,7 +29,7 @@ func checkTraceExports(t *testing.T, dir, name string, begun, ended time.Time) {
 		t.Fatalf("%d stories, %v", len(stories), err)
 	}
 	stdout, stderr, code = runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "-o", "otlp")
-	requests, err := tracetest.Within([]byte(stdout))
+	requests, err := tracetest.CheckSpanNesting([]byte(stdout))
 	if err != nil || len(requests) != 1 || code != 0 || stderr != "" {
 		t.Fatalf("trace -o otlp: exit %d, %d requests, %v\n%s", code, len(requests), err, stderr)
 	}

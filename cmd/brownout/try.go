@@ -46,21 +46,21 @@ const maxRawLines = 8
 // that output.
 func printStep(w io.Writer, s livecluster.Step) {
 	var lines []string
-	if asked := s.Asked + text.ShellWords(s.Argv...); asked != "" {
+	if asked := s.Request + text.QuoteCommand(s.Argv...); asked != "" {
 		lines = strings.Split(strings.TrimSpace(asked), "\n")
 	}
-	if raw := strings.TrimRight(s.Raw, "\r\n"); raw != "" {
+	if raw := strings.TrimRight(s.RawOutput, "\r\n"); raw != "" {
 		all := strings.Split(strings.ReplaceAll(raw, "\r\n", "\n"), "\n")
 		for _, line := range all[:min(len(all), maxRawLines)] {
-			lines = append(lines, "| "+secret.Cut(line, 300))
+			lines = append(lines, "| "+secret.MaskAndTruncate(line, 300))
 		}
 		if len(all) > maxRawLines {
 			lines = append(lines, fmt.Sprintf("| ... (%d more lines; -o json has all)", len(all)-maxRawLines))
 		}
 	}
-	result := s.Reading
+	result := s.Interpretation
 	if s.Error != "" {
-		result = s.Summary
+		result = s.ErrorSummary
 	}
 	if result != "" && len(lines) > 0 {
 		result = "→ " + result
@@ -74,7 +74,7 @@ func printStep(w io.Writer, s livecluster.Step) {
 
 // printFailure prints why "brownout try" failed: the node logs that the error does not already quote, the error, and a
 // remedy.
-func printFailure(w io.Writer, t livecluster.Tried) {
+func printFailure(w io.Writer, t livecluster.TryResult) {
 	for _, node := range slices.Sorted(maps.Keys(t.Logs)) {
 		if !strings.Contains(t.Error, t.Logs[node]) {
 			fmt.Fprintln(w, quoteLog("the end of "+node+"'s log:\n"+t.Logs[node]))

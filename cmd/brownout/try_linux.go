@@ -39,12 +39,12 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 	}
 	onlyKeepingNodesUp.Store(true)
 	so := livecluster.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.errOut}
-	tried, err := livecluster.Try(ctx, so, func(s livecluster.Step) {
+	tried, err := livecluster.TryScenario(ctx, so, func(s livecluster.Step) {
 		if !o.json {
 			printStep(o.out, s)
 		}
 	})
-	if err := owner.Release(dir); err != nil {
+	if err := owner.ChownOutputDir(dir); err != nil {
 		fmt.Fprintln(o.errOut, "brownout: warning:", err)
 	}
 	if o.json {

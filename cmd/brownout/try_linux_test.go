@@ -37,8 +37,8 @@ func TestTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 		step      livecluster.Step // the expected step; its Raw and Reading are matched as prefixes
 		remedy    string
 	}{
-		{"reply of a client program is shown", "seed=1", 0, livecluster.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},
-		{"raw output of the leader probe is shown", "seed=1", 0, livecluster.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
+		{"reply of a client program is shown", "seed=1", 0, livecluster.Step{Kind: "read", RawOutput: "v2", Interpretation: "ok"}, ""},
+		{"raw output of the leader probe is shown", "seed=1", 0, livecluster.Step{Kind: "leader", RawOutput: "primary", Interpretation: "leader"}, ""},
 		{"failed init command gets a remedy", "target.init=/bin/false", 4, livecluster.Step{Kind: "init"}, "command of init"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -50,13 +50,13 @@ func TestTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 				}
 			}
 			stdout, stderr, code := runBrownoutIn(t, dir, "try", "s.yaml", "--set", tt.set, "-o", "json")
-			var tried livecluster.Tried
+			var tried livecluster.TryResult
 			if err := json.Unmarshal([]byte(stdout), &tried); err != nil || code != tt.code || tried.OK != (code == 0) {
 				t.Fatalf("exit code %d, %v\n%s%s", code, err, stdout, stderr)
 			}
 			shown := slices.ContainsFunc(tried.Steps, func(s livecluster.Step) bool {
-				return s.Kind == tt.step.Kind && s.Node == "n1" && strings.HasPrefix(s.Raw, tt.step.Raw) &&
-					strings.HasPrefix(s.Reading, tt.step.Reading)
+				return s.Kind == tt.step.Kind && s.Node == "n1" && strings.HasPrefix(s.RawOutput, tt.step.RawOutput) &&
+					strings.HasPrefix(s.Interpretation, tt.step.Interpretation)
 			})
 			if !shown || !strings.Contains(tried.Remedy, tt.remedy) {
 				t.Errorf("want the step %+v and the remedy %q in\n%s", tt.step, tt.remedy, stdout)

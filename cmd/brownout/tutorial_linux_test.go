@@ -80,7 +80,7 @@ func TestExclusiveTutorialCommandsGiveTheDocumentedResults(t *testing.T) {
 	slow := results[1]
 	if slow.Verdict == run.Inconclusive {
 		expectPass(t, slow) // this accepts an inconclusive run only with evidence of a busy host
-	} else if slow.Reason != run.Missed {
+	} else if slow.Reason != run.ExpectationMissed {
 		t.Errorf("verdict %s (%s), want a missed expectation: %s", slow.Verdict, slow.Reason, slow.Why)
 	}
 	if left := awaitHostCleanup(t, before); len(left) > 0 {
@@ -135,11 +135,11 @@ func TestGeneratedTutorialOutputIsUpToDate(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("dry run: exit %d\n%s", code, stderr)
 	}
-	doctest.Generated(t, "../../"+tutorialPath, "plan", doctest.Fenced("text", plan))
+	doctest.CheckGenerated(t, "../../"+tutorialPath, "plan", doctest.CodeBlock("text", plan))
 	pass := formatStoredResult(t, "pass")
-	doctest.Generated(t, "../../README.md", "result", pass)
-	doctest.Generated(t, "../../"+tutorialPath, "result", pass)
-	doctest.Generated(t, "../../"+tutorialPath, "failure", formatStoredResult(t, "fail"))
+	doctest.CheckGenerated(t, "../../README.md", "result", pass)
+	doctest.CheckGenerated(t, "../../"+tutorialPath, "result", pass)
+	doctest.CheckGenerated(t, "../../"+tutorialPath, "failure", formatStoredResult(t, "fail"))
 }
 
 // formatStoredResult formats a stored result for 80 columns, without the lines that name the run's directory.
@@ -157,5 +157,5 @@ func formatStoredResult(t *testing.T, name string) string {
 	if err := term.Verdict(&b, res); err != nil {
 		t.Fatal(err)
 	}
-	return doctest.Fenced("text", b.String())
+	return doctest.CodeBlock("text", b.String())
 }

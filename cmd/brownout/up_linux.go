@@ -94,7 +94,7 @@ func reportStartFailure(err error, dir string) error {
 // runningClusters returns a row of "brownout ls" for each cluster that is running on this host.
 func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
-	ids, _ := livecluster.Running() // if the list of sockets is unreadable, no cluster can be running
+	ids, _ := livecluster.RunningClusterIDs() // if the list of sockets is unreadable, no cluster can be running
 	for _, id := range ids {
 		row := runRow{Run: id, Scenario: runningClusterStatus, Verdict: runningClusterStatus, Why: "belongs to another user"}
 		if r, err := livecluster.Connect(id); err == nil {
@@ -146,7 +146,7 @@ func printClusterInfo(ctx context.Context, o *output, id string) error {
 		}
 	}
 	clusterArg := ""
-	if ids, err := livecluster.Running(); err == nil && len(ids) > 1 {
+	if ids, err := livecluster.RunningClusterIDs(); err == nil && len(ids) > 1 {
 		clusterArg = " -c " + info.ID
 		fmt.Fprintf(o.errOut, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}

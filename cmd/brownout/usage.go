@@ -29,7 +29,7 @@ func usageErrorWithHint(problem, command string) error {
 
 // suggestedCommand returns a brownout command with its arguments quoted for a shell.
 func suggestedCommand(args ...string) string {
-	return runner.CommandLine(append([]string{"brownout"}, args...)...)
+	return runner.RedactedCommandLine(append([]string{"brownout"}, args...)...)
 }
 
 // correctedCommand is like [suggestedCommand], for a corrected version of the current command line. It keeps the user's
@@ -131,9 +131,9 @@ func unknownCommandError(parent *cobra.Command, args []string) error {
 	}
 	path := strings.Fields(parent.CommandPath())[1:]
 	_, builtin := scenarios.Get(word)
-	_, fault := plan.KindNamed(word)
+	_, fault := plan.LookupKind(word)
 	other := strings.Fields(commandSuggestions[strings.Join(append(slices.Clip(path), word), " ")])
-	similar := nearest.Word(strings.ToLower(word), commandNames(parent))
+	similar := nearest.BestMatch(strings.ToLower(word), commandNames(parent))
 	next := parent.CommandPath() + " --help"
 	switch {
 	case len(other) > 0:

@@ -109,7 +109,7 @@ func suggestFlagCorrection(cmd *cobra.Command, arg string, after []string) []str
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-	if similar := nearest.Names(name, names); similar != nil {
+	if similar := nearest.MultiWordMatches(name, names); similar != nil {
 		return renamed(similar[0])
 	}
 	return nil

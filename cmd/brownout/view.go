@@ -55,7 +55,7 @@ func newLiveView(p *plan.Plan, label string, lines *progressPrinter, in, out *os
 func (v *liveView) attach(o *runner.Options) {
 	event := o.Event
 	status := o.Status
-	ended := o.Ended
+	ended := o.OnExecutionEnded
 	o.Event = func(e run.Event) {
 		v.startOnce.Do(func() {
 			v.progress.startBuffering()
@@ -69,10 +69,10 @@ func (v *liveView) attach(o *runner.Options) {
 		status(p)
 		v.model.Load(p, time.Now())
 	}
-	o.Sample = v.model.Sample
+	o.OnSample = v.model.AddSample
 	o.Heal = v.healRequests
-	o.HoldPhase = v.holdRequests
-	o.Ended = func() {
+	o.ExtendPhase = v.holdRequests
+	o.OnExecutionEnded = func() {
 		if activeView.Load() == v {
 			v.close()
 			<-v.terminalRestored // wait for the terminal to be restored, because more output follows
@@ -154,9 +154,9 @@ func sendIfNotPending(to chan<- struct{}) {
 func (w *teaModel) View() tea.View {
 	text := ""
 	if w.showHelp {
-		text = tui.Help(w.width, w.height)
+		text = tui.RenderHelp(w.width, w.height)
 	} else {
-		text = w.model.Screen(w.width, w.height, time.Now())
+		text = w.model.Render(w.width, w.height, time.Now())
 	}
 	v := tea.NewView(text)
 	v.AltScreen = true

@@ -116,7 +116,7 @@ func newAttachedView(t *testing.T, slave *os.File) (*liveView, runner.Options) {
 	}
 	lines := newProgressPrinter(&output{errOut: escape.NewWriter(slave), canRedraw: true}, "")
 	v := newLiveView(p, "", lines, slave, slave)
-	o := runner.Options{Event: lines.printEvent, Status: lines.showLoad, Ended: lines.clearStatus}
+	o := runner.Options{Event: lines.printEvent, Status: lines.showLoad, OnExecutionEnded: lines.clearStatus}
 	v.attach(&o)
 	return v, o
 }
@@ -151,11 +151,11 @@ func TestFullScreenDisplayHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) 
 			}
 			fmt.Fprint(person, " ")
 			select {
-			case <-o.HoldPhase:
+			case <-o.ExtendPhase:
 			case <-time.After(waitTimeout):
 				t.Error("nobody was asked to hold the phase")
 			}
-			o.Ended()
+			o.OnExecutionEnded()
 
 			all := person.text()
 			at = person.awaitText(t, max(strings.LastIndex(all, leaveAltScreen), 0), "a log with")
@@ -185,7 +185,7 @@ func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 	for i := range 2000 { // this produces more output than the terminal buffers without a reader
 		o.Event(run.Event{Type: run.Note, Text: strings.Repeat(fmt.Sprint(i, " "), 100)})
 		o.Status(workload.Progress{OK: int64(i)})
-		o.Sample(run.Sample{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{run.CgroupCPU: float64(i)}})
+		o.OnSample(run.Sample{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{run.CgroupCPU: float64(i)}})
 	}
 	v.close() // the signal handler closes the display in the same way
 	select {
@@ -194,7 +194,7 @@ func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 	default:
 	}
 	person := newTerminalUser(master)
-	o.Ended()
+	o.OnExecutionEnded()
 	person.awaitText(t, 0, "1999 1999")
 }
 
@@ -209,7 +209,7 @@ func TestKeyHHealsFaultsAndKeyQInterruptsRun(t *testing.T) {
 	awaitRunEvent(t, dir, run.FaultFired)
 	fmt.Fprint(person, "h")
 	awaitRunEvent(t, dir, run.FaultRemoved)
-	awaitRunEvent(t, dir, run.FaultVerified)
+	awaitRunEvent(t, dir, run.FaultHealVerified)
 	fmt.Fprint(person, "q")
 	if code := end(); code != exitInterrupted {
 		t.Errorf("exit %d, want %d", code, exitInterrupted)

@@ -46,7 +46,7 @@ func TestRecordFullScreenDisplayAsSVG(t *testing.T) {
 		for {
 			select {
 			case now := <-tick.C:
-				all = append(all, m.Screen(recordingColumns, recordingRows, now))
+				all = append(all, m.Render(recordingColumns, recordingRows, now))
 			case <-ended:
 				frames <- all
 				return
@@ -55,11 +55,11 @@ func TestRecordFullScreenDisplayAsSVG(t *testing.T) {
 	}()
 	one := runner.Run(t.Context(), runner.Options{
 		Plan: l.plan, Source: l.source, Dir: filepath.Join(t.TempDir(), "r"), ID: runner.NewID(l.plan.Scenario),
-		Watch:  true,
-		Event:  func(e run.Event) { m.Event(e, time.Now()) },
-		Status: func(p workload.Progress) { m.Load(p, time.Now()) },
-		Sample: m.Sample,
-		Ended:  func() { close(ended) },
+		StopOnViolation:  true,
+		Event:            func(e run.Event) { m.Event(e, time.Now()) },
+		Status:           func(p workload.Progress) { m.Load(p, time.Now()) },
+		OnSample:         m.AddSample,
+		OnExecutionEnded: func() { close(ended) },
 	})
 	if one.Err != nil {
 		t.Fatal(one.Err)

@@ -61,7 +61,7 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 			return opt.runExperiment(ctx, o, l)
 		}
 		dir, findErr := run.Find(run.StoreDir, args[0])
-		if findErr != nil || !run.Is(run.FS(dir)) {
+		if findErr != nil || !run.IsRunDir(run.FS(dir)) {
 			return err
 		}
 		for _, name := range []string{"during", "for", "slice", "set", "target", "nodes", "seed", "out", "dry-run"} {
@@ -89,29 +89,29 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 		_, err := o.out.Write(plan.Encode(l.plan))
 		return err
 	} else if opt.dryRun {
-		return whatif.PlanText(o.out, l.plan)
+		return whatif.PrintPlan(o.out, l.plan)
 	}
-	if err := runner.NeedRoot("whatif"); err != nil {
+	if err := runner.RequireRoot("whatif"); err != nil {
 		return err
 	}
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := l.plan.WhatIf
-	fmt.Fprintln(o.errOut, "whatif:", whatif.Outline(w))
+	fmt.Fprintln(o.errOut, "whatif:", whatif.DescribeExperiment(w))
 	id := runner.NewID(l.plan.Scenario)
 	dir := suite.RunDir(opt.outDir, id)
 	live := newProgressPrinter(o, "")
 	outcome := runner.Run(ctx, runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: true, NoStacks: true,
-		Locate: scenarios.Locate, Status: live.showLoad, Ended: func() { live.startBuffering(); live.stopBuffering() },
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: true, NoStacks: true,
+		LocateError: scenarios.Locate, Status: live.showLoad, OnExecutionEnded: func() { live.startBuffering(); live.stopBuffering() },
 		Warn:  func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
-		Event: func(e run.Event) { live.printEvent(whatif.Progress(w, e)) },
+		Event: func(e run.Event) { live.printEvent(whatif.ProgressEvent(w, e)) },
 	})
 	if outcome.Result.Schema == "" {
 		return outcome.Err
 	}
 	shown := opt.showRanking(o, dir, true)
-	if outcome.Err == nil && outcome.Code == exitUnsupported {
-		return &silentError{outcome.Code}
+	if outcome.Err == nil && outcome.ExitCode == exitUnsupported {
+		return &silentError{outcome.ExitCode}
 	}
 	return cmp.Or(outcome.Err, shown)
 }

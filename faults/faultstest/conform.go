@@ -112,7 +112,7 @@ func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter,
 		windowCtx, cancel := context.WithTimeout(ctx, window)
 		r, answer, err := m.Measure(windowCtx, d)
 		t.Logf("%-9s %v\n  %s", stage, r.Values, answer.Why)
-		if err == nil && (answer.Yes || r.Values[run.OnlyLate] == true) {
+		if err == nil && (answer.Yes || r.Values[run.OnlyRestartLateKey] == true) {
 			cancel()
 			return
 		}

@@ -14,16 +14,16 @@ type Clock struct {
 	rawZero int64
 }
 
-// At returns the clock whose time zero is the given raw CLOCK_MONOTONIC reading, in ns.
-func At(zero int64) Clock {
+// NewWithZero returns the clock whose time zero is the given raw CLOCK_MONOTONIC reading, in ns.
+func NewWithZero(zero int64) Clock {
 	anchor, raw := readClocks()
 	return Clock{anchor: anchor, offset: time.Duration(raw - zero), rawZero: zero}
 }
 
-// Raw reads CLOCK_MONOTONIC in ns.
-func Raw() int64 { _, raw := readClocks(); return raw }
+// MonotonicNow reads CLOCK_MONOTONIC in ns.
+func MonotonicNow() int64 { _, raw := readClocks(); return raw }
 
-// Zero returns the raw CLOCK_MONOTONIC reading of the run's time zero. Another process can pass it to [At] to get the
+// Zero returns the raw CLOCK_MONOTONIC reading of the run's time zero. Another process can pass it to [NewWithZero] to get the
 // same clock.
 func (c Clock) Zero() int64 { return c.rawZero }
 

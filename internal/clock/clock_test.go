@@ -6,8 +6,8 @@ import (
 )
 
 func TestClocksWithTheSameZeroAgree(t *testing.T) {
-	zero := Raw()
-	a, b := At(zero), At(zero)
+	zero := MonotonicNow()
+	a, b := NewWithZero(zero), NewWithZero(zero)
 	for range 100 {
 		lo := a.Now()
 		mid := b.Now()

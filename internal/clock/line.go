@@ -25,8 +25,10 @@ type Line struct {
 // A delay postpones all plan times at or after from by the given length.
 type delay struct{ from, length time.Duration }
 
-// NewLine returns the timeline of a plan that starts at the zero of c.
-func NewLine(c Clock) *Line { return &Line{clock: c, pausedFrom: Never, changed: make(chan struct{})} }
+// NewTimeline returns the timeline of a plan that starts at the zero of c.
+func NewTimeline(c Clock) *Line {
+	return &Line{clock: c, pausedFrom: Never, changed: make(chan struct{})}
+}
 
 // At returns the clock time at which plan time t is due, or [Never] if the timeline is paused at or before t.
 func (l *Line) At(t time.Duration) time.Duration {

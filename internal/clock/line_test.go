@@ -13,7 +13,7 @@ import (
 func TestPausingTimelinePostponesOnlyLaterPlanTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
-		l := NewLine(At(Raw()))
+		l := NewTimeline(NewWithZero(MonotonicNow()))
 		check := func(what string, got, want time.Duration) {
 			t.Helper()
 			if got = got.Round(time.Millisecond); got != want.Round(time.Millisecond) {

@@ -17,11 +17,11 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-// Visible escapes invalid UTF-8 and every character that is not graphic, except line feeds and tabs.
+// NonGraphic escapes invalid UTF-8 and every character that is not graphic, except line feeds and tabs.
 // That includes the characters that reverse the direction of writing. Use it for text that goes
 // to an encoder that escapes markup itself, such as encoding/xml and html/template.
 // It also masks secrets, and so does every function that builds on it.
-func Visible(s string) string {
+func NonGraphic(s string) string {
 	s = secret.MaskOutput(s)
 	var b []byte
 	done := 0
@@ -61,16 +61,16 @@ func appendEscapedRune(b []byte, r rune) []byte {
 
 var lineEscaper = strings.NewReplacer("\n", `\n`, "\t", " ")
 
-// Line escapes text that is printed as part of one line on a terminal, so that the text cannot start another line.
-func Line(s string) string { return lineEscaper.Replace(Visible(s)) }
+// SingleLine escapes text that is printed as part of one line on a terminal, so that the text cannot start another line.
+func SingleLine(s string) string { return lineEscaper.Replace(NonGraphic(s)) }
 
 var (
 	githubMessageEscaper  = strings.NewReplacer("%", "%25", "\n", "%0A")
 	githubPropertyEscaper = strings.NewReplacer("%", "%25", "\n", "%0A", ":", "%3A", ",", "%2C")
 )
 
-// GitHub escapes the message of a GitHub Actions workflow command.
-func GitHub(s string) string { return githubMessageEscaper.Replace(Terminal(s)) }
+// GitHubMessage escapes the message of a GitHubMessage Actions workflow command.
+func GitHubMessage(s string) string { return githubMessageEscaper.Replace(Terminal(s)) }
 
 // GitHubProperty escapes a property of a workflow command, such as its file or title.
 func GitHubProperty(s string) string { return githubPropertyEscaper.Replace(Terminal(s)) }
@@ -79,19 +79,19 @@ var (
 	markdownInlineEscaper = strings.NewReplacer(
 		`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "~", `\~`, "[", `\[`, "]", `\]`, "|", `\|`, "#", `\#`, "$", `\$`,
 		"<", "&lt;", "&", "&amp;",
-		"://", `\://`, "www.", `www\.`, // GitHub turns such URLs into links even without brackets
+		"://", `\://`, "www.", `www\.`, // GitHubMessage turns such URLs into links even without brackets
 	)
 	// escapedUnderscoreInWord matches an escaped underscore inside a word. Such an underscore is not emphasis, so it is
 	// left unescaped, and a text search still finds a run's ID.
 	escapedUnderscoreInWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
-	// blockStartPattern matches the start of a Markdown quote, list or horizontal rule, or of a GitHub workflow
+	// blockStartPattern matches the start of a Markdown quote, list or horizontal rule, or of a GitHubMessage workflow
 	// command.
 	blockStartPattern = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
 )
 
 // Markdown escapes text for a paragraph, a heading, a list item or a table cell. The result is one line.
 func Markdown(s string) string {
-	s = markdownInlineEscaper.Replace(Visible(strings.Join(strings.Fields(s), " ")))
+	s = markdownInlineEscaper.Replace(NonGraphic(strings.Join(strings.Fields(s), " ")))
 	s = escapedUnderscoreInWord.ReplaceAllString(s, "${1}_${2}")
 	if !blockStartPattern.MatchString(s) {
 		return s
@@ -117,7 +117,7 @@ func MarkdownBlock(s string) string {
 }
 
 // HTML escapes the text of an element or a quoted attribute in HTML, SVG or other XML.
-func HTML(s string) string { return html.EscapeString(Visible(s)) }
+func HTML(s string) string { return html.EscapeString(NonGraphic(s)) }
 
 var (
 	csvCellEscaper       = strings.NewReplacer("\n", `\n`, "\t", `\t`)
@@ -127,7 +127,7 @@ var (
 // CSV escapes a text cell before encoding/csv quotes it. A cell that a spreadsheet would evaluate
 // gets a leading apostrophe. A decimal number stays as it is.
 func CSV(s string) string {
-	s = csvCellEscaper.Replace(Visible(s))
+	s = csvCellEscaper.Replace(NonGraphic(s))
 	first, _ := utf8.DecodeRuneInString(strings.TrimSpace(s))
 	if strings.ContainsRune("=+-@＝＋－＠", first) && !decimalNumberPattern.MatchString(s) {
 		return "'" + s
@@ -138,7 +138,7 @@ func CSV(s string) string {
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
 // OpenMetrics escapes a label value or a help text.
-func OpenMetrics(s string) string { return labelEscaper.Replace(Visible(s)) }
+func OpenMetrics(s string) string { return labelEscaper.Replace(NonGraphic(s)) }
 
 // MetricName replaces each character that an OpenMetrics name cannot have with an underscore.
 func MetricName(s string) string {

@@ -22,8 +22,8 @@ func TestEscapingForEachOutputFormat(t *testing.T) {
 		{"CI command at the start of a line", Terminal, "a\n::error::x", "a\n" + `:\u003aerror::x`},
 		{"CI command after blanks", Terminal, " \t\u00a0::error::x", " \t\u00a0" + `:\u003aerror::x`},
 		{"CI command within a line", Terminal, "a ###[error]x ##vso[y]", `a ###\u005berror]x ##vso\u005by]`},
-		{"line breaks and tabs in a one-line field", Line, "a\nb\tc\x1b", `a\nb c\u001b`},
-		{"message of a GitHub workflow command", GitHub, "5%\nb\r", `5%25%0Ab\r`},
+		{"line breaks and tabs in a one-line field", SingleLine, "a\nb\tc\x1b", `a\nb c\u001b`},
+		{"message of a GitHub workflow command", GitHubMessage, "5%\nb\r", `5%25%0Ab\r`},
 		{"property of a GitHub workflow command", GitHubProperty, "a::b,c", "a%3A%3Ab%2Cc"},
 		{"Markdown link", Markdown, "![l](http://127.0.0.1/) www.a", `!\[l\](http\://127.0.0.1/) www\.a`},
 		{"inline markup", Markdown, "*a* `b` <i>&lt; \\|\n# c", "\\*a\\* \\`b\\` &lt;i>&amp;lt; \\\\\\| \\# c"},
@@ -54,7 +54,7 @@ func TestRawWriterBypassesEscaping(t *testing.T) {
 	var b strings.Builder
 	w := NewWriter(&b)
 	io.WriteString(w, "a")
-	io.WriteString(Raw(w), "\x1b[0m\n::error::ours\n")
+	io.WriteString(RawWriter(w), "\x1b[0m\n::error::ours\n")
 	io.WriteString(w, "::error::theirs")
 	if got, want := b.String(), "a\x1b[0m\n::error::ours\n"+`:\u003aerror::theirs`; got != want {
 		t.Errorf("wrote %q, want %q", got, want)
@@ -90,7 +90,7 @@ func FuzzEscape(f *testing.F) {
 		}
 
 		var back string
-		if err := xml.Unmarshal([]byte("<a>"+HTML(s)+"</a>"), &back); err != nil || back != Visible(s) {
+		if err := xml.Unmarshal([]byte("<a>"+HTML(s)+"</a>"), &back); err != nil || back != NonGraphic(s) {
 			t.Errorf("HTML(%q) reads as %q, %v", s, back, err)
 		}
 		if !utf8.ValidString(s) {

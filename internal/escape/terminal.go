@@ -11,10 +11,10 @@ import (
 // line feeds and tabs, and no command of a CI runner. Valid JSON stays valid and keeps its value.
 func Terminal(s string) string {
 	var g ciCommandEscaper
-	return string(g.append(nil, Visible(s)))
+	return string(g.append(nil, NonGraphic(s)))
 }
 
-// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHub recognizes "::" at the start of a
+// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHubMessage recognizes "::" at the start of a
 // line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
 type ciCommandEscaper struct {
 	pastLineStart     bool // the line has a non-blank character, so a later "::" is not a command
@@ -72,15 +72,15 @@ func (w *Writer) Write(p []byte) (int, error) {
 		}
 	}
 	w.partialRune = append(w.partialRune[:0], s[end:]...)
-	if _, err := w.out.Write(w.escaper.append(nil, Visible(s[:end]))); err != nil {
+	if _, err := w.out.Write(w.escaper.append(nil, NonGraphic(s[:end]))); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
-// Raw returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. Use it for brownout's own
+// RawWriter returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. Use it for brownout's own
 // colours, workflow commands and binary data. The caller must escape any other text that it writes.
-func Raw(w io.Writer) io.Writer {
+func RawWriter(w io.Writer) io.Writer {
 	if e, ok := w.(*Writer); ok {
 		return rawWriter{e}
 	}

@@ -29,7 +29,7 @@ func (h *fileHandle) newCall(ctx context.Context, op Op, bytes int) Call {
 	s := h.node.server
 	c := Call{Op: op, Name: string(op), File: s.pathOf(h.node), Bytes: bytes, Own: h.nodeOwned, exemptParts: h.exemptParts}
 	caller, ok := fuse.FromContext(ctx)
-	hasRule := s.engine.Load().Touches(op)
+	hasRule := s.engine.Load().HasRulesFor(op)
 	if !ok || caller.Pid == 0 || (!hasRule && s.opt.Watcher == nil) {
 		return c
 	}
@@ -94,7 +94,7 @@ func readProcSyscall(tid int, timeout time.Duration, pause func()) string {
 // currentWriteSize returns the size in bytes of the write call that a thread is in, or 0 if it is unknown.
 func currentWriteSize(tid int) (size int) {
 	var nr, fd, data, count int
-	text := readProcSyscall(tid, time.Second, func() { Precise(time.Now().Add(2 * busyWaitTime)) })
+	text := readProcSyscall(tid, time.Second, func() { SleepPreciselyUntil(time.Now().Add(2 * busyWaitTime)) })
 	if _, err := fmt.Sscanf(text, "%d %v %v %v", &nr, &fd, &data, &count); err != nil {
 		return 0
 	}

@@ -75,7 +75,7 @@ func TestSyscallSplitIntoFUSERequestsIsDelayedOnce(t *testing.T) {
 			t.Errorf("%s: %d delays of the node's own, want %d", tt.name, own, tt.calls)
 		}
 	}
-	probe := createFile(t, m.path(Probing+"-1"))
+	probe := createFile(t, m.path(ProbeFilePrefix+"-1"))
 	defer probe.Close()
 	before := m.stats().Ops[Write]
 	if _, err := probe.Write([]byte("x")); err != nil {

@@ -71,7 +71,7 @@ func (c *connection) updateAndTuneSysmon(change func()) {
 	switch idle := !c.hasRules && c.listenerCount > 0 && c.listenerCount <= maxIdleListeners; {
 	case idle && c.wakeSysmon == nil:
 		c.wakeSysmon = sysmon.Doze()
-		c.yieldAfterNanos.Store(int64(sysmon.Dozing / 2))
+		c.yieldAfterNanos.Store(int64(sysmon.DozeTimerSlack / 2))
 	case !idle && c.wakeSysmon != nil:
 		c.wakeSysmon()
 		c.wakeSysmon = nil

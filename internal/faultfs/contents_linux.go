@@ -262,7 +262,7 @@ func (u *dirtyFile) sealGenerations() (newest *generation, allocated bool) {
 	return newest, allocated
 }
 
-// isUnlinked reports whether the file has no name left, not even in the [Trash] directory.
+// isUnlinked reports whether the file has no name left, not even in the [TrashDir] directory.
 func (u *dirtyFile) isUnlinked() bool {
 	var st unix.Stat_t
 	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0

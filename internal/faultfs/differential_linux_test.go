@@ -174,7 +174,7 @@ func mountKernelFS(t *testing.T, kind string) *kernelFS {
 	if out, err := exec.Command(mkfs, "-q", image).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v: %s", mkfs, err, out)
 	}
-	dev, err := dm.Attach(image)
+	dev, err := dm.AttachLoop(image)
 	needs.Supported(t, err)
 	k := &kernelFS{t, dev, kind, t.TempDir()}
 	t.Cleanup(func() {

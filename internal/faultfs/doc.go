@@ -11,7 +11,7 @@
 // change, as on a slow disk, unless they set [Rules.Release]. It ends at once if its caller is killed.
 //
 // Besides the store under test, brownout's own probes use the mount, to verify that a fault is in effect. The names of
-// their files begin with [Probing].
+// their files begin with [ProbeFilePrefix].
 //
 // A [Watcher] counts the node's calls by kind, and can block the call that a [Trigger] selects (watch.go).
 //

@@ -68,7 +68,7 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 	}
 	none := func(int) error { return nil }
 	probe := func(d crashDir) {
-		f := createFile(d.t, m.path(Probing+"-1"))
+		f := createFile(d.t, m.path(ProbeFilePrefix+"-1"))
 		d.must(errors.Join(errOnly(f.WriteString("probe")), f.Sync(), os.Remove(f.Name())))
 	}
 	wait := func(s time.Duration) { m.send(serverRequest{Wait: s * time.Second}) }

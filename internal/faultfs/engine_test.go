@@ -31,13 +31,13 @@ func TestRateLimitSpacesOperationsEvenly(t *testing.T) {
 	} {
 		e := mustNewEngine(t, Rules{Limit: []Limit{tt.limit}}, nil)
 		for i := range 5 {
-			if got, want := e.Decide(tt.op, tt.bytes, 0).Until, time.Duration(i)*tt.want; got != want {
+			if got, want := e.Decide(tt.op, tt.bytes, 0).QueuedUntil, time.Duration(i)*tt.want; got != want {
 				t.Errorf("%s: operation %d waits until %v, want %v", tt.name, i, got, want)
 			}
 		}
 		// An idle disk accumulates no credit for a later burst.
 		now := time.Hour
-		if first, second := e.Decide(tt.op, tt.bytes, now).Until, e.Decide(tt.op, tt.bytes, now).Until; first != 0 ||
+		if first, second := e.Decide(tt.op, tt.bytes, now).QueuedUntil, e.Decide(tt.op, tt.bytes, now).QueuedUntil; first != 0 ||
 			(second != 0 && second != now+tt.want) {
 			t.Errorf("%s: after a rest %v, then %v", tt.name, first, second)
 		}
@@ -47,7 +47,7 @@ func TestRateLimitSpacesOperationsEvenly(t *testing.T) {
 func TestLowestOfSeveralRateLimitsApplies(t *testing.T) {
 	e := mustNewEngine(t, Rules{Limit: []Limit{{ID: 1, Op: All, Ops: 100}, {ID: 2, Op: All, Ops: 10}}}, nil)
 	e.Decide(Write, 1, 0)
-	if got := e.Decide(Write, 1, 0).Until; got != 100*time.Millisecond {
+	if got := e.Decide(Write, 1, 0).QueuedUntil; got != 100*time.Millisecond {
 		t.Errorf("the second waits until %v", got)
 	}
 }
@@ -76,7 +76,7 @@ func TestFaultKeepsItsCountersWhenRulesChange(t *testing.T) {
 	for range 2 {
 		e.Decide(Write, 1, 0)
 	}
-	if !e.Take(60) {
+	if !e.ReserveSpace(60) {
 		t.Fatal("60 of 100 bytes are not free")
 	}
 	e = mustNewEngine(t, Rules{Error: []Error{after}, Full: []Full{{ID: 8, Free: 100}}, Hang: []Op{Read}}, e)
@@ -85,7 +85,7 @@ func TestFaultKeepsItsCountersWhenRulesChange(t *testing.T) {
 			t.Errorf("write %d: %v, want %v", 3+i, got, want)
 		}
 	}
-	if e.Take(60) || !e.Take(40) || e.Take(1) || e.Free() != 0 {
+	if e.ReserveSpace(60) || !e.ReserveSpace(40) || e.ReserveSpace(1) || e.Free() != 0 {
 		t.Errorf("of 100 bytes 60 were taken, and then not just 40; %d are free", e.Free())
 	}
 	if e := mustNewEngine(t, Rules{Error: []Error{{ID: 9, Op: Write, Errno: syscall.EIO, After: 3}}},

@@ -105,7 +105,7 @@ func (h *fileHandle) Read(ctx context.Context, buf []byte, off int64) (res fuse.
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		res = fuse.ReadResultData(flipBits(buf[:n], d.Flip))
+		res = fuse.ReadResultData(flipBits(buf[:n], d.FlipBits))
 		return n, 0
 	})
 	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR means that the caller was killed
@@ -164,7 +164,7 @@ func (s *Server) reserveSpace(call Call, fd int, size int64) syscall.Errno {
 	if err := unix.Fstat(fd, &st); err != nil {
 		return fs.ToErrno(err)
 	}
-	if more := size - st.Size; more > 0 && e.anyEngineFor(call, func(e *Engine) bool { return !e.Take(more) }) {
+	if more := size - st.Size; more > 0 && e.anyEngineFor(call, func(e *Engine) bool { return !e.ReserveSpace(more) }) {
 		return syscall.ENOSPC
 	}
 	return 0
@@ -259,7 +259,7 @@ func (d *dirHandle) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// Readdirent returns the next directory entry, but omits the [Trash] directory. It also omits the files of brownout's
+// Readdirent returns the next directory entry, but omits the [TrashDir] directory. It also omits the files of brownout's
 // probes for all users but root, because programs such as initdb require an empty directory.
 func (d *dirHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
 	caller, _ := fuse.FromContext(ctx)
@@ -268,7 +268,7 @@ func (d *dirHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Err
 		if errno != 0 || e == nil || !d.node.IsRoot() {
 			return e, errno
 		}
-		if e.Name != Trash && (isNodeFile(e.Name) || caller == nil || caller.Uid == 0) {
+		if e.Name != TrashDir && (isNodeFile(e.Name) || caller == nil || caller.Uid == 0) {
 			return e, 0
 		}
 	}

@@ -16,16 +16,16 @@ import (
 // A Filter selects file system calls by name and path. An empty field matches every call.
 type Filter struct {
 	Name string `json:"name,omitempty"` // the call's name, as in [Call.Name]; "open" also matches "create"
-	File string `json:"file,omitempty"` // a glob for [Match]; a rename matches by its old or its new name
+	File string `json:"file,omitempty"` // a glob for [MatchGlob]; a rename matches by its old or its new name
 }
 
 func (f Filter) matches(c Call) bool {
 	return (f.Name == "" || f.Name == c.Name || (f.Name == "open" && c.Name == "create")) &&
-		(f.File == "" || Match(f.File, pathForFilter(c.File)) || (c.To != "" && Match(f.File, pathForFilter(c.To))))
+		(f.File == "" || MatchGlob(f.File, pathForFilter(c.File)) || (c.To != "" && MatchGlob(f.File, pathForFilter(c.To))))
 }
 
-// Match reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the root.
-func Match(glob, file string) bool {
+// MatchGlob reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the root.
+func MatchGlob(glob, file string) bool {
 	if !strings.Contains(glob, "/") {
 		file = path.Base(file)
 	}
@@ -45,9 +45,9 @@ func ClassOf(name string) Op {
 	return Meta
 }
 
-// StandIn returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if its
+// ProbeGlobMarker returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if its
 // name matched glob, so that the probe experiences a fault that is limited to such files.
-func StandIn(glob string) string {
+func ProbeGlobMarker(glob string) string {
 	var name []byte
 	glob = path.Clean(glob)
 	for i := 0; i < len(glob); i++ {
@@ -60,7 +60,7 @@ func StandIn(glob string) string {
 		case c == '[':
 			class, _, _ := strings.Cut(glob[i:], "]")
 			i += len(class)
-			for c = '~'; c > ' ' && !Match(class+"]", string(c)); c-- {
+			for c = '~'; c > ' ' && !MatchGlob(class+"]", string(c)); c-- {
 			}
 			fallthrough
 		default:
@@ -71,7 +71,7 @@ func StandIn(glob string) string {
 }
 
 // pathForFilter returns the path that filters match for a file: its own path, or for a probe file the one encoded by
-// [StandIn].
+// [ProbeGlobMarker].
 func pathForFilter(file string) string {
 	if parts := strings.Split(file, "@"); !isNodeFile(file) && len(parts) == 3 {
 		name, _ := hex.DecodeString(parts[1])
@@ -111,17 +111,17 @@ func newScopedEngine(s Scoped, runSeed uint64, before []*scopedEngine) (_ *scope
 
 // decide adds the effects of the scoped rules on a call to d, if the filter selects the call.
 func (x *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
-	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || (x.Share > 0 && (call.Part || !x.sampleShare())) {
+	if !x.Filter.matches(call) || !x.engine.HasRulesFor(call.Op) || (x.Share > 0 && (call.Part || !x.sampleShare())) {
 		return
 	}
 	own := x.engine.decide(call, now)
-	d.hasScopedLimit = d.hasScopedLimit || x.engine.Limited(call.Op)
+	d.hasScopedLimit = d.hasScopedLimit || x.engine.HasRateLimit(call.Op)
 	d.Hang = d.Hang || own.Hang
-	d.Bound = d.Bound || own.Bound
-	d.Until = max(d.Until, own.Until)
+	d.Throttled = d.Throttled || own.Throttled
+	d.QueuedUntil = max(d.QueuedUntil, own.QueuedUntil)
 	d.Delay = min(d.Delay+own.Delay, MaxDelay)
 	d.Errno = cmp.Or(d.Errno, own.Errno)
-	d.Flip = append(d.Flip, own.Flip...)
+	d.FlipBits = append(d.FlipBits, own.FlipBits...)
 }
 
 // sampleShare returns true with the probability x.Share.

@@ -24,15 +24,15 @@ func TestFilterMatchesCallsByNameAndPathGlob(t *testing.T) {
 		{Filter{"open", "./log"}, Call{Name: "create", File: "log"}, true},
 		{Filter{"open", "./log"}, Call{Name: "open", File: "a/log"}, false},
 		{Filter{"create", ""}, Call{Name: "open", File: "log"}, false},
-		// The marker from [StandIn] has no effect in the name of a file that does not belong to a probe.
-		{Filter{"", "*.wal"}, Call{File: "x" + StandIn("*.wal")}, false},
+		// The marker from [ProbeGlobMarker] has no effect in the name of a file that does not belong to a probe.
+		{Filter{"", "*.wal"}, Call{File: "x" + ProbeGlobMarker("*.wal")}, false},
 	} {
 		if got := tt.matches(tt.call); got != tt.want {
 			t.Errorf("%+v matches %+v = %t", tt.Filter, tt.call, got)
 		}
 	}
 	for _, glob := range []string{"*.wal", "db", "a/*/b?", "log.[a-f]*", "[^a-z]x", `a\*b`, "x+y@z", "./db"} {
-		if probe := (Call{File: Probing + "-1/file" + StandIn(glob) + "+7"}); !(Filter{File: glob}).matches(probe) {
+		if probe := (Call{File: ProbeFilePrefix + "-1/file" + ProbeGlobMarker(glob) + "+7"}); !(Filter{File: glob}).matches(probe) {
 			t.Errorf("%s does not match its stand-in %s", glob, pathForFilter(probe.File))
 		}
 	}
@@ -109,7 +109,7 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 		f.Add(file)
 	}
 	f.Fuzz(func(t *testing.T, file string) {
-		if file = path.Clean(file); !Match(maskPath(file), file) {
+		if file = path.Clean(file); !MatchGlob(maskPath(file), file) {
 			t.Errorf("%q does not match %q", maskPath(file), file)
 		}
 	})

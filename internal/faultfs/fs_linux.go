@@ -102,7 +102,7 @@ func (s *Server) performCall(ctx context.Context, call Call, f func(Decision) (i
 			c.storeCounts.End(d, errno)
 		}()
 	}
-	if d.Hang || d.Until > 0 || d.Delay > 0 {
+	if d.Hang || d.QueuedUntil > 0 || d.Delay > 0 {
 		if errno := s.waitBeforeCall(ctx, call, d); errno != 0 {
 			return errno
 		}
@@ -114,7 +114,7 @@ func (s *Server) performCall(ctx context.Context, call Call, f func(Decision) (i
 		c.errors.Add(1)
 		return d.Errno
 	}
-	if d.Lie {
+	if d.FakeSync {
 		return 0
 	}
 	n, errno := s.runIfPowered(func() (int, syscall.Errno) { return f(d) })
@@ -308,9 +308,9 @@ func (n *fuseNode) hasChild(name string) bool {
 	return unix.Fstatat(int(n.server.root.Fd()), n.childPath(name), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
 }
 
-// Lookup looks up a name, and hides the journal's [Trash] directory.
+// Lookup looks up a name, and hides the journal's [TrashDir] directory.
 func (n *fuseNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	if name == Trash && n.IsRoot() {
+	if name == TrashDir && n.IsRoot() {
 		return nil, syscall.ENOENT
 	}
 	return n.LoopbackNode.Lookup(ctx, name, out)

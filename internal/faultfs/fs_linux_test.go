@@ -117,7 +117,7 @@ func runServerProcess(backing, point, mode string) {
 			if opt.Watcher != nil {
 				opt.Watcher.Started()
 			}
-			loss, err = s.Lose(o.Torn, o.Names, false)
+			loss, err = s.LosePower(o.Torn, o.Names, false)
 			if err == nil {
 				s, err = Mount(backing, point, opt)
 			}
@@ -157,7 +157,7 @@ type testMount struct {
 
 func newTestMount(t testing.TB, mode string) *testMount {
 	t.Helper()
-	needs.Host(t, needs.Root, needs.Need{Name: "fuse", Probe: func() error { return Probe() }})
+	needs.Host(t, needs.Root, needs.Need{Name: "fuse", Probe: func() error { return CheckSupport() }})
 	m := &testMount{t: t, backing: t.TempDir(), mountPoint: t.TempDir()}
 	m.cmd = exec.Command("/proc/self/exe", m.backing, m.mountPoint, mode)
 	m.cmd.Env = append(os.Environ(), childEnv+"=serve")
@@ -868,7 +868,7 @@ func TestProbeReportsMissingFUSESupport(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Unmount("/dev", unix.MNT_DETACH)
-	err := Probe()
+	err := CheckSupport()
 	if !errors.Is(err, errors.ErrUnsupported) ||
 		!strings.Contains(err.Error(), "/dev/fuse does not exist (modprobe fuse; in a container: --device /dev/fuse") {
 		t.Errorf("without /dev/fuse: %v", err)
@@ -880,7 +880,7 @@ func TestProbeReportsMissingFUSESupport(t *testing.T) {
 	if err := unix.Mknod("/dev/fuse", unix.S_IFCHR|0o600, int(unix.Mkdev(240, 200))); err != nil {
 		t.Fatal(err)
 	}
-	if err := Probe(); !errors.Is(err, errors.ErrUnsupported) {
+	if err := CheckSupport(); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("without a driver: %v", err)
 	}
 }

@@ -48,7 +48,7 @@ type journal struct {
 	seq           uint64        // sequence number of the latest metadata change
 	committedSeq  uint64        // changes up to this sequence number are committed, as on ext4 or xfs
 	lastTrashID   uint64
-	trashBytes    int64                 // total size of the removed files kept in the [Trash] directory
+	trashBytes    int64                 // total size of the removed files kept in the [TrashDir] directory
 	nameChangeSeq map[uint64]uint64     // by inode: sequence number of its latest uncommitted name change
 	attrChangeSeq map[uint64]uint64     // like nameChangeSeq, for mode, owner and times, which an fdatasync ignores
 	files         map[uint64]*dirtyFile // files with unsynced changes, by inode
@@ -96,11 +96,11 @@ func newJournal(root int, k Keep) (*journal, error) {
 		rootFD: root, tracksTornWrites: k.Torn, strictModel: k.Names, epoch: time.Now(),
 		nameChangeSeq: map[uint64]uint64{}, attrChangeSeq: map[uint64]uint64{}, files: map[uint64]*dirtyFile{},
 	}
-	if err := os.RemoveAll(j.path(Trash)); err != nil {
+	if err := os.RemoveAll(j.path(TrashDir)); err != nil {
 		return nil, err
 	}
-	if err := unix.Mkdirat(root, Trash, 0o700); err != nil {
-		return nil, fmt.Errorf("create %s: %w", Trash, err)
+	if err := unix.Mkdirat(root, TrashDir, 0o700); err != nil {
+		return nil, fmt.Errorf("create %s: %w", TrashDir, err)
 	}
 	return j, nil
 }
@@ -317,7 +317,7 @@ func (j *journal) rollBack(u *dirtyFile, loss *Loss, undo func() (int64, error))
 	return lost, unix.Ftruncate(u.fd, before.Size)
 }
 
-// finishLoss completes the summary of a power loss, closes the journal's files and removes the [Trash] directory.
+// finishLoss completes the summary of a power loss, closes the journal's files and removes the [TrashDir] directory.
 func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 	slices.Sort(loss.Zeroed)
 	loss.WrittenBack = j.writtenBackBytes.Load()
@@ -325,7 +325,7 @@ func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 		unix.Close(u.fd)
 	}
 	j.files = nil
-	return loss, errors.Join(append(errs, os.RemoveAll(j.path(Trash)))...)
+	return loss, errors.Join(append(errs, os.RemoveAll(j.path(TrashDir)))...)
 }
 
 // nameOf returns the path of a file below the root, or false if the file was removed.
@@ -333,7 +333,7 @@ func (j *journal) nameOf(u *dirtyFile) (string, bool) {
 	root, _ := os.Readlink(procFD(j.rootFD))
 	name, _ := os.Readlink(procFD(u.fd))
 	name, ok := strings.CutPrefix(name, root+"/")
-	return name, ok && !strings.HasPrefix(name, Trash) && !strings.HasSuffix(name, " (deleted)")
+	return name, ok && !strings.HasPrefix(name, TrashDir) && !strings.HasSuffix(name, " (deleted)")
 }
 
 // path converts a name below the root to a path that this process can open.

@@ -32,7 +32,7 @@ func readTree(t *testing.T, dir string) map[string]string {
 		if name == "." {
 			name = ""
 		}
-		if name == Trash {
+		if name == TrashDir {
 			return filepath.SkipDir
 		}
 		if e.IsDir() {

@@ -7,5 +7,5 @@ type Keep struct {
 	Names bool // lost names: entries of unsynced directories may be rolled back
 }
 
-// Layer is the directory, below the root, that holds a container's writable layer.
-const Layer = ".layer"
+// ContainerLayerDir is the directory, below the root, that holds a container's writable layer.
+const ContainerLayerDir = ".layer"

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Trash is the name of the directory, in the backing directory, that keeps removed or replaced files so that a
+// TrashDir is the name of the directory, in the backing directory, that keeps removed or replaced files so that a
 // simulated power loss can restore them.
-const Trash = ".slowfs-undo"
+const TrashDir = ".slowfs-undo"
 
 // A nameChange is an unsynced system call that changed directory entries. It survives a power loss entirely or not at
 // all.
@@ -30,7 +30,7 @@ type nameChange struct {
 	isExchange bool        // the call was a rename with RENAME_EXCHANGE
 	isMkdir    bool
 	movesDir   bool   // the call moved a directory to another parent
-	trashPath  string // path in the [Trash] directory of the inode that the last edit removed or replaced, or ""
+	trashPath  string // path in the [TrashDir] directory of the inode that the last edit removed or replaced, or ""
 	trashBytes int64  // disk space that the inode at trashPath takes
 	durable    bool   // the change is durable even in the strict durability model
 }
@@ -136,14 +136,14 @@ func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 
 func isDir(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFDIR }
 
-// assignTrashPath chooses the path in the [Trash] directory for the inode that a change removes.
+// assignTrashPath chooses the path in the [TrashDir] directory for the inode that a change removes.
 func (j *journal) assignTrashPath(o *nameChange, st *unix.Stat_t) {
 	j.lastTrashID++
-	o.trashPath = path.Join(Trash, strconv.FormatUint(j.lastTrashID, 10))
+	o.trashPath = path.Join(TrashDir, strconv.FormatUint(j.lastTrashID, 10))
 	o.trashBytes = st.Blocks * sectorSize
 }
 
-// moveToTrash moves a file or an empty directory to the [Trash] directory. Its inode number thus stays in use, and is
+// moveToTrash moves a file or an empty directory to the [TrashDir] directory. Its inode number thus stays in use, and is
 // not reused while the journal refers to it.
 func (j *journal) moveToTrash(o *nameChange, name string, st *unix.Stat_t) error {
 	if isDir(st) {

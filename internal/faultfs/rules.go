@@ -182,13 +182,13 @@ func (d Delay) validate() error {
 
 // A Decision is what happens to one operation.
 type Decision struct {
-	Hang  bool          // the operation blocks for as long as a hang rule is active
-	Until time.Duration // time at which the rate limits let the operation begin, on the caller's clock; 0 for no wait
-	Bound bool          // a rate limit throttles the operation, even if probes' operations are not counted
-	Delay time.Duration // how long to wait before the operation
-	Errno syscall.Errno // error to return instead of performing the operation
-	Lie   bool          // report success without performing the operation
-	Flip  []uint64      // offsets of bits to flip, modulo the length read
+	Hang        bool          // the operation blocks for as long as a hang rule is active
+	QueuedUntil time.Duration // time at which the rate limits let the operation begin, on the caller's clock; 0 for no wait
+	Throttled   bool          // a rate limit throttles the operation, even if probes' operations are not counted
+	Delay       time.Duration // how long to wait before the operation
+	Errno       syscall.Errno // error to return instead of performing the operation
+	FakeSync    bool          // report success without performing the operation
+	FlipBits    []uint64      // offsets of bits to flip, modulo the length read
 
 	hasScopedLimit bool // a rate limit in [Scoped] rules applies to the operation
 }
@@ -341,15 +341,15 @@ func (o Op) covers(op Op) bool { return o == op || o == All }
 // Hangs reports whether operations of a class hang.
 func (e *Engine) Hangs(op Op) bool { return e.classes[opIndex(op)].hang }
 
-// Touches reports whether any rule may apply to a class of operations.
-func (e *Engine) Touches(op Op) bool {
+// HasRulesFor reports whether any rule may apply to a class of operations.
+func (e *Engine) HasRulesFor(op Op) bool {
 	c := &e.classes[opIndex(op)]
 	return c.hang || c.delays != nil || e.hasSharedRules ||
-		slices.ContainsFunc(e.scopes, func(x *scopedEngine) bool { return x.engine.Touches(op) })
+		slices.ContainsFunc(e.scopes, func(x *scopedEngine) bool { return x.engine.HasRulesFor(op) })
 }
 
-// Limited reports whether a throughput or IOPS limit applies to a class of operations.
-func (e *Engine) Limited(op Op) bool {
+// HasRateLimit reports whether a throughput or IOPS limit applies to a class of operations.
+func (e *Engine) HasRateLimit(op Op) bool {
 	return slices.ContainsFunc(e.rules.Limit, func(l Limit) bool { return l.Op.covers(op) })
 }
 
@@ -378,7 +378,7 @@ func (e *Engine) Decide(op Op, bytes int, now time.Duration) Decision {
 func (e *Engine) decide(call Call, now time.Duration) Decision {
 	op := call.Op
 	c := &e.classes[opIndex(op)]
-	d := Decision{Hang: c.hang, Lie: e.rules.Lie && op == Fsync}
+	d := Decision{Hang: c.hang, FakeSync: e.rules.Lie && op == Fsync}
 	if !call.Part {
 		for _, x := range c.delays {
 			if x.Part&call.exemptParts == 0 {
@@ -422,7 +422,7 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 			continue
 		}
 		begin := max(x.nextAllowed, now)
-		d.Until = max(d.Until, begin)
+		d.QueuedUntil = max(d.QueuedUntil, begin)
 		takes := float64(call.Bytes) / x.Bytes
 		if x.Ops > 0 {
 			takes = 1 / x.Ops
@@ -430,12 +430,12 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 		took := time.Duration(takes * float64(time.Second))
 		x.nextAllowed = begin + took
 		if call.Own && x.Part == 0 {
-			d.Bound = d.Bound || x.nextAllowedWithoutProbes > now
+			d.Throttled = d.Throttled || x.nextAllowedWithoutProbes > now
 			x.nextAllowedWithoutProbes = max(x.nextAllowedWithoutProbes, now) + took
 		}
 	}
-	if d.Until <= now {
-		d.Until = 0
+	if d.QueuedUntil <= now {
+		d.QueuedUntil = 0
 	}
 	for _, x := range e.errors {
 		if !x.Op.covers(op) || call.Part {
@@ -454,13 +454,13 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 			continue
 		}
 		for range x.Bits {
-			d.Flip = append(d.Flip, x.rng.Uint64())
+			d.FlipBits = append(d.FlipBits, x.rng.Uint64())
 		}
 	}
 }
 
-// Take reports whether files may grow by n bytes, and if so deducts n from the simulated free space.
-func (e *Engine) Take(n int64) bool {
+// ReserveSpace reports whether files may grow by n bytes, and if so deducts n from the simulated free space.
+func (e *Engine) ReserveSpace(n int64) bool {
 	for i, x := range e.spaceLimits {
 		if x.freeBytes.Add(-n) < 0 {
 			for _, y := range e.spaceLimits[:i+1] {

@@ -26,12 +26,12 @@ type Options struct {
 	// Passthrough lets the kernel read and write the backing files itself, at nearly native speed, where it supports
 	// that (Linux 6.9, FUSE_PASSTHROUGH). The choice is made when a file is opened. Rules for read and write do not
 	// apply to files opened that way; rules for all other classes do.
-	Passthrough bool
-	Volume      Volume        // the disk's speed without faults; a non-zero value disables Passthrough
-	Log         io.Writer     // destination of warnings; default os.Stderr
-	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
-	Watcher     *Watcher      // counts the store's calls, and blocks those that triggers select; may be nil
-	Earlier     Stats         // the last statistics of the previous mount, if a power loss ended it
+	Passthrough   bool
+	Volume        Volume        // the disk's speed without faults; a non-zero value disables Passthrough
+	Log           io.Writer     // destination of warnings; default os.Stderr
+	CacheTTL      time.Duration // lifetime of the kernel's name and attribute cache; default 1s
+	Watcher       *Watcher      // counts the store's calls, and blocks those that triggers select; may be nil
+	PreviousStats Stats         // the last statistics of the previous mount, if a power loss ended it
 
 	// Lean selects low-overhead mode, which saves CPU time and disk I/O in runs that measure no latency. Nothing is
 	// synced to the backing device, so only the journal decides what a power loss keeps. Requests are served one at a
@@ -67,7 +67,7 @@ type Server struct {
 	// records what a power loss would discard; nil until Arm is called; guarded by powerMu
 	journal *journal
 
-	provisioning atomic.Bool // the node is still being set up; see [Server.Provision]
+	provisioning atomic.Bool // the node is still being set up; see [Server.SetProvisioning]
 
 	opCounters                 [6]classCounters // statistics for each class of operations, indexed by opIndex
 	waitingOps                 atomic.Int64
@@ -78,9 +78,9 @@ type Server struct {
 	filteredOps, filteredBytes atomic.Uint64
 }
 
-// Probe returns nil if this process can mount slowfs. Otherwise the error names what is missing, and matches
+// CheckSupport returns nil if this process can mount slowfs. Otherwise the error names what is missing, and matches
 // [errors.ErrUnsupported] if the host lacks it.
-func Probe() error {
+func CheckSupport() error {
 	unsupportedError := func(why, remedy string) error {
 		return &unsupported.Error{What: "slowfs (FUSE)", Why: why, Cure: remedy}
 	}
@@ -119,9 +119,9 @@ func Probe() error {
 // It calls mount(2) directly and needs no fusermount. The mount appears in the caller's mount namespace.
 func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	if opt.Lean {
-		opt.CacheFor = cmp.Or(opt.CacheFor, lowOverheadCacheTTL)
+		opt.CacheTTL = cmp.Or(opt.CacheTTL, lowOverheadCacheTTL)
 	}
-	opt.CacheFor = cmp.Or(opt.CacheFor, time.Second)
+	opt.CacheTTL = cmp.Or(opt.CacheTTL, time.Second)
 	if opt.Log == nil {
 		opt.Log = os.Stderr
 	}
@@ -159,7 +159,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	s.tree = root
 	fd, err := mountFUSE(s.mountPoint)
 	if err != nil {
-		return nil, errors.Join(err, Probe())
+		return nil, errors.Join(err, CheckSupport())
 	}
 	tree := fs.NewNodeFS(root, s.nodeOptions())
 	s.fuse, err = fuse.NewServer(tree, fmt.Sprintf("/dev/fd/%d", fd), s.mountOptions())
@@ -228,8 +228,8 @@ func (s *Server) mountOptions() *fuse.MountOptions {
 func (s *Server) nodeOptions() *fs.Options {
 	return &fs.Options{
 		MountOptions:    *s.mountOptions(),
-		EntryTimeout:    &s.opt.CacheFor,
-		AttrTimeout:     &s.opt.CacheFor,
+		EntryTimeout:    &s.opt.CacheTTL,
+		AttrTimeout:     &s.opt.CacheTTL,
 		NullPermissions: true, // report mode 0 as it is, instead of substituting default permissions
 		Logger:          s.log,
 	}
@@ -244,7 +244,7 @@ func (s *Server) SetRules(r Rules) error {
 	if err != nil {
 		return fmt.Errorf("set rules: %w", err)
 	}
-	s.conn.updateAndTuneSysmon(func() { s.conn.hasRules = slices.ContainsFunc(Ops, e.Touches) })
+	s.conn.updateAndTuneSysmon(func() { s.conn.hasRules = slices.ContainsFunc(Ops, e.HasRulesFor) })
 	s.engine.Store(e)
 	next := make(chan struct{})
 	close(*s.rulesChanged.Swap(&next))
@@ -286,7 +286,7 @@ func (s *Server) Stats() Stats {
 	}
 	for i, op := range Ops {
 		o := s.opCounters[i].stats(time.Since(s.epoch))
-		o.Total = o.Own.Plus(s.opt.Earlier.Ops[op].Total)
+		o.Total = o.Own.Plus(s.opt.PreviousStats.Ops[op].Total)
 		st.Ops[op] = o
 	}
 	s.powerMu.RLock()
@@ -350,11 +350,11 @@ func (s *Server) syncAll() (int, syscall.Errno) {
 
 var errPowerLost = errors.New("slowfs has lost power")
 
-// Lose simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations. If
+// LosePower simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations. If
 // torn is not negative, everything survives except each file's last write, of which that share survives. If names is
-// set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size. Lose also
+// set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size. LosePower also
 // unmounts the file system; a new mount shows what is left.
-func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
+func (s *Server) LosePower(torn float64, names, zeros bool) (loss Loss, err error) {
 	s.powerMu.Lock()
 	defer s.powerMu.Unlock()
 	j := s.journal

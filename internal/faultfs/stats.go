@@ -45,11 +45,11 @@ type OpStats struct {
 
 	OwnTooks Histogram `json:"own_tooks,omitempty"` // latencies of the store's completed operations; only for Fsync
 
-	Total Own `json:"total,omitzero"` // Own plus the counts of earlier mounts, from [Options.Earlier]
+	Total Own `json:"total,omitzero"` // Own plus the counts of earlier mounts, from [Options.PreviousStats]
 }
 
 // Own counts the operations of one class that the store under test has made, which shows whether a fault affected the
-// store. It leaves out the operations of brownout's probes, whose file names begin with [Probing].
+// store. It leaves out the operations of brownout's probes, whose file names begin with [ProbeFilePrefix].
 type Own struct {
 	N    uint64 `json:"n"`
 	Held uint64 `json:"held,omitempty"` // operations that hung or were delayed
@@ -68,8 +68,8 @@ func (o Own) Plus(p Own) Own {
 	}
 }
 
-// Probing is the name prefix of the files that brownout's probes use to verify a fault.
-const Probing = ".bo-probe"
+// ProbeFilePrefix is the name prefix of the files that brownout's probes use to verify a fault.
+const ProbeFilePrefix = ".bo-probe"
 
 // A Histogram counts durations in ascending buckets, eight per power of two. Empty buckets are left out.
 type Histogram []Bucket
@@ -179,7 +179,7 @@ func (a *atomicHistogram) histogram() Histogram {
 type classCounters struct {
 	n, errors, bytes     atomic.Uint64
 	delays, backingTimes atomicHistogram
-	storeCounts          OwnCounts
+	storeCounts          StoreOpCounter
 	storeTotalTime       stopwatch
 	storeLatencies       atomicHistogram
 }
@@ -208,25 +208,25 @@ func (w *stopwatch) total(at time.Duration) time.Duration {
 	return w.sum + time.Duration(w.inProgress)*at
 }
 
-// OwnCounts counts the operations of the store under test, from which it produces an [Own]. It is safe for concurrent
+// StoreOpCounter counts the operations of the store under test, from which it produces an [Own]. It is safe for concurrent
 // use.
-type OwnCounts struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
+type StoreOpCounter struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
 
 // Begin counts the start of an operation, and whether the decision d delays or throttles it.
-func (c *OwnCounts) Begin(call Call, d Decision) {
+func (c *StoreOpCounter) Begin(call Call, d Decision) {
 	if !call.Part {
 		c.n.Add(1)
 	}
 	if d.Hang || d.Delay > 0 {
 		c.held.Add(1)
 	}
-	if d.Bound {
+	if d.Throttled {
 		c.bound.Add(1)
 	}
 }
 
 // End counts an operation's result.
-func (c *OwnCounts) End(d Decision, errno syscall.Errno) {
+func (c *StoreOpCounter) End(d Decision, errno syscall.Errno) {
 	switch {
 	case errno == syscall.EINTR: // the caller was killed, which is not a failure
 	case errno != 0:
@@ -234,13 +234,13 @@ func (c *OwnCounts) End(d Decision, errno syscall.Errno) {
 		if errno == syscall.ENOSPC && d.Errno == 0 {
 			c.noSpace.Add(1)
 		}
-	case d.Flip != nil:
+	case d.FlipBits != nil:
 		c.flipped.Add(1)
 	}
 }
 
 // Stats returns the current counts.
-func (c *OwnCounts) Stats() Own {
+func (c *StoreOpCounter) Stats() Own {
 	return Own{
 		N: c.n.Load(), Held: c.held.Load(), Bound: c.bound.Load(),
 		Failed: c.failed.Load(), NoSpace: c.noSpace.Load(), Flipped: c.flipped.Load(),

@@ -22,7 +22,7 @@ const (
 	Latency Parts = 1 << iota
 	IOPS
 	Bandwidth
-	AllParts = Latency | IOPS | Bandwidth
+	AllVolumeParts = Latency | IOPS | Bandwidth
 )
 
 // Suffix returns the name suffix for a probe's file whose operations are subject only to the [Volume] limits in p. A
@@ -30,7 +30,7 @@ const (
 func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
 
 // isNodeFile reports whether a path below the root belongs to the store under test, not to one of brownout's probes.
-func isNodeFile(path string) bool { return !strings.HasPrefix(path, Probing) }
+func isNodeFile(path string) bool { return !strings.HasPrefix(path, ProbeFilePrefix) }
 
 // exemptVolumeParts returns the speed limits of the [Volume] that do not apply to a path below the root.
 func exemptVolumeParts(path string) Parts {
@@ -38,7 +38,7 @@ func exemptVolumeParts(path string) Parts {
 		return 0
 	}
 	if _, suffix, _ := strings.Cut(path, "+"); suffix != "" {
-		return AllParts &^ Parts(suffix[0]-'0')
+		return AllVolumeParts &^ Parts(suffix[0]-'0')
 	}
 	return IOPS | Bandwidth
 }

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// Tail is the length of the final part of a wait, which uses the kernel's timer because Go's timer wakes up to 1.7
+	// PreciseSleepWindow is the length of the final part of a wait, which uses the kernel's timer because Go's timer wakes up to 1.7
 	// ms late (p99). It is short, since a goroutine in a system call keeps its P until the runtime takes it away.
-	Tail = 2 * time.Millisecond
+	PreciseSleepWindow = 2 * time.Millisecond
 	// busyWaitTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
 	// wakes 50 µs late at the median.
 	busyWaitTime = 70 * time.Microsecond
@@ -39,8 +39,8 @@ func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) sysc
 			return errno
 		}
 	}
-	if d.Until > 0 {
-		if errno := w.waitUntil(s.epoch.Add(d.Until), whileRule((*Engine).Limited)); errno != 0 || w.released {
+	if d.QueuedUntil > 0 {
+		if errno := w.waitUntil(s.epoch.Add(d.QueuedUntil), whileRule((*Engine).HasRateLimit)); errno != 0 || w.released {
 			return errno
 		}
 	}
@@ -64,7 +64,7 @@ type waiter struct {
 // Otherwise the wait continues when the rules change.
 func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) syscall.Errno {
 	w.server.conn.ensureIdleListener()
-	for left := time.Until(end); left > Tail; left = time.Until(end) {
+	for left := time.Until(end); left > PreciseSleepWindow; left = time.Until(end) {
 		change := *w.server.rulesChanged.Load() // load the channel before the rules, so that no change is missed
 		if stillApplies == nil {
 			change = nil
@@ -72,7 +72,7 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 			return 0
 		}
 		interrupted := w.ctx.Done()
-		pause := left - Tail
+		pause := left - PreciseSleepWindow
 		if w.ctx.Err() != nil {
 			// Any signal interrupts a request, including Go's preemption signals and the freezer's, but only once. The
 			// wait ends only if the caller is being killed. The kernel does not report a later SIGKILL, so poll for it.
@@ -100,12 +100,12 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 			return syscall.EINTR
 		}
 	}
-	Precise(end)
+	SleepPreciselyUntil(end)
 	return 0
 }
 
-// Precise sleeps until end with high precision, and blocks its thread meanwhile. end must be at most [Tail] away.
-func Precise(end time.Time) {
+// SleepPreciselyUntil sleeps until end with high precision, and blocks its thread meanwhile. end must be at most [PreciseSleepWindow] away.
+func SleepPreciselyUntil(end time.Time) {
 	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
 	for left := time.Until(end) - busyWaitTime; left > 0; left = time.Until(end) - busyWaitTime {

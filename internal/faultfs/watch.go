@@ -16,7 +16,7 @@ const maxWatcherEntries = 20_000
 // Watcher can serve several mounts in turn. The zero value is ready to use.
 type Watcher struct {
 	mu         sync.Mutex
-	rawClock   clock.Clock // gives the time of [clock.Raw] without its system calls
+	rawClock   clock.Clock // gives the time of [clock.MonotonicNow] without its system calls
 	startCount int
 	suspended  bool
 	files      map[string]*watchedFile
@@ -42,7 +42,7 @@ type Tally struct {
 	// Example is the real path of the file in the first call.
 	Example     string
 	Count       int64
-	First, Last int64   // times of the first and the last call, by [clock.Raw]
+	First, Last int64   // times of the first and the last call, by [clock.MonotonicNow]
 	Again       []int64 // times of up to maxRepeats later calls, at least minRepeatGapNanos apart
 	// Durable holds the value of a counter before and after the first call. The counter changes whenever more of the
 	// store's changes would survive a power loss. It is 0 if unknown.
@@ -189,7 +189,7 @@ func (t *armedTrigger) fireOnce(c Call) {
 func (w *Watcher) countCall(c Call) (previous string, first *Tally) {
 	if w.kinds == nil {
 		w.files = map[string]*watchedFile{}
-		w.rawClock = clock.At(0)
+		w.rawClock = clock.NewWithZero(0)
 		w.kinds = map[Kind]*Tally{}
 	}
 	f := w.files[c.File]

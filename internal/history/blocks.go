@@ -109,7 +109,7 @@ func (s *blockSplitter) next(b *lineBlock) (more bool) {
 			b.text = b.text[:end]
 			return true
 		}
-		if len(b.text) > MaxLine {
+		if len(b.text) > MaxLineBytes {
 			return false // decode will report that this line is too long
 		}
 	}
@@ -131,7 +131,7 @@ func (b *lineBlock) decode(d *lineDecoder) {
 	for text := b.text; len(text) > 0; b.lineCount++ {
 		line, rest, whole := bytes.Cut(text, []byte("\n"))
 		text = rest
-		if len(line) > MaxLine {
+		if len(line) > MaxLineBytes {
 			b.decodeErr = errLineTooLong
 			return
 		}

@@ -13,14 +13,14 @@ type ClientFailure string
 const (
 	NoClientFailure ClientFailure = ""
 
-	ClientExited  ClientFailure = "the client program exited"
-	ClientGarbled ClientFailure = "the client program replied" // the reply violated the client program's protocol
-	// ClientSilent means that an external client program did not reply in time.
-	ClientSilent ClientFailure = "the client program did not reply"
-	// ClientLate is like ClientSilent, for a client program that chooses the node itself.
-	ClientLate      ClientFailure = "no answer from the client program"
-	ClientUnstarted ClientFailure = "start the client program"
-	ReplyUnreadable ClientFailure = "brownout cannot represent the reply"
+	ClientExited   ClientFailure = "the client program exited"
+	ClientBadReply ClientFailure = "the client program replied" // the reply violated the client program's protocol
+	// ClientNoReply means that an external client program did not reply in time.
+	ClientNoReply ClientFailure = "the client program did not reply"
+	// ClientLate is like ClientNoReply, for a client program that chooses the node itself.
+	ClientLate        ClientFailure = "no answer from the client program"
+	ClientStartFailed ClientFailure = "start the client program"
+	ReplyUnreadable   ClientFailure = "brownout cannot represent the reply"
 )
 
 // ErrUnreadable is wrapped by a built-in client that cannot decode a reply, or that receives a reply beyond one of its
@@ -28,7 +28,7 @@ const (
 var ErrUnreadable = errors.New(string(ReplyUnreadable))
 
 var clientFailures = []ClientFailure{
-	ClientExited, ClientGarbled, ClientSilent, ClientLate, ClientUnstarted, ReplyUnreadable,
+	ClientExited, ClientBadReply, ClientNoReply, ClientLate, ClientStartFailed, ReplyUnreadable,
 }
 
 // ClientFailureOf returns the client failure that the stored error of an operation reports.
@@ -50,5 +50,5 @@ func (o *Op) ClientFailure() ClientFailure { return ClientFailureOf(o.Error) }
 // Certain reports whether the client is certainly at fault, regardless of the store's behaviour. A client that has only
 // failed to reply in time may be waiting for the store.
 func (f ClientFailure) Certain() bool {
-	return f == ClientExited || f == ClientGarbled || f == ReplyUnreadable
+	return f == ClientExited || f == ClientBadReply || f == ReplyUnreadable
 }

@@ -45,7 +45,7 @@ func TestPaddingIsStrippedFromValuesInsidePayloads(t *testing.T) {
 		`{"value":"v7"}`:   `{"value":"damaged:v7"}`,
 		`{"value":"a\"b"}`: `{"value":"damaged:a\"b"}`,
 	} {
-		if got := p.ShortData(wire); got != want {
+		if got := p.StripPayload(wire); got != want {
 			t.Errorf("ShortData(%s) = %s, want %s", wire, got, want)
 		}
 	}

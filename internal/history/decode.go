@@ -17,10 +17,10 @@ func Decode(line []byte) (Op, error) {
 	return d.parse(string(line))
 }
 
-// DecodeCore parses one of the operations that a run's result lists as evidence of a consistency violation. In addition
+// DecodeEvidence parses one of the operations that a run's result lists as evidence of a consistency violation. In addition
 // to what [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected compare-and-swap without
 // the value that it found.
-func DecodeCore(line []byte) (Op, error) {
+func DecodeEvidence(line []byte) (Op, error) {
 	d := lineDecoder{lenient: true}
 	return d.parse(string(line))
 }
@@ -65,7 +65,7 @@ type lineDecoder struct {
 	in      string
 	pos     int
 	pool    stringPool
-	lenient bool // also accept the operations described for DecodeCore
+	lenient bool // also accept the operations described for DecodeEvidence
 }
 
 func (d *lineDecoder) parse(line string) (op Op, err error) {

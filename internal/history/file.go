@@ -48,7 +48,7 @@ func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	return err
 }
 
-func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places Places, err error) {
+func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places LinePositions, err error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func ReadAll(r io.Reader) ([]Op, error) {
 
 // ReadAny reads a history in JSON lines or the binary spool format. size is the length of the input in bytes, or 0 if
 // it is unknown. A truncated spool is an error. Blank lines are skipped.
-func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
+func ReadAny(in *bufio.Reader, size int64) ([]Op, LinePositions, error) {
 	var p opCollector
 	if head, err := in.Peek(len(spoolMagic)); err != nil && err != io.EOF {
 		return nil, nil, err
@@ -95,13 +95,13 @@ func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
 	return p.ops(), places, nil
 }
 
-// Each is like [ReadAny], but passes each operation to take instead of collecting them. take must not retain its
+// ReadEach is like [ReadAny], but passes each operation to take instead of collecting them. take must not retain its
 // argument.
-func Each(in *bufio.Reader, size int64, take func(*Op)) (Places, error) {
+func ReadEach(in *bufio.Reader, size int64, take func(*Op)) (LinePositions, error) {
 	return readEach(in, size, true, take)
 }
 
-func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (Places, error) {
+func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (LinePositions, error) {
 	head, err := in.Peek(len(spoolMagic))
 	if err != nil && err != io.EOF {
 		return nil, err
@@ -126,7 +126,7 @@ func eachInSpool(r io.ReaderAt, size int64, take func(*Op)) error {
 		return err
 	}
 	if !bytes.Equal(end, endMark) {
-		return ErrTorn
+		return ErrTruncated
 	}
 	const batchSize = 512
 	full := make(chan []Op, 2)

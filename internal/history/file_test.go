@@ -52,7 +52,7 @@ func TestReadFilesReadsJSONAndBinaryHistories(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"cut.bin", "open.bin"} {
-		if _, _, err := ReadFiles(files, name); !errors.Is(err, ErrTorn) {
+		if _, _, err := ReadFiles(files, name); !errors.Is(err, ErrTruncated) {
 			t.Errorf("a spool that was cut off: %v", err)
 		}
 	}

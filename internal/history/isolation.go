@@ -13,6 +13,6 @@ const (
 	StrictSerializable Isolation = "strict serializable"
 )
 
-// Isolations lists the levels from weakest to strongest. Each level forbids every anomaly that the earlier levels
+// IsolationLevels lists the levels from weakest to strongest. Each level forbids every anomaly that the earlier levels
 // forbid.
-var Isolations = []Isolation{ReadUncommitted, ReadCommitted, SnapshotIsolation, Serializable, StrictSerializable}
+var IsolationLevels = []Isolation{ReadUncommitted, ReadCommitted, SnapshotIsolation, Serializable, StrictSerializable}

@@ -14,11 +14,11 @@ import (
 	"unicode/utf8"
 )
 
-// MaxLine is the longest line that readers accept, in bytes. A longer line is an error, so that a damaged file cannot
+// MaxLineBytes is the longest line that readers accept, in bytes. A longer line is an error, so that a damaged file cannot
 // exhaust the reader's memory.
-const MaxLine = 16 << 20
+const MaxLineBytes = 16 << 20
 
-var errLineTooLong = fmt.Errorf("longer than %d MiB", MaxLine>>20)
+var errLineTooLong = fmt.Errorf("longer than %d MiB", MaxLineBytes>>20)
 
 // A LineError reports a malformed line of a history.
 type LineError struct {
@@ -125,8 +125,8 @@ func annotateTruncation(err error, text []byte, torn bool) error {
 
 // eachJSONLine calls take for each operation of a JSON lines history, and returns the positions of the blank lines. If
 // borrow is set, an operation's strings are valid only until take returns.
-func eachJSONLine(r io.Reader, borrow bool, take func(*Op)) (Places, error) {
-	var places Places
+func eachJSONLine(r io.Reader, borrow bool, take func(*Op)) (LinePositions, error) {
+	var places LinePositions
 	line := 0
 	n := 0
 	shift := 0
@@ -150,15 +150,15 @@ func eachJSONLine(r io.Reader, borrow bool, take func(*Op)) (Places, error) {
 	return places, nil
 }
 
-// Places maps the index of an operation to its line number, in a file that may have blank lines.
-type Places []lineShift
+// LinePositions maps the index of an operation to its line number, in a file that may have blank lines.
+type LinePositions []lineShift
 
 // A lineShift records the total number of blank lines before the operation with index op. The count also applies to the
 // following operations, up to the next lineShift.
 type lineShift struct{ opIndex, blankLines int }
 
 // Line returns the line number of the operation with index i.
-func (p Places) Line(i int) int {
+func (p LinePositions) Line(i int) int {
 	n, _ := slices.BinarySearchFunc(p, i+1, func(p lineShift, i int) int { return cmp.Compare(p.opIndex, i) })
 	if n == 0 {
 		return i + 1
@@ -199,12 +199,12 @@ func (p *opCollector) ops() []Op {
 
 // A Line is one line of a file. Text is valid until the next line is read.
 type Line struct {
-	Number int // the line number, counted from 1
-	Text   []byte
-	Torn   bool // this is the last line, and it lacks its newline
+	Number    int // the line number, counted from 1
+	Text      []byte
+	Truncated bool // this is the last line, and it lacks its newline
 }
 
-// Lines yields the lines of r. A line longer than [MaxLine] is an error.
+// Lines yields the lines of r. A line longer than [MaxLineBytes] is an error.
 func Lines(r io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		br := bufio.NewReaderSize(r, 1<<18)
@@ -214,7 +214,7 @@ func Lines(r io.Reader) iter.Seq2[Line, error] {
 			if errors.Is(err, bufio.ErrBufferFull) {
 				for long = long[:0]; errors.Is(err, bufio.ErrBufferFull); text, err = br.ReadSlice('\n') {
 					long = append(long, text...)
-					if len(long) > MaxLine {
+					if len(long) > MaxLineBytes {
 						yield(Line{}, &LineError{n, errLineTooLong})
 						return
 					}

@@ -221,11 +221,11 @@ func TestReadErrorsIncludeLineNumber(t *testing.T) {
 		{"a bad last line without newline", good + "{}", 1, `line 2: field "op" is missing`},
 		{"a bad line in the middle", good + "{}\n" + good, 1, `line 2: field "op" is missing`},
 		{"a blank line", good + "\n" + good + "{}", 2, "line 4: "},
-		{"a line over the length limit", good + strings.Repeat("x", MaxLine+1<<20), 1, "line 2: longer than 16 MiB"},
+		{"a line over the length limit", good + strings.Repeat("x", MaxLineBytes+1<<20), 1, "line 2: longer than 16 MiB"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := 0
-			_, got := Each(bufio.NewReader(strings.NewReader(tt.in)), 0, func(*Op) { n++ })
+			_, got := ReadEach(bufio.NewReader(strings.NewReader(tt.in)), 0, func(*Op) { n++ })
 			if n != tt.n || (got == nil) != (tt.want == "") ||
 				(got != nil && !strings.HasPrefix(got.Error(), tt.want)) {
 				t.Errorf("read %d operations, %v; want %d, %q", n, got, tt.n, tt.want)

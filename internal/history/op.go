@@ -91,19 +91,19 @@ const (
 	Background = "background"
 )
 
-// BackgroundIDs is the offset that is added to the IDs of operations in the phase [Background].
-const BackgroundIDs = 100_000_000_000
+// BackgroundIDBase is the offset that is added to the IDs of operations in the phase [Background].
+const BackgroundIDBase = 100_000_000_000
 
-// AuditIDs is the offset that is added to the IDs of the reads that check keys after a crash or failover.
-const AuditIDs = 200_000_000_000
+// AuditIDBase is the offset that is added to the IDs of the reads that check keys after a crash or failover.
+const AuditIDBase = 200_000_000_000
 
-// Preloaded is the ID of the first of the writes that fill the store before the run starts.
-const Preloaded = 500_000_000_000
+// PreloadIDBase is the ID of the first of the writes that fill the store before the run starts.
+const PreloadIDBase = 500_000_000_000
 
-// Again is added to an operation's ID for each retry: the second retry of operation 17 is operation 2000000000017. Each
+// RetryIDStep is added to an operation's ID for each retry: the second retry of operation 17 is operation 2000000000017. Each
 // attempt has its own value, since an earlier attempt may still take effect. All attempts have the due time of the
 // first.
-const Again = 1_000_000_000_000
+const RetryIDStep = 1_000_000_000_000
 
 // A Request is an operation for a client to send.
 type Request struct {
@@ -123,9 +123,9 @@ type Reply struct {
 	Node    string
 	Err     error // set if Outcome is not OK
 
-	// If the request was refused and sent again, Sends is the number of sends, and Refusal and RefusedAt are the first
+	// If the request was refused and sent again, SendCount is the number of sends, and Refusal and RefusedAt are the first
 	// refusal and its time.
-	Sends     int
+	SendCount int
 	Refusal   error
 	RefusedAt time.Time
 }

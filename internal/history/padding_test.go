@@ -47,13 +47,13 @@ func TestPaddingMatchesGoldenValues(t *testing.T) {
 
 func TestCorruptionAnywhereInAPaddedValueIsDetected(t *testing.T) {
 	for _, p := range []Padding{{4, 1}, {5, 1}, {200, 1}, {200, 2.5}, {200, 0}} {
-		raw := p.OnWire(Put, "v17") + p.OnWire(Append, "+a1")
-		if got := p.Short(raw); got != "v17+a1" {
+		raw := p.PadForKind(Put, "v17") + p.PadForKind(Append, "+a1")
+		if got := p.Strip(raw); got != "v17+a1" {
 			t.Fatalf("%+v: Short(%q) = %q", p, raw, got)
 		}
 		for i := range raw {
 			for _, bad := range []string{raw[:i] + string(raw[i]^1) + raw[i+1:], raw[:i] + raw[i+1:]} {
-				if got := p.Short(bad); got == "v17+a1" {
+				if got := p.Strip(bad); got == "v17+a1" {
 					t.Errorf("%+v: %q passes as %q", p, bad, got)
 				}
 			}
@@ -61,8 +61,8 @@ func TestCorruptionAnywhereInAPaddedValueIsDetected(t *testing.T) {
 	}
 	// Simulate a torn write, which leaves the start of one value and the end of another.
 	p := Padding{200, 1}
-	if torn := p.Pad("v17")[:100] + p.Pad("v18")[100:]; !strings.Contains(p.Short(torn), "~") {
-		t.Errorf("a torn value passes as %q", p.Short(torn))
+	if torn := p.Pad("v17")[:100] + p.Pad("v18")[100:]; !strings.Contains(p.Strip(torn), "~") {
+		t.Errorf("a torn value passes as %q", p.Strip(torn))
 	}
 }
 

@@ -23,7 +23,7 @@ func TestRetryDetailsSurviveEveryHistoryEncoding(t *testing.T) {
 	for _, op := range ops {
 		log.Add(&op)
 		table.Add(&op)
-		decoded, err := DecodeCore(AppendJSON(nil, &op))
+		decoded, err := DecodeEvidence(AppendJSON(nil, &op))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,17 +14,17 @@ const sizeMark = 's'
 // huge allocation.
 const maxPaddedSize = 16 << 20
 
-// Sized appends size to the token of a put or cas, so that v17 becomes v17s4096. It is for a value whose size differs
+// WithSizeSuffix appends size to the token of a put or cas, so that v17 becomes v17s4096. It is for a value whose size differs
 // from the load's default. Other tokens are returned unchanged.
-func Sized(kind Kind, token string, size int) string {
+func WithSizeSuffix(kind Kind, token string, size int) string {
 	if (kind != Put && kind != CAS) || token == "" {
 		return token
 	}
 	return token + string(sizeMark) + strconv.Itoa(size)
 }
 
-// SizeOf returns the size that [Sized] appended to a token.
-func SizeOf(token string) (size int, ok bool) {
+// ParseSizeSuffix returns the size that [WithSizeSuffix] appended to a token.
+func ParseSizeSuffix(token string) (size int, ok bool) {
 	i := strings.IndexByte(token, sizeMark)
 	if i < 0 || !isToken(token[:i], "v") || !isToken(token[i:], string(sizeMark)) {
 		return 0, false
@@ -34,6 +34,6 @@ func SizeOf(token string) (size int, ok bool) {
 }
 
 func hasSizeSuffix(token string) bool {
-	_, ok := SizeOf(token)
+	_, ok := ParseSizeSuffix(token)
 	return ok
 }

@@ -14,9 +14,9 @@ import (
 	"strconv"
 )
 
-// ErrTorn reports a truncated spool (history.bin), such as a file whose writer was killed. The earlier blocks are
+// ErrTruncated reports a truncated spool (history.bin), such as a file whose writer was killed. The earlier blocks are
 // valid, but their reads may have observed writes that are missing from the file.
-var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
+var ErrTruncated = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
 	"which treats missing operations as unknown")
 
 var errBadRecord = errors.New("a spool block holds an invalid record")
@@ -31,12 +31,12 @@ type segment struct {
 }
 
 // ReadSpool decodes a spool (history.bin) of size bytes and yields its operations in call order. It reads the file
-// twice, and keeps in memory only the blocks that overlap in time. It yields [ErrTorn] after all valid operations; any
+// twice, and keeps in memory only the blocks that overlap in time. It yields [ErrTruncated] after all valid operations; any
 // other error ends the iteration at once.
 func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
 		segments, err := scanSegments(r, size)
-		if err == nil || errors.Is(err, ErrTorn) {
+		if err == nil || errors.Is(err, ErrTruncated) {
 			m := logMerger{logs: map[uint64]*logReader{}}
 			more, bad := m.merge(newBlockReader(r, size), segments, yield)
 			if !more {
@@ -220,7 +220,7 @@ func (b *blockReader) next() (log uint64, records []byte, err error) {
 	b.buf = binary.AppendUvarint(binary.AppendUvarint(b.buf[:0], log), length)
 	header := len(b.buf)
 	if err1 != nil || err2 != nil || length > maxSpoolBlockBytes || b.offset+int64(header)+int64(length)+4 > b.size {
-		return 0, nil, ErrTorn
+		return 0, nil, ErrTruncated
 	}
 	end := header + int(length)
 	b.buf = slices.Grow(b.buf, int(length)+4)[:end+4]
@@ -229,7 +229,7 @@ func (b *blockReader) next() (log uint64, records []byte, err error) {
 	}
 	if crc32.Checksum(b.buf[:end], castagnoli) != binary.LittleEndian.Uint32(b.buf[end:]) {
 		if b.offset+int64(len(b.buf)) == b.size {
-			return 0, nil, ErrTorn // a bad checksum in the last block means a torn write
+			return 0, nil, ErrTruncated // a bad checksum in the last block means a torn write
 		}
 		return 0, nil, fmt.Errorf("spool block at %d: the checksum does not match", b.offset)
 	}
@@ -242,7 +242,7 @@ func (b *blockReader) readMagic() error {
 	_, err := io.ReadFull(b.in, magic)
 	switch {
 	case err == io.EOF || err == io.ErrUnexpectedEOF:
-		return ErrTorn
+		return ErrTruncated
 	case err != nil || string(magic) != spoolMagic:
 		return cmp.Or(err, errors.New("not a spool: the first line is not "+strconv.Quote(spoolMagic)))
 	}

@@ -72,13 +72,13 @@ func TestTruncatedBinaryHistoryIsValidUpToLastWholeBlock(t *testing.T) {
 			want = n
 		}
 		got, err := readSpool(t, out.Bytes()[:cut])
-		if len(got) != want || (err == nil) != whole || (err != nil && !errors.Is(err, ErrTorn)) {
+		if len(got) != want || (err == nil) != whole || (err != nil && !errors.Is(err, ErrTruncated)) {
 			t.Fatalf("cut at %d: %d operations, %v; want %d and torn %v", cut, len(got), err, want, !whole)
 		}
 	}
 	damaged := slices.Clone(out.Bytes())
 	damaged[len(spoolMagic)+4] ^= 1
-	if _, err := readSpool(t, damaged); err == nil || errors.Is(err, ErrTorn) {
+	if _, err := readSpool(t, damaged); err == nil || errors.Is(err, ErrTruncated) {
 		t.Errorf("a flipped bit in the first block: %v, want an error that is not ErrTorn", err)
 	}
 }
@@ -227,7 +227,7 @@ func FuzzReadSpool(f *testing.F) {
 	f.Add(out.Bytes())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		first, err := readSpool(t, data)
-		if err != nil && !errors.Is(err, ErrTorn) {
+		if err != nil && !errors.Is(err, ErrTruncated) {
 			return
 		}
 		var again bytes.Buffer

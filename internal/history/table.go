@@ -163,8 +163,8 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 	}
 }
 
-// Cuts returns ascending times that divide the period between from and to into parts of about 30 000 operations.
-func (t *Table) Cuts(from, to int64) (cuts []int64) {
+// SplitTimes returns ascending times that divide the period between from and to into parts of about 30 000 operations.
+func (t *Table) SplitTimes(from, to int64) (cuts []int64) {
 	const blocksPerCut = 64 // about 30 000 operations
 	for i := blocksPerCut; i < len(t.blocks); i += blocksPerCut {
 		if at := t.blocks[i].firstCall; at > from && at < to {

@@ -17,7 +17,7 @@ func manyOps() []Op {
 	for i := range ops {
 		due := int64(i) * 1e6
 		o := Op{
-			ID: int64(i) + rng.Int64N(50)/49*Again, Client: rng.IntN(64),
+			ID: int64(i) + rng.Int64N(50)/49*RetryIDStep, Client: rng.IntN(64),
 			Key:  "k" + strconv.Itoa(rng.IntN(2)*rng.IntN(900)),
 			Kind: spoolKinds[rng.IntN(5)], Outcome: spoolOutcomes[rng.IntN(3)], Swapped: rng.IntN(9) == 0,
 			Due: due, Call: due + rng.Int64N(5e6), Node: "n" + strconv.Itoa(rng.IntN(3)),

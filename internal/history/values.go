@@ -32,7 +32,7 @@ type Padding struct {
 // Pad returns token padded to p.Size bytes, or token itself if it is longer. The random part of the padding is a
 // function of the token.
 func (p Padding) Pad(token string) string {
-	if size, ok := SizeOf(token); ok {
+	if size, ok := ParseSizeSuffix(token); ok {
 		p.Size = size
 	}
 	if len(token) >= p.Size {
@@ -49,18 +49,18 @@ func (p Padding) Pad(token string) string {
 	return b.String()
 }
 
-// OnWire returns the padded value that is sent to the store for the token of an operation of the given kind.
-func (p Padding) OnWire(kind Kind, token string) string {
+// PadForKind returns the padded value that is sent to the store for the token of an operation of the given kind.
+func (p Padding) PadForKind(kind Kind, token string) string {
 	if kind == Append {
 		p.Size = min(p.Size, maxAppendedBytes)
 	}
 	return p.Pad(token)
 }
 
-// Short strips the padding from a value that was read from the store, and returns its tokens. The value may be a base
-// value followed by appended elements. Short is the inverse of [Padding.OnWire]. A value that does not match its own
+// Strip strips the padding from a value that was read from the store, and returns its tokens. The value may be a base
+// value followed by appended elements. Strip is the inverse of [Padding.PadForKind]. A value that does not match its own
 // padding exactly is corrupt: it is returned whole, with a prefix if it could be mistaken for a token.
-func (p Padding) Short(raw string) string {
+func (p Padding) Strip(raw string) string {
 	base := raw
 	rest := ""
 	if i := strings.IndexByte(raw, '+'); i >= 0 {
@@ -83,7 +83,7 @@ func (p Padding) Short(raw string) string {
 		}
 		rest = rest[len(element):]
 		token, _, _ := strings.Cut(element, string(fillerChar))
-		if !isToken(token[1:], "a") || p.OnWire(Append, token) != element {
+		if !isToken(token[1:], "a") || p.PadForKind(Append, token) != element {
 			return markDamaged(raw)
 		}
 		b.WriteString(token)
@@ -91,8 +91,8 @@ func (p Padding) Short(raw string) string {
 	return b.String()
 }
 
-// ShortData applies [Padding.Short] to the string of each field of a payload whose name ends in "value".
-func (p Padding) ShortData(d Data) Data {
+// StripPayload applies [Padding.Strip] to the string of each field of a payload whose name ends in "value".
+func (p Padding) StripPayload(d Data) Data {
 	const field = `value":"`
 	rest := string(d)
 	if !strings.Contains(rest, field) {
@@ -109,7 +109,7 @@ func (p Padding) ShortData(d Data) Data {
 		// to Short is enough to mark it.
 		end := max(strings.IndexAny(after, `"\`), 0)
 		b.WriteString(field)
-		b.WriteString(p.Short(after[:end]))
+		b.WriteString(p.Strip(after[:end]))
 		rest = after[end:]
 	}
 }

@@ -31,7 +31,7 @@ func TestPaddingIsStrippedOnlyFromIntactValues(t *testing.T) {
 		{"a value that brownout did not write", "hello", 32, "damaged:hello"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := (Padding{Size: tt.size}).Short(tt.raw); got != tt.want {
+			if got := (Padding{Size: tt.size}).Strip(tt.raw); got != tt.want {
 				t.Errorf("Short(%q, %d) = %q, want %q", tt.raw, tt.size, got, tt.want)
 			}
 		})
@@ -50,7 +50,7 @@ func FuzzShort(f *testing.F) {
 			return
 		}
 		padding := Padding{Size: size, Compression: float64(ratio)}
-		got := padding.Short(raw)
+		got := padding.Strip(raw)
 		if got == "" {
 			t.Fatalf("Short(%q) is empty", raw)
 		}
@@ -66,7 +66,7 @@ func FuzzShort(f *testing.F) {
 			if !isToken(p, "a") {
 				return
 			}
-			again.WriteString(padding.OnWire(Append, "+"+p))
+			again.WriteString(padding.PadForKind(Append, "+"+p))
 		}
 		if again.String() != raw {
 			t.Fatalf("Short(%q, %d) = %q looks right, but pads to %q", raw, size, got, again.String())

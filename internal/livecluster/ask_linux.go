@@ -12,9 +12,9 @@ import (
 	"brownout/internal/target/kv"
 )
 
-// Ask sends one command to the built-in store kvserver, from the clients' network namespace. It returns the reply and
+// SendKVCommand sends one command to the built-in store kvserver, from the clients' network namespace. It returns the reply and
 // the name of the node that sent the reply.
-func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
+func SendKVCommand(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
 	ns, err := os.Open(info.Client)
 	if err != nil {
 		return a, "", fmt.Errorf("enter client: %w", err)
@@ -29,7 +29,7 @@ func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node stri
 		addrs = append(addrs, n.Client)
 	}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) { return netns.Dial(ctx, ns, "tcp", addr) }
-	if a, err = kv.Ask(ctx, dial, addrs, words); err != nil {
+	if a, err = kv.SendCommand(ctx, dial, addrs, words); err != nil {
 		return a, "", err
 	}
 	for _, n := range nodes {

@@ -20,8 +20,8 @@ import (
 // clusterSocketPrefix is the prefix of the abstract Unix socket names of long-running clusters.
 const clusterSocketPrefix = "@bo-up-"
 
-// Running returns the ids of the long-running clusters on this host.
-func Running() ([]string, error) { return listeningIDs(clusterSocketPrefix) }
+// RunningClusterIDs returns the ids of the long-running clusters on this host.
+func RunningClusterIDs() ([]string, error) { return listeningIDs(clusterSocketPrefix) }
 
 // listeningIDs finds the listening Unix sockets whose names begin with prefix, and returns the rest of each name.
 func listeningIDs(prefix string) ([]string, error) {
@@ -51,7 +51,7 @@ type Remote struct{ id, socket string }
 
 // Connect finds the running cluster called id, or the only one if id is "".
 func Connect(id string) (*Remote, error) {
-	ids, err := Running()
+	ids, err := RunningClusterIDs()
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (r *Remote) Diagnose(ctx context.Context, blackbox bool) (Now, error) {
 
 // Gone reports whether the cluster has stopped.
 func (r *Remote) Gone() bool {
-	ids, err := Running()
+	ids, err := RunningClusterIDs()
 	return err == nil && !slices.Contains(ids, r.id)
 }
 
@@ -157,7 +157,7 @@ func (r *Remote) Down(ctx context.Context) error {
 		return err
 	}
 	// Open a handle to the server process before the request, while its pid cannot have been reused.
-	server, err := proc.Open(info.PID)
+	server, err := proc.OpenPidfd(info.PID)
 	if err != nil {
 		return fmt.Errorf("cluster %s: %w", r.id, err)
 	}

@@ -35,7 +35,7 @@ type clientFactory struct {
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
 func hasClient(p *plan.Plan, c *cluster.Cluster) bool {
-	return testbed.EntryOf(p, c).Protocol != ""
+	return testbed.ResolveClientTarget(p, c).Protocol != ""
 }
 
 // newClientFactory returns a factory for clients of c, or [errNoClient] if the target has no client protocol. dir is
@@ -44,28 +44,28 @@ func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFact
 	if !hasClient(p, c) {
 		return nil, errNoClient
 	}
-	entry := testbed.EntryOf(p, c)
-	if entry.Replicas && entry.Routing != workload.ByClient && p.Load.HTTP == nil {
+	entry := testbed.ResolveClientTarget(p, c)
+	if entry.Replicas && entry.Routing != workload.RouteByClient && p.Load.HTTP == nil {
 		entry.Routing = "leader"
 	}
-	dialer, err := target.Dialer(entry.Protocol)
+	dialer, err := target.LookupDialer(entry.Protocol)
 	if err != nil {
 		return nil, err
 	}
 	cl := &clientFactory{dialer: dialer, load: p.Load}
 	cl.checkAccess = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
 	if !p.Load.Source().Adjustable { // the operations of an external load tool are unknown, so use the default workload
-		kv, _ := catalog.Named(catalog.Default)
+		kv, _ := catalog.ByName(catalog.Default)
 		cl.load = plan.Load{Keys: numProbeKeys, Mix: kv.Mix}
 	}
-	if cl.workload, err = catalog.For(cl.load); err != nil {
+	if cl.workload, err = catalog.ForLoad(cl.load); err != nil {
 		return nil, err
 	}
 	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFileName)}
 	cl.cluster = workload.Cluster{
-		Endpoints: entry.Endpoints, Shards: testbed.Shards(c.Target()), Prefer: entry.Routing, Options: entry.Options,
+		Endpoints: entry.Endpoints, Shards: testbed.NumShards(c.Target()), Routing: entry.Routing, Options: entry.Options,
 		Workload: cl.load.Kind, Settings: cl.load.Settings, Access: entry.Access,
-		LeaderOf: testbed.LeaderOf(c), Nodes: func() []workload.Node { return testbed.Nodes(c) },
+		LeaderOf: testbed.NewLeaderLookup(c), Nodes: func() []workload.Node { return testbed.WorkloadNodes(c) },
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 		},

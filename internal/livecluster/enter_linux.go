@@ -26,7 +26,7 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 		if err != nil {
 			return 0, err
 		}
-		join = enter.Of(n.Init)
+		join = enter.NamespacesOf(n.Init)
 	}
 	if len(argv) == 0 {
 		argv = []string{"/bin/sh"}
@@ -56,7 +56,7 @@ func mountHostsFile(info Info) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("unshare mounts: %w", err)
 	}
-	if err := mount.Private(); err != nil {
+	if err := mount.MakePrivate(); err != nil {
 		return err
 	}
 	return mount.Bind(info.Hosts, "/etc/hosts")

@@ -41,10 +41,10 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 	return func() { cancel(); l.Close(); serving.Wait() }, nil
 }
 
-// Find returns the cluster in which "brownout enter" is to enter node. It prefers a long-running cluster that matches
+// FindClusterToEnter returns the cluster in which "brownout enter" is to enter node. It prefers a long-running cluster that matches
 // id. Otherwise it selects a run in progress, and that run records that the node was entered.
-func Find(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
-	clusters, err := Running()
+func FindClusterToEnter(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
+	clusters, err := RunningClusterIDs()
 	if err != nil {
 		return Info{}, false, err
 	}

@@ -125,7 +125,7 @@ func (o StartOptions) awaitStart(report io.Reader) (reply, error) {
 // serverCommand prepares the server process of a long-running cluster. The process reads its plan from stdin, because
 // plan.json lacks the secrets, and reports its startup on the returned pipe.
 func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
-	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
+	if err := testbed.MakeRunDir(o.Dir, o.Plan.Target); err != nil {
 		return nil, nil, err
 	}
 	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
@@ -175,10 +175,10 @@ func ServeMain(args []string) int {
 
 // serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
 func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry bool, ready *os.File) (err error) {
-	if err := owner.Adopt(dir); err != nil {
+	if err := owner.RegisterOutputDir(dir); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, owner.Release(dir)) }()
+	defer func() { err = errors.Join(err, owner.ChownOutputDir(dir)) }()
 	p := new(plan.Plan)
 	if err := json.NewDecoder(os.Stdin).Decode(p); err != nil {
 		return fmt.Errorf("read the plan: %w", err)
@@ -188,13 +188,13 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry 
 		return err
 	}
 	defer func() { err = errors.Join(err, events.Close()) }()
-	cfg, err := testbed.Config(p)
+	cfg, err := testbed.ClusterConfig(p)
 	if err != nil {
 		return err
 	}
 	cfg.NewAddresses = true // the user may inject any fault, including an address change
-	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
-	c := clock.At(clock.Raw())
+	events.GroupsByNode = testbed.GroupsByNode(cluster.NewNodes(dir, cfg.Groups))
+	c := clock.NewWithZero(clock.MonotonicNow())
 	events.Start(c)
 	cfg.Emit = func(e run.Event) {
 		events.Emit(e)
@@ -220,7 +220,7 @@ func withCluster(
 			}
 		}
 	}
-	journal, err := undo.Create(filepath.Join(o.Dir, run.CleanupFile), undo.Revert)
+	journal, err := undo.CreateJournal(filepath.Join(o.Dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		return err
 	}
@@ -267,8 +267,8 @@ func serveCluster(
 	if !o.Blind {
 		h.prober = &latencyProber{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
 		h.watcher = &observe.Watcher{
-			Subjects: testbed.Subjects(cl), Clock: c, Clients: h.prober.run,
-			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
+			Subjects: testbed.MonitoredSubjects(cl), Clock: c, Clients: h.prober.run,
+			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.ClusterCPUTime(cl) },
 			Leader: func() string { return cl.Leaders()[0] },
 		}
 	}
@@ -281,5 +281,5 @@ func serveCluster(
 		return err
 	}
 	ready.Close()
-	return h.Hold(ctx, l)
+	return h.Serve(ctx, l)
 }

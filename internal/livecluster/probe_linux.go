@@ -66,8 +66,8 @@ func openEndpointPair(info Info, a, b string) (faults.Places, func(), error) {
 	return endpoints, closeAll, nil
 }
 
-// Probe measures the network links between two nodes of a running cluster. Either name may be "client".
-func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
+// ProbeLinks measures the network links between two nodes of a running cluster. Either name may be "client".
+func ProbeLinks(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
 	places, done, err := openEndpointPair(info, a, b)
 	if err != nil {
 		return nil, err
@@ -84,9 +84,9 @@ type Captured struct {
 
 const capturePollInterval = 5 * time.Millisecond
 
-// Capture writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the difference
+// CapturePackets writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the difference
 // shows what the switch delays, drops or changes.
-func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
+func CapturePackets(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
 	if a == b {
 		return got, fmt.Errorf("cannot capture between %s and itself: name two different nodes", a)
 	}
@@ -108,7 +108,7 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 		defer tap.Close()
 		taps = append(taps, tap)
 	}
-	macs := [2]string{string(bpf.MAC(places[a].Index)), string(bpf.MAC(places[b].Index))}
+	macs := [2]string{string(bpf.PortMAC(places[a].Index)), string(bpf.PortMAC(places[b].Index))}
 	tick := time.NewTicker(capturePollInterval)
 	defer tick.Stop()
 	for more := true; more; {
@@ -129,11 +129,11 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 					return
 				}
 				p := pcapng.Packet{
-					Interface: i, At: f.At, Direction: pcapng.In, Data: slices.Clone(f.Data),
+					Interface: i, At: f.At, Direction: pcapng.Inbound, Data: slices.Clone(f.Data),
 					Length: f.Length,
 				}
-				if f.Out {
-					p.Direction = pcapng.Out
+				if f.Outgoing {
+					p.Direction = pcapng.Outbound
 				}
 				batch = append(batch, p)
 			})
@@ -155,7 +155,7 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 	for i, tap := range taps {
 		n := tap.Lost()
 		got.Missed += n
-		err = errors.Join(err, file.Drops(i, now, n))
+		err = errors.Join(err, file.WriteDropCount(i, now, n))
 	}
 	return got, err
 }

@@ -59,7 +59,7 @@ func (w *latencyProber) run(ctx context.Context, record func(history.Op)) error 
 		second := int64(0)
 		seen := 0
 		nth := 1
-		return tool.Watch(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
+		return tool.RecordTraffic(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
 			if now := op.Return / int64(time.Second); now > second {
 				second, seen, nth = now, 0, 1+seen/maxRecordedRequestsPerSecond
 			}

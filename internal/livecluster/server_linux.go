@@ -35,7 +35,7 @@ type Server struct {
 	stop    context.CancelFunc
 }
 
-// Listen opens the socket through which other commands find the cluster. Their requests wait until [Server.Hold] is
+// Listen opens the socket through which other commands find the cluster. Their requests wait until [Server.Serve] is
 // called.
 func (h *Server) Listen() (net.Listener, error) {
 	if err := h.writeHosts(); err != nil {
@@ -52,12 +52,12 @@ func (h *Server) writeHosts() error {
 	return testbed.WriteHosts(filepath.Join(h.Dir, hostsFileName), h.Cluster)
 }
 
-// Hold serves requests until ctx ends or the cluster is stopped.
-func (h *Server) Hold(ctx context.Context, l net.Listener) error {
+// Serve serves requests until ctx ends or the cluster is stopped.
+func (h *Server) Serve(ctx context.Context, l net.Listener) error {
 	ctx, h.stop = context.WithCancel(ctx)
 	defer h.stop()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return testbed.Wrap("watch roles", h.Cluster.Watch(ctx)) })
+	g.Go(func() error { return testbed.WrapStepError("watch roles", h.Cluster.Watch(ctx)) })
 	if h.watcher != nil {
 		g.Go(func() error { h.watcher.Run(ctx); return nil })
 	}
@@ -154,7 +154,7 @@ func (h *Server) describe(statuses []cluster.Status) Info {
 		Client: clientNetNS(h.Cluster),
 	}
 	status := map[string]cluster.Status{}
-	groups := testbed.Groups(h.Cluster.Boxes())
+	groups := testbed.GroupsByNode(h.Cluster.Boxes())
 	info.Shards = cluster.Shards(statuses)
 	for _, st := range statuses {
 		status[st.Node] = st

@@ -27,19 +27,19 @@ const (
 
 // A Step is one action or observation of "brownout try", which starts a scenario's cluster to test its configuration.
 type Step struct {
-	At      time.Duration `json:"at_ns"`
-	Kind    string        `json:"kind"`
-	Node    string        `json:"node,omitempty"`
-	Argv    []string      `json:"argv,omitempty"`    // the command line, for a command that runs once
-	Asked   string        `json:"asked,omitempty"`   // the probe or request that was sent
-	Raw     string        `json:"raw,omitempty"`     // the raw output or response
-	Reading string        `json:"reading,omitempty"` // brownout's interpretation of the output
-	Error   string        `json:"error,omitempty"`
-	Summary string        `json:"-"` // Error as a single line, without the output that it quotes
+	At             time.Duration `json:"at_ns"`
+	Kind           string        `json:"kind"`
+	Node           string        `json:"node,omitempty"`
+	Argv           []string      `json:"argv,omitempty"`    // the command line, for a command that runs once
+	Request        string        `json:"asked,omitempty"`   // the probe or request that was sent
+	RawOutput      string        `json:"raw,omitempty"`     // the raw output or response
+	Interpretation string        `json:"reading,omitempty"` // brownout's interpretation of the output
+	Error          string        `json:"error,omitempty"`
+	ErrorSummary   string        `json:"-"` // Error as a single line, without the output that it quotes
 }
 
-// Tried is the result of "brownout try".
-type Tried struct {
+// TryResult is the result of "brownout try".
+type TryResult struct {
 	OK     bool              `json:"ok"`
 	Steps  []Step            `json:"steps"`
 	Error  string            `json:"error,omitempty"`
@@ -61,7 +61,7 @@ func suggestRemedy(err error, steps []Step) string {
 	step, isStep := errors.AsType[*cluster.StepError](err)
 	node, notReady := errors.AsType[*cluster.NotReadyError](err)
 	switch {
-	case access.Refused(err): // the error already includes a remedy
+	case access.IsRefused(err): // the error already includes a remedy
 	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
 		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
 			"can write to {data} and /tmp, and has to finish within target.start_timeout"

@@ -38,7 +38,7 @@ const (
 	logTailLines     = 10
 )
 
-// A trySession holds the state of one call of [Try].
+// A trySession holds the state of one call of [TryScenario].
 type trySession struct {
 	StartOptions
 	startedAt time.Time
@@ -49,17 +49,17 @@ type trySession struct {
 	repeatCounts map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
 }
 
-// Try implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly runs the
-// load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if Try
+// TryScenario implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly runs the
+// load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if TryScenario
 // returns an error.
-func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
+func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResult, error) {
 	t := &trySession{StartOptions: o, startedAt: time.Now(), show: show, repeatCounts: map[[2]string]int{}}
-	cfg, err := testbed.Config(o.Plan)
-	if err = cmp.Or(err, testbed.FindCommands(o.Plan)); err == nil {
-		err = testbed.MakeDir(o.Dir, o.Plan.Target)
+	cfg, err := testbed.ClusterConfig(o.Plan)
+	if err = cmp.Or(err, testbed.CheckCommandsExist(o.Plan)); err == nil {
+		err = testbed.MakeRunDir(o.Dir, o.Plan.Target)
 	}
 	if err != nil {
-		return Tried{Steps: []Step{}, Error: err.Error()}, err
+		return TryResult{Steps: []Step{}, Error: err.Error()}, err
 	}
 	nodes := cluster.NewNodes(o.Dir, cfg.Groups)
 	t.showCommands(nodes)
@@ -82,9 +82,9 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	})
 	stopPolling()
 	if err == nil {
-		return Tried{OK: true, Steps: t.steps}, nil
+		return TryResult{OK: true, Steps: t.steps}, nil
 	}
-	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps), Logs: map[string]string{}}
+	tried := TryResult{Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps), Logs: map[string]string{}}
 	for _, n := range nodes {
 		if tail := n.LogTail(logTailLines); tail != "" {
 			tried.Logs[n.Name()] = tail
@@ -100,17 +100,17 @@ func (t *trySession) addStep(s Step, err error) {
 	s.At = time.Since(t.startedAt)
 	if err != nil {
 		s.Error = err.Error()
-		s.Summary = run.FirstLine(run.Summary(err))
+		s.ErrorSummary = run.FirstLine(run.ErrorSummary(err))
 	}
 	key := [2]string{s.Kind, s.Node}
 	for _, last := range slices.Backward(t.steps) {
 		if last.Kind != s.Kind || last.Node != s.Node {
 			continue
 		}
-		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
+		if last.Request != s.Request || s.Argv != nil || last.Interpretation != s.Interpretation ||
 			(last.Error == "") != (s.Error == "") {
 			t.repeatCounts[key] = 0
-		} else if (last.Raw == s.Raw && last.Error == s.Error) || t.repeatCounts[key] >= maxRepeatsShown {
+		} else if (last.RawOutput == s.RawOutput && last.Error == s.Error) || t.repeatCounts[key] >= maxRepeatsShown {
 			return
 		}
 		break
@@ -136,25 +136,25 @@ func (t *trySession) showCommands(nodes []*cluster.Node) {
 func (t *trySession) showEvent(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted:
-		t.addStep(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
+		t.addStep(Step{Kind: StepNode, Node: e.Node, Interpretation: "started"}, nil)
 	case run.NodeExited:
 		cause := e.Text
 		if d, err := run.Unpack[run.ExitData](e); err == nil && d.Expected {
-			t.addStep(Step{Kind: StepNode, Node: e.Node, Reading: "exited: " + cause}, nil)
+			t.addStep(Step{Kind: StepNode, Node: e.Node, Interpretation: "exited: " + cause}, nil)
 		} else {
 			t.addStep(Step{Kind: StepNode, Node: e.Node}, errors.New("exited: "+cause))
 		}
 	case run.StepDone:
-		t.addStep(Step{Kind: StepSetup, Node: e.Node, Reading: e.Text}, nil)
+		t.addStep(Step{Kind: StepSetup, Node: e.Node, Interpretation: e.Text}, nil)
 	}
 }
 
 // showProbeReplies shows each node's latest replies to the scenario's readiness and leader probes.
 func (t *trySession) showProbeReplies(nodes []*cluster.Node) {
 	for _, n := range nodes {
-		if answerer, ok := n.Target().(program.Answerer); ok {
+		if answerer, ok := n.Target().(program.ProbeReporter); ok {
 			for _, a := range answerer.Answers(n.Name()) {
-				t.addStep(Step{Kind: a.Probe, Node: n.Name(), Asked: a.Asked, Raw: a.Raw, Reading: a.Reading}, a.Err)
+				t.addStep(Step{Kind: a.Probe, Node: n.Name(), Request: a.Request, RawOutput: a.Response, Interpretation: a.Interpretation}, a.Err)
 			}
 		}
 	}
@@ -164,15 +164,15 @@ func (t *trySession) showProbeReplies(nodes []*cluster.Node) {
 func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	for _, st := range c.AllStatuses(ctx) {
 		n, _ := c.Node(st.Node)
-		if _, ok := n.Target().(program.Answerer); ok {
+		if _, ok := n.Target().(program.ProbeReporter); ok {
 			continue
 		}
-		t.addStep(Step{Kind: StepReady, Node: st.Node, Reading: "ready"}, st.Err)
+		t.addStep(Step{Kind: StepReady, Node: st.Node, Interpretation: "ready"}, st.Err)
 		if st.Leader != "" && st.Leader != st.Node {
 			st.Role += " of " + st.Leader
 		}
 		if st.Role != "" {
-			t.addStep(Step{Kind: StepLeader, Node: st.Node, Reading: st.Role}, nil)
+			t.addStep(Step{Kind: StepLeader, Node: st.Node, Interpretation: st.Role}, nil)
 		}
 	}
 }
@@ -180,7 +180,7 @@ func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) error {
 	clients, err := newClientFactory(t.Plan, c, t.Dir)
 	if errors.Is(err, errNoClient) {
-		t.addStep(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
+		t.addStep(Step{Kind: StepClient, Interpretation: "no write and no read: " + err.Error()}, nil)
 		return nil
 	} else if err != nil {
 		return err
@@ -204,10 +204,10 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 func (t *trySession) stepOf(req history.Request) Step {
 	if h := t.Plan.Load.HTTP; h != nil {
 		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
-		return Step{Kind: StepRequest, Asked: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
+		return Step{Kind: StepRequest, Request: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
 	}
 	words := strings.Fields(fmt.Sprintln(req.Kind, req.Key, req.Value, req.Data))
-	s := Step{Kind: StepWrite, Asked: strings.Join(words, " ")}
+	s := Step{Kind: StepWrite, Request: strings.Join(words, " ")}
 	if req.Kind.IsRead() {
 		s.Kind = StepRead
 	}
@@ -225,22 +225,22 @@ func (t *trySession) sendWithRetries(
 		cancel()
 		s := t.stepOf(req)
 		s.Node = rep.Node
-		s.Raw = string(rep.Data)
+		s.RawOutput = string(rep.Data)
 		err := error(nil)
 		if rep.Found != nil {
-			s.Raw = *rep.Found
+			s.RawOutput = *rep.Found
 		}
 		switch {
 		case rep.Outcome != history.OK:
 			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
 		case want != "" && req.Kind == history.Get && rep.Found == nil:
 			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
-		case want != "" && req.Kind == history.Get && s.Raw != want && !endsWithAppendedElement(s.Raw, want):
+		case want != "" && req.Kind == history.Get && s.RawOutput != want && !endsWithAppendedElement(s.RawOutput, want):
 			err = fmt.Errorf("the value is not the written %q", want)
-		case !strings.Contains(s.Raw, want):
+		case !strings.Contains(s.RawOutput, want):
 			err = fmt.Errorf("the reply lacks %s", want)
 		default:
-			s.Reading = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
+			s.Interpretation = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
 		}
 		t.addStep(s, err)
 		if err == nil {
@@ -264,13 +264,13 @@ func endsWithAppendedElement(value, element string) bool {
 
 // runLoadTool runs workload.command in the same way as a real run, and shows the measured request counts.
 func (t *trySession) runLoadTool(ctx context.Context, c *cluster.Cluster) (err error) {
-	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
+	o, err := (&testbed.UserCommands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
 	if err != nil {
 		return err
 	}
 	s := Step{Kind: StepLoad, Argv: o.Command(loadToolDuration).Argv}
 	var report run.Tool
-	o.Length = loadToolDuration
+	o.TimelineLength = loadToolDuration
 	o.Emit = func(e run.Event) {
 		if e.Type == run.ToolReport {
 			report, _ = run.Unpack[run.Tool](e)
@@ -279,21 +279,21 @@ func (t *trySession) runLoadTool(ctx context.Context, c *cluster.Cluster) (err e
 	load, err := tool.Start(ctx, o)
 	var counts workload.Report
 	if err == nil {
-		counts, err = load.Run(ctx, clock.At(clock.Raw()))
+		counts, err = load.Run(ctx, clock.NewWithZero(clock.MonotonicNow()))
 	}
 	if load != nil {
 		err = errors.Join(err, load.Finish(ctx))
 	}
 	if err != nil {
-		t.addStep(s, errors.New(run.FirstLine(run.Summary(err))))
+		t.addStep(s, errors.New(run.FirstLine(run.ErrorSummary(err))))
 		return err
 	}
-	var output tool.Tail
+	var output tool.TailWriter
 	if b, err := os.ReadFile(filepath.Join(t.Dir, run.LoadLogFile)); err == nil {
 		_, _ = output.Write(b)
 	}
-	s.Raw = output.String()
-	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
+	s.RawOutput = output.String()
+	s.Interpretation = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
 		counts.OK, counts.Fail, counts.Unknown, loadToolDuration, run.Load{Tool: &report}.Origin())
 	t.addStep(s, nil)
 	return nil

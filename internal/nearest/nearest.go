@@ -71,21 +71,21 @@ func areBothHalvesClose(word, candidate string) bool {
 	return !dotted || !both || (near(family, theirFamily) && near(name, theirName))
 }
 
-// Words returns all candidates that match word or its synonyms. If there are none, it returns the result of [Word], if
+// Matches returns all candidates that match word or its synonyms. If there are none, it returns the result of [BestMatch], if
 // any.
-func Words(word string, candidates []string) []string {
+func Matches(word string, candidates []string) []string {
 	if all := slices.Compact(findSynonymMatches(word, candidates)); all != nil {
 		return all
 	}
-	if w := Word(word, candidates); w != "" {
+	if w := BestMatch(word, candidates); w != "" {
 		return []string{w}
 	}
 	return nil
 }
 
-// Names is like [Words] for names that consist of several words. It prefers up to three candidates that contain all
+// MultiWordMatches is like [Matches] for names that consist of several words. It prefers up to three candidates that contain all
 // words of name, such as slow-leader-disk for slow-disk.
-func Names(name string, candidates []string) (out []string) {
+func MultiWordMatches(name string, candidates []string) (out []string) {
 	words := splitName(name)
 	for _, c := range candidates {
 		lacks := func(w string) bool { return !slices.Contains(splitName(c), w) }
@@ -94,7 +94,7 @@ func Names(name string, candidates []string) (out []string) {
 		}
 	}
 	if out == nil {
-		return Words(name, candidates)
+		return Matches(name, candidates)
 	}
 	slices.SortStableFunc(out, func(a, b string) int {
 		return cmp.Or(len(splitName(a))-len(splitName(b)), strings.Index(a, words[0])-strings.Index(b, words[0]))
@@ -102,11 +102,11 @@ func Names(name string, candidates []string) (out []string) {
 	return out[:min(len(out), 3)]
 }
 
-// Word returns the first candidate that matches word or its synonyms, or else the candidate with the closest spelling.
+// BestMatch returns the first candidate that matches word or its synonyms, or else the candidate with the closest spelling.
 // It returns "" if no candidate is close. A candidate is close if at most about a third of the letters, and never all
 // of them, are inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance,
 // Damerau 1964).
-func Word(word string, candidates []string) string {
+func BestMatch(word string, candidates []string) string {
 	if all := findSynonymMatches(word, candidates); all != nil {
 		return all[0]
 	}
@@ -128,23 +128,23 @@ func Word(word string, candidates []string) string {
 // A Suggestion lists replacements for a wrong word. It is passed along with the text of a hint, so that a caller with
 // more context can test each replacement.
 type Suggestion struct {
-	Wrong string
-	Words []string // the replacements; may be empty
+	Wrong        string
+	Replacements []string // the replacements; may be empty
 }
 
-// Suggest returns the candidates that [Words] finds for word in lower case.
+// Suggest returns the candidates that [Matches] finds for word in lower case.
 func Suggest(word string, candidates []string) Suggestion {
-	return Suggestion{word, Words(strings.ToLower(word), candidates)}
+	return Suggestion{word, Matches(strings.ToLower(word), candidates)}
 }
 
-// Hint returns the suggestion as a question, in the form that [Question] returns.
-func (s Suggestion) Hint() string { return Question(s.Words) }
+// Hint returns the suggestion as a question, in the form that [DidYouMean] returns.
+func (s Suggestion) Hint() string { return DidYouMean(s.Replacements) }
 
-// Hint returns `did you mean "WORD"?` for the candidates that [Words] returns, or "" if there are none.
-func Hint(word string, candidates []string) string { return Question(Words(word, candidates)) }
+// Hint returns `did you mean "WORD"?` for the candidates that [Matches] returns, or "" if there are none.
+func Hint(word string, candidates []string) string { return DidYouMean(Matches(word, candidates)) }
 
-// Question returns `did you mean "A" or "B"?`, or "" if words is empty.
-func Question(words []string) string {
+// DidYouMean returns `did you mean "A" or "B"?`, or "" if words is empty.
+func DidYouMean(words []string) string {
 	if len(words) == 0 {
 		return ""
 	}

@@ -18,7 +18,7 @@ func TestSuggestsClosestCandidateForMisspelledWord(t *testing.T) {
 		{"completely", ""},
 		{"zq", ""},
 	} {
-		if got := Word(tt.in, fields); got != tt.want {
+		if got := BestMatch(tt.in, fields); got != tt.want {
 			t.Errorf("Word(%q) = %q, want %q", tt.in, got, tt.want)
 		}
 	}
@@ -30,7 +30,7 @@ func TestSuggestsOnlyFaultNamesWithTheSameMeaning(t *testing.T) {
 		"io.delay": "disk.delay", "cpu.stress": "cpu.contend", "process.stop": "process.pause",
 		"network-latency": "net.delay", "pod_kill": "process.kill", "cpu.delay": "", "process.nice": "",
 	} {
-		if got := Word(word, faults); got != want {
+		if got := BestMatch(word, faults); got != want {
 			t.Errorf("Word(%q) = %q, want %q", word, got, want)
 		}
 	}

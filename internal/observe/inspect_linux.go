@@ -34,8 +34,8 @@ type inspection struct {
 // Inspect observes processes until ctx ends or all of them have exited. The Missing field of the result lists the
 // measurements that the host did not allow.
 func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection, err error) {
-	in := &inspection{processes: processes, clock: clock.At(clock.Raw())}
-	host, err := telemetry.NewHost(nil)
+	in := &inspection{processes: processes, clock: clock.NewWithZero(clock.MonotonicNow())}
+	host, err := telemetry.NewHostMonitor(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	})
 	if in.tracer != nil {
 		g.Go(func() error {
-			return Requests(ctx, in.clock, in.subjects, in.tracer, func(s run.RequestSample) error {
+			return TraceRequests(ctx, in.clock, in.subjects, in.tracer, func(s run.RequestSample) error {
 				in.Requests = append(in.Requests, s)
 				return nil
 			})
@@ -100,7 +100,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 		in.Processes[i].Paths = paths.pathsOf(p)
 		in.Processes[i].Unanswered = unanswered[p]
 		if threads != nil {
-			in.Processes[i].Neighbours = threads.Neighbours(i)
+			in.Processes[i].Neighbours = threads.WaitsBehindExternalTasks(i)
 		}
 		if err := paths.socketErrors[p]; err != nil {
 			in.recordMissing(fmt.Errorf("sockets of %s: %w (run as root)", p.Name, err), "Its network is not diagnosed")
@@ -115,7 +115,7 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 	var all []run.StackSample
 	done := make(chan error, 1)
 	go func() {
-		_, err := Stacks(ctx, in.clock, in.subjects, Symbols(nil), in.tracer, func(s run.StackSample) error {
+		_, err := SampleStacks(ctx, in.clock, in.subjects, LoadSymbols(nil), in.tracer, func(s run.StackSample) error {
 			all = append(all, s)
 			return nil
 		})
@@ -141,7 +141,7 @@ func (in *inspection) resolveCgroups(throttle *tracingThrottle) {
 			var limits cgroup.Limits
 			err := noCgroups
 			if err == nil {
-				s.Cgroup, limits, err = cgroups.Of(pids[0])
+				s.Cgroup, limits, err = cgroups.OpenProcessCgroups(pids[0])
 			}
 			if err != nil {
 				in.recordMissing(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")

@@ -153,8 +153,8 @@ func TestSlowPeerIsNotMistakenForNetworkDelay(t *testing.T) {
 	for range 7 {
 		exchange(6)
 		var b pathReading
-		b.near, _ = ends.Take(f.local, f.remote)
-		b.far, _ = ends.Take(f.remote, f.local)
+		b.near, _ = ends.ReadAndReset(f.local, f.remote)
+		b.far, _ = ends.ReadAndReset(f.remote, f.local)
 		low, high := b.rttBounds()
 		lowerBounds, upperBounds = append(lowerBounds, float64(low)), append(upperBounds, float64(high))
 	}

@@ -30,10 +30,10 @@ type Subject struct {
 	Addr   netip.Addr   // IPv4 address in NetNS for link probes; without it, no packet is sent
 	Peer   []netip.Addr // addresses whose connections count as peer traffic, not client traffic
 
-	Metrics telemetry.Numbers     // the program's own metrics
-	Disk    telemetry.DiskNumbers // slowfs metrics
-	// Device derives fsync metrics from the result of [Subject.Metrics].
-	Device func(metrics map[string]float64) map[string]float64
+	Metrics telemetry.MetricsFunc     // the program's own metrics
+	Disk    telemetry.DiskMetricsFunc // slowfs metrics
+	// DeriveFsyncMetrics derives fsync metrics from the result of [Subject.Metrics].
+	DeriveFsyncMetrics func(metrics map[string]float64) map[string]float64
 }
 
 // pidLister returns a function that lists the processes of s, or nil if s has no processes. Only the goroutine that
@@ -45,9 +45,9 @@ func (s Subject) pidLister(files *proc.Reader) func() ([]int, error) {
 	return func() ([]int, error) { return s.Cgroup.PidsBy(files) }
 }
 
-// Sample emits telemetry of the subjects, the host and the extra sources until ctx ends.
-func Sample(
-	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.Host,
+// SampleTelemetry emits telemetry of the subjects, the host and the extra sources until ctx ends.
+func SampleTelemetry(
+	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.HostMonitor,
 	emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	threads, noTracing := tracepoint.OpenThreads(len(subjects))
@@ -57,32 +57,32 @@ func Sample(
 	return sampleWithThreads(ctx, sampler, subjects, threads, host, emit, extra...)
 }
 
-// sampleWithThreads is like [Sample], but uses the given tracepoint counters, which have one group for each subject.
+// sampleWithThreads is like [SampleTelemetry], but uses the given tracepoint counters, which have one group for each subject.
 // threads may be nil.
 func sampleWithThreads(
-	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.Threads,
-	host *telemetry.Host, emit func(run.Sample) error, extra ...telemetry.Source,
+	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.ThreadTracer,
+	host *telemetry.HostMonitor, emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
-	sampler.Ticks = beat.Ticks
+	sampler.NewTicker = beat.NewTickChannel
 	sources := append([]telemetry.Source{host.Source()}, extra...)
-	sources[0].Skip = 4 // sample the host only twice a second, since the kernel counts its CPU time in ticks
+	sources[0].SkipTicks = 4 // sample the host only twice a second, since the kernel counts its CPU time in ticks
 	peers := map[netip.Addr]string{}
 	groups := map[string]string{}
-	var endpoints []telemetry.Box
+	var endpoints []telemetry.LinkEndpoint
 	for i, s := range subjects {
 		groups[s.Name] = s.Group
 		for _, addr := range s.Peer {
 			peers[addr] = s.Name
 		}
 		if s.Addr.IsValid() {
-			endpoints = append(endpoints, telemetry.Box{Name: s.Name, NetNS: s.NetNS, Addr: s.Addr})
+			endpoints = append(endpoints, telemetry.LinkEndpoint{Name: s.Name, NetNS: s.NetNS, Addr: s.Addr})
 		}
 		files := proc.NewReader()
 		defer files.Close()
 		n := telemetry.Node{
 			Name: s.Name, Pids: s.pidLister(files), NetNS: s.NetNS, Peers: peers,
-			Admin: s.Metrics, Disk: s.Disk, Device: s.Device, Tick: sampler.Every,
-			Traced: telemetry.Traced{Threads: threads, Group: i},
+			TargetMetrics: s.Metrics, Disk: s.Disk, Device: s.DeriveFsyncMetrics, SampleInterval: sampler.Interval,
+			Tracepoints: telemetry.TracepointGroup{Threads: threads, Group: i},
 		}
 		if n.Pids == nil {
 			continue // the subject has no processes, and is only an endpoint of link probes
@@ -97,7 +97,7 @@ func sampleWithThreads(
 		defer func() { err = errors.Join(err, closeFiles()) }()
 		sources = append(sources, more...)
 	}
-	links, err := telemetry.OpenLinks(endpoints)
+	links, err := telemetry.NewLinkProber(endpoints)
 	if err != nil {
 		return err
 	}
@@ -108,13 +108,15 @@ func sampleWithThreads(
 	})
 }
 
-// Symbols loads the symbol tables of the subjects' programs. Loading is slow, so call Symbols before measuring.
-func Symbols(subjects []Subject) *symbols.Finder { return stacks.Symbols(toStackNodes(subjects, nil)) }
+// LoadSymbols loads the symbol tables of the subjects' programs. Loading is slow, so call LoadSymbols before measuring.
+func LoadSymbols(subjects []Subject) *symbols.Symbolizer {
+	return stacks.LoadSymbols(toStackNodes(subjects, nil))
+}
 
-// Stacks emits stack samples of the subjects until ctx ends, and returns the number of records that the kernel
+// SampleStacks emits stack samples of the subjects until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
-func Stacks(
-	ctx context.Context, c clock.Clock, subjects []Subject, names *symbols.Finder, tracer *requests.Tracer,
+func SampleStacks(
+	ctx context.Context, c clock.Clock, subjects []Subject, names *symbols.Symbolizer, tracer *requests.Tracer,
 	emit func(run.StackSample) error,
 ) (lost uint64, err error) {
 	files := proc.NewReader()
@@ -123,7 +125,7 @@ func Stacks(
 	if err != nil {
 		return 0, err
 	}
-	sampler.Holds = tracer.Holds
+	sampler.IsServingRequest = tracer.IsServingRequest
 	err = sampler.Run(ctx, emit)
 	return sampler.Lost(), errors.Join(err, sampler.Close())
 }

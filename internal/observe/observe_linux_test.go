@@ -41,14 +41,14 @@ func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	host, err := telemetry.NewHost(func() time.Duration { return 0 })
+	host, err := telemetry.NewHostMonitor(func() time.Duration { return 0 })
 	if err != nil {
 		t.Fatal(err)
 	}
 	grown := errors.New("the counter has grown")
 	first := math.Inf(1)
-	sampler := telemetry.Sampler{Clock: clock.At(clock.Raw()), Every: 20 * time.Millisecond}
-	err = Sample(ctx, sampler, []Subject{s}, host, func(sm run.Sample) error {
+	sampler := telemetry.Sampler{Clock: clock.NewWithZero(clock.MonotonicNow()), Interval: 20 * time.Millisecond}
+	err = SampleTelemetry(ctx, sampler, []Subject{s}, host, func(sm run.Sample) error {
 		if sm.Source == run.LinkSource {
 			t.Errorf("a subject without an address has link probes: %+v", sm)
 		}
@@ -75,15 +75,15 @@ func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	defer cancel()
 	subjects := []Subject{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
-	_, err := Stacks(ctx, clock.At(clock.Raw()), subjects, Symbols(subjects), nil, func(s run.StackSample) error {
-		if len(s.On) > 0 {
+	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil, func(s run.StackSample) error {
+		if len(s.OnCPU) > 0 {
 			got = s
 			cancel()
 		}
 		return nil
 	})
 	needs.Supported(t, err)
-	if got.Node != "busy" || len(got.On) == 0 {
+	if got.Node != "busy" || len(got.OnCPU) == 0 {
 		t.Errorf("got %+v, want stacks of busy", got)
 	}
 }
@@ -127,7 +127,7 @@ func TestTelemetryIsSampledForCgroupCreatedByAnotherProgram(t *testing.T) {
 func TestWatcherDiagnoseReturnsErrorThatStoppedObservation(t *testing.T) {
 	broken := errors.New("no connection")
 	w := &Watcher{
-		Clock: clock.At(clock.Raw()), OwnCPU: func() time.Duration { return 0 },
+		Clock: clock.NewWithZero(clock.MonotonicNow()), OwnCPU: func() time.Duration { return 0 },
 		Clients: func(context.Context, func(history.Op)) error { return broken },
 	}
 	if _, known, err := w.Diagnose(diagnose.Options{}); known || err != nil {

@@ -29,8 +29,8 @@ const (
 // server's throughput. That happens when the server is short of CPU time and causes many events. The programs stay
 // attached during stalls, so that stalls are measured and not extrapolated from a short period.
 type tracingThrottle struct {
-	threads  *tracepoint.Threads // threads and tcp are nil if the host does not support them
-	tcp      *tracepoint.TCP
+	threads  *tracepoint.ThreadTracer // threads and tcp are nil if the host does not support them
+	tcp      *tracepoint.TCPTracer
 	load     serverLoad
 	detached atomic.Bool
 
@@ -43,7 +43,7 @@ type tracingThrottle struct {
 	lastStall    time.Time
 }
 
-func newTracingThrottle(threads *tracepoint.Threads, tcp *tracepoint.TCP, groups int) *tracingThrottle {
+func newTracingThrottle(threads *tracepoint.ThreadTracer, tcp *tracepoint.TCPTracer, groups int) *tracingThrottle {
 	now := time.Now()
 	return &tracingThrottle{
 		threads: threads, tcp: tcp, totals: make([]tracepoint.Totals, groups), totalsReadAt: now,
@@ -113,12 +113,12 @@ func (p *tracingThrottle) updateTotals() (stalled bool) {
 // thresholds are about half of those that the diagnosis uses.
 func indicatesStall(was, now tracepoint.Totals, length time.Duration) bool {
 	grown := func(c tracepoint.Counter) uint64 { return now[c] - was[c] }
-	ns := grown(tracepoint.Throttled) + grown(tracepoint.Fault) + grown(tracepoint.Reclaim)
-	calls := grown(tracepoint.Disks)
-	if syncs := grown(tracepoint.Syncs); syncs > 0 {
+	ns := grown(tracepoint.ThrottledTime) + grown(tracepoint.PageFaultTime) + grown(tracepoint.ReclaimTime)
+	calls := grown(tracepoint.NumDiskWaits)
+	if syncs := grown(tracepoint.NumSyncs); syncs > 0 {
 		calls = min(calls, syncs) // one fsync sleeps several times
 	}
-	if disk := grown(tracepoint.Disk); disk >= calls*uint64(2*time.Millisecond) {
+	if disk := grown(tracepoint.DiskWaitTime); disk >= calls*uint64(2*time.Millisecond) {
 		ns += disk
 	}
 	return time.Duration(ns) > length/50
@@ -127,11 +127,11 @@ func indicatesStall(was, now tracepoint.Totals, length time.Duration) bool {
 // describeCoverageGap returns an entry for the diagnosis' list of missing measurements if the BPF programs were ever
 // detached.
 func (p *tracingThrottle) describeCoverageGap() []string {
-	if p.threads == nil || p.threads.Coverage() == 1 {
+	if p.threads == nil || p.threads.AttachedFraction() == 1 {
 		return nil
 	}
 	return []string{fmt.Sprintf("thread and TCP meters for %.0f %% of the time, to keep a busy server's throughput. "+
-		"Their figures are scaled, and can miss a rare stall", 100*(1-p.threads.Coverage()))}
+		"Their figures are scaled, and can miss a rare stall", 100*(1-p.threads.AttachedFraction()))}
 }
 
 func sleepCtx(ctx context.Context, d time.Duration) {

@@ -37,11 +37,11 @@ func TestServerIsSaturatedOnlyWithCPUShortageAndHighEventRate(t *testing.T) {
 
 func TestThrottlingAndSlowDiskCountAsStallButRunQueueWaitDoesNot(t *testing.T) {
 	for totals, want := range map[tracepoint.Totals]bool{
-		{tracepoint.Runnable: 5e9}: false,
-		{tracepoint.Disk: 5e8, tracepoint.Disks: 2000, tracepoint.Syncs: 1000}: false,
-		{tracepoint.Disk: 5e8, tracepoint.Disks: 300, tracepoint.Syncs: 100}:   true,
-		{tracepoint.Disk: 1e9}:      true,
-		{tracepoint.Throttled: 1e8}: true,
+		{tracepoint.RunnableTime: 5e9}: false,
+		{tracepoint.DiskWaitTime: 5e8, tracepoint.NumDiskWaits: 2000, tracepoint.NumSyncs: 1000}: false,
+		{tracepoint.DiskWaitTime: 5e8, tracepoint.NumDiskWaits: 300, tracepoint.NumSyncs: 100}:   true,
+		{tracepoint.DiskWaitTime: 1e9}:  true,
+		{tracepoint.ThrottledTime: 1e8}: true,
 	} {
 		if got := indicatesStall(tracepoint.Totals{}, totals, time.Second); got != want {
 			t.Errorf("stalls(%v) = %v", totals, got)

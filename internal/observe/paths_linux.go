@@ -19,12 +19,12 @@ import (
 // A pathMeter measures the network paths from processes to their peers, by observing the processes' own TCP traffic.
 type pathMeter struct {
 	processes     []*Process
-	tcp           *tracepoint.TCP           // nil if BPF is not available
-	watches       map[string]*tcpdiag.Watch // socket monitors, by the name of the network namespace
-	socketErrors  map[*Process]error        // for each process whose sockets could not be read, the error
-	lastTotals    map[flow]tracepoint.End   // each flow's totals at the previous poll; nil before the first poll
-	lastBytesSent map[flow]uint64           // bytes that each flow had sent by the previous poll
-	pathsByKey    map[pathKey]*diagnose.Path
+	tcp           *tracepoint.TCPTracer                // nil if BPF is not available
+	watches       map[string]*tcpdiag.Watcher          // socket monitors, by the name of the network namespace
+	socketErrors  map[*Process]error                   // for each process whose sockets could not be read, the error
+	lastTotals    map[flow]tracepoint.TCPEndpointStats // each flow's totals at the previous poll; nil before the first poll
+	lastBytesSent map[flow]uint64                      // bytes that each flow had sent by the previous poll
+	pathsByKey    map[pathKey]*diagnose.TCPPath
 }
 
 // A flow identifies one end of a TCP connection by its local and remote addresses.
@@ -45,10 +45,10 @@ type socket struct {
 	namespace string
 }
 
-func newPathMeter(processes []*Process, tcp *tracepoint.TCP) *pathMeter {
+func newPathMeter(processes []*Process, tcp *tracepoint.TCPTracer) *pathMeter {
 	return &pathMeter{
-		processes: processes, tcp: tcp, watches: map[string]*tcpdiag.Watch{}, socketErrors: map[*Process]error{},
-		pathsByKey: map[pathKey]*diagnose.Path{},
+		processes: processes, tcp: tcp, watches: map[string]*tcpdiag.Watcher{}, socketErrors: map[*Process]error{},
+		pathsByKey: map[pathKey]*diagnose.TCPPath{},
 	}
 }
 
@@ -60,13 +60,13 @@ func (p *pathMeter) close() (err error) {
 }
 
 // pathsOf returns the paths of a process, the busiest first.
-func (p *pathMeter) pathsOf(process *Process) (all []diagnose.Path) {
+func (p *pathMeter) pathsOf(process *Process) (all []diagnose.TCPPath) {
 	for key, path := range p.pathsByKey {
 		if key.from == process {
 			all = append(all, *path)
 		}
 	}
-	slices.SortFunc(all, func(a, b diagnose.Path) int {
+	slices.SortFunc(all, func(a, b diagnose.TCPPath) int {
 		return cmp.Or(cmp.Compare(b.Segments, a.Segments), cmp.Compare(a.Peer, b.Peer))
 	})
 	return all
@@ -82,7 +82,7 @@ func (p *pathMeter) totalSegments() (n float64) {
 
 // A pathReading holds what one poll measured on a path, at the process's own end and at the far end.
 type pathReading struct {
-	near, far   tracepoint.End
+	near, far   tracepoint.TCPEndpointStats
 	minRTT      time.Duration
 	unsentBytes float64
 }
@@ -90,13 +90,13 @@ type pathReading struct {
 // poll reads all sockets once and updates the paths.
 func (p *pathMeter) poll() {
 	sockets := p.listSockets()
-	ends := map[flow]tracepoint.End{}
+	ends := map[flow]tracepoint.TCPEndpointStats{}
 	for f, s := range sockets {
-		e := tracepoint.End{}
+		e := tracepoint.TCPEndpointStats{}
 		if p.tcp != nil {
-			e, _ = p.tcp.Take(f.local, f.remote)
+			e, _ = p.tcp.ReadAndReset(f.local, f.remote)
 			if _, observed := sockets[f.reverse()]; !observed {
-				if far, ok := p.tcp.Take(f.remote, f.local); ok {
+				if far, ok := p.tcp.ReadAndReset(f.remote, f.local); ok {
 					ends[f.reverse()] = far
 				}
 			}
@@ -105,10 +105,10 @@ func (p *pathMeter) poll() {
 		}
 		e.Segments = uint64(s.Segments)
 		e.Retrans = uint64(s.Retrans)
-		e.Spurious = uint64(s.Spurious)
+		e.Spurious = uint64(s.SpuriousRetrans)
 		ends[f] = e
 	}
-	round := map[*diagnose.Path]*pathReading{}
+	round := map[*diagnose.TCPPath]*pathReading{}
 	acked := map[flow]uint64{}
 	for f, s := range sockets {
 		acked[f] = s.BytesSent
@@ -120,7 +120,7 @@ func (p *pathMeter) poll() {
 			continue
 		}
 		if p.pathsByKey[key] == nil {
-			p.pathsByKey[key] = &diagnose.Path{Peer: key.peer}
+			p.pathsByKey[key] = &diagnose.TCPPath{Peer: key.peer}
 		}
 		path := p.pathsByKey[key]
 		if round[path] == nil {
@@ -151,7 +151,7 @@ func (p *pathMeter) poll() {
 
 // addEndDelta adds to sum, the total for a path, what one end of a connection measured between the readings was and
 // now.
-func addEndDelta(sum *tracepoint.End, now, was tracepoint.End) {
+func addEndDelta(sum *tracepoint.TCPEndpointStats, now, was tracepoint.TCPEndpointStats) {
 	sum.RTT = minNonZero(sum.RTT, now.RTT)
 	sum.Hold = minNonZero(sum.Hold, now.Hold)
 	sum.Overlap = max(sum.Overlap, now.Overlap)
@@ -162,7 +162,7 @@ func addEndDelta(sum *tracepoint.End, now, was tracepoint.End) {
 	}
 }
 
-func (b *pathReading) addTo(path *diagnose.Path) {
+func (b *pathReading) addTo(path *diagnose.TCPPath) {
 	path.Segments += float64(b.near.Segments + b.far.Segments)
 	path.Lost += float64(b.near.Retrans+b.far.Retrans) - float64(b.near.Spurious+b.far.Spurious)
 	path.Local = path.Local || b.far.Hold > 0
@@ -197,7 +197,7 @@ func (p *pathMeter) listSockets() map[flow]socket {
 		pids, err := process.listPids()
 		var inodes map[uint32]bool
 		if err == nil {
-			inodes, err = proc.Sockets(pids)
+			inodes, err = proc.SocketInodes(pids)
 		}
 		for inode := range inodes {
 			owners[inode] = process
@@ -239,7 +239,7 @@ func (p *pathMeter) watchNamespace(pid int) (name string, err error) {
 		}
 		defer ns.Close()
 	}
-	w, err := tcpdiag.NewWatch(ns)
+	w, err := tcpdiag.NewWatcher(ns)
 	if err == nil {
 		p.watches[name] = w
 	}

@@ -18,8 +18,8 @@ import (
 type Process struct {
 	Name string // "etcd[1234]", or the path of the cgroup
 
-	cgroup       *cgroup.Found // nil unless the Process is a cgroup
-	excludedPids []int         // PIDs to exclude: the root PIDs of the other Processes, and brownout's own PID
+	cgroup       *cgroup.ExistingCgroup // nil unless the Process is a cgroup
+	excludedPids []int                  // PIDs to exclude: the root PIDs of the other Processes, and brownout's own PID
 
 	mu         sync.Mutex
 	memberPids []int // the PIDs that the last call of listPids found

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/telemetry/requests"
 )
 
-// Requests emits request samples of the subjects until ctx ends.
-func Requests(
+// TraceRequests emits request samples of the subjects until ctx ends.
+func TraceRequests(
 	ctx context.Context, c clock.Clock, subjects []Subject, tracer *requests.Tracer, emit func(run.RequestSample) error,
 ) error {
 	files := proc.NewReader()

@@ -19,11 +19,11 @@ const (
 
 // findUnansweredRequests returns each process's requests that have had no reply for at least age, judging from the
 // state of the process's sockets.
-func (p *pathMeter) findUnansweredRequests(age time.Duration) map[*Process][]diagnose.Unanswered {
+func (p *pathMeter) findUnansweredRequests(age time.Duration) map[*Process][]diagnose.UnansweredRequest {
 	sockets := p.listSockets()
 	listening := map[string][]netip.AddrPort{}
 	for name, w := range p.watches {
-		listening[name], _ = w.Listening() // on error, no connection in the namespace counts as accepted
+		listening[name], _ = w.ListeningAddrs() // on error, no connection in the namespace counts as accepted
 	}
 	requests := map[*Process][]tcpdiag.Conn{}
 	calls := map[*Process][]tcpdiag.Conn{}
@@ -38,7 +38,7 @@ func (p *pathMeter) findUnansweredRequests(age time.Duration) map[*Process][]dia
 			calls[s.owner] = append(calls[s.owner], s.Conn)
 		}
 	}
-	all := map[*Process][]diagnose.Unanswered{}
+	all := map[*Process][]diagnose.UnansweredRequest{}
 	for owner, conns := range requests {
 		all[owner] = pairWithCalls(conns, calls[owner])
 	}
@@ -70,11 +70,11 @@ func awaitsReply(c tcpdiag.Conn) bool {
 }
 
 // pairWithCalls pairs requests with outgoing calls of about the same age, and returns the requests, the oldest first.
-func pairWithCalls(requests, calls []tcpdiag.Conn) (all []diagnose.Unanswered) {
+func pairWithCalls(requests, calls []tcpdiag.Conn) (all []diagnose.UnansweredRequest) {
 	slices.SortFunc(requests, func(a, b tcpdiag.Conn) int { return cmp.Compare(b.LastReceived, a.LastReceived) })
 	slices.SortFunc(calls, func(a, b tcpdiag.Conn) int { return cmp.Compare(b.LastSent, a.LastSent) })
 	for _, r := range requests {
-		u := diagnose.Unanswered{Port: r.Local.Port(), Age: r.LastReceived, Unread: r.RecvQueue > 0}
+		u := diagnose.UnansweredRequest{Port: r.Local.Port(), Age: r.LastReceived, Unread: r.RecvQueue > 0}
 		for len(calls) > 0 && calls[0].LastSent > u.Age+maxKernelTick {
 			calls = calls[1:]
 		}

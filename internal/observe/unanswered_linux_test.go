@@ -40,7 +40,7 @@ func TestUnansweredRequestIsPairedOnlyWithOutgoingCallOfSameAge(t *testing.T) {
 	peer := netip.MustParseAddrPort("10.0.0.2:80")
 	got := pairWithCalls([]tcpdiag.Conn{{LastReceived: 5e9}, {LastReceived: 9e9}},
 		[]tcpdiag.Conn{{LastSent: 1e9}, {LastSent: 8.99e9, Remote: peer}, {LastSent: 60e9}})
-	if want := []diagnose.Unanswered{{Age: 9e9, Peer: peer.String()}, {Age: 5e9}}; !slices.Equal(got, want) {
+	if want := []diagnose.UnansweredRequest{{Age: 9e9, Peer: peer.String()}, {Age: 5e9}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
@@ -56,7 +56,7 @@ func TestRequestIsUnansweredUntilServerReplies(t *testing.T) {
 	p := newPathMeter([]*Process{self}, nil)
 	defer p.close()
 	found := func(age time.Duration) bool {
-		return slices.ContainsFunc(p.findUnansweredRequests(age)[self], func(u diagnose.Unanswered) bool {
+		return slices.ContainsFunc(p.findUnansweredRequests(age)[self], func(u diagnose.UnansweredRequest) bool {
 			return int(u.Port) == l.Addr().(*net.TCPAddr).Port
 		})
 	}

@@ -42,7 +42,7 @@ type Watcher struct {
 	err      error // the error that stopped the observation
 
 	diagnoseMu sync.Mutex
-	recent     *diagnose.Recent
+	recent     *diagnose.LiveBuffer
 }
 
 // Run observes the subjects until ctx ends or sampling fails. After a failure, [Watcher.Diagnose] returns the error.
@@ -51,18 +51,18 @@ func (w *Watcher) Run(ctx context.Context) {
 	tracer, openErr := requests.Open()
 	if openErr == nil { // without request tracing, the other measurements still work
 		defer tracer.Close()
-		g.Go(func() error { return Requests(ctx, w.Clock, w.Subjects, tracer, appendTo(w, &w.requests)) })
+		g.Go(func() error { return TraceRequests(ctx, w.Clock, w.Subjects, tracer, appendTo(w, &w.requests)) })
 	}
 	g.Go(func() error {
-		host, err := telemetry.NewHost(w.OwnCPU)
+		host, err := telemetry.NewHostMonitor(w.OwnCPU)
 		if err != nil {
 			return err
 		}
-		sampler := telemetry.Sampler{Clock: w.Clock, Every: watcherSampleInterval}
-		return Sample(ctx, sampler, w.Subjects, host, appendTo(w, &w.samples))
+		sampler := telemetry.Sampler{Clock: w.Clock, Interval: watcherSampleInterval}
+		return SampleTelemetry(ctx, sampler, w.Subjects, host, appendTo(w, &w.samples))
 	})
 	g.Go(func() error {
-		_, err := Stacks(ctx, w.Clock, w.Subjects, Symbols(w.Subjects), tracer, appendTo(w, &w.stacks))
+		_, err := SampleStacks(ctx, w.Clock, w.Subjects, LoadSymbols(w.Subjects), tracer, appendTo(w, &w.stacks))
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil
 		}
@@ -113,13 +113,13 @@ func (w *Watcher) Diagnose(opt diagnose.Options) (d run.Diagnosis, known bool, e
 		return d, false, fmt.Errorf("monitoring has stopped: %w", err)
 	}
 	if w.recent == nil {
-		w.recent = diagnose.NewRecent()
+		w.recent = diagnose.NewLiveBuffer()
 	}
 	w.recent.Add(samples, ops)
 	w.recent.AddStacks(stacks)
 	w.recent.AddRequests(traced)
 	if w.Leader != nil {
-		w.recent.Leads(w.Leader(), int64(w.Clock.Now()))
+		w.recent.RecordLeader(w.Leader(), int64(w.Clock.Now()))
 	}
 	d, known = w.recent.Now(opt)
 	return d, known, nil

@@ -24,8 +24,8 @@ const (
 	Exec            = "exec"
 )
 
-// ActionLength is the default value of an action's `for` field.
-const ActionLength = time.Second
+// DefaultActionDuration is the default value of an action's `for` field.
+const DefaultActionDuration = time.Second
 
 // Commands holds the commands that a scenario gives for an action. The commands may contain placeholders.
 type Commands struct {
@@ -45,7 +45,7 @@ var ActionKinds = []FixKind{
 		Name: LeaderMove, Doc: "transfer the leadership of every shard that a node leads to another node",
 		Mechanism: "the target's own leadership transfer",
 		Probe:     "the leader that the nodes report afterwards",
-		Example:   "{on: leader, to: n2}", On: "leader", Params: []Param{
+		Example:   "{on: leader, to: n2}", DefaultSelector: "leader", Params: []Param{
 			{Name: "to", Type: Selector, Doc: "the new leader; default: the follower with the most complete log"},
 		},
 	},
@@ -54,7 +54,7 @@ var ActionKinds = []FixKind{
 			"leaders go last, after a leadership transfer",
 		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
 		Probe:     "a new process that is ready and has caught up, and the settings that it reports",
-		Example:   `{on: all, config: {version: "3.7"}}`, On: "all", Config: true, Params: []Param{
+		Example:   `{on: all, config: {version: "3.7"}}`, DefaultSelector: "all", Config: true, Params: []Param{
 			gogcParam, goMemLimitParam,
 			{Name: "grace", Type: Duration, Min: "1ms", Max: "10m", Doc: "time from SIGTERM to SIGKILL (default 10s)"},
 			{Name: "pause", Type: Duration, Min: "0s", Max: "1h", Doc: "time between two nodes (default 0s)"},
@@ -70,33 +70,33 @@ var ActionKinds = []FixKind{
 		Name: MemberRemove, Doc: "remove nodes from the membership, one at a time; they keep their data",
 		Mechanism: "the target's own membership change",
 		Probe:     "the members that the remaining nodes report",
-		Example:   "{on: follower}", On: "follower",
+		Example:   "{on: follower}", DefaultSelector: "follower",
 	},
 	{
 		Name: StoreSnapshot, Doc: "take a snapshot or backup",
 		Mechanism: "the target's own request", Probe: "the node's latest snapshot, before and after",
-		Example: "{on: leader}", On: "leader",
+		Example: "{on: leader}", DefaultSelector: "leader",
 	},
 	{
 		Name: StoreCompact, Doc: "discard old log entries or revisions",
 		Mechanism: "the target's own request", Probe: "the node's oldest entry or revision, before and after",
-		Example: "{on: leader}", On: "leader",
+		Example: "{on: leader}", DefaultSelector: "leader",
 	},
 	{
 		Name: StoreDefragment, Doc: "rewrite the data to release free space, one node at a time, leaders last",
 		Mechanism: "the target's own request", Probe: "the node's data file, before and after",
-		Example: "{on: all}", On: "all",
+		Example: "{on: all}", DefaultSelector: "all",
 	},
 	{
 		Name: Exec, Doc: "run a command in the sandbox of each selected node, one at a time",
 		Mechanism: "a process with the node's user, environment and cgroup",
 		Probe:     "its exit code, and that of `verify` if given",
-		Example:   `{on: n1, command: "redis-cli memory purge"}`, On: "leader",
+		Example:   `{on: n1, command: "redis-cli memory purge"}`, DefaultSelector: "leader",
 	},
 }
 
-// ActionNamed returns the kind of action called name.
-func ActionNamed(name string) (FixKind, bool) {
+// LookupActionKind returns the kind of action called name.
+func LookupActionKind(name string) (FixKind, bool) {
 	i := slices.IndexFunc(ActionKinds, func(k FixKind) bool { return k.Name == name })
 	if i < 0 {
 		return FixKind{}, false

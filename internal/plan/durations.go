@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// MostDurations is the maximum number of entries in a delay or rate trace. A trace must fit into one message to the
+// MaxTraceEntries is the maximum number of entries in a delay or rate trace. A trace must fit into one message to the
 // injector.
-const MostDurations = 10_000
+const MaxTraceEntries = 10_000
 
 // ParseDurations parses a list of durations, such as "5ms, 20ms, 1ms".
 func ParseDurations(list string) ([]time.Duration, error) {
@@ -25,8 +25,8 @@ func ParseDurations(list string) ([]time.Duration, error) {
 			return nil, fmt.Errorf("delay %d: %q is not a duration, as in 5ms", len(out)+1, strings.TrimSpace(word))
 		case d < 0:
 			return nil, fmt.Errorf("delay %d: %s is negative", len(out)+1, d)
-		case len(out) == MostDurations:
-			return nil, fmt.Errorf("more than %d delays", MostDurations)
+		case len(out) == MaxTraceEntries:
+			return nil, fmt.Errorf("more than %d delays", MaxTraceEntries)
 		}
 		out = append(out, d)
 	}
@@ -37,19 +37,19 @@ func ParseDurations(list string) ([]time.Duration, error) {
 // [Durations]. All except trace_name are consumed when the scenario is read, and do not appear in the plan.
 var traceOptionParams = []Param{
 	{
-		Name: "unit", Type: Word, With: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
+		Name: "unit", Type: Word, OnlyWith: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
 		Doc: "unit of the bare numbers in a trace",
 	},
 	{
-		Name: "column", Type: Text, With: []string{"trace"},
+		Name: "column", Type: Text, OnlyWith: []string{"trace"},
 		Doc: "column of the trace file that has the delays: its name, its number from 1, or all",
 	},
 	{
-		Name: "decimal", Type: Word, With: []string{"trace"}, Words: []string{"point", "comma"},
+		Name: "decimal", Type: Word, OnlyWith: []string{"trace"}, Words: []string{"point", "comma"},
 		Doc: "decimal separator of the trace file, if it is ambiguous",
 	},
 	{
-		Name: "trace_name", Type: Text, With: []string{"trace"},
+		Name: "trace_name", Type: Text, OnlyWith: []string{"trace"},
 		Doc: "name of the trace in output; default: the file name and what was read from it",
 	},
 }
@@ -57,15 +57,15 @@ var traceOptionParams = []Param{
 // rateOptionParams replace the first entries of traceOptionParams for a parameter of type [Rates].
 var rateOptionParams = []Param{
 	{
-		Name: "unit", Type: Word, With: []string{"trace"}, Doc: "unit of the bare rates in a trace",
+		Name: "unit", Type: Word, OnlyWith: []string{"trace"}, Doc: "unit of the bare rates in a trace",
 		Words: []string{"bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Byte/s", "kByte/s", "MByte/s"},
 	},
-	{Name: "column", Type: Text, With: []string{"trace"}, Doc: "name or number of the column that has the rates"},
+	{Name: "column", Type: Text, OnlyWith: []string{"trace"}, Doc: "name or number of the column that has the rates"},
 }
 
-// Recorded reports whether a parameter of this type is a recorded trace, which a scenario can load from a file by
+// IsTrace reports whether a parameter of this type is a recorded trace, which a scenario can load from a file by
 // writing @FILE.
-func (t Type) Recorded() bool { return t == Durations || t == Rates }
+func (t Type) IsTrace() bool { return t == Durations || t == Rates }
 
 // withTraceOptions adds the trace option parameters to each fault kind that can replay a recorded trace.
 func withTraceOptions(kinds []Kind) []Kind {

@@ -23,27 +23,27 @@ type Fix struct {
 // A FixKind describes a kind of fix that a scenario can name. Most kinds are implemented in package faults; the others
 // are implemented by the fault scheduler (package nemesis) or by the load generator.
 type FixKind struct {
-	Name      string
-	Doc       string
-	Mechanism string // how the fix is implemented; shown in the docs
-	Probe     string // how the fix is verified; shown in the docs
-	Example   string // example parameters; shown in the docs
-	Changes   Change // the effect of the fix on an active fault
-	On        string // default node selector; "" if the fix takes no nodes
-	Config    bool   // whether the fix accepts target settings
-	Asks      string // URL path that the target's admin socket must serve for this fix
-	Params    []Param
-	AnyOf     []string // parameters of which at least one is required
+	Name            string
+	Doc             string
+	Mechanism       string    // how the fix is implemented; shown in the docs
+	Probe           string    // how the fix is verified; shown in the docs
+	Example         string    // example parameters; shown in the docs
+	Effect          FixEffect // the effect of the fix on an active fault
+	DefaultSelector string    // default node selector; "" if the fix takes no nodes
+	Config          bool      // whether the fix accepts target settings
+	AdminPath       string    // URL path that the target's admin socket must serve for this fix
+	Params          []Param
+	AnyOf           []string // parameters of which at least one is required
 }
 
-// A Change is the effect of a fix on an active fault.
-type Change string
+// A FixEffect is the effect of a fix on an active fault.
+type FixEffect string
 
-// These are the values of [Change].
+// These are the values of [FixEffect].
 const (
-	NoFault    Change = ""      // the fix changes no fault
-	EndsFault  Change = "ends"  // the fix heals a fault of any kind
-	LimitFault Change = "limit" // the fix raises a fault's limit; see [LimitOf]
+	ChangesNoFault   FixEffect = ""      // the fix changes no fault
+	EndsFault        FixEffect = "ends"  // the fix heals a fault of any kind
+	RaisesFaultLimit FixEffect = "limit" // the fix raises a fault's limit; see [LimitParamOf]
 )
 
 // FixKinds lists all kinds of fixes. The parser, the schema and the docs are derived from this list.
@@ -55,7 +55,7 @@ var mitigationKinds = []FixKind{
 		Name: "limit.raise", Doc: "raise a limit: CPU quota, bandwidth, disk throughput, IOPS or memory",
 		Mechanism: "the active fault is updated to the new value",
 		Probe:     "the fault's probe, which must exceed the old limit, or the new limit as read back from the kernel",
-		Example:   "{fault: f1, to: 200%}", Changes: LimitFault, Params: []Param{
+		Example:   "{fault: f1, to: 200%}", Effect: RaisesFaultLimit, Params: []Param{
 			{
 				Name: "to", Type: Limit, Required: true,
 				Doc: "the new limit, in the fault's own unit: 200%, 100Mbit/s, 50MiB/s, 5k, 512MiB",
@@ -67,13 +67,13 @@ var mitigationKinds = []FixKind{
 			"repairing a link or replacing a disk",
 		Mechanism: "the fault is healed as at its planned end",
 		Probe:     "the fault's probe, which must confirm that the fault is gone",
-		Example:   "{fault: f1}", Changes: EndsFault,
+		Example:   "{fault: f1}", Effect: EndsFault,
 	},
 	{
-		Name: "codec.set", Asks: "/codec", Doc: "switch the codec of log entries, without a restart",
+		Name: "codec.set", AdminPath: "/codec", Doc: "switch the codec of log entries, without a restart",
 		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
 		Probe:     "the codec that each node reports",
-		Example:   "{codec: binary}", On: "all", Params: []Param{
+		Example:   "{codec: binary}", DefaultSelector: "all", Params: []Param{
 			{
 				Name: "codec", Type: Word, Required: true,
 				Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
@@ -82,10 +82,10 @@ var mitigationKinds = []FixKind{
 		},
 	},
 	{
-		Name: "collector.set", Asks: "/collector", Doc: "change the nodes' GC settings, without a restart",
+		Name: "collector.set", AdminPath: "/collector", Doc: "change the nodes' GC settings, without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
 		Probe:     "the settings that each node's runtime reports",
-		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogcParam, goMemLimitParam},
+		Example:   "{on: leader, gogc: 400}", DefaultSelector: "all", Params: []Param{gogcParam, goMemLimitParam},
 		AnyOf: []string{"gogc", "memory"},
 	},
 	{
@@ -109,8 +109,8 @@ var (
 		"the memory use above which the GC runs more often"}
 )
 
-// FixNamed returns the kind of fix called name.
-func FixNamed(name string) (FixKind, bool) {
+// LookupFixKind returns the kind of fix called name.
+func LookupFixKind(name string) (FixKind, bool) {
 	i := slices.IndexFunc(FixKinds, func(k FixKind) bool { return k.Name == name })
 	if i < 0 {
 		return FixKind{}, false
@@ -124,9 +124,9 @@ var limitParamByFaultKind = map[string]string{
 	"disk.iops": "limit", "memory.limit": "limit",
 }
 
-// LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
-func LimitOf(kind string) (Param, bool) {
-	k, _ := KindNamed(kind)
+// LimitParamOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
+func LimitParamOf(kind string) (Param, bool) {
+	k, _ := LookupKind(kind)
 	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limitParamByFaultKind[kind] })
 	if i < 0 {
 		return Param{}, false
@@ -134,8 +134,8 @@ func LimitOf(kind string) (Param, bool) {
 	return k.Params[i], true
 }
 
-// Limits returns the names of the fault kinds that set a limit, in the order of [Kinds].
-func Limits() (names []string) {
+// LimitFaultKinds returns the names of the fault kinds that set a limit, in the order of [Kinds].
+func LimitFaultKinds() (names []string) {
 	for _, k := range Kinds {
 		if _, ok := limitParamByFaultKind[k.Name]; ok {
 			names = append(names, k.Name)

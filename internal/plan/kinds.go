@@ -24,63 +24,63 @@ const (
 	Rates     Type = "rates"     // "0s 1Mbit/s" → name, string; see [ParseRates]
 	Ports     Type = "ports"     // "2888,3888" → name, string; see [ParsePorts]
 
-	// Limit is used only by fixes. Such a parameter takes the type of the limit that the fix raises; see [LimitOf].
+	// Limit is used only by fixes. Such a parameter takes the type of the limit that the fix raises; see [LimitParamOf].
 	Limit Type = "limit"
 )
 
-// Worse is the direction in which a parameter's value makes a fault more severe. A [Profile] scales every parameter
+// WorseDirection is the direction in which a parameter's value makes a fault more severe. A [Profile] scales every parameter
 // that has such a direction.
-type Worse string
+type WorseDirection string
 
-// These are the values of [Worse].
+// These are the values of [WorseDirection].
 const (
-	Higher Worse = "higher" // higher values are worse, so severity 50% halves the value
-	Lower  Worse = "lower"  // lower values are worse, as for a limit, so severity 50% doubles the value
+	HigherIsWorse WorseDirection = "higher" // higher values are worse, so severity 50% halves the value
+	LowerIsWorse  WorseDirection = "lower"  // lower values are worse, as for a limit, so severity 50% doubles the value
 )
 
 // A Param is one parameter of a fault kind.
 type Param struct {
-	Name     string
-	Type     Type
-	Required bool
-	Default  string   // the default value as written in a scenario; "" if there is none
-	Words    []string // the allowed values if the type is [Word]; nil allows any value
-	Min, Max string   // the inclusive bounds as written in a scenario; "" if there is no bound
-	With     []string // this parameter may be set only together with one of these parameters
-	Needs    string   // a parameter that must also be set if this one is
-	Unless   string   // an alternative parameter; if that is set, the default value does not apply
-	Worse    Worse    // whether higher or lower values are more severe; "" if a profile does not scale the value
-	Never    bool     // whether a duration may also be "never", stored under the name without _ns
-	Doc      string
+	Name          string
+	Type          Type
+	Required      bool
+	Default       string         // the default value as written in a scenario; "" if there is none
+	Words         []string       // the allowed values if the type is [Word]; nil allows any value
+	Min, Max      string         // the inclusive bounds as written in a scenario; "" if there is no bound
+	OnlyWith      []string       // this parameter may be set only together with one of these parameters
+	Needs         string         // a parameter that must also be set if this one is
+	DefaultUnless string         // an alternative parameter; if that is set, the default value does not apply
+	Worse         WorseDirection // whether higher or lower values are more severe; "" if a profile does not scale the value
+	AllowsNever   bool           // whether a duration may also be "never", stored under the name without _ns
+	Doc           string
 }
 
-// Where identifies the fields with which a kind of fault selects its nodes or links in a scenario.
-type Where string
+// SelectorForm identifies the fields with which a kind of fault selects its nodes or links in a scenario.
+type SelectorForm string
 
-// These are the values of [Where].
+// These are the values of [SelectorForm].
 const (
-	OnNodes Where = "on"      // on: SELECTOR
-	Links   Where = "from,to" // from: SELECTOR, to: SELECTOR
-	Cut     Where = "cut"     // from/to, or split: "n1 | n2,n3"
+	OnNodes     SelectorForm = "on"      // on: SELECTOR
+	OnLinks     SelectorForm = "from,to" // from: SELECTOR, to: SELECTOR
+	OnPartition SelectorForm = "cut"     // from/to, or split: "n1 | n2,n3"
 )
 
 // A Kind describes a fault that a scenario can name: its parameters and documentation. Package faults has the
 // implementation, in one table row for each Kind.
 type Kind struct {
-	Name      string
-	Doc       string
-	Providers []string // the mechanisms that can inject the fault, in order of preference
-	Mechanism string   // how the fault is implemented; shown in the docs
-	Probe     string   // how the fault is verified, independently of the mechanism; shown in the docs
-	Met       string   // the condition, if any, under which the fault affects the target; shown in the docs
-	Asks      string   // URL path that the admin socket must serve, if the target injects the fault itself
-	Instead   string   // the closest alternative for a target that does not serve that path
-	Emulated  bool     // whether another provider emulates the fault for such a target
-	Where     Where
-	Params    []Param
-	Instant   bool     // whether the fault is instantaneous, and so needs no `for` duration
-	OneOf     []string // parameters of which exactly one is required
-	AnyOf     []string // parameters of which at least one is required
+	Name         string
+	Doc          string
+	Providers    []string // the mechanisms that can inject the fault, in order of preference
+	Mechanism    string   // how the fault is implemented; shown in the docs
+	Probe        string   // how the fault is verified, independently of the mechanism; shown in the docs
+	Met          string   // the condition, if any, under which the fault affects the target; shown in the docs
+	AdminPath    string   // URL path that the admin socket must serve, if the target injects the fault itself
+	Alternative  string   // the closest alternative for a target that does not serve that path
+	Emulated     bool     // whether another provider emulates the fault for such a target
+	SelectorForm SelectorForm
+	Params       []Param
+	Instant      bool     // whether the fault is instantaneous, and so needs no `for` duration
+	OneOf        []string // parameters of which exactly one is required
+	AnyOf        []string // parameters of which at least one is required
 }
 
 // Kinds lists all kinds of faults. Each family of faults is defined in its own file. The scenario parser, the schema,
@@ -91,8 +91,8 @@ var Kinds = withAddressParam(withTraceOptions(slices.Concat(
 	dnsKinds,
 )))
 
-// KindNamed returns the kind called name.
-func KindNamed(name string) (Kind, bool) {
+// LookupKind returns the kind called name.
+func LookupKind(name string) (Kind, bool) {
 	for _, k := range Kinds {
 		if k.Name == name {
 			return k, true

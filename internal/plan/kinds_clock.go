@@ -11,9 +11,9 @@ var clockKinds = []Kind{
 			"not shift CLOCK_REALTIME, the time of day, so timestamps and expiry dates stay correct",
 		Probe: "the clocks that kvserver reports on its admin socket, compared with the host's; " +
 			"for other targets, the offset that the kernel reports for each of the node's processes",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "add", Type: Duration, Required: true, Min: "1ms", Max: "876000h", Worse: Higher,
+				Name: "add", Type: Duration, Required: true, Min: "1ms", Max: "876000h", Worse: HigherIsWorse,
 				Doc: "clock offset; with direction: back at most the host's uptime",
 			},
 			{
@@ -25,7 +25,7 @@ var clockKinds = []Kind{
 	{
 		Name: "clock.skew", Doc: "skew the wall clock of a running node: by a fixed offset, or with a drift",
 		Providers: []string{"agent", "vdso"},
-		Asks:      "/fault/clock", Instead: "other programs need the provider vdso", Emulated: true,
+		AdminPath: "/fault/clock", Alternative: "other programs need the provider vdso", Emulated: true,
 		Mechanism: "`agent`: a hook in kvserver, for its TIME command and the leases of `reads: lease`. " +
 			"`vdso` (x86-64): ptrace redirects clock_gettime, gettimeofday and time in all of the node's processes, " +
 			"including those that start during the fault. A seccomp filter converts direct system calls and absolute " +
@@ -38,11 +38,11 @@ var clockKinds = []Kind{
 			"take longer, and no debugger can attach",
 		Probe: "each process is made to call its own clock_gettime, between two readings of the host's clock. " +
 			"kvserver is sent the TIME command instead",
-		Where: OnNodes, OneOf: []string{"add", "rate"}, Params: []Param{
-			{Name: "add", Type: Duration, Min: "1ms", Max: "876000h", Worse: Higher, Doc: "clock offset"},
+		SelectorForm: OnNodes, OneOf: []string{"add", "rate"}, Params: []Param{
+			{Name: "add", Type: Duration, Min: "1ms", Max: "876000h", Worse: HigherIsWorse, Doc: "clock offset"},
 			{
 				Name: "rate", Type: Percent, Min: "0.01%", Max: "1000%",
-				Worse: Higher, Doc: "drift, as a share of elapsed time; with direction: back below 100%",
+				Worse: HigherIsWorse, Doc: "drift, as a share of elapsed time; with direction: back below 100%",
 			},
 			{
 				Name: "direction", Type: Word, Default: "forward", Words: []string{"forward", "back"},

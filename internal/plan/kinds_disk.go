@@ -41,9 +41,9 @@ var (
 	}
 )
 
-// Selects returns the name of the parameter, such as "file", with which a disk fault selects calls more finely than by
+// FineSelectorParam returns the name of the parameter, such as "file", with which a disk fault selects calls more finely than by
 // their basic operation class. It returns "" if the fault has no such parameter.
-func Selects(kind string, p Params) string {
+func FineSelectorParam(kind string, p Params) string {
 	switch {
 	case !strings.HasPrefix(kind, "disk.") || kind == DiskDamage:
 		return ""
@@ -61,25 +61,25 @@ func Selects(kind string, p Params) string {
 var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
-		Providers: []string{"fuse", "seccomp", "dm-delay"},
-		Mechanism: slowfsNote + seccompNote + dmDelayNote + perCallNote,
-		Probe:     "the same operation " + diskProbeNote,
-		Met:       "the target performs such an operation during the fault",
-		Where:     OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
+		Providers:    []string{"fuse", "seccomp", "dm-delay"},
+		Mechanism:    slowfsNote + seccompNote + dmDelayNote + perCallNote,
+		Probe:        "the same operation " + diskProbeNote,
+		Met:          "the target performs such an operation during the fault",
+		SelectorForm: OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
 				Doc: "operation class; fsync includes fdatasync",
 			},
 			{
-				Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: Higher,
+				Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: HigherIsWorse,
 				Doc: "latency added to each operation",
 			},
 			{
-				Name: "jitter", With: []string{"add"}, Type: Duration, Max: "60s", Worse: Higher,
+				Name: "jitter", OnlyWith: []string{"add"}, Type: Duration, Max: "60s", Worse: HigherIsWorse,
 				Doc: "variation of the delay around add; see dist",
 			},
 			{
-				Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform",
+				Name: "dist", OnlyWith: []string{"jitter"}, Type: Word, Default: "uniform",
 				Words: []string{"uniform", "normal", "pareto"},
 				Doc:   "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average",
 			},
@@ -94,8 +94,8 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + seccompNote + perCallNote,
 		Probe: "an operation " + diskProbeNote +
 			", which must block, while an operation of another class, or one on the underlying disk, must return",
-		Met:   "the target performs such an operation during the fault",
-		Where: OnNodes, Params: []Param{
+		Met:          "the target performs such an operation during the fault",
+		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
 				Doc: "operation class; fsync includes fdatasync",
@@ -113,10 +113,10 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote,
 		Probe: "bursts of operations " + diskProbeNote +
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
-		Met:   "the target itself reaches the limit (with slowfs)",
-		Where: OnNodes, Params: []Param{
+		Met:          "the target itself reaches the limit (with slowfs)",
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: Lower,
+				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: LowerIsWorse,
 				Doc: "bytes per second",
 			},
 			{
@@ -132,10 +132,10 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote + perCallNote,
 		Probe: "bursts of operations " + diskProbeNote +
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
-		Met:   "the target itself reaches the limit (with slowfs)",
-		Where: OnNodes, Params: []Param{
+		Met:          "the target itself reaches the limit (with slowfs)",
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: Lower,
+				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,
 				Doc: "operations per second",
 			},
 			{
@@ -150,9 +150,9 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
 		Mechanism: slowfsNote + seccompNote + "; the failed operation has no effect" + dmFlakeyNote + perCallNote +
 			". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
-		Probe: "the share of operations that fail with this error, " + diskProbeNote,
-		Met:   "an operation of the target fails",
-		Where: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
+		Probe:        "the share of operations that fail with this error, " + diskProbeNote,
+		Met:          "an operation of the target fails",
+		SelectorForm: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
 				Doc: "operation class; fsync includes fdatasync",
@@ -162,7 +162,7 @@ var diskKinds = []Kind{
 				Doc: "error that the operations return",
 			},
 			{
-				Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher,
+				Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: HigherIsWorse,
 				Doc: "probability that an operation fails",
 			},
 			{
@@ -180,7 +180,7 @@ var diskKinds = []Kind{
 			"above 32KiB, the free space that statfs reports",
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
 			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB",
 				Doc: "remaining free space; the probe's bytes count, too",
@@ -194,9 +194,9 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
 			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + nodeSilentNote,
-		Probe: "a canary file in the node's data directory, read back afterwards" + nodeSilentProbeNote,
-		Met:   "the target has written data that it has not fsynced",
-		Where: OnNodes, Instant: true, Params: []Param{
+		Probe:        "a canary file in the node's data directory, read back afterwards" + nodeSilentProbeNote,
+		Met:          "the target has written data that it has not fsynced",
+		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
 				Doc: "share of the last write that survives, in whole sectors of 512 bytes",
@@ -207,14 +207,14 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads; the data on the disk stays intact",
-		Providers: []string{"fuse"},
-		Mechanism: slowfsNote + "; the page cache of the node's files is dropped, so that the node reads them again",
-		Probe:     "repeated uncached reads of a canary file in the node's data directory",
-		Met:       "the target reads from its disk. kvserver does so when it starts: add a process.restart",
-		Where:     OnNodes, Params: []Param{
+		Providers:    []string{"fuse"},
+		Mechanism:    slowfsNote + "; the page cache of the node's files is dropped, so that the node reads them again",
+		Probe:        "repeated uncached reads of a canary file in the node's data directory",
+		Met:          "the target reads from its disk. kvserver does so when it starts: add a process.restart",
+		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%",
-				Worse: Higher, Doc: "probability that a disk read is corrupted",
+				Worse: HigherIsWorse, Doc: "probability that a disk read is corrupted",
 			},
 			{
 				Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k",
@@ -230,8 +230,8 @@ var diskKinds = []Kind{
 			"and places among the 4 KiB blocks that hold data; preallocated zeros are skipped. The damage stays. " +
 			"A node may refuse to start on it: the run continues without that node while a majority is left, and " +
 			"is inconclusive otherwise",
-		Probe: "the difference between the files as read before and after the damage, and the processes' pidfds",
-		Where: OnNodes, Instant: true, Params: []Param{
+		Probe:        "the difference between the files as read before and after the damage, and the processes' pidfds",
+		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "how", Type: Word, Default: "flip", Words: []string{"flip", "truncate", "stale"},
 				Doc: "flip: flip bits; truncate: cut off the end; stale: put back an older version of one block",
@@ -277,8 +277,8 @@ var diskKinds = []Kind{
 			"fsynced bytes must survive, " +
 			"and others must not (with ext4 they may, after background writeback)" +
 			nodeSilentProbeNote,
-		Where: OnNodes, Instant: true, Params: []Param{
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
+		SelectorForm: OnNodes, Instant: true, Params: []Param{
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
 			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, " +
 				"renamed and removed file names survive. ordered: those that ext4 and xfs keep. " +
 				"synced: only those that POSIX guarantees (provider: fuse only)"},
@@ -292,9 +292,9 @@ var diskKinds = []Kind{
 			"with its own files on the file system that holds the node's data",
 		Probe: "the bytes that the kernel counts for the neighbour, " +
 			"and fsync latency on that device before and during the fault",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: Higher,
+				Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: HigherIsWorse,
 				Doc: "fsynced writes per second, up to the device's capacity",
 			},
 			{Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB", Doc: "size of each write"},

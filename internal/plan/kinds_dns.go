@@ -27,13 +27,13 @@ var dnsNameParam = Param{
 var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
-		Providers: []string{"nameserver"},
-		Mechanism: dnsServerNote + "holds each answer back",
-		Probe:     dnsProbeNote + "their median latency, also for a name that does not match",
-		Met:       dnsEffectCondition,
-		Where:     OnNodes, Params: []Param{
+		Providers:    []string{"nameserver"},
+		Mechanism:    dnsServerNote + "holds each answer back",
+		Probe:        dnsProbeNote + "their median latency, also for a name that does not match",
+		Met:          dnsEffectCondition,
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "add", Type: Duration, Required: true, Min: "5ms", Max: "1m", Worse: Higher,
+				Name: "add", Type: Duration, Required: true, Min: "5ms", Max: "1m", Worse: HigherIsWorse,
 				Doc: "delay of each answer; most resolvers time out after 5s",
 			},
 			dnsNameParam,
@@ -41,17 +41,17 @@ var dnsKinds = []Kind{
 	},
 	{
 		Name: DNSError, Doc: "fail a node's DNS queries",
-		Providers: []string{"nameserver"},
-		Mechanism: dnsServerNote + "returns an error or drops the query",
-		Probe:     dnsProbeNote + "the share that fails with this error, and none for a name that does not match",
-		Met:       dnsEffectCondition,
-		Where:     OnNodes, Params: []Param{
+		Providers:    []string{"nameserver"},
+		Mechanism:    dnsServerNote + "returns an error or drops the query",
+		Probe:        dnsProbeNote + "the share that fails with this error, and none for a name that does not match",
+		Met:          dnsEffectCondition,
+		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "error", Type: Word, Default: "servfail", Words: []string{"servfail", "nxdomain", "timeout"},
 				Doc: "servfail: a temporary failure; nxdomain: the name does not exist; timeout: no answer",
 			},
 			{
-				Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: Higher,
+				Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: HigherIsWorse,
 				Doc: "share of the queries that fail; resolvers retry after servfail and timeout",
 			},
 			dnsNameParam,
@@ -59,11 +59,11 @@ var dnsKinds = []Kind{
 	},
 	{
 		Name: DNSStale, Doc: "keep a node's DNS answers as they were when the fault began",
-		Providers: []string{"nameserver"},
-		Mechanism: dnsServerNote + "answers from a copy of its records",
-		Probe:     dnsProbeNote + "a name whose address has changed must still resolve to the old one",
-		Met:       "a restart with `address: new` changes an address during the fault, and the node then looks it up",
-		Where:     OnNodes, Params: []Param{dnsNameParam},
+		Providers:    []string{"nameserver"},
+		Mechanism:    dnsServerNote + "answers from a copy of its records",
+		Probe:        dnsProbeNote + "a name whose address has changed must still resolve to the old one",
+		Met:          "a restart with `address: new` changes an address during the fault, and the node then looks it up",
+		SelectorForm: OnNodes, Params: []Param{dnsNameParam},
 	},
 }
 

@@ -8,9 +8,9 @@ var memoryKinds = []Kind{
 		Mechanism: "the memory controller of the node's cgroup (v2 memory.max or v1 limit_in_bytes)",
 		Probe: "the cgroup's peak memory usage while a process in it reads a file larger than the limit, " +
 			"and how often the node itself hit the limit",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: Lower,
+				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: LowerIsWorse,
 				Doc: "limit; at least the node's usage without page cache (for less, use memory.oom)",
 			},
 		},
@@ -23,14 +23,14 @@ var memoryKinds = []Kind{
 			"process in the same cgroup keeps dirtying a file that is larger than the headroom. The limit follows " +
 			"the node's usage every 50 ms; if the node outgrows the headroom in that time, " +
 			"the kernel kills it and the run is inconclusive",
-		Probe: "how often the cgroup hit its limit, and its memory stalls (PSI), both compared with the baseline",
-		Where: OnNodes, Params: []Param{
+		Probe:        "how often the cgroup hit its limit, and its memory stalls (PSI), both compared with the baseline",
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: Lower,
+				Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: LowerIsWorse,
 				Doc: "headroom above the node's memory usage",
 			},
 			{
-				Name: "rate", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "16GiB/s", Worse: Higher,
+				Name: "rate", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "16GiB/s", Worse: HigherIsWorse,
 				Doc: "rate at which the helper process dirties memory",
 			},
 		},
@@ -40,8 +40,8 @@ var memoryKinds = []Kind{
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "the cgroup's memory limit is set to the node's usage, at least 64 MiB, and a helper process " +
 			"in the cgroup allocates more. The kernel kills the node's processes, and none outside the cgroup",
-		Probe: "the processes' pidfds, the time until the node has a new process, and the cgroup's OOM kill count",
-		Where: OnNodes, Instant: true, Params: []Param{
+		Probe:        "the processes' pidfds, the time until the node has a new process, and the cgroup's OOM kill count",
+		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
 	},
@@ -56,9 +56,9 @@ var memoryKinds = []Kind{
 		Probe: "a process in the same cgroup that allocates pages continuously and reports its waits; " +
 			"and pings or the state of its threads, " +
 			"which show whether the node stalled",
-		Where: OnNodes, Instant: true, Params: []Param{
+		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
-				Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: Higher,
+				Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: HigherIsWorse,
 				Doc: "duration of each stall",
 			},
 			{

@@ -11,21 +11,21 @@ var neighbourKinds = []Kind{
 			"and keep touching memory",
 		Probe: "the neighbour's resource usage as the kernel counts it, the switch's counters for its port, " +
 			"and the run-queue wait of the node's threads",
-		Where: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{
+		SelectorForm: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{
 			{
-				Name: "cpu", Type: Percent, Min: "1%", Max: "6400%", Worse: Higher,
+				Name: "cpu", Type: Percent, Min: "1%", Max: "6400%", Worse: HigherIsWorse,
 				Doc: "CPU time to use, 100% being one CPU; the scheduler chooses the CPUs",
 			},
 			{
-				Name: "disk", Type: ByteRate, Min: "64KiB/s", Max: "4GiB/s", Worse: Higher,
+				Name: "disk", Type: ByteRate, Min: "64KiB/s", Max: "4GiB/s", Worse: HigherIsWorse,
 				Doc: "write rate on the nodes' disk, with an fsync after each MiB",
 			},
 			{
-				Name: "net", Type: BitRate, Min: "64kbit/s", Max: "10Gbit/s", Worse: Higher,
+				Name: "net", Type: BitRate, Min: "64kbit/s", Max: "10Gbit/s", Worse: HigherIsWorse,
 				Doc: "send rate to each node, in full-size frames",
 			},
 			{
-				Name: "memory", Type: ByteSize, Min: "1MiB", Max: "1TiB", Worse: Higher,
+				Name: "memory", Type: ByteSize, Min: "1MiB", Max: "1TiB", Worse: HigherIsWorse,
 				Doc: "memory to hold and touch twice a second; at most half of the available memory",
 			},
 		},

@@ -16,7 +16,7 @@ var netTCPKinds = []Kind{
 		Probe: "probe connections between the same network namespaces, which must end with ECONNRESET at the far " +
 			"end, or be aborted if both directions are reset; and the nodes' connection tables, " +
 			"in which no old connection may remain",
-		Where: Links, Instant: true, Params: []Param{
+		SelectorForm: OnLinks, Instant: true, Params: []Param{
 			{
 				Name: "every", Type: Duration, Min: "10ms", Max: "10m",
 				Doc: "interval between resets; default: a single reset",
@@ -31,7 +31,7 @@ var netTCPKinds = []Kind{
 		Mechanism: "an eBPF program at the switch ports drops the packets, in both directions, of those connections that were established when the fault began",
 		Probe: "probe connections: those opened before the fault must carry no data and stay open, " +
 			"while new ones and UDP must pass as requested; and the nodes' connection tables",
-		Where: Links, Params: []Param{
+		SelectorForm: OnLinks, Params: []Param{
 			{Name: "one_way", Type: Flag, Default: "false", Doc: "drop only packets in the direction from→to"},
 			{
 				Name: "new", Type: Word, Default: "pass", Words: []string{"pass", "drop"},
@@ -47,9 +47,9 @@ var netTCPKinds = []Kind{
 			"network namespaces",
 		Probe: "the byte counters of the receiver's network device and of the switch, compared with the " +
 			"baseline; UDP probes and the RTT of the nodes' connections show the impact on the target",
-		Where: Links, Params: []Param{
+		SelectorForm: OnLinks, Params: []Param{
 			{
-				Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: Higher,
+				Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: HigherIsWorse,
 				Doc: "total send rate per link, up to its capacity",
 			},
 			{Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "TCP connections on each link"},

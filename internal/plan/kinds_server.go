@@ -5,14 +5,14 @@ var serverKinds = []Kind{
 	{
 		Name: "lock.hold", Doc: "make a target hold its state lock longer, as slow code in a critical section does",
 		Providers: []string{"agent"},
-		Asks:      "/fault/lock", Instead: "cpu.quota or process.pause slow down any program",
+		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
 		Mechanism: "the target takes the lock once per batch of applied log entries or reads, " +
 			"and waits for the added time before it releases the lock",
 		Probe: "a probe client's read latency and the time until its writes are readable at the node; " +
 			"and the lock hold time that the target reports; both must agree",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: Higher,
+				Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: HigherIsWorse,
 				Doc: "lock hold time added to each batch",
 			},
 			{
@@ -33,15 +33,15 @@ var serverKinds = []Kind{
 		Name: "lock.convoy", Doc: "cause a periodic lock convoy: " +
 			"background tasks take the target's state lock together, and requests queue behind them",
 		Providers: []string{"agent"},
-		Asks:      "/fault/lock", Instead: "cpu.quota or process.pause slow down any program",
+		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
 		Mechanism: "goroutines of the target take the apply lock in turn and hold it, as a scan of all keys would. " +
 			"If the lock is sharded, each goroutine spreads its hold time over all shards. If it is lockfree-read, " +
 			"only writes are delayed",
 		Probe: "the time until a probe client's blocked writes are readable at the node, " +
 			"and the apply lock wait that the target reports; both must agree",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: Higher,
+				Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: HigherIsWorse,
 				Doc: "lock hold time of each task",
 			},
 			{
@@ -62,22 +62,22 @@ var serverKinds = []Kind{
 		Name: "codec.switch", Doc: "switch the leader's codec for log entries, or make them larger, " +
 			"as a new API or schema does",
 		Providers: []string{"agent"},
-		Asks:      "/fault/codec", Instead: "cpu.quota and net.rate slow down any program",
+		AdminPath: "/fault/codec", Alternative: "cpu.quota and net.rate slow down any program",
 		Mechanism: "from the next log entry on, the target encodes with another codec and adds padding and fields to each command; every node has to decode them when it applies the entry",
 		Probe: "the entry sizes in the nodes' log files (log: wal), which must match the requested codec, " +
 			"padding and fields. Encode and decode times are those that the target reports",
-		Where: OnNodes, Params: []Param{
+		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "codec", Type: Word, Default: "same",
 				Words: []string{"same", "binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
 				Doc:   "codec of the entries; same keeps the target's own",
 			},
 			{
-				Name: "bloat", Type: ByteSize, Default: "0B", Max: "1MiB", Worse: Higher,
+				Name: "bloat", Type: ByteSize, Default: "0B", Max: "1MiB", Worse: HigherIsWorse,
 				Doc: "padding in each command, on top of the target's codec_bloat",
 			},
 			{
-				Name: "fields", Type: Count, Default: "0", Max: "1k", Worse: Higher,
+				Name: "fields", Type: Count, Default: "0", Max: "1k", Worse: HigherIsWorse,
 				Doc: "fields of about 40 bytes in each command, on top of the target's codec_fields",
 			},
 		},

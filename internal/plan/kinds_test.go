@@ -5,14 +5,14 @@ import "testing"
 func TestFixKindsAreUniqueAndDocumented(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range FixKinds {
-		if _, fault := KindNamed(k.Name); fault || seen[k.Name] || k.Doc == "" || k.Mechanism == "" || k.Probe == "" ||
+		if _, fault := LookupKind(k.Name); fault || seen[k.Name] || k.Doc == "" || k.Mechanism == "" || k.Probe == "" ||
 			k.Example == "" {
 			t.Errorf("fix %s: twice, named like a fault, or without words", k.Name)
 		}
 		seen[k.Name] = true
 	}
 	for kind := range limitParamByFaultKind {
-		if p, ok := LimitOf(kind); !ok || p.Worse != Lower {
+		if p, ok := LimitParamOf(kind); !ok || p.Worse != LowerIsWorse {
 			t.Errorf("%s has no limit that a fix could raise", kind)
 		}
 	}
@@ -28,7 +28,7 @@ func TestFaultKindsAreUniqueAndDocumented(t *testing.T) {
 			t.Errorf("kind %s: no providers in providers.go", k.Name)
 		}
 		seen[k.Name] = true
-		if got, ok := KindNamed(k.Name); !ok || got.Name != k.Name {
+		if got, ok := LookupKind(k.Name); !ok || got.Name != k.Name {
 			t.Errorf("KindNamed(%q) = %q, %v", k.Name, got.Name, ok)
 		}
 		for _, p := range k.Params {

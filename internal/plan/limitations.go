@@ -64,7 +64,7 @@ var limitations = map[string]map[string][]limitation{
 		},
 		{
 			Refusal{"period", "a freezer is too slow for periods below 4ms", "period: 4ms, or no provider"},
-			func(p Params) bool { return p.Has("period_ns") && p.Duration("period") < FreezerPeriod },
+			func(p Params) bool { return p.Has("period_ns") && p.Duration("period") < MinFreezerPeriod },
 		},
 	}},
 	"power.loss": {"ext4": {{
@@ -77,7 +77,7 @@ var limitations = map[string]map[string][]limitation{
 				"length", "cgroup v2 can only stall in steps of 2s (memory.high)",
 				"length: 2s, or provider: cgroup1",
 			},
-			func(p Params) bool { return !HighStall(p.Duration("length")) },
+			func(p Params) bool { return !MemoryHighCanStallFor(p.Duration("length")) },
 		},
 	}},
 	"net.delay": {"netem": {
@@ -110,17 +110,17 @@ var limitations = map[string]map[string][]limitation{
 	}},
 }
 
-// FreezerPeriod is the shortest period of a CPU quota that a freezer can enforce.
-const FreezerPeriod = 4 * time.Millisecond
+// MinFreezerPeriod is the shortest period of a CPU quota that a freezer can enforce.
+const MinFreezerPeriod = 4 * time.Millisecond
 
-// HighSleep is how long the kernel puts a process to sleep, each time, when its cgroup is far above memory.high
+// MemoryHighSleep is how long the kernel puts a process to sleep, each time, when its cgroup is far above memory.high
 // (MEMCG_MAX_HIGH_DELAY_JIFFIES in the kernel's mm/memcontrol.c). Only a fatal signal ends the sleep sooner.
-const HighSleep = 2 * time.Second
+const MemoryHighSleep = 2 * time.Second
 
-// HighStall reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance of the
+// MemoryHighCanStallFor reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance of the
 // fault's probe.
-func HighStall(length time.Duration) bool {
-	overshoot := (HighSleep - length%HighSleep) % HighSleep
+func MemoryHighCanStallFor(length time.Duration) bool {
+	overshoot := (MemoryHighSleep - length%MemoryHighSleep) % MemoryHighSleep
 	return overshoot <= max(length*15/100, 20*time.Millisecond)
 }
 
@@ -151,10 +151,10 @@ var freezerLimitations = []limitation{{
 	func(p Params) bool { return p.Has("process") },
 }}
 
-// Cannot returns the reason why a provider does not support a fault of the given kind with the parameters p, or nil if
+// FindUnsupportedParam returns the reason why a provider does not support a fault of the given kind with the parameters p, or nil if
 // the provider supports it.
-func Cannot(kind, provider string, p Params) *Refusal {
-	if name := Selects(kind, p); name != "" && provider != "" && provider != "fuse" {
+func FindUnsupportedParam(kind, provider string, p Params) *Refusal {
+	if name := FineSelectorParam(kind, p); name != "" && provider != "" && provider != "fuse" {
 		return &Refusal{name, "only slowfs can select files, a share of the calls, or this operation", useFuseRemedy}
 	}
 	for _, l := range limitations[kind][provider] {

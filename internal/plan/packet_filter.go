@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// MostPorts is the maximum number of ports that one fault can select.
-const MostPorts = 16
+// MaxPorts is the maximum number of ports that one fault can select.
+const MaxPorts = 16
 
 // ParsePorts parses ports and ranges, such as "2380,7000-7005". The result is sorted and has no duplicates.
 func ParsePorts(list string) (ports []uint16, err error) {
@@ -27,8 +27,8 @@ func ParsePorts(list string) (ports []uint16, err error) {
 			if !slices.Contains(ports, uint16(port)) {
 				ports = append(ports, uint16(port))
 			}
-			if len(ports) > MostPorts {
-				return nil, fmt.Errorf("more than %d ports; divide them among several faults", MostPorts)
+			if len(ports) > MaxPorts {
+				return nil, fmt.Errorf("more than %d ports; divide them among several faults", MaxPorts)
 			}
 		}
 	}
@@ -50,6 +50,6 @@ func withPacketFilterParams(kinds []Kind, protocols ...string) []Kind {
 	return kinds
 }
 
-// InstantWith reports whether a fault of this kind is instantaneous when it has the parameters p. A fault that waits
+// IsInstantWith reports whether a fault of this kind is instantaneous when it has the parameters p. A fault that waits
 // for connections to become idle is not instantaneous.
-func (k Kind) InstantWith(p Params) bool { return k.Instant && !p.Has("idle_ns") }
+func (k Kind) IsInstantWith(p Params) bool { return k.Instant && !p.Has("idle_ns") }

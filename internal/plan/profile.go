@@ -121,8 +121,8 @@ func (p *Profile) OnOff() bool {
 	return p.Flap > 0 || p.Trace != nil
 }
 
-// Scales reports whether a profile can scale a parameter of this kind.
-func (k Kind) Scales() bool {
+// HasScalableParam reports whether a profile can scale a parameter of this kind.
+func (k Kind) HasScalableParam() bool {
 	for _, p := range k.Params {
 		if p.Worse != "" {
 			return true
@@ -144,7 +144,7 @@ func (k Kind) At(d Params, severity float64) Params {
 			continue
 		}
 		v := d.Float(key) * severity
-		if p.Worse == Lower {
+		if p.Worse == LowerIsWorse {
 			v = d.Float(key) / severity
 		}
 		if _, fraction := d[key].(float64); !fraction {

@@ -102,11 +102,11 @@ func TestRampAndSineProfilesReachFullSeverityInSteps(t *testing.T) {
 
 func TestFaultParametersAreScaledBySeverity(t *testing.T) {
 	k := Kind{Params: []Param{
-		{Name: "add", Type: Duration, Worse: Higher},
-		{Name: "limit", Type: BitRate, Worse: Lower},
-		{Name: "percent", Type: Percent, Worse: Lower},
+		{Name: "add", Type: Duration, Worse: HigherIsWorse},
+		{Name: "limit", Type: BitRate, Worse: LowerIsWorse},
+		{Name: "percent", Type: Percent, Worse: LowerIsWorse},
 		{Name: "op", Type: Word},
-		{Name: "absent", Type: Duration, Worse: Higher},
+		{Name: "absent", Type: Duration, Worse: HigherIsWorse},
 	}}
 	full := Params{"add_ns": int64(10e6), "limit_bits_per_s": int64(1e6), "percent": 20.0, "op": "fsync"}
 	got := k.At(full, 0.25)

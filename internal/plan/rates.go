@@ -9,13 +9,13 @@ import (
 	"brownout/internal/quantity"
 )
 
-// RateStepLeast is the minimum length of a step of a [RateTrace]. Recordings with shorter steps are averaged.
-const RateStepLeast = 100 * time.Millisecond
+// MinRateStepDuration is the minimum length of a step of a [RateTrace]. Recordings with shorter steps are averaged.
+const MinRateStepDuration = 100 * time.Millisecond
 
 // A RateStep is a link's bandwidth from the time At onwards.
 type RateStep struct {
-	At   time.Duration
-	Bits int64 // the bandwidth in bits per second
+	At         time.Duration
+	BitsPerSec int64 // the bandwidth in bits per second
 }
 
 // A RateTrace is a link's bandwidth over time. It starts at 0s, and its last step lasts as long as the step before it.
@@ -31,17 +31,17 @@ func ParseRates(list string) (t RateTrace, err error) {
 		}
 		var s RateStep
 		if s.At, err = quantity.ParseDuration(at); err == nil {
-			s.Bits, err = quantity.ParseBitRate(quantity.AsBitRate(strings.TrimSpace(rate)))
+			s.BitsPerSec, err = quantity.ParseBitRate(quantity.AsBitRate(strings.TrimSpace(rate)))
 		}
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("step %d: %w", len(t)+1, err)
 		case len(t) == 0 && s.At != 0:
 			return nil, fmt.Errorf("the first step is at %s; write 0s", at)
-		case len(t) > 0 && s.At-t[len(t)-1].At < RateStepLeast:
-			return nil, fmt.Errorf("step %d: %s must be at least %s after the step before", len(t)+1, at, RateStepLeast)
-		case len(t) == MostDurations:
-			return nil, fmt.Errorf("more than %d steps", MostDurations)
+		case len(t) > 0 && s.At-t[len(t)-1].At < MinRateStepDuration:
+			return nil, fmt.Errorf("step %d: %s must be at least %s after the step before", len(t)+1, at, MinRateStepDuration)
+		case len(t) == MaxTraceEntries:
+			return nil, fmt.Errorf("more than %d steps", MaxTraceEntries)
 		}
 		t = append(t, s)
 	}
@@ -52,7 +52,7 @@ func ParseRates(list string) (t RateTrace, err error) {
 func (t RateTrace) String() string {
 	words := make([]string, len(t))
 	for i, s := range t {
-		words[i] = quantity.Duration(s.At) + " " + quantity.BitRate(s.Bits)
+		words[i] = quantity.Duration(s.At) + " " + quantity.BitRate(s.BitsPerSec)
 	}
 	return strings.Join(words, ", ")
 }
@@ -60,7 +60,7 @@ func (t RateTrace) String() string {
 // Peak returns the highest rate.
 func (t RateTrace) Peak() (bits int64) {
 	for _, s := range t {
-		bits = max(bits, s.Bits)
+		bits = max(bits, s.BitsPerSec)
 	}
 	return bits
 }
@@ -79,5 +79,5 @@ func (t RateTrace) At(at time.Duration) (s RateStep, end time.Duration) {
 	if next < len(t) {
 		end = round + t[next].At
 	}
-	return RateStep{At: round + t[next-1].At, Bits: t[next-1].Bits}, end
+	return RateStep{At: round + t[next-1].At, BitsPerSec: t[next-1].BitsPerSec}, end
 }

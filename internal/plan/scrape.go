@@ -10,13 +10,13 @@ import (
 type Scrape struct {
 	Port  int           `json:"port"`
 	Path  string        `json:"path"`               // the URL path, including any query string
-	Every time.Duration `json:"every_ns,omitempty"` // the interval between scrapes; 0 for [ScrapeEvery]
+	Every time.Duration `json:"every_ns,omitempty"` // the interval between scrapes; 0 for [DefaultScrapeInterval]
 	// names of the metrics to record, with * as a wildcard; nil records all
 	Keep []string `json:"keep,omitempty"`
 }
 
-// ScrapeEvery is the default interval between two scrapes of a node.
-const ScrapeEvery = time.Second
+// DefaultScrapeInterval is the default interval between two scrapes of a node.
+const DefaultScrapeInterval = time.Second
 
 // ScrapeOf returns the Prometheus endpoint of a group's nodes, or nil if they have none. A group that serves clients
 // and has no endpoint of its own uses the target's.

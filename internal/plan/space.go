@@ -141,10 +141,10 @@ func (s Space) String() string {
 		how = "at least"
 	}
 	if s.Traces > 0 {
-		traces = ", traces " + RoughSize(s.Traces)
+		traces = ", traces " + FormatRoughSize(s.Traces)
 	}
-	return fmt.Sprintf("%s %s (history %s, telemetry %s%s, nodes' data %s)", how, RoughSize(s.Total()),
-		RoughSize(s.History), RoughSize(s.Telemetry), traces, RoughSize(s.Data))
+	return fmt.Sprintf("%s %s (history %s, telemetry %s%s, nodes' data %s)", how, FormatRoughSize(s.Total()),
+		FormatRoughSize(s.History), FormatRoughSize(s.Telemetry), traces, FormatRoughSize(s.Data))
 }
 
 // Remedy returns advice on which settings would reduce the largest part of the estimate.
@@ -159,8 +159,8 @@ func (s Space) Remedy() string {
 	return "use a shorter timeline, a lower rate (workload.load.rate) or fewer preloaded keys (workload.keys.count)"
 }
 
-// RoughSize formats a number of bytes in MiB, GiB or TiB, with two or three digits.
-func RoughSize(bytes float64) string {
+// FormatRoughSize formats a number of bytes in MiB, GiB or TiB, with two or three digits.
+func FormatRoughSize(bytes float64) string {
 	units := []string{"MiB", "GiB", "TiB"}
 	for bytes /= 1 << 20; bytes >= 1000 && len(units) > 1; units = units[1:] {
 		bytes /= 1024

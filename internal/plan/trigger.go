@@ -15,7 +15,7 @@ type Trigger struct {
 
 	Op   string `json:"op,omitempty"`   // one of [FileOps]; "" for any
 	File string `json:"file,omitempty"` // glob for the file's name or, with a slash, its path in the data directory
-	// Previous is the operation that must precede the call on the same file, or [NoOp]. "" accepts any operation.
+	// Previous is the operation that must precede the call on the same file, or [NoPreviousOp]. "" accepts any operation.
 	Previous string `json:"previous,omitempty"`
 	// Hold states whether the fault is injected before the call takes effect ([HoldBefore], the default) or after
 	// ([HoldAfter]).
@@ -36,8 +36,8 @@ const (
 	HoldAfter  = "after"
 )
 
-// NoOp is the [Trigger.Previous] of the first operation on a file since the node's start.
-const NoOp = "none"
+// NoPreviousOp is the [Trigger.Previous] of the first operation on a file since the node's start.
+const NoPreviousOp = "none"
 
 // FileOps are the file operations that triggers and disk faults can select. open includes create.
 var FileOps = []string{

@@ -25,12 +25,12 @@ type Subject struct {
 	Nodes   []string    `json:"nodes,omitempty"`
 	Links   [][2]string `json:"links,omitempty"` // directed links, each as {from, to}
 
-	// Lift is the device whose limits and delays, as set in the scenario, the treatment [Relieved] removes.
+	// Lift is the device whose limits and delays, as set in the scenario, the treatment [TreatmentRelieved] removes.
 	Lift   Device   `json:"lift,omitempty"`
-	Faults []string `json:"faults,omitempty"` // ids of the faults that the treatment [Relieved] suspends
-	// Aside is set if the gain measured under the treatment [Relieved] is credited to another resource.
+	Faults []string `json:"faults,omitempty"` // ids of the faults that the treatment [TreatmentRelieved] suspends
+	// Aside is set if the gain measured under the treatment [TreatmentRelieved] is credited to another resource.
 	Aside bool   `json:"aside,omitempty"`
-	Delay Device `json:"delay,omitempty"` // the device that the treatment [Delayed] slows down
+	Delay Device `json:"delay,omitempty"` // the device that the treatment [TreatmentDelayed] slows down
 }
 
 // A Device is a kind of hardware that can be slowed down.
@@ -48,29 +48,29 @@ type Treatment string
 
 // Values of [Treatment], in the order of a trial.
 const (
-	Unchanged Treatment = "baseline"
-	Relieved  Treatment = "relieved" // the limits, delays and faults that brownout emulates are removed
-	Delayed   Treatment = "delayed"  // like Relieved, but with a small added delay
+	TreatmentBaseline Treatment = "baseline"
+	TreatmentRelieved Treatment = "relieved" // the limits, delays and faults that brownout emulates are removed
+	TreatmentDelayed  Treatment = "delayed"  // like Relieved, but with a small added delay
 )
 
-// CPUSlowdown is the fraction by which the treatment [Delayed] increases CPU time.
+// CPUSlowdown is the fraction by which the treatment [TreatmentDelayed] increases CPU time.
 const CPUSlowdown = 0.5
 
 // A TimeSlice is one slice of a [WhatIf].
 type TimeSlice struct {
 	Treatment Treatment
-	Resource  int // index in [WhatIf.Resources]; for [Unchanged], the next trial's resource
+	Resource  int // index in [WhatIf.Resources]; for [TreatmentBaseline], the next trial's resource
 }
 
 // Treatments returns the treatment of each slice of one trial. The baseline that begins the next trial also serves as
 // the closing baseline of this one.
 func (s Subject) Treatments() []Treatment {
-	all := []Treatment{Unchanged}
+	all := []Treatment{TreatmentBaseline}
 	if s.Lift != "" || len(s.Faults) > 0 {
-		all = append(all, Relieved)
+		all = append(all, TreatmentRelieved)
 	}
 	if s.Delay != "" {
-		all = append(all, Delayed)
+		all = append(all, TreatmentDelayed)
 	}
 	return all
 }
@@ -82,5 +82,5 @@ func (w *WhatIf) Slices() (all []TimeSlice) {
 			all = append(all, TimeSlice{t, i})
 		}
 	}
-	return append(all, TimeSlice{Treatment: Unchanged})
+	return append(all, TimeSlice{Treatment: TreatmentBaseline})
 }

@@ -88,9 +88,9 @@ func durationUnit(name string) (unit, int) {
 	return unit{}, -1
 }
 
-// Near narrows or reorders the suggested units for a duration, given the typical value of the duration's field. If that
+// AdjustChoicesForTypical narrows or reorders the suggested units for a duration, given the typical value of the duration's field. If that
 // value is several seconds, 4 can only mean 4s, while 500 may still mean 500ms.
-func (e *UnitError) Near(typical time.Duration) {
+func (e *UnitError) AdjustChoicesForTypical(typical time.Duration) {
 	v, err := strconv.ParseFloat(e.Number, 64)
 	switch {
 	case err != nil || v >= 200 || !slices.Contains(e.Choices, e.Number+"s"):

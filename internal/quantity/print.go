@@ -18,8 +18,8 @@ var (
 	measuredSizeUnits = append(sizeUnits[:len(sizeUnits):len(sizeUnits)], unit{"PiB", 1 << 50})
 )
 
-// Digits formats v with three significant digits, or with all digits before the decimal point if there are more.
-func Digits(v float64) string {
+// ThreeDigits formats v with three significant digits, or with all digits before the decimal point if there are more.
+func ThreeDigits(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 99.95:
 		return strconv.FormatFloat(v, 'f', 0, 64)
@@ -38,8 +38,8 @@ func Time(ns int64) string {
 	return formatMeasured(float64(ns), measuredTimeUnits)
 }
 
-// At formats a time offset in a run, given in ns, to the millisecond, as in "8.003s".
-func At(ns int64) string { return formatFloat(math.Round(float64(ns)/1e6)/1e3) + "s" }
+// TimeOffset formats a time offset in a run, given in ns, to the millisecond, as in "8.003s".
+func TimeOffset(ns int64) string { return formatFloat(math.Round(float64(ns)/1e6)/1e3) + "s" }
 
 // formatMeasured formats v in the largest unit in which its rounded value is at least 1.
 func formatMeasured(v float64, units []unit) string {
@@ -47,7 +47,7 @@ func formatMeasured(v float64, units []unit) string {
 	for i+1 < len(units) && math.Abs(v) >= float64(units[i+1].size)*0.9995 {
 		i++
 	}
-	return Digits(v/float64(units[i].size)) + units[i].name
+	return ThreeDigits(v/float64(units[i].size)) + units[i].name
 }
 
 // unitsBySuffix maps the suffix of a field's name to the units for its value.
@@ -59,9 +59,9 @@ var unitsBySuffix = []struct {
 	measuredSizeUnits,
 }}
 
-// Field formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with the value
+// FormatParameter formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with the value
 // 20e6 becomes "add 20ms".
-func Field(name string, v any) string {
+func FormatParameter(name string, v any) string {
 	if list, ok := v.(string); ok && name == "trace" {
 		return name + " " + summarizeTrace(list)
 	}
@@ -79,9 +79,9 @@ func Field(name string, v any) string {
 		}
 	}
 	if strings.HasSuffix(name, "percent") {
-		return name + " " + Digits(f) + " %"
+		return name + " " + ThreeDigits(f) + " %"
 	}
-	return name + " " + Digits(f)
+	return name + " " + ThreeDigits(f)
 }
 
 // summarizeRates summarizes a recorded bandwidth trace. It returns "" if list is not a list of rates.

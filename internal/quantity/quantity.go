@@ -31,14 +31,14 @@ type UnitError struct {
 	Choices []string // the number with each plausible unit, the most likely first
 }
 
-func (e *UnitError) Error() string { return WithChoices(e.Problem(), e.Choices) }
+func (e *UnitError) Error() string { return MessageWithChoices(e.Problem(), e.Choices) }
 
 // Problem returns the error's message without the choices.
 func (e *UnitError) Problem() string { return e.Number + " has no unit" }
 
-// WithChoices returns a message that describes a problem and lists the values to write instead. There must be at least
+// MessageWithChoices returns a message that describes a problem and lists the values to write instead. There must be at least
 // one choice.
-func WithChoices(problem string, choices []string) string {
+func MessageWithChoices(problem string, choices []string) string {
 	last := len(choices) - 1
 	if last == 0 {
 		return problem + "; write " + choices[0]
@@ -46,8 +46,8 @@ func WithChoices(problem string, choices []string) string {
 	return problem + "; write " + strings.Join(choices[:last], ", ") + " or " + choices[last]
 }
 
-// Keep removes the choices for which valid returns false. If no choice is valid, it keeps them all.
-func (e *UnitError) Keep(valid func(choice string) bool) {
+// KeepValidChoices removes the choices for which valid returns false. If no choice is valid, it keeps them all.
+func (e *UnitError) KeepValidChoices(valid func(choice string) bool) {
 	if kept := slices.DeleteFunc(slices.Clone(e.Choices), func(c string) bool { return !valid(c) }); len(kept) > 0 {
 		e.Choices = kept
 	}
@@ -67,7 +67,7 @@ type AmbiguousError struct {
 	Choices []string // an unambiguous spelling of each reading
 }
 
-func (e *AmbiguousError) Error() string { return WithChoices(e.Problem(), e.Choices) }
+func (e *AmbiguousError) Error() string { return MessageWithChoices(e.Problem(), e.Choices) }
 
 // Problem returns the error's message without the choices.
 func (e *AmbiguousError) Problem() string { return e.Value + " is ambiguous" }

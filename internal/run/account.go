@@ -50,27 +50,27 @@ type State string
 
 // Values of [State].
 const (
-	OnCPU       State = "on_cpu"
-	Runnable    State = "runnable"  // waiting for a CPU that another task holds
-	Throttled   State = "throttled" // waiting for the next period of a CPU quota
-	InDisk      State = "disk"      // in fsync and other file system calls
-	InGC        State = "gc"
-	InCodec     State = "serialization"
-	OnLocks     State = "locks"
-	OnMemory    State = "memory"  // in reclaim and major page faults
-	NotRunning  State = "stopped" // stopped or frozen
-	Exited      State = "down"
-	OnLink      State = "network"     // requests only: delay, queueing and retransmission on a link
-	OnDependent State = "downstream"  // requests only: waiting for a downstream dependency
-	Queued      State = "queue"       // requests only: waiting for a free client or, at a node, for a free worker
-	Asleep      State = "blocked"     // requests only: asleep in the program, on a timer or for another thread
-	Unexplained State = "unexplained" // time that no other state accounts for; reports label it "unattributed"
+	OnCPU           State = "on_cpu"
+	Runnable        State = "runnable"  // waiting for a CPU that another task holds
+	Throttled       State = "throttled" // waiting for the next period of a CPU quota
+	InDisk          State = "disk"      // in fsync and other file system calls
+	InGC            State = "gc"
+	InCodec         State = "serialization"
+	OnLocks         State = "locks"
+	OnMemory        State = "memory"  // in reclaim and major page faults
+	NotRunning      State = "stopped" // stopped or frozen
+	Exited          State = "down"
+	OnLink          State = "network"     // requests only: delay, queueing and retransmission on a link
+	OnDownstream    State = "downstream"  // requests only: waiting for a downstream dependency
+	Queued          State = "queue"       // requests only: waiting for a free client or, at a node, for a free worker
+	AsleepInProgram State = "blocked"     // requests only: asleep in the program, on a timer or for another thread
+	Unexplained     State = "unexplained" // time that no other state accounts for; reports label it "unattributed"
 )
 
 // States lists all states in the order of a stacked chart.
 var States = []State{
-	OnCPU, InCodec, InGC, Runnable, Throttled, InDisk, OnLocks, OnMemory, NotRunning, Exited, OnLink, OnDependent,
-	Asleep, Queued, Unexplained,
+	OnCPU, InCodec, InGC, Runnable, Throttled, InDisk, OnLocks, OnMemory, NotRunning, Exited, OnLink, OnDownstream,
+	AsleepInProgram, Queued, Unexplained,
 }
 
 // A Part is the mean time that one request spends in one [State]. If a request queues because of some other cause, such

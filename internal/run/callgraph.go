@@ -5,8 +5,8 @@ type Method string
 
 // Values of [Method].
 const (
-	ByRequests Method = "requests" // the kernel timed each request, from the clients down the call graph
-	ByMeters   Method = "meters"   // each node's counters and probes, compared with the clients' latency
+	MethodRequestTracing Method = "requests" // the kernel timed each request, from the clients down the call graph
+	MethodNodeMetrics    Method = "meters"   // each node's counters and probes, compared with the clients' latency
 )
 
 // A CallGraph holds the calls between nodes during the time window of the [Bottleneck], and the latency that each node

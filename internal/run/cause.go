@@ -8,18 +8,18 @@ type Cause string
 
 // Values of [Cause].
 const (
-	TooShort     Cause = "too_short"         // the probe got too few samples; see [Fault.NeedsFor]
-	NotCalled    Cause = "not_called"        // the store made no call that the fault affects
-	NotReached   Cause = "limit_not_reached" // the store, or this host, stays below the limit
-	Overlapped   Cause = "other_fault"       // another fault hides the effect of this fault
-	ProbeStarved Cause = "host_busy"         // the probe or the injector got too little CPU time
-	Undone       Cause = "undone"            // something outside the run removed the fault
-	OutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
+	CauseTooShort          Cause = "too_short"         // the probe got too few samples; see [Fault.NeedsFor]
+	CauseNoAffectedCall    Cause = "not_called"        // the store made no call that the fault affects
+	CauseLimitNotReached   Cause = "limit_not_reached" // the store, or this host, stays below the limit
+	CauseOtherFault        Cause = "other_fault"       // another fault hides the effect of this fault
+	CauseProbeStarved      Cause = "host_busy"         // the probe or the injector got too little CPU time
+	CauseRemovedExternally Cause = "undone"            // something outside the run removed the fault
+	CauseFilesOutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
 )
 
-// OnlyLate is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only deviation
+// OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only deviation
 // from the request was that the node restarted too late.
-const OnlyLate = "only_restart_late"
+const OnlyRestartLateKey = "only_restart_late"
 
 // Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.
 const (
@@ -36,12 +36,12 @@ func (c Cause) Mark(values map[string]any) map[string]any {
 	return values
 }
 
-// MarkTooShort adds the cause [TooShort] to a fault's measured values, and returns the resulting map. It also stores
+// MarkTooShort adds the cause [CauseTooShort] to a fault's measured values, and returns the resulting map. It also stores
 // needs, the fault duration that would give the probe enough samples, rounded up to whole seconds. If the values
 // already hold a longer duration, that duration is kept.
 func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
 	needs = max((needs + time.Second - 1).Truncate(time.Second), Fault{Measured: values}.NeedsFor())
-	values = TooShort.Mark(values)
+	values = CauseTooShort.Mark(values)
 	values[requiredDurationKey] = int64(needs)
 	return values
 }
@@ -52,7 +52,7 @@ func CauseOf(values map[string]any) Cause {
 	return Cause(c)
 }
 
-// NeedsFor returns how long a fault with the cause [TooShort] would have to last for its probe to get enough samples.
+// NeedsFor returns how long a fault with the cause [CauseTooShort] would have to last for its probe to get enough samples.
 // It returns 0 if no such duration is recorded.
 func (f Fault) NeedsFor() time.Duration {
 	switch v := f.Measured[requiredDurationKey].(type) {

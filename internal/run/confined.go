@@ -80,9 +80,9 @@ func statFileOrDir(root *os.Root, name string) (fs.FileInfo, error) {
 	return st, err
 }
 
-// Inside returns an error if the [FS] of dir refuses name, for example because it is a link that leads out of dir. A
-// name that does not exist is no error. Call Inside before using a path below dir as a directory of its own.
-func Inside(dir, name string) error {
+// CheckInsideDir returns an error if the [FS] of dir refuses name, for example because it is a link that leads out of dir. A
+// name that does not exist is no error. Call CheckInsideDir before using a path below dir as a directory of its own.
+func CheckInsideDir(dir, name string) error {
 	_, err := fs.Stat(FS(dir), filepath.ToSlash(name))
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -90,14 +90,14 @@ func Inside(dir, name string) error {
 	return &fs.PathError{Op: "open", Path: filepath.Join(dir, name), Err: errors.Unwrap(err)}
 }
 
-// Members returns the ids of the runs in dir, which is either a run store (see [StoreDir]) or a campaign's directory.
+// ListRunsInside returns the ids of the runs in dir, which is either a run store (see [StoreDir]) or a campaign's directory.
 // Unlike [List], it follows links to runs outside dir only if dir is a run store.
-func Members(dir string) []string {
+func ListRunsInside(dir string) []string {
 	ids, _ := List(dir) // an unreadable directory counts as empty
 	if filepath.Base(dir) == StoreDir {
 		return ids
 	}
-	return slices.DeleteFunc(ids, func(id string) bool { return Inside(dir, id) != nil })
+	return slices.DeleteFunc(ids, func(id string) bool { return CheckInsideDir(dir, id) != nil })
 }
 
 // Create creates a new file at path, replacing any existing file or link. It never writes through a link.

@@ -26,7 +26,7 @@ func TestFSAndWriteFileDoNotFollowLinksOutOfTheDirectory(t *testing.T) {
 			t.Errorf("read %s: %v, want %v", name, err, want)
 		}
 	}
-	if Is(FS("run/fifo")) || Inside("run", "up") == nil || Inside("run", "missing") != nil {
+	if IsRunDir(FS("run/fifo")) || CheckInsideDir("run", "up") == nil || CheckInsideDir("run", "missing") != nil {
 		t.Error("want a FIFO to be no run, a linked directory outside, and a missing one inside")
 	}
 	if err := errors.Join(WriteFile("run/file", []byte("ours")), WriteFile("run/fifo", nil)); err != nil {

@@ -13,9 +13,9 @@ const (
 	PhaseReleased EventType = "phase.released"
 	LoadStarted   EventType = "load.started" // LoadStarted records the start of the load. Data is a [LoadStartData].
 	LoadEnded     EventType = "load.ended"   // LoadEnded records the end of the load. Data is a [LoadData].
-	// Violated records a consistency violation that ends the run early. Text describes the violation, Data is a
-	// [ViolatedData], and T is the time when the run began to stop.
-	Violated EventType = "violation"
+	// ViolationFound records a consistency violation that ends the run early. Text describes the violation, Data is a
+	// [ViolationData], and T is the time when the run began to stop.
+	ViolationFound EventType = "violation"
 	// FaultFired records that the injection of a fault began at T. It sets Fault, Kind, Nodes, Provider and Requested.
 	FaultFired EventType = "fault.fired"
 	// FaultMeasured records, in the Bit field, whether the probe saw a fault take effect. It also sets Fault and
@@ -23,12 +23,12 @@ const (
 	FaultMeasured EventType = "fault.measured"
 	// FaultHealed records that the effect of Fault was gone at T. Data is a [HealData].
 	FaultHealed EventType = "fault.healed"
-	// FaultVerified records whether the probe confirmed the removal of a fault. It sets Fault, Healed, Measured and
+	// FaultHealVerified records whether the probe confirmed the removal of a fault. It sets Fault, Healed, Measured and
 	// Text.
-	FaultVerified EventType = "fault.verified"
+	FaultHealVerified EventType = "fault.verified"
 	// FaultFailed records that injecting or healing Fault failed. Text is the error.
 	FaultFailed EventType = "fault.failed"
-	// FaultChanged records that the intensity of Fault changed, with a [ChangeData] in Data, or that the fault followed
+	// FaultChanged records that the intensity of Fault changed, with a [FaultChangeData] in Data, or that the fault followed
 	// its role to other Nodes.
 	FaultChanged EventType = "fault.changed"
 	// FaultRemoved records that the user healed a fault early. It sets Fault, Kind and Nodes.
@@ -51,7 +51,7 @@ const (
 	// [ExitData].
 	NodeExited EventType = "node.exited"
 	// TestbedFailed records that a component of brownout itself failed, such as the link emulator or slowfs. Text
-	// describes the failure. For older runs, see also [Unsettled].
+	// describes the failure. For older runs, see also [LegacyUnsettledKind].
 	TestbedFailed EventType = "testbed.failed"
 	// ReplicaState records the state of Node as a [ReplicaData] in Data. If the state is unknown, Text gives the
 	// reason.
@@ -60,15 +60,15 @@ const (
 	// is a [TrialData].
 	TrialStarted  EventType = "trial.started"
 	ReplicasEqual EventType = "replicas.equal" // ReplicasEqual records that all replicas matched at a checkpoint.
-	// NodesNotBack records that nodes had not recovered at a checkpoint, so no further fault starts. Text has the
+	// NodesNotRecovered records that nodes had not recovered at a checkpoint, so no further fault starts. Text has the
 	// details.
-	NodesNotBack EventType = "nodes.not_back"
+	NodesNotRecovered EventType = "nodes.not_back"
 	// StoreFailed records that the store did not start or did not recover. Text describes the failure, and Data is a
 	// [FailureData].
 	StoreFailed EventType = "store.failed"
-	// NodeStood records that Node stalled, whether or not a fault caused the stall. Node is "" if the event applies to
-	// all nodes. Data is a [StoodData].
-	NodeStood EventType = "node.stood"
+	// NodeStalled records that Node stalled, whether or not a fault caused the stall. Node is "" if the event applies to
+	// all nodes. Data is a [StallData].
+	NodeStalled EventType = "node.stood"
 	// FinalReads records that the written keys were read back after the load. Data is a [FinalReadsData].
 	FinalReads EventType = "final.reads"
 	// HostNoise records the interference from other activity on the host that was measured during Phase. Data is a
@@ -90,10 +90,10 @@ const (
 	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
 )
 
-// Unsettled is a Kind of [TestbedFailed] event that only older runs have, in place of [StoreFailed]. It means that the
+// LegacyUnsettledKind is a Kind of [TestbedFailed] event that only older runs have, in place of [StoreFailed]. It means that the
 // nodes did not become ready and catch up after the run. [ReadEvents] sets Node to the node that was furthest behind,
 // and Text to that node's state.
-const Unsettled = "unsettled"
+const LegacyUnsettledKind = "unsettled"
 
 // An Event is one line of events.jsonl.
 type Event struct {
@@ -123,9 +123,9 @@ type Bit string
 
 // Values of [Bit].
 const (
-	BitYes        Bit = "yes"
-	BitNo         Bit = "no"
-	BitUnmeasured Bit = "unmeasured"
+	EffectVerified   Bit = "yes"
+	EffectAbsent     Bit = "no"
+	EffectUnmeasured Bit = "unmeasured"
 )
 
 // Healed records whether the probe verified that a fault was removed.
@@ -149,11 +149,11 @@ type Sample struct {
 
 // A StackSample is one line of stacks.jsonl: a node's on-CPU and off-CPU profile over one interval.
 type StackSample struct {
-	T    int64   `json:"t_ns"`   // end of the interval
-	For  int64   `json:"for_ns"` // length of the interval
-	Node string  `json:"node"`
-	On   []Stack `json:"on"`  // on-CPU stacks, in descending order of time
-	Off  []Stack `json:"off"` // off-CPU stacks: waits for something other than a CPU
+	T          int64   `json:"t_ns"`   // end of the interval
+	IntervalNS int64   `json:"for_ns"` // length of the interval
+	Node       string  `json:"node"`
+	OnCPU      []Stack `json:"on"`  // on-CPU stacks, in descending order of time
+	OffCPU     []Stack `json:"off"` // off-CPU stacks: waits for something other than a CPU
 }
 
 // A Stack is a call stack and the time that threads spent in it.

@@ -7,14 +7,14 @@ import (
 
 // An Excerpt is the end of a log or of a command's output, which an error quotes after its summary.
 type Excerpt struct {
-	Source string // where the text comes from: [Log] or [Output]
+	Source string // where the text comes from: [ExcerptFromLog] or [ExcerptFromOutput]
 	Tail   string // the last lines of the log or output; "" if there are none
 }
 
 // Sources of an [Excerpt].
 const (
-	Log    = "log"
-	Output = "output"
+	ExcerptFromLog    = "log"
+	ExcerptFromOutput = "output"
 )
 
 // String returns the text that an error appends to its message in order to quote the excerpt.
@@ -22,7 +22,7 @@ func (e Excerpt) String() string {
 	switch {
 	case e.Tail != "":
 		return "; the end of its " + e.Source + ":\n" + e.Tail
-	case e.Source == Log:
+	case e.Source == ExcerptFromLog:
 		return "; its log is empty"
 	}
 	return "; it printed nothing"
@@ -61,8 +61,8 @@ func collectExcerpts(err error) (all []Excerpt) {
 	return all
 }
 
-// Summary returns the message of an error without the logs and output that it quotes.
-func Summary(err error) string {
+// ErrorSummary returns the message of an error without the logs and output that it quotes.
+func ErrorSummary(err error) string {
 	message := err.Error()
 	for _, e := range collectExcerpts(err) {
 		message = strings.Replace(message, e.String(), "", 1)
@@ -70,8 +70,8 @@ func Summary(err error) string {
 	return message
 }
 
-// TailOf returns the lines of the first excerpt that err quotes from source, or from any source if source is "".
-func TailOf(err error, source string) []string {
+// QuotedLines returns the lines of the first excerpt that err quotes from source, or from any source if source is "".
+func QuotedLines(err error, source string) []string {
 	for _, e := range collectExcerpts(err) {
 		if source == "" || e.Source == source {
 			return Lines(e.Tail)
@@ -91,10 +91,10 @@ func FirstLine(text string) string {
 	return first
 }
 
-// WithError returns a copy of the event whose Text is the [Summary] of err, and whose Tail is the log or output that
+// WithError returns a copy of the event whose Text is the [ErrorSummary] of err, and whose Tail is the log or output that
 // err quotes.
 func (e Event) WithError(err error) Event {
-	e.Text = Summary(err)
-	e.Tail = TailOf(err, "")
+	e.Text = ErrorSummary(err)
+	e.Tail = QuotedLines(err, "")
 	return e
 }

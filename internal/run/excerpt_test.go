@@ -17,10 +17,10 @@ func TestEventWithErrorSeparatesMessageFromQuotedOutput(t *testing.T) {
 		tail []string
 	}{
 		{errors.New("plain"), "plain", nil},
-		{quoting(Log, "a\nb\n"), "n1 exited", []string{"a", "b"}},
-		{quoting(Log, ""), "n1 exited; its log is empty", nil},
-		{fmt.Errorf("start: %w (twice)", quoting(Output, "a")), "start: n1 exited (twice)", []string{"a"}},
-		{errors.Join(quoting(Log, "a"), quoting(Output, "b")), "n1 exited\nn1 exited", []string{"a"}},
+		{quoting(ExcerptFromLog, "a\nb\n"), "n1 exited", []string{"a", "b"}},
+		{quoting(ExcerptFromLog, ""), "n1 exited; its log is empty", nil},
+		{fmt.Errorf("start: %w (twice)", quoting(ExcerptFromOutput, "a")), "start: n1 exited (twice)", []string{"a"}},
+		{errors.Join(quoting(ExcerptFromLog, "a"), quoting(ExcerptFromOutput, "b")), "n1 exited\nn1 exited", []string{"a"}},
 	} {
 		if e := (Event{}).WithError(tt.err); e.Text != tt.text || !slices.Equal(e.Tail, tt.tail) {
 			t.Errorf("%q: text %q, tail %q; want %q, %q", tt.err, e.Text, e.Tail, tt.text, tt.tail)

@@ -2,30 +2,30 @@ package run
 
 // FailureData is the data of a [StoreFailed] event.
 type FailureData struct {
-	// The embedded interval is the period in which brownout waited for the store. It is zero if Stage is [AtStart],
+	// The embedded interval is the period in which brownout waited for the store. It is zero if Stage is [StageStart],
 	// because the run's clock has not started at that stage.
-	Still
+	TimeRange
 	Stage Stage        `json:"stage"`
 	Nodes []FailedNode `json:"nodes,omitempty"`
-	// RequestError is the error of the request that the store did not serve, for [AtReads] and [AtWrites].
+	// RequestError is the error of the request that the store did not serve, for [StageReads] and [StageWrites].
 	RequestError string `json:"request_error,omitempty"`
-	// Advancing is set if every lagging replica was still applying entries when the wait ended.
-	Advancing bool `json:"advancing,omitempty"`
-	// Contested is the time since which several nodes have claimed to be the leader, or 0 if it is unknown; see
-	// [Rivals].
-	Contested int64 `json:"contested_ns,omitempty"`
+	// StillCatchingUp is set if every lagging replica was still applying entries when the wait ended.
+	StillCatchingUp bool `json:"advancing,omitempty"`
+	// MultipleLeadersSince is the time since which several nodes have claimed to be the leader, or 0 if it is unknown; see
+	// [CompetingLeaders].
+	MultipleLeadersSince int64 `json:"contested_ns,omitempty"`
 
 	// The remaining fields measure interference that may explain the failure without a defect in the store. Each is a
 	// fraction, 0..1, of the period in which brownout waited.
 
-	ForeignCPU  float64  `json:"foreign_cpu"` // CPU use of other processes; for [AtStart], it includes the nodes
+	ForeignCPU  float64  `json:"foreign_cpu"` // CPU use of other processes; for [StageStart], it includes the nodes
 	StolenCPU   float64  `json:"stolen_cpu"`
 	DiskStalled float64  `json:"disk_stalled"`
 	CPUWait     *float64 `json:"cpu_wait,omitempty"` // run-queue wait of the node that waited longest for a CPU
 	// time in which a node was stopped, frozen, throttled or unreachable
-	Stopped   float64 `json:"stopped"`
-	Unwatched float64 `json:"unwatched"`           // time in which brownout itself was stalled
-	Throttled float64 `json:"throttled,omitempty"` // time in which a CPU quota on brownout's own cgroup stalled it
+	NodeStalled       float64 `json:"stopped"`
+	SupervisorStalled float64 `json:"unwatched"`           // time in which brownout itself was stalled
+	Throttled         float64 `json:"throttled,omitempty"` // time in which a CPU quota on brownout's own cgroup stalled it
 }
 
 // A Stage is a step in the start or the recovery of a store. [FailureData] names the step that the store failed to
@@ -34,9 +34,9 @@ type Stage string
 
 // Values of [Stage], in the order in which a run reaches them.
 const (
-	AtStart   Stage = "start"    // all nodes are ready for the first time
-	AtReady   Stage = "ready"    // after the run, all nodes are ready and agree on a leader
-	AtCatchUp Stage = "catch_up" // all nodes have applied as many entries as the leader
-	AtReads   Stage = "reads"    // the store answers a read
-	AtWrites  Stage = "writes"   // the store acknowledges a write
+	StageStart   Stage = "start"    // all nodes are ready for the first time
+	StageReady   Stage = "ready"    // after the run, all nodes are ready and agree on a leader
+	StageCatchUp Stage = "catch_up" // all nodes have applied as many entries as the leader
+	StageReads   Stage = "reads"    // the store answers a read
+	StageWrites  Stage = "writes"   // the store acknowledges a write
 )

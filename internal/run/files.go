@@ -115,13 +115,13 @@ func WriteDocument(path string, v any) error {
 var eventTypes = []EventType{
 	SliceStarted, TrialStarted,
 	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed,
-	FaultVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
-	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStood, TestbedFailed, ReplicaState, ReplicasEqual,
-	NodesNotBack, StoreFailed,
-	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
+	FaultHealVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
+	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStalled, TestbedFailed, ReplicaState, ReplicasEqual,
+	NodesNotRecovered, StoreFailed,
+	ViolationFound, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
-	NodeOOM, SpaceShort, PolicyDenied, ResourceMeasured,
+	NodeOOM, DiskSpaceLow, PolicyDenied, ResourceMeasured,
 	ActionStarted, ActionEnded, MemberChanged,
 	TriggerFired, TriggerExpired,
 }
@@ -145,23 +145,23 @@ func ReadEvents(fsys fs.FS) ([]Event, error) {
 	return events, nil
 }
 
-// A Change is one line of cleanup.json: a change that the run made to the host, and its state.
-type Change struct {
+// A HostChange is one line of cleanup.json: a change that the run made to the host, and its state.
+type HostChange struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
-	// Born is the start time of a process in clock ticks since boot. It detects the reuse of a pid.
-	Born  uint64 `json:"born,omitempty"`
-	Run   string `json:"run,omitempty"`
-	State string `json:"state"` // "made", "undone" or "failed"
-	Error string `json:"error,omitempty"`
+	// StartTicks is the start time of a process in clock ticks since boot. It detects the reuse of a pid.
+	StartTicks uint64 `json:"born,omitempty"`
+	Run        string `json:"run,omitempty"`
+	State      string `json:"state"` // "made", "undone" or "failed"
+	Error      string `json:"error,omitempty"`
 }
 
-// Residue describes each change to the host that cleanup.json, the run's journal of such changes, does not record as
+// UnrevertedChanges describes each change to the host that cleanup.json, the run's journal of such changes, does not record as
 // reverted. If the run was killed, the listed changes may have been reverted since. A run without a journal changed
 // nothing.
-func Residue(fsys fs.FS) []string {
+func UnrevertedChanges(fsys fs.FS) []string {
 	residue := []string{}
-	for c, err := range readLines[Change](fsys, CleanupFile) {
+	for c, err := range readLines[HostChange](fsys, CleanupFile) {
 		switch {
 		case errors.Is(err, fs.ErrNotExist), err == nil && c.State == "undone":
 		case err != nil:

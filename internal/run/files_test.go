@@ -36,7 +36,7 @@ func TestReadEventsReportsMalformedLinesWithLineNumber(t *testing.T) {
 			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || err.Error() != tt.want)) {
 				t.Fatalf("ReadEvents = %v, want %q", err, tt.want)
 			}
-			if tt.name == "two events" && (len(events) != 2 || events[1].Bit != BitYes ||
+			if tt.name == "two events" && (len(events) != 2 || events[1].Bit != EffectVerified ||
 				events[1].Measured["p50_ns"] != 20.1e6 || events[0].T != -5) {
 				t.Errorf("ReadEvents = %+v", events)
 			}

@@ -9,9 +9,9 @@ import (
 // same group does too.
 const ClaimsLeadership = "claims to be the leader"
 
-// RivalClaims returns a sentence which states that the given nodes all claim to be the leader. There must be at least
+// DescribeCompetingLeaders returns a sentence which states that the given nodes all claim to be the leader. There must be at least
 // two nodes.
-func RivalClaims(nodes []string) string {
+func DescribeCompetingLeaders(nodes []string) string {
 	last := len(nodes) - 1
 	quantifier := "all"
 	if len(nodes) == 2 {
@@ -20,9 +20,9 @@ func RivalClaims(nodes []string) string {
 	return fmt.Sprintf("%s and %s %s claim to be the leader", strings.Join(nodes[:last], ", "), nodes[last], quantifier)
 }
 
-// Rivals returns the failed nodes that claim to be the leader at the same time, or nil if the store failed in another
+// CompetingLeaders returns the failed nodes that claim to be the leader at the same time, or nil if the store failed in another
 // way.
-func Rivals(failed []FailedNode) (nodes []string) {
+func CompetingLeaders(failed []FailedNode) (nodes []string) {
 	for _, n := range failed {
 		if n.State == ClaimsLeadership {
 			nodes = append(nodes, n.Node)
@@ -34,9 +34,9 @@ func Rivals(failed []FailedNode) (nodes []string) {
 	return nodes
 }
 
-// Of returns a suffix for messages that names the leader's shard or replica set, such as " of shard 1" or " of east".
+// ShardSuffix returns a suffix for messages that names the leader's shard or replica set, such as " of shard 1" or " of east".
 // It returns "" for a cluster with one replica set and one shard.
-func (d LeaderData) Of() string {
+func (d LeaderData) ShardSuffix() string {
 	switch {
 	case d.Set != "":
 		return " of " + d.Set

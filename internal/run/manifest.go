@@ -9,7 +9,7 @@ type Manifest struct {
 	Run       string              `json:"run"`
 	Started   string              `json:"started"` // RFC 3339, wall clock
 	Scenario  string              `json:"scenario"`
-	Number    int                 `json:"number,omitempty"` // sequence number of the run; see [Number]
+	Number    int                 `json:"number,omitempty"` // sequence number of the run; see [NextSequenceNumber]
 	Hash      string              `json:"scenario_hash"`
 	Seed      uint64              `json:"seed"`
 	Target    Target              `json:"target,omitzero"`

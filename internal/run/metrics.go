@@ -64,7 +64,7 @@ const (
 // A Metric is a row of [Metrics] and describes one value in a [Sample].
 type Metric struct {
 	Source string // the [Sample.Source] that reports the metric
-	Name   string // key in Sample.Values; a part in braces is a placeholder from [MetricParts]
+	Name   string // key in Sample.Values; a part in braces is a placeholder from [MetricPlaceholders]
 	Unit   Unit
 	Kind   MetricKind
 	Origin Origin
@@ -78,14 +78,14 @@ const ReadingsFailed = "failed"
 // Names of metrics that several sources report. "Some" and "full" are the two kinds of Linux pressure stall information
 // (PSI). [Metrics] describes each metric.
 const (
-	CPUSome    = "cpu_some_ns"
-	CPUFull    = "cpu_full_ns"
-	IOSome     = "io_some_ns"
-	IOFull     = "io_full_ns"
-	MemorySome = "memory_some_ns"
-	MemoryFull = "memory_full_ns"
-	ReadBytes  = "read_bytes"
-	WriteBytes = "write_bytes"
+	CPUPressureSome    = "cpu_some_ns"
+	CPUPressureFull    = "cpu_full_ns"
+	IOPressureSome     = "io_some_ns"
+	IOPressureFull     = "io_full_ns"
+	MemoryPressureSome = "memory_some_ns"
+	MemoryPressureFull = "memory_full_ns"
+	ReadBytes          = "read_bytes"
+	WriteBytes         = "write_bytes"
 )
 
 // Names of the host's metrics.
@@ -98,7 +98,7 @@ const (
 	HostBlocked    = "blocked"
 	HostCPUs       = "cpus"
 	HostLoad       = "loadavg"
-	HostOwn        = "own_ns"
+	HostOwnCPUTime = "own_ns"
 	HostForeignCPU = "foreign_cpu"
 	HostThrottled  = "outer_throttled_ns"
 	HostFsync      = "fsync_ns"
@@ -158,7 +158,7 @@ const (
 	DeviceSyncs = "fsync_count"
 	DeviceSync  = "fsync_ns"
 
-	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // a histogram bucket; see [FsyncBucket]
+	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // a histogram bucket; see [ParseFsyncBucketName]
 )
 
 // Names of the metrics of the testbed's CPU overhead. [OverheadParts] defines further ones.
@@ -249,16 +249,16 @@ const (
 
 // Names of the metrics that only etcd reports. etcd also reports some of kvserver's metrics.
 const (
-	EtcdCommits        = "db_commits"
-	EtcdCommitTime     = "db_commit_ns"
-	EtcdPending        = "proposals_pending"
-	EtcdFailed         = "proposals_failed"
-	EtcdLeaders        = "leader_changes"
-	EtcdSlowApplies    = "slow_applies"
-	EtcdSlowReads      = "slow_reads"
-	EtcdHeartbeatsLate = "heartbeats_late"
-	EtcdDatabase       = "db_bytes"
-	EtcdMemory         = "resident_bytes"
+	EtcdCommits          = "db_commits"
+	EtcdCommitTime       = "db_commit_ns"
+	EtcdProposalsPending = "proposals_pending"
+	EtcdProposalsFailed  = "proposals_failed"
+	EtcdLeaderChanges    = "leader_changes"
+	EtcdSlowApplies      = "slow_applies"
+	EtcdSlowReads        = "slow_reads"
+	EtcdHeartbeatsLate   = "heartbeats_late"
+	EtcdDatabaseBytes    = "db_bytes"
+	EtcdMemory           = "resident_bytes"
 )
 
 // Names of the metrics that only ZooKeeper and its JVM report. ZooKeeper also reports some of kvserver's metrics.
@@ -271,11 +271,11 @@ const (
 	ZKLatencyMax   = "latency_max_ns"
 	ZKEpoch        = "epoch"
 	ZKTransactions = "epoch_transactions"
-	ZKLeads        = "leads"
+	ZKIsLeader     = "leads"
 	ZKStageCount   = "{stage}_count"
 	ZKStageTime    = "{stage}_ns"
-	ZKKindCount    = "{collection}_count"
-	ZKKindTime     = "{collection}_ns"
+	ZKGCPauseCount = "{collection}_count"
+	ZKGCPauseTime  = "{collection}_ns"
 	ZKStallCount   = "gc_stall_count"
 	ZKStallTime    = "gc_stall_ns"
 	ZKHeapBefore   = "gc_before_bytes"
@@ -284,29 +284,29 @@ const (
 
 // Names of the metrics that only Redis and Valkey report. They also report some of kvserver's metrics.
 const (
-	RedisMemory    = "used_memory_bytes"
-	RedisBlocked   = "clients_blocked"
-	RedisOffset    = "replicated_bytes"
-	RedisReplicas  = "replicas"
-	RedisBehind    = "replicas_behind_bytes"
-	RedisSyncs     = "replica_copies"
-	RedisFsyncWait = "file_fsync_pending"
-	RedisFsyncLate = "file_fsyncs_late"
-	RedisFile      = "file_bytes"
-	RedisFork      = "fork_ns"
+	RedisMemory          = "used_memory_bytes"
+	RedisBlockedClients  = "clients_blocked"
+	RedisOffset          = "replicated_bytes"
+	RedisReplicas        = "replicas"
+	RedisReplicaLagBytes = "replicas_behind_bytes"
+	RedisFullResyncs     = "replica_copies"
+	RedisFsyncWait       = "file_fsync_pending"
+	RedisFsyncLate       = "file_fsyncs_late"
+	RedisAOFBytes        = "file_bytes"
+	RedisForkTime        = "fork_ns"
 )
 
 // Names of the metrics of a node's disk.
 const (
-	DiskWaiting   = "waiting"
-	DiskCount     = "{op}_count"
-	DiskBytes     = "{op}_bytes"
-	DiskErrors    = "{op}_errors"
-	DiskBacking   = "{op}_backing_ns"
-	DiskDelay     = "{op}_delay_ns"
-	DiskDelayed   = "{op}_delayed_count"
-	DiskOwnCount  = "{op}_own_count"
-	DiskOwnErrors = "{op}_own_errors"
+	DiskWaiting       = "waiting"
+	DiskCount         = "{op}_count"
+	DiskBytes         = "{op}_bytes"
+	DiskErrors        = "{op}_errors"
+	DiskBackingFSTime = "{op}_backing_ns"
+	DiskDelay         = "{op}_delay_ns"
+	DiskDelayed       = "{op}_delayed_count"
+	DiskOwnCount      = "{op}_own_count"
+	DiskOwnErrors     = "{op}_own_errors"
 )
 
 // AllMetrics returns the definitions of all metrics: [Metrics], and the kernel, ZooKeeper and overhead metrics.
@@ -325,9 +325,9 @@ func MetricName(name, word string) string {
 // number.
 func (m Metric) Names() []string {
 	var names []string
-	for _, p := range MetricParts {
+	for _, p := range MetricPlaceholders {
 		if strings.Contains(m.Name, "{"+p.Name+"}") {
-			for _, word := range p.Words {
+			for _, word := range p.Values {
 				names = append(names, MetricName(m.Name, word))
 			}
 			return names
@@ -350,8 +350,8 @@ var metricIndex = sync.OnceValue(func() map[metricKey]Metric {
 	return index
 })
 
-// MetricNamed returns the definition of the metric with the given source and name, and whether there is such a metric.
-func MetricNamed(source, name string) (Metric, bool) {
+// LookupMetric returns the definition of the metric with the given source and name, and whether there is such a metric.
+func LookupMetric(source, name string) (Metric, bool) {
 	index := metricIndex()
 	m, ok := index[metricKey{source, name}]
 	if !ok {
@@ -385,7 +385,7 @@ func maskNumbers(name string) string {
 func (s Sample) Observed() Sample {
 	s.Values = maps.Clone(s.Values)
 	maps.DeleteFunc(s.Values, func(name string, _ float64) bool {
-		m, ok := MetricNamed(s.Source, name)
+		m, ok := LookupMetric(s.Source, name)
 		return !ok || m.Origin == FromTestbed
 	})
 	return s

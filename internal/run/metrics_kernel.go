@@ -6,27 +6,27 @@ const KernelSource = "kernel"
 // Names of the metrics of [KernelSource]. A "behind" metric is the part of the run-queue wait during which the named
 // kind of task occupied the CPU.
 const (
-	KernelRuns         = "runs"
-	KernelRunnable     = "runnable_ns"
-	KernelBehindOwn    = "behind_own_ns"
-	KernelBehindNodes  = "behind_nodes_ns"
-	KernelBehindOthers = "behind_others_ns"
-	KernelBehindIdle   = "behind_idle_ns"
-	KernelThrottled    = "throttled_ns"
-	KernelSyncs        = "fsync_count"
-	KernelSync         = "fsync_ns"
-	KernelFileReads    = "file_read_count"
-	KernelFileRead     = "file_read_ns"
-	KernelFileWrites   = "file_write_count"
-	KernelFileWrite    = "file_write_ns"
-	KernelFileOthers   = "file_other_count"
-	KernelFileOther    = "file_other_ns"
-	KernelDiskBlocked  = "disk_blocked_ns"
-	KernelDiskSleeps   = "disk_count"
-	KernelLockWaits    = "lock_count"
-	KernelLock         = "lock_ns"
-	KernelFault        = "fault_ns"
-	KernelReclaim      = "reclaim_ns"
+	KernelRuns                 = "runs"
+	KernelRunnable             = "runnable_ns"
+	KernelWaitBehindOwnThreads = "behind_own_ns"
+	KernelWaitBehindOtherNodes = "behind_nodes_ns"
+	KernelWaitBehindOtherTasks = "behind_others_ns"
+	KernelWaitOnIdleCPU        = "behind_idle_ns"
+	KernelThrottled            = "throttled_ns"
+	KernelSyncs                = "fsync_count"
+	KernelSync                 = "fsync_ns"
+	KernelFileReads            = "file_read_count"
+	KernelFileRead             = "file_read_ns"
+	KernelFileWrites           = "file_write_count"
+	KernelFileWrite            = "file_write_ns"
+	KernelFileOthers           = "file_other_count"
+	KernelFileOther            = "file_other_ns"
+	KernelDiskBlocked          = "disk_blocked_ns"
+	KernelDiskSleeps           = "disk_count"
+	KernelLockWaits            = "lock_count"
+	KernelLock                 = "lock_ns"
+	KernelPageFaultTime        = "fault_ns"
+	KernelReclaim              = "reclaim_ns"
 )
 
 // Names of the metrics of [SchedSource] that describe single threads.
@@ -68,10 +68,10 @@ func kernelMetrics() []Metric {
 	return []Metric{
 		count(KernelRuns, "times that a thread got a CPU"),
 		time(KernelRunnable, "run-queue wait, without throttled time; the next four split it when a wait ends"),
-		time(KernelBehindOwn, "run-queue wait behind the node's own threads"),
-		time(KernelBehindNodes, "run-queue wait behind other nodes"),
-		time(KernelBehindOthers, "run-queue wait behind any other task, brownout's included"),
-		time(KernelBehindIdle, "run-queue wait on an idle CPU: wake-up latency and steal"),
+		time(KernelWaitBehindOwnThreads, "run-queue wait behind the node's own threads"),
+		time(KernelWaitBehindOtherNodes, "run-queue wait behind other nodes"),
+		time(KernelWaitBehindOtherTasks, "run-queue wait behind any other task, brownout's included"),
+		time(KernelWaitOnIdleCPU, "run-queue wait on an idle CPU: wake-up latency and steal"),
 		time(KernelThrottled, "time that threads were held by a CPU quota"),
 		count(KernelSyncs, "fsync, fdatasync and similar calls, and writes to files opened with O_SYNC or O_DSYNC"),
 		time(KernelSync, "time in those calls"),
@@ -85,7 +85,7 @@ func kernelMetrics() []Metric {
 		count(KernelDiskSleeps, "those sleeps; a call can sleep several times"),
 		count(KernelLockWaits, "sleeps on a contended pthread or Rust mutex, process-shared semaphore or flock"),
 		time(KernelLock, "time in those sleeps; the kernel cannot see Go's mutexes and Java's monitors"),
-		time(KernelFault, "time asleep in page faults and, with PSI, in other memory stalls"),
+		time(KernelPageFaultTime, "time asleep in page faults and, with PSI, in other memory stalls"),
 		time(KernelReclaim, "time in direct and cgroup memory reclaim"),
 		count(ReadingsFailed, readingsFailedDoc),
 

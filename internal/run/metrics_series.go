@@ -17,8 +17,8 @@ func FsyncBucketName(lo, hi int64) string {
 	return "fsyncs_" + strconv.FormatInt(lo, 10) + "_to_" + strconv.FormatInt(hi, 10) + "_ns"
 }
 
-// FsyncBucket is the inverse of [FsyncBucketName]; ok is false for any other name.
-func FsyncBucket(name string) (lo, hi int64, ok bool) {
+// ParseFsyncBucketName is the inverse of [FsyncBucketName]; ok is false for any other name.
+func ParseFsyncBucketName(name string) (lo, hi int64, ok bool) {
 	rest, ok := strings.CutPrefix(name, "fsyncs_")
 	if !ok {
 		return 0, 0, false

@@ -1,14 +1,14 @@
 package run
 
-// A MetricPart is a placeholder in metric names, such as {side} in "{side}_conns".
-type MetricPart struct {
-	Name  string   // the placeholder's name, which a metric's name contains in braces
-	Words []string // the values that can replace the placeholder; # stands for any number
-	Doc   string
+// A MetricPlaceholder is a placeholder in metric names, such as {side} in "{side}_conns".
+type MetricPlaceholder struct {
+	Name   string   // the placeholder's name, which a metric's name contains in braces
+	Values []string // the values that can replace the placeholder; # stands for any number
+	Doc    string
 }
 
-// MetricParts lists all placeholders in metric names.
-var MetricParts = []MetricPart{
+// MetricPlaceholders lists all placeholders in metric names.
+var MetricPlaceholders = []MetricPlaceholder{
 	{"side", []string{"peer", "client"}, "connections to other nodes; all other connections"},
 	{"node", []string{"n#"}, "the other node"},
 	{"box", []string{"n#", "client", "cache"}, "the destination: a node, the clients, or the downstream store"},
@@ -58,23 +58,23 @@ var Metrics = []Metric{
 	{HostSource, HostBlocked, Count, Gauge, FromHost, "tasks blocked on disk I/O"},
 	{HostSource, HostLoad, Count, Gauge, FromHost, "one-minute load average"},
 	{
-		HostSource, CPUSome, Nanoseconds, Counter, FromHost,
+		HostSource, CPUPressureSome, Nanoseconds, Counter, FromHost,
 		"CPU pressure (PSI some): time in which a task waited for a CPU; 0 if the kernel has no PSI",
 	},
 	{
-		HostSource, IOSome, Nanoseconds, Counter, FromHost,
+		HostSource, IOPressureSome, Nanoseconds, Counter, FromHost,
 		"I/O pressure (PSI some): time in which a task waited for I/O",
 	},
 	{
-		HostSource, IOFull, Nanoseconds, Counter, FromHost,
+		HostSource, IOPressureFull, Nanoseconds, Counter, FromHost,
 		"I/O pressure (PSI full): time in which all tasks waited for I/O",
 	},
 	{
-		HostSource, MemorySome, Nanoseconds, Counter, FromHost,
+		HostSource, MemoryPressureSome, Nanoseconds, Counter, FromHost,
 		"memory pressure (PSI some): time in which a task waited for memory",
 	},
 	{
-		HostSource, MemoryFull, Nanoseconds, Counter, FromHost,
+		HostSource, MemoryPressureFull, Nanoseconds, Counter, FromHost,
 		"memory pressure (PSI full): time in which all tasks waited for memory",
 	},
 	{HostSource, HostFsync, Nanoseconds, Gauge, FromProbe, "highest fsync latency since the last sample, of a small " +
@@ -82,7 +82,7 @@ var Metrics = []Metric{
 	{HostSource, HostTimerLate, Nanoseconds, Gauge, FromProbe, "highest timer wake-up delay of brownout since the " +
 		"last sample; the host adds this to every timeout and CPU wait"},
 	{
-		HostSource, HostOwn, Nanoseconds, Counter, FromTestbed,
+		HostSource, HostOwnCPUTime, Nanoseconds, Counter, FromTestbed,
 		"CPU time of brownout, the nodes and injected noisy neighbours",
 	},
 	{
@@ -104,27 +104,27 @@ var Metrics = []Metric{
 	{CgroupSource, CgroupReads, Count, Counter, FromNode, "reads from block devices"},
 	{CgroupSource, CgroupWrites, Count, Counter, FromNode, "writes to block devices"},
 	{
-		CgroupSource, CPUSome, Nanoseconds, Counter, FromNode,
+		CgroupSource, CPUPressureSome, Nanoseconds, Counter, FromNode,
 		"CPU pressure (PSI some): time in which one of the node's tasks waited for a CPU",
 	},
 	{
-		CgroupSource, CPUFull, Nanoseconds, Counter, FromNode,
+		CgroupSource, CPUPressureFull, Nanoseconds, Counter, FromNode,
 		"CPU pressure (PSI full): time in which all of the node's tasks waited for a CPU",
 	},
 	{
-		CgroupSource, IOSome, Nanoseconds, Counter, FromNode,
+		CgroupSource, IOPressureSome, Nanoseconds, Counter, FromNode,
 		"I/O pressure (PSI some): time in which one of the node's tasks waited for I/O",
 	},
 	{
-		CgroupSource, IOFull, Nanoseconds, Counter, FromNode,
+		CgroupSource, IOPressureFull, Nanoseconds, Counter, FromNode,
 		"I/O pressure (PSI full): time in which all of the node's tasks waited for I/O",
 	},
 	{
-		CgroupSource, MemorySome, Nanoseconds, Counter, FromNode,
+		CgroupSource, MemoryPressureSome, Nanoseconds, Counter, FromNode,
 		"memory pressure (PSI some): time in which one of the node's tasks waited for memory",
 	},
 	{
-		CgroupSource, MemoryFull, Nanoseconds, Counter, FromNode,
+		CgroupSource, MemoryPressureFull, Nanoseconds, Counter, FromNode,
 		"memory pressure (PSI full): time in which all of the node's tasks waited for memory",
 	},
 	{CgroupSource, CgroupFrozen, Count, Gauge, FromNode, "1 while the cgroup is frozen"},
@@ -300,32 +300,32 @@ var Metrics = []Metric{
 
 	{RuntimeSource, EtcdCommits, Count, Counter, FromTarget, "etcd: backend commits, each a batch of writes"},
 	{RuntimeSource, EtcdCommitTime, Nanoseconds, Counter, FromTarget, "etcd: total backend commit latency"},
-	{RuntimeSource, EtcdPending, Count, Gauge, FromTarget, "etcd: pending proposals"},
-	{RuntimeSource, EtcdFailed, Count, Counter, FromTarget, "etcd: failed proposals"},
-	{RuntimeSource, EtcdLeaders, Count, Counter, FromTarget, "etcd: leader changes seen by this node"},
+	{RuntimeSource, EtcdProposalsPending, Count, Gauge, FromTarget, "etcd: pending proposals"},
+	{RuntimeSource, EtcdProposalsFailed, Count, Counter, FromTarget, "etcd: failed proposals"},
+	{RuntimeSource, EtcdLeaderChanges, Count, Counter, FromTarget, "etcd: leader changes seen by this node"},
 	{RuntimeSource, EtcdSlowApplies, Count, Counter, FromTarget, "etcd: entries that took more than 100 ms to apply"},
 	{RuntimeSource, EtcdSlowReads, Count, Counter, FromTarget, "etcd: slow read index requests of linearizable reads"},
 	{
 		RuntimeSource, EtcdHeartbeatsLate, Count, Counter, FromTarget,
 		"etcd: heartbeats that the leader sent late, usually because of a slow disk or CPU",
 	},
-	{RuntimeSource, EtcdDatabase, Bytes, Gauge, FromTarget, "etcd: database file size"},
+	{RuntimeSource, EtcdDatabaseBytes, Bytes, Gauge, FromTarget, "etcd: database file size"},
 	{RuntimeSource, EtcdMemory, Bytes, Gauge, FromTarget, "etcd: resident memory"},
 
 	{RuntimeSource, RedisMemory, Bytes, Gauge, FromTarget, "Redis: allocated memory"},
-	{RuntimeSource, RedisBlocked, Count, Gauge, FromTarget, "Redis: blocked clients, for example in WAIT"},
+	{RuntimeSource, RedisBlockedClients, Count, Gauge, FromTarget, "Redis: blocked clients, for example in WAIT"},
 	{RuntimeSource, RedisOffset, Bytes, Counter, FromTarget, "Redis: replication offset; a failover may reset it"},
 	{RuntimeSource, RedisReplicas, Count, Gauge, FromTarget, "Redis: connected replicas"},
 	{
-		RuntimeSource, RedisBehind, Bytes, Gauge, FromTarget,
+		RuntimeSource, RedisReplicaLagBytes, Bytes, Gauge, FromTarget,
 		"Redis: replication lag of the slowest replica; replicas acknowledge once a second",
 	},
-	{RuntimeSource, RedisSyncs, Count, Counter, FromTarget, "Redis: full resyncs served to replicas"},
+	{RuntimeSource, RedisFullResyncs, Count, Counter, FromTarget, "Redis: full resyncs served to replicas"},
 	{RuntimeSource, RedisFsyncWait, Count, Gauge, FromTarget, "Redis: AOF fsyncs pending or in progress"},
 	{RuntimeSource, RedisFsyncLate, Count, Counter, FromTarget, "Redis: AOF writes delayed by a slow fsync"},
-	{RuntimeSource, RedisFile, Bytes, Gauge, FromTarget, "Redis: AOF size"},
+	{RuntimeSource, RedisAOFBytes, Bytes, Gauge, FromTarget, "Redis: AOF size"},
 	{
-		RuntimeSource, RedisFork, Nanoseconds, Gauge, FromTarget,
+		RuntimeSource, RedisForkTime, Nanoseconds, Gauge, FromTarget,
 		"Redis: duration of the last fork, which blocks all requests",
 	},
 
@@ -335,7 +335,7 @@ var Metrics = []Metric{
 	{DiskSource, DiskCount, Count, Counter, FromTestbed, "operations, those of probes included"},
 	{DiskSource, DiskBytes, Bytes, Counter, FromTestbed, "bytes read or written"},
 	{DiskSource, DiskErrors, Count, Counter, FromTestbed, "errors of the backing file system"},
-	{DiskSource, DiskBacking, Nanoseconds, Counter, FromTestbed, "time in the backing file system"},
+	{DiskSource, DiskBackingFSTime, Nanoseconds, Counter, FromTestbed, "time in the backing file system"},
 	{DiskSource, DiskDelay, Nanoseconds, Counter, FromTestbed, "total injected delay"},
 	{DiskSource, DiskDelayed, Count, Counter, FromTestbed, "operations that a fault delayed"},
 	{DiskSource, DiskOwnCount, Count, Counter, FromTestbed, "operations of the node's own processes"},
@@ -365,11 +365,11 @@ var ZooKeeperMetrics = []Metric{
 		"ZooKeeper: epoch of the last applied transaction; it grows with each election",
 	},
 	{RuntimeSource, ZKTransactions, Count, Gauge, FromTarget, "ZooKeeper: applied transactions of that epoch"},
-	{RuntimeSource, ZKLeads, Count, Gauge, FromTarget, "ZooKeeper: 1 on the leader"},
+	{RuntimeSource, ZKIsLeader, Count, Gauge, FromTarget, "ZooKeeper: 1 on the leader"},
 	{RuntimeSource, ZKStageCount, Count, Counter, FromTarget, "ZooKeeper: number of occurrences"},
 	{RuntimeSource, ZKStageTime, Nanoseconds, Counter, FromTarget, "ZooKeeper: total time"},
-	{RuntimeSource, ZKKindCount, Count, Counter, FromTarget, "Java: number of GC pauses"},
-	{RuntimeSource, ZKKindTime, Nanoseconds, Counter, FromTarget, "Java: total GC pause time"},
+	{RuntimeSource, ZKGCPauseCount, Count, Counter, FromTarget, "Java: number of GC pauses"},
+	{RuntimeSource, ZKGCPauseTime, Nanoseconds, Counter, FromTarget, "Java: total GC pause time"},
 	{
 		RuntimeSource, ZKStallCount, Count, Counter, FromTarget,
 		"Java: allocation stalls, in which a thread waited for the GC",

@@ -2,28 +2,28 @@ package run
 
 // PoolData records the utilization of the load generator's pool of clients. A client is busy from an operation's first
 // attempt to the end of its last attempt, backoff included. Each slice has one value per interval of length
-// [PoolData.Step], starting at time 0.
+// [PoolData.IntervalNS], starting at time 0.
 type PoolData struct {
-	Retries int64 `json:"retries"`        // number of retries sent
-	Denied  int64 `json:"retries_denied"` // number of retries that the retry budget denied
-	Full    int64 `json:"full_ns"`        // total time in which every client was busy
+	Retries       int64 `json:"retries"`        // number of retries sent
+	RetriesDenied int64 `json:"retries_denied"` // number of retries that the retry budget denied
+	AllBusyNS     int64 `json:"full_ns"`        // total time in which every client was busy
 
-	Step     int64   `json:"step_ns"`
-	Busy     []int64 `json:"busy"`        // peak number of busy clients in each interval
-	Queued   []int64 `json:"queued"`      // peak number of operations waiting for a client in each interval
-	FullFor  []int64 `json:"full_for_ns"` // for each interval, the time in which every client was busy
-	DeniedIn []int64 `json:"denied"`      // for each interval, the retries that the retry budget denied
+	IntervalNS               int64   `json:"step_ns"`
+	Busy                     []int64 `json:"busy"`        // peak number of busy clients in each interval
+	Queued                   []int64 `json:"queued"`      // peak number of operations waiting for a client in each interval
+	AllBusyNSPerInterval     []int64 `json:"full_for_ns"` // for each interval, the time in which every client was busy
+	RetriesDeniedPerInterval []int64 `json:"denied"`      // for each interval, the retries that the retry budget denied
 }
 
-// FullShare returns the fraction of the time from start to end in which every client was busy, or 0 if p is nil.
-func (p *PoolData) FullShare(start, end int64) float64 {
-	if p == nil || p.Step <= 0 || end <= start {
+// AllBusyFraction returns the fraction of the time from start to end in which every client was busy, or 0 if p is nil.
+func (p *PoolData) AllBusyFraction(start, end int64) float64 {
+	if p == nil || p.IntervalNS <= 0 || end <= start {
 		return 0
 	}
 	var full float64
-	for i := max(start, 0) / p.Step; i < int64(len(p.FullFor)) && i*p.Step < end; i++ {
-		overlap := min(end, (i+1)*p.Step) - max(start, i*p.Step)
-		full += float64(p.FullFor[i]) * float64(overlap) / float64(p.Step)
+	for i := max(start, 0) / p.IntervalNS; i < int64(len(p.AllBusyNSPerInterval)) && i*p.IntervalNS < end; i++ {
+		overlap := min(end, (i+1)*p.IntervalNS) - max(start, i*p.IntervalNS)
+		full += float64(p.AllBusyNSPerInterval[i]) * float64(overlap) / float64(p.IntervalNS)
 	}
 	return full / float64(end-start)
 }

@@ -6,17 +6,17 @@ type Reason string
 
 // Values of [Reason], grouped by verdict.
 const (
-	Held Reason = "held" // every check and expectation passed
+	AllChecksPassed Reason = "held" // every check and expectation passed
 
 	NotLinearizable Reason = "not_linearizable"
 	WriteLost       Reason = "lost_write"
 	ReplicasDiffer  Reason = "replicas_differ"
 	CheckFailed     Reason = "check_failed" // a workload's own check or a check command failed
 
-	Hang         Reason = "hang"
-	Missed       Reason = "expectation_missed"
-	NotRecovered Reason = "not_recovered" // the store did not recover after all faults were healed
-	NeverReady   Reason = "never_ready"   // the store did not start
+	Hang              Reason = "hang"
+	ExpectationMissed Reason = "expectation_missed"
+	NotRecovered      Reason = "not_recovered" // the store did not recover after all faults were healed
+	NeverReady        Reason = "never_ready"   // the store did not start
 
 	MemoryExceeded Reason = "out_of_memory" // a node was OOM-killed at the scenario's memory limit
 
@@ -30,43 +30,43 @@ const (
 	// EndedEarly means that the run ended before its planned end.
 	EndedEarly Reason = "ended_early"
 	// TestbedLate means that brownout itself was starved of CPU time or stalled.
-	TestbedLate Reason = "testbed_starved"
-	HostBusy    Reason = "host_busy"
-	HostUnknown Reason = "host_unknown" // host noise was not measured
-	// NodesStood means that nodes were stalled.
-	NodesStood      Reason = "nodes_stood_still"
-	LoadNotSent     Reason = "load_not_sent" // too few clients, or too slow a target, to send the requested rate
-	FaultNotFired   Reason = "fault_not_fired"
-	FaultNotSeen    Reason = "fault_not_seen" // the probe saw no effect of a fault
-	FaultUnmeasured Reason = "fault_not_measured"
-	FaultNotMet     Reason = "fault_not_met" // no operation overlapped the fault
+	TestbedLate         Reason = "testbed_starved"
+	HostBusy            Reason = "host_busy"
+	HostNoiseUnmeasured Reason = "host_unknown" // host noise was not measured
+	// NodesWereStalled means that nodes were stalled.
+	NodesWereStalled     Reason = "nodes_stood_still"
+	LoadNotSent          Reason = "load_not_sent" // too few clients, or too slow a target, to send the requested rate
+	FaultNotFired        Reason = "fault_not_fired"
+	FaultNotSeen         Reason = "fault_not_seen" // the probe saw no effect of a fault
+	FaultUnmeasured      Reason = "fault_not_measured"
+	FaultOverlappedNoOps Reason = "fault_not_met" // no operation overlapped the fault
 	// FaultNotHealed means that the removal of a fault was not verified.
-	FaultNotHealed  Reason = "fault_not_healed"
-	FixNotSeen      Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
-	ActionNotSeen   Reason = "action_not_seen"
-	ActionRejected  Reason = "action_rejected" // the store refused an operator action
-	Unsteady        Reason = "baseline_unsteady"
-	Undecided       Reason = "undecided" // a check could not decide
-	NothingSeen     Reason = "nothing_observed"
-	TooLittle       Reason = "too_little_observed" // too little data for an expectation
-	SetupFailed     Reason = "setup_failed"        // an init or setup step of the scenario failed
-	LoginRefused    Reason = "login_refused"       // a login or a certificate was refused
-	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume after a failure
-	RequestFailing  Reason = "request_failing"     // an HTTP request never succeeded, or still failed at the end
-	ClientBroken    Reason = "client_failed"       // the client program exited or broke its protocol
-	ReplyUnreadable Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
-	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
-	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
-	NotUnderstood   Reason = "not_understood"      // an expectation was written for another version of brownout
+	FaultNotHealed         Reason = "fault_not_healed"
+	FixNotSeen             Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
+	ActionNotSeen          Reason = "action_not_seen"
+	ActionRejected         Reason = "action_rejected" // the store refused an operator action
+	BaselineUnstable       Reason = "baseline_unsteady"
+	Undecided              Reason = "undecided" // a check could not decide
+	NothingObserved        Reason = "nothing_observed"
+	TooLittleData          Reason = "too_little_observed" // too little data for an expectation
+	SetupFailed            Reason = "setup_failed"        // an init or setup step of the scenario failed
+	LoginRefused           Reason = "login_refused"       // a login or a certificate was refused
+	ToolBroken             Reason = "load_tool_failed"    // the load tool never worked, or did not resume after a failure
+	RequestFailing         Reason = "request_failing"     // an HTTP request never succeeded, or still failed at the end
+	ClientBroken           Reason = "client_failed"       // the client program exited or broke its protocol
+	ReplyUnreadable        Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
+	CheckNotRun            Reason = "check_not_run"       // a check command could not start, or timed out
+	NoPercentiles          Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
+	ExpectationUnsupported Reason = "not_understood"      // an expectation was written for another version of brownout
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
 	return []Reason{
-		Held, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, Missed, NotRecovered, NeverReady,
-		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
-		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
-		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
+		AllChecksPassed, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, ExpectationMissed, NotRecovered, NeverReady,
+		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostNoiseUnmeasured,
+		NodesWereStalled, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultOverlappedNoOps, FaultNotHealed,
+		FixNotSeen, ActionNotSeen, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData, ExpectationUnsupported,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy,

@@ -17,8 +17,8 @@ const (
 
 // Values of [Recovery.SustainedBy]: the mechanisms that keep a metastable failure going.
 const (
-	ByRetries      = "retries"
-	ByLostCapacity = "lost_capacity" // the store's capacity is lower than before, at the same load
+	SustainedByRetries      = "retries"
+	SustainedByLostCapacity = "lost_capacity" // the store's capacity is lower than before, at the same load
 )
 
 // Recovery describes the state of the service from the end of the last disturbance (a fault, a load change or an
@@ -33,7 +33,7 @@ type Recovery struct {
 	// Time is the time from Start to recovery. It is measured for [Recovered] and extrapolated for [Draining]. For
 	// [Unavailable], it is the time to the end of the outage or of the phase.
 	Time        int64  `json:"time_ns,omitempty"`
-	SustainedBy string `json:"sustained_by,omitempty"` // [ByRetries] or [ByLostCapacity], if metastable
+	SustainedBy string `json:"sustained_by,omitempty"` // [SustainedByRetries] or [SustainedByLostCapacity], if metastable
 
 	OfferedPerS   float64 `json:"offered_per_s"`
 	GoodputPerS   float64 `json:"goodput_per_s"`

@@ -23,22 +23,22 @@ func Requests(fsys fs.FS) iter.Seq2[RequestSample, error] {
 // A request lasts from the arrival of data on an accepted TCP or Unix socket until the reply's last byte is sent. A
 // call is the reverse, on an outgoing TCP, UDP or Unix socket. No payload is read: each round trip is one request.
 type RequestSample struct {
-	T    int64  `json:"t_ns"`   // end of the interval
-	For  int64  `json:"for_ns"` // length of the interval
-	Node string `json:"node"`
-	// Traced is the part of the interval, in ns, in which the tracer accepted new requests and calls. An accepted
-	// request or call is followed to its end. Traced is the same for all nodes, and is shorter than the interval under
+	T          int64  `json:"t_ns"`   // end of the interval
+	IntervalNS int64  `json:"for_ns"` // length of the interval
+	Node       string `json:"node"`
+	// TracedNS is the part of the interval, in ns, in which the tracer accepted new requests and calls. An accepted
+	// request or call is followed to its end. TracedNS is the same for all nodes, and is shorter than the interval under
 	// heavy load. Counts are not scaled up: to get a rate, sum a count over several samples and divide by the sum of
-	// Traced.
-	Traced int64 `json:"traced_ns"`
-	Lost   int64 `json:"lost,omitempty"` // number of requests that could not be traced to their end
+	// TracedNS.
+	TracedNS int64 `json:"traced_ns"`
+	Lost     int64 `json:"lost,omitempty"` // number of requests that could not be traced to their end
 
-	Served []Served `json:"served,omitempty"` // the requests that ended in the interval, with their whole duration
-	// Open holds the requests that were unfinished at the end of the interval, with only the time that they spent
+	Served []RequestTotals `json:"served,omitempty"` // the requests that ended in the interval, with their whole duration
+	// Unfinished holds the requests that were unfinished at the end of the interval, with only the time that they spent
 	// within the interval. That time is counted again in [RequestSample.Served] when the requests end, so do not add
 	// the two fields. A message that needs no reply also looks like an unfinished request.
-	Open  []Served `json:"open,omitempty"`
-	Calls []Calls  `json:"calls,omitempty"` // all outgoing calls, whether or not they belong to a request
+	Unfinished []RequestTotals `json:"open,omitempty"`
+	Calls      []CallTotals    `json:"calls,omitempty"` // all outgoing calls, whether or not they belong to a request
 	// Slow holds two of the requests that ended in the interval: the slowest one, and the one with the most CPU time.
 	// Streaming connections are excluded.
 	Slow []SlowRequest `json:"slow,omitempty"`
@@ -55,13 +55,13 @@ type Endpoint struct {
 	Addr string `json:"addr,omitempty"`
 }
 
-// Served holds the totals of the requests that have the same port, caller and latency bucket.
-type Served struct {
+// RequestTotals holds the totals of the requests that have the same port, caller and latency bucket.
+type RequestTotals struct {
 	Port   string   `json:"port"` // the server's port or socket path: "5432" or "unix:/path"
 	Caller Endpoint `json:"caller"`
-	// Below is the upper bound of the latency bucket, in ns. Each request took less than this bound and at least a
+	// BucketLimitNS is the upper bound of the latency bucket, in ns. Each request took less than this bound and at least a
 	// quarter of it. The lowest bucket covers 0 to 250 µs. Unfinished requests are bucketed by their age.
-	Below int64 `json:"below_ns"`
+	BucketLimitNS int64 `json:"below_ns"`
 	// Stream marks connections that do not alternate between request and reply, as with multiplexing, replication and
 	// subscriptions. For such connections, only the times in [StateUnread] and [StateUnsent] are meaningful.
 	Stream bool `json:"stream,omitempty"`
@@ -78,17 +78,17 @@ type Served struct {
 // A RequestState is the activity of a request, or of a thread that the request waits for.
 type RequestState string
 
-// States of a request. In the first three states, the request waits for a thread, and [RequestWait.Behind] is the state
+// States of a request. In the first three states, the request waits for a thread, and [RequestWait.WakerState] is the state
 // of that thread.
 const (
 	// StateUnread means that the request is still in the accept queue or the socket's receive buffer.
-	// [RequestWait.Behind] is the state of the thread that later reads the request.
+	// [RequestWait.WakerState] is the state of the thread that later reads the request.
 	StateUnread RequestState = "unread"
 	// StateQueued means that the request has been read, but no thread is known to work on it: an event loop has turned
-	// to other work, or the request was handed to another thread. [RequestWait.Behind] is inferred from the thread that
+	// to other work, or the request was handed to another thread. [RequestWait.WakerState] is inferred from the thread that
 	// continues the request and from the threads that woke that thread, so it is less certain.
 	StateQueued RequestState = "queued"
-	// StateBlocked means that the request's thread is asleep. [RequestWait.Behind] is the state of the thread that
+	// StateBlocked means that the request's thread is asleep. [RequestWait.WakerState] is the state of the thread that
 	// wakes it, if the waking thread belongs to the same node.
 	StateBlocked  RequestState = "blocked"
 	StateCPU      RequestState = "cpu"
@@ -100,7 +100,7 @@ const (
 	StateUnattributed RequestState = "unattributed"
 )
 
-// Values of [RequestWait.Why] and [RequestWait.BehindWhy], which refine a state. Each comment starts with the state
+// Values of [RequestWait.Why] and [RequestWait.WakerWhy], which refine a state. Each comment starts with the state
 // that the value refines. Each state also occurs without such a value.
 const (
 	WhyAccept    = "accept"    // unread: the data arrived before the connection was accepted
@@ -133,44 +133,44 @@ const (
 type RequestWait struct {
 	State RequestState `json:"state"`
 	Why   string       `json:"why,omitempty"`
-	// Behind is the state of the thread that the request ultimately waited for, found by following which thread woke
+	// WakerState is the state of the thread that the request ultimately waited for, found by following which thread woke
 	// which. It is never [StateUnread] or [StateQueued], and is empty if unknown.
-	Behind    RequestState `json:"behind,omitempty"`
-	BehindWhy string       `json:"behind_why,omitempty"`
-	// In is the kind of system call in which the first thread of the wake-up chain was blocked: futex, lock (file
+	WakerState RequestState `json:"behind,omitempty"`
+	WakerWhy   string       `json:"behind_why,omitempty"`
+	// Syscall is the kind of system call in which the first thread of the wake-up chain was blocked: futex, lock (file
 	// locks, semaphores), epoll, poll, sleep, child, pipe or socket.
-	In   string   `json:"in,omitempty"`
-	Peer Endpoint `json:"peer,omitzero"` // the remote endpoint that the request or the waking thread waited for
-	By   string   `json:"by,omitempty"`  // name of the waking thread, or of the child process
+	Syscall   string   `json:"in,omitempty"`
+	Peer      Endpoint `json:"peer,omitzero"` // the remote endpoint that the request or the waking thread waited for
+	WakerName string   `json:"by,omitempty"`  // name of the waking thread, or of the child process
 }
 
-// Root returns the state of the thread that the request ultimately waited for: [RequestWait.Behind] if it is known, and
+// Root returns the state of the thread that the request ultimately waited for: [RequestWait.WakerState] if it is known, and
 // the request's own state otherwise.
-func (w RequestWait) Root() RequestState { return cmp.Or(w.Behind, w.State) }
+func (w RequestWait) Root() RequestState { return cmp.Or(w.WakerState, w.State) }
 
 // A RequestPart is the time that requests spent in one state.
 type RequestPart struct {
 	RequestWait
 	NS  int64 `json:"ns"`
-	PID int   `json:"pid,omitempty"` // id of a process with the name in [RequestWait.By]
+	PID int   `json:"pid,omitempty"` // id of a process with the name in [RequestWait.WakerName]
 }
 
-// Calls holds the totals of a node's outgoing calls to one peer that ended in an interval.
-type Calls struct {
+// CallTotals holds the totals of a node's outgoing calls to one peer that ended in an interval.
+type CallTotals struct {
 	Peer   Endpoint `json:"peer"`
-	Stream bool     `json:"stream,omitempty"` // see [Served.Stream]; if set, the times are not round-trip times
+	Stream bool     `json:"stream,omitempty"` // see [RequestTotals.Stream]; if set, the times are not round-trip times
 	Count  int64    `json:"count"`
 	NS     int64    `json:"ns"` // total time from the first write to the arrival of the reply's last part
 	Max    int64    `json:"max_ns"`
 	Failed int64    `json:"failed,omitempty"` // the calls in Count whose connection was closed without a reply
 	// the part of the total time in which data waited in the caller's socket
-	Unsent int64 `json:"unsent_ns,omitempty"`
-	// Joined counts the TCP calls that were matched with a request at the callee. [Calls.Network] is the time that
-	// these calls spent outside the callee, excluding [Calls.Unsent].
-	Joined    int64 `json:"joined,omitempty"`
-	Network   int64 `json:"network_ns,omitempty"`
-	Connects  int64 `json:"connects,omitempty"` // number of TCP handshakes, which Count does not include
-	ConnectNS int64 `json:"connect_ns,omitempty"`
+	UnsentNS int64 `json:"unsent_ns,omitempty"`
+	// MatchedAtCallee counts the TCP calls that were matched with a request at the callee. [CallTotals.NetworkNS] is the time that
+	// these calls spent outside the callee, excluding [CallTotals.UnsentNS].
+	MatchedAtCallee int64 `json:"joined,omitempty"`
+	NetworkNS       int64 `json:"network_ns,omitempty"`
+	Connects        int64 `json:"connects,omitempty"` // number of TCP handshakes, which Count does not include
+	ConnectNS       int64 `json:"connect_ns,omitempty"`
 }
 
 // A SlowRequest is one request with its timeline.

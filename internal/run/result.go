@@ -446,7 +446,7 @@ type Diagnosis struct {
 	Accounts []Account `json:"accounts,omitempty"`
 
 	Method    Method     `json:"method,omitempty"`     // how Bottleneck and Accounts were computed; "" in older results
-	MethodWhy string     `json:"method_why,omitempty"` // the reason why Method is not [ByRequests]
+	MethodWhy string     `json:"method_why,omitempty"` // the reason why Method is not [MethodRequestTracing]
 	Graph     *CallGraph `json:"call_graph,omitempty"` // nil unless requests were traced
 }
 
@@ -455,11 +455,11 @@ type Answer string
 
 // Values of [Answer].
 const (
-	Named   Answer = "named"   // one root cause explains the slowdown
-	Several Answer = "several" // several causes explain the slowdown, each with its share
-	None    Answer = "none"    // clients were not slowed down
-	Hidden  Answer = "hidden"  // a node is slow without client impact, such as one follower of three nodes
-	Unclear Answer = "unclear" // clients were slowed down, and nothing that was observed explains it
+	AnswerSingleCause    Answer = "named"   // one root cause explains the slowdown
+	AnswerSeveralCauses  Answer = "several" // several causes explain the slowdown, each with its share
+	AnswerNoSlowdown     Answer = "none"    // clients were not slowed down
+	AnswerNoClientImpact Answer = "hidden"  // a node is slow without client impact, such as one follower of three nodes
+	AnswerUnexplained    Answer = "unclear" // clients were slowed down, and nothing that was observed explains it
 )
 
 // A SlowTime is a period in which the clients, or a node without client impact, were slowed down.

@@ -89,9 +89,9 @@ func resolveRunDir(store, id string) string {
 	return filepath.Join(store, to)
 }
 
-// Number returns the sequence number for the run in dir. The number is one more than the highest number among the other
+// NextSequenceNumber returns the sequence number for the run in dir. The number is one more than the highest number among the other
 // runs of the same scenario in dir's parent directory, or 1 if there are no such runs.
-func Number(dir, scenario string) int {
+func NextSequenceNumber(dir, scenario string) int {
 	parent := filepath.Dir(dir)
 	n := 0
 	entries, _ := os.ReadDir(parent) // if the directory is unreadable, this run counts as the first
@@ -126,10 +126,10 @@ func List(store string) ([]string, error) {
 	return ids, nil
 }
 
-func isRunDir(dir string) bool { return Is(FS(dir)) }
+func isRunDir(dir string) bool { return IsRunDir(FS(dir)) }
 
-// Is reports whether fsys is a run directory, judging by file names.
-func Is(fsys fs.FS) bool {
+// IsRunDir reports whether fsys is a run directory, judging by file names.
+func IsRunDir(fsys fs.FS) bool {
 	// PlanFile is left out: a long-running cluster's directory has a plan too, but is not a run.
 	for _, name := range []string{ManifestFile, ResultFile, HistoryFile} {
 		if _, err := fs.Lstat(fsys, name); err == nil {

@@ -77,7 +77,7 @@ func TestRegisteredRunIsFoundUntilItsDirectoryIsRemoved(t *testing.T) {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		m := Manifest{Schema: ManifestSchema, Scenario: scenario, Number: Number(dir, scenario)}
+		m := Manifest{Schema: ManifestSchema, Scenario: scenario, Number: NextSequenceNumber(dir, scenario)}
 		if err := WriteManifest(dir, m); err != nil {
 			t.Fatal(err)
 		}
@@ -126,7 +126,7 @@ func TestRunSequenceNumberIncreasesPerScenario(t *testing.T) {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		n := Number(dir, tt.scenario)
+		n := NextSequenceNumber(dir, tt.scenario)
 		if n != tt.want {
 			t.Errorf("run %d of %s has number %d, want %d", i, tt.scenario, n, tt.want)
 		}
@@ -140,7 +140,7 @@ func TestRunSequenceNumberIncreasesPerScenario(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(parent, "z"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if n := Number(filepath.Join(parent, "z"), "a"); n != 4 {
+	if n := NextSequenceNumber(filepath.Join(parent, "z"), "a"); n != 4 {
 		t.Errorf("after the first was removed, the next has number %d, want 4: 3 is taken", n)
 	}
 }

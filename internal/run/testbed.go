@@ -4,26 +4,26 @@ package run
 // it use the same structs, so a missing number is an error and is never read as 0; see [Unpack]. The JSON names are
 // those in events.jsonl. Optional fields are tagged omitempty or omitzero.
 
-// A Still is a time interval, in ns on the run's clock. It usually describes a stall.
-type Still struct {
+// A TimeRange is a time interval, in ns on the run's clock. It usually describes a stall.
+type TimeRange struct {
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
 }
 
 // LoadStartData is the data of a [LoadStarted] event.
 type LoadStartData struct {
-	RatePerS float64 `json:"rate_per_s"` // offered rate; 0 for a closed-loop load
-	MaxPerS  float64 `json:"max_per_s"`  // calibrated maximum rate; 0 if not calibrated
-	Clients  int     `json:"clients"`
-	Zero     int64   `json:"zero_monotonic_ns,omitempty"` // the host's monotonic clock at the run's time zero
-	ZeroTime string  `json:"zero_time,omitempty"`         // wall-clock time at the run's time zero, in RFC 3339
+	RatePerS        float64 `json:"rate_per_s"` // offered rate; 0 for a closed-loop load
+	MaxPerS         float64 `json:"max_per_s"`  // calibrated maximum rate; 0 if not calibrated
+	Clients         int     `json:"clients"`
+	ZeroMonotonicNS int64   `json:"zero_monotonic_ns,omitempty"` // the host's monotonic clock at the run's time zero
+	ZeroTime        string  `json:"zero_time,omitempty"`         // wall-clock time at the run's time zero, in RFC 3339
 	// ValueSize is the padded size of written values, in bytes; 0 in older runs.
 	ValueSize int `json:"value_bytes,omitempty"`
 	// Compression is the compression ratio of the padding in written values; 0 in older runs.
 	Compression float64 `json:"value_compression,omitempty"`
-	// Audits is set if, after a crash or a failover, the load reads each key before overwriting it, in order to detect
+	// ReadsBeforeOverwrite is set if, after a crash or a failover, the load reads each key before overwriting it, in order to detect
 	// lost writes.
-	Audits bool `json:"audits,omitempty"`
+	ReadsBeforeOverwrite bool `json:"audits,omitempty"`
 	// StaleReads is set if stale reads do not count as violations. The final reads then wait until their results
 	// converge.
 	StaleReads bool `json:"stale_reads,omitempty"`
@@ -35,8 +35,8 @@ type TrialData struct {
 	Start int64 `json:"start_ns"` // time when the trial's first timeline entry is due
 }
 
-// ViolatedData is the data of a [Violated] event.
-type ViolatedData struct {
+// ViolationData is the data of a [ViolationFound] event.
+type ViolationData struct {
 	Op       int64 `json:"op"` // id of the operation that revealed the violation
 	Returned int64 `json:"returned_ns"`
 	Found    int64 `json:"found_ns"`
@@ -66,7 +66,7 @@ type LeaderData struct {
 // ExitData is the data of a [NodeExited] event.
 type ExitData struct {
 	Expected bool   `json:"expected"` // a fault or the testbed ended the process
-	Code     int    `json:"code"`
+	ExitCode int    `json:"code"`
 	Signal   string `json:"signal,omitempty"`
 	// Restarted is set if the process exited by itself and its restart policy starts it again. Such an exit counts as
 	// expected while the cluster is starting, and while a fault is active on the node.
@@ -87,8 +87,8 @@ func (d ExitData) Crashed() bool {
 	return false
 }
 
-// ChangeData is the data of a [FaultChanged] event.
-type ChangeData struct {
+// FaultChangeData is the data of a [FaultChanged] event.
+type FaultChangeData struct {
 	// Severity is the new intensity as a fraction, 0..1, of the requested intensity. It is nil if the fault only moved
 	// to other nodes.
 	Severity *float64 `json:"severity,omitempty"`
@@ -103,7 +103,7 @@ type HealData struct {
 
 // FixData is the data of a [FixApplied] event.
 type FixData struct {
-	Began int64 `json:"began_ns"` // start time of the fix
+	StartNS int64 `json:"began_ns"` // start time of the fix
 }
 
 // MeasureData is the data of a [FaultMeasured] event.
@@ -136,11 +136,11 @@ type LoadData struct {
 	MaxInFlight int64 `json:"max_in_flight"` // peak number of operations that were sent and unanswered
 	MaxQueued   int64 `json:"max_queued"`    // peak number of operations waiting for a free client
 	SpoolBytes  int64 `json:"spool_bytes"`
-	// Still lists the stalls of the load generator itself, in time order. It is nil if stalls were not recorded.
-	Still []Still `json:"still,omitzero"`
-	// StillLeast is the minimum length of a stall that [LoadData.Still] records. It is 0 in older runs, which recorded
+	// Stalls lists the stalls of the load generator itself, in time order. It is nil if stalls were not recorded.
+	Stalls []TimeRange `json:"still,omitzero"`
+	// MinStallNS is the minimum length of a stall that [LoadData.Stalls] records. It is 0 in older runs, which recorded
 	// only long stalls, and recorded the scheduling delay only for the whole run.
-	StillLeast int64 `json:"still_least_ns,omitempty"`
+	MinStallNS int64 `json:"still_least_ns,omitempty"`
 	// Pool is the utilization of the clients over time; nil if not recorded.
 	Pool *PoolData `json:"pool,omitempty"`
 }
@@ -168,19 +168,19 @@ type HostData struct {
 
 	// Parts splits the phase's CPU use into short intervals, and DiskStill lists the intervals in which an fsync took
 	// far longer than usual. Both are nil in older runs.
-	Parts     []HostPart `json:"parts,omitempty"`
-	DiskStill []Still    `json:"disk_still,omitempty"`
+	Parts      []HostCPUInterval `json:"parts,omitempty"`
+	DiskStalls []TimeRange       `json:"disk_still,omitempty"`
 }
 
-// A HostPart is the host's CPU use in a short interval of a phase.
-type HostPart struct {
-	Still
+// A HostCPUInterval is the host's CPU use in a short interval of a phase.
+type HostCPUInterval struct {
+	TimeRange
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
-	// Confined is like [HostPart.Use], but covers only the CPU time to which the testbed is restricted, either by its
+	// ConfinedCPUUse is like [HostCPUInterval.Use], but covers only the CPU time to which the testbed is restricted, either by its
 	// CPU affinity or by a CPU quota that throttled it. It is nil if the testbed could use all CPUs, and in older runs.
-	Confined *CPUUse `json:"confined_cpu_use,omitempty"`
+	ConfinedCPUUse *CPUUse `json:"confined_cpu_use,omitempty"`
 
 	// Throttled is the fraction of the interval in which a CPU quota on brownout's own cgroup, or on an ancestor,
 	// stalled brownout.
@@ -202,34 +202,34 @@ type WireData struct {
 	FIFO  bool  `json:"fifo,omitempty"`
 	CPU   int64 `json:"cpu_ns"`
 	Links any   `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
-	// Still lists the stalls in which packets were due and were not delivered. StillLeast is the minimum length of a
+	// Stalls lists the stalls in which packets were due and were not delivered. StillLeast is the minimum length of a
 	// recorded stall; it is 0 in older runs, which recorded no stalls.
-	Still      []Still `json:"still,omitempty"`
-	StillLeast int64   `json:"still_least_ns,omitempty"`
+	Stalls     []TimeRange `json:"still,omitempty"`
+	MinStallNS int64       `json:"still_least_ns,omitempty"`
 }
 
-// StoodData is the data of a [NodeStood] event: the interval and the kind of a stall.
-type StoodData struct {
-	Still
-	How Standstill `json:"how"`
+// StallData is the data of a [NodeStalled] event: the interval and the kind of a stall.
+type StallData struct {
+	TimeRange
+	Kind StallKind `json:"how"`
 }
 
-// A Standstill is the kind of stall of a node or of the supervisor.
-type Standstill string
+// A StallKind is the kind of stall of a node or of the supervisor.
+type StallKind string
 
 // Kinds of stall.
 const (
-	NodeStopped     Standstill = "stopped"     // a signal or a debugger stopped the node's processes
-	NodeFrozen      Standstill = "frozen"      // the node's cgroup was frozen
-	NodeThrottled   Standstill = "throttled"   // the node's CPU quota was used up
-	NodeUnreachable Standstill = "unreachable" // the node's address or link was gone, so it had no route to the others
-	NodeDown        Standstill = "down"        // the node had no processes
-	NodesUnwatched  Standstill = "unwatched"   // the supervisor stalled, so the nodes' state is unknown
+	NodeStopped       StallKind = "stopped"     // a signal or a debugger stopped the node's processes
+	NodeFrozen        StallKind = "frozen"      // the node's cgroup was frozen
+	NodeThrottled     StallKind = "throttled"   // the node's CPU quota was used up
+	NodeUnreachable   StallKind = "unreachable" // the node's address or link was gone, so it had no route to the others
+	NodeDown          StallKind = "down"        // the node had no processes
+	SupervisorStalled StallKind = "unwatched"   // the supervisor stalled, so the nodes' state is unknown
 )
 
 // FinalReadsData is the data of a [FinalReads] event.
 type FinalReadsData struct {
-	Keys   int64 `json:"keys"`   // number of written keys to read back
-	Unread int64 `json:"unread"` // number of keys that could not be read in time
-	Took   int64 `json:"took_ns"`
+	Keys       int64 `json:"keys"`   // number of written keys to read back
+	UnreadKeys int64 `json:"unread"` // number of keys that could not be read in time
+	DurationNS int64 `json:"took_ns"`
 }

@@ -17,8 +17,8 @@ const (
 
 // ToolExitData is the data of a [ToolExited] event.
 type ToolExitData struct {
-	Code   int    `json:"code"`             // exit code, or 128 plus the number of a fatal signal
-	Output string `json:"output,omitempty"` // the last lines of output, if Code is not 0
+	ExitCode int    `json:"code"`             // exit code, or 128 plus the number of a fatal signal
+	Output   string `json:"output,omitempty"` // the last lines of output, if Code is not 0
 }
 
 // A Source identifies where the latency and throughput measurements of a load tool come from.
@@ -62,11 +62,11 @@ type Tool struct {
 
 // CheckData is the data of a [CheckRan] event.
 type CheckData struct {
-	Index  int    `json:"index"` // index of the command among the plan's checks
-	Code   int    `json:"code"`
-	Error  string `json:"error,omitempty"`  // the reason why the command produced no exit code
-	Output string `json:"output,omitempty"` // the last lines of the command's output
-	Took   int64  `json:"took_ns"`
+	Index      int    `json:"index"` // index of the command among the plan's checks
+	ExitCode   int    `json:"code"`
+	Error      string `json:"error,omitempty"`  // the reason why the command produced no exit code
+	Output     string `json:"output,omitempty"` // the last lines of the command's output
+	DurationNS int64  `json:"took_ns"`
 }
 
 // PerRequest reports whether the history has the latency of each request, and not only the means of intervals.

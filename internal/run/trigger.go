@@ -31,21 +31,21 @@ const FileOpsFile = "fileops.json"
 // A FileOp counts the calls of one kind of file operation between one start of a node and the next. Its operation, file
 // and preceding operation can be used as they are in a fault's `when` clause.
 type FileOp struct {
-	Node     string `json:"node"`
-	Start    int    `json:"start"` // which start of the node the calls belong to; 1 for the first start
-	Op       string `json:"op"`
-	File     string `json:"file"`         // path in the data directory, as a glob with * for generated parts
-	To       string `json:"to,omitempty"` // for a rename, the new path, in the same form as File
-	Previous string `json:"previous"`     // the preceding operation on the same file, or "none"
-	Example  string `json:"example"`      // the actual path in the first call
-	Count    int64  `json:"count"`
-	First    int64  `json:"first_ns"` // time of the first call; negative before the load starts
-	Last     int64  `json:"last_ns"`
+	Node       string `json:"node"`
+	Start      int    `json:"start"` // which start of the node the calls belong to; 1 for the first start
+	Op         string `json:"op"`
+	File       string `json:"file"`         // path in the data directory, as a glob with * for generated parts
+	To         string `json:"to,omitempty"` // for a rename, the new path, in the same form as File
+	PreviousOp string `json:"previous"`     // the preceding operation on the same file, or "none"
+	Example    string `json:"example"`      // the actual path in the first call
+	Count      int64  `json:"count"`
+	First      int64  `json:"first_ns"` // time of the first call; negative before the load starts
+	Last       int64  `json:"last_ns"`
 
 	Again []int64 `json:"again_ns,omitempty"` // times of up to 16 later calls, at least 500 ms apart
-	// Durable holds the version numbers of the disk's durable state before and after the first call; 0 if unknown.
+	// DurableVersions holds the version numbers of the disk's durable state before and after the first call; 0 if unknown.
 	// Between two starts of a node, power losses at the same version leave the same files on the disk.
-	Durable [2]uint64 `json:"durable,omitzero"`
+	DurableVersions [2]uint64 `json:"durable,omitzero"`
 }
 
 // ReadFileOps returns the content of [FileOpsFile].

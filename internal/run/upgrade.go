@@ -31,7 +31,7 @@ func upgradeEvent(e *Event) {
 	if e.Type == FaultFailed && e.Remedy == "" {
 		e.Remedy = extractRemedy(e.Text)
 	}
-	if e.Type == TestbedFailed && e.Kind == Unsettled {
+	if e.Type == TestbedFailed && e.Kind == LegacyUnsettledKind {
 		upgradeUnsettled(e)
 	}
 }

@@ -11,11 +11,11 @@ const SliceStarted EventType = "whatif.slice"
 // SliceData is the data of a [SliceStarted] event.
 type SliceData struct {
 	// Index is the slice's index in the plan. An index equal to the number of slices marks the end of the last slice.
-	Index int   `json:"index"`
-	Began int64 `json:"began_ns"` // time when the change began, which is the end of the previous slice
-	// Relieved holds the ids of the faults, and the names of the resource limits, that are suspended during the slice.
-	Relieved []string `json:"relieved,omitempty"`
-	// Removed is the requested delay of the suspended faults and limits, averaged over their nodes or links.
-	Removed int64 `json:"removed_ns,omitempty"`
-	Added   int64 `json:"added_ns,omitempty"` // requested delay that the slice adds to a disk or a link
+	Index   int   `json:"index"`
+	StartNS int64 `json:"began_ns"` // time when the change began, which is the end of the previous slice
+	// Suspended holds the ids of the faults, and the names of the resource limits, that are suspended during the slice.
+	Suspended []string `json:"relieved,omitempty"`
+	// RemovedDelayNS is the requested delay of the suspended faults and limits, averaged over their nodes or links.
+	RemovedDelayNS int64 `json:"removed_ns,omitempty"`
+	Added          int64 `json:"added_ns,omitempty"` // requested delay that the slice adds to a disk or a link
 }

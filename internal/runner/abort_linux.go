@@ -20,9 +20,9 @@ const abortedSubcommand = "_aborted"
 // Abort ends this process immediately. Under sudo, it re-executes the program to kill the nodes and to give their files
 // to the invoking user.
 func Abort() {
-	if dirs := owner.Pending(); dirs != nil {
+	if dirs := owner.PendingOutputDirs(); dirs != nil {
 		// If the exec fails, just exit.
-		_ = syscall.Exec(Self, append([]string{os.Args[0], abortedSubcommand}, dirs...), os.Environ())
+		_ = syscall.Exec(SelfExePath, append([]string{os.Args[0], abortedSubcommand}, dirs...), os.Environ())
 	}
 	os.Exit(ExitInterrupted)
 }
@@ -30,7 +30,7 @@ func Abort() {
 // abortedMain cleans up the runs in dirs after an abort, and gives their files to the user who invoked sudo.
 func abortedMain(dirs []string) int {
 	for _, dir := range dirs {
-		err := owner.Adopt(dir)
+		err := owner.RegisterOutputDir(dir)
 		if _, err := fs.Stat(run.FS(dir), run.NodesDir); err != nil {
 			continue // no node has started, or the path is not a run directory any more
 		}
@@ -38,7 +38,7 @@ func abortedMain(dirs []string) int {
 			err = undo.UnwindFile(filepath.Join(dir, run.CleanupFile), undo.Revert)
 		}
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = owner.Release(dir)
+			err = owner.ChownOutputDir(dir)
 		}
 		if err != nil {
 			fmt.Fprintln(escape.NewWriter(os.Stderr), "brownout: warning:", err)

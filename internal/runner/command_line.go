@@ -8,9 +8,9 @@ import (
 	"brownout/internal/report/text"
 )
 
-// CommandLine quotes a command for use in a message. It hides the value of each PATH=VALUE argument that could hold a
+// RedactedCommandLine quotes a command for use in a message. It hides the value of each PATH=VALUE argument that could hold a
 // secret, because the scenario may not have registered its secrets yet.
-func CommandLine(argv ...string) string {
+func RedactedCommandLine(argv ...string) string {
 	var shown []string
 	for _, arg := range argv {
 		setting := arg
@@ -20,11 +20,11 @@ func CommandLine(argv ...string) string {
 		name, value, _ := strings.Cut(setting, "=")
 		path := strings.Split(name, ".")
 		plainSetting := slices.Contains(path, "config") && !strings.ContainsAny(value, " =@")
-		input := secret.IsInput(path) && !plainSetting
-		if value != "" && (input || secret.Named(path[len(path)-1]) || strings.Contains(value, "{")) {
+		input := secret.IsProgramInputField(path) && !plainSetting
+		if value != "" && (input || secret.IsSecretName(path[len(path)-1]) || strings.Contains(value, "{")) {
 			arg = strings.TrimSuffix(arg, value) + "..."
 		}
 		shown = append(shown, secret.Mask(arg))
 	}
-	return text.ShellWords(shown...)
+	return text.QuoteCommand(shown...)
 }

@@ -31,12 +31,12 @@ var unfinishedRuns struct {
 	runs             []*activeRun
 }
 
-var startCollectingCrashStacks = sync.OnceValue(crash.Collect)
+var startCollectingCrashStacks = sync.OnceValue(crash.CollectStacks)
 
-// GuardCrashes installs a crash handler: if this process crashes later, its unfinished runs get inconclusive results
-// and it exits with the matching code. The handler takes over SIGABRT, so only main functions should call GuardCrashes.
+// HandleCrashes installs a crash handler: if this process crashes later, its unfinished runs get inconclusive results
+// and it exits with the matching code. The handler takes over SIGABRT, so only main functions should call HandleCrashes.
 // Set GOTRACEBACK=crash to disable the handler and get a core dump.
-func GuardCrashes() {
+func HandleCrashes() {
 	unfinishedRuns.Lock()
 	defer unfinishedRuns.Unlock()
 	unfinishedRuns.handlerInstalled = os.Getenv("GOTRACEBACK") != "crash" && installCrashHandler() == nil
@@ -47,9 +47,9 @@ func GuardCrashes() {
 func installCrashHandler() error {
 	args := []string{crashedSubcommand}
 	for _, a := range unfinishedRuns.runs {
-		args = append(args, a.Dir, a.ID, a.Store)
+		args = append(args, a.Dir, a.ID, a.StoreDir)
 	}
-	return crash.Handle(run.Inconclusive.ExitCode(), args, append(os.Environ(), secret.Environ()...))
+	return crash.ReexecOnCrash(run.Inconclusive.ExitCode(), args, append(os.Environ(), secret.Environ()...))
 }
 
 // registerWithCrashHandler registers the run with the crash handler until done is called, so that the run gets a result
@@ -92,15 +92,15 @@ func crashedMain(args []string) int {
 		if len(r) < 3 || !hasManifest(r[0], r[1]) {
 			continue
 		}
-		a := &activeRun{Options: Options{Dir: r[0], ID: r[1], Store: r[2], Warn: warn}}
-		warn(owner.Adopt(a.Dir))
+		a := &activeRun{Options: Options{Dir: r[0], ID: r[1], StoreDir: r[2], Warn: warn}}
+		warn(owner.RegisterOutputDir(a.Dir))
 		warn(undo.UnwindFile(filepath.Join(a.Dir, run.CleanupFile), undo.Revert))
 		warn(a.recordCrash(stack))
-		warn(owner.Release(a.Dir))
+		warn(owner.ChownOutputDir(a.Dir))
 		fmt.Fprintf(stderr, "brownout: %s has the result, and the stack in %s\n", a.Dir, run.CrashFile)
 		runs = append(runs, a)
 	}
-	GuardCrashes() // the defect may be in the judging or reporting code, which could crash again below
+	HandleCrashes() // the defect may be in the judging or reporting code, which could crash again below
 	for _, a := range runs {
 		_, err := a.judge(context.Background(), false)
 		warn(err)

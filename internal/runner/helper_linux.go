@@ -21,19 +21,19 @@ import (
 	"brownout/kvserver"
 )
 
-// Helper runs the helper process that argv names, such as a node's init process, and returns its exit code. Helper
-// processes are this program executed again, so every program that starts runs must call Helper before parsing its
+// RunHelperProcess runs the helper process that argv names, such as a node's init process, and returns its exit code. RunHelperProcess
+// processes are this program executed again, so every program that starts runs must call RunHelperProcess before parsing its
 // command line. ok is false if argv names no helper.
-func Helper(argv []string) (code int, ok bool) {
+func RunHelperProcess(argv []string) (code int, ok bool) {
 	if len(argv) < 2 {
 		return 0, false
 	}
-	secret.Inherit()
+	secret.InheritFromEnviron()
 	args := argv[2:]
 	// Pass the stack trace of a crash to the parent process. kvserver is exempt, because its crash is a failure of the
 	// store under test, not of brownout.
 	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedSubcommand {
-		crash.Join()
+		crash.ReportToParent()
 	}
 	switch argv[1] {
 	case crashedSubcommand:
@@ -47,8 +47,8 @@ func Helper(argv []string) (code int, ok bool) {
 	case "_wire":
 		return wire.Main(args), true
 	case "_load":
-		return workload.Serve(target.Dialer), true
-	case tool.Helper:
+		return workload.Serve(target.LookupDialer), true
+	case tool.InitSubcommand:
 		return tool.InitMain(args), true
 	case "_tenant":
 		return faults.TenantMain(args), true

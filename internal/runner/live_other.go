@@ -20,14 +20,14 @@ func (a *activeRun) execute(context.Context) error { return ErrNeedsLinux }
 // Abort ends this process immediately.
 func Abort() { os.Exit(ExitInterrupted) }
 
-// NeedRoot always returns [ErrNeedsLinux].
-func NeedRoot(string) error { return ErrNeedsLinux }
+// RequireRoot always returns [ErrNeedsLinux].
+func RequireRoot(string) error { return ErrNeedsLinux }
 
-// Helper always returns false, because helper processes exist only on Linux.
-func Helper([]string) (int, bool) { return 0, false }
+// RunHelperProcess always returns false, because helper processes exist only on Linux.
+func RunHelperProcess([]string) (int, bool) { return 0, false }
 
-// GuardCrashes does nothing, because runs start only on Linux.
-func GuardCrashes() {}
+// HandleCrashes does nothing, because runs start only on Linux.
+func HandleCrashes() {}
 
 func (a *activeRun) registerWithCrashHandler() (done func()) { return func() {} }
 

@@ -21,7 +21,7 @@ import (
 // Judge computes the result of a recorded run again, without writing to its directory. A run that was killed is judged
 // on what it recorded until then.
 func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, error) {
-	fsys, done, err := Record(dir)
+	fsys, done, err := OpenRunFiles(dir)
 	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", dir, err)
 	}
@@ -33,10 +33,10 @@ func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, e
 	return res, nil
 }
 
-// Record returns a run's files for judging. If the run was killed or could not write its history, the history is
+// OpenRunFiles returns a run's files for judging. If the run was killed or could not write its history, the history is
 // rebuilt from the spool, the compact history file that the load generator writes during the run. The rebuilt history
 // is in a temporary directory, which done removes. The run directory is not changed.
-func Record(dir string) (fsys fs.FS, done func(), err error) {
+func OpenRunFiles(dir string) (fsys fs.FS, done func(), err error) {
 	fsys = run.FS(dir)
 	done = func() {}
 	spool := filepath.Join(dir, run.SpoolFile)
@@ -52,7 +52,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		return slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t })
 	}
 	loadStarted := indexOf(run.LoadStarted)
-	if (indexOf(run.RunEnded) >= 0 && indexOf(run.TestbedFailed) < 0 && indexOf(run.SpaceShort) < 0) ||
+	if (indexOf(run.RunEnded) >= 0 && indexOf(run.TestbedFailed) < 0 && indexOf(run.DiskSpaceLow) < 0) ||
 		loadStarted < 0 {
 		return fsys, done, nil
 	}
@@ -72,7 +72,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 	s := workload.Spec{
 		Load: p.Load.Calibrated(load.MaxPerS), Seed: p.Seed, Rate: load.RatePerS,
 		Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
-		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
+		SpoolPath: spool, HistoryPath: filepath.Join(tmp, run.HistoryFile),
 	}
 	if indexOf(run.PhaseHeld) >= 0 { // the user extended a phase, so the load may have run past its planned end
 		s.End = clock.Never
@@ -88,7 +88,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		}
 		return nil, func() {}, fmt.Errorf("recover %s: %w", run.SpoolFile, err)
 	}
-	return historyOverlay{fsys, s.History}, done, nil
+	return historyOverlay{fsys, s.HistoryPath}, done, nil
 }
 
 // A historyOverlay is a run's file system with the history file replaced by the file at another path.

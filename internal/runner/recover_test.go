@@ -45,7 +45,7 @@ func TestHistoryOfKilledRunIsRebuiltFromItsBinaryLog(t *testing.T) {
 		"\n"))
 	write(run.HistoryFile, nil)
 	write(run.SpoolFile, spool.Bytes())
-	fsys, done, err := Record(dir)
+	fsys, done, err := OpenRunFiles(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestHistoryOfKilledRunIsRebuiltFromItsBinaryLog(t *testing.T) {
 	}
 	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+
 		"\n"+`{"t_ns":9,"type":"run.ended"}`+"\n"))
-	fsys, done, err = Record(dir)
+	fsys, done, err = OpenRunFiles(dir)
 	if _, isOverlay := fsys.(historyOverlay); err != nil || isOverlay {
 		t.Errorf("a run that ended has the history that it wrote: %v", err)
 	}
@@ -72,7 +72,7 @@ func TestHistoryOfKilledRunIsRebuiltFromItsBinaryLog(t *testing.T) {
 	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+
 		"\n"+`{"t_ns":8,"type":"testbed.failed","text":"no space left on device"}`+"\n"+
 		`{"t_ns":9,"type":"run.ended"}`+"\n"))
-	fsys, done, err = Record(dir)
+	fsys, done, err = OpenRunFiles(dir)
 	if _, isOverlay := fsys.(historyOverlay); err != nil || !isOverlay {
 		t.Errorf("a run that could not write its history: %v", err)
 	}

@@ -41,13 +41,13 @@ type Options struct {
 	Source []byte // scenario text; stored with the run
 	Dir    string // run directory; must be empty or missing
 	ID     string // run id from NewID
-	// Store is the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is. It may be "".
-	Store    string
-	Watch    bool // check consistency during the run, and stop at the first violation
-	KeepData bool // keep the nodes' data even if the run passes
-	NoStacks bool // disable stack sampling
-	Lean     bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
-	FileOps  bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
+	// StoreDir is the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is. It may be "".
+	StoreDir         string
+	StopOnViolation  bool // check consistency during the run, and stop at the first violation
+	KeepData         bool // keep the nodes' data even if the run passes
+	NoStacks         bool // disable stack sampling
+	MinimalTelemetry bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
+	RecordFileOps    bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
 	Pair *session.Pair // links the two runs of an A/B comparison; nil for a single run
 	// Trials, if set, makes each part of the timeline start as soon as the store has recovered from the previous part.
@@ -55,27 +55,27 @@ type Options struct {
 
 	// Each of the following callbacks and channels may be nil.
 
-	Locate func(error, *plan.Plan, []byte) error // adds the scenario's file and line to an error
-	Event  func(run.Event)                       // called with each event as it happens
-	// Sample is called with each telemetry sample, one call at a time. A slow callback misses samples.
-	Sample func(run.Sample)
-	Status func(workload.Progress) // called with the load's progress, twice a second
+	LocateError func(error, *plan.Plan, []byte) error // adds the scenario's file and line to an error
+	Event       func(run.Event)                       // called with each event as it happens
+	// OnSample is called with each telemetry sample, one call at a time. A slow callback misses samples.
+	OnSample func(run.Sample)
+	Status   func(workload.Progress) // called with the load's progress, twice a second
 	// Each value received from Heal removes the active faults early, which makes the run inconclusive.
 	Heal <-chan struct{}
-	// A value received from HoldPhase extends the current phase until the next value. That makes the run inconclusive.
-	HoldPhase <-chan struct{}
-	// Ended is called when execution has ended and before the run is judged, which may take minutes.
-	Ended  func()
-	Judged func(run.Result) error // called after the reports are written; an error fails the run
-	Warn   func(error)            // called with errors that do not affect the verdict
+	// A value received from ExtendPhase extends the current phase until the next value. That makes the run inconclusive.
+	ExtendPhase <-chan struct{}
+	// OnExecutionEnded is called when execution has ended and before the run is judged, which may take minutes.
+	OnExecutionEnded func()
+	OnResult         func(run.Result) error // called after the reports are written; an error fails the run
+	Warn             func(error)            // called with errors that do not affect the verdict
 
-	// Disposable reports whether the caller will remove a run with this result. Such a run gets only a result.json
+	// WillDiscard reports whether the caller will remove a run with this result. Such a run gets only a result.json
 	// without a diagnosis, and no reports.
-	Disposable func(run.Result) bool
+	WillDiscard func(run.Result) bool
 
-	// Hold reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the cluster is
+	// KeepRunning reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the cluster is
 	// stopped. The run is judged before this function is called, and again at the end to detect leftover resources.
-	Hold func(livecluster.Info) bool
+	KeepRunning func(livecluster.Info) bool
 
 	// disksFrom is the directory of the saved disks to start from, and calibratedMaxRate is the maximum load rate that
 	// an earlier run measured. A [Series] sets them; see [session.Options].
@@ -83,16 +83,16 @@ type Options struct {
 	calibratedMaxRate float64
 }
 
-// An UnjudgedError reports a run that started but left nothing to judge.
-type UnjudgedError struct {
+// An NothingToJudgeError reports a run that started but left nothing to judge.
+type NothingToJudgeError struct {
 	Dir string
 	Err error
 }
 
-func (u *UnjudgedError) Error() string {
+func (u *NothingToJudgeError) Error() string {
 	return fmt.Sprintf("inconclusive: nothing to judge in %s: %v", u.Dir, u.Err)
 }
-func (u *UnjudgedError) Unwrap() error { return u.Err }
+func (u *NothingToJudgeError) Unwrap() error { return u.Err }
 
 // Run runs a plan, judges it and returns an outcome, which always has an exit code. The nodes' data are removed if the
 // run passes. Outcome.Err explains a missing verdict. For an interrupted run it is ctx's cause, and the outcome also
@@ -102,7 +102,7 @@ func Run(ctx context.Context, o Options) text.Outcome {
 	defer a.resultReserve.Release()
 	done := a.registerWithCrashHandler()
 	out := a.finish(ctx, a.execute(ctx))
-	if err := owner.Release(o.Dir); err != nil {
+	if err := owner.ChownOutputDir(o.Dir); err != nil {
 		a.warn(err)
 	}
 	done() // not deferred: after a panic, the crash handler must still see the run as unfinished
@@ -117,7 +117,7 @@ type activeRun struct {
 	resultReserve     testbed.Reserve // disk space reserved for writing the results
 	helperCrashStacks func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
 
-	disposable bool // set if the caller will remove the run; see [Options.Disposable]
+	disposable bool // set if the caller will remove the run; see [Options.WillDiscard]
 }
 
 func (a *activeRun) warn(err error) {
@@ -127,8 +127,8 @@ func (a *activeRun) warn(err error) {
 }
 
 func (a *activeRun) notifyEnded() {
-	if a.Ended != nil {
-		a.Ended()
+	if a.OnExecutionEnded != nil {
+		a.OnExecutionEnded()
 	}
 }
 
@@ -140,14 +140,14 @@ func (a *activeRun) finish(ctx context.Context, runErr error) text.Outcome {
 		code = exitCode(ctx, err)
 	}
 	return text.Outcome{
-		Scenario: a.Plan.Scenario, Seed: a.Plan.Seed, Dir: a.Dir, Code: code,
+		Scenario: a.Plan.Scenario, Seed: a.Plan.Seed, Dir: a.Dir, ExitCode: code,
 		Result: a.result, Err: err,
 	}
 }
 
 // exitCode returns the exit code for a run that has no verdict because of err.
 func exitCode(ctx context.Context, err error) int {
-	if _, ok := errors.AsType[*UnjudgedError](err); ok {
+	if _, ok := errors.AsType[*NothingToJudgeError](err); ok {
 		return run.Inconclusive.ExitCode()
 	}
 	if cause := context.Cause(ctx); cause != nil && errors.Is(err, cause) {
@@ -169,7 +169,7 @@ func (a *activeRun) judgeAndCleanUp(ctx context.Context, runErr error) (int, err
 		if _, err := os.Stat(a.Dir); errors.Is(err, os.ErrNotExist) {
 			runErr = errors.New("the directory was removed during the run")
 		}
-		return 0, &UnjudgedError{a.Dir, cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run"))}
+		return 0, &NothingToJudgeError{a.Dir, cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run"))}
 	}
 	if errors.Is(runErr, errors.ErrUnsupported) && !a.KeepData && hasEmptyHistory(a.Dir) {
 		_ = os.RemoveAll(a.Dir) // no run took place, so the directory holds nothing that the error does not say
@@ -208,27 +208,27 @@ func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
 	a.addToStore()
 	if a.helperCrashStacks != nil && a.helperCrashStacks() != "" {
 		if err := a.recordCrash(a.helperCrashStacks()); err != nil {
-			return 0, &UnjudgedError{a.Dir, fmt.Errorf("record the crash of a brownout process: %w", err)}
+			return 0, &NothingToJudgeError{a.Dir, fmt.Errorf("record the crash of a brownout process: %w", err)}
 		}
 	}
 	// Judging continues after an interrupt, because a partial recording still yields a useful result.
-	files, done, err := Record(a.Dir)
+	files, done, err := OpenRunFiles(a.Dir)
 	if err != nil {
-		return 0, &UnjudgedError{a.Dir, err}
+		return 0, &NothingToJudgeError{a.Dir, err}
 	}
 	defer done()
 	var opt judge.Options
-	if a.Disposable != nil {
+	if a.WillDiscard != nil {
 		opt.SkipDiagnosis = func(res run.Result) bool {
-			a.disposable = a.Disposable(res)
-			return a.disposable || a.Lean // without telemetry, a diagnosis would be a guess
+			a.disposable = a.WillDiscard(res)
+			return a.disposable || a.MinimalTelemetry // without telemetry, a diagnosis would be a guess
 		}
 	}
 	res, err := judge.Judge(context.WithoutCancel(ctx), files, opt)
 	if err != nil {
-		return 0, &UnjudgedError{a.Dir, err}
+		return 0, &NothingToJudgeError{a.Dir, err}
 	}
-	if a.Lean && !a.disposable && res.Diagnosis.Answer == "" {
+	if a.MinimalTelemetry && !a.disposable && res.Diagnosis.Answer == "" {
 		res.Diagnosis = run.Diagnosis{
 			Answer: run.NotChecked, Text: "not checked: the run of a search has no telemetry",
 			Suspects: []run.Suspect{},
@@ -244,8 +244,8 @@ func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
 		a.warn(fmt.Errorf("write the results: %w", err))
 		code = cmp.Or(code, run.Inconclusive.ExitCode())
 	}
-	if a.Judged != nil {
-		if err := a.Judged(res); err != nil {
+	if a.OnResult != nil {
+		if err := a.OnResult(res); err != nil {
 			return 0, err
 		}
 	}
@@ -257,36 +257,36 @@ func (a *activeRun) writeResults() error {
 	if a.disposable {
 		return run.WriteResult(a.Dir, a.result)
 	}
-	if err := text.Write(a.Dir, run.FS(a.Dir), a.result); err != nil {
+	if err := text.WriteReports(a.Dir, run.FS(a.Dir), a.result); err != nil {
 		return err
 	}
 	// A failure is only a warning, because other files hold the same information as the HTML report.
-	if err := html.Write(a.Dir, filepath.Join(a.Dir, html.File)); err != nil {
+	if err := html.Write(a.Dir, filepath.Join(a.Dir, html.FileName)); err != nil {
 		a.warn(err)
 	}
 	return nil
 }
 
 // judgeAndDecideToKeep judges a run whose nodes are still running, and reports whether to keep them running. If the run
-// did not pass, [Options.Hold] decides that.
+// did not pass, [Options.KeepRunning] decides that.
 func (a *activeRun) judgeAndDecideToKeep(ctx context.Context, info livecluster.Info) bool {
 	a.notifyEnded()
 	code, err := a.judge(ctx, true)
-	a.keptRunning = err == nil && code != 0 && ctx.Err() == nil && a.Hold(info)
+	a.keptRunning = err == nil && code != 0 && ctx.Err() == nil && a.KeepRunning(info)
 	return a.keptRunning
 }
 
-// addToStore adds the run to the directory of runs ([Options.Store]) and marks it as the latest. The run's own
+// addToStore adds the run to the directory of runs ([Options.StoreDir]) and marks it as the latest. The run's own
 // directory may be elsewhere.
 func (a *activeRun) addToStore() {
-	if a.Store == "" {
+	if a.StoreDir == "" {
 		return
 	}
-	err := run.Register(a.Store, a.Dir, a.ID)
+	err := run.Register(a.StoreDir, a.Dir, a.ID)
 	if err == nil {
-		err = run.MarkLatest(a.Store, a.ID)
+		err = run.MarkLatest(a.StoreDir, a.ID)
 	}
-	if inside := a.Dir == filepath.Join(a.Store, a.ID); err != nil && inside {
+	if inside := a.Dir == filepath.Join(a.StoreDir, a.ID); err != nil && inside {
 		a.warn(fmt.Errorf("mark latest: %w", err))
 	} // no warning for a run in another directory: the user may have chosen it because a.Store is read-only
 }

@@ -46,10 +46,10 @@ func TestRunIntoAnOccupiedDirectoryFailsAndLeavesItUnchanged(t *testing.T) {
 		want = ExitUnsupported
 	}
 	got := Run(t.Context(), Options{
-		Plan: &plan.Plan{Scenario: "s", Seed: 3}, Dir: dir, ID: NewID("s"), Store: filepath.Dir(dir),
-		Judged: func(run.Result) error { t.Error("judged"); return nil },
+		Plan: &plan.Plan{Scenario: "s", Seed: 3}, Dir: dir, ID: NewID("s"), StoreDir: filepath.Dir(dir),
+		OnResult: func(run.Result) error { t.Error("judged"); return nil },
 	})
-	if got.Code != want || got.Err == nil || got.Scenario != "s" || got.Seed != 3 || got.Dir != dir {
+	if got.ExitCode != want || got.Err == nil || got.Scenario != "s" || got.Seed != 3 || got.Dir != dir {
 		t.Errorf("%+v, want exit code %d and an error", got, want)
 	}
 	if exists(dir, run.ResultFile) || !exists(dir, run.NodesDir, "n1", "data") || exists(dir, "..", "latest") {
@@ -104,14 +104,14 @@ func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 			_ = os.WriteFile(filepath.Join(dir, run.PlanFile), []byte("{"), 0o644)
 		}, code: 4, err: "plan.json:1", data: true},
 		{name: "the result callback fails", record: "pass", modify: func(_ string, o *Options) {
-			o.Judged = func(run.Result) error { return full }
+			o.OnResult = func(run.Result) error { return full }
 		}, code: ExitUsage, err: "no space left", judged: true, data: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			dir, warned := copyRecordedRun(t, tt.record), ""
-			o := Options{Plan: &plan.Plan{}, Dir: dir, ID: recordedRunID, Store: filepath.Dir(dir), Warn: func(err error) { warned += err.Error() }}
+			o := Options{Plan: &plan.Plan{}, Dir: dir, ID: recordedRunID, StoreDir: filepath.Dir(dir), Warn: func(err error) { warned += err.Error() }}
 			if tt.modify != nil {
 				tt.modify(dir, &o)
 			}
@@ -119,9 +119,9 @@ func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 				cancel(stopped)
 			}
 			got := (&activeRun{Options: o}).finish(ctx, tt.runErr)
-			if got.Code != tt.code || (got.Err == nil) != (tt.err == "") ||
+			if got.ExitCode != tt.code || (got.Err == nil) != (tt.err == "") ||
 				!strings.Contains(fmt.Sprint(got.Err), tt.err) {
-				t.Errorf("exit code %d, %v; want %d, %q", got.Code, got.Err, tt.code, tt.err)
+				t.Errorf("exit code %d, %v; want %d, %q", got.ExitCode, got.Err, tt.code, tt.err)
 			}
 			if (warned == "") != (tt.warned == "") || !strings.Contains(warned, tt.warned) {
 				t.Errorf("warned of %q, want %q", warned, tt.warned)
@@ -147,8 +147,8 @@ func TestRunIsJudgedBeforeAndAfterItsNodesAreKeptRunning(t *testing.T) {
 		asked, judged := false, 0
 		a := &activeRun{Options: Options{
 			Plan: &plan.Plan{}, Dir: copyRecordedRun(t, tt.record), ID: recordedRunID,
-			Judged: func(run.Result) error { judged++; return nil },
-			Hold:   func(livecluster.Info) bool { asked = true; return tt.held },
+			OnResult:    func(run.Result) error { judged++; return nil },
+			KeepRunning: func(livecluster.Info) bool { asked = true; return tt.held },
 		}}
 		ctx, cancel := context.WithCancelCause(t.Context())
 		if held := a.judgeAndDecideToKeep(ctx, livecluster.Info{}); held != tt.held || asked != tt.asked {
@@ -159,9 +159,9 @@ func TestRunIsJudgedBeforeAndAfterItsNodesAreKeptRunning(t *testing.T) {
 		if !tt.held {
 			want = ExitInterrupted
 		}
-		if got := a.finish(ctx, nil); got.Code != want || judged != 2 {
+		if got := a.finish(ctx, nil); got.ExitCode != want || judged != 2 {
 			t.Errorf("%s, held %v: exit code %d after an interrupt, judged %d times; want %d, 2", tt.record, tt.held,
-				got.Code, judged, want)
+				got.ExitCode, judged, want)
 		}
 	}
 }

@@ -142,8 +142,8 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 	if saved.dir, err = filepath.Abs(filepath.Join(s.Dir, savedDisksDir, ShortID(o.ID))); err != nil {
 		return err
 	}
-	// owner.Adopt registers the directory, so that [Abort] can clean it up.
-	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.Adopt(saved.dir)); err != nil {
+	// owner.RegisterOutputDir registers the directory, so that [Abort] can clean it up.
+	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.RegisterOutputDir(saved.dir)); err != nil {
 		return err
 	}
 	o.Dir = saved.dir

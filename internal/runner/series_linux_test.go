@@ -28,7 +28,7 @@ func briefRunOptions(t *testing.T, fields string) runner.Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return runner.Options{Plan: p, Source: source, Dir: t.TempDir(), ID: runner.NewID("series"), Lean: true}
+	return runner.Options{Plan: p, Source: source, Dir: t.TempDir(), ID: runner.NewID("series"), MinimalTelemetry: true}
 }
 
 // slowStartScenario describes a store that is slow to initialize. Its two format arguments are appended to the init
@@ -121,9 +121,9 @@ func TestRunThatWillBeDeletedGetsNoReportsOrDiagnosis(t *testing.T) {
 	t.Parallel()
 	for _, kept := range []bool{true, false} {
 		o := briefRunOptions(t, "target: {nodes: 1}\nworkload: {load: {rate: 100/s, clients: 1}}")
-		o.Disposable = func(run.Result) bool { return !kept }
+		o.WillDiscard = func(run.Result) bool { return !kept }
 		res := runner.Run(t.Context(), o).Result
-		_, err := os.Stat(filepath.Join(o.Dir, html.File))
+		_, err := os.Stat(filepath.Join(o.Dir, html.FileName))
 		if res.Verdict == "" || (err == nil) != kept || (res.Diagnosis.Answer != "") != kept {
 			t.Errorf("kept %v: verdict %q, diagnosis %q, report: %v", kept, res.Verdict, res.Diagnosis.Answer, err)
 		}

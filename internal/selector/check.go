@@ -22,9 +22,9 @@ func (in Cluster) Replicas() int { return len(in.Nodes.Replicas()) }
 
 var groupNamePattern = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
-// ValidGroup reports whether name is valid as the name of a node group. It must not be a node's name or another
+// IsValidGroupName reports whether name is valid as the name of a node group. It must not be a node's name or another
 // selector term. The exceptions are "cache" and "leaders": a group with such a name replaces that term.
-func ValidGroup(name string) bool {
+func IsValidGroupName(name string) bool {
 	return groupNamePattern.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache || name == Leaders)
 }
 
@@ -153,7 +153,7 @@ func minClusterSize(name string) int {
 
 // CheckNode returns an error if name is a numbered node name, such as n9, and the cluster has no such node.
 func (in Cluster) CheckNode(name string) error {
-	if _, numbered := Number(name); !numbered || in.Nodes.Named(name) != nil {
+	if _, numbered := NodeNumber(name); !numbered || in.Nodes.Named(name) != nil {
 		return nil
 	}
 	numbered := in.Nodes.Where(Member.isNumbered)

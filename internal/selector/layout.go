@@ -110,7 +110,7 @@ func (l Layout) Hint() string {
 }
 
 func (n Member) isNumbered() bool {
-	_, ok := Number(n.Name)
+	_, ok := NodeNumber(n.Name)
 	return ok
 }
 
@@ -151,7 +151,7 @@ func (l Layout) Candidates(s Selector) Layout {
 			all = append(all, named...)
 		case w.Text == All:
 			all = append(all, l.Where(func(n Member) bool { return n.Serves })...)
-		case w.Kind == Role || w.Kind == Drawn:
+		case w.Kind == Role || w.Kind == Random:
 			all = append(all, l.Scope(w)...)
 		}
 	}

@@ -34,13 +34,13 @@ const (
 	Unknown Kind = iota
 	Node         // selects a node by name, as "n3" does
 	Role         // selects nodes by their role when the fault is injected, as "leader" does
-	Drawn        // selects nodes at random, as "minority" does
+	Random       // selects nodes at random, as "minority" does
 	Fixed        // always selects the same nodes, as "all" and "client" do
 )
 
 var termKinds = map[string]Kind{
 	Leader: Role, Leaders: Role, Follower: Role, OneFollower: Role, Followers: Role, AllButLeader: Role,
-	Minority: Drawn, Majority: Drawn,
+	Minority: Random, Majority: Random,
 	All: Fixed, Client: Fixed, Cache: Fixed, EveryPair: Fixed, Others: Fixed,
 }
 
@@ -88,7 +88,7 @@ func parseWord(text string) Word {
 	w := Word{Text: strings.Join(strings.Fields(text), " ")}
 	w.Name, w.Of, _ = strings.Cut(w.Text, " of ")
 	w.Kind = termKinds[w.Name]
-	if _, ok := Number(w.Name); ok {
+	if _, ok := NodeNumber(w.Name); ok {
 		w.Kind = Node
 	}
 	if w.Of == "" {
@@ -96,7 +96,7 @@ func parseWord(text string) Word {
 	}
 	// Only a role, such as "leader", can be followed by "of shard" or "of key". A term that selects at random, such as
 	// "minority", can be followed only by the name of a replica set or a group.
-	if w.Kind != Role && (w.Kind != Drawn || !w.hasGroupScope()) {
+	if w.Kind != Role && (w.Kind != Random || !w.hasGroupScope()) {
 		w.Kind = Unknown
 	}
 	w.Shard = -1
@@ -116,8 +116,8 @@ func (w Word) hasGroupScope() bool {
 	return w.Of != "" && !strings.HasPrefix(w.Of, "shard ") && !strings.HasPrefix(w.Of, "key ")
 }
 
-// Number returns the number in a node name, such as 3 for n3. ok is false if name does not have that form.
-func Number(name string) (i int, ok bool) {
+// NodeNumber returns the number in a node name, such as 3 for n3. ok is false if name does not have that form.
+func NodeNumber(name string) (i int, ok bool) {
 	digits, ok := strings.CutPrefix(name, "n")
 	if !ok || digits == "" || len(digits) > 4 || (digits[0] == '0' && digits != "0") {
 		return 0, false
@@ -226,9 +226,9 @@ func minSelected(words []Word, nodes int) int {
 // Least returns the minimum number of nodes that s selects in a cluster of the given size.
 func (s Selector) Least(nodes int) int { return minSelected(s.Words, nodes) }
 
-// InShards replaces each "of key K" in the text of a selector or a [Split] with "of shard N", where N is the key's
+// ReplaceKeysWithShards replaces each "of key K" in the text of a selector or a [Split] with "of shard N", where N is the key's
 // shard. It keeps all other text.
-func InShards(text string, shardOf func(key string) int) string {
+func ReplaceKeysWithShards(text string, shardOf func(key string) int) string {
 	groups := strings.Split(text, "|")
 	for i, g := range groups {
 		words := strings.Split(g, ",")

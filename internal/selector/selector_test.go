@@ -22,7 +22,7 @@ func TestParseSplitsSelectorIntoTerms(t *testing.T) {
 		{"followers of key k7", []Word{{Text: "followers of key k7", Kind: Role, Name: Followers, Of: "key k7", Shard: -1, Key: "k7"}}},
 		{"leader of kings", []Word{{Text: "leader of kings", Kind: Role, Name: Leader, Of: "kings", Shard: -1}}},
 		{"minority of shard 1", []Word{{Text: "minority of shard 1", Name: Minority, Of: "shard 1", Shard: 1}}},
-		{"majority,cache", []Word{{Text: "majority", Kind: Drawn, Name: Majority}, {Text: "cache", Kind: Fixed, Name: Cache}}},
+		{"majority,cache", []Word{{Text: "majority", Kind: Random, Name: Majority}, {Text: "cache", Kind: Fixed, Name: Cache}}},
 		{"boss,", []Word{{Text: "boss", Name: "boss"}, {}}},
 	} {
 		if diff := cmp.Diff(Selector{tt.in, tt.want}, Parse(tt.in)); diff != "" {
@@ -33,7 +33,7 @@ func TestParseSplitsSelectorIntoTerms(t *testing.T) {
 
 func TestNumberIsParsedFromNodeName(t *testing.T) {
 	for in, want := range map[string]int{"n1": 1, "n25": 25, "n0": 0, "n": -1, "n01": -1, "n-1": -1, "n12345": -1, "m1": -1, "": -1} {
-		got, ok := Number(in)
+		got, ok := NodeNumber(in)
 		if !ok {
 			got = -1
 		}
@@ -157,7 +157,7 @@ func TestKeysInSelectorAreReplacedWithTheirShards(t *testing.T) {
 		"leader of shard 1|followers of  key offer": "leader of shard 1|followers of shard 5",
 		"": "",
 	} {
-		if got := InShards(in, func(key string) int { return len(key) }); got != want {
+		if got := ReplaceKeysWithShards(in, func(key string) int { return len(key) }); got != want {
 			t.Errorf("InShards(%q) = %q, want %q", in, got, want)
 		}
 	}
@@ -165,7 +165,7 @@ func TestKeysInSelectorAreReplacedWithTheirShards(t *testing.T) {
 
 // FuzzSelector checks that no input causes a panic and that white space is insignificant. A partition that is valid in
 // a cluster must also be valid in normalized form, must contain only known terms, and must have no keys left after
-// [InShards].
+// [ReplaceKeysWithShards].
 func FuzzSelector(f *testing.F) {
 	for _, s := range []string{"leader of shard 1, n3", "minority | majority", "n1,client | others", "leader of key k7", "one follower", ",|,"} {
 		f.Add(s, 3, 2)
@@ -187,7 +187,7 @@ func FuzzSelector(f *testing.F) {
 		if diff := cmp.Diff(s.Words(), again.Words()); diff != "" || again.Check(in) != nil {
 			t.Fatalf("%q became %q: %v\n%s", text, again.Text, again.Check(in), diff)
 		}
-		placed := ParseSplit(InShards(text, func(string) int { return shards - 1 }))
+		placed := ParseSplit(ReplaceKeysWithShards(text, func(string) int { return shards - 1 }))
 		for i, w := range placed.Words() {
 			if (w.Kind == Unknown && w.Text != "store") || w.Key != "" || w.Name != s.Words()[i].Name {
 				t.Fatalf("%q became %q with %+v", text, placed.Text, w)

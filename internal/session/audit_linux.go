@@ -17,7 +17,7 @@ import (
 func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSpec {
 	var linearizable, durable, expectsMetrics bool
 	for _, e := range p.Expect {
-		switch s, _ := expect.Parse(e.Text); s.Check { // cannot fail: the scenario was validated
+		switch s, _ := expect.Parse(e.Text); s.Kind { // cannot fail: the scenario was validated
 		case expect.Linearizable:
 			linearizable = true
 		case expect.Durable:
@@ -27,14 +27,14 @@ func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.Audi
 		}
 	}
 	a := workload.AuditSpec{Replicated: p.Target.Nodes > 1}
-	a.EveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !expectsMetrics
+	a.ReadBeforeEveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !expectsMetrics
 	if g == nil || cmp.Or(p.Load.Kind, catalog.Default) != catalog.Default {
 		return a
 	}
 	stale := g.Consistency.Promised == run.PromisedNo
-	a.Lagging = stale || (a.Replicated && (!hasLeader || g.Consistency.Promised != run.PromisedYes))
+	a.StaleReads = stale || (a.Replicated && (!hasLeader || g.Consistency.Promised != run.PromisedYes))
 	// For a built-in target, stale reads are reported unless the scenario expects only durability.
-	a.Converge = stale && !linearizable && (durable || p.Target.Program != nil)
+	a.AwaitConvergence = stale && !linearizable && (durable || p.Target.Program != nil)
 	return a
 }
 
@@ -53,7 +53,7 @@ type lossDetector struct {
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
 // notice.
-func (w *lossDetector) noticeFor(e run.Event) (workload.Notice, bool) {
+func (w *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
 	var loss bool
 	silentFailover := w.replicated && !w.hasLeader // without leader events, assume that any fault causes a failover
 	switch e.Type {
@@ -75,10 +75,10 @@ func (w *lossDetector) noticeFor(e run.Event) (workload.Notice, bool) {
 	case run.ActionStarted, run.ActionEnded:
 		loss = silentFailover
 	default:
-		return workload.Notice{}, false
+		return workload.AuditNotice{}, false
 	}
 	w.failedOver = w.failedOver && len(w.activeDisruptions) > 0
-	return workload.Notice{Loss: loss, Faulty: len(w.activeDisruptions) > 0}, true
+	return workload.AuditNotice{Loss: loss, Faulty: len(w.activeDisruptions) > 0}, true
 }
 
 // forwardEvents passes all further events to the tracker of healed faults and, as notices of possible write loss, to

@@ -58,9 +58,9 @@ func TestRecoveryPhaseStartsWhenLastFaultIsHealedAndKeepsItsLength(t *testing.T)
 				t.Fatal(err)
 			}
 			defer events.Close()
-			c, load := clock.At(clock.Raw()), &endRecordingLoad{}
+			c, load := clock.NewWithZero(clock.MonotonicNow()), &endRecordingLoad{}
 			s := &session{
-				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewLine(c), healTracker: newHealTracker(p),
+				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewTimeline(c), healTracker: newHealTracker(p),
 				load: load, events: events,
 			}
 			time.AfterFunc(time.Until(c.Time(planned+late)), func() {

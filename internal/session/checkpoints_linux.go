@@ -50,7 +50,7 @@ func (s *session) checkRecovery(ctx context.Context) error {
 	case s.replicasDifferUnderLoad(ctx):
 		return errStoppedAtViolation
 	case !recovered:
-		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotBack, Text: "applied: " + formatAppliedIndexes(last)})
+		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotRecovered, Text: "applied: " + formatAppliedIndexes(last)})
 		return errNotRecovered
 	}
 	return nil
@@ -65,7 +65,7 @@ func (s *session) awaitServing(ctx context.Context) { s.awaitServingSince(ctx, s
 func (s *session) awaitServingSince(ctx context.Context, since time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+digestTimeout)
 	defer cancel()
-	s.pollUntil(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
+	s.pollUntil(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Stable })
 }
 
 // pollUntil calls cond at each interval. It reports whether cond returned true before ctx ended or a cluster member

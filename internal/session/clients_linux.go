@@ -37,17 +37,17 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
-	entry := testbed.EntryOf(s.Plan, s.cluster)
-	g := &generatedLoad{Generator: generator, s: s, usesClientPrograms: entry.Protocol == program.Lines}
-	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown workload
+	entry := testbed.ResolveClientTarget(s.Plan, s.cluster)
+	g := &generatedLoad{Generator: generator, s: s, usesClientPrograms: entry.Protocol == program.LinesProtocol}
+	g.workload, _ = catalog.ForLoad(s.Plan.Load) // Prepare reports an unknown workload
 	s.auditSpec = newAuditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
-	g.OnKeys(func(p workload.KeyProgress) {
-		s.emitNote("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
+	g.OnKeyProgress(func(p workload.KeyProgress) {
+		s.emitNote("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Elapsed.Seconds())
 	})
 	// Without a leader, each of several replicas may hold only a part of the keys.
-	s.readsReplicas = entry.Behind != nil && (len(entry.Behind.Endpoints) == 1 || s.hasLeader())
+	s.readsReplicas = entry.DirectRoute != nil && (len(entry.DirectRoute.Endpoints) == 1 || s.hasLeader())
 	if entry.Replicas || s.readsReplicas {
-		g.AnswerRoles(testbed.LeaderOf(s.cluster))
+		g.SetLeaderLookup(testbed.NewLeaderLookup(s.cluster))
 	}
 	if g.usesClientPrograms || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
 		go g.sendRoleChanges()
@@ -79,7 +79,7 @@ func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
 func (g *generatedLoad) CPUTime() time.Duration {
 	sum := telemetry.CPUTime(g.PID())
 	if g.usesClientPrograms {
-		sum += g.ProgramsCPU()
+		sum += g.ClientProgramsCPUTime()
 	}
 	return sum
 }
@@ -103,11 +103,11 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,
 			s.lastLogLineSuffix(cmp.Or(r.Node, s.firstServingNode())))
 	}
-	s.readsReplicas = first.AtReplicas
-	if !testbed.EntryOf(s.Plan, s.cluster).Proxied || first.AtReplicas {
+	s.readsReplicas = first.VisibleAtReplicas
+	if !testbed.ResolveClientTarget(s.Plan, s.cluster).Proxied || first.VisibleAtReplicas {
 		return nil
 	}
-	g.AnswerRoles(nil) // proxies have no roles
+	g.SetLeaderLookup(nil) // proxies have no roles
 	if g.workload.Final != nil {
 		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(
 			"durability was read only through %s, which may hide a loss: the clients cannot read the same data "+
@@ -120,7 +120,7 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 func (s *session) lastLogLineSuffix(node string) string {
 	if n, ok := s.cluster.Node(node); ok {
 		if line := strings.TrimSpace(n.LogTail(1)); line != "" {
-			return fmt.Sprintf("; the log of %s ends: %s", node, secret.Cut(line, 300))
+			return fmt.Sprintf("; the log of %s ends: %s", node, secret.MaskAndTruncate(line, 300))
 		}
 	}
 	return ""
@@ -176,7 +176,7 @@ func (g *generatedLoad) sendRoleChanges() {
 			return
 		case <-tick.C:
 		}
-		if now := testbed.Nodes(s.cluster); !slices.Equal(now, sent) {
+		if now := testbed.WorkloadNodes(s.cluster); !slices.Equal(now, sent) {
 			g.SetNodes(now)
 			sent = now
 		}

@@ -31,8 +31,8 @@ func (f *storeFailure) addNode(node, state string) {
 // formatErrorLine formats an error on one line. If the error includes a probe's output, the last line of that output is
 // appended.
 func formatErrorLine(err error) string {
-	summary := run.FirstLine(run.Summary(err))
-	if output := run.TailOf(err, run.Output); len(output) > 0 {
+	summary := run.FirstLine(run.ErrorSummary(err))
+	if output := run.QuotedLines(err, run.ExcerptFromOutput); len(output) > 0 {
 		return summary + "; its output ends: " + output[len(output)-1]
 	}
 	return summary
@@ -56,7 +56,7 @@ func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
 	// Do not blame the store if the readiness probe has never matched, since the probe itself may be wrong. After the
 	// load, the probe is known to work.
 	if e, _ := errors.AsType[*cluster.NotReadyError](err); isStoreError(err) && !e.Unmatched && ctx.Err() == nil {
-		f := &storeFailure{run.FailureData{Stage: run.AtStart}}
+		f := &storeFailure{run.FailureData{Stage: run.StageStart}}
 		if e.Node != "" {
 			f.addNode(e.Node, strings.TrimPrefix(formatErrorLine(e), e.Node+" "))
 		} else if e.Group != nil && e.Group.Rivals() != nil {
@@ -66,7 +66,7 @@ func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
 		}
 		endMeasurement(&f.FailureData)
 		s.recordFailure(f)
-	} else if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
+	} else if e, ok := testbed.StepFailureEvent(s.Plan.Target, err); ok && ctx.Err() == nil {
 		s.events.Emit(e)
 		s.stepFailed = true
 	}
@@ -93,10 +93,10 @@ func (s *session) markLogsBeforeFaults(ctx context.Context) {
 // markLogsNow records the current end offset of each node's log.
 func (s *session) markLogsNow() {
 	if s.logOffsets == nil {
-		s.logOffsets = map[string][]nodelog.Mark{}
+		s.logOffsets = map[string][]nodelog.Position{}
 	}
 	for _, n := range s.cluster.Nodes() {
-		s.logOffsets[n.Name()] = append(s.logOffsets[n.Name()], nodelog.Of(os.DirFS(s.Dir), n.Name()).End())
+		s.logOffsets[n.Name()] = append(s.logOffsets[n.Name()], nodelog.NewLog(os.DirFS(s.Dir), n.Name()).End())
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *session) markLogsNow() {
 func (s *session) recordFailure(f *storeFailure) {
 	var withError, withoutError []run.FailedNode
 	for _, n := range f.Nodes {
-		n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.logOffsets[n.Node])
+		n = nodelog.NewLog(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.logOffsets[n.Node])
 		if n.FirstError != "" {
 			withError = append(withError, n)
 		} else {
@@ -114,8 +114,8 @@ func (s *session) recordFailure(f *storeFailure) {
 	f.Nodes = append(withError, withoutError...)
 	first := f.Nodes[0]
 	text := first.Node + " " + first.State
-	if rivals := run.Rivals(f.Nodes); rivals != nil {
-		text = run.RivalClaims(rivals)
+	if rivals := run.CompetingLeaders(f.Nodes); rivals != nil {
+		text = run.DescribeCompetingLeaders(rivals)
 	}
 	s.events.Emit(run.Event{Type: run.StoreFailed, Node: first.Node, Text: text, Data: run.Pack(f.FailureData)})
 }
@@ -123,7 +123,7 @@ func (s *session) recordFailure(f *storeFailure) {
 // newNotReadyFailure returns a failure that lists the nodes that are not ready or do not agree on a leader. It returns
 // nil if there are no such nodes.
 func newNotReadyFailure(st []cluster.Status) *storeFailure {
-	f := &storeFailure{run.FailureData{Stage: run.AtReady}}
+	f := &storeFailure{run.FailureData{Stage: run.StageReady}}
 	for _, s := range st {
 		switch {
 		case errors.Is(s.Err, cluster.ErrNotRunning):
@@ -177,7 +177,7 @@ type appliedIndexChange struct {
 // the highest index if there is no leader. stuckFor is the longest time for which one of them has not advanced. Call it
 // only if some replica differs or does not respond.
 func (c catchUpTracker) laggingReplicas(st []cluster.Status, now time.Time) (f *storeFailure, stuckFor time.Duration) {
-	f = &storeFailure{run.FailureData{Stage: run.AtCatchUp}}
+	f = &storeFailure{run.FailureData{Stage: run.StageCatchUp}}
 	for _, g := range cluster.ReplicaGroups(st) {
 		all := g.Copies()
 		if len(all) == 0 {

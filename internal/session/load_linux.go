@@ -28,7 +28,7 @@ type loadSource interface {
 
 // An onlineChecker is a [loadSource] that checks the store's data while the load runs.
 type onlineChecker interface {
-	Notify(workload.Notice)
+	Notify(workload.AuditNotice)
 	Violated() <-chan workload.Violation
 }
 

@@ -152,7 +152,7 @@ func readProcField(path, name string) string {
 // describeTarget describes the store under test for the manifest, with its effective settings.
 func describeTarget(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
-	out.Guarantees = systems.GuaranteesFor(t, l)
+	out.Guarantees = systems.GuaranteesForLoad(t, l)
 	if i, ok := running.(cluster.Installed); ok {
 		var path string
 		path, out.Version = i.Program()
@@ -176,6 +176,6 @@ func (s *session) assignRunNumber() error {
 	}
 	defer parent.Close()                           // closing releases the lock
 	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // best effort: without locks, concurrent runs could share a number
-	s.manifest.Number = run.Number(s.Dir, s.Plan.Scenario)
+	s.manifest.Number = run.NextSequenceNumber(s.Dir, s.Plan.Scenario)
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }

@@ -38,7 +38,7 @@ func (m *overheadTracker) telemetrySource() telemetry.Source {
 	read := func(context.Context) (map[string]float64, error) {
 		return m.readCPUTimes().Sub(m.atStart).Values(), nil
 	}
-	return telemetry.Source{Node: "host", Name: run.OverheadSource, Skip: 9, Read: read}
+	return telemetry.Source{Node: "host", Name: run.OverheadSource, SkipTicks: 9, Read: read}
 }
 
 // finish records the CPU time used since the tracker was created.
@@ -86,7 +86,7 @@ func (m *overheadTracker) readCPUTimes() run.Overhead {
 func (m *overheadTracker) shareOfProcessCPU() run.OverheadParts {
 	now := run.OverheadParts{
 		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),
-		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.Rest()),
+		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.UnchargedCPU()),
 	}
 	runs := numRunsUnderLoad.Load()
 	last := m.lastProcessCPU.All()

@@ -86,7 +86,7 @@ func (p *Pair) rendezvous(
 	p.mu.Lock()
 	p.cpuTimeFuncs[i] = cpu
 	p.arrived[i] = true
-	p.startTimeNS = clock.Raw() + int64(startDelay) // the run that arrives second overwrites the value of the first
+	p.startTimeNS = clock.MonotonicNow() + int64(startDelay) // the run that arrives second overwrites the value of the first
 	if p.rate == 0 || rate < p.rate {
 		p.rate = rate
 	}
@@ -98,7 +98,7 @@ func (p *Pair) rendezvous(
 	if runPlan.Load.NeedsMax() {
 		rate = p.rate
 	}
-	return clock.At(p.startTimeNS), rate, nil
+	return clock.NewWithZero(p.startTimeNS), rate, nil
 }
 
 // markEnded marks a run as ended. If the run never became ready, the other run ends too.

@@ -27,6 +27,6 @@ func (s *session) traceRequests(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = observe.Requests(ctx, s.clock, testbed.Subjects(s.cluster), s.tracer, log.WriteRequests)
+	err = observe.TraceRequests(ctx, s.clock, testbed.MonitoredSubjects(s.cluster), s.tracer, log.WriteRequests)
 	return errors.Join(err, log.Close(), s.tracer.Close())
 }

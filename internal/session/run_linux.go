@@ -108,7 +108,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer sysmon.Relax()()
 	o.NoStacks = o.NoStacks || o.Lean
 	s := &session{Options: o}
-	if s.config, err = testbed.Config(o.Plan); err != nil {
+	if s.config, err = testbed.ClusterConfig(o.Plan); err != nil {
 		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	first := slices.IndexFunc(s.config.Groups, func(g cluster.Group) bool { return g.Serves })
@@ -116,7 +116,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return &testbed.TargetError{Err: errors.New("target: no node group serves clients")}
 	}
 	s.target = s.config.Groups[first].Target
-	if err := testbed.FindCommands(o.Plan); err != nil {
+	if err := testbed.CheckCommandsExist(o.Plan); err != nil {
 		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	if err := s.prepareActions(); err != nil {
@@ -188,17 +188,17 @@ type session struct {
 	faultInjector   *faults.Nemesis
 	load            loadSource
 	clock           clock.Clock
-	timeline        *clock.Line      // maps the plan's times to clock times
-	actualPlan      *plan.Plan       // the plan with the actual lengths of its phases; see handleHoldRequests
-	diskProbe       *telemetry.Probe // measures the latency of the host's disk during the load
-	symbols         *symbols.Finder  // resolves the symbols in the nodes' stack samples
-	tracer          *requests.Tracer // nil if requests are not traced
-	rate            float64          // operations per second offered; 0 for a closed loop
-	maxRate         float64          // calibrated maximum rate in operations per second; 0 without calibration
-	earlyEndErr     error            // the failure of the store or the load that ended the run early, or nil
-	holdMu          sync.Mutex       // locked while the timeline is paused to extend a phase
-	lastDisturbance atomic.Int64     // raw clock time of the latest event that may have delayed a node's start
-	eventLogSealed  atomic.Bool      // set once the final event is written and the event log is sealed
+	timeline        *clock.Line         // maps the plan's times to clock times
+	actualPlan      *plan.Plan          // the plan with the actual lengths of its phases; see handleHoldRequests
+	diskProbe       *telemetry.Probe    // measures the latency of the host's disk during the load
+	symbols         *symbols.Symbolizer // resolves the symbols in the nodes' stack samples
+	tracer          *requests.Tracer    // nil if requests are not traced
+	rate            float64             // operations per second offered; 0 for a closed loop
+	maxRate         float64             // calibrated maximum rate in operations per second; 0 without calibration
+	earlyEndErr     error               // the failure of the store or the load that ended the run early, or nil
+	holdMu          sync.Mutex          // locked while the timeline is paused to extend a phase
+	lastDisturbance atomic.Int64        // raw clock time of the latest event that may have delayed a node's start
+	eventLogSealed  atomic.Bool         // set once the final event is written and the event log is sealed
 
 	readsReplicas bool // whether durability is checked directly at the replicas, bypassing the load's proxy
 
@@ -208,9 +208,9 @@ type session struct {
 	trials    *trialRunner
 	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
-	stopEnterServer func()                    // stops the server that [session.startEnterServer] started; may be nil
-	logOffsets      map[string][]nodelog.Mark // for each node, the end of its log just before each fault
-	commands        *testbed.Commands         // runs the scenario's external load tool and its check commands
+	stopEnterServer func()                        // stops the server that [session.startEnterServer] started; may be nil
+	logOffsets      map[string][]nodelog.Position // for each node, the end of its log just before each fault
+	commands        *testbed.UserCommands         // runs the scenario's external load tool and its check commands
 	// stepFailed is set if one of the scenario's commands failed during the start, which is not a failure of brownout
 	// itself.
 	stepFailed bool
@@ -233,7 +233,7 @@ func (s *session) createRunDir() error {
 		return err
 	}
 	s.Dir = abs
-	if err := testbed.MakeDir(s.Dir, s.Plan.Target); err != nil {
+	if err := testbed.MakeRunDir(s.Dir, s.Plan.Target); err != nil {
 		return err
 	}
 	s.manifest = newManifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)
@@ -255,8 +255,8 @@ func (s *session) createRunDir() error {
 	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.onEvent); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
-	s.events.Groups = testbed.Groups(cluster.NewNodes(s.Dir, s.config.Groups))
-	if s.cleanupJournal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
+	s.events.GroupsByNode = testbed.GroupsByNode(cluster.NewNodes(s.Dir, s.config.Groups))
+	if s.cleanupJournal, err = undo.CreateJournal(s.path(run.CleanupFile), undo.Revert); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
 	return nil
@@ -312,7 +312,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.recordRedisSlots(); err != nil {
 		return err
 	}
-	s.commands = &testbed.Commands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
+	s.commands = &testbed.UserCommands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
 	s.startEnterServer(ctx)
 	if err := s.prepareFaults(ctx); err != nil {
 		return err
@@ -328,7 +328,7 @@ func (s *session) setup(ctx context.Context) error {
 	}
 	if !s.NoStacks {
 		s.openTracer()
-		s.symbols = observe.Symbols(testbed.Subjects(s.cluster))
+		s.symbols = observe.LoadSymbols(testbed.MonitoredSubjects(s.cluster))
 	}
 	if !s.Lean {
 		if err := s.measureHostNoise(ctx); err != nil {
@@ -427,19 +427,19 @@ func (s *session) baselinePhase() plan.Phase {
 // loadSpec returns the load generator's configuration.
 func (s *session) loadSpec() workload.Spec {
 	sp := workload.Spec{
-		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
-		Watch: s.Watch, Audit: s.auditSpec, Nodes: testbed.Nodes(s.cluster), NewAddresses: s.Plan.ChangesAddresses(),
-		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
+		ClockZero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
+		CheckOnline: s.Watch, Audit: s.auditSpec, Nodes: testbed.WorkloadNodes(s.cluster), AddressesMayChange: s.Plan.ChangesAddresses(),
+		Shards: testbed.NumShards(s.target), SpoolPath: s.path(run.SpoolFile), HistoryPath: s.path(run.HistoryFile),
 	}
-	entry := testbed.EntryOf(s.Plan, s.cluster)
-	sp.Hurry = s.Trials != nil && s.Trials.Hurry
+	entry := testbed.ResolveClientTarget(s.Plan, s.cluster)
+	sp.SkipSomeOps = s.Trials != nil && s.Trials.Hurry
 	sp.Endpoints = entry.Endpoints
 	sp.Load.Endpoints = entry.Routing
 	sp.Target = entry.Protocol
 	sp.Options = entry.Options
 	sp.Access = entry.Access
 	if s.readsReplicas {
-		sp.Replicas = entry.Behind
+		sp.Replicas = entry.DirectRoute
 	}
 	sp.Load.MaxClients = min(sp.Load.MaxClients, testbed.MaxClients(s.Plan))
 	if n := len(s.Plan.Phases); n > 0 {
@@ -450,7 +450,7 @@ func (s *session) loadSpec() workload.Spec {
 
 // runTimeline runs the plan's load, telemetry and faults concurrently. The first error cancels all of them.
 func (s *session) runTimeline(ctx context.Context) error {
-	s.clock = clock.At(clock.Raw() + int64(startDelay))
+	s.clock = clock.NewWithZero(clock.MonotonicNow() + int64(startDelay))
 	if s.Pair != nil {
 		var err error
 		if s.clock, s.maxRate, err = s.Pair.rendezvous(ctx, s.Plan, s.maxRate, s.childCPU); err != nil {
@@ -466,8 +466,8 @@ func (s *session) runTimeline(ctx context.Context) error {
 	defer s.eventHook.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
-		Compression: s.Plan.Load.Compression, Audits: s.Plan.Load.Source().Keyed, StaleReads: s.auditSpec.Converge,
-		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
+		Compression: s.Plan.Load.Compression, ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed, StaleReads: s.auditSpec.AwaitConvergence,
+		ZeroMonotonicNS: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
 	// The load and the faults end by themselves. When the last of them has ended, the other goroutines are cancelled.
@@ -477,7 +477,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	var drivers sync.WaitGroup
 	startDriver := func(name string, f func() error) {
 		drivers.Add(1)
-		g.Go(func() error { defer drivers.Done(); return testbed.Wrap(name, f()) })
+		g.Go(func() error { defer drivers.Done(); return testbed.WrapStepError(name, f()) })
 	}
 	s.diskProbe = telemetry.StartProbe(timelineCtx, s.Dir)
 	startDriver("load", func() error { return s.runLoad(groupCtx) })
@@ -492,16 +492,16 @@ func (s *session) runTimeline(ctx context.Context) error {
 	startDriver("whatif", func() error { return faults.PlayWhatIf(groupCtx, s.faultInjector, s.Plan.WhatIf) })
 	startDriver("fixes", func() error { s.faultInjector.PlayFixes(groupCtx, s.Plan.Fixes); return nil })
 	g.Go(func() error { drivers.Wait(); stop(); return nil })
-	g.Go(func() error { return testbed.Wrap("telemetry", s.sampleTelemetry(groupCtx)) })
-	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(groupCtx)) })
-	g.Go(func() error { return testbed.Wrap("requests", s.traceRequests(groupCtx)) })
-	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("telemetry", s.sampleTelemetry(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("stacks", s.sampleStacks(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("requests", s.traceRequests(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("watch roles", s.cluster.Watch(groupCtx)) })
 	g.Go(func() error { return s.watchAccess(groupCtx) })
 	g.Go(func() error { return s.watchStalls(groupCtx) })
-	g.Go(func() error { return testbed.Wrap("phases", s.trackPhases(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("phases", s.trackPhases(groupCtx)) })
 	g.Go(func() error { return s.awaitViolation(groupCtx) })
 	g.Go(func() error { s.handleHealRequests(groupCtx); return nil })
-	g.Go(func() error { return testbed.Wrap("hold a phase", s.handleHoldRequests(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("hold a phase", s.handleHoldRequests(groupCtx)) })
 	err := g.Wait()
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
@@ -570,8 +570,8 @@ func (s *session) awaitViolation(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	case v := <-a.Violated():
-		s.events.Emit(run.Event{Type: run.Violated, Text: v.Text, Data: run.Pack(run.ViolatedData{
-			Op: v.Op, Returned: int64(v.Returned), Found: int64(v.Found),
+		s.events.Emit(run.Event{Type: run.ViolationFound, Text: v.Text, Data: run.Pack(run.ViolationData{
+			Op: v.Op, Returned: int64(v.ReturnedAt), Found: int64(v.FoundAt),
 		})})
 		return errStoppedAtViolation
 	}

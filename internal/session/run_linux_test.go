@@ -21,7 +21,7 @@ type syncingTarget struct {
 
 func TestDiskConfigUsesFaultInjectingFileSystemOnlyWhenNeeded(t *testing.T) {
 	slowFS := cluster.DiskSlowFS
-	if errors.Is(faultfs.Probe(), errors.ErrUnsupported) {
+	if errors.Is(faultfs.CheckSupport(), errors.ErrUnsupported) {
 		slowFS = cluster.DiskPlain
 	}
 	for _, tt := range []struct {

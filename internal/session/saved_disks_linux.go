@@ -16,9 +16,9 @@ import (
 	"brownout/internal/undo"
 )
 
-// DisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if the run cannot use
+// SavedDisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if the run cannot use
 // saved disks. A built-in target cannot, since it has no init step whose result could be saved.
-func DisksKey(o Options) string {
+func SavedDisksKey(o Options) string {
 	p := o.Plan
 	needs := faults.Needs(p.Faults)
 	builtIn := func(g plan.Group) bool { return p.Target.Of(g).Program == nil }
@@ -39,15 +39,15 @@ func needsImageLayersOnDisk(o Options) bool {
 	return contained && (watched || slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles))
 }
 
-// SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same [DisksKey]
+// SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same [SavedDisksKey]
 // can pass that directory as [Options.DisksFrom]. SaveDisks returns how long the first start took, and how long a start
 // from a copy of the disks took. See [cluster.SaveDisks].
 func SaveDisks(ctx context.Context, o Options) (firstStart, startFromCopy time.Duration, err error) {
 	s := &session{Options: o}
-	if s.config, err = testbed.Config(o.Plan); err != nil {
+	if s.config, err = testbed.ClusterConfig(o.Plan); err != nil {
 		return 0, 0, err
 	}
-	copyConfig, err := testbed.Config(o.Plan)
+	copyConfig, err := testbed.ClusterConfig(o.Plan)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -66,7 +66,7 @@ func SaveDisks(ctx context.Context, o Options) (firstStart, startFromCopy time.D
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(o.Plan)); err != nil {
 		return 0, 0, err
 	}
-	if cfg.Journal, err = undo.Create(s.path(run.CleanupFile), undo.Revert); err != nil {
+	if cfg.Journal, err = undo.CreateJournal(s.path(run.CleanupFile), undo.Revert); err != nil {
 		return 0, 0, fmt.Errorf("create the cleanup journal: %w", err)
 	}
 	firstStart, startFromCopy, err = cluster.SaveDisks(ctx, cfg, copyConfig.Groups)

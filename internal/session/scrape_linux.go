@@ -80,10 +80,10 @@ func dialInsideNode(ctx context.Context, n *cluster.Node, port int) (conn net.Co
 }
 
 func (c *scraper) telemetrySource() telemetry.Source {
-	ticks := cmp.Or(c.config.Every, plan.ScrapeEvery).Round(telemetry.Every) / telemetry.Every
+	ticks := cmp.Or(c.config.Every, plan.DefaultScrapeInterval).Round(telemetry.DefaultInterval) / telemetry.DefaultInterval
 	return telemetry.Source{
-		Node: c.node.Name(), Name: run.PrometheusSource, Slow: true, Within: scrapeTimeout,
-		Skip: max(int(ticks)-1, 0), Read: c.read,
+		Node: c.node.Name(), Name: run.PrometheusSource, MayBlock: true, ReadTimeout: scrapeTimeout,
+		SkipTicks: max(int(ticks)-1, 0), Read: c.read,
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 	switch {
 	case err == nil:
 		c.hasSucceeded = true
-		c.maxDroppedSeries = max(c.maxDroppedSeries, c.recorder.Dropped)
+		c.maxDroppedSeries = max(c.maxDroppedSeries, c.recorder.DroppedSeries)
 		return values, nil
 	case errors.Is(ctx.Err(), context.Canceled): // the run has ended
 		return nil, nil
@@ -115,7 +115,7 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 // describeProblem describes why the node's metrics are missing or incomplete, or returns "" if they are complete.
 func (c *scraper) describeProblem() string {
 	switch {
-	case !c.hasSucceeded && access.Refused(c.firstErr):
+	case !c.hasSucceeded && access.IsRefused(c.firstErr):
 		return fmt.Sprintf("every scrape of %s failed: %v", c.config.Endpoint(), c.firstErr)
 	case !c.hasSucceeded && c.firstErr != nil:
 		return fmt.Sprintf("every scrape of %s failed (%v); check the port and the path of metrics",
@@ -123,7 +123,7 @@ func (c *scraper) describeProblem() string {
 	case c.maxDroppedSeries > 0:
 		return fmt.Sprintf("%s has more than %d series, and the largest metrics were not recorded; "+
 			"select metrics with keep", c.config.Endpoint(), scrape.MaxSeries)
-	case c.hasSucceeded && c.recorder.Series() == 0:
+	case c.hasSucceeded && c.recorder.SeriesCount() == 0:
 		return fmt.Sprintf("%s has no series to record; check the path and keep of metrics", c.config.Endpoint())
 	}
 	return ""

@@ -65,7 +65,7 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 		}
 	}
 	failed := s.awaitReplicasCaughtUp(ctx)
-	if failed != nil && failed.Stage == run.AtReady && verifies && s.isReadyWithoutStatefulClients(ctx, v) {
+	if failed != nil && failed.Stage == run.StageReady && verifies && s.isReadyWithoutStatefulClients(ctx, v) {
 		failed = s.awaitReplicasCaughtUp(ctx)
 	}
 	record(failed)
@@ -105,8 +105,8 @@ func (s *session) isReadyWithoutStatefulClients(ctx context.Context, v recoveryV
 // lasted.
 func recoveryTimeout(p *plan.Plan) time.Duration {
 	wait := minRecoveryTimeout
-	if k, ok := systems.Named(p.Target.Kind); ok && k.Failover != nil {
-		wait = max(wait, k.Failover(k.WithDefaults(p.Target.Config)))
+	if k, ok := systems.LookupKind(p.Target.Kind); ok && k.FailoverTime != nil {
+		wait = max(wait, k.FailoverTime(k.WithDefaults(p.Target.Config)))
 	}
 	for _, f := range p.Faults {
 		if family, _, _ := strings.Cut(f.Kind, "."); family == "net" || family == "process" || family == "power" {
@@ -140,7 +140,7 @@ func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 func (s *session) recordDisturbanceTime(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted, run.FaultFired, run.FaultHealed, run.ActionStarted:
-		s.lastDisturbance.Store(clock.Raw())
+		s.lastDisturbance.Store(clock.MonotonicNow())
 	}
 }
 
@@ -150,7 +150,7 @@ func (s *session) startTimeUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
 	}
-	return time.Duration(clock.Raw() - s.lastDisturbance.Load())
+	return time.Duration(clock.MonotonicNow() - s.lastDisturbance.Load())
 }
 
 // remainingWait returns how much of limit remains for a node that has already been starting for startingFor. ok is
@@ -214,7 +214,7 @@ func (s *session) awaitReplicasCaughtUp(ctx context.Context) *storeFailure {
 	began := time.Now()
 	waited := s.startTimeUnderLoad()
 	if err := s.waitReady(ctx, recoveryTimeout(s.Plan)); err != nil && !isStoreError(err) {
-		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
+		if e, ok := testbed.StepFailureEvent(s.Plan.Target, err); ok && ctx.Err() == nil {
 			s.events.Emit(e)
 		} else if ctx.Err() == nil {
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("wait for the nodes after the run: %w", err)))
@@ -226,7 +226,7 @@ func (s *session) awaitReplicasCaughtUp(ctx context.Context) *storeFailure {
 			if waited >= minCountedStartTime {
 				f.Start = int64(s.clock.Now() - time.Since(began) - waited)
 			}
-			f.Contested = s.leadershipContestedSince(st)
+			f.MultipleLeadersSince = s.leadershipContestedSince(st)
 			return f
 		}
 	}
@@ -242,8 +242,8 @@ func (s *session) awaitReplicasCaughtUp(ctx context.Context) *storeFailure {
 		}
 		f, stuckFor := progress.laggingReplicas(st, time.Now())
 		waiting.For("the replicas to catch up; applied: " + formatAppliedIndexes(st))
-		f.Advancing = stuckFor < wait
-		if !f.Advancing || time.Since(began) > catchUpTimeoutFactor*wait {
+		f.StillCatchingUp = stuckFor < wait
+		if !f.StillCatchingUp || time.Since(began) > catchUpTimeoutFactor*wait {
 			return f
 		}
 	}
@@ -286,7 +286,7 @@ func (s *session) formatLeaders() string {
 	var sets []string
 	for _, set := range s.Plan.Target.Layout().Sets() {
 		var shards []string
-		for shard := range testbed.Shards(s.target) {
+		for shard := range testbed.NumShards(s.target) {
 			shards = append(shards, strings.Join(s.cluster.LeadersOf(set, shard), " and "))
 		}
 		text := "leader " + shards[0]

@@ -24,7 +24,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
 	}
-	if e, refused := testbed.Refusal(cause); refused && !s.stepFailed {
+	if e, refused := testbed.LoginRefusedEvent(cause); refused && !s.stepFailed {
 		s.events.Emit(e)
 	} else if !s.stepFailed {
 		failed(cause) // record the cause before any errors that follow from it
@@ -33,7 +33,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	step := func(what string, f func(context.Context) error) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, testbed.StopTimeout, errStopTimeout)
 		defer cancel()
-		err := testbed.Wrap(what, f(ctx))
+		err := testbed.WrapStepError(what, f(ctx))
 		errs = append(errs, err)
 		return err
 	}
@@ -56,7 +56,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		_ = step("stop cluster", s.cluster.Down)
 	}
 	s.spaceGuard.Release()
-	errs = append(errs, testbed.Wrap("clean up", s.cleanupJournal.Unwind()), s.events.Close())
+	errs = append(errs, testbed.WrapStepError("clean up", s.cleanupJournal.Unwind()), s.events.Close())
 	return errors.Join(errs...)
 }
 
@@ -101,9 +101,9 @@ func (s *session) writeFileOps(ctx context.Context) {
 				t.Again[i] -= s.clock.Zero()
 			}
 			ops = append(ops, run.FileOp{
-				Node: n.Name(), Start: t.Start, Op: t.Name, File: t.File, To: t.To, Previous: t.Previous,
+				Node: n.Name(), Start: t.Start, Op: t.Name, File: t.File, To: t.To, PreviousOp: t.Previous,
 				Example: t.Example, Count: t.Count, First: t.First - s.clock.Zero(), Last: t.Last - s.clock.Zero(),
-				Again: t.Again, Durable: t.Durable,
+				Again: t.Again, DurableVersions: t.Durable,
 			})
 		}
 	}
@@ -176,10 +176,10 @@ func (s *session) reportLinkEmulatorStats(ctx context.Context) {
 		LatenessP50: int64(st.Lateness.P50), LatenessP99: int64(st.Lateness.P99), LatenessMax: int64(st.Lateness.Max),
 		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU),
 		Links:      links,
-		StillLeast: int64(wire.StillLeast),
+		MinStallNS: int64(wire.MinStallDuration),
 	}
 	for _, w := range st.Still {
-		d.Still = append(d.Still, run.Still{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
+		d.Stalls = append(d.Stalls, run.TimeRange{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
 	}
 	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
 }
@@ -200,5 +200,5 @@ func (s *session) keepClusterRunning(ctx context.Context) error {
 	if !s.Keep(h.Info(ctx)) {
 		return l.Close()
 	}
-	return h.Hold(ctx, l)
+	return h.Serve(ctx, l)
 }

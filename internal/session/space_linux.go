@@ -13,8 +13,8 @@ import (
 // guardDiskSpace reserves disk space for the run's results, and returns a context that ends when the run directory's
 // file system is full.
 func (s *session) guardDiskSpace(ctx context.Context) context.Context {
-	s.Reserve.Grow(s.Dir, testbed.ResultSpace(s.Plan))
-	ctx, s.spaceGuard = testbed.GuardSpace(ctx, s.Dir, s.Plan.Target.Segment(), s.events.Emit)
+	s.Reserve.Grow(s.Dir, testbed.ResultReserveBytes(s.Plan))
+	ctx, s.spaceGuard = testbed.StartSpaceGuard(ctx, s.Dir, s.Plan.Target.Segment(), s.events.Emit)
 	return ctx
 }
 
@@ -31,5 +31,5 @@ func (s *session) writeHistory(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timeout after %v", timeout))
 	defer cancel()
 	s.spaceGuard.ReleaseHistory()
-	return testbed.Wrap("write history", s.load.Finish(ctx))
+	return testbed.WrapStepError("write history", s.load.Finish(ctx))
 }

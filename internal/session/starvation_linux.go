@@ -21,7 +21,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 		nodes = s.cluster.Nodes()
 		own = s.ownCPU
 	}
-	host, err := telemetry.NewHost(own)
+	host, err := telemetry.NewHostMonitor(own)
 	if err != nil {
 		return nil, err
 	}
@@ -29,15 +29,15 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 	waited := readCPUWaits(nodes)
 	ctx, cancel := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
-	var disk telemetry.Stalls
+	var disk telemetry.DiskStalls
 	probe := telemetry.StartProbe(ctx, s.Dir)
 	// ignore the error: a failure of the disk probe has already been reported during the load
-	watchers.Go(func() { disk, _ = probe.Stalls(ctx) })
+	watchers.Go(func() { disk, _ = probe.MeasureDiskStalls(ctx) })
 	stalled := map[string]time.Duration{}
 	if s.cluster != nil {
 		watchers.Go(func() {
-			_ = telemetry.Standstills(ctx, s.clock, s.stallWatchTargets(), func(node string, d run.StoodData) {
-				if d.How != run.NodeDown {
+			_ = telemetry.WatchStalls(ctx, s.clock, s.stallWatchTargets(), func(node string, d run.StallData) {
+				if d.Kind != run.NodeDown {
 					stalled[node] += time.Duration(d.End - d.Start)
 				}
 			})
@@ -55,9 +55,9 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 			d.StolenCPU = noise.StolenCPU
 			d.Throttled = noise.Throttled
 		}
-		d.DiskStalled, d.Unwatched = disk.Share, share(stalled[""])
+		d.DiskStalled, d.SupervisorStalled = disk.Share, share(stalled[""])
 		for node, now := range readCPUWaits(nodes) {
-			d.Stopped = max(d.Stopped, share(stalled[node]))
+			d.NodeStalled = max(d.NodeStalled, share(stalled[node]))
 			if wait := share(max(now-waited[node], 0)); d.CPUWait == nil || wait > *d.CPUWait {
 				d.CPUWait = &wait
 			}

@@ -32,12 +32,12 @@ func (s *session) ownCPU() time.Duration {
 }
 
 // childCPU returns the part of ownCPU that this run used outside this process.
-func (s *session) childCPU() time.Duration { return testbed.UsedCPU(s.cluster) + s.loadCPU() }
+func (s *session) childCPU() time.Duration { return testbed.ClusterCPUTime(s.cluster) + s.loadCPU() }
 
 // testbedCPU returns the CPU time that brownout itself has used, without the nodes and without the processes that
 // faults start to compete with them.
 func (s *session) testbedCPU() time.Duration {
-	return telemetry.CPUTime(0) + testbed.HelpersCPU(s.cluster) + s.loadCPU()
+	return telemetry.CPUTime(0) + testbed.HelperCPUTime(s.cluster) + s.loadCPU()
 }
 
 // loadCPU returns the CPU time of the load generator and its client programs, or of the load tool.
@@ -50,7 +50,7 @@ func (s *session) loadCPU() time.Duration {
 
 // measureHostNoise records the load that other programs put on the host, and the fsync latency of the host's disk.
 func (s *session) measureHostNoise(ctx context.Context) error {
-	n, err := telemetry.Noise(ctx, s.Dir, noiseSampleDuration, s.ownCPU)
+	n, err := telemetry.MeasureNoise(ctx, s.Dir, noiseSampleDuration, s.ownCPU)
 	if err != nil {
 		return fmt.Errorf("measure host noise: %w", err)
 	}
@@ -78,20 +78,20 @@ func (s *session) sampleTelemetry(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	host, err := telemetry.NewHost(s.ownCPU)
+	host, err := telemetry.NewHostMonitor(s.ownCPU)
 	if err != nil {
 		return err
 	}
 	host.Probe = s.diskProbe
 	emit := log.Write
 	if s.Sample != nil {
-		follow, end := telemetry.Follow(s.Sample)
+		follow, end := telemetry.ForwardSamples(s.Sample)
 		defer end()
 		emit = func(sm run.Sample) error { defer follow(sm); return log.Write(sm) }
 	}
 	sampler := telemetry.Sampler{Clock: s.clock}
 	if s.Lean {
-		sampler.Every = time.Second
+		sampler.Interval = time.Second
 		return sampler.Run(ctx, []telemetry.Source{host.Source()}, emit)
 	}
 	extra, scrapers := append(testbed.ReplicationSources(s.cluster), overhead.telemetrySource()), s.newScrapers()
@@ -99,7 +99,7 @@ func (s *session) sampleTelemetry(ctx context.Context) (err error) {
 	for _, c := range scrapers {
 		extra = append(extra, c.telemetrySource())
 	}
-	return observe.Sample(ctx, sampler, testbed.Subjects(s.cluster), host, emit, extra...)
+	return observe.SampleTelemetry(ctx, sampler, testbed.MonitoredSubjects(s.cluster), host, emit, extra...)
 }
 
 // emitWarning emits a note about a problem that the run's result should show too.
@@ -110,7 +110,7 @@ func (s *session) emitWarning(format string, a ...any) {
 // createSampleLog creates a file for telemetry samples. If the disk fills up, the file ends early and the run
 // continues.
 func (s *session) createSampleLog(name string) (*telemetry.Log, error) {
-	log, err := telemetry.Create(s.path(name))
+	log, err := telemetry.CreateLog(s.path(name))
 	if err == nil {
 		log.OnFull = func(error) { s.emitWarning("telemetry  is incomplete: the disk was full, and %s ends early", name) }
 	}
@@ -130,11 +130,11 @@ func (s *session) trackPhases(ctx context.Context) error {
 			return err
 		}
 		s.events.Emit(run.Event{T: max(int64(start), 1), Type: run.PhaseStarted, Phase: p.Name})
-		host, err := telemetry.NewHost(s.ownCPU)
+		host, err := telemetry.NewHostMonitor(s.ownCPU)
 		if err != nil {
 			return err
 		}
-		host.Testbed = s.testbedCPU
+		host.TestbedCPUTime = s.testbedCPU
 		// the list is nil if the nodes are not pinned to CPUs
 		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed)
 		during, cancel := context.WithCancel(ctx)
@@ -145,14 +145,14 @@ func (s *session) trackPhases(ctx context.Context) error {
 }
 
 // watchHost records the host's external load during a phase. The phase ends when ctx ends.
-func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Phase) error {
-	var parts []run.HostPart
+func (s *session) watchHost(ctx context.Context, host *telemetry.HostMonitor, p plan.Phase) error {
+	var parts []run.HostCPUInterval
 	var watch errgroup.Group
 	watch.Go(func() (err error) {
-		parts, err = host.Parts(ctx, s.clock, p.End-p.Start)
+		parts, err = host.MeasureIntervals(ctx, s.clock, p.End-p.Start)
 		return err
 	})
-	disk, diskErr := s.diskProbe.Stalls(ctx)
+	disk, diskErr := s.diskProbe.MeasureDiskStalls(ctx)
 	if err := watch.Wait(); err != nil {
 		return err
 	}
@@ -168,10 +168,10 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 		longest := int64(disk.Longest)
 		d.FsyncMax = &longest
 		d.DiskStalled = &disk.Share
-		d.DiskStill = []run.Still{}
-		for _, w := range disk.Waits {
+		d.DiskStalls = []run.TimeRange{}
+		for _, w := range disk.Fsyncs {
 			began := s.clock.Now() - time.Since(w.Began)
-			d.DiskStill = append(d.DiskStill, run.Still{Start: int64(began), End: int64(began + w.Took)})
+			d.DiskStalls = append(d.DiskStalls, run.TimeRange{Start: int64(began), End: int64(began + w.Took)})
 		}
 	}
 	s.emitHostNoise(p.Name, d)
@@ -189,7 +189,7 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	lost, err := observe.Stacks(ctx, s.clock, testbed.Subjects(s.cluster), s.symbols, s.tracer, log.WriteStacks)
+	lost, err := observe.SampleStacks(ctx, s.clock, testbed.MonitoredSubjects(s.cluster), s.symbols, s.tracer, log.WriteStacks)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.emitNote("stacks     not recorded: %v", err)
 		err = os.Remove(s.path(run.StacksFile))
@@ -202,15 +202,15 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 // watchStalls records each period in which a node stalled, whatever the reason, until ctx ends. Package judge later
 // finds the stalls that no planned fault explains.
 func (s *session) watchStalls(ctx context.Context) error {
-	return telemetry.Standstills(ctx, s.clock, s.stallWatchTargets(), func(node string, d run.StoodData) {
-		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStood, Node: node, Data: run.Pack(d)})
+	return telemetry.WatchStalls(ctx, s.clock, s.stallWatchTargets(), func(node string, d run.StallData) {
+		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStalled, Node: node, Data: run.Pack(d)})
 	})
 }
 
 // stallWatchTargets returns the name, cgroup and init process of each node that is watched for stalls.
-func (s *session) stallWatchTargets() (nodes []telemetry.Stander) {
+func (s *session) stallWatchTargets() (nodes []telemetry.NodeToWatch) {
 	for _, n := range s.cluster.Boxes() {
-		nodes = append(nodes, telemetry.Stander{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})
+		nodes = append(nodes, telemetry.NodeToWatch{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})
 	}
 	return nodes
 }

@@ -58,7 +58,7 @@ func (t *toolLoad) Health(_ context.Context, since, now time.Duration) workload.
 		t.healthSince = since
 		t.earlierSuccesses = ok
 	}
-	return workload.Health{Served: ok > t.earlierSuccesses, Steady: ok > t.earlierSuccesses}
+	return workload.Health{Served: ok > t.earlierSuccesses, Stable: ok > t.earlierSuccesses}
 }
 
 func (t *toolLoad) CPUTime() time.Duration {
@@ -89,7 +89,7 @@ func (s *session) runChecks(ctx context.Context) {
 			defer cluster.StartWait(s.events.Emit, "the check "+c.Name).End()
 			began := time.Now()
 			code, tail, err := exec(limited)
-			d := run.CheckData{Index: i, Code: code, Output: tail, Took: int64(time.Since(began))}
+			d := run.CheckData{Index: i, ExitCode: code, Output: tail, DurationNS: int64(time.Since(began))}
 			text := fmt.Sprintf("check %s: exit code %d", c.Name, code)
 			if err != nil {
 				d.Error = cmp.Or(context.Cause(limited), err).Error()
@@ -132,5 +132,5 @@ func (s *session) runCheckOnNode(ctx context.Context, name string, c plan.Check)
 		argv[i] = v.Expand(argv[i])
 	}
 	r, err := n.Exec(ctx, program.StepArgv(n, argv)...)
-	return r.Code, r.Tail, testbed.Wrap("run on "+name, err)
+	return r.Code, r.Tail, testbed.WrapStepError("run on "+name, err)
 }

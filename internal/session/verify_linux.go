@@ -24,7 +24,9 @@ var (
 	_ onlineChecker    = (*generatedLoad)(nil)
 )
 
-func (g *generatedLoad) closeClients(ctx context.Context) error { return g.HangUp(ctx, g.s.loadSpec()) }
+func (g *generatedLoad) closeClients(ctx context.Context) error {
+	return g.CloseClients(ctx, g.s.loadSpec())
+}
 
 func (g *generatedLoad) closeStatefulClients(ctx context.Context) bool {
 	return g.workload.Actors != nil && g.Release(ctx, g.s.loadSpec(), unhealthyReadTimeout) == nil
@@ -65,7 +67,7 @@ func (g *generatedLoad) readBackAllKeys(
 	ended := s.clock.Now()
 	defer func() {
 		s.events.Emit(run.Event{T: int64(ended), Type: run.FinalReads, Data: run.Pack(run.FinalReadsData{
-			Keys: int64(back.Keys), Unread: int64(len(back.Missing)), Took: int64(back.Took),
+			Keys: int64(back.Keys), UnreadKeys: int64(len(back.Missing)), DurationNS: int64(back.Elapsed),
 		})})
 	}()
 	// Nodes may report that they are ready but serve no request. Confirm that with a single client, since many
@@ -75,7 +77,7 @@ func (g *generatedLoad) readBackAllKeys(
 	switch {
 	case !settled || ctx.Err() != nil:
 	case len(back.Missing) > 0:
-		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtReads, g.workload.Final(back.Missing[0]))
+		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageReads, g.workload.Final(back.Missing[0]))
 		record(failed)
 		// the store serves a single client, so use a single client to read the remaining keys
 		if failed == nil && err == nil {
@@ -87,7 +89,7 @@ func (g *generatedLoad) readBackAllKeys(
 		}
 	case g.wasDisrupted() && back.Keys > 0 && len(writes) > 0:
 		// No recorded read follows, so this test write may use one of the load's keys without affecting the checks.
-		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtWrites,
+		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageWrites,
 			g.workload.Probe(0, writes[0], catalog.FirstKey))
 		record(failed)
 	}
@@ -108,7 +110,7 @@ func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*s
 		if !stopped {
 			continue
 		}
-		failed, err := g.confirmServing(ctx, spec, run.AtWrites, g.workload.Probe(i, history.Kind(name), key))
+		failed, err := g.confirmServing(ctx, spec, run.StageWrites, g.workload.Probe(i, history.Kind(name), key))
 		if failed != nil || err != nil {
 			record(failed)
 			return err
@@ -133,7 +135,7 @@ func findStoppedOperations(spool string) (map[history.Kind]string, error) {
 	stopped := map[history.Kind]string{}
 	for op, err := range history.ReadSpool(f, info.Size()) {
 		switch {
-		case errors.Is(err, history.ErrTorn):
+		case errors.Is(err, history.ErrTruncated):
 			// the last record may be incomplete, because the file has been flushed but not closed yet
 		case err != nil:
 			return nil, err
@@ -153,9 +155,9 @@ func (g *generatedLoad) confirmServing(
 ) (*storeFailure, error) {
 	s := g.s
 	defer cluster.StartWait(s.events.Emit, fmt.Sprintf("the store to serve one %s", req.Kind)).End()
-	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Within: s.servingTimeout()})
+	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Timeout: s.servingTimeout()})
 	if refusal == nil {
-		return nil, testbed.Wrap("probe the store", err)
+		return nil, testbed.WrapStepError("probe the store", err)
 	}
 	f := &storeFailure{run.FailureData{Stage: stage}}
 	why := strings.TrimPrefix(refusal.Error, string(req.Kind)+": ")

@@ -36,31 +36,31 @@ func (m Mean) HalfWidth(n int, confidence float64) float64 {
 	return StudentT(n-1, 1-(1-confidence)/2) * m.SD / math.Sqrt(float64(n))
 }
 
-// A Geometric describes repeated measurements of one positive quantity, such as the
+// A GeometricMean describes repeated measurements of one positive quantity, such as the
 // medians of several runs or the ratios of several pairs of runs. It works on their
 // logarithms, since times and ratios vary by factors.
-type Geometric struct {
+type GeometricMean struct {
 	N    int
 	Mean float64 // the geometric mean
 	SD   float64 // the standard deviation of the natural logarithms
 }
 
-// NewGeometric summarises values, which must be above 0.
-func NewGeometric(values []float64) Geometric {
+// NewGeometricMean summarises values, which must be above 0.
+func NewGeometricMean(values []float64) GeometricMean {
 	if len(values) == 0 {
-		return Geometric{}
+		return GeometricMean{}
 	}
 	logs := make([]float64, len(values))
 	for i, v := range values {
 		logs[i] = math.Log(v)
 	}
 	m := NewMean(logs)
-	return Geometric{m.N, math.Exp(m.Mean), m.SD}
+	return GeometricMean{m.N, math.Exp(m.Mean), m.SD}
 }
 
 // Interval returns the confidence interval of the geometric mean, for a confidence such as 0.95. For a single value it
 // is 0 to infinity.
-func (g Geometric) Interval(confidence float64) (low, high float64) {
+func (g GeometricMean) Interval(confidence float64) (low, high float64) {
 	if g.N < 2 {
 		return 0, math.Inf(1)
 	}
@@ -68,7 +68,7 @@ func (g Geometric) Interval(confidence float64) (low, high float64) {
 	return g.Mean / factor, g.Mean * factor
 }
 
-func (g Geometric) logMean() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
+func (g GeometricMean) logMean() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
 
 // StudentT returns the p-quantile of Student's t distribution.
 func StudentT(degreesOfFreedom int, p float64) float64 {

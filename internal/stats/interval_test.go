@@ -18,14 +18,14 @@ func TestStudentTAgreesWithPublishedTables(t *testing.T) {
 }
 
 func TestGeometricIntervalIsUnboundedForOneValueAndZeroWidthForEqualValues(t *testing.T) {
-	if low, high := NewGeometric([]float64{3}).Interval(0.95); low != 0 || !math.IsInf(high, 1) {
+	if low, high := NewGeometricMean([]float64{3}).Interval(0.95); low != 0 || !math.IsInf(high, 1) {
 		t.Errorf("one value has the interval %v to %v", low, high)
 	}
-	g := NewGeometric([]float64{1, 4})
+	g := NewGeometricMean([]float64{1, 4})
 	if math.Abs(g.Mean-2) > 1e-9 || math.Abs(g.SD-math.Log(4)/math.Sqrt2) > 1e-9 {
 		t.Errorf("mean and spread of 1 and 4 = %v, %v", g.Mean, g.SD)
 	}
-	same := NewGeometric([]float64{5, 5, 5})
+	same := NewGeometricMean([]float64{5, 5, 5})
 	if low, high := same.Interval(0.99); math.Abs(low-5) > 1e-9 || math.Abs(high-5) > 1e-9 {
 		t.Errorf("equal values have the interval %v to %v", low, high)
 	}
@@ -43,7 +43,7 @@ func TestIntervalCoverageMatchesConfidenceLevel(t *testing.T) {
 			for i := range values {
 				values[i] = 2 * math.Exp(0.3*rng.NormFloat64())
 			}
-			if low, high := NewGeometric(values).Interval(0.95); low > 2 || high < 2 {
+			if low, high := NewGeometricMean(values).Interval(0.95); low > 2 || high < 2 {
 				missed++
 			}
 		}

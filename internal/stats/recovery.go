@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Parameters of the sliding windows of [Band.Recovery].
+// Parameters of the sliding windows of [BaselineBand.Recovery].
 const (
 	windowLen        = int64(500 * time.Millisecond)
 	windowStep       = int64(100 * time.Millisecond)
@@ -17,25 +17,25 @@ const (
 	maxStepsPerPass = 80 // maximum number of window steps whose samples are read in one pass
 )
 
-// RecoveryShown is how long, in nanoseconds, the samples must continue after a recovery for [Band.Recovery] to detect
+// RecoveryDetectionTime is how long, in nanoseconds, the samples must continue after a recovery for [BaselineBand.Recovery] to detect
 // the recovery.
-const RecoveryShown = minStableTime + windowStep
+const RecoveryDetectionTime = minStableTime + windowStep
 
-// notRecovered is the result of [Band.Recovery] if latency and throughput never return to normal for long enough.
+// notRecovered is the result of [BaselineBand.Recovery] if latency and throughput never return to normal for long enough.
 const notRecovered = -1
 
-// A Band holds the limits of normal performance. They come from sliding time windows over the fault-free baseline: the
+// A BaselineBand holds the limits of normal performance. They come from sliding time windows over the fault-free baseline: the
 // largest p50 and p99 latency of any window and the fewest completed operations, each with a tolerance. Windows are
 // compared with windows of the same length, so a low request rate widens the band.
-type Band struct {
+type BaselineBand struct {
 	p50, p99       int64
 	minCompletions float64
 	empty          bool // whether the baseline had no operations
 }
 
-// NewBand returns the limits of normal performance, measured over the fault-free baseline period [start, end).
-func NewBand(samples Samples, start, end int64) Band {
-	b := Band{minCompletions: math.Inf(1), empty: true}
+// NewBaselineBand returns the limits of normal performance, measured over the fault-free baseline period [start, end).
+func NewBaselineBand(samples Samples, start, end int64) BaselineBand {
+	b := BaselineBand{minCompletions: math.Inf(1), empty: true}
 	record := func(all *[]int64, latency int64) { *all = append(*all, latency) }
 	visitWindows(samples, start, end, record, func(_ int64, steps [][]int64, done float64) bool {
 		var h Hist
@@ -45,7 +45,7 @@ func NewBand(samples Samples, start, end int64) Band {
 			}
 		}
 		if h.N() > 0 {
-			b = Band{max(b.p50, h.Quantile(0.5)), max(b.p99, h.Quantile(0.99)), min(b.minCompletions, done), false}
+			b = BaselineBand{max(b.p50, h.Quantile(0.5)), max(b.p99, h.Quantile(0.99)), min(b.minCompletions, done), false}
 		}
 		return true
 	})
@@ -58,7 +58,7 @@ func NewBand(samples Samples, start, end int64) Band {
 // Recovery returns the time from heal, when the fault ended, until p50 latency, p99 latency and throughput stay within
 // the band for at least a second. It returns -1 if that does not happen before end or the baseline is unusable. The
 // resolution is 100 ms.
-func (b Band) Recovery(samples Samples, heal, end int64) (took int64) {
+func (b BaselineBand) Recovery(samples Samples, heal, end int64) (took int64) {
 	if b.empty || heal < 0 {
 		return notRecovered
 	}
@@ -101,7 +101,7 @@ func roundDown(v int64) int64 {
 
 // containsWindow reports whether a window's completions and quantiles, as a [Hist] would compute them, are within the
 // band. It counts latencies to avoid sorting them.
-func (b Band) containsWindow(steps []latencyCounts, done float64) bool {
+func (b BaselineBand) containsWindow(steps []latencyCounts, done float64) bool {
 	var c latencyCounts
 	for _, s := range steps {
 		c.n += s.n

@@ -19,7 +19,7 @@ type Sample struct {
 // Samples yields, in any order, at least the samples that were due or done in [from, to).
 type Samples func(from, to int64) iter.Seq[Sample]
 
-// Limits within which [Steady] considers a load stable. A bucket is one of the equal time intervals that it divides the
+// Limits within which [CheckSteadyState] considers a load stable. A bucket is one of the equal time intervals that it divides the
 // period into.
 const (
 	maxRateCV = 0.25 // limit on the coefficient of variation of completions per bucket, beyond counting noise
@@ -30,13 +30,13 @@ const (
 	minBuckets  = 4
 )
 
-// Steady reports whether the throughput and median latency of the load due in [start, end) neither vary nor drift. If
+// CheckSteadyState reports whether the throughput and median latency of the load due in [start, end) neither vary nor drift. If
 // ok is false, why gives the measurement that exceeded its limit. Too few operations or too short an interval also
 // count as not steady.
 //
 // Variation is the coefficient of variation over windows (Georges, Buytaert and Eeckhout 2007), less the counting noise
 // of random arrivals. A trend test detects drift.
-func Steady(samples Samples, start, end int64) (ok bool, why string) {
+func CheckSteadyState(samples Samples, start, end int64) (ok bool, why string) {
 	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
 	n := int((end - start) / width)
 	if n < minBuckets {

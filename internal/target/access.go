@@ -14,9 +14,9 @@ import (
 // maxPEMBytes is the size limit, in bytes, of each PEM file that target.tls names.
 const maxPEMBytes = 1 << 20
 
-// Access returns the credentials and TLS settings of a target. It reads the files of target.tls, resolving relative
+// LoadAccess returns the credentials and TLS settings of a target. It reads the files of target.tls, resolving relative
 // paths against dir. It returns nil for a target with neither auth nor tls.
-func Access(t plan.Target, dir string) (*access.Access, error) {
+func LoadAccess(t plan.Target, dir string) (*access.Access, error) {
 	if t.Auth == nil && t.TLS == nil {
 		return nil, nil
 	}

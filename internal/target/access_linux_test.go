@@ -26,15 +26,15 @@ func TestExternalStoresAcceptCredentialsAndRefuseAnonymousClients(t *testing.T) 
 	for _, name := range []string{"redis", "etcd", "nats", "zookeeper"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			groups, err := target.Groups(plan.Target{Kind: name, Nodes: 1}, ".")
+			groups, err := target.NewGroups(plan.Target{Kind: name, Nodes: 1}, ".")
 			needs.Supported(t, err)
 			validAccess := &access.Access{Auth: access.Login{User: "app", Password: `a "b" \$c`}, TLS: accesstest.TLS(t)}
 			groups[0].Access = validAccess
-			c := targettest.Up(t, nil, cluster.Config{Groups: groups, Disk: cluster.DiskPlain, Ready: 2 * time.Minute})
+			c := targettest.StartCluster(t, nil, cluster.Config{Groups: groups, Disk: cluster.DiskPlain, Ready: 2 * time.Minute})
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			to := targettest.Clients(c)
-			dialer, _ := target.Dialer(name)
+			to := targettest.ClientConfig(c)
+			dialer, _ := target.LookupDialer(name)
 			writer, err := dialer.Dial(ctx, to)
 			if err != nil {
 				t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 
 func TestEachNodeGroupGetsItsOwnCommandAndSettings(t *testing.T) {
 	proxy := &plan.Program{Command: []string{"sh", "{name}", "{peers <ip>}"}, Port: 80, Client: []string{"redis"}}
-	groups, err := Groups(plan.Target{
+	groups, err := NewGroups(plan.Target{
 		Kind: "kvserver", Nodes: 3, Config: map[string]string{"log": "bolt"}, Downstream: map[string]string{},
 		Groups: []plan.Group{
 			{Name: "disk", Count: 2, Serves: true},

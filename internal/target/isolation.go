@@ -7,16 +7,16 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// GuaranteesFor returns the result of [Guarantees], extended with the isolation level that an SQL database documents
+// GuaranteesForLoad returns the result of [Guarantees], extended with the isolation level that an SQL database documents
 // for the transactions of the load l.
-func GuaranteesFor(t plan.Target, l plan.Load) *run.Guarantees {
+func GuaranteesForLoad(t plan.Target, l plan.Load) *run.Guarantees {
 	all := Guarantees(t)
 	for _, g := range t.NodeGroups() {
 		p := t.Of(g).Program
 		if l.Kind != catalog.Transactions || all.Isolation != "" || p == nil || !plan.ProtocolOf(p.Client...).SQL {
 			continue
 		}
-		level, claim := sqldb.Documented(p.Client[0], l, t.Layout().Replicas())
+		level, claim := sqldb.DocumentedIsolation(p.Client[0], l, t.Layout().Replicas())
 		all.Isolation = string(level)
 		if all.Txn == nil {
 			all.Txn = &claim

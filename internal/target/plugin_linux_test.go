@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 
 var memoKind = kind.Kind{
 	Name: "memo", Doc: "registers in memory",
-	Settings: []kind.Setting{{Name: "port", Least: 1024, Most: 65535, Default: "7000", Doc: "client port"}},
+	Settings: []kind.Setting{{Name: "port", Min: 1024, Max: 65535, Default: "7000", Doc: "client port"}},
 }
 
 type memoTarget struct {
@@ -108,12 +108,12 @@ type memoCaller struct{ client.Conns }
 func (c *memoCaller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	reply := history.Reply{Outcome: history.OK}
 	line := fmt.Appendf(nil, "%s %s %s\n", req.Kind, req.Key, req.Value)
-	sent, err := c.Ask(ctx, addr, deadline, line, func(in *bufio.Reader) error {
+	sent, err := c.RoundTrip(ctx, addr, deadline, line, func(in *bufio.Reader) error {
 		b, err := in.ReadBytes('\n')
 		return errors.Join(err, json.Unmarshal(b, &reply.Found))
 	})
 	if err != nil {
-		return client.NoReply(sent, err)
+		return client.NoReplyAttempt(sent, err)
 	}
 	return client.Attempt{Result: client.Answered, Reply: reply}
 }

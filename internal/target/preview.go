@@ -18,17 +18,17 @@ type NodeCommand struct {
 	Init        []string // command that runs before Argv if the node's disk is empty; may be nil
 }
 
-// Commands returns each node's expanded command without starting anything. It needs neither root nor Linux: if
+// PreviewCommands returns each node's expanded command without starting anything. It needs neither root nor Linux: if
 // a built-in target cannot run on this host, its command is just its name. dir is the scenario's directory.
-func Commands(t plan.Target, dir string) (out []NodeCommand) {
-	places := program.Planned(t)
+func PreviewCommands(t plan.Target, dir string) (out []NodeCommand) {
+	places := program.PlannedNodeInfos(t)
 	var nodes []*cluster.Node
 	isContainer := func(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
 	// Do not construct container targets for a preview, because their constructor unpacks images.
 	if !slices.ContainsFunc(t.Groups, isContainer) {
-		if groups, err := Groups(t, dir); err == nil {
+		if groups, err := NewGroups(t, dir); err == nil {
 			nodes = cluster.NewNodes(".", groups)
-			places = program.Places(nodes[0])
+			places = program.NodeInfos(nodes[0])
 		}
 	}
 	specs := map[string]plan.Target{}
@@ -45,8 +45,8 @@ func Commands(t plan.Target, dir string) (out []NodeCommand) {
 		case p != nil && p.Container != nil:
 			c.Argv = p.Command
 		case p != nil:
-			c.Argv = program.ExpandFor(p.Command, i, places)
-			c.Init = program.ExpandFor(p.Init, i, places)
+			c.Argv = program.ExpandArgs(p.Command, i, places)
+			c.Init = program.ExpandArgs(p.Init, i, places)
 		case nodes != nil:
 			c.Argv = nodes[i].Target().Command(nodes[i]).Argv
 		}
@@ -55,8 +55,8 @@ func Commands(t plan.Target, dir string) (out []NodeCommand) {
 	return out
 }
 
-// Installed returns an error if this host lacks the program of the target called name. The error includes the remedy.
-func Installed(name string) error {
+// CheckInstalled returns an error if this host lacks the program of the target called name. The error includes the remedy.
+func CheckInstalled(name string) error {
 	if _, err := New(plan.Target{Kind: name, Nodes: 1}, "."); errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}

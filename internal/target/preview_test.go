@@ -21,18 +21,18 @@ func TestNodeCommandsArePreviewedWithoutInstalledPrograms(t *testing.T) {
 	if runtime.GOOS == "linux" {
 		cache := plan.Target{Kind: "kvserver", Nodes: 3, Downstream: map[string]string{}}
 		cases["{cache cache 10.77.0.5:6379 [/bin/brownout kvserver --config /run/kv.json] []}"] = cache
-		if err := Installed("etcd"); err == nil || !strings.Contains(err.Error(), "brownout target build etcd") {
+		if err := CheckInstalled("etcd"); err == nil || !strings.Contains(err.Error(), "brownout target build etcd") {
 			t.Errorf("Installed(etcd) = %v", err)
 		}
 	}
 	for want, target := range cases {
-		all := Commands(target, ".")
+		all := PreviewCommands(target, ".")
 		if got := fmt.Sprint(all[len(all)-1]); got != want {
 			t.Errorf("the last node is %s, want %s", got, want)
 		}
 	}
 	for _, name := range []string{"kvserver", "exec"} {
-		if err := Installed(name); err != nil {
+		if err := CheckInstalled(name); err != nil {
 			t.Errorf("Installed(%s) = %v", name, err)
 		}
 	}

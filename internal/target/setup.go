@@ -11,8 +11,8 @@ import (
 	"brownout/internal/target/program"
 )
 
-// Setup returns the setup steps of a plan's target.
-func Setup(t plan.Target) (steps []cluster.Step) {
+// SetupSteps returns the setup steps of a plan's target.
+func SetupSteps(t plan.Target) (steps []cluster.Step) {
 	for i, s := range t.Setup {
 		steps = append(steps, cluster.Step{
 			Name: fmt.Sprintf("setup[%d]", i), On: s.On, Retry: s.Retry,

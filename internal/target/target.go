@@ -28,8 +28,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// Default is the target that a scenario uses if it does not name one.
-const Default = "kvserver"
+// DefaultKind is the target that a scenario uses if it does not name one.
+const DefaultKind = "kvserver"
 
 // A Def defines a target. Only Kind and New are required.
 type Def struct {
@@ -41,10 +41,10 @@ type Def struct {
 	Protocol string          // name of Dialer's protocol; default: the target's name
 	Recipe   *install.Recipe // build recipe for "brownout target build"; nil if the target cannot be built
 
-	// RecoverWithin is the time that a hunt (a random search for bugs) allows the target to recover from faults. Zero
+	// RecoveryTimeout is the time that a hunt (a random search for bugs) allows the target to recover from faults. Zero
 	// selects the hunt's default.
-	RecoverWithin time.Duration
-	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
+	RecoveryTimeout time.Duration
+	DurableConfig   map[string]string // settings that make writes wait for fsync; nil if the default settings already do
 	// Variants returns groups of --set overrides that make the nth run of a hunt (a random search for bugs) cover rare
 	// code paths. It also returns the names of the coverage events ("moments" in package hunt) that cannot occur with
 	// those overrides. Variants may be nil.
@@ -53,19 +53,19 @@ type Def struct {
 
 // Defs is the table of all targets.
 var Defs = []Def{
-	{Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.Variants},
+	{Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.HuntVariants},
 	{Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe},
-	{Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.Durable},
-	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.Durable},
+	{Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.DurableConfig},
+	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig},
 	{
 		Kind: zookeeper.Kind, New: zookeeper.Open, Dialer: zookeeper.NewDialer(),
-		RecoverWithin: 10 * time.Second, // a JVM takes seconds to start
+		RecoveryTimeout: 10 * time.Second, // a JVM takes seconds to start
 	},
 	{
-		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe, DurableConfig: nats.Durable,
-		RecoverWithin: 15 * time.Second, // followers wait 4 to 9 s before an election
+		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe, DurableConfig: nats.DurableConfig,
+		RecoveryTimeout: 15 * time.Second, // followers wait 4 to 9 s before an election
 	},
-	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.Lines},
+	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.LinesProtocol},
 	{Kind: compose.Kind, New: compose.Open},
 }
 
@@ -78,8 +78,8 @@ func Lookup(name string) (Def, bool) {
 	return Defs[i], true
 }
 
-// Named returns the Kind of the target called name.
-func Named(name string) (kind.Kind, bool) {
+// LookupKind returns the Kind of the target called name.
+func LookupKind(name string) (kind.Kind, bool) {
 	d, ok := Lookup(name)
 	return d.Kind, ok
 }
@@ -100,9 +100,9 @@ func New(t plan.Target, dir string) (cluster.Target, error) {
 	return nil, fmt.Errorf("target.kind %q: this version supports %s", t.Kind, strings.Join(Names(), ", "))
 }
 
-// Groups returns the node groups of a plan's target, each with its own [cluster.Target].
-func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
-	login, err := Access(t, dir)
+// NewGroups returns the node groups of a plan's target, each with its own [cluster.Target].
+func NewGroups(t plan.Target, dir string) (groups []cluster.Group, err error) {
+	login, err := LoadAccess(t, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -144,8 +144,8 @@ var standaloneDialers = map[string]workload.Dialer{
 	sqldb.MySQL:       sqldb.NewDialer(sqldb.MySQL),
 }
 
-// Dialer returns the dialer for a client protocol.
-func Dialer(protocol string) (workload.Dialer, error) {
+// LookupDialer returns the dialer for a client protocol.
+func LookupDialer(protocol string) (workload.Dialer, error) {
 	if d, ok := standaloneDialers[protocol]; ok {
 		return d, nil
 	}
@@ -157,8 +157,8 @@ func Dialer(protocol string) (workload.Dialer, error) {
 	return nil, fmt.Errorf("target: no client for %q", protocol)
 }
 
-// Recipe returns the build recipe of the target called name.
-func Recipe(name string) (*install.Recipe, error) {
+// LookupRecipe returns the build recipe of the target called name.
+func LookupRecipe(name string) (*install.Recipe, error) {
 	var names []string
 	for _, d := range Defs {
 		if d.Recipe != nil && d.Name == name {
@@ -173,7 +173,7 @@ func Recipe(name string) (*install.Recipe, error) {
 // Guarantees returns the guarantees that a built-in target documents for its settings. For a user's program, it returns
 // the guarantees that the scenario declares.
 func Guarantees(t plan.Target) *run.Guarantees {
-	if k, ok := Named(t.Kind); ok && k.Guarantees != nil {
+	if k, ok := LookupKind(t.Kind); ok && k.Guarantees != nil {
 		return new(k.Guarantees(k.WithDefaults(t.Config), t.Nodes))
 	}
 	var declared map[string]string

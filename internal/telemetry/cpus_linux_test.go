@@ -106,7 +106,7 @@ func TestCPUUsageIsComputedForAllCPUsAndForPinnedOrQuotaLimitedCPUs(t *testing.T
 			last.testbedCPU = tt.testbed
 			last.ownCPU = tt.testbed + tt.nodes
 			if tt.quota > 0 {
-				quota := cgroup.OuterQuota{Quota: cgroup.Quota{Quota: tt.quota, Period: s}}
+				quota := cgroup.AncestorQuota{Quota: cgroup.Quota{Quota: tt.quota, Period: s}}
 				first.quotas = []quotaReading{{quota: quota}}
 				last.quotas = []quotaReading{{quota: quota, throttledSumOverCPUs: s, throttledPeriodsTime: s}}
 			}

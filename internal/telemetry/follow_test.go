@@ -22,7 +22,7 @@ func TestSendingSamplesDoesNotBlockOnSlowConsumer(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var got []int64
-				send, end := Follow(func(s run.Sample) {
+				send, end := ForwardSamples(func(s run.Sample) {
 					got = append(got, s.T)
 					time.Sleep(tt.slow)
 				})

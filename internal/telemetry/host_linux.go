@@ -15,18 +15,18 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Host measures the machine's activity, and the part of it that other programs cause.
-type Host struct {
+// A HostMonitor measures the machine's activity, and the part of it that other programs cause.
+type HostMonitor struct {
 	Probe *Probe // optional probe that measures the host's fsync latency and timer delays
-	// Testbed optionally returns brownout's own CPU time, without that of the nodes. If it is set, the results of
-	// [Host.Parts] include a [run.CPUUse].
-	Testbed func() time.Duration
+	// TestbedCPUTime optionally returns brownout's own CPU time, without that of the nodes. If it is set, the results of
+	// [HostMonitor.MeasureIntervals] include a [run.CPUUse].
+	TestbedCPUTime func() time.Duration
 	// TestbedCPUs are the CPUs to which brownout itself is pinned. It is nil if brownout shares all CPUs with the
 	// nodes.
 	TestbedCPUs []int
 
 	ownCPUTime   func() time.Duration
-	quotas       []cgroup.OuterQuota
+	quotas       []cgroup.AncestorQuota
 	mu           sync.Mutex
 	firstReading hostReading
 	lastReading  hostReading
@@ -43,9 +43,9 @@ type hostReading struct {
 	at          time.Time
 }
 
-// NewHost starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
-func NewHost(own func() time.Duration) (*Host, error) {
-	h := &Host{ownCPUTime: own, quotas: cgroup.OuterQuotas()}
+// NewHostMonitor starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
+func NewHostMonitor(own func() time.Duration) (*HostMonitor, error) {
+	h := &HostMonitor{ownCPUTime: own, quotas: cgroup.AncestorQuotas()}
 	r, _, err := h.read()
 	if err != nil {
 		return nil, fmt.Errorf("watch host: %w", err)
@@ -54,14 +54,14 @@ func NewHost(own func() time.Duration) (*Host, error) {
 	return h, nil
 }
 
-func (h *Host) read() (hostReading, proc.Host, error) {
+func (h *HostMonitor) read() (hostReading, proc.Host, error) {
 	st, err := proc.ReadHost()
 	if err != nil {
 		return hostReading{}, st, err
 	}
 	r := hostReading{quotas: readThrottling(h.quotas), stat: st, allowedCPUs: proc.AllowedCPUs(), at: time.Now()}
-	if h.Testbed != nil {
-		r.testbedCPU = h.Testbed()
+	if h.TestbedCPUTime != nil {
+		r.testbedCPU = h.TestbedCPUTime()
 	}
 	if h.ownCPUTime != nil {
 		r.ownCPU = h.ownCPUTime()
@@ -74,7 +74,7 @@ func (h *Host) read() (hostReading, proc.Host, error) {
 }
 
 // Source returns the [Source] that samples the host's metrics.
-func (h *Host) Source() Source {
+func (h *HostMonitor) Source() Source {
 	return Source{Node: "host", Name: run.HostSource, Read: func(context.Context) (map[string]float64, error) {
 		r, st, err := h.read()
 		if err != nil {
@@ -87,7 +87,7 @@ func (h *Host) Source() Source {
 		v := map[string]float64{
 			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()),
 			run.HostIOWait: float64(st.CPU.IOWait),
-			run.HostSteal:  float64(st.CPU.Steal), run.HostOwn: float64(r.ownCPU), run.CPUSome: float64(r.cpuPressure),
+			run.HostSteal:  float64(st.CPU.Steal), run.HostOwnCPUTime: float64(r.ownCPU), run.CPUPressureSome: float64(r.cpuPressure),
 			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked),
 			run.HostCPUs:       float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
@@ -103,8 +103,8 @@ func (h *Host) Source() Source {
 			h.Probe.addMetrics(v)
 		}
 		for _, of := range []struct{ what, some, full string }{
-			{"io", run.IOSome, run.IOFull},
-			{"memory", run.MemorySome, run.MemoryFull},
+			{"io", run.IOPressureSome, run.IOPressureFull},
+			{"memory", run.MemoryPressureSome, run.MemoryPressureFull},
 		} {
 			if p, err := proc.ReadPressure("/proc/pressure/" + of.what); err == nil {
 				setPressureMetrics(v, of.some, of.full, p)
@@ -114,8 +114,8 @@ func (h *Host) Source() Source {
 	}}
 }
 
-// Noise returns the activity of other programs since [NewHost].
-func (h *Host) Noise() (run.Noise, error) {
+// Noise returns the activity of other programs since [NewHostMonitor].
+func (h *HostMonitor) Noise() (run.Noise, error) {
 	r, _, err := h.read()
 	if err != nil {
 		return run.Noise{}, fmt.Errorf("watch host: %w", err)
@@ -131,7 +131,7 @@ func (r hostReading) noiseSince(first hostReading) run.Noise {
 	if total := d.Total(); total > 0 {
 		n.ForeignCPU = min(1, max(0, float64(d.Busy()-(r.ownCPU-first.ownCPU))/float64(total)))
 	}
-	n.StolenCPU = d.Stolen()
+	n.StolenCPU = d.StealFraction()
 	if wall := r.at.Sub(first.at); wall > 0 {
 		n.CPUPressure = min(1, float64(r.cpuPressure-first.cpuPressure)/float64(wall))
 		_, throttled := mostThrottledQuota(first.quotas, r.quotas)
@@ -183,14 +183,14 @@ func (r hostReading) confinedCPUUseSince(first hostReading, pinned []int) *run.C
 
 func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(part)/float64(whole))) }
 
-// minNoiseInterval is the shortest interval at which [Host.Parts] samples the host. The kernel counts CPU time in ticks
+// minNoiseInterval is the shortest interval at which [HostMonitor.MeasureIntervals] samples the host. The kernel counts CPU time in ticks
 // of 10 ms, so shorter intervals would be imprecise.
 const minNoiseInterval = 500 * time.Millisecond
 
-// Parts measures the activity of other programs in consecutive short intervals until ctx ends, and returns one result
+// MeasureIntervals measures the activity of other programs in consecutive short intervals until ctx ends, and returns one result
 // for each interval. total is the expected duration. The intervals grow with it, so that there are at most a few
 // hundred.
-func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (parts []run.HostPart, err error) {
+func (h *HostMonitor) MeasureIntervals(ctx context.Context, c clock.Clock, total time.Duration) (parts []run.HostCPUInterval, err error) {
 	tick := beat.New(max(minNoiseInterval, total/500), 0)
 	defer tick.Stop()
 	last, _, err := h.read()
@@ -208,17 +208,17 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (p
 		if now.at.Sub(last.at) >= minNoiseInterval/2 {
 			n := now.noiseSince(last)
 			quota, _ := mostThrottledQuota(last.quotas, now.quotas)
-			parts = append(parts, run.HostPart{
-				Still: run.Still{
+			parts = append(parts, run.HostCPUInterval{
+				TimeRange: run.TimeRange{
 					Start: int64(c.Now() - time.Since(last.at)),
 					End:   int64(c.Now() - time.Since(now.at)),
 				},
 				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU, Throttled: n.Throttled, Quota: quota,
 			})
-			if h.Testbed != nil {
+			if h.TestbedCPUTime != nil {
 				part := &parts[len(parts)-1]
 				part.Use = now.cpuUseSince(last, now.allowedCPUs)
-				part.Confined = now.confinedCPUUseSince(last, h.TestbedCPUs)
+				part.ConfinedCPUUse = now.confinedCPUUseSince(last, h.TestbedCPUs)
 			}
 			last = now
 		}
@@ -253,15 +253,15 @@ func CPUTime(pids ...int) time.Duration {
 	return sum
 }
 
-// Noise measures the host for the duration d: CPU pressure, the CPU share of other programs, and fsync latency in dir.
+// MeasureNoise measures the host for the duration d: CPU pressure, the CPU share of other programs, and fsync latency in dir.
 // The optional function own returns the CPU time that does not count as other programs'. Without it, only this process
 // is excluded.
-func Noise(ctx context.Context, dir string, d time.Duration, own ...func() time.Duration) (run.Noise, error) {
+func MeasureNoise(ctx context.Context, dir string, d time.Duration, own ...func() time.Duration) (run.Noise, error) {
 	ownCPUTime := func() time.Duration { return CPUTime(0) }
 	if len(own) > 0 {
 		ownCPUTime = own[0]
 	}
-	h, err := NewHost(ownCPUTime)
+	h, err := NewHostMonitor(ownCPUTime)
 	if err != nil {
 		return run.Noise{}, err
 	}

@@ -26,14 +26,14 @@ func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var all fsyncTally
 			for _, took := range tt.waits {
-				all.add(Wait{Took: took})
+				all.add(FsyncTiming{Took: took})
 			}
 			got := all.stalls(5 * time.Second)
 			if got.Share != tt.share || got.Longest != tt.longest {
 				t.Errorf("stood = %+v; want %v, %v", got, tt.share, tt.longest)
 			}
-			if (len(got.Waits) > 0) != (tt.share > 0) {
-				t.Errorf("stood names %d waits", len(got.Waits))
+			if (len(got.Fsyncs) > 0) != (tt.share > 0) {
+				t.Errorf("stood names %d waits", len(got.Fsyncs))
 			}
 		})
 	}
@@ -42,10 +42,10 @@ func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 func TestDiskStallMeasurementReturnsWhenContextEnds(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
-	if got, err := StartProbe(ctx, t.TempDir()).Stalls(ctx); err != nil || got.Longest <= 0 {
+	if got, err := StartProbe(ctx, t.TempDir()).MeasureDiskStalls(ctx); err != nil || got.Longest <= 0 {
 		t.Errorf("Stalls = %+v, %v; want some waits", got, err)
 	}
-	if _, err := StartProbe(ctx, "/nowhere").Stalls(ctx); err == nil {
+	if _, err := StartProbe(ctx, "/nowhere").MeasureDiskStalls(ctx); err == nil {
 		t.Error("a folder that does not exist was measured")
 	}
 }
@@ -55,7 +55,7 @@ func TestFsyncTimeBeforeMeasurementStartIsNotCounted(t *testing.T) {
 	after := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
 	for from, want := range map[int]time.Duration{0: 100, 50: 100, 90: 60} {
 		all := fsyncTally{start: after(from)}
-		all.add(Wait{after(50), 100 * time.Millisecond})
+		all.add(FsyncTiming{after(50), 100 * time.Millisecond})
 		if got := all.stalls(time.Second).Longest; got != want*time.Millisecond {
 			t.Errorf("from %d ms on, the wait took %v, want %d ms", from, got, want)
 		}

@@ -7,28 +7,28 @@ import (
 
 // kernelMetricNames maps each tracepoint counter to its metric in [run.KernelSource].
 var kernelMetricNames = map[tracepoint.Counter]string{
-	tracepoint.Runs: run.KernelRuns, tracepoint.Runnable: run.KernelRunnable, tracepoint.Throttled: run.KernelThrottled,
-	tracepoint.BehindOwn: run.KernelBehindOwn, tracepoint.BehindGroups: run.KernelBehindNodes,
-	tracepoint.BehindOthers: run.KernelBehindOthers, tracepoint.BehindIdle: run.KernelBehindIdle,
-	tracepoint.Syncs: run.KernelSyncs, tracepoint.Sync: run.KernelSync,
-	tracepoint.Reads: run.KernelFileReads, tracepoint.Read: run.KernelFileRead,
-	tracepoint.Writes: run.KernelFileWrites, tracepoint.Write: run.KernelFileWrite,
-	tracepoint.Files: run.KernelFileOthers, tracepoint.File: run.KernelFileOther,
-	tracepoint.Disk: run.KernelDiskBlocked, tracepoint.Locks: run.KernelLockWaits, tracepoint.Lock: run.KernelLock,
-	tracepoint.Disks: run.KernelDiskSleeps, tracepoint.Fault: run.KernelFault, tracepoint.Reclaim: run.KernelReclaim,
+	tracepoint.NumRuns: run.KernelRuns, tracepoint.RunnableTime: run.KernelRunnable, tracepoint.ThrottledTime: run.KernelThrottled,
+	tracepoint.WaitBehindOwnGroup: run.KernelWaitBehindOwnThreads, tracepoint.WaitBehindOtherGroups: run.KernelWaitBehindOtherNodes,
+	tracepoint.WaitBehindExternal: run.KernelWaitBehindOtherTasks, tracepoint.WaitOnIdleCPU: run.KernelWaitOnIdleCPU,
+	tracepoint.NumSyncs: run.KernelSyncs, tracepoint.SyncTime: run.KernelSync,
+	tracepoint.NumReads: run.KernelFileReads, tracepoint.ReadTime: run.KernelFileRead,
+	tracepoint.NumWrites: run.KernelFileWrites, tracepoint.WriteTime: run.KernelFileWrite,
+	tracepoint.NumFileCalls: run.KernelFileOthers, tracepoint.FileCallTime: run.KernelFileOther,
+	tracepoint.DiskWaitTime: run.KernelDiskBlocked, tracepoint.NumLockWaits: run.KernelLockWaits, tracepoint.LockWaitTime: run.KernelLock,
+	tracepoint.NumDiskWaits: run.KernelDiskSleeps, tracepoint.PageFaultTime: run.KernelPageFaultTime, tracepoint.ReclaimTime: run.KernelReclaim,
 }
 
-// A Traced identifies the group under which the kernel tracepoints count a node's processes. The zero value has no
+// A TracepointGroup identifies the group under which the kernel tracepoints count a node's processes. The zero value has no
 // metrics.
-type Traced struct {
-	Threads *tracepoint.Threads
+type TracepointGroup struct {
+	Threads *tracepoint.ThreadTracer
 	Group   int
 
 	addedPids map[int]bool // PIDs that are already in the group
 }
 
 // addPids puts the node's new processes into the group.
-func (t *Traced) addPids(pids []int) error {
+func (t *TracepointGroup) addPids(pids []int) error {
 	if t.Threads == nil {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (t *Traced) addPids(pids []int) error {
 	return nil
 }
 
-func (t *Traced) metrics() map[string]float64 {
+func (t *TracepointGroup) metrics() map[string]float64 {
 	if t.Threads == nil {
 		return nil
 	}

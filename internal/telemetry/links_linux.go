@@ -21,18 +21,18 @@ const (
 	maxProbesPerRound = 100     // at ten rounds a second, this is 1000 probes a second, which costs about 1 % of a CPU
 )
 
-// A Box is an endpoint of link probes: an address in a network namespace.
-type Box struct {
+// A LinkEndpoint is an endpoint of link probes: an address in a network namespace.
+type LinkEndpoint struct {
 	Name  string
 	NetNS *os.File
 	Addr  netip.Addr // IPv4
 }
 
-// Links measures the one-way delay between all endpoints ten times a second. If there are more links than
+// LinkProber measures the one-way delay between all endpoints ten times a second. If there are more links than
 // maxProbesPerRound, it probes them in rotation. A probe carries its send time and the receiving kernel timestamps it,
 // so neither the nodes' programs nor a late reader affect the result.
-type Links struct {
-	endpoints  []Box
+type LinkProber struct {
+	endpoints  []LinkEndpoint
 	sockets    []*stamp.Socket
 	links      []link  // links from each endpoint to every other, grouped by sender
 	nextLink   int     // index of the next link to probe
@@ -52,9 +52,9 @@ type link struct {
 // linkMetricNames holds the metric names for the links to one endpoint.
 type linkMetricNames struct{ sent, arrived, delay string }
 
-// OpenLinks opens a socket at each endpoint.
-func OpenLinks(endpoints []Box) (l *Links, err error) {
-	l = &Links{endpoints: endpoints}
+// NewLinkProber opens a socket at each endpoint.
+func NewLinkProber(endpoints []LinkEndpoint) (l *LinkProber, err error) {
+	l = &LinkProber{endpoints: endpoints}
 	var names []linkMetricNames
 	for _, b := range endpoints {
 		name := func(metric string) string { return run.MetricName(metric, b.Name) }
@@ -76,7 +76,7 @@ func OpenLinks(endpoints []Box) (l *Links, err error) {
 }
 
 // Close closes the sockets.
-func (l *Links) Close() error {
+func (l *LinkProber) Close() error {
 	var errs []error
 	for _, s := range l.sockets {
 		errs = append(errs, s.Close())
@@ -86,7 +86,7 @@ func (l *Links) Close() error {
 
 // Sources returns one source per endpoint. They must be read in order, because reading the first source receives and
 // sends the probes of all endpoints.
-func (l *Links) Sources() []Source {
+func (l *LinkProber) Sources() []Source {
 	var all []Source
 	for i, b := range l.endpoints {
 		all = append(all, Source{
@@ -103,7 +103,7 @@ func (l *Links) Sources() []Source {
 }
 
 // exchangeProbes receives the probes that have arrived, and sends the next round of probes.
-func (l *Links) exchangeProbes() {
+func (l *LinkProber) exchangeProbes() {
 	for i := range l.links {
 		l.links[i].hasNewArrival, l.links[i].wasProbed = false, len(l.links) <= maxProbesPerRound
 	}
@@ -129,7 +129,7 @@ func (l *Links) exchangeProbes() {
 }
 
 // recordArrival records a packet that arrived at an endpoint. It ignores packets that are not valid probes.
-func (l *Links) recordArrival(to int, b []byte, at time.Duration) {
+func (l *LinkProber) recordArrival(to int, b []byte, at time.Duration) {
 	if len(b) != linkProbeSize || at == 0 || binary.BigEndian.Uint32(b) != linkMagic ||
 		binary.BigEndian.Uint32(b[8:]) != uint32(to) {
 		return
@@ -150,7 +150,7 @@ func (l *Links) recordArrival(to int, b []byte, at time.Duration) {
 
 // metrics returns the metrics of an endpoint's links on which a probe was just sent or received, or nil if there are
 // none. maxProbesPerRound thus also bounds the size of a round's samples.
-func (l *Links) metrics(from int) (v map[string]float64) {
+func (l *LinkProber) metrics(from int) (v map[string]float64) {
 	others := len(l.endpoints) - 1
 	for _, k := range l.links[from*others : (from+1)*others] {
 		if !k.hasNewArrival && !k.wasProbed {

@@ -13,7 +13,7 @@ import (
 )
 
 // loopbackEndpoints returns endpoints with loopback addresses in the test's own network namespace.
-func loopbackEndpoints(t *testing.T, names ...string) []Box {
+func loopbackEndpoints(t *testing.T, names ...string) []LinkEndpoint {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	ns, err := os.Open("/proc/self/ns/net")
@@ -21,16 +21,16 @@ func loopbackEndpoints(t *testing.T, names ...string) []Box {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ns.Close() })
-	var endpoints []Box
+	var endpoints []LinkEndpoint
 	for i, name := range names {
-		endpoints = append(endpoints, Box{name, ns, netip.AddrFrom4([4]byte{127, 0, 0, byte(i + 1)})})
+		endpoints = append(endpoints, LinkEndpoint{name, ns, netip.AddrFrom4([4]byte{127, 0, 0, byte(i + 1)})})
 	}
 	return endpoints
 }
 
-func openLinks(t *testing.T, endpoints []Box) *Links {
+func openLinks(t *testing.T, endpoints []LinkEndpoint) *LinkProber {
 	t.Helper()
-	l, err := OpenLinks(endpoints)
+	l, err := NewLinkProber(endpoints)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestLinkDelayIsMeasuredBetweenEveryPairOfEndpoints(t *testing.T) {
 			all[name] = x
 		}
 	}
-	runtest.Names(t, run.LinkSource, all)
+	runtest.CheckMetricNames(t, run.LinkSource, all)
 }
 
 func TestLinkDelayMetricIsOmittedAfterLostProbePacket(t *testing.T) {

@@ -33,8 +33,8 @@ const (
 	flushBytes    = 256 << 10
 )
 
-// Create creates or truncates the file at path and returns a Log that writes to it.
-func Create(path string) (*Log, error) {
+// CreateLog creates or truncates the file at path and returns a Log that writes to it.
+func CreateLog(path string) (*Log, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", filepath.Base(path), err)

@@ -36,7 +36,7 @@ func TestLogEndsWithCompleteLineWhenDiskIsFull(t *testing.T) {
 }
 
 func writeLogUntilDiskIsFull(t *testing.T, dir string) error {
-	log, err := Create(filepath.Join(dir, run.TelemetryFile))
+	log, err := CreateLog(filepath.Join(dir, run.TelemetryFile))
 	if err != nil {
 		return err
 	}

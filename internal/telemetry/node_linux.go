@@ -24,26 +24,26 @@ type Node struct {
 		FrozenBy(files *proc.Reader) (bool, error)
 		FrozenTime(files *proc.Reader) (time.Duration, bool)
 	}
-	Pids  func() ([]int, error) // lists the target's processes
-	NetNS *os.File              // namespace for TCP statistics
-	Peers map[netip.Addr]string // node names by address, to distinguish peers from clients
-	Admin Numbers               // returns the metrics that the target program exports itself
+	Pids          func() ([]int, error) // lists the target's processes
+	NetNS         *os.File              // namespace for TCP statistics
+	Peers         map[netip.Addr]string // node names by address, to distinguish peers from clients
+	TargetMetrics MetricsFunc           // returns the metrics that the target program exports itself
 	// returns the metrics of slowfs, the FUSE file system that injects disk faults; nil without slowfs
-	Disk DiskNumbers
+	Disk DiskMetricsFunc
 	// Device derives fsync metrics from the target's own, for nodes without slowfs; may be nil.
-	Device func(admin map[string]float64) map[string]float64
-	Traced Traced             // tracepoint counters of the processes
-	Extra  map[string]Numbers // further sources, by name
-	Tick   time.Duration      // sampling interval of the [Sampler]; the default is [Every]
+	Device         func(admin map[string]float64) map[string]float64
+	Tracepoints    TracepointGroup        // tracepoint counters of the processes
+	Extra          map[string]MetricsFunc // further sources, by name
+	SampleInterval time.Duration          // sampling interval of the [Sampler]; the default is [DefaultInterval]
 }
 
-// DiskNumbers reads the disk metrics of a node that runs on slowfs. disk builds slowfs's own metrics when it is called,
+// DiskMetricsFunc reads the disk metrics of a node that runs on slowfs. disk builds slowfs's own metrics when it is called,
 // and device holds the fsync latency that the node saw.
-type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
+type DiskMetricsFunc func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
-// ticksToSkip returns the [Source.Skip] that samples a source at the given interval.
+// ticksToSkip returns the [Source.SkipTicks] that samples a source at the given interval.
 func (n Node) ticksToSkip(interval time.Duration) int {
-	return max(int(interval/cmp.Or(n.Tick, Every))-1, 0)
+	return max(int(interval/cmp.Or(n.SampleInterval, DefaultInterval))-1, 0)
 }
 
 // clusterSizeFactor returns 1 for up to nine nodes, 2 for up to 18, and so on. It scales the sampling intervals.
@@ -62,8 +62,8 @@ const (
 func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) {
 	files := proc.NewReader()
 	closeFiles = func() error { files.Close(); return nil }
-	add := func(name string, slow bool, skip int, read Numbers) {
-		sources = append(sources, Source{Node: n.Name, Name: name, Slow: slow, Skip: skip, Read: read})
+	add := func(name string, slow bool, skip int, read MetricsFunc) {
+		sources = append(sources, Source{Node: n.Name, Name: name, MayBlock: slow, SkipTicks: skip, Read: read})
 	}
 	frozen := false
 	counters := n.ticksToSkip(countersInterval * time.Duration(min(n.clusterSizeFactor(), 2)))
@@ -84,8 +84,8 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 	}
 	if n.Pids != nil { // this source is read after the cgroup's by the same goroutine, so frozen is current
 		p := newProcessPoller(files, n.Pids, func() bool { return frozen })
-		p.traced = n.Traced
-		if n.Traced.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
+		p.traced = n.Tracepoints
+		if n.Tracepoints.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
 			p.roundTicks = counters + 1
 		} else {
 			p.skipRounds = counters
@@ -93,7 +93,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		sources = append(sources, p.source(n.Name))
 	}
 	if n.NetNS != nil {
-		s, err := tcpdiag.NewWatch(n.NetNS)
+		s, err := tcpdiag.NewWatcher(n.NetNS)
 		if err != nil {
 			return nil, nil, fmt.Errorf("telemetry of %s: %w", n.Name, err)
 		}
@@ -103,10 +103,10 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		add(run.TCPSource, false, skip, newTCPReader(n, s))
 	}
 	var fsyncs fsyncHistogram // updated from slowfs, or from the target's own metrics if there is no slowfs
-	if n.Admin != nil {
+	if n.TargetMetrics != nil {
 		var device map[string]float64
 		add(run.RuntimeSource, true, counters, func(ctx context.Context) (v map[string]float64, err error) {
-			v, err = n.Admin(ctx)
+			v, err = n.TargetMetrics(ctx)
 			if n.Device != nil && err == nil {
 				device = n.Device(v)
 				fsyncs.setDeltas(v, device)
@@ -115,7 +115,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 			return v, err
 		})
 		if n.Device != nil {
-			sources[len(sources)-1].Also = []Part{{run.DeviceSource, func() map[string]float64 { return device }}}
+			sources[len(sources)-1].ExtraSources = []ExtraSource{{run.DeviceSource, func() map[string]float64 { return device }}}
 		}
 	}
 	if n.Disk != nil {
@@ -134,7 +134,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 			}
 			return disk(), nil
 		})
-		sources[len(sources)-1].Also = []Part{{run.DeviceSource, func() map[string]float64 { return device }}}
+		sources[len(sources)-1].ExtraSources = []ExtraSource{{run.DeviceSource, func() map[string]float64 { return device }}}
 	}
 	for name, read := range n.Extra {
 		add(name, true, 0, read)
@@ -143,7 +143,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 }
 
 func isFsyncBucket(name string, _ float64) bool {
-	_, _, ok := run.FsyncBucket(name)
+	_, _, ok := run.ParseFsyncBucketName(name)
 	return ok
 }
 
@@ -204,9 +204,9 @@ func cgroupMetrics(st cgroup.Stat) map[string]float64 {
 		v[run.CgroupWrites] = float64(st.WriteOps)
 	}
 	if st.Has.Pressure {
-		setPressureMetrics(v, run.CPUSome, run.CPUFull, st.CPU)
-		setPressureMetrics(v, run.IOSome, run.IOFull, st.IO)
-		setPressureMetrics(v, run.MemorySome, run.MemoryFull, st.Memory)
+		setPressureMetrics(v, run.CPUPressureSome, run.CPUPressureFull, st.CPU)
+		setPressureMetrics(v, run.IOPressureSome, run.IOPressureFull, st.IO)
+		setPressureMetrics(v, run.MemoryPressureSome, run.MemoryPressureFull, st.Memory)
 	}
 	return v
 }

@@ -83,7 +83,7 @@ func TestTCPCountersKeepGrowingWhenConnectionsClose(t *testing.T) {
 
 func TestTCPMetricsCountOnlyTheNodesSockets(t *testing.T) {
 	n := selfAsNode(t, "n1")
-	watch, err := tcpdiag.NewWatch(nil)
+	watch, err := tcpdiag.NewWatcher(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,16 +108,16 @@ func TestSourcesEmitTheDocumentedMetricNames(t *testing.T) {
 	group, closeGroup, _ := NodeSources(Node{Group: fakeGroup{}})
 	defer closeGroup()
 	ofGroup, _ := group[0].Read(t.Context())
-	runtest.Names(t, run.CgroupSource, ofGroup)
+	runtest.CheckMetricNames(t, run.CgroupSource, ofGroup)
 	n2 := netip.MustParseAddrPort("10.77.0.2:7000")
 	c := newTCPAggregator(map[netip.Addr]string{n2.Addr(): "n2"})
-	runtest.Names(t, run.TCPSource, c.metrics([]tcpdiag.Conn{{Remote: n2}}))
-	h, err := NewHost(nil)
+	runtest.CheckMetricNames(t, run.TCPSource, c.metrics([]tcpdiag.Conn{{Remote: n2}}))
+	h, err := NewHostMonitor(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	h.Probe = StartProbe(t.Context(), t.TempDir())
-	h.quotas = make([]cgroup.OuterQuota, 1) // few hosts have an outer quota, so fake one
+	h.quotas = make([]cgroup.AncestorQuota, 1) // few hosts have an outer quota, so fake one
 	h.firstReading.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}
 	for v[run.HostTimerLate] == 0 { // wait until the probe's timer has fired
@@ -129,18 +129,18 @@ func TestSourcesEmitTheDocumentedMetricNames(t *testing.T) {
 		maps.Copy(v, sample)
 	}
 	if len(pressureTotals()) == 0 { // the kernel has no PSI, so fake its metrics
-		setPressureMetrics(v, run.IOSome, run.IOFull, proc.Pressure{})
-		setPressureMetrics(v, run.MemorySome, run.MemoryFull, proc.Pressure{})
+		setPressureMetrics(v, run.IOPressureSome, run.IOPressureFull, proc.Pressure{})
+		setPressureMetrics(v, run.MemoryPressureSome, run.MemoryPressureFull, proc.Pressure{})
 	}
-	runtest.Names(t, run.HostSource, v)
+	runtest.CheckMetricNames(t, run.HostSource, v)
 	p := newProcessPoller(nil, selfPids, nil)
 	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
-	runtest.Names(t, run.IOSource, p.io)
-	runtest.Names(t, run.SchedSource, p.sched)
+	runtest.CheckMetricNames(t, run.IOSource, p.io)
+	runtest.CheckMetricNames(t, run.SchedSource, p.sched)
 	if canReadThreadSyscalls() {
-		runtest.Names(t, run.ThreadsSource, p.stateCounts)
+		runtest.CheckMetricNames(t, run.ThreadsSource, p.stateCounts)
 	}
 }
 
@@ -183,7 +183,7 @@ func selfAsNode(t testing.TB, name string) Node {
 	}
 	return Node{
 		Name: name, Group: fakeGroup{}, Pids: selfPids, NetNS: ns,
-		Peers: map[netip.Addr]string{netip.MustParseAddr("127.0.0.1"): "n9"}, Admin: constantMetrics(1),
+		Peers: map[netip.Addr]string{netip.MustParseAddr("127.0.0.1"): "n9"}, TargetMetrics: constantMetrics(1),
 		Disk: func(context.Context) (func() map[string]float64, map[string]float64, error) {
 			return func() map[string]float64 { return map[string]float64{"x": 2} }, map[string]float64{"y": 3}, nil
 		},
@@ -197,7 +197,7 @@ func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer closing()
-	h, err := NewHost(func() time.Duration { return CPUTime(0) })
+	h, err := NewHostMonitor(func() time.Duration { return CPUTime(0) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,14 +229,14 @@ func TestHostNoiseMeasurementExcludesOwnCPUTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	dir := t.TempDir()
-	n, err := Noise(ctx, dir, 200*time.Millisecond)
+	n, err := MeasureNoise(ctx, dir, 200*time.Millisecond)
 	if err != nil || n.FsyncP50 <= 0 || n.ForeignCPU < 0 || n.ForeignCPU > 1 || n.CPUPressure < 0 || n.CPUPressure > 1 {
 		t.Errorf("noise = %+v, %v", n, err)
 	}
 	all := func() time.Duration { return 1 << 60 }
 	first := all
 	calls := 0
-	if n, err := Noise(ctx, dir, 50*time.Millisecond, func() time.Duration {
+	if n, err := MeasureNoise(ctx, dir, 50*time.Millisecond, func() time.Duration {
 		if calls++; calls == 1 {
 			return 0
 		}
@@ -247,7 +247,7 @@ func TestHostNoiseMeasurementExcludesOwnCPUTime(t *testing.T) {
 	if left, _ := filepath.Glob(filepath.Join(dir, "*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
-	if _, err := Noise(ctx, filepath.Join(dir, "none"), time.Millisecond); err == nil {
+	if _, err := MeasureNoise(ctx, filepath.Join(dir, "none"), time.Millisecond); err == nil {
 		t.Error("noise of a directory that is not there: no error")
 	}
 }
@@ -265,12 +265,12 @@ func BenchmarkSampling(b *testing.B) {
 		defer closing()
 		sources = append(sources, s...)
 	}
-	h, err := NewHost(nil)
+	h, err := NewHostMonitor(nil)
 	if err != nil {
 		b.Fatal(err)
 	}
 	sources = append(sources, h.Source())
-	log, err := Create(filepath.Join(b.TempDir(), "telemetry.jsonl"))
+	log, err := CreateLog(filepath.Join(b.TempDir(), "telemetry.jsonl"))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func BenchmarkSampling(b *testing.B) {
 	var readers []*sourceReader
 	for _, s := range sources {
 		readers = append(readers,
-			&sourceReader{Source: s, clock: clock.At(0), emit: func(sm run.Sample) { _ = log.Write(sm) }})
+			&sourceReader{Source: s, clock: clock.NewWithZero(0), emit: func(sm run.Sample) { _ = log.Write(sm) }})
 	}
 	var before, after syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before)
@@ -291,7 +291,7 @@ func BenchmarkSampling(b *testing.B) {
 	}
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &after)
 	cpu := time.Duration(after.Utime.Nano() + after.Stime.Nano() - before.Utime.Nano() - before.Stime.Nano())
-	b.ReportMetric(float64(cpu)/float64(n)/float64(Every)*100, "%-of-core")
+	b.ReportMetric(float64(cpu)/float64(n)/float64(DefaultInterval)*100, "%-of-core")
 }
 
 func TestFsyncHistogramReportsCountsSincePreviousSample(t *testing.T) {

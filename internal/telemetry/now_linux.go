@@ -10,8 +10,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Now is the host's current load. Values that the kernel does not provide are nil.
-type Now struct {
+// HostLoad is the host's current load. Values that the kernel does not provide are nil.
+type HostLoad struct {
 	CPUs       int      `json:"cpus"`
 	Load1      *float64 `json:"load1"`
 	ForeignCPU float64  `json:"foreign_cpu"` // share of all CPU time that other programs use, 0..1
@@ -22,7 +22,7 @@ type Now struct {
 	IOPressure     *float64 `json:"io_pressure"`
 	MemoryPressure *float64 `json:"memory_pressure"`
 	FsyncP50       int64    `json:"fsync_p50_ns"`
-	Watched        int64    `json:"watched_ns"`
+	DurationNS     int64    `json:"watched_ns"`
 
 	Quotas []Quota `json:"outer_quotas,omitempty"`
 }
@@ -34,30 +34,30 @@ type Quota struct {
 	Throttled time.Duration `json:"throttled_ns"` // total throttled time since the cgroup was created
 }
 
-// Look measures the host's load for the duration d, and the fsync latency in dir.
-func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
+// MeasureHostLoad measures the host's load for the duration d, and the fsync latency in dir.
+func MeasureHostLoad(ctx context.Context, dir string, d time.Duration) (HostLoad, error) {
 	began := time.Now()
 	own := CPUTime(0)
 	before, err := proc.ReadHost()
 	if err != nil {
-		return Now{}, err
+		return HostLoad{}, err
 	}
 	stalls := pressureTotals()
 	fsync, err := measureMedianFsync(ctx, dir, d)
 	if err != nil {
-		return Now{}, err
+		return HostLoad{}, err
 	}
 	after, err := proc.ReadHost()
 	if err != nil {
-		return Now{}, err
+		return HostLoad{}, err
 	}
 	took := time.Since(began)
-	n := Now{CPUs: len(proc.AllowedCPUs()), FsyncP50: int64(fsync), Watched: int64(took)}
+	n := HostLoad{CPUs: len(proc.AllowedCPUs()), FsyncP50: int64(fsync), DurationNS: int64(took)}
 	if load, ok := loadAverage(); ok {
 		n.Load1 = &load
 	}
-	for _, q := range cgroup.OuterQuotas() {
-		n.Quotas = append(n.Quotas, Quota{q.Dir, q.Quota.Percent() / 100, min(q.Throttled())})
+	for _, q := range cgroup.AncestorQuotas() {
+		n.Quotas = append(n.Quotas, Quota{q.Dir, q.Quota.Percent() / 100, min(q.ThrottledTime())})
 	}
 	cpu := after.Since(before, proc.AllowedCPUs())
 	if total := float64(cpu.Total()); total > 0 {
@@ -79,7 +79,7 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 	return n, nil
 }
 
-func (n Now) String() string {
+func (n HostLoad) String() string {
 	words := []string{
 		fmt.Sprintf("other programs use %.0f %% of %d CPUs", 100*n.ForeignCPU, n.CPUs),
 		fmt.Sprintf("%.0f %% steal time", 100*n.Steal),

@@ -29,11 +29,11 @@ func StartProbe(ctx context.Context, dir string) *Probe {
 	return p
 }
 
-// Stalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending fsync counts
+// MeasureDiskStalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending fsync counts
 // with its duration so far.
-func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
+func (p *Probe) MeasureDiskStalls(ctx context.Context) (DiskStalls, error) {
 	if p.startErr != nil {
-		return Stalls{}, p.startErr
+		return DiskStalls{}, p.startErr
 	}
 	s := p.fsyncLoop
 	t := &fsyncTally{start: time.Now()}
@@ -45,10 +45,10 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 	defer s.mu.Unlock()
 	s.tallies = slices.DeleteFunc(s.tallies, func(other *fsyncTally) bool { return other == t })
 	if s.err != nil {
-		return Stalls{}, s.err
+		return DiskStalls{}, s.err
 	}
 	if !s.pendingSince.IsZero() {
-		t.add(Wait{s.pendingSince, time.Since(s.pendingSince)})
+		t.add(FsyncTiming{s.pendingSince, time.Since(s.pendingSince)})
 	}
 	return t.stalls(time.Since(t.start)), nil
 }

@@ -31,7 +31,7 @@ type processPoller struct {
 	listPids func() ([]int, error)
 	isFrozen func() bool // reports whether the processes are frozen; nil if that is unknown
 
-	traced Traced
+	traced TracepointGroup
 
 	roundTicks          int // sampler ticks in one polling round
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
@@ -75,13 +75,13 @@ func (p *processPoller) source(node string) Source {
 	s := Source{Node: node, Name: run.IOSource, Read: func(context.Context) (map[string]float64, error) {
 		err := p.poll()
 		return p.io, err
-	}, Also: []Part{
+	}, ExtraSources: []ExtraSource{
 		{run.SchedSource, func() map[string]float64 { return p.sched }},
 		{run.ThreadsSource, func() map[string]float64 { return p.stateCounts }},
 	}}
-	s.Skip = p.roundTicks - 1
+	s.SkipTicks = p.roundTicks - 1
 	if p.traced.Threads != nil {
-		s.Also = append(s.Also, Part{run.KernelSource, func() map[string]float64 { return p.kernel }})
+		s.ExtraSources = append(s.ExtraSources, ExtraSource{run.KernelSource, func() map[string]float64 { return p.kernel }})
 	}
 	return s
 }

@@ -9,13 +9,13 @@ import (
 // A quotaReading holds the throttling counters of a CPU quota on brownout's own cgroup or an ancestor. The counters of
 // the nodes' cgroups do not include this throttling.
 type quotaReading struct {
-	quota                                      cgroup.OuterQuota
+	quota                                      cgroup.AncestorQuota
 	throttledSumOverCPUs, throttledPeriodsTime time.Duration
 }
 
-func readThrottling(quotas []cgroup.OuterQuota) (out []quotaReading) {
+func readThrottling(quotas []cgroup.AncestorQuota) (out []quotaReading) {
 	for _, q := range quotas {
-		overCPUs, periods := q.Throttled()
+		overCPUs, periods := q.ThrottledTime()
 		out = append(out, quotaReading{q, overCPUs, periods})
 	}
 	return out

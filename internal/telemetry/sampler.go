@@ -21,58 +21,58 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// Numbers is a function that returns metric values by name. It may block until ctx ends.
-type Numbers func(ctx context.Context) (map[string]float64, error)
+// MetricsFunc is a function that returns metric values by name. It may block until ctx ends.
+type MetricsFunc func(ctx context.Context) (map[string]float64, error)
 
 // A Source is one provider of metrics for one node, such as its cgroup or its TCP sockets.
 type Source struct {
-	Node   string        // node name, "host" or "client"
-	Name   string        // source name, such as [run.CgroupSource]
-	Slow   bool          // whether Read may block, and so runs in a goroutine of its own
-	Skip   int           // ticks to skip between samples, for expensive sources
-	Within time.Duration // timeout of a read that may block; the default is 1s
-	Read   Numbers
-	// Also lists further sources whose metrics come from the same call of Read.
-	Also []Part
+	Node        string        // node name, "host" or "client"
+	Name        string        // source name, such as [run.CgroupSource]
+	MayBlock    bool          // whether Read may block, and so runs in a goroutine of its own
+	SkipTicks   int           // ticks to skip between samples, for expensive sources
+	ReadTimeout time.Duration // timeout of a read that may block; the default is 1s
+	Read        MetricsFunc
+	// ExtraSources lists further sources whose metrics come from the same call of Read.
+	ExtraSources []ExtraSource
 }
 
-// A Part is an additional source whose metrics come from another source's read. Its function is called after each
+// A ExtraSource is an additional source whose metrics come from another source's read. Its function is called after each
 // successful read, and may return nil.
-type Part struct {
+type ExtraSource struct {
 	Name    string // source name, such as [run.SchedSource]
-	Numbers func() map[string]float64
+	Metrics func() map[string]float64
 }
 
-// Every is the default sampling interval.
-const Every = 100 * time.Millisecond
+// DefaultInterval is the default sampling interval.
+const DefaultInterval = 100 * time.Millisecond
 
 // slowReadPhase is the offset within each sampling period at which sources that may block are read. The stall probes
 // wake the process at that time anyway. The offset also keeps the samples of thread states from catching the node while
 // it responds to the query.
-const slowReadPhase = Every / 2
+const slowReadPhase = DefaultInterval / 2
 
 // defaultReadTimeout is the default timeout for one read of a source that may block.
 const defaultReadTimeout = time.Second
 
 // A Sampler reads sources periodically. Only Clock is required.
 type Sampler struct {
-	Clock clock.Clock
-	Every time.Duration // sampling interval; the default is [Every]
+	Clock    clock.Clock
+	Interval time.Duration // sampling interval; the default is [DefaultInterval]
 
-	// Ticks creates a ticker that fires at the offset phase after each multiple of the given period. The default is a
+	// NewTicker creates a ticker that fires at the offset phase after each multiple of the given period. The default is a
 	// [time.Ticker], which ignores phase.
-	Ticks func(every, phase time.Duration) (c <-chan time.Time, stop func())
+	NewTicker func(every, phase time.Duration) (c <-chan time.Time, stop func())
 }
 
 // Run samples the sources until ctx ends or emit fails. Calls of emit come from several goroutines but never overlap. A
 // failed read is not an error. Its sample has the metric "failed", which counts the failures so far and so reveals an
 // unresponsive node.
 func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sample) error) error {
-	interval := s.Every
+	interval := s.Interval
 	if interval <= 0 {
-		interval = Every
+		interval = DefaultInterval
 	}
-	newTicker := s.Ticks
+	newTicker := s.NewTicker
 	if newTicker == nil {
 		newTicker = func(interval, _ time.Duration) (<-chan time.Time, func()) {
 			t := time.NewTicker(interval)
@@ -97,15 +97,15 @@ func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sampl
 	var wg sync.WaitGroup
 	for _, src := range sources {
 		r := &sourceReader{Source: src, clock: s.Clock, emit: emitLocked}
-		if !src.Slow {
+		if !src.MayBlock {
 			fast = append(fast, r)
 			continue
 		}
 		wg.Go(func() {
-			tick, end := newTicker(time.Duration(r.Skip+1)*interval, slowReadPhase)
+			tick, end := newTicker(time.Duration(r.SkipTicks+1)*interval, slowReadPhase)
 			defer end()
 			sample := func() { r.sample(ctx) }
-			callOnTicks(ctx, tick, func() { cost.Query(sample) })
+			callOnTicks(ctx, tick, func() { cost.MeasureQuery(sample) })
 		})
 	}
 	tick, end := newTicker(interval, 0)
@@ -113,7 +113,7 @@ func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sampl
 	round := 0
 	sample := func() {
 		for _, r := range fast {
-			if round%(r.Skip+1) == 0 {
+			if round%(r.SkipTicks+1) == 0 {
 				r.sample(ctx)
 			}
 		}
@@ -145,9 +145,9 @@ type sourceReader struct {
 
 func (r *sourceReader) sample(ctx context.Context) {
 	readCtx := ctx
-	if r.Slow {
+	if r.MayBlock {
 		var cancel context.CancelFunc
-		readCtx, cancel = context.WithTimeout(ctx, cmp.Or(r.Within, defaultReadTimeout))
+		readCtx, cancel = context.WithTimeout(ctx, cmp.Or(r.ReadTimeout, defaultReadTimeout))
 		defer cancel()
 	}
 	v, err := r.Read(readCtx)
@@ -176,7 +176,7 @@ func (r *sourceReader) sample(ctx context.Context) {
 		r.emit(run.Sample{T: at, Node: r.Node, Source: source, Values: v})
 	}
 	emit(r.Name, func() map[string]float64 { return v })
-	for _, p := range r.Also {
-		emit(p.Name, p.Numbers)
+	for _, p := range r.ExtraSources {
+		emit(p.Name, p.Metrics)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-func constantMetrics(v float64) Numbers {
+func constantMetrics(v float64) MetricsFunc {
 	return func(context.Context) (map[string]float64, error) { return map[string]float64{"x": v}, nil }
 }
 
@@ -28,7 +28,7 @@ func collectSamples(t *testing.T, d time.Duration, sources ...Source) map[string
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	got := map[string][]run.Sample{}
-	s := Sampler{Clock: clock.At(clock.Raw())}
+	s := Sampler{Clock: clock.NewWithZero(clock.MonotonicNow())}
 	if err := s.Run(ctx, sources, func(sm run.Sample) error {
 		got[sm.Node+" "+sm.Source] = append(got[sm.Node+" "+sm.Source], sm)
 		return nil
@@ -46,9 +46,9 @@ func TestFrozenNodeDoesNotDelaySamplingOfOtherNodes(t *testing.T) {
 		}
 		got := collectSamples(t, 4950*time.Millisecond,
 			Source{Node: "n1", Name: "cgroup", Read: constantMetrics(1)},
-			Source{Node: "n1", Name: "tcp", Skip: 1, Read: constantMetrics(1)},
-			Source{Node: "n2", Name: "runtime", Slow: true, Read: constantMetrics(2)},
-			Source{Node: "n3", Name: "runtime", Slow: true, Read: frozen},
+			Source{Node: "n1", Name: "tcp", SkipTicks: 1, Read: constantMetrics(1)},
+			Source{Node: "n2", Name: "runtime", MayBlock: true, Read: constantMetrics(2)},
+			Source{Node: "n3", Name: "runtime", MayBlock: true, Read: frozen},
 		)
 		for name, want := range map[string]int{"n1 cgroup": 50, "n1 tcp": 25, "n2 runtime": 50, "n3 runtime": 4} {
 			if n := len(got[name]); n != want {
@@ -58,7 +58,7 @@ func TestFrozenNodeDoesNotDelaySamplingOfOtherNodes(t *testing.T) {
 		if diff := cmp.Diff(map[string]float64{"failed": 3}, got["n3 runtime"][2].Values); diff != "" {
 			t.Error(diff)
 		}
-		if d := got["n1 cgroup"][9].T - got["n1 cgroup"][8].T; d != int64(Every) {
+		if d := got["n1 cgroup"][9].T - got["n1 cgroup"][8].T; d != int64(DefaultInterval) {
 			t.Errorf("samples are %v apart", time.Duration(d))
 		}
 	})
@@ -85,7 +85,7 @@ func TestOneReadEmitsSamplesForSeveralMetricSources(t *testing.T) {
 					return nil, errors.New("gone")
 				}
 				return map[string]float64{"x": n}, nil
-			}, Also: []Part{{"sched", func() map[string]float64 { return map[string]float64{"y": n} }}, {"device", func() map[string]float64 { return nil }}}})
+			}, ExtraSources: []ExtraSource{{"sched", func() map[string]float64 { return map[string]float64{"y": n} }}, {"device", func() map[string]float64 { return nil }}}})
 		if s := got["n1 device"]; len(s) != 1 || s[0].Values["failed"] != 1 {
 			t.Errorf("nothing to tell, and then a failure: %+v", s)
 		}
@@ -101,9 +101,9 @@ func TestOneReadEmitsSamplesForSeveralMetricSources(t *testing.T) {
 func TestSamplerStopsAtFirstEmitError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("no space left on device")
-		s := Sampler{Clock: clock.At(clock.Raw())}
+		s := Sampler{Clock: clock.NewWithZero(clock.MonotonicNow())}
 		n := 0
-		err := s.Run(t.Context(), []Source{{Read: constantMetrics(1)}, {Slow: true, Read: constantMetrics(1)}},
+		err := s.Run(t.Context(), []Source{{Read: constantMetrics(1)}, {MayBlock: true, Read: constantMetrics(1)}},
 			func(run.Sample) error {
 				if n++; n == 5 {
 					return full
@@ -118,7 +118,7 @@ func TestSamplerStopsAtFirstEmitError(t *testing.T) {
 
 func TestLogWritesOneSamplePerLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "telemetry.jsonl")
-	l, err := Create(path)
+	l, err := CreateLog(path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,8 +27,8 @@ const (
 	minThrottledTime = 10 * time.Millisecond // throttled time between two checks above which a node counts as throttled
 )
 
-// A Stander is a node to watch for stalls.
-type Stander struct {
+// A NodeToWatch is a node to watch for stalls.
+type NodeToWatch struct {
 	Name  string
 	Group *cgroup.Group // cgroup of its processes
 	PID   int           // any process in its network namespace
@@ -36,7 +36,7 @@ type Stander struct {
 
 // A watchedNode is the state of one node that is watched for stalls.
 type watchedNode struct {
-	Stander
+	NodeToWatch
 	pids          []int
 	pidsStale     bool // whether a process in pids has exited, or pids is empty
 	isDown        bool // whether the node has no process
@@ -44,19 +44,19 @@ type watchedNode struct {
 	throttledTime time.Duration // total throttled time at the last check
 	initialRoutes int           // number of routes when watching began
 	// slowCheckResult is the latest result of checkRoutesAndQuota.
-	slowCheckResult run.Standstill
-	stallKind       run.Standstill // kind of the current stall; "" if the node is running
+	slowCheckResult run.StallKind
+	stallKind       run.StallKind // kind of the current stall; "" if the node is running
 	stallStart      time.Duration
 	contextSwitches map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
 }
 
-// Standstills watches nodes until ctx ends, and reports each interval in which a node was stopped, frozen, throttled,
+// WatchStalls watches nodes until ctx ends, and reports each interval in which a node was stopped, frozen, throttled,
 // unreachable or down. An empty node name means that the watcher itself stalled. It reads only the kernel's state, and
 // does not determine the cause.
-func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report func(node string, d run.StoodData)) error {
+func WatchStalls(ctx context.Context, c clock.Clock, nodes []NodeToWatch, report func(node string, d run.StallData)) error {
 	all := make([]*watchedNode, len(nodes))
 	for i, n := range nodes {
-		all[i] = &watchedNode{Stander: n, files: proc.NewReader(), pidsStale: true, contextSwitches: map[int]uint64{}}
+		all[i] = &watchedNode{NodeToWatch: n, files: proc.NewReader(), pidsStale: true, contextSwitches: map[int]uint64{}}
 		defer all[i].files.Close()
 		all[i].initialRoutes = all[i].countRoutes()
 		all[i].throttledTime, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
@@ -68,7 +68,7 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report fun
 	for round := 0; ; round++ {
 		now := c.Now()
 		if now-last > interval+maxPollLateness {
-			report("", run.StoodData{Still: run.Still{Start: int64(last), End: int64(now)}, How: run.NodesUnwatched})
+			report("", run.StallData{TimeRange: run.TimeRange{Start: int64(last), End: int64(now)}, Kind: run.SupervisorStalled})
 		}
 		// A state change happened at some time between two polls, so assume the midpoint.
 		midpoint := now - min(now-last, interval)/2
@@ -90,7 +90,7 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report fun
 }
 
 // poll returns the node's kind of stall in the given round, or "" if the node is running.
-func (n *watchedNode) poll(round int) run.Standstill {
+func (n *watchedNode) poll(round int) run.StallKind {
 	if round%slowCheckIntervalRounds == 0 {
 		if n.pidsStale || round%listIntervalRounds == 0 {
 			var err error
@@ -105,12 +105,12 @@ func (n *watchedNode) poll(round int) run.Standstill {
 
 // recordState records that the node is in the given kind of stall from the given time on, or running if the kind is "".
 // If this ends a previous stall, that stall is reported.
-func (n *watchedNode) recordState(kind run.Standstill, at time.Duration, report func(string, run.StoodData)) {
+func (n *watchedNode) recordState(kind run.StallKind, at time.Duration, report func(string, run.StallData)) {
 	if kind == n.stallKind {
 		return
 	}
 	if n.stallKind != "" {
-		report(n.Name, run.StoodData{Still: run.Still{Start: int64(n.stallStart), End: int64(at)}, How: n.stallKind})
+		report(n.Name, run.StallData{TimeRange: run.TimeRange{Start: int64(n.stallStart), End: int64(at)}, Kind: n.stallKind})
 	}
 	n.stallKind = kind
 	n.stallStart = at
@@ -118,7 +118,7 @@ func (n *watchedNode) recordState(kind run.Standstill, at time.Duration, report 
 
 // checkProcesses checks whether the node is down, frozen or stopped. Otherwise it returns the last result of
 // checkRoutesAndQuota.
-func (n *watchedNode) checkProcesses() run.Standstill {
+func (n *watchedNode) checkProcesses() run.StallKind {
 	if n.isDown {
 		return run.NodeDown
 	}
@@ -146,7 +146,7 @@ func (n *watchedNode) isHeldByTracer(pid int) bool {
 }
 
 // checkRoutesAndQuota makes the more expensive checks: whether the node is unreachable or throttled.
-func (n *watchedNode) checkRoutesAndQuota() run.Standstill {
+func (n *watchedNode) checkRoutesAndQuota() run.StallKind {
 	if n.initialRoutes > 0 && n.countRoutes() < n.initialRoutes {
 		return run.NodeUnreachable
 	}

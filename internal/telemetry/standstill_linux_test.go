@@ -46,11 +46,11 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 	}
 
 	ctx, end := context.WithCancel(t.Context())
-	reports := make(chan run.StoodData, 100)
+	reports := make(chan run.StallData, 100)
 	watched := make(chan error, 1)
 	go func() {
-		watched <- Standstills(ctx, clock.At(clock.Raw()), []Stander{{Name: "n1", Group: g, PID: cmd.Process.Pid}},
-			func(node string, d run.StoodData) {
+		watched <- WatchStalls(ctx, clock.NewWithZero(clock.MonotonicNow()), []NodeToWatch{{Name: "n1", Group: g, PID: cmd.Process.Pid}},
+			func(node string, d run.StallData) {
 				if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
 					reports <- d
 				}
@@ -58,7 +58,7 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 	}()
 	const long = 600 * time.Millisecond
 	for _, tt := range []struct {
-		how         run.Standstill
+		how         run.StallKind
 		stop, start func() error
 	}{
 		{run.NodeStopped, func() error { return cmd.Process.Signal(syscall.SIGSTOP) }, func() error { return cmd.Process.Signal(syscall.SIGCONT) }},
@@ -83,8 +83,8 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 		}
 		lasted := time.Since(began)
 		got := <-reports
-		if d := time.Duration(got.End - got.Start); got.How != tt.how || d <= 0 || d > time.Since(began)+long {
-			t.Errorf("%s for %v, want %s for %v", got.How, d, tt.how, lasted)
+		if d := time.Duration(got.End - got.Start); got.Kind != tt.how || d <= 0 || d > time.Since(began)+long {
+			t.Errorf("%s for %v, want %s for %v", got.Kind, d, tt.how, lasted)
 		}
 	}
 	end()

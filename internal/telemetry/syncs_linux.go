@@ -47,30 +47,30 @@ const (
 	fsyncProbeInterval = 50 * time.Millisecond
 )
 
-// A Wait is the start time and duration of one fsync.
-type Wait struct {
+// A FsyncTiming is the start time and duration of one fsync.
+type FsyncTiming struct {
 	Began time.Time
 	Took  time.Duration
 }
 
-// Stalls describes the stalls of a disk.
-type Stalls struct {
+// DiskStalls describes the stalls of a disk.
+type DiskStalls struct {
 	Share   float64 // fraction of the time in which the disk was stalled, 0..1
 	Longest time.Duration
-	Waits   []Wait // the fsyncs that stalled
+	Fsyncs  []FsyncTiming // the fsyncs that stalled
 }
 
 // An fsyncTally summarizes the fsyncs after a given time. Its memory grows only with the number of slow fsyncs.
 type fsyncTally struct {
 	start      time.Time
 	latencies  stats.Hist
-	slowFsyncs []Wait // fsyncs that took longer than minStallThreshold
+	slowFsyncs []FsyncTiming // fsyncs that took longer than minStallThreshold
 }
 
 // add records an fsync. If the fsync began before t.start, only the time after t.start counts.
-func (t *fsyncTally) add(w Wait) {
+func (t *fsyncTally) add(w FsyncTiming) {
 	if w.Began.Before(t.start) {
-		w = Wait{t.start, w.Took - t.start.Sub(w.Began)}
+		w = FsyncTiming{t.start, w.Took - t.start.Sub(w.Began)}
 	}
 	t.latencies.Record(int64(w.Took))
 	if w.Took > minStallThreshold {
@@ -79,14 +79,14 @@ func (t *fsyncTally) add(w Wait) {
 }
 
 // stalls returns the fsyncs that took far longer than usual, and their share of an interval of the given length.
-func (t *fsyncTally) stalls(interval time.Duration) Stalls {
-	s := Stalls{Longest: time.Duration(t.latencies.Max())}
+func (t *fsyncTally) stalls(interval time.Duration) DiskStalls {
+	s := DiskStalls{Longest: time.Duration(t.latencies.Max())}
 	limit := min(stallLatencyFactor*time.Duration(t.latencies.Quantile(0.25)), maxStallThreshold)
 	var stalledTime time.Duration
 	for _, w := range t.slowFsyncs {
 		if w.Took > limit {
 			stalledTime += w.Took
-			s.Waits = append(s.Waits, w)
+			s.Fsyncs = append(s.Fsyncs, w)
 		}
 	}
 	s.Share = min(1, float64(stalledTime)/float64(max(interval, 1)))
@@ -165,7 +165,7 @@ func (p *fsyncLoop) appendAndSync(f *os.File, block []byte, offset int64) bool {
 		p.err = fmt.Errorf("measure fsync: %w", err)
 		return false
 	}
-	w := Wait{began, time.Since(began)}
+	w := FsyncTiming{began, time.Since(began)}
 	p.longestFsync = max(p.longestFsync, w.Took)
 	for _, t := range p.tallies {
 		t.add(w)

@@ -15,7 +15,7 @@ import (
 )
 
 // newTCPReader returns a function that reads a node's TCP metrics.
-func newTCPReader(n Node, watch *tcpdiag.Watch) Numbers {
+func newTCPReader(n Node, watch *tcpdiag.Watcher) MetricsFunc {
 	t := newTCPAggregator(n.Peers)
 	own := connFilter{listPids: n.Pids}
 	return func(context.Context) (map[string]float64, error) {
@@ -54,7 +54,7 @@ func (o *connFilter) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		sockets, err := proc.Sockets(pids)
+		sockets, err := proc.SocketInodes(pids)
 		if errors.Is(err, fs.ErrPermission) {
 			o.listPids = nil
 			return conns, nil

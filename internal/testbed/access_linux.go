@@ -24,20 +24,20 @@ const accessCheckTimeout = 6 * time.Second
 // CheckAccess connects to each endpoint in the same way as the plan's clients. It returns the first refusal of a login
 // or a certificate, and ignores all other errors.
 func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
-	entry := EntryOf(p, c)
-	dialer, _ := systems.Dialer(entry.Protocol) // nil if brownout has no client for the protocol
+	entry := ResolveClientTarget(p, c)
+	dialer, _ := systems.LookupDialer(entry.Protocol) // nil if brownout has no client for the protocol
 	checker, ok := dialer.(interface {
 		CheckAccess(ctx context.Context, to workload.Cluster, addr, key string) error
 	})
 	// An external load tool or client program handles its own login, so there is nothing to check.
-	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.Lines {
+	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.LinesProtocol {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, accessCheckTimeout)
 	defer cancel()
 	to := workload.Cluster{
 		Endpoints: entry.Endpoints, Options: entry.Options, Access: entry.Access, Workload: p.Load.Kind,
-		Nodes: func() []workload.Node { return Nodes(c) },
+		Nodes: func() []workload.Node { return WorkloadNodes(c) },
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 		},
@@ -55,8 +55,8 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	return cmp.Or(errs...)
 }
 
-// Refusal returns the event for a refused login or certificate. ok is false for any other error.
-func Refusal(err error) (_ run.Event, ok bool) {
+// LoginRefusedEvent returns the event for a refused login or certificate. ok is false for any other error.
+func LoginRefusedEvent(err error) (_ run.Event, ok bool) {
 	e, ok := errors.AsType[*access.RefusedError](err)
 	if !ok {
 		return run.Event{}, false

@@ -14,9 +14,9 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once the
-// run's nodes have stopped, call [owner.Release] to give the files to the user who ran sudo.
-func MakeDir(dir string, t plan.Target) (err error) {
+// MakeRunDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once the
+// run's nodes have stopped, call [owner.ChownOutputDir] to give the files to the user who ran sudo.
+func MakeRunDir(dir string, t plan.Target) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -36,7 +36,7 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	if err := checkWritable(dir, t); err != nil {
 		return &DirError{dir, err}
 	}
-	if err := owner.Adopt(dir); err != nil {
+	if err := owner.RegisterOutputDir(dir); err != nil {
 		return &DirError{dir, err}
 	}
 	return nil

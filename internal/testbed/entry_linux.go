@@ -12,27 +12,27 @@ import (
 	"brownout/internal/workload"
 )
 
-// An Entry describes the endpoints to which the clients of a load connect, and the protocol and login that they use.
-type Entry struct {
+// An ClientTarget describes the endpoints to which the clients of a load connect, and the protocol and login that they use.
+type ClientTarget struct {
 	Endpoints []workload.Endpoint
 	Replicas  bool   // set if the endpoints are those of all replicas, so that roles such as leader apply to them
-	Routing   string // how clients choose an endpoint; see [workload.Cluster.Prefer]
+	Routing   string // how clients choose an endpoint; see [workload.Cluster.Routing]
 	Protocol  string // the client protocol; "" if brownout has no client for the nodes
 	Options   map[string]string
 	Access    *access.Access
 
 	// Proxied is set if the endpoints are proxies, which hold no data.
 	Proxied bool
-	// Behind is the direct route to the replicas behind the proxies. It is nil unless the replicas form one replica set
+	// DirectRoute is the direct route to the replicas behind the proxies. It is nil unless the replicas form one replica set
 	// and speak the same protocol as the proxies.
-	Behind *workload.Route
+	DirectRoute *workload.Route
 }
 
-// EntryOf resolves the scenario's workload.endpoints to the endpoints that clients use. A group's name selects the
+// ResolveClientTarget resolves the scenario's workload.endpoints to the endpoints that clients use. A group's name selects the
 // group's nodes, with [plan.RouteAny] routing, and the name of a node that is not a replica selects that node. Clients
 // speak HTTP for an HTTP load, and otherwise the protocol of the first node.
-func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
-	e := Entry{Routing: p.Load.Endpoints}
+func ResolveClientTarget(p *plan.Plan, c *cluster.Cluster) ClientTarget {
+	e := ClientTarget{Routing: p.Load.Endpoints}
 	n, ok := c.Node(e.Routing)
 	replicas := c.Nodes()
 	if sets := p.Target.Layout().Sets(); len(sets) > 1 && e.Routing != cluster.ClientName {
@@ -56,20 +56,20 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	}
 	e.Replicas = slices.Equal(nodes, replicas)
 	if e.Replicas && p.ChangesMembers() {
-		// Include nodes that may become members later. Clients use only the nodes that [Nodes] currently lists.
+		// Include nodes that may become members later. Clients use only the nodes that [WorkloadNodes] currently lists.
 		nodes = nodes[0].Replicas()
 	}
 	e.Endpoints = EndpointsOf(nodes)
-	e.Protocol, e.Options = Protocol(p.Target.Kind, nodes[0].Target())
+	e.Protocol, e.Options = ClientProtocol(p.Target.Kind, nodes[0].Target())
 	e.Access = nodes[0].Access()
 	if e.Protocol == "" && p.Load.HTTP == nil { // a proxy speaks the protocol of the replicas
-		e.Protocol, e.Options = Protocol(p.Target.Kind, c.Target())
-		e.Options = redis.BehindProxy(e.Options)
+		e.Protocol, e.Options = ClientProtocol(p.Target.Kind, c.Target())
+		e.Options = redis.OptionsForProxy(e.Options)
 	}
 	e.Proxied = !nodes[0].Serves()
 	if e.Proxied && len(replicas) > 0 && len(p.Target.Layout().Sets()) == 1 {
-		if protocol, options := Protocol(p.Target.Kind, replicas[0].Target()); protocol == e.Protocol {
-			e.Behind = &workload.Route{Endpoints: EndpointsOf(replicas), Options: options, Access: replicas[0].Access()}
+		if protocol, options := ClientProtocol(p.Target.Kind, replicas[0].Target()); protocol == e.Protocol {
+			e.DirectRoute = &workload.Route{Endpoints: EndpointsOf(replicas), Options: options, Access: replicas[0].Access()}
 		}
 	}
 	if h := p.Load.HTTP; h != nil {

@@ -23,7 +23,7 @@ import (
 // mu guards the fields below it and is held while the callback onEvent runs. The callback therefore sees events in file
 // order, and must not call Emit.
 type EventLog struct {
-	Groups map[string]string // maps a node's name to the group name for its events; set it before the first Emit
+	GroupsByNode map[string]string // maps a node's name to the group name for its events; set it before the first Emit
 
 	mu      sync.Mutex
 	f       *os.File
@@ -54,10 +54,10 @@ func (l *EventLog) Emit(e run.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.Text = secret.Mask(e.Text) // the callback must not see secrets either
-	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
+	e.Group = cmp.Or(e.Group, l.GroupsByNode[e.Node])
 	if !l.started {
 		l.onEvent(e)
-		e.T = clock.Raw()
+		e.T = clock.MonotonicNow()
 		l.buffered = append(l.buffered, e)
 		return
 	}
@@ -72,7 +72,7 @@ func (l *EventLog) Emit(e run.Event) {
 
 // Seal stops writing to the file. Later events go only to the callback that was passed to [NewEventLog].
 func (l *EventLog) Seal() {
-	l.Start(clock.At(clock.Raw())) // flush the buffered events, which explain a run that never started
+	l.Start(clock.NewWithZero(clock.MonotonicNow())) // flush the buffered events, which explain a run that never started
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sealed = true

@@ -16,7 +16,7 @@ func TestEventLogDropsNonFiniteMeasuredValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Emit(run.Event{
-		Type:     run.FaultVerified,
+		Type:     run.FaultHealVerified,
 		Measured: map[string]any{"n": 0, "percent": math.NaN(), "per_s": math.Inf(1)},
 	})
 	if err := l.Close(); err != nil {

@@ -74,7 +74,7 @@ func (d openFileDemand) checkLimit(limit int) error {
 // at least 1.
 func (d openFileDemand) maxClusters(limit int) int {
 	d.hasFaults = true
-	return max(1, (limit-proc.CachedFiles(limit)-mainProcessFiles)/d.filesPerCluster())
+	return max(1, (limit-proc.MaxCachedFiles(limit)-mainProcessFiles)/d.filesPerCluster())
 }
 
 // MaxClusters returns how many clusters of a plan's size this process can run at a time within its limit of open files.

@@ -29,8 +29,8 @@ func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
 			}
 			return values[n.Name()], nil
 		}
-		skip := int(c.WatchInterval()/telemetry.Every) - 1
-		all = append(all, telemetry.Source{Node: n.Name(), Name: run.ReplicationSource, Skip: skip, Read: read})
+		skip := int(c.WatchInterval()/telemetry.DefaultInterval) - 1
+		all = append(all, telemetry.Source{Node: n.Name(), Name: run.ReplicationSource, SkipTicks: skip, Read: read})
 	}
 	return all
 }

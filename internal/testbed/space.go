@@ -34,15 +34,15 @@ func CheckSpace(dir string, p *plan.Plan) error {
 		free, err = freeBytes(at)
 	}
 	need := p.Space()
-	if err != nil || need.Total() <= float64(free) { // MakeDir reports an unusable directory
+	if err != nil || need.Total() <= float64(free) { // MakeRunDir reports an unusable directory
 		return nil
 	}
 	return &DirError{dir, fmt.Errorf("only %s are free, and the run needs %s. Use --out on a larger disk, or %s "+
-		"(%s=off skips this check)", plan.RoughSize(float64(free)), need, need.Remedy(), spaceCheckEnv)}
+		"(%s=off skips this check)", plan.FormatRoughSize(float64(free)), need, need.Remedy(), spaceCheckEnv)}
 }
 
-// ResultSpace returns the bytes to reserve for a run's results and reports.
-func ResultSpace(p *plan.Plan) int64 { return 4<<20 + int64(len(p.Faults))*(16<<10) }
+// ResultReserveBytes returns the bytes to reserve for a run's results and reports.
+func ResultReserveBytes(p *plan.Plan) int64 { return 4<<20 + int64(len(p.Faults))*(16<<10) }
 
 // A Reserve sets disk space aside by allocating it to an unlinked file, which the kernel frees if the process is
 // killed. The zero value and nil hold no space.
@@ -116,9 +116,9 @@ type SpaceGuard struct {
 	historyReleased, stopped       bool // whether [SpaceGuard.ReleaseHistory] and Stop, respectively, have been called
 }
 
-// GuardSpace starts a [SpaceGuard] for the run directory dir. segment is the size in bytes of the largest single
+// StartSpaceGuard starts a [SpaceGuard] for the run directory dir. segment is the size in bytes of the largest single
 // allocation that a node makes. The returned context is cancelled with [ErrDiskFull] when the disk is full.
-func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
+func StartSpaceGuard(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
 	g := &SpaceGuard{dir: dir, segmentBytes: segment, emit: emit, preallocatedEnd: map[string]int64{}, lastOK: time.Now()}
 	ctx, g.cancel = context.WithCancelCause(ctx)
 	var watching context.Context
@@ -155,22 +155,22 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	low := err == nil && free < uint64(max(g.segmentBytes, minFreeBytes))
 	// An injected disk.full fault gives the same error message as a full host disk. The error therefore counts only if
 	// the host's space is low or the error names a history file.
-	causedByHost := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
-	e := run.Event{Type: run.SpaceShort}
+	causedByHost := (nospace.Is(cause) && low) || nospace.IsUnderPath(cause, g.dir+"/history.")
+	e := run.Event{Type: run.DiskSpaceLow}
 	g.isFull = full || causedByHost || (low && free < minFreeBytes)
 	switch {
 	case g.isFull:
 		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)",
-			plan.RoughSize(float64(free)))
+			plan.FormatRoughSize(float64(free)))
 		defer g.cancel(ErrDiskFull)
 	case low && !g.isLow:
-		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.RoughSize(float64(free)))
+		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.FormatRoughSize(float64(free)))
 	default:
 		g.isLow = low
 		g.lastOK = time.Now()
 		return false
 	}
-	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.lastOK)), Free: int64(free), Stopped: g.isFull})
+	e.Data = run.Pack(run.SpaceData{SinceLastOKNS: int64(time.Since(g.lastOK)), Free: int64(free), Stopped: g.isFull})
 	g.isLow = true
 	g.emit(e)
 	return g.isFull

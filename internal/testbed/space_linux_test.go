@@ -63,9 +63,9 @@ func TestRunStopsOnAFullDiskAndCanStillWriteItsResults(t *testing.T) {
 		t.Fatal(err)
 	}
 	var results Reserve
-	results.Grow(dir, ResultSpace(p))
+	results.Grow(dir, ResultReserveBytes(p))
 	events := make(chan run.Event, 10)
-	ctx, g := GuardSpace(t.Context(), dir, 1<<20, func(e run.Event) { events <- e })
+	ctx, g := StartSpaceGuard(t.Context(), dir, 1<<20, func(e run.Event) { events <- e })
 	if g.Check(nil) || write("other", 32<<20) == nil {
 		t.Fatal("the disk is full too early, or never")
 	}

@@ -9,11 +9,11 @@ import (
 	"brownout/internal/run"
 )
 
-// StepFailure returns the event for an error that the scenario's own configuration caused: a refused login, a failed
+// StepFailureEvent returns the event for an error that the scenario's own configuration caused: a refused login, a failed
 // init or setup command, a probe that cannot run or does not match, or a node other than a replica that is not ready.
 // ok is false for any other error.
-func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
-	if e, ok := Refusal(err); ok {
+func StepFailureEvent(t plan.Target, err error) (_ run.Event, ok bool) {
+	if e, ok := LoginRefusedEvent(err); ok {
 		return e, true
 	}
 	if e, ok := errors.AsType[*cluster.StepError](err); ok {
@@ -21,7 +21,7 @@ func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
 	}
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	if ok && e.Unmatched {
-		text := "a probe did not match: " + run.Summary(e)
+		text := "a probe did not match: " + run.ErrorSummary(e)
 		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: run.ProbeStep, Text: text}, true
 	}
 	if !ok || !e.Auxiliary || (t.Downstream != nil && e.Node == cluster.CacheName) {

@@ -12,10 +12,10 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// Subjects describes what package observe is to monitor in a cluster: first the clients' network namespace, then each
+// MonitoredSubjects describes what package observe is to monitor in a cluster: first the clients' network namespace, then each
 // node.
-func Subjects(c *cluster.Cluster) []observe.Subject {
-	groups := Groups(c.Boxes())
+func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
+	groups := GroupsByNode(c.Boxes())
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
 	for _, n := range c.Boxes() {
 		s := observe.Subject{
@@ -34,7 +34,7 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 				return func() map[string]float64 { return diskMetrics(st) }, deviceMetrics(st), err
 			}
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
-			s.Device = func(metrics map[string]float64) map[string]float64 {
+			s.DeriveFsyncMetrics = func(metrics map[string]float64) map[string]float64 {
 				if n, ns, ok := t.Syncs(metrics); ok {
 					return map[string]float64{run.DeviceSyncs: n, run.DeviceSync: ns}
 				}
@@ -46,9 +46,9 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 	return all
 }
 
-// Groups maps each node's name to the name of its group, for use in samples and events. It returns nil if there is only
+// GroupsByNode maps each node's name to the name of its group, for use in samples and events. It returns nil if there is only
 // one group.
-func Groups(all []*cluster.Node) map[string]string {
+func GroupsByNode(all []*cluster.Node) map[string]string {
 	if len(all) == 0 || len(all[0].Members(all[0].GroupName())) == len(all) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func diskMetrics(st faultfs.Stats) map[string]float64 {
 	for op, o := range st.Ops {
 		for name, x := range map[string]float64{
 			run.DiskCount: float64(o.N), run.DiskBytes: float64(o.Bytes), run.DiskErrors: float64(o.Errors),
-			run.DiskBacking: float64(o.Backing), run.DiskDelay: float64(o.Delay), run.DiskDelayed: float64(o.Delayed),
+			run.DiskBackingFSTime: float64(o.Backing), run.DiskDelay: float64(o.Delay), run.DiskDelayed: float64(o.Delayed),
 			run.DiskOwnCount: float64(o.Own.N), run.DiskOwnErrors: float64(o.Own.Failed),
 		} {
 			v[run.MetricName(name, string(op))] = x
@@ -86,8 +86,8 @@ func diskMetrics(st faultfs.Stats) map[string]float64 {
 	return v
 }
 
-// HelpersCPU returns the CPU time of the nodes' init processes, which serve slowfs, and of the link emulator.
-func HelpersCPU(c *cluster.Cluster) time.Duration {
+// HelperCPUTime returns the CPU time of the nodes' init processes, which serve slowfs, and of the link emulator.
+func HelperCPUTime(c *cluster.Cluster) time.Duration {
 	var pids []int
 	for _, n := range c.Boxes() {
 		pids = append(pids, n.InitPid())
@@ -98,9 +98,9 @@ func HelpersCPU(c *cluster.Cluster) time.Duration {
 	return telemetry.CPUTime(pids...)
 }
 
-// UsedCPU returns the CPU time of the nodes and their helper processes.
-func UsedCPU(c *cluster.Cluster) time.Duration {
-	sum := HelpersCPU(c)
+// ClusterCPUTime returns the CPU time of the nodes and their helper processes.
+func ClusterCPUTime(c *cluster.Cluster) time.Duration {
+	sum := HelperCPUTime(c)
 	// On error, the nodes' CPU time is left out and so counts as load from other programs, which errs on the safe side.
 	if used, err := c.Group().CPUUsage(); err == nil {
 		sum += used

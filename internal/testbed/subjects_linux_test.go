@@ -16,7 +16,7 @@ func TestDiskMetricsMatchTheDeclaredMetricNames(t *testing.T) {
 	for _, op := range faultfs.Ops {
 		st.Ops[op] = faultfs.OpStats{}
 	}
-	runtest.Names(t, run.DiskSource, diskMetrics(st))
+	runtest.CheckMetricNames(t, run.DiskSource, diskMetrics(st))
 }
 
 func TestEventsNameTheNodeGroupOnlyIfThereAreSeveralGroups(t *testing.T) {
@@ -28,7 +28,7 @@ func TestEventsNameTheNodeGroupOnlyIfThereAreSeveralGroups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.Groups = Groups(cluster.NewNodes("", groups))
+		l.GroupsByNode = GroupsByNode(cluster.NewNodes("", groups))
 		for _, node := range []string{"n2", "n3", ""} {
 			l.Emit(run.Event{Type: run.Note, Node: node})
 		}

@@ -15,9 +15,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// Config returns the part of a cluster's configuration that the plan determines, with a target for each node group.
-func Config(p *plan.Plan) (cluster.Config, error) {
-	groups, err := systems.Groups(p.Target, scenarioDir(p.File))
+// ClusterConfig returns the part of a cluster's configuration that the plan determines, with a target for each node group.
+func ClusterConfig(p *plan.Plan) (cluster.Config, error) {
+	groups, err := systems.NewGroups(p.Target, scenarioDir(p.File))
 	systems.PrepareWorkload(groups, p.Load.Kind)
 	for i, g := range groups {
 		if g.Serves && err == nil {
@@ -33,7 +33,7 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 		err = newOpenFileDemand(p).checkLimit(proc.FileLimit())
 	}
 	return cluster.Config{
-		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
+		Groups: groups, Setup: systems.SetupSteps(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
 		Resources: p.Target.Resources, Place: true, Unplaced: sharedCPUReason(p),
 		DNS: p.NeedsDNS(), NewAddresses: p.ChangesAddresses(),
@@ -65,8 +65,8 @@ func scenarioDir(file string) string {
 	return filepath.Dir(file)
 }
 
-// Protocol returns the client protocol of a target and its options.
-func Protocol(kind string, t cluster.Target) (protocol string, options map[string]string) {
+// ClientProtocol returns the client protocol of a target and its options.
+func ClientProtocol(kind string, t cluster.Target) (protocol string, options map[string]string) {
 	if s, ok := t.(cluster.Speaker); ok {
 		return s.Protocol()
 	}
@@ -96,8 +96,8 @@ func checkCapabilities(t plan.Target, target cluster.Target) error {
 	return errors.Join(errs...)
 }
 
-// Shards returns a target's number of shards.
-func Shards(t cluster.Target) int {
+// NumShards returns a target's number of shards.
+func NumShards(t cluster.Target) int {
 	if s, ok := t.(cluster.Sharded); ok {
 		return s.Shards()
 	}
@@ -109,13 +109,13 @@ func Shards(t cluster.Target) int {
 type leaderSource interface {
 	// HasRoles reports whether the store has a leader at all.
 	HasRoles() bool
-	// LeaderOf returns the node that n considers the leader, or "" if there is none.
+	// NewLeaderLookup returns the node that n considers the leader, or "" if there is none.
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
 
-// LeaderOf returns a function that looks up the leader on behalf of clients. It is nil if the clients can ask in their
+// NewLeaderLookup returns a function that looks up the leader on behalf of clients. It is nil if the clients can ask in their
 // own protocol, or if the target has no leader.
-func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
+func NewLeaderLookup(c *cluster.Cluster) workload.LeaderOf {
 	source, ok := c.Target().(leaderSource)
 	if !ok || !source.HasRoles() {
 		return nil
@@ -138,9 +138,9 @@ func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	return all
 }
 
-// Nodes describes the store's members and the other nodes, such as proxies, for use by clients. The roles are those
+// WorkloadNodes describes the store's members and the other nodes, such as proxies, for use by clients. The roles are those
 // that were last observed.
-func Nodes(c *cluster.Cluster) (all []workload.Node) {
+func WorkloadNodes(c *cluster.Cluster) (all []workload.Node) {
 	leaders := c.Leaders()
 	for _, n := range c.Boxes() {
 		if n.Serves() && !n.IsMember() {

@@ -20,11 +20,11 @@ func TestScenarioFieldsThatTheTargetDoesNotSupportAreRejected(t *testing.T) {
 		}
 	}
 	kv := plan.Target{Kind: "kvserver", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{"retries": "1"}}
-	cfg, err := Config(&plan.Plan{Target: kv})
+	cfg, err := ClusterConfig(&plan.Plan{Target: kv})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := Shards(cfg.Groups[0].Target); n != kv.Shards() {
+	if n := NumShards(cfg.Groups[0].Target); n != kv.Shards() {
 		t.Errorf("%d shards, the plan has %d", n, kv.Shards())
 	}
 }

@@ -19,8 +19,8 @@ type TargetError struct{ Err error }
 func (e *TargetError) Error() string { return e.Err.Error() }
 func (e *TargetError) Unwrap() error { return e.Err }
 
-// Wrap prefixes err with the name of the step that failed. It returns nil if err is nil or a context cancellation.
-func Wrap(step string, err error) error {
+// WrapStepError prefixes err with the name of the step that failed. It returns nil if err is nil or a context cancellation.
+func WrapStepError(step string, err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return nil
 	}

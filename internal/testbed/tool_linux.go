@@ -20,9 +20,9 @@ import (
 // hostsFileName is the name of the hosts file that resolves node names for commands in the clients' namespace.
 const hostsFileName = "hosts"
 
-// Commands prepares the user's own commands in a plan: the external load tool and the check commands. They run in the
+// UserCommands prepares the user's own commands in a plan: the external load tool and the check commands. They run in the
 // clients' network namespace of a cluster.
-type Commands struct {
+type UserCommands struct {
 	Plan    *plan.Plan
 	Cluster *cluster.Cluster
 	Exe     string // path of the brownout binary
@@ -32,8 +32,8 @@ type Commands struct {
 	lastLeader *cluster.Node
 }
 
-// FindCommands returns an error if the program of the load tool or of a check is missing on this host.
-func FindCommands(p *plan.Plan) error {
+// CheckCommandsExist returns an error if the program of the load tool or of a check is missing on this host.
+func CheckCommandsExist(p *plan.Plan) error {
 	find := func(field string, argv []string, env map[string]string) error {
 		name := argv[0]
 		if _, ownPath := env["PATH"]; ownPath || strings.Contains(name, "{") {
@@ -47,7 +47,7 @@ func FindCommands(p *plan.Plan) error {
 		if e, ok := errors.AsType[*exec.Error](err); ok {
 			err = fmt.Errorf("cannot run %s: %w; install it, or give its path from the scenario's directory",
 				argv[0], e.Err)
-			return &tool.MissingError{Path: field, Err: err}
+			return &tool.MissingProgramError{Path: field, Err: err}
 		}
 		return nil
 	}
@@ -68,17 +68,17 @@ func FindCommands(p *plan.Plan) error {
 }
 
 // newShell writes the hosts file and returns the environment in which the commands run.
-func (s *Commands) newShell() (tool.Shell, error) {
+func (s *UserCommands) newShell() (tool.Shell, error) {
 	sh := tool.Shell{
-		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFileName),
+		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), HostsFile: filepath.Join(s.Dir, hostsFileName),
 		NetNS: s.Cluster.ClientNetNS(),
 	}
-	return sh, WriteHosts(sh.Hosts, s.Cluster)
+	return sh, WriteHosts(sh.HostsFile, s.Cluster)
 }
 
 // Values returns the values of the command placeholders. {leader} is the latest known leader, or else the first serving
 // node. left is the remaining time of the load.
-func (s *Commands) Values(remaining time.Duration) tool.Values {
+func (s *UserCommands) Values(remaining time.Duration) tool.PlaceholderValues {
 	if leaders := s.Cluster.Leaders(); len(leaders) > 0 {
 		if n, ok := s.Cluster.Node(leaders[0]); ok {
 			s.lastLeader = n
@@ -88,7 +88,7 @@ func (s *Commands) Values(remaining time.Duration) tool.Values {
 		s.lastLeader = s.Cluster.Nodes()[0]
 	}
 	n := s.lastLeader
-	v := tool.Values{Leader: n.Name(), LeaderIP: n.IP4().String(), Left: remaining}
+	v := tool.PlaceholderValues{Leader: n.Name(), LeaderIP: n.IP4().String(), Left: remaining}
 	if server, ok := n.Target().(cluster.Server); ok {
 		v.Port = server.ClientPort()
 	}
@@ -96,9 +96,9 @@ func (s *Commands) Values(remaining time.Duration) tool.Values {
 }
 
 // command returns a command for the clients' namespace, with its placeholders replaced.
-func (s *Commands) command(argv []string, env map[string]string, remaining time.Duration) tool.Command {
+func (s *UserCommands) command(argv []string, env map[string]string, remaining time.Duration) tool.Command {
 	v := s.Values(remaining)
-	places := program.Places(s.Cluster.Nodes()[0])
+	places := program.NodeInfos(s.Cluster.Nodes()[0])
 	expand := func(text string) string {
 		text, _ = program.Expand(v.Expand(text), -1, places) // cannot fail: the text was validated with the scenario
 		return text
@@ -125,7 +125,7 @@ func checkCommandEnv(p *plan.Plan, c plan.Check) map[string]string {
 }
 
 // Check runs one of the scenario's check commands in the clients' namespace; see [tool.Shell.Exec].
-func (s *Commands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
+func (s *UserCommands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
 	sh, err := s.newShell()
 	if err != nil {
 		return 0, "", err
@@ -134,7 +134,7 @@ func (s *Commands) Check(ctx context.Context, c plan.Check) (code int, tail stri
 }
 
 // ToolOptions returns the options of the plan's load tool. The caller must set Emit.
-func (s *Commands) ToolOptions() (tool.Options, error) {
+func (s *UserCommands) ToolOptions() (tool.Options, error) {
 	sh, err := s.newShell()
 	t := s.Plan.Load.Tool
 	o := tool.Options{
@@ -142,7 +142,7 @@ func (s *Commands) ToolOptions() (tool.Options, error) {
 		Command: func(left time.Duration) tool.Command { return s.command(t.Command, t.Env, left) },
 	}
 	if n := len(s.Plan.Phases); n > 0 {
-		o.Length = s.Plan.Phases[n-1].End
+		o.TimelineLength = s.Plan.Phases[n-1].End
 	}
 	return o, err
 }

@@ -23,13 +23,13 @@ var nativeEndian = binary.NativeEndian
 // helperSubcommands are the first arguments with which brownout starts its helper processes.
 var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up", "_command"}
 
-// Find returns the resources that dead runs have left on the host, in the order in which they must be reverted. It
-// needs no journal: it looks for orphaned helper processes, and for cgroups, AppArmor namespaces, mounts, devices and
+// FindLeftovers returns the resources that dead runs have left on the host, in the order in which they must be reverted. It
+// needs no journal: it looks for orphaned helper processes, and for cgroups, KindAppArmor namespaces, mounts, devices and
 // links with brownout's names. Resources of live runs are included only if all is true.
 //
 // Mounts, loop devices and links do not identify their run, and no run creates them in the host's namespaces on
 // purpose: they are reported only while no run is alive.
-func Find(ctx context.Context, all bool) ([]Record, error) {
+func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	found := []Record{}
 	live := false
 	wanted := func(o Owner) bool {
@@ -44,7 +44,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 			found = append(found, p)
 			if all && o.Alive() && o.PID != self {
 				// Kill the process that owns the run first, or it would report the exit of its helpers as a failure.
-				own := Record{Kind: Process, Name: strconv.Itoa(o.PID), Born: o.Born, Run: o.String()}
+				own := Record{Kind: KindProcess, Name: strconv.Itoa(o.PID), Born: o.Born, Run: o.String()}
 				if !slices.Contains(found, own) {
 					found = slices.Insert(found, 0, own)
 				}
@@ -68,7 +68,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 			live = true // the run belongs to another PID namespace that shares this cgroup mount
 			continue
 		}
-		found = append(found, Record{Kind: Cgroup, Name: name, Run: name})
+		found = append(found, Record{Kind: KindCgroup, Name: name, Run: name})
 	}
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
@@ -79,30 +79,30 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	}
 	for _, name := range mapped {
 		if o, ok := deviceMapperOwner(name); ok && wanted(o) {
-			found = append(found, Record{Kind: Mapped, Name: name, Run: o.String()})
+			found = append(found, Record{Kind: KindDeviceMapper, Name: name, Run: o.String()})
 		}
 	}
 	for _, name := range lsm.Namespaces() {
 		if o, ok := ParseOwner(name); ok && wanted(o) {
-			found = append(found, Record{Kind: AppArmor, Name: name, Run: name})
+			found = append(found, Record{Kind: KindAppArmor, Name: name, Run: name})
 		}
 	}
 	if live && !all {
 		return found, nil
 	}
 	// The leaf cgroup, into which a run moves a container's own processes, must be reverted after the runs' cgroups.
-	if slices.Contains(names, cgroup.Leaf) {
-		found = append(found, Record{Kind: Cgroup, Name: cgroup.Leaf})
+	if slices.Contains(names, cgroup.ContainerLeaf) {
+		found = append(found, Record{Kind: KindCgroup, Name: cgroup.ContainerLeaf})
 	}
 	for _, m := range slices.Backward(readMounts()) { // unmount the innermost mounts first
 		if m.wasCreatedByBrownout() {
-			found = append(found, Record{Kind: Mount, Name: m.mountPoint})
+			found = append(found, Record{Kind: KindMount, Name: m.mountPoint})
 		}
 	}
 	loops, _ := filepath.Glob("/sys/block/loop*")
 	for _, l := range loops {
-		if file, err := loopBackingFile(filepath.Base(l)); err == nil && strings.HasPrefix(filepath.Base(file), Prefix) {
-			found = append(found, Record{Kind: Loop, Name: "/dev/" + filepath.Base(l)})
+		if file, err := loopBackingFile(filepath.Base(l)); err == nil && strings.HasPrefix(filepath.Base(file), NamePrefix) {
+			found = append(found, Record{Kind: KindLoopDevice, Name: "/dev/" + filepath.Base(l)})
 		}
 	}
 	links, err := net.Interfaces()
@@ -110,17 +110,17 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		return found, fmt.Errorf("list links: %w", err)
 	}
 	for _, l := range links {
-		if strings.HasPrefix(l.Name, Prefix) {
-			found = append(found, Record{Kind: Link, Name: l.Name})
+		if strings.HasPrefix(l.Name, NamePrefix) {
+			found = append(found, Record{Kind: KindLink, Name: l.Name})
 		}
 	}
 	return found, nil
 }
 
-// Sweep reverts the leftover resources that [Find] returns, and continues after failures. It returns their records with
+// RemoveLeftovers reverts the leftover resources that [FindLeftovers] returns, and continues after failures. It returns their records with
 // the final state of each.
-func Sweep(ctx context.Context, all bool) ([]Record, error) {
-	found, err := Find(ctx, all)
+func RemoveLeftovers(ctx context.Context, all bool) ([]Record, error) {
+	found, err := FindLeftovers(ctx, all)
 	errs := []error{err}
 	for i := range found {
 		r := &found[i]
@@ -128,9 +128,9 @@ func Sweep(ctx context.Context, all bool) ([]Record, error) {
 			errs = append(errs, err)
 			break
 		}
-		r.State = Undone
+		r.State = StateReverted
 		if err := Revert(*r); err != nil && !errors.Is(err, os.ErrNotExist) {
-			r.State = Failed
+			r.State = StateFailed
 			r.Error = err.Error()
 			errs = append(errs, fmt.Errorf("revert %s %s: %w", r.Kind, r.Name, err))
 		}
@@ -139,7 +139,7 @@ func Sweep(ctx context.Context, all bool) ([]Record, error) {
 }
 
 // helperProcesses returns the helper processes of all runs. A helper is recognized by both its first argument and the
-// RunEnv variable in its environment, not by its name alone.
+// RunEnvVar variable in its environment, not by its name alone.
 func helperProcesses() []Record {
 	dirs, err := os.ReadDir("/proc")
 	if err != nil {
@@ -175,7 +175,7 @@ func helperProcessRecord(pid int) (Record, bool) {
 		return Record{}, false
 	}
 	for _, kv := range bytes.Split(env, []byte{0}) {
-		run, ok := strings.CutPrefix(string(kv), RunEnv+"=")
+		run, ok := strings.CutPrefix(string(kv), RunEnvVar+"=")
 		if !ok {
 			continue
 		}
@@ -183,7 +183,7 @@ func helperProcessRecord(pid int) (Record, bool) {
 			return Record{}, false
 		}
 		born, ok := liveStartTime(pid)
-		return Record{Kind: Process, Name: strconv.Itoa(pid), Born: born, Run: run}, ok
+		return Record{Kind: KindProcess, Name: strconv.Itoa(pid), Born: born, Run: run}, ok
 	}
 	return Record{}, false
 }

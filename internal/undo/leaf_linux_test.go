@@ -20,13 +20,13 @@ import (
 func TestRevertMovesContainerProcessesBackToTheirOriginalCgroup(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"
-		leaf := filepath.Join(top, cgroup.Leaf)
+		leaf := filepath.Join(top, cgroup.ContainerLeaf)
 		if err := errors.Join(os.Mkdir(leaf, 0o755), os.WriteFile(filepath.Join(leaf, "cgroup.procs"), []byte("0"),
 			0)); err != nil {
 			t.Fatal(err)
 		}
-		r := Record{Kind: Cgroup, Name: cgroup.Leaf}
-		if found, err := Find(t.Context(), false); err != nil || !slices.Contains(found, r) {
+		r := Record{Kind: KindCgroup, Name: cgroup.ContainerLeaf}
+		if found, err := FindLeftovers(t.Context(), false); err != nil || !slices.Contains(found, r) {
 			t.Errorf("found %v, %v", found, err)
 		}
 		if err := Revert(r); err != nil {
@@ -47,7 +47,7 @@ func TestRevertMovesContainerProcessesBackToTheirOriginalCgroup(t *testing.T) {
 		}
 		return "no hierarchy of v2"
 	}})
-	own, err := Self("testleaf")
+	own, err := CurrentOwner("testleaf")
 	if err != nil {
 		t.Fatal(err)
 	}

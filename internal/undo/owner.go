@@ -7,13 +7,13 @@ import (
 	"sync"
 )
 
-// RunEnv is the environment variable that holds the name of the run's [Owner] in every helper process, so that orphaned
+// RunEnvVar is the environment variable that holds the name of the run's [Owner] in every helper process, so that orphaned
 // helpers can be identified.
-const RunEnv = "BROWNOUT_RUN"
+const RunEnvVar = "BROWNOUT_RUN"
 
-// Prefix begins the name of every host resource that brownout creates where other programs also create them, such as
+// NamePrefix begins the name of every host resource that brownout creates where other programs also create them, such as
 // cgroups and network links.
-const Prefix = "bo-"
+const NamePrefix = "bo-"
 
 // An Owner is the process that executes a run. Its string form names the run's cgroups, so the name alone shows whether
 // the run is alive, and no state is kept outside the run directory.
@@ -26,7 +26,7 @@ type Owner struct {
 var ownerNamePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^bo-([a-z0-9]{1,32})-([0-9]{1,10})-([0-9]{1,20})$`) })
 
 // String returns the owner's name, in the form bo-ID-PID-BORN.
-func (o Owner) String() string { return fmt.Sprintf("%s%s-%d-%d", Prefix, o.ID, o.PID, o.Born) }
+func (o Owner) String() string { return fmt.Sprintf("%s%s-%d-%d", NamePrefix, o.ID, o.PID, o.Born) }
 
 // ParseOwner is the inverse of [Owner.String].
 func ParseOwner(name string) (Owner, bool) {

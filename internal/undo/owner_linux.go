@@ -6,8 +6,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Self returns this process as the owner of run id.
-func Self(id string) (Owner, error) {
+// CurrentOwner returns this process as the owner of run id.
+func CurrentOwner(id string) (Owner, error) {
 	born, err := proc.StartTime(os.Getpid())
 	return Owner{ID: id, PID: os.Getpid(), Born: born}, err
 }

@@ -26,19 +26,19 @@ import (
 // resource is already gone. If brownout did not create the resource, Revert leaves it alone and returns an error.
 func Revert(r Record) error {
 	switch r.Kind {
-	case Cgroup:
+	case KindCgroup:
 		return revertCgroup(r.Name)
-	case Process:
+	case KindProcess:
 		return revertProcess(r.Name, r.Born)
-	case Mount:
+	case KindMount:
 		return revertMount(r.Name)
-	case Loop:
+	case KindLoopDevice:
 		return revertLoopDevice(r.Name)
-	case Mapped:
+	case KindDeviceMapper:
 		return revertDeviceMapper(r.Name)
-	case Link:
+	case KindLink:
 		return revertLink(r.Name)
-	case AppArmor:
+	case KindAppArmor:
 		if _, ok := ParseOwner(r.Name); !ok {
 			return fmt.Errorf("the AppArmor namespace %q is not named after a run", r.Name)
 		}
@@ -52,14 +52,14 @@ const killWaitTimeout = time.Second
 
 // revertCgroup kills the processes of the cgroups with the given name, and removes those cgroups from all hierarchies.
 func revertCgroup(name string) error {
-	if _, ok := ParseOwner(name); !ok && name != cgroup.Leaf {
+	if _, ok := ParseOwner(name); !ok && name != cgroup.ContainerLeaf {
 		return fmt.Errorf("cgroup %q is not named after a run", name)
 	}
 	host, err := cgroup.Discover()
 	if err != nil {
 		return err
 	}
-	if name == cgroup.Leaf { // the leaf cgroup holds a container's own processes, which must not be killed
+	if name == cgroup.ContainerLeaf { // the leaf cgroup holds a container's own processes, which must not be killed
 		return host.Restore()
 	}
 	g, err := host.Open(name)
@@ -106,7 +106,7 @@ func revertProcess(name string, wantStartTime uint64) error {
 	if err != nil || pid <= 1 {
 		return fmt.Errorf("%q is not the pid of a brownout process", name)
 	}
-	p, err := proc.Open(pid) // the handle guards against pid reuse between the check and the kill
+	p, err := proc.OpenPidfd(pid) // the handle guards against pid reuse between the check and the kill
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func revertProcess(name string, wantStartTime uint64) error {
 
 // wasCreatedByBrownout reports whether brownout created the mount.
 func (m mountInfo) wasCreatedByBrownout() bool {
-	return strings.HasPrefix(m.source, Prefix) || m.fstype == "fuse.slowfs"
+	return strings.HasPrefix(m.source, NamePrefix) || m.fstype == "fuse.slowfs"
 }
 
 func revertMount(point string) error {
@@ -151,7 +151,7 @@ func revertLoopDevice(dev string) error {
 	if err != nil {
 		return os.ErrNotExist
 	}
-	if !strings.HasPrefix(filepath.Base(file), Prefix) {
+	if !strings.HasPrefix(filepath.Base(file), NamePrefix) {
 		return fmt.Errorf("%s is backed by %s, which brownout did not create", dev, file)
 	}
 	f, err := os.OpenFile("/dev/"+name, os.O_RDWR, 0)
@@ -199,7 +199,7 @@ func loopBackingFile(name string) (string, error) {
 
 // revertLink deletes a network interface in this process's network namespace. The interface's name must begin with bo-.
 func revertLink(name string) error {
-	if !strings.HasPrefix(name, Prefix) {
+	if !strings.HasPrefix(name, NamePrefix) {
 		return fmt.Errorf("link %q was not created by brownout", name)
 	}
 	i, err := net.InterfaceByName(name)

@@ -54,20 +54,20 @@ func TestRevertKillsAProcessOnlyIfItsStartTimeMatches(t *testing.T) {
 		t.Fatal("it does not live")
 	}
 	pid := strconv.Itoa(cmd.Process.Pid)
-	if err := Revert(Record{Kind: Process, Name: pid, Born: born + 1}); !errors.Is(err, os.ErrNotExist) {
+	if err := Revert(Record{Kind: KindProcess, Name: pid, Born: born + 1}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("another life of the pid: %v, want that it is gone", err)
 	}
 	if _, ok := liveStartTime(cmd.Process.Pid); !ok {
 		t.Fatal("a process that was not recorded was killed")
 	}
-	if err := Revert(Record{Kind: Process, Name: pid, Born: born}); err != nil {
+	if err := Revert(Record{Kind: KindProcess, Name: pid, Born: born}); err != nil {
 		t.Error(err)
 	}
-	if err := Revert(Record{Kind: Process, Name: pid, Born: born}); !errors.Is(err, os.ErrNotExist) {
+	if err := Revert(Record{Kind: KindProcess, Name: pid, Born: born}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the second time: %v, want that it is gone", err)
 	}
 	for _, name := range []string{"1", "0", "-1", "x", ""} {
-		if err := Revert(Record{Kind: Process, Name: name}); err == nil || errors.Is(err, os.ErrNotExist) {
+		if err := Revert(Record{Kind: KindProcess, Name: name}); err == nil || errors.Is(err, os.ErrNotExist) {
 			t.Errorf("pid %q: %v, want a refusal", name, err)
 		}
 	}
@@ -75,10 +75,10 @@ func TestRevertKillsAProcessOnlyIfItsStartTimeMatches(t *testing.T) {
 
 func TestRevertRefusesResourcesThatBrownoutDidNotCreate(t *testing.T) {
 	for _, r := range []Record{
-		{Kind: Cgroup, Name: "system.slice"},
-		{Kind: Cgroup, Name: "bo-x/../system.slice"},
-		{Kind: Mount, Name: "/proc"},
-		{Kind: Link, Name: "lo"},
+		{Kind: KindCgroup, Name: "system.slice"},
+		{Kind: KindCgroup, Name: "bo-x/../system.slice"},
+		{Kind: KindMount, Name: "/proc"},
+		{Kind: KindLink, Name: "lo"},
 		{Kind: "file", Name: "/etc/passwd"},
 	} {
 		if err := Revert(r); err == nil || errors.Is(err, os.ErrNotExist) {
@@ -86,10 +86,10 @@ func TestRevertRefusesResourcesThatBrownoutDidNotCreate(t *testing.T) {
 		}
 	}
 	for _, r := range []Record{
-		{Kind: Cgroup, Name: "bo-none-1-1"},
-		{Kind: Mount, Name: "/no/such/mount"},
-		{Kind: Link, Name: "bo-none"},
-		{Kind: Loop, Name: "/dev/loop999"},
+		{Kind: KindCgroup, Name: "bo-none-1-1"},
+		{Kind: KindMount, Name: "/no/such/mount"},
+		{Kind: KindLink, Name: "bo-none"},
+		{Kind: KindLoopDevice, Name: "/dev/loop999"},
 	} {
 		if err := Revert(r); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("Revert(%+v) = %v, want that it is gone", r, err)
@@ -103,7 +103,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o, err := Self("undo" + strconv.Itoa(os.Getpid()))
+	o, err := CurrentOwner("undo" + strconv.Itoa(os.Getpid()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 		t.Error("not in use, or we are not alive")
 	}
 	find := func(all bool) bool {
-		found, err := Find(t.Context(), all)
+		found, err := FindLeftovers(t.Context(), all)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +140,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 	if !find(true) {
 		t.Error("Find does not report it even if all is asked for")
 	}
-	if err := Revert(Record{Kind: Cgroup, Name: o.String()}); err != nil {
+	if err := Revert(Record{Kind: KindCgroup, Name: o.String()}); err != nil {
 		t.Error(err)
 	}
 	_ = cmd.Wait()
@@ -155,11 +155,11 @@ func TestOrphanedHelperProcessesAreIdentifiedByArgumentsAndEnvironment(t *testin
 	needs.Host(t, needs.Root)
 	// This owner stands for a process that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
-	self, err := Self("here")
+	self, err := CurrentOwner("here")
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := func(o fmt.Stringer) []string { return []string{RunEnv + "=" + o.String()} }
+	env := func(o fmt.Stringer) []string { return []string{RunEnvVar + "=" + o.String()} }
 	// The fake helpers are shells that wait for input. Their first argument is the name of a script.
 	dir := t.TempDir()
 	// Write the scripts only once, because a shell may be about to read them.
@@ -187,15 +187,15 @@ func TestOrphanedHelperProcessesAreIdentifiedByArgumentsAndEnvironment(t *testin
 		"a helper of a live run":                     helper("_init", env(self)),
 		"a process with only a helper's arguments":   helper("_init", nil),
 		"a process with only a helper's environment": helper("_target", env(dead)),
-		"a helper with a malformed run name":         helper("_init", []string{RunEnv + "=x"}),
+		"a helper with a malformed run name":         helper("_init", []string{RunEnvVar + "=x"}),
 	}
 	has := func(pid int) bool {
-		found, err := Find(t.Context(), false)
+		found, err := FindLeftovers(t.Context(), false)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return slices.ContainsFunc(found,
-			func(r Record) bool { return r.Kind == Process && r.Name == strconv.Itoa(pid) })
+			func(r Record) bool { return r.Kind == KindProcess && r.Name == strconv.Itoa(pid) })
 	}
 	for end := time.Now().Add(5 * time.Second); !has(orphan) && time.Now().Before(end); {
 	}
@@ -216,16 +216,16 @@ func TestRevertDeletesNetworkLinksThatBrownoutCreated(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ns.Close()
-	conn, err := link.At(ns)
+	conn, err := link.OpenIn(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.Bridge("bo-test", 7, 1500); err != nil {
+	if err := conn.AddBridge("bo-test", 7, 1500); err != nil {
 		t.Fatal(err)
 	}
 	err = netns.Do(ns, func() error {
-		if err := Revert(Record{Kind: Link, Name: "bo-test"}); err != nil {
+		if err := Revert(Record{Kind: KindLink, Name: "bo-test"}); err != nil {
 			t.Error(err)
 		}
 		if _, err := net.InterfaceByName("bo-test"); err == nil {
@@ -241,7 +241,7 @@ func TestRevertDeletesNetworkLinksThatBrownoutCreated(t *testing.T) {
 // mountAndRevert creates one brownout mount and one unrelated mount, tries to revert both, and prints the results. It
 // must run in its own mount namespace.
 func mountAndRevert(dir string) error {
-	if err := mount.Private(); err != nil {
+	if err := mount.MakePrivate(); err != nil {
 		return err
 	}
 	ours, others := filepath.Join(dir, "with space"), filepath.Join(dir, "others")
@@ -256,11 +256,11 @@ func mountAndRevert(dir string) error {
 	if err := syscall.Mount("bystander", others, "tmpfs", 0, ""); err != nil {
 		return err
 	}
-	found, err := Find(context.Background(), true)
-	fmt.Println("found", slices.ContainsFunc(found, func(r Record) bool { return r.Kind == Mount && r.Name == ours }),
+	found, err := FindLeftovers(context.Background(), true)
+	fmt.Println("found", slices.ContainsFunc(found, func(r Record) bool { return r.Kind == KindMount && r.Name == ours }),
 		slices.ContainsFunc(found, func(r Record) bool { return r.Name == others }), err)
-	fmt.Println("revert", Revert(Record{Kind: Mount, Name: ours}), Revert(Record{Kind: Mount, Name: others}) != nil)
-	left, err := mount.Points(dir)
+	fmt.Println("revert", Revert(Record{Kind: KindMount, Name: ours}), Revert(Record{Kind: KindMount, Name: others}) != nil)
+	left, err := mount.ListMountPoints(dir)
 	fmt.Println("left", len(left), err)
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 // Revert returns [errors.ErrUnsupported] on this platform.
 func Revert(Record) error { return errors.ErrUnsupported }
 
-// Find returns [errors.ErrUnsupported] on this platform.
-func Find(context.Context, bool) ([]Record, error) { return nil, errors.ErrUnsupported }
+// FindLeftovers returns [errors.ErrUnsupported] on this platform.
+func FindLeftovers(context.Context, bool) ([]Record, error) { return nil, errors.ErrUnsupported }
 
-// Sweep returns [errors.ErrUnsupported] on this platform.
-func Sweep(context.Context, bool) ([]Record, error) { return nil, errors.ErrUnsupported }
+// RemoveLeftovers returns [errors.ErrUnsupported] on this platform.
+func RemoveLeftovers(context.Context, bool) ([]Record, error) { return nil, errors.ErrUnsupported }

@@ -32,7 +32,7 @@ type Frame struct {
 	Arrival  time.Duration
 	Src, Dst int
 	Data     []byte
-	Held     bool // whether the frame was delayed
+	Delayed  bool // whether the frame was delayed
 
 	stage          uint8         // index of the link stage (see linkStage) in which the frame waits
 	pendingFilters uint8         // bit mask of the matched filters whose stages the frame has yet to pass
@@ -53,7 +53,7 @@ type Engine struct {
 	scratch        []byte
 	pool           bufferPool
 
-	minDelay time.Duration // cached result of [Engine.MinHold]
+	minDelay time.Duration // cached result of [Engine.MinDelay]
 }
 
 // A linkStage is one step of a directed link, with its own impairment and counters. Every frame passes stage 0, and
@@ -202,11 +202,11 @@ func (e *Engine) dropQueuedFrames(p *linkStage) (n int) {
 // Counters returns the counters of stage 0 of the link from src to dst.
 func (e *Engine) Counters(src, dst int) Counters { return e.pair(src, dst).Counters }
 
-// MinHold returns the shortest delay that any currently impaired link applies, or 0 if no link is impaired.
-func (e *Engine) MinHold() time.Duration { return e.minDelay }
+// MinDelay returns the shortest delay that any currently impaired link applies, or 0 if no link is impaired.
+func (e *Engine) MinDelay() time.Duration { return e.minDelay }
 
-// Held returns the number of frames in flight.
-func (e *Engine) Held() int { return len(e.queuedFrames) }
+// QueuedFrames returns the number of frames in flight.
+func (e *Engine) QueuedFrames() int { return len(e.queuedFrames) }
 
 // Push adds a frame with the given arrival time. It takes ownership of b, which must come from Alloc.
 func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
@@ -325,7 +325,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	e.queuedBytes += int64(cap(b))
 	e.seq++
 	e.queuedFrames.push(Frame{
-		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Held: held,
+		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Delayed: held,
 		stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
 	})
 }

@@ -64,7 +64,7 @@ func TestConstantDelayIsExactAndKeepsFramesInOrder(t *testing.T) {
 		t.Fatalf("%d of 1000 came out", len(out))
 	}
 	for i, f := range out {
-		if frameNumber(f) != i || f.Due-f.Arrival != 7*ms || !f.Held {
+		if frameNumber(f) != i || f.Due-f.Arrival != 7*ms || !f.Delayed {
 			t.Fatalf("frame %d: number %d, held for %v", i, frameNumber(f), f.Due-f.Arrival)
 		}
 	}
@@ -72,7 +72,7 @@ func TestConstantDelayIsExactAndKeepsFramesInOrder(t *testing.T) {
 
 func TestLinkWithoutFaultsForwardsFramesWithoutDelay(t *testing.T) {
 	for i, f := range sendFrames(newTestEngine(Impairment{}), 10, 100, 1) {
-		if frameNumber(f) != i || f.Due != f.Arrival || f.Held {
+		if frameNumber(f) != i || f.Due != f.Arrival || f.Delayed {
 			t.Errorf("frame %d: %+v", i, f)
 		}
 	}
@@ -164,7 +164,7 @@ func TestDeterministicLossDropsExactlyEveryNthOrFirstNPackets(t *testing.T) {
 
 func TestRecordedDelaysAreAppliedToPacketsInOrder(t *testing.T) {
 	trace := []time.Duration{5 * ms, 20 * ms, 0, 1 * ms}
-	imp := Impairment{Trace: MakeTrace(trace), Delay: 2 * ms}
+	imp := Impairment{Trace: EncodeTrace(trace), Delay: 2 * ms}
 	if err := imp.Validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -434,16 +434,16 @@ func TestEngineDropsFramesBeyondItsBufferLimit(t *testing.T) {
 		for i := range 25 {
 			e.Push(0, 1, newNumberedFrame(e, tt.packet, i), 0)
 		}
-		if c := e.Counters(0, 1); e.Held() != 10 || c.Overflowed != 15 {
-			t.Errorf("%d held, counters %+v; want 10 held and 15 overflowed", e.Held(), c)
+		if c := e.Counters(0, 1); e.QueuedFrames() != 10 || c.Overflowed != 15 {
+			t.Errorf("%d held, counters %+v; want 10 held and 15 overflowed", e.QueuedFrames(), c)
 		}
 		e.Set(0, 1, Impairment{}, 0)
 		if f, ok := e.Pop(0); !ok || frameNumber(f) != 0 {
 			t.Error("the first frame does not come out")
 		}
 		e.Push(0, 1, newNumberedFrame(e, tt.packet, 99), 0)
-		if e.Held() != 10 {
-			t.Errorf("%d held; want room for one again", e.Held())
+		if e.QueuedFrames() != 10 {
+			t.Errorf("%d held; want room for one again", e.QueuedFrames())
 		}
 	}
 }

@@ -160,8 +160,8 @@ func TestGSOPacketsAreSplitOnlyIfTheFaultActsOnSinglePackets(t *testing.T) {
 			c := e.Alloc(len(b))
 			copy(c, b)
 			e.Push(0, 1, c, 0)
-			if e.Held() != tt.want {
-				t.Errorf("%d frames, want %d", e.Held(), tt.want)
+			if e.QueuedFrames() != tt.want {
+				t.Errorf("%d frames, want %d", e.QueuedFrames(), tt.want)
 			}
 			if got, want := e.Counters(0, 1).Bytes, uint64(10_000+10*(14+20+32)); got != want {
 				t.Errorf("counted %d bytes, want %d", got, want)

@@ -132,8 +132,8 @@ func (i Impairment) Recorded() []time.Duration {
 // maxTraceLen limits the number of delays in a trace, because the whole impairment must fit in one control message.
 const maxTraceLen = 10_000
 
-// MakeTrace encodes delays for [Impairment.Trace].
-func MakeTrace(delays []time.Duration) string {
+// EncodeTrace encodes delays for [Impairment.Trace].
+func EncodeTrace(delays []time.Duration) string {
 	var b []byte
 	for i, d := range delays {
 		if i > 0 {

@@ -139,7 +139,7 @@ type forwardingLoop struct {
 func newForwardingLoop(seed uint64) (*forwardingLoop, error) {
 	const from, to, digits = 1, int64(10 * time.Second), 2
 	l := &forwardingLoop{
-		engine: New(seed, maxBytesInFlight), clock: clock.At(0),
+		engine: New(seed, maxBytesInFlight), clock: clock.NewWithZero(0),
 		requests: make(chan request, 1), replies: make(chan reply, 1),
 		scratch:    make([]byte, maxFrameSize),
 		stats:      Stats{Still: make([]Still, 0, maxStalls)},
@@ -253,7 +253,7 @@ func (l *forwardingLoop) handleRequest(q request) (r reply) {
 		s.Transit = summarizeHistogram(l.transitTimes)
 		s.Still = slices.Clone(s.Still) // the loop keeps changing the original while the reply is sent
 		s.Uptime = l.clock.Now() - l.start
-		s.Held = l.engine.Held()
+		s.Held = l.engine.QueuedFrames()
 		for _, p := range l.engine.stages {
 			s.Pairs = append(s.Pairs, PairStats{p.src, p.dst, int(p.stage), p.impairment, p.Counters})
 		}
@@ -344,7 +344,7 @@ func (l *forwardingLoop) wait(events []unix.EpollEvent, now time.Duration) (int,
 	wake := time.Duration(0)
 	if hasFrames {
 		wake = due - early
-		if l.readSinceSleep && l.engine.MinHold() > 2*readBatchInterval {
+		if l.readSinceSleep && l.engine.MinDelay() > 2*readBatchInterval {
 			// Traffic is flowing. New frames carry their arrival time and are not due soon, so they can be read at the
 			// next wakeup.
 			epoll = l.epollWithoutTAP
@@ -451,7 +451,7 @@ func (l *forwardingLoop) receive() error {
 // send writes all frames that are due, and returns the current time.
 func (l *forwardingLoop) send(now time.Duration) time.Duration {
 	for {
-		l.writeBatch = l.engine.PopTrain(l.writeBatch[:0], now, l.maxWriteBatchLen)
+		l.writeBatch = l.engine.PopBatch(l.writeBatch[:0], now, l.maxWriteBatchLen)
 		if len(l.writeBatch) == 0 {
 			return now
 		}
@@ -460,11 +460,11 @@ func (l *forwardingLoop) send(now time.Duration) time.Duration {
 		for _, f := range l.writeBatch {
 			// A frame that is more than 10 s late exceeds the histogram's range, and is recorded as 10 s late.
 			h := l.transitTimes
-			if f.Held {
+			if f.Delayed {
 				h = l.lateness
 			}
 			h.RecordValue(min(max(int64(now-f.Due), 1), h.HighestTrackableValue()))
-			if now-f.Due >= StillLeast {
+			if now-f.Due >= MinStallDuration {
 				l.recordStall(f.Due, now)
 			}
 			l.engine.Free(f.Data)
@@ -519,10 +519,10 @@ func rawWrite(fd int, b []byte) unix.Errno {
 // raisePriority gives this process real-time scheduling or, if that is not allowed, the highest nice priority. It
 // returns the resulting class.
 func raisePriority() Sched {
-	if sched.RealTime(realTimePriority, realTimeCPULimit, true) == nil {
+	if sched.SetRealTimePriority(realTimePriority, realTimeCPULimit, true) == nil {
 		return SchedFIFO
 	}
-	if sched.Favour(-20) == nil {
+	if sched.SetOwnNice(-20) == nil {
 		return SchedNice
 	}
 	return SchedNormal

@@ -57,7 +57,7 @@ type Stats struct {
 	Strays      uint64 `json:"strays"`
 	WriteErrors uint64 `json:"write_errors"`
 	Held        int    `json:"held"` // number of frames that are queued in the link emulator
-	// Still lists the stalls of [StillLeast] or longer, by the host's monotonic clock. When the list is full, a new
+	// Still lists the stalls of [MinStallDuration] or longer, by the host's monotonic clock. When the list is full, a new
 	// stall extends the last entry.
 	Still []Still `json:"still,omitempty"`
 	// Overruns counts the frames that the link emulator was too slow to read. The parent process sets this field.
@@ -66,8 +66,8 @@ type Stats struct {
 	Pairs []PairStats `json:"pairs,omitempty"` // counters of every link that was ever impaired or used
 }
 
-// StillLeast is the shortest stall that is recorded as a [Still].
-const StillLeast = 5 * time.Millisecond
+// MinStallDuration is the shortest stall that is recorded as a [Still].
+const MinStallDuration = 5 * time.Millisecond
 
 // A Still is a stall: a time range in which frames were due and the link emulator did not forward them.
 type Still struct {

@@ -20,21 +20,21 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Process configures how a link emulator is started.
-type Process struct {
+// A ProcessConfig configures how a link emulator is started.
+type ProcessConfig struct {
 	Exe  string   // path of a program that calls [Main] when it is given Args
 	Args []string // first arguments of the program, usually "_wire"
 	Env  []string // the complete environment of the process
 	Tap  *os.File // TAP device; the caller keeps it open until after the link emulator has exited
 	Seed uint64   // random seed
 
-	// Patience is how long the link emulator may take to reply before it counts as hung. The default is 5 s.
-	Patience time.Duration
+	// ReplyTimeout is how long the link emulator may take to reply before it counts as hung. The default is 5 s.
+	ReplyTimeout time.Duration
 }
 
 // Start starts a link emulator process and waits for its first reply. The process exits when this one does, both
 // through the parent death signal and because its control socket closes.
-func Start(ctx context.Context, p Process) (*Client, error) {
+func Start(ctx context.Context, p ProcessConfig) (*Client, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("make control socket: %w", err)
@@ -60,7 +60,7 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 
 	c := &Client{
 		requestToken: make(chan struct{}, 1), conn: conn, reader: bufio.NewReaderSize(conn, 64<<10),
-		replyTimeout: cmp.Or(p.Patience, defaultReplyTimeout), done: make(chan struct{}),
+		replyTimeout: cmp.Or(p.ReplyTimeout, defaultReplyTimeout), done: make(chan struct{}),
 	}
 	c.requestToken <- struct{}{}
 	started := make(chan error, 1)
@@ -69,7 +69,7 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 		// child has exited.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		proc.UsualSlack()
+		proc.ResetTimerSlack()
 		err := cmd.Start()
 		childEnd.Close()
 		started <- err

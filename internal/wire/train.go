@@ -18,9 +18,9 @@ const (
 	maxBatchBytes  = 60 << 10 // limit on the size of a batch, below the 64 KiB limit of an IP packet
 )
 
-// PopTrain appends to batch the next frame that is due at now, and the following frames that can be written together
+// PopBatch appends to batch the next frame that is due at now, and the following frames that can be written together
 // with it, up to maxFrames in total.
-func (e *Engine) PopTrain(batch []Frame, now time.Duration, maxFrames int) []Frame {
+func (e *Engine) PopBatch(batch []Frame, now time.Duration, maxFrames int) []Frame {
 	f, ok := e.Pop(now)
 	if !ok {
 		return batch

@@ -33,8 +33,8 @@ func TestMergingSplitDatagramsRestoresTheGSOPacket(t *testing.T) {
 			t.Run(fmt.Sprintf("v6 %v %d bytes", v6, payload), func(t *testing.T) {
 				e := newTestEngine(Impairment{Delay: ms})
 				whole, n := pushDatagrams(e, v6, payload, 1000, nil)
-				run := e.PopTrain(nil, time.Hour, maxBatchFrames)
-				if len(run) != n || e.Held() != 0 {
+				run := e.PopBatch(nil, time.Hour, maxBatchFrames)
+				if len(run) != n || e.QueuedFrames() != 0 {
 					t.Fatalf("%d of %d frames travel together", len(run), n)
 				}
 				got := mergeDatagrams(make([]byte, 0, maxFrameSize), run)
@@ -85,7 +85,7 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			e := newTestEngine(Impairment{Delay: ms})
 			pushDatagrams(e, false, 10_000, 1000, tt.change)
-			if got := len(e.PopTrain(nil, time.Hour, maxBatchFrames)); got != tt.want {
+			if got := len(e.PopBatch(nil, time.Hour, maxBatchFrames)); got != tt.want {
 				t.Errorf("%d frames travel together, want %d", got, tt.want)
 			}
 		})
@@ -93,7 +93,7 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 	t.Run("frames that are not due are left out", func(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 10_000, 1000, nil)
-		if got := len(e.PopTrain(nil, ms+2, maxBatchFrames)); got != 3 {
+		if got := len(e.PopBatch(nil, ms+2, maxBatchFrames)); got != 3 {
 			t.Errorf("%d frames travel together, want the 3 that are due", got)
 		}
 	})
@@ -101,7 +101,7 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 2500, 1000, nil)
 		pushDatagrams(e, false, 2500, 1000, nil)
-		if a, b := len(e.PopTrain(nil, time.Hour, maxBatchFrames)), len(e.PopTrain(nil, time.Hour, maxBatchFrames)); a != 3 ||
+		if a, b := len(e.PopBatch(nil, time.Hour, maxBatchFrames)), len(e.PopBatch(nil, time.Hour, maxBatchFrames)); a != 3 ||
 			b != 3 {
 			t.Errorf("trains of %d and %d, want 3 and 3", a, b)
 		}
@@ -111,7 +111,7 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 		for range 2 {
 			pushDatagrams(e, false, 50_000, 1000, nil)
 		}
-		run := e.PopTrain(nil, time.Hour, 1000)
+		run := e.PopBatch(nil, time.Hour, 1000)
 		if got := len(mergeDatagrams(make([]byte, 0, maxFrameSize), run)) - virtioHeaderLen - etherHeaderLen; len(run) < 50 || got > 65535 {
 			t.Errorf("%d frames make an IP packet of %d bytes", len(run), got)
 		}

@@ -73,7 +73,7 @@ func (a *actorGroup) setStage(stage catalog.Stage) {
 const (
 	// longDrainTimeout gives the actors enough time to wait for a lagging store and to prove that its deliveries have
 	// stalled. An actor that makes no more progress returns earlier by itself.
-	longDrainTimeout = 3 * payload.StallAfter
+	longDrainTimeout = 3 * payload.StallTimeout
 	// shortDrainTimeout applies if a longer wait could not prove a stall, because the store has not recovered or does
 	// not accept the marker, which is the last write that the actors wait for.
 	shortDrainTimeout = 5 * time.Second
@@ -83,7 +83,7 @@ const (
 
 // extraDrainTime returns how much longer than the timeout of the final reads a drain may take.
 func extraDrainTime(l plan.Load) time.Duration {
-	if w, _ := catalog.Named(l.Kind); w.Actors == nil {
+	if w, _ := catalog.ByName(l.Kind); w.Actors == nil {
 		return 0
 	}
 	return markerTimeout + longDrainTimeout
@@ -95,7 +95,7 @@ func (p *pool) drain(ctx context.Context, d Dialer, timeout time.Duration) {
 	switch {
 	case p.actors == nil || len(p.sessions) == 0:
 		return
-	case p.workload.Marker != nil && !p.writeMarker(ctx, d, min(timeout, markerTimeout)):
+	case p.workload.MarkerWrite != nil && !p.writeMarker(ctx, d, min(timeout, markerTimeout)):
 		timeout = min(timeout, shortDrainTimeout)
 	case timeout > shortDrainTimeout:
 		timeout = longDrainTimeout
@@ -110,7 +110,7 @@ func (p *pool) writeMarker(ctx context.Context, d Dialer, timeout time.Duration)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, _ int) bool {
 		for try := 0; ; try++ {
 			s := &session{client: c.Client, clientNumber: c.number, pool: p, actors: p.actors}
-			op, _ := s.Send(ctx, p.workload.Marker(p.spec.Load, try), max(2*minFinalTimeout, p.spec.Load.Timeout))
+			op, _ := s.Send(ctx, p.workload.MarkerWrite(p.spec.Load, try), max(2*minFinalTimeout, p.spec.Load.Timeout))
 			op.Phase = history.Final
 			c.record(&op)
 			if op.Outcome == history.OK || !s.Sleep(ctx, markerRetryPause) {
@@ -150,7 +150,7 @@ type session struct {
 	clientNumber int
 	pool         *pool
 	actors       *actorGroup
-	ledger       *catalog.Ledger
+	ledger       *catalog.QueueLedger
 
 	newClientNumber func() int
 }
@@ -163,12 +163,12 @@ func (s *session) Do(ctx context.Context, req history.Request, timeout time.Dura
 
 func (s *session) Send(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply) {
 	op := history.Op{
-		ID: history.BackgroundIDs + s.actors.opCount.Add(1), Client: s.clientNumber, Key: req.Key, Kind: req.Kind,
+		ID: history.BackgroundIDBase + s.actors.opCount.Add(1), Client: s.clientNumber, Key: req.Key, Kind: req.Kind,
 		Phase: history.Background, Data: history.Payload(req.Kind, req.Data, ""),
 	}
 	padding := s.pool.spec.padding()
 	if req.Value != "" {
-		op.Value, req.Value = new(req.Value), padding.OnWire(req.Kind, req.Value)
+		op.Value, req.Value = new(req.Value), padding.PadForKind(req.Kind, req.Value)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -187,7 +187,7 @@ func (s *session) Send(ctx context.Context, req history.Request, timeout time.Du
 
 func (s *session) Record(op *history.Op) { s.log.Add(op) }
 
-func (s *session) Ledger() *catalog.Ledger { return s.ledger }
+func (s *session) Ledger() *catalog.QueueLedger { return s.ledger }
 
 func (s *session) Pin(node string) {
 	if p, ok := s.client.(Pinner); ok {

@@ -17,18 +17,18 @@ import (
 // first write after a crash or a failover. Without that read, the write would hide the loss of the key's earlier value.
 type AuditSpec struct {
 	Replicated bool `json:"replicated,omitempty"` // the store can fail over
-	// EveryWrite makes the load read the key before each write, once a [Notice] has reported a possible loss. It is
+	// ReadBeforeEveryWrite makes the load read the key before each write, once a [AuditNotice] has reported a possible loss. It is
 	// meant for stores whose failovers cannot be observed.
-	EveryWrite bool `json:"every_write,omitempty"`
-	// Lagging is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
-	Lagging bool `json:"lagging,omitempty"`
-	// Converge makes the final reads retry until they return the latest value. It requires [AuditSpec.Lagging].
-	Converge bool `json:"converge,omitempty"`
+	ReadBeforeEveryWrite bool `json:"every_write,omitempty"`
+	// StaleReads is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
+	StaleReads bool `json:"lagging,omitempty"`
+	// AwaitConvergence makes the final reads retry until they return the latest value. It requires [AuditSpec.StaleReads].
+	AwaitConvergence bool `json:"converge,omitempty"`
 }
 
-// A Notice is a message from the supervisor to the load generator about the state of the store. The load generator uses
+// A AuditNotice is a message from the supervisor to the load generator about the state of the store. The load generator uses
 // it to decide when keys must be read before their next write.
-type Notice struct {
+type AuditNotice struct {
 	Loss bool `json:"loss"` // the store may have lost writes just now
 	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.
 	Faulty bool `json:"faulty"`
@@ -93,7 +93,7 @@ func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 	if final != nil && final("").Kind == history.Get {
 		a.auditedEpochs = make([]atomic.Uint32, max(s.Load.Keys, 0))
 	}
-	if a.Lagging {
+	if a.StaleReads {
 		a.versions = &versionTracker{keys: map[string]*keyVersions{}}
 	}
 	return a
@@ -116,7 +116,7 @@ func (a *lossAudit) auditedEpoch(key string) *atomic.Uint32 {
 	return nil
 }
 
-func (a *lossAudit) handleNotice(n Notice) {
+func (a *lossAudit) handleNotice(n AuditNotice) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.faulty = n.Faulty
@@ -147,7 +147,7 @@ func (a *lossAudit) needsRead(kind history.Kind, key string) bool {
 		return false
 	}
 	s := a.auditedEpoch(key)
-	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.EveryWrite)
+	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.ReadBeforeEveryWrite)
 }
 
 // mayNeedRead reports whether an operation may have to wait for an audit read of its key. That is also the case for a
@@ -233,9 +233,9 @@ func BeforeSend(ctx context.Context, node string) error {
 	return nil
 }
 
-// IsAudit reports whether ctx belongs to an audit read, which reads a key before a write can hide the loss of its
+// IsAuditRead reports whether ctx belongs to an audit read, which reads a key before a write can hide the loss of its
 // value. A client must send such a read to the node that would get the write.
-func IsAudit(ctx context.Context) bool {
+func IsAuditRead(ctx context.Context) bool {
 	d, ok := ctx.(*deadlineContext)
 	return ok && d.audit != nil && d.write == nil
 }

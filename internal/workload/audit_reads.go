@@ -107,9 +107,9 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 		r.log = l.rec.Log()
 		r.number = l.newClientNumber()
 	}
-	op.ID = history.AuditIDs + l.audit.readCount.Add(1)
+	op.ID = history.AuditIDBase + l.audit.readCount.Add(1)
 	op.Client = r.number
-	if l.audit.Lagging {
+	if l.audit.StaleReads {
 		op.Data = "" // Drop the reply's payload, because a replica's revision may be old even if the value is current.
 	}
 	r.log.Add(&op)
@@ -154,7 +154,7 @@ func (r *readAhead) next() plannedOp {
 func (r *readAhead) startReads(ctx context.Context, n int) {
 	l := r.load
 	epoch := l.audit.epoch.Load()
-	if epoch == firstEpoch || l.audit.EveryWrite || l.audit.lastOpFailed.Load() || l.spec.Load.Turns != nil {
+	if epoch == firstEpoch || l.audit.ReadBeforeEveryWrite || l.audit.lastOpFailed.Load() || l.spec.Load.Turns != nil {
 		return
 	}
 	if epoch != r.epoch {

@@ -78,7 +78,7 @@ func runAuditedLoad(t *testing.T, l plan.Load, a AuditSpec, script func(*crashin
 	var spool bytes.Buffer
 	s := &crashingStore{values: map[string]*string{}, leader: "n1"}
 	spec := Spec{
-		Zero: clock.Raw() + int64(time.Hour), Load: l, Seed: 1, Rate: l.Rate, End: 4 * time.Second, Audit: a,
+		ClockZero: clock.MonotonicNow() + int64(time.Hour), Load: l, Seed: 1, Rate: l.Rate, End: 4 * time.Second, Audit: a,
 		Endpoints: []Endpoint{{Node: "n1"}, {Node: "n2"}},
 	}
 	p, err := newPool(t.Context(), spec, s, history.NewRecorder(&spool))
@@ -118,7 +118,7 @@ func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 		return func(s *crashingStore, a *lossAudit) {
 			s.runAfter(crash, func() { s.down = true })
 			// The notice arrives when writes are already waiting for the store.
-			s.runAfter(crash+100*time.Millisecond, func() { a.handleNotice(Notice{Loss: true, Faulty: true}) })
+			s.runAfter(crash+100*time.Millisecond, func() { a.handleNotice(AuditNotice{Loss: true, Faulty: true}) })
 			s.runAfter(crash+after, func() { s.down = false })
 		}
 	}
@@ -134,14 +134,14 @@ func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 		{
 			name: "failover that the supervisor does not report", spec: AuditSpec{Replicated: true},
 			script: func(s *crashingStore, a *lossAudit) {
-				a.handleNotice(Notice{Faulty: true})
+				a.handleNotice(AuditNotice{Faulty: true})
 				s.runAfter(crash, func() { s.leader = "n2" })
 			},
 		},
-		{name: "failover that neither clients nor supervisor can observe", spec: AuditSpec{EveryWrite: true}, script: func(_ *crashingStore, a *lossAudit) {
-			a.handleNotice(Notice{Loss: true})
+		{name: "failover that neither clients nor supervisor can observe", spec: AuditSpec{ReadBeforeEveryWrite: true}, script: func(_ *crashingStore, a *lossAudit) {
+			a.handleNotice(AuditNotice{Loss: true})
 		}},
-		{name: "stale reads", spec: AuditSpec{Lagging: true, Converge: true}, script: func(s *crashingStore, a *lossAudit) {
+		{name: "stale reads", spec: AuditSpec{StaleReads: true, AwaitConvergence: true}, script: func(s *crashingStore, a *lossAudit) {
 			restart(300*time.Millisecond)(s, a)
 			// Reads are stale during the restart and during the final reads.
 			for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
@@ -177,7 +177,7 @@ func TestReadingKeysAfterPossibleDataLossDelaysFewWrites(t *testing.T) {
 			l.Closed = closed
 			var reads, delayed int
 			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *lossAudit) {
-				s.runAfter(2*time.Second, func() { a.handleNotice(Notice{Loss: true}) })
+				s.runAfter(2*time.Second, func() { a.handleNotice(AuditNotice{Loss: true}) })
 			}) {
 				if op.Phase == history.Audit {
 					reads++
@@ -201,7 +201,7 @@ func TestReadingKeysAfterPossibleDataLossDoesNotOccupyLoadClients(t *testing.T) 
 	waited := func(loss bool) (sum time.Duration, reads int) {
 		synctest.Test(t, func(t *testing.T) {
 			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *lossAudit) {
-				s.runAfter(2*time.Second, func() { a.handleNotice(Notice{Loss: loss}) })
+				s.runAfter(2*time.Second, func() { a.handleNotice(AuditNotice{Loss: loss}) })
 			}) {
 				sum += time.Duration(op.Call - op.Due)
 				if op.Phase == history.Audit {
@@ -222,9 +222,9 @@ func TestReadBeforeWriteDoesNotUseUpTheWriteTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := writeOnlyLoad
 		l.Closed = true
-		for _, op := range runAuditedLoad(t, l, AuditSpec{EveryWrite: true}, func(s *crashingStore, a *lossAudit) {
+		for _, op := range runAuditedLoad(t, l, AuditSpec{ReadBeforeEveryWrite: true}, func(s *crashingStore, a *lossAudit) {
 			s.extraLatency = l.Timeout * 2 / 3
-			a.handleNotice(Notice{Loss: true})
+			a.handleNotice(AuditNotice{Loss: true})
 		}) {
 			if op.Outcome != history.OK {
 				t.Errorf("%s %s: %s", op.Kind, op.Key, op.Error)

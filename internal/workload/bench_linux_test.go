@@ -27,7 +27,7 @@ func BenchmarkPacer(b *testing.B) {
 			for b.Loop() {
 				l := testLoad
 				l.Rate, l.Clients = rate, 64
-				spec := Spec{Zero: clock.Raw(), Load: l, Seed: 1, End: 2 * time.Second, Endpoints: []Endpoint{{}}}
+				spec := Spec{ClockZero: clock.MonotonicNow(), Load: l, Seed: 1, End: 2 * time.Second, Endpoints: []Endpoint{{}}}
 				p, err := newPool(b.Context(), spec, &store{}, history.NewRecorder(io.Discard))
 				if err != nil {
 					b.Fatal(err)

@@ -88,7 +88,7 @@ func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	req.Data = history.Data(payloadKeyPattern().ReplaceAllString(row.Data, `"cal$1`))
 	if row.Value != "" {
 		// Use a value that the load never writes, or a store that deduplicates would already have the load's values.
-		req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
+		req.Value = p.spec.padding().PadForKind(kind, "c"+row.Value)
 	}
 	if kind == history.CAS {
 		req.Expect = p.spec.padding().Pad(neverWritten)

@@ -101,7 +101,7 @@ const mismatchInterval = 16
 func (c *caller) prepare(a *attempt, it plannedOp) {
 	kind := history.Kind(it.row.Kind)
 	if it.paddedValue == "" && it.row.Value != "" {
-		it.paddedValue = c.spec.padding().OnWire(kind, it.row.Value)
+		it.paddedValue = c.spec.padding().PadForKind(kind, it.row.Value)
 	}
 	a.plannedOp = it
 	a.req = history.Request{Kind: kind, Key: it.row.Key, Value: it.paddedValue, Data: history.Data(it.row.Data)}
@@ -123,7 +123,7 @@ func (c *caller) initialValue(key string) string {
 	if !c.preloaded || err != nil {
 		return neverWritten
 	}
-	return c.workload.Stream(history.Preloaded+n, history.Put, key).Value
+	return c.workload.Stream(history.PreloadIDBase+n, history.Put, key).Value
 }
 
 // begin sets the call time of an attempt that is about to be sent, and counts it as in flight.
@@ -164,14 +164,14 @@ func (c *caller) sendWithRetries(ctx context.Context, a *attempt) {
 			return
 		}
 		c.retries.Add(1)
-		c.prepare(a, plannedOp{row: c.stream.retryRow(a.row, a.row.Op+history.Again), due: a.due})
+		c.prepare(a, plannedOp{row: c.stream.retryRow(a.row, a.row.Op+history.RetryIDStep), due: a.due})
 		c.begin(a)
 	}
 }
 
 // buildOp fills c.op with the request and the times of an attempt, but not with its reply, and returns it.
 func (c *caller) buildOp(a *attempt) *history.Op {
-	if a.row.Op < history.Again {
+	if a.row.Op < history.RetryIDStep {
 		c.raiseMaxOpID(a.row.Op)
 	}
 	c.op = history.Op{
@@ -185,7 +185,7 @@ func (c *caller) buildOp(a *attempt) *history.Op {
 	if a.req.Kind == history.CAS {
 		c.expect = neverWritten
 		if a.req.Expect != c.spec.padding().Pad(neverWritten) {
-			c.expect = c.spec.padding().Short(a.req.Expect)
+			c.expect = c.spec.padding().Strip(a.req.Expect)
 		}
 		c.op.Expect = &c.expect
 	}
@@ -211,7 +211,7 @@ func (c *caller) record(a *attempt) {
 	if rep := &a.rep; rep.Refusal != nil {
 		at := int64(rep.RefusedAt.Sub(c.clock.Time(0)))
 		op.Resent = &history.Resent{
-			Sends: rep.Sends, FirstAnswer: min(max(at, op.Call), op.Return), FirstError: errorText(rep.Refusal),
+			Sends: rep.SendCount, FirstAnswer: min(max(at, op.Call), op.Return), FirstError: errorText(rep.Refusal),
 		}
 	}
 	if !op.Kind.IsRead() {
@@ -223,7 +223,7 @@ func (c *caller) record(a *attempt) {
 	case op.Aborted():
 	case op.Outcome == history.OK:
 		c.ok.Add(1)
-		c.ledger.Confirm(op)
+		c.ledger.ConfirmEnqueue(op)
 		c.rememberValue(op, a.req, a.rep)
 	case op.Outcome == history.Fail:
 		c.fail.Add(1)

@@ -30,9 +30,9 @@ type Client interface {
 	Close() error
 }
 
-// A Director is a client that can offer the [Direct] interface, because its typical operation is one request and one
+// A DirectProvider is a client that can offer the [Direct] interface, because its typical operation is one request and one
 // reply on a socket.
-type Director interface {
+type DirectProvider interface {
 	// Direct returns nil if the client's protocol or routing does not allow direct use of its socket.
 	Direct() Direct
 }
@@ -77,15 +77,15 @@ type Node struct {
 	Replica bool   `json:"replica"`
 }
 
-// ByClient is the value of [Cluster.Prefer] with which a user-supplied client program chooses the node itself.
-const ByClient = "client"
+// RouteByClient is the value of [Cluster.Routing] with which a user-supplied client program chooses the node itself.
+const RouteByClient = "client"
 
 // A Cluster tells a client how to reach the target.
 type Cluster struct {
 	Endpoints []Endpoint
 	Shards    int // number of shards, each with its own leader; 0 means 1
-	// Prefer selects the nodes to use: "leader", "any", "round_robin", "nearest", [ByClient] or a node's name.
-	Prefer  string
+	// Routing selects the nodes to use: "leader", "any", "round_robin", "nearest", [RouteByClient] or a node's name.
+	Routing string
 	Options map[string]string // target-specific client options; see cluster.Speaker
 	// Connect opens connections for clients that run outside the clients' network namespace. It may be nil for clients
 	// inside it.
@@ -123,9 +123,9 @@ type Dialer interface {
 // Dialers returns the dialer of a client protocol, or an error if there is none.
 type Dialers func(protocol string) (Dialer, error)
 
-// Costly is implemented by a [Dialer] whose clients are so expensive that their number must be limited, for example
+// CostlyDialer is implemented by a [Dialer] whose clients are so expensive that their number must be limited, for example
 // because each client is a separate process.
-type Costly interface {
+type CostlyDialer interface {
 	// MostClients returns the maximum number of extra clients beyond those of the load, or 0 if there is no limit.
 	MostClients() int
 }

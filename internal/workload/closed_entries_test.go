@@ -24,8 +24,8 @@ func TestClosedLoopAppliesScheduledMixChangeAtCallTime(t *testing.T) {
 		l.Entries = []plan.LoadEntry{{Start: time.Second, End: 2 * time.Second, LoadChange: change}}
 		dir := t.TempDir()
 		spec := Spec{
-			Zero: clock.Raw(), Load: l, End: 3 * time.Second, Endpoints: []Endpoint{{}},
-			Spool: filepath.Join(dir, "spool"), History: filepath.Join(dir, "history"),
+			ClockZero: clock.MonotonicNow(), Load: l, End: 3 * time.Second, Endpoints: []Endpoint{{}},
+			SpoolPath: filepath.Join(dir, "spool"), HistoryPath: filepath.Join(dir, "history"),
 		}
 		s := &store{intercept: func(int, history.Request) (history.Reply, bool) {
 			time.Sleep(30 * time.Millisecond)
@@ -39,7 +39,7 @@ func TestClosedLoopAppliesScheduledMixChangeAtCallTime(t *testing.T) {
 		if _, err := p.run(t.Context(), sleepUntil, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(spec.Spool, spool.Bytes(), 0o600); err != nil {
+		if err := os.WriteFile(spec.SpoolPath, spool.Bytes(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := Recover(spec); err != nil {

@@ -11,38 +11,38 @@ const fdControl = 3
 // A controlCall is one JSON line from the supervisor to the load generator. Each call gets a reply with the same id.
 // Replies may arrive in any order.
 type controlCall struct {
-	ID     int64         `json:"id"`
-	Verb   string        `json:"verb"` // the command; see [service.handleControl] and [service.runJob]
-	Spec   *Spec         `json:"spec,omitempty"`
-	Keys   []string      `json:"keys,omitempty"`
-	Within time.Duration `json:"within_ns,omitempty"`
-	End    time.Duration `json:"end_ns,omitempty"`
-	Since  time.Duration `json:"since_ns,omitempty"`
-	Probe  *Probe        `json:"probe,omitempty"`
-	Nodes  []Node        `json:"nodes,omitempty"`
-	Notice Notice        `json:"notice,omitzero"`
+	ID        int64         `json:"id"`
+	Verb      string        `json:"verb"` // the command; see [service.handleControl] and [service.runJob]
+	Spec      *Spec         `json:"spec,omitempty"`
+	Keys      []string      `json:"keys,omitempty"`
+	TimeLimit time.Duration `json:"within_ns,omitempty"`
+	End       time.Duration `json:"end_ns,omitempty"`
+	Since     time.Duration `json:"since_ns,omitempty"`
+	Probe     *Probe        `json:"probe,omitempty"`
+	Nodes     []Node        `json:"nodes,omitempty"`
+	Notice    AuditNotice   `json:"notice,omitzero"`
 
-	Roles    bool         `json:"roles,omitempty"`    // the supervisor can look up the leader for the clients
-	Question int64        `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
-	Role     *leaderReply `json:"role,omitempty"`
+	Roles   bool         `json:"roles,omitempty"`    // the supervisor can look up the leader for the clients
+	QueryID int64        `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
+	Role    *leaderReply `json:"role,omitempty"`
 }
 
 // A controlReply is one JSON line from the load generator to the supervisor. ID 0 marks an unsolicited update.
 type controlReply struct {
-	ID      int64   `json:"id"`
-	Error   string  `json:"error,omitempty"`
-	Code    string  `json:"code,omitempty"` // the code that sentinelCodes gives to Error, or "" if it has none
-	MaxPerS float64 `json:"max_per_s,omitempty"`
-	Report  *Report `json:"report,omitempty"`
-	Back    *Back   `json:"back,omitempty"`
-	Health  Health  `json:"health,omitzero"`
-	News
+	ID         int64            `json:"id"`
+	Error      string           `json:"error,omitempty"`
+	Code       string           `json:"code,omitempty"` // the code that sentinelCodes gives to Error, or "" if it has none
+	MaxPerS    float64          `json:"max_per_s,omitempty"`
+	Report     *Report          `json:"report,omitempty"`
+	FinalReads *FinalReadResult `json:"back,omitempty"`
+	Health     Health           `json:"health,omitzero"`
+	LoadUpdate
 
-	Refusal *Refusal   `json:"refusal,omitempty"` // set if a probe never succeeded
-	First   FirstWrite `json:"first,omitzero"`
+	Refusal    *Refusal   `json:"refusal,omitempty"` // set if a probe never succeeded
+	FirstWrite FirstWrite `json:"first,omitzero"`
 
-	RoleOf   string `json:"role_of,omitempty"` // asks the supervisor to query this node for the leader
-	Question int64  `json:"question,omitempty"`
+	LeaderQueryNode string `json:"role_of,omitempty"` // asks the supervisor to query this node for the leader
+	QueryID         int64  `json:"question,omitempty"`
 }
 
 // sentinelCodes assigns a code to each error that callers in the supervisor can match with [errors.Is]. More specific

@@ -55,7 +55,7 @@ func newDispatcher(clients, limit, shards int) *dispatcher {
 	d := &dispatcher{
 		clientNeeded: make(chan struct{}, 1), size: clients, maxPerShard: max(limit/shards, 1),
 		shards: make([]shardQueue, shards), shardOf: make([]int, limit),
-		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
+		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{IntervalNS: int64(usageStep)}},
 	}
 	for slot := range clients {
 		d.freeSlots = append(d.freeSlots, slot)
@@ -167,8 +167,8 @@ func (d *dispatcher) queueLength() int64 {
 func (d *dispatcher) countDeniedRetry(now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.usage.Denied++
-	d.usage.DeniedIn[d.usage.advance(now)]++
+	d.usage.RetriesDenied++
+	d.usage.RetriesDeniedPerInterval[d.usage.advance(now)]++
 }
 
 // Time resolution of the series in [run.PoolData]. The step doubles whenever the series reach maxUsageSteps entries, so
@@ -199,7 +199,7 @@ func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 // advance extends the latest counts until now, and returns the index of the current step.
 func (u *poolUsage) advance(now time.Duration) int {
 	for {
-		i := int(u.recordedUntil / u.Step)
+		i := int(u.recordedUntil / u.IntervalNS)
 		if i == maxUsageSteps {
 			u.coarsen()
 			continue
@@ -207,16 +207,16 @@ func (u *poolUsage) advance(now time.Duration) int {
 		if i == len(u.Busy) {
 			u.Busy = append(u.Busy, u.busy)
 			u.Queued = append(u.Queued, u.queued)
-			u.FullFor = append(u.FullFor, 0)
-			u.DeniedIn = append(u.DeniedIn, 0)
+			u.AllBusyNSPerInterval = append(u.AllBusyNSPerInterval, 0)
+			u.RetriesDeniedPerInterval = append(u.RetriesDeniedPerInterval, 0)
 		}
 		if u.recordedUntil >= int64(now) {
 			return i
 		}
-		until := min(int64(now), int64(i+1)*u.Step)
+		until := min(int64(now), int64(i+1)*u.IntervalNS)
 		if u.busy == u.clients {
-			u.Full += until - u.recordedUntil
-			u.FullFor[i] += until - u.recordedUntil
+			u.AllBusyNS += until - u.recordedUntil
+			u.AllBusyNSPerInterval[i] += until - u.recordedUntil
 		}
 		u.recordedUntil = until
 	}
@@ -229,12 +229,12 @@ func (u *poolUsage) coarsen() {
 		a, b := 2*i, 2*i+1
 		u.Busy[i] = max(u.Busy[a], u.Busy[b])
 		u.Queued[i] = max(u.Queued[a], u.Queued[b])
-		u.FullFor[i] = u.FullFor[a] + u.FullFor[b]
-		u.DeniedIn[i] = u.DeniedIn[a] + u.DeniedIn[b]
+		u.AllBusyNSPerInterval[i] = u.AllBusyNSPerInterval[a] + u.AllBusyNSPerInterval[b]
+		u.RetriesDeniedPerInterval[i] = u.RetriesDeniedPerInterval[a] + u.RetriesDeniedPerInterval[b]
 	}
 	u.Busy = u.Busy[:n]
 	u.Queued = u.Queued[:n]
-	u.FullFor = u.FullFor[:n]
-	u.DeniedIn = u.DeniedIn[:n]
-	u.Step *= 2
+	u.AllBusyNSPerInterval = u.AllBusyNSPerInterval[:n]
+	u.RetriesDeniedPerInterval = u.RetriesDeniedPerInterval[:n]
+	u.IntervalNS *= 2
 }

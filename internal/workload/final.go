@@ -54,11 +54,11 @@ func (w keyBitmap) keys() (keys []string) {
 
 // noteWrite records the keys of a write, so that the final reads include them.
 func (p *pool) noteWrite(req history.Request, outcome history.Outcome) {
-	if p.workload.Writes == nil {
+	if p.workload.WrittenKeys == nil {
 		p.writtenBitmap.add(req.Key)
 		return
 	}
-	for _, key := range p.workload.Writes(req) {
+	for _, key := range p.workload.WrittenKeys(req) {
 		p.multiKeyWrites.Store(key, nil)
 		if outcome == history.Unknown {
 			p.inDoubtKeys.Store(key, nil)
@@ -81,7 +81,7 @@ func keyName(n int) string { return "k" + strconv.Itoa(n) }
 // records the successful read, or else the last failed one, as phase final. It returns the keys without a successful
 // read, including those that it never tried. Before it returns, it drains the actors.
 func (p *pool) finalReads(
-	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(News),
+	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(LoadUpdate),
 ) (missing []string, err error) {
 	defer p.drain(ctx, d, timeout)
 	if p.workload.Final == nil {
@@ -105,7 +105,7 @@ func (p *pool) finalReads(
 // readKeys performs one round of the final reads. changed reports whether the payload of a key differs from the one
 // that seen holds from the previous round.
 func (p *pool) readKeys(
-	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(News), seen *sync.Map,
+	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(LoadUpdate), seen *sync.Map,
 ) (missing []string, changed bool, err error) {
 	var differs atomic.Bool
 	ctx, cancel := context.WithTimeout(ctx, timeout+time.Duration(len(keys))*finalTimePerKey)
@@ -140,7 +140,7 @@ func (p *pool) readKeys(
 					differs.Store(true)
 				}
 			}
-			return !p.audit.Converge || op.Call >= int64(convergeDeadline) || p.audit.versions.isCurrent(&op)
+			return !p.audit.AwaitConvergence || op.Call >= int64(convergeDeadline) || p.audit.versions.isCurrent(&op)
 		})
 	})
 	for _, n := range missed {

@@ -19,10 +19,10 @@ const firstWriteSearchRows = 10_000
 type FirstWrite struct {
 	// Refusal is the most frequent error if no write was acknowledged and read back in time.
 	Refusal *Refusal `json:"refusal,omitempty"`
-	// AtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy. If it
+	// VisibleAtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy. If it
 	// is false, the proxy may rename keys or use other credentials, and a read from the replicas would look like a
 	// loss.
-	AtReplicas bool `json:"at_replicas,omitempty"`
+	VisibleAtReplicas bool `json:"at_replicas,omitempty"`
 }
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
@@ -43,7 +43,7 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 	// that is recorded here.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries,
 		func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
-	if key == "" && (p.workload.First == nil || beginsIdle) {
+	if key == "" && (p.workload.FirstWrite == nil || beginsIdle) {
 		return out, nil
 	}
 	// The server may not accept another connection, so reuse the load's clients if they reach the leader.
@@ -64,11 +64,11 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 	defer cancel()
 	var ok bool
 	switch {
-	case p.workload.First != nil:
+	case p.workload.FirstWrite != nil:
 		ok = p.sendFirstMessage(limited, w)
 	case p.spec.Replicas != nil:
 		ok = p.writeThroughProxy(limited, w, write, p.workload.Final(key))
-		out.AtReplicas = p.bypassProxy
+		out.VisibleAtReplicas = p.bypassProxy
 	default:
 		if _, ok = w.sendUntilOK(limited, write); ok {
 			_, ok = w.sendUntilOK(limited, p.workload.Final(key))
@@ -124,13 +124,13 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 	log := p.rec.Log()
 	tick := -int64(time.Second)
-	id := int64(history.Preloaded)
+	id := int64(history.PreloadIDBase)
 	var req history.Request
 	var rep history.Reply
 	acknowledged := retryUntilOK(ctx, func() bool {
 		id--
 		tick += 2
-		req = p.workload.First(p.spec.Load, id)
+		req = p.workload.FirstWrite(p.spec.Load, id)
 		if req.Value == "" {
 			rep = w.send(ctx, req)
 			return rep.Outcome == history.OK
@@ -140,7 +140,7 @@ func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 			Phase: history.Preload,
 			Data:  history.Payload(req.Kind, req.Data, ""), Due: tick, Call: tick, Return: tick + 1,
 		}
-		req.Value = p.spec.padding().OnWire(req.Kind, req.Value)
+		req.Value = p.spec.padding().PadForKind(req.Kind, req.Value)
 		rep = w.send(ctx, req)
 		p.applyReply(&op, req, &rep, new(string))
 		if op.Outcome != history.Fail {
@@ -148,10 +148,10 @@ func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 		}
 		return op.Outcome == history.OK
 	})
-	if !acknowledged || p.workload.ReadFirst == nil {
+	if !acknowledged || p.workload.ReadFirstWrite == nil {
 		return acknowledged
 	}
-	_, ok := w.sendUntilOK(ctx, p.workload.ReadFirst(req, rep))
+	_, ok := w.sendUntilOK(ctx, p.workload.ReadFirstWrite(req, rep))
 	return ok
 }
 
@@ -177,8 +177,8 @@ func (p *pool) firstWriteRequest() (write history.Request, key string) {
 			write.Key = keyName(2 * load.Keys) // the first key after the load's keys and their spare keys
 		}
 		key = write.Key
-		if p.workload.Writes != nil {
-			key = p.workload.Writes(write)[0]
+		if p.workload.WrittenKeys != nil {
+			key = p.workload.WrittenKeys(write)[0]
 		}
 		// A cas or a delete changes nothing on an absent key, so use one only if the load has no other write.
 		if kind != history.CAS && kind != history.Delete {

@@ -65,8 +65,8 @@ func TestInitialWriteReportsRefusalAndWhetherReplicaHasTheData(t *testing.T) {
 			if got.Refusal != nil {
 				refusal = got.Refusal.Error
 			}
-			if err != nil || refusal != tt.refusal || got.AtReplicas != tt.atReplicas {
-				t.Errorf("%s: refusal %q, at the replicas %t, %v", tt.name, refusal, got.AtReplicas, err)
+			if err != nil || refusal != tt.refusal || got.VisibleAtReplicas != tt.atReplicas {
+				t.Errorf("%s: refusal %q, at the replicas %t, %v", tt.name, refusal, got.VisibleAtReplicas, err)
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func TestInitialWriteOfStreamQueueAndLeaseRetriesAndRecordsMessages(t *testing.T
 				}
 				return history.Reply{Outcome: []history.Outcome{history.Fail, history.Unknown}[n-1]}, true
 			}}
-			w, _ := catalog.Named(tt.kind)
+			w, _ := catalog.ByName(tt.kind)
 			load := plan.Load{Kind: tt.kind, Keys: 2, Dist: "uniform", Clients: 1, Settings: w.WithDefaults(nil)}
 			var spool bytes.Buffer
 			p, err := newPool(t.Context(), Spec{Load: load}, s, history.NewRecorder(&spool))

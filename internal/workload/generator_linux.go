@@ -29,8 +29,8 @@ type Generator struct {
 	pid        int
 	done       chan struct{} // closed when the process has ended and waitErr is set
 	waitErr    error
-	violations chan Violation // receives the first violation
-	programs   proc.Family    // the child processes of the load generator that run client programs
+	violations chan Violation            // receives the first violation
+	programs   proc.DescendantCPUTracker // the child processes of the load generator that run client programs
 
 	mu           sync.Mutex
 	lastCallID   int64
@@ -51,7 +51,7 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	owner, err := undo.Self(run)
+	owner, err := undo.CurrentOwner(run)
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
@@ -59,8 +59,8 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 		// A client reconnects after each timeout. With the kernel's defaults, closed connections would use up the local
 		// ports at 470 connections a second, and connect(2) would take long to find a free port. Errors are ignored,
 		// because /proc/sys may be read-only.
-		_ = link.Sysctl(ns, link.Setting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"},
-			link.Setting{Path: "ipv4/ip_local_port_range", Value: "16384 65535"})
+		_ = link.SetSysctls(ns, link.SysctlSetting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"},
+			link.SysctlSetting{Path: "ipv4/ip_local_port_range", Value: "16384 65535"})
 	}
 	log, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
@@ -78,10 +78,10 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.ExtraFiles = []*os.File{childEnd}
-	cmd.Env = []string{undo.RunEnv + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
+	cmd.Env = []string{undo.RunEnvVar + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
 	cmd.Env = append(cmd.Env, secret.Environ()...)
 	// Start a new session for two reasons: Ctrl-C at the terminal must reach only the supervisor, which handles it, and
-	// the kernel shares CPU time among sessions; see sched.Favour.
+	// the kernel shares CPU time among sessions; see sched.SetOwnNice.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 
 	g := &Generator{
@@ -92,7 +92,7 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	go func() {
 		// The kernel sends Pdeathsig when the forking thread exits, so keep that thread until the process has ended.
 		startAndWait := func() error {
-			proc.UsualSlack()
+			proc.ResetTimerSlack()
 			err := cmd.Start()
 			if err == nil {
 				g.pid = cmd.Process.Pid
@@ -145,8 +145,8 @@ func (g *Generator) readReplies() {
 		if a.Progress != nil {
 			g.progress = *a.Progress
 		}
-		if a.RoleOf != "" {
-			go g.answerLeaderQuery(g.leaderOf, a.RoleOf, a.Question)
+		if a.LeaderQueryNode != "" {
+			go g.answerLeaderQuery(g.leaderOf, a.LeaderQueryNode, a.QueryID)
 		}
 		if a.Violation != nil {
 			select {
@@ -167,8 +167,8 @@ func (g *Generator) readReplies() {
 	}
 }
 
-// ErrGone reports that the load generator exited before it answered.
-var ErrGone = errors.New("the load generator exited")
+// ErrExited reports that the load generator exited before it answered.
+var ErrExited = errors.New("the load generator exited")
 
 // send writes a call, and returns its id and the channel for its reply. The channel is closed if the connection ends
 // before the reply.
@@ -237,15 +237,15 @@ func (g *Generator) exitError() error {
 	select {
 	case <-g.done:
 	case <-t.C:
-		return ErrGone
+		return ErrExited
 	}
 	how := "exit code 0"
 	if g.waitErr != nil {
 		how = g.waitErr.Error()
 	}
-	err := fmt.Errorf("%w: %s", ErrGone, how)
+	err := fmt.Errorf("%w: %s", ErrExited, how)
 	if tail := logTail(g.logPath); tail != "" {
-		return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.Log, Tail: tail}}
+		return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.ExcerptFromLog, Tail: tail}}
 	}
 	return err
 }
@@ -267,8 +267,8 @@ func logTail(path string) string {
 // PID returns the process's pid.
 func (g *Generator) PID() int { return g.pid }
 
-// ProgramsCPU returns the CPU time that the load generator's child processes, the client programs, have used so far.
-func (g *Generator) ProgramsCPU() time.Duration { return g.programs.CPUTime(g.pid) }
+// ClientProgramsCPUTime returns the CPU time that the load generator's child processes, the client programs, have used so far.
+func (g *Generator) ClientProgramsCPUTime() time.Duration { return g.programs.CPUTime(g.pid) }
 
 // Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
 func (g *Generator) Dial(ctx context.Context, s Spec) error {
@@ -281,8 +281,8 @@ func (g *Generator) Dial(ctx context.Context, s Spec) error {
 
 // FirstWrite creates the load's clients if necessary, sends a write and reads it back. It retries until timeout.
 func (g *Generator) FirstWrite(ctx context.Context, s Spec, timeout time.Duration) (FirstWrite, error) {
-	a, err := g.callWithTimeout(ctx, timeout+2*dialTimeout, controlCall{Verb: "first", Spec: &s, Within: timeout})
-	return a.First, err
+	a, err := g.callWithTimeout(ctx, timeout+2*dialTimeout, controlCall{Verb: "first", Spec: &s, TimeLimit: timeout})
+	return a.FirstWrite, err
 }
 
 // dialTimeout limits the time that all clients may take to start.
@@ -292,12 +292,12 @@ const dialTimeout = time.Minute
 // second.
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
 	replyTimeout := d + 2*s.Load.Timeout + 30*time.Second
-	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s, Within: d})
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s, TimeLimit: d})
 	return a.MaxPerS, err
 }
 
-// OnKeys sets the function that receives progress updates during the preload and the final reads.
-func (g *Generator) OnKeys(f func(KeyProgress)) {
+// OnKeyProgress sets the function that receives progress updates during the preload and the final reads.
+func (g *Generator) OnKeyProgress(f func(KeyProgress)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.onKeys = f
@@ -387,12 +387,12 @@ func (g *Generator) Stop() {
 }
 
 // Notify tells the load generator that the store is faulty or may have lost writes. It does not wait for a reply.
-func (g *Generator) Notify(n Notice) {
+func (g *Generator) Notify(n AuditNotice) {
 	_, _, _ = g.send(controlCall{Verb: "notice", Notice: n}) // an error means that the generator has already exited
 }
 
-// HangUp closes the clients of the scheduled operations. The load cannot run again.
-func (g *Generator) HangUp(ctx context.Context, s Spec) error {
+// CloseClients closes the clients of the scheduled operations. The load cannot run again.
+func (g *Generator) CloseClients(ctx context.Context, s Spec) error {
 	_, err := g.callWithTimeout(ctx, dialTimeout, controlCall{Verb: "hangup", Spec: &s})
 	return err
 }
@@ -400,7 +400,7 @@ func (g *Generator) HangUp(ctx context.Context, s Spec) error {
 // Release waits up to timeout for the workload's background clients (actors) to finish, and closes all clients. Later
 // final reads use only one client.
 func (g *Generator) Release(ctx context.Context, s Spec, timeout time.Duration) error {
-	_, err := g.callWithTimeout(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, Within: timeout})
+	_, err := g.callWithTimeout(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, TimeLimit: timeout})
 	return err
 }
 
@@ -414,25 +414,25 @@ func (g *Generator) FinalReads(
 	return r.Missing, err
 }
 
-// A Back is the result of the final reads, which read the written keys back after the load.
-type Back struct {
+// A FinalReadResult is the result of the final reads, which read the written keys back after the load.
+type FinalReadResult struct {
 	Keys int `json:"keys"` // number of keys to read
 	// Missing lists the keys that could not be read.
 	Missing []string      `json:"missing,omitempty"`
-	Took    time.Duration `json:"took_ns"`
+	Elapsed time.Duration `json:"took_ns"`
 }
 
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
-func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, timeout time.Duration) (Back, error) {
+func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, timeout time.Duration) (FinalReadResult, error) {
 	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout +
 		5*time.Second
 	replyTimeout += extraDrainTime(s.Load) +
 		time.Duration(len(s.Endpoints))*(keysReadPerNode*s.Load.Timeout+dialTimeout)
-	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, Within: timeout})
-	if a.Back == nil {
-		return Back{}, err
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, TimeLimit: timeout})
+	if a.FinalReads == nil {
+		return FinalReadResult{}, err
 	}
-	return *a.Back, err
+	return *a.FinalReads, err
 }
 
 // Finish writes the history and ends the process. If the process has already exited, the history is recovered from the
@@ -470,7 +470,7 @@ func (g *Generator) Wait(ctx context.Context) error {
 		<-g.done
 	}
 	if g.waitErr != nil {
-		return fmt.Errorf("%w: %w", ErrGone, g.waitErr)
+		return fmt.Errorf("%w: %w", ErrExited, g.waitErr)
 	}
 	return nil
 }
@@ -480,7 +480,7 @@ func (g *Generator) Done() <-chan struct{} { return g.done }
 
 // Probe sends a probe from the load generator's process. It returns nil if the store served it.
 func (g *Generator) Probe(ctx context.Context, s Spec, p Probe) (*Refusal, error) {
-	replyTimeout := 2*p.Within + s.Load.Timeout + 5*time.Second
+	replyTimeout := 2*p.Timeout + s.Load.Timeout + 5*time.Second
 	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "probe", Spec: &s, Probe: &p})
 	return a.Refusal, err
 }

@@ -9,7 +9,7 @@ import (
 // Health describes whether a store served the operations that the clients sent after a given time.
 type Health struct {
 	Served bool `json:"served"` // a write succeeded, or the field below is set
-	Steady bool `json:"steady"` // a whole series of consecutive requests succeeded; see [successStreak]
+	Stable bool `json:"steady"` // a whole series of consecutive requests succeeded; see [successStreak]
 }
 
 // A [successStreak] is complete after streakWrites writes or after streakDuration, whichever comes first.
@@ -43,9 +43,9 @@ func (s *successStreak) healthSince(since, now time.Duration) Health {
 		s.health = Health{}
 		s.restart()
 	}
-	s.health.Steady = s.isComplete(now) && s.pendingRequests == 0
-	s.health.Served = s.health.Served || s.health.Steady
-	s.tracking.Store(!s.health.Steady)
+	s.health.Stable = s.isComplete(now) && s.pendingRequests == 0
+	s.health.Served = s.health.Served || s.health.Stable
+	s.tracking.Store(!s.health.Stable)
 	return s.health
 }
 

@@ -13,14 +13,14 @@ func TestStoreIsHealthyOnlyAfterConsecutiveSuccessfulRequests(t *testing.T) {
 		want     Health
 	}{
 		{"no request", "", time.Second, Health{}},
-		{"enough consecutive successful writes", "wwrwwwwww", time.Millisecond, Health{Served: true, Steady: true}},
+		{"enough consecutive successful writes", "wwrwwwwww", time.Millisecond, Health{Served: true, Stable: true}},
 		{"too few writes", "wrrrrrrrrrrr", time.Millisecond, Health{Served: true}},
-		{"few requests that all succeed over a long time", "wrw", 300 * time.Millisecond, Health{Served: true, Steady: true}},
+		{"few requests that all succeed over a long time", "wrw", 300 * time.Millisecond, Health{Served: true, Stable: true}},
 		{"one shard hangs", "wwhwwwwwwwwwwww", time.Millisecond, Health{Served: true}},
 		{"one shard fails", "wwwfwwwwfwwwfww", time.Millisecond, Health{Served: true}},
-		{"failures followed by enough successful writes", "hffwwwwwwww", time.Millisecond, Health{Served: true, Steady: true}},
+		{"failures followed by enough successful writes", "hffwwwwwwww", time.Millisecond, Health{Served: true, Stable: true}},
 		{"reads succeed and other requests fail", "rfrfr", time.Millisecond, Health{}},
-		{"only reads, which all succeed", "rrr", 300 * time.Millisecond, Health{Served: true, Steady: true}},
+		{"only reads, which all succeed", "rrr", 300 * time.Millisecond, Health{Served: true, Stable: true}},
 		{"all requests fail", "ffff", time.Second, Health{}},
 	} {
 		var s successStreak

@@ -50,9 +50,9 @@ type pool struct {
 	clientNumbers    []int // each client's number in the history, indexed by slot
 	lastSeen         lastSeenValues
 	writtenBitmap    keyBitmap
-	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.Writes]
+	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.WrittenKeys]
 	inDoubtKeys      sync.Map // those of multiKeyWrites that a request with an unknown outcome wrote
-	ledger           catalog.Ledger
+	ledger           catalog.QueueLedger
 	audit            *lossAudit
 	streak           successStreak
 	sessions         []*session  // one session for each of the workload's actors
@@ -88,11 +88,11 @@ func (s *lastSeenValues) put(key string, value *string) {
 
 // newPool dials the clients of a load.
 func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*pool, error) {
-	w, err := catalog.For(spec.Load)
+	w, err := catalog.ForLoad(spec.Load)
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), dialer: d, rec: rec}
+	p := &pool{spec: spec, workload: w, clock: clock.NewWithZero(spec.ClockZero), dialer: d, rec: rec}
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
 	p.clientNumbers = make([]int, len(p.clients))
@@ -126,7 +126,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 // updateSpec switches to the times and the rate of a later spec. The clients stay the same.
 func (p *pool) updateSpec(spec Spec) {
 	p.spec = spec
-	p.clock = clock.At(spec.Zero)
+	p.clock = clock.NewWithZero(spec.ClockZero)
 }
 
 func (p *pool) newClientNumber() int { return int(p.nextClientNumber.Add(1) - 1) }
@@ -163,22 +163,22 @@ type load struct {
 	sleepFunc   func(ctx context.Context, until time.Time) error
 
 	watcher                         *violationWatcher // nil if there is no online checker
-	meter                           Meter
+	meter                           LatencyMeter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
 	readAheadsInFlight              atomic.Int64 // number of audit reads that [readAhead] has in flight
-	historyCPU, checkerCPU          cputime.Account
+	historyCPU, checkerCPU          cputime.Accumulator
 	offeredOps                      int64         // the number of operations that were dispatched or started so far
 	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
 	latenessMu                      sync.Mutex
 	lateness                        stats.Hist
-	stalls                          []run.Still
+	stalls                          []run.TimeRange
 }
 
 // run offers the load until spec.End, until ctx ends or until the recorder fails. It returns when no operation is in
 // flight, at most three operation timeouts later.
 func (p *pool) run(
-	ctx context.Context, sleep func(context.Context, time.Time) error, notify func(News),
+	ctx context.Context, sleep func(context.Context, time.Time) error, notify func(LoadUpdate),
 ) (Report, error) {
 	l := &load{
 		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleepFunc: sleep,
@@ -193,20 +193,20 @@ func (p *pool) run(
 	l.queue = newDispatcher(p.size, limit, shards)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	if p.spec.Watch && !p.audit.Converge && p.workload.Online != nil {
+	if p.spec.CheckOnline && !p.audit.AwaitConvergence && p.workload.NewOnlineChecker != nil {
 		l.watcher = &violationWatcher{
-			online: p.workload.Online(), preloaded: p.preloaded,
+			online: p.workload.NewOnlineChecker(), preloaded: p.preloaded,
 			onViolation: func(v Violation) {
 				stop()
 				if notify != nil {
-					notify(News{Violation: &v})
+					notify(LoadUpdate{Violation: &v})
 				}
 			},
 		}
 	}
 
 	p.startActors()
-	defer p.actors.setStage(catalog.Settling)
+	defer p.actors.setStage(catalog.Recovering)
 	var flusher sync.WaitGroup
 	ended := make(chan struct{})
 	flusher.Go(func() { l.flushAndReport(ended, stop, notify) })
@@ -247,7 +247,7 @@ func (p *pool) run(
 }
 
 // flushAndReport periodically flushes the spool and reports progress, until ended is closed.
-func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, notify func(News)) {
+func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, notify func(LoadUpdate)) {
 	flush := time.NewTicker(flushInterval)
 	defer flush.Stop()
 	progress := time.NewTicker(500 * time.Millisecond)
@@ -263,7 +263,7 @@ func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, noti
 			})
 			continue
 		case <-progress.C:
-			p = l.meter.Turn()
+			p = l.meter.RotateWindow()
 		case <-ended:
 			more = false // report the totals once more, then return
 		}
@@ -278,7 +278,7 @@ func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, noti
 			p.Checked = l.watcher.checked.Load()
 		}
 		if notify != nil {
-			notify(News{Progress: new(p)})
+			notify(LoadUpdate{Progress: new(p)})
 		}
 	}
 }
@@ -369,14 +369,14 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 	}
 }
 
-// shouldSkip reports whether a load with [Spec.Hurry] leaves out an operation. Such a load skips all new operations
+// shouldSkip reports whether a load with [Spec.SkipSomeOps] leaves out an operation. Such a load skips all new operations
 // while any operation is queued, so an outage builds no backlog. While the store keeps up, the load sends only every
 // fourth get, since each key is read before its first write after a crash anyway.
 func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
 	// afterBacklog is how long all gets are sent after a backlog, to observe writes that apply late or twice.
 	const afterBacklog = 500 * time.Millisecond
 	switch {
-	case !l.spec.Hurry:
+	case !l.spec.SkipSomeOps:
 		return false
 	case l.queue.queueLength() > 0:
 		l.allGetsUntil = now + afterBacklog
@@ -420,7 +420,7 @@ func (l *load) noteStall(from, to time.Duration) {
 		l.stalls[n-1].End = int64(to) // the list is full: extend the last stall over the gap
 		return
 	}
-	l.stalls = append(l.stalls, run.Still{Start: int64(from), End: int64(to)})
+	l.stalls = append(l.stalls, run.TimeRange{Start: int64(from), End: int64(to)})
 }
 
 // nextClosedLoopOp returns the next operation of a closed loop. ok is false if the load has ended.
@@ -455,7 +455,7 @@ func (p *pool) raiseMaxOpID(op int64) {
 // sampleCPU calls f for operation number n, and estimates the CPU time of all such calls from a sample. It times every
 // 61st call and adds 61 times that duration to account. It uses the wall clock, because reading the CPU clock costs
 // more than f. Each measurement is capped, to exclude time in which the thread was preempted.
-func sampleCPU(account *cputime.Account, n int64, f func()) {
+func sampleCPU(account *cputime.Accumulator, n int64, f func()) {
 	const interval, limit = 61, 100 * time.Microsecond
 	if n%interval != 0 {
 		f()
@@ -480,10 +480,10 @@ func (p *pool) applyReply(op *history.Op, req history.Request, rep *history.Repl
 	switch op.Outcome {
 	case history.OK:
 		if rep.Found != nil && (op.Kind == history.Get || op.Kind == history.CAS) {
-			*result = p.spec.padding().Short(*rep.Found)
+			*result = p.spec.padding().Strip(*rep.Found)
 			op.Result = result
 		}
-		rep.Data = p.spec.padding().ShortData(rep.Data)
+		rep.Data = p.spec.padding().StripPayload(rep.Data)
 		op.Swapped = rep.Swapped
 		op.Data = history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:
@@ -549,7 +549,7 @@ func (l *load) report() Report {
 		Offered: l.offeredOps, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
 		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
 		MaxQueued: l.queue.maxQueued, Pool: &l.queue.usage.PoolData,
-		SpoolBytes: l.rec.Bytes(), Still: append([]run.Still{}, l.stalls...), StillLeast: int64(l.minStall()),
+		SpoolBytes: l.rec.Bytes(), Stalls: append([]run.TimeRange{}, l.stalls...), MinStallNS: int64(l.minStall()),
 		Lateness: run.Lateness{
 			P50: l.lateness.Quantile(0.5), P90: l.lateness.Quantile(0.9), P99: l.lateness.Quantile(0.99),
 			P999: l.lateness.Quantile(0.999), Max: l.lateness.Max(), N: l.lateness.N(),

@@ -93,7 +93,7 @@ func runLoad(t *testing.T, s *store, l plan.Load, length time.Duration) (Report,
 	t.Helper()
 	var spool bytes.Buffer
 	spec := Spec{
-		Zero: clock.Raw() + int64(10*time.Millisecond), Load: l, Seed: 42, Rate: l.Rate, End: length,
+		ClockZero: clock.MonotonicNow() + int64(10*time.Millisecond), Load: l, Seed: 42, Rate: l.Rate, End: length,
 		Endpoints: []Endpoint{{Node: "n1"}},
 	}
 	p, err := newPool(t.Context(), spec, s, history.NewRecorder(&spool))
@@ -315,7 +315,7 @@ func TestCancelledLoadEndsPromptlyAndCountsUnsentOperations(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			return history.Reply{}, false
 		}}
-		spec := Spec{Zero: clock.Raw(), Load: l, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
+		spec := Spec{ClockZero: clock.MonotonicNow(), Load: l, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
 		p, err := newPool(ctx, spec, s, history.NewRecorder(io.Discard))
 		if err != nil {
 			t.Fatal(err)
@@ -333,7 +333,7 @@ func TestCancelledLoadEndsPromptlyAndCountsUnsentOperations(t *testing.T) {
 
 func TestLoadStopsWithErrorWhenHistoryDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
+		spec := Spec{ClockZero: clock.MonotonicNow(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}}
 		r, w := io.Pipe()
 		r.CloseWithError(errors.New("no space left on device"))
 		p, err := newPool(t.Context(), spec, &store{}, history.NewRecorder(w))
@@ -400,7 +400,7 @@ func TestFinalReadsRetryAndReturnUnreadKeys(t *testing.T) {
 			return history.Reply{}, false
 		}
 		var spool bytes.Buffer
-		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Second, Endpoints: []Endpoint{{}}}
+		spec := Spec{ClockZero: clock.MonotonicNow(), Load: testLoad, Seed: 1, End: time.Second, Endpoints: []Endpoint{{}}}
 		p, err := newPool(t.Context(), spec, s, history.NewRecorder(&spool))
 		if err != nil {
 			t.Fatal(err)
@@ -428,7 +428,7 @@ func TestFinalReadsCoverOnlyKeysThatWereWritten(t *testing.T) {
 	l := testLoad
 	l.Keys, l.Dist, l.Clients = 1_000_000, "uniform", 4
 	s := &store{}
-	spec := Spec{Zero: clock.Raw(), Load: l, Seed: 42, Rate: l.Rate, End: 100 * time.Millisecond, Endpoints: []Endpoint{{Node: "n1"}}}
+	spec := Spec{ClockZero: clock.MonotonicNow(), Load: l, Seed: 42, Rate: l.Rate, End: 100 * time.Millisecond, Endpoints: []Endpoint{{Node: "n1"}}}
 	p, err := newPool(t.Context(), spec, s, history.NewRecorder(io.Discard))
 	if err != nil {
 		t.Fatal(err)
@@ -498,8 +498,8 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 			}
 			var spool bytes.Buffer
 			spec := Spec{
-				Zero: clock.Raw(), Load: l, Seed: 5, End: time.Second, Endpoints: []Endpoint{{}},
-				Spool: filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
+				ClockZero: clock.MonotonicNow(), Load: l, Seed: 5, End: time.Second, Endpoints: []Endpoint{{}},
+				SpoolPath: filepath.Join(dir, "history.bin"), HistoryPath: filepath.Join(dir, "history.jsonl"),
 			}
 			s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {
 				time.Sleep(3 * time.Millisecond)
@@ -513,13 +513,13 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 				t.Fatal(err)
 			}
 			truncatedSize := spool.Len() * 2 / 3
-			if err := os.WriteFile(spec.Spool, spool.Bytes()[:truncatedSize], 0o600); err != nil {
+			if err := os.WriteFile(spec.SpoolPath, spool.Bytes()[:truncatedSize], 0o600); err != nil {
 				t.Fatal(err)
 			}
 			if err := Recover(spec); err != nil {
 				t.Fatal(err)
 			}
-			f, err := os.Open(spec.History)
+			f, err := os.Open(spec.HistoryPath)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -556,7 +556,7 @@ func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
 				}
 			}
 			if again := slices.ContainsFunc(got,
-				func(op history.Op) bool { return op.ID > history.Again && op.Error == lostOpError }); !again {
+				func(op history.Op) bool { return op.ID > history.RetryIDStep && op.Error == lostOpError }); !again {
 				t.Error("no lost retry was added")
 			}
 			if lost == 0 || len(recorded) != 0 {
@@ -596,7 +596,7 @@ func TestLoadReportsStallWhenGeneratorOversleeps(t *testing.T) {
 	light, s := testLoad, &store{}
 	light.Rate, light.Clients = 200, 4
 	spec := Spec{
-		Zero: clock.Raw() + int64(10*time.Millisecond), Load: light,
+		ClockZero: clock.MonotonicNow() + int64(10*time.Millisecond), Load: light,
 		Seed: 42, Rate: 200, End: time.Second, Endpoints: []Endpoint{{Node: "n1"}},
 	}
 	p, err := newPool(t.Context(), spec, s, history.NewRecorder(io.Discard))
@@ -615,13 +615,13 @@ func TestLoadReportsStallWhenGeneratorOversleeps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := slices.IndexFunc(rep.Still,
-		func(s run.Still) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
+	i := slices.IndexFunc(rep.Stalls,
+		func(s run.TimeRange) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
 	if i < 0 {
-		t.Errorf("still = %+v, want one from %v to %v", rep.Still, at, at+long)
+		t.Errorf("still = %+v, want one from %v to %v", rep.Stalls, at, at+long)
 	}
 	got, _ := run.Pack(rep)["still"].([]any)
-	if len(got) != len(rep.Still) {
+	if len(got) != len(rep.Stalls) {
 		t.Errorf("event data has still = %v", got)
 	}
 }
@@ -646,7 +646,7 @@ func TestClientsRetryFailedOperationsWithBackoff(t *testing.T) {
 			} else if op.Value != nil {
 				values[*op.Value] = true
 			}
-			tries[op.ID%history.Again] = append(tries[op.ID%history.Again], op)
+			tries[op.ID%history.RetryIDStep] = append(tries[op.ID%history.RetryIDStep], op)
 		}
 		for id, all := range tries {
 			slices.SortFunc(all, func(a, b history.Op) int { return int(a.ID - b.ID) })
@@ -680,7 +680,7 @@ func TestSettingLaterEndTimeExtendsRunningLoad(t *testing.T) {
 				<-time.After(time.Millisecond)
 				return history.Reply{}, false
 			}}
-			spec := Spec{Zero: clock.Raw(), Load: l, Seed: 42, Rate: l.Rate, End: 200 * time.Millisecond, Endpoints: []Endpoint{{Node: "n1"}}}
+			spec := Spec{ClockZero: clock.MonotonicNow(), Load: l, Seed: 42, Rate: l.Rate, End: 200 * time.Millisecond, Endpoints: []Endpoint{{Node: "n1"}}}
 			p, err := newPool(t.Context(), spec, slow, history.NewRecorder(io.Discard))
 			if err != nil {
 				t.Fatal(err)

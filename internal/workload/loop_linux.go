@@ -65,7 +65,7 @@ type sentAttempt struct {
 // newDriver returns an event loop if the load's clients support one, and a [goroutineDriver] otherwise.
 func newDriver(l *load) driver {
 	e := &eventLoop{caller: caller{load: l}, loopClients: make([]loopClient, len(l.clients)), in: make([]byte, 64<<10)}
-	if d, ok := l.clients[0].(Director); !ok || d.Direct() == nil {
+	if d, ok := l.clients[0].(DirectProvider); !ok || d.Direct() == nil {
 		return goroutineDriver{l}
 	}
 	for slot := range e.loopClients {
@@ -94,9 +94,9 @@ func (e *eventLoop) planBatch() {
 	e.nextIndex = 0
 	for len(e.plannedOps) < batchSize {
 		it := goroutineDriver{e.load}.next()
-		size, _ := history.SizeOf(it.row.Value)
+		size, _ := history.ParseSizeSuffix(it.row.Value)
 		if it.row.Value != "" && max(size, e.spec.Load.ValueSize) <= maxPrepaddedSize {
-			it.paddedValue = e.spec.padding().OnWire(history.Kind(it.row.Kind), it.row.Value)
+			it.paddedValue = e.spec.padding().PadForKind(history.Kind(it.row.Kind), it.row.Value)
 		}
 		e.plannedOps = append(e.plannedOps, it)
 	}
@@ -115,7 +115,7 @@ func (e *eventLoop) start(slot int, it plannedOp) {
 		return
 	}
 	if lc.direct == nil {
-		lc.direct = e.clients[slot].(Director).Direct() // all clients of a pool have the same type
+		lc.direct = e.clients[slot].(DirectProvider).Direct() // all clients of a pool have the same type
 	}
 	a := &lc.attempt
 	e.prepare(a, it)
@@ -141,7 +141,7 @@ func (e *eventLoop) watchSocket(slot, fd int) bool {
 	if slices.Contains(lc.watchedFDs, fd) {
 		return true
 	}
-	if !epoll.Quiet(fd) || e.poller.Add(fd, slot) != nil {
+	if !epoll.IsOpenAndIdle(fd) || e.poller.Add(fd, slot) != nil {
 		return false
 	}
 	lc.watchedFDs = append(lc.watchedFDs, fd)
@@ -278,7 +278,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		case keepProcessor && (wait <= yieldInterval || e.activeAttempts > 0):
 			events, err = e.poller.Wait(min(wait, yieldInterval))
 		case e.activeAttempts > 0:
-			events, err = e.poller.Park(wait)
+			events, err = e.poller.WaitYielding(wait)
 			e.lastYield = e.clock.Now()
 		default:
 			e.needsPoll = true

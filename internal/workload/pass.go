@@ -16,10 +16,10 @@ const passProgressInterval = 2 * time.Second
 
 // A KeyProgress is the progress of the preload or of the final reads.
 type KeyProgress struct {
-	Phase string        `json:"phase"`
-	Done  int           `json:"done"`
-	Keys  int           `json:"keys"`
-	Took  time.Duration `json:"took_ns"`
+	Phase   string        `json:"phase"`
+	Done    int           `json:"done"`
+	Keys    int           `json:"keys"`
+	Elapsed time.Duration `json:"took_ns"`
 }
 
 // A keyPass sends one operation for each of many keys, outside the measured load. The preload and the final reads are
@@ -27,9 +27,9 @@ type KeyProgress struct {
 type keyPass struct {
 	phase         string // the phase under which the history records the operations
 	keys, clients int
-	idleTimeout   time.Duration // the pass ends if no key succeeds for this long
-	notify        func(News)    // receives progress updates; may be nil
-	bypassProxy   bool          // the pass bypasses a proxy; see [Spec.Replicas]
+	idleTimeout   time.Duration    // the pass ends if no key succeeds for this long
+	notify        func(LoadUpdate) // receives progress updates; may be nil
+	bypassProxy   bool             // the pass bypasses a proxy; see [Spec.Replicas]
 }
 
 // A passClient is a client of a [keyPass].
@@ -46,7 +46,7 @@ func (k keyPass) run(
 ) (missed []int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if c, ok := d.(Costly); ok && c.MostClients() > 0 {
+	if c, ok := d.(CostlyDialer); ok && c.MostClients() > 0 {
 		k.clients = min(k.clients, c.MostClients())
 	}
 	to := p.spec.leaderCluster()
@@ -101,7 +101,7 @@ func (k keyPass) flushAndReport(ctx context.Context, rec *history.Recorder, done
 			return
 		}
 		if k.notify != nil && now.Sub(reported) >= passProgressInterval {
-			k.notify(News{Keys: &KeyProgress{k.phase, int(last), k.keys, now.Sub(began)}})
+			k.notify(LoadUpdate{Keys: &KeyProgress{k.phase, int(last), k.keys, now.Sub(began)}})
 			reported = now
 		}
 	}

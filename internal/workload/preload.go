@@ -34,7 +34,7 @@ func (preloadError) Unwrap() error { return ErrNoneSucceeded }
 //
 // An attempt with an unknown outcome stays in the history, because it can still overwrite a write of the load. The next
 // attempt writes a different value.
-func (p *pool) preload(ctx context.Context, d Dialer, notify func(News)) error {
+func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) error {
 	l := p.spec.Load
 	kind := p.workload.Write("").Kind
 	var ticks atomic.Int64
@@ -45,7 +45,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(News)) error {
 		idleTimeout: preloadIdleTimeout, notify: notify,
 	}
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
-		id := history.Preloaded + int64(n)
+		id := history.PreloadIDBase + int64(n)
 		return retryUntilOK(ctx, func() bool {
 			op, req := p.newOp(id, kind, keyName(n))
 			op.Phase = history.Preload
@@ -66,7 +66,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(News)) error {
 					p.audit.versions.begin(op.Key, *op.Value)
 					p.audit.versions.noteOutcome(&op)
 				}
-				id += history.Again
+				id += history.RetryIDStep
 			}
 			return op.Outcome == history.OK
 		})
@@ -89,7 +89,7 @@ func (p *pool) newOp(id int64, kind history.Kind, key string) (history.Op, histo
 	req := p.workload.Stream(id, kind, key)
 	op := history.Op{ID: id, Key: key, Kind: kind, Data: history.Payload(kind, req.Data, "")}
 	if req.Value != "" {
-		op.Value, req.Value = new(req.Value), p.spec.padding().OnWire(kind, req.Value)
+		op.Value, req.Value = new(req.Value), p.spec.padding().PadForKind(kind, req.Value)
 	}
 	return op, req
 }

@@ -46,7 +46,7 @@ func TestCheckerDetectsLossOfPreloadedKey(t *testing.T) {
 			if err := p.preload(t.Context(), s, nil); err != nil || len(s.values) != l.Keys {
 				t.Fatalf("%d keys preloaded, %v", len(s.values), err)
 			}
-			spec.Zero = clock.Raw()
+			spec.ClockZero = clock.MonotonicNow()
 			p.updateSpec(spec)
 			if _, err := p.run(t.Context(), sleepUntil, nil); err != nil {
 				t.Fatal(err)
@@ -88,7 +88,7 @@ func TestPreloadFailsWhenStoreStopsAcceptingWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		var last KeyProgress
-		err = p.preload(t.Context(), s, func(n News) { last = *n.Keys })
+		err = p.preload(t.Context(), s, func(n LoadUpdate) { last = *n.Keys })
 		if !errors.Is(err, ErrNoneSucceeded) || !strings.Contains(err.Error(), "10 of 12 keys: out of memory") {
 			t.Errorf("error = %v", err)
 		}

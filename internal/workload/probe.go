@@ -12,7 +12,7 @@ import (
 // or its time is up. It is not recorded in the history.
 type Probe struct {
 	Request history.Request `json:"request"`
-	Within  time.Duration   `json:"within_ns"`
+	Timeout time.Duration   `json:"within_ns"`
 }
 
 // A Refusal is the node and the error of a request that never succeeded. For a [Probe] it is the last reply.
@@ -21,7 +21,7 @@ type Refusal struct {
 	Error string `json:"error"`
 }
 
-// send repeats the probe's request, and returns nil if the request succeeded in time ([Probe.Within]). Each attempt
+// send repeats the probe's request, and returns nil if the request succeeded in time ([Probe.Timeout]). Each attempt
 // gets a third of that time, or the load's timeout if that is longer.
 func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
 	c, err := d.Dial(ctx, s.leaderCluster())
@@ -31,8 +31,8 @@ func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
 	defer c.Close()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(p.Within); ; <-tick.C {
-		once, cancel := context.WithTimeout(ctx, max(p.Within/3, s.Load.Timeout))
+	for end := time.Now().Add(p.Timeout); ; <-tick.C {
+		once, cancel := context.WithTimeout(ctx, max(p.Timeout/3, s.Load.Timeout))
 		rep := c.Do(once, p.Request)
 		cancel()
 		switch {

@@ -61,7 +61,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 
 // clientsAreProcesses reports whether each client is a separate process that runs a client program.
 func (p *pool) clientsAreProcesses() bool {
-	costly, ok := p.dialer.(Costly)
+	costly, ok := p.dialer.(CostlyDialer)
 	return ok && costly.MostClients() > 0
 }
 

@@ -61,7 +61,7 @@ func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Se
 				continue
 			}
 			for try := known.firstUnrecordedAttempt(row.Op); try <= s.Load.Retries; try++ {
-				sent := stream.retryRow(row, row.Op+int64(try)*history.Again)
+				sent := stream.retryRow(row, row.Op+int64(try)*history.RetryIDStep)
 				op := history.Op{
 					ID: sent.Op, Client: client, Key: row.Key, Kind: kind, Outcome: history.Unknown,
 					Data: history.Payload(kind, history.Data(sent.Data), ""),
@@ -91,7 +91,7 @@ func writeHistory(s Spec) error { return convertSpool(s, nil) }
 func convertSpool(
 	s Spec, missing func(known spoolIndex, last int64, until time.Duration) iter.Seq[history.Op],
 ) (err error) {
-	in, err := os.Open(s.Spool)
+	in, err := os.Open(s.SpoolPath)
 	if err != nil {
 		return fmt.Errorf("open spool: %w", err)
 	}
@@ -114,7 +114,7 @@ func convertSpool(
 		next, stop = iter.Pull(missing(known, last, until))
 		defer stop()
 	}
-	tmp := s.History + ".part"
+	tmp := s.HistoryPath + ".part"
 	out, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return fmt.Errorf("write history: %w", err)
@@ -128,7 +128,7 @@ func convertSpool(
 	w := history.NewWriter(out) // its errors are sticky, and Flush returns them
 	extra, more := next()
 	for op, err := range history.ReadSpool(in, st.Size()) {
-		if errors.Is(err, history.ErrTorn) && missing != nil {
+		if errors.Is(err, history.ErrTruncated) && missing != nil {
 			break
 		}
 		if err != nil {
@@ -147,7 +147,7 @@ func convertSpool(
 		_ = w.Write(&extra)
 	}
 	if err = cmp.Or(w.Flush(), out.Sync(), out.Close()); err == nil {
-		err = os.Rename(tmp, s.History)
+		err = os.Rename(tmp, s.HistoryPath)
 	}
 	if err != nil {
 		return fmt.Errorf("write history: %w", err)
@@ -178,7 +178,7 @@ func (k spoolIndex) firstUnrecordedAttempt(op int64) int {
 func indexSpool(r io.ReaderAt, size int64) (k spoolIndex, last int64, until time.Duration, err error) {
 	k.lastFailedAttempt = map[int64]int{}
 	for op, err := range history.ReadSpool(r, size) {
-		if errors.Is(err, history.ErrTorn) {
+		if errors.Is(err, history.ErrTruncated) {
 			break
 		}
 		if err != nil {
@@ -188,8 +188,8 @@ func indexSpool(r io.ReaderAt, size int64) (k spoolIndex, last int64, until time
 		if op.Phase != "" || op.ID < 0 {
 			continue
 		}
-		id := op.ID % history.Again
-		try := int(op.ID / history.Again)
+		id := op.ID % history.RetryIDStep
+		try := int(op.ID / history.RetryIDStep)
 		if op.Outcome == history.OK {
 			delete(k.lastFailedAttempt, id)
 		} else {

@@ -42,16 +42,16 @@ type Progress struct {
 	CheckerCPU time.Duration `json:"checker_cpu_ns"` // time spent in the online checker
 }
 
-// News is an update from a running load. Exactly one field is set.
-type News struct {
+// LoadUpdate is an update from a running load. Exactly one field is set.
+type LoadUpdate struct {
 	Progress  *Progress    `json:"progress,omitempty"`
 	Violation *Violation   `json:"violation,omitempty"` // the first violation, which ends the load
 	Keys      *KeyProgress `json:"keys,omitempty"`
 }
 
-// A Meter counts successful operations and records latencies, for live progress reports. It keeps the data of the
+// A LatencyMeter counts successful operations and records latencies, for live progress reports. It keeps the data of the
 // current and the previous half second.
-type Meter struct {
+type LatencyMeter struct {
 	mu      sync.Mutex
 	current latencyWindow
 	last    latencyWindow
@@ -64,7 +64,7 @@ type latencyWindow struct {
 }
 
 // Add counts an operation with its latency in ns.
-func (m *Meter) Add(ok bool, latency int64) {
+func (m *LatencyMeter) Add(ok bool, latency int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ok {
@@ -73,8 +73,8 @@ func (m *Meter) Add(ok bool, latency int64) {
 	m.current.hist.Record(latency)
 }
 
-// Turn ends the current half-second window and returns the metrics of the last two windows.
-func (m *Meter) Turn() Progress {
+// RotateWindow ends the current half-second window and returns the metrics of the last two windows.
+func (m *LatencyMeter) RotateWindow() Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all stats.Hist

@@ -18,7 +18,7 @@ const keysReadPerNode = 20
 // lost write.
 func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) error {
 	spread := p.spec.Load.Endpoints == plan.RouteAny || p.spec.Load.Endpoints == plan.RouteRoundRobin
-	if !spread || len(p.spec.Endpoints) < 2 || p.spec.Load.Kind != "" || p.audit.Converge ||
+	if !spread || len(p.spec.Endpoints) < 2 || p.spec.Load.Kind != "" || p.audit.AwaitConvergence ||
 		!slices.Contains(p.spec.Load.Kinds(), string(history.Get)) {
 		return nil
 	}

@@ -16,9 +16,9 @@ type leaderReply struct {
 	Error  string `json:"error,omitempty"`
 }
 
-// AnswerRoles makes the supervisor query nodes for the leader on behalf of the clients; see [Cluster.LeaderOf]. It must
+// SetLeaderLookup makes the supervisor query nodes for the leader on behalf of the clients; see [Cluster.LeaderOf]. It must
 // be called before the clients are created. If leaderOf is nil, the clients find the leader themselves.
-func (g *Generator) AnswerRoles(leaderOf LeaderOf) {
+func (g *Generator) SetLeaderLookup(leaderOf LeaderOf) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.leaderOf = leaderOf
@@ -39,7 +39,7 @@ func (g *Generator) answerLeaderQuery(leaderOf LeaderOf, node string, queryID in
 		a.Error = err.Error()
 	}
 	// An error means that the generator has already exited.
-	_, _, _ = g.send(controlCall{Verb: "role", Question: queryID, Role: &a})
+	_, _, _ = g.send(controlCall{Verb: "role", QueryID: queryID, Role: &a})
 }
 
 // leaderQueries holds the load generator's queries for the leader that the supervisor has not answered yet.
@@ -61,7 +61,7 @@ func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
 	id := q.lastID
 	q.pending[id] = reply
 	q.mu.Unlock()
-	s.send(controlReply{RoleOf: node, Question: id})
+	s.send(controlReply{LeaderQueryNode: node, QueryID: id})
 	select {
 	case a := <-reply:
 		if a.Error != "" {

@@ -34,7 +34,7 @@ func Serve(dialers Dialers) int {
 	// resident.
 	ballast := make([]byte, 12<<20)
 	defer runtime.KeepAlive(&ballast[0])
-	warn(sched.Favour(niceness))
+	warn(sched.SetOwnNice(niceness))
 	if err := syscall.SetNonblock(fdControl, true); err != nil {
 		fmt.Fprintln(os.Stderr, "load: this is an internal process of brownout, not a command:", err)
 		return 2
@@ -62,9 +62,9 @@ func raisePriority() (end func()) {
 	busy := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(busy, syscall.SIGXCPU)
-	if err := sched.RealTime(realTimePriority, maxNonBlockingRunTime, false); err != nil {
+	if err := sched.SetRealTimePriority(realTimePriority, maxNonBlockingRunTime, false); err != nil {
 		signal.Stop(busy)
-		warn(errors.Join(err, sched.Favour(niceness))) // some threads may already have the real-time priority
+		warn(errors.Join(err, sched.SetOwnNice(niceness))) // some threads may already have the real-time priority
 		return func() {}
 	}
 	var watch sync.WaitGroup
@@ -74,7 +74,7 @@ func raisePriority() (end func()) {
 			warn(fmt.Errorf("real-time priority dropped: a thread ran for %v without blocking", maxNonBlockingRunTime))
 		case <-over:
 		}
-		warn(sched.Favour(niceness))
+		warn(sched.SetOwnNice(niceness))
 	})
 	return func() {
 		close(over)
@@ -166,7 +166,7 @@ func (s *service) handleControl(c controlCall) (a controlReply, ok bool) {
 	a.ID = c.ID
 	switch {
 	case c.Role != nil:
-		s.leaderQueries.resolve(c.Question, *c.Role)
+		s.leaderQueries.resolve(c.QueryID, *c.Role)
 	case c.Verb == "nodes":
 		s.nodes.Store(&c.Nodes)
 	case c.Verb == "notice":
@@ -226,15 +226,15 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 	if err := s.open(ctx, d, *c.Spec); err != nil {
 		return err
 	}
-	notify := func(n News) { s.send(controlReply{News: n}) }
+	notify := func(n LoadUpdate) { s.send(controlReply{LoadUpdate: n}) }
 	switch c.Verb {
 	case "dial": // open has already created the clients
 	case "first":
-		a.First, err = s.pool.sendFirstWrite(ctx, c.Within)
+		a.FirstWrite, err = s.pool.sendFirstWrite(ctx, c.TimeLimit)
 	case "preload":
 		err = s.pool.preload(ctx, d, notify)
 	case "calibrate":
-		a.MaxPerS, err = s.pool.calibrate(ctx, c.Within)
+		a.MaxPerS, err = s.pool.calibrate(ctx, c.TimeLimit)
 	case "run":
 		if err := c.Spec.validateForRun(); err != nil {
 			return err
@@ -253,7 +253,7 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 	case "hangup":
 		s.pool.closeClients()
 	case "release":
-		s.pool.actors.drain(ctx, c.Within)
+		s.pool.actors.drain(ctx, c.TimeLimit)
 		s.pool.close()
 		s.pool.actors = nil
 		s.pool.singleFinalReader = true
@@ -268,10 +268,10 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		if keys == nil {
 			keys = s.pool.writtenKeys()
 		}
-		a.Back = &Back{Keys: len(keys)}
-		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within, notify)
-		a.Back.Took = time.Since(began)
-		if err == nil && a.Back.Missing == nil && !s.pool.singleFinalReader {
+		a.FinalReads = &FinalReadResult{Keys: len(keys)}
+		a.FinalReads.Missing, err = s.pool.finalReads(ctx, d, keys, c.TimeLimit, notify)
+		a.FinalReads.Elapsed = time.Since(began)
+		if err == nil && a.FinalReads.Missing == nil && !s.pool.singleFinalReader {
 			err = s.pool.readFromEachNode(ctx, d, keys)
 		}
 		return err
@@ -290,7 +290,7 @@ func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
 	if err := spec.validate(); err != nil {
 		return err
 	}
-	spool, err := os.OpenFile(spec.Spool, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	spool, err := os.OpenFile(spec.SpoolPath, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return fmt.Errorf("open spool: %w", err)
 	}

@@ -124,8 +124,8 @@ func runLoadAndWriteRunDir(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	}
 	end := pl.Phases[0].End
 	spec := Spec{
-		Zero: clock.Raw() + int64(10*time.Millisecond), Load: pl.Load, Seed: pl.Seed, End: end,
-		Spool: filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
+		ClockZero: clock.MonotonicNow() + int64(10*time.Millisecond), Load: pl.Load, Seed: pl.Seed, End: end,
+		SpoolPath: filepath.Join(dir, run.SpoolFile), HistoryPath: filepath.Join(dir, run.HistoryFile),
 	}
 	var spool bytes.Buffer
 	p, err := newPool(t.Context(), spec, d, history.NewRecorder(&spool))
@@ -133,7 +133,7 @@ func runLoadAndWriteRunDir(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	report, err := p.run(t.Context(), sleepUntil, nil)
 	must(err)
 	_, err = p.finalReads(t.Context(), d, p.writtenBitmap.keys(), time.Second, nil)
-	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.Spool, spool.Bytes(), 0o644), writeHistory(spec)))
+	must(errors.Join(err, p.rec.End(), os.WriteFile(spec.SpoolPath, spool.Bytes(), 0o644), writeHistory(spec)))
 	quiet := run.HostData{ForeignCPU: new(0.0), StolenCPU: new(0.0)}
 	for name, lines := range map[string][]any{
 		run.PlanFile:     {pl},
@@ -160,7 +160,7 @@ func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
 	history.Kinds = append(slices.Clone(kinds),
 		history.KindRow{Kind: "add", Workloads: []string{"set"}},
 		history.KindRow{Kind: "members", Workloads: []string{"set"}, Read: true})
-	judge.Checkers["set"] = func(judge.Run) checker.Checker { return &setChecker{} }
+	judge.Checkers["set"] = func(judge.CheckerInput) checker.Checker { return &setChecker{} }
 	t.Cleanup(func() {
 		catalog.Workloads = before
 		history.Kinds = kinds
@@ -181,7 +181,7 @@ func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
 		verdict run.Verdict
 		reason  run.Reason
 	}{
-		{"store is correct", &setStore{}, run.Pass, run.Held},
+		{"store is correct", &setStore{}, run.Pass, run.AllChecksPassed},
 		{"store loses an element", &setStore{addToDrop: 50}, run.Violation, run.CheckFailed},
 		{"store refuses all reads", &setStore{refusedKind: "members"}, run.Inconclusive, run.Undecided},
 	} {

@@ -15,32 +15,32 @@ import (
 // A Spec is the configuration that the supervisor sends to the load generator. Its times count from the start of the
 // run's clock.
 type Spec struct {
-	Zero int64     `json:"zero"` // the CLOCK_MONOTONIC reading, in ns, at which the run's clock starts
-	Load plan.Load `json:"load"`
-	Seed uint64    `json:"seed"`
+	ClockZero int64     `json:"zero"` // the CLOCK_MONOTONIC reading, in ns, at which the run's clock starts
+	Load      plan.Load `json:"load"`
+	Seed      uint64    `json:"seed"`
 	// Rate is the number of operations per second, for a load whose rate is a fraction of the calibrated maximum.
-	Rate      float64           `json:"rate_per_s"`
-	Start     time.Duration     `json:"start_ns"`
-	End       time.Duration     `json:"end_ns"`
-	Target    string            `json:"target"`            // the client protocol; see [Dialers]
-	Options   map[string]string `json:"options,omitempty"` // client options
-	Endpoints []Endpoint        `json:"endpoints"`
-	Nodes     []Node            `json:"nodes,omitempty"`
-	Shards    int               `json:"shards"`  // number of shards; 0 means 1
-	Spool     string            `json:"spool"`   // path of history.bin
-	History   string            `json:"history"` // path of history.jsonl
-	Watch     bool              `json:"watch"`   // run the online checker and stop at the first violation
-	// Hurry makes the load skip some operations to save CPU time, for runs that do not measure latency; see
+	Rate        float64           `json:"rate_per_s"`
+	Start       time.Duration     `json:"start_ns"`
+	End         time.Duration     `json:"end_ns"`
+	Target      string            `json:"target"`            // the client protocol; see [Dialers]
+	Options     map[string]string `json:"options,omitempty"` // client options
+	Endpoints   []Endpoint        `json:"endpoints"`
+	Nodes       []Node            `json:"nodes,omitempty"`
+	Shards      int               `json:"shards"`  // number of shards; 0 means 1
+	SpoolPath   string            `json:"spool"`   // path of history.bin
+	HistoryPath string            `json:"history"` // path of history.jsonl
+	CheckOnline bool              `json:"watch"`   // run the online checker and stop at the first violation
+	// SkipSomeOps makes the load skip some operations to save CPU time, for runs that do not measure latency; see
 	// [load.shouldSkip].
-	Hurry  bool           `json:"hurry,omitempty"`
-	Audit  AuditSpec      `json:"audit,omitzero"`
-	Access *access.Access `json:"access,omitempty"`
+	SkipSomeOps bool           `json:"hurry,omitempty"`
+	Audit       AuditSpec      `json:"audit,omitzero"`
+	Access      *access.Access `json:"access,omitempty"`
 
 	// Replicas is set if the endpoints are proxies, and the replicas behind them speak the same protocol. The reads
 	// that check durability then go directly to the replicas.
 	Replicas *Route `json:"replicas,omitempty"`
 
-	NewAddresses bool `json:"new_addresses,omitempty"` // a node may restart with a different address
+	AddressesMayChange bool `json:"new_addresses,omitempty"` // a node may restart with a different address
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
 	nodes    func() []Node // see [Cluster.Nodes]; set in the load generator's process
@@ -75,11 +75,11 @@ func (s Spec) leaderCluster() Cluster {
 
 // cluster returns the [Cluster] for clients with the given routing preference.
 func (s Spec) cluster(prefer string) Cluster {
-	if s.Load.Endpoints == ByClient {
-		prefer = ByClient // this also applies to the final reads
+	if s.Load.Endpoints == RouteByClient {
+		prefer = RouteByClient // this also applies to the final reads
 	}
 	c := Cluster{
-		Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf,
+		Endpoints: s.Endpoints, Shards: s.Shards, Routing: prefer, Options: s.Options, LeaderOf: s.leaderOf,
 		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings, Keys: s.Load.Keys, Access: s.Access,
 	}
 	if s.Replicas != nil {
@@ -89,7 +89,7 @@ func (s Spec) cluster(prefer string) Cluster {
 		keepalive := net.KeepAliveConfig{Enable: interval > 0, Idle: interval, Interval: interval}
 		c.Connect = (&net.Dialer{KeepAlive: interval, KeepAliveConfig: keepalive}).DialContext
 	}
-	if s.NewAddresses {
+	if s.AddressesMayChange {
 		return c.FollowAddresses()
 	}
 	return c
@@ -105,7 +105,7 @@ const maxClients = 10_000
 
 // validate returns an error that lists all invalid fields of s.
 func (s Spec) validate() error {
-	errs := []error{Check(s.Load)}
+	errs := []error{ValidateLoad(s.Load)}
 	if s.Load.Clients < 1 || s.Load.Clients > maxClients {
 		errs = append(errs, fmt.Errorf("clients: %d is not in 1..%d", s.Load.Clients, maxClients))
 	}
@@ -115,7 +115,7 @@ func (s Spec) validate() error {
 	if len(s.Endpoints) == 0 {
 		errs = append(errs, errors.New("endpoints: none"))
 	}
-	if s.Spool == "" {
+	if s.SpoolPath == "" {
 		errs = append(errs, errors.New("spool: no path"))
 	}
 	return errors.Join(errs...)

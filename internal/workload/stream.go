@@ -20,8 +20,8 @@ import (
 
 // Numbers of operations that [Describe] lists and hashes.
 const (
-	DescribedRows = 2_000
-	HashedOps     = 100_000
+	MaxDescribedRows = 2_000
+	MaxHashedOps     = 100_000
 )
 
 // maxDescribeSteps bounds the work of [Describe] on a load that changes over time (one with [plan.Load.Entries]). It is
@@ -35,12 +35,12 @@ const MaxKeys = 10_000_000
 // MaxCompression bounds the compression ratio of values.
 const MaxCompression = 100
 
-// Check validates the fields of a load that a [Stream] reads.
-func Check(l plan.Load) error {
+// ValidateLoad validates the fields of a load that a [Stream] reads.
+func ValidateLoad(l plan.Load) error {
 	if !l.Source().Adjustable {
 		return nil
 	}
-	w, err := catalog.For(l)
+	w, err := catalog.ForLoad(l)
 	if err != nil {
 		return fmt.Errorf("kind: %w", err)
 	}
@@ -97,7 +97,7 @@ type Stream struct {
 	arrivals    *rand.Rand
 	keys        *rand.Rand
 	mix         *rand.Rand
-	compose     func(catalog.Draw) history.Request // nil if each request has one key
+	compose     func(catalog.ChosenOp) history.Request // nil if each request has one key
 }
 
 // A keySpace is a distribution over the first count keys.
@@ -107,10 +107,10 @@ type keySpace struct {
 	zipf, hot float64
 }
 
-// NewStream returns the stream of operations for the load l and the seed. It panics if [Check] rejects l. The changes
+// NewStream returns the stream of operations for the load l and the seed. It panics if [ValidateLoad] rejects l. The changes
 // in l.Entries apply only if l needs no calibration or has been calibrated.
 func NewStream(l plan.Load, runSeed uint64) *Stream {
-	if err := Check(l); err != nil {
+	if err := ValidateLoad(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))
 	}
 	s := &Stream{
@@ -121,7 +121,7 @@ func NewStream(l plan.Load, runSeed uint64) *Stream {
 		keys:     seed.Stream(runSeed, "keys"),
 		mix:      seed.Stream(runSeed, "mix"),
 	}
-	s.workload, _ = catalog.For(l) // checked above
+	s.workload, _ = catalog.ForLoad(l) // checked above
 	if s.workload.Compose != nil {
 		s.compose = s.workload.Compose(l, seed.Stream(runSeed, "steps"))
 	}
@@ -179,7 +179,7 @@ func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 		return s.buildRow(s.op, kind, keyName(first))
 	}
 	last := first
-	req := s.compose(catalog.Draw{ID: s.op, Kind: history.Kind(kind), Key: keyName(first), More: func() string {
+	req := s.compose(catalog.ChosenOp{ID: s.op, Kind: history.Kind(kind), Key: keyName(first), NextKey: func() string {
 		if space.dist != "sequential" {
 			return keyName(s.drawKey(space))
 		}
@@ -235,18 +235,18 @@ func (s *Stream) drawKey(space keySpace) int {
 	return min(first+int((1-randUnit(s.keys))*float64(space.count-first)), space.count-1)
 }
 
-// Describe returns the first operations of the stream for l and the seed, and a digest of its first [HashedOps]
+// Describe returns the first operations of the stream for l and the seed, and a digest of its first [MaxHashedOps]
 // operations. It lists no operations if they depend on the calibration or on the target's speed. It covers fewer
 // operations if generating them takes more than [maxDescribeSteps], which happens with a very low rate or with many
 // overlapping load changes.
-func Describe(l plan.Load, runSeed uint64) plan.Ops { return DescribeFirst(l, runSeed, HashedOps) }
+func Describe(l plan.Load, runSeed uint64) plan.Ops { return DescribeFirst(l, runSeed, MaxHashedOps) }
 
 // DescribeFirst is [Describe] for at most n operations.
 func DescribeFirst(l plan.Load, runSeed uint64, n int) plan.Ops {
 	if !l.Source().Adjustable || (l.Entries != nil && (l.NeedsMax() || l.Closed)) {
 		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
 	}
-	ops := plan.Ops{Unit: "ns", Rows: make([]plan.Row, 0, min(n, DescribedRows))}
+	ops := plan.Ops{Unit: "ns", Rows: make([]plan.Row, 0, min(n, MaxDescribedRows))}
 	if !l.Closed && l.Rate <= 0 {
 		ops.Unit = "gaps"
 	}
@@ -258,7 +258,7 @@ func DescribeFirst(l plan.Load, runSeed uint64, n int) plan.Ops {
 			break
 		}
 		row := s.Next()
-		if len(ops.Rows) < DescribedRows {
+		if len(ops.Rows) < MaxDescribedRows {
 			ops.Rows = append(ops.Rows, row)
 		}
 		line = append(appendRow(line[:0], row), '\n')

@@ -89,7 +89,7 @@ func (s *Stream) nextShaped() plan.Row {
 	row := s.drawRow(mix, keys)
 	row.Due = float64(due)
 	if size != s.load.ValueSize {
-		row.Value = history.Sized(history.Kind(row.Kind), row.Value, size)
+		row.Value = history.WithSizeSuffix(history.Kind(row.Kind), row.Value, size)
 	}
 	return row
 }
@@ -101,8 +101,8 @@ func (s *Stream) retryRow(row plan.Row, id int64) plan.Row {
 		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Data: string(s.workload.Retry(req, id).Data)}
 	}
 	again := s.buildRow(id, row.Kind, row.Key)
-	if size, ok := history.SizeOf(row.Value); ok {
-		again.Value = history.Sized(history.Kind(row.Kind), again.Value, size)
+	if size, ok := history.ParseSizeSuffix(row.Value); ok {
+		again.Value = history.WithSizeSuffix(history.Kind(row.Kind), again.Value, size)
 	}
 	return again
 }

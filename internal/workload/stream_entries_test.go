@@ -60,9 +60,9 @@ func TestScheduledLoadChangeSetsValueSizeAndKeyDistribution(t *testing.T) {
 		if row.Key == plan.HotKey {
 			hot++
 		}
-		for _, token := range []string{row.Value, stream.retryRow(row, row.Op+history.Again).Value} {
-			raw := padding.OnWire(history.Put, token)
-			if len(raw) != 4096 || padding.Short(raw) != token || padding.Short(raw[:64]) == token {
+		for _, token := range []string{row.Value, stream.retryRow(row, row.Op+history.RetryIDStep).Value} {
+			raw := padding.PadForKind(history.Put, token)
+			if len(raw) != 4096 || padding.Strip(raw) != token || padding.Strip(raw[:64]) == token {
 				t.Fatalf("%q has %d bytes, or does not survive only when whole", token, len(raw))
 			}
 		}

@@ -48,7 +48,7 @@ func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
 			l := testLoad
 			tt.change(&l)
 			s, h := NewStream(l, 7), sha256.New()
-			for range HashedOps {
+			for range MaxHashedOps {
 				line, err := json.Marshal(s.Next())
 				if err != nil {
 					t.Fatal(err)
@@ -163,7 +163,7 @@ func TestLoadValidationReportsInvalidFields(t *testing.T) {
 			l := testLoad
 			tt.change(&l)
 			got := ""
-			if err := Check(l); err != nil {
+			if err := ValidateLoad(l); err != nil {
 				got = err.Error()
 			}
 			if got != tt.want {

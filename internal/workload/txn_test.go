@@ -14,7 +14,7 @@ import (
 )
 
 func TestTransactionsAreDeterministicAndAppendUniqueValuesToBoundedLists(t *testing.T) {
-	w, _ := catalog.Named(catalog.Transactions)
+	w, _ := catalog.ByName(catalog.Transactions)
 	requestOf := func(row plan.Row) history.Request { return history.Request{Data: history.Data(row.Data)} }
 	for _, dist := range []string{"uniform", "sequential", plan.HotDist} {
 		l := plan.Load{Kind: w.Name, Keys: 4, Dist: dist, Hot: 0.9, Mix: w.Mix, Rate: 1, Settings: w.WithDefaults(nil)}
@@ -29,9 +29,9 @@ func TestTransactionsAreDeterministicAndAppendUniqueValuesToBoundedLists(t *test
 				t.Fatalf("%s: one seed gives %v and %v", dist, row, other)
 			}
 			first := requestOf(row)
-			retry := requestOf(stream.retryRow(row, row.Op+history.Again))
-			lists := w.Writes(first)
-			if !slices.IsSorted(lists) || !slices.Equal(lists, w.Writes(retry)) ||
+			retry := requestOf(stream.retryRow(row, row.Op+history.RetryIDStep))
+			lists := w.WrittenKeys(first)
+			if !slices.IsSorted(lists) || !slices.Equal(lists, w.WrittenKeys(retry)) ||
 				history.Kind(row.Kind).IsRead() != (lists == nil) {
 				t.Fatalf("%s: %v is retried as %v", dist, row, retry)
 			}

@@ -12,10 +12,10 @@ import (
 
 // A Violation is an anomaly that the online checker found. Its times count from the start of the run's clock.
 type Violation struct {
-	Text     string        `json:"text"`
-	Op       int64         `json:"op"`          // id of the operation that revealed the violation
-	Returned time.Duration `json:"returned_ns"` // return time of that operation
-	Found    time.Duration `json:"found_ns"`
+	Text       string        `json:"text"`
+	Op         int64         `json:"op"`          // id of the operation that revealed the violation
+	ReturnedAt time.Duration `json:"returned_ns"` // return time of that operation
+	FoundAt    time.Duration `json:"found_ns"`
 }
 
 // A violationWatcher passes each completed operation to the online checker, and reports the first violation.
@@ -45,5 +45,5 @@ func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 		return
 	}
 	w.reported = true
-	w.onViolation(Violation{Text: text, Op: op.ID, Returned: time.Duration(op.Return), Found: now()})
+	w.onViolation(Violation{Text: text, Op: op.ID, ReturnedAt: time.Duration(op.Return), FoundAt: now()})
 }

@@ -29,21 +29,21 @@ func TestConsistencyViolationIsReportedAtOnceAndStopsTheLoad(t *testing.T) {
 			}
 			return history.Reply{}, false
 		}}
-		spec := Spec{Zero: clock.Raw(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}, Watch: true}
+		spec := Spec{ClockZero: clock.MonotonicNow(), Load: testLoad, Seed: 1, End: time.Hour, Endpoints: []Endpoint{{}}, CheckOnline: true}
 		p, err := newPool(t.Context(), spec, s, history.NewRecorder(io.Discard))
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.workload.Online = func() catalog.OnlineChecker { return &failingChecker{n: 10} }
+		p.workload.NewOnlineChecker = func() catalog.OnlineChecker { return &failingChecker{n: 10} }
 		var violations []Violation
 		var at time.Time
-		rep, err := p.run(t.Context(), sleepUntil, func(n News) {
+		rep, err := p.run(t.Context(), sleepUntil, func(n LoadUpdate) {
 			if n.Violation != nil {
 				violations, at = append(violations, *n.Violation), time.Now()
 			}
 		})
 		if err != nil || len(violations) != 1 || violations[0].Text != "because" ||
-			violations[0].Found < violations[0].Returned {
+			violations[0].FoundAt < violations[0].ReturnedAt {
 			t.Fatalf("told of %+v, %v", violations, err)
 		}
 		if waited := time.Since(at); waited < stuck/2 {

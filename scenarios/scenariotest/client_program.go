@@ -72,7 +72,7 @@ func toReplyLine(reply Reply, err error) replyLine {
 	}
 	if r, ok := errors.AsType[*notAppliedError](err); ok {
 		if r.aborted {
-			return replyLine{Outcome: program.Abort, Error: err.Error()}
+			return replyLine{Outcome: program.OutcomeAbort, Error: err.Error()}
 		}
 		return replyLine{Outcome: history.Fail, Leader: r.leader, Error: err.Error()}
 	}

@@ -41,7 +41,7 @@ const (
 // Main runs a package's tests. TestMain must call it, since a run executes the test binary again for its nodes and
 // helper processes.
 func Main(m *testing.M) {
-	if code, ok := runner.Helper(os.Args); ok {
+	if code, ok := runner.RunHelperProcess(os.Args); ok {
 		os.Exit(code)
 	}
 	if code, ok := runRegisteredProgram(os.Args); ok {
@@ -82,7 +82,7 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)
 	out := runner.Run(t.Context(), runner.Options{
-		Plan: p, Source: source, Locate: scenarios.Locate, Dir: dir, ID: id, Watch: true,
+		Plan: p, Source: source, LocateError: scenarios.Locate, Dir: dir, ID: id, StopOnViolation: true,
 		Warn: func(err error) { t.Log(err) },
 	})
 	switch {
@@ -92,7 +92,7 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 		t.Fatal(out.Err)
 	}
 	var printed strings.Builder
-	if err := text.Text(&printed, out.Result, false); err != nil {
+	if err := text.WriteFullResult(&printed, out.Result, false); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%s\nRun        %s", printed.String(), dir)

@@ -37,20 +37,20 @@ func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
 
 // A Check describes a guarantee, and the evidence that a history provided for it.
 type Check struct {
-	Name      string
-	Main      bool   // set if the history proves nothing unless this guarantee was checked
-	N         int    // the number of observations that could have shown a violation
-	Unit      string // what N counts, as a plural such as "reads"
-	Passed    string // the reason to report if the check passes
-	Undecided string // if not empty, the reason why the check is undecided even without anomalies
-	Missing   string // the optional reason to report if there is no evidence (N is 0)
+	Name            string
+	Main            bool   // set if the history proves nothing unless this guarantee was checked
+	N               int    // the number of observations that could have shown a violation
+	Unit            string // what N counts, as a plural such as "reads"
+	PassedReason    string // the reason to report if the check passes
+	UndecidedReason string // if not empty, the reason why the check is undecided even without anomalies
+	Missing         string // the optional reason to report if there is no evidence (N is 0)
 }
 
 // Finding returns the result of check c. Its verdict is the first that applies: violated, undecided, not checked for
 // lack of evidence, or passed.
 func (a *Set) Finding(c Check) checker.Finding {
 	f := checker.Finding{
-		Name: c.Name, Main: c.Main, Verdict: checker.OK, Why: c.Passed,
+		Name: c.Name, Main: c.Main, Verdict: checker.OK, Why: c.PassedReason,
 		Evidence: checker.Evidence{N: c.N, Unit: c.Unit},
 	}
 	switch {
@@ -58,14 +58,14 @@ func (a *Set) Finding(c Check) checker.Finding {
 		f.Verdict = checker.Illegal
 		f.Why = a.firstByLabel[0].Label + ": " + a.firstByLabel[0].Summary()
 		f.Conflicts = a.firstByLabel[:min(len(a.firstByLabel), maxExplainedAnomalies)]
-	case c.Undecided != "":
+	case c.UndecidedReason != "":
 		f.Verdict = checker.Unknown
-		f.Why = c.Undecided
+		f.Why = c.UndecidedReason
 	}
 	return f.RequireEvidence(c.Missing)
 }
 
-// Malformed returns an undecided finding for a history whose payloads are malformed.
-func Malformed(name, why string) checker.Finding {
+// MalformedFinding returns an undecided finding for a history whose payloads are malformed.
+func MalformedFinding(name, why string) checker.Finding {
 	return checker.Finding{Name: name, Main: true, Verdict: checker.Unknown, Why: why}
 }

@@ -25,7 +25,7 @@ func TestSetExplainsTheFirstAnomalyOfTheFirstThreeLabelsAndCountsRepeats(t *test
 	s.Add("duplicate", explainWith("v4 came twice"))
 
 	// A violation outranks both an undecided check and a lack of evidence.
-	got := s.Finding(Check{Name: "complete", Unit: "reads", Passed: "all kept", Undecided: "no final read"})
+	got := s.Finding(Check{Name: "complete", Unit: "reads", PassedReason: "all kept", UndecidedReason: "no final read"})
 	want := checker.Finding{
 		Name: "complete", Verdict: checker.Illegal, Why: "lost: v1 is gone (and 1 more)",
 		Evidence: checker.Evidence{Unit: "reads"},
@@ -59,7 +59,7 @@ func TestEmptySetPassesOnlyADecidedCheckWithEvidence(t *testing.T) {
 	} {
 		var s Set
 		got := s.Finding(Check{
-			Name: "complete", Main: true, N: tt.n, Unit: "reads", Passed: "all kept", Undecided: tt.undecided,
+			Name: "complete", Main: true, N: tt.n, Unit: "reads", PassedReason: "all kept", UndecidedReason: tt.undecided,
 			Missing: "no write",
 		})
 		tt.want.Name = "complete"

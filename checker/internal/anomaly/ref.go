@@ -11,29 +11,29 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Ref identifies an operation. It holds the few fields that a checker keeps in order to mention the operation later.
-type Ref struct {
+// A OpRef identifies an operation. It holds the few fields that a checker keeps in order to mention the operation later.
+type OpRef struct {
 	ID, Sent, Returned int64
 	Node               unique.Handle[string]
 }
 
-// RefOf returns the Ref of an operation.
-func RefOf(op *history.Op) Ref { return Ref{op.ID, op.Call, op.Return, unique.Make(op.Node)} }
+// NewOpRef returns the Ref of an operation.
+func NewOpRef(op *history.Op) OpRef { return OpRef{op.ID, op.Call, op.Return, unique.Make(op.Node)} }
 
 // Step describes the operation's part in a violation at the given time. The step's text starts with the node's name.
-func (c Ref) Step(at int64, format string, a ...any) checker.Step {
+func (c OpRef) Step(at int64, format string, a ...any) checker.Step {
 	return checker.Step{Op: c.ID, At: at, Text: cmp.Or(c.Node.Value(), "the store") + ": " + fmt.Sprintf(format, a...)}
 }
 
-// BadReply returns a message about a reply that violates the client protocol. want describes the missing data.
-func BadReply(op *history.Op, want string) string {
+// DescribeBadReply returns a message about a reply that violates the client protocol. want describes the missing data.
+func DescribeBadReply(op *history.Op, want string) string {
 	return fmt.Sprintf("the reply to %s (op %d) needs %s in its data, but has %.100s", op.Kind, op.ID, want,
 		cmp.Or(payload.Raw(op.Data).Field("reply"), "no data"))
 }
 
-// LastError formats an operation's error text as a suffix for a message about missing evidence. It returns "" if the
+// LastErrorSuffix formats an operation's error text as a suffix for a message about missing evidence. It returns "" if the
 // text is empty.
-func LastError(text string) string {
+func LastErrorSuffix(text string) string {
 	if text == "" {
 		return ""
 	}
@@ -41,8 +41,8 @@ func LastError(text string) string {
 	return fmt.Sprintf("; the last one failed with: %.200s", line)
 }
 
-// Entry returns all[key], and first creates the entry if it does not exist.
-func Entry[T any](all map[string]*T, key string) *T {
+// GetOrCreate returns all[key], and first creates the entry if it does not exist.
+func GetOrCreate[T any](all map[string]*T, key string) *T {
 	if all[key] == nil {
 		all[strings.Clone(key)] = new(T)
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestStepStartsWithTheNodeOrTheStore(t *testing.T) {
 	for node, text := range map[string]string{"n1": "n1: read 5", "": "the store: read 5"} {
-		got := RefOf(&history.Op{ID: 3, Node: node}).Step(20, "read %d", 5)
+		got := NewOpRef(&history.Op{ID: 3, Node: node}).Step(20, "read %d", 5)
 		if want := (checker.Step{Op: 3, At: 20, Text: text}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -24,7 +24,7 @@ func TestLastErrorQuotesTheStartOfTheFirstLine(t *testing.T) {
 		{"two lines", "no quorum\nretry later", prefix + "no quorum"},
 		{"long line", strings.Repeat("x", 201), prefix + strings.Repeat("x", 200)},
 	} {
-		if got := LastError(tt.text); got != tt.want {
+		if got := LastErrorSuffix(tt.text); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -32,8 +32,8 @@ func TestLastErrorQuotesTheStartOfTheFirstLine(t *testing.T) {
 
 func TestEntryCreatesAMissingValueOnce(t *testing.T) {
 	all := map[string]*int{}
-	first := Entry(all, "k")
-	if again := Entry(all, "k"); first == nil || again != first || all["k"] != first {
+	first := GetOrCreate(all, "k")
+	if again := GetOrCreate(all, "k"); first == nil || again != first || all["k"] != first {
 		t.Errorf("got %p and then %p, and the map holds %v", first, again, all)
 	}
 }

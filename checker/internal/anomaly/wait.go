@@ -8,23 +8,25 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Wait records the latest request of a watcher or consumer, in order to detect stalls.
-type Wait struct {
-	Ref
+// A LatestRequest records the latest request of a watcher or consumer, in order to detect stalls.
+type LatestRequest struct {
+	OpRef
 	Error string // the request's error, or "" if it succeeded
 }
 
-// WaitOf returns a [Wait] that records the request op.
-func WaitOf(op *history.Op) Wait { return Wait{RefOf(op), strings.Clone(op.Error)} }
+// NewLatestRequest returns a [LatestRequest] that records the request op.
+func NewLatestRequest(op *history.Op) LatestRequest {
+	return LatestRequest{NewOpRef(op), strings.Clone(op.Error)}
+}
 
-// Stalled reports whether this request, which made no progress, proves that the store has stalled since the given time.
+// ProvesStallSince reports whether this request, which made no progress, proves that the store has stalled since the given time.
 // It uses the request's call time, so a client that stopped sending requests proves no stall. A request that failed
 // because of the client itself proves no stall either.
-func (w Wait) Stalled(since int64) bool {
-	return w.Sent-since >= int64(payload.StallAfter) && history.ClientFailureOf(w.Error) == history.NoClientFailure
+func (w LatestRequest) ProvesStallSince(since int64) bool {
+	return w.Sent-since >= int64(payload.StallTimeout) && history.ClientFailureOf(w.Error) == history.NoClientFailure
 }
 
 // Length returns the time from since to the request's return, rounded for a message.
-func (w Wait) Length(since int64) time.Duration {
+func (w LatestRequest) Length(since int64) time.Duration {
 	return time.Duration(max(w.Returned-since, 0)).Round(100 * time.Millisecond)
 }

@@ -16,20 +16,20 @@ func TestRequestProvesAStallOnlyIfSentLateEnoughByAWorkingClient(t *testing.T) {
 		err       string
 		want      bool
 	}{
-		{"just before the threshold", payload.StallAfter - 1, "", false},
-		{"exactly at the threshold", payload.StallAfter, "", true},
-		{"error of the store", payload.StallAfter, "no quorum", true},
-		{"failure of the client", payload.StallAfter, string(history.ClientExited), false},
+		{"just before the threshold", payload.StallTimeout - 1, "", false},
+		{"exactly at the threshold", payload.StallTimeout, "", true},
+		{"error of the store", payload.StallTimeout, "no quorum", true},
+		{"failure of the client", payload.StallTimeout, string(history.ClientExited), false},
 	} {
-		w := WaitOf(&history.Op{Call: int64(since + tt.sentAfter), Return: int64(time.Hour), Error: tt.err})
-		if got := w.Stalled(int64(since)); got != tt.want {
+		w := NewLatestRequest(&history.Op{Call: int64(since + tt.sentAfter), Return: int64(time.Hour), Error: tt.err})
+		if got := w.ProvesStallSince(int64(since)); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
 		}
 	}
 }
 
 func TestWaitLengthIsRoundedAndNeverNegative(t *testing.T) {
-	w := WaitOf(&history.Op{Return: int64(2260 * time.Millisecond)})
+	w := NewLatestRequest(&history.Op{Return: int64(2260 * time.Millisecond)})
 	for since, want := range map[time.Duration]time.Duration{time.Second: 1300 * time.Millisecond, time.Minute: 0} {
 		if got := w.Length(int64(since)); got != want {
 			t.Errorf("since %v: got %v, want %v", since, got, want)

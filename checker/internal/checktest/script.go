@@ -11,8 +11,8 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Add appends an operation on the key k0 to a history. Times are in milliseconds.
-func Add[S ~[]history.Op](
+// AppendOp appends an operation on the key k0 to a history. Times are in milliseconds.
+func AppendOp[S ~[]history.Op](
 	s *S, kind history.Kind, from, to int64, outcome history.Outcome, request, reply any,
 ) *history.Op {
 	encode := func(v any) history.Data {
@@ -28,9 +28,9 @@ func Add[S ~[]history.Op](
 	return &(*s)[len(*s)-1]
 }
 
-// Judge runs checker c on a history. It returns the findings and a summary, which lists the label of each violation and
+// RunChecker runs checker c on a history. It returns the findings and a summary, which lists the label of each violation and
 // "undecided" for each inconclusive check.
-func Judge(t testing.TB, s []history.Op, c checker.Checker) (report []checker.Finding, summary string) {
+func RunChecker(t testing.TB, s []history.Op, c checker.Checker) (report []checker.Finding, summary string) {
 	t.Helper()
 	defer c.Close()
 	for i := range s {
@@ -65,7 +65,7 @@ func Judge(t testing.TB, s []history.Op, c checker.Checker) (report []checker.Fi
 // events.
 func Benchmark(b *testing.B, s []history.Op, open func() checker.Checker, events int) {
 	for b.Loop() {
-		if report, got := Judge(b, s, open()); got != "" {
+		if report, got := RunChecker(b, s, open()); got != "" {
 			b.Fatalf("%+v", report)
 		}
 	}

@@ -32,8 +32,8 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return fmt.Sprintf("%d: %s", e.Code, e.text) }
 
-// Of returns a client for a node's admin socket.
-func Of(n *cluster.Node) *Client {
+// NewClient returns a client for a node's admin socket.
+func NewClient(n *cluster.Node) *Client {
 	return &Client{http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -17,23 +17,23 @@ const (
 	// reapplyTimeout bounds how long requesting the faults again may take, counted from the start of the process. A
 	// process normally serves requests within a tenth of this time.
 	reapplyTimeout = 2 * time.Second
-	// TellPoll is the interval at which a request is retried while a node is starting.
-	TellPoll = 2 * time.Millisecond
+	// RetryInterval is the interval at which a request is retried while a node is starting.
+	RetryInterval = 2 * time.Millisecond
 )
 
-// Launch starts a node and requests its active faults again, since a new process has none of them.
-func Launch(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
+// StartNode starts a node and requests its active faults again, since a new process has none of them.
+func StartNode(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, reapplyTimeout)
 	defer cancel()
-	b.HasStarted(ctx, n.Name())
+	b.RunStartHooks(ctx, n.Name())
 	return nil
 }
 
-// LivesOf returns how many times each node has been started.
-func LivesOf(nodes []*cluster.Node) []int {
+// StartCounts returns how many times each node has been started.
+func StartCounts(nodes []*cluster.Node) []int {
 	out := make([]int, len(nodes))
 	for i, n := range nodes {
 		out[i] = n.Lives()
@@ -41,20 +41,20 @@ func LivesOf(nodes []*cluster.Node) []int {
 	return out
 }
 
-// Tell posts a request to a node's admin socket, and retries while the node is still starting. It returns nil for a
-// node that is down, because such a node gets the request when it starts; see [Launch].
-func Tell(ctx context.Context, b *fault.Bench, node, path string, request any) error {
+// PostWithRetry posts a request to a node's admin socket, and retries while the node is still starting. It returns nil for a
+// node that is down, because such a node gets the request when it starts; see [StartNode].
+func PostWithRetry(ctx context.Context, b *fault.Bench, node, path string, request any) error {
 	n, err := b.Node(node)
 	if err != nil {
 		return err
 	}
-	a := Of(n)
+	a := NewClient(n)
 	for {
 		err := a.Call(ctx, http.MethodPost, path, request, nil)
 		if err == nil || !n.Running() {
 			return nil
 		}
-		if _, refused := errors.AsType[*StatusError](err); refused || !fault.Sleep(ctx, TellPoll) {
+		if _, refused := errors.AsType[*StatusError](err); refused || !fault.Sleep(ctx, RetryInterval) {
 			return err
 		}
 	}

@@ -24,8 +24,8 @@ import (
 	"brownout/kvserver"
 )
 
-// Signed returns the clock offset that the fault parameters d request. It is negative for "direction: back".
-func Signed(d fault.Dose) time.Duration {
+// RequestedOffset returns the clock offset that the fault parameters d request. It is negative for "direction: back".
+func RequestedOffset(d fault.Dose) time.Duration {
 	if d.String("direction") == "back" {
 		return -d.Duration("add")
 	}
@@ -40,7 +40,7 @@ func (b *Bench) probeTimeNamespaces(ctx context.Context) error {
 			"later with CONFIG_TIME_NS, and run as root"}
 	}
 	var err error
-	proc.OnSpareThread(func() {
+	proc.RunOnDisposableThread(func() {
 		if e := unix.Unshare(unix.CLONE_NEWTIME); e != nil {
 			err = unsupported(fmt.Errorf("unshare: %w", e))
 			return
@@ -79,7 +79,7 @@ func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose)
 
 // parseOffset returns the requested clock offset, or an error if it is zero or would make the monotonic clock negative.
 func parseOffset(d fault.Dose) (time.Duration, error) {
-	off := Signed(d)
+	off := RequestedOffset(d)
 	if up := time.Duration(fault.Monotonic()); off < -up {
 		return 0, fmt.Errorf("cannot set clocks back by %v: the maximum is this host's uptime, %v", -off,
 			up.Round(time.Second))
@@ -101,7 +101,7 @@ func (b *Bench) restartWithOffset(ctx context.Context, n *cluster.Node, requeste
 			n.Name(), -sum, -minOffset)
 	}
 	n.ShiftClocks(sum)
-	processes := process.At(b.Bench)
+	processes := process.BenchOf(b.Bench)
 	down, err := processes.Downs.Inject(ctx, []string{n.Name()}, nil,
 		func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil })
 	if err != nil {
@@ -110,7 +110,7 @@ func (b *Bench) restartWithOffset(ctx context.Context, n *cluster.Node, requeste
 	if err := down.Heal(ctx); err != nil {
 		return err
 	}
-	return processes.WaitBack(ctx, n)
+	return processes.WaitReadyAfterRestart(ctx, n)
 }
 
 // A Sample is one measurement of a clock's offset.
@@ -120,17 +120,17 @@ type Sample struct {
 	Off time.Duration
 	Err time.Duration // the uncertainty of Off, such as half of the round-trip time of the request
 
-	Processes int // the number of processes that agree on Off; set only by [Bench.ReadWall]
+	Processes int // the number of processes that agree on Off; set only by [Bench.ReadWallClockOffset]
 }
 
-// Samples is the number of times that [Read] reads a clock.
-const Samples = 15
+// ReadsPerSample is the number of times that [ReadOffset] reads a clock.
+const ReadsPerSample = 15
 
-// Read reads a remote clock several times, and returns its offset from the local clock. It uses the reading with the
+// ReadOffset reads a remote clock several times, and returns its offset from the local clock. It uses the reading with the
 // shortest round trip.
-func Read(ctx context.Context, local func() int64, remote func(context.Context) (int64, error)) (Sample, error) {
+func ReadOffset(ctx context.Context, local func() int64, remote func(context.Context) (int64, error)) (Sample, error) {
 	var best Sample
-	for i := range Samples {
+	for i := range ReadsPerSample {
 		before := local()
 		at := time.Now()
 		got, err := remote(ctx)
@@ -170,15 +170,15 @@ func (m *offsetMeter) readOffsets(ctx context.Context, n *cluster.Node) (mono, b
 	read := func(which func(kvserver.Clocks) int64) func(context.Context) (int64, error) {
 		return func(ctx context.Context) (int64, error) {
 			var c kvserver.Clocks
-			err := admin.Of(n).Call(ctx, http.MethodGet, "/clock", nil, &c)
+			err := admin.NewClient(n).Call(ctx, http.MethodGet, "/clock", nil, &c)
 			return which(c), err
 		}
 	}
-	if mono, err = Read(ctx, fault.Monotonic,
+	if mono, err = ReadOffset(ctx, fault.Monotonic,
 		read(func(c kvserver.Clocks) int64 { return c.MonotonicNS })); err != nil {
 		return
 	}
-	boot, err = Read(ctx, fault.Boottime, read(func(c kvserver.Clocks) int64 { return c.BoottimeNS }))
+	boot, err = ReadOffset(ctx, fault.Boottime, read(func(c kvserver.Clocks) int64 { return c.BoottimeNS }))
 	return
 }
 
@@ -194,7 +194,7 @@ func readKernelOffset(n *cluster.Node) (time.Duration, error) {
 	}
 	var offsets []time.Duration
 	for _, pid := range pids {
-		if !tenant.InBox(n, pid) { // skip the probe processes of other faults, which share only the node's cgroup
+		if !tenant.InNodePIDNamespace(n, pid) { // skip the probe processes of other faults, which share only the node's cgroup
 			continue
 		}
 		if off, err := proc.ClockOffset(pid); err == nil { // an error means that the process has exited
@@ -214,22 +214,22 @@ func readKernelOffset(n *cluster.Node) (time.Duration, error) {
 func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.otherFaultCounts = map[string]int{}
 	for _, n := range m.nodes {
-		m.otherFaultCounts[n.Name()] = m.b.offsets.Asks(n.Name())
+		m.otherFaultCounts[n.Name()] = m.b.offsets.NumFaults(n.Name())
 	}
 	mono, _, err := m.readOffsets(ctx, m.nodes[0])
 	return fault.Reading{Values: map[string]any{"off_ns": int64(mono.Off)}}, err
 }
 
 const (
-	// Share is the relative tolerance of a measured drift rate.
-	Share = 0.05
-	Least = 2 * time.Millisecond // the absolute tolerance of a clock offset, which is added to a sample's uncertainty
+	// DriftToleranceFraction is the relative tolerance of a measured drift rate.
+	DriftToleranceFraction = 0.05
+	OffsetTolerance        = 2 * time.Millisecond // the absolute tolerance of a clock offset, which is added to a sample's uncertainty
 )
 
 func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.VerifyWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.VerifyTimeout)
 	defer cancel()
-	want := Signed(d)
+	want := RequestedOffset(d)
 	var all []time.Duration
 	var deviations []string
 	for _, n := range m.nodes {
@@ -239,23 +239,23 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		}
 		all = append(all, mono.Off)
 		for what, sample := range map[string]Sample{"monotonic": mono, "boot": boot} {
-			if !fault.Within(sample.Off, want, 0, sample.Err+Least) {
+			if !fault.WithinTolerance(sample.Off, want, 0, sample.Err+OffsetTolerance) {
 				deviations = append(deviations, fmt.Sprintf("%s: %s clock offset %s, tolerance %s", n.Name(), what,
-					fault.Short(sample.Off), fault.Short(sample.Err+Least)))
+					fault.FormatDuration(sample.Off), fault.FormatDuration(sample.Err+OffsetTolerance)))
 			}
 		}
 	}
 	got := slices.Sorted(slices.Values(all))[len(all)/2]
-	n := len(all) * Samples
+	n := len(all) * ReadsPerSample
 	source := "read by the target"
 	if !servesClock(m.nodes[0]) {
 		n = len(all)
 		source = "reported by the kernel"
 	}
 	values := map[string]any{"off_ns": int64(got), "n": n}
-	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.Short(got), want, source, n)
+	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.FormatDuration(got), want, source, n)
 	slices.Sort(deviations)
-	return fault.Judge(values, why, deviations)
+	return fault.AnswerFromDeviations(values, why, deviations)
 }
 
 func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -264,26 +264,26 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.offsets.Still(n.Name(), m.otherFaultCounts[n.Name()]) {
-			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
-				fault.Short(mono.Off))
+		if !fault.WithinTolerance(mono.Off, 0, 0, mono.Err+OffsetTolerance) && !m.b.offsets.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()]) {
+			return fault.AnswerNo(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
+				fault.FormatDuration(mono.Off))
 		}
 	}
-	return fault.Yes(map[string]any{"off_ns": int64(0)}, "no clock offset")
+	return fault.AnswerYes(map[string]any{"off_ns": int64(0)}, "no clock offset")
 }
 
 func (m *offsetMeter) Close() error { return nil }
 
 // Undone returns a reason if the kernel reports another clock offset than the requested one for a node's process.
 func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
-	want := Signed(d)
+	want := RequestedOffset(d)
 	for _, n := range m.nodes {
 		pids, err := n.Pids()
-		if err != nil || !m.b.offsets.Alone(n.Name()) {
+		if err != nil || !m.b.offsets.HasAtMostOneFault(n.Name()) {
 			continue
 		}
 		for _, pid := range pids { // there are no processes while the node is down
-			if !tenant.InBox(n, pid) { // skip the probe processes of other faults, which share only the node's cgroup
+			if !tenant.InNodePIDNamespace(n, pid) { // skip the probe processes of other faults, which share only the node's cgroup
 				continue
 			}
 			off, err := proc.ClockOffset(pid)

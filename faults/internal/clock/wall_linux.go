@@ -27,7 +27,7 @@ func (b *Bench) applyWallClockSkew(ctx context.Context, n *cluster.Node, request
 		drift.Offset = b.currentDrift(n).At(sum.Since)
 	}
 	sum.Offset += drift.Offset
-	if err := Possible(sum); err != nil {
+	if err := ValidateSkew(sum); err != nil {
 		return err
 	}
 	if err := n.SkewWallClock(ctx, sum); err != nil {
@@ -44,8 +44,8 @@ func (b *Bench) currentDrift(n *cluster.Node) wallclock.Skew {
 	return drift
 }
 
-// Possible returns an error if a Linux clock cannot have the skew s.
-func Possible(s wallclock.Skew) error {
+// ValidateSkew returns an error if a Linux clock cannot have the skew s.
+func ValidateSkew(s wallclock.Skew) error {
 	if t := time.Now().Add(s.Offset).UTC(); t.Year() < 1970 || t.Year() > 2200 {
 		return fmt.Errorf("the clock would show the year %d, outside 1970 to 2200", t.Year())
 	}
@@ -55,9 +55,9 @@ func Possible(s wallclock.Skew) error {
 	return nil
 }
 
-// ReadWall returns the offset of the wall clock that a node's processes see. If none of the processes runs, it waits
+// ReadWallClockOffset returns the offset of the wall clock that a node's processes see. If none of the processes runs, it waits
 // until one does or ctx ends.
-func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err error) {
+func (b *Bench) ReadWallClockOffset(ctx context.Context, n *cluster.Node) (s Sample, err error) {
 	for {
 		all, err := n.ReadWallClock(ctx)
 		if err != nil {
@@ -66,7 +66,7 @@ func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err er
 		if s, err = consistentSample(all, b.currentDrift(n).Rate); err != nil || s.Processes > 0 {
 			return s, err
 		}
-		if !fault.Sleep(ctx, fault.WatchEvery) {
+		if !fault.Sleep(ctx, fault.WatchInterval) {
 			return s, errors.New("none of its processes ran")
 		}
 	}
@@ -89,14 +89,14 @@ func consistentSample(all []wallclock.Reading, rate float64) (Sample, error) {
 	best := slices.MinFunc(all, func(a, b wallclock.Reading) int { return cmp.Compare(a.Within, b.Within) })
 	seen := wallclock.Skew{Offset: best.Offset, Rate: rate, Since: best.Host}
 	for _, r := range all {
-		if (r.Offset - seen.At(r.Host)).Abs() > 2*uncertainty(r)+LeastInProcess {
+		if (r.Offset - seen.At(r.Host)).Abs() > 2*uncertainty(r)+InProcessOffsetTolerance {
 			return Sample{}, fmt.Errorf("%s has the clock offset %s, but %s has %s", best.Name,
-				fault.Short(best.Offset), r.Name, fault.Short(r.Offset))
+				fault.FormatDuration(best.Offset), r.Name, fault.FormatDuration(r.Offset))
 		}
 	}
 	return Sample{When: time.Unix(0, best.Host), Off: best.Offset, Err: uncertainty(best), Processes: len(all)}, nil
 }
 
-// LeastInProcess is the absolute tolerance of a clock offset that was read inside the node's processes, by
-// [Bench.ReadWall]. It replaces [Least] for such a sample.
-const LeastInProcess = 100 * time.Microsecond
+// InProcessOffsetTolerance is the absolute tolerance of a clock offset that was read inside the node's processes, by
+// [Bench.ReadWallClockOffset]. It replaces [OffsetTolerance] for such a sample.
+const InProcessOffsetTolerance = 100 * time.Microsecond

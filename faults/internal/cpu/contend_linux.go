@@ -57,7 +57,7 @@ func stealSettingsOf(d fault.Dose) (burnerSettings, error) {
 		w.burst = 10 * time.Millisecond
 	}
 	if w.percent <= 0 || w.percent > 95 {
-		return w, fault.Refuse("use 1% to 95%", "steal of %v%% is out of range", w.percent)
+		return w, fault.ErrorWithRemedy("use 1% to 95%", "steal of %v%% is out of range", w.percent)
 	}
 	// A long burst at a small percentage would need a longer period than the kernel allows.
 	if maxBurst := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > maxBurst {
@@ -135,7 +135,7 @@ type burnerProcess struct {
 	b        *Bench
 	cpuCount int
 	group    *cgroup.Group
-	process  *tenant.Tenant
+	process  *tenant.LoadProcess
 	settings burnerSettings
 }
 
@@ -167,11 +167,11 @@ func (b *Bench) startBurners(list string, w burnerSettings) (_ *burnerProcess, e
 	if threads == 0 {
 		threads = len(cpus)
 	}
-	if f.process, err = tenant.StartTenant(b.Bench, f.group, tenant.Load{Burn: threads}, nil); err != nil {
+	if f.process, err = tenant.StartLoadProcess(b.Bench, f.group, tenant.Load{BusyThreads: threads}, nil); err != nil {
 		return nil, err
 	}
 	if !useCpuset {
-		if err := proc.Pin(f.process.Pid(), cpus); err != nil {
+		if err := proc.PinToCPUs(f.process.Pid(), cpus); err != nil {
 			return nil, err
 		}
 	}
@@ -236,8 +236,8 @@ type contendInjection struct {
 	pins      []fault.Injection
 
 	mu       sync.Mutex
-	burners  map[string]*burnerProcess // the process for each list of CPUs
-	settings membership.Settings       // used by Undone to detect changes to the cgroups of those processes
+	burners  map[string]*burnerProcess  // the process for each list of CPUs
+	settings membership.SettingsTracker // used by Undone to detect changes to the cgroups of those processes
 }
 
 // Set changes the CPU weight and the quota of the busy loops. Their number and their CPUs cannot change.
@@ -316,7 +316,7 @@ func (f *contendInjection) Undone(context.Context, fault.Dose) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range f.burners {
-		if why := cmp.Or(b.process.Helper.Idle(), f.settings.Altered(b.group, "cpu", "cpuset")); why != "" {
+		if why := cmp.Or(b.process.Monitor.InactiveReason(), f.settings.DescribeExternalChange(b.group, "cpu", "cpuset")); why != "" {
 			return why
 		}
 	}

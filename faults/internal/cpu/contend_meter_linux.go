@@ -55,7 +55,7 @@ type contendMeter struct {
 	windowStart    []nonNodeUsage
 	revertedReason string    // the result of Undone for the previous interval
 	lastUndoneCall time.Time // when Undone was last called
-	confinement    membership.Confinement
+	confinement    membership.CgroupWatcher
 	// maps each node to the number of other faults that had pinned it to CPUs at baseline
 	otherPinCounts map[string]int
 }
@@ -138,7 +138,7 @@ const (
 func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.otherPinCounts = map[string]int{}
 	for _, n := range m.nodes {
-		m.otherPinCounts[n.Name()] = m.b.pins.Asks(n.Name())
+		m.otherPinCounts[n.Name()] = m.b.pins.NumFaults(n.Name())
 	}
 	m.earlierLoadGroups = tenant.LoadGroupsAt(m.b.Bench).Count()
 	was, err := m.sampleNonNodeUsage()
@@ -165,8 +165,8 @@ func percentOf(used, total time.Duration) float64 {
 	return 100 * float64(used) / float64(max(total, 1))
 }
 
-// WaitOf returns the total time that a node's processes have waited on a run queue so far.
-func WaitOf(n *cluster.Node) (SchedWait, error) {
+// ReadSchedWait returns the total time that a node's processes have waited on a run queue so far.
+func ReadSchedWait(n *cluster.Node) (SchedWait, error) {
 	pids, err := n.Pids()
 	w := SchedWait{When: time.Now()}
 	for _, pid := range pids {
@@ -207,7 +207,7 @@ func (m *contendMeter) sampleNonNodeUsage() ([]nonNodeUsage, error) {
 // faults started, load that is not CPU load, and load on CPUs that n does not use.
 func (m *contendMeter) nonNodeCPUTime(n *cluster.Node) (time.Duration, error) {
 	sum, err := m.b.Cluster.Group().CPUUsage()
-	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlierLoadGroups)
+	sum -= tenant.LoadGroupsAt(m.b.Bench).UnrelatedCPUTime(m.cpus[n.Name()], m.earlierLoadGroups)
 	for _, o := range m.b.Cluster.Boxes() {
 		used, e := o.Group().CPUUsage()
 		sum -= used
@@ -244,12 +244,12 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 				m.lostPercent = nil
 				m.burnerPercent = nil
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*max(contendProbeDuration, length),
+					return fault.AnswerTooShort(2*time.Duration(len(m.nodes))*max(contendProbeDuration, length),
 						"the probe did not finish")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			wait, err := WaitOf(n)
+			wait, err := ReadSchedWait(n)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -282,7 +282,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		wait, err := WaitOf(n)
+		wait, err := ReadSchedWait(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -340,7 +340,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		m.lostPercent = nil
 		m.burnerPercent = nil
 	}
-	return fault.Judge(values.Values, why, deviations)
+	return fault.AnswerFromDeviations(values.Values, why, deviations)
 }
 
 // Healed runs a busy loop in each node's cgroup. The loop must get about as much CPU time as at baseline, or nearly a
@@ -355,15 +355,15 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 		got := sample.percent + sample.stealPercent
 		values.Values["percent"] = fault.Round1(got)
 		if minPercent := min(m.baselinePercent, 100, cmp.Or(100*n.Limits().CPUs, 100)) * 0.9; got < minPercent {
-			return fault.No(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
+			return fault.AnswerNo(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
 				m.baselinePercent)
 		}
 		cpus, err := AllowedCPUs(n)
-		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.otherPinCounts[n.Name()]) {
-			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
+		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.HasOtherFaults(n.Name(), m.otherPinCounts[n.Name()]) {
+			return fault.AnswerNo(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}
-	return fault.Yes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"],
+	return fault.AnswerYes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"],
 		m.baselinePercent)
 }
 
@@ -400,7 +400,7 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	called := m.lastUndoneCall
 	m.lastUndoneCall = now[0].when
 	switch {
-	case was == nil || m.lastUndoneCall.Sub(called) > fault.WatchGap: // a gap between calls means that the fault was inactive
+	case was == nil || m.lastUndoneCall.Sub(called) > fault.MaxWatchGap: // a gap between calls means that the fault was inactive
 		m.windowStart = now
 		m.revertedReason = ""
 		return ""

@@ -16,44 +16,44 @@ import (
 // A Bench holds the state of CPU faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	quotas fault.Ledger[string, quota]
-	pins   fault.Ledger[string, cpuPin]
+	quotas fault.RequestLedger[string, quota]
+	pins   fault.RequestLedger[string, cpuPin]
 	// the requests to raise the CPU weight of the run's cgroup, all under the key ""
-	runWeights fault.Ledger[string, bool]
+	runWeights fault.RequestLedger[string, bool]
 	// the original CPU weight of the run's cgroup while it is raised; otherwise 0
 	originalWeight int
 	usageHistory   usageHistory
 }
 
-// At returns the state of the CPU faults on the cluster of b, and creates that state on first use.
-func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+// BenchOf returns the state of the CPU faults on the cluster of b, and creates that state on first use.
+func BenchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
-	b.quotas.Apply = fault.PerNode(base, b.applyQuota)
-	b.pins.Apply = fault.PerNode(base, b.applyPin)
+	b.quotas.Apply = fault.ApplyPerNode(base, b.applyQuota)
+	b.pins.Apply = fault.ApplyPerNode(base, b.applyPin)
 	b.runWeights.Apply = b.applyRunWeight
 	return b
 }
 
-// Faults is the table of CPU faults.
-var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
+// Mechanisms is the table of CPU faults.
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "cpu.quota", Meter: newQuotaMeter,
-		Sources: append(fault.ViaCgroup((*Bench).probeQuota, (*Bench).injectQuota, nil),
-			fault.By("freezer2", newFreezerQuotaProvider("freezer2"))),
-		Trial: fault.Trial[Bench]{
-			Hold: 3 * time.Second, Doses: fault.Percents(5, 10, 20, 50, 80),
+		Providers: append(fault.CgroupProviders((*Bench).probeQuota, (*Bench).injectQuota, nil),
+			fault.NewProviderSpec("freezer2", newFreezerQuotaProvider("freezer2"))),
+		Calibration: fault.Calibration[Bench]{
+			Hold: 3 * time.Second, Doses: fault.PercentDoses(5, 10, 20, 50, 80),
 			Busy: startPingLoad, Print: fault.PrintPercent,
 		},
 	},
 	{
 		Kind: "cpu.contend", Meter: newWeightedContendMeter,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newContendProvider(2)),
-			fault.By("cgroup1", newContendProvider(1)),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("cgroup2", newContendProvider(2)),
+			fault.NewProviderSpec("cgroup1", newContendProvider(1)),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Print: printCPULossRow,
 			Doses: []fault.Dose{
 				contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096),
@@ -63,23 +63,23 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "cpu.steal", Meter: newStealMeter,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newStealProvider(2)),
-			fault.By("cgroup1", newStealProvider(1)),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("cgroup2", newStealProvider(2)),
+			fault.NewProviderSpec("cgroup1", newStealProvider(1)),
 		},
-		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90),
+		Calibration: fault.Calibration[Bench]{
+			Hold: 2 * time.Second, Doses: fault.PercentDoses(10, 30, 50, 70, 90),
 			Print: printCPULossRow,
 		},
 	},
 	{
 		Kind: "cpu.pin", Meter: newPinMeter,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup2", newPinProvider("cgroup2")),
-			fault.By("cgroup1", newPinProvider("cgroup1")),
-			fault.By("affinity", newPinProvider("affinity")),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("cgroup2", newPinProvider("cgroup2")),
+			fault.NewProviderSpec("cgroup1", newPinProvider("cgroup1")),
+			fault.NewProviderSpec("affinity", newPinProvider("affinity")),
 		},
-		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPinRow},
+		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPinRow},
 	},
 })
 
@@ -98,7 +98,7 @@ func singleCPUDoses() (out []fault.Dose) {
 }
 
 func printCPULossRow(r *fault.Row, _, v fault.Dose) {
-	r.Compare(v.Float("asked_percent"), v.Float("percent"), fault.Unit("%", 1))
+	r.Compare(v.Float("asked_percent"), v.Float("percent"), fault.UnitFormatter("%", 1))
 }
 
 func printPinRow(r *fault.Row, d, v fault.Dose) {

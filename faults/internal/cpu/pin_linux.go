@@ -64,7 +64,7 @@ func newPinProvider(mechanism string) func(*Bench) fault.Provider {
 }
 
 func (f *pinProvider) Probe(context.Context) error {
-	if n := Usable(); n < 2 {
+	if n := NumUsableCPUs(); n < 2 {
 		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "use a host with at least two " +
 			"CPUs"}
 	}
@@ -77,7 +77,7 @@ func (f *pinProvider) Probe(context.Context) error {
 		version = 1
 		other = "cgroup2"
 	}
-	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.mechanism, other)
+	h, err := tenant.RequireController("cpuset", version, "cpu.pin by "+f.mechanism, other)
 	if err != nil {
 		return err
 	}

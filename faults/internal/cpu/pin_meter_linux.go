@@ -22,7 +22,7 @@ type pinMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 
-	confinement membership.Confinement // used by Undone to detect processes that left the cgroup
+	confinement membership.CgroupWatcher // used by Undone to detect processes that left the cgroup
 }
 
 func newPinMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -53,7 +53,7 @@ func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.
 	if err != nil {
 		return sample, err
 	}
-	t, err := tenant.StartTenant(m.b.Bench, g, tenant.Load{Burn: Usable()}, nil)
+	t, err := tenant.StartLoadProcess(m.b.Bench, g, tenant.Load{BusyThreads: NumUsableCPUs()}, nil)
 	if err != nil {
 		return sample, err
 	}
@@ -128,7 +128,7 @@ func copyNodeAffinity(pid int, n *cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	return proc.Pin(pid, cpus)
+	return proc.PinToCPUs(pid, cpus)
 }
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -182,7 +182,7 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	values["n"] = n
 	why := fmt.Sprintf("threads ran on CPUs %s (requested %s); n=%d, CPU usage %v%%", values["cpus"],
 		tenant.FormatCPUs(want), n, values["percent"])
-	return fault.Judge(values, why, deviations)
+	return fault.AnswerFromDeviations(values, why, deviations)
 }
 
 // Healed checks that threads run on all of each node's CPUs again.
@@ -196,13 +196,13 @@ func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 		}
 		values["cpus"] = tenant.FormatCPUs(slices.Sorted(maps.Keys(l.probeCPUs)))
 		if values["cpus"] != tenant.FormatCPUs(all) {
-			return fault.No(values, "%s: the probe's threads ran only on CPUs %s", node.Name(), values["cpus"])
+			return fault.AnswerNo(values, "%s: the probe's threads ran only on CPUs %s", node.Name(), values["cpus"])
 		}
 		if cpus, err := AllowedCPUs(node); err != nil || cpus != tenant.FormatCPUs(all) {
-			return fault.No(values, "%s is still pinned to CPUs %s (%v)", node.Name(), cpus, err)
+			return fault.AnswerNo(values, "%s is still pinned to CPUs %s (%v)", node.Name(), cpus, err)
 		}
 	}
-	return fault.Yes(values, "the probe's threads ran on CPUs %s", values["cpus"])
+	return fault.AnswerYes(values, "the probe's threads ran on CPUs %s", values["cpus"])
 }
 
 func (m *pinMeter) Close() error { return nil }
@@ -213,7 +213,7 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 	if err != nil {
 		return ""
 	}
-	if why := m.confinement.Members.Escaped(m.nodes, "cpuset"); why != "" {
+	if why := m.confinement.Members.DescribeEscape(m.nodes, "cpuset"); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
@@ -227,7 +227,7 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 // unpinnedReason returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other
 // fault that pins the node explains that.
 func (m *pinMeter) unpinnedReason(n *cluster.Node, want []int) string {
-	if list := tenant.StrayCPUs(n, want); list != "" && m.b.pins.Alone(n.Name()) {
+	if list := tenant.UnexpectedAffinity(n, want); list != "" && m.b.pins.HasAtMostOneFault(n.Name()) {
 		return fmt.Sprintf("%s may run on CPUs %s", n.Name(), list)
 	}
 	return ""

@@ -29,7 +29,7 @@ type quota struct {
 	// an alternative to percent: the limit in percent of the node's baseline CPU usage
 	percentOfDemand float64
 	baselineUsage   map[string]float64 // maps each node to its baseline CPU usage, in percent of one CPU
-	// if true, the node has no limit at all, whatever else is requested; see [Bench.Lift]
+	// if true, the node has no limit at all, whatever else is requested; see [Bench.RemoveQuotas]
 	unlimited bool
 }
 
@@ -152,9 +152,9 @@ const (
 	maxUsageSamples     = 4096 // this many samples cover about 13 minutes; the usage of an older baseline is lost
 )
 
-// WatchDemand samples the nodes' CPU usage until ctx ends. The samples are needed for quotas that are a percentage of
+// RecordUsage samples the nodes' CPU usage until ctx ends. The samples are needed for quotas that are a percentage of
 // that usage (the parameter of_demand).
-func (b *Bench) WatchDemand(ctx context.Context) {
+func (b *Bench) RecordUsage(ctx context.Context) {
 	tick := beat.New(usageSampleInterval, 0)
 	defer tick.Stop()
 	files := proc.NewReader()
@@ -236,7 +236,7 @@ func newFreezerQuotaProvider(freezer string) func(*Bench) fault.Provider {
 }
 
 func (f *freezerQuotaProvider) Probe(ctx context.Context) error {
-	if err := process.NewPause(f.freezer)(process.At(f.b.Bench)).Probe(ctx); err != nil {
+	if err := process.PauseProviderFor(f.freezer)(process.BenchOf(f.b.Bench)).Probe(ctx); err != nil {
 		return err
 	}
 	h, err := cgroup.Discover()
@@ -289,7 +289,7 @@ func (r *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
 	if err != nil {
 		return err
 	}
-	if err := fault.Cannot("cpu.quota", r.provider.freezer, d); err != nil {
+	if err := fault.CheckParamsSupported("cpu.quota", r.provider.freezer, d); err != nil {
 		return err
 	}
 	for _, n := range r.nodes {
@@ -312,13 +312,13 @@ func (r *quotaEnforcer) Heal(context.Context) error {
 }
 
 // minEnforcePollInterval is the shortest time between two reads of a node's CPU usage.
-const minEnforcePollInterval = plan.FreezerPeriod / 4
+const minEnforcePollInterval = plan.MinFreezerPeriod / 4
 
 // enforce freezes a node whenever it has used its quota for the current period, until ctx ends. Any overrun is
 // subtracted from the next period's budget.
 func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
-	l := process.At(r.provider.b.Bench).Frozen[r.provider.freezer]
-	freeze := l.Post([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
+	l := process.BenchOf(r.provider.b.Bench).Frozen[r.provider.freezer]
+	freeze := l.NewInjection([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
 	defer func() {
 		if err := freeze.Heal(context.WithoutCancel(ctx)); err != nil {
 			r.recordError(err)
@@ -345,7 +345,7 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 				break
 			}
 			// The node cannot use up its remaining budget sooner, even on all CPUs.
-			wait := max((budget-used)/time.Duration(Usable()), minEnforcePollInterval)
+			wait := max((budget-used)/time.Duration(NumUsableCPUs()), minEnforcePollInterval)
 			nanosleep(min(wait, time.Until(end)))
 			if ctx.Err() != nil {
 				return

@@ -49,7 +49,7 @@ type quotaMeter struct {
 
 	// The remaining fields are the state of Undone.
 	sawKernelQuota bool // whether Undone has found the quota in the kernel's bandwidth controller
-	confinement    membership.Confinement
+	confinement    membership.CgroupWatcher
 	usageWindows   map[string]usageWindow // maps each node to the interval that checkFreezerQuota is currently measuring
 }
 
@@ -135,7 +135,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 					length = max(length, min(time.Until(at)*2/3/time.Duration(len(m.nodes)), 3*quotaProbeDuration))
 				}
 			}
-			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
+			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, BusyThreadsFor(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
 				m.discardSamples()
 				return fault.Reading{}, fault.Answer{}, err
@@ -152,7 +152,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		if len(m.probeSamples) < len(m.nodes) {
 			m.discardSamples()
-			return fault.TooShort(m.minFaultDuration(), "the probe did not finish")
+			return fault.AnswerTooShort(m.minFaultDuration(), "the probe did not finish")
 		}
 	}
 	if m.isBaselineLimit {
@@ -202,7 +202,7 @@ func (m *quotaMeter) pollFreezers(ctx context.Context) []freezerPolls {
 				continue
 			}
 			out[i].polls++
-			if Stopped(n) != "" {
+			if FrozenReason(n) != "" {
 				out[i].frozen++
 			}
 		}
@@ -243,20 +243,20 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 		got += best / float64(len(m.nodes))
 		switch own := 100 * n.Limits().CPUs; {
 		case !m.isBaselineLimit && own > 0 && own <= requested:
-			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
+			found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
 				n.Name(), requested, own)
 		case busy && math.Abs(best-requested) <= tol:
 		case s.percent > requested+tol:
-			found.Wrong("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)", n.Name(),
+			found.Mismatch("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)", n.Name(),
 				s.percent, requested, tol)
 		case s.percent < requested-tol && s.throttledPeriods == 0 && nodeThrottled == 0:
-			found.NoEffect(run.NotReached, "%s: this host gave a busy loop only %.1f%% of a CPU, "+
+			found.NoEffect(run.CauseLimitNotReached, "%s: this host gave a busy loop only %.1f%% of a CPU, "+
 				"so a quota of %.4g%% had no effect", n.Name(), s.percent, requested)
 		case s.percent < requested-tol:
-			found.Wrong("%s: a busy loop got %.1f%% of a CPU, below the quota of %.4g%% (tolerance %.1f)", n.Name(),
+			found.Mismatch("%s: a busy loop got %.1f%% of a CPU, below the quota of %.4g%% (tolerance %.1f)", n.Name(),
 				s.percent, requested, tol)
 		case nodeThrottled == 0 && !m.isBaselineLimit:
-			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
+			found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
 				n.Name(), requested, share)
 		}
 	}
@@ -275,7 +275,7 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 	if m.dose.Has("of_demand") {
 		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
 	}
-	if !found.None() {
+	if !found.IsEmpty() {
 		// Discard the samples, so that the next call measures again.
 		m.probeSamples = nil
 		m.startCounters = nil
@@ -299,7 +299,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		threads := 1
 		if !m.usesKernelQuota {
-			threads = SpinThreads(own.percent)
+			threads = BusyThreadsFor(own.percent)
 		}
 		sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
 		if err != nil {
@@ -310,29 +310,29 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		maxPercent := own.percent + quotaTolerance(own.percent)
 		now, err := n.Group().CPUQuota()
 		cpus := n.Limits().CPUs
-		switch why := Stopped(n); {
+		switch why := FrozenReason(n); {
 		case why != "":
-			return fault.No(values, "%s: %s", n.Name(), why)
+			return fault.AnswerNo(values, "%s: %s", n.Name(), why)
 		case cpus > 0 && err == nil && m.usesKernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
 			// The node is back at its own limit, which may throttle the busy loop.
 		case sample.throttledPeriods > 0 && cpus == 0:
-			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(),
+			return fault.AnswerNo(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(),
 				sample.throttledPeriods,
 				sample.periods)
 		case err == nil && now.Quota >= 0 && now.Percent() <= maxPercent:
-			return fault.No(values, "%s's cgroup still has a CPU quota of %s", n.Name(), now)
+			return fault.AnswerNo(values, "%s's cgroup still has a CPU quota of %s", n.Name(), now)
 		case (err != nil || !m.usesKernelQuota) && sample.percent <= maxPercent:
-			return fault.CannotTell(run.ProbeStarved, values, "%s: a busy loop got %.1f%% of a CPU, "+
+			return fault.AnswerUnknown(run.CauseProbeStarved, values, "%s: a busy loop got %.1f%% of a CPU, "+
 				"which is within the quota", n.Name(), sample.percent)
 		}
 	}
-	return fault.Yes(values, "a busy loop got %.1f%% of a CPU, and the fault's quota is gone", values["percent"])
+	return fault.AnswerYes(values, "a busy loop got %.1f%% of a CPU, and the fault's quota is gone", values["percent"])
 }
 
 func (m *quotaMeter) Close() error { return nil }
 
-// Stopped returns a message that names the cgroup freezer that has frozen a node, or "" if the node is not frozen.
-func Stopped(n *cluster.Node) string {
+// FrozenReason returns a message that names the cgroup freezer that has frozen a node, or "" if the node is not frozen.
+func FrozenReason(n *cluster.Node) string {
 	for _, v := range []int{2, 1} {
 		f, err := n.Group().Freezer(v)
 		if err != nil {
@@ -352,7 +352,7 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	if err != nil {
 		return ""
 	}
-	if why := m.confinement.Members.Escaped(m.nodes, "cpu"); why != "" {
+	if why := m.confinement.Members.DescribeEscape(m.nodes, "cpu"); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
@@ -393,13 +393,13 @@ func (m *quotaMeter) checkFreezerQuota(n *cluster.Node, own quota) string {
 	now := time.Now()
 	w, ok := m.usageWindows[n.Name()]
 	switch took := now.Sub(w.from); {
-	case !ok || now.Sub(w.lastCall) > fault.WatchGap: // a gap between calls means that the fault was inactive
+	case !ok || now.Sub(w.lastCall) > fault.MaxWatchGap: // a gap between calls means that the fault was inactive
 		w = usageWindow{from: now, usageAtStart: used}
 	case took >= max(freezerUsageWindow, 10*own.period):
 		share := 100 * float64(used-w.usageAtStart) / float64(took)
 		why := ""
 		if share > own.percent+2*quotaTolerance(own.percent) {
-			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.Short(took),
+			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.FormatDuration(took),
 				own.percent)
 		}
 		w = usageWindow{from: now, usageAtStart: used, violation: why}
@@ -442,7 +442,7 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 		wanted := own.percent * (1 - quotaToleranceFraction)
 		if err != nil || now.Quota < 0 {
 			wanted = before.percent + quotaTolerance(before.percent)
-			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedQuotaWindow, nil, 0)
+			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, BusyThreadsFor(own.percent), raisedQuotaWindow, nil, 0)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -463,7 +463,7 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 			minPercent = got
 		}
 		if got < wanted {
-			return fault.No(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g%% of a CPU (requested %.4g%%)",
+			return fault.AnswerNo(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g%% of a CPU (requested %.4g%%)",
 				n.Name(), got, own.percent)
 		}
 	}
@@ -471,6 +471,6 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 		"percent": fault.Round1(minPercent), "throttled_periods": int64(throttled),
 		"periods": int64(periods),
 	}
-	return fault.Yes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", minPercent,
+	return fault.AnswerYes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", minPercent,
 		throttled, periods)
 }

@@ -12,7 +12,7 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 		return nil
 	}
 	d := fault.Dose{"percent": 100 * n.Limits().CPUs}
-	return []fault.Resource{{Name: "cpu", Dose: d, Meter: func() (fault.Meter, error) {
+	return []fault.Resource{{Name: "cpu", Dose: d, NewMeter: func() (fault.Meter, error) {
 		return &quotaMeter{
 			b: b, nodes: []*cluster.Node{n}, dose: d, period: cgroup.DefaultPeriod, isBaselineLimit: true,
 			sawKernelQuota: true,

@@ -253,12 +253,12 @@ func readStealTime(cpus []int) (sum time.Duration) {
 	return sum
 }
 
-// SpinThreads returns the smallest number of busy threads that together demand more than percent of a CPU on a shared
+// BusyThreadsFor returns the smallest number of busy threads that together demand more than percent of a CPU on a shared
 // host. More threads would reduce accuracy: each thread overruns the quota by up to a timer tick per period, which the
 // kernel subtracts from later periods.
-func SpinThreads(percent float64) int {
-	return min(int(percent/60)+1, Usable())
+func BusyThreadsFor(percent float64) int {
+	return min(int(percent/60)+1, NumUsableCPUs())
 }
 
-// Usable returns the number of CPUs that this process may use.
-func Usable() int { return len(tenant.UsableCPUs()) }
+// NumUsableCPUs returns the number of CPUs that this process may use.
+func NumUsableCPUs() int { return len(tenant.UsableCPUs()) }

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/bpf"
 )
 
-// Lift removes every CPU quota of these nodes until the returned injection is healed.
-func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, error) {
+// RemoveQuotas removes every CPU quota of these nodes until the returned injection is healed.
+func (b *Bench) RemoveQuotas(ctx context.Context, nodes []string) (fault.Injection, error) {
 	return b.quotas.Inject(ctx, nodes, nil, func(fault.Dose) (quota, error) { return quota{unlimited: true}, nil })
 }
 
@@ -20,10 +20,10 @@ func anyUnlimited(requested []quota) bool {
 	return slices.ContainsFunc(requested, func(q quota) bool { return q.unlimited })
 }
 
-// Slow applies the BPF slowdown s to the cgroups of these nodes until the returned injection is healed.
-func (b *Bench) Slow(ctx context.Context, s *bpf.Slowdown, nodes []string) (fault.Injection, error) {
-	l := &fault.Ledger[string, bool]{}
-	l.Apply = fault.PerNode(b.Bench, func(_ context.Context, n *cluster.Node, requested []bool) error {
+// ApplySlowdown applies the BPF slowdown s to the cgroups of these nodes until the returned injection is healed.
+func (b *Bench) ApplySlowdown(ctx context.Context, s *bpf.CPUSlowdown, nodes []string) (fault.Injection, error) {
+	l := &fault.RequestLedger[string, bool]{}
+	l.Apply = fault.ApplyPerNode(b.Bench, func(_ context.Context, n *cluster.Node, requested []bool) error {
 		id, err := cgroupID(n)
 		if err != nil {
 			return err

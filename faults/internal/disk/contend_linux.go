@@ -24,7 +24,7 @@ func (b *Bench) probeContend(context.Context) error {
 		return nil
 	}
 	for _, n := range b.Cluster.Nodes() {
-		file, err := tenant.ScratchFile(b.Bench, n, 0)
+		file, err := tenant.NewScratchFile(b.Bench, n, 0)
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ type contendInjection struct {
 
 	mu            sync.Mutex
 	group         *cgroup.Group
-	loadProcesses []*tenant.Tenant
+	loadProcesses []*tenant.LoadProcess
 }
 
 // Set replaces the load processes with new ones for d.
@@ -68,27 +68,27 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 			return err
 		}
 	}
-	var started []*tenant.Tenant
+	var started []*tenant.LoadProcess
 	defer func() {
 		if err != nil {
-			tenant.EndAll(started)
+			tenant.KillAll(started)
 			if c.loadProcesses == nil {
 				err = errors.Join(err, c.deleteGroup(ctx))
 			}
 		}
 	}()
 	for _, n := range nodes {
-		a := tenant.Load{Fsyncs: max(int64(d.Float("rate")),
-			1), Block: int64(d.Float("size_bytes")), Many: int(d.Float("workers"))}
+		a := tenant.Load{FsyncsPerSec: max(int64(d.Float("rate")),
+			1), Block: int64(d.Float("size_bytes")), ConcurrentFsyncs: int(d.Float("workers"))}
 		if a.Block == 0 {
 			a.Block = 64 << 10
 		}
-		a.Many = max(a.Many, 1)
-		file, err := tenant.ScratchFile(c.b.Bench, n, 0)
+		a.ConcurrentFsyncs = max(a.ConcurrentFsyncs, 1)
+		file, err := tenant.NewScratchFile(c.b.Bench, n, 0)
 		if err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(c.b.Bench, c.group, a, nil, file)
+		t, err := tenant.StartLoadProcess(c.b.Bench, c.group, a, nil, file)
 		file.Close()
 		if err != nil {
 			return err
@@ -108,7 +108,7 @@ func (c *contendInjection) stopLoad() {
 	for i, t := range c.loadProcesses {
 		c.b.writers.remove(c.nodes[i], t.Pid())
 	}
-	tenant.EndAll(c.loadProcesses)
+	tenant.KillAll(c.loadProcesses)
 	c.loadProcesses = nil
 }
 
@@ -251,8 +251,8 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		"before_fsync_p50_ns": int64(base), "n": len(all),
 	}}
 	why := fmt.Sprintf("%.4g writes/s (requested %.4g) of %.0f KiB; fsync p50 %s (baseline %s), p99 %s, n=%d", rate,
-		m.writesPerSecond, m.blockBytes/1024, fault.Short(stats.Quantile(all, 0.5)), fault.Short(base),
-		fault.Short(stats.Quantile(all, 0.99)), len(all))
+		m.writesPerSecond, m.blockBytes/1024, fault.FormatDuration(stats.Quantile(all, 0.5)), fault.FormatDuration(base),
+		fault.FormatDuration(stats.Quantile(all, 0.99)), len(all))
 	switch {
 	case pids == 0:
 		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
@@ -261,7 +261,7 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendToleranceFraction)}, nil
 	case len(all) < minDelaySamples:
 		var found fault.Findings
-		found.TooFew(fault.LongEnough(m.measuredTime, float64(len(all)), minDelaySamples), "too few fsyncs")
+		found.TooFewSamples(fault.EstimateSamplingTime(m.measuredTime, float64(len(all)), minDelaySamples), "too few fsyncs")
 		return found.Answer(values.Values, why)
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil
@@ -269,14 +269,14 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 
 func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if _, pids, err := m.bytesWritten(); err != nil || pids > 0 {
-		return fault.No(nil, "%d load processes are still writing (%v)", pids, err)
+		return fault.AnswerNo(nil, "%d load processes are still writing (%v)", pids, err)
 	}
 	r, answer, err := m.probers.checkHealthy(ctx, 1)
 	base := stats.Quantile(m.baselineP50, 1)
-	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes &&
+	if p50 := time.Duration(process.Int64OrZero(r.Values["p50_ns"])); err == nil && answer.Yes &&
 		p50 > max(3*base, base+2*time.Millisecond) {
-		answer = fault.Answer{Why: fmt.Sprintf("fsync latency is still %s (baseline %s)", fault.Short(p50),
-			fault.Short(base))}
+		answer = fault.Answer{Why: fmt.Sprintf("fsync latency is still %s (baseline %s)", fault.FormatDuration(p50),
+			fault.FormatDuration(base))}
 	}
 	return r, answer, err
 }
@@ -287,5 +287,5 @@ func (m *diskContendMeter) Close() error { m.probers.close(); return nil }
 func (c *contendInjection) Undone(context.Context, fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return tenant.Idle(c.loadProcesses)
+	return tenant.FirstInactiveReason(c.loadProcesses)
 }

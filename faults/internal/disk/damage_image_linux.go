@@ -38,10 +38,10 @@ func readSnapshot(data fs.FS, glob string) (fileSnapshot, error) {
 	total := 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
 		// Skip the writable layer of a container, which mostly holds files of the container image.
-		if name == faultfs.Layer && !strings.HasPrefix(glob, name+"/") {
+		if name == faultfs.ContainerLayerDir && !strings.HasPrefix(glob, name+"/") {
 			return fs.SkipDir
 		}
-		selected := !strings.HasPrefix(name, faultfs.Probing) && faultfs.Match(glob, name)
+		selected := !strings.HasPrefix(name, faultfs.ProbeFilePrefix) && faultfs.MatchGlob(glob, name)
 		if err != nil || !e.Type().IsRegular() || !selected {
 			return ignoreMissing(err)
 		}
@@ -64,7 +64,7 @@ func readSnapshot(data fs.FS, glob string) (fileSnapshot, error) {
 				c.size += int64(len(block))
 			}
 			if total > maxSnapshotBytes {
-				return fault.Refuse("select fewer", "the files that match %s hold more than %d MiB", glob,
+				return fault.ErrorWithRemedy("select fewer", "the files that match %s hold more than %d MiB", glob,
 					maxSnapshotBytes>>20)
 			}
 		}
@@ -117,7 +117,7 @@ func chooseEdits(now, older fileSnapshot, d fault.Dose, rng *rand.Rand) (edits [
 	switch {
 	case len(names) > 0:
 	case len(now) > 0 && d.String("how") == "stale":
-		return nil, fault.Refuse("raise age or the load", "no block of a file that matches %s changed within the age",
+		return nil, fault.ErrorWithRemedy("raise age or the load", "no block of a file that matches %s changed within the age",
 			d.String("file"))
 	default:
 		return nil, fmt.Errorf("no file with data matches %s", d.String("file"))

@@ -35,23 +35,23 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 		fault.Sleep(ctx, cmp.Or(d.Duration("age"), time.Second))
 	}
 	kill := func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil }
-	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, d, kill)
+	dead, err := process.BenchOf(b.Bench).Downs.Inject(ctx, site.Nodes, d, kill)
 	if err != nil {
 		return nil, err
 	}
 	for i, n := range nodes {
 		if err := b.applyDamage(ctx, n, older[i], d); err != nil {
-			return nil, fault.Abort(ctx, fmt.Errorf("damage the data of %s: %w", n.Name(), err), dead)
+			return nil, fault.HealAfterError(ctx, fmt.Errorf("damage the data of %s: %w", n.Name(), err), dead)
 		}
 	}
 	inj := &damageInjection{
-		process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b,
+		process.BenchOf(b.Bench).RestartOnHeal(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b,
 		nodes,
 	}
-	if finite, ok := inj.Injection.(fault.Finite); ok {
+	if finite, ok := inj.Injection.(fault.FiniteInjection); ok {
 		return struct {
 			*damageInjection
-			fault.Finite
+			fault.FiniteInjection
 		}{inj, finite}, nil
 	}
 	return inj, nil
@@ -154,7 +154,7 @@ func newDamageMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error
 		return nil, err
 	}
 	// Pass no expected downtime, because the time to apply the damage adds to the downtime.
-	kill, err := process.MeterKill(process.At(b.Bench), site, nil)
+	kill, err := process.NewKillMeter(process.BenchOf(b.Bench), site, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +174,7 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		}
 		changes, flipped, err := m.records[n.Name()].verify(d)
 		if err != nil {
-			return fault.No(r.Values, "%s: %v", n.Name(), err)
+			return fault.AnswerNo(r.Values, "%s: %v", n.Name(), err)
 		}
 		bits += flipped
 		for _, c := range changes {
@@ -185,7 +185,7 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if d.String("how") == "flip" {
 		r.Values["bits_n"] = bits
 	}
-	return fault.Yes(r.Values, "read back: %s; %s", joinFirstFew(all), dead.Why)
+	return fault.AnswerYes(r.Values, "read back: %s; %s", joinFirstFew(all), dead.Why)
 }
 
 func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -197,8 +197,8 @@ func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 		case n.Status(ctx).Ready || (!n.Serves() && n.Running()):
 			states = append(states, n.Name()+" is ready")
 		default:
-			return fault.No(nil, "%s is not ready", n.Name())
+			return fault.AnswerNo(nil, "%s is not ready", n.Name())
 		}
 	}
-	return fault.Yes(nil, "%s", strings.Join(states, "; "))
+	return fault.AnswerYes(nil, "%s", strings.Join(states, "; "))
 }

@@ -123,8 +123,8 @@ func (m *delayMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	p10 := slices.Min(addedP10s)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
-		opName(m.op), fault.Signed(p50), m.describeRequest(), fault.Signed(p10), fault.Signed(p99), len(all),
-		fault.Short(slices.Max(m.baselineP50))))
+		opName(m.op), fault.FormatSigned(p50), m.describeRequest(), fault.FormatSigned(p10), fault.FormatSigned(p99), len(all),
+		fault.FormatDuration(slices.Max(m.baselineP50))))
 }
 
 // latenciesDuringFault returns the latencies of prober i's operations during the fault. With a long delay, an operation
@@ -133,7 +133,7 @@ func (m *delayMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 func (m *delayMeter) latenciesDuringFault(i int, seen []probeResult) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
-		if m.windows.Hold(x.from, x.to) || (m.windows.Hold(x.to, x.to) && m.isConclusiveAlone(i, t)) {
+		if m.windows.Contain(x.from, x.to) || (m.windows.Contain(x.to, x.to) && m.isConclusiveAlone(i, t)) {
 			took = append(took, t)
 		}
 	}
@@ -151,7 +151,7 @@ func (m *delayMeter) forReplayedPrefix(i int, took []time.Duration) *delayMeter 
 		part.delayP10 = part.delay.Quantile(comparedQuantile)
 		var found fault.Findings
 		part.judgeLatencies(&found, i, took, 0)
-		if found.None() {
+		if found.IsEmpty() {
 			return &part
 		}
 	}
@@ -178,8 +178,8 @@ func (m *delayMeter) judgeLatencies(found *fault.Findings, i int, took []time.Du
 	got, tol := stats.Quantile(took, comparedQuantile)-m.baselineP10[i], m.tolerance(i)+m.samplingError(comparedQuantile, n)
 	switch {
 	case n == 0 && inFlight > 2*m.delay.Quantile(1)+time.Second:
-		found.Wrong("%s: the probe's %s has been blocked for %s, and none completed", p.node, opName(p.op),
-			fault.Short(inFlight))
+		found.Mismatch("%s: the probe's %s has been blocked for %s, and none completed", p.node, opName(p.op),
+			fault.FormatDuration(inFlight))
 	case n > 0 && n < minDelaySamples && m.isConclusiveAlone(i, slices.Min(took)):
 		// the fastest sample decides, since a busy host only adds latency
 	case n < minDelaySamples:
@@ -187,14 +187,14 @@ func (m *delayMeter) judgeLatencies(found *fault.Findings, i int, took []time.Du
 		if m.op == faultfs.All && !p.skipSetup {
 			each *= 2
 		}
-		found.TooFew(max((minDelaySamples+1)*each, 2*m.windows.Length()),
-			"%s: only %d probes in %s", p.node, n, fault.Short(m.windows.Length()))
+		found.TooFewSamples(max((minDelaySamples+1)*each, 2*m.windows.Length()),
+			"%s: only %d probes in %s", p.node, n, fault.FormatDuration(m.windows.Length()))
 	case (got - m.delayP10).Abs() > tol:
-		found.Wrong("%s: added latency is %s at p10 (tolerance %s, n=%d)",
-			p.node, fault.Short(got), fault.Short(tol), n)
+		found.Mismatch("%s: added latency is %s at p10 (tolerance %s, n=%d)",
+			p.node, fault.FormatDuration(got), fault.FormatDuration(tol), n)
 	case m.delayVaries():
 		for _, why := range m.judgeDistribution(i, took) {
-			found.Wrong("%s", why)
+			found.Mismatch("%s", why)
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (m *delayMeter) judgeDistribution(i int, took []time.Duration) (deviations 
 		}
 		if (got - want).Abs() > tol {
 			deviations = append(deviations, fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
-				m.probers[i].node, 100*q, fault.Short(got), fault.Short(want), fault.Short(tol), len(took)))
+				m.probers[i].node, 100*q, fault.FormatDuration(got), fault.FormatDuration(want), fault.FormatDuration(tol), len(took)))
 		}
 	}
 	var sum, want time.Duration
@@ -239,7 +239,7 @@ func (m *delayMeter) judgeDistribution(i int, took []time.Duration) (deviations 
 	}
 	if mean := sum / time.Duration(len(took)); mean < want/10/2 {
 		deviations = append(deviations, fmt.Sprintf("%s: mean added latency is %s, less than half of the requested %s (n=%d)",
-			m.probers[i].node, fault.Short(mean), fault.Short(want/10), len(took)))
+			m.probers[i].node, fault.FormatDuration(mean), fault.FormatDuration(want/10), len(took)))
 	}
 	return deviations
 }
@@ -258,12 +258,12 @@ func (m *delayMeter) samplingError(q float64, n int) time.Duration {
 func (m *delayMeter) describeRequest() string {
 	switch {
 	case m.delay.Trace != nil:
-		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.Short(m.delayP10),
-			fault.Short(m.delay.Quantile(0.5)))
+		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.FormatDuration(m.delayP10),
+			fault.FormatDuration(m.delay.Quantile(0.5)))
 	case m.delay.Jitter > 0:
-		return fmt.Sprintf("+%s ± %s %s", fault.Short(m.delay.Add), fault.Short(m.delay.Jitter), m.delay.Dist)
+		return fmt.Sprintf("+%s ± %s %s", fault.FormatDuration(m.delay.Add), fault.FormatDuration(m.delay.Jitter), m.delay.Dist)
 	}
-	return fault.Signed(m.delayP10)
+	return fault.FormatSigned(m.delayP10)
 }
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -279,16 +279,16 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		maxLatency := maxHealedLatency(m.baselineP10[i], m.delayP10)
 		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.baselineP10[i]), "n": len(took)}}
 		if len(took) == 0 {
-			return fault.No(values.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
-				opName(p.op), fault.Short(inFlight))
+			return fault.AnswerNo(values.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
+				opName(p.op), fault.FormatDuration(inFlight))
 		}
 		if got > maxLatency {
-			return fault.No(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node, opName(p.op),
-				fault.Short(got), len(took), fault.Short(maxLatency))
+			return fault.AnswerNo(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node, opName(p.op),
+				fault.FormatDuration(got), len(took), fault.FormatDuration(maxLatency))
 		}
 		if i == len(m.probers)-1 {
-			return fault.Yes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", opName(p.op), fault.Short(got),
-				len(took), fault.Short(m.baselineP10[i]))
+			return fault.AnswerYes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", opName(p.op), fault.FormatDuration(got),
+				len(took), fault.FormatDuration(m.baselineP10[i]))
 		}
 	}
 	return fault.Reading{}, fault.Answer{}, errors.New("no probes")

@@ -81,7 +81,7 @@ func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error
 	if err == nil {
 		err = r.Validate()
 	}
-	if plan.Selects(kind, d) != "" {
+	if plan.FineSelectorParam(kind, d) != "" {
 		scoped := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
 		if op != diskOp(d) {
 			scoped.Filter.Name = string(diskOp(d))
@@ -124,7 +124,7 @@ func newSlowfsProvider(kind string) func(*Bench) fault.Provider {
 }
 
 func (f *slowfsProvider) Probe(ctx context.Context) error {
-	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
+	if err := faultfs.CheckSupport(); err != nil || f.b.Bench == nil {
 		return err
 	}
 	for _, n := range f.b.Cluster.Nodes() {
@@ -136,7 +136,7 @@ func (f *slowfsProvider) Probe(ctx context.Context) error {
 }
 
 func (f *slowfsProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	id := int(tenant.Probes.Add(1))
+	id := int(tenant.UniqueIDs.Add(1))
 	return f.b.slowfsRules.Inject(ctx, site.Nodes, d,
 		func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
 }
@@ -177,7 +177,7 @@ func (f *seccompProvider) Probe(ctx context.Context) error {
 }
 
 func (f *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	id := int(tenant.Probes.Add(1))
+	id := int(tenant.UniqueIDs.Add(1))
 	return f.b.seccompRules.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) {
 		nodes, err := f.b.Nodes(site.Nodes)
 		if err != nil {

@@ -73,7 +73,7 @@ func TestDiskFailureRateSummaryNamesTheOperationsAndTheirError(t *testing.T) {
 			"100% of 9 reads returned data with 3 bits flipped (requested 100%)",
 		},
 	} {
-		m, err := tt.meter(At(&fault.Bench{}), fault.Site{}, tt.dose)
+		m, err := tt.meter(BenchOf(&fault.Bench{}), fault.Site{}, tt.dose)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,10 +17,10 @@ import (
 // A Bench holds the state of storage faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	slowfsRules   fault.Ledger[string, faultfs.Rules]
-	seccompRules  fault.Ledger[string, faultfs.Rules]
-	blockFaults   fault.Ledger[string, cluster.BlockFault]
-	ioLimits      fault.Ledger[string, cgroup.IOLimit]
+	slowfsRules   fault.RequestLedger[string, faultfs.Rules]
+	seccompRules  fault.RequestLedger[string, faultfs.Rules]
+	blockFaults   fault.RequestLedger[string, cluster.BlockFault]
+	ioLimits      fault.RequestLedger[string, cgroup.IOLimit]
 	writers       writerRegistry // the load processes of disk.contend
 	powerLosses   sync.Map       // maps each node to the [faultfs.Loss] that describes its latest power loss
 	damageRecords sync.Map       // maps each node to its latest [damageRecord], until the meter has read it
@@ -28,46 +28,46 @@ type Bench struct {
 	canaryCounts sync.Map
 }
 
-// At returns the state of the storage faults on the cluster of b, and creates that state on first use.
-func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+// BenchOf returns the state of the storage faults on the cluster of b, and creates that state on first use.
+func BenchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
-	b.slowfsRules.Apply = fault.PerNode(base, b.applySlowfsRules)
-	b.seccompRules.Apply = fault.PerNode(base, b.applySeccompRules)
-	b.blockFaults.Apply = fault.PerNode(base, b.applyBlockFaults)
-	b.ioLimits.Apply = fault.PerNode(base, b.applyIOLimits)
+	b.slowfsRules.Apply = fault.ApplyPerNode(base, b.applySlowfsRules)
+	b.seccompRules.Apply = fault.ApplyPerNode(base, b.applySeccompRules)
+	b.blockFaults.Apply = fault.ApplyPerNode(base, b.applyBlockFaults)
+	b.ioLimits.Apply = fault.ApplyPerNode(base, b.applyIOLimits)
 	return b
 }
 
 // These are the disk setups that the providers require.
 var (
-	needsSlowFS     = fault.Need{Disk: cluster.DiskSlowFS}
-	needsSeccomp    = fault.Need{Disk: cluster.DiskPlain, Trap: true}
-	needsLoopDevice = fault.Need{Disk: cluster.DiskPlain, Loop: true}
+	needsSlowFS     = fault.DiskNeed{Disk: cluster.DiskSlowFS}
+	needsSeccomp    = fault.DiskNeed{Disk: cluster.DiskPlain, Seccomp: true}
+	needsLoopDevice = fault.DiskNeed{Disk: cluster.DiskPlain, LoopDevice: true}
 )
 
-// Faults is the table of storage faults.
-var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
+// Mechanisms is the table of storage faults.
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "disk.delay", Meter: withDiskChecks("disk.delay", withPartialMeter(newDiskDelayMeter)),
-		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsProvider("disk.delay")).On(needsSlowFS),
-			fault.By("seccomp", newSeccompProvider("disk.delay")).On(needsSeccomp),
-			fault.By("dm-delay", newDeviceMapperProvider("dm-delay", blockDelayOf)).On(fault.Need{
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.delay")).WithDisk(needsSlowFS),
+			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.delay")).WithDisk(needsSeccomp),
+			fault.NewProviderSpec("dm-delay", newDeviceMapperProvider("dm-delay", blockDelayOf)).WithDisk(fault.DiskNeed{
 				Disk:  cluster.DiskSlowFS,
 				Block: blockFileSystems["dm-delay"],
 			}),
 		},
-		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("add", 1, 2, 5, 20, 100)},
+		Calibration: fault.Calibration[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.DurationDoses("add", 1, 2, 5, 20, 100)},
 	},
 	{
 		Kind: "disk.hang", Meter: withDiskChecks("disk.hang", withPartialMeter(newHangMeter)),
-		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsProvider("disk.hang")).On(needsSlowFS),
-			fault.By("seccomp", newSeccompProvider("disk.hang")).On(needsSeccomp),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.hang")).WithDisk(needsSlowFS),
+			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.hang")).WithDisk(needsSeccomp),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold:  time.Second,
 			Doses: []fault.Dose{{"op": "fsync"}, {"op": "write"}, {"op": "read"}, {"op": "open"}, {"op": "all"}},
 			Print: printHangRow,
@@ -75,83 +75,83 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "disk.rate", Data: true, Meter: withDiskChecks("disk.rate", newDiskRateMeter),
-		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsProvider("disk.rate")).On(needsSlowFS),
-			fault.By("io.max", newThrottleProvider("disk.rate", "io.max")).On(needsLoopDevice),
-			fault.By("blkio.throttle", newThrottleProvider("disk.rate", "blkio.throttle")).On(needsLoopDevice),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.rate")).WithDisk(needsSlowFS),
+			fault.NewProviderSpec("io.max", newThrottleProvider("disk.rate", "io.max")).WithDisk(needsLoopDevice),
+			fault.NewProviderSpec("blkio.throttle", newThrottleProvider("disk.rate", "blkio.throttle")).WithDisk(needsLoopDevice),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
 			Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRateRow,
 		},
 	},
 	{
 		Kind: "disk.iops", Data: true, Meter: withDiskChecks("disk.iops", newIOPSMeter),
-		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsProvider("disk.iops")).On(needsSlowFS),
-			fault.By("io.max", newThrottleProvider("disk.iops", "io.max")).On(needsLoopDevice),
-			fault.By("blkio.throttle", newThrottleProvider("disk.iops", "blkio.throttle")).On(needsLoopDevice),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.iops")).WithDisk(needsSlowFS),
+			fault.NewProviderSpec("io.max", newThrottleProvider("disk.iops", "io.max")).WithDisk(needsLoopDevice),
+			fault.NewProviderSpec("blkio.throttle", newThrottleProvider("disk.iops", "blkio.throttle")).WithDisk(needsLoopDevice),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000),
 			Print: printIOPSRow,
 		},
 	},
 	{
 		Kind: "disk.error", Meter: withDiskChecks("disk.error", newDiskErrorMeter),
-		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowfsProvider("disk.error")).On(needsSlowFS),
-			fault.By("seccomp", newSeccompProvider("disk.error")).On(needsSeccomp),
-			fault.By("dm-flakey", newDeviceMapperProvider("dm-flakey", blockErrorOf)).On(fault.Need{
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.error")).WithDisk(needsSlowFS),
+			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.error")).WithDisk(needsSeccomp),
+			fault.NewProviderSpec("dm-flakey", newDeviceMapperProvider("dm-flakey", blockErrorOf)).WithDisk(fault.DiskNeed{
 				Disk:  cluster.DiskSlowFS,
 				Block: blockFileSystems["dm-flakey"],
 			}),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrorDoses(5, 10, 25, 50,
+		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: diskErrorDoses(5, 10, 25, 50,
 			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
 		Kind: "disk.full", Data: true, Meter: withDiskChecks("disk.full", newDiskFullMeter),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsProvider("disk.full")).On(needsSlowFS)},
-		Trial: fault.Trial[Bench]{
+		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.full")).WithDisk(needsSlowFS)},
+		Calibration: fault.Calibration[Bench]{
 			Hold:  time.Second,
 			Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printDiskFullRow,
 		},
 	},
 	{
 		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", newPowerMeter),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newPowerLossProvider(true)).On(needsSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: tornWriteDoses(0, 25, 50, 75, 99), Print: printTornWriteRow},
+		Providers:   []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newPowerLossProvider(true)).WithDisk(needsSlowFS)},
+		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: tornWriteDoses(0, 25, 50, 75, 99), Print: printTornWriteRow},
 	},
 	{
 		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", newBitFlipMeter),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsProvider("disk.corrupt")).On(needsSlowFS)},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50,
+		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.corrupt")).WithDisk(needsSlowFS)},
+		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.PercentDoses(5, 10, 25, 50,
 			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
 		Kind: plan.DiskDamage, Meter: newDamageMeter,
-		Sources: []fault.Source[Bench]{fault.Via("files", nil, (*Bench).injectDamage, nil)},
-		Trial: fault.Trial[Bench]{
+		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("files", nil, (*Bench).injectDamage, nil)},
+		Calibration: fault.Calibration[Bench]{
 			Hold: 500 * time.Millisecond, Doses: flipDoses(1, 2, 4, 8, 16),
-			Print: fault.Prints("bits", "bits_n", fault.Unit(" bits", 1)),
+			Print: fault.NewRowPrinter("bits", "bits_n", fault.UnitFormatter(" bits", 1)),
 		},
 	},
 	{
 		Kind: "power.loss", Data: true, Meter: newPowerMeter,
-		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newPowerLossProvider(false)).On(needsSlowFS),
-			fault.By("ext4", newExt4ShutdownProvider).On(needsLoopDevice),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("fuse", newPowerLossProvider(false)).WithDisk(needsSlowFS),
+			fault.NewProviderSpec("ext4", newExt4ShutdownProvider).WithDisk(needsLoopDevice),
 		},
-		Trial: fault.Trial[Bench]{
-			Hold: time.Second, Doses: slices.Repeat(fault.Times("restart", 200), 5),
+		Calibration: fault.Calibration[Bench]{
+			Hold: time.Second, Doses: slices.Repeat(fault.DurationDoses("restart", 200), 5),
 			Print: printPowerLossRow,
 		},
 	},
 	{
 		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", newDiskContendMeter),
-		Sources: []fault.Source[Bench]{fault.Via("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
-		Trial: fault.Trial[Bench]{
+		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: integerDoses("rate", 10, 25, 50, 100, 200),
 			Print: printDiskContendRow,
 		},
@@ -168,7 +168,7 @@ func integerDoses(name string, ns ...int64) (out []fault.Dose) {
 }
 
 func diskErrorDoses(ps ...float64) []fault.Dose {
-	out := fault.Percents(ps...)
+	out := fault.PercentDoses(ps...)
 	for _, d := range out {
 		d["op"] = "fsync"
 		d["errno"] = "EIO"
@@ -195,7 +195,7 @@ func flipDoses(bits ...int64) (out []fault.Dose) {
 func printHangRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = d.String("op") + ": blocked"
 	r.MeasuredP50 = fmt.Sprintf("%.0f returned, blocked for %s",
-		v.Float("returned"), fault.Short(v.Duration("on")))
+		v.Float("returned"), fault.FormatDuration(v.Duration("on")))
 	r.ErrorPct = 100 * v.Float("returned")
 }
 
@@ -203,7 +203,7 @@ func printDiskFullRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = fmt.Sprintf("ENOSPC after %.0f bytes",
 		d.Float("free_bytes"))
 	r.MeasuredP50 = fmt.Sprintf("%.4g%% ENOSPC afterwards", v.Float("percent"))
-	r.ErrorPct = fault.Off(v.Float("percent"), 100)
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("percent"), 100)
 }
 
 func printPowerLossRow(r *fault.Row, _, v fault.Dose) {
@@ -221,13 +221,13 @@ func printTornWriteRow(r *fault.Row, d, v fault.Dose) {
 
 const idleProbesPerSecond = 1500.0 // the number of probes per second that an idle host with two CPUs reliably completes
 
-// operationSampling is the [fault.Trial.Share] of faults that affect a percentage of the disk operations.
+// operationSampling is the [fault.Calibration.Share] of faults that affect a percentage of the disk operations.
 func operationSampling(d fault.Dose) (probability, errorFactor, perSecond float64) {
 	return d.Float("percent") / 100, 1, idleProbesPerSecond
 }
 
-var printDiskRateRow = fault.Prints("limit_bytes_per_s", "bytes_per_s", formatByteRate)
+var printDiskRateRow = fault.NewRowPrinter("limit_bytes_per_s", "bytes_per_s", formatByteRate)
 
-var printIOPSRow = fault.Prints("limit", "ops_per_s", fault.Unit(" ops/s", 1))
+var printIOPSRow = fault.NewRowPrinter("limit", "ops_per_s", fault.UnitFormatter(" ops/s", 1))
 
-var printDiskContendRow = fault.Prints("rate", "per_s", fault.Unit("/s", 1))
+var printDiskContendRow = fault.NewRowPrinter("rate", "per_s", fault.UnitFormatter("/s", 1))

@@ -29,7 +29,7 @@ func (p *diskProber) moveToOwnDir(glob string) {
 	p.remote = nil
 	p.path = filepath.Join(p.dir, "file")
 	if glob != "" {
-		p.path += faultfs.StandIn(glob)
+		p.path += faultfs.ProbeGlobMarker(glob)
 	}
 	if hasParts {
 		p.path += "+" + parts
@@ -55,7 +55,7 @@ func (b *Bench) withFilter(m fault.Meter, site fault.Site, d fault.Dose) (fault.
 		p.moveToOwnDir(glob)
 	}
 	// If the glob matches any name, there can be no control file.
-	if glob == "" || faultfs.Match(glob, faultfs.Probing+"/file") {
+	if glob == "" || faultfs.MatchGlob(glob, faultfs.ProbeFilePrefix+"/file") {
 		return m, nil
 	}
 	nodes, err := b.Nodes(site.Nodes)
@@ -105,7 +105,7 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	window := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
 	for i, p := range m.controls {
-		if !m.b.slowfsRules.Alone(p.node) { // another fault may affect the control file
+		if !m.b.slowfsRules.HasAtMostOneFault(p.node) { // another fault may affect the control file
 			continue
 		}
 		seen, inFlight, err := p.resultsIn(window)
@@ -125,10 +125,10 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			why = "is blocked"
 		case m.minAddedLatency > 0 && len(took) >= minDelaySamples &&
 			added > max(m.minAddedLatency*3/4, 4*minDelayTolerance):
-			why = "took " + fault.Short(added) + " longer"
+			why = "took " + fault.FormatDuration(added) + " longer"
 		}
 		if why != "" {
-			return fault.No(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, opName(p.op),
+			return fault.AnswerNo(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, opName(p.op),
 				m.glob, why)
 		}
 	}
@@ -139,7 +139,7 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 }
 
 func (m *filterMeter) Fires() {
-	if m, ok := m.Meter.(fault.Firing); ok {
+	if m, ok := m.Meter.(fault.PreInjectionHook); ok {
 		m.Fires()
 	}
 }
@@ -236,18 +236,18 @@ func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 	var found fault.Findings
 	rate := failureRateMeter{
 		wantFraction: m.wantFraction + (1-m.wantFraction)*m.baselineSlowFraction,
-		effectText:   "took " + fault.Short(m.slowThreshold) + " or longer",
+		effectText:   "took " + fault.FormatDuration(m.slowThreshold) + " or longer",
 	}
 	got := float64(hits) / float64(max(n, 1))
 	lasted := time.Since(m.startTime)
 	switch {
 	case n < minRateSamples ||
 		(hits == 0 && (n < rate.samplesForOneHit() || (running > 0 && lasted < 2*m.slowThreshold))):
-		found.TooFew(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
+		found.TooFewSamples(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
 	case m.baselineSlowFraction > m.wantFraction/2:
-		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.baselineSlowFraction)
+		found.TooFewSamples(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.baselineSlowFraction)
 	case rate.describeMismatch(hits, n) != "":
-		found.Wrong("%s", rate.describeMismatch(hits, n))
+		found.Mismatch("%s", rate.describeMismatch(hits, n))
 	}
 	rate.wantFraction = m.wantFraction
 	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
@@ -259,7 +259,7 @@ func (m *partialMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 	r, answer, err := m.probers.checkHealthy(ctx,
 		(&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
 	if hits, n, _, _ := m.countOps(); answer.Yes && float64(hits) > (m.baselineSlowFraction+m.wantFraction/2)*float64(n) {
-		return fault.No(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.Short(m.slowThreshold))
+		return fault.AnswerNo(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.FormatDuration(m.slowThreshold))
 	}
 	return r, answer, err
 }

@@ -86,13 +86,13 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	}
 	var unaffected, details []string
 	var totalOps, totalHits uint64
-	cause := run.NotCalled
+	cause := run.CauseNoAffectedCall
 	for _, n := range m.nodes {
 		ops, hits := now[n.Name()].countSince(m.baselineOps[n.Name()], m.kind, m.op, n.Block() != "")
 		totalOps += ops
 		totalHits += hits
 		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
-			cause = run.NotReached
+			cause = run.CauseLimitNotReached
 		}
 		if file := d.String("file"); hits == 0 && file != "" {
 			unaffected = append(unaffected,
@@ -171,7 +171,7 @@ func (now nodeOpCounts) classesSince(before nodeOpCounts) []string {
 // that the node did, and classes lists the classes of all its operations.
 func explainUnaffected(kind string, op faultfs.Op, ops uint64, classes []string) string {
 	// A remedy names only the operations that this kind of fault accepts.
-	spec, _ := plan.KindNamed(kind)
+	spec, _ := plan.LookupKind(kind)
 	classes = slices.DeleteFunc(slices.Clone(classes), func(class string) bool {
 		return !slices.ContainsFunc(spec.Params, func(p plan.Param) bool {
 			return p.Name == "op" && slices.Contains(p.Words, class)
@@ -227,7 +227,7 @@ type meterConstructor = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error
 func withDiskChecks(kind string, meter meterConstructor) meterConstructor {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		m, err := meter(b, site, d)
-		if err == nil && plan.Selects(kind, d) != "" {
+		if err == nil && plan.FineSelectorParam(kind, d) != "" {
 			m, err = b.withFilter(m, site, d)
 		}
 		if err != nil {

@@ -79,7 +79,7 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int)
 		p.skipSetup = true
 		p.opBytes = size
 		p.burstOps = burstOps
-		p.selectVolumeParts(faultfs.AllParts)
+		p.selectVolumeParts(faultfs.AllVolumeParts)
 		p.readCounter = func() float64 { return m.readCounter(n) }
 		m.probers = append(m.probers, p)
 	}
@@ -171,9 +171,9 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		if len(rs) == 0 {
 			// A burst takes longer when it competes with the node's operations, and the first may have started too
 			// early to count.
-			found.TooFew(max(3*m.burstDuration(p)+maxBurstPause, 2*m.windows.Length()),
+			found.TooFewSamples(max(3*m.burstDuration(p)+maxBurstPause, 2*m.windows.Length()),
 				"%s: no burst of %d operations completed (one has been running for %s)", p.node, p.burstOps,
-				fault.Short(inFlight))
+				fault.FormatDuration(inFlight))
 			continue
 		}
 		if len(rs) >= enoughBursts {
@@ -195,13 +195,13 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 			m.formatRate(maxRate), m.formatRate(rs[len(rs)/2])))
 		switch {
 		case maxRate > m.limit*(1+limitToleranceFraction) && best > m.limit*(1+limitToleranceFraction):
-			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(best),
+			found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(best),
 				m.formatRate(m.limit), 100*limitToleranceFraction)
 		case best >= m.limit*(1-limitToleranceFraction):
 		case math.Abs(combinedRate/m.limit-1) <= limitToleranceFraction:
 			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(combinedRate)))
 		default:
-			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
+			found.Mismatch("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
 				m.formatRate(best), m.formatRate(m.limit), m.formatRate(combinedRate))
 		}
 	}
@@ -228,7 +228,7 @@ func (m *limitMeterState) summary(rate float64, details []string) string {
 // judgeBaseline records a finding if the disk does not clearly exceed the limit even without the fault.
 func (m *limitMeterState) judgeBaseline(found *fault.Findings) {
 	if m.baseline < m.limit*(1+limitToleranceFraction) {
-		found.NoEffect(run.NotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
+		found.NoEffect(run.CauseLimitNotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
 			"the limit has no effect", m.formatRate(m.baseline), m.formatRate(m.limit))
 	}
 }
@@ -240,7 +240,7 @@ func (m *limitMeter) burstDuration(p *diskProber) time.Duration {
 
 func (m *limitMeterState) formatRate(v float64) string {
 	if m.unit == "ops" {
-		return fault.Unit(" ops/s", 1)(v)
+		return fault.UnitFormatter(" ops/s", 1)(v)
 	}
 	return formatByteRate(v)
 }
@@ -266,8 +266,8 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if len(rs) == 0 {
-			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node,
-				fault.Short(inFlight))
+			return fault.AnswerNo(nil, "%s: no probe burst completed (one has been running for %s)", p.node,
+				fault.FormatDuration(inFlight))
 		}
 		minRate = min(minRate, m.availableRate(i, rs, all, 1))
 	}
@@ -283,9 +283,9 @@ func (m *limitMeterState) minHealedRate() float64 {
 func (m *limitMeterState) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{m.unit + "_per_s": rate}
 	if rate < m.minHealedRate() {
-		return fault.No(values, "rate %s, expected at least %s", m.formatRate(rate), m.formatRate(m.minHealedRate()))
+		return fault.AnswerNo(values, "rate %s, expected at least %s", m.formatRate(rate), m.formatRate(m.minHealedRate()))
 	}
-	return fault.Yes(values, "rate %s (baseline %s)", m.formatRate(rate), m.formatRate(m.baseline))
+	return fault.AnswerYes(values, "rate %s (baseline %s)", m.formatRate(rate), m.formatRate(m.baseline))
 }
 
 func (m *limitMeterState) Close() error { m.probers.close(); return nil }

@@ -61,7 +61,7 @@ func blockDelayOf(d fault.Dose) (cluster.BlockFault, error) {
 	if err != nil {
 		return cluster.BlockFault{}, err
 	}
-	if err := fault.Cannot("disk.delay", "dm-delay", d); err != nil {
+	if err := fault.CheckParamsSupported("disk.delay", "dm-delay", d); err != nil {
 		return cluster.BlockFault{}, err
 	}
 	if diskOp(d) == faultfs.Read {
@@ -72,7 +72,7 @@ func blockDelayOf(d fault.Dose) (cluster.BlockFault, error) {
 
 // blockErrorOf returns the dm-flakey settings for a disk.error fault with the parameters d.
 func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
-	if err := fault.Cannot("disk.error", "dm-flakey", d); err != nil {
+	if err := fault.CheckParamsSupported("disk.error", "dm-flakey", d); err != nil {
 		return cluster.BlockFault{}, err
 	}
 	return cluster.BlockFault{FailWrites: true}, nil

@@ -92,18 +92,18 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 			deviations = append(deviations, fmt.Sprintf("%s: %s of the probe returned", p.node, formatOpCount(len(took), p.op)))
 		case inFlight < now.Sub(from)/2:
 			deviations = append(deviations, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, opName(p.op),
-				fault.Short(inFlight)))
+				fault.FormatDuration(inFlight)))
 		}
 		controlOps, inFlight, err := m.controls[i].latencies(m.windows)
 		others += len(controlOps)
 		if err != nil || len(controlOps) == 0 {
 			deviations = append(deviations, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.controls[i].op,
-				fault.Short(inFlight), err))
+				fault.FormatDuration(inFlight), err))
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"on_ns": int64(minBlocked), "returned": ended, "others_n": others}}
 	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", opName(m.blocked[0].op),
-		fault.Short(minBlocked),
+		fault.FormatDuration(minBlocked),
 		formatOpCount(others, m.controls[0].op))
 	if deviations != nil {
 		return values, fault.Answer{Why: strings.Join(deviations, "; ")}, nil
@@ -120,7 +120,7 @@ func (m *hangMeter) Close() error { slices.Concat(m.blocked, m.controls).close()
 // checkHealthy checks that operations complete without error, until each prober has completed minOps of them.
 func (ps diskProbers) checkHealthy(ctx context.Context, minOps int) (fault.Reading, fault.Answer, error) {
 	for from := time.Now(); ; {
-		more := fault.Observe(ctx, baselineDuration, func() bool { return ps.allCompleted(from, minOps) })
+		more := fault.WaitForSamples(ctx, baselineDuration, func() bool { return ps.allCompleted(from, minOps) })
 		var all []time.Duration
 		fewest := math.MaxInt
 		for _, p := range ps {
@@ -130,13 +130,13 @@ func (ps diskProbers) checkHealthy(ctx context.Context, minOps int) (fault.Readi
 			}
 			r := fault.Reading{Values: map[string]any{"n": len(seen)}}
 			if len(seen) == 0 {
-				return fault.No(r.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
+				return fault.AnswerNo(r.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
 					opName(p.op),
-					fault.Short(inFlight))
+					fault.FormatDuration(inFlight))
 			}
 			for _, x := range seen {
 				if x.outcome != nil {
-					return fault.No(r.Values, "%s: %s: %v", p.node, opName(p.op), x.outcome)
+					return fault.AnswerNo(r.Values, "%s: %s: %v", p.node, opName(p.op), x.outcome)
 				}
 				all = append(all, x.to.Sub(x.from))
 			}
@@ -145,11 +145,11 @@ func (ps diskProbers) checkHealthy(ctx context.Context, minOps int) (fault.Readi
 		p50 := stats.Quantile(all, 0.5)
 		values := map[string]any{"p50_ns": int64(p50), "n": len(all)}
 		if fewest >= minOps {
-			return fault.Yes(values, "all %s of the probe succeeded, p50 %s", formatOpCount(len(all), ps[0].op),
-				fault.Short(p50))
+			return fault.AnswerYes(values, "all %s of the probe succeeded, p50 %s", formatOpCount(len(all), ps[0].op),
+				fault.FormatDuration(p50))
 		}
 		if !more {
-			return fault.CannotTell(run.ProbeStarved, values, "the probe needs %s and completed %d",
+			return fault.AnswerUnknown(run.CauseProbeStarved, values, "the probe needs %s and completed %d",
 				formatOpCount(minOps, ps[0].op),
 				fewest)
 		}
@@ -314,7 +314,7 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 			case nil:
 			case unexpectedResult:
 				unexpected++
-				found.Wrong("%s: unexpected result of a probe %s: %s", p.node, opName(p.op), w.why)
+				found.Mismatch("%s: unexpected result of a probe %s: %s", p.node, opName(p.op), w.why)
 			default:
 				hit++
 			}
@@ -322,15 +322,15 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		hits += hit
 		n += len(seen)
 		if want := m.samplesForOneHit(); len(seen) < minRateSamples || (hit == 0 && len(seen) < want) {
-			found.TooFew(fault.LongEnough(m.windows.Length(), float64(len(seen)), float64(want)),
+			found.TooFewSamples(fault.EstimateSamplingTime(m.windows.Length(), float64(len(seen)), float64(want)),
 				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen),
-				fault.Short(inFlight))
+				fault.FormatDuration(inFlight))
 		} else if m.describeMismatch(hit, len(seen)) == "" && m.mayBeHalfRate(hit, len(seen)) {
-			found.TooFew(3*m.windows.Length(),
+			found.TooFewSamples(3*m.windows.Length(),
 				"%s: %d of %d operations affected, too few to distinguish from half the requested rate",
 				p.node, hit, len(seen))
 		} else if why := m.describeMismatch(hit, len(seen)); why != "" {
-			found.Wrong("%s: %s (one operation has been running for %s)", p.node, why, fault.Short(inFlight))
+			found.Mismatch("%s: %s (one operation has been running for %s)", p.node, why, fault.FormatDuration(inFlight))
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"n": n, "hits": hits, "others": unexpected}}
@@ -338,7 +338,7 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	if n > 0 {
 		share = float64(hits) / float64(n)
 		values.Values["percent"] = 100 * share
-		values.Values["sigma_percent"] = 100 * fault.Sigma(m.wantFraction, n)
+		values.Values["sigma_percent"] = 100 * fault.ProportionStdErr(m.wantFraction, n)
 	}
 	return found.Answer(values.Values, m.summary(share, n, m.probers[0].op))
 }
@@ -349,7 +349,7 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 func (m *failureRateMeter) mayBeHalfRate(hits, n int) bool {
 	got := float64(hits) / float64(n)
 	return 4*time.Duration(n)*m.interval < m.windows.Length() &&
-		got < min(0.75*m.wantFraction, m.wantFraction-2*fault.Sigma(m.wantFraction, n))
+		got < min(0.75*m.wantFraction, m.wantFraction-2*fault.ProportionStdErr(m.wantFraction, n))
 }
 
 // minRateSamples is the smallest number of operations from which a failure rate is computed.

@@ -58,9 +58,9 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 	return ""
 }
 
-// Fires forwards the call to the wrapped meter; see [fault.Firing].
+// Fires forwards the call to the wrapped meter; see [fault.PreInjectionHook].
 func (m *mountMeter) Fires() {
-	if m, ok := m.Meter.(fault.Firing); ok {
+	if m, ok := m.Meter.(fault.PreInjectionHook); ok {
 		m.Fires()
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// These constants limit the work of [DiskCost], which measures the overhead of disk fault injection while no fault is
+// These constants limit the work of [MeasureOverhead], which measures the overhead of disk fault injection while no fault is
 // active.
 const (
 	maxOverheadRounds    = 60
@@ -27,14 +27,14 @@ const (
 	overheadSyscallCount = 200
 )
 
-// DiskCost measures and describes the overhead of disk fault injection. With slowfs, it compares an append with
+// MeasureOverhead measures and describes the overhead of disk fault injection. With slowfs, it compares an append with
 // fdatasync on slowfs with one on the backing file system. With seccomp, it measures the cost of an intercepted system
 // call. It returns "" for plain disks.
-func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
+func MeasureOverhead(ctx context.Context, c *cluster.Cluster) (string, error) {
 	n := c.Nodes()[0]
 	if len(n.Trapped()) > 0 {
-		cost, err := seccomp.Cost(overheadSyscallCount)
-		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.Short(cost), overheadSyscallCount), err
+		cost, err := seccomp.MeasureOverhead(overheadSyscallCount)
+		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.FormatDuration(cost), overheadSyscallCount), err
 	}
 	if _, err := n.DiskStats(ctx); errors.Is(err, errors.ErrUnsupported) {
 		return "", nil
@@ -72,6 +72,6 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	}
 	native := took[0][len(took[0])/2]
 	slowfs := took[1][len(took[1])/2]
-	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx", fault.Short(slowfs),
-		fault.Short(native), len(took[0]), float64(slowfs)/float64(native)), ctx.Err()
+	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx", fault.FormatDuration(slowfs),
+		fault.FormatDuration(native), len(took[0]), float64(slowfs)/float64(native)), ctx.Err()
 }

@@ -41,13 +41,13 @@ func newPowerLossProvider(torn bool) func(*Bench) fault.Provider {
 func newExt4ShutdownProvider(b *Bench) fault.Provider { return &powerLossProvider{b: b, ext4: true} }
 
 // Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk has not tracked
-// it from the start (see [KeepFor]), everything that is already on it counts as durable. For the other disks, Probe
+// it from the start (see [JournalSettingsFor]), everything that is already on it counts as durable. For the other disks, Probe
 // ends the provisioning phase; see [cluster.Node.ArmDisk].
 func (f *powerLossProvider) Probe(ctx context.Context) error {
 	if f.ext4 {
 		return f.probeExt4()
 	}
-	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
+	if err := faultfs.CheckSupport(); err != nil || f.b.Bench == nil {
 		return err
 	}
 	for _, n := range f.b.Cluster.Boxes() {
@@ -80,7 +80,7 @@ func (f *powerLossProvider) Bound(d fault.Dose) error {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
 	}
 	if f.ext4 {
-		return fault.Cannot("power.loss", "ext4", d)
+		return fault.CheckParamsSupported("power.loss", "ext4", d)
 	}
 	return nil
 }
@@ -88,9 +88,9 @@ func (f *powerLossProvider) Bound(d fault.Dose) error {
 // losesUnsyncedNames reports whether a fault with the parameters d discards file names whose directory was not synced.
 func losesUnsyncedNames(d fault.Dose) bool { return d.String("names") == "synced" }
 
-// KeepFor returns which unsynced changes slowfs must track for these faults, from the first start of the nodes. It
+// JournalSettingsFor returns which unsynced changes slowfs must track for these faults, from the first start of the nodes. It
 // returns nil if none of the faults cuts the power.
-func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
+func JournalSettingsFor(fs []plan.Fault) (k *faultfs.Keep) {
 	for _, f := range fs {
 		if f.Kind == "disk.torn" || (f.Kind == "power.loss" && f.Provider != "ext4") {
 			k = cmp.Or(k, new(faultfs.Keep))
@@ -176,7 +176,7 @@ func (f *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault
 		}
 	}
 	cut := func(fault.Dose) (syscall.Signal, error) { return process.PowerCut, nil }
-	dead, err := process.At(f.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, cut)
+	dead, err := process.BenchOf(f.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, cut)
 	if err != nil {
 		return nil, err
 	}
@@ -188,16 +188,16 @@ func (f *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault
 			err = f.loseData(context.WithoutCancel(ctx), n, d)
 		}
 		if err == nil {
-			err = process.At(f.b.Bench).Readdress(ctx, name, d)
+			err = process.BenchOf(f.b.Bench).ChangeAddressIfRequested(ctx, name, d)
 		}
 		if err != nil {
-			return nil, fault.Abort(ctx, err, dead)
+			return nil, fault.HealAfterError(ctx, err, dead)
 		}
 	}
 	if d.StaysDown() {
-		return process.At(f.b.Bench).StayDown(ctx, site.Nodes, dead)
+		return process.BenchOf(f.b.Bench).KeepDownPermanently(ctx, site.Nodes, dead)
 	}
-	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
+	return process.BenchOf(f.b.Bench).RestartOnHeal(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
 // A powerMeter is a [process.KillMeter] that also writes canary files on the nodes' disks until the power fails. One
@@ -243,7 +243,7 @@ const (
 )
 
 func newPowerMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	kill, err := process.MeterPowerCut(process.At(b.Bench), site, d)
+	kill, err := process.NewPowerCutMeter(process.BenchOf(b.Bench), site, d)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +271,7 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 		i := 2 * int(count.(*atomic.Int64).Add(1))
 		return &canary{node: n, logPath: n.ProbeFile(i), blockPath: n.ProbeFile(i + 1)}
 	}
-	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.Probing, os.Getpid(), tenant.Probes.Add(1)))
+	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.ProbeFilePrefix, os.Getpid(), tenant.UniqueIDs.Add(1)))
 	return &canary{node: n, logPath: name + "-log", blockPath: name + "-block"}
 }
 
@@ -472,12 +472,12 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, w := range m.canaries {
-		w.resumeAfterLoss.Store(fault.Triggered(ctx))
+		w.resumeAfterLoss.Store(fault.HasTrigger(ctx))
 		if err := w.start(); err != nil {
 			return fault.Reading{}, err
 		}
 	}
-	fault.Observe(ctx, baselineDuration,
+	fault.WaitForSamples(ctx, baselineDuration,
 		func() bool { return !slices.ContainsFunc(m.canaries, (*canary).isAwaitingFirstWrite) })
 	n := int64(0)
 	for _, w := range m.canaries {
@@ -532,8 +532,8 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if m.torn && m.B.Played {
 		deviations = append(deviations, unaffected...)
 	}
-	if len(deviations) == 1 && killed.Values[run.OnlyLate] == true {
-		reading.Values[run.OnlyLate] = true
+	if len(deviations) == 1 && killed.Values[run.OnlyRestartLateKey] == true {
+		reading.Values[run.OnlyRestartLateKey] = true
 	}
 	why := fmt.Sprintf("canary files kept all %.0f fsynced bytes and ", v.Float("synced_bytes"))
 	switch {
@@ -575,7 +575,7 @@ func joinFirstFew(names []string) string {
 // nodeLosses sums up the data that the nodes themselves lost, and returns a message for each node that lost nothing.
 func (m *powerMeter) nodeLosses() (all faultfs.Loss, unaffected []string) {
 	for _, w := range m.canaries {
-		v, _ := At(m.B.Bench).powerLosses.Load(w.node.Name())
+		v, _ := BenchOf(m.B.Bench).powerLosses.Load(w.node.Name())
 		loss, _ := v.(faultfs.Loss)
 		all.Default += loss.Default
 		all.WrittenBack += loss.WrittenBack
@@ -649,7 +649,7 @@ func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 // writes.
 func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.StaysDown {
-		return m.StillDown()
+		return m.VerifyStillDown()
 	}
 	reading, _, err := m.inspectCanaries()
 	if err != nil {

@@ -79,7 +79,7 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 
 // newProberAt returns a prober whose file is in dir.
 func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
-	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))
+	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.UniqueIDs.Add(1))
 	return &diskProber{
 		node: n.Name(), path: filepath.Join(dir, name), op: op, opBytes: 64, burstOps: 1,
 		interval: fastProbeInterval,
@@ -121,7 +121,7 @@ func (p *diskProber) start() {
 			}
 			if err != nil {
 				p.mu.Lock()
-				p.err = fault.Final(err)
+				p.err = fault.NewFinalError(err)
 				p.mu.Unlock()
 			}
 			return
@@ -439,7 +439,7 @@ func (p *diskProber) resultsIn(w fault.Spans) (seen []probeResult, inFlight time
 		p.err = p.remote.readEvents(p)
 	}
 	for _, x := range p.results {
-		if w.Hold(x.from, x.to) {
+		if w.Contain(x.from, x.to) {
 			seen = append(seen, x)
 		}
 	}
@@ -474,12 +474,12 @@ func (ps diskProbers) measureBaseline(ctx context.Context) (fault.Spans, error) 
 		p.start()
 	}
 	minOps := minBaselineOps
-	if fault.Hurried(ctx) {
+	if fault.IsHurried(ctx) {
 		minOps = 1
 	}
 	enough := func() bool { return ps.allCompleted(from, minOps) }
 	// The host's disk may stall for longer than the usual baseline, so keep waiting.
-	for fault.Observe(ctx, baselineDuration, enough) && time.Since(from) < maxBaselineDuration && !enough() {
+	for fault.WaitForSamples(ctx, baselineDuration, enough) && time.Since(from) < maxBaselineDuration && !enough() {
 	}
 	w.Add(from, time.Now())
 	for _, p := range ps {
@@ -489,7 +489,7 @@ func (ps diskProbers) measureBaseline(ctx context.Context) (fault.Spans, error) 
 		}
 		if len(took) == 0 {
 			return nil, fmt.Errorf("no probe %s on %s's disk completed in %s (one has been blocked for %s)", p.op,
-				p.node, fault.Short(baselineDuration), fault.Short(inFlight))
+				p.node, fault.FormatDuration(baselineDuration), fault.FormatDuration(inFlight))
 		}
 	}
 	return w, ctx.Err()

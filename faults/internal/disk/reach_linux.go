@@ -13,19 +13,19 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Reach finds data files that a disk fault cannot affect because they are outside the node's disk. The meter cannot
+// A ReachChecker finds data files that a disk fault cannot affect because they are outside the node's disk. The meter cannot
 // find them, since its probe proves only that the fault acts on that disk.
-type Reach struct{ Bench *fault.Bench }
+type ReachChecker struct{ Bench *fault.Bench }
 
 // WatchReach is called once a fault is injected. Call the returned function after the heal: it lists the data files
 // that the fault could not affect.
-func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) {
+func (r ReachChecker) WatchReach(f plan.Fault, site fault.Site) (missed func() string) {
 	nodes, err := r.Bench.Nodes(site.Nodes)
 	// If the fault names files, its meter verifies that it reached them.
 	if err != nil || !f.ActsOnFiles() || f.Params.String("file") != "" {
 		return func() string { return "" }
 	}
-	kind, _ := plan.KindNamed(f.Kind)
+	kind, _ := plan.LookupKind(f.Kind)
 	began := time.Now()
 	before := make([][]cluster.OutsideFile, len(nodes))
 	var scans sync.WaitGroup

@@ -98,7 +98,7 @@ type remoteProbe struct {
 	cgroupBench  *fault.Bench
 	counter      ioCounter // the I/O counter that a helper in the node's cgroup reports
 	busyDuration time.Duration
-	helper       *tenant.Tenant
+	helper       *tenant.LoadProcess
 }
 
 func (r *remoteProbe) logPath() string {
@@ -122,7 +122,7 @@ func (r *remoteProbe) start(p *diskProber) (err error) {
 		}
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), fault.BaseWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), fault.BaselineTimeout)
 	defer cancel()
 	r.pid, err = r.node.StartBeside(ctx, cluster.Command{Argv: []string{
 		"/bin/brownout", "_fileprobe", "-op", string(p.op), "-file", "/data/" + r.name, "-out", "/run/" + r.name,

@@ -16,7 +16,7 @@ func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 	site, r := fault.Site{Nodes: []string{n.Name()}}, n.Resources()
 	type newMeter = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 	add := func(name string, part faultfs.Parts, d fault.Dose, meter newMeter) {
-		all = append(all, fault.Resource{Name: name, Dose: d, Meter: func() (fault.Meter, error) {
+		all = append(all, fault.Resource{Name: name, Dose: d, NewMeter: func() (fault.Meter, error) {
 			m, err := meter(b, site, d)
 			return &mountMeter{Meter: &volumeMeter{Meter: m, node: n, part: part}, nodes: []*cluster.Node{n}}, err
 		}})
@@ -78,8 +78,8 @@ func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	// report the p10, which the meter compares, because the probes of other nodes shift the median
 	if answer.Yes && m.part == faultfs.Latency {
 		added := fault.Dose(r.Values).Duration("p10")
-		answer.Why = fmt.Sprintf("fsync %s at p10 (requested %s); n=%v", fault.Signed(added),
-			fault.Signed(d.Duration("add")), r.Values["n"])
+		answer.Why = fmt.Sprintf("fsync %s at p10 (requested %s); n=%v", fault.FormatSigned(added),
+			fault.FormatSigned(d.Duration("add")), r.Values["n"])
 	}
 	return r, answer, err
 }

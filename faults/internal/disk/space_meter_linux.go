@@ -53,9 +53,9 @@ func (m *spaceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	var found fault.Findings
 	switch {
 	case m.baselineFreeBytes <= m.requestedFreeBytes:
-		found.NoEffect(run.NotReached, "only %s were free before the fault", formatMegabytes(m.baselineFreeBytes))
+		found.NoEffect(run.CauseLimitNotReached, "only %s were free before the fault", formatMegabytes(m.baselineFreeBytes))
 	case maxFree > m.requestedFreeBytes:
-		found.Wrong("more space is free than requested")
+		found.Mismatch("more space is free than requested")
 	}
 	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", formatMegabytes(maxFree),
 		formatMegabytes(m.requestedFreeBytes), formatMegabytes(m.baselineFreeBytes))
@@ -69,9 +69,9 @@ func (m *spaceMeter) Healed(context.Context) (fault.Reading, fault.Answer, error
 	}
 	values := map[string]any{"free_bytes": minFree}
 	if minFree <= m.requestedFreeBytes && m.baselineFreeBytes > m.requestedFreeBytes {
-		return fault.No(values, "only %s are free", formatMegabytes(minFree))
+		return fault.AnswerNo(values, "only %s are free", formatMegabytes(minFree))
 	}
-	return fault.Yes(values, "%s are free", formatMegabytes(minFree))
+	return fault.AnswerYes(values, "%s are free", formatMegabytes(minFree))
 }
 
 func (*spaceMeter) Close() error { return nil }

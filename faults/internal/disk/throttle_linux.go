@@ -34,7 +34,7 @@ func (f *throttleProvider) Probe(context.Context) error {
 		version = 1
 		other = "io.max"
 	}
-	h, err := tenant.Controller("io", version, f.kind+" by "+f.provider, other)
+	h, err := tenant.RequireController("io", version, f.kind+" by "+f.provider, other)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func tryThrottle(g *cgroup.Group) (err error) {
 	if err := file.Truncate(1 << 20); err != nil {
 		return err
 	}
-	loop, err := dm.Attach(file.Name())
+	loop, err := dm.AttachLoop(file.Name())
 	if err != nil {
 		return err
 	}
@@ -85,12 +85,12 @@ func (f *throttleProvider) Inject(ctx context.Context, site fault.Site, d fault.
 // writes, and none for other operations.
 func (f *throttleProvider) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	op, bytes, ops := diskOp(d), int64(d.Float("limit_bytes_per_s")), int64(d.Float("limit"))
-	if err := fault.Cannot(f.kind, f.provider, d); err != nil {
+	if err := fault.CheckParamsSupported(f.kind, f.provider, d); err != nil {
 		return l, err
 	}
 	switch {
 	case f.kind == "disk.rate" && bytes < 4096:
-		return l, fault.Refuse("use 4KiB/s or more", "limit of %d bytes/s is too low", bytes)
+		return l, fault.ErrorWithRemedy("use 4KiB/s or more", "limit of %d bytes/s is too low", bytes)
 	case f.kind == "disk.rate" && op == faultfs.Read:
 		l.ReadBytes = bytes
 	case f.kind == "disk.rate":

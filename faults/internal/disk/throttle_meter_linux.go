@@ -22,8 +22,8 @@ import (
 type throttleMeter struct {
 	limitMeterState
 	busyDuration time.Duration
-	opSize       float64                // the size of one operation: its bytes, or 1 if unit is "ops"
-	confinement  membership.Confinement // used by Undone to detect changes to the cgroup
+	opSize       float64                  // the size of one operation: its bytes, or 1 if unit is "ops"
+	confinement  membership.CgroupWatcher // used by Undone to detect changes to the cgroup
 }
 
 // These are the tolerance and the timing of the probe for cgroup I/O limits, which alternates between busy phases and
@@ -148,9 +148,9 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		rs := m.rates(seen)
 		n += len(seen)
 		if len(rs) == 0 {
-			found.TooFew(max(2*(restToBusyRatio+1)*m.busyDuration, 2*m.windows.Length()),
+			found.TooFewSamples(max(2*(restToBusyRatio+1)*m.busyDuration, 2*m.windows.Length()),
 				"%s: only %d probe operations completed (one has been running for %s)", p.node, len(seen),
-				fault.Short(inFlight))
+				fault.FormatDuration(inFlight))
 			continue
 		}
 		slices.Sort(rs)
@@ -162,7 +162,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		details = append(details, fmt.Sprintf("%s: %s over %d probe operations", p.node, m.formatRate(got), len(seen)))
 		switch {
 		case got > m.limit*(1+throttleToleranceFraction):
-			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(got),
+			found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(got),
 				m.formatRate(m.limit), 100*throttleToleranceFraction)
 		case got >= m.limit*(1-throttleToleranceFraction):
 		case math.Abs(all/m.limit-1) <= throttleToleranceFraction+throttleQueueDepth*m.opSize/(m.limit*m.busyDuration.Seconds()):
@@ -170,7 +170,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			reported = all
 			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(all)))
 		default:
-			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
+			found.Mismatch("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
 				m.formatRate(got), m.formatRate(m.limit), m.formatRate(all))
 		}
 		typical = min(typical, reported)
@@ -217,7 +217,7 @@ func (m *throttleMeter) cgroupRate(p *diskProber) float64 {
 	var sum, length float64
 	for i := 1; i < len(p.ioSamples); i++ {
 		from, to := p.ioSamples[i-1], p.ioSamples[i]
-		if from.n != restMarker && to.n != restMarker && m.windows.Hold(from.at, to.at) {
+		if from.n != restMarker && to.n != restMarker && m.windows.Contain(from.at, to.at) {
 			length += to.at.Sub(from.at).Seconds()
 			sum += float64(to.n - from.n)
 		}

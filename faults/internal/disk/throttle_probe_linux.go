@@ -52,7 +52,7 @@ func (a ioCounter) read() (int64, error) {
 	case a.countsBytes:
 		key = "rbytes"
 	}
-	return cgroup.Account(string(b), a.dev, word, key)
+	return cgroup.ParseIOCounter(string(b), a.dev, word, key)
 }
 
 // readCompleted returns the cgroup's completed I/O just after a probe operation of size opSize has finished.

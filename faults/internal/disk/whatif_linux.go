@@ -8,8 +8,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// Lift removes the permanent latency and limits of these nodes' disks until the returned injection is healed.
-func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, error) {
+// RemoveLimits removes the permanent latency and limits of these nodes' disks until the returned injection is healed.
+func (b *Bench) RemoveLimits(ctx context.Context, nodes []string) (fault.Injection, error) {
 	return b.slowfsRules.Inject(ctx, nodes, nil, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{NoVolume: true}, nil
 	})

@@ -64,9 +64,9 @@ type lookupResults struct {
 // reportTooFew records that there are too few lookups to judge.
 func (e lookupResults) reportTooFew(have int, needs time.Duration) (map[string]any, string) {
 	if slices.ContainsFunc(e.lookups, func(l lookup) bool { return l.otherFailureProb == 1 }) {
-		e.Unknown(run.Overlapped, "%s: another fault fails all queries", e.node)
+		e.Unknown(run.CauseOtherFault, "%s: another fault fails all queries", e.node)
 	} else {
-		e.TooFew(needs, "%s: only %d probe queries ended", e.node, have)
+		e.TooFewSamples(needs, "%s: only %d probe queries ended", e.node, have)
 	}
 	return map[string]any{"n": have}, ""
 }
@@ -90,10 +90,10 @@ func (e lookupResults) judgeDelay(want time.Duration) (map[string]any, string) {
 	// A busy host only adds to a latency, so the fastest lookup decides whether the delay is too long.
 	tolerance := fault.Tolerance(want, delayToleranceFraction, minDelayTolerance)
 	if got < want-tolerance || slices.Min(all) > want+tolerance {
-		e.Wrong("%s: %s, tolerance ±%s", e.node, fault.Signed(got), fault.Short(tolerance))
+		e.Mismatch("%s: %s, tolerance ±%s", e.node, fault.FormatSigned(got), fault.FormatDuration(tolerance))
 	}
 	values := map[string]any{"n": len(all), "p50_ns": int64(got), "p99_ns": int64(stats.Quantile(all, 0.99))}
-	return values, fmt.Sprintf("DNS latency %s (requested %s)", fault.Signed(got), fault.Signed(want))
+	return values, fmt.Sprintf("DNS latency %s (requested %s)", fault.FormatSigned(got), fault.FormatSigned(want))
 }
 
 // samplesNeededFor returns how many lookups are needed to verify that the given fraction of queries fails.
@@ -109,7 +109,7 @@ func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, stri
 	var expected float64
 	for _, l := range e.lookups {
 		if !l.nameExists && want.Error == nameserver.NXDomain {
-			e.NoEffect(run.NotCalled, "%s does not resolve without the fault either", l.name)
+			e.NoEffect(run.CauseNoAffectedCall, "%s does not resolve without the fault either", l.name)
 			return map[string]any{"n": 0}, ""
 		}
 		if l.otherFailureProb == 1 || e.now.Sub(l.sentAt) < l.otherDelay+replyTimeout {
@@ -127,9 +127,9 @@ func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, stri
 	}
 	got := float64(failed) / float64(n)
 	expected /= float64(n)
-	sigma := fault.Sigma(expected, n)
+	sigma := fault.ProportionStdErr(expected, n)
 	if failed == 0 || math.Abs(got-expected) > 4*sigma+0.05*expected {
-		e.Wrong("%s: %d of %d probe queries failed, expected %.3g%%", e.node, failed, n, 100*expected)
+		e.Mismatch("%s: %d of %d probe queries failed, expected %.3g%%", e.node, failed, n, 100*expected)
 	}
 	values := map[string]any{
 		"n": n, "percent": fault.Round1(100 * got), "expected_percent": fault.Round1(100 * expected),
@@ -142,7 +142,7 @@ func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, stri
 // answers before the first stale one do not count, because their record may have changed just before the injection.
 func (e lookupResults) judgeStaleness() (map[string]any, string) {
 	if len(e.lookups) == 0 {
-		e.NoEffect(run.NotCalled, "%s: no matching name got another address during the fault", e.node)
+		e.NoEffect(run.CauseNoAffectedCall, "%s: no matching name got another address during the fault", e.node)
 		return map[string]any{"n": 0}, ""
 	}
 	var answered, stale, freshAfterStale int
@@ -166,7 +166,7 @@ func (e lookupResults) judgeStaleness() (map[string]any, string) {
 	}
 	share := float64(stale) / float64(max(stale+freshAfterStale, 1))
 	if share < 0.95 {
-		e.Wrong("%s: %d of %d answers had the current address", e.node, answered-stale, answered)
+		e.Mismatch("%s: %d of %d answers had the current address", e.node, answered-stale, answered)
 	}
 	return map[string]any{"n": answered, "percent": fault.Round1(100 * share)}, summary
 }

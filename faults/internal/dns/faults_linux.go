@@ -18,15 +18,15 @@ import (
 // A Bench holds the state of DNS faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	rules fault.Ledger[string, nameserver.Rule]
+	rules fault.RequestLedger[string, nameserver.Rule]
 }
 
 // benchOf returns the state of the DNS faults on the cluster of b, and creates that state on first use.
-func benchOf(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+func benchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
-	b.rules.Apply = fault.PerNode(base, func(ctx context.Context, n *cluster.Node, rules []nameserver.Rule) error {
+	b.rules.Apply = fault.ApplyPerNode(base, func(ctx context.Context, n *cluster.Node, rules []nameserver.Rule) error {
 		server, err := n.NameServer(ctx)
 		if err == nil {
 			server.SetRules(rules)
@@ -36,23 +36,23 @@ func newBench(base *fault.Bench) *Bench {
 	return b
 }
 
-// Faults is the table of DNS faults.
-var Faults = fault.Everywhere(benchOf, []fault.Mechanism[Bench]{
-	newMechanism(plan.DNSDelay, fault.Trial[Bench]{Hold: time.Second, Doses: fault.Times("add", 20, 50, 100, 200, 500)}),
-	newMechanism(plan.DNSError, fault.Trial[Bench]{
-		Hold: 2 * time.Second, Doses: fault.Percents(30, 50, 70, 90, 100), Print: printPercentRow,
+// Mechanisms is the table of DNS faults.
+var Mechanisms = fault.ToCommonBench(benchOf, []fault.Mechanism[Bench]{
+	newMechanism(plan.DNSDelay, fault.Calibration[Bench]{Hold: time.Second, Doses: fault.DurationDoses("add", 20, 50, 100, 200, 500)}),
+	newMechanism(plan.DNSError, fault.Calibration[Bench]{
+		Hold: 2 * time.Second, Doses: fault.PercentDoses(30, 50, 70, 90, 100), Print: printPercentRow,
 	}),
-	newMechanism(plan.DNSStale, fault.Trial[Bench]{
+	newMechanism(plan.DNSStale, fault.Calibration[Bench]{
 		Hold: time.Second, Doses: []fault.Dose{{}}, Busy: startChangingRecord, Print: printPercentRow,
 	}),
 })
 
-func newMechanism(kind string, calibration fault.Trial[Bench]) fault.Mechanism[Bench] {
+func newMechanism(kind string, calibration fault.Calibration[Bench]) fault.Mechanism[Bench] {
 	inject := func(b *Bench, ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 		return b.inject(ctx, kind, site.Nodes, d)
 	}
 	return fault.Mechanism[Bench]{
-		Kind: kind, Trial: calibration, Sources: []fault.Source[Bench]{fault.Via("nameserver", nil, inject, nil)},
+		Kind: kind, Calibration: calibration, Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("nameserver", nil, inject, nil)},
 		Meter: func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 			return &dnsMeter{b: b, nodes: site.Nodes, rule: ruleOf(kind, d)}, nil
 		},
@@ -80,7 +80,7 @@ func (b *Bench) inject(ctx context.Context, kind string, names []string, d fault
 }
 
 func ruleOf(kind string, d fault.Dose) nameserver.Rule {
-	r := nameserver.Rule{Match: nameserver.Match{Kind: kind, Pattern: nameserver.Canonical(d.String("name"))}}
+	r := nameserver.Rule{Match: nameserver.Match{Kind: kind, Pattern: nameserver.CanonicalName(d.String("name"))}}
 	switch kind {
 	case plan.DNSDelay:
 		r.Delay = d.Duration("add")
@@ -104,7 +104,7 @@ func (b *Bench) activeRules(node string) []nameserver.Rule {
 }
 
 func printPercentRow(r *fault.Row, _, v fault.Dose) {
-	r.Compare(cmp.Or(v.Float("expected_percent"), 100), v.Float("percent"), fault.Unit("%", 1))
+	r.Compare(cmp.Or(v.Float("expected_percent"), 100), v.Float("percent"), fault.UnitFormatter("%", 1))
 }
 
 // startChangingRecord adds a DNS record and keeps changing its address until stop is called, so that dns.stale can be

@@ -82,7 +82,7 @@ func (m *dnsMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"usual_ns": int64(m.nodeStates[0].baselineLatency)}}, err
 }
 
-// Fires records each node's DNS records and query counters just before the injection. It implements [fault.Firing].
+// Fires records each node's DNS records and query counters just before the injection. It implements [fault.PreInjectionHook].
 func (m *dnsMeter) Fires() {
 	for _, s := range m.nodeStates {
 		s.zone = s.server.Zone()
@@ -211,13 +211,13 @@ func (m *dnsMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 		}
 		good, n := s.resultsOfRound(nil, controlRound).countUnaffected(m.rule)
 		if n > 2*queriesPerBurst && good == 0 {
-			f.Wrong("%s: a name that does not match %s is affected too", s.node, m.rule.Pattern)
+			f.Mismatch("%s: a name that does not match %s is affected too", s.node, m.rule.Pattern)
 		}
 	}
-	if m.b.Played && f.None() {
+	if m.b.Played && f.IsEmpty() {
 		summary += m.checkNodeQueries(&f, values)
 	}
-	m.unverified = !f.None()
+	m.unverified = !f.IsEmpty()
 	return f.Answer(values, summary)
 }
 
@@ -246,11 +246,11 @@ func (m *dnsMeter) checkNodeQueries(f *fault.Findings, values map[string]any) (s
 	case affected > 0:
 		return fmt.Sprintf("; it affected %d of %d queries of %s", affected, matched, nodes)
 	case matched > 0:
-		f.NoEffect(run.NotCalled, "it affected none of %d queries of %s (for %.200s)", matched, nodes, names)
+		f.NoEffect(run.CauseNoAffectedCall, "it affected none of %d queries of %s (for %.200s)", matched, nodes, names)
 	case names != "":
-		f.NoEffect(run.NotCalled, "%s did not look up %s, only %.200s", nodes, m.rule.Pattern, names)
+		f.NoEffect(run.CauseNoAffectedCall, "%s did not look up %s, only %.200s", nodes, m.rule.Pattern, names)
 	default:
-		f.NoEffect(run.NotCalled, "%s made no DNS query during the fault", nodes)
+		f.NoEffect(run.CauseNoAffectedCall, "%s made no DNS query during the fault", nodes)
 	}
 	return ""
 }
@@ -302,7 +302,7 @@ func (m *dnsMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 		case n == 0:
 			e.reportTooFew(n, time.Second)
 		case good == 0 || (good < n && m.rule.Delay == 0): // one fast answer shows that a delay is gone
-			f.Wrong("%s: %d of %d probe queries are still affected", s.node, n-good, n)
+			f.Mismatch("%s: %d of %d probe queries are still affected", s.node, n-good, n)
 		}
 	}
 	return f.Answer(map[string]any{"n": total}, fmt.Sprintf("%d DNS queries answered as usual", total))

@@ -45,7 +45,7 @@ func (p *dnsProbe) send(l lookup) error {
 		p.lookups = p.lookups[1:]
 		p.firstID++
 	}
-	query, err := nameserver.Query(p.firstID+uint16(len(p.lookups)), l.name)
+	query, err := nameserver.EncodeQuery(p.firstID+uint16(len(p.lookups)), l.name)
 	if err != nil {
 		return err
 	}

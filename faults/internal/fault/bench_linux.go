@@ -43,7 +43,7 @@ type Bench struct {
 	mechanisms []Mechanism[Bench]
 	fixes      []Fix
 
-	// holds the state of each fault family, keyed by the type of that state; see [Keep]
+	// holds the state of each fault family, keyed by the type of that state; see [FamilyState]
 	familyState sync.Map
 	Started     atomic.Pointer[clock.Line] // converts times in the run's plan to real times; set by [Bench.Start]
 	// the total time spent waiting for restarted nodes to become ready, in nanoseconds
@@ -65,9 +65,9 @@ func NewBench(bed Bed, mechanisms []Mechanism[Bench]) *Bench {
 	return &Bench{Bed: bed, mechanisms: mechanisms}
 }
 
-// Keep returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not cached,
+// FamilyState returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not cached,
 // and the family's providers support only [Provider.Probe].
-func Keep[T any](b *Bench, create func(*Bench) *T) *T {
+func FamilyState[T any](b *Bench, create func(*Bench) *T) *T {
 	if b == nil {
 		return create(nil)
 	}
@@ -88,9 +88,9 @@ func (b *Bench) OnStart(f func(ctx context.Context, node string) error) {
 // Start stores the time line of the run in b.Started.
 func (b *Bench) Start(l *clock.Line) { b.Started.Store(l) }
 
-// HasStarted calls the functions registered with [Bench.OnStart] for a node that has just started. It ignores their
+// RunStartHooks calls the functions registered with [Bench.OnStart] for a node that has just started. It ignores their
 // errors, because the fault's meter detects a fault that was not applied again.
-func (b *Bench) HasStarted(ctx context.Context, node string) {
+func (b *Bench) RunStartHooks(ctx context.Context, node string) {
 	b.mu.Lock()
 	hooks := slices.Clone(b.startHooks)
 	b.mu.Unlock()
@@ -133,7 +133,7 @@ func (b *Bench) LooksFor(kind string, d Dose) time.Duration {
 	if i < 0 {
 		return 0
 	}
-	return b.mechanisms[i].Trial.Hold + 2*delayOrPeriod
+	return b.mechanisms[i].Calibration.Hold + 2*delayOrPeriod
 }
 
 // Node returns the node with the given name, or an error if there is none.
@@ -181,9 +181,9 @@ func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	return index, n.NetNS(), nil
 }
 
-// PerNode converts set, which applies a list of fault requests to a node, into an [ApplyFunc] that takes the node's
+// ApplyPerNode converts set, which applies a list of fault requests to a node, into an [ApplyFunc] that takes the node's
 // name.
-func PerNode[V any](b *Bench, set func(context.Context, *cluster.Node, []V) error) ApplyFunc[string, V] {
+func ApplyPerNode[V any](b *Bench, set func(context.Context, *cluster.Node, []V) error) ApplyFunc[string, V] {
 	return func(ctx context.Context, name string, requested []V) error {
 		n, err := b.Node(name)
 		if err != nil {

@@ -103,7 +103,7 @@ func (r Row) Missed() string {
 	var out []string
 	checkDuration := func(what string, ns int64) {
 		if d := time.Duration(ns); d > GoalChange {
-			out = append(out, fmt.Sprintf("%s took %s", what, Short(d)))
+			out = append(out, fmt.Sprintf("%s took %s", what, FormatDuration(d)))
 		}
 	}
 	switch {
@@ -126,33 +126,33 @@ const (
 	RowUnavailable = "unavailable" // no provider of this kind of fault works on this host
 )
 
-// Off returns the error of got relative to want, in percent.
-func Off(got, want float64) float64 { return 100 * (got - want) / want }
+// RelativeErrorPct returns the error of got relative to want, in percent.
+func RelativeErrorPct(got, want float64) float64 { return 100 * (got - want) / want }
 
 // Time fills in the row for a fault whose intensity is a duration, from the requested and the measured values.
 func (r *Row) Time(requested, measured Dose) {
 	want := cmp.Or(requested.Duration("add"), requested.Duration("length"))
-	r.Requested = Short(want)
-	r.MeasuredP50 = Short(measured.Duration("p50"))
-	r.MeasuredP99 = Short(cmp.Or(measured.Duration("p99"), measured.Duration("max")))
-	r.ErrorPct = Off(measured.Float("p50_ns"), float64(want))
+	r.Requested = FormatDuration(want)
+	r.MeasuredP50 = FormatDuration(measured.Duration("p50"))
+	r.MeasuredP99 = FormatDuration(cmp.Or(measured.Duration("p99"), measured.Duration("max")))
+	r.ErrorPct = RelativeErrorPct(measured.Float("p50_ns"), float64(want))
 	r.ErrorNS = int64(measured.Duration("p50") - want)
 }
 
 // Compare fills in a row that compares one measured number with the requested one.
 func (r *Row) Compare(requested, measured float64, format func(float64) string) {
-	r.Requested, r.MeasuredP50, r.ErrorPct = format(requested), format(measured), Off(measured, requested)
+	r.Requested, r.MeasuredP50, r.ErrorPct = format(requested), format(measured), RelativeErrorPct(measured, requested)
 }
 
-// Prints returns a function that fills in a [Row] by comparing the requested parameter named param with the measured
+// NewRowPrinter returns a function that fills in a [Row] by comparing the requested parameter named param with the measured
 // value named value.
-func Prints(param, value string, format func(float64) string) func(r *Row, d, v Dose) {
+func NewRowPrinter(param, value string, format func(float64) string) func(r *Row, d, v Dose) {
 	return func(r *Row, d, v Dose) { r.Compare(d.Float(param), v.Float(value), format) }
 }
 
-// Unit returns a function that formats a number as a multiple of the unit with this name and size, with four
+// UnitFormatter returns a function that formats a number as a multiple of the unit with this name and size, with four
 // significant digits.
-func Unit(name string, size float64) func(float64) string {
+func UnitFormatter(name string, size float64) func(float64) string {
 	return func(x float64) string {
 		x /= size
 		if x >= 1000 { // %.4g would switch to an exponent for large numbers
@@ -162,19 +162,19 @@ func Unit(name string, size float64) func(float64) string {
 	}
 }
 
-// Nanos formats nanoseconds as [Short] does.
-func Nanos(ns float64) string { return Short(time.Duration(ns)) }
+// FormatNanos formats nanoseconds as [FormatDuration] does.
+func FormatNanos(ns float64) string { return FormatDuration(time.Duration(ns)) }
 
 // These functions fill in the calibration rows of faults whose intensity is a downtime or a percentage. Several fault
 // families share them.
 var (
-	PrintDowntime = Prints("restart_ns", "down_ns", Nanos)
-	PrintPercent  = Prints("percent", "percent", Unit("%", 1))
+	PrintDowntime = NewRowPrinter("restart_ns", "down_ns", FormatNanos)
+	PrintPercent  = NewRowPrinter("percent", "percent", UnitFormatter("%", 1))
 )
 
-// Times returns one set of fault parameters for each value in millis. In each set, the duration parameter called name
+// DurationDoses returns one set of fault parameters for each value in millis. In each set, the duration parameter called name
 // has that many milliseconds. A fault with a "length" is also set to repeat every 600 ms.
-func Times(name string, millis ...int64) (out []Dose) {
+func DurationDoses(name string, millis ...int64) (out []Dose) {
 	for _, ms := range millis {
 		d := Dose{name + "_ns": ms * int64(time.Millisecond)}
 		if name == "length" {
@@ -185,8 +185,8 @@ func Times(name string, millis ...int64) (out []Dose) {
 	return out
 }
 
-// Percents returns one set of fault parameters for each percentage, with only the parameter "percent" set.
-func Percents(ps ...float64) (out []Dose) {
+// PercentDoses returns one set of fault parameters for each percentage, with only the parameter "percent" set.
+func PercentDoses(ps ...float64) (out []Dose) {
 	for _, p := range ps {
 		out = append(out, Dose{"percent": p})
 	}

@@ -8,12 +8,12 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Need is the disk setup that a provider requires before the nodes start; see [cluster.Config].
-type Need struct {
-	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if either works
-	Block string // file system to create on a dedicated block device for each node; "" for none
-	Loop  bool   // whether each node needs a dedicated file system on a loop device
-	Trap  bool   // whether the nodes need a seccomp filter that intercepts the fault's file operations
+// A DiskNeed is the disk setup that a provider requires before the nodes start; see [cluster.Config].
+type DiskNeed struct {
+	Disk       string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if either works
+	Block      string // file system to create on a dedicated block device for each node; "" for none
+	LoopDevice bool   // whether each node needs a dedicated file system on a loop device
+	Seccomp    bool   // whether the nodes need a seccomp filter that intercepts the fault's file operations
 }
 
 // DisksFor returns the disk setup that the nodes need for these faults. hasSlowFS is whether this host supports slowfs,
@@ -21,7 +21,7 @@ type Need struct {
 // provider use seccomp where they can.
 func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, hasSlowFS bool) cluster.Disk {
 	preferSeccomp := !hasSlowFS ||
-		slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
+		slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).LoopDevice })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}
 	for _, f := range fs {
 		need := diskNeedOf(mechanisms, f, preferSeccomp)
@@ -34,8 +34,8 @@ func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, hasSlowFS bool) cl
 		if d.Block == "" {
 			d.Block = need.Block
 		}
-		d.Loop = d.Loop || need.Loop
-		if need.Trap && op != "" && !slices.Contains(d.Trap, op) {
+		d.Loop = d.Loop || need.LoopDevice
+		if need.Seccomp && op != "" && !slices.Contains(d.Trap, op) {
 			d.Trap = append(d.Trap, op)
 		}
 		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All ||
@@ -49,18 +49,18 @@ func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, hasSlowFS bool) cl
 
 // diskNeedOf returns the disk setup that a fault's provider requires. It uses the provider that the fault names, or
 // else the preferred one. If preferSeccomp is set, a seccomp provider is preferred where it can inject the fault.
-func diskNeedOf(mechanisms []Mechanism[Bench], f plan.Fault, preferSeccomp bool) Need {
+func diskNeedOf(mechanisms []Mechanism[Bench], f plan.Fault, preferSeccomp bool) DiskNeed {
 	i := slices.IndexFunc(mechanisms, func(m Mechanism[Bench]) bool { return m.Kind == f.Kind })
 	if i < 0 {
-		return Need{}
+		return DiskNeed{}
 	}
-	sources := mechanisms[i].Sources
-	sourceIndex := slices.IndexFunc(sources, func(s Source[Bench]) bool {
+	sources := mechanisms[i].Providers
+	sourceIndex := slices.IndexFunc(sources, func(s ProviderSpec[Bench]) bool {
 		return s.Name == f.Provider ||
-			(f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == "")
+			(f.Provider == "" && preferSeccomp && s.Needs.Seccomp && plan.FineSelectorParam(f.Kind, f.Params) == "")
 	})
 	if sourceIndex < 0 && f.Provider != "" {
-		return Need{}
+		return DiskNeed{}
 	}
 	return sources[max(sourceIndex, 0)].Needs
 }

@@ -41,8 +41,8 @@ type Provider interface {
 	Inject(ctx context.Context, site Site, d Dose) (Injection, error)
 }
 
-// A Bounded is a provider that can reject an unsupported intensity in advance, before the nodes are selected.
-type Bounded interface {
+// A BoundedProvider is a provider that can reject an unsupported intensity in advance, before the nodes are selected.
+type BoundedProvider interface {
 	// Bound returns an error if this host cannot inject a fault with the parameters d.
 	Bound(d Dose) error
 }
@@ -52,7 +52,7 @@ type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
-// An Injection is an active fault. An injection that ends by itself, such as a single pause, also implements [Finite].
+// An Injection is an active fault. An injection that ends by itself, such as a single pause, also implements [FiniteInjection].
 type Injection interface {
 	// Set changes the intensity of the active fault. It is called repeatedly for a fault whose intensity varies over
 	// time.
@@ -63,12 +63,12 @@ type Injection interface {
 	Heal(ctx context.Context) error
 }
 
-// A Finite is an injection that ends by itself. The channel that Done returns is closed at that time.
-type Finite interface{ Done() <-chan struct{} }
+// A FiniteInjection is an injection that ends by itself. The channel that Done returns is closed at that time.
+type FiniteInjection interface{ Done() <-chan struct{} }
 
-// An Ended is an injection whose effect may be over long before it is healed, such as a single pause in a fault with a
+// An EndTimeReporter is an injection whose effect may be over long before it is healed, such as a single pause in a fault with a
 // longer "for".
-type Ended interface {
+type EndTimeReporter interface {
 	// EndedAt returns when the fault's effect ended, or the zero time if the effect lasted until the heal. It is called
 	// after a Heal that succeeded.
 	EndedAt() time.Time
@@ -92,9 +92,9 @@ type Meter interface {
 	Close() error
 }
 
-// A Firing is a meter that is notified just before its fault is injected, by a call of Fires. The meter can then
+// A PreInjectionHook is a meter that is notified just before its fault is injected, by a call of Fires. The meter can then
 // refresh its baseline, which another fault may have made stale.
-type Firing interface{ Fires() }
+type PreInjectionHook interface{ Fires() }
 
 // An Answer is a meter's verdict. Yes is true if the meter confirmed the fault, or its heal, and Why describes the
 // evidence.
@@ -113,10 +113,10 @@ type Candidate struct {
 	Provider
 }
 
-// Cannot returns an [*Unsupported] if the provider does not support the parameters d, and nil otherwise; see
-// [plan.Cannot].
-func Cannot(kind, provider string, d Dose) error {
-	if r := plan.Cannot(kind, provider, d); r != nil {
+// CheckParamsSupported returns an [*Unsupported] if the provider does not support the parameters d, and nil otherwise; see
+// [plan.FindUnsupportedParam].
+func CheckParamsSupported(kind, provider string, d Dose) error {
+	if r := plan.FindUnsupportedParam(kind, provider, d); r != nil {
 		return &Unsupported{What: kind + " by " + provider, Why: r.Why, Cure: r.Cure}
 	}
 	return nil
@@ -151,8 +151,8 @@ func AppendLinks(links []Link, a, b []string) []Link {
 	return links
 }
 
-// A Raisable is a meter that can verify that the limit of an active fault was raised.
-type Raisable interface {
+// A RaisableMeter is a meter that can verify that the limit of an active fault was raised.
+type RaisableMeter interface {
 	// Raised reports whether throughput exceeds the original limit after the limit was raised to d. It observes until
 	// ctx ends or it has enough samples.
 	Raised(ctx context.Context, d Dose) (Reading, Answer, error)

@@ -13,7 +13,7 @@ import (
 // mere lack of evidence makes it inconclusive.
 type Findings struct {
 	counterEvidence, inconclusive findingList
-	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFew].
+	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFewSamples].
 	minDuration time.Duration
 }
 
@@ -30,8 +30,8 @@ func (f *findingList) add(c run.Cause, format string, args []any) {
 	}
 }
 
-// Wrong records that a measured value differs from the requested one.
-func (f *Findings) Wrong(format string, args ...any) { f.counterEvidence.add("", format, args) }
+// Mismatch records that a measured value differs from the requested one.
+func (f *Findings) Mismatch(format string, args ...any) { f.counterEvidence.add("", format, args) }
 
 // NoEffect records that the fault had no effect, for a known cause.
 func (f *Findings) NoEffect(c run.Cause, format string, args ...any) {
@@ -43,23 +43,23 @@ func (f *Findings) Unknown(c run.Cause, format string, args ...any) {
 	f.inconclusive.add(c, format, args)
 }
 
-// TooFew records that the probe has too few samples. minDuration is how long the fault must last to yield enough.
-func (f *Findings) TooFew(minDuration time.Duration, format string, args ...any) {
-	f.inconclusive.add(run.TooShort, format, args)
+// TooFewSamples records that the probe has too few samples. minDuration is how long the fault must last to yield enough.
+func (f *Findings) TooFewSamples(minDuration time.Duration, format string, args ...any) {
+	f.inconclusive.add(run.CauseTooShort, format, args)
 	f.minDuration = max(f.minDuration, minDuration)
 }
 
-// None reports whether nothing was recorded.
-func (f *Findings) None() bool {
+// IsEmpty reports whether nothing was recorded.
+func (f *Findings) IsEmpty() bool {
 	return f.counterEvidence.messages == nil && f.inconclusive.messages == nil
 }
 
 // Answer converts the findings into the results of [Meter.Measure], with the given values and summary. The answer is
-// yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an [*UnsureError].
+// yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an [*InconclusiveError].
 func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
 	const maxMessages = 4 // a fault on many links can have one message per link
 	messages := slices.Concat(f.counterEvidence.messages, f.inconclusive.messages)
-	if f.None() {
+	if f.IsEmpty() {
 		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
 	}
 	if len(messages) > maxMessages {
@@ -71,48 +71,48 @@ func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answe
 		return Reading{Values: f.counterEvidence.cause.Mark(values)}, Answer{Why: why}, nil
 	case f.counterEvidence.messages != nil:
 		return Reading{Values: values}, Answer{Why: why}, nil
-	case f.inconclusive.cause == run.TooShort:
+	case f.inconclusive.cause == run.CauseTooShort:
 		values = run.MarkTooShort(values, f.minDuration)
 	default:
 		values = f.inconclusive.cause.Mark(values)
 	}
-	return Reading{Values: values}, Answer{}, &UnsureError{Why: why}
+	return Reading{Values: values}, Answer{}, &InconclusiveError{Why: why}
 }
 
-// Yes returns the results of a meter whose check passed. The formatted message is the evidence.
-func Yes(values map[string]any, format string, args ...any) (Reading, Answer, error) {
+// AnswerYes returns the results of a meter whose check passed. The formatted message is the evidence.
+func AnswerYes(values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	return Reading{Values: values}, Answer{Yes: true, Why: fmt.Sprintf(format, args...)}, nil
 }
 
-// No returns the results of a meter whose check failed. The formatted message is the evidence.
-func No(values map[string]any, format string, args ...any) (Reading, Answer, error) {
+// AnswerNo returns the results of a meter whose check failed. The formatted message is the evidence.
+func AnswerNo(values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	return Reading{Values: values}, Answer{Why: fmt.Sprintf(format, args...)}, nil
 }
 
-// Judge returns the results of a meter, given a list of deviations from the requested fault. The answer is yes if the
+// AnswerFromDeviations returns the results of a meter, given a list of deviations from the requested fault. The answer is yes if the
 // list is empty; see [Findings.Answer].
-func Judge(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
+func AnswerFromDeviations(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
 	return (&Findings{counterEvidence: findingList{messages: deviations}}).Answer(values, summary)
 }
 
-// CannotTell returns the results of a meter that has evidence neither for a fault nor against it.
-func CannotTell(c run.Cause, values map[string]any, format string, args ...any) (Reading, Answer, error) {
+// AnswerUnknown returns the results of a meter that has evidence neither for a fault nor against it.
+func AnswerUnknown(c run.Cause, values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
 	f.Unknown(c, format, args...)
 	return f.Answer(values, "the measurement is inconclusive")
 }
 
-// TooShort returns the inconclusive results of a meter whose fault was too short to measure. minDuration is how long
+// AnswerTooShort returns the inconclusive results of a meter whose fault was too short to measure. minDuration is how long
 // the fault must last to be verified.
-func TooShort(minDuration time.Duration, format string, args ...any) (Reading, Answer, error) {
+func AnswerTooShort(minDuration time.Duration, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
-	f.TooFew(minDuration, format, args...)
+	f.TooFewSamples(minDuration, format, args...)
 	return f.Answer(nil, "too short to measure")
 }
 
-// LongEnough extrapolates how long a probe must run to collect want samples, given that it collected have samples in
+// EstimateSamplingTime extrapolates how long a probe must run to collect want samples, given that it collected have samples in
 // the time elapsed. It adds 50 %, since sample rates vary.
-func LongEnough(elapsed time.Duration, have, want float64) time.Duration {
+func EstimateSamplingTime(elapsed time.Duration, have, want float64) time.Duration {
 	return time.Duration(1.5 * float64(max(elapsed, time.Second/2)) * max(want/max(have, 1), 1))
 }
 

@@ -16,8 +16,8 @@ type Fix struct {
 	Lacks func(cluster.Target) string
 
 	// Apply applies the fix to nodes, and returns a function that verifies it. The change lasts as long as the cluster.
-	// An [*UnsureError] means that the outcome is unknown.
-	Apply func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) (Look, error)
+	// An [*InconclusiveError] means that the outcome is unknown.
+	Apply func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) (VerifyFunc, error)
 }
 
 // WithFixes sets the fixes that the bench can apply.
@@ -42,14 +42,14 @@ func (b *Bench) MissingFix(planned plan.Fix) error {
 	if !ok || f.Lacks == nil || planned.Commands != nil {
 		return nil
 	}
-	if what := b.Lacking(f.Lacks); what != "" {
+	if what := b.MissingCapability(f.Lacks); what != "" {
 		return &Unsupported{What: kind, Why: "the target lacks " + what, Cure: "target: kvserver, which has it"}
 	}
 	return nil
 }
 
 // ApplyFix applies a fix or an action to the named nodes, and returns a function that verifies it.
-func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) (Look, error) {
+func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) (VerifyFunc, error) {
 	fix, ok := b.findFix(f.Kind)
 	if !ok {
 		return nil, fmt.Errorf("no mechanism for %s", f.Kind)

@@ -8,38 +8,38 @@ import (
 
 type hurryContextKey struct{}
 
-// A Hurry holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its meters
+// A HurrySettings holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its meters
 // verify the same facts as usual, but take as few samples as possible before and after a fault.
-type Hurry struct {
+type HurrySettings struct {
 	HealWithin   time.Duration         // the timeout for healing a fault; 0 selects the default
 	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires
 }
 
 // WithHurry returns a context that carries h. Meters that get this context take as few samples as possible; see
-// [Hurry].
-func WithHurry(ctx context.Context, h Hurry) context.Context {
+// [HurrySettings].
+func WithHurry(ctx context.Context, h HurrySettings) context.Context {
 	return context.WithValue(ctx, hurryContextKey{}, h)
 }
 
-// HurryOf returns the settings that [WithHurry] stored in ctx. ok is false if the run is not hurried.
-func HurryOf(ctx context.Context) (h Hurry, ok bool) {
-	h, ok = ctx.Value(hurryContextKey{}).(Hurry)
+// HurryFromContext returns the settings that [WithHurry] stored in ctx. ok is false if the run is not hurried.
+func HurryFromContext(ctx context.Context) (h HurrySettings, ok bool) {
+	h, ok = ctx.Value(hurryContextKey{}).(HurrySettings)
 	return h, ok
 }
 
 // HealTimeout returns the timeout for healing a fault: the one that [WithHurry] stored in ctx, or else the default.
 func HealTimeout(ctx context.Context) time.Duration {
-	h, _ := HurryOf(ctx)
-	return cmp.Or(h.HealWithin, HealWithin)
+	h, _ := HurryFromContext(ctx)
+	return cmp.Or(h.HealWithin, DefaultHealTimeout)
 }
 
-// Hurried reports whether ctx comes from [WithHurry], which asks meters to take as few samples as possible.
-func Hurried(ctx context.Context) bool { return ctx.Value(hurryContextKey{}) != nil }
+// IsHurried reports whether ctx comes from [WithHurry], which asks meters to take as few samples as possible.
+func IsHurried(ctx context.Context) bool { return ctx.Value(hurryContextKey{}) != nil }
 
-// Observe waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from
+// WaitForSamples waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from
 // [WithHurry], it stops waiting as soon as enough reports true.
-func Observe(ctx context.Context, d time.Duration, enough func() bool) bool {
-	if !Hurried(ctx) {
+func WaitForSamples(ctx context.Context, d time.Duration, enough func() bool) bool {
+	if !IsHurried(ctx) {
 		return Sleep(ctx, d)
 	}
 	const poll = 2 * time.Millisecond

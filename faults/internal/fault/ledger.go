@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// A Ledger combines concurrent faults on the same place. A place is identified by a key of type K, such as a node or a
+// A RequestLedger combines concurrent faults on the same place. A place is identified by a key of type K, such as a node or a
 // link. The ledger stores each fault's request, a value of type V, and applies the combination of all requests. Healing
 // one fault therefore leaves the others active, and no state is ever read back from the kernel.
 //
 // mu guards the fields below it and is held during Apply. The changes of a place therefore reach the kernel in the
 // order of the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
-type Ledger[K comparable, V any] struct {
+type RequestLedger[K comparable, V any] struct {
 	// Apply applies the combination of all requests for a place, which it gets oldest first. If there are no requests,
 	// it must remove the fault.
 	Apply ApplyFunc[K, V]
@@ -24,11 +24,11 @@ type Ledger[K comparable, V any] struct {
 	lastID  int
 }
 
-// An ApplyFunc applies the combination of all active fault requests to one node or link; see [Ledger.Apply].
+// An ApplyFunc applies the combination of all active fault requests to one node or link; see [RequestLedger.Apply].
 type ApplyFunc[K, V any] = func(context.Context, K, []V) error
 
-// ApplyWithin is the timeout for applying one change of a fault, which normally takes a millisecond.
-const ApplyWithin = 5 * time.Second
+// ApplyTimeout is the timeout for applying one change of a fault, which normally takes a millisecond.
+const ApplyTimeout = 5 * time.Second
 
 const lockPollInterval = 2 * time.Millisecond
 
@@ -39,7 +39,7 @@ type ledgerEntry[V any] struct {
 }
 
 // ID returns a new id for a fault's requests.
-func (l *Ledger[K, V]) ID() int {
+func (l *RequestLedger[K, V]) ID() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastID++
@@ -47,12 +47,12 @@ func (l *Ledger[K, V]) ID() int {
 }
 
 // set adds or replaces the request of fault id at all places. On error, it restores the previous requests.
-func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
+func (l *RequestLedger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	// Ignore cancellation from here on: a partly applied change is worse than a late one.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyTimeout)
 	defer cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,7 +70,7 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 		}
 		l.entries[k] = updated
 		if err := l.applyAndRecord(ctx, k); err != nil {
-			rollbackCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyWithin)
+			rollbackCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyTimeout)
 			defer cancel()
 			for k, previous := range before {
 				l.entries[k] = previous
@@ -84,7 +84,7 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 
 // remove deletes the request of fault id from all places. It continues after an error and returns the first one. A
 // place that failed keeps the request, so that the next remove retries it.
-func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
+func (l *RequestLedger[K, V]) remove(ctx context.Context, id int, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var firstErr error
@@ -107,7 +107,7 @@ func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 
 // Again applies the active requests for the node or link k again, for example after a node has restarted. It does
 // nothing if there are none.
-func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
+func (l *RequestLedger[K, V]) Again(ctx context.Context, k K) error {
 	for !l.mu.TryLock() { // poll, so that ctx can end the wait while a slow Apply holds the lock
 		if !Sleep(ctx, lockPollInterval) {
 			return ctx.Err()
@@ -120,8 +120,8 @@ func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	return l.applyAndRecord(ctx, k)
 }
 
-// Renew calls Apply with the current requests for each of the places, even for a place that has no requests.
-func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
+// ApplyCurrentState calls Apply with the current requests for each of the places, even for a place that has no requests.
+func (l *RequestLedger[K, V]) ApplyCurrentState(ctx context.Context, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, k := range places {
@@ -132,30 +132,30 @@ func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
 	return nil
 }
 
-// Asked reports whether the node or link k has an active fault.
-func (l *Ledger[K, V]) Asked(k K) bool { return l.Asks(k) > 0 }
+// HasFault reports whether the node or link k has an active fault.
+func (l *RequestLedger[K, V]) HasFault(k K) bool { return l.NumFaults(k) > 0 }
 
-// Asks returns the number of active faults on the node or link k.
-func (l *Ledger[K, V]) Asks(k K) int {
+// NumFaults returns the number of active faults on the node or link k.
+func (l *RequestLedger[K, V]) NumFaults(k K) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.entries[k])
 }
 
-// Still reports whether the node or link k has other faults left after one fault was healed. That is the case if it has
+// HasOtherFaults reports whether the node or link k has other faults left after one fault was healed. That is the case if it has
 // at least one, but no more than countBefore, the number that it had before the healed fault was injected. A meter must
 // not expect such a node or link to be healthy.
-func (l *Ledger[K, V]) Still(k K, countBefore int) bool {
-	n := l.Asks(k)
+func (l *RequestLedger[K, V]) HasOtherFaults(k K, countBefore int) bool {
+	n := l.NumFaults(k)
 	return n > 0 && n <= countBefore
 }
 
-// Alone reports whether the node or link k has at most one active fault.
-func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
+// HasAtMostOneFault reports whether the node or link k has at most one active fault.
+func (l *RequestLedger[K, V]) HasAtMostOneFault(k K) bool { return l.NumFaults(k) <= 1 }
 
 // applyAndRecord calls Apply with the current requests for k, and adds the change to k's timeline. The caller holds
 // l.mu.
-func (l *Ledger[K, V]) applyAndRecord(ctx context.Context, k K) error {
+func (l *RequestLedger[K, V]) applyAndRecord(ctx context.Context, k K) error {
 	vs := make([]V, len(l.entries[k]))
 	for i, e := range l.entries[k] {
 		vs[i] = e.request
@@ -175,7 +175,7 @@ func (l *Ledger[K, V]) applyAndRecord(ctx context.Context, k K) error {
 }
 
 // Timeline returns a copy of the history of fault requests for the node or link k.
-func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
+func (l *RequestLedger[K, V]) Timeline(k K) Timeline[V] {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.Past[k] == nil {
@@ -184,10 +184,10 @@ func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 	return l.Past[k].clone()
 }
 
-// A ledgerInjection is the [Injection] of one fault in a [Ledger]. Every mechanism whose faults can be combined uses
+// A ledgerInjection is the [Injection] of one fault in a [RequestLedger]. Every mechanism whose faults can be combined uses
 // it.
 type ledgerInjection[K comparable, V any] struct {
-	ledger    *Ledger[K, V]
+	ledger    *RequestLedger[K, V]
 	id        int
 	places    []K
 	toRequest func(Dose) (V, error)
@@ -195,16 +195,16 @@ type ledgerInjection[K comparable, V any] struct {
 
 // Inject converts d to a request with toRequest, and applies that request to the places. The returned Injection changes
 // and heals it.
-func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, toRequest func(Dose) (V, error)) (Injection, error) {
-	p := l.Post(places, toRequest)
+func (l *RequestLedger[K, V]) Inject(ctx context.Context, places []K, d Dose, toRequest func(Dose) (V, error)) (Injection, error) {
+	p := l.NewInjection(places, toRequest)
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
-// Post returns an Injection for the places that is inactive until its Set method is called.
-func (l *Ledger[K, V]) Post(places []K, toRequest func(Dose) (V, error)) *ledgerInjection[K, V] {
+// NewInjection returns an Injection for the places that is inactive until its Set method is called.
+func (l *RequestLedger[K, V]) NewInjection(places []K, toRequest func(Dose) (V, error)) *ledgerInjection[K, V] {
 	return &ledgerInjection[K, V]{ledger: l, id: l.ID(), places: places, toRequest: toRequest}
 }
 

@@ -12,7 +12,7 @@ func TestOverlappingFaultsAddUpAndHealSeparately(t *testing.T) {
 	ctx := t.Context()
 	applied := map[string]int{}
 	fail := ""
-	l := &Ledger[string, int]{
+	l := &RequestLedger[string, int]{
 		Apply: func(_ context.Context, k string, vs []int) error {
 			if k == fail {
 				return errors.New("refused")

@@ -8,22 +8,22 @@ import (
 
 // These timeouts and intervals are shared by the code that schedules, injects and measures faults.
 const (
-	BaseWithin = 5 * time.Second  // the timeout for measuring a meter's baseline
-	HealWithin = 30 * time.Second // the default timeout for healing a fault
+	BaselineTimeout    = 5 * time.Second  // the timeout for measuring a meter's baseline
+	DefaultHealTimeout = 30 * time.Second // the default timeout for healing a fault
 	// the timeout for verifying a heal; a former Redis leader needs 10 s to rejoin
-	VerifyWithin = 15 * time.Second
+	VerifyTimeout = 15 * time.Second
 	// the longest time that a meter waits to see whether a healed periodic fault recurs
-	RelapseWithin = 5 * time.Second
+	RecurrenceTimeout = 5 * time.Second
 	// the interval between two checks that a fault is still active; see [UndoDetector]
-	WatchEvery = 50 * time.Millisecond
-	WatchGap   = 3 * WatchEvery // a longer gap between two of those checks means that the fault was inactive
+	WatchInterval = 50 * time.Millisecond
+	MaxWatchGap   = 3 * WatchInterval // a longer gap between two of those checks means that the fault was inactive
 )
 
 // A FinalError means that a meter cannot take further readings.
 type FinalError struct{ error }
 
-// Final wraps err in a [FinalError].
-func Final(err error) error { return &FinalError{err} }
+// NewFinalError wraps err in a [FinalError].
+func NewFinalError(err error) error { return &FinalError{err} }
 
 func (e *FinalError) Unwrap() error { return e.error }
 
@@ -51,17 +51,17 @@ type UndoDetector interface {
 	Undone(ctx context.Context, d Dose) string
 }
 
-// A Recurring is the meter of a periodic fault. A single check after the heal is not enough for such a fault, because
+// A RecurringMeter is the meter of a periodic fault. A single check after the heal is not enough for such a fault, because
 // the check may fall between two occurrences.
-type Recurring interface {
+type RecurringMeter interface {
 	// Relapse watches for one period of the fault, or until ctx ends. It returns a description if the healed fault
 	// recurred, and "" otherwise.
 	Relapse(ctx context.Context) string
 }
 
-// Abort heals an injection that failed halfway, even if ctx has ended, and returns err joined with the heal's error.
-func Abort(ctx context.Context, err error, inj Injection) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), HealWithin)
+// HealAfterError heals an injection that failed halfway, even if ctx has ended, and returns err joined with the heal's error.
+func HealAfterError(ctx context.Context, err error, inj Injection) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DefaultHealTimeout)
 	defer cancel()
 	return errors.Join(err, inj.Heal(ctx))
 }

@@ -2,5 +2,5 @@ package fault
 
 import "context"
 
-// A Look is a function that verifies an applied fix or action, using the state that the nodes report.
-type Look func(context.Context) (Reading, Answer, error)
+// A VerifyFunc is a function that verifies an applied fix or action, using the state that the nodes report.
+type VerifyFunc func(context.Context) (Reading, Answer, error)

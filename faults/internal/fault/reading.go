@@ -20,8 +20,8 @@ type span struct{ From, To time.Time }
 // Add appends the range from..to.
 func (s *Spans) Add(from, to time.Time) { *s = append(*s, span{from, to}) }
 
-// Hold reports whether all of from..to lies in one of the spans.
-func (s Spans) Hold(from, to time.Time) bool {
+// Contain reports whether all of from..to lies in one of the spans.
+func (s Spans) Contain(from, to time.Time) bool {
 	for _, w := range s {
 		if !from.Before(w.From) && !to.After(w.To) {
 			return true
@@ -30,8 +30,8 @@ func (s Spans) Hold(from, to time.Time) bool {
 	return false
 }
 
-// Past returns a copy of the spans in which the first span starts d later.
-func (s Spans) Past(d time.Duration) Spans {
+// TrimStart returns a copy of the spans in which the first span starts d later.
+func (s Spans) TrimStart(d time.Duration) Spans {
 	if len(s) == 0 {
 		return nil
 	}
@@ -40,8 +40,8 @@ func (s Spans) Past(d time.Duration) Spans {
 	return trimmed
 }
 
-// And returns the intersection of two sets of spans.
-func (s Spans) And(o Spans) (both Spans) {
+// Intersect returns the intersection of two sets of spans.
+func (s Spans) Intersect(o Spans) (both Spans) {
 	for _, a := range s {
 		for _, b := range o {
 			if from, to := Latest(a.From, b.From), Earliest(a.To, b.To); to.After(from) {
@@ -60,9 +60,9 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// Within reports whether got is close to want. The tolerance is either relative times want or the duration absolute,
+// WithinTolerance reports whether got is close to want. The tolerance is either relative times want or the duration absolute,
 // whichever is larger.
-func Within(got, want time.Duration, relative float64, absolute time.Duration) bool {
+func WithinTolerance(got, want time.Duration, relative float64, absolute time.Duration) bool {
 	return (got - want).Abs() <= Tolerance(want, relative, absolute)
 }
 
@@ -71,13 +71,13 @@ func Tolerance(want time.Duration, relative float64, absolute time.Duration) tim
 	return max(time.Duration(relative*float64(want)), absolute)
 }
 
-// Nearest returns the nearest-rank q-quantile of a sorted, non-empty slice.
-func Nearest[T any](sorted []T, q float64) T {
+// NearestRankQuantile returns the nearest-rank q-quantile of a sorted, non-empty slice.
+func NearestRankQuantile[T any](sorted []T, q float64) T {
 	return sorted[stats.Rank(q, len(sorted))]
 }
 
-// Deviation returns the sample standard deviation of ds, or 0 for fewer than two values.
-func Deviation(ds []time.Duration) time.Duration {
+// StdDev returns the sample standard deviation of ds, or 0 for fewer than two values.
+func StdDev(ds []time.Duration) time.Duration {
 	if len(ds) < 2 {
 		return 0
 	}
@@ -91,8 +91,8 @@ func Deviation(ds []time.Duration) time.Duration {
 	return time.Duration(math.Sqrt(sum / float64(len(ds)-1)))
 }
 
-// Short formats a duration with three or four significant digits.
-func Short(d time.Duration) string {
+// FormatDuration formats a duration with three or four significant digits.
+func FormatDuration(d time.Duration) string {
 	switch abs := d.Abs(); {
 	case abs >= 10*time.Second:
 		return d.Round(100 * time.Millisecond).String()
@@ -107,8 +107,8 @@ func Short(d time.Duration) string {
 	}
 }
 
-// Rate formats a rate in bits per second, with a suitable unit.
-func Rate(bits float64) string {
+// FormatBitRate formats a rate in bits per second, with a suitable unit.
+func FormatBitRate(bits float64) string {
 	for _, u := range []struct {
 		at   float64
 		name string
@@ -120,10 +120,10 @@ func Rate(bits float64) string {
 	return fmt.Sprintf("%.4g bit/s", bits)
 }
 
-// Stalls subtracts the typical wait from each of waits, and returns the results that are at least half of length,
+// LongestStalls subtracts the typical wait from each of waits, and returns the results that are at least half of length,
 // longest first. It returns at most maxCount of them. maxCount is the number of stalls that were scheduled, so any
 // further stalls are host noise.
-func Stalls(waits []time.Duration, typical, length time.Duration, maxCount int) (out []time.Duration) {
+func LongestStalls(waits []time.Duration, typical, length time.Duration, maxCount int) (out []time.Duration) {
 	for _, w := range waits {
 		if w-typical >= length/2 {
 			out = append(out, w-typical)
@@ -133,16 +133,16 @@ func Stalls(waits []time.Duration, typical, length time.Duration, maxCount int) 
 	return out[:min(len(out), maxCount)]
 }
 
-// An UnsureError is an inconclusive measurement: the meter had too few samples, or other faults masked the fault.
-type UnsureError struct{ Why string }
+// An InconclusiveError is an inconclusive measurement: the meter had too few samples, or other faults masked the fault.
+type InconclusiveError struct{ Why string }
 
-func (e *UnsureError) Error() string { return e.Why }
+func (e *InconclusiveError) Error() string { return e.Why }
 
 // Round1 rounds x to one decimal place.
 func Round1(x float64) float64 { return math.Round(10*x) / 10 }
 
-// Sigma returns the standard error of a proportion p in n samples.
-func Sigma(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(max(n, 1))) }
+// ProportionStdErr returns the standard error of a proportion p in n samples.
+func ProportionStdErr(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(max(n, 1))) }
 
 // A WatchPeriod tracks for how long a fault has been active without interruption. It infers that from the calls of
 // [UndoDetector.Undone], which are made regularly while the fault is active.
@@ -150,41 +150,43 @@ type WatchPeriod struct{ firstCall, lastCall time.Time }
 
 // Since records a call of Undone at the time now, and returns when the current unbroken series of calls began.
 func (a *WatchPeriod) Since(now time.Time) time.Time {
-	if now.Sub(a.lastCall) > WatchGap { // a gap between the calls means that the fault was inactive
+	if now.Sub(a.lastCall) > MaxWatchGap { // a gap between the calls means that the fault was inactive
 		a.firstCall = now
 	}
 	a.lastCall = now
 	return a.firstCall
 }
 
-// PauseSlack is how late a periodic pause may start, since the goroutine that injects it has to be scheduled first.
-const PauseSlack = time.Second
+// MaxPauseLateness is how late a periodic pause may start, since the goroutine that injects it has to be scheduled first.
+const MaxPauseLateness = time.Second
 
 // A Distribution is the quantile function of a delay.
 type Distribution func(q float64) time.Duration
 
-// HeavyTailed returns a random duration from a truncated Pareto distribution with this median.
-func HeavyTailed(rng *rand.Rand, median time.Duration) time.Duration {
+// RandomParetoDuration returns a random duration from a truncated Pareto distribution with this median.
+func RandomParetoDuration(rng *rand.Rand, median time.Duration) time.Duration {
 	u := 1 - rng.Float64() // in (0, 1], so that the power below is finite
-	return time.Duration(float64(median) * min(math.Pow(2*u, -1/ParetoShape), ParetoCut))
+	return time.Duration(float64(median) * min(math.Pow(2*u, -1/ParetoShape), ParetoMaxFactor))
 }
 
-// These are the parameters of the distribution of [HeavyTailed]. With shape 1.5, the mean is finite and the variance is
+// These are the parameters of the distribution of [RandomParetoDuration]. With shape 1.5, the mean is finite and the variance is
 // infinite, which is a common model of GC pauses.
 const (
-	ParetoShape = 1.5
-	ParetoCut   = 20 // the maximum duration, as a multiple of the median
+	ParetoShape     = 1.5
+	ParetoMaxFactor = 20 // the maximum duration, as a multiple of the median
 )
 
 // Count returns how many of the times lie in the spans.
 func (w Spans) Count(times []time.Time) (n int) {
 	for _, t := range times {
-		if w.Hold(t, t) {
+		if w.Contain(t, t) {
 			n++
 		}
 	}
 	return n
 }
 
-// Signed is like [Short], but always prints a sign. It formats a difference from the baseline.
-func Signed(d time.Duration) string { return strings.Replace("+"+Short(d), "+-", "-", 1) }
+// FormatSigned is like [FormatDuration], but always prints a sign. It formats a difference from the baseline.
+func FormatSigned(d time.Duration) string {
+	return strings.Replace("+"+FormatDuration(d), "+-", "-", 1)
+}

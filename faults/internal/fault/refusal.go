@@ -10,13 +10,13 @@ type refusal struct{ why, remedy string }
 
 func (r *refusal) Error() string { return r.why + "; " + r.remedy }
 
-// Refuse returns an error with the formatted message and a remedy, which is the change to the scenario that would avoid
+// ErrorWithRemedy returns an error with the formatted message and a remedy, which is the change to the scenario that would avoid
 // the error.
-func Refuse(remedy, format string, a ...any) error {
+func ErrorWithRemedy(remedy, format string, a ...any) error {
 	return &refusal{why: fmt.Sprintf(format, a...), remedy: remedy}
 }
 
-// RemedyOf returns the remedy of an error from [Refuse] or of an [*Unsupported], and otherwise "".
+// RemedyOf returns the remedy of an error from [ErrorWithRemedy] or of an [*Unsupported], and otherwise "".
 func RemedyOf(err error) string {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r.remedy

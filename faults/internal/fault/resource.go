@@ -6,7 +6,7 @@ type Resource struct {
 	Name string // the name of the resource in the results of the run; see run.Resource
 	Site Site
 	Dose Dose
-	// Meter creates a meter whose Measure returns once it has enough samples. The meter's Healed method is never
+	// NewMeter creates a meter whose Measure returns once it has enough samples. The meter's Healed method is never
 	// called.
-	Meter func() (Meter, error)
+	NewMeter func() (Meter, error)
 }

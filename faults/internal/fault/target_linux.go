@@ -6,8 +6,8 @@ import (
 	"brownout/cluster"
 )
 
-// LacksPath returns a function for [Fix.Lacks] that checks whether a target serves the given path on its admin socket.
-func LacksPath(path string) func(cluster.Target) string {
+// RequireAdminPath returns a function for [Fix.Lacks] that checks whether a target serves the given path on its admin socket.
+func RequireAdminPath(path string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if !cluster.Serves(t, path) {
 			return "an admin socket that serves " + path
@@ -16,10 +16,10 @@ func LacksPath(path string) func(cluster.Target) string {
 	}
 }
 
-// Lacking returns the capability that the targets of all nodes lack, as named by lacks, or "" if at least one node has
+// MissingCapability returns the capability that the targets of all nodes lack, as named by lacks, or "" if at least one node has
 // it. It is called before a fault's nodes are selected. If a selected node lacks the capability, the provider or the
 // meter reports that later.
-func (b *Bench) Lacking(lacks func(cluster.Target) string) string {
+func (b *Bench) MissingCapability(lacks func(cluster.Target) string) string {
 	if slices.ContainsFunc(b.Cluster.Boxes(), func(n *cluster.Node) bool { return lacks(n.Target()) == "" }) {
 		return ""
 	}

@@ -37,7 +37,7 @@ func (t *Timeline[V]) clone() Timeline[V] { return Timeline[V]{slices.Clone(t.Ch
 // A Stretch is a time range in which the fault requests for a node or link did not change.
 type Stretch[V any] struct {
 	From, To time.Time
-	Asked    []V // the active requests, oldest first; empty if there was no fault
+	Requests []V // the active requests, oldest first; empty if there was no fault
 }
 
 // Between splits the time from..to into ranges in which the requests did not change, oldest first. The ranges leave out
@@ -55,7 +55,7 @@ func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 			break
 		}
 		add(c.Begun)
-		current = Stretch[V]{From: Latest(c.Done, from), Asked: c.Asked}
+		current = Stretch[V]{From: Latest(c.Done, from), Requests: c.Asked}
 	}
 	add(to)
 	return out
@@ -72,11 +72,11 @@ func (t Timeline[V]) At(when time.Time) []V {
 	return nil
 }
 
-// Together merges the histories a and b of two fault mechanisms on the same node or link. It intersects their time
+// MergeStretches merges the histories a and b of two fault mechanisms on the same node or link. It intersects their time
 // ranges, and combines the requests in each intersection.
-func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
+func MergeStretches[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	for len(a) > 0 && len(b) > 0 {
-		s := Stretch[V]{Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To), slices.Concat(a[0].Asked, b[0].Asked)}
+		s := Stretch[V]{Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To), slices.Concat(a[0].Requests, b[0].Requests)}
 		if s.To.After(s.From) {
 			out = append(out, s)
 		}
@@ -89,9 +89,9 @@ func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	return out
 }
 
-// Longest returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all is
+// LongestStretch returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all is
 // empty.
-func Longest[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
+func LongestStretch[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {
 			s = x

@@ -34,9 +34,9 @@ func TestTimelineReportsTheFaultsActiveInEachTimeRange(t *testing.T) {
 		{"empty range", line(set(10, "x")), line(), 20, 20, ""},
 	} {
 		var got []string
-		for _, s := range Together(tt.a.Between(at(tt.from), at(tt.to)), tt.b.Between(at(tt.from), at(tt.to))) {
+		for _, s := range MergeStretches(tt.a.Between(at(tt.from), at(tt.to)), tt.b.Between(at(tt.from), at(tt.to))) {
 			got = append(got, fmt.Sprintf("%d-%d:%s", s.From.Sub(zero).Milliseconds(), s.To.Sub(zero).Milliseconds(),
-				strings.Join(s.Asked, ",")))
+				strings.Join(s.Requests, ",")))
 		}
 		if all := strings.Join(got, " "); all != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, all, tt.want)
@@ -53,7 +53,7 @@ func TestFullTimelineDiscardsOldestChanges(t *testing.T) {
 		line.add(Change[int]{at, at, []int{i}})
 	}
 	all := line.Between(zero, zero.Add((maxTimelineChanges+1)*time.Second))
-	if len(all) != maxTimelineChanges/2+1 || all[0].Asked[0] != maxTimelineChanges/2 {
-		t.Errorf("%d stretches, the first with %v", len(all), all[0].Asked)
+	if len(all) != maxTimelineChanges/2+1 || all[0].Requests[0] != maxTimelineChanges/2 {
+		t.Errorf("%d stretches, the first with %v", len(all), all[0].Requests)
 	}
 }

@@ -2,8 +2,8 @@ package fault
 
 import "context"
 
-// An Armed is a trigger that is installed on one node. It waits there for the event at which a fault is injected.
-type Armed interface {
+// An ArmedTrigger is a trigger that is installed on one node. It waits there for the event at which a fault is injected.
+type ArmedTrigger interface {
 	// Release disarms the trigger. If the trigger has blocked the node at the event, the node continues.
 	Release(ctx context.Context)
 
@@ -23,19 +23,19 @@ func WithTrigger(ctx context.Context) context.Context {
 	return context.WithValue(ctx, triggeredContextKey{}, true)
 }
 
-// Triggered reports whether ctx is from [WithTrigger]. Nodes may then be down, since the event can be part of their
+// HasTrigger reports whether ctx is from [WithTrigger]. Nodes may then be down, since the event can be part of their
 // startup.
-func Triggered(ctx context.Context) bool { return ctx.Value(triggeredContextKey{}) != nil }
+func HasTrigger(ctx context.Context) bool { return ctx.Value(triggeredContextKey{}) != nil }
 
-// WithRelease returns the context for an injection that runs while a trigger blocks a node. [InPlace] calls release to
+// WithRelease returns the context for an injection that runs while a trigger blocks a node. [UnblockNode] calls release to
 // unblock the node. The function release must not block.
 func WithRelease(ctx context.Context, release func()) context.Context {
 	return context.WithValue(ctx, releaseContextKey{}, release)
 }
 
-// InPlace unblocks the node that a trigger has blocked, if there is one. A provider calls it as soon as its fault is
+// UnblockNode unblocks the node that a trigger has blocked, if there is one. A provider calls it as soon as its fault is
 // active, if the rest of its Inject method would otherwise wait for the blocked thread.
-func InPlace(ctx context.Context) {
+func UnblockNode(ctx context.Context) {
 	if release, ok := ctx.Value(releaseContextKey{}).(func()); ok {
 		release()
 	}

@@ -80,7 +80,7 @@ func WakeupJitter(latencies []time.Duration) Distribution {
 		if len(sorted) < minSamples {
 			return 0
 		}
-		return max(Nearest(sorted, q)-Nearest(sorted, baselineQuantile), 0)
+		return max(NearestRankQuantile(sorted, q)-NearestRankQuantile(sorted, baselineQuantile), 0)
 	}
 }
 

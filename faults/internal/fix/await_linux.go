@@ -26,7 +26,7 @@ func withNodeTimeout(ctx context.Context, f plan.Fix) (context.Context, context.
 }
 
 // retry calls try with backoff until it succeeds or the store rejects the request. If ctx ends first, the outcome is
-// unknown, and retry returns a [*fault.UnsureError].
+// unknown, and retry returns a [*fault.InconclusiveError].
 func retry(ctx context.Context, what string, try func() error) error {
 	var last error
 	for pause := pollInterval; ; pause = min(2*pause, maxRetryInterval) {
@@ -38,7 +38,7 @@ func retry(ctx context.Context, what string, try func() error) error {
 			last = err
 		}
 		if !fault.Sleep(ctx, pause) {
-			return &fault.UnsureError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), oneLineMessage(last))}
+			return &fault.InconclusiveError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), oneLineMessage(last))}
 		}
 	}
 }
@@ -56,7 +56,7 @@ func forEachNode(
 			fault.Sleep(ctx, f.Params.Duration("pause"))
 		}
 		if ctx.Err() != nil {
-			return &fault.UnsureError{Why: "the run ended before " + n.Name()}
+			return &fault.InconclusiveError{Why: "the run ended before " + n.Name()}
 		}
 		nodeCtx, cancel := withNodeTimeout(ctx, f)
 		err := do(nodeCtx, n)
@@ -88,10 +88,12 @@ func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	})
 }
 
-// alreadyVerified returns a [fault.Look] that always reports success, for an action that was already verified while it
+// alreadyVerified returns a [fault.VerifyFunc] that always reports success, for an action that was already verified while it
 // ran.
-func alreadyVerified(values map[string]any, format string, a ...any) (fault.Look, error) {
-	return func(context.Context) (fault.Reading, fault.Answer, error) { return fault.Yes(values, format, a...) }, nil
+func alreadyVerified(values map[string]any, format string, a ...any) (fault.VerifyFunc, error) {
+	return func(context.Context) (fault.Reading, fault.Answer, error) {
+		return fault.AnswerYes(values, format, a...)
+	}, nil
 }
 
 func joinNames(nodes []*cluster.Node) string {

@@ -32,7 +32,7 @@ func (c *commandRunner) run(ctx context.Context, runOn, subject *cluster.Node) e
 	c.result = r
 	switch {
 	case err != nil:
-		c.err = &fault.UnsureError{Why: fmt.Sprintf("the command did not finish: %v%s", err, outputTail(r))}
+		c.err = &fault.InconclusiveError{Why: fmt.Sprintf("the command did not finish: %v%s", err, outputTail(r))}
 	case r.Code != 0:
 		c.err = &cluster.Rejection{Message: fmt.Sprintf("exit code %d%s", r.Code, outputTail(r))}
 	}
@@ -107,7 +107,7 @@ func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, runOn, su
 }
 
 // execOnEachNode runs an action's command on one node at a time.
-func execOnEachNode(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func execOnEachNode(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	err := forEachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
 		c := &commandRunner{b: b, Commands: f.Commands}
 		if err := c.run(ctx, n, n); c.result.Code == 126 || c.result.Code == 127 {

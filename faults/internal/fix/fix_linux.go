@@ -31,8 +31,8 @@ var All = []fault.Fix{
 	{Kind: plan.StoreCompact, Lacks: requireInterface[cluster.Maintained]("compaction"), Apply: runMaintenance},
 	{Kind: plan.StoreDefragment, Lacks: requireInterface[cluster.Maintained]("defragmentation"), Apply: runMaintenance},
 	{Kind: plan.Exec, Apply: execOnEachNode},
-	{Kind: "codec.set", Lacks: fault.LacksPath("/codec"), Apply: setCodec},
-	{Kind: "collector.set", Lacks: fault.LacksPath("/collector"), Apply: setGCSettings},
+	{Kind: "codec.set", Lacks: fault.RequireAdminPath("/codec"), Apply: setCodec},
+	{Kind: "collector.set", Lacks: fault.RequireAdminPath("/collector"), Apply: setGCSettings},
 }
 
 // requireInterface returns a function for [fault.Fix.Lacks] that checks whether a target implements the interface T.
@@ -79,25 +79,25 @@ func verifySettings(
 		for _, name := range slices.Sorted(maps.Keys(requested)) {
 			values[name] = have[name]
 			if have[name] != wanted[name] {
-				return fault.No(values, "%s has %s: %s (requested %s)", n.Name(), name, have[name], wanted[name])
+				return fault.AnswerNo(values, "%s has %s: %s (requested %s)", n.Name(), name, have[name], wanted[name])
 			}
 		}
 	}
 	var settings []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		settings = append(settings, fmt.Sprintf("%s: %s", name, secret.Cut(fmt.Sprintf("%s", values[name]), 40)))
+		settings = append(settings, fmt.Sprintf("%s: %s", name, secret.MaskAndTruncate(fmt.Sprintf("%s", values[name]), 40)))
 	}
-	return fault.Yes(values, "all selected nodes report the new settings (%s)", strings.Join(settings, ", "))
+	return fault.AnswerYes(values, "all selected nodes report the new settings (%s)", strings.Join(settings, ", "))
 }
 
 // setCodec switches the codec of the nodes. The change survives a restart.
-func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	settings := map[string]string{"codec": f.Params.String("codec")}
 	for _, n := range nodes {
 		if _, err := setNextSettings(n, settings); err != nil {
 			return nil, err
 		}
-		if err := admin.Tell(ctx, b, n.Name(), "/codec", settings); err != nil {
+		if err := admin.PostWithRetry(ctx, b, n.Name(), "/codec", settings); err != nil {
 			return nil, fmt.Errorf("set the codec of %s: %w", n.Name(), err)
 		}
 	}
@@ -108,8 +108,8 @@ func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 
 // gcSettings are the settings of a node's garbage collector. A zero field leaves that setting unchanged.
 type gcSettings struct {
-	GOGC   int64 `json:"gogc"`
-	Memory int64 `json:"memory_bytes"`
+	GOGC             int64 `json:"gogc"`
+	MemoryLimitBytes int64 `json:"memory_bytes"`
 }
 
 func gcSettingsOf(f plan.Fix) gcSettings {
@@ -123,7 +123,7 @@ type savedGCSettings struct {
 }
 
 func savedGCSettingsOf(b *fault.Bench) *savedGCSettings {
-	return fault.Keep(b, func(b *fault.Bench) *savedGCSettings {
+	return fault.FamilyState(b, func(b *fault.Bench) *savedGCSettings {
 		c := &savedGCSettings{byNode: map[string]gcSettings{}}
 		b.OnStart(func(ctx context.Context, node string) error {
 			c.mu.Lock()
@@ -132,7 +132,7 @@ func savedGCSettingsOf(b *fault.Bench) *savedGCSettings {
 			if want == (gcSettings{}) {
 				return nil
 			}
-			return admin.Tell(ctx, b, node, "/collector", want)
+			return admin.PostWithRetry(ctx, b, node, "/collector", want)
 		})
 		return c
 	})
@@ -148,16 +148,16 @@ func saveGCSettings(b *fault.Bench, n *cluster.Node, f plan.Fix) {
 	if requested.GOGC > 0 {
 		saved.GOGC = requested.GOGC
 	}
-	if requested.Memory > 0 {
-		saved.Memory = requested.Memory
+	if requested.MemoryLimitBytes > 0 {
+		saved.MemoryLimitBytes = requested.MemoryLimitBytes
 	}
 	c.byNode[n.Name()] = saved
 }
 
-func setGCSettings(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func setGCSettings(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	for _, n := range nodes {
 		saveGCSettings(b, n, f)
-		if err := admin.Tell(ctx, b, n.Name(), "/collector", gcSettingsOf(f)); err != nil {
+		if err := admin.PostWithRetry(ctx, b, n.Name(), "/collector", gcSettingsOf(f)); err != nil {
 			return nil, fmt.Errorf("change the GC settings of %s: %w", n.Name(), err)
 		}
 	}
@@ -170,20 +170,20 @@ func verifyGCSettings(ctx context.Context, nodes []*cluster.Node, f plan.Fix) (f
 	values := map[string]any{}
 	for _, n := range nodes {
 		var have gcSettings
-		err := admin.Of(n).Call(ctx, http.MethodGet, "/collector", nil, &have)
+		err := admin.NewClient(n).Call(ctx, http.MethodGet, "/collector", nil, &have)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the GC settings of %s: %w", n.Name(), err)
 		}
 		if want.GOGC > 0 {
 			values["gogc"] = have.GOGC
 		}
-		if want.Memory > 0 {
-			values["memory_bytes"] = have.Memory
+		if want.MemoryLimitBytes > 0 {
+			values["memory_bytes"] = have.MemoryLimitBytes
 		}
-		if (want.GOGC > 0 && have.GOGC != want.GOGC) || (want.Memory > 0 && have.Memory != want.Memory) {
-			return fault.No(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC,
-				have.Memory)
+		if (want.GOGC > 0 && have.GOGC != want.GOGC) || (want.MemoryLimitBytes > 0 && have.MemoryLimitBytes != want.MemoryLimitBytes) {
+			return fault.AnswerNo(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC,
+				have.MemoryLimitBytes)
 		}
 	}
-	return fault.Yes(values, "all selected nodes report the new GC settings")
+	return fault.AnswerYes(values, "all selected nodes report the new GC settings")
 }

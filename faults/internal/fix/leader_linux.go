@@ -46,7 +46,7 @@ func leaderOf(b *fault.Bench, st []cluster.Status, shard int) (*cluster.Node, er
 }
 
 // moveLeader transfers the leadership of every shard that the nodes lead.
-func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	limit := max(transferTimeout, f.For)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
@@ -125,4 +125,4 @@ func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 }
 
 // oneLineMessage returns the message of an error as one line, without the node's log that it may quote.
-func oneLineMessage(err error) string { return run.FirstLine(run.Summary(err)) }
+func oneLineMessage(err error) string { return run.FirstLine(run.ErrorSummary(err)) }

@@ -12,7 +12,7 @@ import (
 )
 
 // runMaintenance runs a snapshot, compaction or defragmentation on one node at a time.
-func runMaintenance(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func runMaintenance(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	if f.Commands != nil {
 		return execOnEachNode(ctx, b, nodes, f)
 	}

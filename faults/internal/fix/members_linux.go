@@ -79,7 +79,7 @@ func changeMembership(
 }
 
 // addMember adds the node that the action names, or else one that was removed.
-func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	ctx, cancel := withNodeTimeout(ctx, f)
 	defer cancel()
 	n := nodes[0]
@@ -103,12 +103,12 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		switch {
 		case n.Running():
 			return nil
-		case process.At(b).Downs.Asked(n.Name()):
+		case process.BenchOf(b).Downs.IsKeptDown(n.Name()):
 			return errors.New("a fault keeps the node down")
 		case n.Lives() > startCount+2:
 			return n.WaitReady(ctx) // returns an error that explains why the node exited
 		}
-		return admin.Launch(ctx, b, n)
+		return admin.StartNode(ctx, b, n)
 	}
 	t := reconfigurerFor(b, n, f)
 	members, unchanged, err := changeMembership(ctx, b, n, f, true, func(via *cluster.Node) error {
@@ -144,7 +144,7 @@ func wipeData(ctx context.Context, n *cluster.Node) error {
 }
 
 // removeMembers removes nodes one at a time. They keep their data, and keep running unless they exit by themselves.
-func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	var members []string
 	b.Cluster.Reconcile(ctx)
 	err := forEachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
@@ -175,9 +175,9 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 	return verifiedMembership(b, members, joinNames(nodes)+" left")
 }
 
-// verifiedMembership returns a [fault.Look] that reports success, for a membership change that is already verified.
+// verifiedMembership returns a [fault.VerifyFunc] that reports success, for a membership change that is already verified.
 // reported is the store's member list, or nil if a user's command did the verification.
-func verifiedMembership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
+func verifiedMembership(b *fault.Bench, reported []string, what string) (fault.VerifyFunc, error) {
 	if reported == nil {
 		names := joinNames(b.Cluster.Nodes())
 		return alreadyVerified(map[string]any{"members": names}, "%s; the members are %s", what, names)

@@ -24,7 +24,7 @@ import (
 const defaultStopGracePeriod = 10 * time.Second
 
 // restartNodes restarts nodes one at a time, and verifies each before the next.
-func restartNodes(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func restartNodes(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.VerifyFunc, error) {
 	grace := cmp.Or(f.Params.Duration("grace"), defaultStopGracePeriod)
 	f.For = max(f.For, nodeTimeout+grace)
 	var killed []*cluster.Node
@@ -60,7 +60,7 @@ func restartNodes(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f 
 			values["killed"] = joinNames(killed)
 			why += fmt.Sprintf("; %s needed SIGKILL after %v", joinNames(killed), grace)
 		}
-		return fault.Yes(values, "%s", why)
+		return fault.AnswerYes(values, "%s", why)
 	}, nil
 }
 
@@ -168,9 +168,9 @@ func overrideCommand(n *cluster.Node, c *plan.Commands) (undo func()) {
 // stopAndStart stops n, starts it and waits until it is ready. If a fault kills n meanwhile, the heal of that fault
 // starts n.
 func stopAndStart(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Duration) (forced bool, err error) {
-	faults := process.At(b)
+	faults := process.BenchOf(b)
 	down, err := faults.Downs.Inject(ctx, []string{n.Name()}, nil,
-		func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
+		func(fault.Dose) (syscall.Signal, error) { return process.NoSignal, nil })
 	if err != nil {
 		return false, err
 	}
@@ -182,14 +182,14 @@ func stopAndStart(ctx context.Context, b *fault.Bench, n *cluster.Node, grace ti
 		return forced, err
 	}
 	for {
-		if err := faults.WaitBack(ctx, n); err != nil {
+		if err := faults.WaitReadyAfterRestart(ctx, n); err != nil {
 			return forced, err
 		}
-		if n.Lives() > startCount && !faults.Downs.Asked(n.Name()) {
+		if n.Lives() > startCount && !faults.Downs.IsKeptDown(n.Name()) {
 			return forced, nil
 		}
 		if !fault.Sleep(ctx, pollInterval) {
-			return forced, &fault.UnsureError{Why: "a fault keeps the node down"}
+			return forced, &fault.InconclusiveError{Why: "a fault keeps the node down"}
 		}
 	}
 }

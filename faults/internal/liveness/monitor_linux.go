@@ -1,4 +1,4 @@
-// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [Pings] come
+// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [PingSignal] come
 // from the kernel, so they work for any program and send it no requests.
 package liveness
 
@@ -17,8 +17,8 @@ import (
 // A Signal is a way to observe that a node is alive.
 type Signal struct {
 	// the phrase that messages use for a node without the signal, such as "was stopped" in "n1 was stopped"
-	Absent string
-	Gap    string // the noun that messages use for a period without the signal, such as "outage"
+	AbsencePhrase string
+	GapNoun       string // the noun that messages use for a period without the signal, such as "outage"
 
 	// samples the node's signal into the Monitor until the context ends
 	watch func(context.Context, *cluster.Cluster, *cluster.Node, *Monitor)
@@ -44,16 +44,16 @@ type gap struct {
 	From, To time.Time
 }
 
-// Lengths returns the length of each gap.
-func Lengths(gaps []gap) (out []time.Duration) {
+// GapLengths returns the length of each gap.
+func GapLengths(gaps []gap) (out []time.Duration) {
 	for _, g := range gaps {
 		out = append(out, g.To.Sub(g.From))
 	}
 	return out
 }
 
-// Longest returns the length of the longest gap, or 0.
-func Longest(gaps []gap) time.Duration { return stats.Quantile(Lengths(gaps), 1) }
+// LongestGap returns the length of the longest gap, or 0.
+func LongestGap(gaps []gap) time.Duration { return stats.Quantile(GapLengths(gaps), 1) }
 
 // maxGaps bounds the memory of a monitor. When it is reached, the older half of the gaps is dropped.
 const maxGaps = 1 << 14
@@ -112,8 +112,8 @@ func (p *Monitor) State(since time.Time) (gaps []gap, typical time.Duration, las
 	return gaps, time.Duration(p.normalGaps.Quantile(0.5)), p.lastSeen
 }
 
-// Settled waits up to about 25 ms for the node's first liveness signal after a pause that finished at end.
-func (p *Monitor) Settled(ctx context.Context, end time.Time) {
+// AwaitSignalAfter waits up to about 25 ms for the node's first liveness signal after a pause that finished at end.
+func (p *Monitor) AwaitSignalAfter(ctx context.Context, end time.Time) {
 	for range 25 {
 		if _, _, last := p.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
 			return
@@ -123,9 +123,9 @@ func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 
 // Monitors watches the same kind of liveness signal on several nodes.
 type Monitors struct {
-	Signal Signal
-	Nodes  []*cluster.Node
-	Of     []*Monitor // one monitor for each of Nodes, in the same order
+	Signal       Signal
+	Nodes        []*cluster.Node
+	NodeMonitors []*Monitor // one monitor for each of Nodes, in the same order
 }
 
 // baselineDuration is how long the typical time between two signals is measured before a fault.
@@ -141,22 +141,22 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 	for _, n := range g.Nodes {
 		watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		p := &Monitor{interval: interval, minGap: minGap, cancel: cancel, done: make(chan struct{})}
-		g.Of = append(g.Of, p)
+		g.NodeMonitors = append(g.NodeMonitors, p)
 		go func() {
 			defer close(p.done)
 			g.Signal.watch(watchCtx, b.Cluster, n, p)
 		}()
 	}
-	if !fault.Observe(ctx, baselineDuration, func() bool { return g.allSeenSince(time.Time{}) }) {
+	if !fault.WaitForSamples(ctx, baselineDuration, func() bool { return g.allSeenSince(time.Time{}) }) {
 		return ctx.Err()
 	}
 	var errs []error
-	for i, p := range g.Of {
-		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.Triggered(ctx) {
+	for i, p := range g.NodeMonitors {
+		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.HasTrigger(ctx) {
 			// the node may be down while a trigger waits, so measure any gap from this moment
 			p.record(time.Now(), 0, false)
 		} else if last.IsZero() {
-			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
+			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.AbsencePhrase))
 		}
 	}
 	return errors.Join(errs...)
@@ -164,7 +164,7 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 
 // allSeenSince reports whether the signal of each running node was seen after since.
 func (g *Monitors) allSeenSince(since time.Time) bool {
-	for i, p := range g.Of {
+	for i, p := range g.NodeMonitors {
 		if _, _, last := p.State(since); !last.After(since) && g.Nodes[i].Running() {
 			return false
 		}
@@ -174,17 +174,17 @@ func (g *Monitors) allSeenSince(since time.Time) bool {
 
 // Stop ends the sampling.
 func (g *Monitors) Stop() {
-	for _, p := range g.Of {
+	for _, p := range g.NodeMonitors {
 		p.cancel()
 		<-p.done
 	}
-	g.Of = nil
+	g.NodeMonitors = nil
 }
 
-// Silent returns the start of the first gap in any node's signal that ended after since and lasted at least minGap. ok
+// FirstGapStart returns the start of the first gap in any node's signal that ended after since and lasted at least minGap. ok
 // is false if there is no such gap.
-func (g *Monitors) Silent(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
-	for _, p := range g.Of {
+func (g *Monitors) FirstGapStart(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
+	for _, p := range g.NodeMonitors {
 		gaps, _, _ := p.State(since)
 		for _, x := range gaps {
 			if x.To.Sub(x.From) >= minGap && (!ok || x.From.Before(at)) {
@@ -203,36 +203,36 @@ func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 		return ""
 	}
 	since := time.Now()
-	minGap := max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
-	if !fault.Sleep(ctx, min(interval+length, fault.RelapseWithin)) {
+	minGap := max(length-fault.Tolerance(length, ShortPauseToleranceFraction, MinShortPauseTolerance), 5*MinShortPauseTolerance)
+	if !fault.Sleep(ctx, min(interval+length, fault.RecurrenceTimeout)) {
 		return ""
 	}
-	for i, p := range g.Of {
+	for i, p := range g.NodeMonitors {
 		gaps, typical, last := p.State(since)
 		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
 		for _, x := range append(gaps, gap{last, time.Now()}) {
 			if d := x.To.Sub(x.From) - typical; d >= minGap {
-				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.Absent,
-					fault.Short(d), fault.Short(x.From.Sub(since)))
+				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.AbsencePhrase,
+					fault.FormatDuration(d), fault.FormatDuration(x.From.Sub(since)))
 			}
 		}
 	}
 	return ""
 }
 
-// Alive checks that the liveness signal of every node is present, without a gap longer than limit.
-func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
+// CheckAlive checks that the liveness signal of every node is present, without a gap longer than limit.
+func (g *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
-	fault.Observe(ctx, HealedPause, func() bool { return g.allSeenSince(since) })
+	fault.WaitForSamples(ctx, WatchTimeAfterHeal, func() bool { return g.allSeenSince(since) })
 	now := time.Now()
 	var worst time.Duration
 	node := ""
-	for i, p := range g.Of {
+	for i, p := range g.NodeMonitors {
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
 		if !last.After(since) { // no signal at all is a failure, even if limit is longer than the observation
-			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
-				g.Nodes[i].Name(), g.Signal.Absent, fault.Short(longest))
+			return fault.AnswerNo(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
+				g.Nodes[i].Name(), g.Signal.AbsencePhrase, fault.FormatDuration(longest))
 		}
 		for _, x := range gaps {
 			if x.From.After(since) {
@@ -246,21 +246,21 @@ func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Readin
 	}
 	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
 	if worst > limit {
-		return fault.No(values.Values, "%s %s for %s (tolerance %s)", node, g.Signal.Absent, fault.Short(worst),
-			fault.Short(limit))
+		return fault.AnswerNo(values.Values, "%s %s for %s (tolerance %s)", node, g.Signal.AbsencePhrase, fault.FormatDuration(worst),
+			fault.FormatDuration(limit))
 	}
-	return fault.Yes(values.Values, "no %s above %s in %s", g.Signal.Gap, fault.Short(limit),
-		fault.Short(now.Sub(since)))
+	return fault.AnswerYes(values.Values, "no %s above %s in %s", g.Signal.GapNoun, fault.FormatDuration(limit),
+		fault.FormatDuration(now.Sub(since)))
 }
 
 // These constants include the tolerances of a pause's length. A pause may be too short or too long by a fraction of the
 // requested length or by a minimum duration, whichever is larger. The tolerance for a long pause is wider: on a busy
 // host, the thread that ends a pause has to be scheduled first, and the paused node has to catch up.
 const (
-	PauseEarlyShare = 0.05
-	PauseEarlyLeast = 10 * time.Millisecond
-	PauseLateShare  = 0.15
-	PauseLateLeast  = 20 * time.Millisecond
-	HealedPause     = 200 * time.Millisecond // how long the nodes are watched after a heal
-	Interval        = 2 * time.Millisecond   // the default time between two samples
+	ShortPauseToleranceFraction = 0.05
+	MinShortPauseTolerance      = 10 * time.Millisecond
+	LongPauseToleranceFraction  = 0.15
+	MinLongPauseTolerance       = 20 * time.Millisecond
+	WatchTimeAfterHeal          = 200 * time.Millisecond // how long the nodes are watched after a heal
+	DefaultSampleInterval       = 2 * time.Millisecond   // the default time between two samples
 )

@@ -27,7 +27,7 @@ func TestPingReplyThatIsReadLateDoesNotShortenTheMeasuredPause(t *testing.T) {
 		}
 		gaps, _, _ := m.State(start)
 		var gotMS []int64
-		for _, length := range Lengths(gaps) {
+		for _, length := range GapLengths(gaps) {
 			gotMS = append(gotMS, length.Milliseconds())
 		}
 		if !slices.Equal(gotMS, tt.wantMS) {

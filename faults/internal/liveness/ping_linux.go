@@ -16,20 +16,20 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// Pings is the signal that a node replies to liveness requests; see [cluster.Pinger]. The requests are sent on one
+// PingSignal is the signal that a node replies to liveness requests; see [cluster.Pinger]. The requests are sent on one
 // connection from the clients' network namespace. This signal detects stalls inside a process, such as GC pauses, which
 // the kernel cannot distinguish from idle time.
-var Pings = Signal{Absent: "answered no ping", Gap: "ping gap", watch: watchPings}
+var PingSignal = Signal{AbsencePhrase: "answered no ping", GapNoun: "ping gap", watch: watchPings}
 
-// Answers reports whether a node's target supports the liveness requests of [Pings].
-func Answers(n *cluster.Node) bool {
+// SupportsPing reports whether a node's target supports the liveness requests of [PingSignal].
+func SupportsPing(n *cluster.Node) bool {
 	_, ok := n.Target().(cluster.Pinger)
 	return ok
 }
 
-// DialWithin is the timeout of one connection attempt. The kernel would retransmit a SYN that a starting node missed
+// DialTimeout is the timeout of one connection attempt. The kernel would retransmit a SYN that a starting node missed
 // only after a second.
-const DialWithin = 200 * time.Millisecond
+const DialTimeout = 200 * time.Millisecond
 
 // watchPings pings a node until ctx ends, and reconnects whenever the connection breaks.
 func watchPings(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) {
@@ -40,7 +40,7 @@ func watchPings(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Mon
 	request := target.Ping()
 	port := cmp.Or(request.Port, target.ClientPort())
 	for ctx.Err() == nil {
-		dial, cancel := context.WithTimeout(ctx, DialWithin)
+		dial, cancel := context.WithTimeout(ctx, DialTimeout)
 		conn, err := c.DialNode(dial, n.Addr(port))
 		cancel()
 		if g, ok := target.(cluster.Guarded); ok && err == nil && n.Access() != nil {

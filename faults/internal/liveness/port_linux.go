@@ -10,9 +10,9 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// Port is the signal that a socket listens on a node's client port. It is read through sock_diag, without connecting.
+// PortSignal is the signal that a socket listens on a node's client port. It is read through sock_diag, without connecting.
 // For a program that has never opened that port, the signal is that the node has a process.
-var Port = Signal{Absent: "was not serving", Gap: "outage", watch: watchPort}
+var PortSignal = Signal{AbsencePhrase: "was not serving", GapNoun: "outage", watch: watchPort}
 
 func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	listens := func() bool { return false }
@@ -21,7 +21,7 @@ func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Moni
 			defer diag.Close()
 			port := uint16(server.ClientPort())
 			listens = func() bool {
-				addrs, _ := diag.Listening()
+				addrs, _ := diag.ListeningAddrs()
 				return slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return a.Port() == port })
 			}
 		}
@@ -35,6 +35,6 @@ func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Moni
 		}
 		pids, _ := n.Pids()
 		// ignore the helper processes of faults
-		return slices.ContainsFunc(pids, func(pid int) bool { return tenant.InBox(n, pid) })
+		return slices.ContainsFunc(pids, func(pid int) bool { return tenant.InNodePIDNamespace(n, pid) })
 	})
 }

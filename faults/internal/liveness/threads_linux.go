@@ -13,26 +13,26 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Threads is the signal that some thread of a node can run user code. It reads each thread's scheduler state and each
+// ThreadSignal is the signal that some thread of a node can run user code. It reads each thread's scheduler state and each
 // process's CPU time, not the state of the cgroup freezer. It therefore distinguishes an idle program from a frozen
 // one, and a fully frozen program from one that has a single running process left.
-var Threads = Signal{Absent: "was stopped", Gap: "full stop", watch: watchThreads}
+var ThreadSignal = Signal{AbsencePhrase: "was stopped", GapNoun: "full stop", watch: watchThreads}
 
-// ThreadsOf returns a signal like [Threads] that watches only the processes that find returns for the given name.
-func ThreadsOf(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
+// NewThreadSignal returns a signal like [ThreadSignal] that watches only the processes that find returns for the given name.
+func NewThreadSignal(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
 	watch := func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 		m.poll(ctx, (&threadWatcher{listPIDs: func() ([]int, error) { return find(n, name) }}).canRun)
 	}
-	return Signal{Absent: "had " + name + " stopped", Gap: name + " stop", watch: watch}
+	return Signal{AbsencePhrase: "had " + name + " stopped", GapNoun: name + " stop", watch: watch}
 }
 
-// Allocations is the signal that no thread of a node is waiting for the memory controller.
-var Allocations = Signal{Absent: "waited for memory", Gap: "wait for memory", watch: watchAllocations}
+// AllocationSignal is the signal that no thread of a node is waiting for the memory controller.
+var AllocationSignal = Signal{AbsencePhrase: "waited for memory", GapNoun: "wait for memory", watch: watchAllocations}
 
 // isSuspended reports whether a thread is stopped by a signal, a debugger or the cgroup v2 freezer. That freezer leaves
 // the thread in interruptible sleep, inside the kernel's signal delivery code.
 func isSuspended(t proc.Task) bool {
-	inFreezer := strings.HasPrefix(t.Waiting, "do_freezer_trap") || strings.HasPrefix(t.Waiting, "get_signal")
+	inFreezer := strings.HasPrefix(t.WaitChannel, "do_freezer_trap") || strings.HasPrefix(t.WaitChannel, "get_signal")
 	return t.State == 'T' || t.State == 't' || (t.State == 'S' && inFreezer)
 }
 
@@ -58,27 +58,27 @@ func readThreadState(pid, tid int) threadState {
 		return threadBlocked
 	case t.State == 'R':
 		return threadRunnable
-	case t.Waiting == "" && SeesFreezer():
+	case t.WaitChannel == "" && CanDetectFreezer():
 		return threadStateUnknown
 	}
 	return threadAsleep
 }
 
-// SeesFreezer reports whether the kernel names the function in which a thread sleeps (its wait channel). [Threads]
+// CanDetectFreezer reports whether the kernel names the function in which a thread sleeps (its wait channel). [ThreadSignal]
 // needs that name to recognize the cgroup v2 freezer.
-var SeesFreezer = sync.OnceValue(func() bool {
+var CanDetectFreezer = sync.OnceValue(func() bool {
 	for range 100 { // retry, because all threads of this process may be runnable at one instant
 		tasks, _ := proc.Tasks(os.Getpid())
-		if slices.ContainsFunc(tasks, func(t proc.Task) bool { return t.Waiting != "" }) {
+		if slices.ContainsFunc(tasks, func(t proc.Task) bool { return t.WaitChannel != "" }) {
 			return true
 		}
 	}
 	return false
 })
 
-// Suspended returns a process of a node that is stopped by a signal or by the cgroup v2 freezer. ok is false if there
+// FindSuspendedProcess returns a process of a node that is stopped by a signal or by the cgroup v2 freezer. ok is false if there
 // is none.
-func Suspended(n *cluster.Node) (pid int, ok bool) {
+func FindSuspendedProcess(n *cluster.Node) (pid int, ok bool) {
 	pids, _ := n.Pids()
 	for _, pid := range pids {
 		if tasks, _ := proc.Tasks(pid); slices.ContainsFunc(tasks, isSuspended) {
@@ -92,7 +92,7 @@ func Suspended(n *cluster.Node) (pid int, ok bool) {
 // signals.
 const maxCPUTimeWhileStopped = 2 * time.Millisecond
 
-// A threadWatcher takes the samples of the signal [Threads]. It reads the state of every thread only when the node's
+// A threadWatcher takes the samples of the signal [ThreadSignal]. It reads the state of every thread only when the node's
 // state may have changed. One thread that is not stopped proves that the node runs, and a stopped node is still stopped
 // as long as it uses no CPU time.
 type threadWatcher struct {
@@ -164,14 +164,14 @@ func (w *threadWatcher) cpuTime() (sum time.Duration) {
 
 func watchAllocations(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	waits := func(t proc.Task) bool {
-		return t.State == 'D' && (strings.Contains(t.Waiting, "mem_cgroup") || strings.Contains(t.Waiting, "over_high"))
+		return t.State == 'D' && (strings.Contains(t.WaitChannel, "mem_cgroup") || strings.Contains(t.WaitChannel, "over_high"))
 	}
 	m.poll(ctx, func() bool {
 		pids, _ := n.Pids()
 		return !slices.ContainsFunc(pids, func(pid int) bool {
 			tasks, _ := proc.Tasks(pid)
 			// ignore brownout's own probe process in the node's cgroup, which always waits for memory
-			return slices.ContainsFunc(tasks, waits) && tenant.InBox(n, pid)
+			return slices.ContainsFunc(tasks, waits) && tenant.InNodePIDNamespace(n, pid)
 		})
 	})
 }

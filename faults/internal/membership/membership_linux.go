@@ -14,30 +14,30 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Confinement watches the cgroups of nodes for outside interference. It tracks both their processes and their
+// A CgroupWatcher watches the cgroups of nodes for outside interference. It tracks both their processes and their
 // settings.
-type Confinement struct {
-	Members  Members
-	settings Settings
+type CgroupWatcher struct {
+	Members  ProcessTracker
+	settings SettingsTracker
 }
 
 // Lost returns a reason if a process has left its node's cgroup, or if another program has changed the nodes' settings
 // in the given controllers. Otherwise it returns "".
-func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string {
-	if why := g.Members.Escaped(nodes, controllers...); why != "" {
+func (g *CgroupWatcher) Lost(nodes []*cluster.Node, controllers ...string) string {
+	if why := g.Members.DescribeEscape(nodes, controllers...); why != "" {
 		return why
 	}
 	for _, n := range nodes {
-		if why := g.settings.Altered(n.Group(), controllers...); why != "" {
+		if why := g.settings.DescribeExternalChange(n.Group(), controllers...); why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// Settings remembers the values of cgroup files as they were first read, or as brownout last wrote them. Once another
+// SettingsTracker remembers the values of cgroup files as they were first read, or as brownout last wrote them. Once another
 // program has changed a value, that change is always reported, even if it is reverted later.
-type Settings struct {
+type SettingsTracker struct {
 	snapshots      map[*cgroup.Group]settingsSnapshot
 	externalChange string
 }
@@ -50,9 +50,9 @@ type settingsSnapshot struct {
 	ownWrites int
 }
 
-// Altered describes a change that another program made to the settings of the cgroup g or its ancestors. It returns ""
+// DescribeExternalChange describes a change that another program made to the settings of the cgroup g or its ancestors. It returns ""
 // if there was none.
-func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
+func (s *SettingsTracker) DescribeExternalChange(g *cgroup.Group, controllers ...string) string {
 	for ; g != nil && s.externalChange == ""; g = g.Parent() {
 		s.checkGroup(g, controllers)
 	}
@@ -61,7 +61,7 @@ func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
 
 // checkGroup takes a new snapshot of one cgroup, and sets s.externalChange if a value has changed without a write by
 // brownout.
-func (s *Settings) checkGroup(g *cgroup.Group, controllers []string) {
+func (s *SettingsTracker) checkGroup(g *cgroup.Group, controllers []string) {
 	if s.snapshots == nil {
 		s.snapshots = map[*cgroup.Group]settingsSnapshot{}
 	}
@@ -78,9 +78,9 @@ func (s *Settings) checkGroup(g *cgroup.Group, controllers []string) {
 	}
 }
 
-// Members holds the processes that were seen in the cgroups of nodes, keyed by pid. It is used to detect a process that
+// ProcessTracker holds the processes that were seen in the cgroups of nodes, keyed by pid. It is used to detect a process that
 // leaves its cgroup, and so escapes the cgroup's limits.
-type Members map[int]trackedProcess
+type ProcessTracker map[int]trackedProcess
 
 // A trackedProcess is a process that was seen in a node's cgroup.
 type trackedProcess struct {
@@ -89,10 +89,10 @@ type trackedProcess struct {
 	cgroupLines map[string]bool // the lines of the process's /proc/PID/cgroup that name the node's cgroup
 }
 
-// Escaped describes a process or thread that has left its node's cgroup. It returns "" if there is none.
-func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
+// DescribeEscape describes a process or thread that has left its node's cgroup. It returns "" if there is none.
+func (m *ProcessTracker) DescribeEscape(nodes []*cluster.Node, controllers ...string) string {
 	if *m == nil {
-		*m = Members{}
+		*m = ProcessTracker{}
 	}
 	for _, n := range nodes {
 		pids, _ := n.Pids()
@@ -105,7 +105,7 @@ func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
 	for pid, known := range *m {
 		current := readNodeCgroupLines(pid, known.node)
 		// A process that exits also leaves its cgroups, which is not an escape.
-		if st, err := proc.ReadStat(pid); err != nil || st.Start != known.startTime || tenant.Ended(st) {
+		if st, err := proc.ReadStat(pid); err != nil || st.Start != known.startTime || tenant.ThreadHasExited(st) {
 			delete(*m, pid)
 			continue
 		}
@@ -144,7 +144,7 @@ func findEscapedThread(pid int, n *cluster.Node, controller string) int {
 		if slices.Contains(inside, tid) {
 			continue
 		}
-		if st, err := proc.ReadStat(tid); err == nil && !tenant.Ended(st) {
+		if st, err := proc.ReadStat(tid); err == nil && !tenant.ThreadHasExited(st) {
 			return tid
 		}
 	}

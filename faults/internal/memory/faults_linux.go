@@ -14,57 +14,57 @@ import (
 // A Bench holds the state of memory faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	requests fault.Ledger[string, memoryRequest]
+	requests fault.RequestLedger[string, memoryRequest]
 }
 
-// At returns the state of the memory faults on the cluster of b, and creates that state on first use.
-func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+// BenchOf returns the state of the memory faults on the cluster of b, and creates that state on first use.
+func BenchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
-	b.requests.Apply = fault.PerNode(base, b.applyMemoryRequests)
+	b.requests.Apply = fault.ApplyPerNode(base, b.applyMemoryRequests)
 	return b
 }
 
-// Faults is the table of memory faults.
-var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
+// Mechanisms is the table of memory faults.
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.limit", Meter: newLimitMeter,
-		Sources: fault.ViaCgroup(newLimitProbe("memory.limit"), (*Bench).injectLimit, fault.Valid(limitRequestOf)),
-		Trial: fault.Trial[Bench]{
+		Providers: fault.CgroupProviders(newLimitProbe("memory.limit"), (*Bench).injectLimit, fault.CheckByParsing(limitRequestOf)),
+		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: sizeDoses("limit", 64, 96, 128, 192, 256),
-			Busy: KeepHungry, Print: printLimitRow,
+			Busy: StartPageCacheLoad, Print: printLimitRow,
 		},
 	},
 	{
 		Kind: "memory.pressure", Meter: newPressureMeter,
-		Sources: fault.ViaCgroup(newLimitProbe("memory.pressure"), (*Bench).injectPressure, fault.Valid(headroomRequestOf)),
-		Trial: fault.Trial[Bench]{
+		Providers: fault.CgroupProviders(newLimitProbe("memory.pressure"), (*Bench).injectPressure, fault.CheckByParsing(headroomRequestOf)),
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96),
 			Print: printLimitRow,
 		},
 	},
 	{
 		Kind: "memory.oom", Meter: newOOMMeter,
-		Sources: fault.ViaCgroup(newLimitProbe("memory.oom"), (*Bench).injectOOM, nil),
-		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
+		Providers: fault.CgroupProviders(newLimitProbe("memory.oom"), (*Bench).injectOOM, nil),
+		Calibration: fault.Calibration[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
 		Kind: "memory.stall", Meter: newStallMeter,
-		Sources: []fault.Source[Bench]{
-			fault.By("cgroup1", newStallProvider(1)),
-			fault.By("cgroup2", newStallProvider(2)),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("cgroup1", newStallProvider(1)),
+			fault.NewProviderSpec("cgroup2", newStallProvider(2)),
 		},
-		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Doses: fault.Times("length", 50, 100, 200, 300, 500), Busy: KeepGrowing,
-			Other: map[string]fault.Trial[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
+		Calibration: fault.Calibration[Bench]{
+			Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 50, 100, 200, 300, 500), Busy: StartAllocationLoad,
+			Other: map[string]fault.Calibration[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
 				"cgroup2": {
 					Hold: 3 * memoryHighSleepTime,
 					Doses: []fault.Dose{
 						{"length_ns": int64(memoryHighSleepTime)},
 						{"length_ns": int64(2 * memoryHighSleepTime)},
-					}, Busy: KeepGrowing,
+					}, Busy: StartAllocationLoad,
 				},
 			},
 		},
@@ -83,14 +83,14 @@ func sizeDoses(name string, mib ...int64) (out []fault.Dose) {
 // The functions below create demand for memory during calibration, because memory faults affect only a node that needs
 // more memory.
 
-// KeepHungry creates demand for page cache: it reads a large file in a node's cgroup until stop is called.
-func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
+// StartPageCacheLoad creates demand for page cache: it reads a large file in a node's cgroup until stop is called.
+func StartPageCacheLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	const size = 256 << 20
-	f, err := tenant.ScratchFile(b.Bench, n, size)
+	f, err := tenant.NewScratchFile(b.Bench, n, size)
 	if err != nil {
 		return func() {} // without this load, the meter reports that the limit was never reached
 	}
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Churn: size, Pace: size}, nil, f)
+	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{FileLoopBytes: size, FileLoopBytesPerSec: size}, nil, f)
 	if err != nil || t.Begin() != nil {
 		f.Close()
 		return func() {}
@@ -104,22 +104,22 @@ func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	}
 }
 
-// KeepGrowing makes a node allocate memory continuously until stop is called: a low GOMEMLIMIT makes its runtime
+// StartAllocationLoad makes a node allocate memory continuously until stop is called: a low GOMEMLIMIT makes its runtime
 // release memory and fault it in again.
-func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
+func StartAllocationLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	d := fault.Dose{
 		"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20),
 		"limit_bytes": int64(1 << 20),
 	}
-	storm, err := server.At(b.Bench).Storms.Inject(ctx, []string{n.Name()}, d, server.StormOf)
+	storm, err := server.BenchOf(b.Bench).Storms.Inject(ctx, []string{n.Name()}, d, server.GCStormRequestOf)
 	if err != nil {
 		return func() {} // the node then allocates nothing, and the meter reports that
 	}
 	return func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyTimeout)
 		defer cancel()
 		_ = storm.Heal(ctx) // on an error, the GC storm ends when the cluster stops
 	}
 }
 
-var printLimitRow = fault.Prints("limit_bytes", "bytes", fault.Unit("MiB", 1<<20))
+var printLimitRow = fault.NewRowPrinter("limit_bytes", "bytes", fault.UnitFormatter("MiB", 1<<20))

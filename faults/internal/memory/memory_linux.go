@@ -58,7 +58,7 @@ const limitSlackBytes = 2 << 20
 // and a stall over all limits.
 func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, requested []memoryRequest) error {
 	g := n.Group()
-	lowest := cgroup.NoLimit
+	lowest := cgroup.NoMemoryLimit
 	stall := false
 	kill := int64(0)
 	for _, a := range requested {
@@ -72,7 +72,7 @@ func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, reques
 			}
 			limit = unreclaimableBytes(m) + a.headroomBytes
 		}
-		if limit > 0 && (lowest == cgroup.NoLimit || limit < lowest) {
+		if limit > 0 && (lowest == cgroup.NoMemoryLimit || limit < lowest) {
 			lowest = limit
 		}
 	}
@@ -91,17 +91,17 @@ func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, reques
 		return stallMemory(ctx, g, version)
 	}
 	if version == 2 {
-		if err := g.SetMemoryHigh(cgroup.NoLimit); err != nil {
+		if err := g.SetMemoryHigh(cgroup.NoMemoryLimit); err != nil {
 			return err
 		}
 	}
-	if lowest != cgroup.NoLimit {
+	if lowest != cgroup.NoMemoryLimit {
 		m, err := g.Memory()
 		if err != nil {
 			return err
 		}
 		if minLimit := unreclaimableBytes(m) + limitSlackBytes; lowest < minLimit {
-			return fault.Refuse(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", minLimit>>20+1),
+			return fault.ErrorWithRemedy(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", minLimit>>20+1),
 				"limit of %d MiB would kill %s, which uses %.1f MiB without page cache",
 				lowest>>20, n.Name(), float64(unreclaimableBytes(m))/(1<<20))
 		}
@@ -223,7 +223,7 @@ func (b *Bench) injectLimit(ctx context.Context, site fault.Site, d fault.Dose) 
 func headroomRequestOf(d fault.Dose) (memoryRequest, error) {
 	headroom := int64(d.Float("limit_bytes"))
 	if headroom < 1<<20 {
-		return memoryRequest{}, fault.Refuse("use 1MiB or more", "limit of %d bytes is too low", headroom)
+		return memoryRequest{}, fault.ErrorWithRemedy("use 1MiB or more", "limit of %d bytes is too low", headroom)
 	}
 	_, err := limitRequestOf(d) // checks that the value does not exceed the host's memory
 	return memoryRequest{headroomBytes: max(headroom, limitSlackBytes)}, err
@@ -268,7 +268,7 @@ type pressureInjection struct {
 
 	mu            sync.Mutex
 	dose          fault.Dose
-	loadProcesses []*tenant.Tenant // one load process for each node
+	loadProcesses []*tenant.LoadProcess // one load process for each node
 	files         []*os.File
 }
 
@@ -278,13 +278,13 @@ func (p *pressureInjection) startLoad(d fault.Dose) error {
 	defer p.mu.Unlock()
 	size := 2 * int64(d.Float("limit_bytes"))
 	for _, n := range p.nodes {
-		file, err := tenant.ScratchFile(p.b.Bench, n, size)
+		file, err := tenant.NewScratchFile(p.b.Bench, n, size)
 		if err != nil {
 			return err
 		}
 		p.files = append(p.files, file)
-		t, err := tenant.StartTenant(p.b.Bench, n.Group(),
-			tenant.Load{Churn: size, Dirty: true, Pace: int64(d.Float("rate_bytes_per_s"))}, nil, file)
+		t, err := tenant.StartLoadProcess(p.b.Bench, n.Group(),
+			tenant.Load{FileLoopBytes: size, FileLoopWrites: true, FileLoopBytesPerSec: int64(d.Float("rate_bytes_per_s"))}, nil, file)
 		if err != nil {
 			return err
 		}
@@ -300,7 +300,7 @@ func (p *pressureInjection) startLoad(d fault.Dose) error {
 func (p *pressureInjection) stopLoad() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	tenant.EndAll(p.loadProcesses)
+	tenant.KillAll(p.loadProcesses)
 	for _, f := range p.files {
 		go f.Close() // closing the unlinked file drops its pages, which can take 60 ms
 	}
@@ -367,8 +367,8 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 		return nil, err
 	}
 	// Register the nodes as down, so that no other fault restarts them before the heal.
-	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{},
-		func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
+	dead, err := process.BenchOf(b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{},
+		func(fault.Dose) (syscall.Signal, error) { return process.NoSignal, nil })
 	if err != nil {
 		return nil, err
 	}
@@ -385,16 +385,16 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 	}
 	all.Wait()
 	if err := errors.Join(errs...); err != nil {
-		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 		defer cancel()
 		err = errors.Join(err, dead.Heal(heal))
 		for _, n := range nodes { // wait for the nodes that were already killed to restart
-			err = errors.Join(err, process.At(b.Bench).WaitBack(heal, n))
+			err = errors.Join(err, process.BenchOf(b.Bench).WaitReadyAfterRestart(heal, n))
 		}
 		return nil, err
 	}
 	// The nodes are dead, so the rest is the same as for any other kill.
-	return process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare),
+	return process.BenchOf(b.Bench).RestartOnHeal(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare),
 		d.Duration("restart")), nil
 }
 
@@ -444,11 +444,11 @@ func (b *Bench) exhaustMemory(
 		return died, err
 	}
 	// The helper allocates enough to displace all of the node's processes, because the first victim may be a child.
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Grab: unreclaimableBytes(m) + 2*limit, Remain: true}, nil)
+	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{UnmappedBytes: unreclaimableBytes(m) + 2*limit, KeepOOMScore: true}, nil)
 	if err != nil {
 		return died, err
 	}
-	hold := b.requests.Post([]string{n.Name()},
+	hold := b.requests.NewInjection([]string{n.Name()},
 		func(fault.Dose) (memoryRequest, error) { return memoryRequest{oomKillLimit: limit}, nil })
 	defer func() { err = errors.Join(err, hold.Heal(ctx)) }()
 	defer t.End() // the helper process must end before the limit is lifted
@@ -462,10 +462,10 @@ func (b *Bench) exhaustMemory(
 			return time.Now(), nil
 		case <-timeout:
 			return died, fmt.Errorf("the node's process is still alive %v after its memory ran out", oomKillTimeout)
-		case <-time.After(fault.WatchEvery):
+		case <-time.After(fault.WatchInterval):
 		}
 		if !t.Alive() {
-			if _, survived := liveness.Suspended(n); survived { // a killed process would have left the stopped state
+			if _, survived := liveness.FindSuspendedProcess(n); survived { // a killed process would have left the stopped state
 				return died, errHelperKilled
 			}
 		}
@@ -487,11 +487,11 @@ func (f *stallProvider) Probe(context.Context) error {
 		if f.cgroupVersion == 1 {
 			return errors.Join(g.SetOOMPause(true), g.SetOOMPause(false))
 		}
-		return errors.Join(g.SetMemoryHigh(1<<20), g.SetMemoryHigh(cgroup.NoLimit))
+		return errors.Join(g.SetMemoryHigh(1<<20), g.SetMemoryHigh(cgroup.NoMemoryLimit))
 	})
 }
 
-const memoryHighSleepTime = plan.HighSleep
+const memoryHighSleepTime = plan.MemoryHighSleep
 
 // memoryHighLiftMargin is how much earlier than requested memory.high is lifted. The kernel's throttling sleep may be a
 // few ticks short, and a process that wakes up before the stall ends would sleep again.
@@ -499,33 +499,33 @@ const memoryHighLiftMargin = 50 * time.Millisecond
 
 // checkStallLength returns an error if the cgroup version cannot produce a stall of this length.
 func checkStallLength(version int, length time.Duration) error {
-	if version == 1 || plan.HighStall(length) {
+	if version == 1 || plan.MemoryHighCanStallFor(length) {
 		return nil
 	}
-	return fault.Refuse(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1",
-		fault.Short(memoryHighSleepTime)),
-		"length: %s: cgroup v2 can only stall in steps of %s", fault.Short(length), fault.Short(memoryHighSleepTime))
+	return fault.ErrorWithRemedy(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1",
+		fault.FormatDuration(memoryHighSleepTime)),
+		"length: %s: cgroup v2 can only stall in steps of %s", fault.FormatDuration(length), fault.FormatDuration(memoryHighSleepTime))
 }
 
 func (f *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	validate := func(d fault.Dose) error { return checkStallLength(f.cgroupVersion, d.Duration("length")) }
 	l := &f.b.requests
-	hold := l.Post(site.Nodes, func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
-	lengths := process.At(f.b.Bench).PauseLengths(site.Nodes)
+	hold := l.NewInjection(site.Nodes, func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
+	lengths := process.BenchOf(f.b.Bench).PauseLengthGenerator(site.Nodes)
 	if f.cgroupVersion == 2 {
 		fullLength := lengths
 		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - memoryHighLiftMargin }
 	}
-	return process.StartPulses(ctx, d, validate, lengths, hold.Heal, hold.Pulse)
+	return process.StartPauseLoop(ctx, d, validate, lengths, hold.Heal, hold.Pulse)
 }
 
 // Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,
 // since those are replaced. It checks nothing while a node is paused, since a pause also stops the load process.
 func (p *pressureInjection) Undone(context.Context, fault.Dose) string {
-	if slices.ContainsFunc(p.nodes, func(n *cluster.Node) bool { return process.At(p.b.Bench).Paused(n.Name()) }) {
+	if slices.ContainsFunc(p.nodes, func(n *cluster.Node) bool { return process.BenchOf(p.b.Bench).IsPaused(n.Name()) }) {
 		return ""
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return tenant.Idle(slices.DeleteFunc(slices.Clone(p.loadProcesses), func(t *tenant.Tenant) bool { return !t.Alive() }))
+	return tenant.FirstInactiveReason(slices.DeleteFunc(slices.Clone(p.loadProcesses), func(t *tenant.LoadProcess) bool { return !t.Alive() }))
 }

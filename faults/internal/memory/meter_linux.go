@@ -32,7 +32,7 @@ type memoryMeter struct {
 	baseline         []memorySample
 	otherFaultCounts map[string]int // maps each node to the number of other memory faults that were active on it at baseline
 
-	members membership.Members // used by Undone to detect processes that left the cgroup
+	members membership.ProcessTracker // used by Undone to detect processes that left the cgroup
 }
 
 // A memorySample is a cgroup's memory counters at one time.
@@ -62,7 +62,7 @@ func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
 	m.baseline = nil
 	m.otherFaultCounts = map[string]int{}
 	for _, n := range m.nodes {
-		m.otherFaultCounts[n.Name()] = m.b.requests.Asks(n.Name())
+		m.otherFaultCounts[n.Name()] = m.b.requests.NumFaults(n.Name())
 		l, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, err
@@ -82,7 +82,7 @@ type limitMeter struct {
 	peaks     []int64        // for each node: peak usage in bytes; nil until the probes have run
 	afterFill []memorySample // for each node: its counters right after the probe
 
-	settings membership.Settings // used by Undone to detect changes to the limit
+	settings membership.SettingsTracker // used by Undone to detect changes to the limit
 }
 
 func newLimitMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -116,13 +116,13 @@ func fillTimeoutFor(n *cluster.Node) time.Duration {
 // slow disk.
 func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
 	minPeak := m.limit - limitTolerance(m.limit)
-	f, err := tenant.ScratchFile(m.b.Bench, n, size)
+	f, err := tenant.NewScratchFile(m.b.Bench, n, size)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
 	defer n.AllowProbeKill()()
-	t, err := tenant.StartTenant(m.b.Bench, n.Group(), tenant.Load{Churn: size}, nil, f)
+	t, err := tenant.StartLoadProcess(m.b.Bench, n.Group(), tenant.Load{FileLoopBytes: size}, nil, f)
 	if err != nil {
 		return 0, err
 	}
@@ -161,7 +161,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
 			if err != nil {
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*fillTimeout,
+					return fault.AnswerTooShort(2*time.Duration(len(m.nodes))*fillTimeout,
 						"the probe had not filled the cgroup yet")
 				}
 				return fault.Reading{}, fault.Answer{}, err
@@ -193,11 +193,11 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			float64(m.baseline[i].Usage)/(1<<20), hits))
 		switch tol, own := limitTolerance(m.limit), n.Limits().MemoryBytes; {
 		case own > 0 && own <= m.limit:
-			found.NoEffect(run.NotReached, "%s: its own limit of %s is not higher", n.Name(), formatLimit(own))
+			found.NoEffect(run.CauseLimitNotReached, "%s: its own limit of %s is not higher", n.Name(), formatLimit(own))
 		case peak > m.limit+tol || peak < m.limit-tol:
-			found.Wrong("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
+			found.Mismatch("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
 		case hits == 0 && m.baseline[i].Usage <= m.limit:
-			found.NoEffect(run.NotReached, "%s: the node itself never reached the limit", n.Name())
+			found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", n.Name())
 		}
 		if now.OOMKills > m.baseline[i].OOMKills {
 			summaries = append(summaries, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
@@ -216,10 +216,10 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		}
 		values["bytes"] = peak
 		if peak <= m.limit+limitTolerance(m.limit) {
-			return fault.No(values, "%s: memory still peaks at %.1f MiB", n.Name(), float64(peak)/(1<<20))
+			return fault.AnswerNo(values, "%s: memory still peaks at %.1f MiB", n.Name(), float64(peak)/(1<<20))
 		}
 	}
-	return fault.Yes(values, "the probe filled the cgroup with page cache beyond the old limit")
+	return fault.AnswerYes(values, "the probe filled the cgroup with page cache beyond the old limit")
 }
 
 // A pressureMeter verifies memory.pressure. It measures how often the nodes hit their limits, how long their processes
@@ -300,7 +300,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 				tol/(1<<20)))
 		}
 	}
-	return fault.Judge(values, strings.Join(summaries, "; "), deviations)
+	return fault.AnswerFromDeviations(values, strings.Join(summaries, "; "), deviations)
 }
 
 func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -310,7 +310,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		fault.Sleep(ctx, liveness.HealedPause/2)
+		fault.Sleep(ctx, liveness.WatchTimeAfterHeal/2)
 		b, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -323,12 +323,12 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
 			continue // the node may keep reaching its own limit
 		}
-		if b.Hits != a.Hits || (limit != cgroup.NoLimit && !m.b.requests.Still(n.Name(), m.otherFaultCounts[n.Name()])) {
-			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
-				limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
+		if b.Hits != a.Hits || (limit != cgroup.NoMemoryLimit && !m.b.requests.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()])) {
+			return fault.AnswerNo(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
+				limit, b.Hits-a.Hits, fault.FormatDuration(b.when.Sub(a.when)))
 		}
 	}
-	return fault.Yes(values, "no node's cgroup reaches the fault's memory limit")
+	return fault.AnswerYes(values, "no node's cgroup reaches the fault's memory limit")
 }
 
 // An oomMeter is a [process.KillMeter] that also checks the kernel's count of OOM kills.
@@ -338,7 +338,7 @@ type oomMeter struct {
 }
 
 func newOOMMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := process.MeterKill(process.At(b.Bench), site, d)
+	m, err := process.NewKillMeter(process.BenchOf(b.Bench), site, d)
 	if err != nil {
 		return nil, err
 	}
@@ -386,16 +386,16 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 // Undone returns a reason if the kernel reports a higher memory limit than requested, if another program has changed
 // the cgroup's memory settings, or if a process has left its node's cgroup.
 func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
-	if why := m.members.Escaped(m.nodes); why != "" {
+	if why := m.members.DescribeEscape(m.nodes); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
 		now, err := n.Group().MemoryLimit()
-		if want := int64(d.Float("limit_bytes")); err == nil && (now == cgroup.NoLimit || now > want) {
+		if want := int64(d.Float("limit_bytes")); err == nil && (now == cgroup.NoMemoryLimit || now > want) {
 			return fmt.Sprintf("%s's memory limit is %s (requested %.1f MiB)", n.Name(), formatLimit(now),
 				float64(want)/(1<<20))
 		}
-		if why := m.settings.Altered(n.Group(), "memory"); why != "" { // detects a limit that was lowered
+		if why := m.settings.DescribeExternalChange(n.Group(), "memory"); why != "" { // detects a limit that was lowered
 			return why
 		}
 	}
@@ -405,11 +405,11 @@ func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 // Undone returns a reason if a node has no memory limit, or if a process has left its node's cgroup. It does not check
 // the value of the limit, which follows the node's usage.
 func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
-	if why := m.members.Escaped(m.nodes); why != "" {
+	if why := m.members.DescribeEscape(m.nodes); why != "" {
 		return why
 	}
 	for _, n := range m.nodes {
-		if now, err := n.Group().MemoryLimit(); err == nil && now == cgroup.NoLimit {
+		if now, err := n.Group().MemoryLimit(); err == nil && now == cgroup.NoMemoryLimit {
 			return n.Name() + "'s cgroup has no memory limit"
 		}
 	}
@@ -417,7 +417,7 @@ func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 }
 
 func formatLimit(limit int64) string {
-	if limit == cgroup.NoLimit {
+	if limit == cgroup.NoMemoryLimit {
 		return "unlimited"
 	}
 	return fmt.Sprintf("%.1f MiB", float64(limit)/(1<<20))
@@ -433,9 +433,9 @@ func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fau
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["bytes"] = now
-		if now != cgroup.NoLimit && now < want-limitTolerance(want) {
-			return fault.No(values, "%s's memory limit is only %s", n.Name(), formatLimit(now))
+		if now != cgroup.NoMemoryLimit && now < want-limitTolerance(want) {
+			return fault.AnswerNo(values, "%s's memory limit is only %s", n.Name(), formatLimit(now))
 		}
 	}
-	return fault.Yes(values, "the memory limit is now %s", formatLimit(want))
+	return fault.AnswerYes(values, "the memory limit is now %s", formatLimit(want))
 }

@@ -15,7 +15,7 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	}
 	limit := n.Limits().MemoryBytes
 	d := fault.Dose{"limit_bytes": limit}
-	return []fault.Resource{{Name: "memory", Dose: d, Meter: func() (fault.Meter, error) {
+	return []fault.Resource{{Name: "memory", Dose: d, NewMeter: func() (fault.Meter, error) {
 		return &resourceMeter{limitMeter{memoryMeter: memoryMeter{b: b, nodes: []*cluster.Node{n}}, limit: limit}}, nil
 	}}}
 }
@@ -35,23 +35,23 @@ func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	}
 	if m.limit > min(maxFillBytes, int64(host.Available/2)) {
 		if why := m.Undone(ctx, d); why != "" {
-			return fault.No(nil, "%s", why)
+			return fault.AnswerNo(nil, "%s", why)
 		}
 		limit, err := n.Group().MemoryLimit()
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		return fault.Yes(map[string]any{"bytes": limit},
+		return fault.AnswerYes(map[string]any{"bytes": limit},
 			"the kernel reports a limit of %s on the node's processes; it is too large to fill", formatLimit(limit))
 	}
 	peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	answer := fault.Yes
+	answer := fault.AnswerYes
 	tol := limitTolerance(m.limit)
 	if peak > m.limit+tol || peak < m.limit-tol {
-		answer = fault.No
+		answer = fault.AnswerNo
 	}
 	return answer(map[string]any{"bytes": peak}, "a probe filled the node's memory to %s (limit %s)", formatLimit(peak),
 		formatLimit(m.limit))

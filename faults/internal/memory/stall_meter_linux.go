@@ -36,26 +36,26 @@ type stallMeter struct {
 
 // A stallProbe is a process that allocates memory continuously, and the stalls that it has reported.
 type stallProbe struct {
-	process *tenant.Tenant
+	process *tenant.LoadProcess
 	wg      sync.WaitGroup
 	started chan struct{} // closed when the process has started to allocate, or has exited
 
 	mu     sync.Mutex
-	stalls []tenant.MemoryGap
+	stalls []tenant.MemoryStall
 }
 
 func newStallMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m := &stallMeter{b: b, nodeNames: site.Nodes, length: d.Duration("length"), interval: d.Duration("every")}
 	nodes, err := b.Nodes(site.Nodes)
-	m.Signal = liveness.Pings
-	if slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return !liveness.Answers(n) }) {
-		m.Signal = liveness.Allocations
+	m.Signal = liveness.PingSignal
+	if slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return !liveness.SupportsPing(n) }) {
+		m.Signal = liveness.AllocationSignal
 	}
 	return m, err
 }
 
 func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Probe: true}, nil)
+	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{ReportMemoryStalls: true}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
 		markStarted := sync.OnceFunc(func() { close(p.started) })
 		defer markStarted()
 		for {
-			var g tenant.MemoryGap
-			if binary.Read(t.Out, binary.NativeEndian, &g) != nil {
+			var g tenant.MemoryStall
+			if binary.Read(t.Stdout, binary.NativeEndian, &g) != nil {
 				return
 			}
 			markStarted()
@@ -159,9 +159,9 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	for i, n := range m.Nodes {
 		gaps := m.probes[i].awaitStalls(context.WithoutCancel(ctx), begun, m.length/2)
 		all = append(all, gaps...)
-		m.Of[i].Settled(context.WithoutCancel(ctx), end)
-		pings, typical, last := m.Of[i].State(m.baselineEnd)
-		longest := max(0, liveness.Longest(pings)-typical, end.Sub(last)-typical)
+		m.NodeMonitors[i].AwaitSignalAfter(context.WithoutCancel(ctx), end)
+		pings, typical, last := m.NodeMonitors[i].State(m.baselineEnd)
+		longest := max(0, liveness.LongestGap(pings)-typical, end.Sub(last)-typical)
 		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -169,19 +169,19 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		values["ping_gap_max_ns"] = int64(longest)
 		values["hits"] = int64(now.Hits - m.baseline[i].Hits)
 		if !m.probes[i].process.Alive() {
-			summaries = append(summaries, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.Short(m.length)))
+			summaries = append(summaries, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.FormatDuration(m.length)))
 			deviations = append(deviations, n.Name()+": the probe process exited")
 			continue
 		}
 		got := stats.Quantile(gaps, 0.5)
 		summaries = append(summaries, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
-			"longest %s was %s", n.Name(), fault.Short(got), fault.Short(m.length), len(gaps),
-			m.Signal.Gap, fault.Short(longest)))
-		early := fault.Tolerance(m.length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast)
-		late := fault.Tolerance(m.length, liveness.PauseLateShare, liveness.PauseLateLeast)
+			"longest %s was %s", n.Name(), fault.FormatDuration(got), fault.FormatDuration(m.length), len(gaps),
+			m.Signal.GapNoun, fault.FormatDuration(longest)))
+		early := fault.Tolerance(m.length, liveness.ShortPauseToleranceFraction, liveness.MinShortPauseTolerance)
+		late := fault.Tolerance(m.length, liveness.LongPauseToleranceFraction, liveness.MinLongPauseTolerance)
 		switch {
 		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
-			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.Short(early), fault.Short(late)))
+			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.FormatDuration(early), fault.FormatDuration(late)))
 		case longest < m.length/4:
 			idle++
 			deviations = append(deviations, n.Name()+": the node never stalled, because it allocated no memory")
@@ -192,9 +192,9 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	why := strings.Join(summaries, "; ")
 	m.nodeDidNotAllocate = idle > 0 && idle == len(deviations)
 	if m.nodeDidNotAllocate {
-		values = run.NotCalled.Mark(values)
+		values = run.CauseNoAffectedCall.Mark(values)
 	}
-	return fault.Judge(values, why, deviations)
+	return fault.AnswerFromDeviations(values, why, deviations)
 }
 
 // Spared reports whether the fault was active but did not affect a node, because the node allocated no memory.
@@ -202,16 +202,16 @@ func (m *stallMeter) Spared() bool { return m.nodeDidNotAllocate }
 
 func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := fault.Monotonic()
-	r, a, err := m.Alive(ctx, max(m.length/4, 5*liveness.PauseEarlyLeast))
+	r, a, err := m.CheckAlive(ctx, max(m.length/4, 5*liveness.MinShortPauseTolerance))
 	if err != nil || !a.Yes {
 		return r, a, err
 	}
 	for i, n := range m.Nodes {
-		if gaps := m.probes[i].stallsSince(from, 5*liveness.PauseEarlyLeast); len(gaps) > 0 {
-			return fault.No(r.Values, "%s: a process waited %s for memory", n.Name(), fault.Short(gaps[0]))
+		if gaps := m.probes[i].stallsSince(from, 5*liveness.MinShortPauseTolerance); len(gaps) > 0 {
+			return fault.AnswerNo(r.Values, "%s: a process waited %s for memory", n.Name(), fault.FormatDuration(gaps[0]))
 		}
 		if now, err := sampleMemory(n); err != nil || now.UnderOOM {
-			return fault.No(r.Values, "%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)
+			return fault.AnswerNo(r.Values, "%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)
 		}
 	}
 	return r, a, nil
@@ -241,9 +241,9 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 		if last := m.probes[i].lastStallEnd(m.length / 2); last.After(from) {
 			from = last
 		}
-		if since := now.Sub(from); since > m.interval+m.length+fault.PauseSlack && m.probes[i].process.Alive() {
+		if since := now.Sub(from); since > m.interval+m.length+fault.MaxPauseLateness && m.probes[i].process.Alive() {
 			return fmt.Sprintf("no allocation stall in %s's cgroup for %s (requested every %s)", n.Name(),
-				fault.Short(since), fault.Short(m.interval))
+				fault.FormatDuration(since), fault.FormatDuration(m.interval))
 		}
 	}
 	return ""

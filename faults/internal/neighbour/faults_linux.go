@@ -15,17 +15,17 @@ type Bench struct {
 	active activeNeighbours
 }
 
-// At returns the state of the noisy-neighbour faults on the cluster of b, and creates that state on first use.
-func At(b *fault.Bench) *Bench {
-	return fault.Keep(b, func(b *fault.Bench) *Bench { return &Bench{Bench: b} })
+// BenchOf returns the state of the noisy-neighbour faults on the cluster of b, and creates that state on first use.
+func BenchOf(b *fault.Bench) *Bench {
+	return fault.FamilyState(b, func(b *fault.Bench) *Bench { return &Bench{Bench: b} })
 }
 
-// Faults is the table of noisy-neighbour faults.
-var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
+// Mechanisms is the table of noisy-neighbour faults.
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "neighbour.noisy", Meter: newNeighbourMeter,
-		Sources: fault.ViaCgroup((*Bench).probeCPUController, (*Bench).inject, fault.Valid(loadRequestOf)),
-		Trial: fault.Trial[Bench]{
+		Providers: fault.CgroupProviders((*Bench).probeCPUController, (*Bench).inject, fault.CheckByParsing(loadRequestOf)),
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Print: printNoisyNeighbour,
 			Doses: []fault.Dose{
 				{"cpu": 20.0},
@@ -50,17 +50,17 @@ func printNoisyNeighbour(r *fault.Row, d, v fault.Dose) {
 		want, got float64
 		print     func(float64) string
 	}{
-		{"cpu", d.Float("cpu"), v.Float("percent"), fault.Unit("%", 1)},
-		{"memory", d.Float("memory_bytes"), v.Float("memory_bytes"), fault.Unit("MiB", 1<<20)},
-		{"net", d.Float("net_bits_per_s"), v.Float("bits_per_s"), fault.Rate},
-		{"disk", d.Float("disk_bytes_per_s"), v.Float("bytes_per_s"), fault.Unit("MiB/s", 1<<20)},
+		{"cpu", d.Float("cpu"), v.Float("percent"), fault.UnitFormatter("%", 1)},
+		{"memory", d.Float("memory_bytes"), v.Float("memory_bytes"), fault.UnitFormatter("MiB", 1<<20)},
+		{"net", d.Float("net_bits_per_s"), v.Float("bits_per_s"), fault.FormatBitRate},
+		{"disk", d.Float("disk_bytes_per_s"), v.Float("bytes_per_s"), fault.UnitFormatter("MiB/s", 1<<20)},
 	} {
 		if x.want == 0 {
 			continue
 		}
 		r.Requested, r.MeasuredP50 = r.Requested+" "+x.name+" "+x.print(x.want), r.MeasuredP50+" "+x.name+" "+
 			x.print(x.got)
-		if e := fault.Off(x.got, x.want); math.Abs(e) > math.Abs(r.ErrorPct) {
+		if e := fault.RelativeErrorPct(x.got, x.want); math.Abs(e) > math.Abs(r.ErrorPct) {
 			r.ErrorPct = e
 		}
 	}

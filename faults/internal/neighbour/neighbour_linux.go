@@ -50,7 +50,7 @@ func loadRequestOf(d fault.Dose) (loadRequest, error) {
 	if w == (loadRequest{}) {
 		return w, errors.New("neighbour.noisy: set at least one of cpu, disk, net and memory")
 	}
-	if limit := 100 * float64(cpu.Usable()); w.cpuPercent > limit {
+	if limit := 100 * float64(cpu.NumUsableCPUs()); w.cpuPercent > limit {
 		return w, fmt.Errorf("cpu of %v%% exceeds this host's %v%%", w.cpuPercent, limit)
 	}
 	m, err := proc.ReadMemInfo()
@@ -85,14 +85,14 @@ type neighbour struct {
 	cpuGroup    *cgroup.Group // the cgroup of the CPU load; nil if there is none
 	memoryGroup *cgroup.Group // the cgroup of the memory load; nil if there is none
 	ioGroup     *cgroup.Group // the cgroup of the disk and network load; nil if there is none
-	cpuLoads    []*tenant.Tenant
-	diskLoad    *tenant.Tenant
-	otherLoads  []*tenant.Tenant
+	cpuLoads    []*tenant.LoadProcess
+	diskLoad    *tenant.LoadProcess
+	otherLoads  []*tenant.LoadProcess
 	scratchFile *os.File
 	switchPort  int // the neighbour's port on the switch; 0 means none, since port 0 belongs to a node
 	netNS       *os.File
 
-	settings membership.Settings // used by Undone to detect changes to the cgroups' limits
+	settings membership.SettingsTracker // used by Undone to detect changes to the cgroups' limits
 }
 
 // Set stops the current load processes and starts new ones for d.
@@ -104,7 +104,7 @@ func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	setCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+	setCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 	defer cancel()
 	if err := n.Heal(setCtx); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 		if err := n.cpuGroup.SetCPUQuota(w.cpuPercent, cpuQuotaPeriod); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.cpuGroup, tenant.Load{Burn: cpu.SpinThreads(w.cpuPercent)}, nil)
+		t, err := tenant.StartLoadProcess(n.b.Bench, n.cpuGroup, tenant.Load{BusyThreads: cpu.BusyThreadsFor(w.cpuPercent)}, nil)
 		if err != nil {
 			return err
 		}
@@ -142,18 +142,18 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 		if n.memoryGroup, err = n.newMemoryLimitedGroup(w.memoryBytes + scratchFileBytes); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.memoryGroup, tenant.Load{Hold: w.memoryBytes}, nil)
+		t, err := tenant.StartLoadProcess(n.b.Bench, n.memoryGroup, tenant.Load{ResidentBytes: w.memoryBytes}, nil)
 		if err != nil {
 			return err
 		}
 		n.otherLoads = append(n.otherLoads, t)
 	}
 	if w.diskBytesPerSec > 0 {
-		if n.scratchFile, err = tenant.ScratchFile(n.b.Bench, n.nodes[0], scratchFileBytes); err != nil {
+		if n.scratchFile, err = tenant.NewScratchFile(n.b.Bench, n.nodes[0], scratchFileBytes); err != nil {
 			return err
 		}
-		if n.diskLoad, err = tenant.StartTenant(n.b.Bench, n.ioGroup,
-			tenant.Load{Churn: scratchFileBytes, Dirty: true, Sync: true, Pace: w.diskBytesPerSec}, nil, n.scratchFile); err != nil {
+		if n.diskLoad, err = tenant.StartLoadProcess(n.b.Bench, n.ioGroup,
+			tenant.Load{FileLoopBytes: scratchFileBytes, FileLoopWrites: true, FileLoopSyncs: true, FileLoopBytesPerSec: w.diskBytesPerSec}, nil, n.scratchFile); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 		}
 		for _, node := range n.nodes {
 			to := net.JoinHostPort(node.ReservedAddrs()[0].String(), strconv.Itoa(discardPort))
-			t, err := tenant.StartTenant(n.b.Bench, n.ioGroup, tenant.Load{UDP: to, Bits: w.netBitsPerSec}, n.netNS)
+			t, err := tenant.StartLoadProcess(n.b.Bench, n.ioGroup, tenant.Load{UDPAddr: to, UDPBitsPerSec: w.netBitsPerSec}, n.netNS)
 			if err != nil {
 				return err
 			}
@@ -191,7 +191,7 @@ func (n *neighbour) newMemoryLimitedGroup(bytes int64) (*cgroup.Group, error) {
 	return g, nil
 }
 
-func (n *neighbour) allLoads() []*tenant.Tenant {
+func (n *neighbour) allLoads() []*tenant.LoadProcess {
 	all := slices.Concat(n.cpuLoads, n.otherLoads)
 	if n.diskLoad != nil {
 		all = append(all, n.diskLoad)
@@ -228,7 +228,7 @@ func (n *neighbour) Heal(ctx context.Context) error {
 	n.b.active.remove(n)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	tenant.EndAll(n.allLoads())
+	tenant.KillAll(n.allLoads())
 	n.cpuLoads = nil
 	n.otherLoads = nil
 	n.diskLoad = nil
@@ -328,8 +328,8 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.Signal = liveness.Threads
-	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.Interval, 10*liveness.Interval); err != nil {
+	m.Signal = liveness.ThreadSignal
+	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.DefaultSampleInterval, 10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	after, err := readRunQueueWaits(nodes)
@@ -342,7 +342,7 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func readRunQueueWaits(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
 	waits = make([]cpu.SchedWait, len(nodes))
 	for i := 0; i < len(nodes) && err == nil; i++ {
-		waits[i], err = cpu.WaitOf(nodes[i])
+		waits[i], err = cpu.ReadSchedWait(nodes[i])
 	}
 	return waits, err
 }
@@ -419,7 +419,7 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	}
 	switch {
 	case m.startUsage == nil:
-		return fault.No(map[string]any{}, "the neighbour is not running")
+		return fault.AnswerNo(map[string]any{}, "the neighbour is not running")
 	case last == nil: // the host was so busy that the fault was healed before this sample
 		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have exited")
 	}
@@ -448,14 +448,14 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		8*float64(last.netBytes-m.startUsage.netBytes)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
 	why := "the neighbour used " + strings.Join(summaries, ", ") +
 		fmt.Sprintf("; the node's run-queue wait was %.1f%%", meanWaitPercent(m.startWaits, now))
-	return fault.Judge(values, why, deviations)
+	return fault.AnswerFromDeviations(values, why, deviations)
 }
 
 func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.b.active.find(m.Nodes) != nil {
-		return fault.No(map[string]any{}, "the neighbour's processes are still running")
+		return fault.AnswerNo(map[string]any{}, "the neighbour's processes are still running")
 	}
-	return m.Alive(ctx, 25*liveness.Interval)
+	return m.CheckAlive(ctx, 25*liveness.DefaultSampleInterval)
 }
 
 func (m *neighbourMeter) Close() error { m.Stop(); return nil }
@@ -464,14 +464,14 @@ func (m *neighbourMeter) Close() error { m.Stop(); return nil }
 func (n *neighbour) Undone(context.Context, fault.Dose) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if why := tenant.Idle(n.allLoads()); why != "" {
+	if why := tenant.FirstInactiveReason(n.allLoads()); why != "" {
 		return why
 	}
 	for _, g := range []*cgroup.Group{n.cpuGroup, n.memoryGroup, n.ioGroup} {
 		if g == nil {
 			continue
 		}
-		if why := n.settings.Altered(g, "cpu", "cpuset", "memory"); why != "" {
+		if why := n.settings.DescribeExternalChange(g, "cpu", "cpuset", "memory"); why != "" {
 			return why
 		}
 	}

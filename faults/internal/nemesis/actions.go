@@ -51,7 +51,7 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes,
 		Requested: a.Requested(),
 	})
-	var verify fault.Look
+	var verify fault.VerifyFunc
 	// A crash of the node may keep a storage action from ever taking effect, so a crash cancels the action.
 	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 {
 		var cancel context.CancelCauseFunc
@@ -71,22 +71,22 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		err = errors.New("this cluster does not support actions")
 	}
 	e := n.withOutcome(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, verify, err)
-	if by, _ := n.describeTriggerFiredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
-		e.Bit = run.BitYes
+	if by, _ := n.describeTriggerFiredSince(began, x.nodes); by != "" && e.Bit != run.EffectVerified && !cluster.Rejected(err) {
+		e.Bit = run.EffectVerified
 		e.Text = "interrupted as planned by " + by + "; " + e.Text
 	}
 	n.emit(e)
 }
 
 // withOutcome returns e with the outcome of a fix or an action: err if it failed, or else the result of verify.
-func (n *Nemesis) withOutcome(ctx context.Context, e run.Event, verify fault.Look, err error) run.Event {
-	e.Bit = run.BitNo
-	_, unsure := errors.AsType[*fault.UnsureError](err)
+func (n *Nemesis) withOutcome(ctx context.Context, e run.Event, verify fault.VerifyFunc, err error) run.Event {
+	e.Bit = run.EffectAbsent
+	_, unsure := errors.AsType[*fault.InconclusiveError](err)
 	switch {
 	case cluster.Rejected(err):
 		e.Text, e.Measured = "rejected: "+err.Error(), map[string]any{run.RejectedKey: err.Error()}
 	case unsure:
-		e.Bit = run.BitUnmeasured
+		e.Bit = run.EffectUnmeasured
 		e.Text = err.Error()
 	case err != nil:
 		e.Text = "not applied: " + err.Error()
@@ -95,10 +95,10 @@ func (n *Nemesis) withOutcome(ctx context.Context, e run.Event, verify fault.Loo
 		e.Measured = r.Values
 		e.Text = answer.Why
 		if err != nil {
-			e.Bit = run.BitUnmeasured
+			e.Bit = run.EffectUnmeasured
 			e.Text = err.Error()
 		} else if answer.Yes {
-			e.Bit = run.BitYes
+			e.Bit = run.EffectVerified
 		}
 	}
 	e.T = n.now()

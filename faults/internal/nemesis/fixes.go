@@ -27,7 +27,7 @@ const (
 // nemesis itself.
 type fixApplier interface {
 	MissingFix(f plan.Fix) error
-	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Look, error)
+	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.VerifyFunc, error)
 }
 
 // PrepareFixes returns a [*Refusal] for each fix or action that the target does not support.
@@ -70,7 +70,7 @@ type fixRun struct {
 // runFix applies and verifies one fix, and emits its events.
 func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 	applyCtx, cancel := context.WithTimeoutCause(ctx, fixTimeout, fmt.Errorf("timed out after %v", fixTimeout))
-	if _, action := plan.ActionNamed(f.Kind); action { // an action has its own timeouts
+	if _, action := plan.LookupActionKind(f.Kind); action { // an action has its own timeouts
 		applyCtx = ctx
 		n.actionMu.Lock()
 		defer n.actionMu.Unlock()
@@ -82,7 +82,7 @@ func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 		n.emit(run.Event{
 			T: n.now(), Type: run.FixApplied, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes,
 			Requested: f.Requested(),
-			Data:      run.Pack(run.FixData{Began: x.startedAt}),
+			Data:      run.Pack(run.FixData{StartNS: x.startedAt}),
 		})
 	}
 	if err != nil || verify != nil {
@@ -93,15 +93,15 @@ func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 
 // applyFix applies a fix and returns a function that verifies it. It first stops measuring all active faults, because
 // their meters would also see the effect of the fix.
-func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.Look, error) {
-	kind, _ := plan.FixNamed(x.Kind)
+func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.VerifyFunc, error) {
+	kind, _ := plan.LookupFixKind(x.Kind)
 	n.stopMeasuring(ctx, nil, false)
 	switch {
-	case kind.Changes == plan.LimitFault:
+	case kind.Effect == plan.RaisesFaultLimit:
 		return n.raiseLimit(ctx, x)
-	case kind.Changes == plan.EndsFault:
+	case kind.Effect == plan.EndsFault:
 		return n.healEarly(ctx, x)
-	case kind.On == "" && x.Kind != plan.MemberAdd:
+	case kind.DefaultSelector == "" && x.Kind != plan.MemberAdd:
 		return nil, nil // the load generator applies this fix, and the history shows its effect
 	}
 	applier, ok := n.env.(fixApplier)
@@ -220,7 +220,7 @@ func (n *Nemesis) targetFault(x *fixRun) (*faultRun, *faultHandle, error) {
 }
 
 // raiseLimit changes the value of an active limit, and returns a function that verifies the change.
-func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.Look, error) {
+func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.VerifyFunc, error) {
 	l, h, err := n.targetFault(x)
 	if err != nil {
 		return nil, err
@@ -230,7 +230,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.Look, error)
 	}
 	n.stopMeasuring(ctx, func(o *faultRun) bool { return o == l }, true)
 	dose := l.Params.Clone()
-	kind, _ := plan.KindNamed(l.Kind)
+	kind, _ := plan.LookupKind(l.Kind)
 	for _, p := range kind.Params {
 		if slices.Contains(kind.OneOf, p.Name) {
 			delete(dose, p.Key())
@@ -259,7 +259,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.Look, error)
 			}
 			m = w.About()
 		}
-		g, ok := m.(fault.Raisable)
+		g, ok := m.(fault.RaisableMeter)
 		if !ok {
 			return fault.Reading{}, fault.Answer{}, errors.New("the fault's probe cannot verify a raised limit")
 		}
@@ -283,7 +283,7 @@ func (n *Nemesis) handleIsValid(l *faultRun, h *faultHandle) bool {
 }
 
 // healEarly heals the fault that the fix x names before its planned end, and returns a function that verifies the heal.
-func (n *Nemesis) healEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
+func (n *Nemesis) healEarly(ctx context.Context, x *fixRun) (fault.VerifyFunc, error) {
 	l, _, err := n.targetFault(x)
 	if err != nil {
 		return nil, err

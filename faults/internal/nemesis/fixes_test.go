@@ -22,7 +22,7 @@ type fixableEnv struct {
 
 func (o *fixableEnv) MissingFix(plan.Fix) error { return nil }
 
-func (o *fixableEnv) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.Look, error) {
+func (o *fixableEnv) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.VerifyFunc, error) {
 	o.appliedFixes = append(o.appliedFixes, f.Kind+" "+strings.Join(nodes, " "))
 	o.setLeader("n2", 9)
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -38,7 +38,7 @@ type raisableMeter struct {
 
 func (g *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	g.raisedLimit = d
-	return fault.Yes(d, "more gets through")
+	return fault.AnswerYes(d, "more gets through")
 }
 
 func TestFixesCanRaiseLimitMoveLeaderAndHealActiveFault(t *testing.T) {
@@ -56,7 +56,7 @@ func checkFixesOfAnActiveFault(t *testing.T) {
 	g := &raisableMeter{fakeMeter: &fakeMeter{o.fakeEnv, fault.Site{Nodes: []string{leader}}}}
 	o.newMeter = func(string) fault.Meter { return g }
 	recorder := &eventRecorder{}
-	n := New(t.Context(), o, clock.At(clock.Raw()), 1, recorder.emit)
+	n := New(t.Context(), o, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 	const ms = time.Millisecond
 	faults := []plan.Fault{{ID: "f1", Kind: "cpu.quota", On: leader, Start: 850 * ms, End: 1600 * ms, Params: plan.Params{"of_demand": 50.0, "period_ns": int64(1e8)}}}
 	done := make(chan struct{})
@@ -93,7 +93,7 @@ func checkFixesOfAnActiveFault(t *testing.T) {
 			bit = string(e.Bit)
 		}
 	}
-	for fix, want := range map[string]run.Bit{"fix1": run.BitYes, "fix2": run.BitYes, "fix3": run.BitYes, "fix4": run.BitNo} {
+	for fix, want := range map[string]run.Bit{"fix1": run.EffectVerified, "fix2": run.EffectVerified, "fix3": run.EffectVerified, "fix4": run.EffectAbsent} {
 		if verdicts[fix] != want {
 			t.Errorf("%s took hold: %q, want %q", fix, verdicts[fix], want)
 		}

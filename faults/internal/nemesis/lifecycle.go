@@ -23,7 +23,7 @@ func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, c
 	l := &faultRun{
 		Fault: f, provider: provider, injectionParams: f.Params, baselineAt: f.Start - baselineLeadTime, cancel: cancel,
 		injectionDone: make(chan struct{}), done: make(chan struct{}),
-		state: State{ID: f.ID, Kind: f.Kind, Provider: provider.Name, Bit: run.BitUnmeasured},
+		state: State{ID: f.ID, Kind: f.Kind, Provider: provider.Name, Bit: run.EffectUnmeasured},
 	}
 	l.activeCtx, l.markEnded = context.WithCancel(context.Background())
 	l.timeline = n.timeline
@@ -138,7 +138,7 @@ func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadl
 		if err != nil {
 			a.noMeterReason = "no probe: " + err.Error()
 		} else {
-			baselineCtx, cancel := context.WithTimeout(ctx, fault.BaseWithin)
+			baselineCtx, cancel := context.WithTimeout(ctx, fault.BaselineTimeout)
 			a.baselineFaults = n.interferingFaults(l, a.site)
 			if _, err = a.meter.Baseline(baselineCtx); err != nil {
 				a.close()
@@ -196,7 +196,7 @@ func (n *Nemesis) injectUntilEnd(ctx context.Context, l *faultRun, a *placement)
 		// Mark the fault active before injecting it, so that other meters do not attribute its effect to their own
 		// fault.
 		n.setActive(l, a.site, true)
-		if m, ok := a.meter.(fault.Firing); ok {
+		if m, ok := a.meter.(fault.PreInjectionHook); ok {
 			m.Fires()
 		}
 		l.siteStart = n.clock.Now()
@@ -250,7 +250,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	wrongDuration := false
 	if end, planned := activeCtx.Deadline(); planned && errors.Is(context.Cause(activeCtx), context.DeadlineExceeded) {
 		late := l.startDelay
-		if _, ok := inj.(fault.Finite); ok { // such a fault also ends late if it starts late, so its duration is right
+		if _, ok := inj.(fault.FiniteInjection); ok { // such a fault also ends late if it starts late, so its duration is right
 			late = 0
 		} else if restartsNodes(l.Fault) || (l.Kind == "clock.offset" && late < l.End-l.Start) {
 			late -= l.injectDuration // the time of the shutdown or the restart counts as part of the fault
@@ -268,24 +268,24 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		obs = <-observations
 	}
 	if why := revertReason(); why != "" {
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why = why + "; before that: " + obs.why
 		obs.reverted = true
-		obs.values = run.Undone.Mark(maps.Clone(obs.values))
+		obs.values = run.CauseRemovedExternally.Mark(maps.Clone(obs.values))
 	} else if l.triggerWatch != nil && l.triggerWatch.holdTimedOut.Load() {
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why = "the injection took so long that the node continued past the event; " + obs.why
 	} else if wrongDuration {
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why = timingNote + "; measured: " + obs.why
 		if l.startDelay > (l.End-l.Start)/2 { // the injection itself caused the delay, as a slow restart can
 			obs.values = run.MarkTooShort(maps.Clone(obs.values), 3*l.startDelay)
 		} else {
-			obs.values = run.ProbeStarved.Mark(maps.Clone(obs.values))
+			obs.values = run.CauseProbeStarved.Mark(maps.Clone(obs.values))
 		}
 	} else {
 		if why := n.checkTooShort(l, a, obs); why != "" {
-			obs.verified = run.BitUnmeasured
+			obs.verified = run.EffectUnmeasured
 			obs.why = why + "; " + obs.why
 		}
 		if timingNote != "" {
@@ -328,7 +328,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 func (n *Nemesis) activeContext(
 	ctx context.Context, l *faultRun, inj fault.Injection,
 ) (context.Context, context.CancelFunc) {
-	fin, ok := inj.(fault.Finite)
+	fin, ok := inj.(fault.FiniteInjection)
 	switch {
 	case l.End > l.Start && ok: // keep the requested duration, however late the fault began
 		return l.timeline.Until(ctx, func() time.Duration { return l.timeline.At(l.End) + l.startDelay })
@@ -358,22 +358,22 @@ func (n *Nemesis) activeContext(
 
 // endsItself reports whether a fault ends by itself after its requested duration, however late it begins.
 func endsItself(f plan.Fault) bool {
-	kind, _ := plan.KindNamed(f.Kind)
-	return kind.InstantWith(f.Params) && f.Params.Duration("every") == 0 &&
+	kind, _ := plan.LookupKind(f.Kind)
+	return kind.IsInstantWith(f.Params) && f.Params.Duration("every") == 0 &&
 		(!restartsNodes(f) || f.Params.Duration("restart") > 0)
 }
 
 // restartsNodes reports whether a fault takes nodes down once and starts them again.
 func restartsNodes(f plan.Fault) bool {
-	kind, _ := plan.KindNamed(f.Kind)
+	kind, _ := plan.LookupKind(f.Kind)
 	return slices.ContainsFunc(kind.Params, func(p plan.Param) bool { return p.Name == "restart" })
 }
 
 // tooLateError returns the error for a fault that was ready only after its planned end, because selecting its nodes and
 // taking its baseline took too long.
 func tooLateError(late, length time.Duration) error {
-	return fmt.Errorf("%w: it was ready %s late, after its planned duration of %s", errNotApplied, fault.Short(late),
-		fault.Short(length))
+	return fmt.Errorf("%w: it was ready %s late, after its planned duration of %s", errNotApplied, fault.FormatDuration(late),
+		fault.FormatDuration(length))
 }
 
 // checkTiming describes a fault that started or ended much later than planned, or returns "" if it was on time. wrong
@@ -385,11 +385,11 @@ func checkTiming(length, startDelay, endDelay time.Duration) (why string, wrong 
 	case length <= 0:
 		return "", false
 	case startDelay > tolerance:
-		return fmt.Sprintf("started %s late and was active for %s (requested %s)", fault.Short(startDelay),
-			fault.Short(lasted), fault.Short(length)), lasted < length/2 || endDelay > tolerance
+		return fmt.Sprintf("started %s late and was active for %s (requested %s)", fault.FormatDuration(startDelay),
+			fault.FormatDuration(lasted), fault.FormatDuration(length)), lasted < length/2 || endDelay > tolerance
 	case endDelay > tolerance:
-		return fmt.Sprintf("active for %s (requested %s): brownout could not heal it in time", fault.Short(lasted),
-			fault.Short(length)), true
+		return fmt.Sprintf("active for %s (requested %s): brownout could not heal it in time", fault.FormatDuration(lasted),
+			fault.FormatDuration(length)), true
 	}
 	return "", false
 }

@@ -193,7 +193,7 @@ func (n *Nemesis) reportHealFromSuccessor(l *faultRun) {
 	l.healCheckedAfter = l.successor.healCheckedAfter
 	n.mu.Unlock()
 	e := l.healEvent
-	e.Type = run.FaultVerified
+	e.Type = run.FaultHealVerified
 	e.Fault = l.ID
 	e.Kind = l.Kind
 	e.T = n.now()

@@ -95,7 +95,7 @@ func TestRapidlyRepeatedFaultsShareOneBaselineMeasurement(t *testing.T) {
 				if reusable && (baselines != 1 || slices.Contains(s.log, "the baseline is not healthy")) {
 					t.Errorf("%d baselines: %q", baselines, s.log)
 				}
-				if text := recorder.lastText(run.FaultVerified); reusable &&
+				if text := recorder.lastText(run.FaultHealVerified); reusable &&
 					!strings.Contains(text, "checked after f5") {
 					t.Errorf("the proof of the first: %q", text)
 				}

@@ -149,7 +149,7 @@ func New(
 	ctx context.Context, env environment, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context),
 ) *Nemesis {
 	n := &Nemesis{
-		env: env, clock: c, timeline: clock.NewLine(c), seed: seed, onEvent: emit,
+		env: env, clock: c, timeline: clock.NewTimeline(c), seed: seed, onEvent: emit,
 		providerChoices: map[string]providerChoice{}, triggerProgress: map[string]*triggerProgress{}, probeResults: map[string]error{},
 		activeChanged: make(chan struct{}),
 	}
@@ -163,7 +163,7 @@ func New(
 // Start sets the run's clock, which begins only after setup and load calibration. It must be called before
 // [Nemesis.Play] and [Nemesis.Add].
 func (n *Nemesis) Start(c clock.Clock) {
-	n.clock, n.timeline = c, clock.NewLine(c)
+	n.clock, n.timeline = c, clock.NewTimeline(c)
 	if starter, ok := n.env.(interface{ Start(*clock.Line) }); ok {
 		starter.Start(n.timeline)
 	}

@@ -213,7 +213,7 @@ func (t *eventRecorder) lastText(typ run.EventType) string {
 func playFaults(t *testing.T, s *fakeEnv, ctx context.Context, fs ...plan.Fault) (*eventRecorder, error) {
 	t.Helper()
 	recorder := &eventRecorder{}
-	n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
+	n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 	err := n.Play(ctx, fs)
 	for name, forced := range s.activeCount {
 		if forced != 0 {
@@ -320,7 +320,7 @@ func TestInterruptHealsFaultsImmediately(t *testing.T) {
 func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
+		n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 		time.AfterFunc(3*second, n.HealNow)
 		time.AfterFunc(5*second, n.HealNow) // no fault is active at this time
 		if err := n.Play(t.Context(), []plan.Fault{
@@ -370,7 +370,7 @@ func TestFailedHealIsRetriedThenReported(t *testing.T) {
 				s := newFakeEnv()
 				s.failingHeals = tt.stuck
 				recorder := &eventRecorder{}
-				n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
+				n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 				err := n.Play(t.Context(),
 					[]plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 2 * second}})
 				if (err != nil) != tt.fails || (n.Close(t.Context()) != nil) != tt.fails {
@@ -437,16 +437,16 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 			t.Error(err)
 		}
 		for _, id := range []string{"f1", "f2", "f3", "f4"} {
-			gone, bit := "", run.BitUnmeasured
+			gone, bit := "", run.EffectUnmeasured
 			for _, e := range recorder.events {
-				if e.Fault == id && e.Type == run.FaultVerified {
+				if e.Fault == id && e.Type == run.FaultHealVerified {
 					gone = fmt.Sprintf("%s: %s", e.Healed, e.Text)
 				}
 				if e.Fault == id && e.Type == run.FaultMeasured {
 					bit = e.Bit
 				}
 			}
-			if !strings.HasPrefix(gone, "yes: looked") || bit != run.BitYes {
+			if !strings.HasPrefix(gone, "yes: looked") || bit != run.EffectVerified {
 				t.Errorf("%s: bit %s, gone %q", id, bit, gone)
 			}
 			if id == "f2" && !strings.Contains(gone,
@@ -461,7 +461,7 @@ func TestRemovingAFaultDoesNotWaitForOtherFaultsToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder := new(eventRecorder)
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
+		n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 		var ids []string
 		for range 2 {
 			id, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
@@ -474,7 +474,7 @@ func TestRemovingAFaultDoesNotWaitForOtherFaultsToEnd(t *testing.T) {
 		if err := n.Remove(t.Context(), ids[0]); err != nil || time.Since(began) > 3*time.Second {
 			t.Errorf("removed after %v: %v", time.Since(began), err)
 		}
-		if last := recorder.events[len(recorder.events)-1]; last.Type != run.FaultVerified ||
+		if last := recorder.events[len(recorder.events)-1]; last.Type != run.FaultHealVerified ||
 			!strings.Contains(last.Text, "still active here ("+ids[1]) {
 			t.Errorf("last event %+v", last)
 		}
@@ -500,7 +500,7 @@ func (m *timingMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	}
 	was, _ := m.totals.LoadOrStore(name, time.Duration(0))
 	m.totals.Store(name, was.(time.Duration)+time.Since(began))
-	return fault.Yes(map[string]any{"n": 1}, "as asked")
+	return fault.AnswerYes(map[string]any{"n": 1}, "as asked")
 }
 
 func (m *timingMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
@@ -521,21 +521,21 @@ func TestFaultWithoutDurationEndsByItself(t *testing.T) {
 func TestPrepareReportsAllUnsupportedFaults(t *testing.T) {
 	s := newFakeEnv()
 	s.probeErr = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}
-	n := New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
+	n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, func(run.Event) {})
 	_, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}, {ID: "f2", Kind: "net.delay"}})
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: ") ||
 		!strings.Contains(err.Error(), "f2: ") {
 		t.Errorf("Prepare = %v", err)
 	}
 	s.probeErr = nil
-	n = New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
+	n = New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, func(run.Event) {})
 	got, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}})
 	if diff := cmp.Diff(map[string]run.Provider{"f1": {Name: "fake", Refused: map[string]string{}}}, got); err != nil ||
 		diff != "" {
 		t.Errorf("Prepare: %v\n%s", err, diff)
 	}
 	s.boundErr = errors.New("this host has 2 CPUs")
-	n = New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
+	n = New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, func(run.Event) {})
 	_, err = n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "cpu.pin"}})
 	if !errors.Is(err, errors.ErrUnsupported) ||
 		!strings.Contains(err.Error(), "f1: cpu.pin by fake: this host has 2 CPUs") {
@@ -547,7 +547,7 @@ func TestFaultsCanBeAddedListedAndRemovedAtRunTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder := &eventRecorder{}
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
+		n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 		a, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
 		if err != nil {
 			t.Fatal(err)
@@ -561,7 +561,7 @@ func TestFaultsCanBeAddedListedAndRemovedAtRunTime(t *testing.T) {
 		}
 		time.Sleep(10 * second)
 		list := n.List()
-		if len(list) != 1 || list[0].ID != a || list[0].Bit != run.BitYes || list[0].Nodes[0] != "n1" {
+		if len(list) != 1 || list[0].ID != a || list[0].Bit != run.EffectVerified || list[0].Nodes[0] != "n1" {
 			t.Errorf("list = %+v", list)
 		}
 		if err := n.Remove(t.Context(), b); err == nil {
@@ -641,7 +641,7 @@ type failingMeter struct {
 
 func (m *failingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	return fault.No(map[string]any{"n": m.samples}, "only so many probes")
+	return fault.AnswerNo(map[string]any{"n": m.samples}, "only so many probes")
 }
 
 func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
@@ -660,13 +660,13 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, recorder := newFakeEnv(), &eventRecorder{}
 			s.newMeter = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
-			n := New(t.Context(), slowMeterEnv{s}, clock.At(clock.Raw()), 1, recorder.emit)
+			n := New(t.Context(), slowMeterEnv{s}, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 			if err := n.Play(t.Context(),
 				[]plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
 				t.Error(err)
 			}
 			text, unmeasured := recorder.lastText(run.FaultMeasured), slices.ContainsFunc(recorder.events,
-				func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
+				func(e run.Event) bool { return e.Bit == run.EffectUnmeasured })
 			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short ||
 				unmeasured != tt.short {
 				t.Errorf("%s for %v with %d probes: unmeasured %v, %q", tt.kind, tt.length, tt.n, unmeasured, text)
@@ -678,7 +678,7 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 func TestProlongingAPhaseExtendsItsFaultsAndPostponesLaterFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
+		n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 		time.AfterFunc(2*second, func() { n.Line().Hold(4 * second) })
 		time.AfterFunc(8*second+second/2, func() { n.Line().Release() })
 		if err := n.Play(t.Context(), []plan.Fault{

@@ -23,20 +23,20 @@ const (
 // resolveSite returns the nodes or links that a fault selects, given the current statuses of the nodes. rng must be the
 // same fresh stream on each call, so that the same statuses yield the same site.
 func resolveSite(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, error) {
-	kind, ok := plan.KindNamed(f.Kind)
+	kind, ok := plan.LookupKind(f.Kind)
 	if !ok {
 		return fault.Site{}, fmt.Errorf("unknown kind of fault %q", f.Kind)
 	}
 	pick := func(s selector.Selector) ([]string, error) {
 		if s.Is(selector.Others) {
-			return allNodeNames(st, kind.Where == plan.Cut), nil
+			return allNodeNames(st, kind.SelectorForm == plan.OnPartition), nil
 		}
 		return cluster.SelectParsed(s, st, rng)
 	}
 	var site fault.Site
 	var err error
 	switch {
-	case kind.Where == plan.OnNodes:
+	case kind.SelectorForm == plan.OnNodes:
 		site.Nodes, err = pick(selector.Parse(f.On))
 		if err == nil && slices.Contains(site.Nodes, cluster.ClientName) {
 			err = errors.New("on: client: the client is not a node")
@@ -88,7 +88,7 @@ func linksAcrossSplit(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 	}
 	parts := selector.ParseSplit(f.Split).Groups
 	if len(parts) < 2 {
-		return nil, fault.Refuse("write A | B", "split %q has one group", f.Split)
+		return nil, fault.ErrorWithRemedy("write A | B", "split %q has one group", f.Split)
 	}
 	var groups [][]string
 	clientNamed := false

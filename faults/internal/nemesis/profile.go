@@ -34,7 +34,7 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 	if l.Profile == nil {
 		return l.provider.Inject(ctx, site, l.injectionParams)
 	}
-	kind, ok := plan.KindNamed(l.Kind)
+	kind, ok := plan.LookupKind(l.Kind)
 	if !ok {
 		return nil, fmt.Errorf("unknown kind of fault %s", l.Kind)
 	}
@@ -119,7 +119,7 @@ func (n *Nemesis) recordSeverityChange(l *faultRun, severity float64, at int64) 
 	default: // the first injection is reported by the FaultFired event
 		return
 	}
-	data := run.Pack(run.ChangeData{Severity: &severity})
+	data := run.Pack(run.FaultChangeData{Severity: &severity})
 	n.emit(run.Event{T: at, Type: run.FaultChanged, Fault: l.ID, Kind: l.Kind, Data: data})
 }
 
@@ -201,8 +201,8 @@ func (t *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
 // in most off periods.
 func (t *offPeriodCounts) applyTo(obs *observation) {
 	switch {
-	case t.stillActive > t.inactive && obs.verified == run.BitYes:
-		obs.verified = run.BitNo
+	case t.stillActive > t.inactive && obs.verified == run.EffectVerified:
+		obs.verified = run.EffectAbsent
 		obs.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.stillActive,
 			t.stillActive+t.inactive, t.lastActiveReason)
 	case t.stillActive+t.inactive > 0:

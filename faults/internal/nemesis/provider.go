@@ -16,10 +16,10 @@ import (
 // takes a few milliseconds on a healthy host.
 const probeTimeout = 5 * time.Second
 
-// Choose returns the first candidate provider whose probe passes, and why each earlier candidate was rejected. If pin
+// ChooseProvider returns the first candidate provider whose probe passes, and why each earlier candidate was rejected. If pin
 // is not "", only the provider of that name is considered. If no probe passes, the error is a [*fault.Unsupported] with
 // all reasons, unless every probe failed for an unknown cause.
-func Choose(
+func ChooseProvider(
 	ctx context.Context, kind, pin string, cands []fault.Candidate,
 ) (fault.Candidate, map[string]string, error) {
 	if pin != "" {
@@ -74,7 +74,7 @@ func Choose(
 // checkIntensitySupported returns a [*fault.Unsupported] if the provider reports that this host cannot inject the
 // intensity d.
 func checkIntensitySupported(kind, provider string, p fault.Provider, d fault.Dose) error {
-	b, ok := p.(fault.Bounded)
+	b, ok := p.(fault.BoundedProvider)
 	if !ok {
 		return nil
 	}
@@ -104,9 +104,9 @@ func joinRemedies(remedies []string) string {
 	return strings.Join(unique, ", or ")
 }
 
-// Survey probes all candidate providers of a kind of fault. It reports which provider would be chosen, and which others
+// SurveyProviders probes all candidate providers of a kind of fault. It reports which provider would be chosen, and which others
 // also work.
-func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row {
+func SurveyProviders(ctx context.Context, kind string, cands []fault.Candidate) fault.Row {
 	row := fault.Row{Kind: kind, Verdict: fault.RowUnavailable}
 	var refused []string
 	var remedies []string
@@ -172,7 +172,7 @@ func (n *Nemesis) chooseProvider(ctx context.Context, f plan.Fault) (providerCho
 		uncached[c.Name] = c.Provider
 		cands[i].Provider = probeCachingProvider{c.Provider, n.probeResults, f.Kind + " " + c.Name}
 	}
-	c, refused, err := Choose(ctx, f.Kind, f.Provider, cands)
+	c, refused, err := ChooseProvider(ctx, f.Kind, f.Provider, cands)
 	if err == nil {
 		err = checkIntensitySupported(f.Kind, c.Name, uncached[c.Name], f.Params)
 	}

@@ -43,7 +43,7 @@ func TestChoosePicksFirstWorkingOrRequestedFaultProvider(t *testing.T) {
 		{"an unexplained failure is not reported as unsupported", "", []fault.Candidate{{Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, refused, err := Choose(t.Context(), "net.delay", tt.pin, tt.cands)
+			c, refused, err := ChooseProvider(t.Context(), "net.delay", tt.pin, tt.cands)
 			if c.Name != tt.want || (err == nil) != (tt.want != "") ||
 				errors.Is(err, errors.ErrUnsupported) != tt.unsupported {
 				t.Errorf("choose = %q, %v; want %q", c.Name, err, tt.want)
@@ -59,12 +59,12 @@ func TestChoosePicksFirstWorkingOrRequestedFaultProvider(t *testing.T) {
 
 func TestUnavailableFaultProvidersAreListedWithReasonsAndRemedies(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
-	got := Survey(t.Context(), "k",
+	got := SurveyProviders(t.Context(), "k",
 		[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}, {Name: "c", Provider: probeOnlyProvider{}}})
 	if diff := cmp.Diff(fault.Row{Kind: "k", Provider: "b", Verdict: fault.RowOK, Why: "not by a: kernel has no x", Others: fault.Names{"c"}}, got); diff != "" {
 		t.Error(diff)
 	}
-	got = Survey(t.Context(), "k",
+	got = SurveyProviders(t.Context(), "k",
 		[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{missing}}})
 	if diff := cmp.Diff(fault.Row{Kind: "k", Verdict: fault.RowUnavailable, Why: "not by a: kernel has no x; not by b: kernel has no x", Cure: "modprobe x"}, got); diff != "" {
 		t.Error(diff)

@@ -26,10 +26,10 @@ func (n *Nemesis) watchUnaffectedFiles(l *faultRun, site fault.Site) func(*obser
 		if files == "" {
 			return
 		}
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why = "it cannot reach " + files + ", which the node writes outside its disk"
-		obs.values = run.OutsideDisk.Mark(maps.Clone(obs.values))
-		delete(obs.values, run.OnlyLate)
+		obs.values = run.CauseFilesOutsideDisk.Mark(maps.Clone(obs.values))
+		delete(obs.values, run.OnlyRestartLateKey)
 		n.updateState(l, obs)
 	}
 }

@@ -30,12 +30,12 @@ const placementTime = 500 * time.Millisecond
 // severity follows its own schedule. A fault that repeats too often for rounds stays on the same nodes until the role
 // moves; see [faultRun.periodTimes].
 func runsInRounds(f plan.Fault) bool {
-	kind, ok := plan.KindNamed(f.Kind)
+	kind, ok := plan.LookupKind(f.Kind)
 	busy := f.Params.Duration("length")
 	if f.Params.String("dist") == "pareto" {
 		busy *= 2 // allow for the longer mean of the Pareto distribution
 	}
-	return ok && kind.Where == plan.OnNodes && f.Follow != "" && f.Profile == nil &&
+	return ok && kind.SelectorForm == plan.OnNodes && f.Follow != "" && f.Profile == nil &&
 		f.Params.Duration("every")-busy >= placementTime
 }
 
@@ -54,11 +54,11 @@ func (l *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
 // once keeps its interval, and is healed before it repeats.
 func paramsForOneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
-	if kind, _ := plan.KindNamed(f.Kind); kind.Instant {
+	if kind, _ := plan.LookupKind(f.Kind); kind.Instant {
 		delete(d, "every_ns")
 	}
 	if d.String("dist") == "pareto" {
-		d["length_ns"] = int64(fault.HeavyTailed(rng, d.Duration("length")))
+		d["length_ns"] = int64(fault.RandomParetoDuration(rng, d.Duration("length")))
 		delete(d, "dist")
 	}
 	return d
@@ -135,7 +135,7 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	if timingNote, wrong := checkTiming(end()-start, all[0].injectedAt-start, 0); timingNote != "" {
 		obs.why += "; " + timingNote
 		if wrong {
-			obs.verified = run.BitNo
+			obs.verified = run.EffectAbsent
 		}
 	}
 	n.updateState(l, obs)
@@ -163,7 +163,7 @@ func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, befor
 	case err != nil && (before == nil || ctx.Err() != nil):
 		return r, fmt.Errorf("%w: %w", errNotApplied, err)
 	case err != nil:
-		r.result = &observation{verified: run.BitNo, why: err.Error()}
+		r.result = &observation{verified: run.EffectAbsent, why: err.Error()}
 		return r, nil
 	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
@@ -177,7 +177,7 @@ func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, befor
 		roundCtx, cancel = n.timeline.Until(roundCtx, n.plannedTime(l.End))
 		defer cancel()
 	}
-	fin, isFinite := inj.(fault.Finite)
+	fin, isFinite := inj.(fault.FiniteInjection)
 	if isFinite {
 		go func() {
 			select {
@@ -237,7 +237,7 @@ const (
 // took effect and ran at the requested interval. A tenth of the rounds may fail, to allow for a busy host. A pause of
 // random length that is longer than the interval postpones the next round.
 func summarizeRounds(all []roundResult, every, length time.Duration) *observation {
-	obs := &observation{verified: run.BitYes}
+	obs := &observation{verified: run.EffectVerified}
 	var bad []string
 	var intervals, lengths []time.Duration
 	missed := 0
@@ -262,24 +262,24 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 			lengths = append(lengths, time.Duration(p50))
 		}
 		switch {
-		case r.result.verified == run.BitYes:
+		case r.result.verified == run.EffectVerified:
 		case r.unaffected:
 			unaffected++
 		default:
 			missed++
 		}
-		if r.result.verified != run.BitYes && len(bad) < 3 {
+		if r.result.verified != run.EffectVerified && len(bad) < 3 {
 			bad = append(bad, fmt.Sprintf("round %d on %s: %s", i+1, strings.Join(r.nodes, ","), r.result.why))
 		}
 	}
 	requested := max(1+int((length-1)/every), 1)
 	obs.values = map[string]any{"n": len(all), "asked": requested, "nodes": strings.Join(affectedNodes(all), ",")}
-	obs.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.Short(every))
+	obs.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.FormatDuration(every))
 	if intervals != nil {
 		obs.values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
 		obs.values["every_min_ns"], obs.values["every_max_ns"] = int64(slices.Min(intervals)), int64(slices.Max(intervals))
-		obs.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.Short(stats.Quantile(intervals, 0.5)),
-			fault.Short(slices.Min(intervals)), fault.Short(slices.Max(intervals)))
+		obs.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.FormatDuration(stats.Quantile(intervals, 0.5)),
+			fault.FormatDuration(slices.Min(intervals)), fault.FormatDuration(slices.Max(intervals)))
 	}
 	if lengths != nil {
 		obs.values["p50_ns"] = int64(stats.Quantile(lengths, 0.5))
@@ -290,20 +290,20 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 		obs.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", unaffected)
 	}
 	if missed > len(all)/10 || unaffected == len(all) {
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why += fmt.Sprintf("; %d not verified: %s", missed+unaffected, strings.Join(bad, "; "))
 	}
 	if badIntervals > len(intervals)/10 {
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why += fmt.Sprintf("; %d of %d intervals were off: no node had the role when a round was due, "+
 			"or the previous round took too long", badIntervals, len(intervals))
 	}
 	if len(all) < requested-max(requested/10, 1) {
-		obs.verified = run.BitNo
+		obs.verified = run.EffectAbsent
 		obs.why += "; the other rounds did not run"
 	}
 	if i := slices.IndexFunc(all,
-		func(r roundResult) bool { return r.result.verified == run.BitYes }); obs.verified == run.BitYes && i >= 0 {
+		func(r roundResult) bool { return r.result.verified == run.EffectVerified }); obs.verified == run.EffectVerified && i >= 0 {
 		obs.why += fmt.Sprintf("; round %d: %s", i+1, all[i].result.why)
 	}
 	return obs

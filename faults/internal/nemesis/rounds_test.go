@@ -27,12 +27,12 @@ func TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval(t *testing.T) {
 		{
 			"elections are short", 1500 * time.Millisecond, 5 * second,
 			[]string{"2s n2", "7s n3", "12s n4", "17s n5"},
-			run.BitYes, "4 of 4 rounds (requested every 5s), measured interval 5s",
+			run.EffectVerified, "4 of 4 rounds (requested every 5s), measured interval 5s",
 		},
 		{
 			"an election is in progress when a round is due", 3040 * time.Millisecond, 2 * second,
 			[]string{"2s n2", "5.35s n3", "8.7s n4", "12.05s n5", "15.4s n1"},
-			run.BitNo, "4 of 4 intervals were off",
+			run.EffectAbsent, "4 of 4 intervals were off",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -117,11 +117,11 @@ func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) 
 		for i, b := range bits {
 			r := roundResult{
 				effectSeenAt: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
-				result: &observation{verified: run.BitYes, why: "as asked"},
+				result: &observation{verified: run.EffectVerified, why: "as asked"},
 			}
 			r.cutShort, r.unaffected = b == 'c', b == 's'
 			if b != 'y' && b != 'c' {
-				r.result.verified = run.BitNo
+				r.result.verified = run.EffectAbsent
 			}
 			all = append(all, r)
 		}
@@ -136,19 +136,19 @@ func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) 
 		why  string
 	}{
 		{
-			"as asked", rounds(5*second, "yyyy"), run.BitYes,
+			"as asked", rounds(5*second, "yyyy"), run.EffectVerified,
 			"4 of 4 rounds (requested every 5s), measured interval 5s (5s to 5s), on n1, n2; round 1: as asked",
 		},
-		{"the last round was cut short by the fault's end", rounds(5*second, "yyyc"), run.BitYes, "4 of 4"},
-		{"too often", rounds(1800*time.Millisecond, "yyyyyyyy"), run.BitNo, "7 of 7 intervals were off"},
-		{"one round had no effect", rounds(5*second, "ynyy"), run.BitNo, "1 not verified: round 2 on n2"},
+		{"the last round was cut short by the fault's end", rounds(5*second, "yyyc"), run.EffectVerified, "4 of 4"},
+		{"too often", rounds(1800*time.Millisecond, "yyyyyyyy"), run.EffectAbsent, "7 of 7 intervals were off"},
+		{"one round had no effect", rounds(5*second, "ynyy"), run.EffectAbsent, "1 not verified: round 2 on n2"},
 		{
-			"one round hit an idle node", rounds(5*second, "ysyy"), run.BitYes,
+			"one round hit an idle node", rounds(5*second, "ysyy"), run.EffectVerified,
 			"1 hit a node that did nothing that the fault affects; round 1",
 		},
-		{"all rounds hit idle nodes", rounds(5*second, "ssss"), run.BitNo, "4 not verified"},
-		{"a random pause was longer than the interval", long, run.BitYes, "3 of 4 rounds"},
-		{"half of the rounds did not run", rounds(5*second, "yy"), run.BitNo, "the other rounds did not run"},
+		{"all rounds hit idle nodes", rounds(5*second, "ssss"), run.EffectAbsent, "4 not verified"},
+		{"a random pause was longer than the interval", long, run.EffectVerified, "3 of 4 rounds"},
+		{"half of the rounds did not run", rounds(5*second, "yy"), run.EffectAbsent, "the other rounds did not run"},
 	} {
 		seen := summarizeRounds(tt.all, 5*second, 20*second)
 		if seen.verified != tt.want || !strings.Contains(seen.why, tt.why) {

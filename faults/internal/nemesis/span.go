@@ -49,7 +49,7 @@ func (n *Nemesis) injectFirstTime(ctx context.Context, l *faultRun, site fault.S
 // effectEndTime returns when the effect of an injection ended, given that its heal has just returned. That is the
 // current time, unless the fault had ended by itself earlier.
 func (n *Nemesis) effectEndTime(inj fault.Injection) int64 {
-	if e, ok := inj.(fault.Ended); ok {
+	if e, ok := inj.(fault.EndTimeReporter); ok {
 		if at := e.EndedAt(); !at.IsZero() && time.Since(at) > minEndDeviation {
 			return n.now() - int64(time.Since(at))
 		}

@@ -29,14 +29,14 @@ func (s *Step) Err() error {
 }
 
 // StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed. If
-// trials.Hurry is set (see [fault.Hurry]), meters end their baselines as soon as they have enough samples, and a store
+// trials.Hurry is set (see [fault.HurrySettings]), meters end their baselines as soon as they have enough samples, and a store
 // maintenance action is abandoned once the faults of the step have ended.
 func (n *Nemesis) StartStep(
 	ctx context.Context, trials *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {
 	fs := entries.Faults
 	if trials.Hurry {
-		ctx = fault.WithHurry(ctx, fault.Hurry{HealWithin: trials.Heal, AwaitServing: awaitServing})
+		ctx = fault.WithHurry(ctx, fault.HurrySettings{HealWithin: trials.Heal, AwaitServing: awaitServing})
 	}
 	runs := n.startFaults(ctx, fs)
 	triggered, ended, verified := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -85,9 +85,9 @@ func (n *Nemesis) StartStep(
 }
 
 // awaitDependentTriggers waits until the triggered faults that come after l have taken their baselines and are armed.
-// It waits only if ctx carries a [fault.Hurry], because the plan then leaves no time for these baselines.
+// It waits only if ctx carries a [fault.HurrySettings], because the plan then leaves no time for these baselines.
 func (l *faultRun) awaitDependentTriggers(ctx context.Context) {
-	if !fault.Hurried(ctx) {
+	if !fault.IsHurried(ctx) {
 		return
 	}
 	for _, g := range l.dependentTriggers {

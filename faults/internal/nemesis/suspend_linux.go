@@ -10,37 +10,37 @@ import (
 	"brownout/internal/run"
 )
 
-// A Held is an active fault that the caller of [Hold] can suspend and resume. The nemesis still heals the first
-// injection and verifies the heal when the fault ends, so the caller must call [Held.Release] before then.
-type Held struct {
+// A SuspendableFault is an active fault that the caller of [TakeOverActiveFaults] can suspend and resume. The nemesis still heals the first
+// injection and verifies the heal when the fault ends, so the caller must call [SuspendableFault.Release] before then.
+type SuspendableFault struct {
 	plan.Fault
 	site     fault.Site
 	provider fault.Provider
 	inj      fault.Injection // nil while the fault is suspended everywhere
 }
 
-// Hold gives the caller control of all active faults, and stops measuring them.
-func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
+// TakeOverActiveFaults gives the caller control of all active faults, and stops measuring them.
+func TakeOverActiveFaults(ctx context.Context, n *Nemesis) (all []*SuspendableFault) {
 	n.stopMeasuring(ctx, nil, true)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.faultRuns {
 		if l.handle != nil {
-			all = append(all, &Held{Fault: l.Fault, site: l.site, provider: l.provider, inj: l.handle.inj})
+			all = append(all, &SuspendableFault{Fault: l.Fault, site: l.site, provider: l.provider, inj: l.handle.inj})
 		}
 	}
 	return all
 }
 
-// Parts returns the shared fault environment of a nemesis that runs on a cluster, and the function that emits the
+// BenchAndEmitter returns the shared fault environment of a nemesis that runs on a cluster, and the function that emits the
 // events of the nemesis.
-func Parts(n *Nemesis) (*fault.Bench, func(run.Event)) {
+func BenchAndEmitter(n *Nemesis) (*fault.Bench, func(run.Event)) {
 	return n.env.(interface{ Base() *fault.Bench }).Base(), n.emit
 }
 
 // Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns the nodes and links on
 // which it healed the fault.
-func (h *Held) Suspend(ctx context.Context, at fault.Site) (healed fault.Site, err error) {
+func (h *SuspendableFault) Suspend(ctx context.Context, at fault.Site) (healed fault.Site, err error) {
 	var rest fault.Site
 	everywhere := len(at.Nodes)+len(at.Links) == 0
 	healed.Nodes, rest.Nodes = partitionBy(h.site.Nodes, at.Nodes, everywhere)
@@ -52,17 +52,17 @@ func (h *Held) Suspend(ctx context.Context, at fault.Site) (healed fault.Site, e
 }
 
 // Resume injects the fault again on all its nodes and links.
-func (h *Held) Resume(ctx context.Context) error { return h.reinjectAt(ctx, h.site) }
+func (h *SuspendableFault) Resume(ctx context.Context) error { return h.reinjectAt(ctx, h.site) }
 
 // Release heals the fault.
-func (h *Held) Release(ctx context.Context) error {
+func (h *SuspendableFault) Release(ctx context.Context) error {
 	return h.reinjectAt(context.WithoutCancel(ctx), fault.Site{})
 }
 
 // reinjectAt heals the current injection. Unless the site to is empty, it then injects the fault there.
-func (h *Held) reinjectAt(ctx context.Context, to fault.Site) error {
+func (h *SuspendableFault) reinjectAt(ctx context.Context, to fault.Site) error {
 	if h.inj != nil {
-		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 		defer cancel()
 		if err := h.inj.Heal(healing); err != nil {
 			return fmt.Errorf("heal %s: %w", h.ID, err)

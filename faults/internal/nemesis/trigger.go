@@ -37,7 +37,7 @@ type triggerArmer interface {
 	// running.
 	PrepareTrigger(t *plan.Trigger) error
 	// Arm watches a node for the event of the fault's trigger, and calls fire at most once. fire does not block.
-	Arm(ctx context.Context, f plan.Fault, node string, fire func(event string)) (fault.Armed, error)
+	Arm(ctx context.Context, f plan.Fault, node string, fire func(event string)) (fault.ArmedTrigger, error)
 }
 
 // A triggerProgress lets other parts of the run wait for a triggered fault. The context armed ends when the trigger is
@@ -118,7 +118,7 @@ func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseF
 // A triggerWatch is one trigger that is armed on several nodes.
 type triggerWatch struct {
 	nodes         []string
-	armedTriggers []fault.Armed
+	armedTriggers []fault.ArmedTrigger
 	releases      []func()         // releases[i] disarms armed[i]; safe to call repeatedly
 	firstEvent    chan run.Trigger // receives the first event on any node
 	hasFired      atomic.Bool      // set by the first event
@@ -153,7 +153,7 @@ func (n *Nemesis) armTrigger(ctx context.Context, l *faultRun, nodes []string) (
 		live, released := context.WithCancel(context.Background())
 		release := sync.OnceFunc(func() {
 			released()
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyTimeout)
 			defer cancel()
 			armed.Release(ctx)
 		})
@@ -208,12 +208,12 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	// From here on, the fault's Start and End are times of the run's clock, because the plan is paused until the fault
 	// ends.
 	now := n.clock.Now()
-	l.timeline, l.triggerWatch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
+	l.timeline, l.triggerWatch, l.Start, l.End = clock.NewTimeline(n.clock), w, now, now+l.End-l.Start
 	if !l.hasNoPlannedEnd {
 		defer time.AfterFunc(l.End-l.Start, l.progress.markFinished).Stop()
 	}
-	kind, _ := plan.KindNamed(l.Kind)
-	if l.Kind == "process.term" || (kind.Asks != "" && l.provider.Name != "emulated") {
+	kind, _ := plan.LookupKind(l.Kind)
+	if l.Kind == "process.term" || (kind.AdminPath != "" && l.provider.Name != "emulated") {
 		defer time.AfterFunc(briefHoldTime, func() { w.release("") }).Stop()
 	}
 	go func() {
@@ -226,12 +226,12 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	n.injectUntilEnd(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
-// triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.Hurry] shares the host, so
+// triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.HurrySettings] shares the host, so
 // there the timeout counts from when the trigger was armed, or from when the store recovered from the trigger's
 // prerequisite fault.
 func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc {
 	start := n.plannedTime(l.Start)
-	hurry, hurried := fault.HurryOf(ctx)
+	hurry, hurried := fault.HurryFromContext(ctx)
 	if !hurried {
 		return func() time.Duration { return start() + l.When.Within }
 	}
@@ -265,7 +265,7 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTimeFun
 	defer stop()
 	nodes, site := n.awaitSelection(waiting, l.Fault, func(_, _ []string) bool { return true })
 	if nodes == nil {
-		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s", fault.Short(l.When.Within))
+		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s", fault.FormatDuration(l.When.Within))
 	}
 	for {
 		if a == nil || !slices.Equal(site, a.site.Names()) {
@@ -304,7 +304,7 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTimeFun
 		case <-moved:
 		}
 		if waiting.Err() != nil {
-			return a, w, outcome, fmt.Errorf("it did not occur within %s", fault.Short(l.When.Within))
+			return a, w, outcome, fmt.Errorf("it did not occur within %s", fault.FormatDuration(l.When.Within))
 		}
 	}
 }

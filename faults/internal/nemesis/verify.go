@@ -29,7 +29,7 @@ type observation struct {
 // each. An observation that clearly found no effect is more significant. Otherwise the longer observation is.
 func (s *observation) outweighs(o *observation) bool {
 	noEffect := func(l *observation) bool {
-		return l.verified == run.BitNo && (l.reverted || l.duration >= firstMeasureTime)
+		return l.verified == run.EffectAbsent && (l.reverted || l.duration >= firstMeasureTime)
 	}
 	if noEffect(s) != noEffect(o) {
 		return noEffect(s)
@@ -45,7 +45,7 @@ const healMargin = 10 * time.Millisecond
 // periods.
 func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *profiledInjection) *observation {
 	began := n.clock.Now()
-	obs := &observation{verified: run.BitUnmeasured, why: a.noMeterReason}
+	obs := &observation{verified: run.EffectUnmeasured, why: a.noMeterReason}
 	defer func() { obs.endedAt = n.clock.Now(); obs.duration = obs.endedAt - began }()
 	if a.meter == nil {
 		n.updateState(l, obs)
@@ -70,7 +70,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	length := firstMeasureTime
 	var lastGoodReading time.Time // when the latest successful reading ended
 	for {
-		if obs.verified != run.BitYes {
+		if obs.verified != run.EffectVerified {
 			// Refresh the list of other faults, because a fault that was about to end when this fault began will not
 			// become active again.
 			others = n.interferingFaults(l, a.site)
@@ -79,7 +79,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		window, cancel := n.contextWhileFaultsUnchanged(ctx, l, a.site, others)
 		if c != nil {
 			profileWindow, healthy, endWindow := c.awaitPeakOrOff(window)
-			if ctx.Err() != nil && obs.verified != run.BitUnmeasured { // the fault ended before its next peak
+			if ctx.Err() != nil && obs.verified != run.EffectUnmeasured { // the fault ended before its next peak
 				endWindow()
 				cancel()
 				return obs
@@ -100,46 +100,46 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		}
 		limited, stop := context.WithTimeout(window, length)
 		r, answer, err := a.meter.Measure(limited, dose)
-		unsure, isUnsure := errors.AsType[*fault.UnsureError](err)
+		unsure, isUnsure := errors.AsType[*fault.InconclusiveError](err)
 		early := limited.Err() == nil // the meter returned early because it has enough samples
 		early = early && (c == nil || !l.Profile.OnOff() || offChecks.inactive+offChecks.stillActive > 0)
 		stop()
 		cancel()
 		switch {
-		case isUnsure && (obs.verified == run.BitUnmeasured ||
-			(obs.verified == run.BitNo && run.CauseOf(obs.values) != "")):
+		case isUnsure && (obs.verified == run.EffectUnmeasured ||
+			(obs.verified == run.EffectAbsent && run.CauseOf(obs.values) != "")):
 			// An inconclusive reading replaces a negative result only if that result has a known cause. A negative
 			// result without a cause is evidence that the fault had no effect, and is kept.
 			obs.values = r.Values
-			obs.verified = run.BitUnmeasured
+			obs.verified = run.EffectUnmeasured
 			obs.why = unsure.Why + note
-		case err != nil && !isUnsure && obs.verified == run.BitYes && time.Since(lastGoodReading) >= firstMeasureTime:
+		case err != nil && !isUnsure && obs.verified == run.EffectVerified && time.Since(lastGoodReading) >= firstMeasureTime:
 			// The fault may have been reverted since the last successful reading.
-			obs.verified = run.BitUnmeasured
+			obs.verified = run.EffectUnmeasured
 			obs.why = fmt.Sprintf("not measured for its last %s: %v; before that: %s",
-				fault.Short(time.Since(lastGoodReading)), err, obs.why)
+				fault.FormatDuration(time.Since(lastGoodReading)), err, obs.why)
 		case err != nil && obs.values != nil: // keep the earlier result
 		case err != nil:
 			obs.why = err.Error() + note
 		case answer.Yes:
 			obs.values = r.Values
-			obs.verified = run.BitYes
+			obs.verified = run.EffectVerified
 			obs.why = answer.Why + note
 		default:
 			obs.values = r.Values
-			obs.verified = run.BitNo
+			obs.verified = run.EffectAbsent
 			obs.why = answer.Why + note
 		}
 		n.updateState(l, obs)
 		if err == nil {
 			lastGoodReading = time.Now()
-		} else if early && obs.verified == run.BitYes { // the meter failed early: measure again after a pause
+		} else if early && obs.verified == run.EffectVerified { // the meter failed early: measure again after a pause
 			early = !fault.Sleep(ctx, verifyRetryInterval)
 		}
 		if ctx.Err() != nil || early {
 			return obs
 		}
-		if obs.verified == run.BitYes && !l.reportedEarly {
+		if obs.verified == run.EffectVerified && !l.reportedEarly {
 			l.reportedEarly = true
 			n.emit(run.Event{
 				T: n.now(), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: obs.values, Bit: obs.verified,
@@ -345,7 +345,7 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end 
 // the end of other faults that affect the meter, except those that were already active during its baseline. If such a
 // fault begins or ends during a reading, that reading can show that the site is healthy, but not that it is unhealthy.
 func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
-	e := run.Event{Type: run.FaultVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
+	e := run.Event{Type: run.FaultHealVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
 	defer func() {
 		if e.T != 0 {
 			n.recordHealResult(l, e)
@@ -371,14 +371,14 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	if ctx.Err() == nil && !allInBaseline(others) {
 		e.T = n.now()
 		e.Text = "not checked: other faults are still active here (" + listFaults(others) + ")"
-		e.Measured = run.Overlapped.Mark(nil)
+		e.Measured = run.CauseOtherFault.Mark(nil)
 		return
 	}
 	note := ""
 	if !slices.Equal(others, a.baselineFaults) {
 		note = overlapNote(l.Kind, a.baselineFaults, others)
 	}
-	timeout := fault.VerifyWithin
+	timeout := fault.VerifyTimeout
 	if ctx.Err() != nil {
 		timeout = shortVerifyTimeout
 	}
@@ -402,7 +402,7 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 		switch {
 		case err != nil:
 			e.Text = cmp.Or(e.Text, err.Error())
-			if _, unsure := errors.AsType[*fault.UnsureError](err); unsure && e.Measured == nil {
+			if _, unsure := errors.AsType[*fault.InconclusiveError](err); unsure && e.Measured == nil {
 				e.Measured = r.Values
 			}
 		default:
@@ -445,16 +445,16 @@ type measureTimeEstimator interface {
 // short is no evidence against the fault.
 func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) string {
 	timer, ok := n.env.(measureTimeEstimator)
-	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) || obs.verified == run.BitYes ||
+	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) || obs.verified == run.EffectVerified ||
 		len(n.interferingFaults(l, a.site)) > 0 {
 		return ""
 	}
-	if c := run.CauseOf(obs.values); c != "" && c != run.TooShort && !takesEffectGradually(l.Kind) {
+	if c := run.CauseOf(obs.values); c != "" && c != run.CauseTooShort && !takesEffectGradually(l.Kind) {
 		return ""
 	}
 	need := timer.LooksFor(l.Kind, l.injectionParams)
 	if obs.duration >= need/2 ||
-		(obs.verified == run.BitNo && fault.Dose(obs.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
+		(obs.verified == run.EffectAbsent && fault.Dose(obs.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
 		return ""
 	}
 	obs.values = run.MarkTooShort(maps.Clone(obs.values), need)
@@ -463,7 +463,7 @@ func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) str
 		line = fmt.Sprintf("line %d: ", l.Line)
 	}
 	return fmt.Sprintf("%sthe fault is too short to verify: measured for %s, and its probe needs %s", line,
-		fault.Short(obs.duration), fault.Short(need))
+		fault.FormatDuration(obs.duration), fault.FormatDuration(need))
 }
 
 // takesEffectGradually reports whether faults of a kind take effect slowly, so that even many samples from a short time

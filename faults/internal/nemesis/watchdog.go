@@ -33,7 +33,7 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for revertedChecks := 0; fault.Sleep(ctx, fault.WatchEvery); {
+		for revertedChecks := 0; fault.Sleep(ctx, fault.WatchInterval); {
 			dose := l.Params
 			if c != nil {
 				var ok bool
@@ -56,7 +56,7 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 			}
 			revertedChecks++
 			if revertedChecks == revertConfirmations {
-				text := fmt.Sprintf("undone by another program %s after it began: %s", fault.Short(now-began), why)
+				text := fmt.Sprintf("undone by another program %s after it began: %s", fault.FormatDuration(now-began), why)
 				message.Store(&text)
 				return
 			}
@@ -88,7 +88,7 @@ func (c *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 func (n *Nemesis) checkRecurrence(
 	ctx context.Context, l *faultRun, a *placement, others []activeFault, before string,
 ) string {
-	m, ok := a.meter.(fault.Recurring)
+	m, ok := a.meter.(fault.RecurringMeter)
 	if !ok {
 		return ""
 	}

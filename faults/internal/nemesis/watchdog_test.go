@@ -22,7 +22,7 @@ type revertDetectingMeter struct {
 }
 
 func (m *revertDetectingMeter) Measure(context.Context, fault.Dose) (fault.Reading, fault.Answer, error) {
-	return fault.Yes(map[string]any{"n": 1}, "as asked")
+	return fault.AnswerYes(map[string]any{"n": 1}, "as asked")
 }
 
 func (m *revertDetectingMeter) Undone(context.Context, fault.Dose) string {

@@ -15,7 +15,7 @@ import (
 )
 
 // isTargetConn reports whether a socket belongs to the system under test or to one of its clients, and not to a probe.
-func isTargetConn(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.OwnMark }
+func isTargetConn(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.DialMark }
 
 func flowOf(c linkConn) cluster.Flow { return cluster.Flow{Src: c.Local, Dst: c.Remote} }
 
@@ -162,7 +162,7 @@ func (m *connFilterMeter) hitByOtherFault(c *tcpProbe) bool {
 	probeMeter := linkMeter{b: m.bench, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
 	for _, l := range withReverseLinks([]fault.Link{c.link}) {
 		for _, s := range probeMeter.impairmentHistory(l, m.startTime, time.Now()) {
-			if imp := wire.Compose(s.Asked...); imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0 {
+			if imp := wire.Compose(s.Requests...); imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0 {
 				return true
 			}
 		}
@@ -174,7 +174,7 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	var sampling sync.WaitGroup
 	if m.idleTimeout > 0 || d.Has("every_ns") { // such faults also drop connections that are opened later
 		sampling.Go(func() {
-			for m.maxMatchingConns == 0 && fault.Sleep(ctx, fault.WatchEvery) {
+			for m.maxMatchingConns == 0 && fault.Sleep(ctx, fault.WatchInterval) {
 				m.updateMaxMatchingConns()
 			}
 		})
@@ -204,7 +204,7 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 		return m.reportNoMatch(r, "had no "+describeFilter(m.filter, "TCP connection"))
 	}
 	why := fmt.Sprintf("%s; %d of %d %s were unaffected", answer.Why, unaffected, len(m.controlConns.probes), name)
-	return fault.Judge(r.Values, why, bad)
+	return fault.AnswerFromDeviations(r.Values, why, bad)
 }
 
 func (m *connFilterMeter) Close() error {

@@ -14,18 +14,18 @@ import (
 // A Bench holds the state of network faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	linkFaults       fault.Ledger[fault.Link, wire.Impairment]
-	netemFaults      fault.Ledger[fault.Link, wire.Impairment]
-	flowFaults       fault.Ledger[portFlow, bool]
-	baselineRemovals fault.Ledger[fault.Link, bool]
-	baselineRemoved  sync.Map // maps a link to whether [Bench.Lift] has removed its baseline delay and limit
+	linkFaults       fault.RequestLedger[fault.Link, wire.Impairment]
+	netemFaults      fault.RequestLedger[fault.Link, wire.Impairment]
+	flowFaults       fault.RequestLedger[portFlow, bool]
+	baselineRemovals fault.RequestLedger[fault.Link, bool]
+	baselineRemoved  sync.Map // maps a link to whether [Bench.RemoveBaselineImpairment] has removed its baseline delay and limit
 
 	plannedFilters plannedFilters
 	connDrops      connDropCounts
 }
 
-// At returns the state of the network faults that is stored in b, and creates it on first use.
-func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+// BenchOf returns the state of the network faults that is stored in b, and creates it on first use.
+func BenchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
@@ -36,107 +36,107 @@ func newBench(base *fault.Bench) *Bench {
 	return b
 }
 
-// Faults lists the kinds of network faults, each with its providers, its meter and its calibration settings.
-var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
+// Mechanisms lists the kinds of network faults, each with its providers, its meter and its calibration settings.
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reset", Meter: withConnFilter(newResetMeter),
-		Sources: []fault.Source[Bench]{fault.Via("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
-		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500),
+		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
+		Calibration: fault.Calibration[Bench]{
+			Hold: 2 * time.Second, Doses: fault.DurationDoses("every", 50, 100, 200, 500),
 			Links: calibrationLinks, Print: printResets,
 		},
 	},
 	{
 		Kind: "net.halfopen", Meter: withConnFilter(newHalfOpenMeter),
-		Sources: []fault.Source[Bench]{fault.Via("ebpf", (*Bench).probeSwitch, (*Bench).injectHalfOpen, nil)},
-		Trial: fault.Trial[Bench]{
+		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("ebpf", (*Bench).probeSwitch, (*Bench).injectHalfOpen, nil)},
+		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: halfOpenCalibrationParams, Links: calibrationLinks,
 			Print: printHalfOpen,
 		},
 	},
 	{
 		Kind: "net.flood", Meter: newFloodMeter,
-		Sources: []fault.Source[Bench]{fault.Via("flows", nil, (*Bench).injectFlood, nil)},
-		Trial: fault.Trial[Bench]{
+		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("flows", nil, (*Bench).injectFlood, nil)},
+		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: floodCalibrationParams, Links: calibrationLinks,
 			Print: printFlood,
 		},
 	},
 	{
 		Kind: "net.delay", Meter: withPacketFilter(newDelayMeter),
-		Sources: []fault.Source[Bench]{
-			fault.By("wire", emulatorProviderFor(delayImpairment)),
-			fault.By("netem", netemProviderFor(delayImpairment)),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("wire", emulatorProviderFor(delayImpairment)),
+			fault.NewProviderSpec("netem", netemProviderFor(delayImpairment)),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: delayCalibrationParams, Links: calibrationLinks,
 			Print: printDelay,
 		},
 	},
 	{
-		Kind: "net.loss", Meter: withPacketFilter(MeterLoss),
-		Sources: []fault.Source[Bench]{
-			fault.By("wire", emulatorProviderFor(lossImpairment)),
-			fault.By("netem", netemProviderFor(lossImpairment)),
+		Kind: "net.loss", Meter: withPacketFilter(NewLossMeter),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("wire", emulatorProviderFor(lossImpairment)),
+			fault.NewProviderSpec("netem", netemProviderFor(lossImpairment)),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold: 3200 * time.Millisecond, Doses: lossCalibrationParams, Links: calibrationLinks,
 			Share: lossSampling, Print: printPacketEffect,
 		},
 	},
 	{
-		Kind: "net.duplicate", Meter: withPacketFilter(MeterDuplicate),
-		Sources: []fault.Source[Bench]{
-			fault.By("wire", emulatorProviderFor(duplicateImpairment)),
-			fault.By("netem", netemProviderFor(duplicateImpairment)),
+		Kind: "net.duplicate", Meter: withPacketFilter(NewDuplicationMeter),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("wire", emulatorProviderFor(duplicateImpairment)),
+			fault.NewProviderSpec("netem", netemProviderFor(duplicateImpairment)),
 		},
-		Trial: fault.Trial[Bench]{
-			Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50),
+		Calibration: fault.Calibration[Bench]{
+			Hold: 3200 * time.Millisecond, Doses: fault.PercentDoses(1, 2, 5, 10, 50),
 			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
 		},
 	},
 	{
-		Kind: "net.reorder", Meter: withPacketFilter(MeterReorder),
-		Sources: []fault.Source[Bench]{
-			fault.By("wire", emulatorProviderFor(reorderImpairment)),
-			fault.By("netem", netemProviderFor(reorderImpairment)),
+		Kind: "net.reorder", Meter: withPacketFilter(NewReorderMeter),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("wire", emulatorProviderFor(reorderImpairment)),
+			fault.NewProviderSpec("netem", netemProviderFor(reorderImpairment)),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold: 3200 * time.Millisecond, Doses: reorderCalibrationParams(5, 10, 25, 50, 75),
 			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
 		},
 	},
 	{
-		Kind: "net.corrupt", Meter: withPacketFilter(MeterCorrupt),
-		Sources: []fault.Source[Bench]{
-			fault.By("wire", emulatorProviderFor(corruptImpairment)),
-			fault.By("netem", netemProviderFor(corruptImpairment)),
+		Kind: "net.corrupt", Meter: withPacketFilter(NewCorruptionMeter),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("wire", emulatorProviderFor(corruptImpairment)),
+			fault.NewProviderSpec("netem", netemProviderFor(corruptImpairment)),
 		},
-		Trial: fault.Trial[Bench]{
-			Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50),
+		Calibration: fault.Calibration[Bench]{
+			Hold: 3200 * time.Millisecond, Doses: fault.PercentDoses(1, 2, 5, 10, 50),
 			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
 		},
 	},
 	{
 		Kind: "net.rate", Meter: withPacketFilter(newRateMeter),
-		Sources: []fault.Source[Bench]{
-			fault.By("wire", newRateProvider),
-			fault.By("netem", netemProviderFor(rateImpairment)),
+		Providers: []fault.ProviderSpec[Bench]{
+			fault.NewProviderSpec("wire", newRateProvider),
+			fault.NewProviderSpec("netem", netemProviderFor(rateImpairment)),
 		},
-		Trial: fault.Trial[Bench]{
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: rateCalibrationParams(1e6, 10e6, 100e6, 500e6, 1e9),
 			Links: calibrationLinks, Print: printRate,
 		},
 	},
 	{
 		Kind: "net.mtu", Meter: withPacketFilter(newMTUMeter),
-		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartitionProvider)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: mtuCalibrationParams, Links: calibrationLinks, Print: printMTU},
+		Providers:   []fault.ProviderSpec[Bench]{fault.NewProviderSpec("ebpf", newPartitionProvider)},
+		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: mtuCalibrationParams, Links: calibrationLinks, Print: printMTU},
 	},
 	{
 		Kind: "net.partition", Meter: withPacketFilter(newPartitionMeter),
-		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartitionProvider)},
-		Trial: fault.Trial[Bench]{
+		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("ebpf", newPartitionProvider)},
+		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Doses: partitionCalibrationParams, Links: calibrationLinks,
 			Print: printPartition,
 		},
@@ -145,7 +145,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 
 // The parameter sets with which network faults are calibrated.
 var (
-	delayCalibrationParams = append(fault.Times("add", 1, 5, 10, 50, 100),
+	delayCalibrationParams = append(fault.DurationDoses("add", 1, 5, 10, 50, 100),
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "uniform"},
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "normal"},
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "pareto"})
@@ -208,7 +208,7 @@ func calibrationLinks(names []string, d fault.Dose) []fault.Link {
 
 const achievableProbeFraction = 0.85 // fraction of the requested probe rate that a host with two CPUs reliably reaches
 
-// packetSampling implements [fault.Trial.Share] for faults that affect a percentage of the packets. It returns the
+// packetSampling implements [fault.Calibration.Share] for faults that affect a percentage of the packets. It returns the
 // affected fraction, the factor for its standard error, and the probe rate.
 func packetSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 	return d.Float("percent") / 100, 1, idleBurstProbeRate * achievableProbeFraction
@@ -228,23 +228,23 @@ func lossSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 func printDelay(r *fault.Row, d, v fault.Dose) {
 	own, _ := delayImpairment(d) // d was injected, so it is valid
 	want := delayDistribution(own)(0.5)
-	r.Requested = fault.Short(d.Duration("add"))
+	r.Requested = fault.FormatDuration(d.Duration("add"))
 	if d.Duration("jitter") > 0 {
-		r.Requested += " ± " + fault.Short(d.Duration("jitter")) + " " + d.String("dist")
+		r.Requested += " ± " + fault.FormatDuration(d.Duration("jitter")) + " " + d.String("dist")
 	}
-	r.MeasuredP50 = fault.Short(v.Duration("p50"))
-	r.MeasuredP99 = fault.Short(v.Duration("p99"))
+	r.MeasuredP50 = fault.FormatDuration(v.Duration("p50"))
+	r.MeasuredP99 = fault.FormatDuration(v.Duration("p99"))
 	if sd := v.Duration("sd"); sd > 0 {
-		r.Sigma = fault.Short(sd)
+		r.Sigma = fault.FormatDuration(sd)
 	}
-	r.ErrorPct = fault.Off(v.Float("p50_ns"), float64(want))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("p50_ns"), float64(want))
 	r.ErrorNS = int64(v.Duration("p50") - want)
 }
 
 func printRate(r *fault.Row, d, v fault.Dose) {
-	r.Compare(d.Float("limit_bits_per_s"), v.Float("bits_per_s"), fault.Rate)
+	r.Compare(d.Float("limit_bits_per_s"), v.Float("bits_per_s"), fault.FormatBitRate)
 	if sd := v.Float("sd_bits_per_s"); sd > 0 {
-		r.Sigma = fault.Rate(sd)
+		r.Sigma = fault.FormatBitRate(sd)
 	}
 }
 
@@ -264,20 +264,20 @@ func printPacketEffect(r *fault.Row, d, v fault.Dose) {
 	case d.Float("every") > 0:
 		r.Requested += fmt.Sprintf(" (every %.0fth)", d.Float("every"))
 	}
-	r.ErrorPct = fault.Off(v.Float("percent"), v.Float("expected_percent"))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("percent"), v.Float("expected_percent"))
 }
 
 func printPartition(r *fault.Row, d, v fault.Dose) {
 	r.Requested = fmt.Sprintf("100%% lost, %s (%.0f links)", d.String("shape"), v.Float("links"))
 	r.MeasuredP50 = fmt.Sprintf("%.4g%% lost, %.0f of %.0f others passed", v.Float("lost_percent"), v.Float("passed"),
 		v.Float("passed_n"))
-	r.ErrorPct = fault.Off(v.Float("lost_percent"), 100)
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("lost_percent"), 100)
 }
 
 func printResets(r *fault.Row, d, v fault.Dose) {
-	r.Requested = "every " + fault.Short(d.Duration("every"))
-	r.MeasuredP50 = fmt.Sprintf("every %s, %.0f resets", fault.Short(v.Duration("every")), v.Float("resets"))
-	r.ErrorPct = fault.Off(v.Float("every_ns"), d.Float("every_ns"))
+	r.Requested = "every " + fault.FormatDuration(d.Duration("every"))
+	r.MeasuredP50 = fmt.Sprintf("every %s, %.0f resets", fault.FormatDuration(v.Duration("every")), v.Float("resets"))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("every_ns"), d.Float("every_ns"))
 }
 
 func printHalfOpen(r *fault.Row, d, v fault.Dose) {
@@ -287,11 +287,11 @@ func printHalfOpen(r *fault.Row, d, v fault.Dose) {
 	}
 	r.MeasuredP50 = fmt.Sprintf("%.0f of %.0f blackholed, %.0f of %.0f new", v.Float("silent"), v.Float("n"),
 		v.Float("connects"), v.Float("connects_n"))
-	r.ErrorPct = fault.Off(v.Float("silent"), v.Float("n"))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("silent"), v.Float("n"))
 }
 
 func printFlood(r *fault.Row, d, v fault.Dose) {
-	r.Requested = fmt.Sprintf("%s, %.0f%% UDP", fault.Rate(d.Float("limit_bits_per_s")), d.Float("udp"))
-	r.MeasuredP50 = fault.Rate(v.Float("bits_per_s"))
-	r.ErrorPct = fault.Off(v.Float("bits_per_s"), v.Float("asked_bits_per_s"))
+	r.Requested = fmt.Sprintf("%s, %.0f%% UDP", fault.FormatBitRate(d.Float("limit_bits_per_s")), d.Float("udp"))
+	r.MeasuredP50 = fault.FormatBitRate(v.Float("bits_per_s"))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("bits_per_s"), v.Float("asked_bits_per_s"))
 }

@@ -21,7 +21,7 @@ func packetFilterOf(d fault.Dose) (wire.Filter, error) {
 		return f, nil
 	}
 	ports, err := plan.ParsePorts(fmt.Sprint(d["port"]))
-	copy(f.Ports[:plan.MostPorts], ports)
+	copy(f.Ports[:plan.MaxPorts], ports)
 	return f, err
 }
 

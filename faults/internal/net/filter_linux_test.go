@@ -34,7 +34,7 @@ func TestOnlyConnectionsWithoutTrafficReachTheIdleTimeout(t *testing.T) {
 }
 
 func TestConstantBandwidthMatchesOnlyOneStepOfAVaryingLimit(t *testing.T) {
-	trace := plan.RateTrace{{Bits: 8e6}, {At: time.Second, Bits: 4e6}, {At: 2 * time.Second}}
+	trace := plan.RateTrace{{BitsPerSec: 8e6}, {At: time.Second, BitsPerSec: 4e6}, {At: 2 * time.Second}}
 	fired := time.Now()
 	var probes []probeRecord
 	for _, step := range trace {

@@ -34,13 +34,13 @@ func (w *meterWrapper) Undone(ctx context.Context, d fault.Dose) string {
 }
 
 func (w *meterWrapper) Fires() {
-	if m, ok := w.Meter.(fault.Firing); ok {
+	if m, ok := w.Meter.(fault.PreInjectionHook); ok {
 		m.Fires()
 	}
 }
 
 func (w *meterWrapper) Relapse(ctx context.Context) string {
-	if m, ok := w.Meter.(fault.Recurring); ok {
+	if m, ok := w.Meter.(fault.RecurringMeter); ok {
 		return m.Relapse(ctx)
 	}
 	return ""
@@ -50,7 +50,7 @@ func (w *meterWrapper) Relapse(ctx context.Context) string {
 // test.
 func (w *meterWrapper) reportNoMatch(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
-	found.NoEffect(run.NotCalled, "the target %s on these links%s", what, w.portsInUseHint())
+	found.NoEffect(run.CauseNoAffectedCall, "the target %s on these links%s", what, w.portsInUseHint())
 	return found.Answer(r.Values, "")
 }
 
@@ -65,7 +65,7 @@ func (w *meterWrapper) portsInUseHint() string {
 	var ports []uint16
 	conns := watch.linkConns()
 	for node, diag := range watch.diagSockets {
-		listening, _ := diag.Listening() // after an error, these ports are left out of the hint
+		listening, _ := diag.ListeningAddrs() // after an error, these ports are left out of the hint
 		for _, at := range listening {
 			accepted := func(c linkConn) bool {
 				return c.link.From == node && c.Local.Port() == at.Port() && isTargetConn(c)
@@ -215,7 +215,7 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if bad == nil && matched == 0 && m.bench.Played {
 		return m.reportNoMatch(r, "sent no "+describeFilter(m.filter, "packets"))
 	}
-	return fault.Judge(r.Values, why, bad)
+	return fault.AnswerFromDeviations(r.Values, why, bad)
 }
 
 // check returns the number of control probes that were sent while no fault selected them, and describes any effect on

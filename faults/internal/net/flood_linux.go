@@ -55,7 +55,7 @@ type floodInjection struct {
 	links []fault.Link
 
 	mu     sync.Mutex
-	sender *tenant.Tenant // the process that sends the traffic; nil once the fault is healed
+	sender *tenant.LoadProcess // the process that sends the traffic; nil once the fault is healed
 	group  *cgroup.Group
 }
 
@@ -169,7 +169,7 @@ func (x *floodInjection) startSender(ctx context.Context, plan string, files []*
 	x.group = group
 	x.mu.Unlock()
 	if err := sender.Begin(); err != nil {
-		return fault.Abort(ctx, err, x)
+		return fault.HealAfterError(ctx, err, x)
 	}
 	return nil
 }
@@ -279,5 +279,5 @@ func (x *floodInjection) Undone(context.Context, fault.Dose) string {
 	if x.sender == nil {
 		return ""
 	}
-	return x.sender.Helper.Idle()
+	return x.sender.Monitor.InactiveReason()
 }

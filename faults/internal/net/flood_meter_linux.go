@@ -187,8 +187,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		goodput += extra
 		expected += want
 		if extra < (1-floodTolerance)*want {
-			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.Rate(extra),
-				fault.Rate(want)))
+			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.FormatBitRate(extra),
+				fault.FormatBitRate(want)))
 		}
 	}
 	var addedDelays []time.Duration
@@ -208,15 +208,15 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	why := fmt.Sprintf("flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), "+
 		"%d of %d probes lost%s",
-		fault.Rate(goodput), fault.Rate(limit*float64(len(m.links))), fault.Rate(capacity),
-		fault.Signed(stats.Quantile(addedDelays, 0.5)), fault.Signed(stats.Quantile(addedDelays, 0.99)), lost.k, lost.n,
+		fault.FormatBitRate(goodput), fault.FormatBitRate(limit*float64(len(m.links))), fault.FormatBitRate(capacity),
+		fault.FormatSigned(stats.Quantile(addedDelays, 0.5)), fault.FormatSigned(stats.Quantile(addedDelays, 0.99)), lost.k, lost.n,
 		m.tcp.summarize(values))
 	if ratePerFloodedLink < limit {
 		taken := 100 * goodput / (ratePerFloodedLink * float64(len(m.links)))
 		values["taken_percent"] = taken
 		why += fmt.Sprintf("; the flood uses %.0f%% of the capacity", taken)
 	}
-	return fault.Judge(values, why, bad)
+	return fault.AnswerFromDeviations(values, why, bad)
 }
 
 func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -236,7 +236,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for i, p := range m.receivers {
 		// After the heal, the target may send more than at the baseline for a while.
 		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.totals.receivedBits[i]/max(m.totals.elapsed.Seconds(), 1e-3); got > max(was, 2*m.baselineRates[i])/2+1e6 {
-			return fault.No(r.Values, "%s still receives %s", p.name, fault.Rate(got))
+			return fault.AnswerNo(r.Values, "%s still receives %s", p.name, fault.FormatBitRate(got))
 		}
 	}
 	return r, answer, nil

@@ -184,8 +184,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		// Ignore bytes that were in flight at the injection. On a slow link they take a while to arrive.
 		inFlightTime := m.b.linkDelay(c.link) + m.b.linkDelay(fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
-		delivered := m.measuredSpans.Past(inFlightTime).Count(c.deliveryTimes)
-		echoed := m.measuredSpans.Past(inFlightTime).Count(c.echoTimes)
+		delivered := m.measuredSpans.TrimStart(inFlightTime).Count(c.deliveryTimes)
+		echoed := m.measuredSpans.TrimStart(inFlightTime).Count(c.echoTimes)
 		switch {
 		case delivered > maxLateBytes:
 			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, delivered))
@@ -203,7 +203,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	succeeded := 0
 	m.mu.Lock()
 	for _, at := range m.dials {
-		if m.measuredSpans.Hold(at.from, at.to) {
+		if m.measuredSpans.Contain(at.from, at.to) {
 			tried++
 			if at.ok {
 				succeeded++
@@ -214,7 +214,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	drop := d.String("new") == "drop"
 	switch {
 	case tried == 0:
-		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.Short(m.measuredSpans.Length())))
+		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.FormatDuration(m.measuredSpans.Length())))
 	case drop && succeeded > 0:
 		bad = append(bad, fmt.Sprintf("%d of %d connection attempts succeeded", succeeded, tried))
 	case !drop && float64(succeeded) < minHalfOpenPassRate*float64(tried):
@@ -238,13 +238,13 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		"probes arrived; %d of the target's %d connections are still open", silent, len(m.establishedConns.probes),
 		succeeded, tried,
 		udp.k, udp.n, left, len(m.tcp.baselineConns))
-	return fault.Judge(values, why, bad)
+	return fault.AnswerFromDeviations(values, why, bad)
 }
 
 func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, f := range m.quietConns {
 		if err := f.echo(); err != nil {
-			return fault.No(map[string]any{"n": len(m.quietConns)},
+			return fault.AnswerNo(map[string]any{"n": len(m.quietConns)},
 				"%s: a blackholed connection still carries no data: %v",
 				f.probe.link, err)
 		}

@@ -106,9 +106,9 @@ func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		dropped += gone
 		all += n
 		if n == 0 {
-			found.TooFew(m.silenceTime()+time.Second, "%s: no probe connection was silent for long enough", m.links[i])
+			found.TooFewSamples(m.silenceTime()+time.Second, "%s: no probe connection was silent for long enough", m.links[i])
 		} else if 2*gone <= n {
-			found.Wrong("%s: %d of %d silent probe connections survived", m.links[i], n-gone, n)
+			found.Mismatch("%s: %d of %d silent probe connections survived", m.links[i], n-gone, n)
 		}
 	}
 	target := m.b.connDrops.count(m.links, m.filter, m.idleTimeout) - m.droppedBefore
@@ -128,15 +128,15 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			err = p.spare.echo()
 		}
 		if err != nil {
-			return fault.No(values, "%s: a probe connection carries no data: %v", m.links[i], err)
+			return fault.AnswerNo(values, "%s: a probe connection carries no data: %v", m.links[i], err)
 		}
 	}
-	return fault.Yes(values, "all %d probe connections carry data again", len(m.silentProbes))
+	return fault.AnswerYes(values, "all %d probe connections carry data again", len(m.silentProbes))
 }
 
 // Relapse waits for one more idle timeout, unless that is too long, and checks that the silent connections survive it.
 func (m *idleMeter) Relapse(ctx context.Context) string {
-	if m.silenceTime() > fault.RelapseWithin || !fault.Sleep(ctx, m.silenceTime()) {
+	if m.silenceTime() > fault.RecurrenceTimeout || !fault.Sleep(ctx, m.silenceTime()) {
 		return ""
 	}
 	for i, p := range m.silentProbes {

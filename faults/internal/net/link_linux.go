@@ -42,7 +42,7 @@ func delayImpairment(d fault.Dose) (wire.Impairment, error) {
 		if err != nil {
 			return imp, err
 		}
-		imp.Trace = wire.MakeTrace(trace)
+		imp.Trace = wire.EncodeTrace(trace)
 	}
 	if imp.Delay <= 0 && imp.Jitter <= 0 && imp.Trace == "" {
 		return imp, fmt.Errorf("net.delay of %v: the delay must be above 0", imp.Delay)
@@ -131,10 +131,10 @@ func (b *Bench) endpoint(name string) plan.Endpoint {
 	return plan.Endpoint{Name: name}
 }
 
-// ApplyProfile applies the scenario's fault-free delay and bandwidth settings to all links.
-func (b *Bench) ApplyProfile(ctx context.Context) error {
+// ApplyNetworkSettings applies the scenario's fault-free delay and bandwidth settings to all links.
+func (b *Bench) ApplyNetworkSettings(ctx context.Context) error {
 	bare := func(l fault.Link) bool { return b.faultFreeImpairment(l) == wire.Impairment{} }
-	return b.linkFaults.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
+	return b.linkFaults.ApplyCurrentState(ctx, slices.DeleteFunc(b.allLinks(), bare))
 }
 
 // lossImpairment converts the parameters of net.loss to an impairment.

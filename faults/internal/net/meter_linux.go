@@ -287,7 +287,7 @@ func (m *linkMeter) hostDelay(i int) time.Duration {
 	}
 	var excess []time.Duration
 	for q := 0.1; q < 0.95; q += 0.1 {
-		excess = append(excess, fault.Nearest(sorted, q)-requested(q))
+		excess = append(excess, fault.NearestRankQuantile(sorted, q)-requested(q))
 	}
 	return stats.Quantile(excess, 0.5)
 }
@@ -315,12 +315,12 @@ func (m *linkMeter) noiseTolerance(i int) time.Duration {
 	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(uncertainty)
 }
 
-// judgeWithFindings is like [fault.Judge], but also takes the findings that make the measurement inconclusive.
+// judgeWithFindings is like [fault.AnswerFromDeviations], but also takes the findings that make the measurement inconclusive.
 func judgeWithFindings(
 	v map[string]any, why string, bad []string, findings *fault.Findings,
 ) (fault.Reading, fault.Answer, error) {
 	for _, b := range bad {
-		findings.Wrong("%s", b)
+		findings.Mismatch("%s", b)
 	}
 	return findings.Answer(v, why)
 }
@@ -374,9 +374,9 @@ func fitsDistribution(
 		if ordered { // packets may queue behind slower ones of other traffic
 			hi = want(1) + tol + host(q)
 		}
-		if x := fault.Nearest(got, q); x < lo || x > hi {
-			return fmt.Sprintf("p%.0f %s, expected %s (%s to %s)", 100*q, fault.Short(x), fault.Short(want(q)),
-				fault.Short(max(lo, 0)), fault.Short(hi)), false
+		if x := fault.NearestRankQuantile(got, q); x < lo || x > hi {
+			return fmt.Sprintf("p%.0f %s, expected %s (%s to %s)", 100*q, fault.FormatDuration(x), fault.FormatDuration(want(q)),
+				fault.FormatDuration(max(lo, 0)), fault.FormatDuration(hi)), false
 		}
 	}
 	return "", true
@@ -436,11 +436,11 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
 		case len(seen) < minProbes:
 			each := m.delayDist(state.combined)(0.999) + arrivalTimeout
-			findings.TooFew(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
-				l, len(seen), fault.Short(max(m.measuredSpans.Length(), 0)), fault.Short(each))
+			findings.TooFewSamples(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
+				l, len(seen), fault.FormatDuration(max(m.measuredSpans.Length(), 0)), fault.FormatDuration(each))
 		case len(extra) < minProbes:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen),
-				fault.Short(m.measuredSpans.Length())))
+				fault.FormatDuration(m.measuredSpans.Length())))
 		case m.hasUnexpectedLoss(i, lost):
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes were lost, although no loss was requested", l, lost.k,
 				lost.n))
@@ -455,7 +455,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	values := map[string]any{
 		"p50_ns": int64(stats.Quantile(sum, 0.5)), "p99_ns": int64(stats.Quantile(sum,
 			0.99)), "max_ns": int64(stats.Quantile(sum, 1)),
-		"sd_ns": int64(fault.Deviation(sum)), "n": len(sum),
+		"sd_ns": int64(fault.StdDev(sum)), "n": len(sum),
 	}
 	if totalLost.k > 0 {
 		values["lost"] = totalLost.k
@@ -464,19 +464,19 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["reverse_p50_ns"] = int64(reverseDelay)
 	}
 	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %s%s",
-		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.delayDist(own)(0.5)),
-		fault.Signed(stats.Quantile(sum, 0.99)),
-		fault.Short(fault.Deviation(sum)), len(sum),
+		fault.FormatSigned(stats.Quantile(sum, 0.5)), fault.FormatDuration(m.delayDist(own)(0.5)),
+		fault.FormatSigned(stats.Quantile(sum, 0.99)),
+		fault.FormatDuration(fault.StdDev(sum)), len(sum),
 		m.describeProbed(len(m.links)-masked, "link"), m.tcp.summarize(values))
 	if own.Ordered {
 		why += "; order: keep, so packets queue behind slower ones"
 	}
 	if m.controlLinks != nil && bad == nil {
-		why += fmt.Sprintf("; reverse direction %s", fault.Signed(reverseDelay))
+		why += fmt.Sprintf("; reverse direction %s", fault.FormatSigned(reverseDelay))
 	}
 	if bad != nil {
 		bad[len(bad)-1] += fmt.Sprintf("; tolerance %.0f%% or %s, plus host noise", 100*delayRelTolerance,
-			fault.Short(delayAbsTolerance))
+			fault.FormatDuration(delayAbsTolerance))
 	}
 	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
@@ -485,7 +485,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 // findings.
 func (m *linkMeter) noteIfAllMasked(findings *fault.Findings, masked int) *fault.Findings {
 	if masked == len(m.links) {
-		findings.Unknown(run.Overlapped, "another fault partitions all of its links and masks it")
+		findings.Unknown(run.CauseOtherFault, "another fault partitions all of its links and masks it")
 	}
 	return findings
 }
@@ -513,7 +513,7 @@ func (m *linkMeter) checkControlDelays(bad *[]string) time.Duration {
 		extra := subtractDelay(probeDelays(m.faultFreeProbes(i, arrivalTimeout)), m.hostDelay(i)+healthy)
 		sum = append(sum, extra...)
 		if got := stats.Quantile(extra, 0.5); len(extra) >= minProbes && got > maxControlDelay+m.noiseTolerance(i) {
-			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l, fault.Short(got)))
+			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l, fault.FormatDuration(got)))
 		}
 	}
 	return stats.Quantile(sum, 0.5)
@@ -565,7 +565,7 @@ func (m *linkMeter) checkDelayHealed(
 			jitter = max(jitter, float64(expected(0.84)-expected(0.16))/2)
 		}
 		if pass < 2 && ctx.Err() == nil {
-			return fault.CannotTell(run.Overlapped, map[string]any{"n": len(extra)},
+			return fault.AnswerUnknown(run.CauseOtherFault, map[string]any{"n": len(extra)},
 				"%s: other faults partition it or change it too often: of %.0f probes only %.0f were usable", l, sent,
 				pass)
 		}
@@ -574,14 +574,14 @@ func (m *linkMeter) checkDelayHealed(
 		tol := tolerance + m.noiseTolerance(i) + time.Duration(3.5*1.25*jitter/math.Sqrt(float64(max(len(extra), 1))))
 		switch got := stats.Quantile(extra, 0.5); {
 		case float64(len(extra))*2 <= pass:
-			return fault.No(values.Values, "%s: %d of %.0f probes arrived", l, len(extra), sent)
+			return fault.AnswerNo(values.Values, "%s: %d of %.0f probes arrived", l, len(extra), sent)
 		case got > tol:
-			return fault.No(values.Values, "%s: latency is still %s above baseline (p50, n=%d, tolerance %s)", l,
-				fault.Short(got), len(extra), fault.Short(tol))
+			return fault.AnswerNo(values.Values, "%s: latency is still %s above baseline (p50, n=%d, tolerance %s)", l,
+				fault.FormatDuration(got), len(extra), fault.FormatDuration(tol))
 		}
 	}
-	return fault.Yes(map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)},
-		"latency %s over baseline (p50, n=%d)", fault.Signed(stats.Quantile(sum, 0.5)), len(sum))
+	return fault.AnswerYes(map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)},
+		"latency %s over baseline (p50, n=%d)", fault.FormatSigned(stats.Quantile(sum, 0.5)), len(sum))
 }
 
 // A partitionMeter checks that no packet passes a partitioned link, and that packets pass all other links. It therefore
@@ -649,8 +649,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline either", l))
 		case len(seen) < 3:
-			findings.TooFew(fault.LongEnough(m.measuredSpans.Length(), float64(len(seen)), minProbes)+timeout,
-				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.measuredSpans.Length(), 0)))
+			findings.TooFewSamples(fault.EstimateSamplingTime(m.measuredSpans.Length(), float64(len(seen)), minProbes)+timeout,
+				"%s: only %d probes in %s", l, len(seen), fault.FormatDuration(max(m.measuredSpans.Length(), 0)))
 		}
 	}
 	values := map[string]any{

@@ -131,7 +131,7 @@ func TestCountOfReorderedProbesMatchesThePredictedFraction(t *testing.T) {
 		}
 		s := countReordered(all)
 		want := visibleReorderRate(p)
-		if math.Abs(s.fraction()-want) > 4*fault.Sigma(want, s.n) {
+		if math.Abs(s.fraction()-want) > 4*fault.ProportionStdErr(want, s.n) {
 			t.Errorf("of %v: %v overtake, want %v", p, s.fraction(), want)
 		}
 	}
@@ -171,16 +171,16 @@ func TestBandwidthProbesFitInTheQueueAndUseLittleOfTheLink(t *testing.T) {
 			s := trainShapeFor(limit, queue, minProbeSize, mtu-ipUDPHeadersLen)
 			frame := s.size + frameHeadersLen
 			if s.count < minTrainPackets || s.size < 18 || frame > mtu+14 {
-				t.Errorf("%s, queue %d: %+v", fault.Rate(limit), queue, s)
+				t.Errorf("%s, queue %d: %+v", fault.FormatBitRate(limit), queue, s)
 			}
 			if bytes := s.count * frame; bytes > queue && s.count > minTrainPackets {
-				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.Rate(limit), bytes, queue)
+				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.FormatBitRate(limit), bytes, queue)
 			}
 			if load := s.trainsPerSecond * float64(s.count*frame*8) / limit; load > maxTrainLoadSlowLink+1e-9 {
-				t.Errorf("%s, queue %d: trains take %.2f of the link", fault.Rate(limit), queue, load)
+				t.Errorf("%s, queue %d: trains take %.2f of the link", fault.FormatBitRate(limit), queue, load)
 			}
 			if limit >= 1e6 && limit <= 1e9 && queue >= 256<<10 && s.trainsPerSecond < 2 {
-				t.Errorf("%s, queue %d: %.2f trains a second", fault.Rate(limit), queue, s.trainsPerSecond)
+				t.Errorf("%s, queue %d: %.2f trains a second", fault.FormatBitRate(limit), queue, s.trainsPerSecond)
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds(t *testing.T) {
 // TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator covers combinations of traces, jitter and reordering, which
 // have no closed formula. The expected distribution must match what the link emulator produces.
 func TestPredictedDelaysOfCombinedFaultsMatchTheLinkEmulator(t *testing.T) {
-	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
+	trace := wire.EncodeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{
 		"jitter on a link with a long delay": wire.Compose(
 			wire.Impairment{Delay: 10 * testTick, Jitter: 6 * testTick, Dist: wire.Normal},

@@ -36,7 +36,7 @@ func (r icmpMTUInjection) Heal(ctx context.Context) error {
 	for _, l := range r.links {
 		_, ns, err := r.bench.Endpoint(l.From)
 		if err == nil {
-			err = link.Sysctl(ns, link.Setting{Path: "ipv4/route/flush", Value: "1"})
+			err = link.SetSysctls(ns, link.SysctlSetting{Path: "ipv4/route/flush", Value: "1"})
 		}
 		if err != nil {
 			return fmt.Errorf("flush the path MTU of %s: %w", l.From, err)
@@ -55,7 +55,7 @@ func newMTUMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	if m.filter.Above >= b.linkMTU() {
-		return nil, fault.Refuse("lower size", "no packet is above %dB, since network.mtu is %d",
+		return nil, fault.ErrorWithRemedy("lower size", "no packet is above %dB, since network.mtu is %d",
 			m.filter.Above, b.linkMTU())
 	}
 	m.impairmentOf = dropImpairment
@@ -69,14 +69,14 @@ func (m *mtuMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	}
 	var bad []string
 	for _, l := range m.links {
-		if m.probes.sockets[l.From].(craftedSocket).TooBig.Load() == 0 {
+		if m.probes.sockets[l.From].(craftedSocket).FragmentationNeeded.Load() == 0 {
 			bad = append(bad, fmt.Sprintf("%s: the sender got no ICMP message", l))
 		}
 	}
 	if bad == nil {
 		answer.Why += "; the senders got ICMP \"fragmentation needed\""
 	}
-	return fault.Judge(r.Values, answer.Why, bad)
+	return fault.AnswerFromDeviations(r.Values, answer.Why, bad)
 }
 
 var mtuCalibrationParams = []fault.Dose{
@@ -92,5 +92,5 @@ func printMTU(r *fault.Row, d, v fault.Dose) {
 		r.Requested += ", ICMP"
 	}
 	r.MeasuredP50 = fmt.Sprintf("%.4g%% lost", v.Float("lost_percent"))
-	r.ErrorPct = fault.Off(v.Float("lost_percent"), 100)
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("lost_percent"), 100)
 }

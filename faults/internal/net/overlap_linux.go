@@ -26,14 +26,14 @@ func (c linkImpairments) partitionedByOthers() bool { return c.others.Partition 
 // impairmentHistory returns the impairments that faults requested on a link between from and to, as a list of periods
 // in which they did not change.
 func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
-	return fault.Together(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
+	return fault.MergeStretches(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
 }
 
 // longestStablePeriod returns the longest period between from and to in which the impairments of a link did not change,
 // and those impairments.
 func (b *Bench) longestStablePeriod(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
-	if s, ok := fault.Longest(b.impairmentHistory(l, from, to)); ok {
-		return s.From, s.To, s.Asked
+	if s, ok := fault.LongestStretch(b.impairmentHistory(l, from, to)); ok {
+		return s.From, s.To, s.Requests
 	}
 	return from, from, slices.Concat(b.linkFaults.Timeline(l).At(from), b.netemFaults.Timeline(l).At(from))
 }
@@ -46,19 +46,19 @@ func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.
 // longestStablePeriod is like [Bench.longestStablePeriod], but only for the faults whose filters select the meter's
 // probes.
 func (m *linkMeter) longestStablePeriod(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
-	if s, ok := fault.Longest(m.impairmentHistory(l, from, to)); ok {
-		return s.From, s.To, s.Asked
+	if s, ok := fault.LongestStretch(m.impairmentHistory(l, from, to)); ok {
+		return s.From, s.To, s.Requests
 	}
 	_, _, asked = m.b.longestStablePeriod(l, from, from)
-	return from, from, m.keepAffectingProbes([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
+	return from, from, m.keepAffectingProbes([]fault.Stretch[wire.Impairment]{{Requests: asked}})[0].Requests
 }
 
 // keepAffectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
 func (m *linkMeter) keepAffectingProbes(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
 	all = omitRequests(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
-		for i := range s.Asked {
-			s.Asked[i].Match = wire.Filter{}
+		for i := range s.Requests {
+			s.Requests[i].Match = wire.Filter{}
 		}
 	}
 	return all
@@ -68,9 +68,9 @@ func (m *linkMeter) keepAffectingProbes(all []fault.Stretch[wire.Impairment]) []
 // that differ only in those values are merged.
 func omitRequests[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fault.Stretch[V]) {
 	for i, s := range all {
-		omitted := i > 0 && (slices.ContainsFunc(s.Asked, omit) || slices.ContainsFunc(all[i-1].Asked, omit))
-		s.Asked = slices.DeleteFunc(slices.Clone(s.Asked), omit)
-		if last := len(out) - 1; omitted && slices.Equal(out[last].Asked, s.Asked) {
+		omitted := i > 0 && (slices.ContainsFunc(s.Requests, omit) || slices.ContainsFunc(all[i-1].Requests, omit))
+		s.Requests = slices.DeleteFunc(slices.Clone(s.Requests), omit)
+		if last := len(out) - 1; omitted && slices.Equal(out[last].Requests, s.Requests) {
 			out[last].To = s.To
 		} else {
 			out = append(out, s)
@@ -93,7 +93,7 @@ func (m *linkMeter) impairmentPeriods(i int, from, to time.Time) (out []impairme
 	all := m.impairmentHistory(m.probes.links[i], fault.Earliest(m.startTime, from), to)
 	var held time.Duration
 	for k, s := range all {
-		imp, _ := m.b.composeImpairments(m.probes.links[i], s.Asked, wire.Impairment{})
+		imp, _ := m.b.composeImpairments(m.probes.links[i], s.Requests, wire.Impairment{})
 		slowest := m.delayDist(imp)(0.999)
 		start, end := s.From.Add(held), s.To
 		if k+1 < len(all) {
@@ -105,7 +105,7 @@ func (m *linkMeter) impairmentPeriods(i int, from, to time.Time) (out []impairme
 		}
 		start, end = fault.Latest(start, from), fault.Earliest(end, to)
 		if end.After(start) {
-			out = append(out, impairmentPeriod{fault.Spans{{From: start, To: end}}, imp, len(s.Asked) == 0})
+			out = append(out, impairmentPeriod{fault.Spans{{From: start, To: end}}, imp, len(s.Requests) == 0})
 		}
 	}
 	return out
@@ -122,7 +122,7 @@ func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []probeRecord 
 			free = append(free, s.Spans...)
 		}
 	}
-	return m.probes.sentIn(i, m.measuredSpans.And(free), timeout)
+	return m.probes.sentIn(i, m.measuredSpans.Intersect(free), timeout)
 }
 
 // composeImpairments returns the combined impairment of a link without and with the fault own, given the requests of
@@ -182,7 +182,7 @@ func delayDistribution(imp wire.Impairment) fault.Distribution {
 		table[i] = max(0, d)
 	}
 	slices.Sort(table)
-	return func(q float64) time.Duration { return fault.Nearest(table, q) }
+	return func(q float64) time.Duration { return fault.NearestRankQuantile(table, q) }
 }
 
 func fractionalPart(x float64) float64 { return x - math.Floor(x) }

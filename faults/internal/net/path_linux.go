@@ -162,7 +162,7 @@ func (x *Path) addProbeStats(ps []probeRecord) {
 	ds := probeDelays(ps)
 	at := func(q float64) int64 { return int64(stats.Quantile(ds, q)) }
 	x.Min, x.P50, x.P90, x.P99, x.Max = at(0), at(0.5), at(0.9), at(0.99), at(1)
-	x.Deviation = int64(fault.Deviation(ds))
+	x.Deviation = int64(fault.StdDev(ds))
 }
 
 // goodputDialTimeout is the timeout for connecting. The kernel retransmits a lost SYN after one second.
@@ -179,7 +179,7 @@ func (x *Path) measureGoodput(ctx context.Context, at endpointResolver, l fault.
 	c.dialTimeout = goodputDialTimeout
 	near, far, err := c.connect(ctx)
 	if err != nil {
-		return fmt.Errorf("no connection within %s: %w", fault.Short(goodputDialTimeout), err)
+		return fmt.Errorf("no connection within %s: %w", fault.FormatDuration(goodputDialTimeout), err)
 	}
 	defer near.Close()
 	defer far.Close()
@@ -219,7 +219,7 @@ func (x *Path) measureGoodput(ctx context.Context, at endpointResolver, l fault.
 	}
 	took := last.Sub(first)
 	if took <= 0 {
-		return fmt.Errorf("connected, but almost no data arrived within %s", fault.Short(length))
+		return fmt.Errorf("connected, but almost no data arrived within %s", fault.FormatDuration(length))
 	}
 	x.Goodput = 8 * float64(bytes) / took.Seconds()
 	x.Measured = int64(took)

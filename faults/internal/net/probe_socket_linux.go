@@ -26,10 +26,10 @@ func (s udpSocket) send(to probeSocket, all []byte, frames [][]byte) {
 
 // A craftedSocket builds the headers of its probes itself, so that they have the protocol and the port that a packet
 // filter selects.
-type craftedSocket struct{ *stamp.Crafted }
+type craftedSocket struct{ *stamp.RawSocket }
 
 func (s craftedSocket) send(to probeSocket, _ []byte, frames [][]byte) {
-	s.Send(to.(craftedSocket).Crafted, frames)
+	s.Send(to.(craftedSocket).RawSocket, frames)
 }
 
 var lastFlowID atomic.Uint32
@@ -49,7 +49,7 @@ func openProbeSocket(at endpointResolver, name string, flow stamp.Flow) (probeSo
 		return nil, err
 	}
 	if flow != (stamp.Flow{}) {
-		s, err := stamp.OpenCrafted(ns, "eth0", flow, probeBufferSize)
+		s, err := stamp.OpenRawSocket(ns, "eth0", flow, probeBufferSize)
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +68,7 @@ func openProbeSocket(at endpointResolver, name string, flow stamp.Flow) (probeSo
 func (b *Bench) trainShapeFor(limit float64, queue int, p wire.Packet) trainShape {
 	minSize := minProbeSize
 	if p.Port != 0 {
-		minSize = probeHeaderSize + stamp.TCPExtra
+		minSize = probeHeaderSize + stamp.TCPExtraHeaderBytes
 	}
 	return trainShapeFor(limit, queue, minSize, b.maxProbeSize())
 }

@@ -172,7 +172,7 @@ func (m *rateMeter) trainsIn(i int, w fault.Spans) (out [][]probeRecord) {
 			continue
 		}
 		run := m.probes.sent[i][at : at+m.count]
-		if w.Hold(t.sentAt, t.sentAt.Add(stats.Quantile(probeDelays(run), 1))) {
+		if w.Contain(t.sentAt, t.sentAt.Add(stats.Quantile(probeDelays(run), 1))) {
 			out = append(out, slices.Clone(run))
 		}
 	}
@@ -286,7 +286,7 @@ func robustStdDev(xs []float64) float64 {
 		return 0
 	}
 	xs = slices.Sorted(slices.Values(xs))
-	return (fault.Nearest(xs, 0.75) - fault.Nearest(xs, 0.25)) / 1.349
+	return (fault.NearestRankQuantile(xs, 0.75) - fault.NearestRankQuantile(xs, 0.25)) / 1.349
 }
 
 // relativeTolerance returns the relative error that the median of the measured rates got may have. It allows for their
@@ -320,8 +320,8 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	masked := 0
 	n := 0
 	if m.baselineRate < m.limitBitsPerSec*(1+2*rateTolerance) {
-		findings.Unknown(run.NotReached, "the baseline bandwidth of %s is not clearly above the limit",
-			fault.Rate(m.baselineRate))
+		findings.Unknown(run.CauseLimitNotReached, "the baseline bandwidth of %s is not clearly above the limit",
+			fault.FormatBitRate(m.baselineRate))
 	}
 	for i, l := range m.links {
 		if m.impairments[i].partitionedByOthers() {
@@ -334,24 +334,24 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		sds = append(sds, got.stdDev)
 		switch other := m.impairments[i].others.RateBitsPerSec; {
 		case other > 0 && float64(other) <= m.limitBitsPerSec:
-			findings.Unknown(run.Overlapped, "%s: another limit of %s masks this one",
-				l, fault.Rate(float64(other)))
+			findings.Unknown(run.CauseOtherFault, "%s: another limit of %s masks this one",
+				l, fault.FormatBitRate(float64(other)))
 		case got.n < minTrains:
-			findings.TooFew(max(m.timeForTrains(queueBytesOf(d)), 2*m.measuredSpans.Length()),
-				"%s: only %d probe trains arrived in %s", l, got.n, fault.Short(max(m.measuredSpans.Length(), 0)))
+			findings.TooFewSamples(max(m.timeForTrains(queueBytesOf(d)), 2*m.measuredSpans.Length()),
+				"%s: only %d probe trains arrived in %s", l, got.n, fault.FormatDuration(max(m.measuredSpans.Length(), 0)))
 		case got.relError > maxRateError:
-			findings.TooFew(fault.LongEnough(m.measuredSpans.Length(), 1, math.Pow(got.relError/maxRateError, 2)),
+			findings.TooFewSamples(fault.EstimateSamplingTime(m.measuredSpans.Length(), 1, math.Pow(got.relError/maxRateError, 2)),
 				"%s: packets are reordered, and %d probe trains are too few to measure the rate within %.0f%%",
 				l, got.n, 100*maxRateError)
 		case got.bitsPerSec > m.limitBitsPerSec*(1+got.relError) || got.bitsPerSec < m.limitBitsPerSec*(1-got.relError):
-			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g%%", l, fault.Rate(got.bitsPerSec), got.n,
+			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g%%", l, fault.FormatBitRate(got.bitsPerSec), got.n,
 				100*got.relError))
 		}
 	}
 	values := map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "sd_bits_per_s": stats.Quantile(sds,
 		0.5), "n": n, "packets": m.count, "probe_bytes": bytes}
 	why := fmt.Sprintf("bandwidth %s (requested %s); %d probe trains of %d packets, sd %s, %d bytes sent%s",
-		fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limitBitsPerSec), n, m.count, fault.Rate(stats.Quantile(sds, 0.5)),
+		fault.FormatBitRate(stats.Quantile(all, 0.5)), fault.FormatBitRate(m.limitBitsPerSec), n, m.count, fault.FormatBitRate(stats.Quantile(sds, 0.5)),
 		bytes, m.tcp.summarize(values))
 	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
@@ -388,16 +388,16 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		need := min(2*m.limitBitsPerSec, (m.baselineRate+m.limitBitsPerSec)/2)
 		if other := m.impairments[i].combined; (got.n == 0 && !end.Equal(to)) || other.Partition ||
 			(other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need) {
-			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
+			return fault.AnswerUnknown(run.CauseOtherFault, map[string]any{"n": got.n},
 				"%s: other faults mask its bandwidth", l)
 		}
 		if got.bitsPerSec < need || got.n == 0 {
-			return fault.No(map[string]any{"bits_per_s": got.bitsPerSec, "n": got.n},
-				"%s: bandwidth %s, expected at least %s (n=%d)", l, fault.Rate(got.bitsPerSec), fault.Rate(need), got.n)
+			return fault.AnswerNo(map[string]any{"bits_per_s": got.bitsPerSec, "n": got.n},
+				"%s: bandwidth %s, expected at least %s (n=%d)", l, fault.FormatBitRate(got.bitsPerSec), fault.FormatBitRate(need), got.n)
 		}
 	}
-	return fault.Yes(map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "n": n},
-		"bandwidth %s (the limit was %s, n=%d)", fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limitBitsPerSec), n)
+	return fault.AnswerYes(map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "n": n},
+		"bandwidth %s (the limit was %s, n=%d)", fault.FormatBitRate(stats.Quantile(all, 0.5)), fault.FormatBitRate(m.limitBitsPerSec), n)
 }
 
 // Again resets the meter for the next fault on the same links.
@@ -421,15 +421,15 @@ func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fa
 				minRate = got.bitsPerSec
 			}
 			if got.n < minTrains || got.bitsPerSec <= m.limitBitsPerSec*(1+2*rateTolerance) {
-				slow = fmt.Sprintf("%s: bandwidth %s over %d probe trains (old limit %s)", l, fault.Rate(got.bitsPerSec),
-					got.n, fault.Rate(m.limitBitsPerSec))
+				slow = fmt.Sprintf("%s: bandwidth %s over %d probe trains (old limit %s)", l, fault.FormatBitRate(got.bitsPerSec),
+					got.n, fault.FormatBitRate(m.limitBitsPerSec))
 			}
 		}
 		r := fault.Reading{Values: map[string]any{"bits_per_s": minRate, "n": n}}
 		switch {
 		case slow == "":
-			return fault.Yes(r.Values, "bandwidth %s over %d probe trains (old limit %s)", fault.Rate(minRate), n,
-				fault.Rate(m.limitBitsPerSec))
+			return fault.AnswerYes(r.Values, "bandwidth %s over %d probe trains (old limit %s)", fault.FormatBitRate(minRate), n,
+				fault.FormatBitRate(m.limitBitsPerSec))
 		case !more:
 			return r, fault.Answer{Why: slow}, nil
 		}

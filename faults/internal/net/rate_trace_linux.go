@@ -50,7 +50,7 @@ func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 		return nil, err
 	}
 	peak := paramsAtPeakRate(d)
-	limit, err := f.linkProvider.Inject(ctx, site, paramsAtRate(peak, trace[0].Bits))
+	limit, err := f.linkProvider.Inject(ctx, site, paramsAtRate(peak, trace[0].BitsPerSec))
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 			var step plan.RateStep
 			step, end = trace.At(time.Since(began))
 			// the error can be ignored, because the meter detects a step that failed
-			_ = limit.Set(ctx, paramsAtRate(peak, step.Bits))
+			_ = limit.Set(ctx, paramsAtRate(peak, step.BitsPerSec))
 		}
 	}), nil
 }

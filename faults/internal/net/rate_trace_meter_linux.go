@@ -50,7 +50,7 @@ func newRateTraceMeter(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 		shape := usual
 		if fired := t.replayStart.Load(); fired != nil {
 			step, _ := trace.At(time.Since(*fired))
-			shape = m.b.trainShapeFor(cmp.Or(float64(step.Bits), outageTrainRate), queueBytesOf(d), m.packet)
+			shape = m.b.trainShapeFor(cmp.Or(float64(step.BitsPerSec), outageTrainRate), queueBytesOf(d), m.packet)
 		}
 		due[i] += min(shape.trainsPerSecond/maxTraceTrainRate, 1)
 		if due[i] >= 1 {
@@ -108,7 +108,7 @@ func measureTraceSteps(trace plan.RateTrace, fired time.Time, probes []probeReco
 		departures := subtractDelay(probeDelays(train), others.Delay-sent) // when each packet left the queue, relative to fired
 		frame := int(train[0].size) + frameHeadersLen
 		bits, timed := arrivalRate(train, frame)
-		if step, end := trace.At(sent); step.Bits == 0 && sent >= step.At+traceStepTolerance && sent < end-traceStepTolerance {
+		if step, end := trace.At(sent); step.BitsPerSec == 0 && sent >= step.At+traceStepTolerance && sent < end-traceStepTolerance {
 			if len(departures) > 0 && slices.Min(departures) < end-traceStepTolerance {
 				add(step, bits, true)
 			} else {
@@ -119,10 +119,10 @@ func measureTraceSteps(trace plan.RateTrace, fired time.Time, probes []probeReco
 			continue
 		}
 		step, end := trace.At(slices.Min(departures))
-		if other := others.RateBitsPerSec; (other > 0 && other <= step.Bits) || step.Bits == 0 {
+		if other := others.RateBitsPerSec; (other > 0 && other <= step.BitsPerSec) || step.BitsPerSec == 0 {
 			continue
 		}
-		want := float64(step.Bits)
+		want := float64(step.BitsPerSec)
 		trainSeconds := float64((len(departures)-1)*frame*8) / want
 		tolerance := 2*rateTolerance + trainTimingError.Seconds()/trainSeconds
 		if slices.Min(departures) >= step.At+traceStepTolerance && slices.Max(departures) < end &&
@@ -140,18 +140,18 @@ func (t *rateTraceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.
 	own := map[wire.Impairment]bool{}
 	limit, _ := rateImpairment(t.peakParams) // the parameters were injected, so they are valid
 	for _, step := range t.trace {
-		limit.RateBitsPerSec = max(step.Bits, 1)
+		limit.RateBitsPerSec = max(step.BitsPerSec, 1)
 		own[limit] = true
 	}
 	all := t.rate.impairmentHistory(l, fired, time.Now())
-	s, _ := fault.Longest(omitRequests(all, func(imp wire.Impairment) bool { return own[imp] }))
-	others, _ := t.rate.b.composeImpairments(l, s.Asked, wire.Impairment{})
+	s, _ := fault.LongestStretch(omitRequests(all, func(imp wire.Impairment) bool { return own[imp] }))
+	others, _ := t.rate.b.composeImpairments(l, s.Requests, wire.Impairment{})
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }
 
 // hadNonzeroRate reports whether the trace has a step with a rate above 0 that begins before the time by.
 func (t *rateTraceMeter) hadNonzeroRate(by time.Duration) bool {
-	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.Bits > 0 && s.At < by })
+	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.BitsPerSec > 0 && s.At < by })
 }
 
 func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -165,7 +165,7 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	for i, l := range t.rate.links {
 		span, others := t.otherImpairments(l, fired)
 		if others.Partition || jitterReorders(others) || others.Reorder > 0 || others.Jitter > 0 {
-			found.Unknown(run.Overlapped, "%s: jitter, reordering or a partition masks the rate", l)
+			found.Unknown(run.CauseOtherFault, "%s: jitter, reordering or a partition masks the rate", l)
 			continue
 		}
 		read := measureTraceSteps(t.trace, fired, t.rate.probes.completedIn(i, span, others.Delay+arrivalTimeout), others)
@@ -173,8 +173,8 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		n := 0
 		for _, s := range read {
 			got := stats.Quantile(s.rates, 0.5)
-			text := fmt.Sprintf("%s at %s (requested %s)", fault.Rate(got), fault.Short(s.At),
-				fault.Rate(float64(s.Bits)))
+			text := fmt.Sprintf("%s at %s (requested %s)", fault.FormatBitRate(got), fault.FormatDuration(s.At),
+				fault.FormatBitRate(float64(s.BitsPerSec)))
 			if s.isOutsideTolerance() {
 				wrong = append(wrong, text)
 			}
@@ -182,7 +182,7 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 				shown = append(shown, text)
 			}
 			n += len(s.rates)
-			requested += float64(s.Bits)
+			requested += float64(s.BitsPerSec)
 			measured += got
 		}
 		steps += len(read)
@@ -190,12 +190,12 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		missed += len(wrong)
 		switch {
 		case n < minTrains:
-			found.TooFew(2*time.Since(fired), "%s: only %d probe trains could be timed", l, n)
+			found.TooFewSamples(2*time.Since(fired), "%s: only %d probe trains could be timed", l, n)
 		case float64(len(wrong)) > maxWrongStepFraction*float64(len(read)):
-			found.Wrong("%s: %d of %d steps are beyond the tolerance, first %s", l, len(wrong), len(read), wrong[0])
+			found.Mismatch("%s: %d of %d steps are beyond the tolerance, first %s", l, len(wrong), len(read), wrong[0])
 		case t.hadNonzeroRate(time.Since(fired)) &&
-			!slices.ContainsFunc(read, func(s *stepReading) bool { return s.Bits > 0 }):
-			found.TooFew(2*time.Since(fired), "%s: no probe train could be timed at a rate above 0", l)
+			!slices.ContainsFunc(read, func(s *stepReading) bool { return s.BitsPerSec > 0 }):
+			found.TooFewSamples(2*time.Since(fired), "%s: no probe train could be timed at a rate above 0", l)
 		}
 	}
 	values := map[string]any{

@@ -173,7 +173,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	if want := int(m.measuredSpans.Length()/max(m.interval, 1)) * 2 / 3; m.interval > 0 && fewest < want {
 		bad = append(bad, fmt.Sprintf("a probe connection had only %d resets in %s (requested every %s)", fewest,
-			fault.Short(m.measuredSpans.Length()), fault.Short(m.interval)))
+			fault.FormatDuration(m.measuredSpans.Length()), fault.FormatDuration(m.interval)))
 	}
 	left := len(m.tcp.survivingConns(m.tcp.conns()))
 	if left > 0 {
@@ -187,7 +187,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		quantity.Plural(resets, "reset"), quantity.Plural(len(m.conns.probes), "probe connection"),
 		len(m.tcp.baselineConns)-left,
 		len(m.tcp.baselineConns))
-	return fault.Judge(values, why, bad)
+	return fault.AnswerFromDeviations(values, why, bad)
 }
 
 // minClosedConns returns the lowest number of ended connections that any of the probes has recorded.
@@ -210,7 +210,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 		return ""
 	}
 	from := time.Now()
-	fault.Sleep(ctx, min(m.interval, fault.RelapseWithin))
+	fault.Sleep(ctx, min(m.interval, fault.RecurrenceTimeout))
 	for _, c := range m.conns.probes {
 		c.mu.Lock()
 		again := len(c.endings) > 0 && c.endings[len(c.endings)-1].at.After(from)
@@ -231,17 +231,17 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		c.mu.Lock()
 		echoed := w.Count(c.echoTimes)
 		for _, e := range c.endings {
-			if w.Hold(e.at, e.at) {
+			if w.Contain(e.at, e.at) {
 				echoed = 0
 			}
 		}
 		c.mu.Unlock()
 		if echoed == 0 {
-			return fault.No(map[string]any{"n": n}, "%s: the probe connection does not stay up", c.link)
+			return fault.AnswerNo(map[string]any{"n": n}, "%s: the probe connection does not stay up", c.link)
 		}
 		n += echoed
 	}
-	return fault.Yes(map[string]any{"n": n}, "new connections stay up (%d bytes echoed)", n)
+	return fault.AnswerYes(map[string]any{"n": n}, "new connections stay up (%d bytes echoed)", n)
 }
 
 func (m *resetMeter) Close() error {

@@ -31,7 +31,7 @@ func (b *Bench) Resources() (all []fault.Resource) {
 		}
 		all = append(all, fault.Resource{
 			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: dose,
-			Meter: func() (fault.Meter, error) {
+			NewMeter: func() (fault.Meter, error) {
 				m := linkMeter{b: b, links: sampleLinks(links[i]), allFaultLinks: links[i]}
 				return &topologyMeter{delayMeter{linkMeter: m}}, nil
 			},
@@ -56,18 +56,18 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		got := probeDelays(m.probes.completedIn(i, sent, want(1)+arrivalTimeout))
 		all = append(all, got...)
 		if len(got) < minProbes {
-			found.TooFew(time.Second, "%s: only %d probes arrived", l, len(got))
+			found.TooFewSamples(time.Second, "%s: only %d probes arrived", l, len(got))
 		} else if why, ok := fitsDistribution(want, got, 0, healthy.Ordered, delayRelTolerance, delayAbsTolerance,
 			host); !ok {
-			found.Wrong("%s: %s (n=%d)", l, why, len(got))
+			found.Mismatch("%s: %s (n=%d)", l, why, len(got))
 		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) {
 			// The tolerance alone would accept a link that lacks a short requested delay.
-			found.Wrong("%s: p50 %s (n=%d)", l, fault.Short(p50), len(got))
+			found.Mismatch("%s: p50 %s (n=%d)", l, fault.FormatDuration(p50), len(got))
 		}
 	}
 	p50 := stats.Quantile(all, 0.5)
 	p99 := stats.Quantile(all, 0.99)
 	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
-		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.Short(p50),
-			fault.Short(healthy.Delay), fault.Short(p99), len(all), m.describeProbed(len(m.links), "link")))
+		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.FormatDuration(p50),
+			fault.FormatDuration(healthy.Delay), fault.FormatDuration(p99), len(all), m.describeProbed(len(m.links), "link")))
 }

@@ -180,7 +180,7 @@ func (m *packetEffectMeter) expectedRatesFor(i, n int) (e expectedRates) {
 	total := func(imp wire.Impairment) (float64, float64) {
 		p := 1 - (1-hostLoss)*(1-m.effect.expectedRate(imp))
 		if m.effect.adjective != effectLost.adjective {
-			return p, fault.Sigma(p, n)
+			return p, fault.ProportionStdErr(p, n)
 		}
 		return p, math.Hypot(lossStdErr(imp, p, n), baselineStdErr)
 	}
@@ -263,11 +263,11 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
 		case m.effect.adjective == effectReordered.adjective && jitterReorders(m.impairments[i].others):
-			findings.Unknown(run.Overlapped, "%s: the jitter of another fault reorders packets, too", l)
+			findings.Unknown(run.CauseOtherFault, "%s: the jitter of another fault reorders packets, too", l)
 		case float64(s.n)*e.withFault < minExpectedHits/float64(len(m.links)):
-			findings.TooFew(m.timeNeeded(i, e, s.n*len(m.links)),
+			findings.TooFewSamples(m.timeNeeded(i, e, s.n*len(m.links)),
 				"%s: %d probes in %s are too few to detect a rate of %.3g%%",
-				l, s.n, fault.Short(max(m.measuredSpans.Length(), 0)), 100*e.withFault)
+				l, s.n, fault.FormatDuration(max(m.measuredSpans.Length(), 0)), 100*e.withFault)
 		case math.Abs(s.fraction()-e.withFault) > tol:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g%%), expected %.3g%%, tolerance %.2g", l, s.k, s.n,
 				m.effect.adjective, 100*s.fraction(), 100*e.withFault, 100*tol))
@@ -278,13 +278,13 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	want := sum.withFault
 	sd := sum.stdErrWith
 	// Check all links together. Corruption is verified by checksum errors instead.
-	if bad == nil && findings.None() && masked < len(m.links) && m.checksums == nil {
+	if bad == nil && findings.IsEmpty() && masked < len(m.links) && m.checksums == nil {
 		against, tooFew := sum.evaluate(all, m.effect.adjective)
 		if against != "" {
 			bad = append(bad, against)
 		}
 		if tooFew != "" {
-			findings.TooFew(m.timeNeeded(0, sum, all.n), "%s", tooFew)
+			findings.TooFewSamples(m.timeNeeded(0, sum, all.n), "%s", tooFew)
 		}
 	}
 	m.checkControlLinks(asked, &bad)
@@ -315,7 +315,7 @@ func (m *packetEffectMeter) timeNeeded(i int, e expectedRates, n int) time.Durat
 	if counted := m.measuredSpans.Length() - m.arrivalTimeout(i); n > 0 && counted > 0 {
 		perSecond = min(perSecond, float64(n)/counted.Seconds())
 	}
-	return m.arrivalTimeout(i) + fault.LongEnough(time.Second, perSecond, want)
+	return m.arrivalTimeout(i) + fault.EstimateSamplingTime(time.Second, perSecond, want)
 }
 
 // measuredProbes returns the probes of link i that were sent during the measurement and had the time to arrive.
@@ -375,13 +375,13 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 	}
 	values := fault.Reading{Values: map[string]any{"percent": 100 * all.fraction(), "n": all.n}}
 	if all.n == 0 && ctx.Err() == nil {
-		return fault.CannotTell(run.Overlapped, values.Values,
+		return fault.AnswerUnknown(run.CauseOtherFault, values.Values,
 			"other faults partition its links or change them too often")
 	}
 	// Finding no affected probe proves nothing if far fewer probes than planned were sent.
 	planned := min(minExpectedHits, (with-without)*m.probeRate*links*to.Sub(from).Seconds()/4)
 	if due := float64(all.n) * (sum.withFault - sum.withoutFault); all.k == 0 && all.n > 0 && due < planned {
-		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
+		return fault.AnswerUnknown(run.CauseProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
 			all.n)
 	}
 	why := fmt.Sprintf("%d of %d probes %s", all.k, all.n, m.effect.adjective)
@@ -395,19 +395,19 @@ func (m *packetEffectMeter) expectedRatesWithOthers(i, n int, others wire.Impair
 	return m.expectedRatesFor(i, n)
 }
 
-// MeterDuplicate returns a meter for the fraction of packets that arrive twice.
-func MeterDuplicate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+// NewDuplicationMeter returns a meter for the fraction of packets that arrive twice.
+func NewDuplicationMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newPacketEffectMeter(b, site, effectDuplicated, duplicateImpairment, d)
 }
 
-// MeterReorder returns a meter for the fraction of packets that arrive out of order.
-func MeterReorder(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+// NewReorderMeter returns a meter for the fraction of packets that arrive out of order.
+func NewReorderMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newPacketEffectMeter(b, site, effectReordered, reorderImpairment, d)
 }
 
-// MeterCorrupt returns a meter that measures corruption as packet loss, and checks that checksum errors explain the
+// NewCorruptionMeter returns a meter that measures corruption as packet loss, and checks that checksum errors explain the
 // loss.
-func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func NewCorruptionMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newPacketEffectMeter(b, site, effectLost, corruptImpairment, d)
 	if err != nil {
 		return nil, err
@@ -416,8 +416,8 @@ func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	return m, nil
 }
 
-// MeterLoss returns a meter for the mean rate of packet loss.
-func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+// NewLossMeter returns a meter for the mean rate of packet loss.
+func NewLossMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	imp, err := lossImpairment(d)
 	if err != nil {
 		return nil, err
@@ -454,7 +454,7 @@ func (m *firstLossMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	few := &fault.Findings{}
 	for i, l := range m.links {
 		if lossRate(m.impairments[i].others) > 0 || m.impairments[i].partitionedByOthers() {
-			few.Unknown(run.Overlapped, "%s: another fault drops packets, too", l)
+			few.Unknown(run.CauseOtherFault, "%s: another fault drops packets, too", l)
 			continue
 		}
 		seen := m.probes.completedIn(i, w, arrivalTimeout+2*stats.Quantile(m.baselineDelays[i], 1))

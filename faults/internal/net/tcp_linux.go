@@ -129,7 +129,7 @@ func (w *tcpWatcher) summarize(values map[string]any) string {
 	values["tcp_conns"] = len(cs)
 	values["tcp_retrans"] = int(retransmits)
 	return fmt.Sprintf("; %d TCP connections of the target: RTT %s (baseline %s), %d retransmits", len(cs),
-		fault.Short(rtt), fault.Short(w.baselineRTT), retransmits)
+		fault.FormatDuration(rtt), fault.FormatDuration(w.baselineRTT), retransmits)
 }
 
 // survivingConns returns the connections in all that already existed at the baseline.

@@ -255,7 +255,7 @@ func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out [
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if w.Hold(pr.sentAt, pr.sentAt.Add(timeout)) {
+		if w.Contain(pr.sentAt, pr.sentAt.Add(timeout)) {
 			out = append(out, pr)
 		}
 	}
@@ -269,7 +269,7 @@ func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []prob
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if !pr.sentAt.After(last) && w.Hold(pr.sentAt, pr.sentAt) {
+		if !pr.sentAt.After(last) && w.Contain(pr.sentAt, pr.sentAt) {
 			out = append(out, pr)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// Lift removes the scenario's fault-free delay and bandwidth limit from these links, until the returned injection is
+// RemoveBaselineImpairment removes the scenario's fault-free delay and bandwidth limit from these links, until the returned injection is
 // healed. It also returns the sum of the removed delays.
-func (b *Bench) Lift(ctx context.Context, links []fault.Link) (_ fault.Injection, removed time.Duration, err error) {
+func (b *Bench) RemoveBaselineImpairment(ctx context.Context, links []fault.Link) (_ fault.Injection, removed time.Duration, err error) {
 	for _, l := range links {
 		removed += b.faultFreeImpairment(l).Delay
 	}
@@ -20,7 +20,7 @@ func (b *Bench) Lift(ctx context.Context, links []fault.Link) (_ fault.Injection
 
 func (b *Bench) setBaselineRemoved(ctx context.Context, l fault.Link, asked []bool) error {
 	b.baselineRemoved.Store(l, len(asked) > 0)
-	return b.linkFaults.Renew(ctx, []fault.Link{l})
+	return b.linkFaults.ApplyCurrentState(ctx, []fault.Link{l})
 }
 
 // Delay adds latency to these links until the returned injection is healed.

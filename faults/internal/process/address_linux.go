@@ -15,14 +15,14 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-// Readdress gives a node that is down a new IP address, if the fault's parameters d include "address: new".
-func (b *Bench) Readdress(ctx context.Context, node string, d fault.Dose) error {
+// ChangeAddressIfRequested gives a node that is down a new IP address, if the fault's parameters d include "address: new".
+func (b *Bench) ChangeAddressIfRequested(ctx context.Context, node string, d fault.Dose) error {
 	n, err := b.Node(node)
 	if err != nil || !d.NewAddress() {
 		return err
 	}
 	// Ignore cancellation, so that the change is never left half done.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyTimeout)
 	defer cancel()
 	return n.ChangeAddress(ctx)
 }

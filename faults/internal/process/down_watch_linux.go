@@ -37,7 +37,7 @@ const alivePollInterval = 5 * time.Millisecond
 func (w *downtimeWatcher) run(ctx context.Context) {
 	alive := time.Now() // the last time that a process was known to be alive
 	for _, fd := range w.oldProcs {
-		for now := time.Now(); !fd.Ended(); now = time.Now() {
+		for now := time.Now(); !fd.HasExited(); now = time.Now() {
 			alive = now
 			wait, cancel := context.WithTimeout(ctx, alivePollInterval)
 			_ = fd.Wait(wait) // the loop condition checks whether the process has exited

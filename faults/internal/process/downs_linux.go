@@ -11,20 +11,20 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// Special values that [Downs.Inject] accepts in place of a signal.
+// Special values that [DownNodes.Inject] accepts in place of a signal.
 const (
-	// DyingAnyway sends no signal. It only keeps the node from being started while some other mechanism takes it down.
-	DyingAnyway = syscall.Signal(0)
+	// NoSignal sends no signal. It only keeps the node from being started while some other mechanism takes it down.
+	NoSignal = syscall.Signal(0)
 	// PowerCut sends SIGKILL, and also blocks the node's network from before the signal until the node's restart.
 	PowerCut = syscall.Signal(-1)
 )
 
-// Downs records which faults keep a node down. The node is started when the last of these faults is healed. Each node
+// DownNodes records which faults keep a node down. The node is started when the last of these faults is healed. Each node
 // is tracked and locked separately, so the nodes of one fault go down at the same time, and a node that is slow to exit
 // or to start does not delay other nodes.
-type Downs struct {
+type DownNodes struct {
 	bench          *fault.Bench
-	requestsByNode sync.Map // maps a node's name to a *fault.Ledger of the signals that faults requested
+	requestsByNode sync.Map // maps a node's name to a *fault.RequestLedger of the signals that faults requested
 
 	mu             sync.Mutex
 	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down permanently
@@ -32,7 +32,7 @@ type Downs struct {
 
 // Inject takes nodes down with the signal that the function value returns. It returns when the last of their processes
 // has exited. Healing the injection starts the nodes again.
-func (s *Downs) Inject(
+func (s *DownNodes) Inject(
 	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
 ) (fault.Injection, error) {
 	if _, err := s.bench.Nodes(nodes); err != nil {
@@ -43,21 +43,21 @@ func (s *Downs) Inject(
 	})
 }
 
-// Asked reports whether a fault keeps a node down. It waits for a kill or a start in progress.
-func (s *Downs) Asked(node string) bool { return s.requestsFor(node).Asked(node) }
+// IsKeptDown reports whether a fault keeps a node down. It waits for a kill or a start in progress.
+func (s *DownNodes) IsKeptDown(node string) bool { return s.requestsFor(node).HasFault(node) }
 
 // injectSignal calls Inject for one node and a fixed signal.
-func (s *Downs) injectSignal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
+func (s *DownNodes) injectSignal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
 	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
 }
 
-func (s *Downs) requestsFor(node string) *fault.Ledger[string, syscall.Signal] {
-	l, _ := s.requestsByNode.LoadOrStore(node, &fault.Ledger[string, syscall.Signal]{Apply: s.apply})
-	return l.(*fault.Ledger[string, syscall.Signal])
+func (s *DownNodes) requestsFor(node string) *fault.RequestLedger[string, syscall.Signal] {
+	l, _ := s.requestsByNode.LoadOrStore(node, &fault.RequestLedger[string, syscall.Signal]{Apply: s.apply})
+	return l.(*fault.RequestLedger[string, syscall.Signal])
 }
 
 // apply kills a node with the most recently requested signal, or starts it again if no request is left.
-func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Signal) error {
+func (s *DownNodes) apply(ctx context.Context, node string, requested []syscall.Signal) error {
 	n, err := s.bench.Node(node)
 	if err != nil {
 		return err
@@ -69,11 +69,11 @@ func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Sign
 		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
 			return n.PowerOn() // The kill failed, or the node need not run, so only restore its network.
 		}
-		return admin.Launch(ctx, s.bench, n)
+		return admin.StartNode(ctx, s.bench, n)
 	}
 	sig := requested[len(requested)-1]
 	switch sig {
-	case DyingAnyway:
+	case NoSignal:
 		return nil
 	case PowerCut:
 		if err := n.PowerOff(); err != nil {
@@ -103,7 +103,7 @@ func injectOnEachNode(
 		return err
 	})
 	if err != nil {
-		return nil, fault.Abort(ctx, err, all)
+		return nil, fault.HealAfterError(ctx, err, all)
 	}
 	return all, nil
 }

@@ -20,7 +20,7 @@ func Resources(n *cluster.Node) []fault.Resource {
 	if limit == 0 {
 		return nil
 	}
-	return []fault.Resource{{Name: "files", Dose: fault.Dose{"limit": limit}, Meter: func() (fault.Meter, error) {
+	return []fault.Resource{{Name: "files", Dose: fault.Dose{"limit": limit}, NewMeter: func() (fault.Meter, error) {
 		return fileLimitMeter{n, limit}, nil
 	}}}
 }
@@ -47,9 +47,9 @@ func (m fileLimitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		return fault.Reading{}, fault.Answer{}, errors.New("the node has no process")
 	}
 	highest := slices.Max(limits)
-	answer := fault.Yes
+	answer := fault.AnswerYes
 	if highest > m.limit {
-		answer = fault.No
+		answer = fault.AnswerNo
 	}
 	return answer(map[string]any{"files": highest, "processes": len(limits)},
 		"the kernel allows each of the node's processes at most %d open files (limit %d)", highest, m.limit)

@@ -15,7 +15,7 @@ const GCPausePath = "/fault/gcpause"
 // CanPauseGC reports whether the runtimes of all nodes accept a request for a real GC pause.
 func CanPauseGC(nodes []*cluster.Node) bool {
 	return !slices.ContainsFunc(nodes, func(n *cluster.Node) bool {
-		return !cluster.Serves(n.Target(), GCPausePath) || !liveness.Answers(n)
+		return !cluster.Serves(n.Target(), GCPausePath) || !liveness.SupportsPing(n)
 	})
 }
 
@@ -39,12 +39,12 @@ func (g *gcEmulation) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 	if err := g.Probe(ctx); err != nil {
 		return nil, err
 	}
-	g.bench.SetEmulated(site.Nodes, true)
+	g.bench.SetGCPauseEmulated(site.Nodes, true)
 	return g.pause.Inject(ctx, site, d)
 }
 
-// SetEmulated records whether the gc.pause that is starting on the nodes is emulated, so that the meter can report it.
-func (b *Bench) SetEmulated(nodes []string, emulated bool) {
+// SetGCPauseEmulated records whether the gc.pause that is starting on the nodes is emulated, so that the meter can report it.
+func (b *Bench) SetGCPauseEmulated(nodes []string, emulated bool) {
 	for _, n := range nodes {
 		b.gcPauseEmulated.Store(n, emulated)
 	}

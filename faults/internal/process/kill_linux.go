@@ -37,8 +37,8 @@ func (f *killProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose
 			return dead, err
 		}
 		died := time.Now()
-		if err := f.bench.Readdress(ctx, node, d); err != nil {
-			return nil, fault.Abort(ctx, err, dead)
+		if err := f.bench.ChangeAddressIfRequested(ctx, node, d); err != nil {
+			return nil, fault.HealAfterError(ctx, err, dead)
 		}
 		return f.bench.newKillInjection(ctx, []string{node}, dead, died, restart), nil
 	})
@@ -46,7 +46,7 @@ func (f *killProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose
 		return nil, err
 	}
 	if d.StaysDown() {
-		return f.bench.StayDown(ctx, site.Nodes, all)
+		return f.bench.KeepDownPermanently(ctx, site.Nodes, all)
 	}
 	return withRestart(all, restart), nil
 }
@@ -55,7 +55,7 @@ func (f *killProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose
 func gracePeriodOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace"), 10*time.Second) }
 
 // takeDown signals a node and waits until it has no process. A graceful shutdown runs without holding the node's lock
-// in [Downs], because it may take long, and another fault may kill the node meanwhile.
+// in [DownNodes], because it may take long, and another fault may kill the node meanwhile.
 func (f *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return f.killNamed(ctx, node, d)
@@ -67,19 +67,19 @@ func (f *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) 
 	if err != nil {
 		return nil, err
 	}
-	hold, err := f.bench.Downs.injectSignal(ctx, node, DyingAnyway)
+	hold, err := f.bench.Downs.injectSignal(ctx, node, NoSignal)
 	if err != nil {
 		return nil, err
 	}
 	if err := n.Terminate(ctx, gracePeriodOf(d)); err != nil {
-		return nil, fault.Abort(ctx, err, hold)
+		return nil, fault.HealAfterError(ctx, err, hold)
 	}
 	return hold, nil
 }
 
-// ComeBack wraps dead, an injection that keeps nodes down. The returned injection restarts the nodes when it is healed.
+// RestartOnHeal wraps dead, an injection that keeps nodes down. The returned injection restarts the nodes when it is healed.
 // If after is positive, it restarts them by itself that long after the time died.
-func (b *Bench) ComeBack(
+func (b *Bench) RestartOnHeal(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) fault.Injection {
 	return withRestart(perNodeInjections{b.newKillInjection(ctx, nodes, dead, died, after)}, after)
@@ -135,7 +135,7 @@ func (k *killInjection) waitUntilReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return runConcurrently(len(nodes), func(i int) error { return k.bench.WaitBack(ctx, nodes[i]) })
+	return runConcurrently(len(nodes), func(i int) error { return k.bench.WaitReadyAfterRestart(ctx, nodes[i]) })
 }
 
 // A timedRestart is a set of kills whose nodes restart after a given time, so that the fault ends by itself.
@@ -144,7 +144,7 @@ type timedRestart struct {
 	done chan struct{}
 }
 
-// withRestart wraps kills in a [fault.Finite] injection if they have a restart time.
+// withRestart wraps kills in a [fault.FiniteInjection] injection if they have a restart time.
 func withRestart(kills perNodeInjections, after time.Duration) fault.Injection {
 	if after <= 0 {
 		return kills
@@ -173,9 +173,9 @@ func (r timedRestart) EndedAt() (last time.Time) {
 	return last
 }
 
-// WaitBack waits until a restarted node is ready. It returns nil if another fault has taken the node down, since that
+// WaitReadyAfterRestart waits until a restarted node is ready. It returns nil if another fault has taken the node down, since that
 // fault will restart it, or if the node is not a full member.
-func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
+func (b *Bench) WaitReadyAfterRestart(ctx context.Context, n *cluster.Node) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	notMember := func() bool { return n.Membership() != cluster.Member }
@@ -193,7 +193,7 @@ func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if b.Downs.Asked(n.Name()) { // this call waits for a kill or a start that is in progress
+		if b.Downs.IsKeptDown(n.Name()) { // this call waits for a kill or a start that is in progress
 			return nil
 		}
 		if n.Lives() == lives && !n.Running() {
@@ -204,7 +204,7 @@ func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 
 // startAgain starts a node that is not running, unless a fault keeps it down.
 func (b *Bench) startAgain(ctx context.Context, node string) error {
-	hold, err := b.Downs.injectSignal(ctx, node, DyingAnyway)
+	hold, err := b.Downs.injectSignal(ctx, node, NoSignal)
 	if err != nil {
 		return err
 	}

@@ -38,15 +38,15 @@ type KillMeter struct {
 	watchStart       time.Time
 }
 
-// MeterKill returns the meter of process.kill, which is a [*KillMeter].
-func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+// NewKillMeter returns the meter of process.kill, which is a [*KillMeter].
+func NewKillMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m := &KillMeter{B: b, nodeNames: site.Nodes, restartDelay: d.Duration("restart"), StaysDown: d.StaysDown()}
-	m.Signal = liveness.Port
+	m.Signal = liveness.PortSignal
 	return m, nil
 }
 
 func newTermMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := MeterKill(b, site, d)
+	m, err := NewKillMeter(b, site, d)
 	if err == nil {
 		m.(*KillMeter).gracePeriod = gracePeriodOf(d)
 	}
@@ -65,9 +65,9 @@ const (
 )
 
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	const minGap = 10 * liveness.Interval
-	interval := liveness.Interval
-	if fault.Hurried(ctx) { // a run that is optimized for speed does not need the exact length of the outage
+	const minGap = 10 * liveness.DefaultSampleInterval
+	interval := liveness.DefaultSampleInterval
+	if fault.IsHurried(ctx) { // a run that is optimized for speed does not need the exact length of the outage
 		interval = minGap
 	}
 	if err := m.Start(ctx, m.B.Bench, m.nodeNames, interval, minGap); err != nil {
@@ -104,7 +104,7 @@ func (m *KillMeter) startWatching() error {
 			return fmt.Errorf("list processes of %s: %w", n.Name(), err)
 		}
 		for _, pid := range pids {
-			fd, err := proc.Open(pid)
+			fd, err := proc.OpenPidfd(pid)
 			if errors.Is(err, os.ErrNotExist) { // a short-lived worker has exited
 				continue
 			}
@@ -146,8 +146,8 @@ func (m *KillMeter) stopWatching() error {
 
 // longestOutage returns the longest period before the time end in which node i was not listening on its port.
 func (m *KillMeter) longestOutage(i int, end time.Time) time.Duration {
-	gaps, _, last := m.Of[i].State(m.watchStart)
-	return max(end.Sub(last), liveness.Longest(gaps))
+	gaps, _, last := m.NodeMonitors[i].State(m.watchStart)
+	return max(end.Sub(last), liveness.LongestGap(gaps))
 }
 
 func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -161,7 +161,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		}
 	}
 	for i, fd := range m.oldProcs {
-		if fd.Ended() {
+		if fd.HasExited() {
 			killed[m.oldProcNodes[i]] = true
 		} else {
 			problems = append(problems, fmt.Sprintf("%s: process %d is still alive", m.oldProcNodes[i], fd.PID()))
@@ -170,7 +170,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	var down, silent []time.Duration
 	undone := false
 	restartedLate := 0
-	for i := range m.Of {
+	for i := range m.NodeMonitors {
 		longest := m.longestOutage(i, end)
 		downtime, over := m.downtimeWatchers[i].downtime()
 		down = append(down, downtime)
@@ -178,10 +178,10 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		if !killed[m.Nodes[i].Name()] {
 			continue
 		}
-		if silent := time.Since(m.lastListeningTime(i)); !over && silent < downtime-10*liveness.Interval {
+		if silent := time.Since(m.lastListeningTime(i)); !over && silent < downtime-10*liveness.DefaultSampleInterval {
 			undone = true
 			problems = append(problems, fmt.Sprintf("%s: another program restarted the node: "+
-				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(downtime-silent)))
+				"its port was open %s after its exit", m.Nodes[i].Name(), fault.FormatDuration(downtime-silent)))
 		}
 		// A downtime that is still going on can be too long, but not too short.
 		early := fault.Tolerance(m.restartDelay, downtimeEarlyFraction, minDowntimeEarlyTolerance)
@@ -189,8 +189,8 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		early += m.downtimeWatchers[i].uncertainty()
 		if m.restartDelay > 0 && ((over && downtime < m.restartDelay-early) || downtime > m.restartDelay+late) {
 			problems = append(problems, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
-				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restartDelay), fault.Short(early),
-				fault.Short(late)))
+				m.Nodes[i].Name(), fault.FormatDuration(downtime), fault.FormatDuration(m.restartDelay), fault.FormatDuration(early),
+				fault.FormatDuration(late)))
 			if downtime > m.restartDelay {
 				restartedLate++
 			}
@@ -201,12 +201,12 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		"down_ns": int64(stats.Quantile(down, 1)), "silent_ns": int64(stats.Quantile(silent, 1)),
 	}}
 	if undone {
-		run.Undone.Mark(values.Values)
+		run.CauseRemovedExternally.Mark(values.Values)
 	}
 	why := fmt.Sprintf("%s of %s exited; ", quantity.Plural(len(m.oldProcs), "process"),
 		quantity.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, not serving for %s so far",
-			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
+			fault.FormatDuration(stats.Quantile(down, 1)), fault.FormatDuration(stats.Quantile(silent, 1)))
 	if m.gracePeriod > 0 {
 		why += m.describeShutdown(values.Values)
 	}
@@ -228,7 +228,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	if problems != nil {
 		if len(problems) == restartedLate {
-			values.Values[run.OnlyLate] = true
+			values.Values[run.OnlyRestartLateKey] = true
 		}
 		return values, fault.Answer{Why: strings.Join(problems, "; ")}, nil
 	}
@@ -251,22 +251,22 @@ func (m *KillMeter) describeShutdown(values map[string]any) string {
 	values["shutdown_ns"] = int64(longest)
 	if killed != nil {
 		return fmt.Sprintf("; %s did not exit within %s of SIGTERM and got SIGKILL (grace sets that time)",
-			strings.Join(killed, ", "), fault.Short(m.gracePeriod))
+			strings.Join(killed, ", "), fault.FormatDuration(m.gracePeriod))
 	}
-	return "; the shutdown took " + fault.Short(longest)
+	return "; the shutdown took " + fault.FormatDuration(longest)
 }
 
 // lastListeningTime returns when node i was last seen listening on its port.
 func (m *KillMeter) lastListeningTime(i int) time.Time {
-	_, _, last := m.Of[i].State(time.Time{})
+	_, _, last := m.NodeMonitors[i].State(time.Time{})
 	return last
 }
 
 func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.StaysDown {
-		return m.StillDown()
+		return m.VerifyStillDown()
 	}
-	reading, answer, err := m.Alive(ctx, 25*liveness.Interval)
+	reading, answer, err := m.CheckAlive(ctx, 25*liveness.DefaultSampleInterval)
 	var why []string
 	for i, n := range m.Nodes {
 		pids, perr := n.Pids()
@@ -285,14 +285,14 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 				why = append(why, fmt.Sprintf("%s is not ready: %s", n.Name(), reason))
 			}
 		}
-		gaps, _, _ := m.Of[i].State(m.watchStart)
-		silent := liveness.Longest(gaps)
+		gaps, _, _ := m.NodeMonitors[i].State(m.watchStart)
+		silent := liveness.LongestGap(gaps)
 		downtime, _ := m.downtimeWatchers[i].downtime()
-		reading.Values["down_ns"] = max(AsInt(reading.Values["down_ns"]), int64(downtime))
-		reading.Values["silent_ns"] = max(AsInt(reading.Values["silent_ns"]), int64(silent))
+		reading.Values["down_ns"] = max(Int64OrZero(reading.Values["down_ns"]), int64(downtime))
+		reading.Values["silent_ns"] = max(Int64OrZero(reading.Values["silent_ns"]), int64(silent))
 	}
 	for i, fd := range m.oldProcs {
-		if !fd.Ended() {
+		if !fd.HasExited() {
 			why = append(why, fmt.Sprintf("%s: its old process %d is still alive", m.oldProcNodes[i], fd.PID()))
 		}
 	}
@@ -300,14 +300,14 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		answer = fault.Answer{Why: strings.Join(why, "; ")}
 	} else if answer.Yes {
 		answer.Why = fmt.Sprintf("new processes are ready; down for %s, not serving for %s; %s",
-			fault.Short(time.Duration(AsInt(reading.Values["down_ns"]))),
-			fault.Short(time.Duration(AsInt(reading.Values["silent_ns"]))), answer.Why)
+			fault.FormatDuration(time.Duration(Int64OrZero(reading.Values["down_ns"]))),
+			fault.FormatDuration(time.Duration(Int64OrZero(reading.Values["silent_ns"]))), answer.Why)
 	}
 	return reading, answer, err
 }
 
-// AsInt returns v if it is an int64, and 0 otherwise.
-func AsInt(v any) int64 { n, _ := v.(int64); return n }
+// Int64OrZero returns v if it is an int64, and 0 otherwise.
+func Int64OrZero(v any) int64 { n, _ := v.(int64); return n }
 
 func (m *KillMeter) Close() error {
 	err := error(nil)

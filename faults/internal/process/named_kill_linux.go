@@ -39,10 +39,10 @@ func (f *killProvider) killNamed(ctx context.Context, node string, d fault.Dose)
 		return nil, err
 	}
 	if err = victims.signalAndWait(ctx, f.sig, gracePeriodOf(d)); err != nil {
-		err = victims.signalAndWait(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyWithin)
+		err = victims.signalAndWait(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyTimeout)
 	}
 	if err != nil {
-		return nil, fault.Abort(ctx, fmt.Errorf("kill %s on %s: %w", k.name, node, err), k)
+		return nil, fault.HealAfterError(ctx, fmt.Errorf("kill %s on %s: %w", k.name, node, err), k)
 	}
 	return k, nil
 }

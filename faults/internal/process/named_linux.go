@@ -52,7 +52,7 @@ func listProcesses(n *cluster.Node) (all []processInfo) {
 	pids, _ := n.Pids() // a node without a cgroup has no processes
 	for _, pid := range pids {
 		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if st, err := proc.ReadStat(pid); err == nil && !tenant.Ended(st) && tenant.InBox(n, pid) {
+		if st, err := proc.ReadStat(pid); err == nil && !tenant.ThreadHasExited(st) && tenant.InNodePIDNamespace(n, pid) {
 			all = append(all, processInfo{pid, st.Comm, strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")})
 		}
 	}
@@ -78,7 +78,7 @@ func pidsByName(n *cluster.Node, name string) (pids []int, err error) {
 		return nil, fmt.Errorf("%s has no process %q: the node is down", n.Name(), name)
 	}
 	slices.Sort(others)
-	return nil, fault.Refuse(fmt.Sprintf("set process to one of %q", slices.Compact(others)),
+	return nil, fault.ErrorWithRemedy(fmt.Sprintf("set process to one of %q", slices.Compact(others)),
 		"%s has no process %q", n.Name(), name)
 }
 
@@ -89,7 +89,7 @@ type pidfdList []*proc.Pidfd
 func openPidfdsByName(n *cluster.Node, name string) (all pidfdList, err error) {
 	pids, err := pidsByName(n, name)
 	for _, pid := range pids {
-		if fd, err := proc.Open(pid); err == nil { // an error means that the process has exited
+		if fd, err := proc.OpenPidfd(pid); err == nil { // an error means that the process has exited
 			all = append(all, fd)
 		}
 	}
@@ -98,7 +98,7 @@ func openPidfdsByName(n *cluster.Node, name string) (all pidfdList, err error) {
 
 func (all pidfdList) alivePids() (pids []int) {
 	for _, fd := range all {
-		if !fd.Ended() {
+		if !fd.HasExited() {
 			pids = append(pids, fd.PID())
 		}
 	}

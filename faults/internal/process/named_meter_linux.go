@@ -48,7 +48,7 @@ func (m *namedKillMeter) Baseline(context.Context) (fault.Reading, error) {
 // Fires is called just before the fault is injected. It switches the meter to the nodes' current processes.
 func (m *namedKillMeter) Fires() {
 	m.Close()
-	m.startCounts = admin.LivesOf(m.nodes)
+	m.startCounts = admin.StartCounts(m.nodes)
 	for _, n := range m.nodes {
 		victims, _ := openPidfdsByName(n, m.name) // if no process matches, Measure reports it
 		var others []int
@@ -89,9 +89,9 @@ func (m *namedKillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	victims := len(slices.Concat(m.victims...))
 	values := map[string]any{"n": len(m.nodes), "processes": victims, "survivors_n": m.survivors}
 	if bad != nil {
-		return fault.No(values, "%s", strings.Join(bad, "; "))
+		return fault.AnswerNo(values, "%s", strings.Join(bad, "; "))
 	}
-	return fault.Yes(values, "%s named %q exited; %d of %d others ran on", quantity.Plural(victims, "process"), m.name,
+	return fault.AnswerYes(values, "%s named %q exited; %d of %d others ran on", quantity.Plural(victims, "process"), m.name,
 		m.survivors, len(slices.Concat(m.otherPids...)))
 }
 
@@ -104,13 +104,13 @@ func (m *namedKillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 		if n.Lives() != m.startCounts[i] {
 			how = "the node's command was started again"
 		} else if _, err := pidsByName(n, m.name); err != nil {
-			return fault.No(values, "%s has no process %q", n.Name(), m.name)
+			return fault.AnswerNo(values, "%s has no process %q", n.Name(), m.name)
 		}
 		if !slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Node == n.Name() && s.Ready }) {
-			return fault.No(values, "%s is not ready", n.Name())
+			return fault.AnswerNo(values, "%s is not ready", n.Name())
 		}
 	}
-	return fault.Yes(values, "%s; %s ran throughout", how, quantity.Plural(survivors, "other process"))
+	return fault.AnswerYes(values, "%s; %s ran throughout", how, quantity.Plural(survivors, "other process"))
 }
 
 func (m *namedKillMeter) Close() error {

@@ -12,7 +12,7 @@ import (
 // pauseNamed injects process.pause into the processes whose name the fault's parameters give. Each pause looks the
 // processes up again.
 func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	hold := b.namedPauses.Post(site.Nodes, func(fault.Dose) (string, error) { return d.String("process"), nil })
+	hold := b.namedPauses.NewInjection(site.Nodes, func(fault.Dose) (string, error) { return d.String("process"), nil })
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (
 			return nil, err
 		}
 	}
-	return StartPulses(ctx, d, nil, b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
+	return StartPauseLoop(ctx, d, nil, b.PauseLengthGenerator(site.Nodes), hold.Heal, hold.Pulse)
 }
 
 // stopNamed stops the processes that match one of the names. It resumes the processes that it stopped earlier and that
@@ -32,7 +32,7 @@ func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) 
 	// A process in uninterruptible sleep stops before it runs any user code, so do not wait long for it.
 	deadline := time.Now().Add(firstStuckScanDelay)
 	stoppedEnough := func() bool {
-		fault.InPlace(ctx)
+		fault.UnblockNode(ctx)
 		return time.Now().After(deadline)
 	}
 	for known := -1; known < len(stopped); { // repeat, to catch processes that were forked meanwhile
@@ -54,7 +54,7 @@ func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) 
 	}
 	b.stoppedPids[n] = stopped
 	// the whole node is paused, and the end of that pause will resume the processes
-	if b.Frozen["sigstop"].Asked(n.Name()) {
+	if b.Frozen["sigstop"].HasFault(n.Name()) {
 		return nil
 	}
 	return setStopped(ctx, released, false, stoppedEnough)

@@ -33,8 +33,8 @@ type pauseProvider struct {
 	name  string
 }
 
-// NewPause returns the constructor of a process.pause provider: "freezer2", "sigstop" or "freezer1".
-func NewPause(provider string) func(*Bench) fault.Provider {
+// PauseProviderFor returns the constructor of a process.pause provider: "freezer2", "sigstop" or "freezer1".
+func PauseProviderFor(provider string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &pauseProvider{b, provider} }
 }
 
@@ -42,7 +42,7 @@ func (f *pauseProvider) Probe(ctx context.Context) error {
 	if f.name == "sigstop" {
 		return probeSIGSTOP(ctx)
 	}
-	if f.name == "freezer2" && !liveness.SeesFreezer() {
+	if f.name == "freezer2" && !liveness.CanDetectFreezer() {
 		return &fault.Unsupported{
 			What: "process.pause by freezer2", Cure: "provider: sigstop",
 			Why: "the kernel does not report where a thread sleeps (/proc/PID/wchan), which verifies the freeze",
@@ -100,8 +100,8 @@ func (f *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 		return f.bench.pauseNamed(ctx, site, d)
 	}
 	l := f.bench.Frozen[f.name]
-	hold := l.Post(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
-	return StartPulses(ctx, d, nil, f.bench.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
+	hold := l.NewInjection(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
+	return StartPauseLoop(ctx, d, nil, f.bench.PauseLengthGenerator(site.Nodes), hold.Heal, hold.Pulse)
 }
 
 // firstPauseProvider returns the first provider of process.pause that this host supports.
@@ -118,9 +118,9 @@ func (b *Bench) firstPauseProvider(ctx context.Context) (*pauseProvider, error) 
 	return nil, errors.Join(errs...)
 }
 
-// Paused reports whether a fault has frozen a node.
-func (b *Bench) Paused(node string) bool {
-	return slices.ContainsFunc(pauseProviderNames, func(how string) bool { return b.Frozen[how].Asked(node) })
+// IsPaused reports whether a fault has frozen a node.
+func (b *Bench) IsPaused(node string) bool {
+	return slices.ContainsFunc(pauseProviderNames, func(how string) bool { return b.Frozen[how].HasFault(node) })
 }
 
 // setFrozen freezes or thaws a node, and returns when all its processes are stopped or running. A node that is down has
@@ -135,7 +135,7 @@ func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen boo
 		lastScan:  time.Now().Add(firstStuckScanDelay - stuckScanInterval),
 	}
 	stoppedEnough := func() bool {
-		fault.InPlace(ctx) // a thread that is blocked by a trigger stops before it runs any user code
+		fault.UnblockNode(ctx) // a thread that is blocked by a trigger stops before it runs any user code
 		return stuck.onlyStuckRemain(n)
 	}
 	if provider == "sigstop" {
@@ -218,27 +218,27 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 	return errors.Join(errs...)
 }
 
-// Pulses is an active fault that causes one pause or periodic pauses.
-type Pulses struct {
+// PauseLoop is an active fault that causes one pause or periodic pauses.
+type PauseLoop struct {
 	cancel context.CancelFunc
 	// called by Heal to end a pause that is still in effect after an error; may be nil
 	endPause func(context.Context) error
 	done     chan struct{}          // closed when the last pause is over
 	endedAt  time.Time              // when the last pause ended; valid once done is closed
-	May      func(fault.Dose) error // validates new parameters; if nil, all parameters are accepted
+	Validate func(fault.Dose) error // validates new parameters; if nil, all parameters are accepted
 
 	mu   sync.Mutex
 	Dose fault.Dose
 }
 
-// StartPulses starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when the
+// StartPauseLoop starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when the
 // pause starts and returns when the pause ends. An error of the first pause is returned, and an error of a later pause
 // is left for the meter to detect. validate, if not nil, checks the parameters. lengths returns the length of the next
 // pause. end, if not nil, is called when the fault is healed.
-func StartPulses(
+func StartPauseLoop(
 	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {
-	p := &Pulses{endPause: end, done: make(chan struct{}), May: validate}
+	p := &PauseLoop{endPause: end, done: make(chan struct{}), Validate: validate}
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -274,7 +274,7 @@ func StartPulses(
 		err = ctx.Err()
 	}
 	if err != nil {
-		return nil, fault.Abort(ctx, err, p)
+		return nil, fault.HealAfterError(ctx, err, p)
 	}
 	if d.Duration("every") <= 0 {
 		return singlePause{p}, nil
@@ -283,12 +283,12 @@ func StartPulses(
 }
 
 // Set changes the length and the interval of the pauses, starting with the next pause.
-func (p *Pulses) Set(_ context.Context, d fault.Dose) error {
+func (p *PauseLoop) Set(_ context.Context, d fault.Dose) error {
 	if d.Duration("length") <= 0 {
 		return fmt.Errorf("pause of %v: the length must be above 0", d.Duration("length"))
 	}
-	if p.May != nil {
-		if err := p.May(d); err != nil {
+	if p.Validate != nil {
+		if err := p.Validate(d); err != nil {
 			return err
 		}
 	}
@@ -299,7 +299,7 @@ func (p *Pulses) Set(_ context.Context, d fault.Dose) error {
 }
 
 // Heal ends the current pause, if it can be interrupted, and waits for its end.
-func (p *Pulses) Heal(ctx context.Context) error {
+func (p *PauseLoop) Heal(ctx context.Context) error {
 	p.cancel()
 	select {
 	case <-p.done:
@@ -313,22 +313,22 @@ func (p *Pulses) Heal(ctx context.Context) error {
 }
 
 // A singlePause is a fault with only one pause, so it ends by itself.
-type singlePause struct{ *Pulses }
+type singlePause struct{ *PauseLoop }
 
 func (p singlePause) Done() <-chan struct{} { return p.done }
 
 // EndedAt returns when the pause ended.
 func (p singlePause) EndedAt() time.Time { return p.endedAt }
 
-// PauseLengths returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can
+// PauseLengthGenerator returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can
 // reproduce the lengths.
-func (b *Bench) PauseLengths(nodes []string) func(fault.Dose) time.Duration {
+func (b *Bench) PauseLengthGenerator(nodes []string) func(fault.Dose) time.Duration {
 	rng := seed.Stream(b.Seed, "pauses/"+strings.Join(nodes, ","))
 	return func(d fault.Dose) time.Duration {
 		length := d.Duration("length")
 		if d.String("dist") != "pareto" {
 			return length
 		}
-		return fault.HeavyTailed(rng, length)
+		return fault.RandomParetoDuration(rng, length)
 	}
 }

@@ -62,16 +62,16 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 	if err != nil {
 		return nil, err
 	}
-	m.Signal = liveness.Threads
+	m.Signal = liveness.ThreadSignal
 	if name := d.String("process"); name != "" {
-		m.Signal = liveness.ThreadsOf(name, pidsByName)
+		m.Signal = liveness.NewThreadSignal(name, pidsByName)
 	}
 	m.realGC = gc && CanPauseGC(nodes)
 	if m.realGC {
-		m.Signal = liveness.Pings
+		m.Signal = liveness.PingSignal
 	}
 	if d.String("dist") == "pareto" {
-		lengths := b.PauseLengths(site.Nodes)
+		lengths := b.PauseLengthGenerator(site.Nodes)
 		m.nextLength = func() time.Duration { return lengths(d) }
 	}
 	return m, nil
@@ -91,7 +91,7 @@ func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		m.baselineGC[i] = gcStats
 	}
 	m.baselineEnd = time.Now()
-	_, usual, _ := m.Of[0].State(m.baselineEnd)
+	_, usual, _ := m.NodeMonitors[0].State(m.baselineEnd)
 	return fault.Reading{Values: map[string]any{"gap_p50_ns": int64(usual)}}, nil
 }
 
@@ -100,7 +100,7 @@ func GCStatsOf(ctx context.Context, n *cluster.Node) (admin.GCStats, error) {
 	if !cluster.Serves(n.Target(), gcStatsPath) {
 		return admin.GCStats{}, admin.ErrNoSocket
 	}
-	return admin.Of(n).GCStats(ctx)
+	return admin.NewClient(n).GCStats(ctx)
 }
 
 // requestedQuantile returns the q-quantile of the lengths of the first n requested pauses.
@@ -126,16 +126,16 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	var bad []string
 	nodesWithStats := 0 // number of nodes whose GC statistics could be read
 	for i, n := range m.Nodes {
-		m.Of[i].Settled(ctx, end)
+		m.NodeMonitors[i].AwaitSignalAfter(ctx, end)
 		gcStats, err := GCStatsOf(ctx, n)
 		end := end
 		// If the node was paused until a moment ago, extend the measurement to include that pause.
-		if _, _, last := m.Of[i].State(m.baselineEnd); err == nil && last.Before(end) {
+		if _, _, last := m.NodeMonitors[i].State(m.baselineEnd); err == nil && last.Before(end) {
 			end = time.Now()
-			m.Of[i].Settled(ctx, end)
+			m.NodeMonitors[i].AwaitSignalAfter(ctx, end)
 		}
-		gaps, usual, last := m.Of[i].State(m.baselineEnd)
-		observed := m.pausesAmong(liveness.Lengths(gaps), usual, end.Sub(m.baselineEnd))
+		gaps, usual, last := m.NodeMonitors[i].State(m.baselineEnd)
+		observed := m.pausesAmong(liveness.GapLengths(gaps), usual, end.Sub(m.baselineEnd))
 		all = append(all, observed...)
 		var reported []time.Duration
 		for try := 0; err == nil; try++ {
@@ -171,17 +171,17 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	if bad != nil {
 		return fault.Reading{Values: values}, fault.Answer{Why: why + strings.Join(bad, "; ")}, nil
 	}
-	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.Short(stats.Quantile(all, 0.5)),
-		fault.Short(m.requestedQuantile(0.5, len(all))), quantity.Plural(len(all), m.Signal.Gap))
+	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.FormatDuration(stats.Quantile(all, 0.5)),
+		fault.FormatDuration(m.requestedQuantile(0.5, len(all))), quantity.Plural(len(all), m.Signal.GapNoun))
 	if m.nextLength != nil {
 		why += fmt.Sprintf("; longest %s (requested %s)",
-			fault.Short(stats.Quantile(all, 1)), fault.Short(m.requestedQuantile(1, len(all))))
+			fault.FormatDuration(stats.Quantile(all, 1)), fault.FormatDuration(m.requestedQuantile(1, len(all))))
 		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.requestedQuantile(0.5,
 			len(all))), int64(m.requestedQuantile(1, len(all)))
 	}
 	if m.realGC {
 		why += fmt.Sprintf("; the runtime reports GC pauses of %s (p50, n=%d)",
-			fault.Short(stats.Quantile(allReported, 0.5)),
+			fault.FormatDuration(stats.Quantile(allReported, 0.5)),
 			len(allReported))
 	} else {
 		if nodesWithStats > 0 {
@@ -203,30 +203,30 @@ func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Dura
 	if m.interval > 0 {
 		maxPauses += int(observed / m.interval)
 	}
-	return fault.Stalls(gaps, usual, m.length, maxPauses)
+	return fault.LongestStalls(gaps, usual, m.length, maxPauses)
 }
 
 // checkPauses returns why one node's pauses do not match the requested pauses, or "" if they do. observed are the
 // pauses that the meter measured, and reported are the pauses in the runtime's GC statistics.
 func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr error, silent, usual time.Duration) string {
 	if len(observed) == 0 {
-		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.Gap, fault.Short(m.length))
+		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.GapNoun, fault.FormatDuration(m.length))
 		if silent >= m.length/2 {
-			why += fmt.Sprintf(" has ended yet (%s so far)", fault.Short(silent))
+			why += fmt.Sprintf(" has ended yet (%s so far)", fault.FormatDuration(silent))
 		}
 		return why
 	}
 	for _, q := range m.quantilesToCompare() {
 		got, want := stats.Quantile(observed, q), m.requestedQuantile(q, len(observed))
 		early := shortPauseTolerance(want, usual)
-		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
+		late := fault.Tolerance(want, liveness.LongPauseToleranceFraction, liveness.MinLongPauseTolerance)
 		if m.realGC {
 			late = max(late, gcLateTolerance)
 		}
 		if got < want-early || got > want+late {
-			return fmt.Sprintf("paused for %s (requested %s); %s of %s, tolerance -%s +%s", fault.Short(got),
-				fault.Short(want), quantileName(q), quantity.Plural(len(observed), m.Signal.Gap),
-				fault.Short(early), fault.Short(late))
+			return fmt.Sprintf("paused for %s (requested %s); %s of %s, tolerance -%s +%s", fault.FormatDuration(got),
+				fault.FormatDuration(want), quantileName(q), quantity.Plural(len(observed), m.Signal.GapNoun),
+				fault.FormatDuration(early), fault.FormatDuration(late))
 		}
 	}
 	if why := m.checkShortPauses(observed, reported, usual); why != "" {
@@ -235,23 +235,23 @@ func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr er
 	switch {
 	case !m.realGC && len(reported) > 0:
 		return fmt.Sprintf("the runtime reports %d GC pauses of up to %s, so this was not only a freeze", len(reported),
-			fault.Short(slices.Max(reported)))
+			fault.FormatDuration(slices.Max(reported)))
 	case !m.realGC:
 		return ""
 	case statsErr != nil:
 		return fmt.Sprintf("cannot read the runtime's GC statistics: %v", statsErr)
 	case len(reported) == 0:
 		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of at least half of %s",
-			fault.Short(stats.Quantile(observed, 0.5)), fault.Short(m.length))
+			fault.FormatDuration(stats.Quantile(observed, 0.5)), fault.FormatDuration(m.length))
 	}
 	for _, q := range m.quantilesToCompare() {
 		got, want := stats.Quantile(reported, q), m.requestedQuantile(q, len(reported))
 		early := fault.Tolerance(want, gcStatsEarlyFraction, minGCStatsEarlyTolerance)
-		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
+		late := fault.Tolerance(want, liveness.LongPauseToleranceFraction, liveness.MinLongPauseTolerance)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("the runtime reports GC pauses of %s (requested %s); %s, n=%d, tolerance -%s +%s",
-				fault.Short(got), fault.Short(want), quantileName(q), len(reported), fault.Short(early),
-				fault.Short(late))
+				fault.FormatDuration(got), fault.FormatDuration(want), quantileName(q), len(reported), fault.FormatDuration(early),
+				fault.FormatDuration(late))
 		}
 	}
 	return ""
@@ -261,7 +261,7 @@ func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr er
 // samples is subtracted from each pause, which is too much if the pause began right after a sample. This matters only
 // on a busy host.
 func shortPauseTolerance(length, usual time.Duration) time.Duration {
-	return fault.Tolerance(length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast) + min(usual, length/4)
+	return fault.Tolerance(length, liveness.ShortPauseToleranceFraction, liveness.MinShortPauseTolerance) + min(usual, length/4)
 }
 
 // checkShortPauses returns a reason if too many pauses were too short, which their median would hide. Noise never
@@ -283,8 +283,8 @@ func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual 
 	if m.nextLength != nil || known || few(n, len(observed)) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(observed), fault.Short(minLength),
-		fault.Short(m.length))
+	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(observed), fault.FormatDuration(minLength),
+		fault.FormatDuration(m.length))
 }
 
 // quantilesToCompare returns the quantiles of the pause lengths to check: the median, and for heavy-tailed lengths also
@@ -304,10 +304,10 @@ func quantileName(q float64) string {
 }
 
 func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	r, a, err := m.Alive(ctx, max(m.length/4, 5*liveness.PauseEarlyLeast))
+	r, a, err := m.CheckAlive(ctx, max(m.length/4, 5*liveness.MinShortPauseTolerance))
 	for _, n := range m.Nodes {
-		if pid, ok := liveness.Suspended(n); ok && a.Yes && !m.bench.Paused(n.Name()) && !m.bench.namedPauses.Asked(n.Name()) {
-			return fault.No(r.Values, "%s: process %d is still stopped", n.Name(), pid)
+		if pid, ok := liveness.FindSuspendedProcess(n); ok && a.Yes && !m.bench.IsPaused(n.Name()) && !m.bench.namedPauses.HasFault(n.Name()) {
+			return fault.AnswerNo(r.Values, "%s: process %d is still stopped", n.Name(), pid)
 		}
 	}
 	return r, a, err
@@ -327,7 +327,7 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 	now := time.Now()
 	began := m.watchPeriod.Since(now)
 	for i, n := range m.Nodes {
-		gaps, _, last := m.Of[i].State(began)
+		gaps, _, last := m.NodeMonitors[i].State(began)
 		if now.Sub(last) >= m.length/2 { // the node is paused right now
 			continue
 		}
@@ -337,13 +337,13 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 				from = g.To
 			}
 		}
-		if since := now.Sub(from); since > m.interval+fault.PauseSlack {
-			return fmt.Sprintf("%s did not pause for %s (requested every %s)", n.Name(), fault.Short(since),
-				fault.Short(m.interval))
+		if since := now.Sub(from); since > m.interval+fault.MaxPauseLateness {
+			return fmt.Sprintf("%s did not pause for %s (requested every %s)", n.Name(), fault.FormatDuration(since),
+				fault.FormatDuration(m.interval))
 		}
 	}
 	return ""
 }
 
 // Shown returns when the meter saw the first pause begin, or false if it saw no pause.
-func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.baselineEnd, m.length/2) }
+func (m *pauseMeter) Shown() (time.Time, bool) { return m.FirstGapStart(m.baselineEnd, m.length/2) }

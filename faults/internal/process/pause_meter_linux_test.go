@@ -55,10 +55,10 @@ func TestTooShortPausesAreDetectedDespiteACorrectMedian(t *testing.T) {
 }
 
 func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
-	b := At(fault.NewBench(fault.Bed{Seed: 7}, nil))
+	b := BenchOf(fault.NewBench(fault.Bed{Seed: 7}, nil))
 	const median = 40 * time.Millisecond
 	d := fault.Dose{"length_ns": int64(median), "dist": "pareto"}
-	draw, again := b.PauseLengths([]string{"n1"}), b.PauseLengths([]string{"n1"})
+	draw, again := b.PauseLengthGenerator([]string{"n1"}), b.PauseLengthGenerator([]string{"n1"})
 	var all []time.Duration
 	for range 20_000 {
 		x := draw(d)
@@ -67,14 +67,14 @@ func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
 		}
 		all = append(all, x)
 	}
-	if got := stats.Quantile(all, 0.5); !fault.Within(got, median, 0.03, 0) {
+	if got := stats.Quantile(all, 0.5); !fault.WithinTolerance(got, median, 0.03, 0) {
 		t.Errorf("median %v, want %v", got, median)
 	}
-	if got := stats.Quantile(all, 1); got > fault.ParetoCut*median*102/100 || got < 10*median {
-		t.Errorf("longest %v, want up to %v", got, fault.ParetoCut*median)
+	if got := stats.Quantile(all, 1); got > fault.ParetoMaxFactor*median*102/100 || got < 10*median {
+		t.Errorf("longest %v, want up to %v", got, fault.ParetoMaxFactor*median)
 	}
 	if got, want := stats.Quantile(all,
-		0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.Within(got, want, 0.06, 0) {
+		0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.WithinTolerance(got, want, 0.06, 0) {
 		t.Errorf("p95 %v, want %v", got, want)
 	}
 	d["dist"] = "constant"

@@ -97,10 +97,10 @@ func (r *rollingRestart) restart(ctx context.Context, n *cluster.Node) (err erro
 		startCtx, cancel := context.WithTimeout(uncancelled, fault.HealTimeout(ctx))
 		defer cancel()
 		if err = errors.Join(err, dead.Heal(startCtx)); err == nil {
-			err = r.bench.WaitBack(startCtx, n)
+			err = r.bench.WaitReadyAfterRestart(startCtx, n)
 		}
 	}()
-	if err := r.bench.Readdress(ctx, n.Name(), r.params); err != nil {
+	if err := r.bench.ChangeAddressIfRequested(ctx, n.Name(), r.params); err != nil {
 		return err
 	}
 	switch r.dataMode {
@@ -139,7 +139,7 @@ func (r *rollingRestart) Heal(ctx context.Context) error {
 	for _, n := range r.nodes {
 		// skip the wait if no time is left, because a healthy node would then seem not ready
 		if ctx.Err() == nil || errs[0] == nil {
-			errs = append(errs, r.bench.WaitBack(ctx, n))
+			errs = append(errs, r.bench.WaitReadyAfterRestart(ctx, n))
 		}
 	}
 	return errors.Join(errs...)
@@ -209,7 +209,7 @@ func copyTree(from, to string) error {
 		kinds[e.Name()] = e.Type()
 	}
 	for _, e := range old {
-		if kind, ok := kinds[e.Name()]; (!ok || kind != e.Type()) && e.Name() != faultfs.Trash {
+		if kind, ok := kinds[e.Name()]; (!ok || kind != e.Type()) && e.Name() != faultfs.TrashDir {
 			if err := os.RemoveAll(filepath.Join(to, e.Name())); err != nil {
 				return err
 			}
@@ -217,7 +217,7 @@ func copyTree(from, to string) error {
 	}
 	for _, e := range entries {
 		// slowfs keeps these files to simulate a power loss, and the node cannot see them
-		if e.Name() == faultfs.Trash {
+		if e.Name() == faultfs.TrashDir {
 			continue
 		}
 		if err := copyEntry(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
@@ -375,7 +375,7 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 	l := &crashLoop{bench: b, nodes: nodes, interval: d.Duration("every"), cancel: cancel}
 	// The first crash is part of the injection.
 	if err := runConcurrently(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
-		return nil, fault.Abort(ctx, err, l)
+		return nil, fault.HealAfterError(ctx, err, l)
 	}
 	for _, n := range nodes {
 		l.wg.Go(func() { l.run(loopCtx, n) })
@@ -453,7 +453,7 @@ func (l *crashLoop) Heal(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		errs = append(errs, l.bench.WaitBack(ctx, n))
+		errs = append(errs, l.bench.WaitReadyAfterRestart(ctx, n))
 	}
 	return errors.Join(errs...)
 }

@@ -16,7 +16,7 @@ import (
 // files. That directory is not part of the node's data, and must not be copied with it.
 func TestCopyTreeSkipsTheFaultFileSystemsTrashDirectory(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
-	for _, name := range []string{faultfs.Trash + "/1", "wal/log", "meta"} {
+	for _, name := range []string{faultfs.TrashDir + "/1", "wal/log", "meta"} {
 		path := filepath.Join(from, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 			t.Fatal(err)
@@ -25,7 +25,7 @@ func TestCopyTreeSkipsTheFaultFileSystemsTrashDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.Mkdir(filepath.Join(to, faultfs.Trash), 0o700); err != nil {
+	if err := os.Mkdir(filepath.Join(to, faultfs.TrashDir), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink("wal", filepath.Join(from, "link")); err != nil {
@@ -35,7 +35,7 @@ func TestCopyTreeSkipsTheFaultFileSystemsTrashDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{
-		"link/log": true, faultfs.Trash + "/1": false, "wal/log": true,
+		"link/log": true, faultfs.TrashDir + "/1": false, "wal/log": true,
 		"meta": true,
 	} {
 		if _, err := os.Stat(filepath.Join(to, name)); (err == nil) != want {

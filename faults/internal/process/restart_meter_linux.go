@@ -21,8 +21,8 @@ import (
 // The names of marker files in a node's data directory. One file is created before the fault, and the other right after
 // the fault begins. The files that survive show which data the node was restarted with.
 const (
-	markerBeforeFault = faultfs.Probing + "-before"
-	markerAfterCopy   = faultfs.Probing + "-after"
+	markerBeforeFault = faultfs.ProbeFilePrefix + "-before"
+	markerAfterCopy   = faultfs.ProbeFilePrefix + "-after"
 )
 
 // A restartMeter is a [KillMeter] that also checks which data the nodes were restarted with.
@@ -33,7 +33,7 @@ type restartMeter struct {
 }
 
 func newRestartMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := MeterKill(b, site, fault.Dose{"restart_ns": d.Float("down_ns")})
+	m, err := NewKillMeter(b, site, fault.Dose{"restart_ns": d.Float("down_ns")})
 	if err != nil {
 		return nil, err
 	}
@@ -144,14 +144,14 @@ type crashRecord struct {
 
 func newCrashLoopMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m := &crashLoopMeter{bench: b, nodeNames: site.Nodes, interval: d.Duration("every")}
-	m.Signal = liveness.Port
+	m.Signal = liveness.PortSignal
 	return m, nil
 }
 
 const crashPollInterval = 5 * time.Millisecond
 
 func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.Interval, 10*liveness.Interval); err != nil {
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval, 10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -184,7 +184,7 @@ func (m *crashLoopMeter) poll() (ended int) {
 			c.timeWithoutProcess += now.Sub(c.lastPoll)
 		}
 		c.lastPoll = now
-		if c.mainProcess != nil && c.mainProcess.Ended() {
+		if c.mainProcess != nil && c.mainProcess.HasExited() {
 			c.exits++
 			c.lastExit = time.Now()
 			if c.firstExit.IsZero() {
@@ -217,7 +217,7 @@ func openMainProcess(n *cluster.Node) *proc.Pidfd {
 	if first.PID == 0 {
 		return nil
 	}
-	fd, _ := proc.Open(first.PID) // the process may have exited
+	fd, _ := proc.OpenPidfd(first.PID) // the process may have exited
 	return fd
 }
 
@@ -229,7 +229,7 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	maxCount := 1 + int(elapsed/every) // the limit for each node; the first crash happens at once
 	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * maxCount, "every_ns": int64(elapsed)}}
 	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*maxCount,
-		fault.Short(elapsed), fault.Short(every))
+		fault.FormatDuration(elapsed), fault.FormatDuration(every))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
@@ -254,7 +254,7 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	if intervals != nil {
 		values.Values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
 	}
-	return fault.Judge(values.Values, why, bad)
+	return fault.AnswerFromDeviations(values.Values, why, bad)
 }
 
 // minCrashes returns the fewest crashes that a node must have had, given the time since its first crash. One crash may
@@ -266,7 +266,7 @@ func minCrashes(since, every time.Duration) int {
 
 func (m *crashLoopMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	before := m.poll()
-	r, a, err := m.Alive(ctx, 25*liveness.Interval)
+	r, a, err := m.CheckAlive(ctx, 25*liveness.DefaultSampleInterval)
 	if more := m.poll() - before; a.Yes && more > 0 {
 		a = fault.Answer{Why: fmt.Sprintf("%d more crashes", more)}
 	}
@@ -276,7 +276,7 @@ func (m *crashLoopMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 // Relapse waits until the next crash would have been due, and returns a reason if one still happens.
 func (m *crashLoopMeter) Relapse(ctx context.Context) string {
 	before := m.poll()
-	if !fault.Sleep(ctx, min(m.interval+liveness.HealedPause, fault.RelapseWithin)) {
+	if !fault.Sleep(ctx, min(m.interval+liveness.WatchTimeAfterHeal, fault.RecurrenceTimeout)) {
 		return ""
 	}
 	if more := m.poll() - before; more > 0 {

@@ -14,10 +14,10 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// MeterPowerCut is like [MeterKill], but the meter also verifies that the nodes do not reply on the network while they
+// NewPowerCutMeter is like [NewKillMeter], but the meter also verifies that the nodes do not reply on the network while they
 // are down.
-func MeterPowerCut(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := MeterKill(b, site, d)
+func NewPowerCutMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m, err := NewKillMeter(b, site, d)
 	if err == nil {
 		m.(*KillMeter).mustBeSilent = true
 	}
@@ -94,7 +94,7 @@ func (p *synProbe) sendSYN() (int, error) {
 		return 0, err
 	}
 	// Without the socket mark, the SYN would count as a request of a load tool.
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark)
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.DialMark)
 	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.downtimeWatcher.node.IP4().As4(), Port: synPort})
 	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
 		unix.Close(fd)

@@ -16,9 +16,9 @@ type permanentKill struct {
 	nodes           []*cluster.Node
 }
 
-// StayDown wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It returns an
+// KeepDownPermanently wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It returns an
 // error if no replica would be left.
-func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
+func (b *Bench) KeepDownPermanently(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
 	nodes, err := b.Nodes(names)
 	b.Downs.mu.Lock()
 	doomed := slices.Concat(b.Downs.neverRestarted, nodes)
@@ -30,7 +30,7 @@ func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injecti
 	}
 	b.Downs.mu.Unlock()
 	if err != nil {
-		return nil, fault.Abort(ctx, err, dead)
+		return nil, fault.HealAfterError(ctx, err, dead)
 	}
 	return permanentKill{dead, nodes}, nil
 }
@@ -49,12 +49,12 @@ func (s permanentKill) Heal(ctx context.Context) error {
 	return s.Injection.Heal(ctx)
 }
 
-// StillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.
-func (m *KillMeter) StillDown() (fault.Reading, fault.Answer, error) {
+// VerifyStillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.
+func (m *KillMeter) VerifyStillDown() (fault.Reading, fault.Answer, error) {
 	for _, n := range m.Nodes {
 		if pids, err := n.Pids(); err != nil || (len(pids) > 0 && n.Membership() == cluster.Down) {
 			return fault.Reading{}, fault.Answer{Why: n.Name() + " runs again"}, err
 		}
 	}
-	return fault.Yes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s", strings.Join(m.nodeNames, ", "))
+	return fault.AnswerYes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s", strings.Join(m.nodeNames, ", "))
 }

@@ -52,7 +52,7 @@ func (b *Bench) setCodec(ctx context.Context, node string, requests []kvserver.C
 		all.BloatBytes += r.BloatBytes
 		all.Fields += r.Fields
 	}
-	if err := admin.Tell(ctx, b.Bench, node, "/fault/codec", all); err != nil {
+	if err := admin.PostWithRetry(ctx, b.Bench, node, "/fault/codec", all); err != nil {
 		return fmt.Errorf("switch the codec of %s: %w", node, err)
 	}
 	return nil
@@ -149,7 +149,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 // readCodecMetrics returns a node's codec settings and the time that it has spent on encoding and decoding.
 func readCodecMetrics(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) {
 	var got kvserver.Metrics
-	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
+	if err := admin.NewClient(n).Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
 		return kvserver.Codec{}, fmt.Errorf("read the codec metrics of %s: %w", n.Name(), err)
 	}
 	return got.Codec, nil
@@ -282,14 +282,14 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		why, bad := c.evaluate(now, values)
 		whys = append(whys, c.Name()+": "+why)
 		if c.stats.entries < minCodecEntries {
-			values = run.NotCalled.Mark(values)
+			values = run.CauseNoAffectedCall.Mark(values)
 		}
 		if bad != "" {
 			bads = append(bads, c.Name()+": "+bad)
 		}
 	}
 	why := strings.Join(whys, "; ")
-	return fault.Judge(values, why, bads)
+	return fault.AnswerFromDeviations(values, why, bads)
 }
 
 // evaluate adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
@@ -308,7 +308,7 @@ func (c *codecNode) evaluate(now kvserver.Codec, values map[string]any) (why, ba
 	values["encode_ns"] = int64(encode)
 	values["decode_ns"] = int64(decode)
 	why = fmt.Sprintf("%d bytes per command in %s (baseline %d); n=%d in %d log entries; the target reports %s to "+
-		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.Short(encode), fault.Short(decode))
+		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.FormatDuration(encode), fault.FormatDuration(decode))
 	switch {
 	case s.entries < minCodecEntries:
 		bad = fmt.Sprintf("only %d entries were appended to its log", s.entries)
@@ -335,11 +335,11 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		values["bytes"] = c.stats.perCommand(c.stats.bytes)
 		values["n"] = c.stats.commands
 		if c.stats.configuredEntries < c.stats.entries-1 { // one entry may have been in flight during the heal
-			return fault.No(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
+			return fault.AnswerNo(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
 				c.Name(), c.stats.configuredEntries, c.stats.entries, c.stats.perCommand(c.stats.bytes))
 		}
 	}
-	return fault.Yes(values, "entries use the configured encoding, %d bytes per command (n=%d)", values["bytes"],
+	return fault.AnswerYes(values, "entries use the configured encoding, %d bytes per command (n=%d)", values["bytes"],
 		values["n"])
 }
 

@@ -15,22 +15,22 @@ import (
 // A Bench holds the state of the faults that the nodes of one cluster inject into themselves.
 type Bench struct {
 	*fault.Bench
-	locks  fault.Ledger[string, kvserver.LockRequest]
-	codecs fault.Ledger[string, kvserver.CodecRequest]
-	Storms fault.Ledger[string, kvserver.StormRequest]
-	skews  fault.Ledger[string, kvserver.ClockRequest]
+	locks  fault.RequestLedger[string, kvserver.LockRequest]
+	codecs fault.RequestLedger[string, kvserver.CodecRequest]
+	Storms fault.RequestLedger[string, kvserver.StormRequest]
+	skews  fault.RequestLedger[string, kvserver.ClockRequest]
 	drifts map[string]clockDrift // the accumulated clock drift of each node; guarded by the lock of skews
 }
 
-// At returns the state of this package's faults that is stored in b, and creates it on first use.
-func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+// BenchOf returns the state of this package's faults that is stored in b, and creates it on first use.
+func BenchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
 
 func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base, drifts: map[string]clockDrift{}}
 	b.locks.Apply = b.setLocks
 	b.codecs.Apply = b.setCodec
 	b.Storms.Apply = b.setGCStorm
-	b.skews.Apply = fault.PerNode(base, b.setSkew)
+	b.skews.Apply = fault.ApplyPerNode(base, b.setSkew)
 	for _, reapply := range []func(context.Context, string) error{
 		b.locks.Again, b.codecs.Again, b.skews.Again,
 		b.Storms.Again,
@@ -41,28 +41,28 @@ func newBench(base *fault.Bench) *Bench {
 }
 
 // agentSource returns the provider named "agent" for a kind of fault that the target injects itself on request.
-func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
+func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.DoseCheck) []fault.ProviderSpec[Bench] {
 	probe := func(b *Bench, ctx context.Context) error { return b.probeAdminSocket(ctx, kind) }
-	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
+	return []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("agent", probe, inject, bound)}
 }
 
-// Faults lists the kinds of faults that the target injects itself, each with its providers, its meter and its
+// Mechanisms lists the kinds of faults that the target injects itself, each with its providers, its meter and its
 // calibration settings.
-var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "lock.hold", Meter: newLockHoldMeter,
-		Sources: agentSource("lock.hold", (*Bench).injectLockHold, nil),
-		Trial: fault.Trial[Bench]{
+		Providers: agentSource("lock.hold", (*Bench).injectLockHold, nil),
+		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
-			Doses: append(fault.Times("add", 1, 2, 5, 20, 100),
+			Doses: append(fault.DurationDoses("add", 1, 2, 5, 20, 100),
 				fault.Dose{"add_ns": int64(5 * time.Millisecond), "which": "read"},
 				fault.Dose{"add_ns": int64(5 * time.Millisecond), "busy": true}),
 		},
 	},
 	{
 		Kind: "lock.convoy", Meter: newLockConvoyMeter,
-		Sources: agentSource("lock.convoy", (*Bench).injectLockConvoy, nil),
-		Trial: fault.Trial[Bench]{
+		Providers: agentSource("lock.convoy", (*Bench).injectLockConvoy, nil),
+		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Leader: true, Print: printConvoy,
 			Doses: []fault.Dose{
 				convoyParams(5, 0), convoyParams(5, 3), convoyParams(10, 0), convoyParams(20, 1),
@@ -72,8 +72,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "codec.switch", Meter: newCodecMeter,
-		Sources: agentSource("codec.switch", (*Bench).injectCodec, nil),
-		Trial: fault.Trial[Bench]{
+		Providers: agentSource("codec.switch", (*Bench).injectCodec, nil),
+		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Leader: true, Print: printCodec,
 			Doses: []fault.Dose{
 				{"codec": "protobuf"},
@@ -92,11 +92,11 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "clock.skew", Meter: newSkewMeter,
-		Sources: append(agentSource("clock.skew", (*Bench).injectSkew, nil),
-			fault.Via("vdso", (*Bench).probeExternalSkew, (*Bench).injectExternalSkew, fault.Valid(externalSkewOf))),
-		Trial: fault.Trial[Bench]{
+		Providers: append(agentSource("clock.skew", (*Bench).injectSkew, nil),
+			fault.ProviderFromFuncs("vdso", (*Bench).probeExternalSkew, (*Bench).injectExternalSkew, fault.CheckByParsing(externalSkewOf))),
+		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Print: printSkew,
-			Doses: append(fault.Times("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
+			Doses: append(fault.DurationDoses("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
 				fault.Dose{"rate": 0.5}, fault.Dose{"rate": 1.0}, fault.Dose{"rate": 10.0}, fault.Dose{
 					"rate":      10.0,
 					"direction": "back",
@@ -105,13 +105,13 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "gc.pause", Meter: newGCPauseMeter,
-		Sources: append(agentSource("gc.pause", (*Bench).injectGCPause, nil), fault.By("emulated", newEmulatedGCPauseProvider)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
+		Providers:   append(agentSource("gc.pause", (*Bench).injectGCPause, nil), fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider)),
+		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500)},
 	},
 	{
 		Kind: "gc.storm", Meter: newGCStormMeter,
-		Sources: agentSource("gc.storm", (*Bench).injectGCStorm, fault.Valid(StormOf)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: gcStormCalibrationParams(8, 16, 32, 64, 128), Print: printGCStorm},
+		Providers:   agentSource("gc.storm", (*Bench).injectGCStorm, fault.CheckByParsing(GCStormRequestOf)),
+		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: gcStormCalibrationParams(8, 16, 32, 64, 128), Print: printGCStorm},
 	},
 })
 
@@ -130,28 +130,28 @@ func convoyParams(millis, contenders int64) fault.Dose {
 }
 
 func printConvoy(r *fault.Row, _, v fault.Dose) {
-	r.Requested = fault.Short(v.Duration("asked"))
-	r.MeasuredP50 = fault.Short(v.Duration("p50"))
-	r.MeasuredP99 = fault.Short(v.Duration("max"))
-	r.ErrorPct = fault.Off(v.Float("p50_ns"), v.Float("asked_ns"))
+	r.Requested = fault.FormatDuration(v.Duration("asked"))
+	r.MeasuredP50 = fault.FormatDuration(v.Duration("p50"))
+	r.MeasuredP99 = fault.FormatDuration(v.Duration("max"))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("p50_ns"), v.Float("asked_ns"))
 	r.ErrorNS = int64(v.Duration("p50") - v.Duration("asked"))
 }
 
 func printCodec(r *fault.Row, _, v fault.Dose) {
 	r.Requested = fmt.Sprintf("%.0fB/command", v.Float("asked_bytes"))
 	r.MeasuredP50 = fmt.Sprintf("%.0fB/command", v.Float("bytes"))
-	r.ErrorPct = fault.Off(v.Float("bytes"), v.Float("asked_bytes"))
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("bytes"), v.Float("asked_bytes"))
 }
 
 func printSkew(r *fault.Row, d, v fault.Dose) {
 	ask, _ := skewRequestOf(d) // d was injected, so it is valid
 	if ask.Rate == 0 {
-		r.Compare(float64(clock.Signed(d)), v.Float("off_ns"), fault.Nanos)
+		r.Compare(float64(clock.RequestedOffset(d)), v.Float("off_ns"), fault.FormatNanos)
 		return
 	}
 	r.Requested = fmt.Sprintf("%+.4g%%", 100*ask.Rate)
 	r.MeasuredP50 = fmt.Sprintf("%+.4g%%", v.Float("percent"))
-	r.ErrorPct = fault.Off(v.Float("percent"), 100*ask.Rate)
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("percent"), 100*ask.Rate)
 }
 
-var printGCStorm = fault.Prints("heap_bytes", "heap_bytes", fault.Unit("MiB", 1<<20))
+var printGCStorm = fault.NewRowPrinter("heap_bytes", "heap_bytes", fault.UnitFormatter("MiB", 1<<20))

@@ -21,18 +21,18 @@ func (b *Bench) probeAdminSocket(ctx context.Context, kind string) error {
 	if b.Bench == nil {
 		return nil
 	}
-	spec, _ := plan.KindNamed(kind)
+	spec, _ := plan.LookupKind(kind)
 	unsupported := func(why string) error {
-		return &fault.Unsupported{What: kind + " by agent", Why: why, Cure: "target: kvserver; " + spec.Instead}
+		return &fault.Unsupported{What: kind + " by agent", Why: why, Cure: "target: kvserver; " + spec.Alternative}
 	}
-	if b.Lacking(fault.LacksPath(spec.Asks)) != "" {
+	if b.MissingCapability(fault.RequireAdminPath(spec.AdminPath)) != "" {
 		return unsupported("the target has no admin socket that serves this fault")
 	}
 	for _, n := range b.Cluster.Boxes() {
-		if !cluster.Serves(n.Target(), spec.Asks) {
+		if !cluster.Serves(n.Target(), spec.AdminPath) {
 			continue
 		}
-		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, nil)
+		err := admin.NewClient(n).Call(ctx, http.MethodGet, "/metrics", nil, nil)
 		var status *admin.StatusError
 		switch {
 		case errors.As(err, &status) && status.Code == http.StatusNotFound, errors.Is(err, admin.ErrNoSocket):
@@ -50,21 +50,21 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 	if err != nil {
 		return nil, err
 	}
-	processes := process.At(b.Bench)
+	processes := process.BenchOf(b.Bench)
 	if !process.CanPauseGC(nodes) { // some nodes run a program that cannot pause its GC on request
 		return process.NewGCEmulation(processes).Inject(ctx, site, d)
 	}
-	processes.SetEmulated(site.Nodes, false)
+	processes.SetGCPauseEmulated(site.Nodes, false)
 	var clients []*admin.Client
 	for _, n := range nodes {
-		clients = append(clients, admin.Of(n))
+		clients = append(clients, admin.NewClient(n))
 	}
 	for i, c := range clients { // fail now if a node is unreachable, rather than at its first pause
 		if err := c.Call(ctx, http.MethodGet, "/status", nil, nil); err != nil {
 			return nil, fmt.Errorf("read the status of %s: %w", nodes[i].Name(), err)
 		}
 	}
-	return process.StartPulses(ctx, d, nil, processes.PauseLengths(site.Nodes), nil,
+	return process.StartPauseLoop(ctx, d, nil, processes.PauseLengthGenerator(site.Nodes), nil,
 		func(ctx context.Context, d fault.Dose, begun func()) error {
 			length := d.Duration("length")
 			// A pause cannot be cancelled, because the process that would get the cancellation is stopped.
@@ -89,9 +89,9 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 }
 
 func newEmulatedGCPauseProvider(b *Bench) fault.Provider {
-	return process.NewGCEmulation(process.At(b.Bench))
+	return process.NewGCEmulation(process.BenchOf(b.Bench))
 }
 
 func newGCPauseMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return process.NewPauseMeter(process.At(b.Bench), site, d, true)
+	return process.NewPauseMeter(process.BenchOf(b.Bench), site, d, true)
 }

@@ -58,8 +58,8 @@ func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]
 		values["n"] = len(side.current)
 		values["turns"] = side.now.Count
 		whys = append(whys, fmt.Sprintf("%s latency %s (p%g, n=%d), mean lock hold time %s (requested +%s, n=%d)",
-			side.requests, fault.Signed(addedLatency), 100*q, len(side.current), fault.Signed(addedHold),
-			fault.Short(time.Duration(float64(j.request.AddNS)*j.request.Share/100)), side.now.Count))
+			side.requests, fault.FormatSigned(addedLatency), 100*q, len(side.current), fault.FormatSigned(addedHold),
+			fault.FormatDuration(time.Duration(float64(j.request.AddNS)*j.request.Share/100)), side.now.Count))
 		busy := float64(side.now.SumNS) / float64(current.duration*time.Duration(max(current.locks.Shards, 1)))
 		saturated := current.duration > 0 && busy > saturationThreshold &&
 			addedLatency > maxWaitHoldTimes*time.Duration(j.request.AddNS)
@@ -86,14 +86,14 @@ func (j holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, 
 	highTol := fault.Tolerance(want, holdHighRelTolerance, holdHighAbsTolerance)
 	switch {
 	case n == 0:
-		return fmt.Sprintf("no request completed (requested +%s)", fault.Short(add))
+		return fmt.Sprintf("no request completed (requested +%s)", fault.FormatDuration(add))
 	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
-		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(addedLatency),
-			fault.Short(add),
-			fault.Short(add-wait), fault.Short(maxLatency))
+		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.FormatSigned(addedLatency),
+			fault.FormatDuration(add),
+			fault.FormatDuration(add-wait), fault.FormatDuration(maxLatency))
 	case addedHold < want-lowTol || addedHold > want+highTol:
-		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.Signed(addedHold),
-			fault.Short(want), fault.Short(lowTol), fault.Short(highTol))
+		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.FormatSigned(addedHold),
+			fault.FormatDuration(want), fault.FormatDuration(lowTol), fault.FormatDuration(highTol))
 	}
 	return ""
 }
@@ -111,11 +111,11 @@ func (j holdEvaluator) checkHealed(baseline, current lockSample) string {
 		addedLatency = max(addedLatency, stats.Quantile(current.reads, 0.5)-stats.Quantile(baseline.reads, 0.5))
 	}
 	if want := time.Duration(float64(add) * j.request.Share / 100); addedHold > max(want/2, holdHighAbsTolerance/10) {
-		return fmt.Sprintf("lock hold time is still %s above baseline", fault.Short(addedHold))
+		return fmt.Sprintf("lock hold time is still %s above baseline", fault.FormatDuration(addedHold))
 	}
 	if addedLatency > limit {
-		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)", fault.Short(addedLatency),
-			fault.Short(limit))
+		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)", fault.FormatDuration(addedLatency),
+			fault.FormatDuration(limit))
 	}
 	return ""
 }
@@ -166,7 +166,7 @@ func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 	want := j.blockTime(current.locks)
 	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
 	typical := stats.Quantile(baseline.writes, 0.5)
-	blocked := fault.Stalls(current.writes, typical, want, rounds)
+	blocked := fault.LongestStalls(current.writes, typical, want, rounds)
 	got := stats.Quantile(blocked, 0.5) + j.timeBeforeFirstWrite(typical, want)
 	// applyWait is the total added wait for the apply lock, per period. It is at most the time for which the tasks hold
 	// the lock.
@@ -178,8 +178,8 @@ func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 	values["wait_ns"] = int64(applyWait)
 	values["read_max_ns"] = int64(stats.Quantile(current.reads, 1))
 	why = fmt.Sprintf("writes blocked for %s (requested %s); p50 estimated from %d writes in %d periods; the target "+
-		"reports an apply lock wait of %s per period", fault.Short(got), fault.Short(want), len(blocked), rounds,
-		fault.Short(applyWait))
+		"reports an apply lock wait of %s per period", fault.FormatDuration(got), fault.FormatDuration(want), len(blocked), rounds,
+		fault.FormatDuration(applyWait))
 	lowTol := fault.Tolerance(want, convoyLowRelTolerance, convoyLowAbsTolerance)
 	highTol := fault.Tolerance(want, convoyHighRelTolerance, convoyHighAbsTolerance)
 	// The probe's writes wait for nearly all of a long lock convoy. On a busy host a client's latency includes other
@@ -197,14 +197,14 @@ func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 	switch {
 	case len(blocked) < j.minBlockedWrites(typical, want, rounds):
 		bad = fmt.Sprintf("only %d writes were blocked for at least half of %s in %d periods", len(blocked),
-			fault.Short(want), rounds)
+			fault.FormatDuration(want), rounds)
 	case got < want-lowTol || got > want+highTol:
-		bad = fmt.Sprintf("writes blocked for %s (requested %s), tolerance -%s +%s", fault.Short(got),
-			fault.Short(want), fault.Short(lowTol), fault.Short(highTol))
+		bad = fmt.Sprintf("writes blocked for %s (requested %s), tolerance -%s +%s", fault.FormatDuration(got),
+			fault.FormatDuration(want), fault.FormatDuration(lowTol), fault.FormatDuration(highTol))
 	case applyWait < minApplyWait:
 		bad = fmt.Sprintf("the target reports an apply lock wait of %s per period (requested %s)",
-			fault.Short(applyWait),
-			fault.Short(want))
+			fault.FormatDuration(applyWait),
+			fault.FormatDuration(want))
 	}
 	return why, bad
 }
@@ -222,11 +222,11 @@ func (j convoyEvaluator) checkHealed(baseline, current lockSample) string {
 	want := j.blockTime(current.locks)
 	typical := stats.Quantile(baseline.writes, 0.5)
 	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
-	blocked := fault.Stalls(current.writes, typical, want, rounds)
+	blocked := fault.LongestStalls(current.writes, typical, want, rounds)
 	applyWait := time.Duration(current.locks.ApplyWait.SumNS) / time.Duration(rounds)
 	if applyWait > max(want/8, maxHealthyApplyWait) { // use the metrics, since the probe's few writes may all fall between convoys
 		return fmt.Sprintf("%d writes were still blocked for %s; apply lock wait %s per period", len(blocked),
-			fault.Short(stats.Quantile(blocked, 0.5)), fault.Short(applyWait))
+			fault.FormatDuration(stats.Quantile(blocked, 0.5)), fault.FormatDuration(applyWait))
 	}
 	return ""
 }

@@ -55,7 +55,7 @@ func (b *Bench) setLocks(ctx context.Context, node string, requests []kvserver.L
 		all.Holds = append(all.Holds, r.Holds...)
 		all.Convoys = append(all.Convoys, r.Convoys...)
 	}
-	if err := admin.Tell(ctx, b.Bench, node, "/fault/lock", all); err != nil {
+	if err := admin.PostWithRetry(ctx, b.Bench, node, "/fault/lock", all); err != nil {
 		return fmt.Errorf("request a lock fault on %s: %w", node, err)
 	}
 	return nil

@@ -105,7 +105,7 @@ func (m *lockMeter) readLockMetrics(ctx context.Context) (at time.Time, all []kv
 	at = time.Now()
 	for _, n := range m.nodes {
 		var got kvserver.Metrics
-		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got)
+		err := admin.NewClient(n).Call(ctx, http.MethodGet, "/metrics", nil, &got)
 		if err != nil {
 			return at, nil, fmt.Errorf("read the lock metrics of %s: %w", n.Name(), err)
 		}
@@ -163,7 +163,7 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	readCtx, cancel := metricsContext(ctx)
 	defer cancel()
 	// Start over after a restart, which resets the node's metrics.
-	if startCounts := admin.LivesOf(m.nodes); m.measureStart.IsZero() || !slices.Equal(startCounts, m.startCounts) {
+	if startCounts := admin.StartCounts(m.nodes); m.measureStart.IsZero() || !slices.Equal(startCounts, m.startCounts) {
 		at, metrics, err := m.readLockMetrics(readCtx)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -179,7 +179,7 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if !slices.Equal(admin.LivesOf(m.nodes), m.startCounts) {
+	if !slices.Equal(admin.StartCounts(m.nodes), m.startCounts) {
 		return fault.Reading{}, fault.Answer{}, errors.New("a node restarted during the lock measurement")
 	}
 	values := map[string]any{}
@@ -196,10 +196,10 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	why := strings.Join(whys, "; ")
 	if bad != nil && all[0].duration < minDuration {
 		var found fault.Findings
-		found.TooFew(minDuration+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].duration))
+		found.TooFewSamples(minDuration+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.FormatDuration(all[0].duration))
 		return found.Answer(values, why)
 	}
-	return fault.Judge(values, why, bad)
+	return fault.AnswerFromDeviations(values, why, bad)
 }
 
 func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -209,7 +209,7 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	}
 	var all []lockSample
 	if j, ok := m.evaluator.(convoyEvaluator); ok { // with a long period, a short check could fall between two lock convoys
-		fault.Sleep(ctx, min(j.cycleTime(), fault.RelapseWithin)-lockHealCheckDuration)
+		fault.Sleep(ctx, min(j.cycleTime(), fault.RecurrenceTimeout)-lockHealCheckDuration)
 	}
 	tooFew := false
 	for try := 0; ; try++ { // it may take a while until a leader is elected and serves again
@@ -237,10 +237,10 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 	}
 	if tooFew {
-		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads completed", minLockRequests)
+		return fault.AnswerUnknown(run.CauseProbeStarved, values, "fewer than %d writes or reads completed", minLockRequests)
 	}
-	return fault.Yes(values, "request latency is back at baseline; mean lock hold time %s",
-		fault.Short(time.Duration(values["hold_ns"].(int64))))
+	return fault.AnswerYes(values, "request latency is back at baseline; mean lock hold time %s",
+		fault.FormatDuration(time.Duration(values["hold_ns"].(int64))))
 }
 
 func (m *lockMeter) Close() error {
@@ -252,7 +252,7 @@ func (m *lockMeter) Close() error {
 }
 
 // maxUnseenConvoys is how many periods of lock.convoy may pass without a blocked write, in addition to
-// [fault.PauseSlack].
+// [fault.MaxPauseLateness].
 const maxUnseenConvoys = 5
 
 // Undone returns a reason if a lock.convoy no longer blocks writes periodically, and "" otherwise.
@@ -263,7 +263,7 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 	}
 	now := time.Now()
 	began := m.watchPeriod.Since(now)
-	window := maxUnseenConvoys*time.Duration(j.request.PeriodNS) + fault.PauseSlack
+	window := maxUnseenConvoys*time.Duration(j.request.PeriodNS) + fault.MaxPauseLateness
 	from := now.Add(-window)
 	if from.Before(began) {
 		return ""
@@ -272,9 +272,9 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 		want := j.blockTime(m.baseline[i].locks)
 		usual := stats.Quantile(m.baseline[i].writes, 0.5)
 		writes, _ := p.latencies(&p.writes, from, now)
-		if len(writes) >= minLockRequests && len(fault.Stalls(writes, usual, want, 1)) == 0 {
+		if len(writes) >= minLockRequests && len(fault.LongestStalls(writes, usual, want, 1)) == 0 {
 			return fmt.Sprintf("%s: none of %d writes was blocked in %s", m.nodes[i].Name(), len(writes),
-				fault.Short(window))
+				fault.FormatDuration(window))
 		}
 	}
 	return ""

@@ -102,7 +102,7 @@ func (p *lockProbe) startLoop(
 func (p *lockProbe) close() {
 	p.cancel()
 	p.wg.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), liveness.DialWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), liveness.DialTimeout)
 	defer cancel()
 	// dialLeader deletes the probe's key as a side effect. This is best effort, since a leftover key does no harm.
 	if c, err := p.dialLeader(ctx); err == nil {
@@ -242,7 +242,7 @@ type respConn struct {
 }
 
 func (p *lockProbe) dial(ctx context.Context, addr string) (*respConn, error) {
-	dialCtx, cancel := context.WithTimeout(ctx, liveness.DialWithin)
+	dialCtx, cancel := context.WithTimeout(ctx, liveness.DialTimeout)
 	defer cancel()
 	c, err := p.cluster.DialNode(dialCtx, addr)
 	if err != nil {

@@ -28,12 +28,12 @@ func skewRequestOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	if d.String("direction") == "back" {
 		rate = -rate
 	}
-	r := kvserver.ClockRequest{OffsetNS: int64(clock.Signed(d)), Rate: rate}
+	r := kvserver.ClockRequest{OffsetNS: int64(clock.RequestedOffset(d)), Rate: rate}
 	switch {
 	case (r.OffsetNS == 0) == (r.Rate == 0):
 		return r, errors.New("clock.skew: set either add or rate")
 	case r.Rate <= -1:
-		return r, fault.Refuse("use less than 100%", "a drift of -%v%% would stop or reverse the clock",
+		return r, fault.ErrorWithRemedy("use less than 100%", "a drift of -%v%% would stop or reverse the clock",
 			d.Float("rate"))
 	}
 	return r, nil
@@ -57,13 +57,13 @@ func (*Bench) probeExternalSkew(ctx context.Context) error { return cluster.Prob
 // injectExternalSkew skews the wall clock of the nodes' processes from outside, for targets that cannot do it
 // themselves.
 func (b *Bench) injectExternalSkew(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return clock.At(b.Bench).Walls.Inject(ctx, site.Nodes, d, externalSkewOf)
+	return clock.BenchOf(b.Bench).Walls.Inject(ctx, site.Nodes, d, externalSkewOf)
 }
 
 func externalSkewOf(d fault.Dose) (wallclock.Skew, error) {
 	r, err := skewRequestOf(d)
 	s := wallclock.Skew{Offset: time.Duration(r.OffsetNS), Rate: r.Rate}
-	return s, errors.Join(err, clock.Possible(s))
+	return s, errors.Join(err, clock.ValidateSkew(s))
 }
 
 // A clockDrift is the offset that a node's clock has accumulated while it ran at a wrong rate. A real clock keeps its
@@ -96,7 +96,7 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, requests []kvserve
 	d.rate = sum.Rate
 	d.updatedAt = now
 	sum.OffsetNS += int64(d.offsetAtStart) // the process itself tracks the drift since it started
-	if err := admin.Tell(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
+	if err := admin.PostWithRetry(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
 		return err
 	}
 	b.drifts[n.Name()] = d
@@ -126,12 +126,12 @@ func newSkewMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 // readClock reads the clock of node i.
 func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) {
 	if lacksClockEndpoint(m.nodes[i]) {
-		return clock.At(m.bench.Bench).ReadWall(ctx, m.nodes[i])
+		return clock.BenchOf(m.bench.Bench).ReadWallClockOffset(ctx, m.nodes[i])
 	}
 	addr := m.bench.ClientAddr(m.nodes[i])
 	c, err := m.bench.Cluster.DialNode(ctx, addr)
 	// Another fault may have killed the node, so wait for its restart.
-	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) {
+	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.RetryInterval) {
 		c, err = m.bench.Cluster.DialNode(ctx, addr)
 	}
 	if err != nil {
@@ -140,7 +140,7 @@ func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) 
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in := bufio.NewReader(c)
-	return clock.Read(ctx, func() int64 { return time.Now().UnixNano() }, func(context.Context) (int64, error) {
+	return clock.ReadOffset(ctx, func() int64 { return time.Now().UnixNano() }, func(context.Context) (int64, error) {
 		if _, err := c.Write([]byte("*1\r\n$4\r\nTIME\r\n")); err != nil {
 			return 0, err
 		}
@@ -151,16 +151,16 @@ func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) 
 // tolerance returns by how much a sample of node i may differ from its baseline plus the requested offset.
 func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
 	if s.Processes > 0 {
-		return s.Err + m.baseline[i].Err + clock.LeastInProcess
+		return s.Err + m.baseline[i].Err + clock.InProcessOffsetTolerance
 	}
-	return s.Err + m.baseline[i].Err + clock.Least
+	return s.Err + m.baseline[i].Err + clock.OffsetTolerance
 }
 
 // countActiveSkews returns the number of active clock.skew faults on the meter's nodes. It waits for a change that is
 // in progress.
 func (m *skewMeter) countActiveSkews() (count int) {
 	for _, n := range m.nodes {
-		count += m.bench.skews.Asks(n.Name()) + clock.At(m.bench.Bench).Walls.Asks(n.Name())
+		count += m.bench.skews.NumFaults(n.Name()) + clock.BenchOf(m.bench.Bench).Walls.NumFaults(n.Name())
 	}
 	return count
 }
@@ -224,7 +224,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	// A gap between two calls of Measure means that the fault was inactive, so start over.
-	if m.firstSamples == nil || began.Sub(m.lastMeasured) > fault.WatchEvery {
+	if m.firstSamples == nil || began.Sub(m.lastMeasured) > fault.WatchInterval {
 		m.firstSamples = now
 	}
 	// Take a last sample just before the deadline, at which the fault ends. If another fault on this clock ends ctx
@@ -242,7 +242,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	<-ctx.Done() // returning early would signal that the measurement is complete
 	if request.Rate != 0 && !now[0].When.After(m.firstSamples[0].When) {
-		return fault.TooShort(2*time.Second, "a drift needs two samples")
+		return fault.AnswerTooShort(2*time.Second, "a drift needs two samples")
 	}
 	m.lastMeasured = time.Now()
 	values := map[string]any{}
@@ -250,8 +250,8 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	var bad, whys []string
 	for i, n := range m.nodes {
 		l := now[i]
-		samples += cmp.Or(l.Processes, clock.Samples)
-		source := fmt.Sprintf("n=%d TIME replies", clock.Samples)
+		samples += cmp.Or(l.Processes, clock.ReadsPerSample)
+		source := fmt.Sprintf("n=%d TIME replies", clock.ReadsPerSample)
 		if l.Processes > 0 {
 			source = "read by " + quantity.Plural(l.Processes, "process")
 		}
@@ -259,9 +259,9 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			got, want := l.Off-m.baseline[i].Off, time.Duration(request.OffsetNS)
 			values["off_ns"] = int64(got)
 			whys = append(whys, fmt.Sprintf("%s: clock offset %s (requested %s); %s", n.Name(),
-				fault.Short(got), want, source))
-			if tol := m.tolerance(i, l); !fault.Within(got, want, 0, tol) {
-				bad = append(bad, fmt.Sprintf("%s: tolerance %s", n.Name(), fault.Short(tol)))
+				fault.FormatDuration(got), want, source))
+			if tol := m.tolerance(i, l); !fault.WithinTolerance(got, want, 0, tol) {
+				bad = append(bad, fmt.Sprintf("%s: tolerance %s", n.Name(), fault.FormatDuration(tol)))
 			}
 			continue
 		}
@@ -269,13 +269,13 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		got := 100 * float64(l.Off-m.firstSamples[i].Off) / float64(max(took, 1))
 		values["percent"] = got
 		whys = append(whys, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name(), got,
-			100*request.Rate, fault.Short(took)))
+			100*request.Rate, fault.FormatDuration(took)))
 		uncertainty := 100 * float64(l.Err+m.firstSamples[i].Err) / float64(max(took, 1))
-		tol := max(100*clock.Share*math.Abs(request.Rate), uncertainty)
+		tol := max(100*clock.DriftToleranceFraction*math.Abs(request.Rate), uncertainty)
 		if l.Processes == 0 {
 			tol = max(tol, minDriftTolerance)
 		} else if tol > 100*math.Abs(request.Rate)/2 {
-			return fault.TooShort(4*took, "the drift is within the uncertainty of its samples")
+			return fault.AnswerTooShort(4*took, "the drift is within the uncertainty of its samples")
 		}
 		if math.Abs(got-100*request.Rate) > tol {
 			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g percentage points", n.Name(), tol))
@@ -299,12 +299,12 @@ func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["off_ns"] = int64(l.Off)
-		if tol := m.tolerance(i, l); !fault.Within(l.Off, m.baseline[i].Off, 0, tol) {
-			return fault.No(values, "%s: clock offset is still %s, tolerance %s", n.Name(), fault.Short(l.Off),
-				fault.Short(tol))
+		if tol := m.tolerance(i, l); !fault.WithinTolerance(l.Off, m.baseline[i].Off, 0, tol) {
+			return fault.AnswerNo(values, "%s: clock offset is still %s, tolerance %s", n.Name(), fault.FormatDuration(l.Off),
+				fault.FormatDuration(tol))
 		}
 	}
-	return fault.Yes(values, "no clock offset")
+	return fault.AnswerYes(values, "no clock offset")
 }
 
 func (m *skewMeter) Close() error { return nil }

@@ -22,9 +22,9 @@ import (
 	"brownout/kvserver"
 )
 
-// StormOf converts the parameters of gc.storm to a request for the target. It fails if the requested heap exceeds half
+// GCStormRequestOf converts the parameters of gc.storm to a request for the target. It fails if the requested heap exceeds half
 // of the host's available memory.
-func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
+func GCStormRequestOf(d fault.Dose) (kvserver.StormRequest, error) {
 	req := kvserver.StormRequest{
 		HeapBytes: int64(d.Float("heap_bytes")), GOGC: int64(d.Float("gogc")),
 		AllocPerS: int64(d.Float("alloc_bytes_per_s")), LimitBytes: int64(d.Float("limit_bytes")),
@@ -45,7 +45,7 @@ func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 }
 
 func (b *Bench) injectGCStorm(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.Storms.Inject(ctx, site.Nodes, d, StormOf)
+	return b.Storms.Inject(ctx, site.Nodes, d, GCStormRequestOf)
 }
 
 // setGCStorm sends a node the latest of its GC storm requests, or an empty request if there is none.
@@ -54,7 +54,7 @@ func (b *Bench) setGCStorm(ctx context.Context, node string, requests []kvserver
 	if len(requests) > 0 {
 		last = requests[len(requests)-1]
 	}
-	if err := admin.Tell(ctx, b.Bench, node, "/fault/gcstorm", last); err != nil {
+	if err := admin.PostWithRetry(ctx, b.Bench, node, "/fault/gcstorm", last); err != nil {
 		return fmt.Errorf("request a GC storm on %s: %w", node, err)
 	}
 	return nil
@@ -86,7 +86,7 @@ type gcSample struct {
 }
 
 func newGCStormMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	ask, err := StormOf(d)
+	ask, err := GCStormRequestOf(d)
 	return &gcStormMeter{bench: b, nodeNames: site.Nodes, request: ask}, err
 }
 
@@ -98,7 +98,7 @@ func sampleGC(ctx context.Context, n *cluster.Node) (gcSample, error) {
 	}
 	l.cycles = acc.Cycles
 	var m kvserver.Metrics
-	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
+	if err := admin.NewClient(n).Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
 		return l, fmt.Errorf("read the scannable heap of %s: %w", n.Name(), err)
 	}
 	l.scanBytes = int64(m.Runtime.ScanBytes)
@@ -124,8 +124,8 @@ func residentBytes(n *cluster.Node) (sum int64, err error) {
 }
 
 func (m *gcStormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.Signal = liveness.Pings
-	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.Interval, 10*liveness.Interval); err != nil {
+	m.Signal = liveness.PingSignal
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval, 10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -195,8 +195,8 @@ func (m *gcStormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		scanGrowth := float64(now.scanBytes - was.scanBytes)
 		cycles := float64(now.cycles-was.cycles) / took
 		cpu := 100 * (now.cpuTime - was.cpuTime).Seconds() / took
-		gaps, usual, _ := m.Of[i].State(m.baselineEnd)
-		worst := liveness.Longest(gaps)
+		gaps, usual, _ := m.NodeMonitors[i].State(m.baselineEnd)
+		worst := liveness.LongestGap(gaps)
 		values["resident_bytes"] = int64(rssGrowth)
 		values["heap_bytes"] = int64(scanGrowth)
 		values["cycles_per_s"] = fault.Round1(cycles)
@@ -207,7 +207,7 @@ func (m *gcStormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		whys = append(whys, fmt.Sprintf("%s: scannable heap %+.1f MiB (requested +%.0f MiB); RSS %+.0f MiB, %.1f GC "+
 			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), scanGrowth/(1<<20), heap/(1<<20),
 			rssGrowth/(1<<20),
-			cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
+			cycles, now.cycles-was.cycles, cpu, fault.FormatDuration(worst)))
 		// The next GC cycle also scans what the node allocates between two cycles.
 		allocBetweenCycles := d.Float("gogc") / 100 * heap
 		if off := scanGrowth - heap; off < -max(ballastRelTolerance*heap, ballastAbsTolerance) ||
@@ -218,7 +218,7 @@ func (m *gcStormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			if rssGrowth < (1-ballastRelTolerance)*heap &&
 				float64(now.rss-m.lastSamples[i].rss) > ballastRelTolerance*rssGrowth {
 				values = run.MarkTooShort(values,
-					fault.LongEnough(now.takenAt.Sub(m.baselineEnd), max(rssGrowth, heap/10), 2*heap))
+					fault.EstimateSamplingTime(now.takenAt.Sub(m.baselineEnd), max(rssGrowth, heap/10), 2*heap))
 			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
@@ -233,7 +233,7 @@ func (m *gcStormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 				n.Name(), cycles, recentRate))
 		}
 	}
-	return fault.Judge(values, strings.Join(whys, "; "), bad)
+	return fault.AnswerFromDeviations(values, strings.Join(whys, "; "), bad)
 }
 
 func (m *gcStormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -245,7 +245,7 @@ func (m *gcStormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 		}
 		from = append(from, l)
 	}
-	r, a, err := m.Alive(ctx, 25*liveness.Interval)
+	r, a, err := m.CheckAlive(ctx, 25*liveness.DefaultSampleInterval)
 	if err != nil || !a.Yes {
 		return r, a, err
 	}
@@ -261,7 +261,7 @@ func (m *gcStormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 			return r, fault.Answer{Why: n.Name() + ": " + still}, nil
 		}
 		if !known {
-			return fault.CannotTell(run.ProbeStarved, r.Values,
+			return fault.AnswerUnknown(run.CauseProbeStarved, r.Values,
 				"%s: the requested GOGC equals the node's own, and the GC had not scanned the ballast yet", n.Name())
 		}
 	}
@@ -276,7 +276,7 @@ func describeStormRemains(request kvserver.StormRequest, before, during, from, n
 	switch {
 	case now.cycles-from.cycles > 3:
 		return fmt.Sprintf("still %d GC cycles in %s", now.cycles-from.cycles,
-			fault.Short(now.takenAt.Sub(from.takenAt))), true
+			fault.FormatDuration(now.takenAt.Sub(from.takenAt))), true
 	case now.rss-before.rss > rssToleranceBytes:
 		return fmt.Sprintf("RSS is still %d MiB above baseline", (now.rss-before.rss)>>20), true
 	case now.gogc == math.MaxUint64 && before.gogc != now.gogc: // the runtime's value for GOGC=off

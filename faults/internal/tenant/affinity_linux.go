@@ -25,19 +25,19 @@ func SetAffinity(n *cluster.Node, cpus []int) error {
 		return err
 	}
 	for _, pid := range pids {
-		if err := proc.Pin(pid, cpus); err != nil {
+		if err := proc.PinToCPUs(pid, cpus); err != nil {
 			return fmt.Errorf("pin %s to CPUs %s: %w", n.Name(), FormatCPUs(cpus), err)
 		}
 	}
 	return nil
 }
 
-// StrayCPUs finds a thread of a node that may run on CPUs outside want, and returns that thread's CPU list. It returns
+// UnexpectedAffinity finds a thread of a node that may run on CPUs outside want, and returns that thread's CPU list. It returns
 // "" if there is no such thread.
-func StrayCPUs(n *cluster.Node, want []int) string {
+func UnexpectedAffinity(n *cluster.Node, want []int) string {
 	pids, _ := n.Pids() // an error means that the node has no process at the moment
 	for _, pid := range pids {
-		if pid == n.InitPid() || !InBox(n, pid) { // skip the node's init and the probes of other faults
+		if pid == n.InitPid() || !InNodePIDNamespace(n, pid) { // skip the node's init and the probes of other faults
 			continue
 		}
 		tids, _ := proc.Threads(pid)
@@ -51,9 +51,9 @@ func StrayCPUs(n *cluster.Node, want []int) string {
 	return ""
 }
 
-// InBox reports whether a process is in a node's PID namespace. That is true of the node's own processes, but not of
+// InNodePIDNamespace reports whether a process is in a node's PID namespace. That is true of the node's own processes, but not of
 // probes, which only share the node's cgroup.
-func InBox(n *cluster.Node, pid int) bool {
+func InNodePIDNamespace(n *cluster.Node, pid int) bool {
 	nodeNS, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
 	processNS, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 	return err1 == nil && err2 == nil && nodeNS == processNS

@@ -12,21 +12,21 @@ import (
 	"brownout/internal/undo"
 )
 
-// Probes is a counter that gives unique numbers to temporary cgroups, probe files and other objects of this process.
-var Probes atomic.Int64
+// UniqueIDs is a counter that gives unique numbers to temporary cgroups, probe files and other objects of this process.
+var UniqueIDs atomic.Int64
 
 // WithProbeGroup calls f with a temporary empty cgroup. During a run, the cgroup is a child of the run's cgroup, which
 // the cleanup process removes if this process is killed. Without a run, the cgroup has a name that "brownout clean"
 // recognises.
 func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error) error {
-	id := "probe" + strconv.FormatInt(Probes.Add(1), 10)
+	id := "probe" + strconv.FormatInt(UniqueIDs.Add(1), 10)
 	var g *cgroup.Group
 	var err error
 	if b != nil && b.Cluster != nil {
 		g, err = b.Cluster.Group().Child(id)
 	} else {
 		var owner undo.Owner
-		if owner, err = undo.Self(id); err == nil {
+		if owner, err = undo.CurrentOwner(id); err == nil {
 			g, err = h.Create(owner.String())
 		}
 	}
@@ -41,10 +41,10 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 	return f(g)
 }
 
-// Controller returns the host's cgroups, and checks that the named controller belongs to the given cgroup version. If
+// RequireController returns the host's cgroups, and checks that the named controller belongs to the given cgroup version. If
 // it does not, the error is a [fault.Unsupported] that names the feature in the parameter what, and suggests the
 // provider in the parameter other.
-func Controller(name string, version int, what, other string) (*cgroup.Host, error) {
+func RequireController(name string, version int, what, other string) (*cgroup.Host, error) {
 	h, err := cgroup.Discover()
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func Controller(name string, version int, what, other string) (*cgroup.Host, err
 // ProbeController checks that the named controller belongs to the given cgroup version, and then calls try with a
 // temporary empty cgroup.
 func ProbeController(b *fault.Bench, kind, name string, version int, try func(*cgroup.Group) error) error {
-	h, err := Controller(name, version, fmt.Sprintf("%s by cgroup v%d", kind, version), fmt.Sprint("cgroup", 3-version))
+	h, err := RequireController(name, version, fmt.Sprintf("%s by cgroup v%d", kind, version), fmt.Sprint("cgroup", 3-version))
 	if err != nil {
 		return err
 	}

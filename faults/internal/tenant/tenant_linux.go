@@ -30,69 +30,69 @@ import (
 	"brownout/internal/undo"
 )
 
-// A Load is the resource usage that a load process (a [Tenant]) generates. The zero value is idle.
+// A Load is the resource usage that a load process (a [LoadProcess]) generates. The zero value is idle.
 type Load struct {
-	Burn   int    // number of busy threads
-	Hold   int64  // bytes of memory to touch repeatedly
-	Grab   int64  // bytes of memory to allocate, as fast as possible, and keep
-	Churn  int64  // size in bytes of the file region that is read or written in a loop
-	Dirty  bool   // if true, the file loop writes instead of reading
-	Sync   bool   // if true, the file loop syncs the file after each MiB
-	Pace   int64  // rate of the file loop in bytes per second; 0 is unlimited
-	Fsyncs int64  // fsynced writes per second to the file
-	Block  int64  // size in bytes of each fsynced write
-	Many   int    // number of concurrent fsynced writes
-	UDP    string // address to which UDP datagrams are sent
-	Bits   int64  // UDP rate in bits per second
-	Probe  bool   // if true, the process allocates memory continuously and reports stalls
-	Remain bool   // if true, oom_score_adj is left alone; otherwise the OOM killer picks this process first
+	BusyThreads         int    // number of busy threads
+	ResidentBytes       int64  // bytes of memory to touch repeatedly
+	UnmappedBytes       int64  // bytes of memory to allocate, as fast as possible, and keep
+	FileLoopBytes       int64  // size in bytes of the file region that is read or written in a loop
+	FileLoopWrites      bool   // if true, the file loop writes instead of reading
+	FileLoopSyncs       bool   // if true, the file loop syncs the file after each MiB
+	FileLoopBytesPerSec int64  // rate of the file loop in bytes per second; 0 is unlimited
+	FsyncsPerSec        int64  // fsynced writes per second to the file
+	Block               int64  // size in bytes of each fsynced write
+	ConcurrentFsyncs    int    // number of concurrent fsynced writes
+	UDPAddr             string // address to which UDP datagrams are sent
+	UDPBitsPerSec       int64  // UDP rate in bits per second
+	ReportMemoryStalls  bool   // if true, the process allocates memory continuously and reports stalls
+	KeepOOMScore        bool   // if true, oom_score_adj is left alone; otherwise the OOM killer picks this process first
 }
 
 func (a Load) args() []string {
 	return []string{
-		"_tenant", "-burn", strconv.Itoa(a.Burn), "-hold", strconv.FormatInt(a.Hold,
-			10), "-grab", strconv.FormatInt(a.Grab, 10),
-		"-churn", strconv.FormatInt(a.Churn, 10), "-dirty=" + strconv.FormatBool(a.Dirty), "-sync=" +
-			strconv.FormatBool(a.Sync),
-		"-pace", strconv.FormatInt(a.Pace, 10), "-fsyncs", strconv.FormatInt(a.Fsyncs,
-			10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.Many), "-udp", a.UDP, "-bits",
-		strconv.FormatInt(a.Bits, 10),
-		"-probe=" + strconv.FormatBool(a.Probe), "-remain=" + strconv.FormatBool(a.Remain),
+		"_tenant", "-burn", strconv.Itoa(a.BusyThreads), "-hold", strconv.FormatInt(a.ResidentBytes,
+			10), "-grab", strconv.FormatInt(a.UnmappedBytes, 10),
+		"-churn", strconv.FormatInt(a.FileLoopBytes, 10), "-dirty=" + strconv.FormatBool(a.FileLoopWrites), "-sync=" +
+			strconv.FormatBool(a.FileLoopSyncs),
+		"-pace", strconv.FormatInt(a.FileLoopBytesPerSec, 10), "-fsyncs", strconv.FormatInt(a.FsyncsPerSec,
+			10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.ConcurrentFsyncs), "-udp", a.UDPAddr, "-bits",
+		strconv.FormatInt(a.UDPBitsPerSec, 10),
+		"-probe=" + strconv.FormatBool(a.ReportMemoryStalls), "-remain=" + strconv.FormatBool(a.KeepOOMScore),
 	}
 }
 
-// TenantMain implements the internal command "brownout _tenant", which generates a [Load]. It starts when it reads a
+// LoadProcessMain implements the internal command "brownout _tenant", which generates a [Load]. It starts when it reads a
 // line from stdin, and exits when stdin is closed or its parent dies. The file for disk load is inherited as file
 // descriptor 3.
-func TenantMain(args []string) int {
+func LoadProcessMain(args []string) int {
 	var load Load
 	fs := flag.NewFlagSet("_tenant", flag.ContinueOnError)
-	fs.IntVar(&load.Burn, "burn", 0, "number of busy threads")
-	fs.Int64Var(&load.Hold, "hold", 0, "bytes of memory to hold")
-	fs.Int64Var(&load.Grab, "grab", 0, "bytes of memory to allocate at once")
-	fs.Int64Var(&load.Churn, "churn", 0, "bytes of fd 3 to read or write in a loop")
-	fs.BoolVar(&load.Dirty, "dirty", false, "write instead of read")
-	fs.BoolVar(&load.Sync, "sync", false, "fsync after each MiB")
-	fs.Int64Var(&load.Pace, "pace", 0, "churn rate in bytes per second")
-	fs.Int64Var(&load.Fsyncs, "fsyncs", 0, "fsynced writes per second to fd 3")
+	fs.IntVar(&load.BusyThreads, "burn", 0, "number of busy threads")
+	fs.Int64Var(&load.ResidentBytes, "hold", 0, "bytes of memory to hold")
+	fs.Int64Var(&load.UnmappedBytes, "grab", 0, "bytes of memory to allocate at once")
+	fs.Int64Var(&load.FileLoopBytes, "churn", 0, "bytes of fd 3 to read or write in a loop")
+	fs.BoolVar(&load.FileLoopWrites, "dirty", false, "write instead of read")
+	fs.BoolVar(&load.FileLoopSyncs, "sync", false, "fsync after each MiB")
+	fs.Int64Var(&load.FileLoopBytesPerSec, "pace", 0, "churn rate in bytes per second")
+	fs.Int64Var(&load.FsyncsPerSec, "fsyncs", 0, "fsynced writes per second to fd 3")
 	fs.Int64Var(&load.Block, "block", 4096, "size of each fsynced write")
-	fs.IntVar(&load.Many, "many", 1, "number of concurrent fsynced writes")
-	fs.StringVar(&load.UDP, "udp", "", "destination of UDP datagrams")
-	fs.Int64Var(&load.Bits, "bits", 0, "UDP rate in bits per second")
-	fs.BoolVar(&load.Probe, "probe", false, "report allocation stalls")
-	fs.BoolVar(&load.Remain, "remain", false, "do not raise oom_score_adj")
+	fs.IntVar(&load.ConcurrentFsyncs, "many", 1, "number of concurrent fsynced writes")
+	fs.StringVar(&load.UDPAddr, "udp", "", "destination of UDP datagrams")
+	fs.Int64Var(&load.UDPBitsPerSec, "bits", 0, "UDP rate in bits per second")
+	fs.BoolVar(&load.ReportMemoryStalls, "probe", false, "report allocation stalls")
+	fs.BoolVar(&load.KeepOOMScore, "remain", false, "do not raise oom_score_adj")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
-	if !load.Remain { // make this process the OOM killer's first victim in its cgroup
+	if !load.KeepOOMScore { // make this process the OOM killer's first victim in its cgroup
 		_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	}
 	in := make([]byte, 1)
 	if _, err := os.Stdin.Read(in); err != nil {
 		return 1
 	}
-	runtime.GOMAXPROCS(load.Burn + 4)
-	for range load.Burn {
+	runtime.GOMAXPROCS(load.BusyThreads + 4)
+	for range load.BusyThreads {
 		go func() {
 			for {
 				for range 10_000 { // spins for a few microseconds
@@ -102,22 +102,22 @@ func TenantMain(args []string) int {
 	}
 	failed := make(chan error, 4)
 	startLoad := func(f func() error) { go func() { failed <- f() }() }
-	if load.Hold > 0 {
-		startLoad(func() error { return holdMemory(load.Hold) })
+	if load.ResidentBytes > 0 {
+		startLoad(func() error { return holdMemory(load.ResidentBytes) })
 	}
-	if load.Grab > 0 {
-		startLoad(func() error { return allocateUnmappedMemory(load.Grab) })
+	if load.UnmappedBytes > 0 {
+		startLoad(func() error { return allocateUnmappedMemory(load.UnmappedBytes) })
 	}
-	if load.Churn > 0 {
+	if load.FileLoopBytes > 0 {
 		startLoad(func() error { return readOrWriteFileInLoop(os.NewFile(3, "churn"), load) })
 	}
-	if load.Fsyncs > 0 {
+	if load.FsyncsPerSec > 0 {
 		startLoad(func() error { return writeAndFsyncAtRate(os.NewFile(3, "hammer"), load) })
 	}
-	if load.UDP != "" {
-		startLoad(func() error { return sendDatagrams(load.UDP, load.Bits) })
+	if load.UDPAddr != "" {
+		startLoad(func() error { return sendDatagrams(load.UDPAddr, load.UDPBitsPerSec) })
 	}
-	if load.Probe {
+	if load.ReportMemoryStalls {
 		startLoad(reportMemoryStalls)
 	}
 	go func() {
@@ -188,7 +188,7 @@ func allocateUnmappedMemory(size int64) error {
 // fileLoopChunkSize is the size in bytes of each read or write of readOrWriteFileInLoop.
 const fileLoopChunkSize = 256 << 10
 
-// readOrWriteFileInLoop reads or writes the first [Load.Churn] bytes of a file in an endless loop. It returns only on
+// readOrWriteFileInLoop reads or writes the first [Load.FileLoopBytes] bytes of a file in an endless loop. It returns only on
 // an error.
 func readOrWriteFileInLoop(f *os.File, load Load) error {
 	buf := make([]byte, fileLoopChunkSize)
@@ -197,24 +197,24 @@ func readOrWriteFileInLoop(f *os.File, load Load) error {
 	done := int64(0)
 	var last int64
 	for {
-		for at := int64(0); at < load.Churn; at += fileLoopChunkSize {
-			part := buf[:min(fileLoopChunkSize, load.Churn-at)]
+		for at := int64(0); at < load.FileLoopBytes; at += fileLoopChunkSize {
+			part := buf[:min(fileLoopChunkSize, load.FileLoopBytes-at)]
 			var err error
-			if load.Dirty {
+			if load.FileLoopWrites {
 				_, err = f.WriteAt(part, at)
 			} else if _, err = f.ReadAt(part, at); errors.Is(err, io.EOF) {
 				err = nil
 			}
 			done += int64(len(part))
-			if err == nil && load.Sync && done-last >= 1<<20 {
+			if err == nil && load.FileLoopSyncs && done-last >= 1<<20 {
 				last = done
 				err = unix.Fdatasync(int(f.Fd()))
 			}
 			if err != nil {
 				return err
 			}
-			if load.Pace > 0 {
-				due := began.Add(time.Duration(float64(done) / float64(load.Pace) * 1e9))
+			if load.FileLoopBytesPerSec > 0 {
+				due := began.Add(time.Duration(float64(done) / float64(load.FileLoopBytesPerSec) * 1e9))
 				if wait := time.Until(due); wait > 0 {
 					<-time.After(wait)
 				} else if wait < -time.Second { // more than a second behind schedule: do not try to catch up
@@ -257,9 +257,9 @@ func sendDatagrams(to string, bitsPerSec int64) error {
 	}
 }
 
-// A MemoryGap is an allocation stall that a load process reports. From and To are its start and end, in nanoseconds of
+// A MemoryStall is an allocation stall that a load process reports. From and To are its start and end, in nanoseconds of
 // CLOCK_MONOTONIC.
-type MemoryGap struct{ From, To int64 }
+type MemoryStall struct{ From, To int64 }
 
 const (
 	probePages         = 8192 // pages that the memory probe touches before it releases them all
@@ -269,7 +269,7 @@ const (
 	probeWarmupRounds = 30 // rounds after which all of the probe's code has run once
 )
 
-// reportMemoryStalls continuously faults in new pages and writes each stall to stdout as a [MemoryGap]. After its
+// reportMemoryStalls continuously faults in new pages and writes each stall to stdout as a [MemoryStall]. After its
 // warm-up it writes one record of any length, to signal that it has started. While it waits for pages it stalls like
 // any other process in its cgroup.
 //
@@ -292,7 +292,7 @@ func reportMemoryStalls() error {
 	}
 	var (
 		// stalls that are not reported yet, since a write to a pipe needs memory too and may fail
-		gaps     [64]MemoryGap
+		gaps     [64]MemoryStall
 		n        int
 		ts       = new(unix.Timespec)
 		interval = &unix.Timespec{Nsec: int64(time.Millisecond)}
@@ -305,7 +305,7 @@ func reportMemoryStalls() error {
 		}
 		if to := monotonicNanos(ts); n < len(gaps) &&
 			(rounds == probeWarmupRounds || to-from >= int64(minReportedStall)) {
-			gaps[n] = MemoryGap{from, to}
+			gaps[n] = MemoryStall{from, to}
 			n++
 		}
 		if n > 0 {
@@ -338,27 +338,27 @@ func monotonicNanos(ts *unix.Timespec) int64 {
 	return ts.Nano()
 }
 
-// A Tenant is a helper process in a cgroup.
-type Tenant struct {
-	cmd   *exec.Cmd
-	stdin io.WriteCloser
-	Out   io.ReadCloser // the process's stdout
-	done  chan struct{} // closed when the process has exited
-	err   error         // the result of waiting for the process; valid once done is closed
+// A LoadProcess is a helper process in a cgroup.
+type LoadProcess struct {
+	cmd    *exec.Cmd
+	stdin  io.WriteCloser
+	Stdout io.ReadCloser // the process's stdout
+	done   chan struct{} // closed when the process has exited
+	err    error         // the result of waiting for the process; valid once done is closed
 
-	Helper Helper
+	Monitor ProcessMonitor
 }
 
-// StartTenant starts a load process in a cgroup and, unless ns is nil, in a network namespace. The process idles until
-// [Tenant.Begin].
-func StartTenant(b *fault.Bench, g *cgroup.Group, load Load, ns *os.File, files ...*os.File) (*Tenant, error) {
+// StartLoadProcess starts a load process in a cgroup and, unless ns is nil, in a network namespace. The process idles until
+// [LoadProcess.Begin].
+func StartLoadProcess(b *fault.Bench, g *cgroup.Group, load Load, ns *os.File, files ...*os.File) (*LoadProcess, error) {
 	return StartHelper(b, g, load.args(), ns, files...)
 }
 
-// StartHelper is like [StartTenant], but runs any subcommand of this binary.
-func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, files ...*os.File) (*Tenant, error) {
-	t := &Tenant{cmd: exec.Command(b.Exe, args...), done: make(chan struct{})}
-	t.cmd.Env = []string{undo.RunEnv + "=" + b.Cluster.Owner().String()}
+// StartHelper is like [StartLoadProcess], but runs any subcommand of this binary.
+func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, files ...*os.File) (*LoadProcess, error) {
+	t := &LoadProcess{cmd: exec.Command(b.Exe, args...), done: make(chan struct{})}
+	t.cmd.Env = []string{undo.RunEnvVar + "=" + b.Cluster.Owner().String()}
 	t.cmd.Dir = "/"
 	t.cmd.ExtraFiles = files
 	t.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
@@ -370,7 +370,7 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	if err != nil {
 		return nil, err
 	}
-	t.Out = r
+	t.Stdout = r
 	t.cmd.Stdout = w
 	started := make(chan error, 1)
 	go func() {
@@ -402,43 +402,43 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 		return nil, fmt.Errorf("start helper process: %w", err)
 	}
 	// Load processes must compete with the nodes, so they must not inherit the testbed's own CPU affinity.
-	if err := errors.Join(proc.Pin(t.Pid(), UsableCPUs()), g.Add(t.Pid())); err != nil {
+	if err := errors.Join(proc.PinToCPUs(t.Pid(), UsableCPUs()), g.Add(t.Pid())); err != nil {
 		t.End()
 		return nil, err
 	}
-	t.Helper = NewHelper(t.Pid(), t.done)
+	t.Monitor = NewProcessMonitor(t.Pid(), t.done)
 	return t, nil
 }
 
 // Pid returns the id of the process.
-func (t *Tenant) Pid() int { return t.cmd.Process.Pid }
+func (t *LoadProcess) Pid() int { return t.cmd.Process.Pid }
 
 // Begin signals the process to start generating its load.
-func (t *Tenant) Begin() error {
+func (t *LoadProcess) Begin() error {
 	if _, err := t.stdin.Write([]byte("\n")); err != nil {
 		return fmt.Errorf("signal helper process to start: %w", err)
 	}
 	return nil
 }
 
-// exitTimeout is how long [Tenant.End] waits for a killed process to exit. A frozen process does not exit until its
+// exitTimeout is how long [LoadProcess.End] waits for a killed process to exit. A frozen process does not exit until its
 // cgroup is deleted, which thaws it.
 const exitTimeout = 2 * time.Second
 
 // End kills the process and waits for its exit. After a timeout it stops waiting, and the process exits when its cgroup
 // is removed.
-func (t *Tenant) End() {
+func (t *LoadProcess) End() {
 	t.stdin.Close()
 	_ = t.cmd.Process.Kill() // the process may have exited already
 	select {
 	case <-t.done:
 	case <-time.After(exitTimeout):
 	}
-	t.Out.Close()
+	t.Stdout.Close()
 }
 
 // Alive reports whether the process is running.
-func (t *Tenant) Alive() bool {
+func (t *LoadProcess) Alive() bool {
 	select {
 	case <-t.done:
 		return false
@@ -457,7 +457,7 @@ type loadGroups struct {
 
 // LoadGroupsAt returns the registry of the load processes' cgroups that is stored in b, and creates it on first use.
 func LoadGroupsAt(b *fault.Bench) *loadGroups {
-	return fault.Keep(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
+	return fault.FamilyState(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
 }
 
 // A loadGroup records the CPUs and the CPU time of one load cgroup.
@@ -471,7 +471,7 @@ type loadGroup struct {
 // load is not CPU load.
 func (s *loadGroups) NewGroup(b *fault.Bench, cpuList string) (*cgroup.Group, error) {
 	// The cgroup is removed together with the run's cgroup at the latest.
-	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10))
+	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(UniqueIDs.Add(1), 10))
 	if err != nil {
 		return nil, err
 	}
@@ -490,7 +490,7 @@ func (s *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
 		s.groups[i].group = nil
 	}
 	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 	defer cancel()
 	err := g.Delete(ctx)
 	if err != nil && i >= 0 { // the cgroup still exists
@@ -508,9 +508,9 @@ func (s *loadGroups) Count() int {
 	return len(s.groups)
 }
 
-// Used returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest cgroups, whose
+// UnrelatedCPUTime returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest cgroups, whose
 // number is earlierGroups, and in every later cgroup that competes for none of cpus.
-func (s *loadGroups) Used(cpus []int, earlierGroups int) (sum time.Duration) {
+func (s *loadGroups) UnrelatedCPUTime(cpus []int, earlierGroups int) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, t := range s.groups {
@@ -528,8 +528,8 @@ func (s *loadGroups) Used(cpus []int, earlierGroups int) (sum time.Duration) {
 	return sum
 }
 
-// ScratchFile creates an unlinked sparse file of this size on the file system that holds the nodes' data.
-func ScratchFile(b *fault.Bench, n *cluster.Node, size int64) (*os.File, error) {
+// NewScratchFile creates an unlinked sparse file of this size on the file system that holds the nodes' data.
+func NewScratchFile(b *fault.Bench, n *cluster.Node, size int64) (*os.File, error) {
 	dir := filepath.Dir(n.Dir())
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
@@ -550,8 +550,8 @@ func ScratchFile(b *fault.Bench, n *cluster.Node, size int64) (*os.File, error) 
 	return f, nil
 }
 
-// EndAll kills load processes concurrently and waits for them; see [Tenant.End].
-func EndAll(ts []*Tenant) {
+// KillAll kills load processes concurrently and waits for them; see [LoadProcess.End].
+func KillAll(ts []*LoadProcess) {
 	var wg sync.WaitGroup
 	for _, t := range ts {
 		wg.Go(t.End)
@@ -559,21 +559,21 @@ func EndAll(ts []*Tenant) {
 	wg.Wait()
 }
 
-// A Helper monitors a helper process that causes a fault from its own cgroup.
-type Helper struct {
+// A ProcessMonitor monitors a helper process that causes a fault from its own cgroup.
+type ProcessMonitor struct {
 	pid            int
 	done           <-chan struct{} // closed when the process has exited
 	initialCgroups string          // contents of /proc/PID/cgroup when monitoring began
 }
 
-// NewHelper starts to monitor a process, which must already be in its cgroup. done must be closed when it exits.
-func NewHelper(pid int, done <-chan struct{}) Helper {
+// NewProcessMonitor starts to monitor a process, which must already be in its cgroup. done must be closed when it exits.
+func NewProcessMonitor(pid int, done <-chan struct{}) ProcessMonitor {
 	cgroups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // the process may have exited already
-	return Helper{pid, done, string(cgroups)}
+	return ProcessMonitor{pid, done, string(cgroups)}
 }
 
-// Idle returns a reason if the helper has exited, is stopped or has left its cgroup, and "" otherwise.
-func (h Helper) Idle() string {
+// InactiveReason returns a reason if the helper has exited, is stopped or has left its cgroup, and "" otherwise.
+func (h ProcessMonitor) InactiveReason() string {
 	select {
 	case <-h.done:
 		return fmt.Sprintf("helper process %d has exited", h.pid)
@@ -588,38 +588,38 @@ func (h Helper) Idle() string {
 		if err != nil || string(now) == h.initialCgroups {
 			continue
 		}
-		if st, err := proc.ReadStat(tid); err == nil && !Ended(st) {
+		if st, err := proc.ReadStat(tid); err == nil && !ThreadHasExited(st) {
 			return fmt.Sprintf("thread %d of helper process %d has left its cgroup", tid, h.pid)
 		}
 	}
 	return ""
 }
 
-// Idle returns the first reason that [Helper.Idle] gives for any of the load processes, or "".
-func Idle(ts []*Tenant) string {
+// FirstInactiveReason returns the first reason that [ProcessMonitor.InactiveReason] gives for any of the load processes, or "".
+func FirstInactiveReason(ts []*LoadProcess) string {
 	for _, t := range ts {
-		if why := t.Helper.Idle(); why != "" {
+		if why := t.Monitor.InactiveReason(); why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// writeAndFsyncAtRate writes and syncs [Load.Fsyncs] blocks per second, or as many as the device allows. When it falls
+// writeAndFsyncAtRate writes and syncs [Load.FsyncsPerSec] blocks per second, or as many as the device allows. When it falls
 // more than a second behind, it skips the missed writes.
 func writeAndFsyncAtRate(f *os.File, load Load) error {
 	var writeCount atomic.Int64
 	began := time.Now()
-	failed := make(chan error, load.Many)
+	failed := make(chan error, load.ConcurrentFsyncs)
 	blocks := max(fsyncRegionBytes/load.Block, 1)
-	for range load.Many {
+	for range load.ConcurrentFsyncs {
 		go func() {
 			buf := RandomBytes(int(load.Block))
 			for {
 				i := writeCount.Add(1)
-				due := began.Add(time.Duration(float64(i) / float64(load.Fsyncs) * 1e9))
+				due := began.Add(time.Duration(float64(i) / float64(load.FsyncsPerSec) * 1e9))
 				<-time.After(time.Until(due))
-				if late := int64(time.Since(due).Seconds() * float64(load.Fsyncs)); late > load.Fsyncs {
+				if late := int64(time.Since(due).Seconds() * float64(load.FsyncsPerSec)); late > load.FsyncsPerSec {
 					writeCount.CompareAndSwap(i, i+late)
 				}
 				_, err := f.WriteAt(buf, i%blocks*load.Block)
@@ -642,7 +642,7 @@ const fsyncRegionBytes = 16 << 20
 // RandomBytes returns n pseudo-random bytes that differ on every call.
 func RandomBytes(n int) []byte {
 	b := make([]byte, n)
-	x := uint64(Probes.Add(1)) * 0x9E3779B97F4A7C15
+	x := uint64(UniqueIDs.Add(1)) * 0x9E3779B97F4A7C15
 	for i := range b {
 		x ^= x << 13
 		x ^= x >> 7
@@ -652,5 +652,5 @@ func RandomBytes(n int) []byte {
 	return b
 }
 
-// Ended reports whether a thread is exiting or has exited. cgroup v1 shows such a thread in the root cgroup.
-func Ended(st proc.Stat) bool { return st.Exiting || st.State == 'Z' || st.State == 'X' }
+// ThreadHasExited reports whether a thread is exiting or has exited. cgroup v1 shows such a thread in the root cgroup.
+func ThreadHasExited(st proc.Stat) bool { return st.Exiting || st.State == 'Z' || st.State == 'X' }

@@ -29,8 +29,8 @@ const (
 // A timeSliceRunner runs the time slices of one experiment.
 type timeSliceRunner struct {
 	bench             *fault.Bench
-	suspendableFaults []*nemesis.Held
-	cpuSlowdown       *bpf.Slowdown
+	suspendableFaults []*nemesis.SuspendableFault
+	cpuSlowdown       *bpf.CPUSlowdown
 	cpuSlowdownErr    error // the error from creating the CPU slowdown, if any
 
 	revertFuncs []func(context.Context) error // functions that revert the current changes, in the order of the changes
@@ -38,15 +38,15 @@ type timeSliceRunner struct {
 	suspendedAt []string // the nodes and links on which faults are suspended
 }
 
-// Play runs all time slices of a what-if experiment and reverts every change, even if ctx ends. A change that fails is
+// RunTimeSlices runs all time slices of a what-if experiment and reverts every change, even if ctx ends. A change that fails is
 // recorded in its slice's event. A change that cannot be reverted ends the experiment with an error.
-func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
-	b, emit := nemesis.Parts(n)
+func RunTimeSlices(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
+	b, emit := nemesis.BenchAndEmitter(n)
 	p := &timeSliceRunner{bench: b}
 	timeline := n.Line()
 	_ = b.Cluster.Switch().Prepare(ctx) // preparing now saves time in the first slice, which also reports any error
 	// The timers of the CPU slowdown also run in the baseline slices, so that their overhead cancels out.
-	if p.cpuSlowdown, p.cpuSlowdownErr = bpf.NewSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.cpuSlowdownErr == nil {
+	if p.cpuSlowdown, p.cpuSlowdownErr = bpf.NewCPUSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.cpuSlowdownErr == nil {
 		defer p.cpuSlowdown.Close()
 	}
 	defer func() {
@@ -56,27 +56,27 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 		}
 	}()
 	all := w.Slices()
-	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
+	for i, s := range append(all, plan.TimeSlice{Treatment: plan.TreatmentBaseline}) {
 		if !timeline.Wait(ctx, func() time.Duration { return timeline.At(w.Start + time.Duration(i)*w.Slice) }) {
 			return nil
 		}
 		if i == 0 {
-			p.suspendableFaults = nemesis.Hold(ctx, n)
+			p.suspendableFaults = nemesis.TakeOverActiveFaults(ctx, n)
 		}
 		began := timeline.Now()
 		var failed error
 		switch r := w.Resources[s.Resource]; s.Treatment {
-		case plan.Unchanged:
+		case plan.TreatmentBaseline:
 			if err := p.revertChanges(ctx); err != nil {
 				return err
 			}
-		case plan.Relieved:
+		case plan.TreatmentRelieved:
 			failed = p.removeFaultsAndLimits(ctx, r)
-		case plan.Delayed:
+		case plan.TreatmentDelayed:
 			failed = p.slowDown(ctx, r)
 		}
 		p.eventData.Index = i
-		p.eventData.Began = int64(began)
+		p.eventData.StartNS = int64(began)
 		e := run.Event{T: int64(timeline.Now()), Type: run.SliceStarted, Nodes: p.suspendedAt, Data: run.Pack(p.eventData)}
 		if failed != nil {
 			e.Text = failed.Error()
@@ -91,7 +91,7 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subject) error {
 	at := siteOf(r)
 	var removed time.Duration
-	defer func() { p.eventData.Removed = int64(removed) / int64(max(len(at.Names()), 1)) }()
+	defer func() { p.eventData.RemovedDelayNS = int64(removed) / int64(max(len(at.Names()), 1)) }()
 	for _, h := range p.suspendableFaults {
 		if !slices.Contains(r.Faults, h.ID) {
 			continue
@@ -100,7 +100,7 @@ func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subj
 		if names := suspended.Names(); len(names) > 0 {
 			p.revertFuncs = append(p.revertFuncs, h.Resume)
 			p.suspendedAt = append(p.suspendedAt, names...)
-			p.eventData.Relieved = append(p.eventData.Relieved, h.ID)
+			p.eventData.Suspended = append(p.eventData.Suspended, h.ID)
 			removed += time.Duration(len(names)) * requestedDelay(h.Fault)
 		}
 		if err != nil {
@@ -114,11 +114,11 @@ func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subj
 	case "":
 		return nil
 	case plan.DeviceCPU:
-		inj, err = cpu.At(p.bench).Lift(ctx, at.Nodes)
+		inj, err = cpu.BenchOf(p.bench).RemoveQuotas(ctx, at.Nodes)
 	case plan.DeviceNetwork:
-		inj, delay, err = net.At(p.bench).Lift(ctx, at.Links)
+		inj, delay, err = net.BenchOf(p.bench).RemoveBaselineImpairment(ctx, at.Links)
 	case plan.DeviceDisk:
-		inj, err = disk.At(p.bench).Lift(ctx, at.Nodes)
+		inj, err = disk.BenchOf(p.bench).RemoveLimits(ctx, at.Nodes)
 		for _, n := range p.nodesOf(r) {
 			delay += n.Resources().Latency
 		}
@@ -127,7 +127,7 @@ func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subj
 		return err
 	}
 	p.revertFuncs = append(p.revertFuncs, inj.Heal)
-	p.eventData.Relieved = append(p.eventData.Relieved, string(r.Lift))
+	p.eventData.Suspended = append(p.eventData.Suspended, string(r.Lift))
 	removed += delay
 	return nil
 }
@@ -148,14 +148,14 @@ func (p *timeSliceRunner) slowDown(ctx context.Context, r plan.Subject) (err err
 	switch r.Delay {
 	case plan.DeviceCPU:
 		if err = p.cpuSlowdownErr; err == nil {
-			inj, err = cpu.At(p.bench).Slow(ctx, p.cpuSlowdown, r.Nodes)
+			inj, err = cpu.BenchOf(p.bench).ApplySlowdown(ctx, p.cpuSlowdown, r.Nodes)
 		}
 	case plan.DeviceNetwork:
 		add = addedLinkDelay
-		inj, err = net.At(p.bench).Delay(ctx, siteOf(r).Links, add)
+		inj, err = net.BenchOf(p.bench).Delay(ctx, siteOf(r).Links, add)
 	case plan.DeviceDisk:
 		if add, err = diskDelay(ctx, p.nodesOf(r)); err == nil {
-			inj, err = disk.At(p.bench).Delay(ctx, r.Nodes, add)
+			inj, err = disk.BenchOf(p.bench).Delay(ctx, r.Nodes, add)
 		}
 	}
 	if err == nil {

@@ -23,7 +23,7 @@ type fileTrigger struct {
 	matchCount      int
 }
 
-func armFileTrigger(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string)) (_ fault.Armed, err error) {
+func armFileTrigger(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string)) (_ fault.ArmedTrigger, err error) {
 	t := &fileTrigger{node: n, spec: want}
 	t.release, err = n.HoldFileOp(ctx, faultfs.Trigger{
 		Filter:   faultfs.Filter{Name: want.Op, File: want.File},
@@ -32,7 +32,7 @@ func armFileTrigger(ctx context.Context, n *cluster.Node, want *plan.Trigger, fi
 	if err != nil {
 		return nil, err
 	}
-	if !fault.Hurried(ctx) {
+	if !fault.IsHurried(ctx) {
 		t.countsWhenArmed, _ = n.FileOps(ctx) // after an error, Similar treats all calls as made after the trigger was armed
 	}
 	return t, nil
@@ -48,7 +48,7 @@ func describeCall(op, file, to string) string {
 func (t *fileTrigger) Release(ctx context.Context) { t.matchCount = t.release(ctx) }
 
 func (t *fileTrigger) Similar(ctx context.Context) []string {
-	if fault.Hurried(ctx) {
+	if fault.IsHurried(ctx) {
 		return describeTooFew(t.matchCount, t.spec.Nth)
 	}
 	now, _ := t.node.FileOps(ctx) // the error is ignored, because an unresponsive sandbox is reported elsewhere

@@ -47,7 +47,7 @@ func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	defer ts.mu.Unlock()
 	pids, _ := n.Pids() // there are no pids while the node is down
 	for _, pid := range pids {
-		for _, p := range ts.programs.Of(pid) {
+		for _, p := range ts.programs.MappedBy(pid) {
 			if !slices.Contains(ts.programsByNode[n.Name()], p) {
 				ts.programsByNode[n.Name()] = append(ts.programsByNode[n.Name()], p)
 			}
@@ -56,7 +56,7 @@ func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	return slices.Clone(ts.programsByNode[n.Name()])
 }
 
-func (ts *Triggers) armFunctionTrigger(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.Armed, err error) {
+func (ts *Triggers) armFunctionTrigger(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.ArmedTrigger, err error) {
 	t := &functionTrigger{node: n, spec: f.When, programs: ts.programsOf(n), faultPauses: f.Provider == "sigstop"}
 	var sites []uprobe.Site
 	for _, p := range t.programs {
@@ -81,7 +81,7 @@ func (ts *Triggers) armFunctionTrigger(n *cluster.Node, f plan.Fault, fire func(
 		return nil, &fault.NoEventError{Similar: t.functionNames, Why: fmt.Sprintf(
 			"%d functions have that name (at most %d); write more of it", len(sites), maxFunctions)}
 	}
-	t.trap, err = uprobe.Stop(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.functionNames[site]) })
+	t.trap, err = uprobe.StopAtNthHit(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.functionNames[site]) })
 	return t, err
 }
 

@@ -44,13 +44,13 @@ type logFile struct {
 	partialLine []byte // the part of an unfinished line that has been read so far
 }
 
-func armLogTrigger(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.Armed, error) {
+func armLogTrigger(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.ArmedTrigger, error) {
 	return followLogs(want, fire, filepath.Join(n.Dir(), "stdout.log"), filepath.Join(n.Dir(), "stderr.log"))
 }
 
-func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault.Armed, err error) {
+func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault.ArmedTrigger, err error) {
 	t := &logTrigger{spec: want, done: make(chan struct{})}
-	expr := secret.Pattern(regexp.QuoteMeta(want.Log) + "|(?:" + want.Log + ")")
+	expr := secret.MatchMaskedToo(regexp.QuoteMeta(want.Log) + "|(?:" + want.Log + ")")
 	if t.pattern, err = regexp.Compile(expr); err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ type Triggers struct {
 	cluster *cluster.Cluster
 
 	mu             sync.Mutex
-	programs       symbols.Programs
+	programs       symbols.ProgramCache
 	programsByNode map[string][]*symbols.Program // for each node name, the programs that the node has been seen to run
 }
 
@@ -46,7 +46,7 @@ func (ts *Triggers) PrepareTrigger(t *plan.Trigger) error {
 }
 
 // Arm watches a node for the event of a fault's trigger, and calls fire at most once, with a description of the event.
-func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire func(string)) (fault.Armed, error) {
+func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire func(string)) (fault.ArmedTrigger, error) {
 	n, ok := ts.cluster.Node(node)
 	switch {
 	case !ok:

@@ -45,7 +45,7 @@ func readActivitiesFromLogs(fsys fs.FS, ev *runEvents) (all []storeActivity) {
 			continue
 		}
 		var logEvents []logEvent
-		for _, file := range nodelog.Of(fsys, node.Name()).Files() {
+		for _, file := range nodelog.NewLog(fsys, node.Name()).Files() {
 			clock := ev.clock
 			// The error is ignored, because a node may have only one of its two log files.
 			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) {

@@ -154,7 +154,7 @@ func TestDurationAndErrorsAreFoundInTheDetailsOfAJSONLine(t *testing.T) {
 
 func TestStackSamplesShowWorkThatUses15PercentOfACPU(t *testing.T) {
 	sample := func(node string, endMS int64, stacks ...run.Stack) run.StackSample {
-		return run.StackSample{T: endMS * millisecond, For: second, Node: node, On: stacks}
+		return run.StackSample{T: endMS * millisecond, IntervalNS: second, Node: node, OnCPU: stacks}
 	}
 	vacuum := run.Stack{Frames: "main;ExecVacuum;rdbSave", NS: 75 * millisecond}
 	save := run.Stack{Frames: "main;rdbSave", NS: second}

@@ -37,9 +37,9 @@ type Window struct {
 	Baseline []Span        // periods without a slowdown; empty if the run has none
 	Leader   string        // the leader at the start of the window, if known
 	Suspects []run.Suspect // the resources that package diagnose blames, strongest first
-	// Lead is the fraction of all measured waiting time that the first suspect accounts for. It supplements that
+	// TopSuspectWaitShare is the fraction of all measured waiting time that the first suspect accounts for. It supplements that
 	// suspect's Share, which excludes the time that requests queued behind the resource.
-	Lead float64
+	TopSuspectWaitShare float64
 }
 
 // Evidence gives access to a run's records of its load and of the store's own work. Each source is read when it is
@@ -52,8 +52,8 @@ type Evidence struct {
 	stackActivities  func() []storeActivity // activities found in the stack samples
 }
 
-// Read returns the evidence of a run. table holds its measured operations and must stay open.
-func Read(fsys fs.FS, table *history.Table) *Evidence {
+// NewEvidence returns the evidence of a run. table holds its measured operations and must stay open.
+func NewEvidence(fsys fs.FS, table *history.Table) *Evidence {
 	e := &Evidence{table: table}
 	e.events = sync.OnceValue(func() *runEvents { return readEvents(fsys) })
 	e.metrics = sync.OnceValue(func() *nodeMetrics { return readMetrics(fsys) })
@@ -171,7 +171,7 @@ func (q *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool 
 	}
 	top := q.Suspects[0]
 	return slices.Contains(slices.Concat(groups...), top.Culprit) &&
-		(top.Share == nil || max(*top.Share, q.Lead) >= share)
+		(top.Share == nil || max(*top.Share, q.TopSuspectWaitShare) >= share)
 }
 
 // topSuspectIsOnOtherNode reports whether the strongest suspect explains at least half of the slowdown, and is a

@@ -119,7 +119,7 @@ func (s simulation) newEvidence(t *testing.T) *Evidence {
 		add("nodes/"+cmp.Or(s.logNode, "n1")+"/stderr.log",
 			runStart.Add(time.Duration(secondsToNS(when))).Format("2006-01-02T15:04:05.000Z ")+text)
 	}
-	return Read(files, history.NewTable(ops))
+	return NewEvidence(files, history.NewTable(ops))
 }
 
 func leaderChangeEvent(seconds float64, node string, term uint64) run.Event {
@@ -128,10 +128,10 @@ func leaderChangeEvent(seconds float64, node string, term uint64) run.Event {
 
 // nodeDownEvents returns the events that show n1 as down during s and as restarted at the end of s.
 func nodeDownEvents(s Span) []run.Event {
-	d := run.StoodData{How: run.NodeDown}
+	d := run.StallData{Kind: run.NodeDown}
 	d.Start, d.End = s.From, s.To
 	return []run.Event{
-		{T: s.To, Type: run.NodeStood, Node: "n1", Data: run.Pack(d)}, {T: s.To, Type: run.NodeStarted, Node: "n1"},
+		{T: s.To, Type: run.NodeStalled, Node: "n1", Data: run.Pack(d)}, {T: s.To, Type: run.NodeStarted, Node: "n1"},
 	}
 }
 
@@ -259,7 +259,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background",
 			wantEvidence: "ExecVacuum",
 			simulation: simulation{stalls: []Span{stall}, stacks: []run.StackSample{
-				{T: secondsToNS(5), For: second, Node: "n1", On: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
+				{T: secondsToNS(5), IntervalNS: second, Node: "n1", OnCPU: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
 			}},
 		},
 		{
@@ -377,12 +377,12 @@ func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 
 func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T) {
 	t.Parallel()
-	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.newEvidence(t).Refusals()
+	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.newEvidence(t).RefusalPeriods()
 	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 ||
 		got[0].length() > slowdownSpan.length() {
 		t.Errorf("refusals %v, want %v", got, slowdownSpan)
 	}
-	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).newEvidence(t).Refusals(); got != nil {
+	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).newEvidence(t).RefusalPeriods(); got != nil {
 		t.Errorf("an election counts as refusals: %v", got)
 	}
 }
@@ -390,14 +390,14 @@ func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T
 func TestLeaderHandoverIsDetectedOnlyIfWritesWaitAndNoNodeIsDown(t *testing.T) {
 	t.Parallel()
 	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderChangeEvent(4.2, "n2", 2)
-	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.newEvidence(t).Handovers()
+	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.newEvidence(t).LeaderHandovers()
 	if len(got) != 1 || got[0].overlap(stall) != stall.length() || got[0].length() > 2*stall.length() {
 		t.Errorf("handovers %v, want %v", got, stall)
 	}
 	for _, s := range []simulation{
 		{events: []run.Event{elected}}, {stalls: []Span{stall}, events: append(nodeDownEvents(stall), elected)},
 	} {
-		if got := s.newEvidence(t).Handovers(); got != nil {
+		if got := s.newEvidence(t).LeaderHandovers(); got != nil {
 			t.Errorf("with stalls %v: handovers %v", s.stalls, got)
 		}
 	}

@@ -93,7 +93,7 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	q.addDroppedRequestsEvidence(s)
 	if busy {
 		s.Confidence = confidenceLikely
-		s.Evidence = append(s.Evidence, "the nodes used "+quantity.Digits(cpus)+" CPUs")
+		s.Evidence = append(s.Evidence, "the nodes used "+quantity.ThreeDigits(cpus)+" CPUs")
 	}
 	return s
 }
@@ -267,9 +267,9 @@ func (q *windowAnalysis) detectLargeValues() *run.Suspect {
 func formatBytes(v float64) string {
 	switch {
 	case v >= 1<<20:
-		return quantity.Digits(v/(1<<20)) + "MiB"
+		return quantity.ThreeDigits(v/(1<<20)) + "MiB"
 	case v >= 1<<10:
-		return quantity.Digits(v/(1<<10)) + "KiB"
+		return quantity.ThreeDigits(v/(1<<10)) + "KiB"
 	}
 	return fmt.Sprintf("%.0fB", v)
 }

@@ -286,7 +286,7 @@ func (g valueGrowth) analyze(changes ...windowChange) *windowAnalysis {
 		evenOps(history.Get, 10, baselineSpan, millisecond),
 		evenOps(history.Put, g.writesBefore, baselineSpan, millisecond),
 		evenOps(history.Put, g.writes, onset, 2*millisecond),
-		evenOps(history.Put, g.retries, onset, 2*millisecond, withID(history.Again)),
+		evenOps(history.Put, g.retries, onset, 2*millisecond, withID(history.RetryIDStep)),
 	))
 	before := g.sizeBefore * float64(g.writesBefore)
 	total := before + g.size*float64(g.writes+g.retries)

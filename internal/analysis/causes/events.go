@@ -23,7 +23,7 @@ type runEvents struct {
 
 func readEvents(fsys fs.FS) *runEvents {
 	all, _ := run.ReadEvents(fsys) // The error is ignored, because package diagnose reports a damaged events file.
-	out := &runEvents{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
+	out := &runEvents{clock: nodelog.NewClock(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
 	type leader struct {
 		node string
 		term uint64
@@ -56,12 +56,12 @@ func readEvents(fsys fs.FS) *runEvents {
 				out.leaderChanges = append(out.leaderChanges, storeActivity{Span: Span{e.T, e.T}, node: e.Node})
 			}
 			leaders[shard] = now
-		case run.NodeStood:
-			d, err := run.Unpack[run.StoodData](e)
-			if err == nil && d.How != run.NodesUnwatched && d.How != run.NodeThrottled {
+		case run.NodeStalled:
+			d, err := run.Unpack[run.StallData](e)
+			if err == nil && d.Kind != run.SupervisorStalled && d.Kind != run.NodeThrottled {
 				out.stalls = append(out.stalls, Span{d.Start, d.End})
 			}
-			if err == nil && d.How == run.NodeDown {
+			if err == nil && d.Kind == run.NodeDown {
 				out.exits[e.Node] = append(out.exits[e.Node], d.Start)
 			}
 		}

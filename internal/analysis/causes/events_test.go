@@ -36,9 +36,9 @@ func TestLoadIsAClosedLoopIfItHasClientsAndNoRate(t *testing.T) {
 }
 
 func TestEventsGiveTheStallsAndTheLeaderChangesOfEachShard(t *testing.T) {
-	stood := func(how run.Standstill, start int64) run.Event {
-		data := run.StoodData{Still: run.Still{Start: start, End: start + 1}, How: how}
-		return run.Event{T: start + 1, Type: run.NodeStood, Node: "n1", Data: run.Pack(data)}
+	stood := func(how run.StallKind, start int64) run.Event {
+		data := run.StallData{TimeRange: run.TimeRange{Start: start, End: start + 1}, Kind: how}
+		return run.Event{T: start + 1, Type: run.NodeStalled, Node: "n1", Data: run.Pack(data)}
 	}
 	leader := func(at int64, node string, term uint64, shard *int) run.Event {
 		data := run.LeaderData{Term: term, Shard: shard}
@@ -46,7 +46,7 @@ func TestEventsGiveTheStallsAndTheLeaderChangesOfEachShard(t *testing.T) {
 	}
 	got := readEvents(jsonLinesFile(t, run.EventsFile,
 		run.Event{T: 1, Type: run.NodeStarted, Node: "n1"},
-		stood(run.NodeDown, 2), stood(run.NodeStopped, 4), stood(run.NodeThrottled, 6), stood(run.NodesUnwatched, 8),
+		stood(run.NodeDown, 2), stood(run.NodeStopped, 4), stood(run.NodeThrottled, 6), stood(run.SupervisorStalled, 8),
 		leader(10, "n1", 1, nil), leader(11, "n2", 1, new(1)), leader(12, "", 1, nil), leader(13, "n1", 1, new(0)),
 		leader(14, "n1", 2, new(0)), leader(15, "n3", 1, new(1)),
 		run.Event{T: 16, Type: run.LoadEnded, Data: run.Pack(run.LoadData{Dropped: 7})},

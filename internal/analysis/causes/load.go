@@ -47,9 +47,9 @@ func (e *Evidence) measureLoad(spans ...Span) *loadStats {
 			}
 			if s.contains(op.Call) && op.Return > op.Call {
 				l.writesSent += float64(readWriteIndex(op))
-				l.retries += float64(min(op.ID/history.Again, 1))
+				l.retries += float64(min(op.ID/history.RetryIDStep, 1))
 			}
-			if !s.contains(op.Due) || op.ID >= history.Again {
+			if !s.contains(op.Due) || op.ID >= history.RetryIDStep {
 				continue
 			}
 			l.writes += float64(readWriteIndex(op))
@@ -95,8 +95,8 @@ func (e *Evidence) Rates(s Span) (offered, served float64) {
 	return l.rate(l.offered), l.rate(l.served)
 }
 
-// Backlog reports whether the store served clearly less than it was offered in a period.
-func (e *Evidence) Backlog(s Span) bool {
+// HasBacklog reports whether the store served clearly less than it was offered in a period.
+func (e *Evidence) HasBacklog(s Span) bool {
 	return e != nil && s.length() > 0 && e.measureLoad(s).hasBacklog()
 }
 

@@ -20,12 +20,12 @@ func withKey(key string) func(*history.Op) { return func(op *history.Op) { op.Ke
 
 func TestLoadCountsOperationsByTheirDueSendAndReplyTimes(t *testing.T) {
 	l := newEvidenceOf(
-		opAt(history.Put, 900, 900, 1200),                          // only its reply is in the period
-		opAt(history.Get, 1000, 1000, 1001, withKey("a")),          // due at the start
-		opAt(history.Put, 1100, 1120, 1600, withKey("a")),          // waits just too briefly to count as queued
-		opAt(history.Put, 1600, 1621, 1700, failedWith("no")),      // queued
-		opAt(history.Put, 1700, 1700, 1800, withID(history.Again)), // a retry
-		opAt(history.Get, 1700, 1710, 1713, withID(2*history.Again+1)),
+		opAt(history.Put, 900, 900, 1200),                                // only its reply is in the period
+		opAt(history.Get, 1000, 1000, 1001, withKey("a")),                // due at the start
+		opAt(history.Put, 1100, 1120, 1600, withKey("a")),                // waits just too briefly to count as queued
+		opAt(history.Put, 1600, 1621, 1700, failedWith("no")),            // queued
+		opAt(history.Put, 1700, 1700, 1800, withID(history.RetryIDStep)), // a retry
+		opAt(history.Get, 1700, 1710, 1713, withID(2*history.RetryIDStep+1)),
 		opAt(history.Put, 2200, 2200, 2200, failedWith("not sent")),
 		opAt(history.Put, 2240, 2250, 2300), // sent at the end
 	).measureLoad(msSpan(1000, 2250))
@@ -68,7 +68,7 @@ func TestBacklogLastsOnlyWhileTheStoreServesRequests(t *testing.T) {
 	if got := e.measureLoad(msSpan(1000, 1250)).peakRate; got != 40 {
 		t.Errorf("a peak of %v/s in a quarter of a second, want 40/s", got)
 	}
-	if !e.Backlog(msSpan(1000, 1500)) || e.Backlog(msSpan(2000, 2500)) || e.Backlog(msSpan(3000, 1000)) {
+	if !e.HasBacklog(msSpan(1000, 1500)) || e.HasBacklog(msSpan(2000, 2500)) || e.HasBacklog(msSpan(3000, 1000)) {
 		t.Error("want a backlog in the first half second, and none in the third or in a reversed period")
 	}
 	if offered, served := e.Rates(msSpan(1000, 3000)); offered != 20 || served != 10.5 {

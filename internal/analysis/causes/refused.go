@@ -66,8 +66,8 @@ func classifyRefusal(text string) refusalKind {
 // minRefusedShare is the fraction of the reads or of the writes that must be refused for refusals to be reported.
 const minRefusedShare = 0.1
 
-// Refusals returns the periods in which the store refused operations.
-func (e *Evidence) Refusals() (spans []Span) {
+// RefusalPeriods returns the periods in which the store refused operations.
+func (e *Evidence) RefusalPeriods() (spans []Span) {
 	if e == nil {
 		return nil
 	}

@@ -53,7 +53,7 @@ func TestRefusalsWithinASecondOfEachOtherFormOnePeriod(t *testing.T) {
 			[]Span{msSpan(1000, 1100), msSpan(5000, 5100)},
 		},
 	} {
-		if got := newEvidenceOf(tt.ops...).Refusals(); !slices.Equal(got, tt.want) {
+		if got := newEvidenceOf(tt.ops...).RefusalPeriods(); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}

@@ -41,17 +41,17 @@ func readActivitiesFromStacks(fsys fs.FS) (all []storeActivity) {
 		}
 		spent := make([]int64, len(workFunctions))
 		names := make([]string, len(workFunctions))
-		for _, s := range sample.On {
+		for _, s := range sample.OnCPU {
 			if kind, name := matchWorkFunction(s.Frames); kind >= 0 {
 				spent[kind] += s.NS
 				names[kind] = name
 			}
 		}
 		for kind, ns := range spent {
-			if ns == 0 || float64(ns) < minCPUShare*float64(sample.For) {
+			if ns == 0 || float64(ns) < minCPUShare*float64(sample.IntervalNS) {
 				continue
 			}
-			record := Span{sample.T - sample.For, sample.T}
+			record := Span{sample.T - sample.IntervalNS, sample.T}
 			k := key{sample.Node, kind}
 			if i, ok := latest[k]; ok && all[i].widen(second/4).touches(record) {
 				all[i].To = record.To

@@ -227,7 +227,7 @@ func TestTopSuspectCountsByItsShareOrItsLead(t *testing.T) {
 		{"shared by all nodes", run.Suspect{Node: "n2", Shared: true}, 0, false},
 	} {
 		tt.suspect.Culprit = run.CulpritDisk
-		q := windowAnalysis{Window: Window{Suspects: []run.Suspect{tt.suspect, {}}, Lead: tt.lead}}
+		q := windowAnalysis{Window: Window{Suspects: []run.Suspect{tt.suspect, {}}, TopSuspectWaitShare: tt.lead}}
 		if got := q.topSuspectIsOnOtherNode("n1"); got != tt.want {
 			t.Errorf("%s: on another node is %v", tt.name, got)
 		}
@@ -263,7 +263,7 @@ func TestNilEvidenceFindsNothing(t *testing.T) {
 	suspects := []run.Suspect{{Culprit: run.CulpritCPU}}
 	checkSuspects(t, "Explain", e.Explain(Window{Span: slowWindow, Suspects: suspects}), suspects)
 	offered, served := e.Rates(slowWindow)
-	if offered != 0 || served != 0 || e.Backlog(slowWindow) || e.Refusals() != nil || e.Handovers() != nil {
+	if offered != 0 || served != 0 || e.HasBacklog(slowWindow) || e.RefusalPeriods() != nil || e.LeaderHandovers() != nil {
 		t.Error("nil evidence has a load, refusals or handovers")
 	}
 }

@@ -108,7 +108,7 @@ func (q *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity 
 // and start.
 func (q *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
 	s := q.newSuspect(a.culprit, confidence, q.latencyShareOf(affected),
-		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
+		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.TimeOffset(a.From)),
 		a.evidenceText,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
 			affected.ops, quantity.Time(int64(affected.latency/max(affected.ops, 1)))))
@@ -126,7 +126,7 @@ func (q *windowAnalysis) detectDiskError() *run.Suspect {
 	}
 	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onsetPeriod().To}) {
 		if (crashed && a.node == q.Suspects[0].Node) || (!crashed && a.node == q.Leader) {
-			s := q.newSuspect(a.culprit, confidencePossible, q.latencyShareOfLoad(), a.name+" at "+quantity.At(a.From), a.evidenceText)
+			s := q.newSuspect(a.culprit, confidencePossible, q.latencyShareOfLoad(), a.name+" at "+quantity.TimeOffset(a.From), a.evidenceText)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
 			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
@@ -235,9 +235,9 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 		return nil
 	}
 	first := won[0]
-	text := fmt.Sprintf("%s became leader at %s", first.node, quantity.At(first.To))
+	text := fmt.Sprintf("%s became leader at %s", first.node, quantity.TimeOffset(first.To))
 	if len(won) > 1 {
-		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.At(first.To))
+		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.TimeOffset(first.To))
 	}
 	s := q.newSuspect(run.CulpritElection, confidencePossible, q.latencyShareOf(affected),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
@@ -256,7 +256,7 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	for _, exit := range q.events().exits[s.Node] {
 		if !failed && (Span{first.To, first.To + maxShutdownTime}).contains(exit) {
 			s.Culprit = run.CulpritDown
-			s.Evidence[1] = fmt.Sprintf("%s handed over, and exited at %s", s.Node, quantity.At(exit))
+			s.Evidence[1] = fmt.Sprintf("%s handed over, and exited at %s", s.Node, quantity.TimeOffset(exit))
 		}
 	}
 	return s
@@ -273,7 +273,7 @@ func (q *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
 			out := slices.Clone(q.Suspects)
 			out[0].Evidence = append(slices.Clip(out[0].Evidence), fmt.Sprintf(
 				"%s won the election at %s; no write succeeded for %s",
-				a.node, quantity.At(a.To), quantity.Time(wait.length())))
+				a.node, quantity.TimeOffset(a.To), quantity.Time(wait.length())))
 			return out
 		}
 	}
@@ -288,9 +288,9 @@ func (e *Evidence) anyNodeStalled(s Span) bool {
 	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
 }
 
-// Handovers returns the short periods in which writes waited for a new leader although no node was down. Such periods
+// LeaderHandovers returns the short periods in which writes waited for a new leader although no node was down. Such periods
 // are too short to show in a latency percentile over a longer time.
-func (e *Evidence) Handovers() (spans []Span) {
+func (e *Evidence) LeaderHandovers() (spans []Span) {
 	if e == nil {
 		return nil
 	}

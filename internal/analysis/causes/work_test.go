@@ -406,7 +406,7 @@ func TestHandoverIsAShortWaitOfSeveralWritesForANewLeader(t *testing.T) {
 			want = []Span{tt.stall}
 		}
 		end := tt.stall.To / millisecond
-		got := newAnalysis(tt.ops, electing("n2", end-2), electing("n3", end)).Handovers()
+		got := newAnalysis(tt.ops, electing("n2", end-2), electing("n3", end)).LeaderHandovers()
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, want)
 		}

@@ -45,7 +45,7 @@ func TestAccountDerivesEachNodesShareFromRoleAndTraffic(t *testing.T) {
 		},
 		{"an idle proxy", "n1", "n1", []float64{100, 0, 0}, "n3", []node{leader, standby, {role: "proxy"}}},
 	} {
-		o := &Observed{
+		o := &Observations{
 			nodes:            metricsByNode{cacheNode: {"tcp.client_received_bytes": evenCounter(1000)}},
 			nonReplicaGroups: map[string]string{tt.proxy: "proxy"},
 		}
@@ -65,7 +65,7 @@ func TestAccountDerivesEachNodesShareFromRoleAndTraffic(t *testing.T) {
 }
 
 func TestAccountHoldsTheRequestsTheHostAndTheLinks(t *testing.T) {
-	o := &Observed{
+	o := &Observations{
 		ops: []packedOp{
 			timedOp(history.Put, 0, 0, 2e6), timedOp(history.Get, 1e6, 1e6, 90e6), timedOp(history.Put, 2e6, 2e6, 6e6),
 		},
@@ -110,7 +110,7 @@ func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
 }
 
 func TestPerSecondAccountWeighsSecondsWithRequestsEqually(t *testing.T) {
-	o := &Observed{ops: []packedOp{
+	o := &Observations{ops: []packedOp{
 		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
 	}}
 	a := o.accountPerSecond(span{0, 3e9}, 1, "", average)
@@ -146,21 +146,21 @@ func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
 			meterReading{known: true, value: 10e6, wait: 10e6, threadTime: 0.5, utilization: 0.5},
 		},
 	} {
-		o := &Observed{nodes: metricsByNode{"n1": {"device.fsync_ns": tt.ns, "device.fsync_count": tt.calls}}}
+		o := &Observations{nodes: metricsByNode{"n1": {"device.fsync_ns": tt.ns, "device.fsync_count": tt.calls}}}
 		a := o.accountPerSecond(span{0, tt.seconds * 1e9}, 1, "n1", average)
 		assertAlike(t, tt.name, a.reading("n1", meterCalled(fsyncCallMeter)), tt.want)
 	}
 }
 
 func TestMetersWithFewSamplesAreNotSplitIntoSeconds(t *testing.T) {
-	firstSecond := run.Still{End: 1e9}
-	o := &Observed{
+	firstSecond := run.TimeRange{End: 1e9}
+	o := &Observations{
 		nodes: metricsByNode{"n1": {
 			"threads.in_fsync":  gaugeFrom(0.9e9, 40, 0, 4, 8),
 			"link.to_client_ns": {times: []int64{0.5e9, 1.5e9, 2.4e9}, values: []float64{1e6, 2e6, 9e6}},
 		}},
-		stalls: map[string][]run.StoodData{
-			"n1": {{Still: firstSecond, How: run.NodeUnreachable}, {Still: firstSecond, How: run.NodeStopped}},
+		stalls: map[string][]run.StallData{
+			"n1": {{TimeRange: firstSecond, Kind: run.NodeUnreachable}, {TimeRange: firstSecond, Kind: run.NodeStopped}},
 		},
 	}
 	whole := o.readAccount(span{0, 3e9}, 1, "n1")
@@ -174,7 +174,7 @@ func TestMetersWithFewSamplesAreNotSplitIntoSeconds(t *testing.T) {
 }
 
 func TestReadingThatAnEdgeInvalidatesIsTakenFromTheMiddleSecond(t *testing.T) {
-	o := &Observed{
+	o := &Observations{
 		nodes:  metricsByNode{"n1": {"tcp.peer_opened": counterBySecond(9, 2, 9)}},
 		stalls: downDuring("n1", span{0, 0.1e9}),
 	}

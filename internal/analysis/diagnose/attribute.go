@@ -29,14 +29,14 @@ func (s server) blockingWorkUnchanged(w run.RequestWait) bool {
 	return s.before.meanBlockingWorkTime(w) > minShare*s.before.meanLatency() && !s.blockingWorkSlowed(w)
 }
 
-// stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDependent] means that the
+// stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDownstream] means that the
 // time must be broken down further at the peer that was called.
 func (s server) stateOf(w run.RequestWait) run.State {
 	root := rootState(w)
 	switch {
 	case root == run.Throttled, root == run.OnMemory, root == run.NotRunning:
 		return root
-	case hasAnyPrefix(w.By, gcThreadPrefixes), s.gcHeavy && w.In == "futex" &&
+	case hasAnyPrefix(w.WakerName, gcThreadPrefixes), s.gcHeavy && w.Syscall == "futex" &&
 		(root == run.OnCPU || root == run.Runnable):
 		return run.InGC
 	case w.State == run.StateBlocked:
@@ -45,11 +45,11 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return root
 	case root == run.OnCPU && s.requestRateRatio > 2*growthThreshold && !s.blockingWorkSlowed(w):
 		return run.Queued
-	case (root == run.OnDependent || root == run.Asleep) && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
+	case (root == run.OnDownstream || root == run.AsleepInProgram) && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
 		return run.Queued
-	case w.State == run.StateUnread && w.BehindWhy == run.WhyClient:
+	case w.State == run.StateUnread && w.WakerWhy == run.WhyClient:
 		return run.Queued // the worker is occupied by another connection
-	case w.Why == run.WhyAccept && (root == run.Unexplained || (root == run.Asleep && w.In == "epoll")):
+	case w.Why == run.WhyAccept && (root == run.Unexplained || (root == run.AsleepInProgram && w.Syscall == "epoll")):
 		return run.Queued // the server has reached its connection limit
 	}
 	return root
@@ -59,13 +59,13 @@ func (s server) stateOf(w run.RequestWait) run.State {
 // from a lock whose holder is delayed by a resource, such as the disk.
 func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 	switch {
-	case w.Behind == "", root == run.Runnable, w.In == "child", w.In == "pipe", w.Why == run.WhyChild:
+	case w.WakerState == "", root == run.Runnable, w.Syscall == "child", w.Syscall == "pipe", w.Why == run.WhyChild:
 		return root
-	case root == run.OnCPU && w.In == "futex" && hasAnyPrefix(w.By, interpreterPrefixes):
+	case root == run.OnCPU && w.Syscall == "futex" && hasAnyPrefix(w.WakerName, interpreterPrefixes):
 		return root
-	case root == run.InDisk && (w.BehindWhy == run.WhySync || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
+	case root == run.InDisk && (w.WakerWhy == run.WhySync || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
 		return root
-	case root == run.OnDependent && (s.blockingWorkSlowed(w) || w.Why == run.WhyThread || w.BehindWhy == run.WhyRelayed):
+	case root == run.OnDownstream && (s.blockingWorkSlowed(w) || w.Why == run.WhyThread || w.WakerWhy == run.WhyRelayed):
 		return root
 	case root == run.OnLink && s.blockingWorkSlowed(w):
 		return root
@@ -82,7 +82,7 @@ func rootState(w run.RequestWait) run.State {
 	case run.StateDisk:
 		return run.InDisk
 	case run.StatePeer:
-		return run.OnDependent
+		return run.OnDownstream
 	case run.StateUnsent:
 		return run.OnLink
 	case run.StateRunnable:
@@ -99,10 +99,10 @@ func rootState(w run.RequestWait) run.State {
 		case why == run.WhyClient:
 			// the thread waited for its client, so the cause is the client or the link to the client
 			return run.Unexplained
-		case why == run.WhyRequest, w.In == "lock", why == run.WhyThread && w.In == "futex":
+		case why == run.WhyRequest, w.Syscall == "lock", why == run.WhyThread && w.Syscall == "futex":
 			return run.OnLocks
 		}
-		return run.Asleep
+		return run.AsleepInProgram
 	}
 	return run.Unexplained
 }

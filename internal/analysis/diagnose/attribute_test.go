@@ -10,14 +10,14 @@ import (
 func workTotals(ms float64) requestTotals {
 	g := servedGroup(clientEnd, 1, parsePart(ms, "cpu"), parsePart(ms, "disk"), parsePart(ms, "peer"),
 		parsePart(ms, "unsent"), parsePart(ms, "blocked"))
-	return sumRequests([]run.Served{g}, anyRequest)
+	return sumRequests([]run.RequestTotals{g}, anyRequest)
 }
 
 func TestWaitIsAttributedToTheEndOfItsChain(t *testing.T) {
 	for wait, want := range map[string]run.State{
 		"cpu":                            run.OnCPU,
 		"disk/sync":                      run.InDisk,
-		"peer":                           run.OnDependent,
+		"peer":                           run.OnDownstream,
 		"unsent/nagle":                   run.OnLink,
 		"runnable":                       run.Runnable,
 		"runnable/throttled":             run.Throttled,
@@ -28,8 +28,8 @@ func TestWaitIsAttributedToTheEndOfItsChain(t *testing.T) {
 		"blocked/request":                run.OnLocks,
 		"blocked in=lock":                run.OnLocks,
 		"blocked/thread in=futex":        run.OnLocks,
-		"blocked/thread in=epoll":        run.Asleep,
-		"blocked/timer in=futex":         run.Asleep,
+		"blocked/thread in=epoll":        run.AsleepInProgram,
+		"blocked/timer in=futex":         run.AsleepInProgram,
 		"blocked/request blocked/memory": run.OnMemory,
 		"unattributed":                   run.Unexplained,
 	} {
@@ -61,17 +61,17 @@ func TestQueueIsBlamedOnlyIfTheWorkAheadDidNotSlowDown(t *testing.T) {
 		{"a request's own CPU time", withLoad(steady, 4), "cpu", run.OnCPU},
 		{"workers call a steady peer", steady, "unread peer", run.Queued},
 		{"workers sleep as long as before", steady, "unread blocked/timer", run.Queued},
-		{"workers call a slower peer", slowed, "unread peer", run.OnDependent},
-		{"the calls were a minor part", minor, "unread peer", run.OnDependent},
-		{"no baseline", server{now: workTotals(3)}, "unread peer", run.OnDependent},
-		{"the request was already read", steady, "queued peer", run.OnDependent},
+		{"workers call a slower peer", slowed, "unread peer", run.OnDownstream},
+		{"the calls were a minor part", minor, "unread peer", run.OnDownstream},
+		{"no baseline", server{now: workTotals(3)}, "unread peer", run.OnDownstream},
+		{"the request was already read", steady, "queued peer", run.OnDownstream},
 		{"the worker waits for another client", server{}, "unread blocked/client", run.Queued},
 		{"the same after the request was read", server{}, "queued blocked/client", run.Unexplained},
 		{"not accepted for an unknown reason", server{}, "unread/accept", run.Queued},
 		{"not read for an unknown reason", server{}, "unread", run.Unexplained},
 		{"not accepted by an idle event loop", server{}, "unread/accept blocked/timer in=epoll", run.Queued},
-		{"not accepted by a sleeping thread", server{}, "unread/accept blocked/timer in=sleep", run.Asleep},
-		{"not accepted during a call", server{}, "unread/accept peer in=epoll", run.OnDependent},
+		{"not accepted by a sleeping thread", server{}, "unread/accept blocked/timer in=sleep", run.AsleepInProgram},
+		{"not accepted during a call", server{}, "unread/accept peer in=epoll", run.OnDownstream},
 	} {
 		assertAlike(t, tt.name, tt.server.stateOf(parseWait(tt.wait)), tt.want)
 	}
@@ -86,7 +86,7 @@ func TestBlockedThreadIsBlamedOnTheLockUnlessItsHolderIsDelayed(t *testing.T) {
 		wait   string
 		want   run.State
 	}{
-		{noBaseline, "blocked/timer", run.Asleep},
+		{noBaseline, "blocked/timer", run.AsleepInProgram},
 		{noBaseline, "blocked/request runnable", run.Runnable},
 		{noBaseline, "blocked/request runnable/throttled", run.Throttled},
 		{noBaseline, "blocked/request blocked/memory", run.OnMemory},
@@ -106,9 +106,9 @@ func TestBlockedThreadIsBlamedOnTheLockUnlessItsHolderIsDelayed(t *testing.T) {
 		{slowed, "blocked/request disk", run.InDisk},
 
 		{noBaseline, "blocked/request peer", run.OnLocks},
-		{noBaseline, "blocked/request peer/relayed", run.OnDependent},
-		{noBaseline, "blocked/thread peer", run.OnDependent},
-		{slowed, "blocked/request peer", run.OnDependent},
+		{noBaseline, "blocked/request peer/relayed", run.OnDownstream},
+		{noBaseline, "blocked/thread peer", run.OnDownstream},
+		{slowed, "blocked/request peer", run.OnDownstream},
 
 		{noBaseline, "blocked/request unsent", run.OnLocks},
 		{slowed, "blocked/request unsent", run.OnLink},

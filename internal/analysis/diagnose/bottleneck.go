@@ -61,7 +61,7 @@ func (f *finding) rankBottlenecks() (waits []stateWait, unexplained, total float
 
 // bottleneck returns the largest part of a request's time in the period that f covers. isWholeRun is true if that
 // period is the whole run.
-func (o *Observed) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
+func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 	waits, unexplained, total := f.rankBottlenecks()
 	risen, _ := f.mainWaits()
 	var suspects []run.Suspect
@@ -79,7 +79,7 @@ func (o *Observed) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 		suspects = f.suspectsFromRequests()
 	}
 	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
-	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.At(f.from), quantity.At(f.to))
+	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.TimeOffset(f.from), quantity.TimeOffset(f.to))
 	if isWholeRun {
 		b.Window = run.WholeRun
 		when = "over " + quantity.Time(f.length())
@@ -130,7 +130,7 @@ func formatPercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*sha
 
 // exportAccounts returns, in the report's format, the time breakdown of f's period, followed by the breakdown of its
 // baseline if it has one.
-func (o *Observed) exportAccounts(f *finding, isWholeRun bool) (out []run.Account) {
+func (o *Observations) exportAccounts(f *finding, isWholeRun bool) (out []run.Account) {
 	for i, a := range []*timeAccount{f.now, f.before} {
 		if a == nil {
 			break
@@ -188,7 +188,7 @@ func (a *timeAccount) export() run.Account {
 			if !r.known || m.needsBaseline {
 				continue
 			}
-			if m.state != run.OnLink && m.state != run.OnDependent {
+			if m.state != run.OnLink && m.state != run.OnDownstream {
 				x.Time[m.state] += r.threadTime
 			}
 			// GC and serialization are not resources that can be saturated: their utilization is that of the CPUs.

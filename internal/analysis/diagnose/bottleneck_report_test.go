@@ -73,7 +73,7 @@ func TestBottlenecksAreRankedByBaselinePlusIncrease(t *testing.T) {
 func TestBottleneckCarriesItsSuspectAndWindow(t *testing.T) {
 	remedy := run.RemedyFor(run.CulpritDisk)
 	const why = "; mean duration of one fsync call, without queueing"
-	o := &Observed{}
+	o := &Observations{}
 	assertAlike(t, "a slowdown", o.bottleneck(findingBetween(diskAndQuota(4, 2, 0), diskAndQuota(10, 8, 0)), false),
 		&run.Bottleneck{
 			Culprit: run.CulpritDisk, Node: "n1", Role: roleLeader, Share: 0.8, Remedy: remedy.Action,
@@ -146,18 +146,18 @@ func TestBottleneckTextStatesWhatItsShareIsOf(t *testing.T) {
 				"75 % of the 8ms that a round trip took" + alone,
 		},
 	} {
-		assertAlike(t, tt.name, (&Observed{}).bottleneck(tt.finding, true).Text, tt.want)
+		assertAlike(t, tt.name, (&Observations{}).bottleneck(tt.finding, true).Text, tt.want)
 	}
-	b := (&Observed{}).bottleneck(throttled, true)
+	b := (&Observations{}).bottleneck(throttled, true)
 	assertAlike(t, "the culprit is not the largest part", b.Culprit, run.CulpritThrottling)
 	assertAlike(t, "the culprit's own part", b.Share, 0.4)
 }
 
 // observedOOMKill returns the observations of a run in which the OOM killer ended n1 at the given time.
-func observedOOMKill(at int64) *Observed {
+func observedOOMKill(at int64) *Observations {
 	event := fmt.Sprintf(`{"t_ns":%d,"type":"node.oom","node":"n1","text":"killed","data":{"limit_bytes":1}}`, at)
 	files := fstest.MapFS{run.EventsFile: {Data: []byte(event + "\n")}}
-	return &Observed{causes: causes.Read(files, history.NewTable(nil))}
+	return &Observations{causes: causes.NewEvidence(files, history.NewTable(nil))}
 }
 
 func TestLateOOMKillIsTheBottleneckOnlyIfItsOutageIsASuspect(t *testing.T) {
@@ -190,10 +190,10 @@ func TestExportedAccountsDescribeThePeriodAndThenItsBaseline(t *testing.T) {
 	f := findingBetween(diskAndQuota(2, 2, 0), diskAndQuota(10, 6, 0))
 	f.now.meanLatency, f.now.meanServiceTime = 8e6, 8e6
 	f.before.span = span{0, 2e9}
-	f.before.stages = &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{{Stage: "fsync"}: 2e6}}}
+	f.before.stages = &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 2e6}}}
 	f.offeredRate, f.servedRate = [2]float64{100, 50}, [2]float64{90, 49}
 	nodes := f.now.export().Nodes
-	assertAlike(t, "a slowdown", (&Observed{}).exportAccounts(f, false), []run.Account{
+	assertAlike(t, "a slowdown", (&Observations{}).exportAccounts(f, false), []run.Account{
 		{
 			Window: run.SlowdownWindow, Start: 2e9, End: 4e9, Of: "writes", Latency: 8e6, Offered: 100, Served: 90,
 			Source: run.FromKernel, Nodes: nodes,
@@ -207,7 +207,7 @@ func TestExportedAccountsDescribeThePeriodAndThenItsBaseline(t *testing.T) {
 		},
 	})
 	assertAlike(t, "a whole run without a history",
-		(&Observed{}).exportAccounts(findingBetween(nil, diskAndQuota(0, 6, 0)), true), []run.Account{{
+		(&Observations{}).exportAccounts(findingBetween(nil, diskAndQuota(0, 6, 0)), true), []run.Account{{
 			Window: run.WholeRun, Start: 2e9, End: 4e9, Source: run.FromKernel, Nodes: nodes,
 			Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 6e6, Share: 1}},
 		}})

@@ -34,7 +34,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 	} {
 		d := tt.world.observations().limitTo(span{faultStart, faultEnd}).Diagnose(Options{})
 		b := d.Bottleneck
-		if d.Answer != run.None || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
+		if d.Answer != run.AnswerNoSlowdown || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
 			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
 			t.Errorf("%s: %s; %+v", tt.name, d.Text, b)
 		}
@@ -98,7 +98,7 @@ func TestSummaryFindsBottleneckFromNodeMetricsAlone(t *testing.T) {
 		run.CulpritCPU: {},
 	} {
 		perSecond[run.Series{Source: run.SchedSource, Name: run.SchedRun}] = 1e8
-		r := NewRecent()
+		r := NewLiveBuffer()
 		for at := int64(0); at <= 3e9; at += 1e8 {
 			for id, rate := range perSecond {
 				values := map[string]float64{id.Name: rate * float64(at) / 1e9}
@@ -120,7 +120,7 @@ func TestSummaryFindsBottleneckFromNodeMetricsAlone(t *testing.T) {
 func TestTracedNetworkTimeIsCappedByMeasuredLinkDelay(t *testing.T) {
 	a := &timeAccount{
 		period: period{latency: 30e6},
-		stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
+		stages: &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{
 			{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,
 			{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
 		}}},
@@ -145,7 +145,7 @@ func TestStallSpanningSeveralSamplesCountsAsOneStall(t *testing.T) {
 
 func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
 	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observations().Diagnose(Options{})
-	if d.Answer != run.Hidden || d.Bottleneck.Culprit == run.CulpritNetwork {
+	if d.Answer != run.AnswerNoClientImpact || d.Bottleneck.Culprit == run.CulpritNetwork {
 		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
 	}
 }

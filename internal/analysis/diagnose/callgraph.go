@@ -62,7 +62,7 @@ func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 // clientEdges returns the call graph's edges from the clients to the nodes.
 func (r *requestAnalysis) clientEdges(selects requestSelector) (out []run.CallEdge) {
 	for _, name := range slices.Sorted(maps.Keys(r.now.nodes)) {
-		wanted := func(g run.Served) bool { return selects(name, g) }
+		wanted := func(g run.RequestTotals) bool { return selects(name, g) }
 		n := r.now.nodes[name]
 		now := sumRequests(n.served, wanted)
 		if now.count == 0 {

@@ -13,8 +13,8 @@ func webAndDatabase(diskMS, linkMS float64) *clusterTraffic {
 		"web": {servedGroup(clientEnd, 10, parsePart(1, "cpu"), parsePart(diskMS+linkMS, "peer peer=db"))},
 		"db":  {servedGroup("web", 10, parsePart(diskMS, "disk"))},
 	})
-	t.nodes["web"].calls = map[run.Endpoint]run.Calls{
-		endpoint("db"): {Count: 10, NS: int64((diskMS + linkMS) * 10e6), Joined: 10, Network: int64(linkMS * 10e6)},
+	t.nodes["web"].calls = map[run.Endpoint]run.CallTotals{
+		endpoint("db"): {Count: 10, NS: int64((diskMS + linkMS) * 10e6), MatchedAtCallee: 10, NetworkNS: int64(linkMS * 10e6)},
 	}
 	t.links = statsByLink{{clientEnd, "web"}: {baseRTT: 1e6}}
 	return t
@@ -55,7 +55,7 @@ func TestCallGraphListsPeersThatRequestsWaitedForFirst(t *testing.T) {
 		parsePart(4, "peer"),            // the peer is unknown
 		parsePart(8, "unsent peer=x:1"), // not a call
 	)}})
-	traffic.nodes["web"].calls = map[run.Endpoint]run.Calls{endpoint("b:1"): {Count: 2, NS: 6e6}}
+	traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{endpoint("b:1"): {Count: 2, NS: 6e6}}
 	g := analysisOf(nil, traffic).callGraph(isFromClient)
 	assertAlike(t, "edges", g.Edges, []run.CallEdge{
 		{From: clientEnd, To: "web", PerS: 1, Latency: 15e6},
@@ -64,8 +64,8 @@ func TestCallGraphListsPeersThatRequestsWaitedForFirst(t *testing.T) {
 		{From: "web", To: "b:1", PerS: 2, Latency: 3e6},
 	})
 	assertAlike(t, "peers", g.Nodes[2:], []run.CallNode{
-		{Name: "z:1", Depth: 2, Added: 2e6, State: run.OnDependent},
-		{Name: "a:1", Depth: 2, Added: 1e6, State: run.OnDependent},
+		{Name: "z:1", Depth: 2, Added: 2e6, State: run.OnDownstream},
+		{Name: "a:1", Depth: 2, Added: 1e6, State: run.OnDownstream},
 		{Name: "b:1", Depth: 2},
 	})
 }

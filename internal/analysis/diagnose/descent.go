@@ -78,9 +78,9 @@ func codecShares(a run.Account) map[string]float64 {
 }
 
 // A requestSelector reports whether a group of requests served by a node came from the clients.
-type requestSelector func(node string, g run.Served) bool
+type requestSelector func(node string, g run.RequestTotals) bool
 
-func isFromClient(_ string, g run.Served) bool { return g.Caller.Node == clientEnd }
+func isFromClient(_ string, g run.RequestTotals) bool { return g.Caller.Node == clientEnd }
 
 // walkCallGraph follows the selected requests down the call graph and returns their costs.
 func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects requestSelector) *callGraphWalk {
@@ -88,7 +88,7 @@ func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects reques
 	names := slices.Sorted(maps.Keys(t.nodes))
 	first := map[string]requestTotals{}
 	for _, name := range names {
-		first[name] = sumRequests(t.nodes[name].served, func(g run.Served) bool { return selects(name, g) })
+		first[name] = sumRequests(t.nodes[name].served, func(g run.RequestTotals) bool { return selects(name, g) })
 		d.requestCount += first[name].count
 		d.requestRate += first[name].count / t.nodes[name].tracedNS
 	}
@@ -113,7 +113,7 @@ func (d *callGraphWalk) visit(path []string, requests requestTotals, scale float
 	for _, p := range requests.parts {
 		w := measuredWait{p.RequestWait, float64(p.NS) * scale, p.PID}
 		switch state := d.servers[node].stateOf(p.RequestWait); state {
-		case run.OnDependent:
+		case run.OnDownstream:
 			d.attributeCall(path, w)
 		case run.OnCPU:
 			coding := w
@@ -141,7 +141,7 @@ func (d *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	node := path[len(path)-1]
 	peer := endpointName(w.Peer)
 	calls := d.node(node).calls[w.Peer]
-	callee := sumRequests(d.node(peer).served, func(g run.Served) bool {
+	callee := sumRequests(d.node(peer).served, func(g run.RequestTotals) bool {
 		return g.Caller.Node == node && strings.HasSuffix(":"+w.Peer.Addr, ":"+g.Port)
 	})
 	peerLink := d.links[newLinkEnds(node, peer)]
@@ -152,8 +152,8 @@ func (d *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	case why == run.WhyConnect:
 		onLink = safeDiv(peerLink.rtt(), mean(calls.ConnectNS, calls.Connects))
 		callee = requestTotals{}
-	case callee.count > 0 && calls.Joined > 0:
-		network := mean(calls.Network, calls.Joined)
+	case callee.count > 0 && calls.MatchedAtCallee > 0:
+		network := mean(calls.NetworkNS, calls.MatchedAtCallee)
 		onLink = safeDiv(network, network+callee.meanLatency())
 	case why == run.WhyRelayed || calls.Count == 0:
 		onLink = d.roundTripShare(node, w.RequestWait, peerLink)
@@ -170,7 +170,7 @@ func (d *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	}
 	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
 	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallCostNS {
-		d.addCost(path, run.OnDependent, peer, w)
+		d.addCost(path, run.OnDownstream, peer, w)
 		return
 	}
 	d.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
@@ -207,7 +207,7 @@ func (d *callGraphWalk) addCost(path []string, state run.State, peer string, w m
 	pooled := all.handedOff > maxHandOffShare*all.count
 	// A language runtime that has stopped all its threads looks the same as a sleeping thread that should read the
 	// request, so the state is only a guess.
-	parked := w.State == run.StateUnread && state == run.Asleep && (pooled || w.In == "futex")
+	parked := w.State == run.StateUnread && state == run.AsleepInProgram && (pooled || w.Syscall == "futex")
 	if parked || w.State == run.StateQueued || (w.State == run.StateBlocked && pooled) {
 		c.inferredNS += w.ns
 	}
@@ -256,7 +256,7 @@ func (d *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects requestS
 	counts := map[int64]float64{}
 	for name, n := range d.nodes {
 		for _, g := range n.served {
-			counts[g.Below] += float64(g.Count * int64(btoi(selects(name, g))))
+			counts[g.BucketLimitNS] += float64(g.Count * int64(btoi(selects(name, g))))
 		}
 	}
 	share := 0.0
@@ -266,7 +266,7 @@ func (d *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects requestS
 			return
 		}
 		if share >= 0.01 {
-			slow := d.walkCallGraph(d.servers, func(n string, g run.Served) bool { return g.Below >= below && selects(n, g) })
+			slow := d.walkCallGraph(d.servers, func(n string, g run.RequestTotals) bool { return g.BucketLimitNS >= below && selects(n, g) })
 			a.SlowParts = slow.exportParts(slow.latency, 1)
 			a.SlowFrom = float64(below) / 4
 			a.SlowShare = share

@@ -25,9 +25,9 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 		{"a connect on a healthy link", run.WhyConnect, healthy, wait / 2},
 		{"a connect on a lossy link", run.WhyConnect, lossy, wait},
 	} {
-		calls := run.Calls{Count: 1, NS: wait, Connects: 1, ConnectNS: wait / 2}
+		calls := run.CallTotals{Count: 1, NS: wait, Connects: 1, ConnectNS: wait / 2}
 		walk := &callGraphWalk{costs: map[costSite]*siteCost{}, clusterTraffic: &clusterTraffic{
-			nodes: map[string]*nodeTraffic{"app": {calls: map[run.Endpoint]run.Calls{peer: calls}}},
+			nodes: map[string]*nodeTraffic{"app": {calls: map[run.Endpoint]run.CallTotals{peer: calls}}},
 			links: map[linkEnds]linkStats{newLinkEnds("app", "db"): tt.link},
 		}}
 		walk.attributeCall([]string{clientEnd, "app"}, measuredWait{
@@ -81,24 +81,24 @@ func TestWalkAveragesOverTheRequestsOfAllClients(t *testing.T) {
 	assertAlike(t, "count, rate and latency", []float64{d.requestCount, d.requestRate, d.latency},
 		[]float64{4, 4e-9, 21e6})
 
-	nothing := traffic.walkCallGraph(nil, func(string, run.Served) bool { return false })
+	nothing := traffic.walkCallGraph(nil, func(string, run.RequestTotals) bool { return false })
 	assertAlike(t, "costs without requests", timesOfWalk(nothing), nil)
 }
 
 func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
-	link, peer := costSite{run.OnLink, "n1", "db"}, costSite{run.OnDependent, "n1", "db"}
+	link, peer := costSite{run.OnLink, "n1", "db"}, costSite{run.OnDownstream, "n1", "db"}
 	disk, unknown := costSite{run.InDisk, "db", ""}, costSite{run.Unexplained, "n1", ""}
-	traced := []run.Served{servedGroup("n1", 1, parsePart(3, "disk"))}
+	traced := []run.RequestTotals{servedGroup("n1", 1, parsePart(3, "disk"))}
 	otherPort := servedGroup("n1", 1, parsePart(3, "disk"))
 	otherPort.Port = "81"
-	timed := run.Calls{Count: 1, NS: 20e6}
-	joined := run.Calls{Count: 1, NS: 20e6, Joined: 1, Network: 1e6, Connects: 1, ConnectNS: 8e6}
+	timed := run.CallTotals{Count: 1, NS: 20e6}
+	joined := run.CallTotals{Count: 1, NS: 20e6, MatchedAtCallee: 1, NetworkNS: 1e6, Connects: 1, ConnectNS: 8e6}
 	// The client's request waits 10 ms for the peer.
 	for _, tt := range []struct {
 		name, wait string
 		rtt        float64
-		calls      run.Calls
-		atPeer     []run.Served
+		calls      run.CallTotals
+		atPeer     []run.RequestTotals
 		want       timeBySite
 	}{
 		{
@@ -107,21 +107,21 @@ func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
 		},
 		{"other calls take one round trip", "peer", 2e6, timed, traced, timeBySite{link: 1e6, disk: 9e6}},
 		{"the peer was not traced", "peer", 2e6, joined, nil, timeBySite{link: 1e6, peer: 9e6}},
-		{"it served another port", "peer", 2e6, timed, []run.Served{otherPort}, timeBySite{link: 1e6, peer: 9e6}},
+		{"it served another port", "peer", 2e6, timed, []run.RequestTotals{otherPort}, timeBySite{link: 1e6, peer: 9e6}},
 		{
 			"it served another caller", "peer", 2e6, timed,
-			[]run.Served{servedGroup("n2", 1, parsePart(3, "disk"))},
+			[]run.RequestTotals{servedGroup("n2", 1, parsePart(3, "disk"))},
 			timeBySite{link: 1e6, peer: 9e6},
 		},
 		{"a handshake is not a request", "peer/connect", 2e6, joined, traced, timeBySite{link: 2.5e6, peer: 7.5e6}},
 		{"an acknowledgement is not a call", "peer/relayed", 2e6, timed, nil, timeBySite{link: 2e6, peer: 8e6}},
-		{"no call was timed", "peer", 2e6, run.Calls{}, nil, timeBySite{link: 2e6, peer: 8e6}},
+		{"no call was timed", "peer", 2e6, run.CallTotals{}, nil, timeBySite{link: 2e6, peer: 8e6}},
 		{"the link takes 40 %", "peer", 8e6, timed, nil, timeBySite{link: 4e6, peer: 6e6}},
 		{"a slower link may explain the rest too", "peer", 10e6, timed, nil, timeBySite{link: 5e6, unknown: 5e6}},
 		{"the same link to a traced peer", "peer", 10e6, timed, traced, timeBySite{link: 5e6, disk: 5e6}},
 	} {
 		traffic := oneSecondOf(servedAt{"n1": {clientGroup(1, 10, tt.wait+" peer=db")}, "db": tt.atPeer})
-		traffic.nodes["n1"].calls = map[run.Endpoint]run.Calls{endpoint("db"): tt.calls}
+		traffic.nodes["n1"].calls = map[run.Endpoint]run.CallTotals{endpoint("db"): tt.calls}
 		traffic.links = statsByLink{{"db", "n1"}: {baseRTT: tt.rtt}}
 		assertAlike(t, tt.name, timesOfWalk(traffic.walkCallGraph(nil, isFromClient)), tt.want)
 	}
@@ -152,11 +152,11 @@ func TestWalkStopsAtCyclesDeepPathsAndTinyCalls(t *testing.T) {
 		want   timeBySite
 	}{
 		{"a node calls itself once", chain(1, "n1", "n1"), timeBySite{{run.OnCPU, "n1", ""}: 1e6}},
-		{"a cycle", chain(1, "n1", "n2", "n1"), timeBySite{{run.OnDependent, "n2", "n1"}: 1e6}},
+		{"a cycle", chain(1, "n1", "n2", "n1"), timeBySite{{run.OnDownstream, "n2", "n1"}: 1e6}},
 		{"the deepest path", chain(1, deep[:maxCallDepth]...), timeBySite{{run.OnCPU, "n8", ""}: 1e6}},
-		{"one node more", chain(1, deep...), timeBySite{{run.OnDependent, "n8", "n9"}: 1e6}},
+		{"one node more", chain(1, deep...), timeBySite{{run.OnDownstream, "n8", "n9"}: 1e6}},
 		{"a call of 1 µs", chain(0.001, "n1", "n2"), timeBySite{{run.OnCPU, "n2", ""}: 1e3}},
-		{"a shorter call", chain(0.0005, "n1", "n2"), timeBySite{{run.OnDependent, "n1", "n2"}: 500}},
+		{"a shorter call", chain(0.0005, "n1", "n2"), timeBySite{{run.OnDownstream, "n1", "n2"}: 500}},
 	} {
 		assertAlike(t, tt.name, timesOfWalk(oneSecondOf(tt.served).walkCallGraph(nil, isFromClient)), tt.want)
 	}
@@ -244,7 +244,7 @@ func TestSlowRequestBreakdownCoversAtLeastOnePercentAndAtMostHalf(t *testing.T) 
 		{"more than half is slow", 49, 51, 0, run.Account{}},
 		{"the highest bucket is too small alone", 196, 3, 1, run.Account{
 			SlowFrom: 64e6, SlowShare: 0.02, SlowParts: []run.Part{
-				{State: run.Asleep, Node: "n1", NS: 225e6, Share: 0.75},
+				{State: run.AsleepInProgram, Node: "n1", NS: 225e6, Share: 0.75},
 				{State: run.InDisk, Node: "n1", NS: 75e6, Share: 0.25},
 			},
 		}},

@@ -1,6 +1,6 @@
 // Package diagnose finds the bottleneck of a run and the cause of each slowdown, with the evidence.
 //
-// The diagnosis does not know which faults were injected. Through [View] it reads only what an operator could see
+// The diagnosis does not know which faults were injected. Through [OperatorView] it reads only what an operator could see
 // (telemetry, stacks, client latencies, trace records, logs), and never the plan or the scenario.
 //
 // If the kernel timed the requests, a [callGraphWalk] follows their time from the clients down the call graph.
@@ -32,17 +32,17 @@ type Options struct {
 
 // Run diagnoses the run in fsys. Missing data are listed in the result; a damaged history is an error.
 func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
-	table, err := history.ReadTable(View(fsys), run.HistoryFile, run.SpoolFile)
+	table, err := history.ReadTable(OperatorView(fsys), run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return run.Diagnosis{}, err
 	}
-	d := Of(fsys, table, opt)
+	d := RunWithTable(fsys, table, opt)
 	return d, table.Close()
 }
 
-// Of is like [Run], for a caller that has already read the measured operations into table.
-func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
-	fsys = View(fsys)
+// RunWithTable is like [Run], for a caller that has already read the measured operations into table.
+func RunWithTable(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
+	fsys = OperatorView(fsys)
 	load := span{math.MaxInt64, math.MinInt64}
 	for op := range table.All() {
 		load = span{min(load.from, op.Due), max(load.to, op.Due)}
@@ -61,14 +61,14 @@ func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 }
 
 // Diagnose returns the bottleneck of a run, its slowdowns and their causes.
-func (o *Observed) Diagnose(opt Options) run.Diagnosis {
+func (o *Observations) Diagnose(opt Options) run.Diagnosis {
 	o.blackbox = opt.BlackBox
 	return o.report(o.findSlowdowns(), o.analyzeWithoutBaseline(span{o.start, o.end}))
 }
 
 // analyzeWithoutBaseline analyzes all of s as one period, without comparing it with a baseline. It returns nil if s is
 // empty.
-func (o *Observed) analyzeWithoutBaseline(s span) *finding {
+func (o *Observations) analyzeWithoutBaseline(s span) *finding {
 	if s.length() <= 0 {
 		return nil
 	}
@@ -76,10 +76,10 @@ func (o *Observed) analyzeWithoutBaseline(s span) *finding {
 }
 
 // findSlowdowns finds and analyzes the periods in which the clients or a node were slow.
-func (o *Observed) findSlowdowns() (out []*finding) {
+func (o *Observations) findSlowdowns() (out []*finding) {
 	severe, moderate := o.slowPeriods()
 	// periods in which the store refused operations; they are detected without a baseline
-	failing := importSpans(o.causes.Refusals())
+	failing := importSpans(o.causes.RefusalPeriods())
 	severe = unionSpans(slices.Concat(severe, failing))
 	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
 	busy := mergeAndDropShort(severe, mergeGap)
@@ -94,15 +94,15 @@ func (o *Observed) findSlowdowns() (out []*finding) {
 	if len(o.ops) > 0 && len(splitIntoWindows(baselines, minStatsWindow)) == 0 {
 		baselines = subtractSpans(span{o.ops[0].due, o.end}, busy)
 	}
-	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
+	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.HasBacklog(s.export()) })
 	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 &&
-		(mostlyFailed(o.opsDue(all)) || o.causes.Backlog(all.export())) {
+		(mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all.export())) {
 		f := o.analyzeWithoutBaseline(all)
 		f.failing = true
 		return []*finding{f}
 	}
 	found := groupIntoCandidates(episodes, severe, moderate)
-	for _, s := range slices.Concat(failing, importSpans(o.causes.Handovers())) {
+	for _, s := range slices.Concat(failing, importSpans(o.causes.LeaderHandovers())) {
 		if i := slices.IndexFunc(found, func(candidate *slowdownCandidate) bool { return candidate.overlap(s) > 0 }); i < 0 && s.length() > 0 {
 			found = append(found, &slowdownCandidate{span: s, severe: true})
 		} else if i >= 0 && found[i].hasWeakEvidence() {
@@ -140,7 +140,7 @@ func (g *slowdownCandidate) widen(slow []span, all []*slowdownCandidate) bool {
 
 // explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
 // work.
-func (o *Observed) explainedByLoadOrWork(f *finding) bool {
+func (o *Observations) explainedByLoadOrWork(f *finding) bool {
 	if f.before == nil || (!f.severe && f.length() <= maxNoiseDuration) ||
 		(f.impactFactor == 1 && f.latencyRatio() < 3) {
 		return false
@@ -165,8 +165,8 @@ func importSpans(all []causes.Span) (out []span) {
 func (s span) export() causes.Span { return causes.Span{From: s.from, To: s.to} }
 
 // report builds the diagnosis from the analyzed slowdowns. whole is the analysis of all observed time, and may be nil.
-func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
-	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.None}
+func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
+	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.AnswerNoSlowdown}
 	d.Text = "no operations to diagnose"
 	o.addStages(slow, whole)
 	var worst *finding

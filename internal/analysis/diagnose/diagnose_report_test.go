@@ -12,8 +12,8 @@ import (
 )
 
 func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
-	d := Of(fstest.MapFS{}, tableWithOps(t), Options{})
-	wantSame(t, "answer", d.Answer, run.None)
+	d := RunWithTable(fstest.MapFS{}, tableWithOps(t), Options{})
+	wantSame(t, "answer", d.Answer, run.AnswerNoSlowdown)
 	wantSame(t, "text", d.Text, "no operations to diagnose")
 	wantSame(t, "bottleneck", d.Bottleneck, nil)
 }
@@ -22,7 +22,7 @@ func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
 	for length, stepped := range map[int64]bool{longRunThreshold: false, longRunThreshold + 1: true} {
 		last := history.Op{Kind: history.Get, Due: length, Call: length}
 		table := tableWithOps(t, history.Op{Kind: history.Get}, last)
-		b := Of(fstest.MapFS{}, table, Options{}).Bottleneck
+		b := RunWithTable(fstest.MapFS{}, table, Options{}).Bottleneck
 		wantSame(t, "the bottleneck covers only the last step", b.Start > warmUpTime, stepped)
 		wantSame(t, "end", b.End, length)
 	}
@@ -30,7 +30,7 @@ func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
 
 func TestDiagnosisOfRunIgnoresFaultEvents(t *testing.T) {
 	files := fstest.MapFS{run.EventsFile: {Data: []byte(`{"t_ns":1,"type":"fault.that.cannot.be.read"}` + "\n")}}
-	for _, note := range Of(files, tableWithOps(t), Options{}).Missing {
+	for _, note := range RunWithTable(files, tableWithOps(t), Options{}).Missing {
 		if strings.HasPrefix(note, "events") {
 			t.Errorf("the diagnosis read a fault event: %s", note)
 		}
@@ -157,7 +157,7 @@ func TestTracedSlowdownLastsAsLongAsClientsAreSlow(t *testing.T) {
 }
 
 func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
-	o := &Observed{fsys: fstest.MapFS{}, table: tableWithOps(t)}
+	o := &Observations{fsys: fstest.MapFS{}, table: tableWithOps(t)}
 	d := o.report([]*finding{sketchedFinding{before: 1e6, now: 9e6}.build()}, sketchedFinding{now: 1e6}.build())
 	wantSame(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
 }
@@ -183,7 +183,7 @@ func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
 	refusing := scriptedRun{failing: secs(10, 14), failure: "quota exceeded"}.observedWithCauses(t)
 	for _, tt := range []struct {
 		name    string
-		o       *Observed
+		o       *Observations
 		finding sketch
 		want    bool
 	}{
@@ -194,9 +194,9 @@ func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
 		{"short but severe", refusing, sketch{seconds: 2.5, before: 1e6, now: 2e6, severe: true}, true},
 		{"only the mean tripled", refusing, sketch{before: 1e6, now: 3e6, noImpact: true}, true},
 		{"only the mean rose, and less", refusing, sketch{before: 1e6, now: 29e5, noImpact: true}, false},
-		{"no suspect", &Observed{}, sketch{before: 1e6, now: 2e6}, false},
-		{"a slow resource", &Observed{}, sketch{before: 1e6, now: 2e6, waits: waitAt("n1", fsyncMeter, 1e6)}, false},
-		{"a traced wait", &Observed{}, sketch{before: 1e6, now: 2e6, traced: run.Asleep}, false},
+		{"no suspect", &Observations{}, sketch{before: 1e6, now: 2e6}, false},
+		{"a slow resource", &Observations{}, sketch{before: 1e6, now: 2e6, waits: waitAt("n1", fsyncMeter, 1e6)}, false},
+		{"a traced wait", &Observations{}, sketch{before: 1e6, now: 2e6, traced: run.AsleepInProgram}, false},
 	} {
 		wantSame(t, tt.name, tt.o.explainedByLoadOrWork(tt.finding.build()), tt.want)
 	}
@@ -265,7 +265,7 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 	stacks := []string{"stacks"}
 	disk := func(slowdowns int) outline {
 		const text = "disk on n1 (leader): fsync latency 0s → 8ms; p50(put) 1ms → 9ms"
-		return outline{run.Named, text, slowdowns, run.SlowdownWindow, stacks}
+		return outline{run.AnswerSingleCause, text, slowdowns, run.SlowdownWindow, stacks}
 	}
 	notChecked := outline{run.NotChecked, "not checked: " + distortion, 0, "", []string{"stacks", distortion}}
 	for _, tt := range []struct {
@@ -274,8 +274,8 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 		whole *finding
 		want  outline
 	}{
-		{"no slowdown", nil, wholeRun(1e6), outline{run.None, "no slowdown (p50(put) 1ms)", 0, run.WholeRun, stacks}},
-		{"no requests", nil, wholeRun(0), outline{run.None, "no operations to diagnose", 0, run.WholeRun, stacks}},
+		{"no slowdown", nil, wholeRun(1e6), outline{run.AnswerNoSlowdown, "no slowdown (p50(put) 1ms)", 0, run.WholeRun, stacks}},
+		{"no requests", nil, wholeRun(0), outline{run.AnswerNoSlowdown, "no operations to diagnose", 0, run.WholeRun, stacks}},
 		{
 			"the first of the worst slowdowns",
 			[]*finding{slowdown(3e6, lockMeter), slowdown(9e6, fsyncMeter), slowdown(9e6, lockMeter)},
@@ -293,12 +293,12 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 			[]*finding{sketchedFinding{before: 1e6, now: 2e6}.build()},
 			distorted(wholeRun(9e6)),
 			outline{
-				run.Unclear, "clients were slowed down (p50(put) 1ms → 2ms); no node metric explains it", 1,
+				run.AnswerUnexplained, "clients were slowed down (p50(put) 1ms → 2ms); no node metric explains it", 1,
 				run.SlowdownWindow, stacks,
 			},
 		},
 	} {
-		d := (&Observed{missingData: stacks}).report(tt.slow, tt.whole)
+		d := (&Observations{missingData: stacks}).report(tt.slow, tt.whole)
 		got := outline{answer: d.Answer, text: d.Text, slowdowns: len(d.Slow), missing: d.Missing}
 		if d.Bottleneck != nil {
 			got.window = d.Bottleneck.Window
@@ -308,11 +308,11 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 }
 
 func TestReportStatesItsMethod(t *testing.T) {
-	for traced, want := range map[run.State]run.Method{"": run.ByMeters, run.OnLocks: run.ByRequests} {
+	for traced, want := range map[run.State]run.Method{"": run.MethodNodeMetrics, run.OnLocks: run.MethodRequestTracing} {
 		f := sketchedFinding{before: 1e6, now: 9e6, traced: traced}.build()
 		f.fallbackReason = reasonFewRequests
-		d := (&Observed{}).report([]*finding{f}, nil)
-		byRequests := want == run.ByRequests
+		d := (&Observations{}).report([]*finding{f}, nil)
+		byRequests := want == run.MethodRequestTracing
 		wantSame(t, "method", d.Method, want)
 		wantSame(t, "gives a reason", d.MethodWhy == reasonFewRequests, !byRequests)
 		wantSame(t, "has a call graph", d.Graph != nil, byRequests)

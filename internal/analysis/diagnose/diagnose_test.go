@@ -45,9 +45,9 @@ var baselineRates = map[string]float64{
 
 var baselineGauges = map[string]float64{"tcp.client_recv_queue_bytes": 0, "sched.stopped": 0, "link.to_n1_ns": 5e4, "link.to_n2_ns": 5e4, "link.to_n3_ns": 5e4}
 
-func (w syntheticRun) observations() *Observed {
+func (w syntheticRun) observations() *Observations {
 	rng := rand.New(rand.NewPCG(1, 2))
-	o := &Observed{nodes: map[string]nodeMetrics{}, end: runEnd}
+	o := &Observations{nodes: map[string]nodeMetrics{}, end: runEnd}
 	var packer opPacker
 	for at := int64(0); at < runEnd; at += 2e6 {
 		op := history.Op{Kind: history.Get, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5 + int64(rng.ExpFloat64()*3e5)}
@@ -115,7 +115,7 @@ func (w syntheticRun) observations() *Observed {
 }
 
 // limitTo restricts the observations to s, and returns o.
-func (o *Observed) limitTo(s span) *Observed {
+func (o *Observations) limitTo(s span) *Observations {
 	o.ops, o.start, o.end = o.opsDue(s), s.from, s.to
 	return o
 }
@@ -135,7 +135,7 @@ func formatDiagnosis(d run.Diagnosis) string {
 // were not measured.
 func TestSlowdownThatNoMetricShowsIsReportedAsUnexplained(t *testing.T) {
 	d := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observations().Diagnose(Options{BlackBox: true})
-	if d.Answer != run.Unclear || d.Bottleneck.Culprit != run.CulpritUnknown {
+	if d.Answer != run.AnswerUnexplained || d.Bottleneck.Culprit != run.CulpritUnknown {
 		t.Fatalf("%s; %s", d.Text, d.Bottleneck.Text)
 	}
 	if p := d.Accounts[0].Parts[0]; p.State != run.Unexplained || p.Share < 0.5 {
@@ -184,7 +184,7 @@ func TestBriefDiskFaultIsFoundInLongSlowdown(t *testing.T) {
 // The fault starts just after the run does.
 func TestCauseIsFoundWithLessThanOneSecondOfBaseline(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6, readDelay: 60e6}.observations().limitTo(span{faultStart - 13e8, faultStart + 17e8})
-	if d := o.Diagnose(Options{}); d.Answer != run.Named {
+	if d := o.Diagnose(Options{}); d.Answer != run.AnswerSingleCause {
 		t.Errorf("%s: %s, want the disk", d.Answer, d.Text)
 	}
 }
@@ -227,7 +227,7 @@ func TestDiagnoseIdentifiesCauseAndNodeForEachFaultKind(t *testing.T) {
 		if len(d.Slow) > 1 || (tt.want != "none" && len(d.Slow) != 1) {
 			t.Errorf("%s: %d slow times", tt.name, len(d.Slow))
 		}
-		if d.Answer == run.Named && len(d.Slow[0].RuledOut) < 3 {
+		if d.Answer == run.AnswerSingleCause && len(d.Slow[0].RuledOut) < 3 {
 			t.Errorf("%s: only %v was ruled out", tt.name, d.Slow[0].RuledOut)
 		}
 	}
@@ -294,7 +294,7 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 			t.Errorf("%s, want %s: %s", formatDiagnosis(d), want, d.Text)
 		}
 		for _, e := range o.findEpisodes(nil) {
-			if e.state == run.OnDependent && e.length() > maxNoiseDuration {
+			if e.state == run.OnDownstream && e.length() > maxNoiseDuration {
 				t.Errorf("%s: the new leader's writes to the cache are an episode: %+v", want, e)
 			}
 		}

@@ -56,7 +56,7 @@ func (w stateWait) mayBeNoise() bool {
 
 // findEpisodes returns the periods in which some wait was longer than usual, strongest first. It compares each scan
 // window with the typical values of all scan windows that do not overlap slow.
-func (o *Observed) findEpisodes(slow []span) (out []waitEpisode) {
+func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 	var windows, usual []*timeAccount
 	class := o.dominantRequestClass(span{o.start, o.end})
 	for at := o.start; at+scanWindow <= o.end; at += scanStep {

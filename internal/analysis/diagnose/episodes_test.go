@@ -27,7 +27,7 @@ func TestBaselineReconnectRateStaysValidIfNodeCrashesLater(t *testing.T) {
 		opened.add(at, 0)
 	}
 	o.nodes["n1"]["tcp.peer_opened"] = opened
-	o.stalls = map[string][]run.StoodData{"n2": {{How: run.NodeDown, Still: run.Still{Start: faultStart + 1e8, End: faultEnd}}}}
+	o.stalls = map[string][]run.StallData{"n2": {{Kind: run.NodeDown, TimeRange: run.TimeRange{Start: faultStart + 1e8, End: faultEnd}}}}
 	i := slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == "new connections to its peers" })
 	for s, want := range map[span]bool{{0, faultStart}: true, {faultStart, faultEnd}: false} {
 		if got := o.accountPerSecond(s, 1, "n1", median).reading("n1", i).known; got != want {
@@ -136,7 +136,7 @@ func TestSmallerRiseSufficesForWaitThatCannotBeNoise(t *testing.T) {
 
 func TestEvenBriefPauseIsEpisode(t *testing.T) {
 	o := scriptedRun{seconds: 10}.observed()
-	o.stalls = map[string][]run.StoodData{"n1": {stallOf(run.NodeStopped, secs(4, 4.25))}}
+	o.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeStopped, secs(4, 4.25))}}
 	wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []span{secs(4, 4.5)})
 }
 

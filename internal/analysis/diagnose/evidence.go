@@ -16,7 +16,7 @@ var culpritByState = map[run.State]string{
 	run.OnCPU: run.CulpritCPU, run.Runnable: run.CulpritCPU, run.Throttled: run.CulpritThrottling,
 	run.InDisk: run.CulpritDisk, run.InGC: run.CulpritGC, run.InCodec: run.CulpritSerialization,
 	run.OnLocks: run.CulpritLocks, run.OnMemory: run.CulpritMemory, run.NotRunning: run.CulpritPause,
-	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDependent: run.CulpritDownstream,
+	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDownstream: run.CulpritDownstream,
 }
 
 // Confidence levels of a suspected cause. docs/evidence/accuracy.md shows how often each level was right in the blind
@@ -40,23 +40,23 @@ func confidenceOf(share float64) float64 {
 
 // explainFinding returns the report of one slowdown: the suspected causes, the causes that are ruled out, and a
 // summary.
-func (o *Observed) explainFinding(f *finding) run.SlowTime {
-	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}, Method: run.ByMeters}
+func (o *Observations) explainFinding(f *finding) run.SlowTime {
+	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}, Method: run.MethodNodeMetrics}
 	named, total := f.mainWaits()
 	if f.severity() < 0 {
-		t.Answer = run.Hidden
+		t.Answer = run.AnswerNoClientImpact
 		named = []stateWait{*f.followerWait}
 	}
 	for _, w := range named {
-		t.Suspects = append(t.Suspects, f.buildSuspect(w, f.before, total, t.Answer == run.Hidden))
+		t.Suspects = append(t.Suspects, f.buildSuspect(w, f.before, total, t.Answer == run.AnswerNoClientImpact))
 	}
-	if t.Answer != run.Hidden {
+	if t.Answer != run.AnswerNoClientImpact {
 		t.Method = f.method()
 		if f.usesTracedRequests() {
 			t.Suspects = f.suspectsFromRequests()
 		}
 		t.Suspects = o.withStoreCauses(f, t.Suspects)
-		t.Answer = []run.Answer{run.Unclear, run.Named, run.Several}[min(len(t.Suspects), 2)]
+		t.Answer = []run.Answer{run.AnswerUnexplained, run.AnswerSingleCause, run.AnswerSeveralCauses}[min(len(t.Suspects), 2)]
 	}
 	t.RuledOut = f.requests.filterRuledOut(f.ruledOutCauses(t.Suspects), t.Suspects)
 	t.Text = f.summaryText(t)
@@ -65,14 +65,14 @@ func (o *Observed) explainFinding(f *finding) run.SlowTime {
 
 // withStoreCauses asks package causes whether the load or the store's own work explains the suspected causes. It
 // returns the suspects, with the explained ones replaced.
-func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
+func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
 	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
 	if waits, _, total := f.divideAddedLatency(); !f.usesTracedRequests() && len(waits) > 0 && waits[0].ns >= minShare*total {
 		all := 0.0
 		for _, x := range waits {
 			all += x.ns
 		}
-		w.Lead = waits[0].ns / all
+		w.TopSuspectWaitShare = waits[0].ns / all
 	}
 	if f.before != nil {
 		for _, s := range f.baselines {
@@ -178,9 +178,9 @@ func formatValue(v float64, unit string) string {
 	case "share":
 		return fmt.Sprintf("%.3g %%", 100*v)
 	case "bytes_per_s":
-		return quantity.Digits(v/1e6) + " MB/s"
+		return quantity.ThreeDigits(v/1e6) + " MB/s"
 	case "per_s":
-		return quantity.Digits(v) + "/s"
+		return quantity.ThreeDigits(v) + "/s"
 	}
 	return fmt.Sprintf("%.3g", v)
 }
@@ -200,7 +200,7 @@ func (f *finding) summaryText(t run.SlowTime) string {
 	}
 	suspects := strings.Join(names, " and ")
 	why := firstEvidence(t.Suspects[0])
-	if t.Answer == run.Hidden {
+	if t.Answer == run.AnswerNoClientImpact {
 		return suspects + ", with no client impact: " + why
 	}
 	return suspects + ": " + why + "; " + impact

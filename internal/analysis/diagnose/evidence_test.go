@@ -29,17 +29,17 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 		{
 			"no cause",
 			sketch{before: 1e6, now: 9e6},
-			run.Unclear, run.ByMeters, "clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
+			run.AnswerUnexplained, run.MethodNodeMetrics, "clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
 		},
 		{
 			"one cause",
 			sketch{before: 1e6, now: 9e6, waits: disk},
-			run.Named, run.ByMeters, "disk on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
+			run.AnswerSingleCause, run.MethodNodeMetrics, "disk on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
 		},
 		{
 			"no baseline",
 			sketch{now: 9e6, waits: disk},
-			run.Named, run.ByMeters, "disk on n1 (leader): fsync latency 4ms; p50(put) 9ms, no baseline",
+			run.AnswerSingleCause, run.MethodNodeMetrics, "disk on n1 (leader): fsync latency 4ms; p50(put) 9ms, no baseline",
 		},
 		{
 			"two causes",
@@ -47,7 +47,7 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 				before: 1e6, now: 9e6, waits: slices.Concat(disk, waitAt("n1", linkMeter, 3e6)),
 				episodes: raisedAllAlong(run.OnLink, ""),
 			},
-			run.Several, run.ByMeters,
+			run.AnswerSeveralCauses, run.MethodNodeMetrics,
 			"disk on n1 (leader) and network on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
 		},
 		{
@@ -56,22 +56,22 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 				before: 1e6, now: 1e6, noImpact: true, episodes: raisedAllAlong(run.InDisk, "n2"),
 				waits: slices.Concat(waitAt("n2", fsyncMeter, 4e6), waitAt("n1", lockMeter, 2e6)),
 			},
-			run.Hidden, run.ByMeters, "disk on n2 (follower), with no client impact: fsync latency 0s → 4ms",
+			run.AnswerNoClientImpact, run.MethodNodeMetrics, "disk on n2 (follower), with no client impact: fsync latency 0s → 4ms",
 		},
 	} {
-		got := (&Observed{}).explainFinding(tt.finding.build())
+		got := (&Observations{}).explainFinding(tt.finding.build())
 		wantSame(t, tt.name+": answer", got.Answer, tt.answer)
 		wantSame(t, tt.name+": method", got.Method, tt.method)
 		wantSame(t, tt.name+": text", got.Text, tt.text)
 		for _, s := range got.Suspects {
-			wantSame(t, tt.name+": has a share", s.Share != nil, tt.answer != run.Hidden)
+			wantSame(t, tt.name+": has a share", s.Share != nil, tt.answer != run.AnswerNoClientImpact)
 		}
 	}
 }
 
 func TestTracedRequestsSupplySuspectAndItsRole(t *testing.T) {
-	got := (&Observed{}).explainFinding(sketchedFinding{before: 1e6, now: 9e6, traced: run.OnLocks}.build())
-	wantSame(t, "method", got.Method, run.ByRequests)
+	got := (&Observations{}).explainFinding(sketchedFinding{before: 1e6, now: 9e6, traced: run.OnLocks}.build())
+	wantSame(t, "method", got.Method, run.MethodRequestTracing)
 	wantSame(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
 }
 
@@ -154,10 +154,10 @@ func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
 
 func TestSuspectCitesStageOfTracedRequests(t *testing.T) {
 	f := sketchedFinding{now: 9e6}.build()
-	f.now.stages = &stageAccount{Path: trace.Path{Latency: 9e6, Stages: map[trace.Step]float64{{Stage: "fsync"}: 5e6}}}
+	f.now.stages = &stageAccount{Path: trace.Path{Latency: 9e6, Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 5e6}}}
 	w := stateWait{state: run.InDisk, node: "n1"}
 	wantSame(t, "evidence", f.buildSuspect(w, nil, 9e6, false).Evidence, []string{
-		`traced requests spent 5ms of 9ms in "` + trace.Label("fsync") + `", queueing included`,
+		`traced requests spent 5ms of 9ms in "` + trace.StageLabel("fsync") + `", queueing included`,
 	})
 }
 

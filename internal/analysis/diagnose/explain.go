@@ -42,7 +42,7 @@ const (
 )
 
 // analyzePeriod measures a candidate slowdown and compares it with the nearest of the baselines.
-func (o *Observed) analyzePeriod(g *slowdownCandidate, baselines []span) *finding {
+func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *finding {
 	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionSignals: map[cause]run.Signal{}}
 	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.from, g.to)
 	leader := o.leaderIn(span{g.from - 3*scanWindow, g.from - scanWindow})
@@ -88,7 +88,7 @@ func (o *Observed) analyzePeriod(g *slowdownCandidate, baselines []span) *findin
 
 // addRequestAnalysis analyzes the traced requests in f's period, and looks up the function responsible for each of
 // their largest costs.
-func (o *Observed) addRequestAnalysis(f *finding) {
+func (o *Observations) addRequestAnalysis(f *finding) {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	for _, c := range f.requests.mainCosts() {
 		at := cause{c.state, c.node}
@@ -100,9 +100,9 @@ func (o *Observed) addRequestAnalysis(f *finding) {
 
 func (f *finding) method() run.Method {
 	if f.usesTracedRequests() {
-		return run.ByRequests
+		return run.MethodRequestTracing
 	}
-	return run.ByMeters
+	return run.MethodNodeMetrics
 }
 
 // latencyRatio returns the factor by which the mean latency rose over the baseline.
@@ -147,7 +147,7 @@ const minSoloDuration = int64(12e8)
 
 // waitIfDominantAlone returns the wait of episode e and true if that wait is the main cause of a client impact at a
 // time when no stronger episode is active.
-func (o *Observed) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait, bool) {
+func (o *Observations) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait, bool) {
 	var stronger []span
 	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
 		stronger = append(stronger, x.span)
@@ -290,7 +290,7 @@ const maxComparedBaseline = int64(10e9)
 
 // fasterBaseline returns the nearest baseline before s, or the nearest one after s if that was clearly faster. A
 // baseline may contain a fault that was too mild to be detected.
-func (o *Observed) fasterBaseline(baselines []span, s span) span {
+func (o *Observations) fasterBaseline(baselines []span, s span) span {
 	i, _ := slices.BinarySearchFunc(baselines, s.from, func(b span, t int64) int { return cmp.Compare(b.from, t) })
 	before := nearestBaseline(baselines[:i], s)
 	after := nearestBaseline(baselines[i:], s)

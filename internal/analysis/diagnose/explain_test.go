@@ -63,7 +63,7 @@ func TestTracedCostIsAttributedToFunctionInStackSamples(t *testing.T) {
 	computing.count = 12 // about as many as there are writes
 	o.requests = requestSamplesOf(secs(0, 4), computing)
 	for _, s := range gcStackSamples(secs(0, 4), 0.5) {
-		s.On[0].Frames = "main.hash"
+		s.OnCPU[0].Frames = "main.hash"
 		o.addStacks(s, map[stackKey]codeLocation{})
 	}
 	signals := o.analyzeWithoutBaseline(secs(0, 4)).functionSignals

@@ -39,7 +39,7 @@ func (s span) withoutEdges() span {
 
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
-func (o *Observed) analyzeRequests(f *finding) (*requestAnalysis, string) {
+func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 	read := func(s span, a *timeAccount) *clusterTraffic {
 		t := collectTraffic(o.requests, s.withoutEdges())
 		t.codecShare = codecShares(a.export())
@@ -93,12 +93,12 @@ func (o *Observed) analyzeRequests(f *finding) (*requestAnalysis, string) {
 
 // isResourceWait reports whether w is a wait for a resource. Long polls and one-way messages have no such waits.
 func isResourceWait(w run.RequestWait) bool {
-	return w.State == run.StateUnread || w.State == run.StateDisk || w.State == run.StatePeer || w.In == "lock"
+	return w.State == run.StateUnread || w.State == run.StateDisk || w.State == run.StatePeer || w.Syscall == "lock"
 }
 
 // meanOpsInFlight returns the mean number of operations in flight: the total service time of the operations sent in s, divided
 // by the length of s.
-func (o *Observed) meanOpsInFlight(s span) (n float64) {
+func (o *Observations) meanOpsInFlight(s span) (n float64) {
 	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
 		if sent := op.due + op.latency() - int64(op.serviceTime()); s.from <= sent && sent < s.to {
 			n += op.serviceTime()
@@ -158,7 +158,7 @@ func (r *requestAnalysis) mainCosts() (out []siteCost) {
 // traced requests show.
 func culpritOf(state run.State) string {
 	switch state {
-	case run.Asleep:
+	case run.AsleepInProgram:
 		return run.CulpritBlocked
 	case run.Queued:
 		return run.CulpritOverload
@@ -193,7 +193,7 @@ func (f *finding) usesTracedRequests() bool {
 		return !sameNode || w.ns < minMainShare*total || lead.state == run.InDisk || lead.state == run.OnLink
 	case sameNode && slices.Contains(statesHiddenFromRequests, w.state):
 		return w.state == run.OnMemory && !w.isReclaim()
-	case lead.state == run.OnDependent: // the peer's requests were not traced
+	case lead.state == run.OnDownstream: // the peer's requests were not traced
 		return w.node != lead.peer && (w.state != run.OnLink || w.ns < total/2)
 	case culpritByState[w.state] == culpritOf(lead.state) && sameNode:
 		return true
@@ -203,8 +203,8 @@ func (f *finding) usesTracedRequests() bool {
 	// A slow link can look like lock contention: a lock is held longer if the client whose request holds it is further
 	// away.
 	weak := 2*lead.inferredNS > lead.ns || f.requests.latencyShare(lead) < 0.5 ||
-		(w.state == run.OnLink && lead.waits[0].BehindWhy == run.WhyClient)
-	return !weak || w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDependent)
+		(w.state == run.OnLink && lead.waits[0].WakerWhy == run.WhyClient)
+	return !weak || w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDownstream)
 }
 
 // requestsProveSlowdown reports whether the traced requests show a slowdown that host noise cannot explain.

@@ -23,7 +23,7 @@ func TestResourceWaitsExcludeSleeps(t *testing.T) {
 }
 
 func TestOpsInFlightCountInTheSpanInWhichTheyWereSent(t *testing.T) {
-	o := &Observed{maxLatency: 1e9, ops: []packedOp{
+	o := &Observations{maxLatency: 1e9, ops: []packedOp{
 		timedOp(history.Put, 0.9e9, 0.9e9, 1.4e9), // sent before the span
 		timedOp(history.Put, 1e9, 1e9, 1.25e9),
 		timedOp(history.Put, 1.9e9, 2.2e9, 2.5e9), // due in the span, but sent after it
@@ -52,7 +52,7 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 	work := flowOf(4, 4, "disk")
 	poll := flowOf(1, 5, "blocked/message")
 	hanging := during(work)
-	hanging[0].Open = []run.Served{clientGroup(8, 1000, "disk")}
+	hanging[0].Unfinished = []run.RequestTotals{clientGroup(8, 1000, "disk")}
 	first := func(samples int) []run.RequestSample { return during(flowOf(1, 4, "disk"))[:3*samples] } // 3 nodes
 	for _, tt := range []struct {
 		name       string
@@ -99,7 +99,7 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 			want: [3]float64{4e6, 300e6, 0},
 		},
 	} {
-		o := &Observed{requests: slices.Concat(requestSamplesOf(baseline, flowOf(4, 1, "disk"), poll), tt.requests)}
+		o := &Observations{requests: slices.Concat(requestSamplesOf(baseline, flowOf(4, 1, "disk"), poll), tt.requests)}
 		for at := int64(0); at < slowdown.to && tt.opLatency > 0; at += 62.5e6 {
 			latency := tt.opLatency
 			if at < baseline.to {
@@ -124,7 +124,7 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 
 func TestRequestAnalysisIncludesLinksAndCodecs(t *testing.T) {
 	f := findingBetween(nil, clusterAccount(1, readingsAt{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
-	o := &Observed{
+	o := &Observations{
 		requests: requestSamplesOf(f.span, flowOf(4, 4, "cpu")),
 		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6)}},
 	}
@@ -214,11 +214,11 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 	at := func(state run.State, node string) siteCost { return costAt(state, node, "", 10e6) }
 	meter := func(name string) readingsAt { return leaderWait(name, 8e6) }
 	busy := func(name string) readingsAt { return readingsAt{{"n1", name}: busyReading(8e6, 0.9)} }
-	asleep, cpu, disk := at(run.Asleep, "n1"), at(run.OnCPU, "n1"), at(run.InDisk, "n1")
-	callToDB := costAt(run.OnDependent, "n1", "db", 10e6)
+	asleep, cpu, disk := at(run.AsleepInProgram, "n1"), at(run.OnCPU, "n1"), at(run.InDisk, "n1")
+	callToDB := costAt(run.OnDownstream, "n1", "db", 10e6)
 	guessed := inferredCost(asleep, 0.75)
 	lockHeldForClient := at(run.OnLocks, "n1")
-	lockHeldForClient.waits[0].BehindWhy = run.WhyClient
+	lockHeldForClient.waits[0].WakerWhy = run.WhyClient
 	allDisks := readingsAt{
 		{"n1", fsyncCallMeter}: waitReading(8e6),
 		{"n2", fsyncCallMeter}: waitReading(8e6),
@@ -233,13 +233,13 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 		want     bool
 	}{
 		{"no metric shows a wait", nil, asleep, requests},
-		{"no main cost", nil, costAt(run.Asleep, "n1", "", 1e6), metrics},
+		{"no main cost", nil, costAt(run.AsleepInProgram, "n1", "", 1e6), metrics},
 		{"a flood loads the host", busy(floodMeter), asleep, metrics},
 		{"the node exited", meter(exitMeter), asleep, metrics},
-		{"another node exited", meter(exitMeter), at(run.Asleep, "n2"), requests},
+		{"another node exited", meter(exitMeter), at(run.AsleepInProgram, "n2"), requests},
 
 		{"reclaim and another node's disk", busy(reclaimMeter), at(run.InDisk, "n2"), metrics},
-		{"reclaim and a sleep on another node", busy(reclaimMeter), at(run.Asleep, "n2"), requests},
+		{"reclaim and a sleep on another node", busy(reclaimMeter), at(run.AsleepInProgram, "n2"), requests},
 		{"reclaim and a sleep on the node", busy(reclaimMeter), asleep, metrics},
 		{"page faults without reclaim", meter(reclaimMeter), asleep, requests},
 
@@ -253,10 +253,10 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 
 		{"the node was stopped", meter(stopMeter), asleep, metrics},
 		{"the other end of the link was stopped", meter(stopMeter), costAt(run.OnLink, "n2", "n1", 10e6), metrics},
-		{"another node was stopped", meter(stopMeter), at(run.Asleep, "n2"), requests},
+		{"another node was stopped", meter(stopMeter), at(run.AsleepInProgram, "n2"), requests},
 
 		{
-			"the untraced peer has a slow disk", meter(fsyncCallMeter), costAt(run.OnDependent, "n2", "n1", 10e6),
+			"the untraced peer has a slow disk", meter(fsyncCallMeter), costAt(run.OnDownstream, "n2", "n1", 10e6),
 			metrics,
 		},
 		{"its caller has a slow disk", meter(fsyncCallMeter), callToDB, requests},
@@ -274,8 +274,8 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 
 		{"the traced state is mostly a guess", meter(fsyncCallMeter), guessed, metrics},
 		{"half of it is a guess", meter(fsyncCallMeter), inferredCost(asleep, 0.5), requests},
-		{"requests explain half", meter(fsyncCallMeter), costAt(run.Asleep, "n1", "", 5e6), requests},
-		{"requests explain less", meter(fsyncCallMeter), costAt(run.Asleep, "n1", "", 4e6), metrics},
+		{"requests explain half", meter(fsyncCallMeter), costAt(run.AsleepInProgram, "n1", "", 5e6), requests},
+		{"requests explain less", meter(fsyncCallMeter), costAt(run.AsleepInProgram, "n1", "", 4e6), metrics},
 		{"a slow link makes clients hold locks longer", meter(peerRTTMeter), lockHeldForClient, metrics},
 		{"a slow disk does not", meter(fsyncCallMeter), lockHeldForClient, requests},
 		{"a guess against possible noise", allDisks, guessed, requests},
@@ -295,14 +295,14 @@ func TestTracedRequestsYieldToTheStoresOwnTimingAndToOutages(t *testing.T) {
 		{"the store times itself", func(f *finding) { f.targetIsInstrumented = true }},
 		{"requests fail while another node is down", func(f *finding) { f.failing = true }},
 	} {
-		f := tracedSlowdown(leaderWait(exitMeter, 8e6), costAt(run.Asleep, "n2", "", 10e6))
+		f := tracedSlowdown(leaderWait(exitMeter, 8e6), costAt(run.AsleepInProgram, "n2", "", 10e6))
 		tt.change(f)
 		assertAlike(t, tt.name, f.usesTracedRequests(), false)
 	}
 }
 
 func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
-	sleep := func(ns float64) siteCost { return costAt(run.Asleep, "n1", "", ns) }
+	sleep := func(ns float64) siteCost { return costAt(run.AsleepInProgram, "n1", "", ns) }
 	disk := func(before, now float64) siteCost {
 		return siteCost{costSite: costSite{run.InDisk, "n1", ""}, ns: now, baselineNS: before}
 	}
@@ -344,7 +344,7 @@ func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
 
 func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 	const network, disk = run.CulpritNetwork, run.CulpritDisk
-	sleep := func(ns float64) siteCost { return costAt(run.Asleep, "n1", "", ns) }
+	sleep := func(ns float64) siteCost { return costAt(run.AsleepInProgram, "n1", "", ns) }
 	for _, tt := range []struct {
 		name     string
 		requests *requestAnalysis

@@ -32,17 +32,17 @@ func parsePart(ms float64, text string) run.RequestPart {
 		state, why, _ := strings.Cut(word, "/")
 		switch key, value, _ := strings.Cut(word, "="); {
 		case key == "in":
-			p.In = value
+			p.Syscall = value
 		case key == "by":
-			p.By = value
+			p.WakerName = value
 		case key == "peer" && value != "":
 			p.Peer = endpoint(value)
 		case p.State == "":
 			p.State = run.RequestState(state)
 			p.Why = why
 		default:
-			p.Behind = run.RequestState(state)
-			p.BehindWhy = why
+			p.WakerState = run.RequestState(state)
+			p.WakerWhy = why
 		}
 	}
 	return p
@@ -68,11 +68,11 @@ func nodeFlow(caller, node string, network int64, parts ...run.RequestPart) requ
 func requestSamplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 	for at := s.from + 250e6; at <= s.to; at += 250e6 {
 		for _, node := range []string{"n1", "n2", "n3"} {
-			sample := run.RequestSample{T: at, For: 250e6, Traced: 250e6, Node: node}
+			sample := run.RequestSample{T: at, IntervalNS: 250e6, TracedNS: 250e6, Node: node}
 			for _, f := range flows {
 				n := cmp.Or(f.count, opsPerSample)
-				g := run.Served{
-					Port: "80", Caller: run.Endpoint{Node: f.caller}, Count: n, Stream: f.stream, Below: 250e3,
+				g := run.RequestTotals{
+					Port: "80", Caller: run.Endpoint{Node: f.caller}, Count: n, Stream: f.stream, BucketLimitNS: 250e3,
 				}
 				for _, p := range f.parts {
 					g.Max += p.NS
@@ -80,15 +80,15 @@ func requestSamplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 					g.Parts = append(g.Parts, p)
 				}
 				g.NS = n * g.Max
-				for g.Below <= g.Max {
-					g.Below *= 4
+				for g.BucketLimitNS <= g.Max {
+					g.BucketLimitNS *= 4
 				}
 				switch node {
 				case f.node:
 					sample.Served = append(sample.Served, g)
 				case f.caller:
-					sample.Calls = append(sample.Calls, run.Calls{
-						Peer: endpoint(f.node), Count: n, NS: g.NS + n*f.networkNS, Joined: n, Network: n * f.networkNS,
+					sample.Calls = append(sample.Calls, run.CallTotals{
+						Peer: endpoint(f.node), Count: n, NS: g.NS + n*f.networkNS, MatchedAtCallee: n, NetworkNS: n * f.networkNS,
 					})
 				}
 			}
@@ -170,7 +170,7 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 		},
 	} {
 		d := diagnoseWithFlows(tt.world, tt.usual, tt.during)
-		if len(d.Suspects) != 1 || d.Method != run.ByRequests {
+		if len(d.Suspects) != 1 || d.Method != run.MethodRequestTracing {
 			t.Errorf("%s: %s, by %s: %s", tt.name, d.Text, d.Method, d.MethodWhy)
 			continue
 		}
@@ -197,10 +197,10 @@ func TestReportedShareOfLatencyMatchesMeasuredLinkDelay(t *testing.T) {
 		delay      float64
 		answer     run.Answer
 		confidence float64
-	}{{3e6, run.Unclear, 0}, {6e6, run.Named, confidenceDoubtful}, {15e6, run.Named, confidencePossible}, {33e6, run.Named, confidenceLikely}} {
+	}{{3e6, run.AnswerUnexplained, 0}, {6e6, run.AnswerSingleCause, confidenceDoubtful}, {15e6, run.AnswerSingleCause, confidencePossible}, {33e6, run.AnswerSingleCause, confidenceLikely}} {
 		links := map[string]float64{"n1 link.to_n2_ns": tt.delay, "n1 link.to_n3_ns": tt.delay}
 		d := syntheticRun{faultGauges: links, writeDelay: 33e6}.observations().Diagnose(Options{})
-		if d.Answer != tt.answer || d.Method != run.ByMeters || d.MethodWhy != reasonNotTraced {
+		if d.Answer != tt.answer || d.Method != run.MethodNodeMetrics || d.MethodWhy != reasonNotTraced {
 			t.Errorf("%s of 33ms: %s, by %s", formatNS(tt.delay), d.Text, d.Method)
 		}
 		for _, s := range d.Suspects {
@@ -283,7 +283,7 @@ func TestProcessDiagnosisDoesNotBlamePeerForCPUSteal(t *testing.T) {
 
 func TestProcessDiagnosisCountsCPUOfShortLivedChildren(t *testing.T) {
 	in := newInspection(Process{Name: "n1"}, metricRates{"sched.cpus": 1})
-	in.Requests = []run.RequestSample{{T: 5e9, For: 5e9, Traced: 5e9, Node: "n1", CPU: map[string]int64{"awk": 48e8}}}
+	in.Requests = []run.RequestSample{{T: 5e9, IntervalNS: 5e9, TracedNS: 5e9, Node: "n1", CPU: map[string]int64{"awk": 48e8}}}
 	d, err := in.Diagnose()
 	if err != nil {
 		t.Fatal(err)
@@ -296,7 +296,7 @@ func TestProcessDiagnosisCountsCPUOfShortLivedChildren(t *testing.T) {
 func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 	waiting := clientFlow(parsePart(150, "blocked/request blocked/client in=futex"))
 	waiting.count = 6
-	for fast, want := range map[int64]run.Answer{2: run.None, 6: run.None, 12: run.Named} {
+	for fast, want := range map[int64]run.Answer{2: run.AnswerNoSlowdown, 6: run.AnswerNoSlowdown, 12: run.AnswerSingleCause} {
 		others := clientFlow()
 		others.count = fast
 		in := newInspection(Process{Name: "n1"}, nil)

@@ -74,12 +74,12 @@ func isProgramFunction(name string) bool {
 
 // stackKindsByState lists, for each state, the kinds of stack that show where in the program that time is spent.
 var stackKindsByState = map[run.State][]string{
-	run.InGC:    {"on.gc", "off.gc"},
-	run.InCodec: {"on.serialization"},
-	run.OnLocks: {"on.lock", "off.lock", "off.request", "on.other"},
-	run.Asleep:  {"off.request"},
-	run.InDisk:  {"off.fsync", "off.file"},
-	run.OnCPU:   {"on.other", "on.lock"},
+	run.InGC:            {"on.gc", "off.gc"},
+	run.InCodec:         {"on.serialization"},
+	run.OnLocks:         {"on.lock", "off.lock", "off.request", "on.other"},
+	run.AsleepInProgram: {"off.request"},
+	run.InDisk:          {"off.fsync", "off.file"},
+	run.OnCPU:           {"on.other", "on.lock"},
 }
 
 // A locationIncrease is the thread time at one location in the baseline and now, in thread-seconds per second.
@@ -90,7 +90,7 @@ type locationIncrease struct {
 
 // largestIncrease returns the code location of a node whose thread time rose most over the baselines, among the
 // locations for which wanted returns true. ok is false if none rose by more than sampling noise.
-func (o *Observed) largestIncrease(
+func (o *Observations) largestIncrease(
 	node string, s span, baselines []span, wanted func(codeLocation) bool,
 ) (best locationIncrease, ok bool) {
 	// Count the samples of the series "on.gc", which is always recorded. The series of a code location has a sample
@@ -132,7 +132,7 @@ func (o *Observed) largestIncrease(
 
 // functionSignal returns evidence that names the function in which most of a cause's time is spent. It returns false if
 // the stack samples show no such function.
-func (o *Observed) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
+func (o *Observations) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
 	r, ok := o.largestIncrease(c.node, s, baselines,
 		func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
 	sig := run.Signal{

@@ -32,17 +32,17 @@ func TestClassifyStackReturnsKindAndResponsibleFunction(t *testing.T) {
 
 // addSyntheticStacks adds stack samples for every node. During the fault, n1 has an additional stack with the given
 // frames, in which the given number of threads spend their time.
-func addSyntheticStacks(o *Observed, onCPU bool, frames string, threads float64) {
+func addSyntheticStacks(o *Observations, onCPU bool, frames string, threads float64) {
 	known := map[stackKey]codeLocation{}
 	for at := int64(1e9); at <= runEnd; at += 1e9 {
 		for _, node := range o.storeNodes() {
-			s := run.StackSample{T: at, For: 1e9, Node: node, On: []run.Stack{{Frames: "main;serve", NS: 1e8}}}
+			s := run.StackSample{T: at, IntervalNS: 1e9, Node: node, OnCPU: []run.Stack{{Frames: "main;serve", NS: 1e8}}}
 			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > faultStart &&
 				at <= faultEnd {
 				if onCPU {
-					s.On = append(s.On, more)
+					s.OnCPU = append(s.OnCPU, more)
 				} else {
-					s.Off = append(s.Off, more)
+					s.OffCPU = append(s.OffCPU, more)
 				}
 			}
 			o.addStacks(s, known)
@@ -122,8 +122,8 @@ func TestStackOfARequestOrOfTheKernelIsNamedAfterTheProgram(t *testing.T) {
 }
 
 // stackSeries returns observations of n1 with one stack sample at 0 s and one at 0.1 s.
-func stackSeries(locations map[codeLocation]*series) *Observed {
-	return &Observed{nodes: metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0, 0)}}, locations: locations}
+func stackSeries(locations map[codeLocation]*series) *Observations {
+	return &Observations{nodes: metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0, 0)}}, locations: locations}
 }
 
 func TestFunctionMustDoubleAndRiseByMoreThanSamplingNoise(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 )
 
 func TestNonReplicaNodeHasItsGroupNameAsRole(t *testing.T) {
-	o := &Observed{nodes: map[string]nodeMetrics{"db-1": {}, "db-2": {}, "n3": {}}}
+	o := &Observations{nodes: map[string]nodeMetrics{"db-1": {}, "db-2": {}, "n3": {}}}
 	events := `{"t_ns":0,"type":"leader","node":"db-1","data":{"term":1}}
 {"t_ns":0,"type":"node.non_replica","node":"n3","group":"pool"}
 `
-	if err := o.readEvents(View(fstest.MapFS{run.EventsFile: {Data: []byte(events)}})); err != nil {
+	if err := o.readEvents(OperatorView(fstest.MapFS{run.EventsFile: {Data: []byte(events)}})); err != nil {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]string{"db-1": roleLeader, "db-2": roleFollower, "n3": "pool", "client": ""} {
@@ -26,7 +26,7 @@ func TestLeaderOfAnyShardHasLeaderRole(t *testing.T) {
 	leads := func(node string, shard int) run.Event {
 		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Shard: &shard})}
 	}
-	o := &Observed{leaderEvents: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
+	o := &Observations{leaderEvents: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
 	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": roleFollower} {
 		if got := o.role(node, span{1, 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)

@@ -117,8 +117,8 @@ func evenCounter(perSecond float64) *series {
 }
 
 // downDuring returns the stalls of a cluster in which one node had no process during s.
-func downDuring(node string, s span) map[string][]run.StoodData {
-	return map[string][]run.StoodData{node: {{Still: run.Still{Start: s.from, End: s.to}, How: run.NodeDown}}}
+func downDuring(node string, s span) map[string][]run.StallData {
+	return map[string][]run.StallData{node: {{TimeRange: run.TimeRange{Start: s.from, End: s.to}, Kind: run.NodeDown}}}
 }
 
 // timedOp returns a successful operation.
@@ -131,27 +131,27 @@ func timedOp(kind history.Kind, due, call, end int64) packedOp {
 func parseWait(text string) run.RequestWait { return parsePart(0, text).RequestWait }
 
 // servedGroup returns count equal requests to port 80. parts is the breakdown of one request.
-func servedGroup(caller string, count int64, parts ...run.RequestPart) run.Served {
-	g := run.Served{Port: "80", Caller: run.Endpoint{Node: caller}, Count: count, Below: 250e3}
+func servedGroup(caller string, count int64, parts ...run.RequestPart) run.RequestTotals {
+	g := run.RequestTotals{Port: "80", Caller: run.Endpoint{Node: caller}, Count: count, BucketLimitNS: 250e3}
 	for _, p := range parts {
 		g.Max += p.NS
 		p.NS *= count
 		g.Parts = append(g.Parts, p)
 	}
 	g.NS = count * g.Max
-	for g.Below <= g.Max {
-		g.Below *= 4
+	for g.BucketLimitNS <= g.Max {
+		g.BucketLimitNS *= 4
 	}
 	return g
 }
 
 // clientGroup returns count requests from the clients, each of which spends ms milliseconds in one wait.
-func clientGroup(count int64, ms float64, wait string) run.Served {
+func clientGroup(count int64, ms float64, wait string) run.RequestTotals {
 	return servedGroup(clientEnd, count, parsePart(ms, wait))
 }
 
 // servedAt holds requests by the node that served them.
-type servedAt map[string][]run.Served
+type servedAt map[string][]run.RequestTotals
 
 // oneSecondOf returns the traffic of one second in which the given requests were served.
 func oneSecondOf(served servedAt) *clusterTraffic {

@@ -21,17 +21,17 @@ func (s span) length() int64        { return s.to - s.from }
 func (s span) overlap(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
 // opsDue returns the operations that were scheduled to start in s.
-func (o *Observed) opsDue(s span) []packedOp {
+func (o *Observations) opsDue(s span) []packedOp {
 	return o.ops[o.countDueBefore(s.from):o.countDueBefore(s.to)]
 }
 
 // countDueBefore returns the number of operations that were scheduled to start before t.
-func (o *Observed) countDueBefore(t int64) int {
+func (o *Observations) countDueBefore(t int64) int {
 	return sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= t })
 }
 
 // meanLatencies returns the mean latency of reads and of writes in s, in ns, and the number of each.
-func (o *Observed) meanLatencies(s span) (mean, n [2]float64) {
+func (o *Observations) meanLatencies(s span) (mean, n [2]float64) {
 	for _, op := range o.opsDue(s) {
 		mean[op.class()] += float64(op.latency())
 		n[op.class()]++
@@ -40,20 +40,20 @@ func (o *Observed) meanLatencies(s span) (mean, n [2]float64) {
 }
 
 // dominantRequestClass returns the class of requests (0 for reads, 1 for writes) with the largest total latency in s.
-func (o *Observed) dominantRequestClass(s span) int {
+func (o *Observations) dominantRequestClass(s span) int {
 	mean, n := o.meanLatencies(s)
 	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
 // mostSlowedRequestClass returns the class of requests whose latency rose most in s compared with base. Writes pass through more
 // states than reads, so it prefers writes unless reads slowed down clearly more.
-func (o *Observed) mostSlowedRequestClass(s, base span) int {
+func (o *Observations) mostSlowedRequestClass(s, base span) int {
 	now, n := o.meanLatencies(s)
 	before, _ := o.meanLatencies(base)
 	return btoi(n[1] > 0 && (n[0] == 0 || 2*(now[1]-before[1]) >= now[0]-before[0]))
 }
 
-func (o *Observed) className(class int) string {
+func (o *Observations) className(class int) string {
 	if len(o.ops) > 0 && o.ops[0].hasFlag(flagToolRequest|flagIntervalMean) {
 		return "requests"
 	}
@@ -62,7 +62,7 @@ func (o *Observed) className(class int) string {
 
 // offeredAndServedRates returns the number of operations per second that were scheduled to start in s, and the number
 // per second that succeeded in s.
-func (o *Observed) offeredAndServedRates(s span) (offered, served float64) {
+func (o *Observations) offeredAndServedRates(s span) (offered, served float64) {
 	if o.maxLatency == 0 {
 		for _, op := range o.ops {
 			o.maxLatency = max(o.maxLatency, op.latency())
@@ -85,7 +85,7 @@ type clientStats struct {
 // minQuantileOps is the smallest number of operations for which quantiles are reported.
 const minQuantileOps = 20
 
-func (o *Observed) clientStatsIn(s span) clientStats {
+func (o *Observations) clientStatsIn(s span) clientStats {
 	if m, ok := o.statsCache[s]; ok {
 		return m
 	}
@@ -153,7 +153,7 @@ const (
 // clientImpact compares the client metrics in s with those of nearby baseline windows of the same length. factor is how
 // many times worse the clients fared. It is 1 if no metric changed by more than minImpact and by more than sigmas
 // standard deviations of the baseline's own variation.
-func (o *Observed) clientImpact(s span, baselines []span, sigmas float64) (impact []run.Felt, factor float64) {
+func (o *Observations) clientImpact(s span, baselines []span, sigmas float64) (impact []run.Felt, factor float64) {
 	now := o.clientStatsIn(s)
 	all := comparisonWindows(baselines, s.length())
 	windowStats := make([]clientStats, len(all))
@@ -187,7 +187,7 @@ func (o *Observed) clientImpact(s span, baselines []span, sigmas float64) (impac
 }
 
 // metricsWithoutBaseline returns the client metrics of a span that has no baseline to compare with.
-func (o *Observed) metricsWithoutBaseline(s span) (out []run.Felt) {
+func (o *Observations) metricsWithoutBaseline(s span) (out []run.Felt) {
 	for _, n := range clientMetricsFor(o.opsDue(s)) {
 		if v := n.value(o.clientStatsIn(s)); !math.IsNaN(v) {
 			out = append(out, run.Felt{What: n.name, Now: v, Unit: n.unit})

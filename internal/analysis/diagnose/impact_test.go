@@ -15,7 +15,7 @@ func TestLatencyMetricsAreNamedAfterWorkloadOperations(t *testing.T) {
 		history.Query: "p50(query)", history.ToolRequest: "p50",
 	} {
 		var packer opPacker
-		var o Observed
+		var o Observations
 		for due := range int64(minQuantileOps) {
 			o.ops = append(o.ops, packer.pack(&history.Op{Kind: kind, Due: due, Call: due, Return: due + 7}))
 		}
@@ -30,7 +30,7 @@ func TestRequestClassPrefersWrites(t *testing.T) {
 	writes := func(at, latency int64) []packedOp { return opsTaking(history.Put, 1, at, latency) }
 	for _, tt := range []struct {
 		name             string
-		o                *Observed // the baseline is at time 0, and the period at time 1
+		o                *Observations // the baseline is at time 0, and the period at time 1
 		dominant, slowed int
 	}{
 		{"both alike", observedOps(reads(1, 10), writes(1, 10)), 1, 1},
@@ -113,7 +113,7 @@ func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
 		{"half the throughput, after idle seconds", []second{{20, 9}, {}, {}, {}, {10, 9}}, 3, throughput(20, 10), 2},
 		{"too few writes in the baseline", []second{{10, 9}, {20, 99}}, 3, throughput(10, 20), 1},
 	} {
-		o := &Observed{}
+		o := &Observations{}
 		for i, s := range tt.seconds {
 			o.ops = append(o.ops, opsTaking(history.Put, s.writes, int64(i)*1e9, s.latency)...)
 		}

@@ -44,7 +44,7 @@ type probePath struct {
 }
 
 // probeSeries returns the series of every direction that was probed.
-func (o *Observed) probeSeries() []probePath {
+func (o *Observations) probeSeries() []probePath {
 	if o.probePaths != nil {
 		return o.probePaths
 	}
@@ -121,8 +121,8 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 
 // wasDown reports whether a node had no process during or close to the period. A node without power also loses packets.
 func (p *period) wasDown(node string) bool {
-	return slices.ContainsFunc(p.observed.stalls[node], func(d run.StoodData) bool {
-		return d.How == run.NodeDown && p.overlap(span{d.Start - scanWindow, d.End + scanWindow}) > 0
+	return slices.ContainsFunc(p.observed.stalls[node], func(d run.StallData) bool {
+		return d.Kind == run.NodeDown && p.overlap(span{d.Start - scanWindow, d.End + scanWindow}) > 0
 	})
 }
 

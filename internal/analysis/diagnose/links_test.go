@@ -16,7 +16,7 @@ type (
 // linkedPeriod returns the period from 1 s to 3 s of the nodes n1, n2 and n3, which n1 leads. metrics may add to the
 // nodes.
 func linkedPeriod(metrics metricsByNode, links statsByLink) *period {
-	o := &Observed{nodes: metricsByNode{"n1": {}, "n2": {}, "n3": {}}}
+	o := &Observations{nodes: metricsByNode{"n1": {}, "n2": {}, "n3": {}}}
 	maps.Copy(o.nodes, metrics)
 	return &period{observed: o, span: span{1e9, 3e9}, leader: "n1", links: links}
 }
@@ -121,7 +121,7 @@ func TestLinkToTheClientsUsesTheClientSockets(t *testing.T) {
 func TestNodeCountsAsDownWithinAScanWindowOfThePeriod(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		how  run.Standstill
+		how  run.StallKind
 		end  int64
 		want bool
 	}{
@@ -130,7 +130,7 @@ func TestNodeCountsAsDownWithinAScanWindowOfThePeriod(t *testing.T) {
 		{"only stopped", run.NodeStopped, 2e9, false},
 	} {
 		p := linkedPeriod(nil, nil)
-		p.observed.stalls = map[string][]run.StoodData{"n1": {{Still: run.Still{End: tt.end}, How: tt.how}}}
+		p.observed.stalls = map[string][]run.StallData{"n1": {{TimeRange: run.TimeRange{End: tt.end}, Kind: tt.how}}}
 		assertAlike(t, tt.name, p.wasDown("n1"), tt.want)
 	}
 }
@@ -283,7 +283,7 @@ func TestConnectionMetersAreUnknownWhileANodeIsDown(t *testing.T) {
 	assertAlike(t, "reconnects while a peer is down", readReconnects(nodePeriod{p, "n1"}), meterReading{})
 	assertAlike(t, "connections while a peer is down", readDisconnected(nodePeriod{p, "n1"}), meterReading{})
 
-	p.observed = &Observed{nodes: metricsByNode{"n1": n1}}
+	p.observed = &Observations{nodes: metricsByNode{"n1": n1}}
 	assertAlike(t, "connections of the only node", readDisconnected(nodePeriod{p, "n1"}), meterReading{})
 }
 

@@ -24,11 +24,11 @@ const (
 // data to the latest baseline, from which earlier slowdowns were removed. A step is kept short relative to that
 // baseline, so a slowdown that lasts for hours never becomes the baseline.
 type steppedDiagnosis struct {
-	*Recent
+	*LiveBuffer
 	table             *history.Table
 	opt               Options
 	loadSpan          span
-	wholeRun          *Observed // holds the whole run's events and the list of missing data
+	wholeRun          *Observations // holds the whole run's events and the list of missing data
 	nextStackSample   func() (run.StackSample, bool)
 	nextRequestSample func() (run.RequestSample, bool)
 	stackCache        map[stackKey]codeLocation
@@ -40,7 +40,7 @@ type steppedDiagnosis struct {
 
 // diagnoseLongRun diagnoses a run in steps. load is the span in which the run's operations were scheduled.
 func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
-	s := &steppedDiagnosis{Recent: NewRecent(), table: table, opt: opt, loadSpan: load, wholeRun: &Observed{fsys: fsys}}
+	s := &steppedDiagnosis{LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load, wholeRun: &Observations{fsys: fsys}}
 	s.stackCache = map[stackKey]codeLocation{}
 	s.observed.start = load.from + warmUpTime
 	s.observed.end = load.from
@@ -75,7 +75,7 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 	s.wholeRun.ops = s.observed.ops
 	s.wholeRun.table = table
 	s.wholeRun.blackbox = opt.BlackBox
-	s.wholeRun.causes = causes.Read(fsys, table)
+	s.wholeRun.causes = causes.NewEvidence(fsys, table)
 	var busy []span
 	for _, f := range s.slowdowns {
 		busy = append(busy, f.span)
@@ -151,12 +151,12 @@ func (s *steppedDiagnosis) readNextStep() {
 
 // stepObservations returns the data of the current step. It omits the nodes' earlier stalls, because the baseline data
 // has been shifted forward to the times at which those stalls occurred.
-func (s *steppedDiagnosis) stepObservations() *Observed {
+func (s *steppedDiagnosis) stepObservations() *Observations {
 	o := s.observed.withoutCaches()
 	o.nonReplicaGroups = s.wholeRun.nonReplicaGroups
 	o.blackbox = s.opt.BlackBox
 	if s.wholeRun.stalls != nil {
-		o.stalls = map[string][]run.StoodData{}
+		o.stalls = map[string][]run.StallData{}
 	}
 	for node, stalls := range s.wholeRun.stalls {
 		for _, d := range stalls {

@@ -20,7 +20,7 @@ func pullFrom[T any](t *testing.T, values ...T) func() (T, bool) {
 // stepperOver returns a stepped diagnosis that has read all telemetry of r, and none of its operations.
 func stepperOver(t *testing.T, r scriptedRun) *steppedDiagnosis {
 	s := &steppedDiagnosis{
-		Recent: NewRecent(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()}, wholeRun: &Observed{},
+		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()}, wholeRun: &Observations{},
 		nextStackSample: pullFrom[run.StackSample](t), nextRequestSample: pullFrom[run.RequestSample](t),
 		stackCache: map[stackKey]codeLocation{},
 	}
@@ -105,15 +105,15 @@ func TestStepReadsItsDataAndOneSampleBeyondLookahead(t *testing.T) {
 }
 
 func TestStepSeesOnlyStallsThatAreNotYetDiagnosed(t *testing.T) {
-	s := &steppedDiagnosis{Recent: NewRecent(), diagnosedUntil: 10e9, wholeRun: &Observed{}}
+	s := &steppedDiagnosis{LiveBuffer: NewLiveBuffer(), diagnosedUntil: 10e9, wholeRun: &Observations{}}
 	s.opt.BlackBox = true
 	s.observed.end = 20e9
 	wantSame(t, "stalls are unknown", s.stepObservations().stalls == nil, true)
-	down := func(from, to float64) run.StoodData { return stallOf(run.NodeDown, secs(from, to)) }
-	s.wholeRun.stalls = map[string][]run.StoodData{"n1": {down(5, 10), down(8, 12), down(22, 25), down(23, 25)}}
+	down := func(from, to float64) run.StallData { return stallOf(run.NodeDown, secs(from, to)) }
+	s.wholeRun.stalls = map[string][]run.StallData{"n1": {down(5, 10), down(8, 12), down(22, 25), down(23, 25)}}
 	s.wholeRun.nonReplicaGroups = map[string]string{"n3": "proxy"}
 	o := s.stepObservations()
-	wantSame(t, "stalls", o.stalls, map[string][]run.StoodData{"n1": {down(10, 12), down(22, 25)}})
+	wantSame(t, "stalls", o.stalls, map[string][]run.StallData{"n1": {down(10, 12), down(22, 25)}})
 	wantSame(t, "groups", o.nonReplicaGroups, s.wholeRun.nonReplicaGroups)
 	wantSame(t, "black box", o.blackbox, true)
 }
@@ -169,7 +169,7 @@ func TestOnlyLatestBaselineIsCarriedOver(t *testing.T) {
 		{"two slowdowns", []span{secs(0, 3), secs(10, 12)}, 20e9, []removedInterval{{20e9, 8e9}, {18e9, 7e9}}, 15e9},
 		{"too little baseline before the limit", []span{secs(16, 30)}, 20e9, nil, 0},
 	} {
-		s := &steppedDiagnosis{Recent: NewRecent()}
+		s := &steppedDiagnosis{LiveBuffer: NewLiveBuffer()}
 		s.observed.start = 0
 		s.keepBaseline(tt.baselines, tt.until)
 		wantSame(t, tt.name+": removed", s.removedIntervals, tt.removed)
@@ -203,7 +203,7 @@ func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
 		ops[i].Kind = history.ToolRequest
 	}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), secs(100, 130), Options{})
-	wantSame(t, "answer", d.Answer, run.None)
+	wantSame(t, "answer", d.Answer, run.AnswerNoSlowdown)
 	// The first step ends after 20 s, and leaves its last 5 s to the second.
 	wantSame(t, "last step", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(115, 130))
 	wantSame(t, "name of the requests", d.Accounts[0].Of, "requests")

@@ -63,13 +63,13 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 			t.Parallel()
 			files, table := longRunWithSlowDisk(length, want)
 			defer table.Close()
-			got := Of(files, table, Options{}).Slow
+			got := RunWithTable(files, table, Options{}).Slow
 			if len(got) != len(want) {
 				t.Errorf("%d slowdowns, want %d", len(got), len(want))
 			}
 			near := func(a, b int64) bool { return max(a-b, b-a) <= 1e9 }
 			for i, s := range got[:min(len(got), len(want))] {
-				if !near(s.Start, want[i].from) || !near(s.End, want[i].to) || s.Answer != run.Named ||
+				if !near(s.Start, want[i].from) || !near(s.End, want[i].to) || s.Answer != run.AnswerSingleCause ||
 					s.Suspects[0].Culprit != run.CulpritDisk || s.Suspects[0].Node != "n1" {
 					t.Fatalf("from %d to %d: %s; want the disk of n1 in %v", s.Start, s.End, s.Text, want[i])
 				}
@@ -117,8 +117,8 @@ func TestNonMemberNodeDoesNotCountAsDown(t *testing.T) {
 		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,
 			to, node, run.NodeDown, from)
 	}
-	var o Observed
-	if err := o.readEvents(View(fstest.MapFS{run.EventsFile: {Data: []byte(strings.Join([]string{
+	var o Observations
+	if err := o.readEvents(OperatorView(fstest.MapFS{run.EventsFile: {Data: []byte(strings.Join([]string{
 		`{"t_ns":-5,"type":"node.started","node":"n1"}`, `{"t_ns":40,"type":"node.started","node":"n4"}`,
 		`{"t_ns":60,"type":"member","node":"n1","kind":"removed"}`,
 		down("n1", 10, 20), down("n1", 61, 99), down("n4", 0, 40), down("n4", 70, 80), down("n5", 0, 99),

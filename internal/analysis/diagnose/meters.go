@@ -86,7 +86,7 @@ var stateMeters = []stateMeter{
 		explanation: "encoding and decoding used the CPU", read: readCodecStacks,
 	},
 	{
-		state: run.OnDependent, name: "cache write latency", unit: "ns", explanation: "it waited for its downstream dependency",
+		state: run.OnDownstream, name: "cache write latency", unit: "ns", explanation: "it waited for its downstream dependency",
 		mayBeSideEffect: true,
 		read: func(w nodePeriod) meterReading {
 			return firstKnownReading(w.readTimedCalls("runtime.downstream_wait"), readCacheLink(w))

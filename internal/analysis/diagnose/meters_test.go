@@ -107,6 +107,6 @@ func TestRunQueueWaitIsSplitByCPUUseOfHostWithoutTracepoints(t *testing.T) {
 
 func TestRecordedFreezeCountsAsStopped(t *testing.T) {
 	w := steadySecond(metricRates{"sched.stopped": 1})
-	w.observed.stalls = map[string][]run.StoodData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
+	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
 	wantSame(t, "reading", readStopped(w), timeShareReading(0.5, 125e6))
 }

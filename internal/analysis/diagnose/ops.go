@@ -97,7 +97,7 @@ func sortByDue(ops []packedOp) {
 }
 
 // latencies returns the latencies of reads and of writes, in buffers that the next call reuses.
-func (o *Observed) latencies(ops []packedOp) [2][]int64 {
+func (o *Observations) latencies(ops []packedOp) [2][]int64 {
 	times := [2][]int64{o.latencyBuffers[0][:0], o.latencyBuffers[1][:0]}
 	for _, op := range ops {
 		times[op.class()] = append(times[op.class()], op.latency())
@@ -107,7 +107,7 @@ func (o *Observed) latencies(ops []packedOp) [2][]int64 {
 }
 
 // medianLatencies returns the median latency of reads and of writes in s. A median is NaN if there were too few operations.
-func (o *Observed) medianLatencies(s span) (p50 [2]float64) {
+func (o *Observations) medianLatencies(s span) (p50 [2]float64) {
 	for c, v := range o.latencies(o.opsDue(s)) {
 		p50[c] = nthSmallest(v, len(v)/2)
 	}

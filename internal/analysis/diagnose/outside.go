@@ -13,7 +13,7 @@ const maxExternalShare = 0.1
 // externalDistortion returns the reason why the measurements in f do not reflect the store, or "" if they do. If
 // brownout itself is throttled, disks and links look slow, and a client program that restarts looks like overload.
 // Neither can stop or kill a node, so a finding whose main suspect is a crash, a pause or memory is accepted.
-func (o *Observed) externalDistortion(f *finding, suspects []run.Suspect) string {
+func (o *Observations) externalDistortion(f *finding, suspects []run.Suspect) string {
 	certain := []string{run.CulpritDown, run.CulpritPause, run.CulpritMemory}
 	if len(suspects) > 0 && slices.Contains(certain, suspects[0].Culprit) {
 		return ""

@@ -26,7 +26,7 @@ func TestOuterQuotaDistortsAllButCertainCauses(t *testing.T) {
 		{"memory", 0.25, []run.Suspect{{Culprit: run.CulpritMemory}}, ""},
 		{"throttled only a tenth of the time", 0.1, nil, ""},
 	} {
-		got := (&Observed{}).externalDistortion(&finding{outerThrottledShare: tt.throttled}, tt.suspects)
+		got := (&Observations{}).externalDistortion(&finding{outerThrottledShare: tt.throttled}, tt.suspects)
 		assertAlike(t, tt.name, got, tt.want)
 	}
 }
@@ -41,9 +41,9 @@ func TestClientFailuresDistortIfTheyCostOverATenthOfTheTime(t *testing.T) {
 	}{
 		{"a crash", history.ClientExited, 9e9, "the client failed, so the latencies are not the store's"},
 		{"a crash that costs exactly a tenth", history.ClientExited, 9.5e9, ""},
-		{"a silent client may be waiting for the store", history.ClientSilent, 1e9, ""},
+		{"a silent client may be waiting for the store", history.ClientNoReply, 1e9, ""},
 	} {
-		o := &Observed{table: history.NewTable([]history.Op{
+		o := &Observations{table: history.NewTable([]history.Op{
 			{ID: 1, Kind: history.Put, Outcome: history.Unknown, Return: 0.5e9, Error: string(tt.failure)},
 			{ID: 2, Kind: history.Put, Outcome: history.OK, Return: tt.otherTime},
 		})}

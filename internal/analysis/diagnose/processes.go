@@ -27,14 +27,14 @@ type Process struct {
 	Quota       float64                  // CPU quota in percent of one CPU; 0 if there is none
 	MemoryLimit int64                    // in bytes; 0 if there is no limit
 	Neighbours  map[string]time.Duration // run-queue wait behind other tasks, by task name
-	Paths       []Path                   // TCP connections by peer, busiest first
-	Unanswered  []Unanswered             // requests without a reply, oldest first
+	Paths       []TCPPath                // TCP connections by peer, busiest first
+	Unanswered  []UnansweredRequest      // requests without a reply, oldest first
 	Exited      int64                    // time at which its last process exited; 0 if it is still running
 }
 
-// A Path summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each time that the
+// A TCPPath summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each time that the
 // sockets were polled.
-type Path struct {
+type TCPPath struct {
 	Peer        string    // the name of another Process, or an address
 	Local       bool      // whether the far end is on this host and was measured too
 	Least, Most []float64 // lower and upper bounds of the RTT, in ns
@@ -57,7 +57,7 @@ const minInspectionTime = 300 * time.Millisecond
 
 // Diagnose names the resource that delays the processes most, if one exceeds its limit.
 func (in *Inspection) Diagnose() (run.Diagnosis, error) {
-	recent := NewRecent()
+	recent := NewLiveBuffer()
 	recent.Add(in.Samples, nil)
 	recent.AddStacks(in.Stacks)
 	d := run.Diagnosis{Suspects: []run.Suspect{}, Missing: in.Missing, Accounts: recent.Summary(Options{}).Accounts}
@@ -115,9 +115,9 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.Suspects[i].Onset = account.Start
 		d.Suspects[i].End = account.End
 	}
-	d.Method = run.ByRequests
+	d.Method = run.MethodRequestTracing
 	if requests == nil || (len(d.Suspects) > 0 && d.Suspects[0].Share == nil) {
-		d.Method = run.ByMeters
+		d.Method = run.MethodNodeMetrics
 		d.MethodWhy = why
 	}
 	if requests != nil {
@@ -136,7 +136,7 @@ func concludeInspection(d *run.Diagnosis, withinLimit []resourceCost) {
 	b := d.Bottleneck
 	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
 	if len(d.Suspects) == 0 {
-		d.Answer = run.None
+		d.Answer = run.AnswerNoSlowdown
 		d.Text = "no bottleneck found (" + observed + ")"
 		b.Culprit = run.CulpritUnknown
 		b.Evidence = []string{}
@@ -153,7 +153,7 @@ func concludeInspection(d *run.Diagnosis, withinLimit []resourceCost) {
 		names = append(names, s.Culprit+" on "+s.Node)
 	}
 	s := d.Suspects[0]
-	d.Answer = run.Named
+	d.Answer = run.AnswerSingleCause
 	d.Text = strings.Join(names, ", then ") + " (" + observed + ")"
 	b.Culprit = s.Culprit
 	b.Node = s.Node
@@ -187,7 +187,7 @@ func (in *Inspection) usageOf(p Process) *processUsage {
 		for name, v := range s.Values {
 			key := s.Source + "." + name
 			if lines[key] == nil {
-				m, _ := run.MetricNamed(s.Source, name)
+				m, _ := run.LookupMetric(s.Source, name)
 				lines[key] = &series{isCounter: m.Kind == run.Counter}
 			}
 			if lines[key].isCounter && v < lines[key].lastRawValue {

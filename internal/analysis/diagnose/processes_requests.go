@@ -61,15 +61,15 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 // awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. Such a wait
 // is either a long poll, or a wait for a lock whose holder paused.
 func awaitsEvent(w run.RequestWait) bool {
-	return w.State == run.StateBlocked && w.In == "futex" && w.Behind == run.StateBlocked &&
-		(w.Why == run.WhyThread || w.BehindWhy == run.WhyClient || w.BehindWhy == run.WhyMessage)
+	return w.State == run.StateBlocked && w.Syscall == "futex" && w.WakerState == run.StateBlocked &&
+		(w.Why == run.WhyThread || w.WakerWhy == run.WhyClient || w.WakerWhy == run.WhyMessage)
 }
 
 // dropEventWaiters removes a node's requests that wait for an event, if they are about half of the node's requests or
 // more. It returns how many it removed. With lock contention, there would be more fast requests: those that take and
 // release the lock, and those that find it free.
 func (t *clusterTraffic) dropEventWaiters() (dropped int64) {
-	waits := func(g run.Served) bool {
+	waits := func(g run.RequestTotals) bool {
 		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequestLatency
 	}
 	for _, n := range t.nodes {
@@ -84,13 +84,13 @@ func (t *clusterTraffic) dropEventWaiters() (dropped int64) {
 // countUnanswered counts the long-running requests whose threads were still asleep at the end of the inspection. The
 // reason for such a sleep is known only once another thread wakes the sleeping thread.
 func (in *Inspection) countUnanswered() (n int64) {
-	last := map[string][]run.Served{}
+	last := map[string][]run.RequestTotals{}
 	for _, s := range in.Requests {
-		last[s.Node] = s.Open
+		last[s.Node] = s.Unfinished
 	}
 	for _, open := range last {
 		for _, g := range open {
-			if !g.Stream && g.Below > 4*longPollTime && len(g.Parts) > 0 && g.Parts[0].State == run.StateBlocked {
+			if !g.Stream && g.BucketLimitNS > 4*longPollTime && len(g.Parts) > 0 && g.Parts[0].State == run.StateBlocked {
 				n += g.Count
 			}
 		}
@@ -98,11 +98,11 @@ func (in *Inspection) countUnanswered() (n int64) {
 	return n
 }
 
-func isFromUninspectedCaller(_ string, g run.Served) bool {
+func isFromUninspectedCaller(_ string, g run.RequestTotals) bool {
 	return g.Caller.Node == "" || g.Caller.Node == clientEnd
 }
 
-// links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a [Path]
+// links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a [TCPPath]
 // has none.
 func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
 	out := map[linkEnds]linkStats{}
@@ -112,7 +112,7 @@ func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
 			if addr, err := netip.ParseAddrPort(strings.TrimPrefix(host, "udp:")); err == nil {
 				host = addr.Addr().String()
 			}
-			if i := slices.IndexFunc(p.Paths, func(x Path) bool { return x.Peer == host }); i >= 0 {
+			if i := slices.IndexFunc(p.Paths, func(x TCPPath) bool { return x.Peer == host }); i >= 0 {
 				out[newLinkEnds(p.Name, endpointName(part.Peer))] = linkStats{baseRTT: median(p.Paths[i].Least)}
 			}
 		}
@@ -123,7 +123,7 @@ func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
 // meanWaitingRequests returns the mean number of requests that are waiting in the given state and node at any time. It
 // counts only requests of at least the given latency in ns, and returns 0 if there were very few.
 func (r *requestAnalysis) meanWaitingRequests(at costSite, latency float64) float64 {
-	slow := r.now.walkCallGraph(r.now.servers, func(node string, g run.Served) bool {
+	slow := r.now.walkCallGraph(r.now.servers, func(node string, g run.RequestTotals) bool {
 		return isFromUninspectedCaller(node, g) && float64(g.NS) >= latency*float64(g.Count)
 	})
 	if slow.costs[at] == nil || slow.requestCount < minTracedRequests {
@@ -135,7 +135,7 @@ func (r *requestAnalysis) meanWaitingRequests(at costSite, latency float64) floa
 // suspectsBeyondLimits returns the causes for which the traced requests exceed the fixed limits. Run-queue wait counts
 // as CPU time here, because it is checked against separate limits elsewhere. stolen is the CPU steal in CPUs. Steal can
 // delay a request in any state, so it raises the limit. r may be nil.
-func (r *requestAnalysis) suspectsBeyondLimits(o *Observed, stolen float64) (out []run.Suspect) {
+func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) (out []run.Suspect) {
 	for _, c := range r.mainCosts() {
 		if r.droppedLongPolls && 2*c.inferredNS > c.ns && c.peer == "" {
 			continue // while an event loop holds a long poll, its other work and its timers are attributed to that poll

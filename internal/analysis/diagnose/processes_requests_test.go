@@ -14,10 +14,10 @@ const conditionWait = "blocked/thread blocked in=futex"
 
 func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 	work := clientGroup(3, 4, "disk")
-	stream := func(caller string, count int64) run.Served {
-		return run.Served{Caller: run.Endpoint{Node: caller}, Count: count, Stream: true}
+	stream := func(caller string, count int64) run.RequestTotals {
+		return run.RequestTotals{Caller: run.Endpoint{Node: caller}, Count: count, Stream: true}
 	}
-	type groups = []run.Served
+	type groups = []run.RequestTotals
 	for _, tt := range []struct {
 		name         string
 		served, open groups
@@ -52,7 +52,7 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 			wantLatency: (3*4e6 + 1000e6) / 4,
 		},
 	} {
-		in := &Inspection{Requests: []run.RequestSample{{Node: "n1", Traced: 1e9, Served: tt.served, Open: tt.open}}}
+		in := &Inspection{Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: tt.served, Unfinished: tt.open}}}
 		d := &run.Diagnosis{Accounts: []run.Account{{}}}
 		r, reason := in.analyzeRequests(d)
 		assertAlike(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
@@ -71,10 +71,10 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 
 func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
 	in := &Inspection{
-		Processes: []Process{{Name: "n1", Paths: []Path{
+		Processes: []Process{{Name: "n1", Paths: []TCPPath{
 			{Peer: "10.0.0.2", Least: []float64{1e6}}, {Peer: "db", Least: []float64{9e6, 2e6, 1e6}},
 		}}},
-		Requests: []run.RequestSample{{Node: "n1", Traced: 1e9, Served: []run.Served{servedGroup(clientEnd, 4,
+		Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: []run.RequestTotals{servedGroup(clientEnd, 4,
 			parsePart(8, "cpu"), parsePart(8, "peer peer=udp:10.0.0.2:53"), parsePart(8, "peer peer=db"),
 			parsePart(8, "peer peer=10.0.0.3:80"),
 		)}}},
@@ -85,9 +85,9 @@ func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
 	assertAlike(t, "span", r.now.span, span{1e9, 2e9})
 	assertAlike(t, "costs", timesOfWalk(r.now), timeBySite{
 		{run.InCodec, "n1", ""}:               8e6,
-		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDependent, "n1", "udp:10.0.0.2:53"}: 7e6,
-		{run.OnLink, "n1", "db"}: 2e6, {run.OnDependent, "n1", "db"}: 6e6,
-		{run.OnDependent, "n1", "10.0.0.3:80"}: 8e6,
+		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDownstream, "n1", "udp:10.0.0.2:53"}: 7e6,
+		{run.OnLink, "n1", "db"}: 2e6, {run.OnDownstream, "n1", "db"}: 6e6,
+		{run.OnDownstream, "n1", "10.0.0.3:80"}: 8e6,
 	})
 }
 
@@ -108,7 +108,7 @@ func TestThreadAwaitsAnEventIfAnIdleThreadWakesIt(t *testing.T) {
 func TestEventWaitersAreDroppedIfTheyAreAboutHalfOfTheRequests(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		waiters run.Served
+		waiters run.RequestTotals
 		want    int64
 	}{
 		{"46 % wait 10 ms", clientGroup(46, 10, conditionWait), 46},
@@ -125,14 +125,14 @@ func TestEventWaitersAreDroppedIfTheyAreAboutHalfOfTheRequests(t *testing.T) {
 func TestUnansweredRequestsAreThoseLongAsleepInTheLastSample(t *testing.T) {
 	asleep := []run.RequestPart{parsePart(1, "blocked")}
 	in := &Inspection{Requests: []run.RequestSample{
-		{Node: "n1", Open: []run.Served{{Count: 100, Below: 4e9, Parts: asleep}}},
-		{Node: "n2", Open: []run.Served{{Count: 1, Below: 4e9, Parts: asleep}}},
-		{Node: "n1", Open: []run.Served{
-			{Count: 2, Below: 4e9, Parts: asleep},
-			{Count: 4, Below: 4e9, Parts: asleep, Stream: true},
-			{Count: 8, Below: 4 * longPollTime, Parts: asleep},
-			{Count: 16, Below: 4e9},
-			{Count: 32, Below: 4e9, Parts: []run.RequestPart{parsePart(1, "disk")}},
+		{Node: "n1", Unfinished: []run.RequestTotals{{Count: 100, BucketLimitNS: 4e9, Parts: asleep}}},
+		{Node: "n2", Unfinished: []run.RequestTotals{{Count: 1, BucketLimitNS: 4e9, Parts: asleep}}},
+		{Node: "n1", Unfinished: []run.RequestTotals{
+			{Count: 2, BucketLimitNS: 4e9, Parts: asleep},
+			{Count: 4, BucketLimitNS: 4e9, Parts: asleep, Stream: true},
+			{Count: 8, BucketLimitNS: 4 * longPollTime, Parts: asleep},
+			{Count: 16, BucketLimitNS: 4e9},
+			{Count: 32, BucketLimitNS: 4e9, Parts: []run.RequestPart{parsePart(1, "disk")}},
 		}},
 	}}
 	assertAlike(t, "requests", in.countUnanswered(), 1+2)
@@ -140,7 +140,7 @@ func TestUnansweredRequestsAreThoseLongAsleepInTheLastSample(t *testing.T) {
 
 func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
 	const lock = "blocked/request"
-	type groups = []run.Served
+	type groups = []run.RequestTotals
 	// All requests are served in one second, so 4 requests of 12.5 ms mean that 0.05 wait at a time.
 	for _, tt := range []struct {
 		name         string
@@ -185,7 +185,7 @@ func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
 		r := analysisOf(nil, oneSecondOf(servedAt{"n1": tt.served}))
 		r.droppedLongPolls = tt.droppedPolls
 		got := ""
-		for _, s := range r.suspectsBeyondLimits(&Observed{}, tt.stolen) {
+		for _, s := range r.suspectsBeyondLimits(&Observations{}, tt.stolen) {
 			got += formatSuspect(s)
 		}
 		assertAlike(t, tt.name, got, tt.want)
@@ -193,7 +193,7 @@ func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
 }
 
 func TestInspectedWaitForAnEventIsOnlyAPossibleCause(t *testing.T) {
-	o := &Observed{
+	o := &Observations{
 		nodes:     metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0)}},
 		locations: map[codeLocation]*series{{"n1", "off.lock", "take"}: gaugeFrom(0, 4)},
 	}

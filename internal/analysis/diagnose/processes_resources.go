@@ -176,7 +176,7 @@ func (u *processUsage) diskCost() resourceCost {
 	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.hasTracepoints() {
 		w.delayNS = fsyncLatencyLimit * 2 * sampled
 		w.exceedsLimit = sampled >= 0.5
-		w.addEvidence("%s threads are blocked on files on average, by sampling", quantity.Digits(sampled))
+		w.addEvidence("%s threads are blocked on files on average, by sampling", quantity.ThreeDigits(sampled))
 		return w
 	}
 	// Count only the time asleep: a call that waits for a CPU is not delayed by the disk.
@@ -198,7 +198,7 @@ func (u *processUsage) diskCost() resourceCost {
 		w.addEvidence("an fsync has not returned for %s", formatNS(inSyncs*u.observedNS))
 	case inSyncs > 0:
 		w.addEvidence("fsync takes %s on average, %s times a second", formatNS(v["kernel.fsync_ns"]/syncs),
-			quantity.Digits(syncs*1e9))
+			quantity.ThreeDigits(syncs*1e9))
 	}
 	w.addEvidence("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)",
 		formatPrecisePercent(blocked),
@@ -228,7 +228,7 @@ func (u *processUsage) memoryCost() resourceCost {
 		exceedsLimit: share >= stallShareLimit,
 	}
 	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", formatPrecisePercent(share),
-		quantity.Digits(v["io.major_faults"]*1e9))
+		quantity.ThreeDigits(v["io.major_faults"]*1e9))
 	if pressure := v["cgroup.memory_some_ns"]; !w.exceedsLimit && share > 0 && pressure >= memoryPressureLimit {
 		// Reclaim writes pages out and reads them again, so add the disk wait to the cost of memory.
 		w.delayNS = pressure*assumedStallLength + u.diskCost().delayNS
@@ -259,14 +259,14 @@ func (u *processUsage) lockCost() resourceCost {
 	w := resourceCost{culprit: run.CulpritLocks, exceedsLimit: waiting >= 0.5 && count*1e9 >= 2}
 	if w.exceedsLimit {
 		w.delayNS = waiting / count
-		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.Digits(waiting),
+		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.ThreeDigits(waiting),
 			formatNS(w.delayNS))
 	}
 	return w
 }
 
 // linkAccount returns the delay, loss and queueing time of the connections to one peer.
-func (u *processUsage) linkAccount(p Path) run.LinkAccount {
+func (u *processUsage) linkAccount(p TCPPath) run.LinkAccount {
 	return run.LinkAccount{
 		Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(safeDiv(max(p.Lost, 0), p.Segments), 1),
 		// by Little's law, the queueing time is the queue length divided by the throughput
@@ -275,18 +275,18 @@ func (u *processUsage) linkAccount(p Path) run.LinkAccount {
 }
 
 // busyPaths returns the paths that carry enough of the traffic to delay the process, and those that deliver nothing.
-func (u *processUsage) busyPaths() []Path {
+func (u *processUsage) busyPaths() []TCPPath {
 	sum := 0.0
 	for _, p := range u.Paths {
 		sum += p.Segments
 	}
-	return slices.DeleteFunc(slices.Clone(u.Paths), func(p Path) bool {
+	return slices.DeleteFunc(slices.Clone(u.Paths), func(p TCPPath) bool {
 		return p.Segments < max(minPathSegments, minPathShare*sum) && !u.isCutOff(p)
 	})
 }
 
 // isCutOff reports whether the connections to a peer deliver nothing. A single client that disappeared does not count.
-func (u *processUsage) isCutOff(p Path) bool {
+func (u *processUsage) isCutOff(p TCPPath) bool {
 	sum := 0.0
 	for _, other := range u.Paths {
 		sum += other.Conns

@@ -264,8 +264,8 @@ func TestResourceEvidenceStatesOnlyWhatWasMeasured(t *testing.T) {
 }
 
 // pathWithRTT returns a path of 1000 segments whose RTT lies between least and most.
-func pathWithRTT(peer string, least, most float64) Path {
-	return Path{Peer: peer, Least: []float64{least}, Most: []float64{most}, Segments: 1000, Bytes: 1e6}
+func pathWithRTT(peer string, least, most float64) TCPPath {
+	return TCPPath{Peer: peer, Least: []float64{least}, Most: []float64{most}, Segments: 1000, Bytes: 1e6}
 }
 
 // The cost of a slow link is raised by 10 % for each path with a long RTT and by 20 % for each further slow link. It is
@@ -274,11 +274,11 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 	fast := pathWithRTT("a", 1e5, 2e5)
 	queued := fast
 	queued.Unsent = []float64{1000}
-	lossy := func(lost, segments float64) []Path {
+	lossy := func(lost, segments float64) []TCPPath {
 		p := fast
 		p.Lost = lost
 		p.Segments = segments
-		return []Path{p}
+		return []TCPPath{p}
 	}
 	cost := func(peer string, delayNS float64, exceeds bool, evidence ...string) resourceCost {
 		return resourceCost{run.CulpritNetwork, "", peer, delayNS, exceeds, evidence}
@@ -286,16 +286,16 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 	const fastRTT = "RTT to a is 100µs"
 	for _, tt := range []struct {
 		name  string
-		paths []Path
+		paths []TCPPath
 		want  resourceCost
 	}{
 		{"no paths", nil, cost("", 0, false)},
-		{"two fast paths", []Path{fast, pathWithRTT("b", 5e4, 5e4)}, cost("a", 1e5, false, fastRTT)},
-		{"no RTT was measured", []Path{{Peer: "a", Segments: 10}}, cost("a", 0, false, "RTT to a is 0s")},
+		{"two fast paths", []TCPPath{fast, pathWithRTT("b", 5e4, 5e4)}, cost("a", 1e5, false, fastRTT)},
+		{"no RTT was measured", []TCPPath{{Peer: "a", Segments: 10}}, cost("a", 0, false, "RTT to a is 0s")},
 		{"too few segments", lossy(0, 9), cost("", 0, false)},
-		{"an uncertain RTT", []Path{pathWithRTT("a", 1e5, 3e5)}, cost("a", 1e5, false, fastRTT+" to 300µs")},
-		{"a send queue", []Path{queued}, cost("a", 11e5, false, fastRTT+", and data wait 1ms in the send queue")},
-		{"RTT at the limit", []Path{pathWithRTT("a", 2e6, 2e6)}, cost("a", 2e6*1.1, true, "RTT to a is 2ms")},
+		{"an uncertain RTT", []TCPPath{pathWithRTT("a", 1e5, 3e5)}, cost("a", 1e5, false, fastRTT+" to 300µs")},
+		{"a send queue", []TCPPath{queued}, cost("a", 11e5, false, fastRTT+", and data wait 1ms in the send queue")},
+		{"RTT at the limit", []TCPPath{pathWithRTT("a", 2e6, 2e6)}, cost("a", 2e6*1.1, true, "RTT to a is 2ms")},
 		{
 			"loss at the limit", lossy(5, 1000),
 			cost("a", 11e5*0.95, true, fastRTT+", and 0.5 % of the segments are lost"),
@@ -304,12 +304,12 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 		{"few segments are lost", lossy(4, 100), cost("a", 1e5, false, fastRTT)},
 		{
 			"cut off",
-			[]Path{{Peer: "a", Conns: 10, Stuck: 5}},
+			[]TCPPath{{Peer: "a", Conns: 10, Stuck: 5}},
 			cost("a", 200e6, true, "a does not acknowledge data: retransmissions time out"),
 		},
 		{
 			"two slow links",
-			[]Path{pathWithRTT("a", 4e6, 4e6), pathWithRTT("b", 8e6, 8e6)},
+			[]TCPPath{pathWithRTT("a", 4e6, 4e6), pathWithRTT("b", 8e6, 8e6)},
 			cost("", 8e6*1.4, true, "RTT to b is 8ms", "RTT to a is 4ms"),
 		},
 	} {
@@ -323,7 +323,7 @@ func TestRTTIsAmbiguousIfOnlyUpperBoundToRemotePeerIsLong(t *testing.T) {
 	local := pathWithRTT("local", 1e5, 4e6)
 	local.Local = true
 	u := usageOverSecond(nil)
-	u.Paths = []Path{local, pathWithRTT("slow", 2e6, 4e6), pathWithRTT("fast", 1e5, 39e5), pathWithRTT("x", 1e5, 4e6)}
+	u.Paths = []TCPPath{local, pathWithRTT("slow", 2e6, 4e6), pathWithRTT("fast", 1e5, 39e5), pathWithRTT("x", 1e5, 4e6)}
 	wantSame(t, "notes", u.ambiguousRTTNotes(), []string{
 		"RTT from p to x: the peer acknowledges after 4ms, which may be the network or its own delay. " +
 			"Compare with ping",

@@ -29,7 +29,7 @@ func newInspection(p Process, change metricRates) *Inspection {
 	for second := range int64(6) {
 		for key, v := range all {
 			source, name, _ := strings.Cut(key, ".")
-			if m, _ := run.MetricNamed(source, name); m.Kind == run.Counter {
+			if m, _ := run.LookupMetric(source, name); m.Kind == run.Counter {
 				v *= float64(second)
 			}
 			in.Samples = append(in.Samples,
@@ -40,8 +40,8 @@ func newInspection(p Process, change metricRates) *Inspection {
 }
 
 func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
-	link := func(least, most, segments, lost float64) Path {
-		return Path{Peer: "10.0.0.2", Least: []float64{least}, Most: []float64{most}, Segments: segments, Lost: lost}
+	link := func(least, most, segments, lost float64) TCPPath {
+		return TCPPath{Peer: "10.0.0.2", Least: []float64{least}, Most: []float64{most}, Segments: segments, Lost: lost}
 	}
 	for _, tt := range []struct {
 		name           string
@@ -95,16 +95,16 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 			run.CulpritMemory, "memory pressure 3 %",
 		},
 		{"only its cgroup is under pressure", Process{}, metricRates{"cgroup.memory_some_ns": 30e6}, run.CulpritUnknown, ""},
-		{"delay", Process{Paths: []Path{link(20e6, 21e6, 500, 0)}}, nil, run.CulpritNetwork, "RTT to 10.0.0.2 is 20ms"},
-		{"loss", Process{Paths: []Path{link(1e5, 1e5, 500, 25)}}, nil, run.CulpritNetwork, "5 % of the segments"},
-		{"a slow client", Process{Paths: []Path{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "to 20ms"},
+		{"delay", Process{Paths: []TCPPath{link(20e6, 21e6, 500, 0)}}, nil, run.CulpritNetwork, "RTT to 10.0.0.2 is 20ms"},
+		{"loss", Process{Paths: []TCPPath{link(1e5, 1e5, 500, 25)}}, nil, run.CulpritNetwork, "5 % of the segments"},
+		{"a slow client", Process{Paths: []TCPPath{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "to 20ms"},
 		{
 			"slow link that carries little traffic",
-			Process{Paths: []Path{link(1e5, 1e5, 5000, 0), link(80e6, 80e6, 20, 0)}},
+			Process{Paths: []TCPPath{link(1e5, 1e5, 5000, 0), link(80e6, 80e6, 20, 0)}},
 			nil, run.CulpritUnknown, "",
 		},
-		{"a partition", Process{Paths: []Path{{Conns: 40, Stuck: 20}}}, nil, run.CulpritNetwork, "time out"},
-		{"one client disconnected", Process{Paths: []Path{{Conns: 400, Stuck: 20}}}, nil, run.CulpritUnknown, ""},
+		{"a partition", Process{Paths: []TCPPath{{Conns: 40, Stuck: 20}}}, nil, run.CulpritNetwork, "time out"},
+		{"one client disconnected", Process{Paths: []TCPPath{{Conns: 400, Stuck: 20}}}, nil, run.CulpritUnknown, ""},
 		{"stopped", Process{}, metricRates{"sched.stopped": 1}, run.CulpritPause, "100 %"},
 		{"exited", Process{Exited: 3e9}, nil, run.CulpritDown, "after 3s"},
 	} {
@@ -114,7 +114,7 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		b := d.Bottleneck
-		if b.Culprit != tt.culprit || (d.Answer == run.None) != (tt.culprit == run.CulpritUnknown) ||
+		if b.Culprit != tt.culprit || (d.Answer == run.AnswerNoSlowdown) != (tt.culprit == run.CulpritUnknown) ||
 			!strings.Contains(strings.Join(b.Evidence, "\n"), tt.shows) || len(d.Accounts[0].Nodes) != 1 {
 			t.Errorf("%s: %s, %+v; want %s with %q", tt.name, d.Answer, b, tt.culprit, tt.shows)
 		}
@@ -122,11 +122,11 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 }
 
 func TestSlowLinkIsBlamedOnProcessThatHasNoFastLinks(t *testing.T) {
-	link := func(peer string, rtt float64) Path {
-		return Path{Peer: peer, Least: []float64{rtt}, Most: []float64{rtt}, Segments: 100}
+	link := func(peer string, rtt float64) TCPPath {
+		return TCPPath{Peer: peer, Least: []float64{rtt}, Most: []float64{rtt}, Segments: 100}
 	}
-	in := newInspection(Process{Name: "leader", Paths: []Path{link("a", 1e5), link("b", 5e6)}}, nil)
-	b := newInspection(Process{Name: "b", Paths: []Path{link("leader", 5e6)}}, nil)
+	in := newInspection(Process{Name: "leader", Paths: []TCPPath{link("a", 1e5), link("b", 5e6)}}, nil)
+	b := newInspection(Process{Name: "b", Paths: []TCPPath{link("leader", 5e6)}}, nil)
 	in.Processes, in.Samples = append(in.Processes, b.Processes...), append(in.Samples, b.Samples...)
 	if d, err := in.Diagnose(); err != nil || d.Bottleneck.Node != "b" || d.Bottleneck.Peer != "leader" {
 		t.Errorf("got %+v, %v", d.Bottleneck, err)
@@ -150,15 +150,15 @@ func mustDiagnoseInspection(t *testing.T, in *Inspection) run.Diagnosis {
 }
 
 func TestInspectionReportsResourcesOverLimitByCost(t *testing.T) {
-	paths := []Path{pathWithRTT("a", 1e5, 4e6), {Peer: "idle"}}
-	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []Unanswered{{Port: 80, Age: time.Second}}},
+	paths := []TCPPath{pathWithRTT("a", 1e5, 4e6), {Peer: "idle"}}
+	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []UnansweredRequest{{Port: 80, Age: time.Second}}},
 		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1, "link.to_n2_ns": 5e4})
 	d := mustDiagnoseInspection(t, in)
 	wantSame(t, "text", d.Text, "pause on n1, then cpu on n1 (observed for 5s, no baseline)")
 	for _, s := range d.Suspects {
 		wantSame(t, "end of "+s.Culprit, s.End, 5e9)
 	}
-	wantSame(t, "method", d.Method, run.ByMeters)
+	wantSame(t, "method", d.Method, run.MethodNodeMetrics)
 	wantSame(t, "reason for the method", d.MethodWhy, reasonNotTraced)
 	wantSame(t, "notes on the RTT and on the unanswered request", len(d.Missing), 2)
 	a := d.Accounts[0]
@@ -203,7 +203,7 @@ func TestInspectionUsesTracedCPUTimeOnlyIfPollingMissedMuch(t *testing.T) {
 	for traced, want := range map[float64]float64{0.1: 0, 0.2: 0.2} {
 		in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 0})
 		cpu := map[string]int64{"sh": int64(traced * 5e9)}
-		in.Requests = []run.RequestSample{{T: 5e9, For: 5e9, Traced: 5e9, Node: "n1", CPU: cpu}}
+		in.Requests = []run.RequestSample{{T: 5e9, IntervalNS: 5e9, TracedNS: 5e9, Node: "n1", CPU: cpu}}
 		d := mustDiagnoseInspection(t, in)
 		wantSame(t, "time on a CPU", d.Accounts[0].Nodes[0].Time[run.OnCPU], want)
 	}
@@ -219,11 +219,11 @@ func TestInspectionReportsItsMethodAndCPUSteal(t *testing.T) {
 		method        run.Method
 		mentionsSteal bool
 	}{
-		{"steal at the limit", fast, metricRates{"host.steal_ns": 50e6}, run.ByRequests, false},
-		{"steal may hide a cause", fast, metricRates{"host.steal_ns": 60e6}, run.ByRequests, true},
-		{"requests were not traced", nil, metricRates{"host.steal_ns": 60e6}, run.ByMeters, false},
-		{"requests show the cause", slow, metricRates{"host.steal_ns": 60e6}, run.ByRequests, false},
-		{"only metrics show the cause", fast, metricRates{"sched.stopped": 1}, run.ByMeters, false},
+		{"steal at the limit", fast, metricRates{"host.steal_ns": 50e6}, run.MethodRequestTracing, false},
+		{"steal may hide a cause", fast, metricRates{"host.steal_ns": 60e6}, run.MethodRequestTracing, true},
+		{"requests were not traced", nil, metricRates{"host.steal_ns": 60e6}, run.MethodNodeMetrics, false},
+		{"requests show the cause", slow, metricRates{"host.steal_ns": 60e6}, run.MethodRequestTracing, false},
+		{"only metrics show the cause", fast, metricRates{"sched.stopped": 1}, run.MethodNodeMetrics, false},
 	} {
 		in := newInspection(Process{Name: "n1"}, tt.change)
 		in.Requests = tt.requests
@@ -243,7 +243,7 @@ func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
 	}
 	d := run.Diagnosis{Suspects: []run.Suspect{first}, Bottleneck: &run.Bottleneck{End: 2e9}}
 	concludeInspection(&d, nil)
-	wantSame(t, "answer", d.Answer, run.Named)
+	wantSame(t, "answer", d.Answer, run.AnswerSingleCause)
 	wantSame(t, "bottleneck", *d.Bottleneck, run.Bottleneck{
 		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: 0.5, Evidence: []string{"slow RTT"},
 		Remedy: "move it", Command: "ping", End: 2e9, Text: "network on a: slow RTT; 50 % of a request's time",
@@ -254,7 +254,7 @@ func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}}
 	concludeInspection(&d, []resourceCost{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
 	wantSame(t, "diagnosis", d, run.Diagnosis{
-		Answer: run.None, Text: "no bottleneck found (observed for 2s, no baseline)",
+		Answer: run.AnswerNoSlowdown, Text: "no bottleneck found (observed for 2s, no baseline)",
 		Bottleneck: &run.Bottleneck{
 			Culprit: run.CulpritUnknown, End: 2e9, Evidence: []string{"b: idle"},
 			Text: "unknown: no measured resource is slow or saturated",

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// An Unanswered is a request that was not traced, and whose socket shows no reply at the end of an [Inspection].
-type Unanswered struct {
+// An UnansweredRequest is a request that was not traced, and whose socket shows no reply at the end of an [Inspection].
+type UnansweredRequest struct {
 	Port   uint16 // the server's port
 	Age    time.Duration
 	Unread bool   // whether the request is still unread in the socket
@@ -38,7 +38,7 @@ func (in *Inspection) reportUnanswered(d *run.Diagnosis) {
 		return
 	}
 	b := d.Bottleneck
-	if d.Answer == run.None {
+	if d.Answer == run.AnswerNoSlowdown {
 		but := ", but " + noReplyText(n, oldest)
 		d.Text += but
 		b.Text += but
@@ -53,8 +53,8 @@ func (in *Inspection) reportUnanswered(d *run.Diagnosis) {
 
 // unansweredLines describes the unanswered requests by port and peer, the largest group first.
 func (p Process) unansweredLines() (lines []string) {
-	var groups []Unanswered
-	ages := map[Unanswered][]time.Duration{}
+	var groups []UnansweredRequest
+	ages := map[UnansweredRequest][]time.Duration{}
 	for _, u := range p.Unanswered {
 		group := u
 		group.Age = 0
@@ -63,7 +63,7 @@ func (p Process) unansweredLines() (lines []string) {
 		}
 		ages[group] = append(ages[group], u.Age)
 	}
-	slices.SortStableFunc(groups, func(a, b Unanswered) int { return cmp.Compare(len(ages[b]), len(ages[a])) })
+	slices.SortStableFunc(groups, func(a, b UnansweredRequest) int { return cmp.Compare(len(ages[b]), len(ages[a])) })
 	for _, g := range groups[:min(len(groups), maxUnansweredLines)] {
 		line := fmt.Sprintf("%s: on port %d, %s", p.Name, g.Port, noReplyText(len(ages[g]), slices.Max(ages[g])))
 		switch {

@@ -8,21 +8,21 @@ import (
 )
 
 func TestUnansweredRequestsAreReportedButNotBlamed(t *testing.T) {
-	d, err := newInspection(Process{Name: "nginx[1]", Unanswered: []Unanswered{
+	d, err := newInspection(Process{Name: "nginx[1]", Unanswered: []UnansweredRequest{
 		{Port: 81, Age: 40e9}, {Port: 80, Age: 30e9, Peer: "10.0.0.2:90"}, {Port: 80, Age: 20e9, Peer: "10.0.0.2:90"},
 	}}, nil).Diagnose()
 	if err != nil {
 		t.Fatal(err)
 	}
 	const want = "nginx[1]: on port 80, 2 requests have had no reply for up to 30s; 10.0.0.2:90 has not answered"
-	if d.Answer != run.None || len(d.Suspects) > 0 || !strings.HasPrefix(d.Bottleneck.Evidence[0], want) ||
+	if d.Answer != run.AnswerNoSlowdown || len(d.Suspects) > 0 || !strings.HasPrefix(d.Bottleneck.Evidence[0], want) ||
 		!strings.HasSuffix(d.Text, "but 3 requests have had no reply for up to 40s") {
 		t.Errorf("%s: %s, %+v", d.Answer, d.Text, d.Bottleneck)
 	}
 }
 
 func TestUnansweredRequestsLeadTheEvidenceOnlyIfNoCauseWasFound(t *testing.T) {
-	in := &Inspection{Processes: []Process{{Name: "db", Unanswered: []Unanswered{{Port: 80, Age: 5e9, Unread: true}}}}}
+	in := &Inspection{Processes: []Process{{Name: "db", Unanswered: []UnansweredRequest{{Port: 80, Age: 5e9, Unread: true}}}}}
 	const (
 		line = "db: on port 80, 1 request has had no reply for 5s; the server has not read the data"
 		but  = ", but 1 request has had no reply for 5s"
@@ -32,8 +32,8 @@ func TestUnansweredRequestsLeadTheEvidenceOnlyIfNoCauseWasFound(t *testing.T) {
 		wantSuffix   string
 		wantEvidence []string
 	}{
-		{run.None, but, []string{line, "other"}},
-		{run.Named, "", []string{"other", line}},
+		{run.AnswerNoSlowdown, but, []string{line, "other"}},
+		{run.AnswerSingleCause, "", []string{"other", line}},
 	} {
 		d := &run.Diagnosis{
 			Answer: tt.answer, Text: "a", Bottleneck: &run.Bottleneck{Text: "b", Evidence: []string{"other"}},
@@ -49,7 +49,7 @@ func TestUnansweredRequestsLeadTheEvidenceOnlyIfNoCauseWasFound(t *testing.T) {
 }
 
 func TestUnansweredRequestsAreGroupedByPortWithTheLargestGroupFirst(t *testing.T) {
-	p := Process{Name: "db", Unanswered: []Unanswered{{Port: 81, Age: 9e9}, {Port: 80, Age: 3e9}, {Port: 80, Age: 2e9}}}
+	p := Process{Name: "db", Unanswered: []UnansweredRequest{{Port: 81, Age: 9e9}, {Port: 80, Age: 3e9}, {Port: 80, Age: 2e9}}}
 	assertAlike(t, "lines", p.unansweredLines(), []string{
 		"db: on port 80, 2 requests have had no reply for up to 3s",
 		"db: on port 81, 1 request has had no reply for 9s",
@@ -57,7 +57,7 @@ func TestUnansweredRequestsAreGroupedByPortWithTheLargestGroupFirst(t *testing.T
 }
 
 func TestDiagnosisIsUnchangedIfAllRequestsWereAnswered(t *testing.T) {
-	d := &run.Diagnosis{Answer: run.None, Bottleneck: &run.Bottleneck{}}
+	d := &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}}
 	(&Inspection{Processes: []Process{{Name: "db"}}}).reportUnanswered(d)
-	assertAlike(t, "diagnosis", d, &run.Diagnosis{Answer: run.None, Bottleneck: &run.Bottleneck{}})
+	assertAlike(t, "diagnosis", d, &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}})
 }

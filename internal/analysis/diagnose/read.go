@@ -14,13 +14,13 @@ import (
 	"brownout/internal/run"
 )
 
-// Observed holds the inputs of a diagnosis.
-type Observed struct {
+// Observations holds the inputs of a diagnosis.
+type Observations struct {
 	ops              []packedOp // sorted by scheduled start time
 	nodes            map[string]nodeMetrics
 	locations        map[codeLocation]*series   // thread time at each code location, from the stack samples
 	leaderEvents     []run.Event                // leader change events, in time order
-	stalls           map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
+	stalls           map[string][]run.StallData // periods in which each node was down, stopped, frozen or unreachable
 	nonReplicaGroups map[string]string          // the group of each node that is not a replica, by node name
 	requests         []run.RequestSample
 	missingData      []string
@@ -64,8 +64,8 @@ var usedMetrics = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some
 
 // seriesOf returns the series for a metric, and creates it if needed. It returns nil for a metric that is unused, or
 // that comes from brownout itself and so would not be available to an operator.
-func (o *Observed) seriesOf(id run.Series) *series {
-	m, ok := run.MetricNamed(id.Source, id.Name)
+func (o *Observations) seriesOf(id run.Series) *series {
+	m, ok := run.LookupMetric(id.Source, id.Name)
 	if !ok || m.Origin == run.FromTestbed {
 		return nil
 	}
@@ -85,14 +85,14 @@ func (o *Observed) seriesOf(id run.Series) *series {
 
 // readRun reads a whole run whose operations were scheduled in the span load. Missing or damaged files are listed in
 // the diagnosis.
-func readRun(fsys fs.FS, table *history.Table, load span) *Observed {
-	o := &Observed{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.from, end: load.to}
+func readRun(fsys fs.FS, table *history.Table, load span) *Observations {
+	o := &Observations{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.from, end: load.to}
 	if load.length() > 8*warmUpTime {
 		o.start += warmUpTime
 	}
 	o.ops = make([]packedOp, 0, table.Len())
 	o.addOps(table, span{load.from, load.to + 1})
-	o.causes = causes.Read(fsys, table)
+	o.causes = causes.NewEvidence(fsys, table)
 	if err := o.readTelemetry(fsys); err != nil {
 		o.recordMissingData("telemetry", err)
 	}
@@ -107,7 +107,7 @@ func readRun(fsys fs.FS, table *history.Table, load span) *Observed {
 	return o
 }
 
-func (o *Observed) readTelemetry(fsys fs.FS) error {
+func (o *Observations) readTelemetry(fsys fs.FS) error {
 	return run.ReadSeries(fsys, func(id run.Series) run.Sink {
 		if line := o.seriesOf(id); line != nil {
 			return line.add
@@ -117,7 +117,7 @@ func (o *Observed) readTelemetry(fsys fs.FS) error {
 }
 
 // addOps appends the operations that were scheduled to start in s, which must lie after the operations already in o.
-func (o *Observed) addOps(table *history.Table, s span) {
+func (o *Observations) addOps(table *history.Table, s span) {
 	n := len(o.ops)
 	var packer opPacker
 	for op := range table.During(s.from, s.to) {
@@ -129,15 +129,15 @@ func (o *Observed) addOps(table *history.Table, s span) {
 }
 
 // withoutCaches returns a shallow copy of o's data, without the caches of an earlier diagnosis.
-func (o *Observed) withoutCaches() *Observed {
-	return &Observed{
+func (o *Observations) withoutCaches() *Observations {
+	return &Observations{
 		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaderEvents: o.leaderEvents,
 		start: o.start, end: o.end,
 	}
 }
 
 // readEvents reads the nodes' stalls, their leader changes and the end of the load.
-func (o *Observed) readEvents(fsys fs.FS) error {
+func (o *Observations) readEvents(fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return err
@@ -158,14 +158,14 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		if e.Type == run.LeaderChanged && e.Node != "" {
 			o.leaderEvents = append(o.leaderEvents, e)
 		}
-		if e.Type != run.NodeStood {
+		if e.Type != run.NodeStalled {
 			continue
 		}
-		d, err := run.Unpack[run.StoodData](e)
+		d, err := run.Unpack[run.StallData](e)
 		if err != nil {
 			return err
 		}
-		if d.How != run.NodeDown || len(members) == 0 || e.Node == "" {
+		if d.Kind != run.NodeDown || len(members) == 0 || e.Node == "" {
 			o.stalls[e.Node] = append(o.stalls[e.Node], d)
 			continue
 		}
@@ -181,8 +181,8 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 
 // restartPeriods returns, for each node, the periods from a restart until it was ready. The node still counts as down
 // in them.
-func restartPeriods(events []run.Event) map[string][]run.StoodData {
-	out := map[string][]run.StoodData{}
+func restartPeriods(events []run.Event) map[string][]run.StallData {
+	out := map[string][]run.StallData{}
 	since := map[string]int64{}
 	served := map[string]bool{}
 	for _, e := range events {
@@ -193,7 +193,7 @@ func restartPeriods(events []run.Event) map[string][]run.StoodData {
 		case e.Type == run.NodeReady:
 			served[e.Node] = true
 			if waiting {
-				down := run.StoodData{Still: run.Still{Start: start, End: e.T}, How: run.NodeDown}
+				down := run.StallData{TimeRange: run.TimeRange{Start: start, End: e.T}, Kind: run.NodeDown}
 				out[e.Node] = append(out[e.Node], down)
 				delete(since, e.Node)
 			}
@@ -223,7 +223,7 @@ func memberships(events []run.Event) map[string][]span {
 const warmUpTime = int64(1e9)
 
 // recordMissingData records that the named data could not be read, or could be read only in part.
-func (o *Observed) recordMissingData(what string, err error) {
+func (o *Observations) recordMissingData(what string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("not recorded in this run")
 	}
@@ -237,7 +237,7 @@ const (
 )
 
 // storeNodes returns the sorted names of the store's nodes. The caller must not modify the result.
-func (o *Observed) storeNodes() []string {
+func (o *Observations) storeNodes() []string {
 	if o.nodeNames == nil {
 		o.nodeNames = slices.Clip(slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool {
 			return n == hostNode || !isPeer(n)

@@ -22,7 +22,7 @@ func TestOnlyUsedMetricsThatOperatorCouldSeeAreKept(t *testing.T) {
 		"link.no_such_metric": nil,
 		"host.own_ns":         nil,
 	} {
-		o := &Observed{nodes: map[string]nodeMetrics{}, resolution: 7}
+		o := &Observations{nodes: map[string]nodeMetrics{}, resolution: 7}
 		source, name, _ := strings.Cut(key, ".")
 		id := run.Series{Node: "n1", Source: source, Name: name}
 		got := o.seriesOf(id)
@@ -35,7 +35,7 @@ func TestOnlyUsedMetricsThatOperatorCouldSeeAreKept(t *testing.T) {
 }
 
 func TestStoreNodesExcludeHostClientAndCache(t *testing.T) {
-	o := &Observed{nodes: map[string]nodeMetrics{"n2": {}, "n1": {}, hostNode: {}, clientEnd: {}, cacheNode: {}}}
+	o := &Observations{nodes: map[string]nodeMetrics{"n2": {}, "n1": {}, hostNode: {}, clientEnd: {}, cacheNode: {}}}
 	wantSame(t, "nodes", o.storeNodes(), []string{"n1", "n2"})
 }
 
@@ -65,7 +65,7 @@ func TestWarmUpIsSkippedOnlyInRunsOverEightSeconds(t *testing.T) {
 }
 
 func TestMissingDataIsDescribed(t *testing.T) {
-	var o Observed
+	var o Observations
 	o.recordMissingData("events", fs.ErrNotExist)
 	o.recordMissingData("stacks", fs.ErrPermission)
 	wantSame(t, "notes", o.missingData, []string{"events: not recorded in this run", "stacks: permission denied"})
@@ -76,7 +76,7 @@ func TestAddOpsSortsOperationsDueInSpan(t *testing.T) {
 	for _, due := range []int64{9, 15, 10, 20, 19} {
 		ops = append(ops, history.Op{Kind: history.Get, Due: due, Call: due, Return: due + 5})
 	}
-	var o Observed
+	var o Observations
 	o.addOps(tableWithOps(t, ops...), span{10, 20})
 	wantSame(t, "due times", dueTimesOf(o.ops), []int64{10, 15, 19})
 }
@@ -89,13 +89,13 @@ func loadEndedAt(at int64) run.Event {
 	return run.Event{T: at, Type: run.LoadEnded, Data: run.Pack(run.LoadData{})}
 }
 
-func stallEvent(node string, how run.Standstill, s span) run.Event {
-	return run.Event{T: s.to, Type: run.NodeStood, Node: node, Data: run.Pack(stallOf(how, s))}
+func stallEvent(node string, how run.StallKind, s span) run.Event {
+	return run.Event{T: s.to, Type: run.NodeStalled, Node: node, Data: run.Pack(stallOf(how, s))}
 }
 
-func observedEvents(t *testing.T, events ...run.Event) *Observed {
+func observedEvents(t *testing.T, events ...run.Event) *Observations {
 	t.Helper()
-	o := &Observed{}
+	o := &Observations{}
 	if err := o.readEvents(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
 }
 
 func TestOnlyDownTimeIsLimitedToMembership(t *testing.T) {
-	type stalls = map[string][]run.StoodData
+	type stalls = map[string][]run.StallData
 	started := run.Event{T: 10, Type: run.NodeStarted, Node: "n1"}
 	for _, tt := range []struct {
 		name   string
@@ -159,8 +159,8 @@ func TestRestartedNodeIsDownUntilReady(t *testing.T) {
 	} {
 		events = append(events, run.Event{T: int64(at), Type: kind, Node: "n1"})
 	}
-	want := []run.StoodData{stallOf(run.NodeDown, span{3, 6}), stallOf(run.NodeDown, span{8, 9})}
-	wantSame(t, "periods", restartPeriods(events), map[string][]run.StoodData{"n1": want})
+	want := []run.StallData{stallOf(run.NodeDown, span{3, 6}), stallOf(run.NodeDown, span{8, 9})}
+	wantSame(t, "periods", restartPeriods(events), map[string][]run.StallData{"n1": want})
 }
 
 func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {

@@ -80,10 +80,10 @@ func stallWait(busy float64) float64 { return min(busy, 1) * float64(sampleInter
 const sampleInterval = int64(100e6)
 
 // readRecordedStalls reads the stalls of the given kinds that the supervisor timed.
-func (w nodePeriod) readRecordedStalls(how ...run.Standstill) meterReading {
+func (w nodePeriod) readRecordedStalls(how ...run.StallKind) meterReading {
 	r := meterReading{known: w.observed.stalls != nil}
 	for _, d := range w.observed.stalls[w.node] {
-		if slices.Contains(how, d.How) {
+		if slices.Contains(how, d.Kind) {
 			ns := float64(w.overlap(span{d.Start, d.End}))
 			r.threadTime += ns / float64(w.length())
 			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), maxSampleGap) / 2

@@ -14,7 +14,7 @@ func steadySecond(rates metricRates) nodePeriod {
 	metrics := nodeMetrics{}
 	for key, v := range rates {
 		source, name, _ := strings.Cut(key, ".")
-		if m, _ := run.MetricNamed(source, name); m.Kind != run.Counter {
+		if m, _ := run.LookupMetric(source, name); m.Kind != run.Counter {
 			metrics[key] = seriesEvery(sampleInterval, slices.Repeat([]float64{v}, 10)...)
 			continue
 		}
@@ -24,7 +24,7 @@ func steadySecond(rates metricRates) nodePeriod {
 		}
 		metrics[key] = seriesEvery(sampleInterval, totals...)
 	}
-	o := &Observed{nodes: map[string]nodeMetrics{"n1": metrics}}
+	o := &Observations{nodes: map[string]nodeMetrics{"n1": metrics}}
 	return nodePeriod{&period{observed: o, span: secs(0, 1), requestRate: 100e-9, classRequestRate: 100e-9}, "n1"}
 }
 
@@ -38,8 +38,8 @@ func sampledReading(mean, lowerBound, wait float64) meterReading {
 	return meterReading{known: true, sampled: true, value: mean, threadTime: mean, utilization: lowerBound, wait: wait}
 }
 
-func stallOf(how run.Standstill, s span) run.StoodData {
-	return run.StoodData{How: how, Still: run.Still{Start: s.from, End: s.to}}
+func stallOf(how run.StallKind, s span) run.StallData {
+	return run.StallData{Kind: how, TimeRange: run.TimeRange{Start: s.from, End: s.to}}
 }
 
 func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
@@ -79,7 +79,7 @@ func TestRequestWaitsForTimedCallUnlessCallsAreRare(t *testing.T) {
 }
 
 func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
-	type stalls = map[string][]run.StoodData
+	type stalls = map[string][]run.StallData
 	half := stallOf(run.NodeDown, secs(0.5, 2.5))
 	whole := stallOf(run.NodeDown, secs(0, 1))
 	for _, tt := range []struct {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Limits on the data that [Recent] keeps, in ns.
+// Limits on the data that [LiveBuffer] keeps, in ns.
 const (
 	maxKeptBaseline   = int64(60e9)
 	maxKeptSlowdown   = int64(20e9) // the maximum length that is kept of an ongoing slowdown
@@ -19,11 +19,11 @@ const (
 	minBaselineLength = int64(5e9)  // the length of data that is needed before a diagnosis is possible
 )
 
-// Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
+// LiveBuffer is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
 // would otherwise become the new baseline. To do so, it removes the middle of the slowdown and shifts older data
 // forward in time.
-type Recent struct {
-	observed         *Observed
+type LiveBuffer struct {
+	observed         *Observations
 	seriesCache      map[run.Series]*series
 	removedIntervals []removedInterval
 }
@@ -32,14 +32,14 @@ type Recent struct {
 // happened length ns earlier.
 type removedInterval struct{ at, length int64 }
 
-// NewRecent returns an empty buffer.
-func NewRecent() *Recent {
-	o := &Observed{nodes: map[string]nodeMetrics{}, locations: map[codeLocation]*series{}, start: -1}
-	return &Recent{observed: o, seriesCache: map[run.Series]*series{}}
+// NewLiveBuffer returns an empty buffer.
+func NewLiveBuffer() *LiveBuffer {
+	o := &Observations{nodes: map[string]nodeMetrics{}, locations: map[codeLocation]*series{}, start: -1}
+	return &LiveBuffer{observed: o, seriesCache: map[run.Series]*series{}}
 }
 
 // Add adds new samples and operations, in any order. All times must be relative to the same zero.
-func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
+func (r *LiveBuffer) Add(samples []run.Sample, ops []history.Op) {
 	for _, s := range samples {
 		for name, v := range s.Values {
 			id := run.Series{Node: s.Node, Source: s.Source, Name: name}
@@ -68,22 +68,22 @@ func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 }
 
 // AddStacks adds stack samples of nodes that already have telemetry.
-func (r *Recent) AddStacks(stacks []run.StackSample) {
+func (r *LiveBuffer) AddStacks(stacks []run.StackSample) {
 	known := map[stackKey]codeLocation{}
 	for _, s := range stacks {
 		r.observed.addStacks(s, known)
 	}
 }
 
-// Leads records that node was the leader at the given time. An empty node is ignored.
-func (r *Recent) Leads(node string, at int64) {
+// RecordLeader records that node was the leader at the given time. An empty node is ignored.
+func (r *LiveBuffer) RecordLeader(node string, at int64) {
 	if n := len(r.observed.leaderEvents); node != "" && (n == 0 || r.observed.leaderEvents[n-1].Node != node) {
 		r.observed.leaderEvents = append(r.observed.leaderEvents, run.Event{T: at, Node: node})
 	}
 }
 
 // allSeries returns the series of all metrics and code locations.
-func (r *Recent) allSeries() []*series {
+func (r *LiveBuffer) allSeries() []*series {
 	all := slices.Collect(maps.Values(r.observed.locations))
 	for _, node := range r.observed.nodes {
 		all = slices.AppendSeq(all, maps.Values(node))
@@ -93,7 +93,7 @@ func (r *Recent) allSeries() []*series {
 
 // Now diagnoses the slowdowns that are ongoing, and drops old data. ok is false until there is enough data for a
 // baseline.
-func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
+func (r *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
 	if r.observed.end-r.observed.start < minBaselineLength {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
@@ -121,7 +121,7 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 
 // Summary returns the bottleneck and the time breakdown of all the data added so far. It needs neither operations nor a
 // baseline.
-func (r *Recent) Summary(opt Options) run.Diagnosis {
+func (r *LiveBuffer) Summary(opt Options) run.Diagnosis {
 	o := r.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := span{math.MaxInt64, 0}
@@ -134,7 +134,7 @@ func (r *Recent) Summary(opt Options) run.Diagnosis {
 }
 
 // originalTime converts a time in the buffer, which removeInterval may have shifted, back to the real time.
-func (r *Recent) originalTime(t int64) int64 {
+func (r *LiveBuffer) originalTime(t int64) int64 {
 	for _, c := range r.removedIntervals {
 		if t < c.at {
 			t -= c.length
@@ -144,7 +144,7 @@ func (r *Recent) originalTime(t int64) int64 {
 }
 
 // compact removes the middle of long slowdowns, and drops data that is too old.
-func (r *Recent) compact(slow []*finding) {
+func (r *LiveBuffer) compact(slow []*finding) {
 	o := r.observed
 	baseline := o.end - o.start
 	for _, t := range slow {
@@ -168,7 +168,7 @@ func (r *Recent) compact(slow []*finding) {
 }
 
 // dropBefore removes all data from before the given time.
-func (r *Recent) dropBefore(before int64) {
+func (r *LiveBuffer) dropBefore(before int64) {
 	for _, s := range r.allSeries() {
 		i, _ := slices.BinarySearch(s.times, before)
 		s.times = slices.Delete(s.times, 0, i)
@@ -185,7 +185,7 @@ func (r *Recent) dropBefore(before int64) {
 }
 
 // removeInterval removes the interval [from, to), and shifts all earlier data forward to close the gap.
-func (r *Recent) removeInterval(from, to int64) {
+func (r *LiveBuffer) removeInterval(from, to int64) {
 	length := to - from
 	for _, s := range r.allSeries() {
 		s.removeInterval(from, to)

@@ -8,12 +8,12 @@ import (
 	"brownout/internal/run"
 )
 
-// The test adds data to a [Recent] one second at a time. The leader, n1, has a slow disk from second 12 to second 200,
+// The test adds data to a [LiveBuffer] one second at a time. The leader, n1, has a slow disk from second 12 to second 200,
 // which is much longer than the buffer holds.
 func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
 	rng := rand.New(rand.NewPCG(1, 2))
-	r := NewRecent()
+	r := NewLiveBuffer()
 	syncs, took := map[string]float64{}, map[string]float64{}
 	named, over := int64(0), int64(0)
 	for now := int64(0); now < end; now += second {
@@ -46,10 +46,10 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 		if want := now >= 5*second; known != want {
 			t.Fatalf("%d s: known %t, want %t", now/second, known, want)
 		}
-		is := d.Answer == run.Named && d.Suspects[0].Culprit == run.CulpritDisk && d.Suspects[0].Node == "n1"
+		is := d.Answer == run.AnswerSingleCause && d.Suspects[0].Culprit == run.CulpritDisk && d.Suspects[0].Node == "n1"
 		switch {
 		case !known || now < from:
-			if known && d.Answer != run.None {
+			if known && d.Answer != run.AnswerNoSlowdown {
 				t.Errorf("%d s: %s", now/second, d.Text)
 			}
 		case now < to && named == 0:
@@ -64,10 +64,10 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 				t.Fatalf("%d s: it began at %.1f s, want 12", now/second, float64(d.Slow[0].Start)/1e9)
 			}
 		case over == 0:
-			if d.Answer == run.None {
+			if d.Answer == run.AnswerNoSlowdown {
 				over = now + second - to
 			}
-		case d.Answer != run.None:
+		case d.Answer != run.AnswerNoSlowdown:
 			t.Errorf("%d s: %s", now/second, d.Text)
 		}
 	}
@@ -80,7 +80,7 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 }
 
 func TestRecentSortsOperationsAndTracksTheirTimeRange(t *testing.T) {
-	r := NewRecent()
+	r := NewLiveBuffer()
 	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
 	wantSame(t, "series of an unused metric", r.allSeries(), nil)
 	r.Add(nil, []history.Op{{Due: 7}, {Due: 0}})
@@ -91,9 +91,9 @@ func TestRecentSortsOperationsAndTracksTheirTimeRange(t *testing.T) {
 }
 
 func TestRecentRecordsOnlyChangesOfLeader(t *testing.T) {
-	r := NewRecent()
+	r := NewLiveBuffer()
 	for at, node := range []string{"", "n1", "n1", "", "n2"} {
-		r.Leads(node, int64(at))
+		r.RecordLeader(node, int64(at))
 	}
 	wantSame(t, "events", r.observed.leaderEvents, []run.Event{{T: 1, Node: "n1"}, {T: 4, Node: "n2"}})
 }
@@ -108,7 +108,7 @@ func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 
 // The last scan window that overlaps the fault ends at 12.25 s.
 func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
-	for now, want := range map[int64]run.Answer{14.25e9: run.Named, 14.5e9: run.None} {
+	for now, want := range map[int64]run.Answer{14.25e9: run.AnswerSingleCause, 14.5e9: run.AnswerNoSlowdown} {
 		r := slowLeaderDisk(15, secs(8, 12)).buffered()
 		r.observed.end = now
 		d, _ := r.Now(Options{})
@@ -128,7 +128,7 @@ func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
 }
 
 func TestSummaryCoversTimeOfAllSamples(t *testing.T) {
-	r := NewRecent()
+	r := NewLiveBuffer()
 	r.Add(scriptedRun{seconds: 3}.samples(), nil)
 	r.dropBefore(1e9)
 	r.observed.nodes["n1"]["sched.cpus"] = &series{}
@@ -158,7 +158,7 @@ func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
 			24e9,
 		},
 	} {
-		r := NewRecent()
+		r := NewLiveBuffer()
 		r.observed.start = 0
 		r.observed.end = tt.end
 		var slow []*finding
@@ -173,8 +173,8 @@ func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
 
 // recentWithDataEveryTen returns a buffer with a sample, an operation, a request sample and a new leader at each of the
 // times 0, 10, 20, 30 and 40.
-func recentWithDataEveryTen() *Recent {
-	r := NewRecent()
+func recentWithDataEveryTen() *LiveBuffer {
+	r := NewLiveBuffer()
 	o := r.observed
 	o.start = 0
 	o.nodes["n1"] = nodeMetrics{"gauge": seriesEvery(10, 1, 2, 3, 4, 5)}
@@ -182,7 +182,7 @@ func recentWithDataEveryTen() *Recent {
 		at := int64(10 * i)
 		o.ops = append(o.ops, packedOp{due: at})
 		o.requests = append(o.requests, run.RequestSample{T: at})
-		r.Leads(leader, at)
+		r.RecordLeader(leader, at)
 	}
 	return r
 }

@@ -69,7 +69,7 @@ func (r *requestAnalysis) buildSuspect(c siteCost) run.Suspect {
 		}
 	}
 	if waiting := c.ns * r.now.requestRate; waiting >= 0.5 {
-		note("%s requests were in this state on average", quantity.Digits(waiting))
+		note("%s requests were in this state on average", quantity.ThreeDigits(waiting))
 	}
 	if len(c.callPath) > 2 {
 		note("call path: %s", strings.Join(c.callPath, " → "))
@@ -81,7 +81,7 @@ func (r *requestAnalysis) buildSuspect(c siteCost) run.Suspect {
 		note("threads named %s used %s of a CPU together", name, formatPrecisePercent(ns/n.tracedNS))
 	}
 	if demand := r.now.servers[c.node].requestRateRatio; demand > growthThreshold {
-		note("%s got %s times as many requests as in the baseline", c.node, quantity.Digits(demand))
+		note("%s got %s times as many requests as in the baseline", c.node, quantity.ThreeDigits(demand))
 	}
 	s.Remedy = cmp.Or(s.Remedy, remedyFor(c))
 	s.Command = run.RemedyFor(s.Culprit).Command
@@ -119,7 +119,7 @@ func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 	s := r.now.servers[from]
 	each := safeDiv(float64(now.Count), s.now.count)
 	if usual := safeDiv(float64(before.Count), s.before.count); each > growthThreshold*max(usual, 1) {
-		out = append(out, fmt.Sprintf("%s made %s such calls for each request", from, quantity.Digits(each)))
+		out = append(out, fmt.Sprintf("%s made %s such calls for each request", from, quantity.ThreeDigits(each)))
 	}
 	return out
 }
@@ -145,7 +145,7 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
 		}
 	}
 	all := r.now.servers[c.node].now
-	usual := all.meanBlockingWorkTime(run.RequestWait{Behind: run.StateCPU})
+	usual := all.meanBlockingWorkTime(run.RequestWait{WakerState: run.StateCPU})
 	times = slices.DeleteFunc(times, func(ns float64) bool { return ns < max(slowRequestLatency, 5*usual) })
 	if len(times) == 0 || sumOf(times) < minShare*usual*all.count {
 		return ""
@@ -158,7 +158,7 @@ func siteText(s costSite) string {
 	switch s.state {
 	case run.OnLink:
 		return "between " + s.node + " and " + s.peer
-	case run.OnDependent:
+	case run.OnDownstream:
 		return "waiting for " + peerText(s.peer)
 	}
 	return siteTexts[s.state]
@@ -175,8 +175,8 @@ var siteTexts = map[run.State]string{
 	run.OnCPU: "in or behind CPU work", run.Runnable: "waiting for a CPU", run.Throttled: "under CPU throttling",
 	run.InDisk: "waiting for the disk", run.InGC: "waiting for the garbage collector",
 	run.OnLocks: "waiting for a lock", run.OnMemory: "in memory stalls", run.NotRunning: "in a stopped process",
-	run.InCodec: "in or behind encoding and decoding",
-	run.Asleep:  "asleep in the program", run.Queued: "waiting for a free worker or connection slot",
+	run.InCodec:         "in or behind encoding and decoding",
+	run.AsleepInProgram: "asleep in the program", run.Queued: "waiting for a free worker or connection slot",
 }
 
 // waitTexts describes each state of a request, keyed by "state" or "state/why".
@@ -201,22 +201,22 @@ func (w measuredWait) String() string {
 		return cmp.Or(waitTexts[string(state)+"/"+why], waitTexts[string(state)], string(state))
 	}
 	text := words(w.State, w.Why)
-	if w.Behind != "" {
-		text += ", behind a thread that was " + words(w.Behind, w.BehindWhy)
+	if w.WakerState != "" {
+		text += ", behind a thread that was " + words(w.WakerState, w.WakerWhy)
 	}
 	var facts []string
-	if w.In != "" {
-		facts = append(facts, "in "+w.In)
+	if w.Syscall != "" {
+		facts = append(facts, "in "+w.Syscall)
 	}
 	if peer := endpointName(w.Peer); peer != "" {
 		facts = append(facts, "peer "+peer)
 	}
 	switch {
-	case w.By == "":
+	case w.WakerName == "":
 	case rootWaitReason(w.RequestWait) == run.WhyChild:
-		facts = append(facts, "child "+w.By)
+		facts = append(facts, "child "+w.WakerName)
 	default:
-		facts = append(facts, fmt.Sprintf("released by %s[%d]", w.By, w.pid))
+		facts = append(facts, fmt.Sprintf("released by %s[%d]", w.WakerName, w.pid))
 	}
 	if len(facts) > 0 {
 		text += " (" + strings.Join(facts, ", ") + ")"
@@ -239,15 +239,15 @@ func remedyFor(c siteCost) string {
 		return "make the receiver read faster, enlarge its receive buffer, or send less"
 	case c.state == run.Queued:
 		return "add workers or raise the connection limit, or shed load"
-	case c.state == run.OnDependent && why == run.WhyConnect:
+	case c.state == run.OnDownstream && why == run.WhyConnect:
 		return "check the peer's listen backlog and firewall, and reuse connections"
 	case c.state == run.OnLocks && why == run.WhyClient:
 		return remedyCommitSooner
-	case c.state == run.OnLocks && w.Behind == run.StatePeer:
+	case c.state == run.OnLocks && w.WakerState == run.StatePeer:
 		return "do not hold the lock during a call; if it guards a connection pool, enlarge the pool"
-	case c.state == run.OnCPU && (why == run.WhyChild || w.In == "child"):
+	case c.state == run.OnCPU && (why == run.WhyChild || w.Syscall == "child"):
 		return "make the child process cheaper, or do not start one for each request"
-	case c.state == run.OnCPU && w.State == run.StateBlocked && w.In == "futex":
+	case c.state == run.OnCPU && w.State == run.StateBlocked && w.Syscall == "futex":
 		return "run more processes or do less work: the threads take turns on one CPU, so more CPUs do not help"
 	case c.state == run.OnCPU:
 		return "profile the program and do less work for each request, or spread the requests over more processes"

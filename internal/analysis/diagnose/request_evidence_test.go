@@ -110,7 +110,7 @@ func TestCallEvidenceReportsFailedAndMoreFrequentCalls(t *testing.T) {
 	// calling returns ten requests to web that make the given calls of 2 ms each.
 	calling := func(count, failed int64) *clusterTraffic {
 		traffic := webAndDatabase(1, 1)
-		traffic.nodes["web"].calls[endpoint("db")] = run.Calls{Count: count, NS: count * 2e6, Failed: failed}
+		traffic.nodes["web"].calls[endpoint("db")] = run.CallTotals{Count: count, NS: count * 2e6, Failed: failed}
 		return traffic
 	}
 	const took = "a call from web to db took 2ms"
@@ -140,7 +140,7 @@ func TestExpensiveRequestsAreNamedIfTheyUseMuchOfTheCPUTime(t *testing.T) {
 	const prefix = "a few expensive requests computed for up to "
 	for _, tt := range []struct {
 		name  string
-		usual run.Served
+		usual run.RequestTotals
 		slow  requests
 		want  string
 	}{
@@ -173,10 +173,10 @@ func TestExpensiveRequestsAreNamedIfTheyUseMuchOfTheCPUTime(t *testing.T) {
 
 func TestSiteTextNamesThePeer(t *testing.T) {
 	for site, want := range map[costSite]string{
-		{run.OnLink, "n1", "n2"}:                   "between n1 and n2",
-		{run.OnDependent, "n1", "db"}:              "waiting for db",
-		{run.OnDependent, "n1", ""}:                "waiting for a peer",
-		{run.OnDependent, "n1", "udp:10.0.0.2:53"}: "waiting for the DNS server udp:10.0.0.2:53",
+		{run.OnLink, "n1", "n2"}:                    "between n1 and n2",
+		{run.OnDownstream, "n1", "db"}:              "waiting for db",
+		{run.OnDownstream, "n1", ""}:                "waiting for a peer",
+		{run.OnDownstream, "n1", "udp:10.0.0.2:53"}: "waiting for the DNS server udp:10.0.0.2:53",
 	} {
 		assertAlike(t, want, siteText(site), want)
 	}
@@ -205,16 +205,16 @@ func TestSpecificRemedyFitsTheLargestWait(t *testing.T) {
 		{run.OnLink, "unsent/cork", "clear TCP_CORK"},
 		{run.OnLink, "unsent/window", "make the receiver read faster"},
 		{run.Queued, "unread/accept", "add workers"},
-		{run.OnDependent, "peer/connect", "check the peer's listen backlog"},
+		{run.OnDownstream, "peer/connect", "check the peer's listen backlog"},
 		{run.OnLink, "peer/connect", ""},
-		{run.OnDependent, "blocked/thread peer", ""},
+		{run.OnDownstream, "blocked/thread peer", ""},
 		{run.OnLocks, "blocked/request blocked/client", "commit sooner"},
 		{run.Unexplained, "blocked/client", ""},
 		{run.OnLocks, "blocked/request peer", "do not hold the lock during a call"},
 		{run.OnLocks, "blocked/request cpu in=futex", ""},
 		{run.OnCPU, "cpu/child", "make the child process cheaper"},
 		{run.OnCPU, "blocked/thread cpu in=child", "make the child process cheaper"},
-		{run.Asleep, "blocked/child", ""},
+		{run.AsleepInProgram, "blocked/child", ""},
 		{run.OnCPU, "blocked/request cpu in=futex", "run more processes"},
 		{run.OnCPU, "blocked/thread cpu in=pipe", "profile the program"},
 		{run.OnCPU, "unread cpu in=futex", "profile the program"},

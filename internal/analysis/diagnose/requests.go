@@ -12,7 +12,7 @@ import (
 )
 
 // readRequestSamples yields the request samples of a run. If the file is damaged, it records that in o.missing.
-func (o *Observed) readRequestSamples(fsys fs.FS) iter.Seq[run.RequestSample] {
+func (o *Observations) readRequestSamples(fsys fs.FS) iter.Seq[run.RequestSample] {
 	return func(yield func(run.RequestSample) bool) {
 		for s, err := range run.Requests(fsys) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -26,7 +26,7 @@ func (o *Observed) readRequestSamples(fsys fs.FS) iter.Seq[run.RequestSample] {
 }
 
 // AddRequests adds request samples.
-func (r *Recent) AddRequests(samples []run.RequestSample) {
+func (r *LiveBuffer) AddRequests(samples []run.RequestSample) {
 	r.observed.requests = append(r.observed.requests, samples...)
 }
 
@@ -40,12 +40,12 @@ type clusterTraffic struct {
 
 // A nodeTraffic holds the requests that one node served and the calls that it made.
 type nodeTraffic struct {
-	tracedNS float64      // time during which new requests were traced, in ns
-	served   []run.Served // requests that began in the span, excluding streams
+	tracedNS float64             // time during which new requests were traced, in ns
+	served   []run.RequestTotals // requests that began in the span, excluding streams
 	// unfinished holds the requests that had no reply yet when a sample was taken.
-	unfinished     []run.Served
+	unfinished     []run.RequestTotals
 	streamMessages map[string]float64 // number of messages on connections whose requests cannot be traced, by caller
-	calls          map[run.Endpoint]run.Calls
+	calls          map[run.Endpoint]run.CallTotals
 	slowRequests   []run.SlowRequest
 	cpuByThread    map[string]float64 // CPU time in ns, by thread name
 }
@@ -61,7 +61,7 @@ func collectTraffic(samples []run.RequestSample, s span) *clusterTraffic {
 		n := t.nodes[sample.Node]
 		if n == nil {
 			n = &nodeTraffic{
-				streamMessages: map[string]float64{}, calls: map[run.Endpoint]run.Calls{}, cpuByThread: map[string]float64{},
+				streamMessages: map[string]float64{}, calls: map[run.Endpoint]run.CallTotals{}, cpuByThread: map[string]float64{},
 			}
 			t.nodes[sample.Node] = n
 		}
@@ -75,7 +75,7 @@ func collectTraffic(samples []run.RequestSample, s span) *clusterTraffic {
 // operations, because requests that are delayed by a stall end after the stall.
 func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
 	began := func(ns, count int64) bool {
-		at := sample.T - sample.For/2 - ns/max(count, 1)
+		at := sample.T - sample.IntervalNS/2 - ns/max(count, 1)
 		return s.from <= at && at < s.to
 	}
 	for _, g := range sample.Served {
@@ -100,23 +100,23 @@ func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
 	if !began(0, 1) {
 		return
 	}
-	n.tracedNS += float64(sample.Traced)
+	n.tracedNS += float64(sample.TracedNS)
 	for name, ns := range sample.CPU {
 		n.cpuByThread[name] += float64(ns)
 	}
-	for _, g := range sample.Open {
+	for _, g := range sample.Unfinished {
 		if !g.Stream {
 			n.unfinished = append(n.unfinished, g)
 		}
 	}
 }
 
-func addCalls(a, b run.Calls) run.Calls {
+func addCalls(a, b run.CallTotals) run.CallTotals {
 	a.Count += b.Count
 	a.NS += b.NS
 	a.Failed += b.Failed
-	a.Joined += b.Joined
-	a.Network += b.Network
+	a.MatchedAtCallee += b.MatchedAtCallee
+	a.NetworkNS += b.NetworkNS
 	a.Connects += b.Connects
 	a.ConnectNS += b.ConnectNS
 	return a
@@ -131,7 +131,7 @@ func (t *clusterTraffic) node(name string) *nodeTraffic {
 }
 
 // callsTo sums the calls to all ports of a peer.
-func (n *nodeTraffic) callsTo(peer string) (sum run.Calls) {
+func (n *nodeTraffic) callsTo(peer string) (sum run.CallTotals) {
 	for to, c := range n.calls {
 		if endpointName(to) == peer {
 			sum = addCalls(sum, c)
@@ -153,19 +153,19 @@ const (
 
 // looksLikeLongPoll reports whether requests look like long polls or blocking pops: they waited for an event and not
 // for a resource. This cannot be proved without their payload.
-func looksLikeLongPoll(g run.Served) bool {
+func looksLikeLongPoll(g run.RequestTotals) bool {
 	took := mean(g.NS, g.Count)
 	idle := int64(0)
 	for _, p := range g.Parts {
 		why := rootWaitReason(p.RequestWait)
 		switch root := p.Root(); {
-		case p.State == run.StateUnread, p.In == "lock", p.In == "child":
+		case p.State == run.StateUnread, p.Syscall == "lock", p.Syscall == "child":
 		case root != run.StateBlocked && root != run.StateQueued && root != run.StateUnattributed:
-		case p.State == run.StateBlocked && p.Why == run.WhyRequest && (p.In != "futex" || why == run.WhyTimer):
+		case p.State == run.StateBlocked && p.Why == run.WhyRequest && (p.Syscall != "futex" || why == run.WhyTimer):
 		case why == run.WhyMemory, why == run.WhyStopped:
 		case took >= longPollTime, p.Why == run.WhyMessage, p.Why == run.WhyClient,
 			p.State == run.StateQueued && (why == run.WhyMessage || took >= minTimeoutPollTime),
-			p.Why == run.WhyTimer && p.In != "sleep" && took >= minTimeoutPollTime:
+			p.Why == run.WhyTimer && p.Syscall != "sleep" && took >= minTimeoutPollTime:
 			idle += p.NS
 		}
 	}
@@ -175,8 +175,8 @@ func looksLikeLongPoll(g run.Served) bool {
 // rootWaitReason returns the reason why the thread that blocks w is waiting, or w's own reason if no other thread
 // blocks it.
 func rootWaitReason(w run.RequestWait) string {
-	if w.Behind != "" {
-		return w.BehindWhy
+	if w.WakerState != "" {
+		return w.WakerWhy
 	}
 	return w.Why
 }
@@ -189,7 +189,7 @@ func (t *clusterTraffic) dropLongPolls(reference *clusterTraffic) (dropped int64
 		for _, g := range reference.node(name).served {
 			usual[g.Caller.Node] = usual[g.Caller.Node] || (looksLikeLongPoll(g) && g.Max >= significantWait)
 		}
-		n.served = slices.DeleteFunc(n.served, func(g run.Served) bool {
+		n.served = slices.DeleteFunc(n.served, func(g run.RequestTotals) bool {
 			drop := usual[g.Caller.Node] && looksLikeLongPoll(g)
 			dropped += g.Count * int64(btoi(drop))
 			return drop
@@ -203,9 +203,9 @@ func (t *clusterTraffic) dropLongPolls(reference *clusterTraffic) (dropped int64
 // include most of that time.
 func (t *clusterTraffic) addHangingRequests(wanted func(run.RequestWait) bool) {
 	for _, n := range t.nodes {
-		var hanging []run.Served
+		var hanging []run.RequestTotals
 		for _, g := range n.unfinished {
-			if len(g.Parts) > 0 && wanted(g.Parts[0].RequestWait) && g.Below > longPollTime {
+			if len(g.Parts) > 0 && wanted(g.Parts[0].RequestWait) && g.BucketLimitNS > longPollTime {
 				hanging = append(hanging, g)
 			}
 		}
@@ -227,9 +227,9 @@ type requestTotals struct {
 	parts                []run.RequestPart // one part for each distinct wait, in order of first appearance
 }
 
-func anyRequest(run.Served) bool { return true }
+func anyRequest(run.RequestTotals) bool { return true }
 
-func sumRequests(all []run.Served, wanted func(run.Served) bool) (t requestTotals) {
+func sumRequests(all []run.RequestTotals, wanted func(run.RequestTotals) bool) (t requestTotals) {
 	index := map[run.RequestWait]int{}
 	for _, g := range all {
 		if !wanted(g) {
@@ -257,7 +257,7 @@ func (t requestTotals) meanLatency() float64 { return safeDiv(t.ns, t.count) }
 func (t requestTotals) meanBlockingWorkTime(w run.RequestWait) float64 {
 	ns := 0.0
 	for _, p := range t.parts {
-		if p.State == w.Behind && p.Behind == "" && (p.State != run.StatePeer || p.Peer == w.Peer) {
+		if p.State == w.WakerState && p.WakerState == "" && (p.State != run.StatePeer || p.Peer == w.Peer) {
 			ns += float64(p.NS)
 		}
 	}

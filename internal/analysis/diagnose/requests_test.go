@@ -20,7 +20,7 @@ func TestOnlyADamagedRequestFileIsReportedAsMissingData(t *testing.T) {
 		{"an intact file", fstest.MapFS{run.RequestsFile: {Data: []byte(line + line)}}, 2, 0},
 		{"a damaged second line", fstest.MapFS{run.RequestsFile: {Data: []byte(line + "}\n" + line)}}, 1, 1},
 	} {
-		o := &Observed{}
+		o := &Observations{}
 		samples := slices.Collect(o.readRequestSamples(tt.files))
 		if len(samples) != tt.samples || len(o.missingData) != tt.missing ||
 			(tt.missing > 0 && !strings.HasPrefix(o.missingData[0], "requests: requests.jsonl:2: ")) {
@@ -30,7 +30,7 @@ func TestOnlyADamagedRequestFileIsReportedAsMissingData(t *testing.T) {
 }
 
 func TestAddedRequestSamplesAccumulate(t *testing.T) {
-	r := NewRecent()
+	r := NewLiveBuffer()
 	r.AddRequests([]run.RequestSample{{T: 1}})
 	r.AddRequests([]run.RequestSample{{T: 2}})
 	assertAlike(t, "samples", r.observed.requests, []run.RequestSample{{T: 1}, {T: 2}})
@@ -42,21 +42,21 @@ func TestTrafficSumsTheSamplesOfANodeAndSetsStreamsApart(t *testing.T) {
 	stream.Stream = true
 	db := endpoint("db")
 	sample := run.RequestSample{
-		T: 1e9, For: 1e9, Traced: 0.5e9, Node: "n1",
-		Served: []run.Served{done, stream}, Open: []run.Served{open, stream},
-		Calls: []run.Calls{
-			{Peer: db, Count: 7, NS: 6, Failed: 5, Joined: 4, Network: 3, Connects: 2, ConnectNS: 1},
+		T: 1e9, IntervalNS: 1e9, TracedNS: 0.5e9, Node: "n1",
+		Served: []run.RequestTotals{done, stream}, Unfinished: []run.RequestTotals{open, stream},
+		Calls: []run.CallTotals{
+			{Peer: db, Count: 7, NS: 6, Failed: 5, MatchedAtCallee: 4, NetworkNS: 3, Connects: 2, ConnectNS: 1},
 			{Peer: db, Count: 100, Stream: true},
 		},
 		Slow: []run.SlowRequest{{NS: 1e6}}, CPU: map[string]int64{"worker": 3},
 	}
-	untraced := run.RequestSample{T: 1e9, For: 1e9, Node: "n2"}
+	untraced := run.RequestSample{T: 1e9, IntervalNS: 1e9, Node: "n2"}
 	got := collectTraffic([]run.RequestSample{sample, untraced, sample}, span{0, 2e9})
 	assertAlike(t, "nodes", got.nodes, map[string]*nodeTraffic{"n1": {
-		tracedNS: 1e9, served: []run.Served{done, done}, unfinished: []run.Served{open, open},
+		tracedNS: 1e9, served: []run.RequestTotals{done, done}, unfinished: []run.RequestTotals{open, open},
 		streamMessages: map[string]float64{clientEnd: 10},
-		calls: map[run.Endpoint]run.Calls{
-			db: {Count: 14, NS: 12, Failed: 10, Joined: 8, Network: 6, Connects: 4, ConnectNS: 2},
+		calls: map[run.Endpoint]run.CallTotals{
+			db: {Count: 14, NS: 12, Failed: 10, MatchedAtCallee: 8, NetworkNS: 6, Connects: 4, ConnectNS: 2},
 		},
 		slowRequests: []run.SlowRequest{{NS: 1e6}, {NS: 1e6}}, cpuByThread: map[string]float64{"worker": 6},
 	}})
@@ -75,11 +75,11 @@ func TestRequestsAndCallsCountInTheSpanInWhichTheyBegan(t *testing.T) {
 		{"began at its end", 500, 0},
 	} {
 		n := collectTraffic([]run.RequestSample{
-			{T: 2e9, For: 1e9, Traced: 1e9, Node: "n1"},
+			{T: 2e9, IntervalNS: 1e9, TracedNS: 1e9, Node: "n1"},
 			{
-				T: 3e9, For: 1e9, Traced: 1e9, Node: "n1",
-				Served: []run.Served{clientGroup(2, float64(tt.ms), "cpu")},
-				Calls:  []run.Calls{{Peer: endpoint("db"), Count: 2, NS: 2 * tt.ms * 1e6}},
+				T: 3e9, IntervalNS: 1e9, TracedNS: 1e9, Node: "n1",
+				Served: []run.RequestTotals{clientGroup(2, float64(tt.ms), "cpu")},
+				Calls:  []run.CallTotals{{Peer: endpoint("db"), Count: 2, NS: 2 * tt.ms * 1e6}},
 				Slow:   []run.SlowRequest{{NS: tt.ms * 1e6}},
 			},
 		}, span{1e9, 2e9}).node("n1")
@@ -90,10 +90,10 @@ func TestRequestsAndCallsCountInTheSpanInWhichTheyBegan(t *testing.T) {
 }
 
 func TestCallsToAllPortsOfAPeerAreSummed(t *testing.T) {
-	n := &nodeTraffic{calls: map[run.Endpoint]run.Calls{
+	n := &nodeTraffic{calls: map[run.Endpoint]run.CallTotals{
 		{Node: "db", Addr: "db:1"}: {Count: 1}, {Node: "db", Addr: "db:2"}: {Count: 2}, endpoint("cache"): {Count: 4},
 	}}
-	assertAlike(t, "calls", n.callsTo("db"), run.Calls{Count: 3})
+	assertAlike(t, "calls", n.callsTo("db"), run.CallTotals{Count: 3})
 }
 
 func TestLongPollWaitsForAnEventAndNotForAResource(t *testing.T) {
@@ -136,17 +136,17 @@ func TestLongPollWaitsForAnEventAndNotForAResource(t *testing.T) {
 
 func TestLongPollsAreDroppedOnlyForCallersThatUsuallyPoll(t *testing.T) {
 	poll, work := clientGroup(3, 50, "blocked/message"), clientGroup(7, 50, "cpu")
-	both := []run.Served{poll, work}
+	both := []run.RequestTotals{poll, work}
 	for _, tt := range []struct {
 		name        string
-		usual, want []run.Served
+		usual, want []run.RequestTotals
 		dropped     int64
 	}{
-		{"the caller usually polls and works", both, []run.Served{work}, 3},
-		{"its usual polls last 1 ms", []run.Served{clientGroup(1, 1, "blocked/message")}, []run.Served{work}, 3},
-		{"its usual polls are shorter", []run.Served{clientGroup(1, 0.5, "blocked/message")}, both, 0},
-		{"it usually only works", []run.Served{work}, both, 0},
-		{"another caller usually polls", []run.Served{servedGroup("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
+		{"the caller usually polls and works", both, []run.RequestTotals{work}, 3},
+		{"its usual polls last 1 ms", []run.RequestTotals{clientGroup(1, 1, "blocked/message")}, []run.RequestTotals{work}, 3},
+		{"its usual polls are shorter", []run.RequestTotals{clientGroup(1, 0.5, "blocked/message")}, both, 0},
+		{"it usually only works", []run.RequestTotals{work}, both, 0},
+		{"another caller usually polls", []run.RequestTotals{servedGroup("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
 	} {
 		now := oneSecondOf(servedAt{"n1": both})
 		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOf(servedAt{"n1": tt.usual})), tt.dropped)
@@ -157,19 +157,19 @@ func TestLongPollsAreDroppedOnlyForCallersThatUsuallyPoll(t *testing.T) {
 func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
 	hanging := clientGroup(2, 1000, "disk")
 	young := hanging
-	young.Below = longPollTime
+	young.BucketLimitNS = longPollTime
 	for _, tt := range []struct {
 		name           string
-		unfinished     []run.Served
+		unfinished     []run.RequestTotals
 		count, seconds float64 // one finished request took 0.5 s
 	}{
-		{"two hanging requests", []run.Served{hanging}, 3, 2.5},
-		{"later samples list the same two again", []run.Served{hanging, hanging, hanging}, 3, 6.5},
-		{"a third request joins them", []run.Served{hanging, clientGroup(3, 1000, "disk")}, 4, 5.5},
-		{"only twice the finished time", []run.Served{clientGroup(1, 1000, "disk")}, 1, 0.5},
-		{"the requests are too young", []run.Served{young}, 1, 0.5},
-		{"they wait for no resource", []run.Served{clientGroup(2, 1000, "blocked/message")}, 1, 0.5},
-		{"their wait is unknown", []run.Served{{Count: 2, NS: 2e9, Below: 4e9}}, 1, 0.5},
+		{"two hanging requests", []run.RequestTotals{hanging}, 3, 2.5},
+		{"later samples list the same two again", []run.RequestTotals{hanging, hanging, hanging}, 3, 6.5},
+		{"a third request joins them", []run.RequestTotals{hanging, clientGroup(3, 1000, "disk")}, 4, 5.5},
+		{"only twice the finished time", []run.RequestTotals{clientGroup(1, 1000, "disk")}, 1, 0.5},
+		{"the requests are too young", []run.RequestTotals{young}, 1, 0.5},
+		{"they wait for no resource", []run.RequestTotals{clientGroup(2, 1000, "blocked/message")}, 1, 0.5},
+		{"their wait is unknown", []run.RequestTotals{{Count: 2, NS: 2e9, BucketLimitNS: 4e9}}, 1, 0.5},
 	} {
 		traffic := oneSecondOf(servedAt{"n1": {clientGroup(1, 500, "cpu")}})
 		traffic.nodes["n1"].unfinished = tt.unfinished
@@ -182,15 +182,15 @@ func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
 func TestRequestTotalsMergeEqualWaits(t *testing.T) {
 	pooled := servedGroup(clientEnd, 2, parsePart(1, "cpu"), parsePart(2, "disk"))
 	pooled.HandedOff = 1
-	all := []run.Served{pooled, servedGroup("n2", 9, parsePart(9, "cpu")), clientGroup(1, 3, "disk")}
-	got := sumRequests(all, func(g run.Served) bool { return g.Caller.Node == clientEnd })
+	all := []run.RequestTotals{pooled, servedGroup("n2", 9, parsePart(9, "cpu")), clientGroup(1, 3, "disk")}
+	got := sumRequests(all, func(g run.RequestTotals) bool { return g.Caller.Node == clientEnd })
 	assertAlike(t, "totals", got, requestTotals{
 		count: 3, ns: 9e6, handedOff: 1, parts: []run.RequestPart{parsePart(2, "cpu"), parsePart(7, "disk")},
 	})
 }
 
 func TestBlockingWorkIsTheRequestsOwnTimeInThatState(t *testing.T) {
-	totals := sumRequests([]run.Served{servedGroup(clientEnd, 2,
+	totals := sumRequests([]run.RequestTotals{servedGroup(clientEnd, 2,
 		parsePart(1, "disk"), parsePart(2, "disk/sync"), parsePart(4, "peer peer=n2"), parsePart(8, "peer peer=n3"),
 		parsePart(16, "blocked/timer"), parsePart(32, "blocked/request disk"),
 	)}, anyRequest)

@@ -16,7 +16,7 @@ const (
 
 // role returns a node's role in s. It uses the node's own role metric, then the leader events, and then the traffic: a
 // leader sends more to its peers than it receives. The role of a node that is not a replica is its group.
-func (o *Observed) role(node string, s span) string {
+func (o *Observations) role(node string, s span) string {
 	if group := o.nonReplicaGroups[node]; group != "" {
 		return group
 	}
@@ -37,7 +37,7 @@ func (o *Observed) role(node string, s span) string {
 
 // isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or replica
 // sets.
-func (o *Observed) isOneOfSeveralLeaders(node string, s span) bool {
+func (o *Observations) isOneOfSeveralLeaders(node string, s span) bool {
 	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
 	for _, e := range o.leaderEvents {
 		d, err := run.Unpack[run.LeaderData](e)
@@ -52,7 +52,7 @@ func (o *Observed) isOneOfSeveralLeaders(node string, s span) bool {
 }
 
 // leaderIn returns the leader during s, or "" if none is known.
-func (o *Observed) leaderIn(s span) (node string) {
+func (o *Observations) leaderIn(s span) (node string) {
 	for _, name := range o.storeNodes() {
 		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].valuesIn(s.from, s.to)) == 2 {
 			return name

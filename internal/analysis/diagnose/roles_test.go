@@ -21,24 +21,24 @@ func TestLeaderComesFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 	proxy := map[string]string{"n3": "proxy"}
 	for _, tt := range []struct {
 		name string
-		o    Observed
+		o    Observations
 		want string
 	}{
-		{"the role metric", Observed{nodes: all, leaderEvents: events}, "n2"},
-		{"the last event up to the middle", Observed{nodes: noRoles, leaderEvents: events}, "n1"},
-		{"a black box has only traffic", Observed{nodes: all, leaderEvents: events, blackbox: true}, "n3"},
-		{"the largest net sender", Observed{nodes: nodes{"n1": traffic(9, 1), "n2": traffic(20, 18)}}, "n1"},
-		{"no net sender", Observed{nodes: nodes{"n1": traffic(5, 5), "n2": traffic(1, 9)}}, ""},
-		{"a single node", Observed{nodes: nodes{"n1": traffic(9, 1)}}, ""},
-		{"received bytes are unknown", Observed{nodes: onlySent}, ""},
-		{"a proxy never leads", Observed{nodes: all, blackbox: true, nonReplicaGroups: proxy}, ""},
+		{"the role metric", Observations{nodes: all, leaderEvents: events}, "n2"},
+		{"the last event up to the middle", Observations{nodes: noRoles, leaderEvents: events}, "n1"},
+		{"a black box has only traffic", Observations{nodes: all, leaderEvents: events, blackbox: true}, "n3"},
+		{"the largest net sender", Observations{nodes: nodes{"n1": traffic(9, 1), "n2": traffic(20, 18)}}, "n1"},
+		{"no net sender", Observations{nodes: nodes{"n1": traffic(5, 5), "n2": traffic(1, 9)}}, ""},
+		{"a single node", Observations{nodes: nodes{"n1": traffic(9, 1)}}, ""},
+		{"received bytes are unknown", Observations{nodes: onlySent}, ""},
+		{"a proxy never leads", Observations{nodes: all, blackbox: true, nonReplicaGroups: proxy}, ""},
 	} {
 		wantSame(t, tt.name, tt.o.leaderIn(span{0, 10}), tt.want)
 	}
 }
 
 func TestRoleMetricTakesPrecedenceExceptInBlackBox(t *testing.T) {
-	o := &Observed{nodes: map[string]nodeMetrics{
+	o := &Observations{nodes: map[string]nodeMetrics{
 		"n1": {"runtime.raft_role": seriesEvery(10, 2)},
 		"n2": {"runtime.raft_role": seriesEvery(10, 2)},
 		"n3": {"runtime.raft_role": seriesEvery(10, 0)},
@@ -78,7 +78,7 @@ func TestSeveralLeadersAreRecognizedFromEvents(t *testing.T) {
 		{"was never in the list", []run.Event{event(0, "n2", plain, "n2", "n3")}, false, false},
 		{"left the list", []run.Event{event(0, "n2", plain, "n2", "n1"), event(1, "n2", plain, "n2")}, false, true},
 	} {
-		o := &Observed{leaderEvents: tt.events, blackbox: tt.blackbox}
+		o := &Observations{leaderEvents: tt.events, blackbox: tt.blackbox}
 		wantSame(t, tt.name, o.isOneOfSeveralLeaders("n1", span{0, 10}), tt.want)
 	}
 }

@@ -180,19 +180,19 @@ func (r scriptedRun) samples() (out []run.Sample) {
 }
 
 // buffered returns a live buffer that holds the whole run.
-func (r scriptedRun) buffered() *Recent {
-	recent := NewRecent()
+func (r scriptedRun) buffered() *LiveBuffer {
+	recent := NewLiveBuffer()
 	recent.Add(r.samples(), r.ops())
 	recent.observed.end = r.end()
 	return recent
 }
 
-func (r scriptedRun) observed() *Observed { return r.buffered().observed }
+func (r scriptedRun) observed() *Observations { return r.buffered().observed }
 
 // observedWithCauses is like observed, but also lets package causes read the operations and the given events.
-func (r scriptedRun) observedWithCauses(t *testing.T, events ...run.Event) *Observed {
+func (r scriptedRun) observedWithCauses(t *testing.T, events ...run.Event) *Observations {
 	o := r.observed()
-	o.causes = causes.Read(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}, tableWithOps(t, r.ops()...))
+	o.causes = causes.NewEvidence(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}, tableWithOps(t, r.ops()...))
 	return o
 }
 
@@ -200,7 +200,7 @@ func (r scriptedRun) observedWithCauses(t *testing.T, events ...run.Event) *Obse
 func gcStackSamples(s span, cpus float64) (out []run.StackSample) {
 	for at := s.from + 1e9; at <= s.to; at += 1e9 {
 		on := []run.Stack{{Frames: "runtime.gcBgMarkWorker", NS: int64(cpus * 1e9)}}
-		out = append(out, run.StackSample{T: at, For: 1e9, Node: "n1", On: on})
+		out = append(out, run.StackSample{T: at, IntervalNS: 1e9, Node: "n1", OnCPU: on})
 	}
 	return out
 }
@@ -217,8 +217,8 @@ func opsTaking(kind history.Kind, n int, from, latency int64) (ops []packedOp) {
 }
 
 // observedOps returns observations that hold only the given operations.
-func observedOps(lists ...[]packedOp) *Observed {
-	o := &Observed{ops: slices.Concat(lists...)}
+func observedOps(lists ...[]packedOp) *Observations {
+	o := &Observations{ops: slices.Concat(lists...)}
 	sortByDue(o.ops)
 	return o
 }

@@ -10,7 +10,7 @@ import (
 // slowPeriods returns the periods in which client latency was higher than usual, regardless of node metrics. In severe
 // periods the mean latency was much higher, or most requests failed. In moderate periods the median was somewhat
 // higher, or unusually many requests were very late.
-func (o *Observed) slowPeriods() (severe, moderate []span) {
+func (o *Observations) slowPeriods() (severe, moderate []span) {
 	numWindows := int((o.end-o.start-scanWindow)/scanStep) + 1
 	if numWindows < 1 {
 		return nil, nil
@@ -67,7 +67,7 @@ const typicalLatencyRadius = 80
 
 // extendWhileMildlySlow extends each span for as long as the following scan windows are mildly slow, and joins spans that
 // then overlap.
-func (o *Observed) extendWhileMildlySlow(times []span, mild []bool) []span {
+func (o *Observations) extendWhileMildlySlow(times []span, mild []bool) []span {
 	for k := range times {
 		for i := int((times[k].to - o.start) / scanStep); i < len(mild) && mild[i]; i++ {
 			times[k].to += scanStep
@@ -90,7 +90,7 @@ func mostlyFailed(ops []packedOp) bool {
 }
 
 // spansWhere returns the union of the scan windows whose index satisfies match.
-func (o *Observed) spansWhere(numWindows int, match func(int) bool) (out []span) {
+func (o *Observations) spansWhere(numWindows int, match func(int) bool) (out []span) {
 	for i := range numWindows {
 		if from := o.start + int64(i)*scanStep; match(i) {
 			out = append(out, span{from, from + scanWindow})
@@ -117,7 +117,7 @@ const lateCountRadius = 4
 
 // lateThresholds returns the latencies above which a read and a write count as very late: three times the typical 95th
 // percentile.
-func (o *Observed) lateThresholds() (out [2]float64) {
+func (o *Observations) lateThresholds() (out [2]float64) {
 	var p95s [2][]float64
 	for at := o.start; at+2*scanWindow <= o.end; at += 2 * scanWindow {
 		for c, v := range o.latencies(o.opsDue(span{at, at + 2*scanWindow})) {
@@ -137,7 +137,7 @@ func (o *Observed) lateThresholds() (out [2]float64) {
 
 // mildlySlowWindows reports, for each scan window, whether the median latency of reads or writes was higher than in
 // most of the surrounding time, by more than its normal variation.
-func (o *Observed) mildlySlowWindows(numWindows int) []bool {
+func (o *Observations) mildlySlowWindows(numWindows int) []bool {
 	out := make([]bool, numWindows)
 	var logs [2][]float64
 	for i := range numWindows {

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func slowSpansFromLatency(o *Observed) (out []span) {
+func slowSpansFromLatency(o *Observations) (out []span) {
 	severe, moderate := o.slowPeriods()
 	for _, g := range groupIntoCandidates(nil, severe, moderate) {
 		out = append(out, g.span)
@@ -65,14 +65,14 @@ func TestPeriodOfFailedWritesIsNeverUsedAsBaseline(t *testing.T) {
 		math.Abs(float64(much[0].to-runEnd)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, faultStart, runEnd)
 	}
-	if d := o.Diagnose(Options{}); d.Answer != run.Unclear {
+	if d := o.Diagnose(Options{}); d.Answer != run.AnswerUnexplained {
 		t.Errorf("%s: %s, want a slowdown although latency did not rise", d.Answer, d.Text)
 	}
 }
 
 func TestIdleRunHasNoSlowPeriods(t *testing.T) {
 	for _, ops := range [][]packedOp{nil, {{1e9, 1e9 << latencyShift}}} {
-		o := &Observed{ops: ops, nodes: map[string]nodeMetrics{}, end: runEnd}
+		o := &Observations{ops: ops, nodes: map[string]nodeMetrics{}, end: runEnd}
 		if got := slowSpansFromLatency(o); len(got) > 0 {
 			t.Errorf("%d operations: %v", len(ops), got)
 		}
@@ -137,7 +137,7 @@ func TestLowestSustainedLatencyNeedsTwoSecondsWithOperations(t *testing.T) {
 
 func TestSeverePeriodContinuesWhileMildlySlow(t *testing.T) {
 	mild := []bool{false, false, true, true, false, false, false, true}
-	got := (&Observed{}).extendWhileMildlySlow([]span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
+	got := (&Observations{}).extendWhileMildlySlow([]span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
 	wantSame(t, "periods", got, []span{secs(0, 1), secs(1.25, 2)})
 }
 

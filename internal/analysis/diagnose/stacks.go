@@ -9,7 +9,7 @@ import (
 )
 
 // readStackSamples yields the stack samples of a run. If the file is missing or damaged, it records that in o.missing.
-func (o *Observed) readStackSamples(fsys fs.FS) iter.Seq[run.StackSample] {
+func (o *Observations) readStackSamples(fsys fs.FS) iter.Seq[run.StackSample] {
 	return func(yield func(run.StackSample) bool) {
 		lacks := errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling")
 		for s, err := range run.Stacks(fsys) {
@@ -39,9 +39,9 @@ type stackKey struct {
 // addStacks adds a stack sample to the node's series of thread time, in thread-seconds per second. There is a series
 // for each kind of stack, such as "on.gc", and for each function. The sample is dated to the middle of its interval.
 // known caches the location of each stack.
-func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation) {
+func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocation) {
 	n := o.nodes[s.Node]
-	if n == nil || s.For <= 0 {
+	if n == nil || s.IntervalNS <= 0 {
 		return
 	}
 	if len(known) > maxCachedStacks {
@@ -50,9 +50,9 @@ func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation)
 	kinds := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0}
 	places := map[codeLocation]float64{}
 	for _, on := range []bool{true, false} {
-		stacks := s.Off
+		stacks := s.OffCPU
 		if on {
-			stacks = s.On
+			stacks = s.OnCPU
 		}
 		for _, st := range stacks {
 			p, ok := known[stackKey{on, st.Frames}]
@@ -73,7 +73,7 @@ func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation)
 		if n[name] == nil {
 			n[name] = &series{resolution: o.resolution}
 		}
-		n[name].add(s.T-s.For/2, ns/float64(s.For))
+		n[name].add(s.T-s.IntervalNS/2, ns/float64(s.IntervalNS))
 	}
 	if o.locations == nil {
 		o.locations = map[codeLocation]*series{}
@@ -82,7 +82,7 @@ func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation)
 		if o.locations[p] == nil {
 			o.locations[p] = &series{}
 		}
-		o.locations[p].add(s.T-s.For/2, ns/float64(s.For))
+		o.locations[p].add(s.T-s.IntervalNS/2, ns/float64(s.IntervalNS))
 	}
 }
 

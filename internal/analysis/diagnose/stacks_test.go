@@ -28,7 +28,7 @@ func TestAbsentOrDamagedStacksAreReportedAsMissingData(t *testing.T) {
 			"stacks: stacks.jsonl:2: ",
 		},
 	} {
-		o := &Observed{}
+		o := &Observations{}
 		samples := slices.Collect(o.readStackSamples(tt.files))
 		if len(samples) != tt.samples || len(o.missingData) != btoi(tt.wantMissing != "") ||
 			!strings.HasPrefix(strings.Join(o.missingData, ""), tt.wantMissing) {
@@ -39,17 +39,17 @@ func TestAbsentOrDamagedStacksAreReportedAsMissingData(t *testing.T) {
 
 func TestStackSamplesBecomeSeriesByKindAndFunction(t *testing.T) {
 	sample := run.StackSample{
-		T: 2e9, For: 2e9, Node: "n1",
-		On: []run.Stack{
+		T: 2e9, IntervalNS: 2e9, Node: "n1",
+		OnCPU: []run.Stack{
 			{Frames: "[other];[gc]", NS: 1e9}, {Frames: "main;serve", NS: 0.5e9}, {Frames: "serve", NS: 1e9},
 		},
-		Off: []run.Stack{{Frames: "main;put;__x64_sys_futex;futex_wait;[mutex]", NS: 4e9}},
+		OffCPU: []run.Stack{{Frames: "main;put;__x64_sys_futex;futex_wait;[mutex]", NS: 4e9}},
 	}
 	later := sample
 	later.T = 4e9
-	o := &Observed{nodes: metricsByNode{"n1": {}}}
+	o := &Observations{nodes: metricsByNode{"n1": {}}}
 	known := map[stackKey]codeLocation{}
-	for _, s := range []run.StackSample{sample, later, {T: 6e9, Node: "n1"}, {T: 6e9, For: 2e9, Node: "n9"}} {
+	for _, s := range []run.StackSample{sample, later, {T: 6e9, Node: "n1"}, {T: 6e9, IntervalNS: 2e9, Node: "n9"}} {
 		o.addStacks(s, known)
 	}
 	twice := func(v float64) *series { return &series{times: []int64{1e9, 3e9}, values: []float64{v, v}} }
@@ -63,13 +63,13 @@ func TestStackSamplesBecomeSeriesByKindAndFunction(t *testing.T) {
 }
 
 func TestCacheOfStackLocationsIsBounded(t *testing.T) {
-	o := &Observed{nodes: metricsByNode{"n1": {}}}
+	o := &Observations{nodes: metricsByNode{"n1": {}}}
 	known := map[stackKey]codeLocation{}
 	for i := range maxCachedStacks {
 		known[stackKey{frames: fmt.Sprint(i)}] = codeLocation{}
 	}
 	for _, want := range []int{maxCachedStacks + 1, 1} {
-		o.addStacks(run.StackSample{For: 1e9, Node: "n1", On: []run.Stack{{Frames: "main"}}}, known)
+		o.addStacks(run.StackSample{IntervalNS: 1e9, Node: "n1", OnCPU: []run.Stack{{Frames: "main"}}}, known)
 		assertAlike(t, "cached stacks", len(known), want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 type stageAccount struct {
 	trace.Path
 	// quorum holds, for each node, how often its acknowledgement completed a quorum.
-	quorum map[string]trace.Closed
+	quorum map[string]trace.QuorumCompletions
 }
 
 // stageStates maps a substring of a stage's name to its state. The first matching row applies. Stages without a match
@@ -27,10 +27,10 @@ var stageStates = []struct {
 	stage string
 	state run.State
 }{
-	{trace.Throttled, run.Throttled},
-	{trace.Collecting, run.InGC},
-	{trace.Stopped, run.NotRunning},
-	{trace.WaitsForCPU, run.Runnable},
+	{trace.StageThrottled, run.Throttled},
+	{trace.StageGCPause, run.InGC},
+	{trace.StageStopped, run.NotRunning},
+	{trace.StageRunQueueWait, run.Runnable},
 	{"fsync", run.InDisk},
 	{"write", run.InDisk},
 	{"index", run.InDisk},
@@ -40,7 +40,7 @@ var stageStates = []struct {
 	{"apply", run.OnLocks},
 	{"network", run.OnLink},
 	{"confirm leadership", run.OnLink},
-	{"downstream", run.OnDependent},
+	{"downstream", run.OnDownstream},
 }
 
 // stateOfStage returns the state that a trace stage counts toward, or "" if there is none.
@@ -55,7 +55,7 @@ func stateOfStage(stage string) run.State {
 
 // fullyTracedStates are the states whose time the trace stages cover completely. For other states the stages are a
 // lower bound, because a node detects only its longer stalls and does not record why requests queued.
-var fullyTracedStates = []run.State{run.InDisk, run.OnLink, run.OnDependent}
+var fullyTracedStates = []run.State{run.InDisk, run.OnLink, run.OnDownstream}
 
 // Limits on the use of trace records.
 const (
@@ -65,7 +65,7 @@ const (
 
 // addStages adds the time per request stage to the analyses of the worst slowdowns and of the whole run. It reads the
 // trace records only once.
-func (o *Observed) addStages(slow []*finding, whole *finding) {
+func (o *Observations) addStages(slow []*finding, whole *finding) {
 	if o.fsys == nil || o.blackbox || whole == nil {
 		return
 	}
@@ -82,7 +82,7 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 		}
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
-	if errors.Is(err, trace.ErrNoNotes) {
+	if errors.Is(err, trace.ErrNoRecords) {
 		err = errors.New("the nodes recorded none")
 		if !slices.ContainsFunc(slow, func(f *finding) bool { return !f.usesTracedRequests() }) {
 			return
@@ -157,10 +157,10 @@ func (a *timeAccount) stageEvidence(w stateWait, base *timeAccount) []string {
 		return nil
 	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait) && base == nil:
 		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
-			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.Label(stage))}
+			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.StageLabel(stage))}
 	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait):
 		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
-			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.Label(stage))}
+			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.StageLabel(stage))}
 	case base == nil:
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 const stageRecordsFile = "nodes/n1/notes/stages.bin"
 
 // runWithStageRecords returns the observations of a single node that served and traced 100 writes, one in each ms.
-func runWithStageRecords(t *testing.T) (*Observed, fstest.MapFS) {
+func runWithStageRecords(t *testing.T) (*Observations, fstest.MapFS) {
 	t.Helper()
 	const zero = int64(1e12) // the monotonic clock at the start of the run
 	header, err := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
@@ -41,7 +41,7 @@ func runWithStageRecords(t *testing.T) (*Observed, fstest.MapFS) {
 			return r
 		}
 		request := record(stagefile.Request, 50, 60, 65, 70, 0, 0, 420, 430, 440)
-		request.A = stagefile.Hash(op.Key, history.Padding{Size: 8}.OnWire(op.Kind, value))
+		request.A = stagefile.Hash(op.Key, history.Padding{Size: 8}.PadForKind(op.Kind, value))
 		for _, r := range []stagefile.Record{
 			request, record(stagefile.Encode, 70, 75), record(stagefile.Store, 80, 85, 90, 390, 400),
 			record(stagefile.Apply, 405, 410, 415, 407),
@@ -58,7 +58,7 @@ func runWithStageRecords(t *testing.T) (*Observed, fstest.MapFS) {
 		run.HistoryFile:  {Data: lines},
 		stageRecordsFile: {Data: records},
 	}
-	return &Observed{fsys: files, table: history.NewTable(ops)}, files
+	return &Observations{fsys: files, table: history.NewTable(ops)}, files
 }
 
 // findingInMilliseconds returns a finding about writes with client impact and no baseline.
@@ -116,7 +116,7 @@ func TestStagesAreNotReadForABlackBoxOrAnEmptyRun(t *testing.T) {
 }
 
 func TestMissingStagesAreReportedOnlyIfASlowdownNeedsThem(t *testing.T) {
-	traced := tracedSlowdown(nil, costAt(run.Asleep, "n1", "", 10e6))
+	traced := tracedSlowdown(nil, costAt(run.AsleepInProgram, "n1", "", 10e6))
 	for _, tt := range []struct {
 		name string
 		slow []*finding
@@ -139,7 +139,7 @@ func TestMissingStagesAreReportedOnlyIfASlowdownNeedsThem(t *testing.T) {
 
 func TestStageCountsTowardTheFirstMatchingState(t *testing.T) {
 	for stage, want := range map[string]run.State{
-		"follower: fsync": run.InDisk, trace.Collecting: run.InGC, "apply": run.OnLocks, "apply queue": "", "wake": "",
+		"follower: fsync": run.InDisk, trace.StageGCPause: run.InGC, "apply": run.OnLocks, "apply queue": "", "wake": "",
 	} {
 		assertAlike(t, stage, stateOfStage(stage), want)
 	}
@@ -148,9 +148,9 @@ func TestStageCountsTowardTheFirstMatchingState(t *testing.T) {
 // stagedAccount returns an account of 10 ms requests that spent the given times, in ms, in stages on n1.
 func stagedAccount(stages map[string]float64) *timeAccount {
 	a := clusterAccount(10e6, nil)
-	a.stages = &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{}}}
+	a.stages = &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{}}}
 	for stage, ms := range stages {
-		a.stages.Stages[trace.Step{Stage: stage, Node: "n1"}] = ms * 1e6
+		a.stages.Stages[trace.NodeStage{Stage: stage, Node: "n1"}] = ms * 1e6
 		a.stages.Latency += ms * 1e6
 	}
 	return a
@@ -211,7 +211,7 @@ func TestStageEvidenceNamesTheStageOrTheQuorumsThatDidNotWait(t *testing.T) {
 	// account returns requests with 1 ms on a link. n2 completed the given share of some quorums.
 	account := func(fsyncMS, share float64, quorums int) *timeAccount {
 		a := stagedAccount(map[string]float64{"fsync": fsyncMS, "network": 1})
-		a.stages.quorum = map[string]trace.Closed{"n2": {Share: share, Of: quorums}}
+		a.stages.quorum = map[string]trace.QuorumCompletions{"n2": {Share: share, Of: quorums}}
 		return a
 	}
 	base := account(1, 0.5, 20)

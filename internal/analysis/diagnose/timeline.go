@@ -9,8 +9,8 @@ import (
 // Timeline returns the time breakdown of the nodes and links in up to n equal windows of a run, for a chart. Its memory
 // grows with n, and not with the length of the run.
 func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
-	fsys = View(fsys)
-	o := &Observed{nodes: map[string]nodeMetrics{}}
+	fsys = OperatorView(fsys)
+	o := &Observations{nodes: map[string]nodeMetrics{}}
 	if err := o.readEvents(fsys); err != nil {
 		return nil, err
 	}

@@ -25,13 +25,13 @@ var visibleFiles = []string{
 // the load, leader and membership changes, and the times at which a node was stopped, frozen, OOM-killed or
 // unreachable.
 var visibleEvents = []run.EventType{
-	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood, run.NonReplica, run.NodeStarted, run.NodeReady,
+	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStalled, run.NonReplica, run.NodeStarted, run.NodeReady,
 	run.MemberChanged, run.NodeOOM,
 }
 
-// View returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The
+// OperatorView returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The
 // testbed's own metrics are dropped when samples are read.
-func View(fsys fs.FS) fs.FS { return operatorFS{fsys} }
+func OperatorView(fsys fs.FS) fs.FS { return operatorFS{fsys} }
 
 type operatorFS struct{ fsys fs.FS }
 

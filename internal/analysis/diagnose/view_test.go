@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// The test lists every file that is visible through [View], and tries to read every file of the run.
+// The test lists every file that is visible through [OperatorView], and tries to read every file of the run.
 func TestDiagnosisCanReadOnlyFilesAndEventsVisibleToOperator(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{
@@ -30,7 +30,7 @@ func TestDiagnosisCanReadOnlyFilesAndEventsVisibleToOperator(t *testing.T) {
 {"t_ns":5,"type":"fault.healed"}
 {"t_ns":6,"type":"host.noise"}
 {"t_ns":7,"type":"node.stood"}`)}
-	v := View(files)
+	v := OperatorView(files)
 	var got []string
 	if err := fs.WalkDir(v, ".", func(path string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
@@ -63,7 +63,7 @@ func TestDiagnosisCanReadOnlyFilesAndEventsVisibleToOperator(t *testing.T) {
 func TestViewKeepsDamagedEventsSoThatReaderReportsThem(t *testing.T) {
 	const damaged = "{\"t_ns\":2,\"ty\n"
 	files := fstest.MapFS{run.EventsFile: {Data: []byte(`{"t_ns":1,"type":"fault.fired"}` + "\n" + damaged)}}
-	if got, err := fs.ReadFile(View(files), run.EventsFile); err != nil || string(got) != damaged {
+	if got, err := fs.ReadFile(OperatorView(files), run.EventsFile); err != nil || string(got) != damaged {
 		t.Errorf("got %q, %v; want %q", got, err, damaged)
 	}
 }

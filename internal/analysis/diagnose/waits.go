@@ -44,7 +44,7 @@ func (w stateWait) idleShare() float64 { return max(1-w.utilization, 0.02) }
 // an outer one: a throttled node has slow fsyncs, and a lock is held for as long as its holder waits for the disk.
 var nestedStates = []run.State{
 	run.Exited, run.NotRunning, run.Throttled, run.OnMemory, run.Runnable, run.InGC, run.InCodec, run.InDisk,
-	run.OnDependent, run.OnLocks, run.OnCPU,
+	run.OnDownstream, run.OnLocks, run.OnCPU,
 }
 
 // nestedOverlap is the fraction of an outer state's wait that an inner state's timers are assumed to include.

@@ -30,40 +30,40 @@ func checkNames() (names []string) {
 
 // parseNamedCheck parses the name of a workload's check, or the word "check" followed by a name. The name of a check
 // command may have several words.
-func (p *parser) parseNamedCheck() (Sentence, error) {
+func (p *parser) parseNamedCheck() (Expression, error) {
 	name := p.Take().Text
 	if name == "check" {
 		first := p.Peek()
 		if first.Text == "" {
-			return Sentence{}, p.Wrong(first, "the name of a check")
+			return Expression{}, p.UnexpectedWordError(first, "the name of a check")
 		}
 		name = strings.ToLower(p.Rest())
 	}
 	switch name {
 	case "linearizable":
-		return Sentence{Check: Linearizable}, nil
+		return Expression{Kind: Linearizable}, nil
 	case "durable":
-		return Sentence{Check: Durable}, nil
+		return Expression{Kind: Durable}, nil
 	}
-	return Sentence{Check: Named, Name: name}, nil
+	return Expression{Kind: NamedCheck, Name: name}, nil
 }
 
 // CheckName returns the name of the check that the expectation refers to in the given workload, or "". Some workloads,
 // such as lease and stream, have no key-value registers. For those, an expectation of linearizability or durability
 // refers to the workload's most similar check.
-func (s Sentence) CheckName(workload string) string {
+func (s Expression) CheckName(workload string) string {
 	switch {
-	case workload == "lease" && (s.Check == Linearizable || s.Check == Durable):
+	case workload == "lease" && (s.Kind == Linearizable || s.Kind == Durable):
 		return "exclusive"
-	case s.Check == Linearizable && workload == "stream":
+	case s.Kind == Linearizable && workload == "stream":
 		return "ordered"
-	case s.Check == Linearizable && workload == "txn":
+	case s.Kind == Linearizable && workload == "txn":
 		return "strict serializable"
-	case s.Check == Linearizable:
+	case s.Kind == Linearizable:
 		return "linearizable"
-	case s.Check == Durable && (workload == "stream" || workload == "queue"):
+	case s.Kind == Durable && (workload == "stream" || workload == "queue"):
 		return "complete"
-	case s.Check == Durable:
+	case s.Kind == Durable:
 		return "durable"
 	}
 	return s.Name
@@ -90,7 +90,7 @@ func EvalCheck(name string, checks []run.Check) (worst run.Expectation) {
 	}
 	if worst.Verdict == "" {
 		why := "nothing observed: the history has no data for the check " + name
-		return run.Expectation{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: why}
+		return run.Expectation{Verdict: run.Inconclusive, Reason: run.NothingObserved, Why: why}
 	}
 	return worst
 }

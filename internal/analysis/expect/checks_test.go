@@ -55,7 +55,7 @@ func TestCheckNameMapsGeneralExpectationsToTheWorkloadsOwnChecks(t *testing.T) {
 		"txn":    {"strict serializable", "durable", "sum"},
 	} {
 		var got []string
-		for _, s := range []Sentence{{Check: Linearizable}, {Check: Durable}, {Check: Named, Name: "sum"}} {
+		for _, s := range []Expression{{Kind: Linearizable}, {Kind: Durable}, {Kind: NamedCheck, Name: "sum"}} {
 			got = append(got, s.CheckName(workload))
 		}
 		if !slices.Equal(got, want) {
@@ -81,7 +81,7 @@ func TestExpectationTakesItsReasonFromTheFirstOfTheWorstChecks(t *testing.T) {
 		{
 			"only a check with a longer name",
 			[]run.Check{{Name: "summary", Verdict: run.Pass}},
-			run.Expectation{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: nothing},
+			run.Expectation{Verdict: run.Inconclusive, Reason: run.NothingObserved, Why: nothing},
 		},
 		{
 			"a violation",

@@ -17,36 +17,36 @@ import (
 const minOpsPerMeasurement = 20
 
 // samplePolicy sets how many operations a measurement needs before an expectation is judged by it.
-var samplePolicy = metric.Policy{Latencies: minOpsPerMeasurement, Tail: 1, Due: minOpsPerMeasurement}
+var samplePolicy = metric.SamplePolicy{MinLatencies: minOpsPerMeasurement, MinTailOps: 1, MinDueOps: minOpsPerMeasurement}
 
 // evalCondition evaluates a condition on a metric.
 func (e *evaluation) evalCondition() {
-	if r, why := e.expr.Unproven(e.source); why != "" {
+	if r, why := e.expr.UnverifiedReason(e.source); why != "" {
 		e.setInconclusive(r, "%s", why)
 		return
 	}
-	if _, faulty := e.source.Phase("fault"); !faulty && e.expr.Check == Compare && e.expr.Period.Name == "" &&
-		!e.expr.FromHeal() {
+	if _, faulty := e.source.Phase("fault"); !faulty && e.expr.Kind == Comparison && e.expr.Period.Name == "" &&
+		!e.expr.CountsFromHeal() {
 		// Without a fault phase, the query would otherwise measure the whole run.
-		e.setInconclusive(run.TooLittle, "the run has no such period (during faults)")
+		e.setInconclusive(run.TooLittleData, "the run has no such period (during faults)")
 		return
 	}
 	switch m := e.expr.Measure(e.source, samplePolicy); {
 	case m.Problem != "":
 		e.setInconclusive(m.Reason, "%s", m.Problem)
-	case e.expr.Metric.Name == metric.Recover && m.AtLeast:
+	case e.expr.Metric.Name == metric.TimeToRecover && m.IsLowerBound:
 		e.judgeRecoveryLowerBound(m)
 	case e.expr.Limit.Form == metric.Ratio:
 		e.compareRatio(m)
 	case e.expr.IsShare():
-		e.compareWithLimit(m.Share().Value, e.expr.Threshold(), "%", m.Text)
+		e.compareWithLimit(m.AsPercentOfOps().Value, e.expr.Threshold(), "%", m.Text)
 	case e.expr.IsSeries() || e.expr.IsLatency() || e.expr.Metric.Name == metric.Throughput:
-		e.compareWithLimit(m.Value, e.expr.Threshold(), e.expr.Unit(), e.expr.Subject()+" "+m.Text)
+		e.compareWithLimit(m.Value, e.expr.Threshold(), e.expr.Unit(), e.expr.MetricText()+" "+m.Text)
 		e.markInconclusiveIfImprecise(m.Bounds())
 	default:
 		e.compareWithLimit(m.Value, e.expr.Threshold(), e.expr.Unit(), m.Text)
 	}
-	if e.expr.IsSeries() || e.expr.FromHeal() {
+	if e.expr.IsSeries() || e.expr.CountsFromHeal() {
 		return
 	}
 	for _, f := range e.expr.Faults(e.source) {
@@ -64,7 +64,7 @@ func (e *evaluation) referencePhase() string { return cmp.Or(e.expr.Reference(),
 func (e *evaluation) compareRatio(m metric.Measurement) {
 	base := e.measureReference()
 	if base.Problem != "" {
-		e.setInconclusive(run.TooLittle, "%s", base.Problem)
+		e.setInconclusive(run.TooLittleData, "%s", base.Problem)
 		return
 	}
 	scale := 1.0
@@ -74,7 +74,7 @@ func (e *evaluation) compareRatio(m metric.Measurement) {
 		unit = "%"
 	}
 	e.compareWithLimit(m.Value/base.Value*scale, e.expr.Limit.Ratio.Value, unit,
-		e.expr.Subject()+" "+m.Text+" vs "+base.Text)
+		e.expr.MetricText()+" "+m.Text+" vs "+base.Text)
 	low, high := m.Bounds()
 	baseLow, baseHigh := base.Bounds()
 	e.markInconclusiveIfImprecise(low/baseHigh*scale, high/max(baseLow, math.SmallestNonzeroFloat64)*scale)
@@ -89,16 +89,16 @@ func (e *evaluation) measureReference() metric.Measurement {
 		return metric.Measurement{Problem: "the run has no " + phase}
 	}
 	lenient := samplePolicy
-	lenient.Due = 0 // The reference may be a fault phase, in which few operations may have been scheduled.
-	m := e.expr.Over(e.source, lenient, []metric.Span{span}, "in "+phase)
+	lenient.MinDueOps = 0 // The reference may be a fault phase, in which few operations may have been scheduled.
+	m := e.expr.MeasureOver(e.source, lenient, []metric.Span{span}, "in "+phase)
 	switch {
 	case e.expr.Metric.Name == metric.Throughput && phase == "baseline" && m.N < minOpsPerMeasurement:
-		m.Problem = "only " + e.expr.Operations(m.N) + " in baseline"
+		m.Problem = "only " + e.expr.FormatOpCount(m.N) + " in baseline"
 	case m.Problem != "" || m.Value > 0:
 	case e.expr.IsSeries():
-		m.Problem = fmt.Sprintf("%s was %s: nothing to compare with", e.expr.Subject(), m.Text)
+		m.Problem = fmt.Sprintf("%s was %s: nothing to compare with", e.expr.MetricText(), m.Text)
 	default:
-		m.Problem = fmt.Sprintf("%s was 0 in %s: nothing to compare with", e.expr.Subject(), phase)
+		m.Problem = fmt.Sprintf("%s was 0 in %s: nothing to compare with", e.expr.MetricText(), phase)
 	}
 	return m
 }
@@ -110,24 +110,24 @@ func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 	coarse := high >= 2*low
 	low = math.Nextafter(low, high) // a histogram's bucket excludes its lower bound
 	inside := low < limit && limit < high
-	if !inside && metric.Holds(low, e.expr.Cmp, limit) == metric.Holds(high, e.expr.Cmp, limit) {
+	if !inside && metric.ComparisonHolds(low, e.expr.Cmp, limit) == metric.ComparisonHolds(high, e.expr.Cmp, limit) {
 		return
 	}
-	known := "between " + metric.Show(low, e.result.Unit) + " and " + metric.Show(high, e.result.Unit)
+	known := "between " + metric.FormatValue(low, e.result.Unit) + " and " + metric.FormatValue(high, e.result.Unit)
 	if math.IsInf(high, 1) {
-		known = "more than " + metric.Show(low, e.result.Unit)
+		known = "more than " + metric.FormatValue(low, e.result.Unit)
 	}
 	if e.expr.Series.Name == metric.Fsync && coarse {
 		known += "; target.disk: slowfs has finer buckets"
 	}
-	e.setInconclusive(run.TooLittle, "%s; but the data show only that it is %s", e.result.Why, known)
+	e.setInconclusive(run.TooLittleData, "%s; but the data show only that it is %s", e.result.Why, known)
 }
 
 // judgeRecoveryLowerBound judges a time to recover if the run ended before the clients recovered, so that m is only a
 // lower bound.
 func (e *evaluation) judgeRecoveryLowerBound(m metric.Measurement) {
 	if m.Value < e.expr.Threshold() {
-		e.setInconclusive(run.TooLittle, "%s; the limit is %s", m.Text, e.expr.Limit)
+		e.setInconclusive(run.TooLittleData, "%s; the limit is %s", m.Text, e.expr.Limit)
 		return
 	}
 	e.passIf(e.expr.Cmp[0] == '>', "%s, limit %s %s", m.Text, e.expr.Cmp, e.expr.Limit)
@@ -142,21 +142,21 @@ func (e *evaluation) compareWithLimit(observed, limit float64, unit, explanation
 	e.result.Unit = unit
 	switch unit {
 	case "x":
-		explanation += fmt.Sprintf(": %sx, limit %s %sx", quantity.Digits(observed), e.expr.Cmp,
+		explanation += fmt.Sprintf(": %sx, limit %s %sx", quantity.ThreeDigits(observed), e.expr.Cmp,
 			formatNumber(limit))
 	case "%":
-		explanation += fmt.Sprintf(": %s %%, limit %s %s %%", quantity.Digits(observed), e.expr.Cmp,
+		explanation += fmt.Sprintf(": %s %%, limit %s %s %%", quantity.ThreeDigits(observed), e.expr.Cmp,
 			formatNumber(limit))
 	case "ns":
 		explanation += fmt.Sprintf(", limit %s %s", e.expr.Cmp, quantity.Duration(time.Duration(limit)))
 	case "bytes", "bytes_per_s":
-		explanation += fmt.Sprintf(", limit %s %s", e.expr.Cmp, metric.Show(limit, unit))
+		explanation += fmt.Sprintf(", limit %s %s", e.expr.Cmp, metric.FormatValue(limit, unit))
 	case "per_s":
 		explanation += fmt.Sprintf(", limit %s %s/s", e.expr.Cmp, formatNumber(limit))
 	default:
 		explanation += fmt.Sprintf(", limit %s %s", e.expr.Cmp, formatNumber(limit))
 	}
-	e.passIf(metric.Holds(observed, e.expr.Cmp, limit), "%s", explanation)
+	e.passIf(metric.ComparisonHolds(observed, e.expr.Cmp, limit), "%s", explanation)
 }
 
 func formatNumber(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }

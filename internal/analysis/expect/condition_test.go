@@ -75,7 +75,7 @@ type outcome struct {
 
 func passed(why string) outcome    { return outcome{run.Pass, "", why} }
 func failed(why string) outcome    { return outcome{run.Fail, "", why} }
-func tooLittle(why string) outcome { return outcome{run.Inconclusive, run.TooLittle, why} }
+func tooLittle(why string) outcome { return outcome{run.Inconclusive, run.TooLittleData, why} }
 
 func checkOutcome(t *testing.T, text string, source metric.Source, want outcome) {
 	t.Helper()
@@ -190,7 +190,7 @@ func TestOnlyAnOperationMetricWithoutAPeriodNeedsAFaultPhase(t *testing.T) {
 	source.Phases = source.Phases[:2]
 	checkOutcome(t, "time_to_recover(f1) < 2s", source, passed("f1: back to baseline 1.5s after the heal, limit < 2s"))
 	unverified := outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"}
-	source.Faults[0].Bit = run.BitNo
+	source.Faults[0].Bit = run.EffectAbsent
 	checkOutcome(t, "p50 < 1s", source, unverified)
 	source.Faults = nil
 	checkOutcome(t, "p50 < 1s", source, tooLittle("the run has no such period (during faults)"))

@@ -10,13 +10,13 @@ import (
 
 // evalDiagnosis compares the expected root cause with the one that the diagnosis found in the expectation's period.
 func (e *evaluation) evalDiagnosis() {
-	if r, why := e.expr.Unproven(e.source); why != "" {
+	if r, why := e.expr.UnverifiedReason(e.source); why != "" {
 		e.setInconclusive(r, "%s", why)
 		return
 	}
 	if e.source.Diagnosis.Answer == "" || e.source.Diagnosis.Answer == run.NotChecked {
 		why := "no diagnosis was made: " + strings.Join(e.source.Diagnosis.Missing, "; ")
-		e.setInconclusive(run.TooLittle, "%s", strings.TrimSuffix(why, ": "))
+		e.setInconclusive(run.TooLittleData, "%s", strings.TrimSuffix(why, ": "))
 		return
 	}
 	spans, periodText := e.expr.Spans(e.source)
@@ -33,7 +33,7 @@ func (e *evaluation) evalDiagnosis() {
 		return
 	}
 	if e.expr.Culprit == "none" {
-		e.passIf(t.Answer == run.Hidden, "diagnosis: %s", t.Text)
+		e.passIf(t.Answer == run.AnswerNoClientImpact, "diagnosis: %s", t.Text)
 		return
 	}
 	for _, s := range t.Suspects {
@@ -43,8 +43,8 @@ func (e *evaluation) evalDiagnosis() {
 			return
 		}
 	}
-	if missing := e.source.Diagnosis.Missing; t.Answer == run.Unclear && len(missing) > 0 {
-		e.setInconclusive(run.TooLittle, "the diagnosis lacked %s", strings.Join(missing, "; "))
+	if missing := e.source.Diagnosis.Missing; t.Answer == run.AnswerUnexplained && len(missing) > 0 {
+		e.setInconclusive(run.TooLittleData, "the diagnosis lacked %s", strings.Join(missing, "; "))
 		return
 	}
 	e.passIf(false, "diagnosis: %s", t.Text)
@@ -68,7 +68,7 @@ func findMostOverlappingSlowdown(slow []run.SlowTime, spans []metric.Span) (best
 		for _, s := range spans {
 			overlap += max(0, min(s.End, t.End)-max(s.Start, t.Start))
 		}
-		if overlap > maxOverlap && (2*overlap > t.End-t.Start || 4*overlap > metric.Total(spans)) {
+		if overlap > maxOverlap && (2*overlap > t.End-t.Start || 4*overlap > metric.TotalLength(spans)) {
 			best = t
 			maxOverlap = overlap
 			ok = true

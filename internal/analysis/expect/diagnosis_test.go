@@ -14,7 +14,7 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 		return run.Diagnosis{Answer: answer, Missing: missing, Slow: []run.SlowTime{slow}}
 	}
 	bottleneck := func(noBaseline bool) run.Diagnosis {
-		return run.Diagnosis{Answer: run.None, Bottleneck: &run.Bottleneck{Text: "the disk", NoBaseline: noBaseline}}
+		return run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{Text: "the disk", NoBaseline: noBaseline}}
 	}
 	traces := []string{"traces"}
 	named := passed("the diagnosis names disk@n2, confidence 0.50")
@@ -30,24 +30,24 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 			run.Diagnosis{Answer: run.NotChecked, Missing: traces},
 			tooLittle("no diagnosis was made: traces"),
 		},
-		{"the cause anywhere", "diagnosis is disk", slowdown(run.Named, nil, disk), named},
+		{"the cause anywhere", "diagnosis is disk", slowdown(run.AnswerSingleCause, nil, disk), named},
 		{
 			"the cause on a node with a role", "diagnosis is disk",
-			slowdown(run.Named, nil, run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
+			slowdown(run.AnswerSingleCause, nil, run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
 			passed("the diagnosis names disk@n1 (leader), confidence 1.00"),
 		},
-		{"another node", "diagnosis is disk@n1", slowdown(run.Named, nil, disk), failed("diagnosis: slow")},
-		{"another role", "diagnosis is disk@leader", slowdown(run.Named, nil, disk), failed("diagnosis: slow")},
+		{"another node", "diagnosis is disk@n1", slowdown(run.AnswerSingleCause, nil, disk), failed("diagnosis: slow")},
+		{"another role", "diagnosis is disk@leader", slowdown(run.AnswerSingleCause, nil, disk), failed("diagnosis: slow")},
 		{
 			"another cause despite missing data",
-			"diagnosis is cpu", slowdown(run.Named, traces, disk), failed("diagnosis: slow"),
+			"diagnosis is cpu", slowdown(run.AnswerSingleCause, traces, disk), failed("diagnosis: slow"),
 		},
-		{"unclear with all data", "diagnosis is disk", slowdown(run.Unclear, nil), failed("diagnosis: slow")},
+		{"unclear with all data", "diagnosis is disk", slowdown(run.AnswerUnexplained, nil), failed("diagnosis: slow")},
 		{
 			"unclear with missing data",
-			"diagnosis is disk", slowdown(run.Unclear, traces), tooLittle("the diagnosis lacked traces"),
+			"diagnosis is disk", slowdown(run.AnswerUnexplained, traces), tooLittle("the diagnosis lacked traces"),
 		},
-		{"a period that the run lacks", "diagnosis in warmup is disk", slowdown(run.Named, nil, disk), named},
+		{"a period that the run lacks", "diagnosis in warmup is disk", slowdown(run.AnswerSingleCause, nil, disk), named},
 		{"only a bottleneck", "diagnosis is disk", bottleneck(false), failed(noImpact)},
 		{
 			"only a bottleneck and no baseline", "diagnosis is disk", bottleneck(true),

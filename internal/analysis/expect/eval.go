@@ -11,10 +11,10 @@ import (
 // Eval evaluates one expectation. The result's verdict is pass, fail or inconclusive, and its Why field explains the
 // verdict with the observed values. Its Text field is the expectation in canonical form. The caller sets the file and
 // the line.
-func Eval(s Sentence, source metric.Source) run.Expectation {
+func Eval(s Expression, source metric.Source) run.Expectation {
 	out := run.Expectation{Text: s.String()}
 	e := evaluation{s, source, &out}
-	switch s.Check {
+	switch s.Kind {
 	case Linearizable:
 		e.evalLinearizable()
 	case Durable:
@@ -23,17 +23,17 @@ func Eval(s Sentence, source metric.Source) run.Expectation {
 		e.evalRecovery()
 	case Diagnosis:
 		e.evalDiagnosis()
-	case Compare, Telemetry:
+	case Comparison, Telemetry:
 		e.evalCondition()
 	default:
-		e.setInconclusive(run.NotUnderstood, "invalid expectation")
+		e.setInconclusive(run.ExpectationUnsupported, "invalid expectation")
 	}
 	return out
 }
 
 // An evaluation holds one expectation, the measurements that it is evaluated against, and the result.
 type evaluation struct {
-	expr   Sentence
+	expr   Expression
 	source metric.Source
 	result *run.Expectation
 }
@@ -57,11 +57,11 @@ func (e *evaluation) evalLinearizable() {
 		}
 		e.setVerdict(run.Fail, "not linearizable: %s", summarizeFindings(texts, c.Conflicts, "see consistency"))
 	case c.Verdict == run.NotChecked:
-		e.setInconclusive(run.NothingSeen, "%s", c.Why)
+		e.setInconclusive(run.NothingObserved, "%s", c.Why)
 	case c.Verdict != "ok":
 		e.setInconclusive(run.Undecided, "the checker is undecided: %s", cmp.Or(c.Why, "it returned no result"))
 	case c.Ops == 0:
-		e.setInconclusive(run.NothingSeen, "no operation was checked")
+		e.setInconclusive(run.NothingObserved, "no operation was checked")
 	default:
 		e.setVerdict(run.Pass, "%d operations on %d keys", c.Ops, c.Keys)
 	}
@@ -77,11 +77,11 @@ func (e *evaluation) evalDurable() {
 		e.setVerdict(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
 			summarizeFindings(texts, len(d.Lost)+d.Unlisted, "see durability"))
 	case d.Verdict == run.NotChecked:
-		e.setInconclusive(run.NothingSeen, "%s", d.Why)
+		e.setInconclusive(run.NothingObserved, "%s", d.Why)
 	case d.Verdict != "ok":
 		e.setInconclusive(run.Undecided, "durability is unknown: %s", cmp.Or(d.Why, "the final reads got no response"))
 	case d.Acknowledged == 0:
-		e.setInconclusive(run.NothingSeen, "no write was acknowledged")
+		e.setInconclusive(run.NothingObserved, "no write was acknowledged")
 	case d.Why != "":
 		e.setVerdict(run.Pass, "of %d acknowledged writes, %s", d.Acknowledged, d.Why)
 	default:

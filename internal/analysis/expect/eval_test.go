@@ -67,9 +67,9 @@ func newFakeSource() metric.Source {
 		},
 		LeaderChanges: func(shard string, spans []metric.Span) int { return len(spans) + len(shard) },
 		Faults: []metric.Fault{
-			{Fault: run.Fault{ID: "f1", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 10 * sec, End: 20 * sec, Recovery: 15e8}, Fired: true},
-			{Fault: run.Fault{ID: "f2", Kind: "net.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 15 * sec, End: 25 * sec, Recovery: 5e8, RoleMoved: "n1 no longer leads"}, Fired: true},
-			{Fault: run.Fault{ID: "f3", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 18 * sec, End: 30 * sec, Recovery: 25e8}, Fired: true},
+			{Fault: run.Fault{ID: "f1", Kind: "disk.delay", Bit: run.EffectVerified, Healed: run.HealedYes, Start: 10 * sec, End: 20 * sec, Recovery: 15e8}, Fired: true},
+			{Fault: run.Fault{ID: "f2", Kind: "net.delay", Bit: run.EffectVerified, Healed: run.HealedYes, Start: 15 * sec, End: 25 * sec, Recovery: 5e8, RoleMoved: "n1 no longer leads"}, Fired: true},
+			{Fault: run.Fault{ID: "f3", Kind: "disk.delay", Bit: run.EffectVerified, Healed: run.HealedYes, Start: 18 * sec, End: 30 * sec, Recovery: 25e8}, Fired: true},
 		},
 		Consistency: run.Consistency{Verdict: "ok", Ops: 3600, Keys: 100},
 		Durability:  run.Durability{Verdict: "ok", Acknowledged: 1700},
@@ -182,13 +182,13 @@ func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
 			"f1 disk.delay was never injected: no node leads",
 		},
 		{
-			"fault had no effect", func(f *metric.Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" },
+			"fault had no effect", func(f *metric.Fault) { f.Bit = run.EffectAbsent; f.Why = "saw 0.1ms" },
 			"f1 disk.delay had no verified effect: saw 0.1ms",
 		},
-		{"not measured", func(f *metric.Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
+		{"not measured", func(f *metric.Fault) { f.Bit = run.EffectUnmeasured }, "f1 disk.delay was not measured"},
 	} {
 		n := newFakeSource()
-		withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk"})(&n)
+		withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk"})(&n)
 		tt.change(&n.Faults[0])
 		for _, in := range dependent {
 			s, err := Parse(in)
@@ -257,28 +257,28 @@ func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 			run.Inconclusive, "was not verified as healed",
 		},
 		{"not healed and the limit is about the fault period", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
-		{"diagnosis matches by role", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
-		{"diagnosis matches by node", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
+		{"diagnosis matches by role", withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
+		{"diagnosis matches by node", withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
 		{
-			"diagnosis names another cause", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}),
+			"diagnosis names another cause", withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "cpu", Node: "n2"}),
 			"diagnosis is disk",
 			run.Fail, "diagnosis: it was cpu",
 		},
-		{"diagnosis matches the second of two suspects", withDiagnosis(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
+		{"diagnosis matches the second of two suspects", withDiagnosis(1e9, run.AnswerSeveralCauses, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
 		{
-			"no slowdown and none is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.None },
+			"no slowdown and none is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.AnswerNoSlowdown },
 			"diagnosis is none", run.Pass,
 			"no client impact",
 		},
 		{
-			"no slowdown but a cause is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
+			"no slowdown but a cause is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.AnswerNoSlowdown }, "diagnosis is disk", run.Fail,
 			"no client impact",
 		},
-		{"slowdown without a known cause", withDiagnosis(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
-		{"quorum hides a slow node and no cause is expected", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
-		{"quorum hides a slow node and that node is expected", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
+		{"slowdown without a known cause", withDiagnosis(1e9, run.AnswerUnexplained), "diagnosis is none", run.Fail, "diagnosis: it was"},
+		{"quorum hides a slow node and no cause is expected", withDiagnosis(1e9, run.AnswerNoClientImpact, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
+		{"quorum hides a slow node and that node is expected", withDiagnosis(1e9, run.AnswerNoClientImpact, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
 		{
-			"slowdown outside the expectation's period", withDiagnosis(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}),
+			"slowdown outside the expectation's period", withDiagnosis(60e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk", Node: "n3"}),
 			"diagnosis during f1 is none", run.Pass, "no client impact",
 		},
 	} {

@@ -21,7 +21,7 @@ func TestLinearizabilityPassesOnlyIfOperationsWereChecked(t *testing.T) {
 		},
 		{
 			run.Consistency{Verdict: run.NotChecked, Why: "no keys"},
-			outcome{run.Inconclusive, run.NothingSeen, "no keys"},
+			outcome{run.Inconclusive, run.NothingObserved, "no keys"},
 		},
 	} {
 		checkOutcome(t, "linearizable", metric.Source{Consistency: tt.result}, tt.want)
@@ -39,7 +39,7 @@ func TestDurabilityExplainsWhichWritesWereChecked(t *testing.T) {
 		},
 		{
 			run.Durability{Verdict: run.NotChecked, Why: "no keys"},
-			outcome{run.Inconclusive, run.NothingSeen, "no keys"},
+			outcome{run.Inconclusive, run.NothingObserved, "no keys"},
 		},
 		{
 			run.Durability{Verdict: "ok", Acknowledged: 9, Why: "the last 5 are present"},

@@ -8,12 +8,12 @@ import (
 	"brownout/internal/plan"
 )
 
-// Levels returns the isolation levels that a plan's expectations name, without duplicates.
-func Levels(p *plan.Plan) (levels []history.Isolation) {
+// IsolationLevels returns the isolation levels that a plan's expectations name, without duplicates.
+func IsolationLevels(p *plan.Plan) (levels []history.Isolation) {
 	for _, e := range p.Expect {
 		s, _ := Parse(e.Text) // The error is ignored, because an expectation that does not parse names no check.
 		level := history.Isolation(s.CheckName(p.Load.Kind))
-		if p.Load.Kind == "txn" && slices.Contains(history.Isolations, level) && !slices.Contains(levels, level) {
+		if p.Load.Kind == "txn" && slices.Contains(history.IsolationLevels, level) && !slices.Contains(levels, level) {
 			levels = append(levels, level)
 		}
 	}
@@ -27,7 +27,7 @@ func startsIsolationLevel(word string) bool {
 }
 
 // parseIsolationLevel parses the name of an isolation level, whose words are joined by a space or a hyphen.
-func (p *parser) parseIsolationLevel() (Sentence, error) {
+func (p *parser) parseIsolationLevel() (Expression, error) {
 	first := p.Take()
 	last := first
 	name := strings.Replace(first.Text, "-", " ", 1)
@@ -36,12 +36,12 @@ func (p *parser) parseIsolationLevel() (Sentence, error) {
 		name += " " + last.Text
 	}
 	switch {
-	case slices.Contains(history.Isolations, history.Isolation(name)):
-		return Sentence{Check: Named, Name: name}, nil
+	case slices.Contains(history.IsolationLevels, history.Isolation(name)):
+		return Expression{Kind: NamedCheck, Name: name}, nil
 	case name == "repeatable read":
-		return Sentence{}, p.Invalid(first, last, "repeatable read differs between databases: expect snapshot "+
+		return Expression{}, p.InvalidWordsError(first, last, "repeatable read differs between databases: expect snapshot "+
 			"isolation for PostgreSQL's, read committed for MySQL's, or serializable for the formal definition")
 	}
-	return Sentence{}, p.Invalid(first, last, "unknown isolation level: want read uncommitted, read committed, "+
+	return Expression{}, p.InvalidWordsError(first, last, "unknown isolation level: want read uncommitted, read committed, "+
 		"snapshot isolation, serializable or strict serializable")
 }

@@ -18,7 +18,7 @@ func TestLevelsListsEachExpectedIsolationLevelOfATransactionalLoadOnce(t *testin
 		"kv":  nil,
 	} {
 		p.Load.Kind = workload
-		if got := Levels(&p); !slices.Equal(got, want) {
+		if got := IsolationLevels(&p); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", workload, got, want)
 		}
 	}

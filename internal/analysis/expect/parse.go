@@ -16,23 +16,23 @@ var validCulprits = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 // A parser extends the grammar of metrics with expectations about checks, recovery and the diagnosis.
 type parser struct{ *metric.Parser }
 
-// Parse parses one expectation. ops are the names of the load's operations, as returned by [metric.Operations]. Every
+// Parse parses one expectation. ops are the names of the load's operations, as returned by [metric.OpNames]. Every
 // error is a [*metric.Error].
-func Parse(text string, ops ...string) (Sentence, error) {
+func Parse(text string, ops ...string) (Expression, error) {
 	words, err := metric.NewParser("expectation", text, ops)
 	if err != nil {
-		return Sentence{}, err
+		return Expression{}, err
 	}
 	p := &parser{words}
 	s, err := p.parseExpression()
 	if err := cmp.Or(err, p.End()); err != nil {
-		return Sentence{}, err
+		return Expression{}, err
 	}
 	return s, nil
 }
 
-// Of parses the expectation e of a finished run. It takes the names of the load's operations from the run's result.
-func Of(e run.Expectation, res run.Result) (Sentence, error) {
+// ParseFromResult parses the expectation e of a finished run. It takes the names of the load's operations from the run's result.
+func ParseFromResult(e run.Expectation, res run.Result) (Expression, error) {
 	var ops []string
 	for _, phase := range res.Phases {
 		ops = slices.AppendSeq(ops, maps.Keys(phase.Ops))
@@ -40,7 +40,7 @@ func Of(e run.Expectation, res run.Result) (Sentence, error) {
 	return Parse(e.Text, ops...)
 }
 
-func (p *parser) parseExpression() (Sentence, error) {
+func (p *parser) parseExpression() (Expression, error) {
 	first := p.Peek()
 	switch {
 	case first.Text == "check" || slices.Contains(checkNames(), first.Text):
@@ -48,48 +48,48 @@ func (p *parser) parseExpression() (Sentence, error) {
 	case startsIsolationLevel(first.Text):
 		return p.parseIsolationLevel()
 	case first.Text == "no":
-		return Sentence{Check: Durable}, p.Phrase("no", "acknowledged", "write", "is", "lost")
+		return Expression{Kind: Durable}, p.ExpectPhrase("no", "acknowledged", "write", "is", "lost")
 	case first.Text == "recovers" || first.Text == "recovery":
 		return p.parseRecovery()
 	case first.Text == "diagnosis":
 		return p.parseDiagnosis()
 	case p.AtQuery():
-		c, err := p.Condition()
+		c, err := p.ParseCondition()
 		if c.IsSeries() {
-			return Sentence{Check: Telemetry, Condition: c}, err
+			return Expression{Kind: Telemetry, Condition: c}, err
 		}
-		return Sentence{Check: Compare, Condition: c}, err
+		return Expression{Kind: Comparison, Condition: c}, err
 	}
 	starts := []string{string(Linearizable), string(Durable), "diagnosis", "recovers", "recovery"}
-	starts = append(starts, metric.FirstWords()...)
-	return Sentence{}, p.Wrong(first, metric.OneOf(starts), slices.Concat(starts, checkNames())...)
+	starts = append(starts, metric.QueryStartWords()...)
+	return Expression{}, p.UnexpectedWordError(first, metric.JoinWithOr(starts), slices.Concat(starts, checkNames())...)
 }
 
 // parseDiagnosis parses this rule:
 //
 //	"diagnosis" [period] "is" ( culprit [ "@" role|node ] | "none" )
-func (p *parser) parseDiagnosis() (Sentence, error) {
-	s := Sentence{Check: Diagnosis}
+func (p *parser) parseDiagnosis() (Expression, error) {
+	s := Expression{Kind: Diagnosis}
 	p.Take()
-	period, err := p.Period("is")
+	period, err := p.ParsePeriod("is")
 	if err != nil {
 		return s, err
 	}
 	s.Period = period
 	if w := p.Peek(); !p.Accept("is", "=") {
-		return s, p.Wrong(w, "during, in or is", "during", "in", "is")
+		return s, p.UnexpectedWordError(w, "during, in or is", "during", "in", "is")
 	}
 	w := p.Take()
 	culprit, at, found := strings.Cut(w.Text, "@")
 	if !slices.Contains(validCulprits, culprit) {
-		return s, p.Wrong(w, "a culprit ("+strings.Join(validCulprits, ", ")+"), as in disk@follower",
+		return s, p.UnexpectedWordError(w, "a culprit ("+strings.Join(validCulprits, ", ")+"), as in disk@follower",
 			append(validCulprits, "disk@leader", "disk@follower")...)
 	}
 	if found && culprit == "none" {
-		return s, p.Invalid(w, w, "none takes no location")
+		return s, p.InvalidWordsError(w, w, "none takes no location")
 	}
 	if found && at == "" { // The name after @ is validated later with the scenario, which knows the nodes.
-		return s, p.Wrong(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader",
+		return s, p.UnexpectedWordError(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader",
 			culprit+"@follower")
 	}
 	s.Culprit = culprit

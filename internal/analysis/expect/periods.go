@@ -5,18 +5,18 @@ import "brownout/internal/analysis/metric"
 // recoveryWindowNanos is how long a system must perform as in the baseline to count as recovered.
 const recoveryWindowNanos = int64(1e9)
 
-// Periods returns the time spans that an expectation's verdict depends on. own is the period that the expectation
+// MeasuredPeriods returns the time spans that an expectation's verdict depends on. own is the period that the expectation
 // measures, and reference is the phase that a relative limit refers to. Both are empty for a check of the history, and
 // for a period that the run does not have.
-func Periods(s Sentence, source metric.Source) (own, reference []metric.Span) {
-	if s.Check != Compare && s.Check != Telemetry {
+func MeasuredPeriods(s Expression, source metric.Source) (own, reference []metric.Span) {
+	if s.Kind != Comparison && s.Kind != Telemetry {
 		return nil, nil
 	}
 	e := evaluation{expr: s, source: source}
 	if sp, ok := e.source.Phase(e.referencePhase()); ok && (s.NeedsBaseline() || s.Reference() != "") {
 		reference = []metric.Span{sp}
 	}
-	if s.Series.Stat == metric.CatchUp {
+	if s.Series.Stat == metric.TimeToCatchUp {
 		all, _ := e.source.Phase("run")
 		for _, f := range e.expr.Faults(e.source) {
 			own = append(own, metric.Span{Start: f.End, End: max(f.End, all.End)})

@@ -9,7 +9,7 @@ import (
 
 // Recovery is the type of an expectation about how the service behaved after the last fault, load entry or action
 // ended.
-const Recovery Check = "recovery"
+const Recovery Kind = "recovery"
 
 // A RecoveryClaim is the recovery class, such as recovered or metastable, that a [Recovery] expectation requires. If
 // BeforeFix is set, the class applies to the time before the scenario's fix was applied.
@@ -31,31 +31,31 @@ func (c RecoveryClaim) text() string {
 // parseRecovery parses this rule:
 //
 //	"recovers" | "recovery" [ "before" "the" "fix" ] "is" class
-func (p *parser) parseRecovery() (Sentence, error) {
-	s := Sentence{Check: Recovery, RecoveryClaim: RecoveryClaim{Class: run.Recovered}}
+func (p *parser) parseRecovery() (Expression, error) {
+	s := Expression{Kind: Recovery, RecoveryClaim: RecoveryClaim{Class: run.Recovered}}
 	if p.Take().Text == "recovers" {
 		return s, nil
 	}
 	s.BeforeFix = p.Peek().Text == "before"
 	if s.BeforeFix {
-		if err := p.Phrase("before", "the", "fix"); err != nil {
+		if err := p.ExpectPhrase("before", "the", "fix"); err != nil {
 			return s, err
 		}
 	}
 	if w := p.Peek(); !p.Accept("is", "=") {
-		return s, p.Wrong(w, `"is", as in "recovery is metastable"`, "is", "before")
+		return s, p.UnexpectedWordError(w, `"is", as in "recovery is metastable"`, "is", "before")
 	}
 	classes := []string{string(run.Recovered), string(run.Draining), string(run.Metastable), string(run.Unavailable)}
 	w := p.Take()
 	if !slices.Contains(classes, w.Text) {
-		return s, p.Wrong(w, metric.OneOf(classes), classes...)
+		return s, p.UnexpectedWordError(w, metric.JoinWithOr(classes), classes...)
 	}
 	s.Class = run.RecoveryClass(w.Text)
 	return s, nil
 }
 
 func (e *evaluation) evalRecovery() {
-	if reason, why := e.expr.Unproven(e.source); why != "" {
+	if reason, why := e.expr.UnverifiedReason(e.source); why != "" {
 		e.setInconclusive(reason, "%s", why)
 		return
 	}
@@ -69,11 +69,11 @@ func (e *evaluation) evalRecovery() {
 	}
 	switch {
 	case r == nil:
-		e.setInconclusive(run.TooLittle, "the run has no recovery phase after a fault, load entry or action")
+		e.setInconclusive(run.TooLittleData, "the run has no recovery phase after a fault, load entry or action")
 	case r.Class == run.RecoveryUnknown || r.Class == run.Overloaded:
-		e.setInconclusive(run.TooLittle, "%s", r.Why)
+		e.setInconclusive(run.TooLittleData, "%s", r.Why)
 	case r.Class == run.Draining && e.expr.Class == run.Recovered:
-		e.setInconclusive(run.TooLittle, "draining: %s; lengthen timeline.recovery", r.Why)
+		e.setInconclusive(run.TooLittleData, "draining: %s; lengthen timeline.recovery", r.Why)
 	default:
 		e.passIf(r.Class == e.expr.Class, "%s: %s", r.Class, r.Why)
 	}

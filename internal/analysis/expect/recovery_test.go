@@ -43,7 +43,7 @@ func TestRecoveryClaimIsInconclusiveWithoutAVerifiedFaultOrAFix(t *testing.T) {
 	source.Recovery = &run.Recovery{Class: run.Recovered}
 	checkOutcome(t, beforeFix, source,
 		outcome{run.Inconclusive, run.FixNotSeen, "no fix was applied after the last trigger had ended"})
-	source.Faults[0].Bit = run.BitNo
+	source.Faults[0].Bit = run.EffectAbsent
 	checkOutcome(t, "recovers", source,
 		outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"})
 }

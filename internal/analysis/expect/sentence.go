@@ -11,27 +11,27 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-// A Check is the type of an expectation.
-type Check string
+// A Kind is the type of an expectation.
+type Kind string
 
 // These are the types of expectations.
 const (
-	// Compare compares a metric of the operations or events with a limit.
-	Compare      Check = "compare"
-	Telemetry    Check = "telemetry" // a statistic of a telemetry series is compared with a limit
-	Linearizable Check = "linearizable"
-	Durable      Check = "no acknowledged write is lost"
+	// Comparison compares a metric of the operations or events with a limit.
+	Comparison   Kind = "compare"
+	Telemetry    Kind = "telemetry" // a statistic of a telemetry series is compared with a limit
+	Linearizable Kind = "linearizable"
+	Durable      Kind = "no acknowledged write is lost"
 	// Diagnosis requires the diagnosis to name a given root cause.
-	Diagnosis Check = "diagnosis"
-	Named     Check = "check" // any other check of the workload, or a check command, must pass
+	Diagnosis  Kind = "diagnosis"
+	NamedCheck Kind = "check" // any other check of the workload, or a check command, must pass
 )
 
-// A Sentence is one parsed expectation. Equivalent expectations compare equal and have the same string form.
-type Sentence struct {
-	Check Check
-	Name  string // the name of the check, in lower case; set only for [Named]
+// A Expression is one parsed expectation. Equivalent expectations compare equal and have the same string form.
+type Expression struct {
+	Kind Kind
+	Name string // the name of the check, in lower case; set only for [NamedCheck]
 
-	metric.Condition // The condition is set for [Compare] and [Telemetry]. For [Diagnosis], only its period is set.
+	metric.Condition // The condition is set for [Comparison] and [Telemetry]. For [Diagnosis], only its period is set.
 
 	Culprit string // Culprit is the root cause that a [Diagnosis] expectation requires, such as network, cpu or none.
 	At      string // At is where that root cause must be: a role, a node, or "" for anywhere.
@@ -40,11 +40,11 @@ type Sentence struct {
 }
 
 // String formats the expectation in the syntax that [Parse] accepts.
-func (s Sentence) String() string {
-	switch s.Check {
-	case Compare, Telemetry:
+func (s Expression) String() string {
+	switch s.Kind {
+	case Comparison, Telemetry:
 		return s.Condition.String()
-	case Named:
+	case NamedCheck:
 		return "check " + s.Name
 	case Recovery:
 		return s.text()
@@ -55,13 +55,13 @@ func (s Sentence) String() string {
 		}
 		return strings.TrimSpace("diagnosis "+s.Period.String()) + " is " + s.Culprit + at
 	}
-	return string(s.Check)
+	return string(s.Kind)
 }
 
 // NeedsFault reports whether the expectation can be evaluated only if faults were injected.
-func (s Sentence) NeedsFault() bool {
-	switch s.Check {
-	case Compare, Diagnosis, Recovery, Telemetry:
+func (s Expression) NeedsFault() bool {
+	switch s.Kind {
+	case Comparison, Diagnosis, Recovery, Telemetry:
 		return !s.Period.BeforeFaults()
 	}
 	return false

@@ -20,15 +20,15 @@ func TestExpectationNeedsAFaultUnlessItIsAboutTheHistoryOrTheBaseline(t *testing
 }
 
 func TestZeroExpectationIsInconclusive(t *testing.T) {
-	want := run.Expectation{Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: "invalid expectation"}
-	if got := Eval(Sentence{}, metric.Source{}); got != want {
+	want := run.Expectation{Verdict: run.Inconclusive, Reason: run.ExpectationUnsupported, Why: "invalid expectation"}
+	if got := Eval(Expression{}, metric.Source{}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
 func TestExpectationOfARunMayNameTheOperationsOfThatRun(t *testing.T) {
 	res := run.Result{Phases: []run.Phase{{Ops: map[string]run.Ops{"checkout": {}}}}}
-	if s, err := Of(run.Expectation{Text: "p99(checkout) < 1s"},
+	if s, err := ParseFromResult(run.Expectation{Text: "p99(checkout) < 1s"},
 		res); err != nil || s.Op != "checkout" || s.IsSeries() {
 		t.Errorf("got %+v, error %v; want the latency of checkout", s, err)
 	}

@@ -20,8 +20,8 @@ func TestParseAcceptsValidTelemetryExpectationsAndRejectsInvalidOnes(t *testing.
 		`increase(Rpc_total{code!="OK", m="a(}"}) = 0`:     `increase(Rpc_total{code!="OK", m="a(}"}) = 0`,
 	} {
 		s, err := Parse(text)
-		if err != nil || s.Check != Telemetry || s.String() != want {
-			t.Errorf("%s: %s %q, %v; want %q", text, s.Check, s, err, want)
+		if err != nil || s.Kind != Telemetry || s.String() != want {
+			t.Errorf("%s: %s %q, %v; want %q", text, s.Kind, s, err, want)
 		}
 	}
 	for text, want := range map[string]string{

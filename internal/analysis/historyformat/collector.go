@@ -30,9 +30,9 @@ func (m Model) hasDedicatedCheck() bool {
 	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
 }
 
-// An OwnCheck is the dedicated check of a history whose model is not checked for linearizability, such as bank or
+// An DedicatedCheck is the dedicated check of a history whose model is not checked for linearizability, such as bank or
 // list-append. Ops and Keys are the numbers of operations and keys in the history, and Findings runs the check.
-type OwnCheck struct {
+type DedicatedCheck struct {
 	Ops, Keys int
 	Findings  func(context.Context) ([]checker.Finding, error)
 }
@@ -230,20 +230,20 @@ func (c *opCollector) storeOp(op *collectedOp) {
 	})
 }
 
-// finish stores the operations that never completed and sets [History.Own].
+// finish stores the operations that never completed and sets [History.DedicatedCheck].
 func (c *opCollector) finish() error {
 	for _, process := range slices.Sorted(maps.Keys(c.pending)) {
 		c.storeOp(c.pending[process])
 	}
-	if c.opt.Init != nil && *c.opt.Init != "nil" && c.h.Model != Bank {
+	if c.opt.InitialValue != nil && *c.opt.InitialValue != "nil" && c.h.Model != Bank {
 		return fmt.Errorf("--init: model %s starts empty", c.h.Model)
 	}
 	if c.listChecker != nil {
-		c.h.Own = CheckOfTransactions(c.listChecker.Checker)
+		c.h.DedicatedCheck = NewTransactionCheck(c.listChecker.Checker)
 		return nil
 	}
 	finding, err := c.checkInvariant()
-	c.h.Own = &OwnCheck{Ops: len(c.ops), Findings: func(context.Context) ([]checker.Finding, error) {
+	c.h.DedicatedCheck = &DedicatedCheck{Ops: len(c.ops), Findings: func(context.Context) ([]checker.Finding, error) {
 		return []checker.Finding{finding}, nil
 	}}
 	return err

@@ -14,10 +14,10 @@ import (
 // finding, or the error, as text.
 func dedicatedCheckResult(t testing.TB, in string, opt Options) string {
 	h, err := Read(strings.NewReader(in), opt)
-	if err != nil || h.Own == nil {
+	if err != nil || h.DedicatedCheck == nil {
 		return fmt.Sprint(h.Model, " ", err)
 	}
-	found, err := h.Own.Findings(t.Context())
+	found, err := h.DedicatedCheck.Findings(t.Context())
 	if err != nil {
 		return err.Error()
 	}

@@ -12,9 +12,9 @@ import (
 
 // A Source is the location of one history on disk.
 type Source struct {
-	Path    string   // a file, or the directory of an etcd report
-	Clients []string // client files of an etcd report, which are checked together
-	Err     error    // set if the test's directory has no readable history
+	Path        string   // a file, or the directory of an etcd report
+	ClientFiles []string // client files of an etcd report, which are checked together
+	Err         error    // set if the test's directory has no readable history
 }
 
 // jepsenHistoryFiles are the files that hold the history of a Jepsen test, the most detailed one first.
@@ -100,10 +100,10 @@ func (f *historyFinder) walk(dir string, depth int) error {
 	for _, e := range entries {
 		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdOperationsFile); path != "" &&
 			strings.HasPrefix(e.Name(), "client-") {
-			report.Clients = append(report.Clients, path)
+			report.ClientFiles = append(report.ClientFiles, path)
 		}
 	}
-	if report.Clients != nil {
+	if report.ClientFiles != nil {
 		f.found = append(f.found, report)
 		return nil
 	}
@@ -128,9 +128,9 @@ func (f *historyFinder) walk(dir string, depth int) error {
 	return nil
 }
 
-// ReadClient returns one client file of an etcd report, decompressed and ending in one newline, ready for
+// ReadEtcdClientFile returns one client file of an etcd report, decompressed and ending in one newline, ready for
 // concatenation.
-func ReadClient(client string) ([]byte, error) {
+func ReadEtcdClientFile(client string) ([]byte, error) {
 	f, err := os.Open(client)
 	if err != nil {
 		return nil, err

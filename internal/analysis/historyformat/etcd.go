@@ -190,8 +190,8 @@ func (e *etcdReader) addRequest(o *etcdOp) {
 			}
 		case s.Type != rangeStepType || found == nil:
 		case s.Range.Revision > 0:
-			e.b.h.Dropped++
-			e.b.h.OldReads++
+			e.b.h.DroppedOps++
+			e.b.h.DroppedOldRevisionReads++
 		default:
 			ops = append(ops, e.rangeReads(&s.Range, found)...)
 		}

@@ -8,13 +8,13 @@ import (
 	"brownout/internal/history"
 )
 
-// JoinClients returns the client files of an etcd report as one history. locate maps an error from reading that
+// JoinClientFiles returns the client files of an etcd report as one history. locate maps an error from reading that
 // history to the file and line that caused it; any other error is attributed to the report's directory.
-func (s Source) JoinClients() (r io.Reader, locate func(error) (path string, err error), err error) {
+func (s Source) JoinClientFiles() (r io.Reader, locate func(error) (path string, err error), err error) {
 	var all []io.Reader
 	var lines []int // the number of lines in each file
-	for _, name := range s.Clients {
-		text, err := ReadClient(name)
+	for _, name := range s.ClientFiles {
+		text, err := ReadEtcdClientFile(name)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -30,6 +30,6 @@ func (s Source) JoinClients() (r io.Reader, locate func(error) (path string, err
 		for ; i < len(lines)-1 && line > lines[i]; i++ {
 			line -= lines[i]
 		}
-		return s.Clients[i], &history.LineError{Line: line, Err: at.Err}
+		return s.ClientFiles[i], &history.LineError{Line: line, Err: at.Err}
 	}, nil
 }

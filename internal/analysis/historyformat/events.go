@@ -140,7 +140,7 @@ func (b *historyBuilder) addEvent(e *event) error {
 			b.opVersions[i] = e.version
 		}
 		if e.ignoredNilRead {
-			b.h.NilReads++
+			b.h.DroppedNilReads++
 		}
 	case "fail":
 		op.Outcome = history.Fail
@@ -223,7 +223,7 @@ func (b *historyBuilder) finish() {
 	n := 0
 	for i := range b.h.Ops {
 		if b.dropped[i] {
-			b.h.Dropped++
+			b.h.DroppedOps++
 			continue
 		}
 		b.h.Ops[n] = b.h.Ops[i]

@@ -1,7 +1,7 @@
 // Package historyformat reads operation histories that other tools recorded, such as Jepsen and etcd's robustness
 // tests.
 //
-// [About] documents each format, and the help of brownout check prints it. All readers process their input as a stream.
+// [FormatsHelp] documents each format, and the help of brownout check prints it. All readers process their input as a stream.
 // They reject input that they do not understand, with its line number, because guessing at a history could give any
 // verdict.
 package historyformat
@@ -52,21 +52,23 @@ const (
 
 // These models need a history in brownout's own format. Each uses the checks of brownout's workload with the same name.
 const (
-	Watch    Model = "watch"
-	Lease    Model = "lease"
-	Messages Model = "stream"
-	Queue    Model = "queue"
+	Watch         Model = "watch"
+	Lease         Model = "lease"
+	MessageStream Model = "stream"
+	Queue         Model = "queue"
 )
 
-// IsWorkload reports whether m uses the checks of one of brownout's workloads, and so needs a history in brownout's own
+// IsBrownoutWorkload reports whether m uses the checks of one of brownout's workloads, and so needs a history in brownout's own
 // format.
-func (m Model) IsWorkload() bool { return m == Watch || m == Lease || m == Messages || m == Queue }
+func (m Model) IsBrownoutWorkload() bool {
+	return m == Watch || m == Lease || m == MessageStream || m == Queue
+}
 
 // Models lists all supported models.
-var Models = []Model{KV, CASRegister, AppendList, Mutex, ListAppend, Bank, Set, Counter, Watch, Lease, Messages, Queue}
+var Models = []Model{KV, CASRegister, AppendList, Mutex, ListAppend, Bank, Set, Counter, Watch, Lease, MessageStream, Queue}
 
-// About documents the formats and models; docs/automate/histories.md has an example of each format.
-const About = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
+// FormatsHelp documents the formats and models; docs/automate/histories.md has an example of each format.
+const FormatsHelp = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
 
   brownout    JSON objects, as those of history.jsonl, or a run's history.bin. ok:
               completed; fail: certainly did not happen; unknown: may have taken effect,
@@ -119,27 +121,27 @@ In format brownout a client needs a new number after an operation with an unknow
 type Options struct {
 	Format Format
 	Model  Model
-	// Init is the register's initial value in the format's syntax, or "nil" for none. For model bank, it is the total
+	// InitialValue is the register's initial value in the format's syntax, or "nil" for none. For model bank, it is the total
 	// of all accounts.
-	Init *string
+	InitialValue *string
 
-	Isolation        history.Isolation // the level at which list-append is checked; the default is serializable
-	NegativeBalances bool              // allows negative balances in model bank
+	Isolation             history.Isolation // the level at which list-append is checked; the default is serializable
+	AllowNegativeBalances bool              // allows negative balances in model bank
 }
 
 // A History is a parsed history.
 type History struct {
-	Format  Format
-	Model   Model
-	Ops     []history.Op
-	Lines   []int // line of each operation's invocation
-	Untimed bool  // whether Call and Return are line numbers instead of nanoseconds
-	Dropped int   // the number of operations left out of Ops because they do not constrain the state
+	Format     Format
+	Model      Model
+	Ops        []history.Op
+	Lines      []int // line of each operation's invocation
+	Untimed    bool  // whether Call and Return are line numbers instead of nanoseconds
+	DroppedOps int   // the number of operations left out of Ops because they do not constrain the state
 
-	Own *OwnCheck // the model's dedicated check; set instead of Ops if the model is not checked for linearizability
+	DedicatedCheck *DedicatedCheck // the model's dedicated check; set instead of Ops if the model is not checked for linearizability
 
-	NilReads int // the number of dropped reads of nil; --init nil would keep them
-	OldReads int // the number of dropped reads of old etcd revisions
+	DroppedNilReads         int // the number of dropped reads of nil; --init nil would keep them
+	DroppedOldRevisionReads int // the number of dropped reads of old etcd revisions
 
 	modelGuessed bool // whether Model was inferred from the events instead of chosen by the user
 	keyedLists   bool // whether the values of an append-list history have the form [key value]
@@ -150,8 +152,8 @@ type History struct {
 	// opNames holds, by operation ID, the display names of operations that are part of a larger request or whose client
 	// was renumbered.
 	opNames        map[int64]string
-	ignoreNilReads bool           // whether reads that return nil are dropped as revealing nothing about the state
-	linePositions  history.Places // gives the line numbers when Lines is empty
+	ignoreNilReads bool                  // whether reads that return nil are dropped as revealing nothing about the state
+	linePositions  history.LinePositions // gives the line numbers when Lines is empty
 }
 
 // Line returns the line number in the file of the operation with index i.
@@ -182,15 +184,15 @@ func (h *History) Name(o *history.Op) string {
 // written value.
 func (h *History) Value(v *string, whole bool) string { return h.terminology().Value(v, whole) }
 
-func (h *History) terminology() Words { return Words{h.Format, h.Model} }
+func (h *History) terminology() Terminology { return Terminology{h.Format, h.Model} }
 
 // Read reads a history. Malformed input returns a [*history.LineError]. It is faster if r has a Size method, as
 // [bytes.Reader] does.
-func Read(r io.Reader, opt Options) (History, error) { return Stream(r, opt, nil) }
+func Read(r io.Reader, opt Options) (History, error) { return ReadStreaming(r, opt, nil) }
 
-// Stream is like [Read], but if the history is in brownout's own format, it passes each operation to take instead of
+// ReadStreaming is like [Read], but if the history is in brownout's own format, it passes each operation to take instead of
 // collecting them in Ops, because there may be millions. take must not retain its argument.
-func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
+func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	br, size, err := decodeInput(r)
 	if err != nil {
 		return History{}, err
@@ -219,7 +221,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	h := History{Format: opt.Format, Model: opt.Model}
 	switch opt.Format {
 	case Brownout:
-		if opt.Init != nil && *opt.Init != "nil" {
+		if opt.InitialValue != nil && *opt.InitialValue != "nil" {
 			return History{}, errors.New("--init: in a history of format brownout all keys start absent")
 		}
 		h.Model = cmp.Or(h.Model, KV)
@@ -229,7 +231,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		h.Model = cmp.Or(h.Model, KV)
 		err = requireModel(h, KV)
 	case EDN, JepsenJSON, JepsenLog:
-		if h.Model.IsWorkload() {
+		if h.Model.IsBrownoutWorkload() {
 			err = fmt.Errorf("model %q needs format brownout, but the file has format %s", h.Model, h.Format)
 		}
 	default:
@@ -242,7 +244,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	jepsen := &jepsenReader{b: b, opt: opt}
 	switch opt.Format {
 	case Etcd:
-		if err = b.addInitialState(opt.Init); err == nil {
+		if err = b.addInitialState(opt.InitialValue); err == nil {
 			err = readEtcd(br, b)
 		}
 	case JepsenLog:
@@ -254,7 +256,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	if err != nil {
 		return History{}, err
 	}
-	if h.Own == nil {
+	if h.DedicatedCheck == nil {
 		b.finish()
 	}
 	return h, nil
@@ -404,7 +406,7 @@ var kindsByModel = map[Model]string{
 
 func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op)) error {
 	allowedKinds, ok := kindsByModel[h.Model]
-	if !ok && !h.Model.IsWorkload() && h.Model != ListAppend {
+	if !ok && !h.Model.IsBrownoutWorkload() && h.Model != ListAppend {
 		return fmt.Errorf("model %q: a history of format brownout has model kv, cas-register, append-list, "+
 			"list-append, watch, lease, stream or queue", h.Model)
 	}
@@ -420,7 +422,7 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 	}
 	var err error
 	if take != nil {
-		h.linePositions, err = history.Each(r, size, func(op *history.Op) { checkKind(op); take(op) })
+		h.linePositions, err = history.ReadEach(r, size, func(op *history.Op) { checkKind(op); take(op) })
 	} else {
 		h.Ops, h.linePositions, err = history.ReadAny(r, size)
 		for i := range h.Ops {

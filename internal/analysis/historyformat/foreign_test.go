@@ -37,8 +37,8 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 	}{
 		{"knossos: a register starts as 0", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}`, Options{}, EDN, linearizable},
 		{"knossos: first read returns a value other than 0", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{}, EDN, notLinearizable},
-		{"knossos: initial value is set by an option", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{Init: init("1")}, EDN, linearizable},
-		{"knossos: initial value is nil", `{:process 1 :type :invoke :f :cas :value [nil 2]} {:process 1 :type :ok :f :cas :value [nil 2]}`, Options{Init: init("nil")}, EDN, linearizable},
+		{"knossos: initial value is set by an option", `{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1}`, Options{InitialValue: init("1")}, EDN, linearizable},
+		{"knossos: initial value is nil", `{:process 1 :type :invoke :f :cas :value [nil 2]} {:process 1 :type :ok :f :cas :value [nil 2]}`, Options{InitialValue: init("nil")}, EDN, linearizable},
 		{
 			"knossos: a read of nil constrains nothing",
 			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1}
@@ -193,8 +193,8 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 		},
 		{"kv-log: times that go backwards are accepted", `{:process 0, :type :invoke, :f :put, :key "1", :value "x", :time 9}` + "\n" + `{:process 0, :type :ok, :f :put, :key "1", :value "x", :time 7}`, Options{}, KVLog, linearizable},
 		{"edn: nil is the absent key", writeThenReadKey("1", "nil"), Options{}, EDN, notLinearizable},
-		{"edn: nil counts if the register starts as nil", writeThenRead("1", "nil"), Options{Init: init("nil")}, EDN, notLinearizable},
-		{"edn: a read of nil counts for keyed registers", writeThenReadKey("1", "nil"), Options{Model: KV, Init: init("nil")}, EDN, notLinearizable},
+		{"edn: nil counts if the register starts as nil", writeThenRead("1", "nil"), Options{InitialValue: init("nil")}, EDN, notLinearizable},
+		{"edn: a read of nil counts for keyed registers", writeThenReadKey("1", "nil"), Options{Model: KV, InitialValue: init("nil")}, EDN, notLinearizable},
 		{"append-list: nil is the empty list", strings.ReplaceAll(writeThenRead("1", "nil"), ":write", ":append"), Options{Model: AppendList}, EDN, notLinearizable},
 		{"edn: versions with their values", writeThenRead("[nil 1]", "[1 1]"), Options{}, EDN, linearizable},
 		{"edn: versioned values with keys", writeThenReadKey("[nil 1]", "[1 2]"), Options{Model: KV}, EDN, notLinearizable},
@@ -369,9 +369,9 @@ func TestReadRejectsIncompatibleOptions(t *testing.T) {
 		{Format: KVLog, Model: Mutex},
 		{Format: Brownout, Model: Mutex},
 		{Format: "xml"},
-		{Format: EDN, Model: KV, Init: &x},
-		{Format: Brownout, Model: CASRegister, Init: &x},
-		{Format: EDN, Model: Mutex, Init: &x},
+		{Format: EDN, Model: KV, InitialValue: &x},
+		{Format: Brownout, Model: CASRegister, InitialValue: &x},
+		{Format: EDN, Model: Mutex, InitialValue: &x},
 	} {
 		if _, err := Read(strings.NewReader(""), opt); err == nil {
 			t.Errorf("Read with %+v worked", opt)
@@ -395,7 +395,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte, model string) {
 		h, err := Read(bytes.NewReader(in), Options{Model: Model(model)})
 		// The readers of these kinds of history leave validation to the checker.
-		if err != nil || h.Own != nil || h.Format == Brownout || h.Format == Etcd {
+		if err != nil || h.DedicatedCheck != nil || h.Format == Brownout || h.Format == Etcd {
 			return
 		}
 		if err := checker.Validate(h.Ops); err != nil {
@@ -409,8 +409,8 @@ func FuzzRead(f *testing.F) {
 
 func TestIgnoredNilReadsAreCounted(t *testing.T) {
 	h, err := Read(strings.NewReader(writeThenRead("1", "nil")), Options{})
-	if err != nil || h.NilReads != 1 || h.Dropped != 1 {
-		t.Errorf("%d reads of nil of %d dropped, %v; want 1 of 1", h.NilReads, h.Dropped, err)
+	if err != nil || h.DroppedNilReads != 1 || h.DroppedOps != 1 {
+		t.Errorf("%d reads of nil of %d dropped, %v; want 1 of 1", h.DroppedNilReads, h.DroppedOps, err)
 	}
 }
 

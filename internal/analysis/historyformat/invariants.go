@@ -92,8 +92,8 @@ func (c *opCollector) splitKeys() ([]string, error) {
 }
 
 func (c *opCollector) checkBank() (f checker.Finding, err error) {
-	opt := invariant.BankOptions{Negative: c.opt.NegativeBalances}
-	if init := c.opt.Init; init != nil && *init != "nil" {
+	opt := invariant.BankOptions{Negative: c.opt.AllowNegativeBalances}
+	if init := c.opt.InitialValue; init != nil && *init != "nil" {
 		total, err := strconv.ParseInt(*init, 10, 64)
 		if err != nil {
 			return f, fmt.Errorf("--init %q: want the total of the bank's accounts, such as 100", *init)

@@ -60,8 +60,8 @@ func (j *jepsenReader) processFirstEvents(first []rawEvent) {
 		if h.Format != KVLog {
 			h.guessModel(first)
 		}
-		h.ignoreNilReads = h.startsAsZero() && (j.opt.Init == nil || *j.opt.Init != "nil")
-		j.modelErr = j.b.addInitialState(j.opt.Init)
+		h.ignoreNilReads = h.startsAsZero() && (j.opt.InitialValue == nil || *j.opt.InitialValue != "nil")
+		j.modelErr = j.b.addInitialState(j.opt.InitialValue)
 	}
 	for _, r := range first {
 		j.addRawEvent(r)

@@ -89,7 +89,7 @@ func TestNonRegisterWorkloadsAreNotCheckedAsRegisters(t *testing.T) {
 		for syntax := range eventFormatters {
 			for _, model := range append([]Model{""}, KV, CASRegister, Mutex) {
 				h, err := Read(strings.NewReader(formatHistory(syntax, tt.in)), Options{Model: model})
-				if model == "" && h.Own != nil && string(h.Model) == tt.name {
+				if model == "" && h.DedicatedCheck != nil && string(h.Model) == tt.name {
 					continue
 				}
 				if err == nil || !strings.Contains(err.Error(), "a history of a "+tt.name+" ") {

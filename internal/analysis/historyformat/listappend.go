@@ -30,10 +30,10 @@ func newListAppendChecker(level txn.Level, noRealTime bool) *listAppendChecker {
 	return l
 }
 
-// CheckOfTransactions returns the dedicated check for a transaction checker that has already received a whole history.
-func CheckOfTransactions(c *txn.Checker) *OwnCheck {
+// NewTransactionCheck returns the dedicated check for a transaction checker that has already received a whole history.
+func NewTransactionCheck(c *txn.Checker) *DedicatedCheck {
 	ops, keys := c.Size()
-	return &OwnCheck{Ops: ops, Keys: keys, Findings: func(ctx context.Context) ([]checker.Finding, error) {
+	return &DedicatedCheck{Ops: ops, Keys: keys, Findings: func(ctx context.Context) ([]checker.Finding, error) {
 		return c.Findings(ctx, checker.Options{})
 	}}
 }

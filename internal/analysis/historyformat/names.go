@@ -7,9 +7,9 @@ import (
 	"brownout/internal/history"
 )
 
-// Words formats clients, operations and values in the terms of a history's format and model. The zero value uses
+// Terminology formats clients, operations and values in the terms of a history's format and model. The zero value uses
 // brownout's terms.
-type Words struct {
+type Terminology struct {
 	Format Format
 	Model  Model
 }
@@ -21,12 +21,12 @@ var jepsenFunctions = map[history.Kind]string{
 }
 
 // usesBrownoutNames reports whether operations have brownout's names and values are plain strings.
-func (w Words) usesBrownoutNames() bool {
+func (w Terminology) usesBrownoutNames() bool {
 	return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog
 }
 
 // Client returns a client's name; a negative number stands for the initial state.
-func (w Words) Client(n int) string {
+func (w Terminology) Client(n int) string {
 	switch {
 	case n < 0:
 		return "initial state"
@@ -37,7 +37,7 @@ func (w Words) Client(n int) string {
 }
 
 // Kind returns an operation's name.
-func (w Words) Kind(o *history.Op) string {
+func (w Terminology) Kind(o *history.Op) string {
 	switch {
 	case w.usesBrownoutNames():
 		return string(o.Kind)
@@ -51,7 +51,7 @@ func (w Words) Kind(o *history.Op) string {
 
 // Value formats a written value or, if whole is true, the entire content of a key. It returns "" if brownout's default
 // formatting applies.
-func (w Words) Value(v *string, whole bool) string {
+func (w Terminology) Value(v *string, whole bool) string {
 	switch {
 	case w.usesBrownoutNames():
 		return ""

@@ -161,7 +161,7 @@ func unsupportedWorkloadError(line int, name, why string) error {
 	err := fmt.Errorf("this is a history of a %s workload, which brownout does not model: %s", name, why)
 	if Model(name).hasDedicatedCheck() {
 		err = fmt.Errorf("this is a history of a %s workload: use --model %[1]s", name)
-	} else if Model(name).IsWorkload() {
+	} else if Model(name).IsBrownoutWorkload() {
 		err = fmt.Errorf("this is a history of a %s workload from Jepsen, which brownout does not model: "+
 			"model %[1]s needs format brownout", name)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func TestAbortedTransactionsCountAsNeitherErrorsNorThroughput(t *testing.T) {
-	kinds, _ := Numbers(history.NewTable([]history.Op{
+	kinds, _ := OpMetrics(history.NewTable([]history.Op{
 		{Kind: history.Transact, Return: 1, Outcome: history.OK},
 		{Kind: history.Transact, Return: 2, Outcome: history.Fail, Error: history.ErrAborted.Error() + ": 40001"},
 		{Kind: history.Transact, Return: 3, Outcome: history.OK},

@@ -26,7 +26,7 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 	for _, p := range rec.plan.Actions {
 		a := run.Action{
 			ID: p.ID, Kind: p.Kind, Start: int64(p.At), End: int64(p.At), Nodes: []string{}, Requested: p.Requested(),
-			Measured: map[string]any{}, Verified: run.BitUnmeasured, Why: "the run ended first", Before: baseline,
+			Measured: map[string]any{}, Verified: run.EffectUnmeasured, Why: "the run ended first", Before: baseline,
 		}
 		for _, e := range events[p.ID] {
 			a.Nodes = append(a.Nodes[:0], e.Nodes...)
@@ -36,7 +36,7 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 			}
 			a.Done = e.T
 			a.End = max(e.T, a.Start+int64(p.For))
-			a.Verified = cmp.Or(e.Bit, run.BitUnmeasured)
+			a.Verified = cmp.Or(e.Bit, run.EffectUnmeasured)
 			a.Why = e.Text
 			a.Measured = cloneOrEmpty(e.Measured)
 			a.Rejected, _ = a.Measured[run.RejectedKey].(string)
@@ -67,10 +67,10 @@ func findUnverifiedAction(all []run.Action) finding {
 	for _, a := range all {
 		name := a.ID + " " + a.Kind + ": "
 		switch {
-		case a.Verified == run.BitYes:
+		case a.Verified == run.EffectVerified:
 		case a.Rejected != "":
 			return finding{run.ActionRejected, "the store rejected an action: " + name + a.Rejected}
-		case a.Verified == run.BitNo:
+		case a.Verified == run.EffectAbsent:
 			return finding{run.ActionNotSeen, "an action had no effect: " + name + a.Why}
 		default:
 			return finding{run.ActionNotSeen, "an action could not be verified: " + name + a.Why}

@@ -19,12 +19,12 @@ func TestRunPassesOnlyIfPlannedActionTookEffect(t *testing.T) {
 		reason run.Reason
 		why    string
 	}{
-		{"verified", run.Event{Bit: run.BitYes}, run.Held, ""},
-		{"no effect", run.Event{Bit: run.BitNo, Text: "n2 is the leader already"}, run.ActionNotSeen, "already"},
-		{"unknown", run.Event{Bit: run.BitUnmeasured, Text: "timed out"}, run.ActionNotSeen, "timed out"},
+		{"verified", run.Event{Bit: run.EffectVerified}, run.AllChecksPassed, ""},
+		{"no effect", run.Event{Bit: run.EffectAbsent, Text: "n2 is the leader already"}, run.ActionNotSeen, "already"},
+		{"unknown", run.Event{Bit: run.EffectUnmeasured, Text: "timed out"}, run.ActionNotSeen, "timed out"},
 		{
 			"rejected",
-			run.Event{Bit: run.BitNo, Measured: map[string]any{run.RejectedKey: "unhealthy cluster"}},
+			run.Event{Bit: run.EffectAbsent, Measured: map[string]any{run.RejectedKey: "unhealthy cluster"}},
 			run.ActionRejected, "unhealthy cluster",
 		},
 	} {
@@ -36,7 +36,7 @@ func TestRunPassesOnlyIfPlannedActionTookEffect(t *testing.T) {
 		st.addEvent(tt.ended)
 		res := mustJudge(t, st.files(t))
 		passed := res.Expectations[len(res.Expectations)-1].Verdict == run.Pass
-		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) || passed != (tt.reason == run.Held) {
+		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) || passed != (tt.reason == run.AllChecksPassed) {
 			t.Errorf("%s: %s (%s), expectation passed: %v; want %s", tt.name, res.Reason, res.Why, passed, tt.reason)
 		}
 		if a := res.Actions[0]; a.Start != 6100*ms || a.Done != 6200*ms || a.End != 7100*ms || a.During.N == 0 {
@@ -88,7 +88,7 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 	rec.events = []run.Event{
 		{T: 2 * s, Type: run.ActionStarted, Fix: "a1", Nodes: []string{"n1"}},
 		{
-			T: 3 * s, Type: run.ActionEnded, Fix: "a1", Nodes: []string{"n2"}, Bit: run.BitNo, Text: "exit 1",
+			T: 3 * s, Type: run.ActionEnded, Fix: "a1", Nodes: []string{"n2"}, Bit: run.EffectAbsent, Text: "exit 1",
 			Measured: map[string]any{"code": 1, run.RejectedKey: "busy"},
 		},
 		{T: 5 * s, Type: run.Note, Fix: "a1"},
@@ -97,12 +97,12 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 	checkSame(t, "actions", rec.actionResults([]run.Phase{{Name: "baseline", End: s}}), []run.Action{
 		{
 			ID: "a1", Kind: plan.Exec, Start: 2 * s, Done: 3 * s, End: 4 * s, Nodes: []string{"n2"},
-			Requested: map[string]any{}, Measured: map[string]any{"code": 1}, Verified: run.BitNo, Why: "exit 1",
+			Requested: map[string]any{}, Measured: map[string]any{"code": 1}, Verified: run.EffectAbsent, Why: "exit 1",
 			Rejected: "busy", Before: baseline, During: rec.performanceIn(2*s, 4*s), Errors: 2,
 		},
 		{
 			ID: "a2", Kind: plan.LeaderMove, Start: 9 * s, End: 9 * s, Nodes: []string{}, Requested: map[string]any{},
-			Measured: map[string]any{}, Verified: run.BitUnmeasured, Why: "the run ended first", Before: baseline,
+			Measured: map[string]any{}, Verified: run.EffectUnmeasured, Why: "the run ended first", Before: baseline,
 		},
 	})
 }
@@ -119,13 +119,13 @@ func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
 		rejected string
 		want     finding
 	}{
-		{run.BitYes, "", finding{}},
-		{run.BitNo, "busy", finding{run.ActionRejected, "the store rejected an action: a2 exec: busy"}},
-		{run.BitNo, "", finding{run.ActionNotSeen, "an action had no effect: a2 exec: exit 1"}},
-		{run.BitUnmeasured, "", finding{run.ActionNotSeen, "an action could not be verified: a2 exec: exit 1"}},
+		{run.EffectVerified, "", finding{}},
+		{run.EffectAbsent, "busy", finding{run.ActionRejected, "the store rejected an action: a2 exec: busy"}},
+		{run.EffectAbsent, "", finding{run.ActionNotSeen, "an action had no effect: a2 exec: exit 1"}},
+		{run.EffectUnmeasured, "", finding{run.ActionNotSeen, "an action could not be verified: a2 exec: exit 1"}},
 	} {
 		got := findUnverifiedAction([]run.Action{
-			{ID: "a1", Verified: run.BitYes},
+			{ID: "a1", Verified: run.EffectVerified},
 			{ID: "a2", Kind: plan.Exec, Verified: tt.verified, Rejected: tt.rejected, Why: "exit 1"},
 		})
 		checkSame(t, string(tt.verified), got, tt.want)

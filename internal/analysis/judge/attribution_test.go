@@ -123,8 +123,8 @@ func withClientCrashAtOp(op int) func(*fakeRun) {
 // for the given fraction of the time.
 func withCPUThrottlingFrom(start int64, share float64) func(*fakeRun) {
 	return func(st *fakeRun) {
-		part := run.HostPart{Still: run.Still{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
-		st.addHostData("fault", run.HostData{Parts: []run.HostPart{part}})
+		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
+		st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{part}})
 	}
 }
 
@@ -136,29 +136,29 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		want         run.Reason
 		why          string
 	}{
-		{"outage", errors, withLatencyDuringFault(9 * s), run.Missed, "answered after the timeout"},
+		{"outage", errors, withLatencyDuringFault(9 * s), run.ExpectationMissed, "answered after the timeout"},
 		{"too few clients hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.LoadNotSent, ""},
 		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
-		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.Held, ""},
-		{"refused writes", "errors(put) in recovery < 10%", refuseLatePuts, run.Missed, ""},
+		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.AllChecksPassed, ""},
+		{"refused writes", "errors(put) in recovery < 10%", refuseLatePuts, run.ExpectationMissed, ""},
 		{"reads queue behind refused writes", "errors(get) in recovery < 10%", refuseLatePuts, run.LoadNotSent, ""},
 
-		{"a backlog has drained", safe, withStalledSingleQueueStore(17200_000, 4*s), run.Held, ""},
-		{"a backlog still drains", safe, withStalledSingleQueueStore(19*ms, 4*s), run.TooLittle, "lengthen timeline.recovery"},
+		{"a backlog has drained", safe, withStalledSingleQueueStore(17200_000, 4*s), run.AllChecksPassed, ""},
+		{"a backlog still drains", safe, withStalledSingleQueueStore(19*ms, 4*s), run.TooLittleData, "lengthen timeline.recovery"},
 		{"store is stuck without a backlog", safe, withStalledSingleQueueStore(ms/10, 10*s), run.Hang, ""},
 
 		{"OOM at the limit", safe, withOOMKill("disk.delay", 2*s, 48<<20), run.MemoryExceeded, "48 MiB (target.resources"},
 		{"OOM at a fault's limit", safe, withOOMKill("memory.limit", 6*s, 48<<20), run.MemoryExceeded, "f1 memory.limit"},
-		{"OOM under pressure", safe, withOOMKill("memory.pressure", 6*s, 48<<20), run.Held, ""},
+		{"OOM under pressure", safe, withOOMKill("memory.pressure", 6*s, 48<<20), run.AllChecksPassed, ""},
 		{"OOM of the host", safe, withOOMKill("disk.delay", 2*s, 0), run.NodeEnded, "the host"},
 
 		{"client crash", safe, withClientCrashAtOp(100), run.ClientBroken, "KeyError; the request was put k0"},
-		{"client crash in a fault", safe, withClientCrashAtOp(301), run.Held, "KeyError"},
+		{"client crash in a fault", safe, withClientCrashAtOp(301), run.AllChecksPassed, "KeyError"},
 		{"client crash causes the only error", "errors = 0", withClientCrashAtOp(301), run.ClientBroken, "KeyError"},
 
 		{"CPU quota throttles half of the time", latency, withCPUThrottlingFrom(5*s, 0.5), run.HostBusy, "the quota throttled brownout for 1.5s"},
 		{"short throttling", latency, withCPUThrottlingFrom(5*s, 0.02), run.HostBusy, "the quota"},
-		{"throttling at another time", latency, withCPUThrottlingFrom(9*s, 0.5), run.Missed, "the quota"},
+		{"throttling at another time", latency, withCPUThrottlingFrom(9*s, 0.5), run.ExpectationMissed, "the quota"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()
@@ -215,8 +215,8 @@ func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 		st.plan.Expect = st.plan.Expect[:1]
 		st.plan.Expect[0].Text = tt.expect
 		st.setOutcomes(5*s, 7*s, history.Fail, 100*ms, "refused")
-		st.addHostData("fault", run.HostData{Parts: []run.HostPart{{
-			Still: run.Still{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4, Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
+		st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{{
+			TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4, Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
 		}}})
 		if res := mustJudge(t, st.files(t)); res.Verdict != tt.want {
 			t.Errorf("%+v: %s: %s", tt, res.Verdict, res.Why)

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/history"
 )
 
-// EachBackground calls visit for each operation of a run's watchers, lease holders and consumers, and for each latency
+// ForEachBackgroundOp calls visit for each operation of a run's watchers, lease holders and consumers, and for each latency
 // that the run's checker derives, such as delivery. visit must not retain the operation.
-func EachBackground(ctx context.Context, fsys fs.FS, visit func(*history.Op)) error {
+func ForEachBackgroundOp(ctx context.Context, fsys fs.FS, visit func(*history.Op)) error {
 	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}}
 	err := rec.read()
 	if err == nil {

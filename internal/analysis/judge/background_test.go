@@ -21,7 +21,7 @@ func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T)
 		files := st.files(t)
 		files[run.HistoryFile].Data = []byte(file)
 		var got []history.Kind
-		if err := EachBackground(t.Context(), files, func(o *history.Op) { got = append(got, o.Kind) }); err != nil {
+		if err := ForEachBackgroundOp(t.Context(), files, func(o *history.Op) { got = append(got, o.Kind) }); err != nil {
 			t.Fatal(err)
 		}
 		checkSame(t, text, got, []history.Kind{history.Watch, history.Poll, history.Delivery})
@@ -29,7 +29,7 @@ func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T)
 }
 
 func TestEachBackgroundReturnsErrorForEmptyDirectory(t *testing.T) {
-	if err := EachBackground(t.Context(), fstest.MapFS{}, func(*history.Op) {}); err == nil {
+	if err := ForEachBackgroundOp(t.Context(), fstest.MapFS{}, func(*history.Op) {}); err == nil {
 		t.Error("no error")
 	}
 }

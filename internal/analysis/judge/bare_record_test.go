@@ -67,7 +67,7 @@ func newTwoPhaseJudgement(t *testing.T, text string, edit func(*history.Op)) (*j
 	rec.plan.Phases = []plan.Phase{{Name: "recovery", End: 20 * time.Second}}
 	rec.plan.Expect = []plan.Expectation{{Text: text, Line: 7}}
 	rec.expectations = parseExpectations(&rec.plan)
-	rec.testbed.load = &run.LoadData{StillLeast: ms}
+	rec.testbed.load = &run.LoadData{MinStallNS: ms}
 	phases := []run.Phase{{Name: "baseline", End: 10 * s}, {Name: "recovery", Start: 10 * s, End: 20 * s}}
 	return &judgement{rec: rec, res: &run.Result{Phases: phases}}, rec.expectations[0]
 }

@@ -33,10 +33,10 @@ func (rec *record) readStoreAndNodeFailures(fsys fs.FS) {
 		switch {
 		case e.Type == run.NodeExited && isUnexpectedExit(e) && !rec.isFailedNode(e.Node):
 			d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
-			node := nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
+			node := nodelog.NewLog(fsys, e.Node).DescribeExitedNode(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
 			node.Exited = e.T
 			rec.failedNodes = append(rec.failedNodes, node)
-		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
+		case e.Type == run.TestbedFailed && e.Kind == run.LegacyUnsettledKind:
 			rec.testbed.storeFailure = rec.convertLegacyFailure(fsys, e)
 		}
 	}
@@ -69,7 +69,7 @@ func isUnexpectedExit(e run.Event) bool {
 // convertLegacyFailure converts the event that older runs record for a store that did not recover. Those runs did not
 // measure the host during the wait, so the measurements from the end of the load are used instead.
 func (rec *record) convertLegacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
-	d := &run.FailureData{Still: run.Still{Start: rec.loadEnd(), End: e.T}, Stage: run.AtReady}
+	d := &run.FailureData{TimeRange: run.TimeRange{Start: rec.loadEnd(), End: e.T}, Stage: run.StageReady}
 	d.CPUWait = maxCPUWaitShare(fsys, rec.loadEnd()-int64(hangThreshold))
 	if hosts := rec.testbed.hostPhases; len(hosts) > 0 {
 		h := hosts[len(hosts)-1]
@@ -78,7 +78,7 @@ func (rec *record) convertLegacyFailure(fsys fs.FS, e run.Event) *run.FailureDat
 		d.DiskStalled = valueOrZero(h.DiskStalled)
 	}
 	if e.Node != "" {
-		d.Nodes = []run.FailedNode{nodelog.Of(fsys, e.Node).Failed(e.Node, e.Text, nil)}
+		d.Nodes = []run.FailedNode{nodelog.NewLog(fsys, e.Node).Failed(e.Node, e.Text, nil)}
 	}
 	return d
 }
@@ -127,8 +127,8 @@ func (j *judgement) judgeStoreFailure(runProblem finding) (failed, inconclusive 
 	}
 	failed = j.describeFailure(f)
 	excuse := cmp.Or(j.damagedFilesExcuse(f), hostExcuse(f), j.findUnhealedFault(), j.rec.nodesLeftDownExcuse())
-	if f.Advancing {
-		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
+	if f.StillCatchingUp {
+		excuse = cmp.Or(excuse, finding{run.TooLittleData, "it was still catching up"})
 	}
 	if excuse.why != "" {
 		return finding{}, finding{excuse.reason, run.WithCaveat(failed.why, excuse.why)}
@@ -142,9 +142,9 @@ func (j *judgement) judgeStoreFailure(runProblem finding) (failed, inconclusive 
 // for another reason.
 func (rec *record) isRecoveryFailure(stage run.Stage, faults []run.Fault) bool {
 	switch stage {
-	case run.AtReads:
+	case run.StageReads:
 		return rec.history.anyReadOK
-	case run.AtWrites:
+	case run.StageWrites:
 		// For a load without keys, the run tests recovery only with a request that has succeeded before.
 		if !rec.plan.Load.Source().Keyed {
 			return true
@@ -165,20 +165,20 @@ func isAcknowledgedWrite(o *history.Op) bool {
 // quotes the first error in the log of the first one.
 func (j *judgement) describeFailure(f *run.FailureData) finding {
 	out := finding{run.NeverReady, "the store did not start"}
-	if last := lastFault(j.res.Faults, nil); f.Stage != run.AtStart && last != nil {
+	if last := lastFault(j.res.Faults, nil); f.Stage != run.StageStart && last != nil {
 		out = finding{run.NotRecovered, fmt.Sprintf("the store did not recover within %s after %s %s was healed",
 			quantity.Time(max(f.End-last.End, f.End-f.Start)), last.ID, last.Kind)}
-	} else if f.Stage != run.AtStart {
+	} else if f.Stage != run.StageStart {
 		out = finding{run.NotRecovered, fmt.Sprintf("the store did not recover within %s after the load ended, "+
 			"although no fault was injected", quantity.Time(f.End-f.Start))}
 	}
 	if len(f.Nodes) == 0 {
 		return out
 	}
-	if rivals := run.Rivals(f.Nodes); rivals != nil {
-		claims := run.RivalClaims(rivals)
-		if f.Contested > 0 {
-			claims += ", since " + quantity.At(f.Contested)
+	if rivals := run.CompetingLeaders(f.Nodes); rivals != nil {
+		claims := run.DescribeCompetingLeaders(rivals)
+		if f.MultipleLeadersSince > 0 {
+			claims += ", since " + quantity.TimeOffset(f.MultipleLeadersSince)
 		}
 		return finding{out.reason, claims + "; " + out.why}
 	}
@@ -204,7 +204,7 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
 		for _, n := range failure.Nodes {
-			if f.Kind == plan.DiskDamage && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.AtReady {
+			if f.Kind == plan.DiskDamage && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.StageReady {
 				return finding{run.FaultNotHealed, fmt.Sprintf(
 					"%s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, n.Node)}
 			}
@@ -231,13 +231,13 @@ func hostExcuse(f *run.FailureData) finding {
 		}
 	}
 	return cmp.Or(
-		ifAboveLimit(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped,
+		ifAboveLimit(run.NodesWereStalled, "something other than a fault stopped or cut off a node", f.NodeStalled,
 			maxLostShareOfRecoveryWait),
 		ifAboveLimit(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxLostShareOfRecoveryWait),
 		cpu,
 		ifAboveLimit(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxLostShareOfRecoveryWait),
 		ifAboveLimit(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxLostShareOfRecoveryWait),
-		ifAboveLimit(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxLostShareOfRecoveryWait),
+		ifAboveLimit(run.TestbedLate, "brownout itself stalled", f.SupervisorStalled, maxLostShareOfRecoveryWait),
 	)
 }
 
@@ -252,7 +252,7 @@ func (j *judgement) findUnhealedFault() finding {
 		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
 			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlackNanos && slices.Contains(f.Nodes, e.Node)
 		})
-		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
+		probed := j.rec.hasEvent(f.ID, run.FaultHealVerified)
 		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskErrorFaultKind, plan.DiskDamage,
 			"memory.oom")
 		if !restarted || (probed && !endsProcess) {

@@ -18,7 +18,7 @@ func TestOnlyFirstUnexpectedExitMakesAFailedNode(t *testing.T) {
 	rec := &record{events: []run.Event{
 		exit(1, "n1", true), exit(2, "n2", false), exit(3, "n2", false), exit(4, "n3", false),
 		{T: 5, Type: run.TestbedFailed},
-		{T: 6, Type: run.Note, Kind: run.Unsettled},
+		{T: 6, Type: run.Note, Kind: run.LegacyUnsettledKind},
 	}}
 	rec.readStoreAndNodeFailures(fstest.MapFS{})
 	checkSame(t, "nodes", rec.failedNodes, []run.FailedNode{
@@ -35,9 +35,9 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 
 func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
-	wait := run.Still{Start: 12 * s, End: 27 * s}
+	wait := run.TimeRange{Start: 12 * s, End: 27 * s}
 	checkSame(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
-		&run.FailureData{Still: wait, Stage: run.AtReady})
+		&run.FailureData{TimeRange: wait, Stage: run.StageReady})
 
 	rec.testbed.hostPhases = []hostPhaseData{
 		{"fault", run.HostData{ForeignCPU: new(0.9)}},
@@ -46,7 +46,7 @@ func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
 	files := telemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
 	checkSame(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
 		&run.FailureData{
-			Still: wait, Stage: run.AtReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3, CPUWait: new(0.25),
+			TimeRange: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3, CPUWait: new(0.25),
 			Nodes: []run.FailedNode{{Node: "n1", State: "is down"}},
 		})
 }
@@ -78,13 +78,13 @@ func TestCPUWaitShareIsThatOfWorstNodeWithTwoSamples(t *testing.T) {
 
 func TestConfirmedStoreFailureAddsItsNodesOnce(t *testing.T) {
 	exited := run.FailedNode{Node: "n1", State: "exited"}
-	failure := &run.FailureData{Stage: run.AtReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
+	failure := &run.FailureData{Stage: run.StageReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
 	rec := &record{failedNodes: []run.FailedNode{exited}, testbed: testbedEvents{storeFailure: failure}}
 	rec.confirmStoreFailure(nil)
 	checkSame(t, "confirmed failure", rec.testbed.storeFailure, failure)
 	checkSame(t, "nodes of a confirmed failure", rec.failedNodes, []run.FailedNode{exited, {Node: "n2"}})
 
-	failure.Stage = run.AtReads // no read ever succeeded
+	failure.Stage = run.StageReads // no read ever succeeded
 	rec = &record{testbed: testbedEvents{storeFailure: failure}}
 	rec.confirmStoreFailure(nil)
 	checkSame(t, "discarded failure", rec.testbed.storeFailure, nil)
@@ -110,7 +110,7 @@ func TestFailureToWriteCountsOnlyIfWritesWorkedBeforeButNotAfterLastFault(t *tes
 	} {
 		rec := newBareRecord(t, tt.ops...)
 		rec.plan.Load.Kind = tt.workload
-		checkSame(t, tt.name, rec.isRecoveryFailure(run.AtWrites, tt.faults), tt.want)
+		checkSame(t, tt.name, rec.isRecoveryFailure(run.StageWrites, tt.faults), tt.want)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestStoreFailureIsInconclusiveIfRunOrClientBroke(t *testing.T) {
 		wantNodes                    int
 	}{
 		{name: "no failure", runProblem: finding{run.WasInterrupted, "interrupted"}, wantNodes: 1},
-		{name: "no excuse", failure: &run.FailureData{Stage: run.AtStart}, wantFailed: failed, wantNodes: 1},
+		{name: "no excuse", failure: &run.FailureData{Stage: run.StageStart}, wantFailed: failed, wantNodes: 1},
 		{
 			name: "an interrupt", failure: &run.FailureData{}, runProblem: finding{run.WasInterrupted, "interrupted"},
 			wantInconclusive: finding{run.WasInterrupted, "interrupted"}, wantNodes: 1,
@@ -141,8 +141,8 @@ func TestStoreFailureIsInconclusiveIfRunOrClientBroke(t *testing.T) {
 			wantInconclusive: finding{run.ClientBroken, "first crash (1 of 9 requests ended that way)"},
 		},
 		{
-			name: "the nodes make progress", failure: &run.FailureData{Stage: run.AtStart, Advancing: true},
-			wantInconclusive: finding{run.TooLittle, failed.why + "; but it was still catching up"}, wantNodes: 1,
+			name: "the nodes make progress", failure: &run.FailureData{Stage: run.StageStart, StillCatchingUp: true},
+			wantInconclusive: finding{run.TooLittleData, failed.why + "; but it was still catching up"}, wantNodes: 1,
 		},
 	} {
 		j := &judgement{rec: &record{}, res: &run.Result{FailedNodes: []run.FailedNode{{Node: "n1"}}}}
@@ -161,18 +161,18 @@ func TestFailureMessageNamesLastFaultAndWait(t *testing.T) {
 		faults []run.Fault
 		want   finding
 	}{
-		{run.AtStart, faults, finding{run.NeverReady, "the store did not start"}},
+		{run.StageStart, faults, finding{run.NeverReady, "the store did not start"}},
 		{
-			run.AtReady, faults,
+			run.StageReady, faults,
 			finding{run.NotRecovered, "the store did not recover within 19s after f1 net.loss was healed"},
 		},
-		{run.AtReady, nil, finding{
+		{run.StageReady, nil, finding{
 			run.NotRecovered,
 			"the store did not recover within 15s after the load ended, although no fault was injected",
 		}},
 	} {
 		j := &judgement{res: &run.Result{Faults: tt.faults}}
-		got := j.describeFailure(&run.FailureData{Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
+		got := j.describeFailure(&run.FailureData{TimeRange: run.TimeRange{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
 		checkSame(t, string(tt.stage), got, tt.want)
 	}
 }
@@ -200,7 +200,7 @@ func TestFailureMessageNamesFailedNodesAndFirstError(t *testing.T) {
 		{rivals, 3 * s, "n1 and n2 both claim to be the leader, since 3s; " + failed},
 	} {
 		j := &judgement{res: &run.Result{}}
-		got := j.describeFailure(&run.FailureData{Stage: run.AtStart, Nodes: tt.nodes, Contested: tt.contested})
+		got := j.describeFailure(&run.FailureData{Stage: run.StageStart, Nodes: tt.nodes, MultipleLeadersSince: tt.contested})
 		checkSame(t, "message", got, finding{run.NeverReady, tt.want})
 	}
 }
@@ -212,10 +212,10 @@ func TestDamagedFilesExcuseOnlyTheDamagedNodeForNotBeingReady(t *testing.T) {
 		stage            run.Stage
 		want             finding
 	}{
-		{"the damaged node is not ready", plan.DiskDamage, "n1", run.AtReady, excuse},
-		{"another fault", "disk.delay", "n1", run.AtReady, finding{}},
-		{"another node", plan.DiskDamage, "n2", run.AtReady, finding{}},
-		{"the node does not catch up", plan.DiskDamage, "n1", run.AtCatchUp, finding{}},
+		{"the damaged node is not ready", plan.DiskDamage, "n1", run.StageReady, excuse},
+		{"another fault", "disk.delay", "n1", run.StageReady, finding{}},
+		{"another node", plan.DiskDamage, "n2", run.StageReady, finding{}},
+		{"the node does not catch up", plan.DiskDamage, "n1", run.StageCatchUp, finding{}},
 	} {
 		j := &judgement{res: &run.Result{Faults: []run.Fault{{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}}}}}
 		got := j.damagedFilesExcuse(&run.FailureData{Stage: tt.stage, Nodes: []run.FailedNode{{Node: tt.node}}})
@@ -232,7 +232,7 @@ func TestHostExcusesStoreFailureOnlyAboveLimits(t *testing.T) {
 	}{
 		{
 			"everything at its limit",
-			run.FailureData{ForeignCPU: 0.75, Stopped: 0.5, Throttled: 0.5, StolenCPU: 0.5, DiskStalled: 0.5},
+			run.FailureData{ForeignCPU: 0.75, NodeStalled: 0.5, Throttled: 0.5, StolenCPU: 0.5, DiskStalled: 0.5},
 			finding{},
 		},
 		{
@@ -259,7 +259,7 @@ func TestHostExcusesStoreFailureOnlyAboveLimits(t *testing.T) {
 
 func TestRestartProvesHealOnlyIfNoProbeCouldVerifyIt(t *testing.T) {
 	fired := run.Event{T: s, Type: run.FaultFired, Fault: "f1"}
-	probed := run.Event{T: 3 * s, Type: run.FaultVerified, Fault: "f1"}
+	probed := run.Event{T: 3 * s, Type: run.FaultHealVerified, Fault: "f1"}
 	started := func(at int64, node string) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
 	earliest := s - faultTimeSlackNanos
 	for _, tt := range []struct {

@@ -14,7 +14,7 @@ import (
 // not nil, edits the failure's data.
 func addUnreadyFollower(st *fakeRun, change func(*run.FailureData)) {
 	d := run.FailureData{
-		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
+		TimeRange: run.TimeRange{Start: 12 * s, End: 27 * s}, Stage: run.StageReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{
 			Node: "n1", State: "is not ready", FirstError: "ERROR disk",
 			Log: "nodes/n1/stderr.log",
@@ -47,7 +47,7 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 	killed := func(st *fakeRun) { // The killed node never came back, so no heal is recorded.
 		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil
 		st.removeEvents(run.FaultHealed)
-		st.removeEvents(run.FaultVerified)
+		st.removeEvents(run.FaultHealVerified)
 	}
 	restarted := func(st *fakeRun) { killed(st); st.addEvent(run.Event{T: 8 * s, Type: run.NodeStarted, Node: "n2"}) }
 	event := func(e run.Event) func(*fakeRun) { return func(st *fakeRun) { st.addEvent(e) } }
@@ -70,7 +70,7 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		{"a restarted node is never ready", restarted, nil, 1, run.NotRecovered, "f1 process.kill"},
 		{"the node was never started again", killed, nil, 4, run.FaultNotHealed, "but fault f1"},
 		{
-			"the fault was not healed", func(st *fakeRun) { st.event(run.FaultVerified).Healed = run.HealedNo }, nil, 4,
+			"the fault was not healed", func(st *fakeRun) { st.event(run.FaultHealVerified).Healed = run.HealedNo }, nil, 4,
 			run.FaultNotHealed, "",
 		},
 		{"a later fault was never injected", func(st *fakeRun) {
@@ -80,7 +80,7 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 			"a violation takes precedence", func(st *fakeRun) { st.ops[420].Result = st.ops[400].Value }, nil, 3,
 			run.NotLinearizable, "",
 		},
-		{"a node crashed", exit(run.ExitData{Code: 2}), nil, 1, run.NodeEnded, "boom"},
+		{"a node crashed", exit(run.ExitData{ExitCode: 2}), nil, 1, run.NodeEnded, "boom"},
 		{"something else killed a node", exit(run.ExitData{Signal: "SIGKILL"}), nil, 4, run.NodeEnded, ""},
 		{
 			"the testbed failed, too", event(run.Event{T: 28 * s, Type: run.TestbedFailed, Text: "a box hangs"}), nil,
@@ -98,29 +98,29 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		},
 		{"the hypervisor stole the CPUs", nil, func(d *data) { d.StolenCPU = 0.6 }, 4, run.HostBusy, "hypervisor"},
 		{"a stalled disk", nil, func(d *data) { d.DiskStalled = 0.8 }, 4, run.HostBusy, "disk stalled"},
-		{"another program stopped a node", nil, func(d *data) { d.Stopped = 1 }, 4, run.NodesStood, ""},
-		{"a replica stays behind", nil, func(d *data) { d.Stage = run.AtCatchUp }, 1, run.NotRecovered, ""},
+		{"another program stopped a node", nil, func(d *data) { d.NodeStalled = 1 }, 4, run.NodesWereStalled, ""},
+		{"a replica stays behind", nil, func(d *data) { d.Stage = run.StageCatchUp }, 1, run.NotRecovered, ""},
 		{
-			"a replica is slow", nil, func(d *data) { d.Stage, d.Advancing = run.AtCatchUp, true }, 4, run.TooLittle,
+			"a replica is slow", nil, func(d *data) { d.Stage, d.StillCatchingUp = run.StageCatchUp, true }, 4, run.TooLittleData,
 			"catching up",
 		},
 		{"two nodes claim to lead", nil, func(d *data) {
 			d.Nodes = []run.FailedNode{{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership}}
-			d.Contested = 6 * s
+			d.MultipleLeadersSince = 6 * s
 		}, 1, run.NotRecovered, "n1 and n2 both claim to be the leader, since 6s"},
-		{"no read is answered", nil, func(d *data) { d.Stage = run.AtReads }, 1, run.NotRecovered, ""},
+		{"no read is answered", nil, func(d *data) { d.Stage = run.StageReads }, 1, run.NotRecovered, ""},
 		{
 			"no write since the fault", func(st *fakeRun) { refuseWrites(st, 7500*ms, 12*s) },
-			func(d *data) { d.Stage = run.AtWrites }, 1, run.NotRecovered, "",
+			func(d *data) { d.Stage = run.StageWrites }, 1, run.NotRecovered, "",
 		},
 		{
 			"the store recovered and then ran out of space", func(st *fakeRun) { refuseWrites(st, 10*s, 12*s) },
-			func(d *data) { d.Stage = run.AtWrites }, 0, run.Held, "",
+			func(d *data) { d.Stage = run.StageWrites }, 0, run.AllChecksPassed, "",
 		},
-		{"never ready", nil, func(d *data) { d.Stage = run.AtStart }, 1, run.NeverReady, "did not start: n1"},
+		{"never ready", nil, func(d *data) { d.Stage = run.StageStart }, 1, run.NeverReady, "did not start: n1"},
 		{
 			"never ready on a busy host", nil,
-			func(d *data) { d.Stage, d.CPUWait, d.ForeignCPU = run.AtStart, nil, 0.9 }, 4, run.HostBusy, "",
+			func(d *data) { d.Stage, d.CPUWait, d.ForeignCPU = run.StageStart, nil, 0.9 }, 4, run.HostBusy, "",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestOldFormatEventForUnreadyNodeIsJudgedAsNotRecovered(t *testing.T) {
 	} {
 		st := newHealthyRun()
 		text = "the nodes did not settle after the run: " + text
-		st.addEvent(run.Event{T: 27 * s, Type: run.TestbedFailed, Kind: run.Unsettled, Text: text})
+		st.addEvent(run.Event{T: 27 * s, Type: run.TestbedFailed, Kind: run.LegacyUnsettledKind, Text: text})
 		files := st.files(t)
 		files["nodes/n3/stderr.log"] = &fstest.MapFile{Data: []byte("[ERR] dial tcp: i/o timeout\n[ERR] disabled\n")}
 		res := mustJudge(t, files)
@@ -172,7 +172,7 @@ func TestRunWithoutSuccessfulWritesReportsChecksAsNotChecked(t *testing.T) {
 	st.events = []run.Event{
 		{
 			T: -s, Type: run.NodeExited, Node: "n1", Text: "exit code 1: ERROR one\nmore",
-			Data: run.Pack(run.ExitData{Code: 1}),
+			Data: run.Pack(run.ExitData{ExitCode: 1}),
 		},
 		{Type: run.RunEnded, Text: "start cluster: n1 ended before it was ready"},
 	}
@@ -307,7 +307,7 @@ func TestStoreThatRunsOutOfSpaceIsNotReportedAsHung(t *testing.T) {
 		from            int64
 		want            run.Reason
 	}{
-		{"the load filled the store", "OOM command not allowed", 4 * s, run.Held},
+		{"the load filled the store", "OOM command not allowed", 4 * s, run.AllChecksPassed},
 		{"the store stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
 		{"the store refuses writes for another reason", "no leader", 4 * s, run.Hang},
 	} {

@@ -13,7 +13,7 @@ import (
 const maxCrashDetectionDelay = int64(250 * time.Millisecond)
 
 // newKeyValueChecker returns the checker for a run of the key-value (kv) workload.
-func newKeyValueChecker(r Run) checker.Checker {
+func newKeyValueChecker(r CheckerInput) checker.Checker {
 	k := newRegisterChecker(watchOptions(r))
 	var load run.LoadStartData
 	if i := slices.IndexFunc(r.Events, func(e run.Event) bool { return e.Type == run.LoadStarted }); i >= 0 {
@@ -23,13 +23,13 @@ func newKeyValueChecker(r Run) checker.Checker {
 		k.AllowStaleReads()
 	}
 	k.SetCrashes(crashesDuringLoad(r))
-	k.Unaudited = !load.Audits
+	k.Unaudited = !load.ReadsBeforeOverwrite
 	return k
 }
 
 // crashesDuringLoad returns the node exits and failovers during the load. It returns nil if a fault wipes a node's
 // disk, because such a run may be testing a node's first start, and no writes precede a first start.
-func crashesDuringLoad(r Run) (all []checker.Crash) {
+func crashesDuringLoad(r CheckerInput) (all []checker.Crash) {
 	replicated := r.Plan.Target.Nodes > 1
 	for _, e := range r.Events {
 		switch {

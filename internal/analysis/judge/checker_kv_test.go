@@ -36,7 +36,7 @@ func TestCrashesAreExitsAndFailoversDuringLoad(t *testing.T) {
 		{"an exit after the load", single, []run.Event{{Type: run.LoadEnded}, exit}, nil},
 		{"an exit after a wipe that failed", single, []run.Event{failedWipe, exit}, instant},
 	} {
-		checkSame(t, tt.name, crashesDuringLoad(Run{Plan: &plan.Plan{Target: tt.target}, Events: tt.events}), tt.want)
+		checkSame(t, tt.name, crashesDuringLoad(CheckerInput{Plan: &plan.Plan{Target: tt.target}, Events: tt.events}), tt.want)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestKeyValueCheckerAllowsStaleReadsOnlyIfLoadDeclaresThem(t *testing.T) {
 		opLine(4, "get", `"result":"v2"`)
 	for allowed, want := range map[bool][]string{false: {checker.Linearizable}, true: nil} {
 		started := run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{StaleReads: allowed})}
-		got := violatedChecks(t, "kv", Run{Plan: &plan.Plan{}, Events: []run.Event{started}}, file)
+		got := violatedChecks(t, "kv", CheckerInput{Plan: &plan.Plan{}, Events: []run.Event{started}}, file)
 		checkSame(t, fmt.Sprint("stale reads allowed: ", allowed), got, want)
 	}
 }

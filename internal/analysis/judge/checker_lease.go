@@ -12,7 +12,7 @@ import (
 
 // newLeaseChecker returns the checker of the lease workload, configured with the periods of the run's faults, actions,
 // elections and restarts.
-func newLeaseChecker(r Run) checker.Checker {
+func newLeaseChecker(r CheckerInput) checker.Checker {
 	opt := lease.Options{Monitored: true}
 	addDisturbance := func(start run.Event, end int64) {
 		s := checker.Span{Start: start.T, End: end}
@@ -40,7 +40,7 @@ func newLeaseChecker(r Run) checker.Checker {
 				addDisturbance(start, e.T)
 				delete(active, id)
 			}
-		case run.LeaderChanged, run.NodeStarted, run.NodeReady, run.NodeExited, run.NodeStood:
+		case run.LeaderChanged, run.NodeStarted, run.NodeReady, run.NodeExited, run.NodeStalled:
 			addDisturbance(e, e.T)
 		}
 	}

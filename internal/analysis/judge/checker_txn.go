@@ -12,8 +12,8 @@ import (
 )
 
 // newTxnChecker returns a checker for the isolation levels that the expectations name, or else for the default level.
-func newTxnChecker(r Run) checker.Checker {
-	levels := expect.Levels(r.Plan)
+func newTxnChecker(r CheckerInput) checker.Checker {
+	levels := expect.IsolationLevels(r.Plan)
 	if levels == nil {
 		levels = []txn.Level{defaultIsolationLevel(r)}
 	}
@@ -22,7 +22,7 @@ func newTxnChecker(r Run) checker.Checker {
 
 // defaultIsolationLevel returns the isolation level that the store documents, or else the weakest level that the
 // requested SQL level can mean.
-func defaultIsolationLevel(r Run) txn.Level {
+func defaultIsolationLevel(r CheckerInput) txn.Level {
 	if g := r.Manifest.Target.Guarantees; g != nil && g.Isolation != "" {
 		return txn.Level(g.Isolation)
 	}

@@ -22,7 +22,7 @@ func TestTxnCheckerUsesExpectedOrElseDefaultIsolationLevel(t *testing.T) {
 		{"", "serializable", []string{"Snapshot Isolation", "snapshot-isolation"}, "[snapshot isolation durable]"},
 		{"", "", []string{"serializable", "linearizable"}, "[serializable strict serializable durable]"},
 	} {
-		r := Run{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
+		r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 		r.Plan.Load = plan.Load{Kind: "txn", Settings: map[string]string{"isolation": tt.requested}}
 		r.Manifest.Target.Guarantees = &run.Guarantees{Isolation: tt.documented}
 		for _, text := range tt.expect {
@@ -63,7 +63,7 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 }
 
 func TestDefaultIsolationLevelIsRequestedOneIfRunHasNoGuarantees(t *testing.T) {
-	r := Run{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
+	r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}
 	checkSame(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)
 }

@@ -13,13 +13,15 @@ import (
 	"brownout/internal/selector"
 )
 
-func newWatchChecker(r Run) checker.Checker { return watch.New(watchOptions(r)) }
+func newWatchChecker(r CheckerInput) checker.Checker { return watch.New(watchOptions(r)) }
 
-func newStreamChecker(Run) checker.Checker { return stream.New(stream.Options{FinalReads: true}) }
+func newStreamChecker(CheckerInput) checker.Checker {
+	return stream.New(stream.Options{FinalReads: true})
+}
 
 // watchOptions returns the options of the watch checker for a run. They state what the checker may assume about the
 // history, given the run's plan and target.
-func watchOptions(r Run) watch.Options {
+func watchOptions(r CheckerInput) watch.Options {
 	p := r.Plan
 	g := r.Manifest.Target.Guarantees
 	opt := watch.Options{Consecutive: g != nil && g.Consecutive && loadIsSoleWriter(p), Unwatched: true}
@@ -38,7 +40,7 @@ func watchOptions(r Run) watch.Options {
 
 // findSilentDisconnects returns the periods in which a client's connection to a node may have been lost without the
 // client receiving an error.
-func findSilentDisconnects(r Run) (all []watch.Cut) {
+func findSilentDisconnects(r CheckerInput) (all []watch.Cut) {
 	started := map[string]run.Event{} // the event that started each fault or action, by its id
 	active := map[string][]int{}      // for each active fault or action id, the indexes of its elements in all
 	for _, e := range r.Events {

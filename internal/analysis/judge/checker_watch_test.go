@@ -30,7 +30,7 @@ func TestOnlySomeFaultKindsDisconnectClientsSilently(t *testing.T) {
 	} {
 		fired := run.Event{T: 3, Type: run.FaultFired, Fault: "f1", Kind: tt.kind, Nodes: []string{tt.site}}
 		fired.Requested = map[string]any{"percent": tt.percent}
-		got := findSilentDisconnects(Run{Plan: &plan.Plan{}, Events: []run.Event{fired, {T: 5, Type: run.FaultHealed, Fault: "f1"}}})
+		got := findSilentDisconnects(CheckerInput{Plan: &plan.Plan{}, Events: []run.Event{fired, {T: 5, Type: run.FaultHealed, Fault: "f1"}}})
 		var want []watch.Cut
 		if tt.cuts {
 			want = []watch.Cut{{Span: checker.Span{Start: 3, End: 5}, Node: "n2", Fault: tt.kind}}
@@ -75,7 +75,7 @@ func TestFaultThatMovesDisconnectsClientsOfItsNewNodeUntilFirstHeal(t *testing.T
 		{T: 4, Type: run.FaultHealed, Fault: "f1"},
 	}
 	var got []string
-	for _, cut := range findSilentDisconnects(Run{Plan: &plan.Plan{}, Events: events}) {
+	for _, cut := range findSilentDisconnects(CheckerInput{Plan: &plan.Plan{}, Events: events}) {
 		got = append(got, fmt.Sprintf("%s from %d to %d", cut.Node, cut.Start, cut.End))
 	}
 	checkSame(t, "cuts", got, []string{"n1 from 1 to 3", "n2 from 2 to 3"})
@@ -85,38 +85,40 @@ func TestWatchOptionsFollowPlanAndGuarantees(t *testing.T) {
 	type options = watch.Options
 	for _, tt := range []struct {
 		name     string
-		edit     func(*Run)
+		edit     func(*CheckerInput)
 		editWant func(*options)
 	}{
-		{"the base case", func(*Run) {}, func(*options) {}},
+		{"the base case", func(*CheckerInput) {}, func(*options) {}},
 		{
 			"revisions may have gaps",
-			func(r *Run) { r.Manifest.Target.Guarantees.Consecutive = false },
+			func(r *CheckerInput) { r.Manifest.Target.Guarantees.Consecutive = false },
 			func(o *options) { *o = options{AllCuts: true, Unwatched: true} },
 		},
 		{
 			"the calibration writes too",
-			func(r *Run) { r.Plan.Load.OfMax = 0.5 },
+			func(r *CheckerInput) { r.Plan.Load.OfMax = 0.5 },
 			func(o *options) { *o = options{AllCuts: true, Unwatched: true} },
 		},
 		{
 			"the user's program may compact",
-			func(r *Run) { r.Plan.Target.Program = &plan.Program{} },
+			func(r *CheckerInput) { r.Plan.Target.Program = &plan.Program{} },
 			func(o *options) { o.SoleCompactor = false },
 		},
 		{
 			"the store compacts by itself",
-			func(r *Run) { r.Plan.Target.Config = map[string]string{"flags": "--auto-compaction-retention=1"} },
+			func(r *CheckerInput) {
+				r.Plan.Target.Config = map[string]string{"flags": "--auto-compaction-retention=1"}
+			},
 			func(o *options) { o.SoleCompactor = false },
 		},
 		{
 			"watchers",
-			func(r *Run) { r.Plan.Load.Settings["slow_watchers"] = "2" },
+			func(r *CheckerInput) { r.Plan.Load.Settings["slow_watchers"] = "2" },
 			func(o *options) { o.Unwatched = false },
 		},
 		{
 			"a power loss",
-			func(r *Run) {
+			func(r *CheckerInput) {
 				r.Events = []run.Event{{Type: run.FaultFired, Kind: "power.loss", Nodes: []string{"n1"}}}
 			},
 			func(o *options) {
@@ -124,7 +126,7 @@ func TestWatchOptionsFollowPlanAndGuarantees(t *testing.T) {
 			},
 		},
 	} {
-		r := Run{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
+		r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 		r.Plan.Load.Settings = map[string]string{"watchers": "0", "keys": "5"}
 		r.Manifest.Target.Guarantees = &run.Guarantees{Consecutive: true}
 		tt.edit(&r)

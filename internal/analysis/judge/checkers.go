@@ -18,21 +18,21 @@ import (
 	"brownout/internal/run"
 )
 
-// A Run holds the data of a run from which a checker's options are derived.
-type Run struct {
+// A CheckerInput holds the data of a run from which a checker's options are derived.
+type CheckerInput struct {
 	Plan     *plan.Plan
 	Manifest *run.Manifest
 	Events   []run.Event
 }
 
 // Checkers maps the name of each workload to the constructor of its checker.
-var Checkers = map[string]func(Run) checker.Checker{
+var Checkers = map[string]func(CheckerInput) checker.Checker{
 	"kv":     newKeyValueChecker,
 	"watch":  newWatchAndKeysChecker,
 	"lease":  newLeaseChecker,
 	"stream": newStreamChecker,
 	"txn":    newTxnChecker,
-	"queue":  func(Run) checker.Checker { return queue.New() },
+	"queue":  func(CheckerInput) checker.Checker { return queue.New() },
 }
 
 // workloadName returns the name of the plan's workload.
@@ -49,7 +49,7 @@ func (rec *record) openChecker() error {
 		return fmt.Errorf("%s: unknown workload %q; want one of %s", run.PlanFile, rec.workloadName(),
 			strings.Join(slices.Sorted(maps.Keys(Checkers)), ", "))
 	}
-	rec.checker = open(Run{Plan: &rec.plan, Manifest: &rec.manifest, Events: rec.events})
+	rec.checker = open(CheckerInput{Plan: &rec.plan, Manifest: &rec.manifest, Events: rec.events})
 	return nil
 }
 
@@ -87,8 +87,8 @@ func newRegisterChecker(opt watch.Options) registerChecker {
 
 // newWatchAndKeysChecker returns the checker for the watch workload. If linearizability or durability is expected, the
 // checker also checks each key as a register.
-func newWatchAndKeysChecker(r Run) checker.Checker {
-	needsRegisters := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
+func newWatchAndKeysChecker(r CheckerInput) checker.Checker {
+	needsRegisters := func(e expectation) bool { return e.Kind == expect.Linearizable || e.Kind == expect.Durable }
 	if !slices.ContainsFunc(parseExpectations(r.Plan), needsRegisters) {
 		return newWatchChecker(r)
 	}
@@ -147,7 +147,7 @@ func convertFinding(f checker.Finding, timed bool) run.Check {
 		c.Reason = cmp.Or(reasons[f.Name], run.CheckFailed)
 	case checker.NotChecked:
 		c.Verdict = run.NotChecked
-		c.Reason = run.NothingSeen
+		c.Reason = run.NothingObserved
 		if f.Main {
 			c.Verdict = run.Inconclusive
 		}
@@ -171,7 +171,7 @@ func convertFinding(f checker.Finding, timed bool) run.Check {
 			v.Arrows = append(v.Arrows, step)
 			v.Steps = append(v.Steps, run.ConflictStep{At: s.At, Op: s.Op, Text: s.Text})
 			if timed {
-				step = fmt.Sprintf("%8s  %s", quantity.At(s.At), step)
+				step = fmt.Sprintf("%8s  %s", quantity.TimeOffset(s.At), step)
 			}
 			c.Output = append(c.Output, "  "+step)
 		}

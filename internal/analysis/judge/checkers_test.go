@@ -20,7 +20,7 @@ func opLine(at int, kind, rest string) string {
 }
 
 // violatedChecks runs a workload's checker on the history in file, and returns the names of the violated checks.
-func violatedChecks(t *testing.T, workload string, r Run, file string) (names []string) {
+func violatedChecks(t *testing.T, workload string, r CheckerInput, file string) (names []string) {
 	t.Helper()
 	r.Manifest = &run.Manifest{}
 	c := Checkers[workload](r)
@@ -73,7 +73,7 @@ func TestWrongLeaseExpiryIsToleratedOnlyDuringRelevantFaultOrElection(t *testing
 		{"early expiry with a wrong wall clock", early, fault("clock.skew", 0, 3*s), true},
 		{"late expiry with a wrong wall clock", late, fault("clock.skew", 0, 3*s), true},
 	} {
-		got := violatedChecks(t, "lease", Run{Plan: &plan.Plan{}, Events: tt.events}, tt.file)
+		got := violatedChecks(t, "lease", CheckerInput{Plan: &plan.Plan{}, Events: tt.events}, tt.file)
 		if (got != nil) != tt.wantViolation {
 			t.Errorf("%s: violations %q, want any: %v", tt.name, got, tt.wantViolation)
 		}
@@ -92,7 +92,7 @@ func TestWatchWorkloadChecksLinearizabilityOnlyIfPlanExpectsIt(t *testing.T) {
 		{"errors = 0", "v1", false},
 	} {
 		p := &plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}}
-		got := violatedChecks(t, "watch", Run{Plan: p}, writes+opLine(3, "get", `"result":"`+tt.read+`"`))
+		got := violatedChecks(t, "watch", CheckerInput{Plan: p}, writes+opLine(3, "get", `"result":"`+tt.read+`"`))
 		if slices.Contains(got, "linearizable") != tt.wantViolation {
 			t.Errorf("%+v: violations %q", tt, got)
 		}
@@ -112,7 +112,7 @@ func TestWatchCheckerAssumesLessIfPlanHasOtherWritersOrCompactions(t *testing.T)
 		{"a command may write", plan.Plan{Actions: []plan.Action{{Kind: plan.Exec}}}, false, false},
 		{"a sidecar may write", plan.Plan{Target: plan.Target{Groups: []plan.Group{{Name: "app"}}}}, false, false},
 	} {
-		got := watchOptions(Run{Plan: &tt.plan, Manifest: &m})
+		got := watchOptions(CheckerInput{Plan: &tt.plan, Manifest: &m})
 		if got.Consecutive != tt.consecutive || got.SoleCompactor != tt.soleCompactor {
 			t.Errorf("%s: %+v", tt.name, got)
 		}
@@ -121,7 +121,7 @@ func TestWatchCheckerAssumesLessIfPlanHasOtherWritersOrCompactions(t *testing.T)
 
 func TestSilentDisconnectAppliesToAllNodesWhenClientChoosesEndpoints(t *testing.T) {
 	lost := run.Event{Type: run.FaultFired, Fault: "f1", Kind: "power.loss", Nodes: []string{"n2"}}
-	got := findSilentDisconnects(Run{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
+	got := findSilentDisconnects(CheckerInput{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
 	if len(got) != 1 || got[0].Node != "" {
 		t.Errorf("%+v, want one cut without a node", got)
 	}
@@ -133,7 +133,7 @@ func TestNodeRestartWithDataLossIsNotCountedAsCrash(t *testing.T) {
 			{T: s, Type: run.NodeExited, Node: "n1"},
 			{T: s, Type: run.FaultFired, Kind: "process.restart", Requested: map[string]any{"data": data}},
 		}
-		if got := crashesDuringLoad(Run{Plan: &plan.Plan{}, Events: events}); len(got) != want {
+		if got := crashesDuringLoad(CheckerInput{Plan: &plan.Plan{}, Events: events}); len(got) != want {
 			t.Errorf("data %s: crashes %v, want %d", data, got, want)
 		}
 	}
@@ -156,7 +156,7 @@ func TestUnsortedHistoryFileIsCheckedInCallOrder(t *testing.T) {
 	for second, wantViolation := range map[int]bool{6: false, 4: true} {
 		file := opLine(2, "put", fmt.Sprintf(`"value":"v2","data":{"reply":{"revision":%d}}`, second)) +
 			opLine(1, "put", `"value":"v1","data":{"reply":{"revision":5}}`)
-		c, err := History(t.Context(), strings.NewReader(file), historyformat.Options{}, Options{})
+		c, err := CheckHistory(t.Context(), strings.NewReader(file), historyformat.Options{}, Options{})
 		if err != nil || (ConsistencyVerdict(c) == run.Violation) != wantViolation {
 			t.Errorf("revision %d after 5: %+v, error %v", second, c, err)
 		}
@@ -169,7 +169,7 @@ func TestMalformedHistoryFileReturnsError(t *testing.T) {
 		"duplicate id":          inspect + inspect,
 		"is not in model lease": inspect + opLine(2, "put", `"value":"v1"`),
 	} {
-		_, err := History(t.Context(), strings.NewReader(file), historyformat.Options{}, Options{})
+		_, err := CheckHistory(t.Context(), strings.NewReader(file), historyformat.Options{}, Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want %q", err, want)
 		}
@@ -216,7 +216,7 @@ func TestRegistersOfWatchWorkloadAreOnlyKeysThatGetsRead(t *testing.T) {
 		"kv":    {history.Put, history.Txn, history.Compact, history.Delete, history.Delete, history.Get},
 	} {
 		p := &plan.Plan{Expect: []plan.Expectation{{Text: "no acknowledged write is lost"}}}
-		k := Checkers[workload](Run{Plan: p, Manifest: &run.Manifest{}}).(registerChecker)
+		k := Checkers[workload](CheckerInput{Plan: p, Manifest: &run.Manifest{}}).(registerChecker)
 		for i, o := range ops {
 			o.ID = int64(i + 1)
 			o.Outcome = history.Fail
@@ -240,8 +240,8 @@ func TestCheckVerdictFollowsFindingAndItsEvidence(t *testing.T) {
 		wantReason run.Reason
 	}{
 		{"it held", checker.Finding{Verdict: checker.OK, Evidence: checker.Evidence{N: 1}}, run.Pass, ""},
-		{"no evidence", checker.Finding{Verdict: checker.OK}, run.NotChecked, run.NothingSeen},
-		{"a main check", checker.Finding{Verdict: checker.OK, Main: true}, run.Inconclusive, run.NothingSeen},
+		{"no evidence", checker.Finding{Verdict: checker.OK}, run.NotChecked, run.NothingObserved},
+		{"a main check", checker.Finding{Verdict: checker.OK, Main: true}, run.Inconclusive, run.NothingObserved},
 		{"undecided", checker.Finding{Verdict: checker.Unknown}, run.Inconclusive, run.Undecided},
 		{"violated", checker.Finding{Verdict: checker.Illegal}, run.Violation, run.CheckFailed},
 		{"a loss", checker.Finding{Name: checker.Durable, Verdict: checker.Illegal}, run.Violation, run.WriteLost},

@@ -75,7 +75,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 				res.Durability.Why = rec.durabilityFinding.WithNote(res.Durability.Brief)
 				res.Durability.Caveat = rec.durabilityFinding.Caveat
 			}
-			if check.Reason == run.NothingSeen {
+			if check.Reason == run.NothingObserved {
 				res.Durability.Verdict = run.NotChecked
 				res.Durability.Why = rec.durabilityFinding.Missing
 			}
@@ -89,7 +89,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 // marks c as not checked.
 func addEvidence(c *run.Consistency, check run.Check) {
 	c.Evidence = check.Evidence
-	if check.Reason == run.NothingSeen {
+	if check.Reason == run.NothingObserved {
 		c.Verdict = run.NotChecked
 		c.Why = check.Why
 	}

@@ -35,7 +35,7 @@ func TestDurabilityResultSaysWhatFinalReadsShowed(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
 	kept := put + opLine(5, "get", `"phase":"final","result":"v1"`)
 	crash := run.Event{T: 3 * ms, Type: run.NodeExited}
-	audited := run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{Audits: true})}
+	audited := run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ReadsBeforeOverwrite: true})}
 	const caveat = "a loss that was overwritten is not visible"
 	for _, tt := range []struct {
 		name              string

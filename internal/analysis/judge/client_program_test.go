@@ -16,11 +16,11 @@ func opWithClientFailure(kind history.Kind, failure history.ClientFailure, ret i
 
 func TestClientCrashesKeepTheOneThatReturnedFirst(t *testing.T) {
 	rec := newBareRecord(t,
-		opWithClientFailure(history.Put, history.ClientSilent, 2*s), // the store may be the cause
+		opWithClientFailure(history.Put, history.ClientNoReply, 2*s), // the store may be the cause
 		opWithClientFailure(history.Put, history.ClientExited, 5*s),
 		opWithClientFailure(history.Get, history.ReplyUnreadable, 3*s),
-		opWithClientFailure(history.Put, history.ClientGarbled, 3*s),
-		opWithClientFailure(history.Put, history.ClientGarbled, 4*s),
+		opWithClientFailure(history.Put, history.ClientBadReply, 3*s),
+		opWithClientFailure(history.Put, history.ClientBadReply, 4*s),
 	)
 	checkSame(t, "crashes", rec.history.clientCrashes, clientCrashes{
 		count: 4, firstAt: 3 * s, firstKind: history.ReplyUnreadable,
@@ -59,7 +59,7 @@ func TestClientIsBlamedForGapIfItFailedHalfOfWrites(t *testing.T) {
 	rec := newBareRecord(t,
 		opWithClientFailure(history.Put, history.ClientExited, 2*s),
 		opWithClientFailure(history.Get, history.ClientExited, 2*s),
-		opWithClientFailure(history.Put, history.ClientSilent, 2*s),
+		opWithClientFailure(history.Put, history.ClientNoReply, 2*s),
 	)
 	checkSame(t, "one of two", rec.clientFailedMostWrites(run.Progress{End: 3 * s, Tried: 2}), true)
 	checkSame(t, "one of three", rec.clientFailedMostWrites(run.Progress{End: 3 * s, Tried: 3}), false)

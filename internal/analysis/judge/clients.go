@@ -32,12 +32,12 @@ func (rec *record) findQueuedSpans() (out []span) {
 		return nil
 	}
 	var stalls []metric.Span
-	for _, s := range rec.testbed.load.Still {
+	for _, s := range rec.testbed.load.Stalls {
 		stalls = append(stalls, metric.Span{Start: s.Start, End: s.End})
 	}
 	stalled := mergeSpans(stalls)
 	for o := range rec.opsByCallTime() {
-		if o.ID >= history.Again || o.Call-o.Due-overlapWith(stalled, o.Due, o.Call) <= clientTurnaroundNanos {
+		if o.ID >= history.RetryIDStep || o.Call-o.Due-overlapWith(stalled, o.Due, o.Call) <= clientTurnaroundNanos {
 			continue
 		}
 		wait := span{o.Due, o.Call}
@@ -177,7 +177,7 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 		return ""
 	}
 	waiting := j.rec.index().queuedSpans()
-	own, base := expect.Periods(p.Sentence, j.metricSource())
+	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	for _, side := range [][]metric.Span{own, base, slices.Concat(own, base)} {
 		periods, share := mostlyQueuedPeriods(waiting, mergeSpans(side))
 		if share == 0 {
@@ -190,8 +190,8 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 				what = "service times were measured at a lower concurrency than requested"
 			}
 			return fmt.Sprintf("all %d clients were busy for %.0f %% of the time from %s to %s: %s; %s",
-				j.rec.plan.Load.PoolSize(), share*100, quantity.At(periods[0].start),
-				quantity.At(periods[len(periods)-1].end), what, j.rec.clientWaitAdvice(periods))
+				j.rec.plan.Load.PoolSize(), share*100, quantity.TimeOffset(periods[0].start),
+				quantity.TimeOffset(periods[len(periods)-1].end), what, j.rec.clientWaitAdvice(periods))
 		}
 	}
 	return ""
@@ -203,7 +203,7 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 	if p.err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
 		return ""
 	}
-	own, _ := expect.Periods(p.Sentence, j.metricSource())
+	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	periods := mergeSpans(own)
 	waiting := j.rec.index().queuedSpans()
 	if !slices.ContainsFunc(periods, func(s span) bool { return overlapWith(waiting, s.start, s.end) > 0 }) {
@@ -240,5 +240,5 @@ func (rec *record) poolWasNeverFull(periods []span) bool {
 		return false
 	}
 	return !slices.ContainsFunc(periods,
-		func(s span) bool { return rec.testbed.load.Pool.FullShare(s.start, s.end) > 0 })
+		func(s span) bool { return rec.testbed.load.Pool.AllBusyFraction(s.start, s.end) > 0 })
 }

@@ -11,7 +11,7 @@ import (
 func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
 	wait := func(due, call int64) history.Op { return ackedPut(due*ms, call*ms, (call+1)*ms) }
 	retry := wait(10, 20)
-	retry.ID = history.Again
+	retry.ID = history.RetryIDStep
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -31,7 +31,7 @@ func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
 	} {
 		rec := newBareRecord(t, tt.ops...)
 		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{StillLeast: ms, Still: []run.Still{{Start: 100 * ms, End: 200 * ms}}}
+		rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.TimeRange{{Start: 100 * ms, End: 200 * ms}}}
 		checkSame(t, tt.name, rec.findQueuedSpans(), tt.want)
 	}
 }
@@ -40,11 +40,11 @@ func TestOnlyOpenLoopWithClientsAndStallTimesHasQueuedSpans(t *testing.T) {
 	for name, edit := range map[string]func(*record){
 		"a closed loop":  func(rec *record) { rec.plan.Load.Closed = true },
 		"no clients":     func(rec *record) { rec.plan.Load.Clients = 0 },
-		"no stall times": func(rec *record) { rec.testbed.load.StillLeast = 0 },
+		"no stall times": func(rec *record) { rec.testbed.load.MinStallNS = 0 },
 	} {
 		rec := newBareRecord(t, ackedPut(0, s, 2*s))
 		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{StillLeast: ms}
+		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		edit(rec)
 		checkSame(t, name, rec.findQueuedSpans(), nil)
 	}
@@ -103,7 +103,7 @@ func TestPhaseIsClientLimitedIfMostlyQueuedOrOperationsWereNeverSent(t *testing.
 	} {
 		rec := newBareRecord(t, tt.ops...)
 		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{StillLeast: ms}
+		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		p := phase
 		if tt.edit != nil {
 			tt.edit(rec, &p)
@@ -135,14 +135,14 @@ func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
 	} {
 		rec := &record{}
 		rec.plan.Load.Clients = 4
-		rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Step: s, FullFor: []int64{tt.fullFor}}}
+		rec.testbed.load = &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{tt.fullFor}}}
 		waited := []run.Waited{{Phase: "fault", DuePerS: 50, SentPerS: 20, Share: 0.75, NeverSent: tt.neverSent}}
 		checkSame(t, tt.name, rec.explainClientLimit(waited, []run.Phase{{Name: "fault", End: s}}), tt.want)
 	}
 }
 
 func TestPoolIsKnownToHaveSpareClientsOnlyIfMeasuredForOneShard(t *testing.T) {
-	measured := &run.LoadData{Pool: &run.PoolData{Step: s, FullFor: []int64{0, 1}}}
+	measured := &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{0, 1}}}
 	for _, tt := range []struct {
 		name, shards string
 		load         *run.LoadData
@@ -235,10 +235,10 @@ func TestQueueingExcusesMissedLatencyLimitOnlyIfStoreDidNotCauseIt(t *testing.T)
 		want       string
 	}{
 		{"a pool with spare clients", limit, unchanged, sparePool},
-		{"a full pool", limit, func(rec *record) { rec.testbed.load.Pool.FullFor[0] = s }, ""},
+		{"a full pool", limit, func(rec *record) { rec.testbed.load.Pool.AllBusyNSPerInterval[0] = s }, ""},
 		{"a load with retries", limit, func(rec *record) { rec.plan.Load.Retries = 1 }, ""},
 		{"the generator stalled instead", limit, func(rec *record) {
-			rec.testbed.load.Still = []run.Still{{Start: 10 * s, End: 30 * s}}
+			rec.testbed.load.Stalls = []run.TimeRange{{Start: 10 * s, End: 30 * s}}
 		}, ""},
 		{"requests queued only in another phase", limit, func(rec *record) {
 			rec.index().queuedSpans = func() []span { return []span{{0, 10 * s}} }
@@ -249,7 +249,7 @@ func TestQueueingExcusesMissedLatencyLimitOnlyIfStoreDidNotCauseIt(t *testing.T)
 		{"a shard in a growing pool", shardLimit, func(rec *record) { rec.plan.Load.MaxClients = 8 }, sparePool},
 	} {
 		j, p := newTwoPhaseJudgement(t, tt.text, sendAtHalfRateFrom10s)
-		j.rec.testbed.load.Pool = &run.PoolData{Step: 20 * s, FullFor: []int64{0}}
+		j.rec.testbed.load.Pool = &run.PoolData{IntervalNS: 20 * s, AllBusyNSPerInterval: []int64{0}}
 		tt.edit(j.rec)
 		e, _ := j.evaluate(p)
 		checkSame(t, tt.name, j.clientQueueExcuse(p, e.Verdict), tt.want)

@@ -24,31 +24,31 @@ func TestMissedExpectationIsInconclusiveIfTestbedCPUsAreSaturated(t *testing.T) 
 		want         run.Reason
 	}{
 		{"the testbed's CPUs are saturated", errors, timeouts, largeHost, saturated, run.TestbedLate},
-		{"the testbed's CPUs were not measured", errors, timeouts, largeHost, nil, run.Missed},
+		{"the testbed's CPUs were not measured", errors, timeouts, largeHost, nil, run.ExpectationMissed},
 		{
 			"the nodes' CPUs are saturated", errors, timeouts,
 			run.CPUUse{Testbed: 0.1, Idle: 0.15},
-			&run.CPUUse{Testbed: 0.4, Idle: 0.6}, run.Missed,
+			&run.CPUUse{Testbed: 0.4, Idle: 0.6}, run.ExpectationMissed,
 		},
 		{
 			"the nodes' CPUs are saturated and the testbed has half of the host", errors, timeouts,
 			run.CPUUse{Testbed: 0.35, Idle: 0.15},
-			&run.CPUUse{Testbed: 0.7, Idle: 0.3}, run.Missed,
+			&run.CPUUse{Testbed: 0.7, Idle: 0.3}, run.ExpectationMissed,
 		},
 		{
 			"the testbed uses up a quota", errors, timeouts,
 			run.CPUUse{Testbed: 0.025, Idle: 0.97},
 			&run.CPUUse{Testbed: 0.8}, run.TestbedLate,
 		},
-		{"a closed loop misses a ratio to a saturated baseline", ratio, closed, largeHost, saturated, run.Missed},
+		{"a closed loop misses a ratio to a saturated baseline", ratio, closed, largeHost, saturated, run.ExpectationMissed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()
 			st.enableStallRecording()
 			st.plan.Load.Timeout = 200 * time.Millisecond
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
-			part := run.HostPart{Still: run.Still{Start: 1 * s, End: 5 * s}, Use: &tt.all, Confined: tt.confined}
-			st.addHostData("baseline", run.HostData{Parts: []run.HostPart{part}})
+			part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: 1 * s, End: 5 * s}, Use: &tt.all, ConfinedCPUUse: tt.confined}
+			st.addHostData("baseline", run.HostData{Parts: []run.HostCPUInterval{part}})
 			tt.modify(st)
 			res := mustJudge(t, st.files(t))
 			if res.Reason != tt.want {

@@ -45,8 +45,8 @@ func (d Deadline) Late(o *history.Op) bool {
 	return d.timeout > 0 && o.Return-o.Due > d.timeout && o.Outcome == history.OK && o.Kind != history.IntervalMean
 }
 
-// Queued reports whether an operation is an error only because it waited for one of brownout's clients.
-func (d Deadline) Queued(o *history.Op) bool {
+// FailedOnlyByClientWait reports whether an operation is an error only because it waited for one of brownout's clients.
+func (d Deadline) FailedOnlyByClientWait(o *history.Op) bool {
 	return d.wasSentLateOrNever(o) && d.outcomeIfSentOnTime(o) == history.OK
 }
 
@@ -56,7 +56,7 @@ func (d Deadline) wasSentLateOrNever(o *history.Op) bool {
 	if o.Kind == history.ToolRequest {
 		return false
 	}
-	return isUnsent(o) || (d.Late(o) && o.ID < history.Again && o.Return-o.Call <= d.timeout)
+	return isUnsent(o) || (d.Late(o) && o.ID < history.RetryIDStep && o.Return-o.Call <= d.timeout)
 }
 
 // outcomeIfSentOnTime returns the outcome that an operation would have had if it had been sent when it was due.

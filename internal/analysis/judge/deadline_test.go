@@ -11,7 +11,7 @@ import (
 func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
 	const timeout = 10
 	retry := ackedPut(0, 15, 20)
-	retry.ID = history.Again
+	retry.ID = history.RetryIDStep
 	unsent := func(kind history.Kind) history.Op {
 		return history.Op{Kind: kind, Outcome: history.Fail, Error: "not sent"}
 	}
@@ -63,7 +63,7 @@ func TestUnsentOperationWouldHaveFailedOnlyInOutageOfItsKind(t *testing.T) {
 		d := Deadline{shardOf: func(string) int { return 0 }, outages: func() outages { return tt.outages }}
 		o := history.Op{Kind: tt.kind, Outcome: history.Fail, Error: "not sent", Due: tt.due}
 		checkSame(t, tt.name, d.outcomeIfSentOnTime(&o), tt.want)
-		checkSame(t, tt.name+": queued", d.Queued(&o), tt.want == history.OK)
+		checkSame(t, tt.name+": queued", d.FailedOnlyByClientWait(&o), tt.want == history.OK)
 	}
 }
 

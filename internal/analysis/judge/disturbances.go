@@ -40,7 +40,7 @@ type disturbance struct {
 	electionTime int64 // how long the cluster took to elect a leader after nodes had stalled
 }
 
-func newStallDisturbance(source disturbanceSource, s run.Still, why string) disturbance {
+func newStallDisturbance(source disturbanceSource, s run.TimeRange, why string) disturbance {
 	return disturbance{span: span{s.Start, s.End}, source: source, why: why}
 }
 
@@ -61,17 +61,17 @@ func (rec *record) findDisturbances() []disturbance {
 		return nil
 	}
 	out := rec.nodeStalls()
-	for _, s := range rec.testbed.load.Still {
+	for _, s := range rec.testbed.load.Stalls {
 		out = append(out, newStallDisturbance(sourceLoadGenerator, s, "the load generator stalled "+durationAndStartText(s)))
 	}
 	if w := rec.testbed.linkEmulator; w != nil {
-		for _, s := range w.Still {
+		for _, s := range w.Stalls {
 			out = append(out, newStallDisturbance(sourceLinkEmulator, s, "the link emulator stalled "+durationAndStartText(s)))
 		}
 	}
 	out = slices.Concat(out, rec.cpuDisturbances(), rec.quotaStalls())
 	for _, h := range rec.testbed.hostPhases {
-		for _, s := range h.DiskStill {
+		for _, s := range h.DiskStalls {
 			if !rec.isFaultActive("", s, diskStallingFaultFamilies) {
 				d := newStallDisturbance(sourceHostDisk, s, "the host's disk stalled "+durationAndStartText(s))
 				d.cause = newNoiseMeasurement(diskStalledMetric, spanText(d.span), d.span, 1, 0).NoiseCause
@@ -100,12 +100,12 @@ func (rec *record) cpuDisturbances() (out []disturbance) {
 			switch {
 			case p.ForeignCPU > maxOtherProgramsCPUShare:
 				n = newNoiseMeasurement(otherProgramsCPUMetric, spanText(s), s, p.ForeignCPU, maxOtherProgramsCPUShare)
-			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.Still, cpuHeavyFaultFamilies):
+			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.TimeRange, cpuHeavyFaultFamilies):
 				n = newNoiseMeasurement(stolenCPUMetric, spanText(s), s, p.StolenCPU, maxStolenCPUShare)
 			default:
 				continue
 			}
-			why := n.withLimitMessage(durationAndStartText(p.Still), "limit").why
+			why := n.withLimitMessage(durationAndStartText(p.TimeRange), "limit").why
 			parts = append(parts, disturbance{
 				span: s, source: sourceHostCPU, why: why, lostCPUShare: n.Share,
 				cause: n.NoiseCause,
@@ -133,31 +133,31 @@ func (rec *record) cpuDisturbances() (out []disturbance) {
 func (rec *record) nodeStalls() (out []disturbance) {
 	type group struct {
 		nodes []string
-		run.StoodData
+		run.StallData
 	}
 	var groups []group
 	for _, n := range rec.testbed.nodeStalls {
-		if n.How == run.NodeDown {
+		if n.Kind == run.NodeDown {
 			continue // an unexpected exit is judged separately
 		}
-		families := map[run.Standstill][]string{
+		families := map[run.StallKind][]string{
 			run.NodeStopped: stoppingFaultFamilies, run.NodeFrozen: stoppingFaultFamilies, run.NodeThrottled: throttlingFaultFamilies,
-			run.NodeUnreachable: partitioningFaultFamilies, run.NodesUnwatched: cpuHeavyFaultFamilies,
-		}[n.How]
-		if rec.isFaultActive(n.node, n.Still, families) {
+			run.NodeUnreachable: partitioningFaultFamilies, run.SupervisorStalled: cpuHeavyFaultFamilies,
+		}[n.Kind]
+		if rec.isFaultActive(n.node, n.TimeRange, families) {
 			continue
 		}
-		if n.How == run.NodesUnwatched {
-			why := "brownout itself stalled " + durationAndStartText(n.Still) + " and could not monitor the nodes"
-			out = append(out, newStallDisturbance(sourceSupervisor, n.Still, why))
+		if n.Kind == run.SupervisorStalled {
+			why := "brownout itself stalled " + durationAndStartText(n.TimeRange) + " and could not monitor the nodes"
+			out = append(out, newStallDisturbance(sourceSupervisor, n.TimeRange, why))
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g group) bool {
-			return g.How == n.How && min(g.End, n.End)-max(g.Start,
+			return g.Kind == n.Kind && min(g.End, n.End)-max(g.Start,
 				n.Start) > (max(g.End, n.End)-min(g.Start, n.Start))/2 && !slices.Contains(g.nodes, n.node)
 		})
 		if i < 0 {
-			groups = append(groups, group{[]string{n.node}, n.StoodData})
+			groups = append(groups, group{[]string{n.node}, n.StallData})
 			continue
 		}
 		g := &groups[i]
@@ -167,8 +167,8 @@ func (rec *record) nodeStalls() (out []disturbance) {
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
-		d := newStallDisturbance(sourceNodes, g.Still, fmt.Sprintf("%s %s %s, not by a planned fault",
-			joinWithAnd(g.nodes), describeStall(g.How, len(g.nodes) > 1), durationAndStartText(g.Still)))
+		d := newStallDisturbance(sourceNodes, g.TimeRange, fmt.Sprintf("%s %s %s, not by a planned fault",
+			joinWithAnd(g.nodes), describeStall(g.Kind, len(g.nodes) > 1), durationAndStartText(g.TimeRange)))
 		d.electionTime = rec.electionTimeAfter(g.End)
 		out = append(out, d)
 	}
@@ -185,7 +185,7 @@ func (rec *record) electionTimeAfter(end int64) (took int64) {
 	return took
 }
 
-func describeStall(how run.Standstill, plural bool) string {
+func describeStall(how run.StallKind, plural bool) string {
 	verb := "was"
 	if plural {
 		verb = "were"
@@ -207,8 +207,8 @@ func joinWithAnd(words []string) string {
 	return strings.Join(words, "")
 }
 
-func durationAndStartText(s run.Still) string {
-	return fmt.Sprintf("for %s at %s", quantity.Time(s.End-s.Start), quantity.At(s.Start))
+func durationAndStartText(s run.TimeRange) string {
+	return fmt.Sprintf("for %s at %s", quantity.Time(s.End-s.Start), quantity.TimeOffset(s.Start))
 }
 
 // A correction estimates the metrics of a run as if certain disturbances had not occurred. An operation that was in
@@ -360,7 +360,7 @@ func (j *judgement) findDecisiveDisturbance(p expectation, v run.Verdict) distur
 	if p.err != nil || len(all) == 0 {
 		return disturbance{}
 	}
-	own, base := expect.Periods(p.Sentence, j.metricSource())
+	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	overlapping := func(spans []metric.Span) []disturbance {
 		merged := mergeSpans(spans)
 		return slices.DeleteFunc(slices.Clone(all),
@@ -426,7 +426,7 @@ func (j *judgement) verdictWithChange(p expectation, change func(*record)) run.V
 func reasonForDisturbance(source disturbanceSource) run.Reason {
 	switch source {
 	case sourceNodes:
-		return run.NodesStood
+		return run.NodesWereStalled
 	case sourceHostCPU, sourceHostDisk, sourceQuota:
 		return run.HostBusy
 	}
@@ -447,8 +447,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 	// Check for a CPU quota on brownout itself first, because its throttling also makes the clients busy and the load
 	// generator late.
 	if p.err == nil && e.Verdict == run.Fail {
-		own, _ := expect.Periods(p.Sentence, j.metricSource())
-		if n, ok := j.rec.measureQuotaThrottling(mergeSpans(own), heavyThrottlingShare); ok && isHarderIfSlow(p.Sentence) {
+		own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
+		if n, ok := j.rec.measureQuotaThrottling(mergeSpans(own), heavyThrottlingShare); ok && isHarderIfSlow(p.Expression) {
 			markHost(n)
 			markInconclusive(e, finding{run.HostBusy, n.why})
 			return true
@@ -472,8 +472,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 	}
 	d := j.findDecisiveDisturbance(p, e.Verdict)
 	if p.err == nil && d.why == "" && e.Verdict == run.Fail {
-		slow, base := expect.Periods(p.Sentence, j.metricSource())
-		if !isHarderIfSlow(p.Sentence) {
+		slow, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
+		if !isHarderIfSlow(p.Expression) {
 			slow = base
 		}
 		// CPU contention adds latency at any load. However, it causes errors only through an overload or through a

@@ -157,25 +157,25 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 		HostMetric string // the measurement that marks the host as noisy
 		Load       string
 	}
-	host := func(part run.HostPart) func(*record) {
-		part.Still = run.Still{Start: 10 * s, End: 20 * s}
+	host := func(part run.HostCPUInterval) func(*record) {
+		part.TimeRange = run.TimeRange{Start: 10 * s, End: 20 * s}
 		return func(rec *record) {
 			rec.manifest.Host.CPUs = 2
-			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostPart{part}}}}
+			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostCPUInterval{part}}}}
 		}
 	}
-	stall := run.Still{Start: 12 * s, End: 12100 * ms}
-	stallGenerator := func(rec *record) { rec.testbed.load.Still = []run.Still{stall} }
+	stall := run.TimeRange{Start: 12 * s, End: 12100 * ms}
+	stallGenerator := func(rec *record) { rec.testbed.load.Stalls = []run.TimeRange{stall} }
 	stallDisk := func(rec *record) {
-		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{DiskStill: []run.Still{stall}}}}
+		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{DiskStalls: []run.TimeRange{stall}}}}
 	}
 	stopNode := func(rec *record) {
-		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StoodData{Still: stall, How: run.NodeStopped}}}
+		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{TimeRange: stall, Kind: run.NodeStopped}}}
 	}
 	saturated := &run.CPUUse{Testbed: 0.9}
 	idle := &run.CPUUse{Idle: 0.75}
-	busy := host(run.HostPart{ForeignCPU: 0.2})
-	throttled := host(run.HostPart{Throttled: 0.2, Use: saturated})
+	busy := host(run.HostCPUInterval{ForeignCPU: 0.2})
+	throttled := host(run.HostCPUInterval{Throttled: 0.2, Use: saturated})
 	missed := outcome{Verdict: run.Fail}
 	met := outcome{Verdict: run.Pass}
 	busyHost := outcome{run.Inconclusive, run.HostBusy, otherProgramsCPUMetric, ""}
@@ -189,7 +189,7 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 		{"no disturbance", limit, nil, missed},
 		{"a generator stall", limit, []func(*record){stallGenerator}, lateGenerator},
 		{"a generator stall on a busy host", limit, []func(*record){stallGenerator, busy}, lateGenerator},
-		{"a stopped node", limit, []func(*record){stopNode}, outcome{run.Inconclusive, run.NodesStood, "", ""}},
+		{"a stopped node", limit, []func(*record){stopNode}, outcome{run.Inconclusive, run.NodesWereStalled, "", ""}},
 		{
 			"a disk stall", limit,
 			[]func(*record){stallDisk},
@@ -197,7 +197,7 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 		},
 		{
 			"saturated CPUs", limit,
-			[]func(*record){host(run.HostPart{Use: saturated})},
+			[]func(*record){host(run.HostCPUInterval{Use: saturated})},
 			outcome{run.Inconclusive, run.TestbedLate, testbedCPUMetric, loadStarved},
 		},
 		{
@@ -213,12 +213,12 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 		{"errors on a busy host", "errors in recovery = 0", []func(*record){busy}, busyHost},
 		{
 			"latency while all work fits on one CPU", limit,
-			[]func(*record){host(run.HostPart{ForeignCPU: 0.2, Use: idle})},
+			[]func(*record){host(run.HostCPUInterval{ForeignCPU: 0.2, Use: idle})},
 			busyHost,
 		},
 		{
 			"errors while all work fits on one CPU", "errors in recovery = 0",
-			[]func(*record){host(run.HostPart{ForeignCPU: 0.2, Use: idle})},
+			[]func(*record){host(run.HostCPUInterval{ForeignCPU: 0.2, Use: idle})},
 			missed,
 		},
 	} {
@@ -257,9 +257,9 @@ func TestCorrectionAppliesToRecoveryTimeOfFault(t *testing.T) {
 	j.rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.loss"}}
 	j.rec.events = []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
-		{T: 11 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes},
+		{T: 11 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified},
 		{T: 11 * s, Type: run.FaultHealed, Fault: "f1"},
-		{T: 11 * s, Type: run.FaultVerified, Fault: "f1", Healed: run.HealedYes},
+		{T: 11 * s, Type: run.FaultHealVerified, Fault: "f1", Healed: run.HealedYes},
 	}
 	j.res.Faults = j.rec.faultResults(j.res.Phases)
 	checkSame(t, "as measured", j.verdictWithCorrection(p, nil), run.Fail)

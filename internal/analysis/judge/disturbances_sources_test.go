@@ -9,16 +9,16 @@ import (
 )
 
 func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
-	second := func(n int64) run.Still { return run.Still{Start: n * s, End: (n + 1) * s} }
+	second := func(n int64) run.TimeRange { return run.TimeRange{Start: n * s, End: (n + 1) * s} }
 	rec := &record{events: []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
 		{T: 11 * s, Type: run.FaultHealed, Fault: "f1"},
 	}}
 	rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "disk.delay"}}
-	rec.testbed.load = &run.LoadData{StillLeast: ms, Still: []run.Still{second(3)}}
-	rec.testbed.linkEmulator = &run.WireData{Still: []run.Still{second(2)}}
-	rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{DiskStill: []run.Still{second(1), second(10)}}}}
-	rec.testbed.nodeStalls = []nodeStall{{"", run.StoodData{Still: second(4), How: run.NodesUnwatched}}}
+	rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.TimeRange{second(3)}}
+	rec.testbed.linkEmulator = &run.WireData{Stalls: []run.TimeRange{second(2)}}
+	rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{DiskStalls: []run.TimeRange{second(1), second(10)}}}}
+	rec.testbed.nodeStalls = []nodeStall{{"", run.StallData{TimeRange: second(4), Kind: run.SupervisorStalled}}}
 	checkSame(t, "disturbances", rec.findDisturbances(), []disturbance{
 		{
 			span: span{s, 2 * s}, source: sourceHostDisk, why: "the host's disk stalled for 1s at 1s",
@@ -31,9 +31,9 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 			why: "brownout itself stalled for 1s at 4s and could not monitor the nodes",
 		},
 	})
-	rec.testbed.hostPhases[0].Parts = []run.HostPart{
-		{Still: second(6), ForeignCPU: 0.5},
-		{Still: second(5), Throttled: 0.5},
+	rec.testbed.hostPhases[0].Parts = []run.HostCPUInterval{
+		{TimeRange: second(6), ForeignCPU: 0.5},
+		{TimeRange: second(5), Throttled: 0.5},
 	}
 	var added []disturbanceSource
 	for _, d := range rec.findDisturbances()[4:] {
@@ -41,7 +41,7 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 	}
 	checkSame(t, "a quota and busy CPUs", added, []disturbanceSource{sourceQuota, sourceHostCPU})
 
-	rec.testbed.load.StillLeast = 0
+	rec.testbed.load.MinStallNS = 0
 	checkSame(t, "an older run without stall times", rec.findDisturbances(), nil)
 }
 
@@ -65,8 +65,8 @@ func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
 	} {
 		rec := &record{events: []run.Event{{Type: run.FaultFired, Fault: "f1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.fault}}
-		part := run.HostPart{Still: run.Still{Start: s, End: 3 * s}, ForeignCPU: tt.foreign, StolenCPU: tt.stolen}
-		rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{Parts: []run.HostPart{part}}}}
+		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: s, End: 3 * s}, ForeignCPU: tt.foreign, StolenCPU: tt.stolen}
+		rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{Parts: []run.HostCPUInterval{part}}}}
 		var got []string
 		for _, d := range rec.cpuDisturbances() {
 			got = append(got, d.why)
@@ -90,7 +90,7 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 	} {
 		var host run.HostData
 		for _, p := range tt.periods {
-			host.Parts = append(host.Parts, run.HostPart{Still: run.Still{Start: p.start, End: p.end}, ForeignCPU: 0.5})
+			host.Parts = append(host.Parts, run.HostCPUInterval{TimeRange: run.TimeRange{Start: p.start, End: p.end}, ForeignCPU: 0.5})
 		}
 		rec := &record{testbed: testbedEvents{hostPhases: []hostPhaseData{{"fault", host}}}}
 		var got []float64
@@ -102,8 +102,8 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 }
 
 func TestNodesThatStallInSameWayForMostlySameTimeAreOneDisturbance(t *testing.T) {
-	stall := func(node string, how run.Standstill, from, to int64) nodeStall {
-		return nodeStall{node, run.StoodData{Still: run.Still{Start: from * s, End: to * s}, How: how}}
+	stall := func(node string, how run.StallKind, from, to int64) nodeStall {
+		return nodeStall{node, run.StallData{TimeRange: run.TimeRange{Start: from * s, End: to * s}, Kind: how}}
 	}
 	const first = "n2 was stopped for 4s at 2s"
 	for _, tt := range []struct {
@@ -144,7 +144,7 @@ func TestNodeStallIncludesElectionThatFollowsSoon(t *testing.T) {
 		{"another event", run.Event{T: end + s, Type: run.NodeReady, Node: "n2"}, 0},
 	} {
 		rec := &record{events: []run.Event{tt.event}}
-		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StoodData{Still: run.Still{End: end}, How: run.NodeFrozen}}}
+		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{TimeRange: run.TimeRange{End: end}, Kind: run.NodeFrozen}}}
 		checkSame(t, tt.name, rec.nodeStalls(), []disturbance{{
 			span: span{0, end}, source: sourceNodes, electionTime: tt.want,
 			why: "n1 was frozen for 2s at 0s, not by a planned fault",

@@ -42,8 +42,8 @@ func TestDelayedNodeRestartMakesOnlyTimingExpectationsInconclusive(t *testing.T)
 		st := newHealthyRun()
 		st.setExpectations(expectation)
 		measured := st.event(run.FaultMeasured)
-		measured.Bit = run.BitNo
-		measured.Measured[run.OnlyLate] = true
+		measured.Bit = run.EffectAbsent
+		measured.Measured[run.OnlyRestartLateKey] = true
 		if res := mustJudge(t, st.files(t)); res.Verdict != want {
 			t.Errorf("%s: %s: %s; want %s", expectation, res.Verdict, res.Why, want)
 		}
@@ -74,7 +74,7 @@ func TestStoreIsNotBlamedForQueueingWhileClientPoolIsNotFull(t *testing.T) {
 		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Load.Clients = 8
-		st.event(run.LoadEnded).Data["pool"] = run.Pack(run.PoolData{Step: 12 * s, FullFor: []int64{fullFor}})
+		st.event(run.LoadEnded).Data["pool"] = run.Pack(run.PoolData{IntervalNS: 12 * s, AllBusyNSPerInterval: []int64{fullFor}})
 		for i := range st.ops {
 			if o := &st.ops[i]; o.Due >= 5500*ms && o.Due < 8*s && o.Phase == "" {
 				o.Due -= 100 * ms

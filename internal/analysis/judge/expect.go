@@ -23,14 +23,14 @@ const (
 // An expectation is one line of the plan's expect section, together with its parsed form.
 type expectation struct {
 	plan.Expectation
-	expect.Sentence
+	expect.Expression
 	err error // the error if the line could not be parsed, for example because another version wrote the plan
 }
 
 func parseExpectations(pl *plan.Plan) []expectation {
 	out := make([]expectation, len(pl.Expect))
 	for i, p := range pl.Expect {
-		s, err := expect.Parse(p.Text, metric.Operations(pl.Load)...)
+		s, err := expect.Parse(p.Text, metric.OpNames(pl.Load)...)
 		out[i] = expectation{p, s, err}
 	}
 	return out
@@ -41,18 +41,18 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationSubject
 	if p.err != nil {
 		return run.Expectation{
 			Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive,
-			Reason: run.NotUnderstood, Why: oneLine(p.err.Error()),
+			Reason: run.ExpectationUnsupported, Why: oneLine(p.err.Error()),
 		}, subjectMetric
 	}
 	if e, ok := j.evaluateNamedCheck(p); ok {
 		return e, subjectHistory
 	}
-	e := expect.Eval(p.Sentence, j.adjustedForTelemetry(p).metricSource())
+	e := expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
 	e.Text = p.Text
 	e.File = j.rec.plan.File
 	e.Line = p.Line
 	switch {
-	case p.Check == expect.Linearizable || p.Check == expect.Durable:
+	case p.Kind == expect.Linearizable || p.Kind == expect.Durable:
 		return e, subjectHistory
 	case p.NeedsBaseline():
 		return e, subjectRelativeMetric
@@ -66,14 +66,14 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
 	_, registers := j.rec.checker.(registerChecker)
-	if name == "" || (p.Check != expect.Named && (registers || !j.rec.plan.Load.Source().Keyed)) {
+	if name == "" || (p.Kind != expect.NamedCheck && (registers || !j.rec.plan.Load.Source().Keyed)) {
 		return run.Expectation{}, false
 	}
 	e := expect.EvalCheck(name, j.res.Checks)
 	e.File = j.rec.plan.File
 	e.Line = p.Line
 	e.Text = p.Text
-	if p.Check != expect.Named && name != checker.Durable {
+	if p.Kind != expect.NamedCheck && name != checker.Durable {
 		e.Text = name // Show the name of the check that actually ran.
 	}
 	if broken := j.findRunProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
@@ -87,13 +87,13 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 // The correction drops the disturbed samples, which is unnecessary in that case, because a slow host can only raise
 // durations and lag.
 func (j *judgement) adjustedForTelemetry(p expectation) *judgement {
-	if p.Check != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
+	if p.Kind != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j
 	}
 	rec := *j.rec
 	rec.correction = nil
 	uncorrected := &judgement{rec: &rec, res: j.res}
-	if passed := expect.Eval(p.Sentence, uncorrected.metricSource()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
+	if passed := expect.Eval(p.Expression, uncorrected.metricSource()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
 		return uncorrected
 	}
 	return j
@@ -110,7 +110,7 @@ func (j *judgement) addTelemetryAndEntries(source *metric.Source) {
 		// the baseline.
 		entries = j.rec.withRecoveryTimes(entries, j.res.Phases)
 	}
-	source.Faults = append(source.Faults, metric.OfLoad(entries)...)
+	source.Faults = append(source.Faults, metric.LoadEntriesAsFaults(entries)...)
 	for i, a := range j.res.Actions {
 		f := &source.Faults[len(source.Faults)-len(j.res.Actions)+i]
 		f.Kind = a.Kind

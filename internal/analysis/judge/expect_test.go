@@ -72,7 +72,7 @@ func TestOnlyFailedCheckCommandIsExcusedByInterruptedRun(t *testing.T) {
 		j.rec.checker = registerChecker{}
 		j.rec.events = []run.Event{{Type: tt.lastEvent}}
 		j.res.Checks = []run.Check{{Name: "audit", Verdict: tt.check, Reason: run.CheckFailed}}
-		e, _ := j.evaluate(expectation{Sentence: expect.Sentence{Check: expect.Named, Name: "audit"}})
+		e, _ := j.evaluate(expectation{Expression: expect.Expression{Kind: expect.NamedCheck, Name: "audit"}})
 		checkSame(t, tt.name, e.Verdict, tt.want)
 		checkSame(t, tt.name, e.Reason, tt.wantReason)
 	}
@@ -107,14 +107,14 @@ func TestActionsArePeriodsWhoseRecoveryTimeIsComputedOnlyIfExpected(t *testing.T
 			}
 		})
 		j.res.Actions = []run.Action{
-			{ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Verified: run.BitYes},
+			{ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Verified: run.EffectVerified},
 		}
 		var source metric.Source
 		j.addTelemetryAndEntries(&source)
 		checkSame(t, text, source.Faults[0].Recovery > 0, wantComputed)
 		source.Faults[0].Recovery = 0
 		checkSame(t, text, source.Faults, []metric.Fault{{Fired: true, Fault: run.Fault{
-			ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Bit: run.BitYes,
+			ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Bit: run.EffectVerified,
 			Healed: run.HealedYes,
 		}}})
 	}

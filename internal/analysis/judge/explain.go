@@ -33,7 +33,7 @@ func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, fault
 			continue
 		}
 		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s to %s", f.ID, f.Kind,
-			strings.Join(f.Nodes, ", "), quantity.At(f.Start), quantity.At(f.End)))
+			strings.Join(f.Nodes, ", "), quantity.TimeOffset(f.Start), quantity.TimeOffset(f.End)))
 	}
 	shard := 0
 	if len(c.Core) > 0 {
@@ -77,7 +77,7 @@ func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
 			continue
 		}
 		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardSuffix(shard),
-			r.term, quantity.At(r.since)))
+			r.term, quantity.TimeOffset(r.since)))
 	}
 	return out
 }

@@ -26,7 +26,7 @@ func (rec *record) fixResults(phases []run.Phase) (out []run.Fix) {
 	for _, p := range rec.plan.Fixes {
 		f := run.Fix{
 			ID: p.ID, Kind: p.Kind, At: int64(p.At), Nodes: []string{}, Fault: p.Fault, Requested: p.Requested(),
-			Measured: map[string]any{}, TookHold: run.BitUnmeasured,
+			Measured: map[string]any{}, TookHold: run.EffectUnmeasured,
 		}
 		rec.readFixEvents(&f)
 		out = append(out, f)
@@ -53,10 +53,10 @@ func (rec *record) readFixEvents(f *run.Fix) {
 		case run.FixApplied:
 			f.Done = e.T
 			if d, err := run.Unpack[run.FixData](e); err == nil { // skip malformed data
-				f.At = d.Began
+				f.At = d.StartNS
 			}
 		case run.FixMeasured:
-			f.TookHold = cmp.Or(e.Bit, run.BitUnmeasured)
+			f.TookHold = cmp.Or(e.Bit, run.EffectUnmeasured)
 			f.Why = e.Text
 			f.Measured = cloneOrEmpty(e.Measured)
 		}
@@ -136,10 +136,10 @@ func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 		}
 	}
 	setOutcome := func(verified bool, format string, a ...any) {
-		f.TookHold = run.BitNo
+		f.TookHold = run.EffectAbsent
 		f.Why = fmt.Sprintf(format, a...)
 		if verified {
-			f.TookHold = run.BitYes
+			f.TookHold = run.EffectVerified
 		}
 	}
 	switch dueBefore, dueAfter := rec.countDue(0, first), rec.countDue(f.Done, until); {
@@ -195,9 +195,9 @@ func unverifiedFixFinding(f *run.Fix) finding {
 		name += ": " + f.Why
 	}
 	switch f.TookHold {
-	case run.BitYes:
+	case run.EffectVerified:
 		return finding{}
-	case run.BitNo:
+	case run.EffectAbsent:
 		return finding{run.FixNotSeen, "a fix had no effect: " + name}
 	}
 	return finding{run.FixNotSeen, "a fix could not be verified: " + name}

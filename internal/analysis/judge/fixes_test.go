@@ -50,8 +50,8 @@ func newHealthyRunWithFix() *fakeRun {
 	st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: "leader.move", At: 6500 * time.Millisecond, On: "leader", Params: plan.Params{}}}
 	st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: "p50(put) in fixed < 5x fault", Line: 25})
 	st.addEvent(run.Event{T: 6500 * ms, Type: run.PhaseStarted, Phase: "fixed"})
-	st.addEvent(run.Event{T: 6600 * ms, Type: run.FixApplied, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Data: run.Pack(run.FixData{Began: 6500 * ms})})
-	st.addEvent(run.Event{T: 6700 * ms, Type: run.FixMeasured, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Bit: run.BitYes, Text: "n1 leads now"})
+	st.addEvent(run.Event{T: 6600 * ms, Type: run.FixApplied, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Data: run.Pack(run.FixData{StartNS: 6500 * ms})})
+	st.addEvent(run.Event{T: 6700 * ms, Type: run.FixMeasured, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Bit: run.EffectVerified, Text: "n1 leads now"})
 	return st
 }
 
@@ -62,9 +62,9 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 		tookEffect run.Bit
 		want       run.Verdict
 	}{
-		{"the fix took effect", func(*fakeRun) {}, run.BitYes, run.Pass},
-		{"the fix had no effect", func(st *fakeRun) { st.event(run.FixMeasured).Bit = run.BitNo }, run.BitNo, run.Inconclusive},
-		{"the fix was not measured", func(st *fakeRun) { st.removeEvents(run.FixMeasured) }, run.BitUnmeasured, run.Inconclusive},
+		{"the fix took effect", func(*fakeRun) {}, run.EffectVerified, run.Pass},
+		{"the fix had no effect", func(st *fakeRun) { st.event(run.FixMeasured).Bit = run.EffectAbsent }, run.EffectAbsent, run.Inconclusive},
+		{"the fix was not measured", func(st *fakeRun) { st.removeEvents(run.FixMeasured) }, run.EffectUnmeasured, run.Inconclusive},
 	} {
 		st := newHealthyRunWithFix()
 		tt.edit(st)
@@ -115,19 +115,19 @@ func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
 		{ID: "fix2", Kind: "load.thin", At: 9 * time.Second},
 	}
 	rec.events = []run.Event{
-		{T: 3 * s, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: 2 * s})},
+		{T: 3 * s, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{StartNS: 2 * s})},
 		{
-			T: 4 * s, Type: run.FixMeasured, Fix: "fix1", Nodes: []string{"n2"}, Bit: run.BitYes, Text: "n1 leads",
+			T: 4 * s, Type: run.FixMeasured, Fix: "fix1", Nodes: []string{"n2"}, Bit: run.EffectVerified, Text: "n1 leads",
 			Measured: map[string]any{"term": 3},
 		},
 	}
 	checkSame(t, "fixes", rec.fixResults(nil), []run.Fix{
 		{
-			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"}, TookHold: run.BitYes,
+			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"}, TookHold: run.EffectVerified,
 			Why: "n1 leads", Requested: map[string]any{}, Measured: map[string]any{"term": 3},
 		},
 		{
-			ID: "fix2", Kind: "load.thin", At: 9 * s, Nodes: []string{}, TookHold: run.BitUnmeasured,
+			ID: "fix2", Kind: "load.thin", At: 9 * s, Nodes: []string{}, TookHold: run.EffectUnmeasured,
 			Why: "the run ended first", Requested: map[string]any{}, Measured: map[string]any{},
 		},
 	})
@@ -220,13 +220,13 @@ func TestLoadReductionIsVerifiedIfLoadFellAtLeastHalfAsFarAsRequested(t *testing
 		want                   run.Fix
 	}{
 		// These counts make the share exactly 0.75 in floating point.
-		{"halfway to the requested load", 104, 78, 8, false, nil, scheduled(75, run.BitYes)},
-		{"less than halfway", 100, 76, 8, false, nil, scheduled(76, run.BitNo)},
-		{"a load entry doubles the full load", 100, 100, 8, false, doubled, scheduled(50, run.BitYes)},
+		{"halfway to the requested load", 104, 78, 8, false, nil, scheduled(75, run.EffectVerified)},
+		{"less than halfway", 100, 76, 8, false, nil, scheduled(76, run.EffectAbsent)},
+		{"a load entry doubles the full load", 100, 100, 8, false, doubled, scheduled(50, run.EffectVerified)},
 		{"too few operations before", 99, 50, 8, false, nil, tooFew},
 		{"no operation afterwards", 100, 0, 8, false, nil, tooFew},
-		{"half of a closed loop's clients", 100, 100, 4, true, nil, active(4, run.BitYes)},
-		{"one client more", 100, 100, 5, true, nil, active(5, run.BitNo)},
+		{"half of a closed loop's clients", 100, 100, 4, true, nil, active(4, run.EffectVerified)},
+		{"one client more", 100, 100, 5, true, nil, active(5, run.EffectAbsent)},
 	} {
 		rec := newHalvedLoadRecord(t, tt.before, tt.after, tt.clients)
 		rec.plan.Load.Closed = tt.closed
@@ -255,10 +255,10 @@ func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
 }
 
 func TestUnverifiedFixIsReportedWithItsCause(t *testing.T) {
-	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.BitUnmeasured}
+	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.EffectUnmeasured}
 	checkSame(t, "unmeasured", unverifiedFixFinding(&fix),
 		finding{run.FixNotSeen, "a fix could not be verified: fix1 leader.move"})
-	fix.TookHold = run.BitNo
+	fix.TookHold = run.EffectAbsent
 	fix.Why = "n2 still leads"
 	checkSame(t, "without effect", unverifiedFixFinding(&fix),
 		finding{run.FixNotSeen, "a fix had no effect: fix1 leader.move: n2 still leads"})

@@ -98,7 +98,7 @@ func (j *judgement) assessMissingWrite(g *run.Guarantees, v run.Conflict) run.Br
 	switch {
 	case !final:
 		return j.assessAgainstGuarantee(g.Consistency, v.At)
-	case j.rec.testbed.storeFailure != nil && j.rec.testbed.storeFailure.Stage != run.AtWrites:
+	case j.rec.testbed.storeFailure != nil && j.rec.testbed.storeFailure.Stage != run.StageWrites:
 		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may violate a guarantee: " + g.Durability.Text +
 			", but the nodes had not caught up, so the final reads may be stale"}
 	}

@@ -114,8 +114,8 @@ func TestWriteIsProvenLostOnlyByFinalReadsOfNodesThatCaughtUp(t *testing.T) {
 	}{
 		{"the final reads miss it", "k", nil, brokenBreach("writes")},
 		{"they miss only another key", "other", nil, unpromisedBreach("reads")},
-		{"the nodes did not catch up", "k", &run.FailureData{Stage: run.AtCatchUp}, unknown},
-		{"the nodes caught up but refuse writes", "k", &run.FailureData{Stage: run.AtWrites}, brokenBreach("writes")},
+		{"the nodes did not catch up", "k", &run.FailureData{Stage: run.StageCatchUp}, unknown},
+		{"the nodes caught up but refuse writes", "k", &run.FailureData{Stage: run.StageWrites}, brokenBreach("writes")},
 	} {
 		j := &judgement{rec: &record{testbed: testbedEvents{storeFailure: tt.failure}}, res: &run.Result{}}
 		j.res.Durability.Lost = []run.LostWrite{{Key: tt.lostKey}}

@@ -12,26 +12,26 @@ import (
 	"brownout/internal/run"
 )
 
-// History checks the consistency of a history file that does not belong to a run directory. The file may have any
+// CheckHistory checks the consistency of a history file that does not belong to a run directory. The file may have any
 // supported format. If it is malformed, the error is a [*history.LineError].
-func History(ctx context.Context, r io.Reader, format historyformat.Options, opt Options) (run.Consistency, error) {
+func CheckHistory(ctx context.Context, r io.Reader, format historyformat.Options, opt Options) (run.Consistency, error) {
 	kv := checker.NewKeyValue()
 	defer kv.Close()
 	file := newHistoryFile(kv, format.Model, opt.Assume)
 	defer file.rangeReads.Close()
-	format.NegativeBalances = opt.Assume.NegativeBalances
+	format.AllowNegativeBalances = opt.Assume.NegativeBalances
 	transactions := &txnHistoryFile{format: format, addOther: file.add}
-	h, err := historyformat.Stream(r, format, transactions.add)
+	h, err := historyformat.ReadStreaming(r, format, transactions.add)
 	if err == nil {
 		err = transactions.finish(&h)
 	}
 	if err != nil {
 		return run.Consistency{}, err
 	}
-	if h.Own != nil {
+	if h.DedicatedCheck != nil {
 		return checkWithOwnChecker(ctx, &h)
 	}
-	if file.model.IsWorkload() {
+	if file.model.IsBrownoutWorkload() {
 		return file.checkWorkload(ctx, &h)
 	}
 	revisions, err := file.checkRevisions(ctx)
@@ -68,14 +68,14 @@ func History(ctx context.Context, r io.Reader, format historyformat.Options, opt
 	c.Model = string(h.Model)
 	c.Format = string(h.Format)
 	c.Untimed = h.Untimed
-	c.NilReads = h.NilReads
-	c.OldReads = h.OldReads
+	c.NilReads = h.DroppedNilReads
+	c.OldReads = h.DroppedOldRevisionReads
 	c.Ops += len(file.rangePositions)
 	c.Checks = revisions
 	for i := range c.Violations {
 		v := &c.Violations[i]
 		v.Untimed = h.Untimed
-		if h.Model == historyformat.CASRegister && h.Format != historyformat.Brownout && format.Init == nil &&
+		if h.Model == historyformat.CASRegister && h.Format != historyformat.Brownout && format.InitialValue == nil &&
 			v.Label == "phantom value" {
 			v.Context = append(v.Context, "if that was the initial value, set it with --init")
 		}
@@ -87,7 +87,7 @@ func History(ctx context.Context, r io.Reader, format historyformat.Options, opt
 	return c, ctx.Err()
 }
 
-// ConsistencyVerdict returns the verdict for a result of [History]. A history without a violation is inconclusive if it
+// ConsistencyVerdict returns the verdict for a result of [CheckHistory]. A history without a violation is inconclusive if it
 // has too few operations to show anything.
 func ConsistencyVerdict(c run.Consistency) run.Verdict {
 	others := worstCheck(c.Checks).Verdict

@@ -88,7 +88,7 @@ func (f *historyFile) add(op *history.Op) {
 	f.hasData = f.hasData || op.Data != ""
 	f.unsorted = f.unsorted || op.Call < f.lastCall
 	f.lastCall = op.Call
-	if !f.unsorted && !f.model.IsWorkload() {
+	if !f.unsorted && !f.model.IsBrownoutWorkload() {
 		f.revisions.Add(op)
 	}
 	if op.Kind == history.Range {
@@ -184,7 +184,7 @@ func consistencyOfChecks(checks []run.Check) run.Consistency {
 		verdict = checker.OK
 	case worst.Verdict == run.Violation:
 		verdict = checker.Illegal
-	case worst.Reason == run.NothingSeen:
+	case worst.Reason == run.NothingObserved:
 		verdict = checker.NotChecked
 	case worst.Code == checker.NeedsMonitoring:
 		worst.Why += "; if there was none, add --assume no-faults"
@@ -198,7 +198,7 @@ func (f *historyFile) newWorkloadChecker() checker.Checker {
 		return lease.New(lease.Options{Monitored: f.assumptions.NoFaults})
 	case historyformat.Queue:
 		return queue.New()
-	case historyformat.Messages:
+	case historyformat.MessageStream:
 		return stream.New(stream.Options{})
 	default:
 		opt := f.assumptions.watchOptions()

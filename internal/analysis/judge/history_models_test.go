@@ -64,7 +64,7 @@ func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
 	file := put + failedRangeLine(2) + put + failedRangeLine(4) + failedRangeLine(5)
 	for _, model := range []historyformat.Model{historyformat.KV, historyformat.Watch} {
-		_, err := History(t.Context(), strings.NewReader(file), historyformat.Options{Model: model}, Options{})
+		_, err := CheckHistory(t.Context(), strings.NewReader(file), historyformat.Options{Model: model}, Options{})
 		if err == nil || !strings.HasPrefix(err.Error(), "line 3: operation 1: ") {
 			t.Errorf("model %s: error %v, want one for operation 1 in line 3", model, err)
 		}
@@ -90,9 +90,9 @@ func TestConsistencyHasVerdictAndReasonOfWorstCheck(t *testing.T) {
 		wantWhy string
 	}{
 		{"a pass", run.Check{Verdict: run.Pass}, checker.OK, ""},
-		{"an optional check", run.Check{Verdict: run.NotChecked, Reason: run.NothingSeen}, checker.OK, ""},
+		{"an optional check", run.Check{Verdict: run.NotChecked, Reason: run.NothingObserved}, checker.OK, ""},
 		{"a violation", run.Check{Verdict: run.Violation}, checker.Illegal, "why"},
-		{"no evidence", run.Check{Verdict: run.Inconclusive, Reason: run.NothingSeen}, checker.NotChecked, "why"},
+		{"no evidence", run.Check{Verdict: run.Inconclusive, Reason: run.NothingObserved}, checker.NotChecked, "why"},
 		{"undecided", run.Check{Verdict: run.Inconclusive}, checker.Unknown, "why"},
 		{
 			"a fault may explain it",

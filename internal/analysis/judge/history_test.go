@@ -45,7 +45,7 @@ func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *tes
 		{"a read of another key", "kv", put(1, 1) + line(2, "get", "k2", `"result":null`), Assumptions{}, run.Inconclusive},
 		{"a revision decreases", "kv", put(1, 2) + put(2, 1), Assumptions{}, run.Violation},
 	} {
-		c, err := History(t.Context(), strings.NewReader(tt.file), historyformat.Options{}, Options{Assume: tt.assume})
+		c, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{}, Options{Assume: tt.assume})
 		if err != nil || c.Model != tt.model || ConsistencyVerdict(c) != tt.want {
 			t.Errorf("%s: %+v, error %v; want %s in model %s", tt.name, c, err, tt.want, tt.model)
 		}
@@ -55,7 +55,7 @@ func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *tes
 func TestEveryCheckIsKnownToExpectationParserAndDoesNotPassOnEmptyHistory(t *testing.T) {
 	p := &plan.Plan{Load: plan.Load{Settings: map[string]string{"watchers": "1"}}}
 	for workload, open := range Checkers {
-		checks, err := runChecksAndClose(t.Context(), open(Run{Plan: p, Manifest: &run.Manifest{}}))
+		checks, err := runChecksAndClose(t.Context(), open(CheckerInput{Plan: p, Manifest: &run.Manifest{}}))
 		if err != nil || worstCheck(checks).Verdict != run.Inconclusive {
 			t.Errorf("an empty history of %s: %+v, error %v", workload, checks, err)
 		}
@@ -80,7 +80,7 @@ func ednOp(at int, f, requested, replied string) string {
 
 func mustCheckHistory(t *testing.T, file string, format historyformat.Options, assume Assumptions) run.Consistency {
 	t.Helper()
-	c, err := History(t.Context(), strings.NewReader(file), format, Options{Assume: assume})
+	c, err := CheckHistory(t.Context(), strings.NewReader(file), format, Options{Assume: assume})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestInitFlagIsSuggestedOnlyForUnwrittenValueOfForeignRegister(t *testing.T)
 		{"an unwritten value", unwritten, historyformat.Options{}, []string{
 			"if that was the initial value, set it with --init",
 		}},
-		{"the initial value is known", unwritten, historyformat.Options{Init: new("3")}, nil},
+		{"the initial value is known", unwritten, historyformat.Options{InitialValue: new("3")}, nil},
 		{"a stale read", stale, historyformat.Options{}, nil},
 		{"a list", list, historyformat.Options{}, nil},
 		{"brownout's format", own, historyformat.Options{Model: historyformat.CASRegister}, nil},

@@ -49,8 +49,8 @@ func (f *txnHistoryFile) finish(h *historyformat.History) error {
 		return &history.LineError{Line: h.Line(f.invalidOp.Index), Err: errors.New(f.invalidOp.Why)}
 	case f.checker != nil:
 		h.Model = historyformat.ListAppend
-		h.Own = historyformat.CheckOfTransactions(f.checker)
-	case f.format.Isolation != "" && h.Model != historyformat.ListAppend && (f.numOps > 0 || len(h.Ops) > 0 || h.Own != nil):
+		h.DedicatedCheck = historyformat.NewTransactionCheck(f.checker)
+	case f.format.Isolation != "" && h.Model != historyformat.ListAppend && (f.numOps > 0 || len(h.Ops) > 0 || h.DedicatedCheck != nil):
 		return errors.New("--isolation applies only to list-append transactions, and this history has none: " +
 			"remove the flag")
 	}
@@ -59,7 +59,7 @@ func (f *txnHistoryFile) finish(h *historyformat.History) error {
 
 // checkWithOwnChecker checks a history that comes with its own checker: transactions, bank accounts, sets or counters.
 func checkWithOwnChecker(ctx context.Context, h *historyformat.History) (run.Consistency, error) {
-	findings, err := h.Own.Findings(ctx)
+	findings, err := h.DedicatedCheck.Findings(ctx)
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: errors.New(e.Why)}
 	}
@@ -80,7 +80,7 @@ func checkWithOwnChecker(ctx context.Context, h *historyformat.History) (run.Con
 	c.Format = string(h.Format)
 	c.Model = string(h.Model)
 	c.Untimed = h.Untimed
-	c.Ops = h.Own.Ops
-	c.Keys = h.Own.Keys
+	c.Ops = h.DedicatedCheck.Ops
+	c.Keys = h.DedicatedCheck.Keys
 	return c, err
 }

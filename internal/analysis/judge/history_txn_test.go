@@ -32,7 +32,7 @@ func TestTransactionHistoryIsCheckedAtRequestedIsolationLevel(t *testing.T) {
 		{"a lost update under snapshot isolation", lostUpdate, txn.SnapshotIsolation, true},
 		{"a lost update under read committed", lostUpdate, txn.ReadCommitted, false},
 	} {
-		c, err := History(t.Context(), strings.NewReader(tt.file), historyformat.Options{Isolation: tt.isolation}, Options{})
+		c, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{Isolation: tt.isolation}, Options{})
 		if err != nil || c.Model != string(historyformat.ListAppend) || c.Ops != 2 {
 			t.Fatalf("%s: %+v, error %v; want 2 list-append transactions", tt.name, c, err)
 		}
@@ -61,13 +61,13 @@ func TestTransactionsCannotBeMixedWithOtherOperations(t *testing.T) {
 		{"a put in model list-append", put(1), historyformat.ListAppend, mixed(1, "put")},
 		{"a query in model kv", query(1), historyformat.KV, mixed(1, "query")},
 	} {
-		_, err := History(t.Context(), strings.NewReader(tt.file), historyformat.Options{Model: tt.model}, Options{})
+		_, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{Model: tt.model}, Options{})
 		checkSame(t, tt.name, fmt.Sprint(err), tt.want)
 	}
 }
 
 func TestIsolationFlagIsRejectedForHistoryOfOtherOperations(t *testing.T) {
-	own := &historyformat.OwnCheck{}
+	own := &historyformat.DedicatedCheck{}
 	for _, tt := range []struct {
 		name      string
 		numOps    int
@@ -77,8 +77,8 @@ func TestIsolationFlagIsRejectedForHistoryOfOtherOperations(t *testing.T) {
 		{"an empty file", 0, historyformat.History{}, false},
 		{"brownout's format", 1, historyformat.History{}, true},
 		{"a foreign register", 0, historyformat.History{Ops: make([]history.Op, 1)}, true},
-		{"a bank", 0, historyformat.History{Model: historyformat.Bank, Own: own}, true},
-		{"foreign transactions", 0, historyformat.History{Model: historyformat.ListAppend, Own: own}, false},
+		{"a bank", 0, historyformat.History{Model: historyformat.Bank, DedicatedCheck: own}, true},
+		{"foreign transactions", 0, historyformat.History{Model: historyformat.ListAppend, DedicatedCheck: own}, false},
 	} {
 		f := &txnHistoryFile{format: historyformat.Options{Isolation: txn.Serializable}, numOps: tt.numOps}
 		checkSame(t, tt.name, f.finish(&tt.history) != nil, tt.wantError)
@@ -107,7 +107,7 @@ func TestDedicatedCheckSuggestsFlagThatMayHelp(t *testing.T) {
 		findings := func(context.Context) ([]checker.Finding, error) { return []checker.Finding{tt.finding}, nil }
 		c, err := checkWithOwnChecker(t.Context(), &historyformat.History{
 			Format: historyformat.EDN, Model: tt.model, Untimed: true,
-			Own: &historyformat.OwnCheck{Ops: 5, Keys: 2, Findings: findings},
+			DedicatedCheck: &historyformat.DedicatedCheck{Ops: 5, Keys: 2, Findings: findings},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -124,7 +124,7 @@ func TestInvalidOperationOfDedicatedCheckIsReportedWithItsLine(t *testing.T) {
 	findings := func(context.Context) ([]checker.Finding, error) {
 		return nil, &checker.InvalidError{Index: 1, Why: "no steps"}
 	}
-	h := historyformat.History{Lines: []int{3, 7}, Own: &historyformat.OwnCheck{Findings: findings}}
+	h := historyformat.History{Lines: []int{3, 7}, DedicatedCheck: &historyformat.DedicatedCheck{Findings: findings}}
 	_, err := checkWithOwnChecker(t.Context(), &h)
 	checkSame(t, "error", fmt.Sprint(err), "line 7: no steps")
 }

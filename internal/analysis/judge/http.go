@@ -42,7 +42,7 @@ func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 			p.Why = fmt.Sprintf("request %s never succeeded in %d attempts (%s)", name, t.failed, t.lastError)
 		case t.keptFailing():
 			p.Why = fmt.Sprintf("request %s did not succeed from %s to the end, and failed %d times with no fault active (%s)",
-				name, quantity.At(t.lastOK), t.failureStreak, t.lastError)
+				name, quantity.TimeOffset(t.lastOK), t.failureStreak, t.lastError)
 		default:
 			continue
 		}

@@ -31,7 +31,7 @@ func newHTTPRun(from, to int64) *fakeRun {
 func TestHTTPRunDoesNotPassIfOneRequestKindKeepsFailing(t *testing.T) {
 	down := newHTTPRun(6*s, 12*s)
 	down.addEvent(run.Event{T: 28 * s, Type: run.StoreFailed, Data: run.Pack(run.FailureData{
-		Stage: run.AtWrites, Still: run.Still{Start: 12 * s, End: 28 * s},
+		Stage: run.StageWrites, TimeRange: run.TimeRange{Start: 12 * s, End: 28 * s},
 		Nodes: []run.FailedNode{{Node: "n1", State: "serves no checkout"}},
 	})})
 	for _, tt := range []struct {
@@ -40,7 +40,7 @@ func TestHTTPRunDoesNotPassIfOneRequestKindKeepsFailing(t *testing.T) {
 		reason run.Reason
 		why    string
 	}{
-		{"errors during the fault", newHTTPRun(5*s, 8*s), run.Held, "consistency not checked"},
+		{"errors during the fault", newHTTPRun(5*s, 8*s), run.AllChecksPassed, "consistency not checked"},
 		{"a wrong path", newHTTPRun(0, 12*s), run.RequestFailing, "checkout never succeeded"},
 		{"no success after the fault", newHTTPRun(6*s, 12*s), run.RequestFailing, "no fault active (HTTP 404"},
 		{"the probe after the run fails too", down, run.NotRecovered, "serves no checkout"},
@@ -53,7 +53,7 @@ func TestHTTPRunDoesNotPassIfOneRequestKindKeepsFailing(t *testing.T) {
 }
 
 func TestClosedLoopLoadChangeIsVerifiedOnlyIfOperationMixMatches(t *testing.T) {
-	for share, want := range map[float64]run.Reason{0.5: run.Held, 1: run.LoadNotSent} {
+	for share, want := range map[float64]run.Reason{0.5: run.AllChecksPassed, 1: run.LoadNotSent} {
 		st := newHTTPRun(0, 0)
 		st.plan.Load.Closed = true
 		st.plan.Load.Rate = 0

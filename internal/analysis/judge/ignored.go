@@ -15,7 +15,7 @@ const maxListedIgnoredKeys = 4
 // file that brownout ignored. The keys of the failed services are listed first.
 func (rec *record) withIgnoredComposeKeys(found finding) finding {
 	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.reason) &&
-		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.AtStart) {
+		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.StageStart) {
 		return found
 	}
 	failed := rec.failedGroups()

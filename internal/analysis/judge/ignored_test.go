@@ -34,15 +34,15 @@ func TestIgnoredComposeKeysAreListedOnlyForFailureAtStart(t *testing.T) {
 		app, db    []string
 		want       string
 	}{
-		{"at the start", run.AtStart, "", []string{"a"}, []string{"b"}, cause + "a of app, b of db"},
-		{"a step failed on db", run.AtStart, "n2", []string{"a"}, []string{"b"}, cause + "b of db, a of app"},
+		{"at the start", run.StageStart, "", []string{"a"}, []string{"b"}, cause + "a of app, b of db"},
+		{"a step failed on db", run.StageStart, "n2", []string{"a"}, []string{"b"}, cause + "b of db, a of app"},
 		{
-			"as many keys as are listed", run.AtStart, "",
+			"as many keys as are listed", run.StageStart, "",
 			[]string{"a", "b", "c", "d"},
 			nil, cause + "a of app, b of app, c of app, d of app",
 		},
-		{"no ignored keys", run.AtStart, "", nil, nil, "failed"},
-		{"after the run", run.AtReady, "", []string{"a"}, nil, "failed"},
+		{"no ignored keys", run.StageStart, "", nil, nil, "failed"},
+		{"after the run", run.StageReady, "", []string{"a"}, nil, "failed"},
 	} {
 		rec := &record{events: []run.Event{{Type: run.StepFailed, Node: tt.failedStep}}}
 		rec.testbed.storeFailure = &run.FailureData{Stage: tt.stage}

@@ -19,7 +19,7 @@ type recordIndex struct {
 	byFault       map[string][]run.Event // events of each fault id, by time
 	lastByType    map[run.EventType]int  // position in record.events of the last event of each type
 	deadline      Deadline
-	baselineBands map[span]stats.Band // cached results of baselineBand, by baseline span
+	baselineBands map[span]stats.BaselineBand // cached results of baselineBand, by baseline span
 
 	// Each of these functions computes its result on the first call and caches it.
 	loadEnd          func() int64
@@ -38,7 +38,7 @@ func (rec *record) index() *recordIndex {
 	}
 	x := &recordIndex{
 		sortedEvents: slices.Clone(rec.events), byFault: map[string][]run.Event{}, lastByType: map[run.EventType]int{},
-		baselineBands: map[span]stats.Band{},
+		baselineBands: map[span]stats.BaselineBand{},
 		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
 		queuedSpans: sync.OnceValue(rec.findQueuedSpans), disturbances: sync.OnceValue(rec.findDisturbances),
 		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals), summaryIntervals: sync.OnceValue(rec.findSummaryIntervals),
@@ -108,7 +108,7 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 
 // isFaultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some
 // time in s.
-func (rec *record) isFaultActive(node string, s run.Still, families []string) bool {
+func (rec *record) isFaultActive(node string, s run.TimeRange, families []string) bool {
 	all := rec.index().activeFaults()
 	// at is a node, or a link such as "n1>n2".
 	isOnNode := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) }

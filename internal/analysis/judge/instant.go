@@ -12,7 +12,7 @@ import (
 func (rec *record) countInstantFaultOverlaps(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]
-		if kind, _ := plan.KindNamed(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {
+		if kind, _ := plan.LookupKind(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {
 			continue
 		}
 		next := rec.findOp(span{f.End, allTime.end}, func(o *history.Op) bool { return o.Call >= f.End })

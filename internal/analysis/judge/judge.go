@@ -93,7 +93,7 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 		return run.Result{}, err
 	}
 	// The diagnosis runs concurrently with the checks and the metrics, until its result is needed.
-	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.measuredOps, diagnose.Options{}) })
+	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.RunWithTable(rec.fsys, rec.measuredOps, diagnose.Options{}) })
 	if opt.SkipDiagnosis == nil {
 		go diagnosis()
 		defer diagnosis() // Wait for the diagnosis, because it reads the table that the caller closes.
@@ -147,7 +147,7 @@ func (rec *record) read() (err error) {
 	if err := rec.readHistory(); err != nil {
 		return explainMissingFile(err)
 	}
-	rec.cleanupResidue = run.Residue(fsys)
+	rec.cleanupResidue = run.UnrevertedChanges(fsys)
 	rec.readStoreAndNodeFailures(fsys)
 	if err := rec.checkHistoryComplete(rec.measuredOps.Len()); err != nil {
 		return fmt.Errorf("%s: %w", run.HistoryFile, err)
@@ -155,9 +155,9 @@ func (rec *record) read() (err error) {
 	return nil
 }
 
-// Whole returns an error if the history of the run in fsys is incomplete, that is, if the load generator counted more
+// CheckHistoryComplete returns an error if the history of the run in fsys is incomplete, that is, if the load generator counted more
 // operations than ops, the length of the history.
-func Whole(fsys fs.FS, ops int) error {
+func CheckHistoryComplete(fsys fs.FS, ops int) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return nil // without the events, completeness cannot be checked
@@ -227,7 +227,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	res.Stopped = rec.earlyStop()
 	res.LeaderChanges = len(rec.leaderChanges())
 	res.ClientErrors = rec.history.errors.mostCommon()
-	if slices.ContainsFunc(rec.expectations, func(e expectation) bool { return e.Check == expect.Diagnosis }) {
+	if slices.ContainsFunc(rec.expectations, func(e expectation) bool { return e.Kind == expect.Diagnosis }) {
 		res.Diagnosis = diagnosis()
 	}
 	rec.markUnchecked(&res)
@@ -259,7 +259,7 @@ func (rec *record) effectiveTarget() run.Target {
 // earlyStop describes how a violation that was detected during the run stopped the run. It returns nil if that did not
 // happen.
 func (rec *record) earlyStop() *run.Stopped {
-	e, ok := rec.lastEvent(run.Violated)
+	e, ok := rec.lastEvent(run.ViolationFound)
 	if !ok {
 		return nil
 	}

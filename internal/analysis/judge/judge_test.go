@@ -72,10 +72,10 @@ func newHealthyRun() *fakeRun {
 			{T: 1 * s, Type: run.PhaseStarted, Phase: "baseline"},
 			{T: 5 * s, Type: run.PhaseStarted, Phase: "fault"},
 			{T: 5*s + 2*ms, Type: run.FaultFired, Fault: "f1", Kind: "disk.delay", Nodes: []string{"n2"}, Provider: "fuse", Requested: map[string]any{"op": "fsync", "add_ns": 20e6}},
-			{T: 6 * s, Type: run.FaultMeasured, Fault: "f1", Measured: map[string]any{"p50_ns": 20.1e6, "n": 61.0}, Bit: run.BitYes, Text: "61 fsyncs took 20.1 ms longer"},
+			{T: 6 * s, Type: run.FaultMeasured, Fault: "f1", Measured: map[string]any{"p50_ns": 20.1e6, "n": 61.0}, Bit: run.EffectVerified, Text: "61 fsyncs took 20.1 ms longer"},
 			{T: 8 * s, Type: run.PhaseStarted, Phase: "recovery"},
 			{T: 8*s + 3*ms, Type: run.FaultHealed, Fault: "f1"},
-			{T: 8*s + 200*ms, Type: run.FaultVerified, Fault: "f1", Healed: run.HealedYes, Measured: map[string]any{"p50_ns": 0.9e6}},
+			{T: 8*s + 200*ms, Type: run.FaultHealVerified, Fault: "f1", Healed: run.HealedYes, Measured: map[string]any{"p50_ns": 0.9e6}},
 			{T: 12*s + 10*ms, Type: run.LoadEnded, Data: run.Pack(run.LoadData{})},
 			{T: 13 * s, Type: run.WireReport, Data: run.Pack(run.WireData{LatenessP50: 20_000, LatenessP99: 90_000, LatenessMax: 400_000, Frames: 1234, Scheduling: "fifo"})},
 			{T: 13 * s, Type: run.RunEnded},
@@ -173,7 +173,7 @@ var goldenRunEdits = map[string]func(*fakeRun){
 	},
 	"inconclusive": func(st *fakeRun) {
 		e := st.event(run.FaultMeasured)
-		e.Bit, e.Text, e.Measured = run.BitNo, "61 fsyncs took 0.1 ms longer, asked for 20ms", map[string]any{"p50_ns": 0.1e6, "n": 61.0}
+		e.Bit, e.Text, e.Measured = run.EffectAbsent, "61 fsyncs took 0.1 ms longer, asked for 20ms", map[string]any{"p50_ns": 0.1e6, "n": 61.0}
 	},
 }
 
@@ -224,8 +224,8 @@ func TestJudgeMatchesGoldenResults(t *testing.T) {
 // wantReasons maps the names of some cases of TestJudgeReturnsVerdictAndReasonForEachKindOfRun to their expected reason
 // codes.
 var wantReasons = map[string]run.Reason{
-	"a healthy run":        run.Held,
-	"a missed expectation": run.Missed,
+	"a healthy run":        run.AllChecksPassed,
+	"a missed expectation": run.ExpectationMissed,
 	"a read of a value that was never written to its key": run.NotLinearizable,
 	"a missed expectation with a late load generator":     run.TestbedLate,
 	"a missed expectation on a noisy host":                run.HostBusy,
@@ -240,9 +240,9 @@ var wantReasons = map[string]run.Reason{
 	"a fault that was never injected":                     run.FaultNotFired,
 	"a fault that was not verified as healed":             run.FaultNotHealed,
 	"a written key without a final read":                  run.Undecided,
-	"an empty history":                                    run.NothingSeen,
-	"a relative limit with an unsteady baseline":          run.Unsteady,
-	"an expectation that cannot be parsed":                run.NotUnderstood,
+	"an empty history":                                    run.NothingObserved,
+	"a relative limit with an unsteady baseline":          run.BaselineUnstable,
+	"an expectation that cannot be parsed":                run.ExpectationUnsupported,
 }
 
 func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
@@ -341,7 +341,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
 		}, run.Inconclusive, "the testbed failed: n1 is not ready: it does not answer"},
 		{"a node crashed", func(st *fakeRun) {
-			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 2\npanic: boom", Data: run.Pack(run.ExitData{Code: 2})})
+			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 2\npanic: boom", Data: run.Pack(run.ExitData{ExitCode: 2})})
 			st.addEvent(run.Event{T: 13 * s, Type: run.TestbedFailed, Text: "the nodes did not settle"})
 			missed(st)
 		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
@@ -365,7 +365,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		{"a run that ended early", func(st *fakeRun) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
 		{
 			"a fault that did not take effect as requested",
-			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive,
+			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.EffectAbsent }, run.Inconclusive,
 			"fault f1 disk.delay did not take effect as requested",
 		},
 		{
@@ -377,11 +377,11 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		}, run.Inconclusive, "fault f2 net.delay was never injected"},
 		{
 			"a fault that was not verified as healed",
-			func(st *fakeRun) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive,
+			func(st *fakeRun) { st.event(run.FaultHealVerified).Healed = run.HealedNo }, run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
 		{
-			"a fault whose heal was not probed", func(st *fakeRun) { st.removeEvents(run.FaultVerified) },
+			"a fault whose heal was not probed", func(st *fakeRun) { st.removeEvents(run.FaultHealVerified) },
 			run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
@@ -459,7 +459,7 @@ func TestViolationIncludesRerunCommand(t *testing.T) {
 // does not confirm the violation, the run is inconclusive.
 func TestResultReportsWhenViolationStoppedRunEarly(t *testing.T) {
 	st := newHealthyRun()
-	st.addEvent(run.Event{T: 7*s + 3*ms, Type: run.Violated, Text: "k0: …", Data: map[string]any{"op": 350, "returned_ns": 7 * s, "found_ns": 7*s + ms}})
+	st.addEvent(run.Event{T: 7*s + 3*ms, Type: run.ViolationFound, Text: "k0: …", Data: map[string]any{"op": 350, "returned_ns": 7 * s, "found_ns": 7*s + ms}})
 	st.event(run.RunEnded).Text = "a violation was seen"
 	res := mustJudge(t, st.files(t))
 	want := &run.Stopped{Why: "k0: …", Op: 350, Returned: 7 * s, Found: ms, StoppedIn: 3 * ms}
@@ -495,7 +495,7 @@ func TestHealthyRunReportsLatencyPerPhaseAndRecoveryPerFault(t *testing.T) {
 		t.Errorf("puts in the fault: %+v, service p50 %d", p, fault.Ops["put"].Service.P50)
 	}
 	f := res.Faults[0]
-	if f.Recovery < 0 || f.Recovery > 300*ms || f.Bit != run.BitYes || f.Healed != run.HealedYes ||
+	if f.Recovery < 0 || f.Recovery > 300*ms || f.Bit != run.EffectVerified || f.Healed != run.HealedYes ||
 		f.Provider != "fuse" || f.Nodes[0] != "n2" {
 		t.Errorf("fault = %+v", f)
 	}
@@ -715,13 +715,13 @@ func TestHistoryFileIsJudgedAsPassViolationOrInconclusive(t *testing.T) {
 		{"only a read of the initial value", "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}", run.Inconclusive},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, err := History(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
+			c, err := CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
 			if got := ConsistencyVerdict(c); err != nil || got != tt.want {
 				t.Errorf("History = %s (%+v), %v; want %s", got, c, err, tt.want)
 			}
 		})
 	}
-	if _, err := History(t.Context(), strings.NewReader(put+put), historyformat.Options{}, Options{}); err == nil ||
+	if _, err := CheckHistory(t.Context(), strings.NewReader(put+put), historyformat.Options{}, Options{}); err == nil ||
 		!strings.HasPrefix(err.Error(), "line 2: operation 1: ") {
 		t.Errorf("History of a number used twice = %v", err)
 	}
@@ -741,7 +741,7 @@ func TestViolationMessageShowsValuesAsWrittenInHistoryFile(t *testing.T) {
 		{"a swap from a value that the register never had", opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
 		{"two swaps of one value", opPair(1, "write", "1", "1") + opPair(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + opPair(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
-		c, err := History(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
+		c, err := CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
 		if err != nil || len(c.Violations) == 0 || !strings.Contains(c.Violations[0].Text, tt.want) {
 			t.Errorf("%s: %+v, %v; want %q", tt.name, c.Violations, err, tt.want)
 		}
@@ -795,6 +795,6 @@ func TestDetectsWhetherSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
 // crash of the given node.
 func crashNodeAfterExternalRevert(st *fakeRun, node string) {
 	e := st.event(run.FaultMeasured)
-	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)
-	st.addEvent(run.Event{T: 7 * s, Type: run.NodeExited, Node: node, Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1})})
+	e.Bit, e.Measured = run.EffectAbsent, run.CauseRemovedExternally.Mark(e.Measured)
+	st.addEvent(run.Event{T: 7 * s, Type: run.NodeExited, Node: node, Text: "exit 1", Data: run.Pack(run.ExitData{ExitCode: 1})})
 }

@@ -70,7 +70,7 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 		out.Lateness = run.Quantiles(l.Lateness)
 		if l.Pool != nil {
 			out.Retries = l.Pool.Retries
-			out.RetriesDenied = l.Pool.Denied
+			out.RetriesDenied = l.Pool.RetriesDenied
 		}
 	}
 	if out.Lateness.N == 0 {
@@ -114,12 +114,12 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 // expectation on timing. A stall that made the expectation easier to meet does not count. It applies only to older
 // runs, which record stalls per phase.
 func (rec *record) diskStallExcuse(p expectation) finding {
-	if p.err != nil || p.Check != expect.Compare || rec.testbed.hasStallTimes() {
+	if p.err != nil || p.Kind != expect.Comparison || rec.testbed.hasStallTimes() {
 		return finding{}
 	}
 	for _, h := range rec.testbed.hostPhases {
 		if f := valueOrZero(h.DiskStalled); f > maxDiskStalledShare &&
-			rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) && isHarderIfPhaseIsSlow(p.Sentence, h.phase) {
+			rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) && isHarderIfPhaseIsSlow(p.Expression, h.phase) {
 			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
 				"%.0f %%): a probe fsync took %s",
 				f*100, phaseText(h.phase), maxDiskStalledShare*100, quantity.Time(valueOrZero(h.FsyncMax)))}
@@ -129,7 +129,7 @@ func (rec *record) diskStallExcuse(p expectation) finding {
 }
 
 // isHarderIfPhaseIsSlow reports whether a comparison is harder to meet if everything is slower in the given phase.
-func isHarderIfPhaseIsSlow(s expect.Sentence, phase string) bool {
+func isHarderIfPhaseIsSlow(s expect.Expression, phase string) bool {
 	favorsFast := isHarderIfSlow(s)
 	switch {
 	case phase == "baseline" && s.NeedsBaseline(), phase == s.Reference():
@@ -146,7 +146,7 @@ func isHarderIfPhaseIsSlow(s expect.Sentence, phase string) bool {
 
 // isHarderIfSlow reports whether slowness in the period that an expectation measures makes the expectation harder to
 // meet, as for an upper limit on latency or a lower limit on throughput.
-func isHarderIfSlow(s expect.Sentence) bool {
+func isHarderIfSlow(s expect.Expression) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
@@ -215,7 +215,7 @@ func (rec *record) findTimingProblem(res *run.Result) finding {
 	case res.Load.Verdict == loadStarved:
 		return finding{run.TestbedLate, "testbed starved: " + res.Load.Why}
 	case res.Host.Noise == verdictUnknown:
-		return finding{run.HostUnknown, res.Host.Why}
+		return finding{run.HostNoiseUnmeasured, res.Host.Why}
 	case rec.testbed.hasStallTimes():
 		return finding{}
 	case res.Host.Noise == hostNoisy:

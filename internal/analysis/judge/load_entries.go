@@ -35,7 +35,7 @@ func (rec *record) verifyLoadEntries(phases []run.Phase) (out []run.LoadEntry) {
 	}
 	for i, p := range load.Entries {
 		e := run.LoadEntry{
-			ID: p.ID, Name: p.Name, Requested: rec.plan.Load.Entries[i].Text(), Verified: run.BitUnmeasured,
+			ID: p.ID, Name: p.Name, Requested: rec.plan.Load.Entries[i].Text(), Verified: run.EffectUnmeasured,
 			Seconds: []run.LoadSecond{}, Why: "the run ended before it started",
 		}
 		if rec.testbed.loadStart != nil && int64(p.Start) < end {
@@ -102,7 +102,7 @@ func (t *loadEntryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*hi
 	slot := schedule.Next()
 	for o := range ops {
 		i := t.secondIndex(o.Due)
-		if i < 0 || o.ID >= history.Again {
+		if i < 0 || o.ID >= history.RetryIDStep {
 			continue
 		}
 		for int64(slot.End) <= o.Due {
@@ -139,12 +139,12 @@ func (t *loadEntryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops 
 // add counts o if it is the first attempt of an operation. stalls are the load generator's stalls, sorted by time. An
 // operation that was due during a stall counts as offered at the end of the stall. A wait for a free client is ignored,
 // because it is part of the target's latency.
-func (t *loadEntryTally) add(o *history.Op, stalls []run.Still) {
-	if o.ID >= history.Again {
+func (t *loadEntryTally) add(o *history.Op, stalls []run.TimeRange) {
+	if o.ID >= history.RetryIDStep {
 		return
 	}
 	offered := o.Due
-	i, _ := slices.BinarySearchFunc(stalls, o.Due, func(s run.Still, at int64) int { return cmp.Compare(s.End, at) })
+	i, _ := slices.BinarySearchFunc(stalls, o.Due, func(s run.TimeRange, at int64) int { return cmp.Compare(s.End, at) })
 	if i < len(stalls) && stalls[i].Start <= o.Due {
 		offered = min(stalls[i].End, o.Call)
 	}
@@ -173,9 +173,9 @@ func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.Load
 	} else {
 		t.addRequestedClosedLoop(load, rec.opsDuring(e.Start, e.End))
 	}
-	var stalls []run.Still
+	var stalls []run.TimeRange
 	if rec.testbed.load != nil {
-		stalls = rec.testbed.load.Still
+		stalls = rec.testbed.load.Stalls
 	}
 	for o := range rec.opsDuring(e.Start, e.End) {
 		t.add(o, stalls)
@@ -200,7 +200,7 @@ func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.Load
 			e.Deviation = max(e.Deviation, off/max(s.requested, 1))
 		}
 		if mismatch == "" && !withinTolerance(s.offered, s.requested, perSecondTolerance) {
-			mismatch = describeRates(second.LoadRates) + " in the second from " + quantity.At(from)
+			mismatch = describeRates(second.LoadRates) + " in the second from " + quantity.TimeOffset(from)
 		}
 	}
 	e.LoadRates = rates(e.Start, e.End, requested, offered, sent)
@@ -218,15 +218,15 @@ func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.Load
 	case rec.offeredTime(e.End) == rec.offeredTime(e.Start):
 		e.Why = "the entry lies within time slices of the other run of the comparison; use a longer entry"
 	case mismatch != "":
-		e.Verified = run.BitNo
+		e.Verified = run.EffectAbsent
 		e.Why = mismatch
 	case t.due == 0 && !p.Idle:
 		e.Why = "no operation was due during the entry; use a longer entry or a higher rate"
 	case load.Closed:
-		e.Verified = run.BitYes
+		e.Verified = run.EffectVerified
 		e.Why = fmt.Sprintf("%.0f operations in a closed loop", t.due)
 	default:
-		e.Verified = run.BitYes
+		e.Verified = run.EffectVerified
 		e.Why = fmt.Sprintf("%s, within %.1f %% in each second", describeRates(e.LoadRates), 100*e.Deviation)
 	}
 }
@@ -277,7 +277,7 @@ func (t *loadEntryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, reques
 // were.
 func findUnverifiedLoadEntry(entries []run.LoadEntry) finding {
 	for _, e := range entries {
-		if e.Verified != run.BitYes {
+		if e.Verified != run.EffectVerified {
 			return finding{run.LoadNotSent, fmt.Sprintf("%s was not verified: %s", e.Label(), e.Why)}
 		}
 	}

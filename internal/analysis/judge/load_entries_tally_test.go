@@ -60,41 +60,41 @@ func TestLoadEntryIsVerifiedOnlyIfOfferedAsRequested(t *testing.T) {
 			"off by one operation",
 			[]int64{101, 99},
 			unchanged,
-			outcome{run.BitYes, asRequested + "0.0 % in each second"},
+			outcome{run.EffectVerified, asRequested + "0.0 % in each second"},
 		},
 		// A second may be off by 10 % and two operations, and two seconds together by 5 % and two operations.
-		{"at the tolerance", []int64{112, 88}, unchanged, outcome{run.BitYes, asRequested + "12.0 % in each second"}},
+		{"at the tolerance", []int64{112, 88}, unchanged, outcome{run.EffectVerified, asRequested + "12.0 % in each second"}},
 		{
 			"both seconds are too slow",
 			[]int64{87, 80},
 			unchanged,
-			outcome{run.BitNo, "offered 87/s (requested 100/s) in the second from 1s" + behind},
+			outcome{run.EffectAbsent, "offered 87/s (requested 100/s) in the second from 1s" + behind},
 		},
 		{
 			"only the sum is too low",
 			[]int64{90, 90},
 			unchanged,
-			outcome{run.BitNo, "offered 90/s (requested 100/s)" + behind},
+			outcome{run.EffectAbsent, "offered 90/s (requested 100/s)" + behind},
 		},
 		{
 			"another mix",
 			[]int64{100, 100},
 			change(plan.LoadChange{Factor: 2, Mix: []plan.Share{{Kind: "get", P: 1}}}),
-			outcome{run.BitNo, "get was 0.0 % of the operations (requested 100.0 %)"},
+			outcome{run.EffectAbsent, "get was 0.0 % of the operations (requested 100.0 %)"},
 		},
 		{
 			"idle as requested", nil, change(plan.LoadChange{Idle: true}),
-			outcome{run.BitYes, "offered 0/s (requested 0/s), within 0.0 % in each second"},
+			outcome{run.EffectVerified, "offered 0/s (requested 0/s), within 0.0 % in each second"},
 		},
 		{
 			"too slow to show anything", nil, change(plan.LoadChange{Rate: 0.5}),
-			outcome{run.BitUnmeasured, "no operation was due during the entry; use a longer entry or a higher rate"},
+			outcome{run.EffectUnmeasured, "no operation was due during the entry; use a longer entry or a higher rate"},
 		},
 		{
 			"a closed loop",
 			[]int64{30, 10},
 			func(rec *record) { rec.plan.Load.Closed = true },
-			outcome{run.BitYes, "40 operations in a closed loop"},
+			outcome{run.EffectVerified, "40 operations in a closed loop"},
 		},
 		{
 			"a share of the maximum throughput",
@@ -103,30 +103,30 @@ func TestLoadEntryIsVerifiedOnlyIfOfferedAsRequested(t *testing.T) {
 				rec.plan.Load.Entries[0].LoadChange = plan.LoadChange{OfMax: 0.5}
 				rec.testbed.loadStart.MaxPerS = 200
 			},
-			outcome{run.BitYes, asRequested + "0.0 % in each second"},
+			outcome{run.EffectVerified, asRequested + "0.0 % in each second"},
 		},
 		{
 			"a stall of the generator delays the operations",
 			[]int64{0, 100},
 			func(rec *record) {
-				rec.testbed.load = &run.LoadData{Still: []run.Still{{Start: s, End: 2 * s}}}
+				rec.testbed.load = &run.LoadData{Stalls: []run.TimeRange{{Start: s, End: 2 * s}}}
 				for range 100 {
 					rec.measuredOps.Add(&history.Op{Kind: history.Put, Due: s, Call: 2 * s, Return: 3 * s})
 				}
 			},
-			outcome{run.BitNo, "offered 0/s (requested 100/s) in the second from 1s" + behind},
+			outcome{run.EffectAbsent, "offered 0/s (requested 100/s) in the second from 1s" + behind},
 		},
-		{"cut short", []int64{100}, endAt(2 * s), outcome{run.BitUnmeasured, "the run ended before the entry did"}},
-		{"the load ends at its start", nil, endAt(s), outcome{run.BitUnmeasured, notStarted}},
+		{"cut short", []int64{100}, endAt(2 * s), outcome{run.EffectUnmeasured, "the run ended before the entry did"}},
+		{"the load ends at its start", nil, endAt(s), outcome{run.EffectUnmeasured, notStarted}},
 		{
 			"the load never started", nil, func(rec *record) { rec.testbed.loadStart = nil },
-			outcome{run.BitUnmeasured, notStarted},
+			outcome{run.EffectUnmeasured, notStarted},
 		},
 		{
 			"another load had the host", nil,
 			func(rec *record) { rec.plan.Load.Turns = &plan.Turns{Slice: time.Second} },
 			outcome{
-				run.BitUnmeasured,
+				run.EffectUnmeasured,
 				"the entry lies within time slices of the other run of the comparison; use a longer entry",
 			},
 		},
@@ -148,7 +148,7 @@ func TestLoadEntryReportsRatesOfEachSecond(t *testing.T) {
 		return run.LoadRates{RequestedPerS: 100, OfferedPerS: offered, SentPerS: 100}
 	}
 	checkWholeValue(t, "entries", rec.verifyLoadEntries(nil), []run.LoadEntry{{
-		ID: "l1", Name: "burst", Requested: "rate 2x", Start: s, End: 3500 * ms, Verified: run.BitYes,
+		ID: "l1", Name: "burst", Requested: "rate 2x", Start: s, End: 3500 * ms, Verified: run.EffectVerified,
 		Why:       "offered 102/s (requested 100/s), within 5.0 % in each second",
 		LoadRates: rates(102), Deviation: 0.05, Recovery: -1,
 		// The last second includes the remaining half second.
@@ -181,7 +181,7 @@ func TestClosedLoopRequestsFirstAttemptsWithMixAtTheirDueTime(t *testing.T) {
 		},
 	}}
 	ops := history.NewTable([]history.Op{
-		{Due: s - 1}, {Due: s}, {Due: s, ID: history.Again}, {Due: 2 * s}, {Due: 3 * s},
+		{Due: s - 1}, {Due: s}, {Due: s, ID: history.RetryIDStep}, {Due: 2 * s}, {Due: 3 * s},
 	})
 	got := newLoadEntryTally(s, 3*s)
 	got.addRequestedClosedLoop(load, ops.All())
@@ -210,12 +210,12 @@ func TestEachLoadEntryTakesItsShareOfWhatLaterEntriesLeave(t *testing.T) {
 }
 
 func TestOperationIsOfferedWhenDueUnlessGeneratorStalled(t *testing.T) {
-	stall := []run.Still{{Start: 1500 * ms, End: 2500 * ms}}
+	stall := []run.TimeRange{{Start: 1500 * ms, End: 2500 * ms}}
 	put := func(due, call int64) history.Op {
 		return history.Op{Kind: history.Put, Outcome: history.OK, Due: due, Call: call, Return: call + ms}
 	}
 	retry := put(s, s)
-	retry.ID = history.Again
+	retry.ID = history.RetryIDStep
 	// The entry lasts from 1 s to 4 s. offered and sent are indexes of its seconds, or -1.
 	for _, tt := range []struct {
 		name          string

@@ -25,7 +25,7 @@ func newStarvedRecord() *record {
 func TestLoadIsStarvedIfGeneratorWasLateOrDroppedOperations(t *testing.T) {
 	late := func(p99 int64) run.LoadData { return run.LoadData{Lateness: run.Lateness{P99: p99, N: 1}} }
 	withStallTimes := func(l run.LoadData) run.LoadData {
-		l.StillLeast = ms
+		l.MinStallNS = ms
 		return l
 	}
 	p99 := func(ns int64) run.Ops { return run.Ops{Response: run.Quantiles{P99: ns}} }
@@ -71,7 +71,7 @@ func TestLoadIsStarvedIfGeneratorWasLateOrDroppedOperations(t *testing.T) {
 func TestLoadResultIncludesRatesAndRetries(t *testing.T) {
 	rec := recordEndingAt(4 * s)
 	rec.testbed.loadStart = &run.LoadStartData{RatePerS: 50, MaxPerS: 100}
-	rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Retries: 7, Denied: 3}}
+	rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Retries: 7, RetriesDenied: 3}}
 	checkWholeValue(t, "load", rec.assessLoad(nil),
 		run.Load{Verdict: loadOK, OfferedPerS: 50, MaxPerS: 100, Retries: 7, RetriesDenied: 3})
 }
@@ -95,7 +95,7 @@ func TestLoadThatWaitedForClientsSaysSo(t *testing.T) {
 	queued.Call = 3 * s
 	rec := recordEndingAt(4*s, queued)
 	rec.plan.Load.Clients = 1
-	rec.testbed.load = &run.LoadData{StillLeast: ms}
+	rec.testbed.load = &run.LoadData{MinStallNS: ms}
 	phases := []run.Phase{phaseBetween("fault", 0, 4*s)}
 	waited := []run.Waited{{Phase: "fault", DuePerS: 0.25, SentPerS: 0.25, Share: 0.75}}
 	checkWholeValue(t, "load", rec.assessLoad(phases),
@@ -139,7 +139,7 @@ func TestDiskStallExcusesOnlyComparisonsThatItMadeHarder(t *testing.T) {
 		},
 		{
 			"the run has stall times", slowRecovery,
-			func(rec *record, _ *expectation) { rec.testbed.load = &run.LoadData{StillLeast: ms} },
+			func(rec *record, _ *expectation) { rec.testbed.load = &run.LoadData{MinStallNS: ms} },
 			finding{},
 		},
 		{
@@ -223,7 +223,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 	}{
 		{"a quiet host", host(hostQuiet), false, finding{}},
 		{"a starved load", starved, true, finding{run.TestbedLate, "testbed starved: late"}},
-		{"an unmeasured host", host(verdictUnknown), true, finding{run.HostUnknown, "details"}},
+		{"an unmeasured host", host(verdictUnknown), true, finding{run.HostNoiseUnmeasured, "details"}},
 		{"a noisy host", host(hostNoisy), false, finding{run.HostBusy, "host too noisy: details"}},
 		{"a noisy host with stall times", host(hostNoisy), true, finding{}},
 		{"packets are late by the limit", linksLate(5 * ms), false, finding{}},
@@ -237,7 +237,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 	} {
 		rec := recordEndingAt(4 * s)
 		if tt.stallTimes {
-			rec.testbed.load = &run.LoadData{StillLeast: ms}
+			rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		}
 		checkWholeValue(t, tt.name, rec.findTimingProblem(&tt.res), tt.want)
 	}
@@ -245,7 +245,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 
 func TestStarvationAroundUnverifiedFaultStarvesLoad(t *testing.T) {
 	const why = starvationMessage + "the operations around f1 timed out"
-	faults := []run.Fault{{ID: "f1", Start: s, End: 3 * s, Bit: run.BitNo}}
+	faults := []run.Fault{{ID: "f1", Start: s, End: 3 * s, Bit: run.EffectAbsent}}
 	res := run.Result{Faults: faults, Load: run.Load{Verdict: loadOK}}
 	checkWholeValue(t, "finding", newStarvedRecord().findTimingProblem(&res),
 		finding{run.TestbedLate, "testbed starved: " + why})

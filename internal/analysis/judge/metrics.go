@@ -16,7 +16,7 @@ import (
 func (j *judgement) metricSource() metric.Source {
 	source := metric.Source{
 		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
-		Length: j.rec.measurableTime, LeaderChanges: j.rec.countLeaderChanges,
+		MeasurableTime: j.rec.measurableTime, LeaderChanges: j.rec.countLeaderChanges,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability,
 		Diagnosis: j.res.Diagnosis,
 	}
@@ -24,7 +24,7 @@ func (j *judgement) metricSource() metric.Source {
 	source.Load = j.rec.plan.Load.Source()
 	source.Load.PerRequest = j.res.Load.PerRequest()
 	if t := j.res.Load.Tool; t != nil && t.Source == run.FromIntervals {
-		source.Interval = t.Interval
+		source.SummaryInterval = t.Interval
 		j.rec.useOnlyWholeSummaries(&source)
 		j.rec.useCapturedLatencies(&source)
 	}
@@ -69,7 +69,7 @@ func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) 
 				from = rec.moreClients.serviceStart(o, rec.correction.callTime(o))
 			}
 			until := rec.correction.returnTime(o)
-			if ops.Answer {
+			if ops.FirstReply {
 				from = rec.correction.callTime(o) // more clients would not change the time to the first reply
 				until = min(until, o.FirstAnswer())
 			}
@@ -97,7 +97,7 @@ func (rec *record) countOutcomes(ops metric.Ops, spans []metric.Span) metric.Cou
 		if !selected(o) {
 			continue
 		}
-		if scheduled && deadline.Queued(o) {
+		if scheduled && deadline.FailedOnlyByClientWait(o) {
 			c.Queued++
 		}
 		outcome := rec.correction.outcome(o)
@@ -183,7 +183,7 @@ func (rec *record) countLeaderChanges(shard string, spans []metric.Span) int {
 	periods := mergeSpans(spans)
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
-			return rec.isFaultActive("", run.Still{Start: c.at - int64(hangThreshold), End: c.at},
+			return rec.isFaultActive("", run.TimeRange{Start: c.at - int64(hangThreshold), End: c.at},
 				slices.Concat(stoppingFaultFamilies, partitioningFaultFamilies))
 		}
 		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) &&

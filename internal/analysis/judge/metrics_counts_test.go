@@ -46,7 +46,7 @@ func TestLatencyCountsFromDueTimeOrCall(t *testing.T) {
 	}
 	all := []metric.Span{{End: s}}
 	puts := metric.Ops{Kind: "put"}
-	firstReply := metric.Ops{Kind: "put", Answer: true}
+	firstReply := metric.Ops{Kind: "put", FirstReply: true}
 	rec := recordEndingAt(s, resent)
 	checkWholeValue(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
 	checkWholeValue(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
@@ -222,7 +222,7 @@ func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
 		all := metric.Ops{Kind: allKinds}
 		period := []metric.Span{{End: s}}
 		latencies := slices.Collect(src.Latencies(all, false, period))
-		got := outcome{src.Interval, src.Completed(all, period), latencies, src.Load}
+		got := outcome{src.SummaryInterval, src.Completed(all, period), latencies, src.Load}
 		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }

@@ -67,7 +67,7 @@ func (n noiseMeasurement) markNoisy(h *run.Noise) {
 }
 
 func spanText(s span) string {
-	return fmt.Sprintf("from %s to %s", quantity.At(s.start), quantity.At(s.end))
+	return fmt.Sprintf("from %s to %s", quantity.TimeOffset(s.start), quantity.TimeOffset(s.end))
 }
 
 // assessHost judges the host's noise by the worst phase of each host measurement.
@@ -183,7 +183,7 @@ func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
 			}
 			all += d
 			foreign += d * p.ForeignCPU
-			if !rec.isFaultActive("", p.Still, cpuHeavyFaultFamilies) {
+			if !rec.isFaultActive("", p.TimeRange, cpuHeavyFaultFamilies) {
 				stolen += d * p.StolenCPU
 			}
 		}

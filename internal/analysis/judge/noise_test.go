@@ -20,7 +20,7 @@ func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
 	}
 	testbedUses := func(share float64) host {
 		use := run.CPUUse{Testbed: share, Idle: 0.5}
-		return hostPhaseOfParts("fault", run.HostPart{Still: run.Still{End: s}, Use: &use})
+		return hostPhaseOfParts("fault", run.HostCPUInterval{TimeRange: run.TimeRange{End: s}, Use: &use})
 	}
 	disk := func(phase string, p50, slowest int64, stalled, pressure float64) hostPhaseData {
 		return hostPhaseData{phase, run.HostData{
@@ -128,7 +128,7 @@ func TestHostIsUnknownIfJudgedPhaseWasNotMeasured(t *testing.T) {
 		{"an empty phase", phaseBetween("fault", s, s), hostPhaseData{}, quiet},
 	} {
 		rec := recordEndingAt(8 * s)
-		rec.testbed.load = &run.LoadData{StillLeast: ms}
+		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		rec.testbed.hostPhases = []hostPhaseData{tt.host}
 		checkWholeValue(t, tt.name, rec.assessHost([]run.Phase{tt.phase}), tt.want)
 	}
@@ -173,7 +173,7 @@ func TestBusyHostExcusesMissedExpectationAboveLowerLimit(t *testing.T) {
 }
 
 func TestCPUContentionIsMeanOverPeriod(t *testing.T) {
-	type parts = []run.HostPart
+	type parts = []run.HostCPUInterval
 	// The period is from 0 to 4 s. A CPU fault is active from 3 s on.
 	for _, tt := range []struct {
 		name      string

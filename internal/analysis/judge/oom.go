@@ -24,7 +24,7 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 					f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
 			})
 		}
-		when := "at " + quantity.At(e.T)
+		when := "at " + quantity.TimeOffset(e.T)
 		if e.T <= 0 {
 			when = "before the load"
 		}

@@ -74,7 +74,7 @@ func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
 	}{
 		{"a limit just below the usual one", 65534, plan.Target{}, crash, true},
 		{"the usual limit of a server", 65535, plan.Target{}, crash, false},
-		{"a pass", 1024, plan.Target{}, result(run.Pass, run.Held), false},
+		{"a pass", 1024, plan.Target{}, result(run.Pass, run.AllChecksPassed), false},
 		{"a violation", 1024, plan.Target{}, result(run.Violation, run.WriteLost), false},
 		{"an interruption", 1024, plan.Target{}, result(run.Inconclusive, run.WasInterrupted), false},
 		{"a full disk", 1024, plan.Target{}, result(run.Inconclusive, run.DiskFull), false},
@@ -104,7 +104,7 @@ func TestOpenFileLimitMakesOnlyHangUnknown(t *testing.T) {
 		rec := &record{}
 		rec.manifest.Host.FileLimit = 1024
 		res := run.Result{
-			Verdict: run.Fail, Reason: run.NodeEnded, HiddenReason: run.Missed, Why: "too many open files",
+			Verdict: run.Fail, Reason: run.NodeEnded, HiddenReason: run.ExpectationMissed, Why: "too many open files",
 			Progress: run.Progress{Verdict: verdict, Why: "no writes"},
 		}
 		(&judgement{rec: rec, res: &res}).excuseFileLimit()

@@ -37,7 +37,7 @@ func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
 	return out
 }
 
-// opMetricsIn returns the counts and latencies of the operations of all kinds in several spans. See also [Numbers].
+// opMetricsIn returns the counts and latencies of the operations of all kinds in several spans. See also [OpMetrics].
 func (rec *record) opMetricsIn(spans []metric.Span) run.Ops {
 	var t opTally
 	deadline := rec.index().deadline

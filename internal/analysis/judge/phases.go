@@ -119,7 +119,7 @@ func (rec *record) findLoadEnd() int64 {
 			}
 		}
 	}
-	if e, ok := rec.lastEvent(run.Violated); ok { // after a violation, the load only waited for replies
+	if e, ok := rec.lastEvent(run.ViolationFound); ok { // after a violation, the load only waited for replies
 		end = min(end, e.T)
 	}
 	if e, ok := rec.lastEvent(run.LoadEnded); ok {
@@ -155,7 +155,7 @@ func (t *opTally) add(o *history.Op, d Deadline) {
 	if d.Late(o) {
 		t.late++
 	}
-	if d.Queued(o) {
+	if d.FailedOnlyByClientWait(o) {
 		t.queued++
 	}
 	if o.Resent != nil {
@@ -208,17 +208,17 @@ func quantiles(h *stats.Hist) run.Quantiles {
 // allKinds is the name under which operations of every kind are counted together.
 const allKinds = "all"
 
-// Numbers returns the counts and latencies of the operations that were due in [start, end): by kind, in total, and by
+// OpMetrics returns the counts and latencies of the operations that were due in [start, end): by kind, in total, and by
 // shard if there are several shards. The rate counts the operations that completed in the interval, whenever they were
 // due, so operations that were delayed by a stall do not count as throughput during that stall.
-func Numbers(
+func OpMetrics(
 	ops *history.Table, d Deadline, numShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
 	return opMetricsForTarget(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(numShards)}}, start,
 		end)
 }
 
-// opMetricsForTarget is like [Numbers], but takes the shards from a target.
+// opMetricsForTarget is like [OpMetrics], but takes the shards from a target.
 func opMetricsForTarget(
 	ops *history.Table, d Deadline, target *plan.Target, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
@@ -274,7 +274,7 @@ func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
 			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOrEmpty(p.Params), Measured: map[string]any{},
-			Bit: run.BitUnmeasured, Healed: run.HealedNo, Recovery: -1,
+			Bit: run.EffectUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
 		fired, healed := rec.readFaultEvents(&f)
 		switch {
@@ -333,16 +333,16 @@ func (rec *record) readFaultEvents(f *run.Fault) (fired, healed bool) {
 			}
 		case run.FaultMeasured:
 			f.Measured = cloneOrEmpty(e.Measured)
-			f.Bit = cmp.Or(e.Bit, run.BitUnmeasured)
+			f.Bit = cmp.Or(e.Bit, run.EffectUnmeasured)
 			f.Why = e.Text
 		case run.FaultHealed:
 			healed = true
 			f.End = e.T
-		case run.FaultVerified:
+		case run.FaultHealVerified:
 			f.Healed = cmp.Or(e.Healed, run.HealedNo)
 			if f.Healed != run.HealedYes {
 				f.Why = joinReasons(f.Why, "healing not verified: "+e.Text)
-				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.BitYes {
+				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.EffectVerified {
 					f.Measured = c.Mark(f.Measured)
 				}
 			}

@@ -158,7 +158,7 @@ func TestLoadEndsAsPlannedUnlessAnEventEndsOrDelaysIt(t *testing.T) {
 		{"another phase starts late", planned, []run.Event{phaseStartEvent("fault", 10*s)}, 12 * s},
 		{"the load ends early", planned, []run.Event{{T: 9 * s, Type: run.LoadEnded}}, 9 * s},
 		{"the load reports late", planned, []run.Event{{T: 13 * s, Type: run.LoadEnded}}, 12 * s},
-		{"a violation", planned, []run.Event{{T: 7 * s, Type: run.Violated}, {T: 9 * s, Type: run.LoadEnded}}, 7 * s},
+		{"a violation", planned, []run.Event{{T: 7 * s, Type: run.ViolationFound}, {T: 9 * s, Type: run.LoadEnded}}, 7 * s},
 		{"an interruption", planned, []run.Event{{T: 7 * s, Type: run.Interrupted}}, 7 * s},
 		{"the run ends early", planned, []run.Event{{T: 7 * s, Type: run.RunEnded}}, 7 * s},
 		{"only the history is known", nil, nil, 4 * s},
@@ -208,7 +208,7 @@ func TestNumbersCountOperationWhereItWasDueAndRateWhereItCompleted(t *testing.T)
 		if tt.want != (run.Ops{}) {
 			want[string(tt.op.Kind)] = tt.want
 		}
-		kinds, shards := Numbers(rec.measuredOps, rec.index().deadline, 1, s, 3*s)
+		kinds, shards := OpMetrics(rec.measuredOps, rec.index().deadline, 1, s, 3*s)
 		checkWholeValue(t, tt.name, kinds, want)
 		checkWholeValue(t, tt.name+": shards", shards, nil)
 	}
@@ -226,7 +226,7 @@ func TestNumbersAreSplitByShard(t *testing.T) {
 	ops := slices.Concat(
 		opsOnKey(keyOfFirstShard, ackedPutOp(0, ms)),
 		opsOnKey(keyOfSecondShard, ackedPutOp(0, ms), ackedPutOp(ms, 2*ms)))
-	kinds, shards := Numbers(history.NewTable(ops), Deadline{}, 2, 0, s)
+	kinds, shards := OpMetrics(history.NewTable(ops), Deadline{}, 2, 0, s)
 	rates := []float64{kinds[allKinds].Rate}
 	for _, shard := range shards {
 		rates = append(rates, shard.Rate)
@@ -241,7 +241,7 @@ func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
 		return run.Event{T: 3 * s, Type: run.FaultMeasured, Bit: bit, Text: "slow", Measured: map[string]any{"n": 7}}
 	}
 	notHealed := func(cause run.Cause) run.Event {
-		e := run.Event{T: 5 * s, Type: run.FaultVerified, Text: "still slow"}
+		e := run.Event{T: 5 * s, Type: run.FaultHealVerified, Text: "still slow"}
 		if cause != "" {
 			e.Measured = cause.Mark(nil)
 		}
@@ -261,9 +261,9 @@ func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
 		{"not measured", nil, func(*run.Fault) {}},
 		{
 			"verified and healed",
-			[]run.Event{measured(run.BitYes), {T: 5 * s, Type: run.FaultVerified, Healed: run.HealedYes}},
+			[]run.Event{measured(run.EffectVerified), {T: 5 * s, Type: run.FaultHealVerified, Healed: run.HealedYes}},
 			func(f *run.Fault) {
-				f.Bit = run.BitYes
+				f.Bit = run.EffectVerified
 				f.Measured = map[string]any{"n": 7}
 				f.Why = "slow"
 				f.Healed = run.HealedYes
@@ -271,21 +271,21 @@ func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
 		},
 		{
 			"not healed",
-			[]run.Event{measured(run.BitYes), notHealed("")},
-			func(f *run.Fault) { wantNotHealed(f, run.BitYes) },
+			[]run.Event{measured(run.EffectVerified), notHealed("")},
+			func(f *run.Fault) { wantNotHealed(f, run.EffectVerified) },
 		},
 		{
 			"not healed for a known cause",
-			[]run.Event{measured(run.BitYes), notHealed(run.ProbeStarved)},
+			[]run.Event{measured(run.EffectVerified), notHealed(run.CauseProbeStarved)},
 			func(f *run.Fault) {
-				wantNotHealed(f, run.BitYes)
-				run.ProbeStarved.Mark(f.Measured)
+				wantNotHealed(f, run.EffectVerified)
+				run.CauseProbeStarved.Mark(f.Measured)
 			},
 		},
 		{
 			"the cause of a failed heal does not explain a missing effect",
-			[]run.Event{measured(run.BitNo), notHealed(run.ProbeStarved)},
-			func(f *run.Fault) { wantNotHealed(f, run.BitNo) },
+			[]run.Event{measured(run.EffectAbsent), notHealed(run.CauseProbeStarved)},
+			func(f *run.Fault) { wantNotHealed(f, run.EffectAbsent) },
 		},
 		{
 			"a trigger fired",
@@ -330,7 +330,7 @@ func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
 		}
 		want := run.Fault{
 			ID: "f1", Kind: "disk.delay", Nodes: []string{"n1"}, Provider: "fuse", Start: 2 * s, End: 4 * s,
-			Requested: map[string]any{"op": "fsync"}, Bit: run.BitUnmeasured, Healed: run.HealedNo, Recovery: -1,
+			Requested: map[string]any{"op": "fsync"}, Bit: run.EffectUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
 		tt.want(&want)
 		checkWholeValue(t, tt.name, rec.faultResults(nil), []run.Fault{want})

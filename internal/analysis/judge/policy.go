@@ -45,7 +45,7 @@ func (j *judgement) mayExplainVerdict(denial run.Event) bool {
 	case run.NeverReady, run.NodeEnded, run.NotRecovered, run.Hang, run.RequestFailing:
 		load, started := j.rec.lastEvent(run.LoadStarted)
 		return d.Nodes && (!started || denial.T >= load.T)
-	case run.Missed:
+	case run.ExpectationMissed:
 		return d.Nodes && denial.T >= 0 && len(j.res.ClientErrors) > 0
 	}
 	return false

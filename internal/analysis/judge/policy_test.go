@@ -28,7 +28,7 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 		edits []runEdit
 		want  run.Reason
 	}{
-		{"the run passes", []runEdit{denied(6*s, node)}, run.Held},
+		{"the run passes", []runEdit{denied(6*s, node)}, run.AllChecksPassed},
 		{"a denied node stays down", []runEdit{down, denied(6*s, node)}, run.HostPolicy},
 		{"the node tolerated a denial at its start", []runEdit{down, denied(-s, node)}, run.NotRecovered},
 		{"a node stays down, and the load tool was denied", []runEdit{down, denied(6*s, tool)}, run.NotRecovered},
@@ -38,10 +38,10 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 			[]runEdit{withCheckExitCode(1), check, denied(s, tool)},
 			run.CheckFailed,
 		},
-		{"slow without errors", []runEdit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
+		{"slow without errors", []runEdit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.ExpectationMissed},
 		{"errors, and a node was denied", []runEdit{refusals, denied(6*s, node)}, run.HostPolicy},
-		{"errors, and the load tool was denied", []runEdit{refusals, denied(6*s, tool)}, run.Missed},
-		{"errors, and a node was denied at its start", []runEdit{refusals, denied(-s, node)}, run.Missed},
+		{"errors, and the load tool was denied", []runEdit{refusals, denied(6*s, tool)}, run.ExpectationMissed},
+		{"errors, and a node was denied at its start", []runEdit{refusals, denied(-s, node)}, run.ExpectationMissed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()
@@ -67,7 +67,7 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 
 func TestDenialExplainsOnlyFailuresThatItCouldHaveCaused(t *testing.T) {
 	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
-	missed := run.Result{Verdict: run.Fail, Reason: run.Missed, ClientErrors: []run.ClientError{{Count: 1}}}
+	missed := run.Result{Verdict: run.Fail, Reason: run.ExpectationMissed, ClientErrors: []run.ClientError{{Count: 1}}}
 	loadStart := []run.Event{{T: 0, Type: run.LoadStarted}}
 	// A node is denied an access at the time at. The load ends at 10 s.
 	for _, tt := range []struct {

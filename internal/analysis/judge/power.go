@@ -12,7 +12,7 @@ import (
 // strict power loss model (`names: synced`), which reverts unsynced directory entries. Data loss under only that model
 // is a POSIX compliance gap, whereas data loss under the default model can happen on common file systems.
 func withPowerLossModelNote(v run.Verdict, f finding, faults []run.Fault) finding {
-	if v == run.Violation || (v == run.Fail && f.reason != run.Missed) {
+	if v == run.Violation || (v == run.Fail && f.reason != run.ExpectationMissed) {
 		f.why = joinReasons(f.why, describePowerLossModel(faults))
 	}
 	return f

@@ -62,8 +62,8 @@ func TestVerdictStatesWhetherDataLossNeedsStrictPowerLossModel(t *testing.T) {
 		{"default model without a measurement", run.Violation, run.WriteLost, []run.Fault{unmeasured("ordered")}, ""},
 		{"nothing was lost", run.Violation, run.NotLinearizable, []run.Fault{loss("ordered", 0, 0)}, ""},
 		{"was never injected", run.Violation, run.WriteLost, []run.Fault{unfired}, ""},
-		{"a missed latency expectation", run.Fail, run.Missed, []run.Fault{loss("synced", 1, 0)}, ""},
-		{"a pass", run.Pass, run.Held, []run.Fault{loss("synced", 1, 0)}, ""},
+		{"a missed latency expectation", run.Fail, run.ExpectationMissed, []run.Fault{loss("synced", 1, 0)}, ""},
+		{"a pass", run.Pass, run.AllChecksPassed, []run.Fault{loss("synced", 1, 0)}, ""},
 	} {
 		got := withPowerLossModelNote(tt.verdict, finding{tt.reason, "why"}, tt.faults)
 		added := strings.TrimPrefix(got.why, "why")

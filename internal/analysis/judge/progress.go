@@ -118,7 +118,7 @@ func (rec *record) shardProgress(wholeRun writeGapTracker, faultFreeGaps []write
 			}
 			p.Verdict = verdictUnknown
 			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s for %s of that time", noWrite,
-				quantity.Time(gapLength), quantity.At(p.Start), excuse, quantity.Time(max(stallTime, starved)))
+				quantity.Time(gapLength), quantity.TimeOffset(p.Start), excuse, quantity.Time(max(stallTime, starved)))
 			if gapLength > excused.End-excused.Start {
 				excused = p
 			}
@@ -133,7 +133,7 @@ func (rec *record) shardProgress(wholeRun writeGapTracker, faultFreeGaps []write
 		longest.Verdict = progressHang
 		longest.Why = fmt.Sprintf("hang: %s was acknowledged for %s starting at %s (%d attempted), "+
 			"with no fault active and a quorum up", noWrite,
-			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start), longest.Tried)
+			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start), longest.Tried)
 		return longest
 	case excused.End > excused.Start:
 		return excused
@@ -148,7 +148,7 @@ func (rec *record) shardProgress(wholeRun writeGapTracker, faultFreeGaps []write
 	if (longest.End-longest.Start >= int64(hangThreshold) && longest.Tried >= minHangAttempts) || !wholeRun.anyAck {
 		longest.Verdict = progressStalled
 		longest.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s", noWrite,
-			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
+			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start))
 	}
 	return longest
 }
@@ -160,10 +160,10 @@ func (rec *record) generatorStallTime(s span) (sum int64) {
 	switch {
 	case l == nil:
 		return 0
-	case l.Still == nil:
+	case l.Stalls == nil:
 		return min(l.Max, s.end-s.start)
 	}
-	for _, x := range l.Still {
+	for _, x := range l.Stalls {
 		sum += max(min(x.End, s.end)-max(x.Start, s.start), 0)
 	}
 	return sum

@@ -76,7 +76,9 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 		}
 		return ops
 	}
-	stallUntil := func(end int64) *run.LoadData { return &run.LoadData{Still: []run.Still{{Start: 10 * s, End: end}}} }
+	stallUntil := func(end int64) *run.LoadData {
+		return &run.LoadData{Stalls: []run.TimeRange{{Start: 10 * s, End: end}}}
+	}
 	hang := judgedGap(gap, progressHang, hangMessage("no write", "6s", "10s", 6))
 	excused := func(excuse string) run.Progress {
 		return judgedGap(gap, verdictUnknown,
@@ -86,7 +88,7 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 		name string
 		ops  []history.Op
 		load *run.LoadData
-		host run.HostPart
+		host run.HostCPUInterval
 		want run.Progress
 	}{
 		{name: "a stall leaves 5 s", ops: timeouts, load: stallUntil(11 * s), want: hang},
@@ -125,7 +127,7 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 
 func TestFirstOfLongestExcusedGapsIsReportedUnlessAnotherIsHang(t *testing.T) {
 	rec := recordEndingAt(60 * s)
-	rec.testbed.load = &run.LoadData{Still: []run.Still{{Start: 0, End: 40 * s}}}
+	rec.testbed.load = &run.LoadData{Stalls: []run.TimeRange{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
 	checkWholeValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
 		judgedGap(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
@@ -264,8 +266,8 @@ func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
 
 func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 	healed := func(start, end int64) run.Fault { return run.Fault{Start: start, End: end, Healed: run.HealedYes} }
-	stall := func(how run.Standstill) []nodeStall {
-		return []nodeStall{{"n1", run.StoodData{Still: run.Still{Start: 2 * s, End: 4 * s}, How: how}}}
+	stall := func(how run.StallKind) []nodeStall {
+		return []nodeStall{{"n1", run.StallData{TimeRange: run.TimeRange{Start: 2 * s, End: 4 * s}, Kind: how}}}
 	}
 	whole := []span{{0, 10 * s}}
 	around := []span{{0, 2 * s}, {4 * s, 10 * s}}
@@ -282,7 +284,7 @@ func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 		{"a fault within another", []run.Fault{healed(2*s, 4*s), healed(2500*ms, 3*s)}, nil, around},
 		{"a fault throughout", []run.Fault{healed(0, 10*s)}, nil, nil},
 		{"a stopped node", nil, stall(run.NodeStopped), around},
-		{"a stall of brownout itself", nil, stall(run.NodesUnwatched), whole},
+		{"a stall of brownout itself", nil, stall(run.SupervisorStalled), whole},
 	} {
 		rec := recordEndingAt(10 * s)
 		rec.testbed.nodeStalls = tt.stalls
@@ -393,7 +395,7 @@ func TestWriteGapContinuesAcrossPartsOfLongHistory(t *testing.T) {
 		}
 		rec.measuredOps.Add(&o)
 	}
-	if len(rec.measuredOps.Cuts(0, 30*s)) == 0 {
+	if len(rec.measuredOps.SplitTimes(0, 30*s)) == 0 {
 		t.Fatal("the history is too short to be split")
 	}
 	checkWholeValue(t, "longest gap", rec.writeGapsByShard(span{0, 30 * s})[0].longest,

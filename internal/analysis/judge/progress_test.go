@@ -85,7 +85,7 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.FaultFired).Requested = map[string]any{"restart_ns": 3e9}
-			st.event(run.FaultVerified).Healed = run.HealedNo
+			st.event(run.FaultHealVerified).Healed = run.HealedNo
 		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
 		{"a stall as long as the fault", func(st *fakeRun) { st.extendFault(); st.timeOutWrites(5*s, 11*s) }, progressStalled, verdictUnknown, "", ""},
 		{"a write gap while the load generator was late", func(st *fakeRun) {
@@ -199,5 +199,5 @@ func (st *fakeRun) extendLoad() {
 // extendFault extends the fault until 11 s.
 func (st *fakeRun) extendFault() {
 	st.event(run.FaultHealed).T = 11 * s
-	st.event(run.FaultVerified).T = 11*s + 200*ms
+	st.event(run.FaultHealVerified).T = 11*s + 200*ms
 }

@@ -69,19 +69,19 @@ func phaseBetween(name string, start, end int64) run.Phase {
 }
 
 // hostPhaseOfParts returns measurements of the host that consist of the given intervals.
-func hostPhaseOfParts(phase string, parts ...run.HostPart) []hostPhaseData {
+func hostPhaseOfParts(phase string, parts ...run.HostCPUInterval) []hostPhaseData {
 	return []hostPhaseData{{phase, run.HostData{Parts: parts}}}
 }
 
 // saturatedHostPart returns an interval in which brownout used three quarters of the CPU time, and none was idle.
-func saturatedHostPart(start, end int64) run.HostPart {
-	return run.HostPart{Still: run.Still{Start: start, End: end}, Use: &run.CPUUse{Testbed: 0.75}}
+func saturatedHostPart(start, end int64) run.HostCPUInterval {
+	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, Use: &run.CPUUse{Testbed: 0.75}}
 }
 
-func throttledHostPart(start, end int64, share float64) run.HostPart {
-	return run.HostPart{Still: run.Still{Start: start, End: end}, Throttled: share, Quota: "a quota of 1 CPU"}
+func throttledHostPart(start, end int64, share float64) run.HostCPUInterval {
+	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, Throttled: share, Quota: "a quota of 1 CPU"}
 }
 
-func contendedHostPart(start, end int64, otherPrograms, stolen float64) run.HostPart {
-	return run.HostPart{Still: run.Still{Start: start, End: end}, ForeignCPU: otherPrograms, StolenCPU: stolen}
+func contendedHostPart(start, end int64, otherPrograms, stolen float64) run.HostCPUInterval {
+	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, ForeignCPU: otherPrograms, StolenCPU: stolen}
 }

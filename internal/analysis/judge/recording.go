@@ -27,8 +27,8 @@ type Recording struct {
 	rec *record
 }
 
-// Open reads as much of the run in fsys as the queries need. res is the run's result.
-func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
+// OpenRecording reads as much of the run in fsys as the queries need. res is the run's result.
+func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
 	rec := &record{
 		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
 		dropped: &history.Table{},
@@ -41,12 +41,12 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	rec.loadEntries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
 	// Time slices and trials split the intervals that a load tool summarizes, so parts of an interval must count.
-	r.Interval = 0
-	r.RecoveryShown = stats.RecoveryShown
+	r.SummaryInterval = 0
+	r.RecoveryConfirmTime = stats.RecoveryDetectionTime
 	// Only the load's own time slices count toward the time that is needed to confirm a recovery.
 	if turns := rec.plan.Load.Turns; turns != nil {
-		from := max(rec.offeredTime(rec.loadEnd())-stats.RecoveryShown, 0)
-		r.RecoveryShown = rec.loadEnd() - int64(turns.When(time.Duration(from)))
+		from := max(rec.offeredTime(rec.loadEnd())-stats.RecoveryDetectionTime, 0)
+		r.RecoveryConfirmTime = rec.loadEnd() - int64(turns.When(time.Duration(from)))
 	}
 	r.Latencies = r.latencies
 	r.Means = r.latencies
@@ -55,7 +55,7 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 		return rec.countOutcomes(ops, rec.ownTimeSlices(s))
 	}
 	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, rec.ownTimeSlices(s)) }
-	r.Length = func(s []metric.Span) int64 { return metric.Total(rec.ownTimeSlices(s)) }
+	r.MeasurableTime = func(s []metric.Span) int64 { return metric.TotalLength(rec.ownTimeSlices(s)) }
 	return r, nil
 }
 
@@ -64,8 +64,8 @@ func (r *Recording) Close() error {
 	return cmp.Or(r.rec.measuredOps.Close(), r.rec.backgroundOps.Close(), r.rec.dropped.Close())
 }
 
-// Scheduled returns the operations that the load scheduled, without the background operations and the final reads.
-func (r *Recording) Scheduled() *history.Table { return r.rec.measuredOps }
+// ScheduledOps returns the operations that the load scheduled, without the background operations and the final reads.
+func (r *Recording) ScheduledOps() *history.Table { return r.rec.measuredOps }
 
 // readForQueries reads the plan, the events and the history. It runs the workload's checker only if a query needs an
 // operation that the checker derives.

@@ -14,7 +14,7 @@ import (
 
 func mustOpenRecording(t *testing.T, st *fakeRun, res run.Result, queries ...metric.Query) *Recording {
 	t.Helper()
-	r, err := Open(t.Context(), st.files(t), res, queries...)
+	r, err := OpenRecording(t.Context(), st.files(t), res, queries...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
 		turns *plan.Turns
 		want  outcome
 	}{
-		{"a continuous load", nil, outcome{200, 200, 200, 200, 4 * s, stats.RecoveryShown}},
+		{"a continuous load", nil, outcome{200, 200, 200, 200, 4 * s, stats.RecoveryDetectionTime}},
 		{
 			// The first 50 ms of a slice have three operations. The last 1.1 s of load begin at 8.9 s.
 			"the first and the last of four seconds", &plan.Turns{Slice: time.Second},
@@ -50,7 +50,7 @@ func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
 			r.Count(all, period).OK, r.Completed(all, period),
 			int64(len(slices.Collect(r.Latencies(all, false, period)))),
 			int64(len(slices.Collect(r.Means(all, false, period)))),
-			r.Length(period), r.RecoveryShown,
+			r.MeasurableTime(period), r.RecoveryConfirmTime,
 		}, tt.want)
 	}
 }
@@ -58,12 +58,12 @@ func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
 func TestRecordingCountsDroppedOperationsAndLoadEntries(t *testing.T) {
 	st := newHealthyRun()
 	st.ops = slices.Delete(st.ops, 3, 4)
-	st.event(run.LoadEnded).Data = run.Pack(run.LoadData{Dropped: 1, StillLeast: ms})
+	st.event(run.LoadEnded).Data = run.Pack(run.LoadData{Dropped: 1, MinStallNS: ms})
 	res := run.Result{
 		Phases:      []run.Phase{phaseBetween("baseline", s, 5*s)},
 		LoadEntries: []run.LoadEntry{{ID: "l1", Start: 8 * s, End: 9 * s, Recovery: 7}},
 	}
-	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.Recover}})
+	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.TimeToRecover}})
 	checkWholeValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []metric.Span{{End: s}}).Fail, 1)
 	if len(r.Faults) != 1 || r.Faults[0].ID != "l1" || r.Faults[0].Recovery != 0 {
 		t.Errorf("entries %+v, want l1 with a recomputed recovery time of 0", r.Faults)
@@ -77,7 +77,7 @@ func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.
 		ID: 9000, Kind: history.ToolRequest, Outcome: history.OK, Return: 7 * ms, Phase: history.Background, Data: "{}",
 	})
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
-	checkWholeValue(t, "interval", r.Interval, 0)
+	checkWholeValue(t, "interval", r.SummaryInterval, 0)
 	checkWholeValue(t, "latencies",
 		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []metric.Span{{End: s}})), []int64{7 * ms})
 }
@@ -94,11 +94,11 @@ func TestRecordingNeedsManifestOnlyForOperationsThatCheckerDerives(t *testing.T)
 	} {
 		st := newHealthyRun()
 		query := metric.Query{Metric: tt.metric}
-		checkWholeValue(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).Scheduled().Len(), 600)
+		checkWholeValue(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).ScheduledOps().Len(), 600)
 
 		files := st.files(t)
 		delete(files, run.ManifestFile)
-		r, err := Open(t.Context(), files, run.Result{}, query)
+		r, err := OpenRecording(t.Context(), files, run.Result{}, query)
 		if err == nil {
 			err = r.Close()
 		}

@@ -26,13 +26,13 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		base = run.Phase{Start: faultPhase.Start, End: firstEntryStart(res, faultPhase.End)}
 	}
 	load := rec.plan.Load
-	meter := recovery.NewMeter(load.Timeout, after.End)
+	meter := recovery.NewTrafficCounter(load.Timeout, after.End)
 	for o := range rec.measuredOps.All() {
 		meter.Add(o)
 	}
-	r := recovery.Run{
+	r := recovery.RunInfo{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
-		Closed: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
+		ClosedLoop: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
 		Busy: rec.timeToFirstFinalRead(),
 	}
 	var beforeFix *run.Recovery
@@ -51,7 +51,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	if _, failed := rec.lastEvent(run.StoreFailed); failed || rec.testbed.storeFailure != nil ||
 		rec.failedNodes != nil {
-		r.Stuck = "it was not serving when the run ended"
+		r.StuckReason = "it was not serving when the run ended"
 	}
 	_, r.Leaderless = rec.leaderlessSince(span{(r.Start + r.End) / 2, r.End})
 	res.Recovery = rec.markUnknownIfHostBusy(meter.Classify(r), base)
@@ -59,8 +59,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if res.Recovery.Class == run.Unavailable {
 		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
 	}
-	if f := rec.testbed.storeFailure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
-		res.Recovery.Why += ", but " + run.RivalClaims(run.Rivals(f.Nodes))
+	if f := rec.testbed.storeFailure; f != nil && run.CompetingLeaders(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
+		res.Recovery.Why += ", but " + run.DescribeCompetingLeaders(run.CompetingLeaders(f.Nodes))
 	}
 	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }
 	if res.Recovery.Class != run.Recovered && rec.findOp(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
@@ -81,7 +81,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 
 // explainOutage returns a message suffix for an outage that lasted at least to the time until. It gives the clients'
 // most common error, and the time at which the outage ended.
-func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
+func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
 	secondHalf := span{(r.Start + until) / 2, until}
 	var tally errorTally
 	for o := range rec.opsDuring(secondHalf.start, secondHalf.end) {
@@ -93,7 +93,7 @@ func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 		why += fmt.Sprintf(" (commonest error: %.200s)", run.FirstLine(common[0].Text))
 	}
 	if since, leaderless := rec.leaderlessSince(span{secondHalf.start, secondHalf.start}); leaderless {
-		why += "; it had no leader since " + quantity.At(since)
+		why += "; it had no leader since " + quantity.TimeOffset(since)
 	}
 	servedAt := allTime.end
 	if r.Busy > 0 {
@@ -140,7 +140,7 @@ func firstEntryStart(res *run.Result, latest int64) int64 {
 // markUnknownIfHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while
 // the host had less CPU time available than in the baseline.
 func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
-	if r.SustainedBy != run.ByLostCapacity {
+	if r.SustainedBy != run.SustainedByLostCapacity {
 		return &r
 	}
 	now, contended := rec.measureCPUContention([]span{{(r.Start + r.End) / 2, r.End}})
@@ -173,7 +173,7 @@ func (rec *record) reclassifyHang(res *run.Result) {
 		if fixed {
 			p.Verdict = progressStalled
 		} else {
-			p.Reason = run.TooLittle
+			p.Reason = run.TooLittleData
 		}
 	}
 	if (p.Verdict != progressHang && p.Verdict != verdictUnknown) || p.End <= r.Start ||
@@ -181,14 +181,14 @@ func (rec *record) reclassifyHang(res *run.Result) {
 		return
 	}
 	expected := slices.ContainsFunc(rec.expectations, func(e expectation) bool {
-		return e.Check == expect.Recovery && e.Class == run.Metastable
+		return e.Kind == expect.Recovery && e.Class == run.Metastable
 	})
 	why := "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
 	switch {
 	case fixed || expected || r.Class == run.Draining:
 		p.Verdict = progressStalled
 		p.Why = why
-	case p.Verdict == progressHang && r.SustainedBy == run.ByRetries:
+	case p.Verdict == progressHang && r.SustainedBy == run.SustainedByRetries:
 		p.Why = why + ": " + r.Why
 	}
 }
@@ -200,7 +200,7 @@ func newStoreQueueLengthFunc(fsys fs.FS, p run.Phase) func(start, end int64) (fl
 	type sum struct{ total, n float64 }
 	var series []map[int64]sum
 	subscribe := func(s run.Series) run.Sink {
-		if s.Source != run.RuntimeSource || (s.Name != run.KVQueued && s.Name != run.EtcdPending) {
+		if s.Source != run.RuntimeSource || (s.Name != run.KVQueued && s.Name != run.EtcdProposalsPending) {
 			return nil
 		}
 		steps := map[int64]sum{}

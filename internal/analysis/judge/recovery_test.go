@@ -42,7 +42,7 @@ func timedOutAttempt(due int64) []history.Op { return timedOutPutsAt(due) }
 // retriedTimedOutAttempt returns a put and its retry, which both time out.
 func retriedTimedOutAttempt(due int64) []history.Op {
 	ops := timedOutPutsAt(due, due+s)
-	ops[1].ID = history.Again
+	ops[1].ID = history.RetryIDStep
 	ops[1].Due = due
 	return ops
 }
@@ -249,7 +249,7 @@ func TestOutageIsExplainedByCommonestErrorAndItsEnd(t *testing.T) {
 		{"a request succeeds at the end", ops{ackedPutOp(9*s, 10*s), ackedPutOp(9*s, 11*s)}, 0, servedAfter("4s")},
 		{"a final read succeeds", nil, 3 * s, servedAfter("9s")},
 	} {
-		observed := recovery.Run{Start: 6 * s, End: 12 * s, Busy: tt.busy}
+		observed := recovery.RunInfo{Start: 6 * s, End: 12 * s, Busy: tt.busy}
 		got := recordEndingAt(12*s, tt.ops...).explainOutage(observed, 10*s)
 		checkWholeValue(t, tt.name, got, tt.want)
 	}
@@ -306,13 +306,13 @@ func TestLostCapacityIsUnknownIfHostBecameBusy(t *testing.T) {
 		before, now float64 // CPU share of other programs; before is also that of CPU steal
 		excused     bool
 	}{
-		{"a quiet host", run.ByLostCapacity, 0, 0, false},
-		{"the host became busy", run.ByLostCapacity, 0, 0.25, true},
-		{"the host was almost busy before", run.ByLostCapacity, 0.125, 0.1875, true},
-		{"the host was as busy before", run.ByLostCapacity, 0.25, 0.25, false},
-		{"the host became busier by exactly the limit", run.ByLostCapacity, 0.25, 0.4, false},
-		{"the host became much busier", run.ByLostCapacity, 0.25, 0.5, true},
-		{"retries sustain the overload", run.ByRetries, 0, 0.5, false},
+		{"a quiet host", run.SustainedByLostCapacity, 0, 0, false},
+		{"the host became busy", run.SustainedByLostCapacity, 0, 0.25, true},
+		{"the host was almost busy before", run.SustainedByLostCapacity, 0.125, 0.1875, true},
+		{"the host was as busy before", run.SustainedByLostCapacity, 0.25, 0.25, false},
+		{"the host became busier by exactly the limit", run.SustainedByLostCapacity, 0.25, 0.4, false},
+		{"the host became much busier", run.SustainedByLostCapacity, 0.25, 0.5, true},
+		{"retries sustain the overload", run.SustainedByRetries, 0, 0.5, false},
 	} {
 		rec := &record{}
 		rec.testbed.hostPhases = hostPhaseOfParts("",
@@ -337,7 +337,7 @@ func TestHangIsReclassifiedByRecoveryClass(t *testing.T) {
 	metastable := classified(run.Metastable)
 	draining := classified(run.Draining)
 	storm := metastable
-	storm.SustainedBy = run.ByRetries
+	storm.SustainedBy = run.SustainedByRetries
 	abandoned := classified(run.RecoveryUnknown)
 	abandoned.Abandoned = 3
 	abandonedLonger := abandoned
@@ -349,7 +349,7 @@ func TestHangIsReclassifiedByRecoveryClass(t *testing.T) {
 	fixed := func(before run.Recovery) run.Recovery { return fixedAt(12*s, before, run.Recovered) }
 	expecting := func(class run.RecoveryClass) []expectation {
 		claim := expect.RecoveryClaim{Class: class}
-		return []expectation{{Sentence: expect.Sentence{Check: expect.Recovery, RecoveryClaim: claim}}}
+		return []expectation{{Expression: expect.Expression{Kind: expect.Recovery, RecoveryClaim: claim}}}
 	}
 	progress := func(verdict, why string) run.Progress {
 		return run.Progress{Verdict: verdict, Why: why, Start: 6 * s, End: 12 * s, Tried: 5}
@@ -360,7 +360,7 @@ func TestHangIsReclassifiedByRecoveryClass(t *testing.T) {
 	halfTimedOut := hang
 	halfTimedOut.Tried = 6
 	tooLittle := progress(verdictUnknown, gap+"details")
-	tooLittle.Reason = run.TooLittle
+	tooLittle.Reason = run.TooLittleData
 	stalledAs := func(class string) run.Progress { return progress(progressStalled, gap+"the recovery is "+class) }
 	for _, tt := range []struct {
 		name           string
@@ -428,7 +428,7 @@ func TestStoreQueueLengthIsMeanOfLongestQueue(t *testing.T) {
 		{"a sample at the end of the period", with(queued(2*s, "n1", 900)), 2 * s, 30},
 		{"samples outside the phase", with(queued(s-1, "n1", 900), queued(3*s, "n1", 900)), 4 * s, 30},
 		{"a shorter queue", with(queued(s, "n2", 5)), 2 * s, 30},
-		{"a longer queue of etcd", with(sample(s, "n2", run.RuntimeSource, run.EtcdPending, 50)), 2 * s, 50},
+		{"a longer queue of etcd", with(sample(s, "n2", run.RuntimeSource, run.EtcdProposalsPending, 50)), 2 * s, 50},
 		{"another metric", with(sample(s, "n2", run.RuntimeSource, run.LogFsyncs, 50)), 2 * s, 30},
 		{"another source", with(sample(s, "n2", run.DiskSource, run.KVQueued, 50)), 2 * s, 30},
 		{"a node stopped reporting", with(queued(0, "n2", 5)), 2 * s, 0},

@@ -55,7 +55,7 @@ func (rec *record) refusedWritesWarning() string {
 	skip := 0
 	switch {
 	case !recovered && lead-onset.lead >= minWritesForFailureRate && onset.index > 0:
-		when = "from " + quantity.At(onset.call) + " to the end of the load"
+		when = "from " + quantity.TimeOffset(onset.call) + " to the end of the load"
 		skip = onset.index
 	case lead <= 0 || writes < minWritesForFailureRate:
 		return ""

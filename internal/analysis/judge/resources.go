@@ -18,7 +18,7 @@ func (rec *record) resourceResults() (out []run.Resource) {
 		}
 		r := run.Resource{
 			Name: e.Kind, Nodes: e.Nodes, Requested: cloneOrEmpty(e.Requested), Measured: cloneOrEmpty(e.Measured),
-			Verified: cmp.Or(e.Bit, run.BitUnmeasured), Why: e.Text,
+			Verified: cmp.Or(e.Bit, run.EffectUnmeasured), Why: e.Text,
 		}
 		same := func(o run.Resource) bool { return o.Name == r.Name && slices.Equal(o.Nodes, r.Nodes) }
 		if i := slices.IndexFunc(out, same); i >= 0 {
@@ -39,7 +39,7 @@ func (rec *record) findUnverifiedResource() finding {
 		return finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"}
 	}
 	for _, r := range all {
-		if r.Verified != run.BitYes {
+		if r.Verified != run.EffectVerified {
 			return finding{run.ResourceNotSeen, fmt.Sprintf("resource %s of %s was not verified: %s", r.Name,
 				strings.Join(r.Nodes, ", "), r.Why)}
 		}

@@ -13,9 +13,9 @@ func TestUnverifiedResourceLimitMakesRunInconclusive(t *testing.T) {
 		bits []run.Bit
 		want run.Verdict
 	}{
-		{"verified", []run.Bit{run.BitYes}, run.Pass},
-		{"not measured", []run.Bit{run.BitUnmeasured}, run.Inconclusive},
-		{"removed during the run", []run.Bit{run.BitYes, run.BitNo}, run.Inconclusive},
+		{"verified", []run.Bit{run.EffectVerified}, run.Pass},
+		{"not measured", []run.Bit{run.EffectUnmeasured}, run.Inconclusive},
+		{"removed during the run", []run.Bit{run.EffectVerified, run.EffectAbsent}, run.Inconclusive},
 		{"no event", nil, run.Inconclusive},
 	} {
 		st := newHealthyRun()
@@ -38,13 +38,13 @@ func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
 		return run.Event{Type: run.ResourceMeasured, Kind: kind, Nodes: []string{node}, Bit: bit, Text: "details"}
 	}
 	rec := &record{events: []run.Event{
-		measured("cpu", "n1", run.BitNo), measured("cpu", "n2", ""), measured("memory", "n1", run.BitNo),
-		measured("cpu", "n1", run.BitYes),
+		measured("cpu", "n1", run.EffectAbsent), measured("cpu", "n2", ""), measured("memory", "n1", run.EffectAbsent),
+		measured("cpu", "n1", run.EffectVerified),
 	}}
 	checkWholeValue(t, "resources", rec.resourceResults(), []run.Resource{
-		{Name: "cpu", Nodes: []string{"n1"}, Verified: run.BitYes, Why: "details"},
-		{Name: "cpu", Nodes: []string{"n2"}, Verified: run.BitUnmeasured, Why: "details"},
-		{Name: "memory", Nodes: []string{"n1"}, Verified: run.BitNo, Why: "details"},
+		{Name: "cpu", Nodes: []string{"n1"}, Verified: run.EffectVerified, Why: "details"},
+		{Name: "cpu", Nodes: []string{"n2"}, Verified: run.EffectUnmeasured, Why: "details"},
+		{Name: "memory", Nodes: []string{"n1"}, Verified: run.EffectAbsent, Why: "details"},
 	})
 	checkWholeValue(t, "finding", rec.findUnverifiedResource(),
 		finding{run.ResourceNotSeen, "resource cpu of n2 was not verified: details"})

@@ -83,6 +83,6 @@ func (rec *record) nodesLeftDownExcuse() finding {
 	if len(down) <= max(tolerated, 0) {
 		return finding{}
 	}
-	return finding{run.TooLittle, fmt.Sprintf("restart: never left %s down, which the other nodes may depend on",
+	return finding{run.TooLittleData, fmt.Sprintf("restart: never left %s down, which the other nodes may depend on",
 		strings.Join(down, ", "))}
 }

@@ -13,7 +13,7 @@ func TestRunWithAutomaticNodeRestartPassesOnlyIfExitWasExpected(t *testing.T) {
 		st := newHealthyRun()
 		st.events = append(st.events, run.Event{
 			T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 1",
-			Data: run.Pack(run.ExitData{Expected: expected, Code: 1, Restarted: true}),
+			Data: run.Pack(run.ExitData{Expected: expected, ExitCode: 1, Restarted: true}),
 		})
 		if res := mustJudge(t, st.files(t)); res.Verdict != want || res.Restarts != 1 {
 			t.Errorf("expected %v: %s (%s), %d restarts, want %s", expected, res.Verdict, res.Why, res.Restarts, want)
@@ -103,7 +103,7 @@ func TestOneNodeLeftDownExcusesOnlyStoreThatMayNotFailOver(t *testing.T) {
 		{Type: run.MemberChanged, Kind: run.MemberRemoved, Node: "n2"},
 		{Type: run.NodeExited, Kind: run.MemberDown, Node: "n3"},
 	}
-	excuse := finding{run.TooLittle, "restart: never left n1 down, which the other nodes may depend on"}
+	excuse := finding{run.TooLittleData, "restart: never left n1 down, which the other nodes may depend on"}
 	for _, tt := range []struct {
 		name   string
 		target plan.Target

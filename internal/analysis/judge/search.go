@@ -119,7 +119,7 @@ func (j *judgement) longStallVerdict() (run.Verdict, finding) {
 	why := fmt.Sprintf("%s, longer than any plan and its recovery timeout of %s", p.Why,
 		quantity.Duration(j.rec.plan.Search.Recover))
 	if !j.rec.plan.Load.Source().Adjustable {
-		return run.Inconclusive, finding{run.TooLittle, why}
+		return run.Inconclusive, finding{run.TooLittleData, why}
 	}
 	return run.Fail, finding{run.NotRecovered, why}
 }

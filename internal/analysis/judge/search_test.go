@@ -20,7 +20,7 @@ func newSearchRun(recovery, maxStall time.Duration) *fakeRun {
 }
 
 func node2ExitEvent(at int64, expected bool) run.Event {
-	data := run.Pack(run.ExitData{Expected: expected, Code: 1})
+	data := run.Pack(run.ExitData{Expected: expected, ExitCode: 1})
 	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Text: "exit code 1", Data: data}
 }
 
@@ -30,7 +30,7 @@ func TestStallFailsBugSearchRunOnlyIfItExceedsTimeLimits(t *testing.T) {
 	ready := run.Event{T: 15 * s, Type: run.NodeReady, Node: "n2"}
 	laterTrial := run.Event{T: 14 * s, Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	busyHost := run.Event{T: 16 * s, Type: run.HostNoise, Phase: "recovery", Data: run.Pack(run.HostData{
-		Parts: []run.HostPart{{Still: run.Still{Start: 8 * s, End: 16 * s}, ForeignCPU: 0.9}},
+		Parts: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: 8 * s, End: 16 * s}, ForeignCPU: 0.9}},
 	})}
 	const short, long = 5 * time.Second, time.Minute
 	for _, tt := range []struct {
@@ -73,15 +73,15 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 		change func(*fakeRun)
 		want   run.Reason
 	}{
-		{"an exit under the fault", func(st *fakeRun) { st.addEvent(node2ExitEvent(6*s, false)) }, run.Held},
-		{"an exit after the heal, in the same process", func(st *fakeRun) { st.addEvent(node2ExitEvent(9*s, false)) }, run.Held},
+		{"an exit under the fault", func(st *fakeRun) { st.addEvent(node2ExitEvent(6*s, false)) }, run.AllChecksPassed},
+		{"an exit after the heal, in the same process", func(st *fakeRun) { st.addEvent(node2ExitEvent(9*s, false)) }, run.AllChecksPassed},
 		{"an exit before the fault", func(st *fakeRun) { st.addEvent(node2ExitEvent(4*s, false)) }, run.NodeEnded},
 		{"an exit after the restart", func(st *fakeRun) {
 			st.events = append(st.events, node2ExitEvent(6*s, false), restarted, node2ExitEvent(10*s, false))
 		}, run.NodeEnded},
 		{"no recovery after the restart", func(st *fakeRun) {
 			st.events = append(st.events, node2ExitEvent(6*s, false), restarted)
-			st.event(run.FaultVerified).Healed = run.HealedNo
+			st.event(run.FaultHealVerified).Healed = run.HealedNo
 			addUnreadyFollower(st, nil)
 		}, run.NotRecovered},
 		{"an exit in a run that is not part of a search", func(st *fakeRun) {
@@ -166,8 +166,8 @@ func TestSearchLimitsDowngradeShortHangsAndGapsOnABusyHost(t *testing.T) {
 	} {
 		rec := newSmallRecord(t)
 		rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
-		part := run.HostPart{Still: run.Still{End: 30 * s}, ForeignCPU: tt.otherPrograms}
-		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostPart{part}}}}
+		part := run.HostCPUInterval{TimeRange: run.TimeRange{End: 30 * s}, ForeignCPU: tt.otherPrograms}
+		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostCPUInterval{part}}}}
 		rec.applySearchLimits(&tt.in)
 		checkWholeValue(t, tt.name, tt.in, tt.want)
 	}
@@ -202,7 +202,7 @@ func TestLongStallFailsASearchOnlyWithABuiltInKeyedLoad(t *testing.T) {
 		want           finding
 	}{
 		{"a key-value load", progressStalled, plan.Load{}, run.Fail, finding{run.NotRecovered, why}},
-		{"a load tool", progressStalled, plan.Load{Tool: &plan.Tool{}}, run.Inconclusive, finding{run.TooLittle, why}},
+		{"a load tool", progressStalled, plan.Load{Tool: &plan.Tool{}}, run.Inconclusive, finding{run.TooLittleData, why}},
 		{"an HTTP load", progressStalled, plan.Load{Kind: plan.HTTPKind}, run.Pass, finding{}},
 		{"a gap that is no stall", verdictOK, plan.Load{}, run.Pass, finding{}},
 	} {

@@ -142,7 +142,7 @@ func (s *seriesScan) subscribe(series run.Series) run.Sink {
 
 // newSink returns the sink that accumulates the samples of a gauge or a counter.
 func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
-	if s.Stat == metric.RateOf || s.Stat == metric.Increase {
+	if s.Stat == metric.SeriesRate || s.Stat == metric.Increase {
 		g := &seriesIncrease{}
 		s.increases = append(s.increases, g)
 		return newDifferenceSink(s.Counter, func(from, to int64, delta float64) {
@@ -205,7 +205,7 @@ func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
 			h.counts[b] += n
 		}
 	}
-	if lo, hi, ok := run.FsyncBucket(series.Name); ok {
+	if lo, hi, ok := run.ParseFsyncBucketName(series.Name); ok {
 		b := bucket{float64(lo), float64(hi)}
 		if hi == math.MaxInt64 {
 			b.hi = math.Inf(1)
@@ -360,7 +360,7 @@ func (s *seriesScan) combineReadings() metric.Reading {
 	}
 	for _, g := range s.increases {
 		delta := g.total
-		if s.Stat == metric.RateOf {
+		if s.Stat == metric.SeriesRate {
 			delta *= 1e9 / float64(s.rateDuration(g))
 		}
 		out.Value += delta

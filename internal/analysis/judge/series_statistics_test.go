@@ -137,12 +137,12 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 		{"a gauge can fall", metric.Series{Stat: metric.Increase, Nodes: "n1", Scale: 1}, exactReadingOf(-6, 3, "")},
 		{
 			"a rate over the 3 s that were observed",
-			metric.Series{Stat: metric.RateOf, Counter: true, Scale: 1},
+			metric.Series{Stat: metric.SeriesRate, Counter: true, Scale: 1},
 			exactReadingOf(10, 4, ""),
 		},
 		{
 			"the rate of a role over the whole period of 6 s",
-			metric.Series{Stat: metric.RateOf, Counter: true, Nodes: selector.Leader, Scale: 1},
+			metric.Series{Stat: metric.SeriesRate, Counter: true, Nodes: selector.Leader, Scale: 1},
 			exactReadingOf(4, 3, ""),
 		},
 	} {
@@ -331,7 +331,7 @@ func TestPrometheusSeriesIsReadAccordingToItsType(t *testing.T) {
 			metric.Increase, `rpc{code="OK"}`, 0, exactReadingOf(20, 2, ""),
 		},
 		{"a counter that appears late starts at 0", metric.Increase, "drops", 0, exactReadingOf(3, 2, "")},
-		{"a negated label", metric.RateOf, `rpc{code!="OK"}`, 0, exactReadingOf(4, 1, "")},
+		{"a negated label", metric.SeriesRate, `rpc{code!="OK"}`, 0, exactReadingOf(4, 1, "")},
 		{"no such label", metric.Increase, `rpc{code="Lost"}`, 0, unobserved},
 		{"no scrapes in the period", "p75", "wal", 3500 * ms, unobserved},
 		{
@@ -343,12 +343,12 @@ func TestPrometheusSeriesIsReadAccordingToItsType(t *testing.T) {
 			problem("it is a histogram; write last(wal_count), a percentile or mean"),
 		},
 		{
-			"the rate of a histogram", metric.RateOf, "wal", 0,
+			"the rate of a histogram", metric.SeriesRate, "wal", 0,
 			problem("it is a histogram; write rate(wal_count), a percentile or mean"),
 		},
 	} {
 		series := metric.Series{Stat: tt.stat, Source: run.PrometheusSource, Name: tt.series, Scale: 1}
-		series.Counter = tt.stat == metric.Increase || tt.stat == metric.RateOf
+		series.Counter = tt.stat == metric.Increase || tt.stat == metric.SeriesRate
 		checkWholeValue(t, tt.name, rec.measureSeries(series, []metric.Span{{Start: tt.from, End: 4 * s}}), tt.want)
 	}
 }

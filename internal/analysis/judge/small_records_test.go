@@ -88,7 +88,7 @@ func parsedExpectationOf(t *testing.T, text string) expectation {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return expectation{Expectation: plan.Expectation{Text: text}, Sentence: sentence}
+	return expectation{Expectation: plan.Expectation{Text: text}, Expression: sentence}
 }
 
 // checkWholeValue compares two values, including their unexported fields. It ignores rounding errors, and the

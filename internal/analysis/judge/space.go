@@ -17,18 +17,18 @@ type diskSpaceShortage struct {
 
 func (rec *record) findDiskShortage() (s diskSpaceShortage, ok bool) {
 	for _, e := range rec.events {
-		if e.Type != run.SpaceShort || s.stoppedRun {
+		if e.Type != run.DiskSpaceLow || s.stoppedRun {
 			continue
 		}
 		d, _ := run.Unpack[run.SpaceData](e) // the event was validated when it was read
 		if !ok {
-			s.since = e.T - d.Within
+			s.since = e.T - d.SinceLastOKNS
 			ok = true
 		}
 		s.stoppedRun = d.Stopped
 		s.why = e.Text
 		if e.T > 0 {
-			s.why = fmt.Sprintf("%s at %s", e.Text, quantity.At(e.T))
+			s.why = fmt.Sprintf("%s at %s", e.Text, quantity.TimeOffset(e.T))
 		}
 	}
 	return s, ok
@@ -53,7 +53,7 @@ func (j *judgement) excuseFullDisk() {
 	if !earlier(res.HiddenReason) {
 		res.HiddenReason = ""
 	}
-	unharmed := res.Verdict == run.Pass || (res.Reason == run.Missed && len(res.ClientErrors) == 0)
+	unharmed := res.Verdict == run.Pass || (res.Reason == run.ExpectationMissed && len(res.ClientErrors) == 0)
 	if res.Verdict == run.Violation || earlier(res.Reason) || res.Reason == run.WasInterrupted ||
 		(unharmed && !s.stoppedRun) {
 		res.Warnings = append(res.Warnings, s.why)

@@ -28,14 +28,14 @@ func TestStoreFailureAfterHostDiskFillsUpIsInconclusive(t *testing.T) {
 		want    run.Reason
 	}{
 		{"the run was stopped for lack of space", true, func(*fakeRun) {}, run.DiskFull},
-		{"space was low but nothing failed", false, func(*fakeRun) {}, run.Held},
+		{"space was low but nothing failed", false, func(*fakeRun) {}, run.AllChecksPassed},
 		{"a crash just before the shortage was noticed", false, crash(9*s - 100*ms), run.DiskFull},
 		{"an earlier crash", true, crash(8 * s), run.NodeEnded},
 		{"a violation", true, phantom, run.NotLinearizable},
 	} {
 		st := newHealthyRun()
-		st.addEvent(run.Event{T: 9 * s, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{
-			Within: 200 * ms, Stopped: tt.stopped,
+		st.addEvent(run.Event{T: 9 * s, Type: run.DiskSpaceLow, Text: "full", Data: run.Pack(run.SpaceData{
+			SinceLastOKNS: 200 * ms, Stopped: tt.stopped,
 		})})
 		tt.modify(st)
 		if res := mustJudge(t, st.files(t)); res.Reason != tt.want || res.HiddenReason != "" {
@@ -47,8 +47,8 @@ func TestStoreFailureAfterHostDiskFillsUpIsInconclusive(t *testing.T) {
 func TestDiskShortageLastsFromTheFirstReportUntilTheRunIsStopped(t *testing.T) {
 	report := func(at int64, text string, stopped bool) run.Event {
 		return run.Event{
-			T: at, Type: run.SpaceShort, Text: text,
-			Data: run.Pack(run.SpaceData{Within: s, Stopped: stopped}),
+			T: at, Type: run.DiskSpaceLow, Text: text,
+			Data: run.Pack(run.SpaceData{SinceLastOKNS: s, Stopped: stopped}),
 		}
 	}
 	for _, tt := range []struct {
@@ -91,8 +91,8 @@ func TestFullDiskExcusesOnlyFailuresThatItCanExplain(t *testing.T) {
 	stopped := excused
 	excused.Why = full + ", which may explain this: x"
 	stopped.Why = full + "; the run was stopped, and what it recorded shows no violation"
-	passed := result(run.Pass, run.Held)
-	missed := result(run.Fail, run.Missed)
+	passed := result(run.Pass, run.AllChecksPassed)
+	missed := result(run.Fail, run.ExpectationMissed)
 	crashed := result(run.Fail, run.NodeEnded)
 	hung := result(run.Fail, run.Hang)
 	violated := result(run.Violation, run.WriteLost)
@@ -126,7 +126,7 @@ func TestFullDiskExcusesOnlyFailuresThatItCanExplain(t *testing.T) {
 		{"a violation hides a later crash", false, &run.Event{T: 11 * s}, hiddenCrash, warned(violated)},
 	} {
 		data := run.Pack(run.SpaceData{Stopped: tt.stoppedRun})
-		rec := &record{events: []run.Event{{T: 10 * s, Type: run.SpaceShort, Text: "full", Data: data}}}
+		rec := &record{events: []run.Event{{T: 10 * s, Type: run.DiskSpaceLow, Text: "full", Data: data}}}
 		rec.testbed.firstFailure = tt.crash
 		(&judgement{rec: rec, res: &tt.res}).excuseFullDisk()
 		checkWholeValue(t, tt.name, tt.res, tt.want)

@@ -69,10 +69,10 @@ func (rec *record) cpuUsages(h hostPhaseData) (out []cpuUsage) {
 			continue
 		}
 		u := cpuUsage{
-			span: span{p.Start, p.End}, CPUUse: *cmp.Or(p.Confined, p.Use), confined: p.Confined != nil,
+			span: span{p.Start, p.End}, CPUUse: *cmp.Or(p.ConfinedCPUUse, p.Use), confined: p.ConfinedCPUUse != nil,
 			host: *p.Use, otherPrograms: p.ForeignCPU,
 		}
-		if u.Stolen > 0 && rec.isFaultActive("", p.Still, cpuHeavyFaultFamilies) {
+		if u.Stolen > 0 && rec.isFaultActive("", p.TimeRange, cpuHeavyFaultFamilies) {
 			u.Stolen = 0 // the fault may have caused the steal
 		}
 		out = append(out, u)
@@ -221,7 +221,7 @@ func (rec *record) findStarvationInBaseline(phases []run.Phase) (noiseMeasuremen
 // verified. If so, it also returns the measurement.
 func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMeasurement, bool) {
 	for _, f := range faults {
-		if f.Bit == run.BitYes || f.End <= f.Start {
+		if f.Bit == run.EffectVerified || f.End <= f.Start {
 			continue
 		}
 		// Widen the period, because a probe also measures before the fault and waits for its effect to end.
@@ -252,12 +252,12 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasure
 	if p.err != nil || v != run.Fail {
 		return noiseMeasurement{}, false
 	}
-	own, base := expect.Periods(p.Sentence, j.metricSource())
+	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	closed := j.rec.plan.Load.Closed
 	periods := own
 	if closed { // A closed loop saturates the CPUs in every period, so the reference period counts too.
 		periods = slices.Concat(own, base)
-	} else if !isHarderIfSlow(p.Sentence) {
+	} else if !isHarderIfSlow(p.Expression) {
 		periods = base
 	}
 	spans := mergeSpans(periods)

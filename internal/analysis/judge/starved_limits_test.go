@@ -12,12 +12,12 @@ import (
 // saturatedByTestbed is the CPU use of a starved testbed. It costs a closed loop half of its time.
 var saturatedByTestbed = run.CPUUse{Testbed: 0.375, Stolen: 0.125}
 
-func hostPartUsing(from, to int64, use run.CPUUse) run.HostPart {
-	return run.HostPart{Still: run.Still{Start: from, End: to}, Use: &use}
+func hostPartUsing(from, to int64, use run.CPUUse) run.HostCPUInterval {
+	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: from, End: to}, Use: &use}
 }
 
 // addPhaseWithParts adds the host's measurements of one phase to rec, and returns rec.
-func addPhaseWithParts(rec *record, parts ...run.HostPart) *record {
+func addPhaseWithParts(rec *record, parts ...run.HostCPUInterval) *record {
 	rec.testbed.hostPhases = append(rec.testbed.hostPhases, hostPhaseData{HostData: run.HostData{Parts: parts}})
 	return rec
 }
@@ -58,12 +58,12 @@ func TestConfinedTestbedLosesAtMostNineTenthsOfItsTime(t *testing.T) {
 func TestCPUUsagePrefersTheTestbedsCPUsAndIgnoresStealDuringACPUFault(t *testing.T) {
 	own := run.CPUUse{Testbed: 1}
 	confined := hostPartUsing(s, 2*s, saturatedByTestbed)
-	confined.Confined = &own
+	confined.ConfinedCPUUse = &own
 	confined.ForeignCPU = 0.25
 	rec := newSmallRecord(t)
 	rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.contend"}}
 	rec.events = []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1"}}
-	got := rec.cpuUsages(hostPhaseData{HostData: run.HostData{Parts: []run.HostPart{
+	got := rec.cpuUsages(hostPhaseData{HostData: run.HostData{Parts: []run.HostCPUInterval{
 		{}, hostPartUsing(0, s, saturatedByTestbed), confined, hostPartUsing(5*s, 6*s, saturatedByTestbed),
 	}}})
 	checkWholeValue(t, "usages", got, []cpuUsage{
@@ -214,7 +214,7 @@ func TestStarvationIsSearchedForOnlyAroundUnverifiedFaults(t *testing.T) {
 	}{
 		{"an unverified fault just after the timeouts", run.Fault{Start: 3500 * ms, End: 5 * s}, true},
 		{"an unverified fault much later", run.Fault{Start: 6 * s, End: 7 * s}, false},
-		{"a verified fault", run.Fault{Start: 3500 * ms, End: 5 * s, Bit: run.BitYes}, false},
+		{"a verified fault", run.Fault{Start: 3500 * ms, End: 5 * s, Bit: run.EffectVerified}, false},
 		{"a fault that was never active", run.Fault{Start: 3 * s, End: 3 * s}, false},
 	} {
 		rec := newSmallRecord(t, putsWithTimeouts(3*s, 2, 2)...)
@@ -307,7 +307,7 @@ func TestAdviceForWaitingOperationsFollowsTheBusierCPUs(t *testing.T) {
 		{"both are equally busy", 0.25, 0.25, "use a lower rate, as the testbed's CPUs were 75 % busy"},
 	} {
 		part := hostPartUsing(0, 1, run.CPUUse{Idle: tt.host})
-		part.Confined = &run.CPUUse{Idle: tt.testbed}
+		part.ConfinedCPUUse = &run.CPUUse{Idle: tt.testbed}
 		rec := addPhaseWithParts(newSmallRecord(t), part, hostPartUsing(1, 2, saturatedByTestbed))
 		checkWholeValue(t, tt.name, rec.clientWaitAdvice([]span{{0, 1}}), tt.want)
 		checkWholeValue(t, tt.name+", in an unmeasured period", rec.clientWaitAdvice([]span{{5, 6}}), more)
@@ -331,7 +331,7 @@ func TestMoreClientsHelpOnlyIfOperationsWaitedAndCPUsWereIdle(t *testing.T) {
 		rec := newSmallRecord(t,
 			history.Op{Kind: history.Put, Outcome: history.OK, Call: tt.wait, Return: tt.wait + ms})
 		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{StillLeast: ms}
+		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		tt.change(rec)
 		checkWholeValue(t, tt.name, rec.moreClientsWouldHelp(), tt.want)
 	}

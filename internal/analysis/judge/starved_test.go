@@ -12,9 +12,9 @@ import (
 
 // addCPUUse records the given CPU use for [from, to), in intervals of half a second.
 func (st *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
-	var parts []run.HostPart
+	var parts []run.HostCPUInterval
 	for at := from; at < to; at += 500 * ms {
-		parts = append(parts, run.HostPart{Still: run.Still{Start: at, End: at + 500*ms}, Use: &use})
+		parts = append(parts, run.HostCPUInterval{TimeRange: run.TimeRange{Start: at, End: at + 500*ms}, Use: &use})
 	}
 	st.addHostData(phase, run.HostData{Parts: parts})
 }
@@ -60,18 +60,18 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 			run.CPUUse{Testbed: 0.2, Stolen: 0.14},
 			run.TestbedLate,
 		},
-		{"timeouts with idle CPU time", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.6, Idle: 0.3}, run.Missed},
-		{"the store itself saturates the CPUs", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.15}, run.Missed},
-		{"starved at another time", errors, timeouts(1*s, 5*s), 8 * s, 12 * s, starved, run.Missed},
-		{"starvation does not explain refusals", errors, refusals, 1 * s, 5 * s, starved, run.Missed},
+		{"timeouts with idle CPU time", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.6, Idle: 0.3}, run.ExpectationMissed},
+		{"the store itself saturates the CPUs", errors, timeouts(1*s, 5*s), 1 * s, 5 * s, run.CPUUse{Testbed: 0.15}, run.ExpectationMissed},
+		{"starved at another time", errors, timeouts(1*s, 5*s), 8 * s, 12 * s, starved, run.ExpectationMissed},
+		{"starvation does not explain refusals", errors, refusals, 1 * s, 5 * s, starved, run.ExpectationMissed},
 		{"a pass against a starved baseline", latency, timeouts(1*s, 5*s), 1 * s, 5 * s, starved, run.TestbedLate},
 		{"latency on starved CPUs", latency, func(*fakeRun) {}, 5 * s, 8 * s, starved, run.TestbedLate},
-		{"a slow fault after a starved baseline", latency, func(*fakeRun) {}, 1 * s, 5 * s, starved, run.Missed},
-		{"a closed loop is corrected only by the lost CPU share", latency, closed, 1 * s, 12 * s, starved, run.Missed},
-		{"a closed loop meets a lower limit on starved CPUs", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.Held},
+		{"a slow fault after a starved baseline", latency, func(*fakeRun) {}, 1 * s, 5 * s, starved, run.ExpectationMissed},
+		{"a closed loop is corrected only by the lost CPU share", latency, closed, 1 * s, 12 * s, starved, run.ExpectationMissed},
+		{"a closed loop meets a lower limit on starved CPUs", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.AllChecksPassed},
 		{
 			"a fault that is not verified on starved CPUs", errors,
-			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.BitNo; timeouts(5*s, 8*s)(st) },
+			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.EffectAbsent; timeouts(5*s, 8*s)(st) },
 			5 * s, 8 * s, starved, run.TestbedLate,
 		},
 		{"throughput", "throughput in recovery > 40/s", timeouts(8*s, 12*s), 8 * s, 12 * s, starved, run.TestbedLate},
@@ -106,7 +106,7 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 
 func (st *fakeRun) removeFault() {
 	st.plan.Faults = nil
-	for _, t := range []run.EventType{run.FaultFired, run.FaultMeasured, run.FaultHealed, run.FaultVerified} {
+	for _, t := range []run.EventType{run.FaultFired, run.FaultMeasured, run.FaultHealed, run.FaultHealVerified} {
 		st.removeEvents(t)
 	}
 }
@@ -131,8 +131,8 @@ func TestBusyHostReportNamesPeriodAndCPUThreshold(t *testing.T) {
 		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
-		part := run.HostPart{Still: run.Still{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
-		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, Parts: []run.HostPart{part}})
+		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
+		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, Parts: []run.HostCPUInterval{part}})
 		h := mustJudge(t, st.files(t)).Host
 		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) ||
 			(h.Why == "") != (tt.why == "") {

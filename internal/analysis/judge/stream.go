@@ -135,7 +135,7 @@ func groupNearbySpans(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 // splitForSorting divides a period into parts whose operations are few enough to sort in memory.
 func (rec *record) splitForSorting(s span) iter.Seq[span] {
 	return func(yield func(span) bool) {
-		for _, cut := range rec.measuredOps.Cuts(s.start, s.end) {
+		for _, cut := range rec.measuredOps.SplitTimes(s.start, s.end) {
 			if !yield(span{s.start, cut}) {
 				return
 			}

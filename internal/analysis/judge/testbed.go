@@ -11,7 +11,7 @@ import (
 type testbedEvents struct {
 	loadStart    *run.LoadStartData
 	cache        *run.CacheData // nil if the target has no cache
-	violation    *run.ViolatedData
+	violation    *run.ViolationData
 	replicas     []replicaState
 	load         *run.LoadData // nil if the load generator did not report
 	overhead     *run.Overhead
@@ -55,7 +55,7 @@ type hostPhaseData struct {
 // nodes.
 type nodeStall struct {
 	node string
-	run.StoodData
+	run.StallData
 }
 
 // parseTestbedEvents collects the data of the testbed's events. An error names the event whose data could not be
@@ -67,8 +67,8 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			t.loadStart, err = unpackEventData[run.LoadStartData](e)
 		case run.CacheReport:
 			t.cache, err = unpackEventData[run.CacheData](e)
-		case run.Violated:
-			t.violation, err = unpackEventData[run.ViolatedData](e)
+		case run.ViolationFound:
+			t.violation, err = unpackEventData[run.ViolationData](e)
 		case run.ReplicaState:
 			var d *run.ReplicaData
 			if d, err = unpackEventData[run.ReplicaData](e); err == nil {
@@ -80,7 +80,7 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			t.tool, err = unpackEventData[run.Tool](e)
 		case run.ToolExited:
 			var d *run.ToolExitData
-			if d, err = unpackEventData[run.ToolExitData](e); err == nil && d.Code != 0 {
+			if d, err = unpackEventData[run.ToolExitData](e); err == nil && d.ExitCode != 0 {
 				t.toolExits = append(t.toolExits, toolExit{e.T, *d})
 			}
 		case run.CheckRan:
@@ -101,7 +101,7 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 				t.numShards = max(t.numShards, valueOrZero(d.Shard)+1)
 			}
 		case run.TestbedFailed:
-			if e.Kind != run.Unsettled {
+			if e.Kind != run.LegacyUnsettledKind {
 				t.firstFailure = cmp.Or(t.firstFailure, &e)
 			}
 		case run.StoreFailed:
@@ -116,9 +116,9 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			if d, err = unpackEventData[run.HostData](e); err == nil {
 				t.hostPhases = append(t.hostPhases, hostPhaseData{e.Phase, *d})
 			}
-		case run.NodeStood:
-			var d *run.StoodData
-			if d, err = unpackEventData[run.StoodData](e); err == nil {
+		case run.NodeStalled:
+			var d *run.StallData
+			if d, err = unpackEventData[run.StallData](e); err == nil {
 				t.nodeStalls = append(t.nodeStalls, nodeStall{e.Node, *d})
 			}
 		}
@@ -137,7 +137,7 @@ func unpackEventData[T any](e run.Event) (*T, error) {
 
 // hasStallTimes reports whether the run recorded when its testbed stalled. Older runs recorded only the overall
 // lateness, so their timings are trusted either entirely or not at all.
-func (t *testbedEvents) hasStallTimes() bool { return t.load != nil && t.load.StillLeast > 0 }
+func (t *testbedEvents) hasStallTimes() bool { return t.load != nil && t.load.MinStallNS > 0 }
 
 // valueOrZero returns *v, or 0 if v is nil because the value was not measured.
 func valueOrZero[T int | int64 | float64](v *T) T {

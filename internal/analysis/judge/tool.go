@@ -74,16 +74,16 @@ func (r checkCommandRun) judge(name string) run.Check {
 	switch {
 	case r.Error != "":
 		c.Brief = "did not finish: " + r.Error
-	case r.Code == 126 || r.Code == 127: // a shell's codes for a program that it cannot execute
-		c.Brief = fmt.Sprintf("could not be started (exit code %d)", r.Code)
-	case r.Code != 0:
+	case r.ExitCode == 126 || r.ExitCode == 127: // a shell's codes for a program that it cannot execute
+		c.Brief = fmt.Sprintf("could not be started (exit code %d)", r.ExitCode)
+	case r.ExitCode != 0:
 		c.Evidence = run.Evidence(ran)
 		c.Verdict = run.Fail
 		c.Reason = run.CheckFailed
-		c.Brief = fmt.Sprintf("failed with exit code %d", r.Code)
+		c.Brief = fmt.Sprintf("failed with exit code %d", r.ExitCode)
 	default:
 		return checkFromFinding(checker.Finding{
-			Name: name, Verdict: checker.OK, Evidence: ran, Why: "exit code 0 after " + quantity.Time(r.Took),
+			Name: name, Verdict: checker.OK, Evidence: ran, Why: "exit code 0 after " + quantity.Time(r.DurationNS),
 		})
 	}
 	c.Why = "check " + name + " " + c.Brief + outputTail(run.Lines(r.Output))
@@ -132,7 +132,7 @@ func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 		return rec.latencies(ops, service, trimToIntervals(s))
 	}
 	source.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
-	source.Length = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
+	source.MeasurableTime = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
 }
 
 // capturedRequestsKind is a pseudo kind of operation. It selects the requests that were timed by a packet capture on
@@ -233,11 +233,11 @@ func (j *judgement) assessTool() {
 		res.Load.Output = run.Lines(early[n-1].Output)
 		j.toolProblem = finding{run.ToolBroken, fmt.Sprintf(
 			"the load tool failed %d times before any fault, with exit code %d%s",
-			n, early[n-1].Code, outputTail(run.Lines(early[n-1].Output)))}
+			n, early[n-1].ExitCode, outputTail(run.Lines(early[n-1].Output)))}
 	case first == rec.loadEnd() && rec.findOp(allTime, isAcknowledgedWrite) == nil:
 		j.toolProblem = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
 	case n > 0:
-		warn("the load tool exited with code %d at %s, before any fault%s", early[0].Code, quantity.At(early[0].at),
+		warn("the load tool exited with code %d at %s, before any fault%s", early[0].ExitCode, quantity.TimeOffset(early[0].at),
 			outputTail(run.Lines(early[0].Output)))
 	}
 	if float64(t.Dropped) > maxCaptureDropShare*float64(t.Packets+t.Dropped) {
@@ -263,13 +263,13 @@ func (j *judgement) assessTool() {
 // failed. The tool's output has no record of the requests that it could not send then.
 func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 	t := j.res.Load.Tool
-	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Sentence) ||
+	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Expression) ||
 		!(p.countsErrors() || p.Metric.IsLatency()) {
 		return ""
 	}
-	own, _ := expect.Periods(p.Sentence, j.metricSource())
+	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	for _, e := range j.rec.testbed.toolExits {
-		if e.Code == 0 {
+		if e.ExitCode == 0 {
 			continue
 		}
 		resumedAt := j.rec.loadEnd()
@@ -279,7 +279,7 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 		}
 		if overlapWith(mergeSpans(own), e.at, max(resumedAt, e.at+1)) > 0 {
 			return fmt.Sprintf("the load tool exited with code %d at %s and completed nothing until %s, "+
-				"which its output does not count as errors", e.Code, quantity.At(e.at), quantity.At(resumedAt))
+				"which its output does not count as errors", e.ExitCode, quantity.TimeOffset(e.at), quantity.TimeOffset(resumedAt))
 		}
 	}
 	return ""
@@ -338,7 +338,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 		failing[n-1].at-failing[0].at >= int64(time.Second):
 		p.Start = failing[0].at
 		p.Why = fmt.Sprintf("the load tool kept failing from %s to the end, with no fault active%s",
-			quantity.At(p.Start), outputTail(run.Lines(failing[n-1].Output)))
+			quantity.TimeOffset(p.Start), outputTail(run.Lines(failing[n-1].Output)))
 	case silent:
 		p.Why = fmt.Sprintf("the load tool completed no request in the last %s, although no fault was active for %s",
 			quantity.Time(end-last), quantity.Time(end-since))

@@ -22,7 +22,7 @@ func toolRequestsReturning(first, last int64) (ops []history.Op) {
 
 func toolExitsAt(times ...int64) (exits []toolExit) {
 	for _, at := range times {
-		exits = append(exits, toolExit{at, run.ToolExitData{Code: 2, Output: "no table"}})
+		exits = append(exits, toolExit{at, run.ToolExitData{ExitCode: 2, Output: "no table"}})
 	}
 	return exits
 }
@@ -30,9 +30,9 @@ func toolExitsAt(times ...int64) (exits []toolExit) {
 func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
 	rec := &record{plan: plan.Plan{Checks: []plan.Check{{Name: "sum"}, {Name: "count"}, {Name: "skipped"}}}}
 	rec.testbed.checks = []checkCommandRun{
-		{"", run.CheckData{Index: 1, Code: 126}},
-		{"n1", run.CheckData{Took: s}},
-		{"n2", run.CheckData{Code: 3, Output: "a\nb\nc\n"}},
+		{"", run.CheckData{Index: 1, ExitCode: 126}},
+		{"n1", run.CheckData{DurationNS: s}},
+		{"n2", run.CheckData{ExitCode: 3, Output: "a\nb\nc\n"}},
 	}
 	const (
 		notStarted = "could not be started (exit code 126)"
@@ -82,7 +82,7 @@ func TestSummariesThatCrossABoundaryOfThePeriodAreLeftOut(t *testing.T) {
 	} {
 		period := []metric.Span{{Start: tt.start, End: tt.end}}
 		means := slices.Collect(source.Means(all, false, period))
-		got := []int64{source.Length(period), source.Completed(all, period), int64(len(means))}
+		got := []int64{source.MeasurableTime(period), source.Completed(all, period), int64(len(means))}
 		checkWholeValue(t, tt.name, got, []int64{tt.length, tt.ops, tt.ops})
 	}
 }

@@ -41,7 +41,7 @@ func (st *fakeRun) removeRequests(from, to int64) *fakeRun {
 }
 
 func (st *fakeRun) addToolExits(times ...int64) *fakeRun {
-	data := run.Pack(run.ToolExitData{Code: 2, Output: "no such table"})
+	data := run.Pack(run.ToolExitData{ExitCode: 2, Output: "no such table"})
 	for _, at := range times {
 		st.addEvent(run.Event{T: at, Type: run.ToolExited, Data: data})
 	}
@@ -68,14 +68,14 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 		reason run.Reason
 		why    string
 	}{
-		{"percentiles from the packet capture", newLoadToolRun(link, "p50 > 10ms"), run.Held, ""},
-		{"the mean from summaries", newLoadToolRun(summaries, "mean > 10ms"), run.Held, ""},
+		{"percentiles from the packet capture", newLoadToolRun(link, "p50 > 10ms"), run.AllChecksPassed, ""},
+		{"the mean from summaries", newLoadToolRun(summaries, "mean > 10ms"), run.AllChecksPassed, ""},
 		{"no percentiles from summaries", newLoadToolRun(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
-		{"a summary that spans two phases", mixed, run.Held, ""},
+		{"a summary that spans two phases", mixed, run.AllChecksPassed, ""},
 		{"summary intervals longer than the period", newLoadToolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
-		{"a stall", newLoadToolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.Missed, "0/s"},
+		{"a stall", newLoadToolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.ExpectationMissed, "0/s"},
 		{"dropped packets", newLoadToolRun(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
-		{"restarts during a fault", newLoadToolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.Held, ""},
+		{"restarts during a fault", newLoadToolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.AllChecksPassed, ""},
 		{
 			"an outage that the summaries omit",
 			newLoadToolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles,
@@ -83,7 +83,7 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 		},
 		{
 			"an outage in another period",
-			newLoadToolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.Held, "",
+			newLoadToolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.AllChecksPassed, "",
 		},
 		{"the tool never works", never, run.ToolBroken, "bad option"},
 		{"the tool fails without a fault", newLoadToolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
@@ -110,14 +110,14 @@ func TestPercentilesComeFromPacketCaptureIfLoadToolPrintsOnlyMeans(t *testing.T)
 		report := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true, LinkMean: linkMean}
 		st := newLoadToolRun(report, "p90 < 1ms", mean)
 		for _, o := range slices.Clone(st.ops) {
-			o.ID += history.BackgroundIDs
+			o.ID += history.BackgroundIDBase
 			o.Kind = history.ToolRequest
 			o.Phase = history.Background
 			o.Return = o.Due + 100
 			st.ops = append(st.ops, o)
 		}
 		res := mustJudge(t, st.files(t))
-		if all := res.Phases[1].Ops["all"]; res.Reason != run.Held || all.Response.P50 != 100 ||
+		if all := res.Phases[1].Ops["all"]; res.Reason != run.AllChecksPassed || all.Response.P50 != 100 ||
 			all.OK != all.Response.N {
 			t.Errorf("%s: %s: %s; %+v", mean, res.Reason, res.Why, all)
 		}
@@ -132,9 +132,9 @@ func TestCheckCommandsAreJudgedFromEventsWithoutRerunning(t *testing.T) {
 		why      string
 	}{
 		{&run.CheckData{}, run.Pass, "1 of 1 checks passed"},
-		{&run.CheckData{Code: 3, Output: "99"}, run.Fail, "sum on n1 failed with exit code 3; its output ends: 99"},
-		{&run.CheckData{Code: 127}, run.Inconclusive, "could not be started"},
-		{&run.CheckData{Code: 137, Error: "timeout after 1s"}, run.Inconclusive, "timeout after 1s"},
+		{&run.CheckData{ExitCode: 3, Output: "99"}, run.Fail, "sum on n1 failed with exit code 3; its output ends: 99"},
+		{&run.CheckData{ExitCode: 127}, run.Inconclusive, "could not be started"},
+		{&run.CheckData{ExitCode: 137, Error: "timeout after 1s"}, run.Inconclusive, "timeout after 1s"},
 		{nil, run.Inconclusive, "did not run"},
 	} {
 		st := newHealthyRun()

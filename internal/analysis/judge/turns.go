@@ -22,7 +22,7 @@ func (rec *record) offeredTime(t int64) int64 {
 	return t
 }
 
-// opMetrics is like [Numbers] for this run, with rates relative to the time in which its load was offered.
+// opMetrics is like [OpMetrics] for this run, with rates relative to the time in which its load was offered.
 func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	kinds, shards = opMetricsForTarget(rec.measuredOps, rec.index().deadline, &rec.plan.Target, start, end)
 	kinds[allKinds] = rec.withCapturedLatencies(kinds[allKinds], []metric.Span{{Start: start, End: end}})
@@ -83,11 +83,11 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 
 // baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
 // result is cached, unless the record has been modified to correct for disturbances.
-func (rec *record) baselineBand(base span) stats.Band {
+func (rec *record) baselineBand(base span) stats.BaselineBand {
 	measured := rec.correction == nil && rec.assumeServedIn == nil
 	band, known := rec.index().baselineBands[base]
 	if !known || !measured {
-		band = stats.NewBand(rec.samples, rec.offeredTime(base.start), rec.offeredTime(base.end))
+		band = stats.NewBaselineBand(rec.samples, rec.offeredTime(base.start), rec.offeredTime(base.end))
 	}
 	if measured {
 		rec.index().baselineBands[base] = band
@@ -122,7 +122,7 @@ func (rec *record) setRecoveryTimes(all []recoveryTimeTarget, phases []run.Phase
 		var later recoveryTimeTarget
 		if i >= maxHealsSearched {
 			later = all[i-maxHealsSearched]
-			until = min(until, rec.offeredTime(later.end)+stats.RecoveryShown)
+			until = min(until, rec.offeredTime(later.end)+stats.RecoveryDetectionTime)
 		}
 		*r.result = band.Recovery(rec.samples, from, until)
 		if turns := rec.plan.Load.Turns; turns != nil && *r.result > 0 {

@@ -89,13 +89,13 @@ func TestCorrectedBaselineBandIsNotMixedUpWithTheMeasuredOne(t *testing.T) {
 	} {
 		rec := newSmallRecord(t, okPutsEvery10ms(0, 2*s, 5*ms)...)
 		measured := rec.baselineBand(base)
-		checkWholeValue(t, name+": measured", measured, stats.NewBand(rec.samples, base.start, base.end))
+		checkWholeValue(t, name+": measured", measured, stats.NewBaselineBand(rec.samples, base.start, base.end))
 		corrected := *rec
 		correct(&corrected)
 		if corrected.baselineBand(base) == measured {
 			t.Errorf("%s: the band did not change", name)
 		}
-		checkWholeValue(t, name+": cached", rec.index().baselineBands, map[span]stats.Band{base: measured})
+		checkWholeValue(t, name+": cached", rec.index().baselineBands, map[span]stats.BaselineBand{base: measured})
 	}
 }
 

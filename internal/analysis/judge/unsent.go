@@ -83,7 +83,7 @@ func (rec *record) estimateDroppedOps() {
 	for part := range rec.splitForSorting(allTime) { // ids increase with due times
 		marks = marks[:0]
 		for o := range rec.opsDuring(part.start, part.end) {
-			if o.ID < history.Again && part.contains(o.Due) {
+			if o.ID < history.RetryIDStep && part.contains(o.Due) {
 				marks = append(marks, mark{o.ID, o.Due})
 			}
 		}
@@ -111,7 +111,7 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 	if countsErrors {
 		what = "sent too late or never"
 	}
-	own, base := expect.Periods(p.Sentence, j.metricSource())
+	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	spans := slices.Concat(own, base)
 	n := 0
 	for o := range j.rec.withUnsentMode(unsentAsSlowest).opsDueIn(spans) {

@@ -44,16 +44,16 @@ func TestDroppedOperationsAreSpreadOverGapsInTheIDs(t *testing.T) {
 		return o
 	}
 	// The ids 2 and 3 are missing, and the load ends at 8 s. A retry is not part of the sequence.
-	ops := []history.Op{op(4, 4*s), op(1, s), op(history.Again, 4500*ms), op(5, 5*s)}
+	ops := []history.Op{op(4, 4*s), op(1, s), op(history.RetryIDStep, 4500*ms), op(5, 5*s)}
 	for _, tt := range []struct {
 		name string
 		load *run.LoadData
 		want []int64
 	}{
-		{"as many drops as missing ids", &run.LoadData{Dropped: 2, StillLeast: ms}, []int64{2 * s, 3 * s}},
-		{"fewer drops", &run.LoadData{Dropped: 1, StillLeast: ms}, []int64{2500 * ms}},
-		{"more drops", &run.LoadData{Dropped: 4, StillLeast: ms}, []int64{2 * s, 3 * s, 6 * s, 7 * s}},
-		{"no drops", &run.LoadData{StillLeast: ms}, nil},
+		{"as many drops as missing ids", &run.LoadData{Dropped: 2, MinStallNS: ms}, []int64{2 * s, 3 * s}},
+		{"fewer drops", &run.LoadData{Dropped: 1, MinStallNS: ms}, []int64{2500 * ms}},
+		{"more drops", &run.LoadData{Dropped: 4, MinStallNS: ms}, []int64{2 * s, 3 * s, 6 * s, 7 * s}},
+		{"no drops", &run.LoadData{MinStallNS: ms}, nil},
 		{"an older run without stall times", &run.LoadData{Dropped: 2}, nil},
 		{"no report from the load generator", nil, nil},
 	} {
@@ -72,7 +72,7 @@ func TestEachGapInTheIDsOfALargeHistoryCountsOnce(t *testing.T) {
 		want = append(want, ops[i].Due-5*ms)
 	}
 	rec := newSmallRecord(t, ops...)
-	rec.testbed.load = &run.LoadData{Dropped: int64(len(ops)), StillLeast: ms}
+	rec.testbed.load = &run.LoadData{Dropped: int64(len(ops)), MinStallNS: ms}
 	rec.estimateDroppedOps()
 	checkWholeValue(t, "due times", collectDueTimes(rec.dropped.All()), want)
 }
@@ -90,10 +90,10 @@ func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T
 		Return: 5 * s,
 	}
 	late := history.Op{Kind: history.Put, Outcome: history.OK, Due: 5 * s, Call: 6500 * ms, Return: 6501 * ms}
-	allSent := run.LoadData{StillLeast: ms}
-	oneUnsent := run.LoadData{StillLeast: ms, Unsent: 1}
+	allSent := run.LoadData{MinStallNS: ms}
+	oneUnsent := run.LoadData{MinStallNS: ms, Unsent: 1}
 	stalled := func(l run.LoadData) run.LoadData {
-		l.Still = []run.Still{{Start: 5 * s, End: 6500 * ms}}
+		l.Stalls = []run.TimeRange{{Start: 5 * s, End: 6500 * ms}}
 		return l
 	}
 	for _, tt := range []struct {

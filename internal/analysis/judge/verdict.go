@@ -75,15 +75,15 @@ func (j *judgement) decideVerdict() {
 	consider(run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive, finding{}))
 	consider(run.Inconclusive, j.writeGapExcuse())
 	consider(run.Inconclusive, j.findInconclusiveCheck())
-	consider(run.Inconclusive, finding{run.NothingSeen, j.noReadsReason()})
+	consider(run.Inconclusive, finding{run.NothingObserved, j.noReadsReason()})
 	consider(run.Inconclusive, j.rec.findUnverifiedResource())
 	for i := range res.Faults {
 		f := res.Faults[i]
 		// A restart that the host delayed changes latencies, but the crash that the checks need still happened.
-		if f.Bit != run.BitYes && f.Measured[run.OnlyLate] == true && !j.needsTiming {
+		if f.Bit != run.EffectVerified && f.Measured[run.OnlyRestartLateKey] == true && !j.needsTiming {
 			warning := fmt.Sprintf("fault %s %s took effect, but the restart was late: %s", f.ID, f.Kind, f.Why)
 			res.Warnings = append(res.Warnings, oneLine(warning))
-			f.Bit = run.BitYes
+			f.Bit = run.EffectVerified
 		}
 		consider(run.Inconclusive, unverifiedFaultFinding(&f))
 	}
@@ -94,7 +94,7 @@ func (j *judgement) decideVerdict() {
 	}
 	consider(run.Inconclusive, j.firstExpectationWithVerdict(run.Inconclusive))
 	if found.why == "" {
-		found = finding{run.Held, j.passMessage()}
+		found = finding{run.AllChecksPassed, j.passMessage()}
 	}
 	// If a more severe reason outranks a crash or a failure to recover, report that as a warning.
 	if hidden := cmp.Or(j.findNodeCrash(), failed); hidden.why != "" && hidden != found {
@@ -165,13 +165,13 @@ func (j *judgement) findRunProblem() finding {
 	if e, ok := j.rec.lastEvent(run.FaultRemoved); ok {
 		return finding{
 			run.ChangedByHand,
-			fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.At(e.T)),
+			fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.TimeOffset(e.T)),
 		}
 	}
 	if e, ok := j.rec.lastEvent(run.PhaseHeld); ok {
 		return finding{
 			run.ChangedByHand,
-			fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.At(e.T)),
+			fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.TimeOffset(e.T)),
 		}
 	}
 	if e, ok := j.rec.lastEvent(run.ToolFailed); ok && j.rec.testbed.firstFailure == nil {
@@ -221,7 +221,7 @@ func (j *judgement) findNodeCrash() finding {
 	}
 	d, err := run.Unpack[run.ExitData](*e)
 	tampered := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool {
-		return run.CauseOf(f.Measured) == run.Undone && slices.Contains(f.Nodes, e.Node) && f.Start <= e.T
+		return run.CauseOf(f.Measured) == run.CauseRemovedExternally && slices.Contains(f.Nodes, e.Node) && f.Start <= e.T
 	})
 	if err != nil || !d.Crashed() || tampered {
 		return finding{}
@@ -231,7 +231,7 @@ func (j *judgement) findNodeCrash() finding {
 
 // describeUnexpectedExit returns the message for a node whose process exited unexpectedly.
 func describeUnexpectedExit(e run.Event) string {
-	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T),
+	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.TimeOffset(e.T),
 		run.FirstLine(e.Text), run.NodesDir, e.Node)
 }
 
@@ -251,7 +251,7 @@ func (j *judgement) firstViolation() finding {
 func (j *judgement) firstExpectationWithVerdict(v run.Verdict) finding {
 	for _, e := range j.res.Expectations {
 		if e.Verdict == v {
-			return finding{cmp.Or(e.Reason, run.Missed), fmt.Sprintf("%s: %s", e.Text, e.Why)}
+			return finding{cmp.Or(e.Reason, run.ExpectationMissed), fmt.Sprintf("%s: %s", e.Text, e.Why)}
 		}
 	}
 	return finding{}
@@ -264,9 +264,9 @@ func (j *judgement) findInconclusiveCheck() (other finding) {
 		if c.Verdict != run.Inconclusive {
 			continue
 		}
-		if f := j.rec.testbed.finalReads; c.Name == "durable" && f != nil && f.Unread > 0 {
-			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.Unread,
-				f.Keys, quantity.Time(f.Took))
+		if f := j.rec.testbed.finalReads; c.Name == "durable" && f != nil && f.UnreadKeys > 0 {
+			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.UnreadKeys,
+				f.Keys, quantity.Time(f.DurationNS))
 		}
 		if c.Reason == run.Undecided {
 			return finding{c.Reason, c.Why}
@@ -282,7 +282,7 @@ func (j *judgement) noReadsReason() string {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == history.Range)
 	}) != nil
 	expected := slices.ContainsFunc(j.rec.expectations,
-		func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
+		func(p expectation) bool { return p.err == nil && p.Kind == expect.Linearizable })
 	if anyRead || !expected || j.rec.plan.Load.Kind != "" {
 		return ""
 	}
@@ -318,13 +318,13 @@ func unverifiedFaultFinding(f *run.Fault) finding {
 	switch {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
 		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
-	case f.Bit == run.BitNo:
+	case f.Bit == run.EffectAbsent:
 		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s did not take effect as requested%s", name, because)}
-	case f.Bit != run.BitYes:
+	case f.Bit != run.EffectVerified:
 		return finding{run.FaultUnmeasured, fmt.Sprintf("fault %s could not be verified%s", name, because)}
 	case f.Overlap == 0:
 		return finding{
-			run.FaultNotMet,
+			run.FaultOverlappedNoOps,
 			fmt.Sprintf("no operation was in flight during fault %s, so its client impact is unknown", name),
 		}
 	case f.Healed != run.HealedYes:
@@ -347,7 +347,7 @@ func (j *judgement) passMessage() string {
 		why = "no expectations"
 	}
 	for _, c := range j.checks {
-		if c.Reason == run.NothingSeen {
+		if c.Reason == run.NothingObserved {
 			why += ", " + c.Name + " not checked"
 		} else {
 			why += ", " + c.Why
@@ -368,7 +368,7 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 	unsteady := j.unsteadyBaselineReason()
 	excuse := runProblem
 	// The reason TooLittle means that a backlog explains the gap. The store caused that backlog, so it is no excuse.
-	if gap := j.writeGapExcuse(); gap.reason != run.TooLittle {
+	if gap := j.writeGapExcuse(); gap.reason != run.TooLittleData {
 		excuse = cmp.Or(excuse, gap)
 	}
 	if !j.rec.testbed.hasStallTimes() {
@@ -389,7 +389,7 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
 		case about == subjectRelativeMetric && unsteady != "":
 			e.Verdict = run.Inconclusive
-			e.Reason = run.Unsteady
+			e.Reason = run.BaselineUnstable
 			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
 		}
 		j.res.Expectations = append(j.res.Expectations, e)
@@ -438,6 +438,6 @@ func (j *judgement) unsteadyBaselineReason() string {
 	if !ok {
 		return "the run has no baseline phase"
 	}
-	_, why := stats.Steady(j.rec.samples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
+	_, why := stats.CheckSteadyState(j.rec.samples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
 	return why
 }

@@ -28,7 +28,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 	})
 	busyAtKnownTimes := func(j *judgement) {
 		busyHost(j)
-		judgingEvent(run.Event{T: 8 * s, Type: run.LoadEnded, Data: run.Pack(run.LoadData{StillLeast: ms})})(j)
+		judgingEvent(run.Event{T: 8 * s, Type: run.LoadEnded, Data: run.Pack(run.LoadData{MinStallNS: ms})})(j)
 	}
 	violation := func(j *judgement) {
 		j.checks[0].Verdict = run.Violation
@@ -45,7 +45,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		{"a miss with a write gap", missed, judgingProgress(verdictUnknown, ""), run.Inconclusive, run.TestbedLate, ""},
 		{
 			"a miss with the store's own backlog",
-			missed, judgingProgress(verdictUnknown, run.TooLittle), run.Fail, "", "",
+			missed, judgingProgress(verdictUnknown, run.TooLittleData), run.Fail, "", "",
 		},
 		{"a miss on a busy host", missed, busyHost, run.Inconclusive, run.HostBusy, ""},
 		{"a miss on a host that was busy at another time", missed, busyAtKnownTimes, run.Fail, "", ""},
@@ -53,7 +53,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		{"a violation on a busy host", "linearizable", violation, run.Fail, "", ""},
 		{"a steady baseline", "p50 in recovery < 20x baseline", unchanged, run.Pass, "", ""},
 		{"drift and a fixed limit", missed, drift, run.Fail, "", ""},
-		{"drift and no data", "p50(get) in recovery < 2x baseline", drift, run.Inconclusive, run.TooLittle, ""},
+		{"drift and no data", "p50(get) in recovery < 2x baseline", drift, run.Inconclusive, run.TooLittleData, ""},
 		{
 			"met with each third",
 			"p50 in recovery < 20x baseline", drift, run.Pass, "", "each third of it gives the same",
@@ -64,11 +64,11 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		},
 		{
 			"missed with the first third",
-			"p50 in recovery < 8x baseline", drift, run.Inconclusive, run.Unsteady, unsteady,
+			"p50 in recovery < 8x baseline", drift, run.Inconclusive, run.BaselineUnstable, unsteady,
 		},
 		{
 			"missed with the last third",
-			"p50 in recovery > 4x baseline", drift, run.Inconclusive, run.Unsteady, unsteady,
+			"p50 in recovery > 4x baseline", drift, run.Inconclusive, run.BaselineUnstable, unsteady,
 		},
 	} {
 		j := newPassingJudgement(t, tt.edit, judgingExpectation(t, tt.expect))
@@ -105,9 +105,9 @@ func TestRecoveryTimeIsMeasuredAgainAgainstEachThirdOfTheBaseline(t *testing.T) 
 		j.rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.delay"}}
 		j.rec.events = []run.Event{
 			{T: 3 * s, Type: run.FaultFired, Fault: "f1"},
-			{T: 3 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes},
+			{T: 3 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified},
 			{T: 4 * s, Type: run.FaultHealed, Fault: "f1"},
-			{T: 4 * s, Type: run.FaultVerified, Fault: "f1", Healed: run.HealedYes},
+			{T: 4 * s, Type: run.FaultHealVerified, Fault: "f1", Healed: run.HealedYes},
 		}
 		j.res.Phases[0].End = 3 * s
 		j.res.Faults = j.rec.faultResults(j.res.Phases)

@@ -79,7 +79,7 @@ const (
 
 var (
 	judgingNodeCrash = judgingEvent(run.Event{
-		T: 2 * s, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1}),
+		T: 2 * s, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{ExitCode: 1}),
 	})
 	judgingHostOOM   = judgingEvent(run.Event{T: 2 * s, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{})})
 	judgingInterrupt = judgingEvent(run.Event{T: 8 * s, Type: run.Interrupted})
@@ -105,15 +105,15 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		http        = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
 		starved     = func(j *judgement) { j.res.Load = run.Load{Verdict: loadStarved, Why: "late"} }
 		brokenTool  = func(j *judgement) { j.toolProblem = finding{run.ToolBroken, "broken"} }
-		ineffective = judgingFault("net.delay", run.BitNo, nil)
-		lateStart   = judgingFault("net.delay", run.BitNo, map[string]any{run.OnlyLate: true})
+		ineffective = judgingFault("net.delay", run.EffectAbsent, nil)
+		lateStart   = judgingFault("net.delay", run.EffectAbsent, map[string]any{run.OnlyRestartLateKey: true})
 		overLimit   = judgingEvent(run.Event{
 			T: 2 * s, Type: run.NodeOOM, Node: "n1",
 			Data: run.Pack(run.OOMData{Limit: 1 << 20}),
 		})
 		notStarted = judgingEvent(run.Event{
 			Type: run.StoreFailed,
-			Data: run.Pack(run.FailureData{Stage: run.AtStart}),
+			Data: run.Pack(run.FailureData{Stage: run.StageStart}),
 		})
 	)
 	command := func(v run.Verdict, r run.Reason) judgementEdit {
@@ -126,19 +126,19 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		reason  run.Reason
 		why     string
 	}{
-		{"nothing is wrong", nil, run.Pass, run.Held, passed},
-		{"an expectation is met", []judgementEdit{met}, run.Pass, run.Held, oneMet},
+		{"nothing is wrong", nil, run.Pass, run.AllChecksPassed, passed},
+		{"an expectation is met", []judgementEdit{met}, run.Pass, run.AllChecksPassed, oneMet},
 		{
 			"a command passes",
 			[]judgementEdit{command(run.Pass, "")},
-			run.Pass, run.Held, passed + ", 1 of 1 checks passed",
+			run.Pass, run.AllChecksPassed, passed + ", 1 of 1 checks passed",
 		},
 		{"a check has no data", []judgementEdit{
-			judgingCheck(run.Check{Name: "revisions", Verdict: run.NotChecked, Reason: run.NothingSeen}),
-		}, run.Pass, run.Held, passed + ", revisions not checked"},
+			judgingCheck(run.Check{Name: "revisions", Verdict: run.NotChecked, Reason: run.NothingObserved}),
+		}, run.Pass, run.AllChecksPassed, passed + ", revisions not checked"},
 		{"an HTTP load", []judgementEdit{
 			func(j *judgement) { j.res.Load.HTTP = true },
-		}, run.Pass, run.Held, passed + ", consistency not checked"},
+		}, run.Pass, run.AllChecksPassed, passed + ", consistency not checked"},
 
 		{
 			"a violation in an interrupted run",
@@ -186,12 +186,12 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		{
 			"a missed expectation",
 			[]judgementEdit{judgingExpectation(t, "leader_changes in recovery = 1")},
-			run.Fail, run.Missed, "leader_changes in recovery = 1: 0 leader changes in recovery, limit = 1",
+			run.Fail, run.ExpectationMissed, "leader_changes in recovery = 1: 0 leader changes in recovery, limit = 1",
 		},
 		{
 			"no completed read",
 			[]judgementEdit{judgingExpectation(t, "linearizable")},
-			run.Inconclusive, run.NothingSeen,
+			run.Inconclusive, run.NothingObserved,
 			"nothing observed: none of the workload's 800 operations was a completed read, " +
 				"and the final reads check only the end state",
 		},
@@ -206,7 +206,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			[]judgementEdit{judgingProgress(verdictUnknown, run.HostBusy)},
 			run.Inconclusive, run.HostBusy, "no writes",
 		},
-		{"a starved testbed when timing does not matter", []judgementEdit{starved}, run.Pass, run.Held, passed},
+		{"a starved testbed when timing does not matter", []judgementEdit{starved}, run.Pass, run.AllChecksPassed, passed},
 		{
 			"a starved testbed when timing matters",
 			[]judgementEdit{starved, met},
@@ -219,7 +219,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			func(j *judgement) { j.rec.plan.Target.Resources = plan.ResourceMap{"n1": {}} },
 		}, run.Inconclusive, run.ResourceNotSeen, "the scenario's resources and link delays were never measured"},
 		{"a fault without effect", []judgementEdit{ineffective}, run.Inconclusive, run.FaultNotSeen, noEffect},
-		{"a late restart when timing does not matter", []judgementEdit{lateStart}, run.Pass, run.Held, passed},
+		{"a late restart when timing does not matter", []judgementEdit{lateStart}, run.Pass, run.AllChecksPassed, passed},
 		{
 			"a late restart when timing matters",
 			[]judgementEdit{lateStart, met},
@@ -248,7 +248,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			"a process ran out of open files under the host's limit of 64, which may explain this: " + judgedNodeCrash,
 		},
 		{"a crash on a full host disk", []judgementEdit{
-			judgingNodeCrash, judgingEvent(run.Event{Type: run.SpaceShort, Text: "full"}),
+			judgingNodeCrash, judgingEvent(run.Event{Type: run.DiskSpaceLow, Text: "full"}),
 		}, run.Inconclusive, run.DiskFull, "full, which may explain this: " + judgedNodeCrash},
 		{"a tool that the host's policy blocked", []judgementEdit{
 			brokenTool, judgingEvent(run.Event{Type: run.PolicyDenied, Text: "denied"}),
@@ -260,7 +260,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		{
 			"a violation after a power loss",
 			[]judgementEdit{
-				judgingViolation, judgingFault("power.loss", run.BitYes,
+				judgingViolation, judgingFault("power.loss", run.EffectVerified,
 					map[string]any{"strict_only_n": 0.0, "default_lost_n": 1.0}),
 			},
 			run.Violation, run.WriteLost,
@@ -288,7 +288,7 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		}
 	}
 	lateStart := func(effect run.Bit) judgementEdit {
-		return judgingFault("process.kill", effect, map[string]any{run.OnlyLate: true})
+		return judgingFault("process.kill", effect, map[string]any{run.OnlyRestartLateKey: true})
 	}
 	var (
 		timed      = judgingExpectation(t, "p50 in recovery < 1s")
@@ -308,7 +308,7 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		j.rec.plan.Load.Endpoints = plan.RouteAny
 		j.rec.nodes = plan.Layout{{Name: "n1", Serves: true}}
 		j.rec.measuredOps.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Node: "n1"})
-		judgingFault("net.delay", run.BitYes, nil)(j)
+		judgingFault("net.delay", run.EffectVerified, nil)(j)
 	}
 	for _, tt := range []struct {
 		name  string
@@ -347,10 +347,10 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		})}, warning("n1 exited once, and its restart policy started it again")},
 		{
 			"a late restart",
-			[]judgementEdit{lateStart(run.BitNo)},
+			[]judgementEdit{lateStart(run.EffectAbsent)},
 			warning("fault f1 process.kill took effect, but the restart was late: late"),
 		},
-		{"a verified restart", []judgementEdit{lateStart(run.BitYes)}, details{}},
+		{"a verified restart", []judgementEdit{lateStart(run.EffectVerified)}, details{}},
 		{"a violation", []judgementEdit{diverged, promised}, details{guarantee: true}},
 		{"a violation with the user's own client", []judgementEdit{diverged, promised, ownClient}, details{
 			guarantee: true,
@@ -435,7 +435,7 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 		return func(j *judgement) {
 			j.res.Faults = []run.Fault{{
 				Nodes: []string{node}, Start: start,
-				Measured: run.Undone.Mark(map[string]any{}),
+				Measured: run.CauseRemovedExternally.Mark(map[string]any{}),
 			}}
 		}
 	}
@@ -449,7 +449,7 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 		edit judgementEdit // n1 crashes at 2 s
 		want finding
 	}{
-		{"an ordinary fault on the node", judgingFault("net.delay", run.BitYes, nil), crash},
+		{"an ordinary fault on the node", judgingFault("net.delay", run.EffectVerified, nil), crash},
 		{"a reverted fault that began at the crash", reverted("n1", 2*s), finding{}},
 		{"a reverted fault on another node", reverted("n2", s), crash},
 		{"a reverted fault that began later", reverted("n1", 2*s+1), crash},
@@ -496,7 +496,7 @@ func TestUndecidedCheckIsReportedBeforeACheckWithoutData(t *testing.T) {
 	check := func(name string, reason run.Reason) run.Check {
 		return run.Check{Name: name, Verdict: run.Inconclusive, Reason: reason, Why: name}
 	}
-	unread := &run.FinalReadsData{Keys: 5, Unread: 1, Took: 2 * s}
+	unread := &run.FinalReadsData{Keys: 5, UnreadKeys: 1, DurationNS: 2 * s}
 	durable := []run.Check{check("durable", run.Undecided)}
 	for _, tt := range []struct {
 		name       string
@@ -506,13 +506,13 @@ func TestUndecidedCheckIsReportedBeforeACheckWithoutData(t *testing.T) {
 	}{
 		{
 			"no data twice",
-			[]run.Check{check("a", run.NothingSeen), check("b", run.NothingSeen)},
+			[]run.Check{check("a", run.NothingObserved), check("b", run.NothingObserved)},
 			nil,
-			finding{run.NothingSeen, "a"},
+			finding{run.NothingObserved, "a"},
 		},
 		{
 			"undecided second",
-			[]run.Check{check("a", run.NothingSeen), check("b", run.Undecided)},
+			[]run.Check{check("a", run.NothingObserved), check("b", run.Undecided)},
 			unread,
 			finding{run.Undecided, "b"},
 		},
@@ -554,7 +554,7 @@ func TestLinearizabilityOfKeysNeedsACompletedRead(t *testing.T) {
 
 func TestUnverifiedFaultIsAppendedOnlyToReasonsThatDoNotExplainIt(t *testing.T) {
 	const appended = "x; fault f1 net.delay did not take effect as requested: late"
-	faults := []judgementEdit{judgingFault("disk.delay", run.BitYes, nil), judgingFault("net.delay", run.BitNo, nil)}
+	faults := []judgementEdit{judgingFault("disk.delay", run.EffectVerified, nil), judgingFault("net.delay", run.EffectAbsent, nil)}
 	j := newPassingJudgement(t, faults...)
 	for reason, want := range map[run.Reason]string{
 		run.TestbedLate: appended, run.SetupFailed: "x", run.ToolBroken: "x",

@@ -26,12 +26,12 @@ func withEvent(e run.Event) runEdit { return func(st *fakeRun) { st.addEvent(e) 
 func withCheckExitCode(code int) runEdit {
 	return func(st *fakeRun) {
 		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"true"}}}
-		st.addEvent(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(run.CheckData{Code: code})})
+		st.addEvent(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(run.CheckData{ExitCode: code})})
 	}
 }
 
 func withHostDiskFull(at int64) runEdit {
-	return withEvent(run.Event{T: at, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{Stopped: true})})
+	return withEvent(run.Event{T: at, Type: run.DiskSpaceLow, Text: "full", Data: run.Pack(run.SpaceData{Stopped: true})})
 }
 
 func withUnknownOutcomesFrom(at int64, why string) runEdit {
@@ -40,7 +40,7 @@ func withUnknownOutcomesFrom(at int64, why string) runEdit {
 
 func withNodeNotReady(node, state string) runEdit {
 	d := run.FailureData{
-		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
+		TimeRange: run.TimeRange{Start: 12 * s, End: 27 * s}, Stage: run.StageReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{Node: node, State: state}},
 	}
 	return withEvent(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
@@ -50,9 +50,9 @@ func withNodeNotReady(node, state string) runEdit {
 func withFixAt(at int64, kind string, params plan.Params) runEdit {
 	return func(st *fakeRun) {
 		st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: kind, At: time.Duration(at), Params: params}}
-		st.addEvent(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: at})})
+		st.addEvent(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{StartNS: at})})
 		if kind != "load.thin" { // A load.thin fix needs no measurement event, because it is verified from the history.
-			st.addEvent(run.Event{T: at, Type: run.FixMeasured, Fix: "fix1", Bit: run.BitYes})
+			st.addEvent(run.Event{T: at, Type: run.FixMeasured, Fix: "fix1", Bit: run.EffectVerified})
 		}
 	}
 }
@@ -93,8 +93,8 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 		clientGone = string(history.ClientExited) + ": KeyError"
 		unreadable = history.ErrUnreadable.Error() + ": entry id"
 	)
-	stall := run.StoodData{Still: run.Still{Start: 5500 * ms, End: 5700 * ms}, How: run.NodeStopped}
-	stopped := withEvent(run.Event{T: stall.End, Type: run.NodeStood, Node: "n2", Data: run.Pack(stall)})
+	stall := run.StallData{TimeRange: run.TimeRange{Start: 5500 * ms, End: 5700 * ms}, Kind: run.NodeStopped}
+	stopped := withEvent(run.Event{T: stall.End, Type: run.NodeStalled, Node: "n2", Data: run.Pack(stall)})
 	elected := withEvent(run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 	outage := func(st *fakeRun) {
 		withExpectation("errors during f1 < 1%")(st)
@@ -106,15 +106,15 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 		edits []runEdit
 		want  run.Reason
 	}{
-		{"a named check passes", []runEdit{withCheckExitCode(0), withExpectation("check sum")}, run.Held},
+		{"a named check passes", []runEdit{withCheckExitCode(0), withExpectation("check sum")}, run.AllChecksPassed},
 		{"a named check fails", []runEdit{withCheckExitCode(1), withExpectation("check sum")}, run.CheckFailed},
 		{"a named check fails on a broken testbed", []runEdit{withCheckExitCode(1), withExpectation("check sum"), failed("x")}, run.TestbedBroken},
 		{"a check fails on a full host disk", []runEdit{withCheckExitCode(1), withHostDiskFull(9 * s)}, run.DiskFull},
 
-		{"an outage outlasts an unplanned stop", []runEdit{stopped, outage}, run.Missed},
-		{"the stop caused an election", []runEdit{stopped, outage, elected}, run.NodesStood},
+		{"an outage outlasts an unplanned stop", []runEdit{stopped, outage}, run.ExpectationMissed},
+		{"the stop caused an election", []runEdit{stopped, outage, elected}, run.NodesWereStalled},
 
-		{"a latency limit is missed", []runEdit{slow}, run.Missed},
+		{"a latency limit is missed", []runEdit{slow}, run.ExpectationMissed},
 		{"a latency limit is missed on a full host disk", []runEdit{slow, withHostDiskFull(6 * s)}, run.DiskFull},
 
 		{"all requests time out", []runEdit{earlyFault, withUnknownOutcomesFrom(5*s, "timeout")}, run.Hang},
@@ -130,17 +130,17 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 		{"a damaged node refuses to run", []runEdit{damage, withNodeNotReady("n2", "is not ready")}, run.FaultNotHealed},
 		{"an undamaged node refuses to run", []runEdit{damage, withNodeNotReady("n1", "is not ready")}, run.NotRecovered},
 
-		{"an open loop is halved", []runEdit{withHalvedLoad(4)}, run.Held},
-		{"an open loop with a planned load change is halved", []runEdit{withLoadEntry(5*time.Second, 8*time.Second), withHalvedLoad(4)}, run.Held},
+		{"an open loop is halved", []runEdit{withHalvedLoad(4)}, run.AllChecksPassed},
+		{"an open loop with a planned load change is halved", []runEdit{withLoadEntry(5*time.Second, 8*time.Second), withHalvedLoad(4)}, run.AllChecksPassed},
 		{"an open loop is not halved", []runEdit{withHalvedLoad(8)}, run.FixNotSeen},
 		{"an open loop stops", []runEdit{withHalvedLoad(0)}, run.FixNotSeen},
-		{"a closed loop is halved", []runEdit{closed, withHalvedLoad(4)}, run.Held},
+		{"a closed loop is halved", []runEdit{closed, withHalvedLoad(4)}, run.AllChecksPassed},
 		{"a closed loop is not halved", []runEdit{closed, withHalvedLoad(6)}, run.FixNotSeen},
 
-		{"a load entry ends", []runEdit{withLoadEntry(5*time.Second, 12*time.Second)}, run.Held},
+		{"a load entry ends", []runEdit{withLoadEntry(5*time.Second, 12*time.Second)}, run.AllChecksPassed},
 		{"the run ends before a load entry does", []runEdit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
 
-		{"a tool exits once", []runEdit{tool, noFault, oneExit}, run.Held},
+		{"a tool exits once", []runEdit{tool, noFault, oneExit}, run.AllChecksPassed},
 		{"a tool completes no request", []runEdit{tool, noFault, noRequests}, run.ToolBroken},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -158,7 +158,7 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 }
 
 func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
-	metastable := run.Recovery{Class: run.Metastable, SustainedBy: run.ByRetries, Start: 4 * s, End: 9 * s}
+	metastable := run.Recovery{Class: run.Metastable, SustainedBy: run.SustainedByRetries, Start: 4 * s, End: 9 * s}
 	for _, tt := range []struct {
 		name, expect string
 		recovery     run.Recovery
@@ -179,7 +179,7 @@ func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
 }
 
 func TestCPUStarvationDoesNotExplainMissingThroughputAboveOfferedRate(t *testing.T) {
-	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.Missed} {
+	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.ExpectationMissed} {
 		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Load.Timeout = 200 * time.Millisecond
@@ -310,12 +310,12 @@ func TestFaultCountsAsVerifiedOnlyIfItTookEffectUnderLoadAndWasHealed(t *testing
 	}{
 		{"verified and healed", func(*run.Fault) {}, ""},
 		{"never injected", func(f *run.Fault) { *f = run.Fault{} }, run.FaultNotFired},
-		{"no effect", func(f *run.Fault) { f.Bit = run.BitNo }, run.FaultNotSeen},
-		{"not measured", func(f *run.Fault) { f.Bit = run.BitUnmeasured }, run.FaultUnmeasured},
-		{"no operation in flight", func(f *run.Fault) { f.Overlap = 0 }, run.FaultNotMet},
+		{"no effect", func(f *run.Fault) { f.Bit = run.EffectAbsent }, run.FaultNotSeen},
+		{"not measured", func(f *run.Fault) { f.Bit = run.EffectUnmeasured }, run.FaultUnmeasured},
+		{"no operation in flight", func(f *run.Fault) { f.Overlap = 0 }, run.FaultOverlappedNoOps},
 		{"not healed", func(f *run.Fault) { f.Healed = run.HealedNo }, run.FaultNotHealed},
 	} {
-		f := run.Fault{Provider: "fuse", Start: s, End: 2 * s, Bit: run.BitYes, Overlap: 1, Healed: run.HealedYes}
+		f := run.Fault{Provider: "fuse", Start: s, End: 2 * s, Bit: run.EffectVerified, Overlap: 1, Healed: run.HealedYes}
 		tt.change(&f)
 		if got := unverifiedFaultFinding(&f); got.reason != tt.want {
 			t.Errorf("%s: reason %q (%s), want %q", tt.name, got.reason, got.why, tt.want)

@@ -19,7 +19,7 @@ type Scope struct {
 	Entries []Entry
 	// Repeats is true if the timeline repeats.
 	Repeats bool
-	Ops     []string // operation names of the load; see [Operations]
+	Ops     []string // operation names of the load; see [OpNames]
 	Load    plan.Source
 	Cluster selector.Cluster
 	Target  plan.Target
@@ -32,7 +32,7 @@ type Entry struct{ ID, Kind, Name string }
 func ScopeOf(p *plan.Plan) Scope {
 	s := Scope{
 		Repeats: p.Repeat != nil,
-		Ops:     Operations(p.Load),
+		Ops:     OpNames(p.Load),
 		Load:    p.Load.Source(),
 		Cluster: p.Cluster(),
 		Target:  p.Target,
@@ -159,18 +159,18 @@ func (c Condition) constantOutcomeReason() string {
 }
 
 func (v *queryValidator) checkPeriod(q Query) {
-	name := q.Entry()
+	name := q.EntryName()
 	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
 	if name != "" && !slices.ContainsFunc(v.Entries, named) {
 		v.addProblem(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryScenarioFields...)
 	}
 	switch phase := q.Period.Name; {
-	case q.Name == Recover:
+	case q.Name == TimeToRecover:
 		v.requirePhase("baseline", "", ", but this compares with the baseline")
 		v.requirePhase("recovery", "", ", so recovery cannot be measured")
-	case q.FromHeal() && name == "" && len(v.Entries) == 0:
-		v.addProblem("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
-	case q.FromHeal() && !v.Repeats:
+	case q.CountsFromHeal() && name == "" && len(v.Entries) == 0:
+		v.addProblem("", TimeToCatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
+	case q.CountsFromHeal() && !v.Repeats:
 		v.requirePhase("recovery", "", ", so catching up cannot be measured")
 	case q.Period.Place != InPhase || phase == "run":
 	case phase != "fixed":
@@ -189,7 +189,7 @@ func (s Scope) entriesHint(word string) string {
 			names = append(names, e.Name)
 		}
 	}
-	if hint := nearest.Hint(word, append(names, phaseNames...)); hint != "" && !Reserved(word) {
+	if hint := nearest.Hint(word, append(names, phaseNames...)); hint != "" && !IsReservedWord(word) {
 		return hint
 	}
 	if listed == nil {
@@ -199,12 +199,12 @@ func (s Scope) entriesHint(word string) string {
 }
 
 func (v *queryValidator) checkOperations(m Metric) {
-	lacks := m.Op != "" && m.Op != All && !slices.Contains(v.Ops, m.Op)
+	lacks := m.Op != "" && m.Op != AllOps && !slices.Contains(v.Ops, m.Op)
 	switch {
 	case !v.Load.Adjustable && (lacks || (m.Op != "" && m.Shard != "")):
 		v.addProblem("", "the requests of workload.command have no kinds or shards", "write "+m.Name+" alone")
 	case lacks:
-		v.addProblem("("+m.Op, "the workload has no "+m.Op, "name "+OneOf(v.Ops), "workload", "timeline.load")
+		v.addProblem("("+m.Op, "the workload has no "+m.Op, "name "+JoinWithOr(v.Ops), "workload", "timeline.load")
 	case m.Shard == "":
 	case m.Op != "" && !v.Load.Keyed:
 		v.addProblem("shard "+m.Shard, "the workload's requests have no shards", "remove of shard "+m.Shard)
@@ -233,7 +233,7 @@ func (v *queryValidator) checkSeries(s Series) {
 		return
 	}
 	for _, w := range nodes.Words {
-		if w.Kind == selector.Drawn || w.Name == selector.OneFollower || w.Of != "" {
+		if w.Kind == selector.Random || w.Name == selector.OneFollower || w.Of != "" {
 			v.addProblem(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
 		}
 	}

@@ -209,7 +209,7 @@ func TestQueryIsRefusedForAUseThatCannotMeasureIt(t *testing.T) {
 	)
 	for _, tt := range []struct {
 		query  string
-		use    Use
+		use    Purpose
 		closed bool
 		want   string // the beginning of the reason
 	}{
@@ -223,7 +223,7 @@ func TestQueryIsRefusedForAUseThatCannotMeasureIt(t *testing.T) {
 		{"throughput", ForRanking, false, "an open loop sets its own throughput"},
 		{"throughput", ForRanking, true, ""},
 	} {
-		got := mustParse(t, tt.query).Refusal(tt.use, plan.Load{Closed: tt.closed})
+		got := mustParse(t, tt.query).UnsuitableReason(tt.use, plan.Load{Closed: tt.closed})
 		if !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: %q, want %q", tt.query, got, tt.want)
 		}

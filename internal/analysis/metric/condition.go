@@ -22,11 +22,11 @@ func ParseCondition(text string, ops ...string) (Condition, error) {
 	if err != nil {
 		return Condition{}, err
 	}
-	return p.Condition()
+	return p.ParseCondition()
 }
 
-// Condition parses the remaining text as a query, a comparison operator and a limit.
-func (p *Parser) Condition() (c Condition, err error) {
+// ParseCondition parses the remaining text as a query, a comparison operator and a limit.
+func (p *Parser) ParseCondition() (c Condition, err error) {
 	if c.Query, err = p.parseQuery(comparisonOperators...); err != nil {
 		return c, err
 	}
@@ -43,7 +43,7 @@ func (p *Parser) Condition() (c Condition, err error) {
 		return c, err
 	}
 	if c.Cmp == "=" && c.Limit.Form != Count && c.Limit.Form != Percent {
-		return c, p.Invalid(w, w, fmt.Sprintf("%s is never exactly %s; compare with < or >", c.Name, p.textFrom(from)))
+		return c, p.InvalidWordsError(w, w, fmt.Sprintf("%s is never exactly %s; compare with < or >", c.Name, p.textFrom(from)))
 	}
 	return c, nil
 }
@@ -59,7 +59,7 @@ func (p *Parser) parseComparison() (string, error) {
 	case "≥":
 		return ">=", nil
 	default:
-		return "", p.Wrong(w, "a comparison (<, <=, >, >=, =)")
+		return "", p.UnexpectedWordError(w, "a comparison (<, <=, >, >=, =)")
 	}
 }
 
@@ -76,10 +76,10 @@ func (c Condition) Reference() string {
 
 // NeedsBaseline reports whether evaluating the condition requires a measurement of the baseline phase.
 func (c Condition) NeedsBaseline() bool {
-	return c.Reference() == "baseline" || c.Name == Recover || c.Period == Phase("baseline")
+	return c.Reference() == "baseline" || c.Name == TimeToRecover || c.Period == Phase("baseline")
 }
 
-// IsShare reports whether the limit is a percentage of the operations; see [Measurement.Share].
+// IsShare reports whether the limit is a percentage of the operations; see [Measurement.AsPercentOfOps].
 func (c Condition) IsShare() bool { return c.IsOutcome() && c.Limit.Form == Percent }
 
 // Threshold returns the limit in the query's unit. A ratio is returned as a factor, and a share in percent.
@@ -96,8 +96,8 @@ func (c Condition) Threshold() float64 {
 	return c.Limit.Value
 }
 
-// Holds reports whether comparing observed with limit gives true. comparison is the operator: <, <=, >, >= or =.
-func Holds(observed float64, comparison string, limit float64) bool {
+// ComparisonHolds reports whether comparing observed with limit gives true. comparison is the operator: <, <=, >, >= or =.
+func ComparisonHolds(observed float64, comparison string, limit float64) bool {
 	switch comparison {
 	case "<":
 		return observed < limit

@@ -17,7 +17,7 @@ func mustParseCondition(t *testing.T, text string) Condition {
 func TestLimitOfAConditionIsConvertedToTheUnitOfTheQuery(t *testing.T) {
 	for _, tt := range []struct {
 		text      string
-		form      Form
+		form      LimitForm
 		threshold float64
 		reference string
 	}{
@@ -71,7 +71,7 @@ func TestOtherSpellingsOfAConditionArePrintedInCanonicalForm(t *testing.T) {
 func TestConditionConsumesTheWholeText(t *testing.T) {
 	for _, text := range []string{"p99 < 3x baseline", "max(lag) < 3x baseline"} {
 		p := mustScan(t, text)
-		if _, err := p.Condition(); err != nil || p.End() != nil {
+		if _, err := p.ParseCondition(); err != nil || p.End() != nil {
 			t.Errorf("%s: %v, with %q left", text, err, p.Rest())
 		}
 	}
@@ -154,7 +154,7 @@ func TestHoldsComparesBelowAtAndAboveTheLimit(t *testing.T) {
 		">":  {false, false, true, false},
 	} {
 		for i, observed := range []float64{4, 5, 6, math.NaN()} {
-			if got := Holds(observed, comparison, 5); got != want[i] {
+			if got := ComparisonHolds(observed, comparison, 5); got != want[i] {
 				t.Errorf("%v %s 5 is %v", observed, comparison, got)
 			}
 		}

@@ -32,7 +32,7 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 	}
 	w := p.Take()
 	if w.Text != "<" && w.Text != ">" {
-		return g, p.Wrong(w, "< or >")
+		return g, p.UnexpectedWordError(w, "< or >")
 	}
 	g.Cmp = w.Text
 	w = p.Peek()
@@ -41,14 +41,14 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 			w = Word{strings.TrimSpace(p.textFrom(w)), w.start, p.words[len(p.words)-1].end}
 		}
 		_, example := g.absoluteDifferenceForm()
-		return g, p.Wrong(w, "a change from a to b, as in +10% or "+example)
+		return g, p.UnexpectedWordError(w, "a change from a to b, as in +10% or "+example)
 	}
 	return g, nil
 }
 
 // absoluteDifferenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The
 // form is "" if the query accepts only a percentage.
-func (q Query) absoluteDifferenceForm() (Form, string) {
+func (q Query) absoluteDifferenceForm() (LimitForm, string) {
 	switch unit := q.Unit(); {
 	case q.IsOutcome() || unit == "%":
 		return "", "-5%"

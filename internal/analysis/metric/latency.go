@@ -9,16 +9,16 @@ import (
 	"brownout/internal/stats"
 )
 
-func (m Metric) measureLatency(src Source, policy Policy, spans []Span, periodText string) Measurement {
+func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
 	latencies := src.Latencies(m.Ops(), m.Service, spans)
-	need := max(policy.Latencies, 1)
+	need := max(policy.MinLatencies, 1)
 	var v float64
 	var n int64
 	switch q, ok := m.Quantile(); {
 	case ok:
 		v, n = quantile(latencies, q, policy.Exact)
 		if q < 1 {
-			need = max(need, int64(math.Round(policy.Tail/min(q, 1-q))))
+			need = max(need, int64(math.Round(policy.MinTailOps/min(q, 1-q))))
 		}
 	case m.Name == TrimmedMean:
 		v, n = trimmedMean(latencies)
@@ -33,7 +33,7 @@ func (m Metric) measureLatency(src Source, policy Policy, spans []Span, periodTe
 	if !policy.Exact {
 		v = math.Round(v)
 	}
-	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", Show(v, "ns"), periodText, n)}
+	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", FormatValue(v, "ns"), periodText, n)}
 }
 
 // quantile returns the q-quantile and the number of the latencies. Unless exact is set, it estimates the quantile from

@@ -13,21 +13,21 @@ import (
 	"brownout/internal/run"
 )
 
-// Form is the kind of quantity in which a limit is written, such as a duration or a percentage.
-type Form string
+// LimitForm is the kind of quantity in which a limit is written, such as a duration or a percentage.
+type LimitForm string
 
 // Forms of a limit.
 const (
-	Time    Form = "duration" // such as 20ms
-	Ratio   Form = "ratio"    // such as 3x baseline
-	Percent Form = "percent"  // such as 1%
-	Count   Form = "count"    // such as 0
-	Rate    Form = "rate"     // such as 500/s
+	Time    LimitForm = "duration" // such as 20ms
+	Ratio   LimitForm = "ratio"    // such as 3x baseline
+	Percent LimitForm = "percent"  // such as 1%
+	Count   LimitForm = "count"    // such as 0
+	Rate    LimitForm = "rate"     // such as 500/s
 )
 
 // A Limit is the threshold that a [Condition] compares a metric with.
 type Limit struct {
-	Form  Form
+	Form  LimitForm
 	Value float64        // the value for all forms except Time and Ratio
 	Time  time.Duration  // value for Time
 	Ratio quantity.Ratio // value for Ratio
@@ -59,31 +59,31 @@ func (l Limit) String() string {
 
 // Forms of a limit that apply only to telemetry series.
 const (
-	Size     Form = "size"      // such as 1GiB
-	ByteRate Form = "byte rate" // such as 10MiB/s
-	Number   Form = "number"    // such as 0.5
+	Size     LimitForm = "size"      // such as 1GiB
+	ByteRate LimitForm = "byte rate" // such as 10MiB/s
+	Number   LimitForm = "number"    // such as 0.5
 )
 
 // limitForms returns the forms in which the metric's limit may be written.
-func (m Metric) limitForms() []Form {
+func (m Metric) limitForms() []LimitForm {
 	switch m.Name {
 	case Throughput:
-		return []Form{Ratio, Rate}
+		return []LimitForm{Ratio, Rate}
 	case Errors, Unknown, Fails, Aborts, Redeliveries:
-		return []Form{Count, Percent}
+		return []LimitForm{Count, Percent}
 	case LeaderChanges:
-		return []Form{Count}
-	case Recover:
-		return []Form{Time}
+		return []LimitForm{Count}
+	case TimeToRecover:
+		return []LimitForm{Time}
 	}
-	return []Form{Time, Ratio}
+	return []LimitForm{Time, Ratio}
 }
 
 // parseMetricLimit parses the remaining text as a limit in one of the metric's forms.
 func (p *Parser) parseMetricLimit(m Metric) (Limit, error) {
 	from := p.Peek()
 	if from.Text == "" {
-		return Limit{}, p.Wrong(from, limitExample(m))
+		return Limit{}, p.UnexpectedWordError(from, limitExample(m))
 	}
 	last := from
 	var words []string
@@ -92,14 +92,14 @@ func (p *Parser) parseMetricLimit(m Metric) (Limit, error) {
 		last = p.Take()
 	}
 	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
-	wrong := func(msg string) (Limit, error) { return Limit{}, p.Invalid(from, last, msg) }
+	wrong := func(msg string) (Limit, error) { return Limit{}, p.InvalidWordsError(from, last, msg) }
 	for _, f := range m.limitForms() {
 		l, err := parseLimit(f, text)
 		if err == nil {
 			return l, nil
 		}
-		if e, ok := errors.AsType[*quantity.UnitError](err); ok && m.Name == Recover {
-			e.Near(5 * time.Second)
+		if e, ok := errors.AsType[*quantity.UnitError](err); ok && m.Name == TimeToRecover {
+			e.AdjustChoicesForTypical(5 * time.Second)
 		}
 		if len(m.limitForms()) == 1 {
 			return wrong(fmt.Sprintf("%v; expected %s", err, limitExample(m)))
@@ -133,13 +133,13 @@ func limitExample(m Metric) string {
 		return "a count or a share, as in 0 or 1%"
 	case LeaderChanges:
 		return "a count, as in 0"
-	case Recover:
+	case TimeToRecover:
 		return "a duration, as in 5s"
 	}
 	return "a duration, or a multiple of the baseline or the fault phase, as in 20ms, 3x baseline or 0.5x fault"
 }
 
-func parseLimit(f Form, text string) (l Limit, err error) {
+func parseLimit(f LimitForm, text string) (l Limit, err error) {
 	l.Form = f
 	switch f {
 	case Time:
@@ -151,7 +151,7 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 		}
 		l.Ratio, err = quantity.ParseRatio(text)
 	case Size, ByteRate:
-		parse := map[Form]func(string) (int64, error){Size: quantity.ParseSize, ByteRate: quantity.ParseByteRate}[f]
+		parse := map[LimitForm]func(string) (int64, error){Size: quantity.ParseSize, ByteRate: quantity.ParseByteRate}[f]
 		var n int64
 		n, err = parse(text)
 		l.Value = float64(n)
@@ -186,8 +186,8 @@ func withBaselineSuffix(text string) string {
 }
 
 // limitForm returns the form of the statistic's limit, and an example for error messages.
-func (s Series) limitForm() (Form, string) {
-	switch rate := s.Stat == RateOf; {
+func (s Series) limitForm() (LimitForm, string) {
+	switch rate := s.Stat == SeriesRate; {
 	case s.Unit == run.Nanoseconds && rate:
 		return Percent, "a share of the time, as in 50%"
 	case s.Unit == run.Nanoseconds:
@@ -210,13 +210,13 @@ func (p *Parser) parseSeriesLimit(s Series) (Limit, error) {
 	form, example := s.limitForm()
 	from := p.Peek()
 	if from.Text == "" {
-		return Limit{}, p.Wrong(from, example)
+		return Limit{}, p.UnexpectedWordError(from, example)
 	}
 	last := p.words[len(p.words)-1]
 	p.next = len(p.words)
 	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
-	forms := []Form{form}
-	if s.Stat != CatchUp {
+	forms := []LimitForm{form}
+	if s.Stat != TimeToCatchUp {
 		forms = append(forms, Ratio)
 		example = example + ", or a multiple of the baseline"
 	}
@@ -228,7 +228,7 @@ func (p *Parser) parseSeriesLimit(s Series) (Limit, error) {
 			return l, nil
 		}
 	}
-	return Limit{}, p.Invalid(from, last, fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, s, example))
+	return Limit{}, p.InvalidWordsError(from, last, fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, s, example))
 }
 
 func parseNumber(text string) (float64, error) {

@@ -11,16 +11,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A Policy sets the minimum number of operations that a command requires for one measurement. With the zero value, a
+// A SamplePolicy sets the minimum number of operations that a command requires for one measurement. With the zero value, a
 // single operation is enough.
-type Policy struct {
-	Latencies int64   // minimum number of operations for a latency statistic
-	Tail      float64 // minimum number of operations beyond a percentile, on whichever side has fewer
-	Outcomes  int64   // minimum number of operations for a count of outcomes
-	Due       int64   // minimum number of scheduled operations for a throughput
+type SamplePolicy struct {
+	MinLatencies int64   // minimum number of operations for a latency statistic
+	MinTailOps   float64 // minimum number of operations beyond a percentile, on whichever side has fewer
+	MinOutcomes  int64   // minimum number of operations for a count of outcomes
+	MinDueOps    int64   // minimum number of scheduled operations for a throughput
 
-	// UnverifiedRun allows a query over the whole run ("in run") to be measured even if a fault was not verified.
-	UnverifiedRun bool
+	// AllowUnverifiedRun allows a query over the whole run ("in run") to be measured even if a fault was not verified.
+	AllowUnverifiedRun bool
 	// Exact keeps all latencies in memory instead of a histogram, and disables the rounding of their statistics.
 	Exact bool
 }
@@ -35,11 +35,11 @@ type Measurement struct {
 	TooFew  bool    `json:"too_few,omitempty"` // there is no value because N is too small
 	Queued  float64 `json:"queued,omitempty"`  // how much of an error count is due to a lack of free clients
 
-	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If [Measurement.AtLeast]
+	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If [Measurement.IsLowerBound]
 	// is set, there is no upper bound.
-	Low     float64 `json:"low,omitempty"`
-	High    float64 `json:"high,omitempty"`
-	AtLeast bool    `json:"at_least,omitempty"`
+	Low          float64 `json:"low,omitempty"`
+	High         float64 `json:"high,omitempty"`
+	IsLowerBound bool    `json:"at_least,omitempty"`
 
 	Reason run.Reason `json:"-"` // the reason code for Problem
 	Text   string     `json:"-"` // the formatted value with its period and sample size
@@ -48,7 +48,7 @@ type Measurement struct {
 // Bounds returns the range in which the true value lies.
 func (m Measurement) Bounds() (low, high float64) {
 	switch {
-	case m.AtLeast:
+	case m.IsLowerBound:
 		return m.Low, math.Inf(1)
 	case m.Low == m.High:
 		return m.Value, m.Value
@@ -56,8 +56,8 @@ func (m Measurement) Bounds() (low, high float64) {
 	return m.Low, m.High
 }
 
-// Share converts a count of outcomes to a percentage of the operations.
-func (m Measurement) Share() Measurement {
+// AsPercentOfOps converts a count of outcomes to a percentage of the operations.
+func (m Measurement) AsPercentOfOps() Measurement {
 	n := float64(max(m.N, 1))
 	m.Value = m.Value / n * 100
 	m.Queued = m.Queued / n * 100
@@ -70,17 +70,17 @@ func newMeasurementWithoutValue(reason run.Reason, format string, a ...any) Meas
 }
 
 // Measure returns the query's value in a run. A query that depends on an unverified fault has no value.
-func (q Query) Measure(src Source, policy Policy) Measurement {
-	exempt := policy.UnverifiedRun && q.Period == Phase("run")
-	if reason, why := q.Unproven(src); why != "" && !exempt {
+func (q Query) Measure(src Source, policy SamplePolicy) Measurement {
+	exempt := policy.AllowUnverifiedRun && q.Period == Phase("run")
+	if reason, why := q.UnverifiedReason(src); why != "" && !exempt {
 		return newMeasurementWithoutValue(reason, "%s", why)
 	}
 	switch {
-	case q.Name == Recover:
+	case q.Name == TimeToRecover:
 		return q.measureRecovery(src)
 	case q.IsSeries() && src.Series == nil:
-		return newMeasurementWithoutValue(run.TooLittle, "the run's telemetry was not read")
-	case q.Series.Stat == CatchUp:
+		return newMeasurementWithoutValue(run.TooLittleData, "the run's telemetry was not read")
+	case q.Series.Stat == TimeToCatchUp:
 		return q.measureCatchUp(src)
 	}
 	spans, periodText := q.Spans(src)
@@ -91,19 +91,19 @@ func (q Query) Measure(src Source, policy Policy) Measurement {
 			return newMeasurementWithoutValue(run.NoPercentiles,
 				"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
 		}
-	case Total(spans) < src.Interval*19/10:
+	case TotalLength(spans) < src.SummaryInterval*19/10:
 		return newMeasurementWithoutValue(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
-			quantity.Time(src.Interval), quantity.Time(Total(spans)), periodText)
+			quantity.Time(src.SummaryInterval), quantity.Time(TotalLength(spans)), periodText)
 	}
-	return q.Over(src, policy, spans, periodText)
+	return q.MeasureOver(src, policy, spans, periodText)
 }
 
-// Over computes the statistic over spans instead of the query's period. periodText describes the spans in messages. It
-// does not apply to a query that counts from a heal; see [Query.FromHeal].
-func (q Query) Over(src Source, policy Policy, spans []Span, periodText string) Measurement {
+// MeasureOver computes the statistic over spans instead of the query's period. periodText describes the spans in messages. It
+// does not apply to a query that counts from a heal; see [Query.CountsFromHeal].
+func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
 	switch {
-	case Total(spans) == 0:
-		return newMeasurementWithoutValue(run.TooLittle, "the run has no such period (%s)", periodText)
+	case TotalLength(spans) == 0:
+		return newMeasurementWithoutValue(run.TooLittleData, "the run has no such period (%s)", periodText)
 	case q.IsSeries():
 		return q.measureSeries(src, spans, periodText)
 	case q.IsLatency():
@@ -118,40 +118,40 @@ func (q Query) Over(src Source, policy Policy, spans []Span, periodText string) 
 }
 
 func (m Metric) tooFewOpsMeasurement(n, need int64, periodText string) Measurement {
-	out := newMeasurementWithoutValue(run.TooLittle, "only %s %s; %s needs %d", m.Operations(n), periodText, m.Name, need)
+	out := newMeasurementWithoutValue(run.TooLittleData, "only %s %s; %s needs %d", m.FormatOpCount(n), periodText, m.Name, need)
 	out.N = n
 	out.TooFew = true
 	return out
 }
 
 // measureThroughput returns the rate per second of the operations that succeeded within spans.
-func (m Metric) measureThroughput(src Source, policy Policy, spans []Span, periodText string) Measurement {
-	length := Total(spans)
-	if src.Length != nil {
-		length = src.Length(spans)
+func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
+	length := TotalLength(spans)
+	if src.MeasurableTime != nil {
+		length = src.MeasurableTime(spans)
 	}
 	if length <= 0 {
-		return newMeasurementWithoutValue(run.TooLittle, "no measurable time %s", periodText)
+		return newMeasurementWithoutValue(run.TooLittleData, "no measurable time %s", periodText)
 	}
 	// Skip this check for a load tool, which schedules no operations while it waits for replies.
-	if policy.Due > 0 && src.Load.Adjustable {
-		if due := src.Count(m.Ops(), spans).All(); due < policy.Due {
-			return newMeasurementWithoutValue(run.TooLittle, "only %s due %s", m.Operations(due), periodText)
+	if policy.MinDueOps > 0 && src.Load.Adjustable {
+		if due := src.Count(m.Ops(), spans).All(); due < policy.MinDueOps {
+			return newMeasurementWithoutValue(run.TooLittleData, "only %s due %s", m.FormatOpCount(due), periodText)
 		}
 	}
 	n := src.Completed(m.Ops(), spans)
 	rate := float64(n) / (float64(length) / 1e9)
-	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.Digits(rate), periodText, n)}
+	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.ThreeDigits(rate), periodText, n)}
 }
 
 // countOutcomes counts errors, unknown outcomes, fails, aborts or redeliveries.
-func (m Metric) countOutcomes(src Source, policy Policy, spans []Span, periodText string) Measurement {
+func (m Metric) countOutcomes(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
 	c := src.Count(m.Ops(), spans)
-	if c.All() < policy.Outcomes {
-		return m.tooFewOpsMeasurement(c.All(), policy.Outcomes, periodText)
+	if c.All() < policy.MinOutcomes {
+		return m.tooFewOpsMeasurement(c.All(), policy.MinOutcomes, periodText)
 	}
 	if c.All() == 0 {
-		return newMeasurementWithoutValue(run.TooLittle, "no %soperation%s was due %s", opPrefix(m.Op), m.shardSuffix(), periodText)
+		return newMeasurementWithoutValue(run.TooLittleData, "no %soperation%s was due %s", opPrefix(m.Op), m.shardSuffix(), periodText)
 	}
 	out := Measurement{N: c.All()}
 	var noun string
@@ -184,7 +184,7 @@ func (m Metric) countOutcomes(src Source, policy Policy, spans []Span, periodTex
 // the clients recovered.
 func (q Query) measureRecovery(src Source) Measurement {
 	if _, ok := src.Phase("baseline"); !ok {
-		return newMeasurementWithoutValue(run.TooLittle, "the run has no baseline to measure recovery against")
+		return newMeasurementWithoutValue(run.TooLittleData, "the run has no baseline to measure recovery against")
 	}
 	whole, _ := src.Phase("run")
 	// faults is not empty, because Measure has already rejected a query whose fault does not exist.
@@ -192,13 +192,13 @@ func (q Query) measureRecovery(src Source) Measurement {
 	out := Measurement{N: int64(len(faults))}
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
 		left := max(0, whole.End-src.faultEnd(faults[i]))
-		if left < src.RecoveryShown {
-			out = newMeasurementWithoutValue(run.TooLittle, "the run ended %s after the heal, and confirming a recovery takes %s: "+
-				"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryShown))
+		if left < src.RecoveryConfirmTime {
+			out = newMeasurementWithoutValue(run.TooLittleData, "the run ended %s after the heal, and confirming a recovery takes %s: "+
+				"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryConfirmTime))
 		}
-		out.Value = float64(max(left-src.RecoveryShown, 0))
+		out.Value = float64(max(left-src.RecoveryConfirmTime, 0))
 		out.Low = out.Value
-		out.AtLeast = true
+		out.IsLowerBound = true
 		out.Text = fmt.Sprintf("%s had not recovered when the run ended %s after the heal",
 			faults[i].ID, quantity.Time(left))
 		return out
@@ -216,12 +216,12 @@ func (q Query) measureRecovery(src Source) Measurement {
 func (q Query) measureCatchUp(src Source) Measurement {
 	r := src.CatchUp(q.Series, slices.DeleteFunc(q.Faults(src), func(f Fault) bool { return f.End <= 0 }))
 	if r.Problem != "" {
-		return newMeasurementWithoutValue(run.TooLittle, "%s", r.Problem)
+		return newMeasurementWithoutValue(run.TooLittleData, "%s", r.Problem)
 	}
 	out := r.toMeasurement(1)
-	out.Text = fmt.Sprintf("%s on %s", Show(r.Value, "ns"), r.Of)
-	if out.AtLeast {
-		out.Text = fmt.Sprintf("unknown: %s was still behind the leader %s after the heal", r.Of, Show(r.Value, "ns"))
+	out.Text = fmt.Sprintf("%s on %s", FormatValue(r.Value, "ns"), r.Of)
+	if out.IsLowerBound {
+		out.Text = fmt.Sprintf("unknown: %s was still behind the leader %s after the heal", r.Of, FormatValue(r.Value, "ns"))
 	}
 	return out
 }
@@ -232,11 +232,11 @@ func (q Query) measureSeries(src Source, spans []Span, periodText string) Measur
 		r.Problem = cmp.Or(r.Problem, "its value is not finite")
 	}
 	if r.Problem != "" {
-		return newMeasurementWithoutValue(run.TooLittle, "no data for %s %s: %s", q.Series, periodText, r.Problem)
+		return newMeasurementWithoutValue(run.TooLittleData, "no data for %s %s: %s", q.Series, periodText, r.Problem)
 	}
 	scale, unit := q.Series.scaleAndUnit()
 	out := r.toMeasurement(scale)
-	value := Show(out.Value, unit)
+	value := FormatValue(out.Value, unit)
 	if r.Of != "" {
 		value += " on " + r.Of
 	}
@@ -246,12 +246,12 @@ func (q Query) measureSeries(src Source, spans []Span, periodText string) Measur
 
 // toMeasurement converts r to a Measurement, multiplying its value and bounds by scale.
 func (r Reading) toMeasurement(scale float64) Measurement {
-	out := Measurement{Value: r.Value * scale, N: r.N, AtLeast: math.IsInf(r.High, 1)}
+	out := Measurement{Value: r.Value * scale, N: r.N, IsLowerBound: math.IsInf(r.High, 1)}
 	if r.Low == r.High {
 		return out
 	}
 	out.Low = r.Low * scale
-	if !out.AtLeast {
+	if !out.IsLowerBound {
 		out.High = r.High * scale
 	}
 	return out

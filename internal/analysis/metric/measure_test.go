@@ -14,7 +14,7 @@ import (
 // verifiedFault returns a fault that took effect and was healed.
 func verifiedFault(id, kind string, start, end int64) Fault {
 	return Fault{Fired: true, Fault: run.Fault{
-		ID: id, Kind: kind, Bit: run.BitYes, Healed: run.HealedYes, Start: start, End: end,
+		ID: id, Kind: kind, Bit: run.EffectVerified, Healed: run.HealedYes, Start: start, End: end,
 	}}
 }
 
@@ -58,17 +58,17 @@ func mustParse(t *testing.T, text string) Query {
 }
 
 func tooLittle(problem string) Measurement {
-	return Measurement{Reason: run.TooLittle, Problem: problem}
+	return Measurement{Reason: run.TooLittleData, Problem: problem}
 }
 
 func tooFew(n int64, problem string) Measurement {
-	return Measurement{Reason: run.TooLittle, Problem: problem, N: n, TooFew: true}
+	return Measurement{Reason: run.TooLittleData, Problem: problem, N: n, TooFew: true}
 }
 
 // A measureCase is a query on the run of [newRunWithOneFault], optionally after a change to that run.
 type measureCase struct {
 	name, query string
-	policy      Policy
+	policy      SamplePolicy
 	change      func(*Source)
 	want        Measurement
 }
@@ -115,11 +115,11 @@ func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
 			change: func(s *Source) { s.Count = countsOf(Counts{OK: 100}) }, want: count(0, "0 errors"+ofAll),
 		},
 		{
-			name: "just enough operations", query: "fails", policy: Policy{Outcomes: 100},
+			name: "just enough operations", query: "fails", policy: SamplePolicy{MinOutcomes: 100},
 			want: count(3, "3 fails"+ofAll),
 		},
 		{
-			name: "one operation too few", query: "fails(put) of shard 1", policy: Policy{Outcomes: 101},
+			name: "one operation too few", query: "fails(put) of shard 1", policy: SamplePolicy{MinOutcomes: 101},
 			want: tooFew(100, "only 100 put operations of shard 1 during faults; fails needs 101"),
 		},
 		{
@@ -141,7 +141,7 @@ func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
 func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 	usual := Measurement{Value: 42.5, N: 85, Text: "42.5/s during faults (n=85)"}
 	length := func(ns int64) func(*Source) {
-		return func(s *Source) { s.Length = func([]Span) int64 { return ns } }
+		return func(s *Source) { s.MeasurableTime = func([]Span) int64 { return ns } }
 	}
 	checkMeasurements(t, []measureCase{
 		{name: "the whole period counts", query: "throughput", want: usual},
@@ -153,18 +153,18 @@ func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 			name: "no time counts", query: "throughput", change: length(0),
 			want: tooLittle("no measurable time during faults"),
 		},
-		{name: "just enough were due", query: "throughput", policy: Policy{Due: 100}, want: usual},
+		{name: "just enough were due", query: "throughput", policy: SamplePolicy{MinDueOps: 100}, want: usual},
 		{
-			name: "too few were due", query: "throughput", policy: Policy{Due: 101},
+			name: "too few were due", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
 			want: tooLittle("only 100 operations due during faults"),
 		},
 		{
-			name: "none were due", query: "throughput", policy: Policy{Due: 1},
+			name: "none were due", query: "throughput", policy: SamplePolicy{MinDueOps: 1},
 			change: func(s *Source) { s.Count = countsOf(Counts{}) },
 			want:   tooLittle("only 0 operations due during faults"),
 		},
 		{
-			name: "a load tool has no schedule", query: "throughput", policy: Policy{Due: 101},
+			name: "a load tool has no schedule", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
 			change: func(s *Source) { s.Load.Adjustable = false }, want: usual,
 		},
 		{name: "no minimum, so no count", query: "throughput", change: func(s *Source) { s.Count = nil }, want: usual},
@@ -172,9 +172,9 @@ func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 }
 
 func TestQueryOnUnverifiedFaultHasNoValueUnlessThePolicyExemptsTheWholeRun(t *testing.T) {
-	noEffect := func(s *Source) { s.Faults[0].Bit = run.BitNo }
+	noEffect := func(s *Source) { s.Faults[0].Bit = run.EffectAbsent }
 	unproven := Measurement{Reason: run.FaultNotSeen, Problem: "f1 disk.delay had no verified effect"}
-	exempt := Policy{UnverifiedRun: true}
+	exempt := SamplePolicy{AllowUnverifiedRun: true}
 	checkMeasurements(t, []measureCase{
 		{name: "not exempt", query: "max in run", change: noEffect, want: unproven},
 		{name: "another period", query: "max", policy: exempt, change: noEffect, want: unproven},
@@ -189,7 +189,7 @@ func TestSummariesOfALoadToolGiveOnlyMeansAndCountsOverLongPeriods(t *testing.T)
 	summaries := func(interval int64) func(*Source) {
 		return func(s *Source) {
 			s.Load.PerRequest = false
-			s.Interval = interval
+			s.SummaryInterval = interval
 			s.Faults[0].End = 49e8 // f1 lasts 1.9 s
 		}
 	}
@@ -229,10 +229,10 @@ func TestLatencyStatisticsUseTheSourceAndRoundingThatApply(t *testing.T) {
 	value := func(v float64, n int64, text string) Measurement { return Measurement{Value: v, N: n, Text: text} }
 	checkMeasurements(t, []measureCase{
 		{query: "p50", want: value(2e6, 3, "2ms during faults (n=3)")},
-		{name: "exact", query: "p50", policy: Policy{Exact: true}, want: value(2e6, 3, "2ms during faults (n=3)")},
+		{name: "exact", query: "p50", policy: SamplePolicy{Exact: true}, want: value(2e6, 3, "2ms during faults (n=3)")},
 		{name: "rounded", query: "mean", change: latencies(1, 2), want: value(2, 2, "2ns during faults (n=2)")},
 		{
-			name: "exact", query: "mean", policy: Policy{Exact: true}, change: latencies(1, 2),
+			name: "exact", query: "mean", policy: SamplePolicy{Exact: true}, change: latencies(1, 2),
 			want: value(1.5, 2, "1ns during faults (n=2)"),
 		},
 		{name: "from summaries", query: "mean", change: means, want: value(8e6, 1, "8ms during faults (n=1)")},
@@ -252,13 +252,13 @@ func TestLatencyStatisticsUseTheSourceAndRoundingThatApply(t *testing.T) {
 			name: "an operation was never sent", query: "mean", change: latencies(1, math.MaxInt64, 1),
 			want: value(math.MaxInt64, 3, "9223372037s during faults (n=3)"),
 		},
-		{query: "p75", policy: Policy{Tail: 2}, want: tooFew(3, "only 3 operations during faults; p75 needs 8")},
-		{query: "p25", policy: Policy{Tail: 2}, want: tooFew(3, "only 3 operations during faults; p25 needs 8")},
+		{query: "p75", policy: SamplePolicy{MinTailOps: 2}, want: tooFew(3, "only 3 operations during faults; p75 needs 8")},
+		{query: "p25", policy: SamplePolicy{MinTailOps: 2}, want: tooFew(3, "only 3 operations during faults; p25 needs 8")},
 		{
-			name: "the larger minimum applies", query: "p50", policy: Policy{Tail: 1, Latencies: 4},
+			name: "the larger minimum applies", query: "p50", policy: SamplePolicy{MinTailOps: 1, MinLatencies: 4},
 			want: tooFew(3, "only 3 operations during faults; p50 needs 4"),
 		},
-		{query: "max", policy: Policy{Tail: 9, Latencies: 3}, want: value(6e6, 3, "6ms during faults (n=3)")},
+		{query: "max", policy: SamplePolicy{MinTailOps: 9, MinLatencies: 3}, want: value(6e6, 3, "6ms during faults (n=3)")},
 	})
 }
 
@@ -277,7 +277,7 @@ func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 	// recoveries gives the run one fault for each recovery time. All are healed 5 s before the run ends.
 	recoveries := func(shown int64, times ...int64) func(*Source) {
 		return func(s *Source) {
-			s.RecoveryShown = shown
+			s.RecoveryConfirmTime = shown
 			s.Faults = nil
 			for i, ns := range times {
 				f := verifiedFault([]string{"f1", "f2", "f3"}[i], "disk.delay", 3e9, 5e9)
@@ -299,16 +299,16 @@ func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 		},
 		{
 			name: "the second never recovers", query: query, change: recoveries(2e9, 1e9, -1),
-			want: Measurement{Value: 3e9, Low: 3e9, AtLeast: true, N: 2, Text: "f2" + notYet},
+			want: Measurement{Value: 3e9, Low: 3e9, IsLowerBound: true, N: 2, Text: "f2" + notYet},
 		},
 		{
 			name: "just enough time to confirm", query: query, change: recoveries(5e9, -1),
-			want: Measurement{AtLeast: true, N: 1, Text: "f1" + notYet},
+			want: Measurement{IsLowerBound: true, N: 1, Text: "f1" + notYet},
 		},
 		{
 			name: "too little time to confirm", query: query, change: recoveries(6e9, -1),
 			want: Measurement{
-				AtLeast: true, Text: "f1" + notYet, Reason: run.TooLittle,
+				IsLowerBound: true, Text: "f1" + notYet, Reason: run.TooLittleData,
 				Problem: "the run ended 5s after the heal, and confirming a recovery takes 6s: " +
 					"lengthen timeline.recovery",
 			},
@@ -319,7 +319,7 @@ func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 				s.Faults[0].End = 11e9
 				s.Faults[0].Recovery = -1
 			},
-			want: Measurement{AtLeast: true, N: 1, Text: "f1 had not recovered when the run ended 0s after the heal"},
+			want: Measurement{IsLowerBound: true, N: 1, Text: "f1 had not recovered when the run ended 0s after the heal"},
 		},
 		{
 			name: "no baseline", query: query, change: func(s *Source) { s.Phases = s.Phases[2:] },
@@ -348,7 +348,7 @@ func TestReadingOfASeriesIsScaledWithItsBounds(t *testing.T) {
 		},
 		{
 			name: "no upper bound", query: share, change: reads(Reading{Value: 0.5, Low: 0.25, High: math.Inf(1)}),
-			want: Measurement{Value: 50, Low: 25, AtLeast: true, N: 4, Text: "50 %" + samples},
+			want: Measurement{Value: 50, Low: 25, IsLowerBound: true, N: 4, Text: "50 %" + samples},
 		},
 		{name: "no samples", query: share, change: reads(Reading{Problem: "no samples"}), want: noData("no samples")},
 		{name: "NaN", query: share, change: reads(Reading{Value: math.NaN()}), want: noData("its value is not finite")},
@@ -391,7 +391,7 @@ func TestTimeToCatchUpCountsFromTheFaultsThatEnded(t *testing.T) {
 				Of: "n3",
 			}),
 			want: Measurement{
-				Value: 5e9, Low: 5e9, AtLeast: true, N: 1,
+				Value: 5e9, Low: 5e9, IsLowerBound: true, N: 1,
 				Text: "unknown: n3 was still behind the leader 5s after the heal",
 			},
 		},
@@ -404,10 +404,10 @@ func TestTimeToCatchUpCountsFromTheFaultsThatEnded(t *testing.T) {
 
 func TestBoundsOfAMeasurementContainTheTrueValue(t *testing.T) {
 	for m, want := range map[Measurement][2]float64{
-		{Value: 5}:                        {5, 5},
-		{Value: 5, Low: 4, High: 7}:       {4, 7},
-		{Value: 5, Low: 4, AtLeast: true}: {4, math.Inf(1)},
-		{AtLeast: true}:                   {0, math.Inf(1)},
+		{Value: 5}:                             {5, 5},
+		{Value: 5, Low: 4, High: 7}:            {4, 7},
+		{Value: 5, Low: 4, IsLowerBound: true}: {4, math.Inf(1)},
+		{IsLowerBound: true}:                   {0, math.Inf(1)},
 	} {
 		if low, high := m.Bounds(); [2]float64{low, high} != want {
 			t.Errorf("%+v: from %v to %v, want %v", m, low, high, want)
@@ -421,7 +421,7 @@ func TestShareConvertsCountsToPercent(t *testing.T) {
 		{Value: 1, N: 1}:            {Value: 100, N: 1},
 		{}:                          {},
 	} {
-		if got := m.Share(); got != want {
+		if got := m.AsPercentOfOps(); got != want {
 			t.Errorf("%+v: %+v, want %+v", m, got, want)
 		}
 	}
@@ -443,11 +443,11 @@ func TestShowFormatsAValueInItsUnit(t *testing.T) {
 		{2000, "per_s", "2000/s"},
 		{7, "count", "7"},
 	} {
-		if got := Show(tt.v, tt.unit); got != tt.want {
+		if got := FormatValue(tt.v, tt.unit); got != tt.want {
 			t.Errorf("Show(%v, %q) = %q, want %q", tt.v, tt.unit, got, tt.want)
 		}
 	}
-	if got := (Metric{Name: LeaderChanges}).Operations(1); got != "1 operation" {
+	if got := (Metric{Name: LeaderChanges}).FormatOpCount(1); got != "1 operation" {
 		t.Errorf("one operation of no kind is shown as %q", got)
 	}
 }

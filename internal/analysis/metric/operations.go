@@ -10,12 +10,12 @@ import (
 	"brownout/internal/plan"
 )
 
-// All is the operation name that selects the scheduled operations of every kind.
-const All = "all"
+// AllOps is the operation name that selects the scheduled operations of every kind.
+const AllOps = "all"
 
-// Operations returns the names of the operations that a metric can select in a load: the operations in the load's
+// OpNames returns the names of the operations that a metric can select in a load: the operations in the load's
 // mixes, and the background operations of its workload.
-func Operations(l plan.Load) []string {
+func OpNames(l plan.Load) []string {
 	names := l.Kinds()
 	for _, row := range history.Kinds {
 		if row.Background && row.Kind.In(l.Kind) {
@@ -36,7 +36,7 @@ func builtinOps() (names []string) {
 // lookupOpName returns the name of the operation that text refers to, ignoring case, or "" if there is none. It also
 // accepts the operations of other workloads, so that [Query.Check] can report that this workload lacks them.
 func (p *Parser) lookupOpName(text string) string {
-	for _, name := range slices.Concat(p.ops, builtinOps(), []string{All, string(history.ToolRequest)}) {
+	for _, name := range slices.Concat(p.ops, builtinOps(), []string{AllOps, string(history.ToolRequest)}) {
 		if strings.EqualFold(name, text) {
 			return name
 		}
@@ -54,13 +54,13 @@ func (p *Parser) parseOp(statistic string) (string, error) {
 	if known == nil {
 		known = builtinOps()
 	}
-	known = append(slices.Clip(known), All)
-	return "", p.unexpectedWordErrorWithHint(w, OneOf(known), opHint(statistic, w.Text, known))
+	known = append(slices.Clip(known), AllOps)
+	return "", p.unexpectedWordErrorWithHint(w, JoinWithOr(known), opHint(statistic, w.Text, known))
 }
 
 // opHint suggests the known operation that is most similar to text, or returns "".
 func opHint(statistic, text string, known []string) string {
-	if op := nearest.Word(text, known); op != "" {
+	if op := nearest.BestMatch(text, known); op != "" {
 		return fmt.Sprintf("did you mean %s(%s)?", statistic, op)
 	}
 	return ""

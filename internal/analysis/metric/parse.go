@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// Parse parses a query without a limit. ops are the names of the load's operations, as returned by [Operations]. They
+// Parse parses a query without a limit. ops are the names of the load's operations, as returned by [OpNames]. They
 // may include user-defined names.
 func Parse(text string, ops ...string) (Query, error) {
 	p, err := NewParser("metric", text, ops)
@@ -23,7 +23,7 @@ func Parse(text string, ops ...string) (Query, error) {
 // AtQuery reports whether the next word looks like the start of a query.
 func (p *Parser) AtQuery() bool {
 	first := canonicalName(p.Peek().Text)
-	return slices.Contains(FirstWords(), first) || Metric{Name: first}.IsLatency() || looksLikeSeries(first)
+	return slices.Contains(QueryStartWords(), first) || Metric{Name: first}.IsLatency() || looksLikeSeries(first)
 }
 
 func looksLikeSeries(name string) bool {
@@ -36,21 +36,21 @@ func looksLikeSeries(name string) bool {
 func (p *Parser) parseQuery(follow ...string) (q Query, err error) {
 	switch first := p.Peek(); {
 	case !p.AtQuery():
-		err = p.Wrong(first, OneOf(FirstWords()), FirstWords()...)
+		err = p.UnexpectedWordError(first, JoinWithOr(QueryStartWords()), QueryStartWords()...)
 	case p.isTelemetryQuery():
 		q.Series, err = p.parseTelemetry()
-	case !slices.Contains(FirstWords(), first.Text) && looksLikeSeries(first.Text):
-		err = p.Invalid(first, first, "a series needs a statistic, as in max("+first.Text+")")
+	case !slices.Contains(QueryStartWords(), first.Text) && looksLikeSeries(first.Text):
+		err = p.InvalidWordsError(first, first, "a series needs a statistic, as in max("+first.Text+")")
 	default:
 		q.Metric, err = p.parseMetric()
 	}
 	if err != nil {
 		return q, err
 	}
-	if !q.FromHeal() {
-		q.Period, err = p.Period(follow...)
+	if !q.CountsFromHeal() {
+		q.Period, err = p.ParsePeriod(follow...)
 	} else if w := p.Peek(); p.Accept("during", "in") {
-		err = p.Invalid(w, w, "time_to_recover counts from the heal; it takes no period")
+		err = p.InvalidWordsError(w, w, "time_to_recover counts from the heal; it takes no period")
 	}
 	return q, err
 }
@@ -64,8 +64,8 @@ func isEntryID(s string) bool {
 	return err == nil && i > 0 && i < 10_000 && s[1:] == strconv.Itoa(i)
 }
 
-// Reserved reports whether a word has a meaning after "during", so that it cannot name an entry of the timeline.
-func Reserved(word string) bool {
+// IsReservedWord reports whether a word has a meaning after "during", so that it cannot name an entry of the timeline.
+func IsReservedWord(word string) bool {
 	return isEntryID(word) || slices.Contains(phaseNames, word) || slices.Contains(faultAndActionKinds(), word) ||
 		slices.Contains(comparisonOperators, word) || word == plan.LoadKind
 }
@@ -73,7 +73,7 @@ func Reserved(word string) bool {
 // isEntryName reports whether a word is a valid name for a timeline entry. It does not check that the scenario has such
 // an entry.
 func isEntryName(word string) bool {
-	return word != "" && word[0] >= 'a' && word[0] <= 'z' && !Reserved(word) &&
+	return word != "" && word[0] >= 'a' && word[0] <= 'z' && !IsReservedWord(word) &&
 		strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
 }
 
@@ -95,10 +95,10 @@ func (p *Parser) parseMetric() (Metric, error) {
 	m.Name = canonicalName(w.Text)
 	switch {
 	case hasPrefix && !m.IsLatency():
-		return m, p.Wrong(w, OneOf(latencyStatistics), latencyStatistics...)
+		return m, p.UnexpectedWordError(w, JoinWithOr(latencyStatistics), latencyStatistics...)
 	case m.Name == LeaderChanges:
 		return m, p.parseOfClauses(&m, true)
-	case m.Name == Recover:
+	case m.Name == TimeToRecover:
 		name, err := p.parseArgument("a fault's kind or id, as in time_to_recover(disk.delay)", true, p.parseFault)
 		m.Fault = name
 		return m, err
@@ -107,7 +107,7 @@ func (p *Parser) parseMetric() (Metric, error) {
 	if err != nil {
 		return m, err
 	}
-	m.Op = All
+	m.Op = AllOps
 	if op != "" {
 		m.Op = op
 	}
@@ -123,23 +123,23 @@ func (p *Parser) parseOfClauses(m *Metric, shardOnly bool) error {
 		case w.Text == "shard" && m.Shard == "":
 			n := p.Take()
 			if v, err := strconv.Atoi(n.Text); err != nil || v < 0 || strconv.Itoa(v) != n.Text {
-				return p.Wrong(n, "a shard's number, as in of shard 1")
+				return p.UnexpectedWordError(n, "a shard's number, as in of shard 1")
 			}
 			m.Shard = n.Text
 		case w.Text == "shard":
-			return p.Invalid(w, w, "the shard is given twice")
+			return p.InvalidWordsError(w, w, "the shard is given twice")
 		case shardOnly && (w.Text == "service" || w.Text == "response"):
 			if m.IsLatency() {
-				return p.Invalid(w, w, "service or response is given twice")
+				return p.InvalidWordsError(w, w, "service or response is given twice")
 			}
-			return p.Wrong(w, "a shard, as in of shard 1", "shard")
+			return p.UnexpectedWordError(w, "a shard, as in of shard 1", "shard")
 		case w.Text == "service" || w.Text == "response":
 			shardOnly = true
 			m.Service = w.Text == "service"
 		case shardOnly:
-			return p.Wrong(w, "a shard, as in of shard 1", "shard")
+			return p.UnexpectedWordError(w, "a shard, as in of shard 1", "shard")
 		default:
-			return p.Wrong(w, "service, response or a shard, as in of shard 1", "service", "response", "shard")
+			return p.UnexpectedWordError(w, "service, response or a shard, as in of shard 1", "service", "response", "shard")
 		}
 	}
 	return nil
@@ -150,7 +150,7 @@ func (p *Parser) parseArgument(expected string, required bool, read func() (stri
 	open := p.Peek()
 	if !p.Accept("(") {
 		if required {
-			return "", p.Wrong(open, "( and "+expected)
+			return "", p.UnexpectedWordError(open, "( and "+expected)
 		}
 		return "", nil
 	}
@@ -159,7 +159,7 @@ func (p *Parser) parseArgument(expected string, required bool, read func() (stri
 		return "", err
 	}
 	if w := p.Peek(); !p.Accept(")") {
-		return "", p.Wrong(w, ")")
+		return "", p.UnexpectedWordError(w, ")")
 	}
 	return name, nil
 }
@@ -176,7 +176,7 @@ func (p *Parser) parseFault() (string, error) {
 		isEntryName(w.Text) {
 		return w.Text, nil
 	}
-	return "", p.Wrong(w, "a fault's kind ("+strings.Join(faultAndActionKinds(), ", ")+") or id (f1)",
+	return "", p.UnexpectedWordError(w, "a fault's kind ("+strings.Join(faultAndActionKinds(), ", ")+") or id (f1)",
 		faultAndActionKinds()...)
 }
 
@@ -191,11 +191,11 @@ func faultAndActionKinds() []string {
 	return names
 }
 
-// Period parses an optional period. follow lists the words that may come after it; the error for any other word names
+// ParsePeriod parses an optional period. follow lists the words that may come after it; the error for any other word names
 // them.
 //
 //	period = "during" ( fault | phase ) | "in" phase.
-func (p *Parser) Period(follow ...string) (Period, error) {
+func (p *Parser) ParsePeriod(follow ...string) (Period, error) {
 	w := p.Peek()
 	switch {
 	case p.Accept("during"):
@@ -207,7 +207,7 @@ func (p *Parser) Period(follow ...string) (Period, error) {
 		}
 		fault, err := p.parseFault()
 		if err != nil {
-			return Period{}, p.Wrong(name,
+			return Period{}, p.UnexpectedWordError(name,
 				"a fault ("+strings.Join(faultAndActionKinds(), ", ")+", or f1) or a phase ("+
 					strings.Join(phaseNames, ", ")+")", append(faultAndActionKinds(), phaseNames...)...)
 		}
@@ -215,11 +215,11 @@ func (p *Parser) Period(follow ...string) (Period, error) {
 	case p.Accept("in"):
 		name := p.Take()
 		if !slices.Contains(phaseNames, name.Text) {
-			return Period{}, p.Wrong(name, "a phase ("+strings.Join(phaseNames, ", ")+")", phaseNames...)
+			return Period{}, p.UnexpectedWordError(name, "a phase ("+strings.Join(phaseNames, ", ")+")", phaseNames...)
 		}
 		return Phase(name.Text), nil
 	case w.Text == "" || slices.Contains(follow, w.Text) || isComparisonRune([]rune(w.Text)[0]):
 		return Period{}, nil
 	}
-	return Period{}, p.Wrong(w, "during, in or "+OneOf(follow), append(follow, "during", "in")...)
+	return Period{}, p.UnexpectedWordError(w, "during, in or "+JoinWithOr(follow), append(follow, "during", "in")...)
 }

@@ -11,7 +11,7 @@ import (
 
 func TestQueryOnOperationsIsParsedAndPrintedInCanonicalForm(t *testing.T) {
 	during := func(name string) Period { return Period{DuringFault, name} }
-	p99 := Metric{Name: "p99", Op: All}
+	p99 := Metric{Name: "p99", Op: AllOps}
 	for _, tt := range []struct {
 		text, printed string
 		metric        Metric
@@ -19,23 +19,23 @@ func TestQueryOnOperationsIsParsedAndPrintedInCanonicalForm(t *testing.T) {
 	}{
 		{"P99(ALL)", "p99", p99, Period{}},
 		{"median(put)", "p50(put)", Metric{Name: "p50", Op: "put"}, Period{}},
-		{"avg", "mean", Metric{Name: Mean, Op: All}, Period{}},
-		{"p100", "max", Metric{Name: Max, Op: All}, Period{}},
-		{"p99.9", "p999", Metric{Name: "p999", Op: All}, Period{}},
-		{"p9999", "p99.99", Metric{Name: "p99.99", Op: All}, Period{}},
-		{"p07.123456", "p7.123456", Metric{Name: "p7.123456", Op: All}, Period{}},
-		{"service p99", "service p99", Metric{Name: "p99", Op: All, Service: true}, Period{}},
-		{"p99 of service", "service p99", Metric{Name: "p99", Op: All, Service: true}, Period{}},
+		{"avg", "mean", Metric{Name: Mean, Op: AllOps}, Period{}},
+		{"p100", "max", Metric{Name: Max, Op: AllOps}, Period{}},
+		{"p99.9", "p999", Metric{Name: "p999", Op: AllOps}, Period{}},
+		{"p9999", "p99.99", Metric{Name: "p99.99", Op: AllOps}, Period{}},
+		{"p07.123456", "p7.123456", Metric{Name: "p7.123456", Op: AllOps}, Period{}},
+		{"service p99", "service p99", Metric{Name: "p99", Op: AllOps, Service: true}, Period{}},
+		{"p99 of service", "service p99", Metric{Name: "p99", Op: AllOps, Service: true}, Period{}},
 		{"response p99", "p99", p99, Period{}},
 		{"p99 of response", "p99", p99, Period{}},
-		{"first_answer p99", "first_answer p99", Metric{Name: "p99", Op: All, Service: true, Answer: true}, Period{}},
+		{"first_answer p99", "first_answer p99", Metric{Name: "p99", Op: AllOps, Service: true, Answer: true}, Period{}},
 		{
 			"p99 of shard 0 of service", "service p99 of shard 0",
-			Metric{Name: "p99", Op: All, Service: true, Shard: "0"},
+			Metric{Name: "p99", Op: AllOps, Service: true, Shard: "0"},
 			Period{},
 		},
 		{"leader_changes of shard 2", "leader_changes of shard 2", Metric{Name: LeaderChanges, Shard: "2"}, Period{}},
-		{"time_to_recover(fault f1)", "time_to_recover(f1)", Metric{Name: Recover, Fault: "f1"}, Period{}},
+		{"time_to_recover(fault f1)", "time_to_recover(f1)", Metric{Name: TimeToRecover, Fault: "f1"}, Period{}},
 		{"p99 in fault", "p99", p99, Period{}},
 		{"p99 during fault", "p99", p99, Period{}},
 		{"p99 during recovery", "p99 in recovery", p99, Period{InPhase, "recovery"}},
@@ -132,7 +132,7 @@ func TestUnknownOperationIsComparedWithTheOperationsOfTheLoad(t *testing.T) {
 }
 
 func TestOperationsOfALoadIncludeTheBackgroundOperationsOfItsWorkload(t *testing.T) {
-	got := Operations(plan.Load{Kind: "stream", Mix: []plan.Share{{Kind: "publish"}}})
+	got := OpNames(plan.Load{Kind: "stream", Mix: []plan.Share{{Kind: "publish"}}})
 	if want := []string{"publish", "delivery", "consume"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -140,17 +140,17 @@ func TestOperationsOfALoadIncludeTheBackgroundOperationsOfItsWorkload(t *testing
 
 func TestReservedAndMalformedWordsCannotNameATimelineEntry(t *testing.T) {
 	for _, word := range []string{"f1", "l9999", "a2", "baseline", "disk.delay", "is", "load"} {
-		if !Reserved(word) || isEntryName(word) {
+		if !IsReservedWord(word) || isEntryName(word) {
 			t.Errorf("%q is not reserved", word)
 		}
 	}
 	for _, word := range []string{"a", "z9", "f0", "f01", "f10000", "g1"} {
-		if Reserved(word) || !isEntryName(word) {
+		if IsReservedWord(word) || !isEntryName(word) {
 			t.Errorf("%q is not a valid name", word)
 		}
 	}
 	for _, word := range []string{"", "9a", "_a", "a.b"} {
-		if Reserved(word) || isEntryName(word) {
+		if IsReservedWord(word) || isEntryName(word) {
 			t.Errorf("%q is reserved or a valid name", word)
 		}
 	}
@@ -182,7 +182,7 @@ func TestUnitOfAQueryAndWhetherZeroIsACommonValue(t *testing.T) {
 
 func TestQueryInAnotherPhaseSelectsTheSameOperations(t *testing.T) {
 	q := mustParse(t, "first_answer p99(put) of shard 1 during f1").In("baseline")
-	if want := (Ops{Kind: "put", Shard: "1", Answer: true}); q.Ops() != want || q.Period != Phase("baseline") {
+	if want := (Ops{Kind: "put", Shard: "1", FirstReply: true}); q.Ops() != want || q.Period != Phase("baseline") {
 		t.Errorf("%+v %s, want %+v in baseline", q.Ops(), q.Period, want)
 	}
 }

@@ -12,8 +12,8 @@ import (
 // field, which says how precisely the query must be measured.
 type Precision struct {
 	Query
-	Reference string  // the phase by whose value the query's value is divided; "" for no division
-	Within    float64 // half-width of the confidence interval, in percent
+	Reference        string  // the phase by whose value the query's value is divided; "" for no division
+	HalfWidthPercent float64 // half-width of the confidence interval, in percent
 }
 
 // ParsePrecision parses a precision, such as "p50(put) ±5%" or "p50(put) / baseline ±5%". ops are the names of the
@@ -23,10 +23,10 @@ func ParsePrecision(text string, ops ...string) (p Precision, err error) {
 	if !ok {
 		return p, errors.New("until needs the width of the confidence interval")
 	}
-	if p.Within, err = quantity.ParsePercent(strings.TrimSpace(share)); err != nil {
+	if p.HalfWidthPercent, err = quantity.ParsePercent(strings.TrimSpace(share)); err != nil {
 		return p, err
 	}
-	if p.Within == 0 {
+	if p.HalfWidthPercent == 0 {
 		return p, fmt.Errorf("a confidence interval of ±%s cannot be reached", share)
 	}
 	// Only a trailing phase name counts as a divisor, because a label value can also contain a slash.
@@ -39,8 +39,8 @@ func ParsePrecision(text string, ops ...string) (p Precision, err error) {
 	if p.Query, err = Parse(query, ops...); err != nil {
 		return p, err
 	}
-	if p.Reference != "" && (p.FromHeal() || p.IsOutcome() || p.Name == LeaderChanges) {
-		return p, fmt.Errorf("%s is not compared with a phase; remove / %s", p.Subject(), p.Reference)
+	if p.Reference != "" && (p.CountsFromHeal() || p.IsOutcome() || p.Name == LeaderChanges) {
+		return p, fmt.Errorf("%s is not compared with a phase; remove / %s", p.MetricText(), p.Reference)
 	}
 	return p, nil
 }

@@ -2,7 +2,7 @@
 //
 // A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation or sweep limit ([Condition]), a
 // regression gate ([Gate]) and a sweep's "until" field ([Precision]) each consist of a query and a suffix. Before a
-// run, [Query.Check] reports what the scenario cannot measure, and [Query.Refusal] reports what a command cannot use.
+// run, [Query.Check] reports what the scenario cannot measure, and [Query.UnsuitableReason] reports what a command cannot use.
 // After the run, [Query.Measure] computes the value from a [Source], which package judge builds. This package uses no
 // files and no clock.
 package metric
@@ -21,8 +21,8 @@ type Query struct {
 	Period Period
 }
 
-// Of returns the query for a statistic over a period. op is the name of one kind of operation, or [All].
-func Of(statistic, op string, period Period) Query {
+// NewQuery returns the query for a statistic over a period. op is the name of one kind of operation, or [AllOps].
+func NewQuery(statistic, op string, period Period) Query {
 	return Query{Metric: Metric{Name: statistic, Op: op}, Period: period}
 }
 
@@ -33,10 +33,10 @@ func (q Query) In(phase string) Query {
 }
 
 // String formats the query in the syntax that [Parse] accepts.
-func (q Query) String() string { return joinNonEmpty(q.Subject(), q.Period.String()) }
+func (q Query) String() string { return joinNonEmpty(q.MetricText(), q.Period.String()) }
 
-// Subject formats the query without its period.
-func (q Query) Subject() string {
+// MetricText formats the query without its period.
+func (q Query) MetricText() string {
 	if q.IsSeries() {
 		return q.Series.String()
 	}
@@ -46,17 +46,19 @@ func (q Query) Subject() string {
 // IsSeries reports whether the query is about telemetry.
 func (q Query) IsSeries() bool { return q.Series.Stat != "" }
 
-// FromHeal reports whether the query is a duration that starts when a fault is healed. Such a query has no period and
+// CountsFromHeal reports whether the query is a duration that starts when a fault is healed. Such a query has no period and
 // no baseline value.
-func (q Query) FromHeal() bool { return q.Name == Recover || q.Series.Stat == CatchUp }
+func (q Query) CountsFromHeal() bool {
+	return q.Name == TimeToRecover || q.Series.Stat == TimeToCatchUp
+}
 
 // MayBeZero reports whether 0 is a common value of the query, so that logarithms and geometric means do not apply.
 func (q Query) MayBeZero() bool {
 	return !q.IsLatency() && q.Name != Throughput && q.Series.Name != Fsync
 }
 
-// Entry returns the id, kind or name of the timeline entry that the query names, or "".
-func (q Query) Entry() string {
+// EntryName returns the id, kind or name of the timeline entry that the query names, or "".
+func (q Query) EntryName() string {
 	if q.Period.Place == DuringFault {
 		return q.Period.Name
 	}
@@ -89,19 +91,19 @@ type Metric struct {
 	Fault  string // fault kind or id, for time_to_recover
 }
 
-// A Place indicates whether a [Period] is a phase of the run or the duration of a timeline entry, such as a fault.
-type Place string
+// A PeriodKind indicates whether a [Period] is a phase of the run or the duration of a timeline entry, such as a fault.
+type PeriodKind string
 
-// Values of [Place].
+// Values of [PeriodKind].
 const (
-	InPhase     Place = "in"     // The period's name is a phase: warmup, baseline, fault, fixed, recovery or run.
-	DuringFault Place = "during" // The period's name is the kind, id or name of a timeline entry.
+	InPhase     PeriodKind = "in"     // The period's name is a phase: warmup, baseline, fault, fixed, recovery or run.
+	DuringFault PeriodKind = "during" // The period's name is the kind, id or name of a timeline entry.
 )
 
 // A Period is the time window of a metric. The zero value is the fault phase, which lasts from the start of the first
 // fault to the end of the last fault, or to the first fix.
 type Period struct {
-	Place Place
+	Place PeriodKind
 	Name  string
 }
 
@@ -134,7 +136,7 @@ func (m Metric) String() string {
 	switch {
 	case m.Fault != "":
 		b.WriteString("(" + m.Fault + ")")
-	case m.Op != "" && m.Op != All:
+	case m.Op != "" && m.Op != AllOps:
 		b.WriteString("(" + m.Op + ")")
 	}
 	return b.String() + m.shardSuffix()
@@ -148,7 +150,7 @@ func (m Metric) shardSuffix() string {
 }
 
 // Ops returns the operations that the metric selects.
-func (m Metric) Ops() Ops { return Ops{Kind: m.Op, Shard: m.Shard, Answer: m.Answer} }
+func (m Metric) Ops() Ops { return Ops{Kind: m.Op, Shard: m.Shard, FirstReply: m.Answer} }
 
 func (p Period) String() string {
 	if p.Name == "" {

@@ -37,7 +37,7 @@ func TestEveryStatisticParsesWithAbsoluteRelativeAndPrecisionSuffix(t *testing.T
 		}
 		listed[strings.FieldsFunc(s.Example, endsWord)[0]] = true
 	}
-	for _, word := range FirstWords() {
+	for _, word := range QueryStartWords() {
 		if !listed[word] && canonicalName(word)[0] != 'p' {
 			t.Errorf("Statistics has no row for %s", word)
 		}
@@ -53,7 +53,7 @@ func TestQueryIsRejectedIfPlanOrCommandCannotMeasureIt(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		text   string
-		use    Use
+		use    Purpose
 		change func(*plan.Plan)
 		want   string
 	}{
@@ -87,11 +87,11 @@ func TestQueryIsRejectedIfPlanOrCommandCannotMeasureIt(t *testing.T) {
 	} {
 		p := newTestPlan()
 		tt.change(p)
-		q, err := Parse(tt.text, Operations(p.Load)...)
+		q, err := Parse(tt.text, OpNames(p.Load)...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := q.Usable(tt.use, p); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
+		if err := q.CheckUsable(tt.use, p); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.text, err, tt.want)
 		}
 	}
@@ -108,18 +108,18 @@ func TestEveryRuntimeMetricIsReportedBySomeBuiltinStore(t *testing.T) {
 }
 
 func TestTimeToRecoverIsLowerBoundOrMissingIfRunEndsFirst(t *testing.T) {
-	fault := run.Fault{ID: "f1", Bit: run.BitYes, Healed: run.HealedYes, Start: 1e9, End: 2e9, Recovery: -1}
+	fault := run.Fault{ID: "f1", Bit: run.EffectVerified, Healed: run.HealedYes, Start: 1e9, End: 2e9, Recovery: -1}
 	src := Source{
-		Phases:        []run.Phase{{Name: "baseline", End: 1e9}, {Name: "recovery", Start: 2e9, End: 5e9}},
-		Faults:        []Fault{{Fault: fault, Fired: true}},
-		RecoveryShown: 2e9,
+		Phases:              []run.Phase{{Name: "baseline", End: 1e9}, {Name: "recovery", Start: 2e9, End: 5e9}},
+		Faults:              []Fault{{Fault: fault, Fired: true}},
+		RecoveryConfirmTime: 2e9,
 	}
-	q := Query{Metric: Metric{Name: Recover, Fault: "f1"}}
-	if got := q.Measure(src, Policy{}); !got.AtLeast || got.Low != 1e9 {
+	q := Query{Metric: Metric{Name: TimeToRecover, Fault: "f1"}}
+	if got := q.Measure(src, SamplePolicy{}); !got.IsLowerBound || got.Low != 1e9 {
 		t.Errorf("%+v, want at least 1s", got)
 	}
-	src.RecoveryShown = 4e9
-	if got := q.Measure(src, Policy{}); !strings.Contains(got.Problem, "lengthen timeline.recovery") {
+	src.RecoveryConfirmTime = 4e9
+	if got := q.Measure(src, SamplePolicy{}); !strings.Contains(got.Problem, "lengthen timeline.recovery") {
 		t.Errorf("%+v, want no value", got)
 	}
 }
@@ -136,18 +136,18 @@ func TestLatencyStatisticsAreComputedOnlyWithEnoughOperations(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name   string
-		policy Policy
+		policy SamplePolicy
 		want   float64 // 0 if the policy requires more operations
 	}{
-		{"p95", Policy{Tail: 1}, 190},
-		{"p95", Policy{Tail: 10}, 0},
-		{"p0.1", Policy{Tail: 1}, 0},
-		{Max, Policy{Tail: 10}, 200},
-		{Mean, Policy{}, 101},
-		{Mean, Policy{Latencies: 101}, 0},
-		{TrimmedMean, Policy{}, 96},
+		{"p95", SamplePolicy{MinTailOps: 1}, 190},
+		{"p95", SamplePolicy{MinTailOps: 10}, 0},
+		{"p0.1", SamplePolicy{MinTailOps: 1}, 0},
+		{Max, SamplePolicy{MinTailOps: 10}, 200},
+		{Mean, SamplePolicy{}, 101},
+		{Mean, SamplePolicy{MinLatencies: 101}, 0},
+		{TrimmedMean, SamplePolicy{}, 96},
 	} {
-		if got := Of(tt.name, All, Period{}).Measure(src, tt.policy); got.Value != tt.want ||
+		if got := NewQuery(tt.name, AllOps, Period{}).Measure(src, tt.policy); got.Value != tt.want ||
 			got.TooFew != (tt.want == 0) {
 			t.Errorf("%s with %+v: %+v, want %v", tt.name, tt.policy, got, tt.want)
 		}

@@ -42,7 +42,7 @@ func mayReportSeries(store, name string) bool {
 		if !labelled {
 			label = ""
 		}
-		row, _ := run.MetricNamed(run.RuntimeSource, name) // several metrics may share the name
+		row, _ := run.LookupMetric(run.RuntimeSource, name) // several metrics may share the name
 		named := m == row || (m.Source == run.RuntimeSource && slices.Contains(m.Names(), name))
 		return named && (slices.Contains(r.docPrefixes, label) || slices.Contains(r.sharedWithKVServer, m.Name))
 	})
@@ -68,13 +68,13 @@ func (v *queryValidator) checkTargetReportsData(q Query) {
 	has := func(store string) bool { return mayReportSeries(store, q.Series.Name) }
 	switch source := q.Series.Source; {
 	case source == run.ReplicationSource && stores == nil:
-		v.addProblem("", q.Subject()+" needs replication positions, which this program does not report", scrape, "target")
+		v.addProblem("", q.MetricText()+" needs replication positions, which this program does not report", scrape, "target")
 	case source == run.RuntimeSource && !slices.ContainsFunc(stores, has):
 		v.addProblem(q.Series.Text, "this target does not report "+q.Series.Text, scrape, "target")
 	case source == run.DiskSource && v.Target.Disk == plan.DiskPlain:
 		v.addProblem(q.Series.Text, "only slowfs reports "+q.Series.Text, "set target.disk: slowfs")
 	case q.Name == LeaderChanges && !v.Cluster.Nodes.HasLeader() && len(v.Cluster.Nodes.Replicas()) > 1:
-		v.addProblem("", q.Subject()+" needs a leader, and brownout cannot determine this program's",
+		v.addProblem("", q.MetricText()+" needs a leader, and brownout cannot determine this program's",
 			"set target.leader", "target")
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/nearest"
 )
 
-// MaxLength is the maximum length of the text to parse, in bytes.
-const MaxLength = 500
+// MaxTextBytes is the maximum length of the text to parse, in bytes.
+const MaxTextBytes = 500
 
 // An Error is a syntax error.
 type Error struct {
@@ -50,7 +50,7 @@ type Parser struct {
 }
 
 // NewParser returns a parser for text. textKind is the noun by which error messages refer to the text, such as "gate".
-// ops are the names of the load's operations; see [Operations].
+// ops are the names of the load's operations; see [OpNames].
 func NewParser(textKind, text string, ops []string) (*Parser, error) {
 	p := &Parser{textKind: textKind, text: text, ops: ops}
 	return p, p.scan()
@@ -58,10 +58,10 @@ func NewParser(textKind, text string, ops []string) (*Parser, error) {
 
 // scan splits the text into words. Parentheses, commas and comparison operators are separate words.
 func (p *Parser) scan() error {
-	if len(p.text) > MaxLength {
+	if len(p.text) > MaxTextBytes {
 		return &Error{
 			Text: fmt.Sprintf("%.20s...", p.text), Width: 1,
-			Msg: fmt.Sprintf("the %s has %d bytes; the limit is %d", p.textKind, len(p.text), MaxLength),
+			Msg: fmt.Sprintf("the %s has %d bytes; the limit is %d", p.textKind, len(p.text), MaxTextBytes),
 		}
 	}
 	if !utf8.ValidString(p.text) {
@@ -127,9 +127,9 @@ func (p *Parser) Accept(words ...string) bool {
 	return false
 }
 
-// Wrong returns the error for the unexpected word w. expected describes what would be valid there, and known lists the
+// UnexpectedWordError returns the error for the unexpected word w. expected describes what would be valid there, and known lists the
 // candidates for a spelling suggestion.
-func (p *Parser) Wrong(w Word, expected string, known ...string) error {
+func (p *Parser) UnexpectedWordError(w Word, expected string, known ...string) error {
 	e := &Error{Text: p.text, Start: w.start, Width: max(1, w.end-w.start)}
 	if w.Text == "" {
 		e.Msg = "the " + p.textKind + " is incomplete; expected " + expected
@@ -147,24 +147,24 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 	return e
 }
 
-// unexpectedWordErrorWithHint is like [Parser.Wrong], but uses the given hint.
+// unexpectedWordErrorWithHint is like [Parser.UnexpectedWordError], but uses the given hint.
 func (p *Parser) unexpectedWordErrorWithHint(w Word, expected, hint string) error {
-	e := p.Wrong(w, expected).(*Error)
+	e := p.UnexpectedWordError(w, expected).(*Error)
 	e.Hint = hint
 	e.Suggestion = nearest.Suggestion{}
 	return e
 }
 
-// Invalid returns an error with the message msg for a range of words that are well-formed but not allowed.
-func (p *Parser) Invalid(from, to Word, msg string) error {
+// InvalidWordsError returns an error with the message msg for a range of words that are well-formed but not allowed.
+func (p *Parser) InvalidWordsError(from, to Word, msg string) error {
 	return &Error{Text: p.text, Start: from.start, Width: max(1, to.end-from.start), Msg: msg}
 }
 
-// Phrase consumes the given words in order, and returns an error at the first mismatch.
-func (p *Parser) Phrase(words ...string) error {
+// ExpectPhrase consumes the given words in order, and returns an error at the first mismatch.
+func (p *Parser) ExpectPhrase(words ...string) error {
 	for _, want := range words {
 		if w := p.Peek(); !p.Accept(want) {
-			return p.Wrong(w, fmt.Sprintf("%q, as in %q", want, strings.Join(words, " ")), want)
+			return p.UnexpectedWordError(w, fmt.Sprintf("%q, as in %q", want, strings.Join(words, " ")), want)
 		}
 	}
 	return nil
@@ -172,8 +172,8 @@ func (p *Parser) Phrase(words ...string) error {
 
 func (p *Parser) textFrom(w Word) string { return string([]rune(p.text)[w.start:]) }
 
-// OneOf joins words as "a, b or c".
-func OneOf(words []string) string {
+// JoinWithOr joins words as "a, b or c".
+func JoinWithOr(words []string) string {
 	if len(words) < 2 {
 		return strings.Join(words, "")
 	}
@@ -209,7 +209,7 @@ func (p *Parser) Rest() string {
 // End returns an error if a word remains.
 func (p *Parser) End() error {
 	if w := p.Peek(); w.Text != "" {
-		return p.Wrong(w, "the end of the "+p.textKind)
+		return p.UnexpectedWordError(w, "the end of the "+p.textKind)
 	}
 	return nil
 }

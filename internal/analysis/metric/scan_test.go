@@ -70,7 +70,7 @@ func TestTextIsSplitIntoLowerCaseWordsWithTheirPositions(t *testing.T) {
 }
 
 func TestTextThatCannotBeScannedIsRejectedByEveryParser(t *testing.T) {
-	longest := "p99" + strings.Repeat(" ", MaxLength-3)
+	longest := "p99" + strings.Repeat(" ", MaxTextBytes-3)
 	if _, err := Parse(longest); err != nil {
 		t.Errorf("a text of the maximum length: %v", err)
 	}
@@ -103,7 +103,7 @@ func TestSyntaxErrorPutsCaretsUnderTheWord(t *testing.T) {
 
 func TestPhraseConsumesItsWordsOrSuggestsTheMissingOne(t *testing.T) {
 	p := mustScan(t, "no lost Writes  At all ")
-	if err := p.Phrase("no", "lost"); err != nil {
+	if err := p.ExpectPhrase("no", "lost"); err != nil {
 		t.Fatal(err)
 	}
 	if rest := p.Rest(); rest != "Writes  At all" {
@@ -114,16 +114,16 @@ func TestPhraseConsumesItsWordsOrSuggestsTheMissingOne(t *testing.T) {
 	}
 	want := &Error{
 		Text: "no lots", Start: 3, Width: 4, Msg: `unexpected "lots"; expected "lost", as in "no lost"`,
-		Hint: `did you mean "lost"?`, Suggestion: nearest.Suggestion{Wrong: "lots", Words: []string{"lost"}},
+		Hint: `did you mean "lost"?`, Suggestion: nearest.Suggestion{Wrong: "lots", Replacements: []string{"lost"}},
 	}
-	if got := mustScan(t, "no lots").Phrase("no", "lost"); !reflect.DeepEqual(got, want) {
+	if got := mustScan(t, "no lots").ExpectPhrase("no", "lost"); !reflect.DeepEqual(got, want) {
 		t.Errorf("%#v, want %#v", got, want)
 	}
 }
 
 func TestOneOfJoinsWordsWithCommasAndOr(t *testing.T) {
 	for n, want := range []string{"", "a", "a or b", "a, b or c"} {
-		if got := OneOf([]string{"a", "b", "c"}[:n]); got != want {
+		if got := JoinWithOr([]string{"a", "b", "c"}[:n]); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -30,11 +30,11 @@ type Series struct {
 
 func (s Series) String() string {
 	switch {
-	case s.Stat == CatchUp && s.Nodes == "":
+	case s.Stat == TimeToCatchUp && s.Nodes == "":
 		return s.Stat + "(" + s.After + ")"
-	case s.Stat == CatchUp && s.After != "":
+	case s.Stat == TimeToCatchUp && s.After != "":
 		return s.Stat + "(" + s.Nodes + ") after " + s.After
-	case s.Stat == CatchUp:
+	case s.Stat == TimeToCatchUp:
 		return s.Stat + "(" + s.Nodes + ")"
 	case s.Nodes != "":
 		return s.Stat + "(" + s.Text + ") of " + s.Nodes
@@ -80,7 +80,7 @@ func findBuiltinSeries(word string) (found []run.Metric) {
 	}
 	for _, suffix := range []string{"", "_ns", "_bytes"} {
 		for _, source := range sources {
-			if m, ok := run.MetricNamed(source, name+suffix); ok && !strings.Contains(name, "#") {
+			if m, ok := run.LookupMetric(source, name+suffix); ok && !strings.Contains(name, "#") {
 				m.Name = name + suffix
 				found = append(found, m)
 			}
@@ -99,7 +99,7 @@ var prometheusNamePattern = sync.OnceValue(func() *regexp.Regexp { return regexp
 // replication.lag.
 func (p *Parser) isTelemetryQuery() bool {
 	stat := canonicalName(p.Peek().Text)
-	if stat == CatchUp || slices.Contains(seriesOnlyStatistics, stat) {
+	if stat == TimeToCatchUp || slices.Contains(seriesOnlyStatistics, stat) {
 		return true
 	}
 	if !(Metric{Name: stat}).IsLatency() || stat == TrimmedMean || len(p.words) < 3 || p.words[1].Text != "(" {
@@ -111,13 +111,13 @@ func (p *Parser) isTelemetryQuery() bool {
 	}
 	// A name that resembles an operation counts as a series only if it parses as a series. For example, the error for
 	// "write" should suggest put, not write_bytes.
-	if nearest.Word(name, slices.Concat(p.ops, builtinOps())) != "" {
+	if nearest.BestMatch(name, slices.Concat(p.ops, builtinOps())) != "" {
 		lookahead := *p
 		lookahead.next = 2
 		return lookahead.parseSeriesName(&Series{Stat: stat}) == nil
 	}
-	return strings.ContainsAny(name, "_:.{") || findBuiltinSeries(name) != nil || name == RateOf ||
-		nearest.Word(name, append(SeriesNames(), "memory")) != ""
+	return strings.ContainsAny(name, "_:.{") || findBuiltinSeries(name) != nil || name == SeriesRate ||
+		nearest.BestMatch(name, append(SeriesNames(), "memory")) != ""
 }
 
 // parseTelemetry parses a statistic of a series:
@@ -128,9 +128,9 @@ func (p *Parser) isTelemetryQuery() bool {
 func (p *Parser) parseTelemetry() (s Series, err error) {
 	s = Series{Stat: canonicalName(p.Take().Text), Scale: 1}
 	if w := p.Peek(); !p.Accept("(") {
-		return s, p.Wrong(w, "( and a series, as in max(lag), or a node, as in time_to_catch_up(n3)")
+		return s, p.UnexpectedWordError(w, "( and a series, as in max(lag), or a node, as in time_to_catch_up(n3)")
 	}
-	if s.Stat == CatchUp {
+	if s.Stat == TimeToCatchUp {
 		err = p.parseCatchUp(&s)
 	} else {
 		err = p.parseSeriesArgument(&s)
@@ -147,13 +147,13 @@ func (p *Parser) parseCatchUp(s *Series) (err error) {
 		return err
 	}
 	if w := p.Peek(); !p.Accept(")") {
-		return p.Wrong(w, ")")
+		return p.UnexpectedWordError(w, ")")
 	}
 	if s.After == "" && p.Accept("after") {
 		s.After, err = p.parseFault()
 	}
 	if w := p.Peek(); err == nil && p.Accept("during", "in") {
-		return p.Invalid(w, w, "time_to_catch_up counts from the heal; it takes no period, only after f1")
+		return p.InvalidWordsError(w, w, "time_to_catch_up counts from the heal; it takes no period, only after f1")
 	}
 	return err
 }
@@ -168,7 +168,7 @@ func (p *Parser) parseSeriesArgument(s *Series) (err error) {
 		}
 	}
 	if w := p.Peek(); !p.Accept(")") {
-		return p.Wrong(w, ")")
+		return p.UnexpectedWordError(w, ")")
 	}
 	if s.Nodes == "" && p.Accept("of", "on") {
 		s.Nodes, err = p.parseSelector()
@@ -185,7 +185,7 @@ func (p *Parser) parseSelector() (string, error) {
 		words = append(words, p.Take().Text)
 	}
 	if words == nil {
-		return "", p.Wrong(p.Peek(), "nodes, as in n3, leader or followers")
+		return "", p.UnexpectedWordError(p.Peek(), "nodes, as in n3, leader or followers")
 	}
 	return strings.ReplaceAll(strings.Join(words, " "), " , ", ","), nil
 }
@@ -196,18 +196,18 @@ func (p *Parser) parseSeriesName(s *Series) error {
 	_, percentile := s.Quantile()
 	extreme := s.Stat == Max || s.Stat == Min
 	needsGauge := (percentile && !extreme) || s.Stat == Mean
-	change := s.Stat == RateOf || s.Stat == Increase
+	change := s.Stat == SeriesRate || s.Stat == Increase
 	switch builtin := findBuiltinSeries(w.Text); {
 	case w.Text == Fsync && (change || s.Stat == Last):
-		return p.Invalid(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
+		return p.InvalidWordsError(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
 	case w.Text == Fsync:
 		s.Source = run.DeviceSource
 		s.Name = Fsync
 		s.Unit = run.Nanoseconds
-	case w.Text == RateOf:
-		return p.Invalid(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
+	case w.Text == SeriesRate:
+		return p.InvalidWordsError(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
 	case builtin == nil && p.lookupOpName(w.Text) != "":
-		return p.Invalid(w, w, fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
+		return p.InvalidWordsError(w, w, fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
 			"percentile such as p50(%[2]s)", s.Stat, w.Text))
 	case len(builtin) > 1:
 		var names []string
@@ -218,14 +218,14 @@ func (p *Parser) parseSeriesName(s *Series) error {
 			}
 			names = append(names, name)
 		}
-		return p.Invalid(w, w, fmt.Sprintf("several sources have %s; write %s", w.Text, OneOf(names)))
+		return p.InvalidWordsError(w, w, fmt.Sprintf("several sources have %s; write %s", w.Text, JoinWithOr(names)))
 	case len(builtin) == 1:
 		s.Source = builtin[0].Source
 		s.Name = builtin[0].Name
 		s.Unit = builtin[0].Unit
 		s.Counter = builtin[0].Kind == run.Counter
 		if s.Counter && needsGauge {
-			return p.Invalid(w, w, fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.Text))
+			return p.InvalidWordsError(w, w, fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.Text))
 		}
 	default:
 		return p.parsePrometheusName(s, w)
@@ -241,15 +241,15 @@ func (p *Parser) parsePrometheusName(s *Series, w Word) error {
 	name, qualified := strings.CutPrefix(s.Text, run.PrometheusSource+".")
 	metric, _, ok := run.ParseSeries(name)
 	if !prometheusNamePattern().MatchString(metric) || (!qualified && !strings.ContainsAny(name, "_:{")) {
-		return p.Wrong(w, "a telemetry series, such as fsync, lag or memory_bytes", append(SeriesNames(), "memory")...)
+		return p.UnexpectedWordError(w, "a telemetry series, such as fsync, lag or memory_bytes", append(SeriesNames(), "memory")...)
 	}
 	if !ok {
-		return p.Invalid(w, w, `invalid labels; write them as {code="200",method!="GET"}`)
+		return p.InvalidWordsError(w, w, `invalid labels; write them as {code="200",method!="GET"}`)
 	}
 	s.Source = run.PrometheusSource
 	s.Name = name
 	s.Unit = run.Count
-	s.Counter = s.Stat == RateOf || s.Stat == Increase
+	s.Counter = s.Stat == SeriesRate || s.Stat == Increase
 	metric = strings.TrimSuffix(strings.TrimSuffix(metric, "_total"), "_sum")
 	if !s.Counter {
 		metric = strings.TrimSuffix(metric, "_bucket")
@@ -280,7 +280,7 @@ func (s Series) scaleAndUnit() (scale float64, unit string) {
 	case form == Percent:
 		return 100, "%"
 	default:
-		units := map[Form]string{Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s", Number: "count"}
+		units := map[LimitForm]string{Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s", Number: "count"}
 		return 1, units[form]
 	}
 }

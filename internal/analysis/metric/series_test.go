@@ -19,16 +19,16 @@ func TestSeriesNameGivesItsSourceUnitAndScale(t *testing.T) {
 		{"p99", "fsync", run.DeviceSource, Fsync, run.Nanoseconds, 1, false},
 		{Mean, "memory", run.CgroupSource, run.CgroupMemory, run.Bytes, 1, false},
 		{Last, "replication.lag", run.ReplicationSource, run.ReplicationLag, run.Count, 1, false},
-		{RateOf, "cgroup.cpu", run.CgroupSource, run.CgroupCPU, run.Nanoseconds, 1, true},
+		{SeriesRate, "cgroup.cpu", run.CgroupSource, run.CgroupCPU, run.Nanoseconds, 1, true},
 		{Max, "io.write_bytes", run.IOSource, run.WriteBytes, run.Bytes, 1, true},
 		{Min, "io.write_bytes", run.IOSource, run.WriteBytes, run.Bytes, 1, true},
 		{Max, "prometheus.depth", prometheus, "depth", run.Count, 1, false},
 		{Max, `Depth{Queue="A"}`, prometheus, `Depth{Queue="A"}`, run.Count, 1, false},
 		{Max, "hit_ratio", prometheus, "hit_ratio", run.Share, 1, false},
 		{Increase, "x_sent_bytes_total", prometheus, "x_sent_bytes_total", run.Bytes, 1, true},
-		{RateOf, "x_seconds_sum", prometheus, "x_seconds_sum", run.Nanoseconds, 1e9, true},
+		{SeriesRate, "x_seconds_sum", prometheus, "x_seconds_sum", run.Nanoseconds, 1e9, true},
 		{"p99", "x_seconds_bucket", prometheus, "x_seconds_bucket", run.Nanoseconds, 1e9, false},
-		{RateOf, "x_seconds_bucket", prometheus, "x_seconds_bucket", run.Count, 1, true},
+		{SeriesRate, "x_seconds_bucket", prometheus, "x_seconds_bucket", run.Count, 1, true},
 		{Max, "x_milliseconds", prometheus, "x_milliseconds", run.Nanoseconds, 1e6, false},
 		{Max, "x_ms", prometheus, "x_ms", run.Nanoseconds, 1e6, false},
 		{Max, "x_microseconds", prometheus, "x_microseconds", run.Nanoseconds, 1e3, false},
@@ -55,7 +55,7 @@ func TestNodesAndFaultOfASeriesAreParsedAndPrinted(t *testing.T) {
 		{"time_to_catch_up(net.loss)", "", "net.loss", "time_to_catch_up(net.loss)"},
 		{"time_to_catch_up(n3) after fault f2", "n3", "f2", "time_to_catch_up(n3) after f2"},
 	} {
-		if q := mustParse(t, tt.text); q.Series.Nodes != tt.nodes || q.Entry() != tt.entry || q.String() != tt.printed {
+		if q := mustParse(t, tt.text); q.Series.Nodes != tt.nodes || q.EntryName() != tt.entry || q.String() != tt.printed {
 			t.Errorf("%s: %#v, printed as %s", tt.text, q, q)
 		}
 	}

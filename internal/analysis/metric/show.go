@@ -7,8 +7,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// Show formats a value. unit is one of the units of [run.Expectation].
-func Show(v float64, unit string) string {
+// FormatValue formats a value. unit is one of the units of [run.Expectation].
+func FormatValue(v float64, unit string) string {
 	switch unit {
 	case "ns":
 		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // The cap is the largest float64 that fits in an int64.
@@ -17,10 +17,10 @@ func Show(v float64, unit string) string {
 		for ; math.Abs(v) >= 1024 && power < 4; power++ {
 			v /= 1024
 		}
-		return quantity.Digits(v) + []string{"B", "KiB", "MiB", "GiB", "TiB"}[power] +
+		return quantity.ThreeDigits(v) + []string{"B", "KiB", "MiB", "GiB", "TiB"}[power] +
 			map[string]string{"bytes_per_s": "/s"}[unit]
 	}
-	return quantity.Digits(v) + map[string]string{"%": " %", "x": "x", "per_s": "/s"}[unit]
+	return quantity.ThreeDigits(v) + map[string]string{"%": " %", "x": "x", "per_s": "/s"}[unit]
 }
 
 func formatCount(n float64, noun string) string {
@@ -32,13 +32,13 @@ func formatCount(n float64, noun string) string {
 
 func formatNumber(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// Operations formats a count of the metric's operations, such as "3 put operations of shard 1".
-func (m Metric) Operations(n int64) string {
+// FormatOpCount formats a count of the metric's operations, such as "3 put operations of shard 1".
+func (m Metric) FormatOpCount(n int64) string {
 	return formatCount(float64(n), opPrefix(m.Op)+"operation") + m.shardSuffix()
 }
 
 func opPrefix(op string) string {
-	if op == All || op == "" {
+	if op == AllOps || op == "" {
 		return ""
 	}
 	return op + " "

@@ -13,7 +13,7 @@ import (
 // "" selects every shard.
 type Ops struct {
 	Kind, Shard string
-	Answer      bool // whether an operation's latency ends at its first reply
+	FirstReply  bool // whether an operation's latency ends at its first reply
 }
 
 // A Source supplies the data that a run recorded, so that queries and expectations can be evaluated. Times are in ns
@@ -34,8 +34,8 @@ type Source struct {
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []Span) int64
 
-	// Length returns the time within spans that counts toward a rate. If the function is nil, all of the time counts.
-	Length func(spans []Span) int64
+	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time counts.
+	MeasurableTime func(spans []Span) int64
 
 	// LeaderChanges returns how often the leader of a shard changed within spans. If shard is "", it counts all shards.
 	LeaderChanges func(shard string, spans []Span) int
@@ -43,17 +43,17 @@ type Source struct {
 	// Series returns a statistic of a telemetry series over spans.
 	Series func(s Series, spans []Span) Reading
 
-	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
+	// TimeToCatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
 	CatchUp func(s Series, faults []Fault) Reading
 
 	// Load describes the load. If its PerRequest field is false, only the mean latency and the counts are known.
 	Load plan.Source
-	// Interval is the time between a load tool's summaries if means and counts come from those summaries, or else 0.
-	Interval int64
+	// SummaryInterval is the time between a load tool's summaries if means and counts come from those summaries, or else 0.
+	SummaryInterval int64
 
-	// RecoveryShown is how long the clients must perform normally before a recovery is confirmed. A recovery within
+	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery within
 	// this time of the run's end is not detected.
-	RecoveryShown int64
+	RecoveryConfirmTime int64
 
 	Phases      []run.Phase // only name, start and end are used
 	Faults      []Fault     // all faults, load entries and actions of the plan
@@ -79,15 +79,15 @@ func (c Counts) Errors() int64 { return c.Fail + c.Unknown + c.Late }
 // All returns the total number of operations.
 func (c Counts) All() int64 { return c.OK + c.Aborts + c.Fail + c.Unknown }
 
-// A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see [OfLoad].
+// A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see [LoadEntriesAsFaults].
 type Fault struct {
 	run.Fault
 	Name  string // the name that the scenario gives the entry; may be empty
 	Fired bool   // whether the fault was injected; if so, Start and End are the actual times
 }
 
-// OfLoad converts load entries to faults, so that queries can name them as periods.
-func OfLoad(entries []run.LoadEntry) (out []Fault) {
+// LoadEntriesAsFaults converts load entries to faults, so that queries can name them as periods.
+func LoadEntriesAsFaults(entries []run.LoadEntry) (out []Fault) {
 	for _, e := range entries {
 		out = append(out, Fault{Name: e.Name, Fired: e.End > e.Start, Fault: run.Fault{
 			ID: e.ID, Kind: plan.LoadKind, Bit: e.Verified, Why: e.Why, Start: e.Start, End: e.End,
@@ -121,8 +121,8 @@ type Reading struct {
 	Problem   string  // why there is no value
 }
 
-// Total returns the sum of the lengths of spans.
-func Total(spans []Span) (sum int64) {
+// TotalLength returns the sum of the lengths of spans.
+func TotalLength(spans []Span) (sum int64) {
 	for _, s := range spans {
 		sum += s.End - s.Start
 	}

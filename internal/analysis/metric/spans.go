@@ -12,7 +12,7 @@ func (q Query) Faults(src Source) (out []Fault) {
 	if q.Period.BeforeFaults() {
 		return nil
 	}
-	name := q.Entry()
+	name := q.EntryName()
 	for _, f := range src.Faults {
 		if name == "" || f.Kind == name || plan.EntryID(f.ID) == name || f.Name == name {
 			out = append(out, f)
@@ -21,11 +21,11 @@ func (q Query) Faults(src Source) (out []Fault) {
 	return out
 }
 
-// Unproven returns a reason if the query cannot be judged regardless of its value: a fault or fix that it depends on
+// UnverifiedReason returns a reason if the query cannot be judged regardless of its value: a fault or fix that it depends on
 // was not injected, not verified or not healed. Otherwise why is "".
-func (q Query) Unproven(src Source) (r run.Reason, why string) {
+func (q Query) UnverifiedReason(src Source) (r run.Reason, why string) {
 	faults := q.Faults(src)
-	if name := q.Entry(); name != "" && len(faults) == 0 {
+	if name := q.EntryName(); name != "" && len(faults) == 0 {
 		return run.FaultNotFired, fmt.Sprintf("there was no fault %s", name)
 	}
 	for _, f := range faults {
@@ -33,13 +33,13 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 		case !f.Fired:
 			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind,
 				reasonSuffix(f.Explanation()))
-		case f.Bit == run.BitNo:
+		case f.Bit == run.EffectAbsent:
 			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind,
 				reasonSuffix(f.Explanation()))
-		case f.Bit != run.BitYes:
+		case f.Bit != run.EffectVerified:
 			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind,
 				reasonSuffix(f.Explanation()))
-		case f.Healed == run.HealedNo && (q.FromHeal() || q.Period.Name == "recovery"):
+		case f.Healed == run.HealedNo && (q.CountsFromHeal() || q.Period.Name == "recovery"):
 			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind,
 				reasonSuffix(f.Explanation()))
 		}
@@ -52,8 +52,8 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 	}
 	for _, f := range src.Fixes {
 		switch f.TookHold {
-		case run.BitYes:
-		case run.BitNo:
+		case run.EffectVerified:
+		case run.EffectAbsent:
 			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, reasonSuffix(f.Why))
 		default:
 			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind,

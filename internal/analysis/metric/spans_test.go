@@ -27,7 +27,7 @@ func TestQueryIsUnprovenIfAFaultThatItDependsOnWasNotVerified(t *testing.T) {
 		{"p99 during f1", notFired, "", ""},
 		{"p99 in baseline", notFired, "", ""},
 		{"p99 in warmup", notFired, "", ""},
-		{"p99", func(f *Fault) { f.Bit = run.BitNo }, run.FaultNotSeen, "f2 net.loss had no verified effect: why"},
+		{"p99", func(f *Fault) { f.Bit = run.EffectAbsent }, run.FaultNotSeen, "f2 net.loss had no verified effect: why"},
 		{"p99", func(f *Fault) { f.Bit = "" }, run.FaultUnmeasured, "f2 net.loss was not measured: why"},
 		{"p99", notHealed, "", ""},
 		{"p99 in recovery", asIs, "", ""},
@@ -41,7 +41,7 @@ func TestQueryIsUnprovenIfAFaultThatItDependsOnWasNotVerified(t *testing.T) {
 		second.Why = "why"
 		tt.change(&second)
 		src.Faults = append(src.Faults, second)
-		if reason, why := mustParse(t, tt.query).Unproven(src); reason != tt.reason || why != tt.why {
+		if reason, why := mustParse(t, tt.query).UnverifiedReason(src); reason != tt.reason || why != tt.why {
 			t.Errorf("%s: %q, %q; want %q, %q", tt.query, reason, why, tt.reason, tt.why)
 		}
 	}
@@ -50,12 +50,12 @@ func TestQueryIsUnprovenIfAFaultThatItDependsOnWasNotVerified(t *testing.T) {
 func TestFixedPhaseIsUnprovenUnlessEveryFixTookEffect(t *testing.T) {
 	fix := func(bit run.Bit) run.Fix { return run.Fix{ID: "x1", Kind: "heal", TookHold: bit, Why: "why"} }
 	for want, fixes := range map[string][]run.Fix{
-		"":                                 {fix(run.BitYes)},
+		"":                                 {fix(run.EffectVerified)},
 		"there was no fix":                 nil,
-		"x1 heal did not take effect: why": {fix(run.BitYes), fix(run.BitNo)},
-		"the effect of x1 heal was not measured: why": {fix(run.BitYes), fix("")},
+		"x1 heal did not take effect: why": {fix(run.EffectVerified), fix(run.EffectAbsent)},
+		"the effect of x1 heal was not measured: why": {fix(run.EffectVerified), fix("")},
 	} {
-		reason, why := mustParse(t, "p99 in fixed").Unproven(Source{Fixes: fixes})
+		reason, why := mustParse(t, "p99 in fixed").UnverifiedReason(Source{Fixes: fixes})
 		if why != want || (reason == run.FixNotSeen) != (want != "") {
 			t.Errorf("%q, %q; want %q", reason, why, want)
 		}
@@ -119,22 +119,22 @@ func TestUnionSortsAndMergesSpansThatTouch(t *testing.T) {
 	if want := []Span{{1, 10}, {11, 12}, {20, 30}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if total := Total(got); total != 20 {
+	if total := TotalLength(got); total != 20 {
 		t.Errorf("the total length is %d, want 20", total)
 	}
 }
 
 func TestLoadEntryCountsAsInjectedOnlyIfItLasted(t *testing.T) {
-	got := OfLoad([]run.LoadEntry{
-		{ID: "l1", Name: "burst", Start: 1, End: 2, Verified: run.BitYes, Why: "why", Recovery: 3},
-		{ID: "l2", Start: 5, End: 5, Verified: run.BitNo},
+	got := LoadEntriesAsFaults([]run.LoadEntry{
+		{ID: "l1", Name: "burst", Start: 1, End: 2, Verified: run.EffectVerified, Why: "why", Recovery: 3},
+		{ID: "l2", Start: 5, End: 5, Verified: run.EffectAbsent},
 	})
 	want := []Fault{
 		{Name: "burst", Fired: true, Fault: run.Fault{
-			ID: "l1", Kind: plan.LoadKind, Start: 1, End: 2, Bit: run.BitYes, Why: "why", Healed: run.HealedYes,
+			ID: "l1", Kind: plan.LoadKind, Start: 1, End: 2, Bit: run.EffectVerified, Why: "why", Healed: run.HealedYes,
 			Recovery: 3,
 		}},
-		{Fault: run.Fault{ID: "l2", Kind: plan.LoadKind, Start: 5, End: 5, Bit: run.BitNo, Healed: run.HealedYes}},
+		{Fault: run.Fault{ID: "l2", Kind: plan.LoadKind, Start: 5, End: 5, Bit: run.EffectAbsent, Healed: run.HealedYes}},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)

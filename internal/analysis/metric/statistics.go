@@ -36,8 +36,8 @@ var Statistics = []Statistic{
 	{Aborts, "transactions rolled back after a conflict; they are neither errors nor fails", "aborts", "< 20%"},
 	{Redeliveries, "deliveries that a queue repeated without a nack; a share is of enqueues", "redeliveries", "< 1%"},
 	{LeaderChanges, "new leaders and new terms", "leader_changes", "= 0"},
-	{Recover, "time from a heal until clients are back at the baseline", "time_to_recover(f1)", "< 1s"},
-	{CatchUp, "time from a heal until replicas have the leader's log", "time_to_catch_up(f1)", "< 1s"},
+	{TimeToRecover, "time from a heal until clients are back at the baseline", "time_to_recover(f1)", "< 1s"},
+	{TimeToCatchUp, "time from a heal until replicas have the leader's log", "time_to_catch_up(f1)", "< 1s"},
 	{"pNN(SERIES)", "percentile of a gauge or histogram, on the node where it is highest", "p99(fsync)", "< 10ms"},
 	{"mean(SERIES)", "mean of a gauge or histogram, on the node where it is highest", "mean(memory)", "< 1GiB"},
 	{"max(SERIES)", "highest sample of any node", "max(memory)", "< 1GiB"},
@@ -59,32 +59,32 @@ const (
 	Aborts        = "aborts"
 	Redeliveries  = "redeliveries"
 	LeaderChanges = "leader_changes"
-	Recover       = "time_to_recover"
+	TimeToRecover = "time_to_recover"
 )
 
 // These are the names of the statistics of a telemetry series, other than percentiles, [Max] and [Mean]. [Statistics]
 // describes each.
 const (
-	Min      = "min"
-	Last     = "last"
-	RateOf   = "rate"
-	Increase = "increase"
-	CatchUp  = "time_to_catch_up"
+	Min           = "min"
+	Last          = "last"
+	SeriesRate    = "rate"
+	Increase      = "increase"
+	TimeToCatchUp = "time_to_catch_up"
 )
 
 var (
 	// latencyStatistics lists the common latency statistics. Any other percentile is valid too.
 	latencyStatistics    = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max}
 	outcomeStatistics    = []string{Errors, Unknown, Fails, Aborts, Redeliveries}
-	seriesOnlyStatistics = []string{Min, Last, RateOf, Increase}
+	seriesOnlyStatistics = []string{Min, Last, SeriesRate, Increase}
 )
 
 // firstAnswerKeyword is the keyword that makes a latency statistic measure the time to a request's first reply.
 const firstAnswerKeyword = "first_answer"
 
-// FirstWords returns the words that a query can begin with.
-func FirstWords() []string {
-	others := []string{LeaderChanges, Recover, CatchUp, "service", "response", firstAnswerKeyword}
+// QueryStartWords returns the words that a query can begin with.
+func QueryStartWords() []string {
+	others := []string{LeaderChanges, TimeToRecover, TimeToCatchUp, "service", "response", firstAnswerKeyword}
 	return slices.Concat(latencyStatistics, []string{Throughput}, outcomeStatistics, others, seriesOnlyStatistics)
 }
 

@@ -6,24 +6,24 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Use is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query, so
+// A Purpose is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query, so
 // they have no such value.
-type Use int
+type Purpose int
 
-// Values of [Use].
+// Values of [Purpose].
 const (
-	ForGate    Use = iota + 1 // the query is a regression limit, given to compare --gate
-	ForRanking                // the query is the metric by which whatif ranks, given with --metric
+	ForGate    Purpose = iota + 1 // the query is a regression limit, given to compare --gate
+	ForRanking                    // the query is the metric by which whatif ranks, given with --metric
 	// the query is measured by a sweep whose trials share one cluster (option standing or stairs)
 	ForSharedCluster
 )
 
-// Refusal returns the reason why the query is not suitable for a use with the given load, including the remedy. It
+// UnsuitableReason returns the reason why the query is not suitable for a use with the given load, including the remedy. It
 // returns "" if the query is suitable. Commands apply no further restrictions of their own.
-func (q Query) Refusal(use Use, load plan.Load) string {
+func (q Query) UnsuitableReason(use Purpose, load plan.Load) string {
 	otherPhase := q.Period.Place == InPhase && q.Period.Name != "baseline"
 	switch {
-	case use == ForSharedCluster && (q.FromHeal() || otherPhase):
+	case use == ForSharedCluster && (q.CountsFromHeal() || otherPhase):
 		return "trials on one cluster have only a baseline and a fault phase, and the next one starts whether or not " +
 			"the store has recovered; remove standing or stairs"
 	case use == ForSharedCluster:
@@ -32,10 +32,10 @@ func (q Query) Refusal(use Use, load plan.Load) string {
 		return "a single operation decides max, so it does not repeat between measurements; use p99 instead"
 	case use == ForGate:
 		return ""
-	case q.FromHeal():
+	case q.CountsFromHeal():
 		return "whatif keeps its faults active, so there is no heal to count from; use sweep or compare"
 	case (!q.IsLatency() && q.Name != Throughput) || q.Answer:
-		return "whatif divides the time of a request among resources, and " + q.Subject() +
+		return "whatif divides the time of a request among resources, and " + q.MetricText() +
 			" is not the time of a request; use a latency or throughput, or use sweep or compare"
 	case otherPhase:
 		return "whatif measures one steady state, and its run has no other phase; write during FAULT or in baseline"
@@ -45,10 +45,10 @@ func (q Query) Refusal(use Use, load plan.Load) string {
 	return ""
 }
 
-// Usable returns an error with the first reason why the query is not suitable for a use or cannot be measured in a
+// CheckUsable returns an error with the first reason why the query is not suitable for a use or cannot be measured in a
 // plan, or nil if there is no such reason.
-func (q Query) Usable(use Use, p *plan.Plan) error {
-	if why := q.Refusal(use, p.Load); why != "" {
+func (q Query) CheckUsable(use Purpose, p *plan.Plan) error {
+	if why := q.UnsuitableReason(use, p.Load); why != "" {
 		return errors.New(why)
 	}
 	if problems := q.Check(ScopeOf(p)); problems != nil {

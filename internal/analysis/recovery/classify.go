@@ -9,19 +9,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A Run holds the facts about a run that [Meter.Classify] needs in addition to the operations. Times are in ns since
+// A RunInfo holds the facts about a run that [TrafficCounter.Classify] needs in addition to the operations. Times are in ns since
 // the run's time zero.
-type Run struct {
+type RunInfo struct {
 	Baseline [2]int64 // start and end of the baseline phase
 	Start    int64    // when the last fault or load spike (the trigger) ended
 	// End is the end of the period to classify.
-	End    int64
-	Closed bool // whether the load is a closed loop, which slows down with the store and so builds no backlog
+	End        int64
+	ClosedLoop bool // whether the load is a closed loop, which slows down with the store and so builds no backlog
 	// Clients is the size of the load generator's client pool.
 	Clients int
 
-	// Stuck describes why the store was still down after the load had ended. It is "" if the store was not down.
-	Stuck string
+	// StuckReason describes why the store was still down after the load had ended. It is "" if the store was not down.
+	StuckReason string
 
 	// Leaderless is true if the store had no leader in the second half of the time from Start to End.
 	Leaderless bool
@@ -56,21 +56,21 @@ const (
 
 // A classifier holds the state of one classification.
 type classifier struct {
-	Run
-	counter       *Meter
+	RunInfo
+	counter       *TrafficCounter
 	baselineRates rates
 	observed      binWindow // the time from the end of the fault or load spike to the end of the observation
 	result        run.Recovery
 }
 
 // Classify classifies the service's behaviour from r.Start to r.End as recovered, draining, metastable and so on.
-func (m *Meter) Classify(r Run) run.Recovery {
+func (m *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	baseline := m.window(r.Baseline[0], r.Baseline[1])
-	c := classifier{Run: r, counter: m, baselineRates: baseline.rates(), observed: m.window(r.Start, r.End)}
+	c := classifier{RunInfo: r, counter: m, baselineRates: baseline.rates(), observed: m.window(r.Start, r.End)}
 	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
 	c.result = run.Recovery{
 		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.goodput, Amplification: now.attemptsPerRequest(),
-		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.Closed &&
+		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.ClosedLoop &&
 			now.queued > now.due/2,
 	}
 	switch since, recovered := c.findRecovery(); {
@@ -102,7 +102,7 @@ func (c *classifier) setClass(class run.RecoveryClass, format string, a ...any) 
 	c.result.Why = fmt.Sprintf(format, a...)
 }
 
-func formatPerSecond(v float64) string { return quantity.Digits(v) + "/s" }
+func formatPerSecond(v float64) string { return quantity.ThreeDigits(v) + "/s" }
 
 // wasBaselineOverloaded reports whether the store was already overloaded in the baseline: most requests in its second
 // half did not succeed in time, or the backlog kept growing.
@@ -115,7 +115,7 @@ func (c *classifier) wasBaselineOverloaded(baseline binWindow) bool {
 	a := baseline.part(0, 3).rates()
 	b := baseline.part(1, 3).rates()
 	last := baseline.part(2, 3).rates()
-	return !c.Closed && a.backlog < b.backlog && b.backlog < last.backlog && last.backlog > r.due/4 &&
+	return !c.ClosedLoop && a.backlog < b.backlog && b.backlog < last.backlog && last.backlog > r.due/4 &&
 		r.ok < (1-assumedHeadroom/2)*r.due
 }
 
@@ -125,7 +125,7 @@ func (c *classifier) isHealthy(w binWindow) bool {
 	if c.abortsDominate(r) {
 		return false
 	}
-	if c.Closed { // a closed loop's throughput varies with the host's speed, so allow a wide margin
+	if c.ClosedLoop { // a closed loop's throughput varies with the host's speed, so allow a wide margin
 		return r.served() >= 0.7*c.baselineRates.served()
 	}
 	const slack = 0.1 // tolerated backlog, in seconds of offered load
@@ -180,34 +180,34 @@ func (c *classifier) classifyUnrecovered(down binWindow) {
 	now := down.part(1, 2).rates()
 	state := fmt.Sprintf("%s after the trigger ended, goodput is %s of %s offered", quantity.Time(c.End-c.Start),
 		formatPerSecond(c.result.GoodputPerS), formatPerSecond(c.result.OfferedPerS))
-	if c.Closed {
+	if c.ClosedLoop {
 		state = fmt.Sprintf("%s after the trigger ended, goodput is %s (baseline %s)", quantity.Time(c.End-c.Start),
 			formatPerSecond(c.result.GoodputPerS), formatPerSecond(c.baselineRates.goodput))
 	}
 	switch left, trend := c.extrapolateRecovery(down); {
-	case c.Stuck == "" && len(down.bins) >= minTrendBins && c.isOutage(now):
+	case c.StuckReason == "" && len(down.bins) >= minTrendBins && c.isOutage(now):
 		c.setUnavailable()
 	case trend != "":
 		c.result.Time = c.End - c.Start + int64(left)
 		c.setClass(run.Draining, "%s; %s, so recovery takes about %s more", state, trend, quantity.Time(int64(left)))
-	case c.Stuck != "":
-		c.setClass(run.Stuck, "%s, and the store did not recover without load either: %s", state, c.Stuck)
+	case c.StuckReason != "":
+		c.setClass(run.Stuck, "%s, and the store did not recover without load either: %s", state, c.StuckReason)
 	case len(down.bins) < minTrendBins:
 		c.setClass(run.RecoveryUnknown, "%s; %s is too short to show a trend: lengthen timeline.recovery", state,
 			quantity.Time(down.length()))
 	case c.resumedAfterOutage():
 		c.setUnavailable()
 	case c.abortsDominate(now):
-		c.result.SustainedBy = run.ByLostCapacity
+		c.result.SustainedBy = run.SustainedByLostCapacity
 		if now.attemptsPerRequest() >= retryStormFactor {
-			c.result.SustainedBy = run.ByRetries
+			c.result.SustainedBy = run.SustainedByRetries
 		}
 		c.setClass(run.Metastable, "%s and does not improve; the store aborts %s, and aborted %s in the baseline",
 			state,
 			formatPerSecond(now.aborted), formatPerSecond(c.baselineRates.aborted))
-	case c.Closed && now.goodput >= c.baselineRates.goodput/2:
+	case c.ClosedLoop && now.goodput >= c.baselineRates.goodput/2:
 		c.setClass(run.RecoveryUnknown, "%s; the throughput of a closed loop can vary that much with the host", state)
-	case !c.Closed && now.ok >= minHealthyGoodputShare*now.due:
+	case !c.ClosedLoop && now.ok >= minHealthyGoodputShare*now.due:
 		c.setClass(run.RecoveryUnknown,
 			"%s; the store serves about the offered load, but the backlog of %d does not shrink: "+
 				"it has no spare capacity", state, c.result.Backlog)
@@ -261,8 +261,8 @@ func (c *classifier) setUnavailable() {
 		c.result.GoodputPerS = 0
 	}
 	c.result.Time = silent.end() - c.Start
-	c.setClass(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()),
-		quantity.At(silent.end()))
+	c.setClass(run.Unavailable, "the store served nothing from %s to %s", quantity.TimeOffset(silent.start()),
+		quantity.TimeOffset(silent.end()))
 }
 
 // extrapolateRecovery estimates how much longer the service needs to become healthy. trend describes the improvement,
@@ -296,17 +296,17 @@ func (c *classifier) extrapolateRecovery(down binWindow) (left time.Duration, tr
 		minFall = 0 // Any fall counts if the store serves more requests than arrive.
 	}
 	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.baselineRates.backlog, minFall, minShareOfDeclinePerHalf); ok &&
-		!c.Closed {
+		!c.ClosedLoop {
 		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, formatPerSecond(perS))
 	}
 	missing := func(r rates) float64 {
-		if c.Closed {
+		if c.ClosedLoop {
 			return 1 - r.goodput/c.baselineRates.goodput
 		}
 		return 1 - r.goodput/max(r.due, 1e-9)*c.baselineRates.due/c.baselineRates.goodput
 	}
 	if perS, ok := fallRate(missing(ra), missing(rb), missing(rc), 1-minHealthyGoodputShare, 0.1, minShareOfDeclinePerHalf); ok {
-		return left, fmt.Sprintf("goodput rises by %s %% of the load each second", quantity.Digits(100*perS))
+		return left, fmt.Sprintf("goodput rises by %s %% of the load each second", quantity.ThreeDigits(100*perS))
 	}
 	if c.Queue == nil {
 		return 0, ""
@@ -347,10 +347,10 @@ func (c *classifier) classifySustainedFailure(down binWindow, state string) {
 		return
 	}
 	if storm {
-		c.result.SustainedBy = run.ByRetries
+		c.result.SustainedBy = run.SustainedByRetries
 		c.setClass(run.Metastable,
 			"%s and does not improve; retries sustain the overload: %s attempts for each request",
-			state, quantity.Digits(c.result.Amplification))
+			state, quantity.ThreeDigits(c.result.Amplification))
 		return
 	}
 	// A store that receives less than half of its usual load is not overloaded, so this is an outage.
@@ -358,7 +358,7 @@ func (c *classifier) classifySustainedFailure(down binWindow, state string) {
 		c.setUnavailable()
 		return
 	}
-	c.result.SustainedBy = run.ByLostCapacity
+	c.result.SustainedBy = run.SustainedByLostCapacity
 	c.setClass(run.Metastable, "%s and does not improve; lost capacity sustains the overload: the store completes %s, "+
 		"and completed %s in the baseline", state, formatPerSecond(now.ok), formatPerSecond(c.baselineRates.ok))
 }

@@ -62,12 +62,12 @@ type recoveryCase struct {
 	baseline []binCounts  // 4 s of healthy bins if nil
 	trigger  []binCounts  // 3 s in which all requests are refused if nil
 	observed []binCounts  // begins at 7 s with the default baseline and trigger
-	facts    Run          // without the times, which follow from the bins
+	facts    RunInfo      // without the times, which follow from the bins
 	want     run.Recovery // without Start and End
 }
 
 // meterAndRun returns the arguments of the case's classification.
-func (tt recoveryCase) meterAndRun() (*Meter, Run) {
+func (tt recoveryCase) meterAndRun() (*TrafficCounter, RunInfo) {
 	if tt.baseline == nil {
 		tt.baseline = seconds(4, healthyBin)
 	}
@@ -78,7 +78,7 @@ func (tt recoveryCase) meterAndRun() (*Meter, Run) {
 	r.Baseline[1] = int64(len(tt.baseline)) * binWidthNanos
 	r.Start = r.Baseline[1] + int64(len(tt.trigger))*binWidthNanos
 	r.End = r.Start + int64(len(tt.observed))*binWidthNanos
-	m := NewMeter(time.Second, r.End)
+	m := NewTrafficCounter(time.Second, r.End)
 	m.bins = slices.Concat(tt.baseline, tt.trigger, tt.observed)
 	return m, r
 }
@@ -128,14 +128,14 @@ func TestReportedRatesAverageTheLastThirdButOneToTenSeconds(t *testing.T) {
 func TestPoolIsFullIfMostScheduledRequestsWaitForAClient(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		facts  Run
+		facts  RunInfo
 		queued int32
 		want   bool
 	}{
-		{"most requests wait", Run{Clients: 1}, 51, true},
-		{"half of the requests wait", Run{Clients: 1}, 50, false},
-		{"a closed loop", Run{Clients: 1, Closed: true}, 100, false},
-		{"a load without a pool", Run{}, 100, false},
+		{"most requests wait", RunInfo{Clients: 1}, 51, true},
+		{"half of the requests wait", RunInfo{Clients: 1}, 50, false},
+		{"a closed loop", RunInfo{Clients: 1, ClosedLoop: true}, 100, false},
+		{"a load without a pool", RunInfo{}, 100, false},
 	} {
 		bin := healthyBin
 		bin.queued = tt.queued
@@ -241,23 +241,23 @@ func TestStoreThatServesNothingIsUnavailableOrStuck(t *testing.T) {
 			want:     resumed,
 		},
 		{name: "less than half of the usual load times out", observed: seconds(8, timingOut(0, 49)), want: fewRequests},
-		{name: "the store stays down", observed: seconds(8, refused), facts: Run{Stuck: "n1 is down"}, want: stuck},
+		{name: "the store stays down", observed: seconds(8, refused), facts: RunInfo{StuckReason: "n1 is down"}, want: stuck},
 		{
 			name:     "the store stays down after a short observation",
 			observed: seconds(2, refused),
-			facts:    Run{Stuck: "n1 is down"},
+			facts:    RunInfo{StuckReason: "n1 is down"},
 			want:     down(run.Stuck, 0, "2s"+stuckWhy),
 		},
 		{
 			name:     "a full pool does not explain an outage",
 			observed: seconds(8, queuedAndRefused),
-			facts:    Run{Clients: 8},
+			facts:    RunInfo{Clients: 8},
 			want:     withFullPool(unavailable),
 		},
 		{
 			name:     "a full pool does not explain a store that stays down",
 			observed: seconds(8, queuedAndRefused),
-			facts:    Run{Clients: 8, Stuck: "n1 is down"},
+			facts:    RunInfo{Clients: 8, StuckReason: "n1 is down"},
 			want:     withFullPool(stuck),
 		},
 	})
@@ -274,7 +274,7 @@ func TestImprovingStoreIsDrainingEvenIfItIsDownAfterTheLoad(t *testing.T) {
 	}
 	checkRecoveryCases(t, []recoveryCase{
 		{name: "up after the load", observed: observed, want: want},
-		{name: "down after the load", observed: observed, facts: Run{Stuck: "n1 is down"}, want: want},
+		{name: "down after the load", observed: observed, facts: RunInfo{StuckReason: "n1 is down"}, want: want},
 	})
 }
 
@@ -283,27 +283,27 @@ func TestImprovingStoreIsDrainingEvenIfItIsDownAfterTheLoad(t *testing.T) {
 func degraded(class run.RecoveryClass, goodput, amplification float64, why string) run.Recovery {
 	return run.Recovery{
 		Class: class, OfferedPerS: 1000, GoodputPerS: goodput, Amplification: amplification,
-		Why: "8s after the trigger ended, goodput is " + quantity.Digits(goodput) + "/s of 1000/s offered" + why,
+		Why: "8s after the trigger ended, goodput is " + quantity.ThreeDigits(goodput) + "/s of 1000/s offered" + why,
 	}
 }
 
 // lostCapacity returns the result for a store that completes the given rate in time, and completed 1000/s before.
 func lostCapacity(goodput, amplification float64) run.Recovery {
 	r := degraded(run.Metastable, goodput, amplification, lostCapacityWhy(goodput, 1000))
-	r.SustainedBy = run.ByLostCapacity
+	r.SustainedBy = run.SustainedByLostCapacity
 	return r
 }
 
 func lostCapacityWhy(now, before float64) string {
-	return " and does not improve; lost capacity sustains the overload: the store completes " + quantity.Digits(now) +
-		"/s, and completed " + quantity.Digits(before) + "/s in the baseline"
+	return " and does not improve; lost capacity sustains the overload: the store completes " + quantity.ThreeDigits(now) +
+		"/s, and completed " + quantity.ThreeDigits(before) + "/s in the baseline"
 }
 
 // retryStorm returns the result for a failure that retries sustain.
 func retryStorm(goodput, amplification float64) run.Recovery {
 	r := degraded(run.Metastable, goodput, amplification, " and does not improve; retries sustain the overload: "+
-		quantity.Digits(amplification)+" attempts for each request")
-	r.SustainedBy = run.ByRetries
+		quantity.ThreeDigits(amplification)+" attempts for each request")
+	r.SustainedBy = run.SustainedByRetries
 	return r
 }
 
@@ -317,8 +317,8 @@ func TestMetastableFailureIsAttributedToRetriesOrLostCapacity(t *testing.T) {
 	halfLoad := func(goodput, offered float64) run.Recovery {
 		r := lostCapacity(goodput, 1)
 		r.OfferedPerS = offered
-		r.Why = "8s after the trigger ended, goodput is " + quantity.Digits(goodput) + "/s of " +
-			quantity.Digits(offered) + "/s offered" + lostCapacityWhy(goodput, 1000)
+		r.Why = "8s after the trigger ended, goodput is " + quantity.ThreeDigits(goodput) + "/s of " +
+			quantity.ThreeDigits(offered) + "/s offered" + lostCapacityWhy(goodput, 1000)
 		return r
 	}
 	checkRecoveryCases(t, []recoveryCase{
@@ -334,13 +334,13 @@ func TestMetastableFailureIsAttributedToRetriesOrLostCapacity(t *testing.T) {
 			name:     "aborts with few retries",
 			baseline: seconds(4, aborting(10)),
 			observed: seconds(8, withRetries(aborting(60), 19)),
-			want:     aborts(1.19, run.ByLostCapacity),
+			want:     aborts(1.19, run.SustainedByLostCapacity),
 		},
 		{
 			name:     "aborts with many retries",
 			baseline: seconds(4, aborting(10)),
 			observed: seconds(8, withRetries(aborting(60), 20)),
-			want:     aborts(1.2, run.ByRetries),
+			want:     aborts(1.2, run.SustainedByRetries),
 		},
 		{name: "half of the usual load times out", observed: seconds(8, timingOut(0, 50)), want: halfLoad(0, 500)},
 		{name: "little of a low load succeeds", observed: seconds(8, timingOut(1, 40)), want: halfLoad(10, 400)},
@@ -367,7 +367,7 @@ func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 	limited := func(ok int32) binCounts { return binCounts{due: 100, queued: 100, sent: 50, returned: 50, ok: ok} }
 	completesLate := func(rate float64) run.Recovery {
 		r := degraded(run.Metastable, 0, 1, lostCapacityWhy(rate, 1000))
-		r.SustainedBy = run.ByLostCapacity
+		r.SustainedBy = run.SustainedByLostCapacity
 		return withBacklog(r, 4000)
 	}
 	withFullPool := func(r run.Recovery) run.Recovery {
@@ -380,14 +380,14 @@ func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 		{
 			name:     "a closed loop at half of its throughput",
 			observed: seconds(8, refusing(50, 50)),
-			facts:    Run{Closed: true},
+			facts:    RunInfo{ClosedLoop: true},
 			want: closed(degraded(run.RecoveryUnknown, 500, 1, ""),
 				"500/s (baseline 1000/s); the throughput of a closed loop can vary that much with the host"),
 		},
 		{
 			name:     "a closed loop below half of its throughput",
 			observed: seconds(8, refusing(49, 49)),
-			facts:    Run{Closed: true},
+			facts:    RunInfo{ClosedLoop: true},
 			want:     closed(lostCapacity(490, 1), "490/s (baseline 1000/s)"+lostCapacityWhy(490, 1000)),
 		},
 		{
@@ -406,13 +406,13 @@ func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 		{
 			name:     "90 % of the requests of a full pool succeed",
 			observed: seconds(8, limited(45)),
-			facts:    Run{Clients: 8},
+			facts:    RunInfo{Clients: 8},
 			want:     withFullPool(degraded(run.RecoveryUnknown, 0, 1, "; the store answers what it is sent")),
 		},
 		{
 			name:     "fewer requests of a full pool succeed",
 			observed: seconds(8, limited(44)),
-			facts:    Run{Clients: 8},
+			facts:    RunInfo{Clients: 8},
 			want:     withFullPool(completesLate(440)),
 		},
 		{name: "a slow store without a pool", observed: seconds(8, limited(45)), want: completesLate(450)},
@@ -424,7 +424,7 @@ func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 	undecided := func(goodput, amplification float64, abandoned int64, advice string) run.Recovery {
 		r := degraded(run.RecoveryUnknown, goodput, amplification, "; the store may still be working on "+
-			quantity.Digits(float64(abandoned))+" requests that timed out: lengthen timeline.recovery to "+advice)
+			quantity.ThreeDigits(float64(abandoned))+" requests that timed out: lengthen timeline.recovery to "+advice)
 		r.Abandoned = abandoned
 		return r
 	}
@@ -490,14 +490,14 @@ func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 			name:     "a storm that leaves the store busy after the load",
 			trigger:  stall,
 			observed: seconds(8, storm),
-			facts:    Run{Busy: 4100 * millisecond}, // more than 2.5 s of arrivals and 1.5 s until the first read
+			facts:    RunInfo{Busy: 4100 * millisecond}, // more than 2.5 s of arrivals and 1.5 s until the first read
 			want:     retryStorm(0, 2),
 		},
 		{
 			name:     "a storm whose queue may have shrunk",
 			trigger:  stall,
 			observed: seconds(8, storm),
-			facts:    Run{Busy: 4 * second},
+			facts:    RunInfo{Busy: 4 * second},
 			want:     undecided(0, 2, 5000, "27.5s"),
 		},
 		{
@@ -505,7 +505,7 @@ func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 			baseline: withPeak(220),
 			trigger:  stall,
 			observed: seconds(8, storm),
-			facts:    Run{Busy: 60 * second},
+			facts:    RunInfo{Busy: 60 * second},
 			want:     undecided(0, 2, 5000, "27.5s"),
 		},
 		{
@@ -513,21 +513,21 @@ func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 			baseline: withPeak(219),
 			trigger:  stall,
 			observed: seconds(8, storm),
-			facts:    Run{Busy: 60 * second},
+			facts:    RunInfo{Busy: 60 * second},
 			want:     retryStorm(0, 2),
 		},
 		{
 			name:     "a storm that is observed for less time than its queue took to build up",
 			trigger:  seconds(15, storm),
 			observed: seconds(8, storm),
-			facts:    Run{Busy: 60 * second},
+			facts:    RunInfo{Busy: 60 * second},
 			want:     undecided(0, 2, 32000, "17.6s"),
 		},
 		{
 			name:     "a store that stays busy without a storm",
 			trigger:  stall,
 			observed: seconds(8, silent),
-			facts:    Run{Busy: 60 * second},
+			facts:    RunInfo{Busy: 60 * second},
 			want:     undecided(0, 1, 4000, "44s"),
 		},
 		{

@@ -49,7 +49,7 @@ func (s simulatedQueue) classify(seed uint64) run.Recovery {
 		t += int64(random.ExpFloat64() * 1e9 / s.rate)
 		next = append(next, history.Op{ID: id, Due: t, Call: t})
 	}
-	m, free, queue := NewMeter(s.timeout, end), int64(0), map[int64]float64{}
+	m, free, queue := NewTrafficCounter(s.timeout, end), int64(0), map[int64]float64{}
 	var returns []int64
 	for len(next) > 0 {
 		o := heap.Pop(&next).(history.Op)
@@ -67,14 +67,14 @@ func (s simulatedQueue) classify(seed uint64) run.Recovery {
 		o.Return, o.Outcome = free, history.OK
 		if limit := o.Call + int64(s.timeout); free > limit {
 			o.Return, o.Outcome = limit, history.Unknown
-			if o.ID/history.Again < int64(s.retries) {
-				heap.Push(&next, history.Op{ID: o.ID + history.Again, Due: o.Due, Call: limit + int64(10e6)})
+			if o.ID/history.RetryIDStep < int64(s.retries) {
+				heap.Push(&next, history.Op{ID: o.ID + history.RetryIDStep, Due: o.Due, Call: limit + int64(10e6)})
 			}
 		}
 		returns = append(returns, o.Return)
 		m.Add(&o)
 	}
-	r := Run{Baseline: [2]int64{0, baselineEnd}, Start: healed, End: end, Clients: s.clients}
+	r := RunInfo{Baseline: [2]int64{0, baselineEnd}, Start: healed, End: end, Clients: s.clients}
 	r.Busy = max(free-slices.Max(returns), 0)
 	if s.reportsQueue {
 		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/binWidthNanos], true }
@@ -198,7 +198,7 @@ func TestDrainingQueueIsNeverClassifiedMetastable(t *testing.T) {
 
 func TestServiceCountsAsRecoveredDespiteShortStallAtEndOfRun(t *testing.T) {
 	const end = int64(10 * time.Second)
-	m := NewMeter(100*time.Millisecond, end)
+	m := NewTrafficCounter(100*time.Millisecond, end)
 	for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
 		o := history.Op{Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
 		if due > end-int64(400*time.Millisecond) {
@@ -206,7 +206,7 @@ func TestServiceCountsAsRecoveredDespiteShortStallAtEndOfRun(t *testing.T) {
 		}
 		m.Add(&o)
 	}
-	if r := m.Classify(Run{Baseline: [2]int64{0, baselineEnd}, Start: 5e9, End: end}); r.Class != run.Recovered ||
+	if r := m.Classify(RunInfo{Baseline: [2]int64{0, baselineEnd}, Start: 5e9, End: end}); r.Class != run.Recovered ||
 		r.Time != 0 {
 		t.Errorf("%+v, want recovered at once", r)
 	}
@@ -226,14 +226,14 @@ func TestAbortedTransactionsDoNotCountAsGoodput(t *testing.T) {
 		{0.1, 0.95, 3, run.Metastable},
 	} {
 		random := rand.New(rand.NewPCG(1, 1))
-		m := NewMeter(time.Second, end)
+		m := NewTrafficCounter(time.Second, end)
 		for due := int64(0); due < end; due += 5e6 {
 			share := tt.before
 			if due >= baselineEnd {
 				share = tt.after
 			}
 			for try := range tt.retries + 1 {
-				o := history.Op{ID: try * history.Again, Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
+				o := history.Op{ID: try * history.RetryIDStep, Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
 				if random.Float64() < share {
 					o.Error = history.ErrAborted.Error() // the outcome stays OK, as it does in a history.Table
 				}
@@ -243,7 +243,7 @@ func TestAbortedTransactionsDoNotCountAsGoodput(t *testing.T) {
 				}
 			}
 		}
-		got := m.Classify(Run{Baseline: [2]int64{0, baselineEnd}, Start: baselineEnd, End: end})
+		got := m.Classify(RunInfo{Baseline: [2]int64{0, baselineEnd}, Start: baselineEnd, End: end})
 		if got.Class != tt.want || got.GoodputPerS > got.OfferedPerS {
 			t.Errorf("%+v: %s with a goodput of %.0f/s: %s", tt, got.Class, got.GoodputPerS, got.Why)
 		}
@@ -272,7 +272,7 @@ func TestClassifyDistinguishesOutageFromOverload(t *testing.T) {
 			func(due int64) int64 { return due + 6*timeout }, false, true,
 		},
 	} {
-		m := NewMeter(time.Duration(timeout), end)
+		m := NewTrafficCounter(time.Duration(timeout), end)
 		for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
 			o := history.Op{Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
 			if due >= down {
@@ -281,7 +281,7 @@ func TestClassifyDistinguishesOutageFromOverload(t *testing.T) {
 			}
 			m.Add(&o)
 		}
-		r := m.Classify(Run{Baseline: [2]int64{0, down}, Start: down, End: end, Leaderless: tt.leaderless})
+		r := m.Classify(RunInfo{Baseline: [2]int64{0, down}, Start: down, End: end, Leaderless: tt.leaderless})
 		if (r.Class == run.Unavailable) != tt.want {
 			t.Errorf("%s: %s: %s", tt.name, r.Class, r.Why)
 		}

@@ -54,7 +54,7 @@ func TestBaselineIsOverloadedIfMostRequestsFailOrTheBacklogKeepsGrowing(t *testi
 		w := windowOf(seconds(0.5, refusing(0, 100)), seconds(0.5, tt.secondHalf))
 		a, b, c := tt.backlog[0], tt.backlog[1], tt.backlog[2]
 		w.backlog = []float64{a, a, a, b, b, b, c, c, c, c}
-		if got := (&classifier{Run: Run{Closed: tt.closed}}).wasBaselineOverloaded(w); got != tt.want {
+		if got := (&classifier{RunInfo: RunInfo{ClosedLoop: tt.closed}}).wasBaselineOverloaded(w); got != tt.want {
 			t.Errorf("%s: overloaded = %t, want %t", tt.name, got, tt.want)
 		}
 	}
@@ -85,7 +85,7 @@ func TestHealthIsJudgedRelativeToTheBaselineAndTheLoad(t *testing.T) {
 		{name: "a slower closed loop", baseline: usualRates, bin: refusing(69, 69), closed: true},
 		{name: "a closed loop with few commits", baseline: contended, bin: aborting(71), closed: true},
 	} {
-		c := classifier{Run: Run{Closed: tt.closed}, baselineRates: tt.baseline}
+		c := classifier{RunInfo: RunInfo{ClosedLoop: tt.closed}, baselineRates: tt.baseline}
 		w := binWindow{bins: []binCounts{tt.bin}, backlog: []float64{tt.backlog}}
 		if got := c.isHealthy(w); got != tt.want {
 			t.Errorf("%s: healthy = %t, want %t", tt.name, got, tt.want)
@@ -152,7 +152,7 @@ func TestOutageNeedsNoSuccessAndACauseOtherThanLoad(t *testing.T) {
 		{"no leader", rates{returned: 119, unanswered: 119, sent: 119, retries: 19}, true, true},
 		{"no leader during a retry storm", rates{returned: 120, unanswered: 120, sent: 120, retries: 20}, true, false},
 	} {
-		if got := (&classifier{Run: Run{Leaderless: tt.leaderless}}).isOutage(tt.r); got != tt.want {
+		if got := (&classifier{RunInfo: RunInfo{Leaderless: tt.leaderless}}).isOutage(tt.r); got != tt.want {
 			t.Errorf("%s: outage = %t, want %t", tt.name, got, tt.want)
 		}
 	}
@@ -261,7 +261,7 @@ func TestSteadilyFallingBacklogIsExtrapolatedToTheBaseline(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := classifier{Run: Run{Closed: tt.closed}, baselineRates: usualRates}
+			c := classifier{RunInfo: RunInfo{ClosedLoop: tt.closed}, baselineRates: usualRates}
 			c.baselineRates.backlog = 100
 			c.result.Backlog = 50
 			trend := ""
@@ -296,7 +296,7 @@ func TestSteadilyRisingGoodputIsExtrapolatedToNinetyPercent(t *testing.T) {
 		{"no requests", usualRates, [3]binCounts{}, false, 0, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := classifier{Run: Run{Closed: tt.closed}, baselineRates: tt.baseline}
+			c := classifier{RunInfo: RunInfo{ClosedLoop: tt.closed}, baselineRates: tt.baseline}
 			trend := ""
 			if tt.percent != "" {
 				trend = "goodput rises by " + tt.percent + " % of the load each second"
@@ -351,19 +351,19 @@ func TestQueuePersistsIfTheStoreReportsItOrStaysBusy(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name  string
-		facts Run
+		facts RunInfo
 		want  bool
 	}{
-		{"no evidence", Run{}, false},
-		{"a queue of 20", Run{Queue: reports(20, true)}, true},
-		{"a queue of 19", Run{Queue: reports(19, true)}, false},
-		{"a queue of unknown length", Run{Queue: reports(20, false)}, false},
-		{"busy for the initial queue and the delay of the first read", Run{Busy: 3500 * millisecond}, false},
-		{"busy for longer", Run{Busy: 3501 * millisecond}, true},
-		{"busy for longer with a short queue", Run{Busy: 3501 * millisecond, Queue: reports(19, true)}, true},
+		{"no evidence", RunInfo{}, false},
+		{"a queue of 20", RunInfo{Queue: reports(20, true)}, true},
+		{"a queue of 19", RunInfo{Queue: reports(19, true)}, false},
+		{"a queue of unknown length", RunInfo{Queue: reports(20, false)}, false},
+		{"busy for the initial queue and the delay of the first read", RunInfo{Busy: 3500 * millisecond}, false},
+		{"busy for longer", RunInfo{Busy: 3501 * millisecond}, true},
+		{"busy for longer with a short queue", RunInfo{Busy: 3501 * millisecond, Queue: reports(19, true)}, true},
 	} {
 		const initialQueueSeconds = 2
-		if got := (&classifier{Run: tt.facts}).queuePersists(down, initialQueueSeconds); got != tt.want {
+		if got := (&classifier{RunInfo: tt.facts}).queuePersists(down, initialQueueSeconds); got != tt.want {
 			t.Errorf("%s: persists = %t, want %t", tt.name, got, tt.want)
 		}
 	}
@@ -381,9 +381,9 @@ func TestPeakThroughputIsTheBestSecondBeforeTheEnd(t *testing.T) {
 		{"...HH", 500},
 		{"....", 0},
 	} {
-		m := NewMeter(time.Second, 3*second)
+		m := NewTrafficCounter(time.Second, 3*second)
 		m.bins = windowOfPattern(tt.slots, binsPerSlot).bins
-		if got := (&classifier{Run: Run{End: 2 * second}, counter: m}).peakThroughput(); got != tt.want {
+		if got := (&classifier{RunInfo: RunInfo{End: 2 * second}, counter: m}).peakThroughput(); got != tt.want {
 			t.Errorf("%s: peak = %v, want %v", tt.slots, got, tt.want)
 		}
 	}

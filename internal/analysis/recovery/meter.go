@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-// binWidthNanos is the time resolution of a [Meter], in ns.
+// binWidthNanos is the time resolution of a [TrafficCounter], in ns.
 const binWidthNanos = int64(100 * time.Millisecond)
 
 // queuedThresholdNanos is the shortest delay, in ns, between a request's due time and its send time at which the
@@ -34,24 +34,24 @@ type binCounts struct {
 	unanswered int32 // timed-out attempts with an unknown outcome, which no node refused
 }
 
-// A Meter counts a run's operations in time bins of 100 ms, so that the recovery can be classified from the counts.
-type Meter struct {
+// A TrafficCounter counts a run's operations in time bins of 100 ms, so that the recovery can be classified from the counts.
+type TrafficCounter struct {
 	timeout int64
 	maxBins int
 	bins    []binCounts
 }
 
-// NewMeter returns an empty [Meter] for operations with the given timeout. Anything that happens after the time end is
+// NewTrafficCounter returns an empty [TrafficCounter] for operations with the given timeout. Anything that happens after the time end is
 // ignored.
-func NewMeter(timeout time.Duration, end int64) *Meter {
+func NewTrafficCounter(timeout time.Duration, end int64) *TrafficCounter {
 	// This limit bounds the memory that a corrupt run with a wrong end time can take.
 	const maxRunLength = int64(366 * 24 * time.Hour)
-	return &Meter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidthNanos) + 1}
+	return &TrafficCounter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidthNanos) + 1}
 }
 
 // binAt returns the bin for time t, and grows m.bins as needed. For a time past the end, it returns a temporary bin
 // that is not stored.
-func (m *Meter) binAt(t int64) *binCounts {
+func (m *TrafficCounter) binAt(t int64) *binCounts {
 	i := int(max(t, 0) / binWidthNanos)
 	if i >= m.maxBins {
 		return new(binCounts)
@@ -63,12 +63,12 @@ func (m *Meter) binAt(t int64) *binCounts {
 }
 
 // Add counts one attempt. The order of attempts does not matter.
-func (m *Meter) Add(o *history.Op) {
+func (m *TrafficCounter) Add(o *history.Op) {
 	if o.Phase != "" {
 		return
 	}
 	ok := o.Outcome == history.OK
-	retry := o.ID >= history.Again
+	retry := o.ID >= history.RetryIDStep
 	due := m.binAt(o.Due)
 	if !retry {
 		due.due++
@@ -113,7 +113,7 @@ type binWindow struct {
 }
 
 // window returns the bins that lie wholly between start and end.
-func (m *Meter) window(start, end int64) binWindow {
+func (m *TrafficCounter) window(start, end int64) binWindow {
 	from := min(int((max(start, 0)+binWidthNanos-1)/binWidthNanos), m.maxBins)
 	to := max(min(int(end/binWidthNanos), m.maxBins), from)
 	if to > 0 {

@@ -15,7 +15,7 @@ const (
 )
 
 // nonEmptyBins returns the bins of m that hold a count, by index.
-func nonEmptyBins(m *Meter) map[int]binCounts {
+func nonEmptyBins(m *TrafficCounter) map[int]binCounts {
 	bins := map[int]binCounts{}
 	for i, c := range m.bins {
 		if c != (binCounts{}) {
@@ -31,7 +31,7 @@ func TestAttemptIsCountedInTheBinsOfItsDueSendAndReturnTimes(t *testing.T) {
 		return history.Op{Outcome: outcome, Due: 150 * millisecond, Call: call * millisecond, Return: ret * millisecond}
 	}
 	retry := func(o history.Op) history.Op {
-		o.ID += history.Again
+		o.ID += history.RetryIDStep
 		return o
 	}
 	aborted := func(o history.Op) history.Op {
@@ -106,7 +106,7 @@ func TestAttemptIsCountedInTheBinsOfItsDueSendAndReturnTimes(t *testing.T) {
 		{"an operation that is not part of the load", history.Op{Outcome: history.OK, Phase: "final"}, bins{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := NewMeter(time.Second, 2*second)
+			m := NewTrafficCounter(time.Second, 2*second)
 			m.Add(&tt.op)
 			if got := nonEmptyBins(m); !maps.Equal(got, tt.want) {
 				t.Errorf("bins = %+v, want %+v", got, tt.want)
@@ -116,7 +116,7 @@ func TestAttemptIsCountedInTheBinsOfItsDueSendAndReturnTimes(t *testing.T) {
 }
 
 func TestSuccessIsNeverLateWithoutATimeout(t *testing.T) {
-	m := NewMeter(0, 10*second)
+	m := NewTrafficCounter(0, 10*second)
 	m.Add(&history.Op{Outcome: history.OK, Return: 9 * second})
 	want := map[int]binCounts{0: {due: 1, succeededInTime: 1, sent: 1}, 90: {returned: 1, ok: 1}}
 	if got := nonEmptyBins(m); !maps.Equal(got, want) || len(m.bins) != 91 {
@@ -126,7 +126,7 @@ func TestSuccessIsNeverLateWithoutATimeout(t *testing.T) {
 
 func TestMeterCoversAtMostALeapYear(t *testing.T) {
 	const binsPerDay = 24 * 60 * 60 * 10
-	if got, want := NewMeter(time.Second, 1<<62).maxBins, 366*binsPerDay+1; got != want {
+	if got, want := NewTrafficCounter(time.Second, 1<<62).maxBins, 366*binsPerDay+1; got != want {
 		t.Errorf("maxBins = %d, want %d", got, want)
 	}
 }
@@ -150,7 +150,7 @@ func TestWindowHoldsWholeBinsAndTheBacklogSinceTimeZero(t *testing.T) {
 		{"an end before the start", 200 * millisecond, 0, binWindow{2, []binCounts{}, []float64{}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := NewMeter(time.Second, 500*millisecond)
+			m := NewTrafficCounter(time.Second, 500*millisecond)
 			m.bins = append(m.bins, counted...)
 			if got := m.window(tt.start, tt.end); !reflect.DeepEqual(got, tt.want) {
 				t.Errorf("window = %+v, want %+v", got, tt.want)
@@ -161,7 +161,7 @@ func TestWindowHoldsWholeBinsAndTheBacklogSinceTimeZero(t *testing.T) {
 
 func TestWindowOfAMeterWithoutOperationsHasEmptyBins(t *testing.T) {
 	for n := range 3 {
-		m := NewMeter(time.Second, second)
+		m := NewTrafficCounter(time.Second, second)
 		want := binWindow{0, make([]binCounts, n), make([]float64, n)}
 		got := m.window(0, int64(n)*100*millisecond)
 		if len(m.bins) != n || (n > 0 && !reflect.DeepEqual(got, want)) {

@@ -19,27 +19,27 @@ func (s Span) contains(t int64) bool { return s.Start <= t && t < s.End }
 type Breakdown struct {
 	// mean critical path of reads and of writes; a class is left out if none of its operations was traced
 	Classes map[Class]Path
-	Quorum  map[string]Closed // how often each node completed the quorum, by node name
+	Quorum  map[string]QuorumCompletions // how often each node completed the quorum, by node name
 }
 
 // A Path is the mean critical path of a random sample of operations.
 type Path struct {
 	N       int     // number of traced operations in the sample
 	Latency float64 // mean latency of the sampled operations in ns; the values of Stages sum to it
-	Stages  map[Step]float64
+	Stages  map[NodeStage]float64
 }
 
-// A Step identifies a stage of a request on one node.
+// A NodeStage identifies a stage of a request on one node.
 //
 // Stage is a stage name without node names, as in a [Summary]. For network stages, in both directions, Node is the far
 // end: the follower of a leader, or the node of a client. For time in the client, Node is "client". Queueing behind the
 // previous log entry is attributed to the stages that this entry waited for. If the client sent a request late while
 // the node was stalled, that delay is attributed to the stall.
-type Step struct{ Stage, Node string }
+type NodeStage struct{ Stage, Node string }
 
-// Closed describes how often a node completed the quorum in one time span. A node completes the quorum if its
+// QuorumCompletions describes how often a node completed the quorum in one time span. A node completes the quorum if its
 // acknowledgement, or its own log write as the leader, is the last event that a commit waited for.
-type Closed struct {
+type QuorumCompletions struct {
 	Share  float64 // fraction of the committed entries whose quorum the node completed, 0..1
 	Waited float64 // median time that the rest of the quorum waited for the node, in ns
 	Of     int     // number of committed entries examined
@@ -54,7 +54,7 @@ const (
 )
 
 // Breakdowns returns the breakdown of each span; ops are the run's measured operations. It reads the history and the
-// trace records once for all spans. The error is [ErrNoNotes] if the run has no trace records.
+// trace records once for all spans. The error is [ErrNoRecords] if the run has no trace records.
 func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, error) {
 	n, zero, err := openRun(fsys)
 	if err != nil {
@@ -86,7 +86,7 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 
 // sampleSpans reads a random sample of the operations of each span and class into n.Ops. It returns the indexes into
 // n.Ops for each group.
-func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[summaryGroup][]int, error) {
+func (n *Records) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[summaryGroup][]int, error) {
 	size := min(max(totalPathSamples/max(len(allClasses)*len(spans), 1), minPathSamples), maxPathSamples)
 	samples := map[summaryGroup]*opSample{}
 	for i, s := range spans {
@@ -120,11 +120,11 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 
 // meanCriticalPath averages the critical paths of the operations at the given indexes of n.Ops. It skips operations
 // that were recorded only because they were slow, since those would bias the mean.
-func (n *Notes) meanCriticalPath(ops []int) Path {
-	out := Path{Stages: map[Step]float64{}}
+func (n *Records) meanCriticalPath(ops []int) Path {
+	out := Path{Stages: map[NodeStage]float64{}}
 	for _, i := range ops {
-		s := n.Story(&n.Ops[i])
-		if s == nil || s.Slow {
+		s := n.TraceOf(&n.Ops[i])
+		if s == nil || s.RecordedAsSlow {
 			continue
 		}
 		out.N++
@@ -144,10 +144,10 @@ func (n *Notes) meanCriticalPath(ops []int) Path {
 	return out
 }
 
-// toStep returns the [Step] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
+// toStep returns the [NodeStage] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
 // if any.
-func (st Stage) toStep(s *Story, follower string) Step {
-	p := Step{st.genericName(s), st.Node}
+func (st Stage) toStep(s *RequestTrace, follower string) NodeStage {
+	p := NodeStage{st.genericName(s), st.Node}
 	switch p.Stage {
 	case "network from the client", "network to the client":
 		p.Node = s.Node
@@ -158,9 +158,9 @@ func (st Stage) toStep(s *Story, follower string) Step {
 }
 
 // attributedStages returns the stages of a request, with queueing time attributed to its cause. Time in the proposal
-// queue is attributed as in [Notes.expandProposalQueue]. A client sends a request late when an earlier request has no
+// queue is attributed as in [Records.expandProposalQueue]. A client sends a request late when an earlier request has no
 // response yet, so the part of that delay in which the node was stalled is attributed to the stall.
-func (n *Notes) attributedStages(s *Story) []Stage {
+func (n *Records) attributedStages(s *RequestTrace) []Stage {
 	all := n.expandProposalQueue(s)
 	if len(all) == 0 || all[0].Name != "waits in the client" {
 		return all
@@ -184,7 +184,7 @@ func (n *Notes) attributedStages(s *Story) []Stage {
 
 // expandProposalQueue returns the stages of a request, with the time in the proposal queue replaced by the stages of
 // the previous log entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
-func (n *Notes) expandProposalQueue(s *Story) []Stage {
+func (n *Records) expandProposalQueue(s *RequestTrace) []Stage {
 	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
 	if i < 0 {
 		return s.Stages
@@ -200,7 +200,7 @@ func (n *Notes) expandProposalQueue(s *Story) []Stage {
 	r.T[stagefile.Proposed] = before.T[stagefile.EncodeBegun]
 	r.T[stagefile.Answered] = queue.End
 	t := &pathBuilder{records: n, cursor: before.T[stagefile.EncodeBegun]}
-	n.addReplication(&Story{Node: s.Node}, r, t)
+	n.addReplication(&RequestTrace{Node: s.Node}, r, t)
 	t.extendTo("wake", s.Node, queue.End)
 	out := append(make([]Stage, 0, len(s.Stages)+len(t.stages)), s.Stages[:i]...)
 	if t.stages == nil || t.stages[0].Start > queue.Start {

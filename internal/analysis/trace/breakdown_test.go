@@ -37,7 +37,7 @@ func syntheticRun(total int, change func(due int64, n1, n2, n3 []stagefile.Recor
 			return r
 		}
 		put := newRecord(stagefile.Request, stagefile.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
-		put.A, put.T[4], put.T[5] = stagefile.Hash("k", history.Padding{Size: 8}.OnWire(op.Kind, value)), 0, 0
+		put.A, put.T[4], put.T[5] = stagefile.Hash("k", history.Padding{Size: 8}.PadForKind(op.Kind, value)), 0, 0
 		n1 := []stagefile.Record{
 			put, newRecord(stagefile.Encode, stagefile.NoPeer, 70, 75),
 			newRecord(stagefile.Store, stagefile.NoPeer, 80, 85, 90, 190, 200),
@@ -83,7 +83,7 @@ func readHistoryTable(t testing.TB, files fstest.MapFS) *history.Table {
 func TestStreamedTracesAgreeWithTracesReadAtOnce(t *testing.T) {
 	const total = 2*batchSize + 10
 	files := syntheticRun(total, nil)
-	pick := Pick{Op: -1, Slowest: total}
+	pick := Selector{Op: -1, Slowest: total}
 	n, err := Read(files, pick, false)
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestStreamedTracesAgreeWithTracesReadAtOnce(t *testing.T) {
 		want[s.Op.ID] = formatStages(s.Stages)
 	}
 	seen := 0
-	if err := Each(files, func(s *Story) error {
+	if err := ForEachRequest(files, func(s *RequestTrace) error {
 		if seen++; formatStages(s.Stages) != want[s.Op.ID] {
 			return fmt.Errorf("operation %d: %s, want %s", s.Op.ID, formatStages(s.Stages), want[s.Op.ID])
 		}
@@ -150,7 +150,7 @@ func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
 			t.Fatalf("%s: %+v, %v", tt.name, got, err)
 		}
 		baselinePath, slowPath := got[0].Classes[Writes], got[1].Classes[Writes]
-		sum, largest := 0.0, Step{}
+		sum, largest := 0.0, NodeStage{}
 		for step, ns := range slowPath.Stages {
 			if sum += ns; ns-baselinePath.Stages[step] > slowPath.Stages[largest]-baselinePath.Stages[largest] {
 				largest = step
@@ -160,11 +160,11 @@ func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
 			t.Errorf("%s: %+v, then %+v; want %v more, and all of it in stages", tt.name, baselinePath,
 				slowPath, tt.growth)
 		}
-		if largest != (Step{tt.stage, tt.node}) {
+		if largest != (NodeStage{tt.stage, tt.node}) {
 			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, largest, tt.stage, tt.node)
 		}
-		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.quorumCompleter]; a != (Closed{1, 180e3, 199}) ||
-			b != (Closed{1, tt.waited, 200}) {
+		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.quorumCompleter]; a != (QuorumCompletions{1, 180e3, 199}) ||
+			b != (QuorumCompletions{1, tt.waited, 200}) {
 			t.Errorf("%s: quorums closed %+v, then %+v", tt.name, got[0].Quorum, got[1].Quorum)
 		}
 	}

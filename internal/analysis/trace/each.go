@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	batchSize     = 5000       // number of operations that [Each] matches with their trace records at a time
+	batchSize     = 5000       // number of operations that [ForEachRequest] matches with their trace records at a time
 	maxRecordSkew = int64(2e9) // how far out of time order a node may write its records, in ns
 )
 
-// Each calls visit with the trace of every successful operation that a node recorded. It reads each file once, and its
-// memory does not grow with the run. The error is [ErrNoNotes] if the run has no trace records.
-func Each(fsys fs.FS, visit func(*Story) error) error {
+// ForEachRequest calls visit with the trace of every successful operation that a node recorded. It reads each file once, and its
+// memory does not grow with the run. The error is [ErrNoRecords] if the run has no trace records.
+func ForEachRequest(fsys fs.FS, visit func(*RequestTrace) error) error {
 	n, zero, err := openRun(fsys)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func Each(fsys fs.FS, visit func(*Story) error) error {
 }
 
 // visitBatch matches the operations in n.Ops with their records, and calls visit with each resulting trace.
-func (n *Notes) visitBatch(windows []*recordWindow, zero int64, visit func(*Story) error) error {
+func (n *Records) visitBatch(windows []*recordWindow, zero int64, visit func(*RequestTrace) error) error {
 	from, to := int64(math.MaxInt64), int64(0)
 	for i := range n.Ops {
 		from, to = min(from, n.Ops[i].Call), max(to, n.Ops[i].Return)
@@ -88,7 +88,7 @@ func (n *Notes) visitBatch(windows []*recordWindow, zero int64, visit func(*Stor
 	n.markThrottled()
 	slices.SortFunc(n.Ops, func(a, b history.Op) int { return cmp.Compare(a.ID, b.ID) })
 	for i := range n.Ops {
-		if s := n.Story(&n.Ops[i]); s != nil {
+		if s := n.TraceOf(&n.Ops[i]); s != nil {
 			if err := visit(s); err != nil {
 				return err
 			}

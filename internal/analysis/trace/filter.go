@@ -20,17 +20,17 @@ func (s *callIntervals) covers(received, answered int64) bool {
 }
 
 // requestHash returns the hash by which the nodes' request records identify op.
-func (n *Notes) requestHash(op *history.Op) uint64 {
+func (n *Records) requestHash(op *history.Op) uint64 {
 	value := ""
 	if op.Value != nil {
-		value = n.padding.OnWire(op.Kind, *op.Value)
+		value = n.padding.PadForKind(op.Kind, *op.Value)
 	}
 	return stagefile.Hash(op.Key, value)
 }
 
 // newRequestFilter returns a filter that accepts the request records that may belong to n.Ops. near is the time in
 // which those operations were in flight, plus a margin.
-func (n *Notes) newRequestFilter() (needed func(*stagefile.Record) bool, near spanSet) {
+func (n *Records) newRequestFilter() (needed func(*stagefile.Record) bool, near spanSet) {
 	const margin = 10e6 // in ns; covers the previous log entry and the slower followers
 	byHash := map[uint64]*callIntervals{}
 	order := make([]int, len(n.Ops))
@@ -62,7 +62,7 @@ func (n *Notes) newRequestFilter() (needed func(*stagefile.Record) bool, near sp
 
 // newLogEntryFilter returns a filter that accepts the records of the log entries that hold the requests found so far.
 // The filter also accepts the entry before each of them, because requests queue behind that entry.
-func (n *Notes) newLogEntryFilter() func(*stagefile.Record) bool {
+func (n *Records) newLogEntryFilter() func(*stagefile.Record) bool {
 	indexes := map[uint8][]uint64{}
 	for _, rs := range n.requestsByHash {
 		for i := range rs {

@@ -8,11 +8,11 @@ import (
 	"brownout/internal/run"
 )
 
-// Live reads the trace records of one operation from a running cluster. The times in op are on the host's monotonic
+// ReadLive reads the trace records of one operation from a running cluster. The times in op are on the host's monotonic
 // clock, and its values are already padded. due is the operation's scheduled start on the wall clock, and times in the
 // result are relative to it. active holds the events of the active faults.
-func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes, error) {
-	n := &Notes{isLive: true}
+func ReadLive(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Records, error) {
+	n := &Records{isLive: true}
 	zero := op.Due - 1 // keep Due nonzero, because a time of 0 means "not recorded"
 	n.zeroTime = due
 	op.Due = 1
@@ -31,13 +31,13 @@ func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes,
 	return n, nil
 }
 
-// Whole reports whether the trace is complete: it has all stages, and an acknowledgement from every follower.
-func (s *Story) Whole() bool {
-	if s == nil || s.Unexplained() > 0 {
+// IsComplete reports whether the trace is complete: it has all stages, and an acknowledgement from every follower.
+func (s *RequestTrace) IsComplete() bool {
+	if s == nil || s.UnrecordedTime() > 0 {
 		return false
 	}
-	for _, c := range s.Copies {
-		if c.Acked == 0 {
+	for _, c := range s.Replications {
+		if c.AckTime == 0 {
 			return false
 		}
 	}

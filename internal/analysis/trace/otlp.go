@@ -30,7 +30,7 @@ func (l lane) bounds() (start, end int64) {
 
 // splitIntoLanes splits the stages of a request into non-overlapping sequences: first the critical path, then the
 // stages of the leader's log and of each follower that are not on the critical path. No stage is in two lanes.
-func (s *Story) splitIntoLanes() []lane {
+func (s *RequestTrace) splitIntoLanes() []lane {
 	out := []lane{{stages: s.Stages}}
 	addOffPathLane := func(name, node, prefix string, stages []Stage) {
 		l := lane{name: name, node: node}
@@ -49,7 +49,7 @@ func (s *Story) splitIntoLanes() []lane {
 		}
 	}
 	addOffPathLane("leader's log", s.Node, "leader's log: ", s.Log)
-	for _, c := range s.Copies {
+	for _, c := range s.Replications {
 		addOffPathLane("copy to "+c.Node, c.Node, "follower: ", c.Stages)
 	}
 	return out
@@ -103,8 +103,8 @@ type otlpValue struct {
 	Int    *string `json:"intValue,omitempty"` // 64-bit integers are strings in JSON
 }
 
-// Spans returns the number of spans in the document.
-func (o OTLP) Spans() (n int) {
+// NumSpans returns the number of spans in the document.
+func (o OTLP) NumSpans() (n int) {
 	for _, r := range o.ResourceSpans {
 		for _, s := range r.ScopeSpans {
 			n += len(s.Spans)
@@ -116,7 +116,7 @@ func (o OTLP) Spans() (n int) {
 // NewOTLP returns one OpenTelemetry document with a trace for each request, rooted in the client's call. id names the
 // run, and zero is its wall-clock start. Work that outlasts the response, such as replication to a slow follower, is a
 // separate tree linked to the request, because viewers move spans that outlast their parents.
-func NewOTLP(id string, zero time.Time, stories []*Story) OTLP {
+func NewOTLP(id string, zero time.Time, stories []*RequestTrace) OTLP {
 	text := func(k, v string) otlpAttribute { return otlpAttribute{k, otlpValue{String: &v}} }
 	number := func(k string, v int64) otlpAttribute {
 		s := strconv.FormatInt(v, 10)

@@ -27,7 +27,7 @@ const maxLanes = 1 << 8
 
 // NewPerfetto returns one Chrome trace with a process for each node, and a track for each [lane] of each request. The
 // slices of a track are sequential or nested, as viewers require.
-func NewPerfetto(stories []*Story) Perfetto {
+func NewPerfetto(stories []*RequestTrace) Perfetto {
 	p := Perfetto{TraceEvents: []PerfettoEvent{}, Unit: "ns"}
 	pids := map[string]int{}
 	type track struct {

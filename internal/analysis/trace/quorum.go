@@ -77,7 +77,7 @@ func (q *quorumTracker) addRecord(nd *nodeRecords, r *stagefile.Record) {
 }
 
 // completions returns, for each span, how often each node completed the quorum.
-func (q *quorumTracker) completions() []map[string]Closed {
+func (q *quorumTracker) completions() []map[string]QuorumCompletions {
 	waited := make([]map[string][]int64, len(q.spans))
 	totals := make([]int, len(q.spans))
 	for i := range waited {
@@ -102,7 +102,7 @@ func (q *quorumTracker) completions() []map[string]Closed {
 		if len(acked) < quorum || quorum < 2 || a.times[own] == 0 {
 			continue
 		}
-		// Sort the leader first, because a commit always waits for the leader's log: see [Notes.addReplication].
+		// Sort the leader first, because a commit always waits for the leader's log: see [Records.addReplication].
 		slices.SortFunc(acked, func(x, y ack) int {
 			if (x.member == own) != (y.member == own) {
 				if x.member == own {
@@ -123,16 +123,16 @@ func (q *quorumTracker) completions() []map[string]Closed {
 			}
 		}
 	}
-	out := make([]map[string]Closed, len(q.spans))
+	out := make([]map[string]QuorumCompletions, len(q.spans))
 	for i := range out {
-		out[i] = map[string]Closed{}
+		out[i] = map[string]QuorumCompletions{}
 		for _, byNode := range waited {
 			for name := range byNode {
-				out[i][name] = Closed{Of: totals[i]}
+				out[i][name] = QuorumCompletions{Of: totals[i]}
 			}
 		}
 		for name, times := range waited[i] {
-			out[i][name] = Closed{
+			out[i][name] = QuorumCompletions{
 				Share: float64(len(times)) / float64(totals[i]), Waited: stats.UpperQuantile(times, 0.5),
 				Of: totals[i],
 			}

@@ -23,17 +23,17 @@ import (
 
 const recordFilePattern = "nodes/*/notes/stages.bin"
 
-// ErrNoNotes means that a run has no trace records.
-var ErrNoNotes = errors.New("this run has no trace records")
+// ErrNoRecords means that a run has no trace records.
+var ErrNoRecords = errors.New("this run has no trace records")
 
-// Notes holds a sample of a run's operations, and the trace records that the nodes wrote about them. Times are in ns
+// Records holds a sample of a run's operations, and the trace records that the nodes wrote about them. Times are in ns
 // since the run's time zero.
-type Notes struct {
+type Records struct {
 	Ops               []history.Op // sampled operations, in history order
 	Events            []run.Event
 	periods           []Period
-	summaryRows       []summaryRow       // the phases and faults that [Notes.Summarize] reports on
-	spansByName       map[string]spanSet // time spans of the phases and faults, by each word that selects them in [Pick.Phase]
+	summaryRows       []summaryRow       // the phases and faults that [Records.Summarize] reports on
+	spansByName       map[string]spanSet // time spans of the phases and faults, by each word that selects them in [Selector.Phase]
 	throttledSpans    map[string]spanSet // time spans in which each node's CPU quota was exhausted
 	selection         sampleSet
 	nodes             map[string]*nodeRecords
@@ -44,7 +44,7 @@ type Notes struct {
 	hostCPU           []cpuSample // samples of the host's CPU usage, in time order
 	zeroTime          time.Time
 	zeroTimeEstimated bool // whether zero is only an estimate
-	// isLive is true if these are the records of one operation on a running cluster; see [Live].
+	// isLive is true if these are the records of one operation on a running cluster; see [ReadLive].
 	isLive    bool
 	isSharded bool                                  // whether there are several Raft groups
 	onRecord  func(*nodeRecords, *stagefile.Record) // if not nil, called once with every record that is read
@@ -106,8 +106,8 @@ func (r *requestRecord) logEntry() leaderEntry {
 }
 
 // Read reads the trace records of the operations that pick selects. If overview is true, it also reads the records that
-// [Notes.Summarize] needs.
-func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
+// [Records.Summarize] needs.
+func Read(fsys fs.FS, pick Selector, overview bool) (*Records, error) {
 	n, zero, err := openRun(fsys)
 	if err != nil {
 		return nil, err
@@ -133,8 +133,8 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 
 // openRun reads the events and the value padding, which are needed to interpret a run's trace records. It also returns
 // the host's monotonic time at the run's time zero.
-func openRun(fsys fs.FS) (n *Notes, zero int64, err error) {
-	n = &Notes{}
+func openRun(fsys fs.FS) (n *Records, zero int64, err error) {
+	n = &Records{}
 	if n.Events, err = run.ReadEvents(fsys); err != nil {
 		return nil, 0, err
 	}
@@ -147,7 +147,7 @@ func openRun(fsys fs.FS) (n *Notes, zero int64, err error) {
 	}
 	n.padding.Compression = load.Compression
 	n.padding.Size, err = paddedValueSize(fsys, load)
-	return n, load.Zero, err
+	return n, load.ZeroMonotonicNS, err
 }
 
 // loadStartData returns the data of the run's LoadStarted event.
@@ -159,8 +159,8 @@ func loadStartData(events []run.Event) (d run.LoadStartData, err error) {
 			}
 		}
 	}
-	if d.Zero == 0 {
-		return d, fmt.Errorf("%w: its load never started, or an older version recorded it", ErrNoNotes)
+	if d.ZeroMonotonicNS == 0 {
+		return d, fmt.Errorf("%w: its load never started, or an older version recorded it", ErrNoRecords)
 	}
 	return d, nil
 }
@@ -191,7 +191,7 @@ func paddedValueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 }
 
 // initialPickCount returns how many operations to choose for p in the first attempt.
-func initialPickCount(p Pick) int {
+func initialPickCount(p Selector) int {
 	if p.Slowest > 0 {
 		return 2*p.Slowest + minSampleSize // nodes record nearly all of the slowest operations
 	}
@@ -209,13 +209,13 @@ func recordFiles(fsys fs.FS) ([]string, error) {
 		files = append(files, found...)
 	}
 	if len(files) == 0 {
-		return nil, cmp.Or(permissionError(fsys), ErrNoNotes)
+		return nil, cmp.Or(permissionError(fsys), ErrNoRecords)
 	}
 	return files, nil
 }
 
 // readNodeRecords reads each node's records of the operations in n.Ops, and makes their times relative to zero.
-func (n *Notes) readNodeRecords(fsys fs.FS, zero int64) error {
+func (n *Records) readNodeRecords(fsys fs.FS, zero int64) error {
 	files, err := recordFiles(fsys)
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ const keepAllStallsLimit = 10_000
 
 // collectRecords keeps the records that belong to n.Ops. The first pass finds the requests, and the second pass finds
 // their log entries.
-func (n *Notes) collectRecords(zero int64, records recordSource) error {
+func (n *Records) collectRecords(zero int64, records recordSource) error {
 	n.nodes = map[string]*nodeRecords{}
 	n.requestsByHash = map[uint64][]requestRecord{}
 	n.requestsPerEntry = map[leaderEntry]int{}
@@ -319,7 +319,7 @@ func permissionError(fsys fs.FS) error {
 
 // scanRecords passes each record from after the host time zero to the callback, with the record's times made relative
 // to zero.
-func (n *Notes) scanRecords(records recordSource, zero int64, each func(*nodeRecords, *stagefile.Record)) error {
+func (n *Records) scanRecords(records recordSource, zero int64, each func(*nodeRecords, *stagefile.Record)) error {
 	var header *stagefile.Header
 	var nd *nodeRecords
 	return records(func(h *stagefile.Header, r *stagefile.Record) {
@@ -332,7 +332,7 @@ func (n *Notes) scanRecords(records recordSource, zero int64, each func(*nodeRec
 			nd.members = h.Members
 		}
 		if r.Kind != stagefile.Lost && r.Kind != stagefile.Term && slices.Max(r.T[:]) < zero {
-			return // the record predates the run, or the operation in the case of [Live]
+			return // the record predates the run, or the operation in the case of [ReadLive]
 		}
 		for i, t := range r.T {
 			if t != 0 {
@@ -346,11 +346,11 @@ func (n *Notes) scanRecords(records recordSource, zero int64, each func(*nodeRec
 }
 
 // Lost returns the number of records that the nodes dropped.
-func (n *Notes) Lost() uint64 { return n.lostRecords }
+func (n *Records) Lost() uint64 { return n.lostRecords }
 
 // termOfEntry returns the Raft term of an entry in a leader's log, or 0 if it is unknown. Older versions wrote no term
 // records, so it falls back to the run's leader change events up to time t.
-func (n *Notes) termOfEntry(leader *nodeRecords, at logPosition, t int64) (term uint64) {
+func (n *Records) termOfEntry(leader *nodeRecords, at logPosition, t int64) (term uint64) {
 	for i := range leader.terms {
 		if r := &leader.terms[i]; r.Group == at.group && r.A <= at.index {
 			term = max(term, r.B)
@@ -396,7 +396,7 @@ func findLast(recs []stagefile.Record, at logPosition, until int64) *stagefile.R
 }
 
 // findRequestRecord returns the request record of op from the node that responded to it, or nil if there is none.
-func (n *Notes) findRequestRecord(op *history.Op) *requestRecord {
+func (n *Records) findRequestRecord(op *history.Op) *requestRecord {
 	// Concurrent reads of one key have the same hash, because a read has no value. Any of their records is acceptable
 	// if it lies between the call and the return.
 	var best *requestRecord
@@ -417,10 +417,10 @@ func (n *Notes) findRequestRecord(op *history.Op) *requestRecord {
 // Zero returns the wall-clock time of the run's time zero, to which all other times are relative. rough is true if the
 // run was recorded by a version that did not store this time. The result is then up to a few tenths of a second early,
 // but differences between the run's own times are still exact.
-func (n *Notes) Zero() (at time.Time, rough bool) { return n.zeroTime, n.zeroTimeEstimated }
+func (n *Records) Zero() (at time.Time, rough bool) { return n.zeroTime, n.zeroTimeEstimated }
 
 // readZeroTime sets n.zero to the wall-clock time of the run's time zero, or to an estimate of it.
-func (n *Notes) readZeroTime(fsys fs.FS) {
+func (n *Records) readZeroTime(fsys fs.FS) {
 	for _, e := range n.Events {
 		if e.Type != run.LoadStarted {
 			continue

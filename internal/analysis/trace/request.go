@@ -17,57 +17,57 @@ type Stage struct {
 	End   int64  `json:"end_ns"`
 }
 
-// Unseen is the stage name for time that no record covers.
-const Unseen = "not seen"
+// StageNotRecorded is the stage name for time that no record covers.
+const StageNotRecorded = "not seen"
 
 // Length returns the stage's duration in ns.
 func (s Stage) Length() int64 { return s.End - s.Start }
 
-// A Copy describes the replication of a log entry to one follower.
-type Copy struct {
-	Node   string  `json:"node"`
-	Stages []Stage `json:"stages"`
-	Acked  int64   `json:"acked_ns,omitempty"` // time of the acknowledgement at the leader; 0 if there was none
-	Quorum bool    `json:"quorum"`             // whether the commit waited for this follower
+// A Replication describes the replication of a log entry to one follower.
+type Replication struct {
+	Node     string  `json:"node"`
+	Stages   []Stage `json:"stages"`
+	AckTime  int64   `json:"acked_ns,omitempty"` // time of the acknowledgement at the leader; 0 if there was none
+	InQuorum bool    `json:"quorum"`             // whether the commit waited for this follower
 }
 
-// A Story is the trace of one operation: its critical path and, for a write, the replication of its log entry.
-type Story struct {
+// A RequestTrace is the trace of one operation: its critical path and, for a write, the replication of its log entry.
+type RequestTrace struct {
 	Op    history.Op `json:"-"`
 	Node  string     `json:"node"`            // node that responded
 	Shard int        `json:"shard,omitempty"` // shard whose Raft log has the entry
-	// Slow is true if the node recorded the request only because it was slow, so that it is not part of the random
+	// RecordedAsSlow is true if the node recorded the request only because it was slow, so that it is not part of the random
 	// sample.
-	Slow    bool    `json:"kept_as_slow,omitempty"`
-	Index   uint64  `json:"index,omitempty"`
-	Term    uint64  `json:"term,omitempty"`   // Raft term of the entry; 0 if unknown
-	Beside  int     `json:"beside,omitempty"` // number of other traced commands in the same log entry
-	Stages  []Stage `json:"stages"`
-	Log     []Stage `json:"log,omitempty"` // stages of the leader's log write, whether on the critical path or not
-	Copies  []Copy  `json:"copies,omitempty"`
-	Quorum  int     `json:"quorum,omitempty"`    // number of members that must store the entry for a commit
-	Commit  int64   `json:"commit_ns,omitempty"` // time at which the quorum had the entry
-	Applied []Stage `json:"applied,omitempty"`
+	RecordedAsSlow       bool          `json:"kept_as_slow,omitempty"`
+	Index                uint64        `json:"index,omitempty"`
+	Term                 uint64        `json:"term,omitempty"`   // Raft term of the entry; 0 if unknown
+	OtherCommandsInEntry int           `json:"beside,omitempty"` // number of other traced commands in the same log entry
+	Stages               []Stage       `json:"stages"`
+	Log                  []Stage       `json:"log,omitempty"` // stages of the leader's log write, whether on the critical path or not
+	Replications         []Replication `json:"copies,omitempty"`
+	QuorumSize           int           `json:"quorum,omitempty"`    // number of members that must store the entry for a commit
+	CommitTime           int64         `json:"commit_ns,omitempty"` // time at which the quorum had the entry
+	Applied              []Stage       `json:"applied,omitempty"`
 }
 
-// Unexplained returns the part of the latency that no record covers, in ns.
-func (s *Story) Unexplained() (sum int64) {
+// UnrecordedTime returns the part of the latency that no record covers, in ns.
+func (s *RequestTrace) UnrecordedTime() (sum int64) {
 	for _, st := range s.Stages {
-		if st.Name == Unseen {
+		if st.Name == StageNotRecorded {
 			sum += st.Length()
 		}
 	}
 	return sum
 }
 
-// Story returns the trace of an operation, or nil if no node recorded it. At high request rates, nodes record only a
+// TraceOf returns the trace of an operation, or nil if no node recorded it. At high request rates, nodes record only a
 // sample.
-func (n *Notes) Story(op *history.Op) *Story {
+func (n *Records) TraceOf(op *history.Op) *RequestTrace {
 	r := n.findRequestRecord(op)
 	if r == nil {
 		return nil
 	}
-	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stagefile.Slow != 0}
+	s := &RequestTrace{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, RecordedAsSlow: r.Code&stagefile.Slow != 0}
 	t := &pathBuilder{records: n, cursor: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
 	t.extendTo("waits in the client", "client", op.Call)
 	t.extendTo("network to "+s.Node, "client", r.T[stagefile.Received])
@@ -97,7 +97,7 @@ func (n *Notes) Story(op *history.Op) *Story {
 
 // addWriteThrough appends the stages in which the entry's changes were written downstream, if the response waited for
 // them.
-func (n *Notes) addWriteThrough(s *Story, r *requestRecord, t *pathBuilder) {
+func (n *Records) addWriteThrough(s *RequestTrace, r *requestRecord, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
 	down := findFirst(r.node.writeThrough, logPosition{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
@@ -111,9 +111,9 @@ func (n *Notes) addWriteThrough(s *Story, r *requestRecord, t *pathBuilder) {
 }
 
 // A pathBuilder appends stages to a request's critical path. A stage whose end is unknown is merged into the next stage
-// with a known end, and the merged stage is named [Unseen].
+// with a known end, and the merged stage is named [StageNotRecorded].
 type pathBuilder struct {
-	records *Notes // source of the stalls to split off each stage; if nil, stages are not split
+	records *Records // source of the stalls to split off each stage; if nil, stages are not split
 	// cursor is the time at which the next stage starts.
 	cursor int64
 	// hasGap is true if the end of the previous stage was unknown.
@@ -130,10 +130,10 @@ func (p *pathBuilder) extendTo(name, node string, end int64) {
 	}
 	end = max(end, p.cursor) // two threads may timestamp the same instant in reverse order
 	if p.hasGap {
-		name = Unseen
+		name = StageNotRecorded
 		p.hasGap = false
 	}
-	if end > p.cursor && p.records != nil && name != Unseen {
+	if end > p.cursor && p.records != nil && name != StageNotRecorded {
 		// Add the stage's own time first, then one stage for each reason for a stall, however many stalls had that
 		// reason.
 		waits := p.records.stallsDuring(name, node, p.cursor, end)
@@ -167,12 +167,12 @@ func (p *pathBuilder) add(name, node string, end int64) {
 
 // addReplication fills in how the request's entry was replicated to a quorum and applied. It extends t along the stages
 // that the commit waited for.
-func (n *Notes) addReplication(s *Story, r *requestRecord, t *pathBuilder) {
+func (n *Records) addReplication(s *RequestTrace, r *requestRecord, t *pathBuilder) {
 	leader := r.node
 	at := logPosition{r.Group, r.B}
 	from := r.T[stagefile.Proposed]
 	until := r.T[stagefile.Answered]
-	s.Quorum = len(leader.members)/2 + 1
+	s.QuorumSize = len(leader.members)/2 + 1
 	if e := findFirst(leader.encode, at, from, until, nil); e != nil {
 		t.extendTo("encode commands", leader.name, e.T[stagefile.EncodeDone])
 	}
@@ -182,28 +182,28 @@ func (n *Notes) addReplication(s *Story, r *requestRecord, t *pathBuilder) {
 		return
 	}
 	s.Log = n.storeStages(leader.name, own)
-	s.Beside = n.requestsPerEntry[leaderEntry{leader.name, at}] - 1
+	s.OtherCommandsInEntry = n.requestsPerEntry[leaderEntry{leader.name, at}] - 1
 	for i, name := range leader.members {
 		if name != leader.name {
-			s.Copies = append(s.Copies, n.replicationTo(leader, uint8(i), name, at, from))
+			s.Replications = append(s.Replications, n.replicationTo(leader, uint8(i), name, at, from))
 		}
 	}
-	slices.SortStableFunc(s.Copies, func(a, b Copy) int {
-		if (a.Acked == 0) != (b.Acked == 0) {
-			return cmp.Compare(b.Acked, a.Acked) // followers that never acknowledged sort last
+	slices.SortStableFunc(s.Replications, func(a, b Replication) int {
+		if (a.AckTime == 0) != (b.AckTime == 0) {
+			return cmp.Compare(b.AckTime, a.AckTime) // followers that never acknowledged sort last
 		}
-		return cmp.Compare(a.Acked, b.Acked)
+		return cmp.Compare(a.AckTime, b.AckTime)
 	})
 	applied := findFirst(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
 	// The leader's main loop writes its own log before it processes acknowledgements. The commit therefore waits for
 	// that write, and for the slowest follower of the fastest quorum.
-	s.Commit = own.T[stagefile.StoreDone]
-	var last *Copy
-	for i := range min(s.Quorum-1, len(s.Copies)) {
-		if c := &s.Copies[i]; c.Acked > 0 && (applied == nil || c.Acked <= applied.T[stagefile.ApplyLocked]) {
-			c.Quorum = true
-			if c.Acked > s.Commit {
-				s.Commit = c.Acked
+	s.CommitTime = own.T[stagefile.StoreDone]
+	var last *Replication
+	for i := range min(s.QuorumSize-1, len(s.Replications)) {
+		if c := &s.Replications[i]; c.AckTime > 0 && (applied == nil || c.AckTime <= applied.T[stagefile.ApplyLocked]) {
+			c.InQuorum = true
+			if c.AckTime > s.CommitTime {
+				s.CommitTime = c.AckTime
 				last = c
 			}
 		}
@@ -227,10 +227,10 @@ func (n *Notes) addReplication(s *Story, r *requestRecord, t *pathBuilder) {
 		t.hasGap = true
 		return
 	}
-	if voters := 1 + countInQuorum(s.Copies); voters < s.Quorum {
+	if voters := 1 + countInQuorum(s.Replications); voters < s.QuorumSize {
 		t.hasGap = true // the records do not show which other nodes formed the quorum
 	} else {
-		t.extendTo("commit", leader.name, s.Commit)
+		t.extendTo("commit", leader.name, s.CommitTime)
 	}
 	t.extendTo("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
 	p := pathBuilder{records: n, cursor: applied.T[stagefile.ApplyBegun]}
@@ -243,9 +243,9 @@ func (n *Notes) addReplication(s *Story, r *requestRecord, t *pathBuilder) {
 	t.appendStages("", s.Applied)
 }
 
-func countInQuorum(copies []Copy) (n int) {
+func countInQuorum(copies []Replication) (n int) {
 	for _, c := range copies {
-		if c.Quorum {
+		if c.InQuorum {
 			n++
 		}
 	}
@@ -263,7 +263,7 @@ func (p *pathBuilder) appendStages(prefix string, stages []Stage) {
 }
 
 // storeStages returns the stages of the log write that r records on the named node.
-func (n *Notes) storeStages(name string, r *stagefile.Record) []Stage {
+func (n *Records) storeStages(name string, r *stagefile.Record) []Stage {
 	p := pathBuilder{records: n, cursor: r.T[stagefile.StoreBegun]}
 	if r.T[stagefile.StoreSynced] == 0 { // this log store does not record the individual steps
 		p.extendTo("write and sync", name, r.T[stagefile.StoreDone])
@@ -277,28 +277,28 @@ func (n *Notes) storeStages(name string, r *stagefile.Record) []Stage {
 }
 
 // replicationTo returns the replication of the entry at a log position to one follower.
-func (n *Notes) replicationTo(leader *nodeRecords, peer uint8, name string, at logPosition, from int64) Copy {
-	c := Copy{Node: name}
+func (n *Records) replicationTo(leader *nodeRecords, peer uint8, name string, at logPosition, from int64) Replication {
+	c := Replication{Node: name}
 	const never = int64(1) << 62
 	sent := findFirst(leader.send, at, from, never,
 		func(r *stagefile.Record) bool { return r.Peer == peer && r.T[stagefile.SendAcked] != 0 })
 	if sent == nil {
 		return c
 	}
-	c.Acked = sent.T[stagefile.SendAcked]
+	c.AckTime = sent.T[stagefile.SendAcked]
 	p := pathBuilder{records: n, cursor: sent.T[stagefile.SendBegun]}
 	f := n.nodes[name]
 	var received, stored *stagefile.Record
 	if f != nil {
 		// Search from the start of the send, because the entry may arrive before the sender records the end of the
 		// send.
-		received = findFirst(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
+		received = findFirst(f.receive, at, sent.T[stagefile.SendBegun], c.AckTime, nil)
 		if received != nil {
-			stored = findFirst(f.store, at, received.T[stagefile.ReceiveBegun], c.Acked, nil)
+			stored = findFirst(f.store, at, received.T[stagefile.ReceiveBegun], c.AckTime, nil)
 		}
 	}
 	if received == nil {
-		p.extendTo("not seen at "+name, name, c.Acked)
+		p.extendTo("not seen at "+name, name, c.AckTime)
 		c.Stages = p.nonEmptyStages("send")
 		return c
 	}
@@ -310,8 +310,8 @@ func (n *Notes) replicationTo(leader *nodeRecords, peer uint8, name string, at l
 		p.appendStages("", n.storeStages(name, stored))
 	}
 	// The follower's timestamp for its response can be later than the time at which the leader read that response.
-	p.extendTo("answer", name, earlierKnownTime(received.T[stagefile.ReceiveAnswered], c.Acked))
-	p.extendTo("network to "+leader.name, leader.name, c.Acked)
+	p.extendTo("answer", name, earlierKnownTime(received.T[stagefile.ReceiveAnswered], c.AckTime))
+	p.extendTo("network to "+leader.name, leader.name, c.AckTime)
 	c.Stages = p.nonEmptyStages("send")
 	return c
 }

@@ -12,11 +12,11 @@ import (
 )
 
 // A run may have millions of operations, so only a few are examined: a random sample of the reads and writes in each
-// phase, and the operations that a [Pick] selects. The history is read once to choose them, and the nodes' records are
+// phase, and the operations that a [Selector] selects. The history is read once to choose them, and the nodes' records are
 // read twice to find the matching ones, so memory does not grow with the run.
 
 // Sample sizes, in operations. summarySampleTotal is divided among all classes and phases, each of which gets at least
-// minSampleSize. pickSampleSize is the initial sample for a [Pick].
+// minSampleSize. pickSampleSize is the initial sample for a [Selector].
 const (
 	summarySampleTotal = 40_000
 	minSampleSize      = 1000
@@ -82,13 +82,13 @@ func sampleRankOfID(id int64) uint64 {
 // A summaryGroup identifies the operations that one [Summary] covers: the reads or the writes in one phase.
 type summaryGroup struct {
 	class  Class
-	period int // index into Notes.summaryRows, or into the spans passed to [Breakdowns]
+	period int // index into Records.summaryRows, or into the spans passed to [Breakdowns]
 }
 
 // A sampleSet holds the samples of operations that are examined.
 type sampleSet struct {
-	groups map[summaryGroup]*opSample // samples for [Notes.Summarize]
-	// picked is the sample of the operations that match the [Pick].
+	groups map[summaryGroup]*opSample // samples for [Records.Summarize]
+	// picked is the sample of the operations that match the [Selector].
 	picked  *opSample
 	slowest *opSample // the slowest matching operations, which are kept in addition if picked is a random sample
 }
@@ -96,8 +96,8 @@ type sampleSet struct {
 // sampleOps reads the history and fills n.Ops. It keeps up to maxPicked operations that match pick: the slowest if
 // pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is true, it also keeps a
 // sample of the reads and writes in each phase.
-func (n *Notes) sampleOps(fsys fs.FS, pick Pick, maxPicked int, overview bool) error {
-	n.selection = sampleSet{map[summaryGroup]*opSample{}, newOpSample(maxPicked), newOpSample(initialPickCount(Pick{Slowest: 1}))}
+func (n *Records) sampleOps(fsys fs.FS, pick Selector, maxPicked int, overview bool) error {
+	n.selection = sampleSet{map[summaryGroup]*opSample{}, newOpSample(maxPicked), newOpSample(initialPickCount(Selector{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
 	size := max(minSampleSize, summarySampleTotal/max(1, 2*len(n.summaryRows)))
 	last := int64(0)

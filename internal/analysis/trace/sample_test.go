@@ -50,7 +50,7 @@ func TestLongRunIsSampledWithoutLosingSlowestOperations(t *testing.T) {
 	}
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(opLatency(&b), opLatency(&a)) })
 
-	pick := Pick{Op: -1, Slowest: 20}
+	pick := Selector{Op: -1, Slowest: 20}
 	n, err := Read(files, pick, false)
 	if err != nil {
 		t.Fatal(err)
@@ -64,12 +64,12 @@ func TestLongRunIsSampledWithoutLosingSlowestOperations(t *testing.T) {
 		t.Errorf("%d operations are kept for the %d slowest", len(n.Ops), pick.Slowest)
 	}
 
-	n, err = Read(files, Pick{Op: -1}, true)
+	n, err = Read(files, Selector{Op: -1}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := n.Summarize()
-	if len(all) != 1 || all[0].Of != total || all[0].Sample == 0 || all[0].N >= all[0].Sample ||
+	if len(all) != 1 || all[0].NumSuccessful != total || all[0].SampleSize == 0 || all[0].N >= all[0].SampleSize ||
 		len(n.Ops) > summarySampleTotal {
 		t.Fatalf("%d operations are kept, summaries %+v", len(n.Ops), all)
 	}
@@ -77,11 +77,11 @@ func TestLongRunIsSampledWithoutLosingSlowestOperations(t *testing.T) {
 	if got := all[0].Response; math.Abs(got-median) > median/10 {
 		t.Errorf("a typical response took %.0f ns, want some %.0f", got, median)
 	}
-	if s := n.Select(Pick{Op: -1}); len(s) != 1 || math.Abs(float64(s[0].latency())-median) > median/10 {
+	if s := n.Select(Selector{Op: -1}); len(s) != 1 || math.Abs(float64(s[0].latency())-median) > median/10 {
 		t.Errorf("the median operation: %+v, want one of some %.0f ns", s, median)
 	}
 	var b strings.Builder
-	if err := SummaryText(&b, all); err != nil || !strings.Contains(b.String(), "a random sample of") {
+	if err := WriteSummaryText(&b, all); err != nil || !strings.Contains(b.String(), "a random sample of") {
 		t.Errorf("%v: the overview does not tell that it is of a sample:\n%s", err, b.String())
 	}
 }

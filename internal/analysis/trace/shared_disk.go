@@ -18,7 +18,7 @@ const (
 
 // sharedDiskMessage returns a message if fsync became slow on all nodes at once, and "" otherwise. One node's disk
 // cannot cause that, so the host must be short of a shared resource.
-func (n *Notes) sharedDiskMessage(now, before Period) string {
+func (n *Records) sharedDiskMessage(now, before Period) string {
 	low, high := 0.0, 0.0
 	for _, name := range slices.Sorted(maps.Keys(n.nodes)) {
 		a, b := n.nodes[name].medianFsync(before), n.nodes[name].medianFsync(now)
@@ -58,7 +58,7 @@ func (nd *nodeRecords) medianFsync(p Period) float64 {
 }
 
 // hostCPUUsage returns the fraction of the host's CPU time that was used in p, or 0 if it is unknown.
-func (n *Notes) hostCPUUsage(p Period) float64 {
+func (n *Records) hostCPUUsage(p Period) float64 {
 	var in []cpuSample
 	for _, b := range n.hostCPU {
 		if p.Start <= b.t && b.t < p.End {

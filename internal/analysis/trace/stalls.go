@@ -10,17 +10,17 @@ import (
 
 // Names of the stages in which a node was stalled. A stall is split off the stage in which it happened.
 const (
-	WaitsForCPU = "waits for a CPU"
-	Throttled   = "CPU quota used up"
-	Stopped     = "stopped"
-	Collecting  = "stopped for garbage collection"
-	WaitsForGo  = "waits for Go's scheduler"
+	StageRunQueueWait    = "waits for a CPU"
+	StageThrottled       = "CPU quota used up"
+	StageStopped         = "stopped"
+	StageGCPause         = "stopped for garbage collection"
+	StageGoSchedulerWait = "waits for Go's scheduler"
 )
 
 // stallNames maps the reason code of a stall record ([stagefile.Still]) to its stage name.
 var stallNames = map[uint8]string{
-	stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped,
-	stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttledCode: Throttled,
+	stagefile.NoCPU: StageRunQueueWait, stagefile.Stopped: StageStopped,
+	stagefile.Collecting: StageGCPause, stagefile.Busy: StageGoSchedulerWait, throttledCode: StageThrottled,
 }
 
 // diskStages are the stages that run in the kernel, so they do not wait for Go's scheduler. They may even keep a Go
@@ -39,7 +39,7 @@ func (nd *nodeRecords) firstStallFrom(t int64) int {
 
 // stallsDuring returns how long the node was stalled during the named stage, as one Stage for each reason. Only the
 // lengths of the returned stages are meaningful, not their start times.
-func (n *Notes) stallsDuring(name, node string, start, end int64) (out []Stage) {
+func (n *Records) stallsDuring(name, node string, start, end int64) (out []Stage) {
 	// A network stage ends when the receiver has read the message, so use the receiver's stalls.
 	if to, ok := strings.CutPrefix(name, "network to "); ok {
 		node = to

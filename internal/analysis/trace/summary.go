@@ -30,8 +30,8 @@ func ClassOf(k history.Kind) Class {
 	return Writes
 }
 
-// A Mean is the mean duration of one stage, over the operations whose latency is close to the median.
-type Mean struct {
+// A StageMean is the mean duration of one stage, over the operations whose latency is close to the median.
+type StageMean struct {
 	Stage string  `json:"stage"`
 	NS    float64 `json:"mean_ns"`
 }
@@ -39,27 +39,27 @@ type Mean struct {
 // A Summary is the latency breakdown of the reads or the writes in one phase. It averages only operations near the
 // median, so that the stages sum to the median latency.
 type Summary struct {
-	Class     Class   `json:"class"`
-	Phase     string  `json:"phase"`
-	N         int     `json:"n"`                // number of traced operations in the random sample
-	Of        int     `json:"of"`               // number of successful operations of this class and phase
-	Sample    int     `json:"sample,omitempty"` // size of the sample; 0 if all were examined
-	Response  float64 `json:"response_ns"`      // mean latency of the operations around the median
-	Stages    []Mean  `json:"stages"`
-	Explained float64 `json:"explained"` // fraction of Response that recorded stages cover, 0..1
+	Class          Class       `json:"class"`
+	Phase          string      `json:"phase"`
+	N              int         `json:"n"`                // number of traced operations in the random sample
+	NumSuccessful  int         `json:"of"`               // number of successful operations of this class and phase
+	SampleSize     int         `json:"sample,omitempty"` // size of the sample; 0 if all were examined
+	Response       float64     `json:"response_ns"`      // mean latency of the operations around the median
+	Stages         []StageMean `json:"stages"`
+	ExplainedShare float64     `json:"explained"` // fraction of Response that recorded stages cover, 0..1
 
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
-	attributedStageNS map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
+	attributedStageNS map[string]float64 // mean duration in ns by stage name, from [Records.attributedStages]
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
 // to the total. Queueing behind the previous log entry is attributed to the stages that this entry waited for.
 type Increase struct {
-	NS        float64 `json:"ns"`
-	Stages    []Mean  `json:"stages"`           // increase of each stage, largest first
-	Explained float64 `json:"explained"`        // fraction of NS that recorded stages cover, 0..1
-	Shared    string  `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
+	NS                float64     `json:"ns"`
+	Stages            []StageMean `json:"stages"`           // increase of each stage, largest first
+	ExplainedShare    float64     `json:"explained"`        // fraction of NS that recorded stages cover, 0..1
+	SharedDiskMessage string      `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
 }
 
 // minIncrease is the smallest rise in latency, as a fraction of the baseline's, that is reported. Smaller rises are
@@ -76,7 +76,7 @@ const (
 
 // Summarize returns the latency breakdown of the reads and of the writes in each phase. Each fault, together with its
 // repetitions, also counts as a phase, with a name such as "fault f1 disk.delay".
-func (n *Notes) Summarize() []Summary {
+func (n *Records) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
 	var baselinePeriod Period
@@ -93,7 +93,7 @@ func (n *Notes) Summarize() []Summary {
 			} else if b, ok := before[c]; ok {
 				s.Increase = s.increaseOver(b)
 				if s.Increase != nil && c == Writes {
-					s.Increase.Shared = n.sharedDiskMessage(p, baselinePeriod)
+					s.Increase.SharedDiskMessage = n.sharedDiskMessage(p, baselinePeriod)
 				}
 			}
 			out = append(out, s)
@@ -113,11 +113,11 @@ func (s Summary) increaseOver(before Summary) *Increase {
 		grown[name] -= ns
 	}
 	for name, ns := range grown {
-		inc.Stages = append(inc.Stages, Mean{name, ns})
+		inc.Stages = append(inc.Stages, StageMean{name, ns})
 	}
 	slices.SortFunc(inc.Stages,
-		func(a, b Mean) int { return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Stage, b.Stage)) })
-	inc.Explained = 1 - grown[Unseen]/inc.NS
+		func(a, b StageMean) int { return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Stage, b.Stage)) })
+	inc.ExplainedShare = 1 - grown[StageNotRecorded]/inc.NS
 	return inc
 }
 
@@ -144,7 +144,7 @@ func withoutRepetition(name string) string {
 
 // setPeriods finds the run's phases and the periods in which faults were active. A period without an end event ends at
 // last, the time of the last operation's return.
-func (n *Notes) setPeriods(last int64) {
+func (n *Records) setPeriods(last int64) {
 	var out []Period
 	events := slices.Clone(n.Events)
 	slices.SortStableFunc(events, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
@@ -187,7 +187,7 @@ func (n *Notes) setPeriods(last int64) {
 // isSummarized reports whether summaries include op: it succeeded, and it is part of the regular load.
 func isSummarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
 
-func (n *Notes) summarizeGroup(g summaryGroup) (Summary, bool) {
+func (n *Records) summarizeGroup(g summaryGroup) (Summary, bool) {
 	sample := n.selection.groups[g]
 	if sample == nil {
 		return Summary{}, false
@@ -207,13 +207,13 @@ func (n *Notes) summarizeGroup(g summaryGroup) (Summary, bool) {
 		return Summary{}, false
 	}
 	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(opLatency(a), opLatency(b)) })
-	out := Summary{Class: g.class, Phase: p.name, N: len(all), Of: sample.numAdded}
+	out := Summary{Class: g.class, Phase: p.name, N: len(all), NumSuccessful: sample.numAdded}
 	if !sample.keptAll() {
-		out.Sample = sample.limit
+		out.SampleSize = sample.limit
 	}
-	var band []*Story
+	var band []*RequestTrace
 	for _, op := range all[int(float64(len(all))*medianBandLow) : int(float64(len(all))*medianBandHigh)+1] {
-		band = append(band, n.Story(op))
+		band = append(band, n.TraceOf(op))
 	}
 	for _, s := range band {
 		out.Response += float64(s.latency()) / float64(len(band))
@@ -232,9 +232,9 @@ func (n *Notes) summarizeGroup(g summaryGroup) (Summary, bool) {
 	names := slices.Collect(maps.Keys(sums))
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(stageRank(a), stageRank(b)), cmp.Compare(a, b)) })
 	for _, name := range names {
-		out.Stages = append(out.Stages, Mean{name, sums[name]})
+		out.Stages = append(out.Stages, StageMean{name, sums[name]})
 	}
-	out.Explained = 1 - sums[Unseen]/out.Response
+	out.ExplainedShare = 1 - sums[StageNotRecorded]/out.Response
 	return out, true
 }
 
@@ -250,9 +250,9 @@ var stageOrder = []string{
 	"follower: network back",
 	"commit", "apply queue", "decode commands", "wake", "lock wait", "read", "apply", "downstream queue", "downstream",
 	"answer queue", "encode and send", "network to the client",
-	WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo,
-	"follower: " + WaitsForCPU, "follower: " + Throttled, "follower: " + Stopped, "follower: " + Collecting,
-	"follower: " + WaitsForGo,
+	StageRunQueueWait, StageThrottled, StageStopped, StageGCPause, StageGoSchedulerWait,
+	"follower: " + StageRunQueueWait, "follower: " + StageThrottled, "follower: " + StageStopped, "follower: " + StageGCPause,
+	"follower: " + StageGoSchedulerWait,
 }
 
 // stageRank returns the index of a stage in stageOrder. Unknown stages rank last.
@@ -264,7 +264,7 @@ func stageRank(stage string) int {
 }
 
 // genericName returns the stage's name without node names, so that the stages of different requests can be aggregated.
-func (st Stage) genericName(s *Story) string {
+func (st Stage) genericName(s *RequestTrace) string {
 	if node, ok := strings.CutPrefix(st.Name, "network to "); ok && node == s.Node {
 		return "network from the client"
 	}
@@ -274,23 +274,23 @@ func (st Stage) genericName(s *Story) string {
 	case strings.HasPrefix(st.Name, "follower: network to "):
 		return "follower: network there"
 	case strings.HasPrefix(st.Name, "follower: not seen"):
-		return Unseen
+		return StageNotRecorded
 	}
 	if i := strings.LastIndexByte(st.Name, ':'); i >= 0 && st.Node == s.Node {
 		switch reason := st.Name[min(i+2, len(st.Name)):]; reason {
-		case WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo:
+		case StageRunQueueWait, StageThrottled, StageStopped, StageGCPause, StageGoSchedulerWait:
 			return reason // a stall of the leader has one name, whichever stage it interrupted
 		}
 	}
 	return st.Name
 }
 
-func (s *Story) latency() int64 { return opLatency(&s.Op) }
+func (s *RequestTrace) latency() int64 { return opLatency(&s.Op) }
 
 func opLatency(op *history.Op) int64 { return op.Return - op.Due }
 
-// A Pick selects traced operations. The final reads after the load can be selected only by operation number.
-type Pick struct {
+// A Selector selects traced operations. The final reads after the load can be selected only by operation number.
+type Selector struct {
 	Op      int64  // operation number; negative for any
 	Slowest int    // how many of the slowest operations to select; 0 selects the median operation
 	Kind    string // kind of operation; "" for all
@@ -299,7 +299,7 @@ type Pick struct {
 
 // Select returns the traces of the operations that p selects, slowest first. If p sets neither Op nor Slowest, it
 // returns the trace with the median latency. [Read] must have been called with the same p.
-func (n *Notes) Select(p Pick) []*Story {
+func (n *Records) Select(p Selector) []*RequestTrace {
 	ops := n.tracedOps(p)
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
 	switch {
@@ -309,27 +309,27 @@ func (n *Notes) Select(p Pick) []*Story {
 	default:
 		ops = ops[len(ops)/2 : len(ops)/2+1]
 	}
-	var out []*Story
+	var out []*RequestTrace
 	for _, op := range ops {
-		out = append(out, n.Story(op))
+		out = append(out, n.TraceOf(op))
 	}
 	return out
 }
 
-// Fair returns the traces of an unbiased random sample of the operations, slowest first. [Read] must have been called
-// with a [Pick] that sets neither Op nor Slowest.
-func (n *Notes) Fair() []*Story {
-	ops := n.tracedOps(Pick{Op: -1})
+// RandomSample returns the traces of an unbiased random sample of the operations, slowest first. [Read] must have been called
+// with a [Selector] that sets neither Op nor Slowest.
+func (n *Records) RandomSample() []*RequestTrace {
+	ops := n.tracedOps(Selector{Op: -1})
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
-	out := make([]*Story, len(ops))
+	out := make([]*RequestTrace, len(ops))
 	for i, op := range ops {
-		out[i] = n.Story(op)
+		out[i] = n.TraceOf(op)
 	}
 	return out
 }
 
 // tracedOps returns the sampled operations that match p and that a node recorded.
-func (n *Notes) tracedOps(p Pick) (out []*history.Op) {
+func (n *Records) tracedOps(p Selector) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
 		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) &&
@@ -341,7 +341,7 @@ func (n *Notes) tracedOps(p Pick) (out []*history.Op) {
 }
 
 // matchesPick reports whether op passes the filters of p.
-func (n *Notes) matchesPick(op *history.Op, p Pick) bool {
+func (n *Records) matchesPick(op *history.Op, p Selector) bool {
 	switch {
 	case p.Op >= 0 && op.ID != p.Op:
 		return false

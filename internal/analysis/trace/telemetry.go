@@ -22,7 +22,7 @@ type cpuSample struct {
 }
 
 // readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls that throttling caused.
-func (n *Notes) readTelemetry(fsys fs.FS) error {
+func (n *Records) readTelemetry(fsys fs.FS) error {
 	n.hostCPU = nil
 	n.throttledSpans = map[string]spanSet{}
 	var used float64 // the series of a sample arrive sorted by name, so the busy time precedes the total
@@ -59,7 +59,7 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 
 // markThrottled marks a stall as caused by throttling if it began while the throttle counter of the node's cgroup was
 // rising.
-func (n *Notes) markThrottled() {
+func (n *Records) markThrottled() {
 	for name, nd := range n.nodes {
 		for i := range nd.stalls {
 			r := &nd.stalls[i]

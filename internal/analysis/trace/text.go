@@ -14,19 +14,19 @@ import (
 var stageLabelReplacer = strings.NewReplacer(
 	"waits in the client", "client queue", "hand over", "dispatch", "raft takes it", "raft queue",
 	"to the senders", "replication queue", "answer queue", "response queue", "answer", "acknowledge", "wake", "wake-up",
-	"network there", "network out", Unseen, "not recorded", WaitsForCPU, "run-queue wait", Throttled, "CPU throttled",
-	Collecting, "GC pause", WaitsForGo, "Go scheduler wait",
+	"network there", "network out", StageNotRecorded, "not recorded", StageRunQueueWait, "run-queue wait", StageThrottled, "CPU throttled",
+	StageGCPause, "GC pause", StageGoSchedulerWait, "Go scheduler wait",
 )
 
-// Label returns the name under which a stage is shown in text output. JSON, OTLP, Perfetto and exported tables use the
+// StageLabel returns the name under which a stage is shown in text output. JSON, OTLP, Perfetto and exported tables use the
 // unchanged name.
-func Label(stage string) string { return stageLabelReplacer.Replace(stage) }
+func StageLabel(stage string) string { return stageLabelReplacer.Replace(stage) }
 
 // barWidth is the width of a waterfall's bars, in characters.
 const barWidth = 40
 
 // Text prints the trace of a request as a description in sentences, followed by a waterfall chart.
-func (n *Notes) Text(w io.Writer, s *Story) error {
+func (n *Records) Text(w io.Writer, s *RequestTrace) error {
 	var b bytes.Buffer
 	op := &s.Op
 	if n.isLive {
@@ -41,11 +41,11 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	}
 	b.WriteString("\n")
 	drawWaterfall(&b, s.Stages, op.Due, op.Return)
-	if len(s.Copies) > 0 {
+	if len(s.Replications) > 0 {
 		fmt.Fprintf(&b, "\n  Replication of entry %d%s (quorum: %d of %d)\n",
-			s.Index, n.shardClause(s), s.Quorum, len(s.Copies)+1)
+			s.Index, n.shardClause(s), s.QuorumSize, len(s.Replications)+1)
 		end := op.Return
-		for _, c := range s.Copies {
+		for _, c := range s.Replications {
 			if k := len(c.Stages); k > 0 {
 				end = max(end, c.Stages[k-1].End)
 			}
@@ -54,12 +54,12 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 		if k := len(s.Log); k > 0 {
 			rows = append(rows, Stage{Name: "local log", Node: s.Node, Start: s.Log[0].Start, End: s.Log[k-1].End})
 		}
-		for _, c := range s.Copies {
+		for _, c := range s.Replications {
 			k := len(c.Stages)
 			switch {
 			case k == 0:
 				rows = append(rows, Stage{Name: "no ack recorded", Node: c.Node, Start: op.Return, End: op.Return})
-			case c.Quorum:
+			case c.InQuorum:
 				rows = append(rows, Stage{
 					Name: "round trip", Node: c.Node, Start: c.Stages[0].Start,
 					End: c.Stages[k-1].End,
@@ -98,7 +98,7 @@ func quoteTruncated(s string) string {
 }
 
 // duringClause returns a clause that names the phase and the faults active at time t, or "" if there are none.
-func (n *Notes) duringClause(t int64) string {
+func (n *Records) duringClause(t int64) string {
 	var out []string
 	for _, p := range n.periods {
 		if p.Start <= t && t < p.End {
@@ -112,7 +112,7 @@ func (n *Notes) duringClause(t int64) string {
 }
 
 // describeRequest describes a request in sentences.
-func (n *Notes) describeRequest(s *Story) (out []string) {
+func (n *Records) describeRequest(s *RequestTrace) (out []string) {
 	addSentence := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	took := func(name string) int64 {
 		for _, st := range s.Stages {
@@ -141,16 +141,16 @@ func (n *Notes) describeRequest(s *Story) (out []string) {
 		d(took("answer queue")+took("encode and send")), d(took("network to the client")))
 	longest := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
 	addSentence("Longest stage: %s (%.0f %%) in %s on %s.",
-		d(longest.Length()), 100*float64(longest.Length())/float64(max(s.latency(), 1)), Label(longest.Name),
+		d(longest.Length()), 100*float64(longest.Length())/float64(max(s.latency(), 1)), StageLabel(longest.Name),
 		longest.Node)
-	if u := s.Unexplained(); u > 0 {
+	if u := s.UnrecordedTime(); u > 0 {
 		addSentence("%s is not covered by any trace record.", d(u))
 	}
 	return out
 }
 
 // termClause returns " in term N", or "" if the entry's term is unknown.
-func (s *Story) termClause() string {
+func (s *RequestTrace) termClause() string {
 	if s.Term == 0 {
 		return ""
 	}
@@ -158,7 +158,7 @@ func (s *Story) termClause() string {
 }
 
 // shardClause returns " of shard N", or "" if there is only one shard.
-func (n *Notes) shardClause(s *Story) string {
+func (n *Records) shardClause(s *RequestTrace) string {
 	if !n.isSharded {
 		return ""
 	}
@@ -166,11 +166,11 @@ func (n *Notes) shardClause(s *Story) string {
 }
 
 // describeLogEntry describes how a write's log entry was proposed, replicated and applied.
-func (n *Notes) describeLogEntry(s *Story, addSentence func(string, ...any), took func(string) int64) {
+func (n *Records) describeLogEntry(s *RequestTrace, addSentence func(string, ...any), took func(string) int64) {
 	d := quantity.Time
 	others := ""
-	if s.Beside > 0 {
-		others = fmt.Sprintf(" with %d others", s.Beside)
+	if s.OtherCommandsInEntry > 0 {
+		others = fmt.Sprintf(" with %d others", s.OtherCommandsInEntry)
 	}
 	encoding := ""
 	if t := took("encode commands"); t > 0 {
@@ -188,7 +188,7 @@ func (n *Notes) describeLogEntry(s *Story, addSentence func(string, ...any), too
 		addSentence("%s wrote it to its log in %s%s.", s.Node, d(s.Log[k-1].End-s.Log[0].Start), fsync)
 	}
 	voters := []string{s.Node}
-	for _, c := range s.Copies {
+	for _, c := range s.Replications {
 		k := len(c.Stages)
 		if k == 0 {
 			addSentence("No acknowledgement from %s was recorded.", c.Node)
@@ -197,20 +197,20 @@ func (n *Notes) describeLogEntry(s *Story, addSentence func(string, ...any), too
 		total := c.Stages[k-1].End - c.Stages[0].Start
 		longest := slices.MaxFunc(c.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
 		sentence := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)",
-			c.Node, d(total), d(longest.Length()), Label(longest.Name))
-		if c.Quorum {
+			c.Node, d(total), d(longest.Length()), StageLabel(longest.Name))
+		if c.InQuorum {
 			voters = append(voters, c.Node)
 			addSentence("%s.", sentence)
 		} else {
 			addSentence("%s; the commit did not wait for this replica.", sentence)
 		}
 	}
-	if len(s.Copies) > 0 {
-		if len(voters) >= s.Quorum {
+	if len(s.Replications) > 0 {
+		if len(voters) >= s.QuorumSize {
 			addSentence("With %s, %d of %d nodes had the entry, which is a quorum: it was committed.",
-				strings.Join(voters, " and "), len(voters), len(s.Copies)+1)
+				strings.Join(voters, " and "), len(voters), len(s.Replications)+1)
 		} else {
-			addSentence("The records do not show which other nodes formed the quorum of %d.", s.Quorum)
+			addSentence("The records do not show which other nodes formed the quorum of %d.", s.QuorumSize)
 		}
 	}
 	decode := took("decode commands")
@@ -223,20 +223,20 @@ func (n *Notes) describeLogEntry(s *Story, addSentence func(string, ...any), too
 func drawWaterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	nameWidth := 0
 	for _, s := range stages {
-		nameWidth = max(nameWidth, len(Label(s.Name)))
+		nameWidth = max(nameWidth, len(StageLabel(s.Name)))
 	}
 	scale := float64(barWidth) / float64(max(to-from, 1))
 	for _, s := range stages {
 		begin := min(int(float64(s.Start-from)*scale), barWidth-1)
 		length := max(int(float64(s.End-from)*scale+0.5)-begin, 1)
-		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, Label(s.Name), quantity.Time(s.Length()),
+		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, StageLabel(s.Name), quantity.Time(s.Length()),
 			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ",
 				max(barWidth-begin-length, 0)))
 	}
 }
 
-// SummaryText prints the latency breakdown as a table with a column for each phase.
-func SummaryText(w io.Writer, all []Summary) error {
+// WriteSummaryText prints the latency breakdown as a table with a column for each phase.
+func WriteSummaryText(w io.Writer, all []Summary) error {
 	var b bytes.Buffer
 	for _, c := range []Class{Writes, Reads} {
 		var cols []Summary
@@ -263,10 +263,10 @@ func SummaryText(w io.Writer, all []Summary) error {
 		}
 		b.WriteString("\n")
 		for _, name := range names {
-			fmt.Fprintf(&b, "%-28s", Label(name))
+			fmt.Fprintf(&b, "%-28s", StageLabel(name))
 			for _, s := range cols {
 				text := "-"
-				if i := slices.IndexFunc(s.Stages, func(m Mean) bool { return m.Stage == name }); i >= 0 {
+				if i := slices.IndexFunc(s.Stages, func(m StageMean) bool { return m.Stage == name }); i >= 0 {
 					text = quantity.Time(int64(s.Stages[i].NS))
 				}
 				fmt.Fprintf(&b, "  %20s", text)
@@ -279,24 +279,24 @@ func SummaryText(w io.Writer, all []Summary) error {
 		}
 		fmt.Fprintf(&b, "\n%-28s", "explained")
 		for _, s := range cols {
-			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%.1f %%", 100*s.Explained))
+			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%.1f %%", 100*s.ExplainedShare))
 		}
 		fmt.Fprintf(&b, "\n%-28s", "traced of successful")
 		for _, s := range cols {
-			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%d of %d", s.N, s.Of))
+			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%d of %d", s.N, s.NumSuccessful))
 		}
 		b.WriteString("\n")
 		for _, s := range cols {
-			if s.Sample > 0 {
+			if s.SampleSize > 0 {
 				fmt.Fprintf(&b, "%s: based on a random sample of %d operations\n",
-					strings.TrimPrefix(s.Phase, "fault "), s.Sample)
+					strings.TrimPrefix(s.Phase, "fault "), s.SampleSize)
 			}
 		}
 		for _, s := range cols {
 			if s.Increase != nil {
 				fmt.Fprintf(&b, "%s\n", s.describeIncrease(cols))
-				if s.Increase.Shared != "" {
-					fmt.Fprintf(&b, "  %s\n", s.Increase.Shared)
+				if s.Increase.SharedDiskMessage != "" {
+					fmt.Fprintf(&b, "  %s\n", s.Increase.SharedDiskMessage)
 				}
 			}
 		}
@@ -328,18 +328,18 @@ func (s Summary) describeIncrease(all []Summary) string {
 		own := min(max(s.stageMean(m.Stage)-before.stageMean(m.Stage), 0), m.NS)
 		if queued := m.NS - own; queued > minQueuedShare*m.NS {
 			parts = append(parts, fmt.Sprintf("%s +%s and +%s queueing behind it",
-				Label(m.Stage), quantity.Time(int64(own)), quantity.Time(int64(queued))))
+				StageLabel(m.Stage), quantity.Time(int64(own)), quantity.Time(int64(queued))))
 		} else {
-			parts = append(parts, fmt.Sprintf("%s +%s", Label(m.Stage), quantity.Time(int64(m.NS))))
+			parts = append(parts, fmt.Sprintf("%s +%s", StageLabel(m.Stage), quantity.Time(int64(m.NS))))
 		}
 	}
 	return fmt.Sprintf("%s: +%s over the baseline, %.1f %% explained: %s", strings.TrimPrefix(s.Phase, "fault "),
-		quantity.Time(int64(inc.NS)), 100*inc.Explained, strings.Join(parts, ", "))
+		quantity.Time(int64(inc.NS)), 100*inc.ExplainedShare, strings.Join(parts, ", "))
 }
 
 // stageMean returns a stage's mean duration in ns, or 0 if no request passed through the stage.
 func (s Summary) stageMean(stage string) float64 {
-	if i := slices.IndexFunc(s.Stages, func(m Mean) bool { return m.Stage == stage }); i >= 0 {
+	if i := slices.IndexFunc(s.Stages, func(m StageMean) bool { return m.Stage == stage }); i >= 0 {
 		return s.Stages[i].NS
 	}
 	return 0

@@ -58,7 +58,7 @@ func exampleRecords() map[string][]stagefile.Record {
 }
 
 // readExampleRun builds a run directory with recs, three operations and one fault, and reads it.
-func readExampleRun(t testing.TB, recs map[string][]stagefile.Record) *Notes {
+func readExampleRun(t testing.TB, recs map[string][]stagefile.Record) *Records {
 	t.Helper()
 	files := fstest.MapFS{
 		run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}
@@ -83,7 +83,7 @@ func readExampleRun(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 		}
 		files["nodes/"+name+"/notes/stages.bin"] = &fstest.MapFile{Data: b}
 	}
-	n, err := Read(files, Pick{Op: -1}, true)
+	n, err := Read(files, Selector{Op: -1}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestTraceIncludesDownstreamWriteOnlyIfResponseWaitedForIt(t *testing.T) {
 		recs["n1"] = append(recs["n1"],
 			stagefile.Record{Kind: stagefile.Through, A: 40, B: 43, T: hostTimes(tt.begun, tt.done)})
 		n := readExampleRun(t, recs)
-		s := n.Story(&n.Ops[0])
+		s := n.TraceOf(&n.Ops[0])
 		if got := formatStages(s.Stages); !strings.Contains(got, tt.want) {
 			t.Errorf("downstream from %d to %d: %s, want %s", tt.begun, tt.done, got, tt.want)
 		}
@@ -125,7 +125,7 @@ func TestTraceIncludesDownstreamWriteOnlyIfResponseWaitedForIt(t *testing.T) {
 
 func TestTraceOfWriteListsAllStages(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
-	s := n.Story(&n.Ops[0])
+	s := n.TraceOf(&n.Ops[0])
 	want := "client waits in the client 50, client network to n1 50, n1 decode 10, n1 hand over 10, n1 proposal queue 70, n1 encode commands 7, n1 raft takes it 3, " +
 		"n1 leader's log: encode 10, n1 leader's log: write 10, n1 leader's log: fsync 170, n1 leader's log: index 10, n1 to the senders 20, " +
 		"n1 follower: send 5, n2 follower: network to n2 15, n2 follower: decode 5, n2 follower: raft takes it 5, " +
@@ -134,9 +134,9 @@ func TestTraceOfWriteListsAllStages(t *testing.T) {
 	if got := formatStages(s.Stages); got != want {
 		t.Errorf("stages\n%s\nwant\n%s", got, want)
 	}
-	if s.Quorum != 2 || s.Commit != 600_000 || len(s.Copies) != 2 || !s.Copies[0].Quorum || s.Copies[1].Quorum ||
-		s.Copies[1].Node != "n3" {
-		t.Errorf("quorum %d, commit %d, copies %+v", s.Quorum, s.Commit, s.Copies)
+	if s.QuorumSize != 2 || s.CommitTime != 600_000 || len(s.Replications) != 2 || !s.Replications[0].InQuorum || s.Replications[1].InQuorum ||
+		s.Replications[1].Node != "n3" {
+		t.Errorf("quorum %d, commit %d, copies %+v", s.QuorumSize, s.CommitTime, s.Replications)
 	}
 	var b bytes.Buffer
 	if err := n.Text(&b, s); err != nil {
@@ -155,7 +155,7 @@ func TestTraceOfWriteListsAllStages(t *testing.T) {
 // The test adds a log entry with the same index in another shard, slightly earlier.
 func TestTraceIgnoresRecordsOfOtherShards(t *testing.T) {
 	plain, recs := readExampleRun(t, exampleRecords()), exampleRecords()
-	want := formatStages(plain.Story(&plain.Ops[0]).Stages)
+	want := formatStages(plain.TraceOf(&plain.Ops[0]).Stages)
 	for node, rs := range exampleRecords() {
 		for _, r := range rs {
 			if r.Kind == stagefile.Request {
@@ -169,9 +169,9 @@ func TestTraceIgnoresRecordsOfOtherShards(t *testing.T) {
 		}
 	}
 	n := readExampleRun(t, recs)
-	s := n.Story(&n.Ops[0])
-	if got := formatStages(s.Stages); got != want || s.Beside != 0 {
-		t.Errorf("stages\n%s\nwant\n%s, and nobody beside it but %d", got, want, s.Beside)
+	s := n.TraceOf(&n.Ops[0])
+	if got := formatStages(s.Stages); got != want || s.OtherCommandsInEntry != 0 {
+		t.Errorf("stages\n%s\nwant\n%s, and nobody beside it but %d", got, want, s.OtherCommandsInEntry)
 	}
 	var b bytes.Buffer
 	if err := n.Text(&b, s); err != nil || !strings.Contains(b.String(), "proposed it as entry 42 of shard 0.") {
@@ -182,20 +182,20 @@ func TestTraceIgnoresRecordsOfOtherShards(t *testing.T) {
 func TestTraceTakesRaftTermFromRecordsOrElseLeaderEvents(t *testing.T) {
 	recs := exampleRecords()
 	n := readExampleRun(t, recs)
-	if s := n.Story(&n.Ops[0]); s.Term != 0 {
+	if s := n.TraceOf(&n.Ops[0]); s.Term != 0 {
 		t.Errorf("term %d of nowhere", s.Term)
 	}
 	n.Events = append(n.Events,
 		run.Event{T: -5, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 6})},
 		run.Event{T: 5e6, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 8})})
-	if s := n.Story(&n.Ops[0]); s.Term != 6 {
+	if s := n.TraceOf(&n.Ops[0]); s.Term != 6 {
 		t.Errorf("term %d by the events, want 6", s.Term)
 	}
 	for index, term := range map[uint64]uint64{3: 2, 42: 7, 43: 9} {
 		recs["n1"] = append(recs["n1"], stagefile.Record{Kind: stagefile.Term, A: index, B: term, T: hostTimes(-1)})
 	}
 	n = readExampleRun(t, recs)
-	s := n.Story(&n.Ops[0])
+	s := n.TraceOf(&n.Ops[0])
 	var b bytes.Buffer
 	if err := n.Text(&b, s); err != nil || s.Term != 7 || !strings.Contains(b.String(), "entry 42 in term 7") {
 		t.Errorf("%v, term %d, want 7:\n%s", err, s.Term, b.String())
@@ -217,7 +217,7 @@ func TestTraceShowsNodeStallsAsSeparateStages(t *testing.T) {
 	if err := n.readTelemetry(telemetry); err != nil {
 		t.Fatal(err)
 	}
-	got := formatStages(n.Story(&n.Ops[0]).Stages)
+	got := formatStages(n.TraceOf(&n.Ops[0]).Stages)
 	for _, want := range []string{
 		"client network to n1 10, n1 waits for a CPU 40, n1 decode 5, n1 waits for a CPU 5, n1 hand over 10",
 		"n1 leader's log: fsync 110, n1 leader's log: CPU quota used up 50, n1 leader's log: stopped for garbage collection 10, n1 leader's log: index 10",
@@ -231,10 +231,10 @@ func TestTraceShowsNodeStallsAsSeparateStages(t *testing.T) {
 func TestTraceOfReadListsAllStages(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	want := "client waits in the client 5, client network to n1 5, n1 decode 10, n1 hand over 10, n1 confirm leadership 70, n1 wake 10, n1 lock wait 10, n1 read 10, n1 answer queue 10, n1 encode and send 10, client network to the client 50"
-	if got := formatStages(n.Story(&n.Ops[1]).Stages); got != want {
+	if got := formatStages(n.TraceOf(&n.Ops[1]).Stages); got != want {
 		t.Errorf("stages\n%s\nwant\n%s", got, want)
 	}
-	if s := n.Story(&n.Ops[2]); s != nil {
+	if s := n.TraceOf(&n.Ops[2]); s != nil {
 		t.Errorf("a story of what nobody noted: %+v", s)
 	}
 }
@@ -246,7 +246,7 @@ func TestSlowLeaderDiskIsOnCriticalPath(t *testing.T) {
 	recs["n1"][2].T = hostTimes(205, 207, 500) // the entry is sent before the leader's own write ends
 	recs["n2"] = nil
 	n := readExampleRun(t, recs)
-	if got := formatStages(n.Story(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") ||
+	if got := formatStages(n.TraceOf(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") ||
 		strings.Contains(got, "follower") {
 		t.Error(got)
 	}
@@ -288,7 +288,7 @@ func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
 		}
 		n := readExampleRun(t, recs)
 		for i := range n.Ops {
-			s := n.Story(&n.Ops[i])
+			s := n.TraceOf(&n.Ops[i])
 			if s == nil {
 				continue
 			}
@@ -302,18 +302,18 @@ func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
 			if at < s.Op.Return {
 				t.Fatalf("the stages end at %d, the operation at %d: %s", at, s.Op.Return, formatStages(s.Stages))
 			}
-			if s.Unexplained() > 0 {
+			if s.UnrecordedTime() > 0 {
 				unseen++
 			}
 			var b bytes.Buffer
 			if err := n.Text(&b, s); err != nil {
 				t.Fatal(err)
 			}
-			if p, err := json.Marshal(NewPerfetto([]*Story{s})); err != nil || tracetest.Nested(p) != nil {
-				t.Fatal(err, tracetest.Nested(p))
+			if p, err := json.Marshal(NewPerfetto([]*RequestTrace{s})); err != nil || tracetest.CheckSliceNesting(p) != nil {
+				t.Fatal(err, tracetest.CheckSliceNesting(p))
 			}
-			o, err := json.Marshal(NewOTLP("r", time.Unix(1, 0), []*Story{s}))
-			if requests, within := tracetest.Within(o); err != nil || within != nil || len(requests) != 1 {
+			o, err := json.Marshal(NewOTLP("r", time.Unix(1, 0), []*RequestTrace{s}))
+			if requests, within := tracetest.CheckSpanNesting(o); err != nil || within != nil || len(requests) != 1 {
 				t.Fatal(err, within, requests)
 			}
 		}
@@ -334,13 +334,13 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 		for _, m := range s.Stages {
 			sum += m.NS
 		}
-		if s.N != 1 || s.Explained != 1 || sum != s.Response {
+		if s.N != 1 || s.ExplainedShare != 1 || sum != s.Response {
 			t.Errorf("%s in %s: stages sum up to %v of %v, explained %v", s.Class, s.Phase, sum, s.Response,
-				s.Explained)
+				s.ExplainedShare)
 		}
 	}
 	var b bytes.Buffer
-	if err := SummaryText(&b, all); err != nil || !strings.Contains(b.String(), "leader's log: fsync") {
+	if err := WriteSummaryText(&b, all); err != nil || !strings.Contains(b.String(), "leader's log: fsync") {
 		t.Errorf("%v\n%s", err, b.String())
 	}
 }
@@ -367,17 +367,17 @@ func TestValueSizeComesFromLoadEventOrElsePlan(t *testing.T) {
 func TestSelectFiltersTracesByIDLatencyKindAndPhase(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	for _, tt := range []struct {
-		pick Pick
+		pick Selector
 		want []int64
 	}{
-		{Pick{Op: 7}, []int64{7}},
-		{Pick{Op: 9}, nil},
-		{Pick{Op: -1, Slowest: 5}, []int64{7, 8}},
-		{Pick{Op: -1, Slowest: 1}, []int64{7}},
-		{Pick{Op: -1, Kind: "get"}, []int64{8}},
-		{Pick{Op: -1, Phase: "f1"}, []int64{8}},
-		{Pick{Op: -1, Phase: "disk.delay"}, []int64{8}},
-		{Pick{Op: -1, Phase: "recovery"}, nil},
+		{Selector{Op: 7}, []int64{7}},
+		{Selector{Op: 9}, nil},
+		{Selector{Op: -1, Slowest: 5}, []int64{7, 8}},
+		{Selector{Op: -1, Slowest: 1}, []int64{7}},
+		{Selector{Op: -1, Kind: "get"}, []int64{8}},
+		{Selector{Op: -1, Phase: "f1"}, []int64{8}},
+		{Selector{Op: -1, Phase: "disk.delay"}, []int64{8}},
+		{Selector{Op: -1, Phase: "recovery"}, nil},
 	} {
 		var got []int64
 		for _, s := range n.Select(tt.pick) {
@@ -391,7 +391,7 @@ func TestSelectFiltersTracesByIDLatencyKindAndPhase(t *testing.T) {
 
 func TestPerfettoAndOTLPExportsContainExpectedFields(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
-	stories := n.Select(Pick{Op: 7})
+	stories := n.Select(Selector{Op: 7})
 	p, err := json.Marshal(NewPerfetto(stories))
 	if err != nil {
 		t.Fatal(err)
@@ -430,7 +430,7 @@ func TestReadFailsWithoutTraceRecords(t *testing.T) {
 		"load never started": {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"run.ended"}`)}},
 		"no trace records":   {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":5}}`)}},
 	} {
-		if _, err := Read(files, Pick{Op: -1}, true); err == nil || !strings.Contains(err.Error(), ErrNoNotes.Error()) {
+		if _, err := Read(files, Selector{Op: -1}, true); err == nil || !strings.Contains(err.Error(), ErrNoRecords.Error()) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -452,7 +452,7 @@ func TestSlowFsyncIsBlamedOnHostOnlyIfAllNodesAreSlow(t *testing.T) {
 		{"all disks slow, with idle CPUs", 10, 20, 0.5, "but the shared one"},
 		{"all disks slow, with busy CPUs", 10, 20, 0.99, "CPUs were 99 % busy"},
 	} {
-		n := &Notes{nodes: map[string]*nodeRecords{}, hostCPU: []cpuSample{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
+		n := &Records{nodes: map[string]*nodeRecords{}, hostCPU: []cpuSample{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
 		for name, took := range map[string]int64{"n1": tt.n1, "n2": tt.n2} {
 			nd := &nodeRecords{name: name}
 			for i := range int64(20) {
@@ -475,14 +475,14 @@ func TestSlowFsyncIsBlamedOnHostOnlyIfAllNodesAreSlow(t *testing.T) {
 func TestSummaryTextSeparatesStageTimeFromQueueing(t *testing.T) {
 	const fsync = "leader's log: fsync"
 	all := []Summary{
-		{Class: Writes, Phase: baselinePhase, Stages: []Mean{{fsync, 0.5e6}}},
+		{Class: Writes, Phase: baselinePhase, Stages: []StageMean{{fsync, 0.5e6}}},
 		{
-			Class: Writes, Phase: "fault f2 disk.delay", Stages: []Mean{{"proposal queue", 10e6}, {fsync, 20.5e6}},
-			Increase: &Increase{NS: 30e6, Explained: 1, Stages: []Mean{{fsync, 30e6}}},
+			Class: Writes, Phase: "fault f2 disk.delay", Stages: []StageMean{{"proposal queue", 10e6}, {fsync, 20.5e6}},
+			Increase: &Increase{NS: 30e6, ExplainedShare: 1, Stages: []StageMean{{fsync, 30e6}}},
 		},
 	}
 	var b bytes.Buffer
-	if err := SummaryText(&b, all); err != nil ||
+	if err := WriteSummaryText(&b, all); err != nil ||
 		!strings.Contains(b.String(), fsync+" +20ms and +10ms queueing behind it") {
 		t.Errorf("%v:\n%s", err, b.String())
 	}

@@ -15,7 +15,7 @@ import (
 // single run's report, a failed gate is a failure and an inconclusive answer is an error. In a comparison of two stored
 // runs, each metric is a skipped case.
 func (r *Report) JUnit(w io.Writer) error {
-	suite := ci.Suite{Name: "brownout.compare." + escape.Line(r.name)}
+	suite := ci.Suite{Name: "brownout.compare." + escape.SingleLine(r.name)}
 	for _, c := range r.ciCases {
 		suite.Add(ci.Case{Name: c.name, Verdict: c.verdict, Message: c.text, Output: c.text})
 	}

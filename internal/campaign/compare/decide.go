@@ -9,9 +9,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Look is an interim analysis, at which an experiment may stop early. It holds the number of pairs of runs after
+// A InterimAnalysis is an interim analysis, at which an experiment may stop early. It holds the number of pairs of runs after
 // which the analysis is due, and the probability of a false answer that the analysis may use.
-type Look struct {
+type InterimAnalysis struct {
 	Pairs int     `json:"pairs"`
 	Risk  float64 `json:"risk"`
 }
@@ -20,13 +20,13 @@ type Look struct {
 // quantiles are very large.
 const minInterimPairs = 4
 
-// Looks plans the interim analyses of an experiment in advance, since stopping at an arbitrary point inflates false
+// PlanInterimAnalyses plans the interim analyses of an experiment in advance, since stopping at an arbitrary point inflates false
 // positives. Analyses are due at the maximum number of pairs, at half of it, at a quarter, and so on. The last analysis
 // gets half of risk and the others share the rest, so that the total error rate is at most risk (Bonferroni).
-func Looks(pairs int, risk float64) []Look {
-	looks := []Look{{pairs, risk}}
+func PlanInterimAnalyses(pairs int, risk float64) []InterimAnalysis {
+	looks := []InterimAnalysis{{pairs, risk}}
 	for n := (pairs + 1) / 2; n >= minInterimPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
-		looks = append([]Look{{Pairs: n}}, looks...)
+		looks = append([]InterimAnalysis{{Pairs: n}}, looks...)
 	}
 	if early := len(looks) - 1; early > 0 {
 		looks[early].Risk = risk / 2
@@ -41,15 +41,15 @@ func Looks(pairs int, risk float64) []Look {
 // may have a gate, which is a limit on the metric's change.
 type Finding string
 
-// Values of [Finding]. A question with a gate is [Kept] or [Broken]. A question without a gate is [More], [Less] or
-// [Same], which describes target b relative to target a. Any question can be [Unclear].
+// Values of [Finding]. A question with a gate is [GatePassed] or [GateFailed]. A question without a gate is [Increased], [Decreased] or
+// [Equivalent], which describes target b relative to target a. Any question can be [Inconclusive].
 const (
-	More    Finding = "more"
-	Less    Finding = "less"
-	Same    Finding = "same"    // a and b are equivalent within the margin
-	Kept    Finding = "kept"    // the gate passed
-	Broken  Finding = "broken"  // the gate failed
-	Unclear Finding = "unclear" // the measurements do not decide the question
+	Increased    Finding = "more"
+	Decreased    Finding = "less"
+	Equivalent   Finding = "same"    // a and b are equivalent within the margin
+	GatePassed   Finding = "kept"    // the gate passed
+	GateFailed   Finding = "broken"  // the gate failed
+	Inconclusive Finding = "unclear" // the measurements do not decide the question
 )
 
 // An Answer is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent
@@ -64,23 +64,23 @@ type Answer struct {
 	High     *float64 `json:"high_pct,omitempty"`
 	Risk     float64  `json:"risk"`  // 1 minus the confidence level
 	Pairs    int      `json:"pairs"` // number of pairs of runs in which both runs have a value
-	// estimated number of further pairs needed, if the finding is [Unclear]
-	Needed int    `json:"more_pairs,omitempty"`
-	Why    string `json:"why,omitempty"` // why some pairs of runs had no usable value
-	// Withheld is the reason why the finding is [Unclear] regardless of the confidence interval, such as failed
+	// estimated number of further pairs needed, if the finding is [Inconclusive]
+	ExtraPairsNeeded int    `json:"more_pairs,omitempty"`
+	Why              string `json:"why,omitempty"` // why some pairs of runs had no usable value
+	// InconclusiveReason is the reason why the finding is [Inconclusive] regardless of the confidence interval, such as failed
 	// operations.
-	Withheld string `json:"withheld,omitempty"`
+	InconclusiveReason string `json:"withheld,omitempty"`
 
 	Unit Unit `json:"unit,omitempty"`
 	// whether changes and deviations are in Unit instead of percent
 	Absolute bool `json:"absolute,omitempty"`
 	// whether higher values are better, as the gate on a telemetry series implies
-	Higher   bool     `json:"higher_is_better,omitempty"`
-	SummaryA *Summary `json:"a_summary,omitempty"` // SummaryA and SummaryB are nil if no pair of runs is usable.
-	SummaryB *Summary `json:"b_summary,omitempty"`
+	HigherIsBetter bool     `json:"higher_is_better,omitempty"`
+	SummaryA       *Summary `json:"a_summary,omitempty"` // SummaryA and SummaryB are nil if no pair of runs is usable.
+	SummaryB       *Summary `json:"b_summary,omitempty"`
 }
 
-// maxExtraPairs is the upper limit of [Answer.Needed].
+// maxExtraPairs is the upper limit of [Answer.ExtraPairsNeeded].
 const maxExtraPairs = 1000
 
 // answerQuestion compares the metric q between targets a and b, given their measurements in each pair of runs. margin
@@ -100,8 +100,8 @@ func answerQuestion(q metric.Gate, a, b []metric.Measurement, risk, margin float
 // estimateChange computes the change of the metric q, its confidence interval and the finding. It uses only the pairs
 // in which both a and b have a value.
 func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercent float64) Answer {
-	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Query)}
-	out.Higher = q.IsSeries() && q.Cmp == ">"
+	out := Answer{Question: q.String(), Finding: Inconclusive, Risk: risk, Unit: unitOf(q.Query)}
+	out.HigherIsBetter = q.IsSeries() && q.Cmp == ">"
 	var as, bs []float64
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
@@ -156,32 +156,32 @@ func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercen
 		margin := scale.fromPercent(marginPercent)
 		switch {
 		case q.Cmp == "<" && high < limit, q.Cmp == ">" && low > limit:
-			return Kept
+			return GatePassed
 		case q.Cmp == "<" && low >= limit, q.Cmp == ">" && high <= limit:
-			return Broken
+			return GateFailed
 		case q.Cmp != "":
-			return Unclear
+			return Inconclusive
 		case low > 0:
-			return More
+			return Increased
 		case high < 0:
-			return Less
+			return Decreased
 		case low >= -margin && high <= margin:
-			return Same
+			return Equivalent
 		}
-		return Unclear
+		return Inconclusive
 	}
 	out.Finding = find(half)
-	if out.Finding != Unclear {
+	if out.Finding != Inconclusive {
 		return out
 	}
 	// Estimate how many more pairs are needed, allowing for the mean to move by one standard error in the unfavourable
 	// direction.
 	more := sort.Search(maxExtraPairs, func(i int) bool {
 		n := m.N + 1 + i
-		return find(m.HalfWidth(n, 1-risk)+m.SD/math.Sqrt(float64(n))) != Unclear
+		return find(m.HalfWidth(n, 1-risk)+m.SD/math.Sqrt(float64(n))) != Inconclusive
 	})
 	if more < maxExtraPairs {
-		out.Needed = 1 + more
+		out.ExtraPairsNeeded = 1 + more
 	}
 	return out
 }

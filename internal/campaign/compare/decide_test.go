@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-var putMedianQuestion = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
+var putMedianQuestion = metric.Gate{Query: metric.NewQuery("p50", "put", metric.Phase("baseline"))}
 
 // pairsWithRatios returns the measurements of pairs in which b is the given multiple of a.
 func pairsWithRatios(ratios ...float64) (a, b []metric.Measurement) {
@@ -26,7 +26,7 @@ func TestInterimAnalysesSplitTheTotalErrorProbability(t *testing.T) {
 		at    []int
 	}{{1, []int{1}}, {4, []int{4}}, {7, []int{4, 7}}, {10, []int{5, 10}}, {18, []int{5, 9, 18}}} {
 		sum := 0.0
-		looks := Looks(tt.pairs, 0.01)
+		looks := PlanInterimAnalyses(tt.pairs, 0.01)
 		for i, l := range looks {
 			sum += l.Risk
 			if len(looks) != len(tt.at) || l.Pairs != tt.at[i] {
@@ -55,34 +55,34 @@ func TestPairedRatiosGiveRegressionImprovementOrGateResult(t *testing.T) {
 		want   Finding
 		text   string
 	}{
-		{"slower", putMedianQuestion, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
-		{"faster", putMedianQuestion, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
+		{"slower", putMedianQuestion, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Increased, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
+		{"faster", putMedianQuestion, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Decreased, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
 		{
 			"equivalent", putMedianQuestion,
 			[]float64{1.01, 0.99, 1, 1.02, 0.98},
-			Same,
+			Equivalent,
 			"equivalent within ±10% (+0.0%, 99% CI [-3.2%, +3.3%])",
 		},
-		{"too noisy to decide", putMedianQuestion, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
-		{"one pair", putMedianQuestion, []float64{3}, Unclear, "one pair gives no confidence interval"},
-		{"no pair", putMedianQuestion, nil, Unclear, "inconclusive"},
-		{"latency gate passes", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "gate passed (+0.0%"},
+		{"too noisy to decide", putMedianQuestion, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Inconclusive, "more pairs"},
+		{"one pair", putMedianQuestion, []float64{3}, Inconclusive, "one pair gives no confidence interval"},
+		{"no pair", putMedianQuestion, nil, Inconclusive, "inconclusive"},
+		{"latency gate passes", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, GatePassed, "gate passed (+0.0%"},
 		{
 			"latency gate fails", gate("p50(put) < +10%"),
 			[]float64{1.2, 1.22, 1.18, 1.21, 1.19},
-			Broken,
+			GateFailed,
 			"regression, gate failed (+20.0%",
 		},
 		{
 			"throughput gate fails", gate("throughput > -10%"),
 			[]float64{0.8, 0.81, 0.79, 0.8, 0.8},
-			Broken,
+			GateFailed,
 			"regression, gate failed (-20.0%",
 		},
 		{
 			"change equals the gate's limit", gate("p50(put) < +10%"),
 			[]float64{1.1, 1.12, 1.08, 1.1, 1.1},
-			Unclear,
+			Inconclusive,
 			"too close to the limit",
 		},
 	} {
@@ -103,7 +103,7 @@ func TestErrorRatesAreComparedByDifference(t *testing.T) {
 	}
 	a := []metric.Measurement{{Value: 0}, {Value: 0}, {Value: 0.1}, {Value: 0}}
 	b := []metric.Measurement{{Value: 5}, {Value: 5.2}, {Value: 4.9}, {Value: 5}}
-	if got := answerQuestion(q, a, b, 0.01, 10); got.Finding != Broken || *got.Change != 5 {
+	if got := answerQuestion(q, a, b, 0.01, 10); got.Finding != GateFailed || *got.Change != 5 {
 		t.Errorf("%+v, want 5 points more", got)
 	}
 }
@@ -111,7 +111,7 @@ func TestErrorRatesAreComparedByDifference(t *testing.T) {
 func TestPairOfRunsWithMissingMeasurementIsExcludedWithReason(t *testing.T) {
 	a, b := pairsWithRatios(1.2, 1.22, 1.18, 1.21, 9)
 	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
-	if got := answerQuestion(putMedianQuestion, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 ||
+	if got := answerQuestion(putMedianQuestion, a, b, 0.01, 10); got.Finding != Increased || got.Pairs != 4 ||
 		got.Why != "b: f1 disk.delay did not bite" {
 		t.Errorf("%+v", got)
 	}
@@ -120,15 +120,15 @@ func TestPairOfRunsWithMissingMeasurementIsExcludedWithReason(t *testing.T) {
 // simulateExperiment runs an experiment on simulated pairs whose ratio is 1+change, with log-normal noise of size sd.
 // In a tenth of the pairs the noise is three times as large, as on a shared host.
 func simulateExperiment(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
-	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{putMedianQuestion}}
-	e.Plan(pairs)
-	for done := false; !done; done = e.Look() {
+	e := &Experiment{Risk: risk, Margin: 10, questions: []metric.Gate{putMedianQuestion}}
+	e.SetMaxPairs(pairs)
+	for done := false; !done; done = e.AnalyzeIfDue() {
 		noise := sd * rng.NormFloat64()
 		if rng.IntN(10) == 0 {
 			noise *= 3
 		}
 		a, b := pairsWithRatios((1 + change) * math.Exp(noise))
-		e.Pairs = append(e.Pairs, Pair{A: Arm{Figures: a}, B: Arm{Figures: b}})
+		e.Pairs = append(e.Pairs, Pair{A: Arm{Measurements: a}, B: Arm{Measurements: b}})
 	}
 	return e
 }
@@ -142,10 +142,10 @@ func TestFalseAlarmRateStaysWithinConfiguredProbability(t *testing.T) {
 	for _, pairs := range []int{10, 20} {
 		alarms, found := 0, 0
 		for range tries {
-			if f := simulateExperiment(rng, pairs, 0.05, 0, 0.1).Answers[0].Finding; f == More || f == Less {
+			if f := simulateExperiment(rng, pairs, 0.05, 0, 0.1).Answers[0].Finding; f == Increased || f == Decreased {
 				alarms++
 			}
-			if simulateExperiment(rng, pairs, 0.01, 0.2, 0.05).Answers[0].Finding == More {
+			if simulateExperiment(rng, pairs, 0.01, 0.2, 0.05).Answers[0].Finding == Increased {
 				found++
 			}
 		}
@@ -163,7 +163,7 @@ func TestDefaultComparedMetricsAreMedianLatencyAndThroughput(t *testing.T) {
 		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline"}, {Name: "fault"}, {Name: "recovery"}},
 		Load:   plan.Load{Closed: true, Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.45}, {Kind: "cas", P: 0.05}}},
 	}
-	asked, details := Questions(p)
+	asked, details := DefaultQuestions(p)
 	var got []string
 	for _, q := range asked {
 		got = append(got, q.String())

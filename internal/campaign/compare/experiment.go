@@ -27,11 +27,11 @@ type Experiment struct {
 	B        []string `json:"b"`
 	Risk     float64  `json:"risk"` // allowed probability of any false answer
 	// equivalence margin: the largest change, in percent, that counts as no difference
-	Within  float64  `json:"within_pct"`
-	Looks   []Look   `json:"looks"` // interim analyses; the last one ends the experiment
-	Pairs   []Pair   `json:"pairs"`
-	Answers []Answer `json:"answers"`
-	Details []Answer `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
+	Margin          float64           `json:"within_pct"`
+	InterimAnalyses []InterimAnalysis `json:"looks"` // interim analyses; the last one ends the experiment
+	Pairs           []Pair            `json:"pairs"`
+	Answers         []Answer          `json:"answers"`
+	Details         []Answer          `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
@@ -54,9 +54,9 @@ type Arm struct {
 	Verdict run.Verdict `json:"verdict"`
 	Reason  run.Reason  `json:"reason,omitempty"`
 	Why     string      `json:"why"`
-	// Figures holds the run's measurements: one for each of [Experiment.Answers], followed by one for each of
+	// Measurements holds the run's measurements: one for each of [Experiment.Answers], followed by one for each of
 	// [Experiment.Details].
-	Figures []metric.Measurement `json:"figures"`
+	Measurements []metric.Measurement `json:"figures"`
 }
 
 // storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
@@ -68,13 +68,13 @@ func (a Arm) storeFailed() bool {
 
 // New returns an experiment that evaluates the given gates. Without gates, it compares the plan's default metrics.
 func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
-	defaults, details := Questions(p)
+	defaults, details := DefaultQuestions(p)
 	if len(gates) > 0 {
 		details = append(defaults, details...)
 	} else {
 		gates = defaults
 	}
-	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: margin, Pairs: []Pair{}}
+	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Margin: margin, Pairs: []Pair{}}
 	e.questions = gates
 	e.hasFaultPhase = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
 	for _, q := range append(details, extraErrorQuestions(p, gates)...) {
@@ -88,15 +88,15 @@ func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
 // minOpShare is the fraction of the load that an operation kind needs for its latency to be compared by default.
 const minOpShare = 0.2
 
-// Questions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that it
+// DefaultQuestions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that it
 // only reports.
-func Questions(p *plan.Plan) (primary, details []metric.Gate) {
+func DefaultQuestions(p *plan.Plan) (primary, details []metric.Gate) {
 	for _, phase := range p.Phases {
 		if phase.Name == "warmup" {
 			continue
 		}
 		question := func(name, op string) metric.Gate {
-			return metric.Gate{Query: metric.Of(name, op, metric.Phase(phase.Name))}
+			return metric.Gate{Query: metric.NewQuery(name, op, metric.Phase(phase.Name))}
 		}
 		to := &details
 		if phase.Name == "baseline" || phase.Name == "fault" {
@@ -109,7 +109,7 @@ func Questions(p *plan.Plan) (primary, details []metric.Gate) {
 			}
 		}
 		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= minOpShare }) {
-			*to = append(*to, question("p50", metric.All))
+			*to = append(*to, question("p50", metric.AllOps))
 		}
 		if p.Load.Closed {
 			*to = append(*to, question("throughput", "all"))
@@ -119,33 +119,35 @@ func Questions(p *plan.Plan) (primary, details []metric.Gate) {
 	return primary, details
 }
 
-// Measure sets [Arm.Figures] of arm from the finished run in dir.
+// Measure sets [Arm.Measurements] of arm from the finished run in dir.
 func (e *Experiment) Measure(dir string, arm *Arm) error {
-	figures, err := Figures(run.FS(dir), slices.Concat(e.questions, e.details))
-	arm.Figures = figures
+	figures, err := MeasureRun(run.FS(dir), slices.Concat(e.questions, e.details))
+	arm.Measurements = figures
 	return err
 }
 
-// Plan sets the maximum number of pairs and the interim analyses.
-func (e *Experiment) Plan(pairs int) { e.Looks = Looks(pairs, e.Risk/float64(len(e.questions))) }
+// SetMaxPairs sets the maximum number of pairs and the interim analyses.
+func (e *Experiment) SetMaxPairs(pairs int) {
+	e.InterimAnalyses = PlanInterimAnalyses(pairs, e.Risk/float64(len(e.questions)))
+}
 
-// Look runs an interim analysis if one is due, and reports whether the experiment is done. It does not change the
+// AnalyzeIfDue runs an interim analysis if one is due, and reports whether the experiment is done. It does not change the
 // findings that earlier analyses decided.
-func (e *Experiment) Look() (done bool) {
-	n := slices.IndexFunc(e.Looks, func(l Look) bool { return l.Pairs == len(e.Pairs) })
+func (e *Experiment) AnalyzeIfDue() (done bool) {
+	n := slices.IndexFunc(e.InterimAnalyses, func(l InterimAnalysis) bool { return l.Pairs == len(e.Pairs) })
 	if n < 0 {
 		return false
 	}
-	e.updateAnswers(e.Looks[n].Risk)
-	return n == len(e.Looks)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Unclear })
+	e.updateAnswers(e.InterimAnalyses[n].Risk)
+	return n == len(e.InterimAnalyses)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Inconclusive })
 }
 
 // End computes the final answers and the verdict, even if the experiment stopped before its last planned analysis.
 func (e *Experiment) End() {
-	if len(e.Looks) == 0 {
-		e.Plan(max(1, len(e.Pairs)))
+	if len(e.InterimAnalyses) == 0 {
+		e.SetMaxPairs(max(1, len(e.Pairs)))
 	}
-	if last := e.Looks[len(e.Looks)-1]; (len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear)) ||
+	if last := e.InterimAnalyses[len(e.InterimAnalyses)-1]; (len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear)) ||
 		e.Answers == nil {
 		e.updateAnswers(last.Risk)
 	}
@@ -154,7 +156,7 @@ func (e *Experiment) End() {
 	e.setVerdict()
 }
 
-func isUnclear(a Answer) bool { return a.Finding == Unclear }
+func isUnclear(a Answer) bool { return a.Finding == Inconclusive }
 
 // updateAnswers evaluates each question that is still undecided. risk is the allowed probability of a false answer.
 func (e *Experiment) updateAnswers(risk float64) {
@@ -162,9 +164,9 @@ func (e *Experiment) updateAnswers(risk float64) {
 		e.Answers = make([]Answer, len(e.questions))
 	}
 	for i, q := range e.questions {
-		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Unclear {
+		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Inconclusive {
 			a, b := e.measurements(i)
-			e.Answers[i] = answerQuestion(q, a, b, risk, e.Within)
+			e.Answers[i] = answerQuestion(q, a, b, risk, e.Margin)
 		}
 	}
 	e.withholdUnreliableAnswers()
@@ -175,18 +177,18 @@ func (e *Experiment) computeDetails() {
 	e.Details = make([]Answer, len(e.details))
 	for i, q := range e.details {
 		a, b := e.measurements(len(e.questions) + i)
-		e.Details[i] = answerQuestion(q, a, b, 0.05, e.Within)
+		e.Details[i] = answerQuestion(q, a, b, 0.05, e.Margin)
 	}
 }
 
-// measurements returns element i of [Arm.Figures] from each pair, for a and for b.
+// measurements returns element i of [Arm.Measurements] from each pair, for a and for b.
 func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
 		// Skip a pair that was stored by a version of brownout that measured fewer secondary metrics.
-		if i >= min(len(p.A.Figures), len(p.B.Figures)) {
+		if i >= min(len(p.A.Measurements), len(p.B.Measurements)) {
 			continue
 		}
-		a, b = append(a, p.A.Figures[i]), append(b, p.B.Figures[i])
+		a, b = append(a, p.A.Measurements[i]), append(b, p.B.Measurements[i])
 	}
 	return a, b
 }
@@ -205,18 +207,18 @@ func (e *Experiment) setVerdict() {
 		}
 	}
 	for _, a := range e.Answers {
-		switch text := a.Question + ": " + a.Text(e.Within); a.Finding {
-		case Broken:
+		switch text := a.Question + ": " + a.Text(e.Margin); a.Finding {
+		case GateFailed:
 			note(run.Fail, text)
-		case Unclear:
+		case Inconclusive:
 			note(run.Inconclusive, text)
-		case More, Less:
+		case Increased, Decreased:
 			// Keep a regression as the reason, so that a later improvement does not hide it.
 			if verdict == run.Pass && !regressed {
 				why = text
 				regressed = a.direction() == regression
 			}
-		case Kept:
+		case GatePassed:
 			if verdict == run.Pass {
 				why = "all gates passed"
 			}
@@ -272,12 +274,12 @@ func CheckPlans(a, b *plan.Plan) error {
 	return nil
 }
 
-// Latest returns a one-line summary of the newest pair of runs.
-func (e *Experiment) Latest() string {
+// LatestPairSummary returns a one-line summary of the newest pair of runs.
+func (e *Experiment) LatestPairSummary() string {
 	p := e.Pairs[len(e.Pairs)-1]
 	var parts []string
 	for i, q := range e.questions {
-		a, b := p.A.Figures[i], p.B.Figures[i]
+		a, b := p.A.Measurements[i], p.B.Measurements[i]
 		if sa, sb := formatMeasurement(q, a, b), formatMeasurement(q, b, a); sa != "" && sb != "" {
 			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))
 		}
@@ -293,7 +295,7 @@ func formatMeasurement(q metric.Gate, f, other metric.Measurement) string {
 		return "stalled"
 	case f.Problem != "":
 		return ""
-	case f.AtLeast:
+	case f.IsLowerBound:
 		return "over " + formatValue(q, f.Low)
 	}
 	return formatValue(q, f.Value)

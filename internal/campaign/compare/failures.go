@@ -12,7 +12,7 @@ import (
 )
 
 // A target that refuses work or stalls must not look as good as one that does the work. The rules in this file only
-// change findings to [Unclear]. An inconclusive finding is never a false answer, so the rules do not add to the
+// change findings to [Inconclusive]. An inconclusive finding is never a false answer, so the rules do not add to the
 // experiment's error rate.
 
 // Thresholds on the share of operations that failed or have an unknown outcome, in percentage points.
@@ -27,7 +27,7 @@ const (
 
 // errorRateQuestion returns the question about the error rate of an operation kind in a period.
 func errorRateQuestion(op string, during metric.Period) metric.Gate {
-	return metric.Gate{Query: metric.Of(metric.Errors, cmp.Or(op, metric.All), during)}
+	return metric.Gate{Query: metric.NewQuery(metric.Errors, cmp.Or(op, metric.AllOps), during)}
 }
 
 var wholeRun = metric.Phase("run")
@@ -128,13 +128,13 @@ func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
 	for i, shares := range [][]float64{as, bs} {
 		if share := stats.NewMean(shares).Mean; share > severeErrorRate {
 			return fmt.Sprintf("%s are %s %% in %c, so the latency mostly measures failed operations",
-				errors, quantity.Digits(share), 'a'+i)
+				errors, quantity.ThreeDigits(share), 'a'+i)
 		}
 	}
 	return ""
 }
 
-// withholdUnreliableAnswers changes answers to [Unclear] if errors make them unreliable. That applies to an answer that
+// withholdUnreliableAnswers changes answers to [Inconclusive] if errors make them unreliable. That applies to an answer that
 // a lack of clients may explain, and to an answer that rates b as good as a although b has more errors or most
 // operations failed.
 func (e *Experiment) withholdUnreliableAnswers() {
@@ -145,7 +145,7 @@ func (e *Experiment) withholdUnreliableAnswers() {
 			a.markInconclusive(why)
 			continue
 		}
-		if a.Finding != Kept && a.Finding != Same && a.Finding != Unclear {
+		if a.Finding != GatePassed && a.Finding != Equivalent && a.Finding != Inconclusive {
 			continue
 		}
 		if bFails != "" {
@@ -156,11 +156,11 @@ func (e *Experiment) withholdUnreliableAnswers() {
 	}
 }
 
-// markInconclusive changes the finding to [Unclear], whatever the confidence interval shows, and records the reason.
+// markInconclusive changes the finding to [Inconclusive], whatever the confidence interval shows, and records the reason.
 func (a *Answer) markInconclusive(why string) {
-	a.Finding = Unclear
-	a.Withheld = why
-	a.Needed = 0
+	a.Finding = Inconclusive
+	a.InconclusiveReason = why
+	a.ExtraPairsNeeded = 0
 }
 
 // hasStalled reports whether a run has no value because its target completed nothing, or far less than the other run's
@@ -206,11 +206,11 @@ func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return
 	}
-	up := out.Finding == More || (out.Finding == Broken && q.Cmp == "<") || (out.Finding == Kept && q.Cmp == ">")
+	up := out.Finding == Increased || (out.Finding == GateFailed && q.Cmp == "<") || (out.Finding == GatePassed && q.Cmp == ">")
 	bWorse := up != (q.Metric.Name == "throughput")
-	decided := out.Finding != Same && out.Finding != Unclear
+	decided := out.Finding != Equivalent && out.Finding != Inconclusive
 	switch {
-	case s.b > 0 && (!decided || !bWorse || out.Finding == Kept):
+	case s.b > 0 && (!decided || !bWorse || out.Finding == GatePassed):
 		out.markInconclusive(fmt.Sprintf("b completed almost no operations in %d of %d pairs", s.b, s.pairs))
 	case s.a > 0 && (!decided || bWorse):
 		out.markInconclusive(fmt.Sprintf("a completed almost no operations in %d of %d pairs", s.a, s.pairs))

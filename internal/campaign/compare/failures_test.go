@@ -56,7 +56,7 @@ func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 		Phases: []plan.Phase{{Name: "baseline"}},
 		Load:   plan.Load{Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}},
 	}, gates, 0.05, 10)
-	e.Plan(8)
+	e.SetMaxPairs(8)
 	rng := rand.New(rand.NewPCG(3, 4))
 	arm := func(s store) (out Arm) {
 		var ops []history.Op
@@ -66,10 +66,10 @@ func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 				ops = append(ops, history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
 			}
 		}
-		out.Figures = measureOps(t, plan.Load{Timeout: time.Second}, 2e9, ops, slices.Concat(e.questions, e.details))
+		out.Measurements = measureOps(t, plan.Load{Timeout: time.Second}, 2e9, ops, slices.Concat(e.questions, e.details))
 		return out
 	}
-	for done := false; !done; done = e.Look() {
+	for done := false; !done; done = e.AnalyzeIfDue() {
 		e.Pairs = append(e.Pairs, Pair{A: arm(a), B: arm(b)})
 	}
 	e.End()
@@ -128,7 +128,7 @@ func TestStoredRunsShowRefusalsAsErrorsNotLatency(t *testing.T) {
 	finished := func(o run.Ops) StoredRun {
 		return StoredRun{Result: run.Result{Phases: []run.Phase{{Name: "baseline", Ops: map[string]run.Ops{"put": o}}}}}
 	}
-	two := Runs(finished(run.Ops{OK: 9, Response: run.Quantiles{P50: 5e6}}),
+	two := NewRunComparison(finished(run.Ops{OK: 9, Response: run.Quantiles{P50: 5e6}}),
 		finished(run.Ops{Fail: 9, Response: run.Quantiles{P50: 1e6}}), nil)
 	first, last := two.Rows[0], two.Rows[len(two.Rows)-1]
 	if first.A == nil || first.B != nil || last.Name != "errors" || *last.B != 100 {
@@ -147,7 +147,7 @@ func TestComparisonFailsIfOnlyTheSecondTargetCrashed(t *testing.T) {
 		{"b crashed", Pair{A: passed, B: crashed}, run.Fail},
 		{"a crashed", Pair{A: crashed, B: passed}, run.Pass},
 		{"both crashed", Pair{A: crashed, B: crashed}, run.Pass},
-		{"b missed an expectation", Pair{A: passed, B: Arm{Verdict: run.Fail, Reason: run.Missed}}, run.Pass},
+		{"b missed an expectation", Pair{A: passed, B: Arm{Verdict: run.Fail, Reason: run.ExpectationMissed}}, run.Pass},
 	} {
 		e := Experiment{Pairs: []Pair{tt.pair}}
 		if e.setVerdict(); e.Verdict != tt.want {

@@ -17,10 +17,10 @@ import (
 // measurementPolicy sets how many operations a measurement needs. It requires ten operations above a percentile,
 // because with fewer, single operations determine the percentile. Every answer depends on the whole run's error rate,
 // so that rate is measured even if a fault was not verified.
-var measurementPolicy = metric.Policy{Latencies: 20, Tail: 10, Outcomes: 20, UnverifiedRun: true}
+var measurementPolicy = metric.SamplePolicy{MinLatencies: 20, MinTailOps: 10, MinOutcomes: 20, AllowUnverifiedRun: true}
 
-// Figures returns the value of each question's metric in the finished run in fsys.
-func Figures(fsys fs.FS, questions []metric.Gate) ([]metric.Measurement, error) {
+// MeasureRun returns the value of each question's metric in the finished run in fsys.
+func MeasureRun(fsys fs.FS, questions []metric.Gate) ([]metric.Measurement, error) {
 	res, err := run.ReadResult(fsys)
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 	for _, q := range questions {
 		queries = append(queries, q.Query)
 	}
-	rec, err := judge.Open(context.Background(), fsys, res, queries...)
+	rec, err := judge.OpenRecording(context.Background(), fsys, res, queries...)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 			m.Problem += " per run: use a longer phase or a higher rate"
 		case m.Problem != "":
 		case q.IsOutcome():
-			m = m.Share()
+			m = m.AsPercentOfOps()
 		case q.IsLatency():
 			m.Value = max(m.Value, 1) // Changes are computed from logarithms, so a latency must not be 0.
 		case q.Name == metric.Throughput && m.N == 0:
@@ -56,10 +56,10 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 	return all, rec.Close()
 }
 
-// formatValue formats a value that [Figures] returned.
+// formatValue formats a value that [MeasureRun] returned.
 func formatValue(q metric.Gate, v float64) string {
 	if q.IsOutcome() {
-		return metric.Show(v, "%")
+		return metric.FormatValue(v, "%")
 	}
-	return metric.Show(v, q.Unit())
+	return metric.FormatValue(v, q.Unit())
 }

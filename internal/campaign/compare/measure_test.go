@@ -28,12 +28,12 @@ func TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices(t *testing.T) {
 		ops = append(ops, history.Op{Kind: history.Put, Outcome: history.OK, Due: int64(at), Call: int64(at), Return: int64(at + took)})
 	}
 	for name, want := range map[string]float64{metric.Max: 1e6, metric.TrimmedMean: 1e6, metric.Errors: 0} {
-		gates := []metric.Gate{{Query: metric.Of(name, metric.All, metric.Period{})}}
+		gates := []metric.Gate{{Query: metric.NewQuery(name, metric.AllOps, metric.Period{})}}
 		if got := measureOps(t, plan.Load{Turns: turns}, 4e9, ops, gates)[0]; got.Value != want || got.N != 4*45 {
 			t.Errorf("%s: %+v, want %v of 180 operations", name, got, want)
 		}
 	}
-	gates := []metric.Gate{{Query: metric.Of(metric.Throughput, metric.All, metric.Period{})}}
+	gates := []metric.Gate{{Query: metric.NewQuery(metric.Throughput, metric.AllOps, metric.Period{})}}
 	if got := measureOps(t, plan.Load{Turns: turns}, 9e8, ops, gates)[0]; got.N != 35 || math.Round(got.Value) != 100 {
 		t.Errorf("throughput in a part of a slice: %+v, want 35 operations at 100/s", got)
 	}
@@ -69,7 +69,7 @@ func TestRecordedRunYieldsMetricValuesOrReasonsWhyTheyAreMissing(t *testing.T) {
 		}
 		questions = append(questions, q)
 	}
-	got, err := Figures(os.DirFS("../../analysis/judge/testdata/pass"), questions)
+	got, err := MeasureRun(os.DirFS("../../analysis/judge/testdata/pass"), questions)
 	if err != nil {
 		t.Fatal(err)
 	}

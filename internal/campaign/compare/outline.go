@@ -13,19 +13,19 @@ import (
 	"brownout/internal/quantity"
 )
 
-// An Outline describes a comparison before it runs.
-type Outline struct {
+// An Preview describes a comparison before it runs.
+type Preview struct {
 	Scenario  string        `json:"scenario"`
 	A         []string      `json:"a"`
 	B         []string      `json:"b"`
-	Same      bool          `json:"same"` // whether the plans of a and b are identical
+	SamePlans bool          `json:"same"` // whether the plans of a and b are identical
 	Questions []string      `json:"questions"`
 	Load      time.Duration `json:"load_ns"` // duration of one pair's load, without setup and judging
 }
 
-// Outline returns a description of the experiment before it runs. a and b are the plans of its first pair of runs.
-func (e *Experiment) Outline(a, b *plan.Plan) Outline {
-	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Same: bytes.Equal(encodeSettings(*a), encodeSettings(*b))}
+// Preview returns a description of the experiment before it runs. a and b are the plans of its first pair of runs.
+func (e *Experiment) Preview(a, b *plan.Plan) Preview {
+	o := Preview{Scenario: e.Scenario, A: e.A, B: e.B, SamePlans: bytes.Equal(encodeSettings(*a), encodeSettings(*b))}
 	for _, q := range e.questions {
 		o.Questions = append(o.Questions, q.String())
 	}
@@ -43,9 +43,9 @@ func encodeSettings(p plan.Plan) []byte {
 }
 
 // Text prints the outline.
-func (o Outline) Text(w io.Writer) error {
+func (o Preview) Text(w io.Writer) error {
 	var b strings.Builder
-	line := func(label, text string) { fmt.Fprintf(&b, "%-10s %s\n", label, escape.Line(text)) }
+	line := func(label, text string) { fmt.Fprintf(&b, "%-10s %s\n", label, escape.SingleLine(text)) }
 	line("Compare", fmt.Sprintf("%s, %s of load for each pair of runs", o.Scenario, quantity.Duration(o.Load)))
 	line("a", cmp.Or(strings.Join(o.A, ", "), "the unchanged scenario"))
 	line("b", cmp.Or(strings.Join(o.B, ", "), "the unchanged scenario"))

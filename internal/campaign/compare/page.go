@@ -27,7 +27,7 @@ const (
 var pageSource string
 
 var pageTemplate = sync.OnceValue(func() *template.Template {
-	funcs := template.FuncMap{"visible": escape.Visible, "link": runReportURL}
+	funcs := template.FuncMap{"visible": escape.NonGraphic, "link": runReportURL}
 	return template.Must(template.New(PageFile).Funcs(funcs).Parse(pageSource))
 })
 

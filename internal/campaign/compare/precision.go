@@ -10,12 +10,12 @@ import (
 // withholdIfImprecise marks a gate's finding as inconclusive if values that are only known within bounds could reverse
 // it. Examples are two percentiles in one bucket of a histogram, and a recovery that outlasted its run.
 func withholdIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float64, out *Answer) {
-	unbounded := func(m metric.Measurement) bool { return m.AtLeast }
-	if out.Finding == Unclear && out.Withheld == "" && q.FromHeal() &&
+	unbounded := func(m metric.Measurement) bool { return m.IsLowerBound }
+	if out.Finding == Inconclusive && out.InconclusiveReason == "" && q.CountsFromHeal() &&
 		slices.ContainsFunc(slices.Concat(a, b), unbounded) {
 		out.markInconclusive("some runs ended too soon after the heal: lengthen timeline.recovery")
 	}
-	if out.Finding != Kept && out.Finding != Broken {
+	if out.Finding != GatePassed && out.Finding != GateFailed {
 		return
 	}
 	// The finding claims that one side is low enough. Test the worst case: that side at its upper bound, and the other
@@ -23,14 +23,14 @@ func withholdIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float6
 	a, b = slices.Clone(a), slices.Clone(b)
 	lower, higher := a, b
 	side := "a"
-	if (out.Finding == Kept) == (q.Cmp == "<") {
+	if (out.Finding == GatePassed) == (q.Cmp == "<") {
 		lower, higher = b, a
 		side = "b"
 	}
 	for i := range lower {
-		if lower[i].AtLeast {
+		if lower[i].IsLowerBound {
 			why := fmt.Sprintf("in pair %d, only a lower bound of %s is known", i+1, side)
-			if q.FromHeal() {
+			if q.CountsFromHeal() {
 				why += ": lengthen timeline.recovery"
 			}
 			out.markInconclusive(why)

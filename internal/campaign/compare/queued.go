@@ -24,5 +24,5 @@ func (e *Experiment) whyClientsBusy(i int) string {
 		return ""
 	}
 	return fmt.Sprintf("%s %% of the operations in a and %s %% in b are errors only because all clients were busy: "+
-		"raise workload.load.clients", quantity.Digits(queuedA), quantity.Digits(queuedB))
+		"raise workload.load.clients", quantity.ThreeDigits(queuedA), quantity.ThreeDigits(queuedB))
 }

@@ -20,7 +20,7 @@ func TestErrorRateComparisonIsInconclusiveIfBusyClientsCouldChangeIt(t *testing.
 	} {
 		e := Experiment{
 			questions: []metric.Gate{{Limit: 5}},
-			Pairs:     []Pair{{A: Arm{Figures: []metric.Measurement{tt.a}}, B: Arm{Figures: []metric.Measurement{tt.b}}}},
+			Pairs:     []Pair{{A: Arm{Measurements: []metric.Measurement{tt.a}}, B: Arm{Measurements: []metric.Measurement{tt.b}}}},
 		}
 		if why := e.whyClientsBusy(0); (why != "") != tt.withheld {
 			t.Errorf("%s: %q, want withheld = %v", tt.name, why, tt.withheld)

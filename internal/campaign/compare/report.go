@@ -61,14 +61,14 @@ func (e *Experiment) Report(dir string) *Report {
 		"n: pairs of runs.\n~: no significant difference. CI: confidence interval of the change; " +
 		"all of them hold together with " + formatConfidence(e.Risk) + " confidence."
 	for _, a := range e.Answers {
-		main.Rows = append(main.Rows, a.tableRow(a.resultText(e.Within)))
-		c := ciCase{name: a.Question, text: a.Text(e.Within), verdict: run.Pass, warn: a.direction() == regression}
+		main.Rows = append(main.Rows, a.tableRow(a.resultText(e.Margin)))
+		c := ciCase{name: a.Question, text: a.Text(e.Margin), verdict: run.Pass, warn: a.direction() == regression}
 		switch a.Finding {
-		case Broken:
+		case GateFailed:
 			c.verdict = run.Fail
-		case Unclear:
+		case Inconclusive:
 			c.verdict = run.Inconclusive
-		case Kept:
+		case GatePassed:
 			c.warn = false // A regression within the gate's limit needs no warning.
 		}
 		r.ciCases = append(r.ciCases, c)
@@ -89,7 +89,7 @@ func (e *Experiment) Report(dir string) *Report {
 			continue
 		}
 		result := a.direction()
-		if a.Withheld != "" || a.Pairs == 0 {
+		if a.InconclusiveReason != "" || a.Pairs == 0 {
 			result = a.whyInconclusive()
 		}
 		other.Rows = append(other.Rows, a.tableRow(result))
@@ -111,11 +111,11 @@ func (a Answer) tableRow(result string) row {
 		change, a.formatInterval(), strconv.Itoa(a.Pairs), result,
 	}}
 	switch {
-	case a.Finding == Kept, a.Finding != Broken && a.direction() == improvement:
+	case a.Finding == GatePassed, a.Finding != GateFailed && a.direction() == improvement:
 		r.Class = "good"
-	case a.Finding == Broken, a.direction() == regression:
+	case a.Finding == GateFailed, a.direction() == regression:
 		r.Class = "bad"
-	case a.Finding == Unclear:
+	case a.Finding == Inconclusive:
 		r.Class = "unsure"
 	}
 	if a.Low != nil && a.Change != nil && !a.Absolute {
@@ -145,9 +145,9 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 			runRow := row{Cells: []string{arm.Dir}, Dirs: map[int]string{0: filepath.Join(dir, arm.Dir)}}
 			for i, a := range e.Answers {
 				value := "-"
-				if i < len(arm.Figures) && arm.Figures[i].Problem == "" {
-					value = a.Unit.format(arm.Figures[i].Value)
-					if arm.Figures[i].AtLeast {
+				if i < len(arm.Measurements) && arm.Measurements[i].Problem == "" {
+					value = a.Unit.format(arm.Measurements[i].Value)
+					if arm.Measurements[i].IsLowerBound {
 						value = "over " + value
 					}
 				}
@@ -209,10 +209,10 @@ func (t RunComparison) Report() *Report {
 		r.notes = append(r.notes, "the runs have different scenarios, "+r.name+", which may explain the differences")
 	}
 	settings := table{Title: "Settings that differ", Columns: []string{"setting", "a", "b"}}
-	for _, d := range t.Differs[:min(len(t.Differs), maxDifferences)] {
+	for _, d := range t.Differences[:min(len(t.Differences), maxDifferences)] {
 		settings.Rows = append(settings.Rows, row{Cells: []string{d.Path, cmp.Or(d.A, "-"), cmp.Or(d.B, "-")}})
 	}
-	if more := len(t.Differs) - maxDifferences; more > 0 {
+	if more := len(t.Differences) - maxDifferences; more > 0 {
 		settings.Legend = fmt.Sprintf("%d more differ; -o json has all.", more)
 	}
 	source := "built-in estimates for a quiet host"
@@ -237,7 +237,7 @@ func (t RunComparison) Report() *Report {
 
 // metricCells returns the cells of one row of the table of metrics.
 func (t RunComparison) metricCells(m Row) []string {
-	u := metricFormat{Unit: unitOf(metric.Of(m.Name, m.Op, metric.Phase(m.Phase)))}
+	u := metricFormat{Unit: unitOf(metric.NewQuery(m.Name, m.Op, metric.Phase(m.Phase)))}
 	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}
 	values := [2]*float64{m.A, m.B}
 	for i, res := range []run.Result{t.A.Result, t.B.Result} {
@@ -252,10 +252,10 @@ func (t RunComparison) metricCells(m Row) []string {
 	if values[0] != nil && values[1] != nil {
 		cells[3] = u.formatSigned(u.printedChange(*values[0], *values[1]))
 	}
-	if m.Usual > 0 && m.Ratio != nil {
-		cells[4] = "[" + u.formatSigned(100/m.Usual-100) + ", " + u.formatSigned(100*m.Usual-100) + "]"
+	if m.NoiseFactor > 0 && m.Ratio != nil {
+		cells[4] = "[" + u.formatSigned(100/m.NoiseFactor-100) + ", " + u.formatSigned(100*m.NoiseFactor-100) + "]"
 		cells[6] = "~"
-		if max(*m.Ratio, 1 / *m.Ratio) > m.Usual {
+		if max(*m.Ratio, 1 / *m.Ratio) > m.NoiseFactor {
 			cells[6] = "possible " + regression
 			if (*m.Ratio > 1) == (u.Unit == PerSecond) {
 				cells[6] = "possible " + improvement

@@ -47,7 +47,7 @@ func TestPrintedValuesAgreeWithPrintedChange(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	shown := 0
 	for i := range 600 {
-		q := metric.Gate{Query: metric.Of([]string{"p50", "throughput", "errors"}[i%3], metric.All, metric.Period{})}
+		q := metric.Gate{Query: metric.NewQuery([]string{"p50", "throughput", "errors"}[i%3], metric.AllOps, metric.Period{})}
 		size, ratio, noise := math.Pow(10, 1+9*rng.Float64()), math.Exp(2*rng.NormFloat64()), rng.Float64()/4
 		if q.IsOutcome() {
 			size = rng.Float64()
@@ -214,7 +214,7 @@ func TestExternalComparisonPagesRenderInABrowser(t *testing.T) {
 		{Name: injectionText, Ops: map[string]run.Ops{"put": {OK: 9, Response: run.Quantiles{P50: 5e6}}}},
 	}}}
 	args := []string{web + "/test/static.js", chromium}
-	for _, r := range []*Report{e.Report(""), Runs(stored, stored, nil).Report()} {
+	for _, r := range []*Report{e.Report(""), NewRunComparison(stored, stored, nil).Report()} {
 		dir := t.TempDir()
 		if err := r.WriteFiles(dir); err != nil {
 			t.Fatal(err)

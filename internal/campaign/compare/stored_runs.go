@@ -41,11 +41,11 @@ func LoadRun(dir string, res run.Result) StoredRun {
 
 // A RunComparison shows two stored runs side by side. One pair cannot show significance.
 type RunComparison struct {
-	A       StoredRun    `json:"a"`
-	B       StoredRun    `json:"b"`
-	Differs []Difference `json:"differs"` // settings that differ
-	Rows    []Row        `json:"rows"`
-	// number of repeated runs from which [Row.Usual] was estimated; 0 for built-in estimates
+	A           StoredRun    `json:"a"`
+	B           StoredRun    `json:"b"`
+	Differences []Difference `json:"differs"` // settings that differ
+	Rows        []Row        `json:"rows"`
+	// number of repeated runs from which [Row.NoiseFactor] was estimated; 0 for built-in estimates
 	Repeats int `json:"repeats"`
 }
 
@@ -65,9 +65,9 @@ type Row struct {
 	A     *float64 `json:"a"` // A and B are the values in the two runs. Each is nil if its run has no value.
 	B     *float64 `json:"b"`
 	Ratio *float64 `json:"ratio,omitempty"` // b divided by a
-	// Usual is the run-to-run variation. Two runs of the same target differ by less than this factor in two of three
+	// NoiseFactor is the run-to-run variation. Two runs of the same target differ by less than this factor in two of three
 	// cases.
-	Usual float64 `json:"usual"`
+	NoiseFactor float64 `json:"usual"`
 }
 
 // defaultLogStdDevs holds the standard deviation of the logarithm of each metric, measured over ten runs of built-in
@@ -103,9 +103,9 @@ func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 	return row, row.A != nil || row.B != nil
 }
 
-// Runs compares two stored runs. repeats holds the results of repeated runs of each.
-func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
-	out := RunComparison{A: a, B: b, Differs: settingDifferences(a, b), Rows: []Row{}}
+// NewRunComparison compares two stored runs. repeats holds the results of repeated runs of each.
+func NewRunComparison(a, b StoredRun, repeats [][]run.Result) RunComparison {
+	out := RunComparison{A: a, B: b, Differences: settingDifferences(a, b), Rows: []Row{}}
 	for _, group := range repeats {
 		if len(group) > 2 {
 			out.Repeats += len(group)
@@ -135,7 +135,7 @@ func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 					ratio := *row.B / *row.A
 					row.Ratio = &ratio
 				}
-				row.Usual = math.Exp(math.Sqrt2 * pooledLogStdDev(repeats, value, defaultLogStdDevs[n.name]))
+				row.NoiseFactor = math.Exp(math.Sqrt2 * pooledLogStdDev(repeats, value, defaultLogStdDevs[n.name]))
 				out.Rows = append(out.Rows, row)
 			}
 			if row, hasErrors := errorRow(a.Result, b.Result, phase, kind); hasErrors {
@@ -170,7 +170,7 @@ func pooledLogStdDev(groups [][]run.Result, value func(run.Result) *float64, fal
 			}
 		}
 		if len(values) > 2 {
-			g := stats.NewGeometric(values)
+			g := stats.NewGeometricMean(values)
 			squares += g.SD * g.SD * float64(g.N-1)
 			freedom += g.N - 1
 		}
@@ -181,13 +181,13 @@ func pooledLogStdDev(groups [][]run.Result, value func(run.Result) *float64, fal
 	return math.Sqrt(squares / float64(freedom))
 }
 
-// Repeats returns the results of all runs in f's parent directory with f's scenario, target and version.
-func Repeats(f StoredRun) (out []run.Result) {
+// FindRepeatedRuns returns the results of all runs in f's parent directory with f's scenario, target and version.
+func FindRepeatedRuns(f StoredRun) (out []run.Result) {
 	if f.Manifest.Hash == "" {
 		return nil
 	}
 	parent := filepath.Dir(f.Dir)
-	for _, id := range run.Members(parent) {
+	for _, id := range run.ListRunsInside(parent) {
 		fsys := run.FS(filepath.Join(parent, id))
 		m, err := run.ReadManifest(fsys)
 		if err != nil || m.Hash != f.Manifest.Hash || m.Version != f.Manifest.Version ||

@@ -25,9 +25,9 @@ const (
 	// EventsPerSecond is the unit of the rate of a telemetry series. Unlike throughput, a higher rate need not be
 	// better.
 	EventsPerSecond Unit = "events_per_s"
-	// Share is the unit of a percentage from a telemetry series. Its changes are ratios, whereas those of Percent are
+	// SeriesPercent is the unit of a percentage from a telemetry series. Its changes are ratios, whereas those of Percent are
 	// differences.
-	Share Unit = "%"
+	SeriesPercent Unit = "%"
 )
 
 func unitOf(q metric.Query) Unit {
@@ -64,7 +64,7 @@ func (u metricFormat) summarize(values []float64) *Summary {
 		m := stats.NewMean(values)
 		return &Summary{m.Mean, m.SD}
 	}
-	g := stats.NewGeometric(values)
+	g := stats.NewGeometricMean(values)
 	return &Summary{g.Mean, 100 * math.Expm1(g.SD)}
 }
 
@@ -86,7 +86,7 @@ func (u Unit) format(v float64) string {
 	if v < 0 {
 		return "-" + u.format(-v)
 	}
-	name := map[Unit]string{PerSecond: "/s", EventsPerSecond: "/s", BytesPerSecond: "/s", Share: "%"}[u]
+	name := map[Unit]string{PerSecond: "/s", EventsPerSecond: "/s", BytesPerSecond: "/s", SeriesPercent: "%"}[u]
 	i := 0
 	switch u {
 	case Nanoseconds:
@@ -178,9 +178,9 @@ func (a Answer) isSignificant() bool {
 // direction returns regression or improvement, or "" without a significant change that can be trusted.
 func (a Answer) direction() string {
 	switch {
-	case !a.isSignificant() || a.Withheld != "":
+	case !a.isSignificant() || a.InconclusiveReason != "":
 		return ""
-	case (a.Low != nil && *a.Low > 0) == (a.Unit == PerSecond || a.Higher):
+	case (a.Low != nil && *a.Low > 0) == (a.Unit == PerSecond || a.HigherIsBetter):
 		return improvement
 	}
 	return regression
@@ -204,14 +204,14 @@ func (a Answer) formatInterval() string {
 func (a Answer) resultText(margin float64) string {
 	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
-	case More, Less:
+	case Increased, Decreased:
 		return a.direction()
-	case Same:
+	case Equivalent:
 		return "equivalent within ±" +
 			strings.TrimPrefix(strings.Replace(a.metricFormat().formatSigned(margin), ".0%", "%", 1), "+")
-	case Kept:
+	case GatePassed:
 		text = "gate passed"
-	case Broken:
+	case GateFailed:
 		text = "gate failed"
 	}
 	return strings.TrimPrefix(a.direction()+", "+text, ", ")
@@ -220,23 +220,23 @@ func (a Answer) resultText(margin float64) string {
 // whyInconclusive returns the explanation of an inconclusive answer.
 func (a Answer) whyInconclusive() string {
 	switch {
-	case a.Withheld != "":
-		return a.Withheld
+	case a.InconclusiveReason != "":
+		return a.InconclusiveReason
 	case a.Pairs == 0:
 		return a.Why
 	case a.Low == nil:
 		return "one pair gives no confidence interval"
-	case a.Needed == 0:
+	case a.ExtraPairsNeeded == 0:
 		return fmt.Sprintf("too close to the limit for %d more pairs to decide", maxExtraPairs)
-	case a.Needed == 1:
+	case a.ExtraPairsNeeded == 1:
 		return "needs about 1 more pair"
 	}
-	return fmt.Sprintf("needs about %d more pairs", a.Needed)
+	return fmt.Sprintf("needs about %d more pairs", a.ExtraPairsNeeded)
 }
 
 // Text returns the answer as a phrase. margin is the equivalence margin in percent.
 func (a Answer) Text(margin float64) string {
-	if a.Low == nil || a.Withheld != "" {
+	if a.Low == nil || a.InconclusiveReason != "" {
 		return a.resultText(margin)
 	}
 	return fmt.Sprintf("%s (%s, %s CI %s)", a.resultText(margin), a.formatChange(), formatConfidence(a.Risk), a.formatInterval())
@@ -263,7 +263,7 @@ func (e *Experiment) restoreSummaries() {
 		}
 		// Find the number of pairs that the answer used, since an early interim analysis used only the first pairs.
 		for n := max(out.Pairs, 1); n <= len(a); n++ {
-			if again := answerQuestion(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
+			if again := answerQuestion(q, a[:n], b[:n], 0.05, e.Margin); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA
 				out.SummaryB = again.SummaryB
 				break
@@ -272,7 +272,7 @@ func (e *Experiment) restoreSummaries() {
 	}
 }
 
-// answerAt returns the answer that belongs to index i of [Arm.Figures].
+// answerAt returns the answer that belongs to index i of [Arm.Measurements].
 func (e *Experiment) answerAt(i int) *Answer {
 	if i < len(e.Answers) {
 		return &e.Answers[i]

@@ -13,7 +13,7 @@ import (
 // Text prints the report for a terminal. The lines of footer come just before the verdict, which is last.
 func (r *Report) Text(w io.Writer, footer ...string) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "a: %s\nb: %s\n", escape.Line(r.sides[0]), escape.Line(r.sides[1]))
+	fmt.Fprintf(&b, "a: %s\nb: %s\n", escape.SingleLine(r.sides[0]), escape.SingleLine(r.sides[1]))
 	tables := slices.Clone(r.tables)
 	if r.verdict != "" {
 		slices.Reverse(tables) // Print the main table last, so that it stays on the screen.
@@ -28,7 +28,7 @@ func (r *Report) Text(w io.Writer, footer ...string) error {
 			b.WriteString("\n")
 		}
 		for _, line := range lines {
-			fmt.Fprintln(&b, escape.Line(line))
+			fmt.Fprintln(&b, escape.SingleLine(line))
 		}
 	}
 	_, err := io.WriteString(w, b.String())
@@ -48,7 +48,7 @@ func (t table) writeText(b *strings.Builder) {
 	widths := make([]int, len(t.Columns))
 	for _, cells := range lines {
 		for i := range cells {
-			cells[i] = escape.Line(cells[i])
+			cells[i] = escape.SingleLine(cells[i])
 			widths[i] = max(widths[i], utf8.RuneCountInString(cells[i]))
 		}
 	}

@@ -68,7 +68,7 @@ func newBatch(base hunt.Case, slots []slot, settle time.Duration) batch {
 		}
 		b.slotStarts = append(b.slotStarts, b.Before+at)
 		b.faultIDs = append(b.faultIDs, id)
-		at += hunt.Span(s.entries) + b.After
+		at += hunt.LatestEnd(s.entries) + b.After
 	}
 	return b
 }
@@ -90,7 +90,7 @@ func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, b
 // withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
 func (b batch) withStartedSlots(events []run.Event) batch {
 	out := batch{Case: b.Case}
-	for _, t := range hunt.Begun(events) {
+	for _, t := range hunt.StartedTrials(events) {
 		out.slots = append(out.slots, b.slots[t.Trial])
 		out.faultIDs = append(out.faultIDs, b.faultIDs[t.Trial])
 		out.slotStarts = append(out.slotStarts, time.Duration(t.Start))
@@ -108,7 +108,7 @@ func (b batch) slotEnd(slot int) int64 {
 
 // verifyingEvent returns the event that verifies the fault of a slot. The slot must have passed.
 func (b batch) verifyingEvent(slot int, events []run.Event) run.Event {
-	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && hunt.Verified(e) })]
+	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && hunt.IsFaultVerified(e) })]
 }
 
 // slotOfNextCrash returns the index of the slot that contains the first node exit after time t. It returns -1 if there
@@ -124,7 +124,7 @@ func (b batch) slotOfNextCrash(t int64, events []run.Event) int {
 
 // slotResults returns the result of each slot that had begun by the time until. blamed is the index of the last slot
 // that injected a fault, which a failure is attributed to. It is -1 if no slot injected a fault.
-func (b batch) slotResults(events []run.Event, until int64) (counts []Count, blamed int) {
+func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCounts, blamed int) {
 	blamed = -1
 	for i, id := range b.faultIDs {
 		if int64(b.slotStarts[i]) > until {
@@ -133,11 +133,11 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []Count, bla
 		has := func(match func(run.Event) bool) bool {
 			return id != "" && slices.ContainsFunc(events, func(e run.Event) bool { return e.Fault == id && match(e) })
 		}
-		var c Count
+		var c AttemptCounts
 		switch {
 		case has(func(e run.Event) bool { return e.Type == run.TriggerExpired }):
-			c.Missed = 1
-		case has(hunt.Verified):
+			c.TriggerExpired = 1
+		case has(hunt.IsFaultVerified):
 			c.Passed = 1
 		case has(func(e run.Event) bool { return e.Type == run.TriggerFired || e.Type == run.FaultFailed }):
 			c.Unverified = 1
@@ -161,7 +161,7 @@ func (b batch) opCauses() (out []opCause) {
 	for i, s := range b.slots {
 		c := opCause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
 		if s.kind == nil || (occursWhileServing(s.kind.Key) && s.faultVariant.isCrash() && !s.changesMembership()) {
-			c.phase = Recovery
+			c.phase = PhaseRecovery
 		}
 		out = append(out, c)
 	}
@@ -193,7 +193,7 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 //   - an earlier slot that may have lost the write
 //   - the last two slots
 //   - all slots
-func (b batch) reproductionCandidates(blamed int, o hunt.Played) [][]slot {
+func (b batch) reproductionCandidates(blamed int, o hunt.RunResult) [][]slot {
 	slots := b.slots[:blamed+1]
 	n := len(slots)
 	losing := b.slotOfNextCrash(o.LostFrom, o.Events)

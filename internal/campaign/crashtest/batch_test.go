@@ -14,10 +14,10 @@ import (
 func TestReproductionCandidatesIncludeCrashAtTheEndOfADiskError(t *testing.T) {
 	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
 	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
-	k := &Kind{Key: Key{Load, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
+	k := &Kind{Key: Key{PhaseLoad, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
 	b := newBatch(hunt.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1)}, time.Second)
 	const healed = 400 * time.Millisecond
-	o := hunt.Played{Events: []run.Event{{T: int64(b.slotStarts[0] + healed), Type: run.FaultHealed, Fault: "f1"}}}
+	o := hunt.RunResult{Events: []run.Event{{T: int64(b.slotStarts[0] + healed), Type: run.FaultHealed, Fault: "f1"}}}
 	if all := b.reproductionCandidates(0, o); !slices.ContainsFunc(all[1:], func(slots []slot) bool {
 		crash := slots[len(slots)-1].entries[1]
 		return crash.At < healed && healed < crash.At+crash.For
@@ -38,12 +38,12 @@ func triggeredSlot(kind string, phase Phase) slot {
 	return s
 }
 
-func wipingSlot() slot { return slot{entries: wipeFaults(hunt.Numbered(1))} }
+func wipingSlot() slot { return slot{entries: wipeFaults(hunt.NumberedLayout(1))} }
 
 // batchOfThree returns a batch whose slots start at 1 s, 3 s and 5 s. The first has no trigger, and the triggered
 // faults of the others are f2 and f3.
 func batchOfThree() batch {
-	slots := []slot{untriggeredSlot("power.loss"), triggeredSlot("power.loss", Load), triggeredSlot("disk.hang", Load)}
+	slots := []slot{untriggeredSlot("power.loss"), triggeredSlot("power.loss", PhaseLoad), triggeredSlot("disk.hang", PhaseLoad)}
 	return newBatch(hunt.Case{}, slots, 0)
 }
 
@@ -57,12 +57,12 @@ func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
 
 func TestBatchRunsItsSlotsInSequenceAndNumbersOnlyFaults(t *testing.T) {
 	const s = time.Second
-	afterAction := triggeredSlot("disk.error", Action)
+	afterAction := triggeredSlot("disk.error", PhaseAction)
 	afterAction.entries = []hunt.Fault{
 		{Kind: plan.Exec, For: s}, {Kind: "disk.error", Wait: s, For: s}, {Kind: "power.loss", At: 2 * s, For: s},
 	}
 	afterAction.mainIndex = 1
-	slots := []slot{untriggeredSlot("power.loss"), afterAction, triggeredSlot("disk.hang", Load)}
+	slots := []slot{untriggeredSlot("power.loss"), afterAction, triggeredSlot("disk.hang", PhaseLoad)}
 	want := batch{
 		Case: hunt.Case{
 			Rate: 7, Before: s, After: 2 * s,
@@ -130,9 +130,9 @@ func TestStartedSlotsOmitSkippedOnesAndHaveTheirActualTimes(t *testing.T) {
 
 func TestVerifyingEventIsThePositiveMeasurementOfTheSlotsFault(t *testing.T) {
 	events := []run.Event{
-		{T: 1, Type: run.FaultMeasured, Fault: "f2", Bit: run.BitYes},
-		{T: 2, Type: run.FaultMeasured, Fault: "f3", Bit: run.BitNo},
-		{T: 3, Type: run.FaultMeasured, Fault: "f3", Bit: run.BitYes},
+		{T: 1, Type: run.FaultMeasured, Fault: "f2", Bit: run.EffectVerified},
+		{T: 2, Type: run.FaultMeasured, Fault: "f3", Bit: run.EffectAbsent},
+		{T: 3, Type: run.FaultMeasured, Fault: "f3", Bit: run.EffectVerified},
 	}
 	if got := batchOfThree().verifyingEvent(2, events); got.T != 3 {
 		t.Errorf("event = %+v, want the last one", got)
@@ -169,18 +169,18 @@ func TestSlotPassesOnlyIfItsOwnTriggeredFaultWasVerified(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		events []run.Event
-		want   Count // of the second slot; the others have no result
+		want   AttemptCounts // of the second slot; the others have no result
 	}{
-		{"nothing happens", nil, Count{}},
-		{"the trigger expires", []run.Event{event(run.TriggerExpired)}, Count{Missed: 1}},
-		{"the fault is verified", []run.Event{event(run.TriggerFired), measured("f2", run.BitYes)}, Count{Passed: 1}},
-		{"no effect is seen", []run.Event{event(run.TriggerFired), measured("f2", run.BitNo)}, Count{Unverified: 1}},
-		{"the injection fails", []run.Event{event(run.FaultFailed)}, Count{Unverified: 1}},
-		{"the fault is only healed", []run.Event{event(run.FaultHealed)}, Count{}},
-		{"other faults are verified", []run.Event{measured("f1", run.BitYes), measured("", run.BitYes)}, Count{}},
+		{"nothing happens", nil, AttemptCounts{}},
+		{"the trigger expires", []run.Event{event(run.TriggerExpired)}, AttemptCounts{TriggerExpired: 1}},
+		{"the fault is verified", []run.Event{event(run.TriggerFired), measured("f2", run.EffectVerified)}, AttemptCounts{Passed: 1}},
+		{"no effect is seen", []run.Event{event(run.TriggerFired), measured("f2", run.EffectAbsent)}, AttemptCounts{Unverified: 1}},
+		{"the injection fails", []run.Event{event(run.FaultFailed)}, AttemptCounts{Unverified: 1}},
+		{"the fault is only healed", []run.Event{event(run.FaultHealed)}, AttemptCounts{}},
+		{"other faults are verified", []run.Event{measured("f1", run.EffectVerified), measured("", run.EffectVerified)}, AttemptCounts{}},
 	} {
 		got, _ := batchOfThree().slotResults(tt.events, atEnd)
-		if want := []Count{{}, tt.want, {}}; !slices.Equal(got, want) {
+		if want := []AttemptCounts{{}, tt.want, {}}; !slices.Equal(got, want) {
 			t.Errorf("%s: counts = %+v, want %+v", tt.name, got, want)
 		}
 	}
@@ -212,15 +212,15 @@ func TestFailureIsBlamedOnTheLastSlotThatInjectedSomethingBeforeIt(t *testing.T)
 }
 
 func TestRecoveryIsRecordedOnlyAfterARepeatableCrash(t *testing.T) {
-	addsMember := triggeredSlot("power.loss", Action)
+	addsMember := triggeredSlot("power.loss", PhaseAction)
 	addsMember.entries = append(addsMember.entries, hunt.Fault{Kind: plan.MemberAdd})
 	slots := []slot{
-		untriggeredSlot("power.loss"), triggeredSlot("power.loss", Load), triggeredSlot("disk.hang", Load),
-		triggeredSlot("power.loss", Recovery), addsMember,
+		untriggeredSlot("power.loss"), triggeredSlot("power.loss", PhaseLoad), triggeredSlot("disk.hang", PhaseLoad),
+		triggeredSlot("power.loss", PhaseRecovery), addsMember,
 	}
 	want := []opCause{
-		{Recovery, 1000 * ms, 3000 * ms, slots[0].entries},
-		{Recovery, 3000 * ms, 5000 * ms, slots[1].entries},
+		{PhaseRecovery, 1000 * ms, 3000 * ms, slots[0].entries},
+		{PhaseRecovery, 3000 * ms, 5000 * ms, slots[1].entries},
 		{"", 5000 * ms, 7000 * ms, slots[2].entries},
 		{"", 7000 * ms, 9000 * ms, slots[3].entries},
 		{"", 9000 * ms, atEnd, slots[4].entries},
@@ -247,7 +247,7 @@ func TestFinalCrashIsMovedToJustBeforeTheTriggeredFaultEnded(t *testing.T) {
 		{"the fault never ended", []hunt.Fault{planned}, []hunt.Fault{planned}, others},
 		{"the slot has no final crash", nil, nil, []run.Event{healed}},
 	} {
-		s := triggeredSlot("disk.error", Load)
+		s := triggeredSlot("disk.error", PhaseLoad)
 		want := slices.Concat(s.entries, tt.want)
 		s.entries = append(s.entries, tt.crash...)
 		got := newBatch(hunt.Case{}, []slot{s}, 0).withObservedTiming(0, tt.events)
@@ -266,21 +266,21 @@ func TestReproductionCandidatesGrowFromTheLoadAloneToAllSlots(t *testing.T) {
 	addsMember := untriggeredSlot(plan.MemberAdd)
 	wipe := wipingSlot()
 	// The slots start at 1 s, 3 s and 5 s.
-	lostBeforeExit := func(at int64) hunt.Played {
-		return hunt.Played{Outcome: hunt.Outcome{LostFrom: 1}, Events: []run.Event{{T: at, Type: run.NodeExited}}}
+	lostBeforeExit := func(at int64) hunt.RunResult {
+		return hunt.RunResult{Outcome: hunt.Outcome{LostFrom: 1}, Events: []run.Event{{T: at, Type: run.NodeExited}}}
 	}
 	abc := []slot{a, b, c}
 	for _, tt := range []struct {
 		name   string
 		slots  []slot
 		blamed int
-		played hunt.Played
+		played hunt.RunResult
 		want   [][]slot
 	}{
-		{"no slot is blamed", abc, -1, hunt.Played{}, [][]slot{nil}},
-		{"the first slot", abc, 0, hunt.Played{}, [][]slot{nil, {a}, {restart, a}, {a, a}}},
-		{"the second slot", abc, 1, hunt.Played{}, [][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}}},
-		{"the third slot", abc, 2, hunt.Played{}, [][]slot{nil, {c}, {restart, c}, {c, c}, {b, c}, abc}},
+		{"no slot is blamed", abc, -1, hunt.RunResult{}, [][]slot{nil}},
+		{"the first slot", abc, 0, hunt.RunResult{}, [][]slot{nil, {a}, {restart, a}, {a, a}}},
+		{"the second slot", abc, 1, hunt.RunResult{}, [][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}}},
+		{"the third slot", abc, 2, hunt.RunResult{}, [][]slot{nil, {c}, {restart, c}, {c, c}, {b, c}, abc}},
 		{
 			"an earlier slot lost the write", abc, 1, lostBeforeExit(1500 * ms),
 			[][]slot{nil, {b}, {restart, b}, {b, b}, {a}, {a, b}},
@@ -289,8 +289,8 @@ func TestReproductionCandidatesGrowFromTheLoadAloneToAllSlots(t *testing.T) {
 			"the blamed slot lost the write", abc, 1, lostBeforeExit(3500 * ms),
 			[][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}},
 		},
-		{"a change of membership is not repeated", []slot{addsMember}, 0, hunt.Played{}, [][]slot{nil, {addsMember}}},
-		{"a wipe is not repeated", []slot{wipe}, 0, hunt.Played{}, [][]slot{nil, {wipe}}},
+		{"a change of membership is not repeated", []slot{addsMember}, 0, hunt.RunResult{}, [][]slot{nil, {addsMember}}},
+		{"a wipe is not repeated", []slot{wipe}, 0, hunt.RunResult{}, [][]slot{nil, {wipe}}},
 	} {
 		got := newBatch(hunt.Case{}, tt.slots, 0).reproductionCandidates(tt.blamed, tt.played)
 		if !reflect.DeepEqual(got, tt.want) {

@@ -21,7 +21,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Tester runs a crashtest. Without a time limit ([hunt.Options.For]), it ends when it has tried every crash point
+// A Tester runs a crashtest. Without a time limit ([hunt.Options.TimeLimit]), it ends when it has tried every crash point
 // once.
 type Tester struct {
 	hunt.Lab
@@ -38,7 +38,7 @@ type Tester struct {
 // atEnd is a timestamp that is later than any event of a run.
 const atEnd = math.MaxInt64
 
-// Values of [hunt.Finding.Point] for failures that did not happen at a crash point.
+// Values of [hunt.Finding.CrashPoint] for failures that did not happen at a crash point.
 const (
 	atRecordingRun         = "the actions and power losses of the recording run"
 	atUntriggeredPowerLoss = "a power loss without a trigger"
@@ -50,9 +50,9 @@ func (t *Tester) UseVariants(supports func(hunt.Fault) bool, strictNames bool) b
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
 	t.variants = slices.DeleteFunc(slices.Clone(faultVariants), func(v faultVariant) bool {
-		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minTriggerWait}
+		k := &Kind{Key: Key{PhaseLoad, "write", "log", plan.NoPreviousOp}, Nodes: replicas[:1], Calls: 1, Wait: minTriggerWait}
 		f := crashPoint{k, v}.newSlot(t.Seed).entries[0]
-		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.Strict()) || !supports(f)
+		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.UsesStrictModel()) || !supports(f)
 	})
 	return len(t.variants) > 0 && supports(powerLoss)
 }
@@ -60,17 +60,17 @@ func (t *Tester) UseVariants(supports func(hunt.Fault) bool, strictNames bool) b
 // Run tests crash points until none is left, the time limit expires or a guarantee is violated. The report is valid
 // even after an error.
 func (t *Tester) Run(ctx context.Context) (Report, error) {
-	t.Start(time.Duration(t.Report.Took))
+	t.Start(time.Duration(t.Report.SearchTime))
 	t.Report.Campaign = t.Campaign
 	t.Report.Seed = t.Seed
 	t.Report.Resume()
 	t.Report.NotChecked = t.NotChecked
 	t.runsStarted = t.Report.Runs
 	t.assignedPoints = map[pointID]crashPoint{}
-	err := t.Drive(ctx, t, &t.Report.Findings, t.maxParallelRuns())
+	err := t.RunSearch(ctx, t, &t.Report.Findings, t.maxParallelRuns())
 	err = errors.Join(err, t.recordingErr)
 	if err != nil {
-		t.Report.Stopped = err.Error()
+		t.Report.StopReason = err.Error()
 	}
 	t.Store()
 	return t.Report, err
@@ -78,9 +78,9 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 
 // recordRun adds the results of a run's crash points to the report. It removes the run's directory only if the run
 // passed.
-func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, err error) {
-	if !o.Known() && !o.Excused {
-		t.AddUnjudged(&t.Report.Findings, r, o.Why)
+func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool, err error) {
+	if !o.HasVerdict() && !o.Excused {
+		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
 		return false, nil
 	}
 	counts, blamed := b.slotResults(o.Events, o.At)
@@ -104,18 +104,18 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, e
 		t.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 	}
 	t.addNewKinds(ops, o.Events, b.opCauses(), false)
-	return tested || !t.Continues(0), os.RemoveAll(r.Dir)
+	return tested || !t.CanStartTrial(0), os.RemoveAll(r.Dir)
 }
 
 // recordFailure marks the crash point of the slot with index blamed as failed. The crash points before it will be tried
 // again, because their damage may show only in the final reads and checks, which need a working store.
-func (t *Tester) recordFailure(b batch, counts []Count, blamed int, r hunt.Round, o hunt.Played) (bool, error) {
+func (t *Tester) recordFailure(b batch, counts []AttemptCounts, blamed int, r hunt.Round, o hunt.RunResult) (bool, error) {
 	pointName := atUntriggeredPowerLoss
 	for i, c := range counts {
 		switch s := b.slots[i]; {
 		case s.kind == nil:
 		case i == blamed:
-			s.add(Count{Failed: 1})
+			s.add(AttemptCounts{Failed: 1})
 			pointName = s.crashPoint.String()
 		case c.Passed == 0:
 			s.add(c)
@@ -123,8 +123,8 @@ func (t *Tester) recordFailure(b batch, counts []Count, blamed int, r hunt.Round
 	}
 	t.updateReport()
 	f := t.newFailure(b, blamed, r, o)
-	f.Point = pointName
-	return pointName != atUntriggeredPowerLoss, t.Suspect(&t.Report.Findings, f)
+	f.CrashPoint = pointName
+	return pointName != atUntriggeredPowerLoss, t.QueueFailure(&t.Report.Findings, f)
 }
 
 // Dismiss implements [hunt.Search]. It marks the failed crash point as unverified, so that it can be tried again.
@@ -132,7 +132,7 @@ func (t *Tester) Dismiss(name string) {
 	for _, k := range t.Report.Kinds {
 		for _, v := range t.variants {
 			if p := (crashPoint{k, v}); p.count().Failed > 0 && p.String() == name {
-				p.add(Count{Failed: -1, Unverified: 1})
+				p.add(AttemptCounts{Failed: -1, Unverified: 1})
 			}
 		}
 	}
@@ -140,16 +140,16 @@ func (t *Tester) Dismiss(name string) {
 
 // newFailure returns the failure of a run, with its candidate reproductions. blamed is the index of the slot that the
 // failure is attributed to.
-func (t *Tester) newFailure(b batch, blamed int, r hunt.Round, o hunt.Played) hunt.Failure {
+func (t *Tester) newFailure(b batch, blamed int, r hunt.Round, o hunt.RunResult) hunt.Failure {
 	f := hunt.Failure{
-		Finding: o.Finding(r.Dir, t.Took(), t.Report.Tested), Seed: r.Seed,
-		Stuck: o.Unrecovered() || o.Excused, Excused: o.Excused,
+		Finding: o.Finding(r.Dir, t.SearchTime(), t.Report.PointsTested), Seed: r.Seed,
+		NotRecovered: o.FailedToRecover() || o.Excused, HostMayBeCause: o.Excused,
 	}
 	slots := b.slots[:blamed+1]
-	settle := t.Report.Settle
+	settle := t.Report.RecoveryTime
 	after := settle + 2*probeBaselineTime
 	lists := b.reproductionCandidates(blamed, o)
-	if f.Stuck {
+	if f.NotRecovered {
 		after = t.Like.Recover + probeBaselineTime
 		lists = [][]slot{slots[max(blamed, 0):]}
 		if blamed > 0 {
@@ -170,16 +170,16 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCa
 		// A node that is not in the plan is a member that was added during the run.
 		n, planned := t.Like.Nodes.Find(seen.Nodes[0])
 		seen.NonReplica = planned && !n.Serves
-		if n.Job || (seen.NonReplica && seen.Phase == Start) { // Only the replicas can repeat their first start.
+		if n.Job || (seen.NonReplica && seen.Phase == PhaseFirstStart) { // Only the replicas can repeat their first start.
 			continue
 		}
 		// The state of the disk can be predicted only from the recording run of a single node. With several nodes, the
 		// other nodes' disks differ from call to call.
 		if !recording || len(t.Like.Nodes) > 1 {
 			seen.RecordedStart = 0
-			seen.Durable = [2]uint64{}
+			seen.DiskVersions = [2]uint64{}
 		}
-		if seen.Phase != Start || recording {
+		if seen.Phase != PhaseFirstStart || recording {
 			t.addPoints(t.Report.addKind(seen))
 		}
 	}
@@ -189,20 +189,20 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCa
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := crashPoint{k, v}
-		reachable := k.Phase != Start || (k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
+		reachable := k.Phase != PhaseFirstStart || (k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
 		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k.Key) && t.Campaign.Shard.Has(p.shardHash()) {
-			p.add(Count{})
+			p.add(AttemptCounts{})
 		}
 	}
 }
 
 func (t *Tester) updateReport() {
-	t.Report.Took = int64(t.Took())
+	t.Report.SearchTime = int64(t.SearchTime())
 	t.Report.updateTotals()
 }
 
 // Store saves the report. It implements [hunt.Search].
 func (t *Tester) Store() {
 	t.updateReport()
-	t.Save(ReportFile, t.Report, t.Report.Runs > 0 || t.Report.Begun())
+	t.Save(ReportFile, t.Report, t.Report.Runs > 0 || t.Report.HasRunsOrFailures())
 }

@@ -55,7 +55,7 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}}
 	op := func(start int, op, file string, count, first, last int64) run.FileOp {
 		return run.FileOp{
-			Node: "n1", Start: start, Op: op, File: file, Previous: "none",
+			Node: "n1", Start: start, Op: op, File: file, PreviousOp: "none",
 			Count: count, First: first, Last: last,
 		}
 	}
@@ -66,7 +66,7 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 	start := 1
 	trial := 0
 	for i, f := range r.Faults {
-		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.BitYes}
+		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.EffectVerified}
 		e.Measured = m.measured
 		<-time.After(time.Duration(e.T) - time.Since(began))
 		if r.Trials != nil && trial < len(r.Trials.Starts) && e.T >= int64(r.Trials.Starts[trial]) {
@@ -85,7 +85,7 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 			emit(run.TriggerExpired)
 			continue
 		}
-		if f.Wipes() {
+		if f.WipesDisk() {
 			e.Node, e.Data = "n1", run.Pack(run.ExitData{Expected: true})
 			emit(run.NodeExited)
 			e.Data = nil
@@ -122,15 +122,15 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 func (m *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
 	c := &Tester{Seed: 1, Actions: m.actions, Lab: hunt.Lab{
-		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: max(m.jobs, 1)},
-		Command: "crashtest", Brief: true,
+		Options: hunt.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(m.jobs, 1)},
+		Command: "crashtest", SkipDetailedShrinking: true,
 		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m,
-		Like: hunt.CaseOf(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
+		Like: hunt.NewBaseCase(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
 		Log:  func(time.Duration, string) {},
 	}}
 	c.UseVariants(func(hunt.Fault) bool { return true }, true)
 	var err error
-	if c.Report, err = hunt.Resumable(dir, c.Campaign, Read); err != nil {
+	if c.Report, err = hunt.ReadForResume(dir, c.Campaign, Read); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -144,12 +144,12 @@ func (m *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration
 
 // fullCoverage is the coverage of a complete crashtest on fakeTestbed. It has 2 crash points for the first start, 7 for
 // the write, 6 for the fsync, 1 for the read, and 5 for the rename, whose triggers never fire.
-var fullCoverage = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 21, PointsTried: 16}
+var fullCoverage = Coverage{KindsSeen: 5, KindsTried: 4, KindsNeverFired: 1, Points: 21, PointsTried: 16}
 
 func TestCoverageStringCountsFileOperationsAndCrashPoints(t *testing.T) {
 	for c, want := range map[Coverage]string{
-		fullCoverage: "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
-		{Seen: 1}:    "1 kind of file operation, no crash points",
+		fullCoverage:   "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
+		{KindsSeen: 1}: "1 kind of file operation, no crash points",
 	} {
 		if got := c.String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -163,7 +163,7 @@ func TestEveryCrashPointIsTriedOnce(t *testing.T) {
 		r := first.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		var text strings.Builder
 		r.WriteText(&text)
-		if r.Coverage != fullCoverage || r.Tested != fullCoverage.PointsTried || r.Verdict() != run.Pass ||
+		if r.Coverage != fullCoverage || r.PointsTested != fullCoverage.PointsTried || r.Verdict() != run.Pass ||
 			!strings.Contains(text.String(), "Not fired  load      rename rare") {
 			t.Errorf("%s:\n%s", r.Verdict(), &text)
 		}
@@ -177,8 +177,8 @@ func TestParallelRunsTryEachCrashPointOnceAndEndSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one := new(fakeTestbed).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		three := (&fakeTestbed{jobs: 3}).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
-		if three.Coverage != fullCoverage || three.Tested != fullCoverage.PointsTried || three.Took >= one.Took {
-			t.Errorf("%d tested in %d ns, against %d ns: %s", three.Tested, three.Took, one.Took, three.Coverage)
+		if three.Coverage != fullCoverage || three.PointsTested != fullCoverage.PointsTried || three.SearchTime >= one.SearchTime {
+			t.Errorf("%d tested in %d ns, against %d ns: %s", three.PointsTested, three.SearchTime, one.SearchTime, three.Coverage)
 		}
 		m := fakeTestbed{jobs: 3, losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Found) != 1 || r.Found[0].Failed != 3 {
@@ -192,11 +192,11 @@ func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing
 		dir := t.TempDir()
 		actions := []hunt.Fault{{Kind: plan.StoreCompact, For: time.Second}}
 		interrupted := fakeTestbed{jobs: 3, actions: actions, blocksRun: hunt.Fault.IsAction}
-		if r := interrupted.runCrashtest(t, dir, 0, shard.Shard{}); r.Tested == 0 || !r.Recording {
-			t.Errorf("%d points tested; recording: %v", r.Tested, r.Recording)
+		if r := interrupted.runCrashtest(t, dir, 0, shard.Shard{}); r.PointsTested == 0 || !r.RecordingUnfinished {
+			t.Errorf("%d points tested; recording: %v", r.PointsTested, r.RecordingUnfinished)
 		}
 		resumed := fakeTestbed{actions: actions}
-		if r := resumed.runCrashtest(t, dir, 0, shard.Shard{}); r.Recording ||
+		if r := resumed.runCrashtest(t, dir, 0, shard.Shard{}); r.RecordingUnfinished ||
 			!strings.Contains(fmt.Sprint(resumed.timelines), "compact") {
 			t.Errorf("the resumed crashtest did not record the actions: %q", resumed.timelines)
 		}
@@ -205,9 +205,9 @@ func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing
 
 func TestHungStartOnEmptiedDisksIsCancelledAtTheTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.Wipes}
+		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.WipesDisk}
 		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
-		if took := time.Duration(r.Took); took > 2*time.Minute || r.FirstStart != "" || r.Verdict() != run.Pass {
+		if took := time.Duration(r.SearchTime); took > 2*time.Minute || r.FirstStart != "" || r.Verdict() != run.Pass {
 			t.Errorf("%s after %v; first start: %q", r.Verdict(), took, r.FirstStart)
 		}
 	})
@@ -222,7 +222,7 @@ func TestCrashPointIsSkippedOnlyIfAnotherLeftTheSameDiskContents(t *testing.T) {
 			m := fakeTestbed{measured: map[string]any{"strict_only_n": tt.strictOnly, "node_lost_n": tt.lost}}
 			r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 			want := fullCoverage
-			want.Identical = tt.identical
+			want.PointsIdentical = tt.identical
 			killed := strings.Contains(fmt.Sprint(m.timelines),
 				`write, file: "wal", previous: none, hold: after, within: 500ms}, process.kill`)
 			if r.Coverage != want || killed != (tt.lost > 0) {
@@ -237,14 +237,14 @@ func TestResumedCrashtestTriesRemainingCrashPointsThenRepeatsThem(t *testing.T) 
 		dir := t.TempDir()
 		part := new(fakeTestbed).runCrashtest(t, dir, 25*time.Second, shard.Shard{})
 		rest := new(fakeTestbed).runCrashtest(t, dir, 0, shard.Shard{})
-		if part.Tested == 0 || part.Tested >= rest.Tested || rest.Coverage != fullCoverage ||
-			rest.Tested != fullCoverage.PointsTried {
-			t.Errorf("%d points, then %d: %s", part.Tested, rest.Tested, rest.Coverage)
+		if part.PointsTested == 0 || part.PointsTested >= rest.PointsTested || rest.Coverage != fullCoverage ||
+			rest.PointsTested != fullCoverage.PointsTried {
+			t.Errorf("%d points, then %d: %s", part.PointsTested, rest.PointsTested, rest.Coverage)
 		}
 		var spare fakeTestbed
-		if r := spare.runCrashtest(t, dir, 5*time.Minute, shard.Shard{}); r.Tested < 2*rest.Tested ||
+		if r := spare.runCrashtest(t, dir, 5*time.Minute, shard.Shard{}); r.PointsTested < 2*rest.PointsTested ||
 			!strings.Contains(fmt.Sprint(spare.timelines), "nth: ") {
-			t.Errorf("spare time tested %d points: %q", r.Tested-rest.Tested, spare.timelines)
+			t.Errorf("spare time tested %d points: %q", r.PointsTested-rest.PointsTested, spare.timelines)
 		}
 	})
 }
@@ -253,7 +253,7 @@ func TestMergedShardsHaveFullCoverage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dirs := []string{t.TempDir(), t.TempDir()}
 		for i, dir := range dirs {
-			new(fakeTestbed).runCrashtest(t, dir, 0, shard.Shard{I: i + 1, Of: 2})
+			new(fakeTestbed).runCrashtest(t, dir, 0, shard.Shard{Index: i + 1, Count: 2})
 		}
 		for n, want := range []run.Verdict{run.Inconclusive, run.Pass} {
 			set, err := shard.Gather(dirs[:n+1], Read)
@@ -262,8 +262,8 @@ func TestMergedShardsHaveFullCoverage(t *testing.T) {
 			}
 			r, err := Merge(set, t.TempDir())
 			if err != nil || r.Verdict() != want || (r.Coverage == fullCoverage) != (want == run.Pass) ||
-				r.Tested > fullCoverage.PointsTried {
-				t.Errorf("%d shards: %s, %v, %d tested, %s", n+1, r.Verdict(), err, r.Tested, r.Coverage)
+				r.PointsTested > fullCoverage.PointsTried {
+				t.Errorf("%d shards: %s, %v, %d tested, %s", n+1, r.Verdict(), err, r.PointsTested, r.Coverage)
 			}
 		}
 	})
@@ -273,7 +273,7 @@ func TestFailureWritesScenarioWithOnlyTheFailedCrashPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
-		if len(r.Found) != 1 || r.Found[0].Point != "disk.torn after at write wal, in load" || r.Found[0].Failed != 3 {
+		if len(r.Found) != 1 || r.Found[0].CrashPoint != "disk.torn after at write wal, in load" || r.Found[0].Failed != 3 {
 			t.Fatalf("%+v", r.Found)
 		}
 		file, err := os.ReadFile(r.Found[0].File)

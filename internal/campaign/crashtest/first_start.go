@@ -42,18 +42,20 @@ func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 }
 
 // wipesDisks reports whether the slot empties the disk of a node.
-func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
+func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fault.WipesDisk) }
 
 // initialCrashSlots returns the slots that precede a run's crash points. They inject a power loss with the default
 // model, which makes the file names from the first start durable, as in an old installation. If the store has already
 // failed after a power loss at a fixed time, the nodes sync their files first. Otherwise the same failure would end
 // every run before its crash points.
 func (t *Tester) initialCrashSlots() []slot {
-	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, minSyncTime), Params: `on: all, command: "sync"`}
+	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.RecoveryTime, minSyncTime), Params: `on: all, command: "sync"`}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
-	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecordingRun || f.Point == atUntriggeredPowerLoss }
-	if slices.ContainsFunc(slices.Concat(t.Report.Found, t.Report.Suspected()), withoutTrigger) {
-		if _, err := t.Testbed.Source(newBatch(t.Like, synced, t.Report.Settle).Case); err == nil {
+	withoutTrigger := func(f hunt.Finding) bool {
+		return f.CrashPoint == atRecordingRun || f.CrashPoint == atUntriggeredPowerLoss
+	}
+	if slices.ContainsFunc(slices.Concat(t.Report.Found, t.Report.UnconfirmedOrPending()), withoutTrigger) {
+		if _, err := t.Testbed.Source(newBatch(t.Like, synced, t.Report.RecoveryTime).Case); err == nil {
 			return synced
 		}
 	}
@@ -67,10 +69,10 @@ func (t *Tester) newControlJob() *hunt.Job {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
 		return nil
 	}
-	b := newBatch(t.Like, []slot{{entries: wipeFaults(t.Like.Nodes.Replicas())}}, 2*t.Report.Settle)
+	b := newBatch(t.Like, []slot{{entries: wipeFaults(t.Like.Nodes.Replicas())}}, 2*t.Report.RecoveryTime)
 	b.After += probeBaselineTime
 	if _, err := t.Testbed.Source(b.Case); err != nil {
-		t.Report.FirstStart = "not repeatable: " + run.FirstLine(run.Summary(err))
+		t.Report.FirstStart = "not repeatable: " + run.FirstLine(run.ErrorSummary(err))
 		return nil
 	}
 	t.controlActive = true
@@ -83,10 +85,10 @@ func (t *Tester) newControlJob() *hunt.Job {
 
 // recordControlRun records the result of the control run. If the store passed, it adds the crash points of the first
 // start.
-func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, error) {
+func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.RunResult) (bool, error) {
 	t.controlActive = false
 	t.controlRuns++
-	if !o.Known() && t.controlRuns < hunt.MaxUnjudged {
+	if !o.HasVerdict() && t.controlRuns < hunt.MaxInconclusiveRuns {
 		return true, os.RemoveAll(r.Dir) // The control run was inconclusive, so it will be repeated.
 	}
 	if !o.Kept {
@@ -95,7 +97,7 @@ func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, e
 		return true, nil
 	}
 	t.Report.FirstStart = firstStartRepeatable
-	t.Report.Init = measureInitTime(o.Events)
+	t.Report.InitTime = measureInitTime(o.Events)
 	t.addStartPoints()
 	return true, os.RemoveAll(r.Dir)
 }
@@ -115,9 +117,9 @@ func measureInitTime(events []run.Event) (longest time.Duration) {
 // control run, which can end in either order, so it is called after each.
 func (t *Tester) addStartPoints() {
 	for _, k := range t.Report.Kinds {
-		if k.Phase == Start && t.Report.FirstStart == firstStartRepeatable {
+		if k.Phase == PhaseFirstStart && t.Report.FirstStart == firstStartRepeatable {
 			k.Setup = wipeFaults(t.Like.Nodes.Replicas())
-			k.Wait = roundUpCoarsely(minTriggerWait + t.Report.Settle + 2*t.Report.Init)
+			k.Wait = roundUpCoarsely(minTriggerWait + t.Report.RecoveryTime + 2*t.Report.InitTime)
 			t.addPoints(k)
 		}
 	}

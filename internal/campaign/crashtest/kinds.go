@@ -16,27 +16,27 @@ type Phase string
 
 // The phases in which a node performs file operations.
 const (
-	Load     Phase = "load"     // while the node serves the workload
-	Recovery Phase = "recovery" // while the node starts after a crash
-	Action   Phase = "action"   // during an operator action
-	Start    Phase = "start"    // while the node starts for the first time, on an empty disk
+	PhaseLoad       Phase = "load"     // while the node serves the workload
+	PhaseRecovery   Phase = "recovery" // while the node starts after a crash
+	PhaseAction     Phase = "action"   // during an operator action
+	PhaseFirstStart Phase = "start"    // while the node starts for the first time, on an empty disk
 )
 
-var phases = []Phase{Load, Recovery, Action, Start}
+var phases = []Phase{PhaseLoad, PhaseRecovery, PhaseAction, PhaseFirstStart}
 
 // A Key identifies a kind of file operation by its phase, its type, its file and the operation before it.
 type Key struct {
-	Phase    Phase  `json:"phase"`
-	Op       string `json:"op"`
-	File     string `json:"file"`     // glob pattern for the file's path, with * for generated parts
-	Previous string `json:"previous"` // the previous operation on the same file, or "none"
+	Phase      Phase  `json:"phase"`
+	Op         string `json:"op"`
+	File       string `json:"file"`     // glob pattern for the file's path, with * for generated parts
+	PreviousOp string `json:"previous"` // the previous operation on the same file, or "none"
 }
 
 func (k Key) String() string {
-	if k.Previous == plan.NoOp {
+	if k.PreviousOp == plan.NoPreviousOp {
 		return fmt.Sprintf("%s %s", k.Op, k.File)
 	}
-	return fmt.Sprintf("%s %s (after %s)", k.Op, k.File, k.Previous)
+	return fmt.Sprintf("%s %s (after %s)", k.Op, k.File, k.PreviousOp)
 }
 
 // A Kind is a kind of file operation, such as an fsync of the log under load. It also holds the way to make the store
@@ -49,44 +49,44 @@ type Kind struct {
 	Wait    time.Duration `json:"wait_ns"`         // how long a trigger waits for the operation
 	Setup   []hunt.Fault  `json:"setup,omitempty"` // the crash or the actions that cause the operation
 	// results of this shard's crash points, by the name of the fault variant
-	Points map[string]Count `json:"points"`
+	Points map[string]AttemptCounts `json:"points"`
 
 	// whether only nodes other than replicas perform the operation; its faults then target Nodes
 	NonReplica bool `json:"non_replica,omitempty"`
 
-	// RecordedStart and [Kind.Durable] are copied from the [run.FileOp] of the recording run. They hold which start of
+	// RecordedStart and [Kind.DiskVersions] are copied from the [run.FileOp] of the recording run. They hold which start of
 	// the node performed the operation, and the versions of the disk's durable data before and after the call. They are
 	// set only for the recovery of a single-node cluster.
 	RecordedStart int       `json:"recorded_start,omitempty"`
-	Durable       [2]uint64 `json:"durable,omitzero"`
+	DiskVersions  [2]uint64 `json:"durable,omitzero"`
 }
 
-// A Count holds the numbers of attempts at one crash point, by result.
-type Count struct {
-	Passed     int `json:"passed"`
-	Failed     int `json:"failed"`
-	Missed     int `json:"never_fired"` // attempts in which the file operation did not occur before the trigger expired
-	Unverified int `json:"unverified"`  // attempts in which the trigger fired, but the probe did not verify the fault
+// A AttemptCounts holds the numbers of attempts at one crash point, by result.
+type AttemptCounts struct {
+	Passed         int `json:"passed"`
+	Failed         int `json:"failed"`
+	TriggerExpired int `json:"never_fired"` // attempts in which the file operation did not occur before the trigger expired
+	Unverified     int `json:"unverified"`  // attempts in which the trigger fired, but the probe did not verify the fault
 
 	// Identical is the number of passes that were credited without a run, because another crash point that passed left
 	// the same disk contents.
 	Identical int `json:"identical,omitempty"`
 }
 
-func (c Count) plus(o Count) Count {
-	return Count{
-		Passed: c.Passed + o.Passed, Failed: c.Failed + o.Failed, Missed: c.Missed + o.Missed,
+func (c AttemptCounts) plus(o AttemptCounts) AttemptCounts {
+	return AttemptCounts{
+		Passed: c.Passed + o.Passed, Failed: c.Failed + o.Failed, TriggerExpired: c.TriggerExpired + o.TriggerExpired,
 		Unverified: c.Unverified + o.Unverified, Identical: c.Identical + o.Identical,
 	}
 }
 
 // withVerdict returns the number of attempts that passed or failed.
-func (c Count) withVerdict() int { return c.Passed + c.Failed }
+func (c AttemptCounts) withVerdict() int { return c.Passed + c.Failed }
 
-func (c Count) attempts() int { return c.withVerdict() + c.Missed + c.Unverified }
+func (c AttemptCounts) attempts() int { return c.withVerdict() + c.TriggerExpired + c.Unverified }
 
 // totalCount returns the sum of the results of all crash points of this kind of file operation.
-func (k *Kind) totalCount() (sum Count) {
+func (k *Kind) totalCount() (sum AttemptCounts) {
 	for _, c := range k.Points {
 		sum = sum.plus(c)
 	}
@@ -141,7 +141,7 @@ func lifetimesOf(events []run.Event) map[string][]processLifetime {
 // An opCause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
 // span. Repeating the setup repeats those operations.
 type opCause struct {
-	phase    Phase // [Action] or [Recovery]; "" if the span's file operations cannot be repeated
+	phase    Phase // [PhaseAction] or [PhaseRecovery]; "" if the span's file operations cannot be repeated
 	from, to int64
 	setup    []hunt.Fault
 }
@@ -178,7 +178,7 @@ func occursOnlyInActions(op run.FileOp, after int64, causes []opCause) (first in
 		if t <= after {
 			continue
 		}
-		if c, _ := causeAt(causes, t); c.phase != Action {
+		if c, _ := causeAt(causes, t); c.phase != PhaseAction {
 			return 0, false
 		}
 		if !ok {
@@ -204,7 +204,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 		if op.Start == 1 {
 			l.ready = 0 // The first start counts as lasting until the load begins, at time 0.
 		}
-		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.Previous} }
+		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.PreviousOp} }
 		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {
 			seen[key(p)] = true
 			out = append(out, Kind{
@@ -216,42 +216,42 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 		if caused && c.phase == "" {
 			continue
 		}
-		isLoad := isKnown(key(Load))
+		isLoad := isKnown(key(PhaseLoad))
 		settled := max(l.ready, op.First) + startupGrace/2
 		recurs := op.Last > settled
-		knownOutsideStart := isLoad || isKnown(key(Action))
+		knownOutsideStart := isLoad || isKnown(key(PhaseAction))
 		early := op.First < l.ready+startupGrace
 		starting := op.First <= l.ready || (!knownOutsideStart && !recurs && early)
 		// An election or a catch-up can follow a restart after any delay, and also involves the nodes that did not
 		// crash.
-		recovering := c.phase == Recovery && (starting || (!knownOutsideStart && !recurs)) &&
+		recovering := c.phase == PhaseRecovery && (starting || (!knownOutsideStart && !recurs)) &&
 			c.hasRestartUntil(max(op.First, l.start), lifetimes)
 		switch {
-		case c.phase == Action && !isLoad:
-			add(Action, c.triggerTimeout(op.First), op.Count, restrictActionToNode(c.setup, op.Node))
+		case c.phase == PhaseAction && !isLoad:
+			add(PhaseAction, c.triggerTimeout(op.First), op.Count, restrictActionToNode(c.setup, op.Node))
 			continue
 		case recovering:
-			add(Recovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.Span(c.setup))),
+			add(PhaseRecovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.LatestEnd(c.setup))),
 				min(op.Count, maxCallNumber), c.setup)
 			// Once the node is ready, its durable data depend on the load and cannot be predicted.
 			if op.First <= l.ready {
 				out[len(out)-1].RecordedStart = op.Start
-				out[len(out)-1].Durable = op.Durable
+				out[len(out)-1].DiskVersions = op.DurableVersions
 			}
 		case starting && op.Start == 1:
-			add(Start, 0, 1, nil)
+			add(PhaseFirstStart, 0, 1, nil)
 		}
 		// A store may perform an operation at its start that it otherwise performs only during an operator action.
 		if t, ok := occursOnlyInActions(op, settled, causes); ok && early && !knownOutsideStart {
 			c, _ = causeAt(causes, t)
-			add(Action, c.triggerTimeout(t), 1, restrictActionToNode(c.setup, op.Node))
+			add(PhaseAction, c.triggerTimeout(t), 1, restrictActionToNode(c.setup, op.Node))
 		}
 		acting := slices.ContainsFunc(c.setup, hunt.Fault.IsAction)
 		if (recurs || (!starting && !recovering)) && (isLoad || !acting) &&
-			!isKnown(key(Action)) && !(early && known(key(Recovery))) {
+			!isKnown(key(PhaseAction)) && !(early && known(key(PhaseRecovery))) {
 			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
 			wait := roundUpCoarsely(2 * gap)
-			add(Load, wait, int64(wait/gap/4), nil)
+			add(PhaseLoad, wait, int64(wait/gap/4), nil)
 		}
 	}
 	return out

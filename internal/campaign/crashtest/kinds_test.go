@@ -11,18 +11,18 @@ import (
 
 func TestFileOperationThatRecursAfterStartupIsAttributedToActionOrLoad(t *testing.T) {
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}, {T: 5000 * ms, Type: run.LoadEnded}}
-	causes := []opCause{{Action, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
+	causes := []opCause{{PhaseAction, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
 	for _, tt := range []struct {
 		name  string
 		again []int64
 		want  []Phase
 	}{
-		{"recurs only during an action", []int64{3100 * ms}, []Phase{Start, Action}},
-		{"recurs before and during an action", []int64{1000 * ms, 3100 * ms}, []Phase{Start, Load}},
-		{"recurs during and after an action", []int64{3100 * ms, 4500 * ms}, []Phase{Start, Load}},
+		{"recurs only during an action", []int64{3100 * ms}, []Phase{PhaseFirstStart, PhaseAction}},
+		{"recurs before and during an action", []int64{1000 * ms, 3100 * ms}, []Phase{PhaseFirstStart, PhaseLoad}},
+		{"recurs during and after an action", []int64{3100 * ms, 4500 * ms}, []Phase{PhaseFirstStart, PhaseLoad}},
 	} {
 		op := run.FileOp{
-			Node: "n1", Start: 1, Op: "rename", File: "manifest", Previous: "fsync", Count: int64(1 + len(tt.again)),
+			Node: "n1", Start: 1, Op: "rename", File: "manifest", PreviousOp: "fsync", Count: int64(1 + len(tt.again)),
 			First: -100 * ms, Again: tt.again, Last: slices.Max(tt.again),
 		}
 		var got []Phase
@@ -44,17 +44,17 @@ func TestSingleFileOperationAfterRestartIsAttributedToRecovery(t *testing.T) {
 		{T: 3200 * ms, Type: run.NodeReady, Node: "n1"},
 		{T: 9000 * ms, Type: run.LoadEnded},
 	}
-	causes := []opCause{{Recovery, 2000 * ms, atEnd, []hunt.Fault{powerLossOn("n1")}}}
+	causes := []opCause{{PhaseRecovery, 2000 * ms, atEnd, []hunt.Fault{powerLossOn("n1")}}}
 	for _, tt := range []struct {
 		name, node  string
 		start       int
 		first, last int64
 		want        Phase
 	}{
-		{"long after the node is ready", "n1", 2, 7000, 7000, Recovery},
-		{"on a node that survived", "n2", 1, 4000, 4000, Recovery},
-		{"before the crash", "n2", 1, 2500, 2500, Load},
-		{"a call that recurs", "n1", 2, 5000, 8000, Load},
+		{"long after the node is ready", "n1", 2, 7000, 7000, PhaseRecovery},
+		{"on a node that survived", "n2", 1, 4000, 4000, PhaseRecovery},
+		{"before the crash", "n2", 1, 2500, 2500, PhaseLoad},
+		{"a call that recurs", "n1", 2, 5000, 8000, PhaseLoad},
 	} {
 		op := run.FileOp{
 			Node: tt.node, Start: tt.start, Op: "fsync", File: "vote", Count: 1, First: tt.first * ms,

@@ -51,9 +51,9 @@ func anyOp(Key) bool                { return true }
 func isMutation(k Key) bool         { return k.Op != "read" && k.Op != "open" }
 func isFsync(k Key) bool            { return k.Op == "fsync" }
 func isWrite(k Key) bool            { return k.Op == "write" }
-func occursWhileServing(k Key) bool { return k.Phase == Load || k.Phase == Action }
+func occursWhileServing(k Key) bool { return k.Phase == PhaseLoad || k.Phase == PhaseAction }
 
-func isLoadFsync(k Key) bool { return isFsync(k) && k.Phase == Load }
+func isLoadFsync(k Key) bool { return isFsync(k) && k.Phase == PhaseLoad }
 
 // isVisibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
 func isVisibleAfterKill(k Key) bool { return isMutation(k) && k.Op != "fsync" }
@@ -130,11 +130,11 @@ func (p crashPoint) String() string {
 	return fmt.Sprintf("%s at %s, in %s", p.name, p.kind.Key, p.kind.Phase)
 }
 
-func (p crashPoint) inFirstStart() bool { return p.kind.Phase == Start }
+func (p crashPoint) inFirstStart() bool { return p.kind.Phase == PhaseFirstStart }
 
-func (p crashPoint) count() Count { return p.kind.Points[p.name] }
+func (p crashPoint) count() AttemptCounts { return p.kind.Points[p.name] }
 
-func (p crashPoint) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
+func (p crashPoint) add(c AttemptCounts) { p.kind.Points[p.name] = p.count().plus(c) }
 
 // shardHash returns the number that assigns the crash point to a shard. It does not depend on the other kinds of file
 // operation, which may differ between hosts.
@@ -151,14 +151,14 @@ const maxMisses = 2
 // isWorthAttempting reports whether another attempt at the crash point may give new information.
 func (p crashPoint) isWorthAttempting() bool {
 	c := p.count()
-	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
+	return c.Failed == 0 && c.TriggerExpired+c.Unverified < maxMisses+c.Passed &&
 		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
 }
 
 // onlyVariantToRetry returns the name of the only fault variant that is retried as long as every trigger on this kind
 // of file operation has expired. It returns "" if all variants may be attempted.
 func (k *Kind) onlyVariantToRetry() string {
-	i := slices.IndexFunc(faultVariants, func(v faultVariant) bool { return k.Points[v.name].Missed > 0 })
+	i := slices.IndexFunc(faultVariants, func(v faultVariant) bool { return k.Points[v.name].TriggerExpired > 0 })
 	if !k.neverFired() || i < 0 {
 		return ""
 	}
@@ -180,30 +180,30 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 	}
 	f := p.newFault(k.Key, on)
 	f.When = fmt.Sprintf("on: %s, op: %s, file: %s, previous: %s, hold: %s",
-		on, k.Op, strconv.Quote(k.File), k.Previous, p.hold)
-	if nth := 1 + r.IntN(min(k.Calls, maxCallNumber)); c.Passed > 0 && c.Missed == 0 && nth > 1 {
+		on, k.Op, strconv.Quote(k.File), k.PreviousOp, p.hold)
+	if nth := 1 + r.IntN(min(k.Calls, maxCallNumber)); c.Passed > 0 && c.TriggerExpired == 0 && nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
 	}
 	f.Wait = k.Wait
-	if c.Missed > 0 {
+	if c.TriggerExpired > 0 {
 		f.Wait = min(3*k.Wait, maxTriggerWait)
 	}
 	entries := slices.Clone(k.Setup)
 	main := len(entries)
 	switch k.Phase {
-	case Recovery:
+	case PhaseRecovery:
 		f.At = entries[main-1].At
-		f.Chained = true
-	case Action:
+		f.ArmAfterPrevious = true
+	case PhaseAction:
 		last := entries[main-1]
 		f.At = last.At
 		// Repeat the action, because the operation may occur only if the files of an earlier action exist.
-		if k.totalCount().Missed > 0 && slices.Contains(maintenanceActions, last.Kind) {
+		if k.totalCount().TriggerExpired > 0 && slices.Contains(maintenanceActions, last.Kind) {
 			last.At += last.For
 			entries = append(entries, last)
 			main++
 		}
-	case Start:
+	case PhaseFirstStart:
 		f.At = wipeTime
 	}
 	entries = append(entries, f)
@@ -211,7 +211,7 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 		// A store may exit or refuse writes after a failed call. Its acknowledged writes must still survive a power
 		// loss.
 		restart := powerLossOn(allNodes)
-		restart.At = hunt.Span(entries)
+		restart.At = hunt.LatestEnd(entries)
 		entries = append(entries, restart)
 	}
 	return slot{p, entries, main}
@@ -228,7 +228,7 @@ var opsByPriority = []string{
 func orderForVariety(kinds []*Kind) []*Kind {
 	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
 		return cmp.Or(cmp.Compare(slices.Index(opsByPriority, a.Op), slices.Index(opsByPriority, b.Op)),
-			cmp.Compare(a.File, b.File), cmp.Compare(a.Previous, b.Previous),
+			cmp.Compare(a.File, b.File), cmp.Compare(a.PreviousOp, b.PreviousOp),
 			cmp.Compare(slices.Index(phases, a.Phase), slices.Index(phases, b.Phase)))
 	})
 	interleave(kinds, func(k *Kind) string { return string(k.Phase) + path.Base(k.File) })
@@ -263,7 +263,7 @@ func busiestFsync(kinds []*Kind) (busiest *Kind) {
 // tried. The longer its trigger waits, the later the pass. A trigger in a recovery adds no waiting time.
 func (k *Kind) firstPass() int {
 	const waitPerPass = 4 * time.Second
-	if k.Phase == Recovery {
+	if k.Phase == PhaseRecovery {
 		return 0
 	}
 	return int(k.Wait / waitPerPass)

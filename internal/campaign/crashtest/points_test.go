@@ -14,7 +14,7 @@ func TestFaultTargetsTheNodesThatPerformTheFileOperation(t *testing.T) {
 	} {
 		var r Report
 		for _, n := range strings.Fields(nodes) {
-			r.addKind(Kind{Key: Key{Load, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
+			r.addKind(Kind{Key: Key{PhaseLoad, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
 		}
 		entries := crashPoint{r.Kinds[0], failedCall}.newSlot(1).entries
 		for _, params := range []string{entries[0].When, entries[0].Params, entries[1].Params} {
@@ -27,7 +27,7 @@ func TestFaultTargetsTheNodesThatPerformTheFileOperation(t *testing.T) {
 
 func TestCrashPointsAtFrequentOperationsComeBeforeRareOnes(t *testing.T) {
 	kind := func(file string, wait time.Duration) *Kind {
-		return &Kind{Key: Key{Load, "write", file, "none"}, Wait: wait, Points: map[string]Count{killAfter: {}, defaultPowerLossAfter: {}}}
+		return &Kind{Key: Key{PhaseLoad, "write", file, "none"}, Wait: wait, Points: map[string]AttemptCounts{killAfter: {}, defaultPowerLossAfter: {}}}
 	}
 	var got []string
 	for _, p := range prioritizedPoints([]*Kind{kind("archive", maxTriggerWait), kind("log", minTriggerWait)}, faultVariants) {

@@ -22,11 +22,11 @@ const (
 
 var maintenanceActions = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
 
-// Maintenance returns the default actions: a snapshot, a compaction and a defragmentation on all nodes. It omits each
+// DefaultMaintenanceActions returns the default actions: a snapshot, a compaction and a defragmentation on all nodes. It omits each
 // action for which valid returns false.
-func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
+func DefaultMaintenanceActions(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
 	for _, kind := range maintenanceActions {
-		a := hunt.Fault{At: hunt.Span(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
+		a := hunt.Fault{At: hunt.LatestEnd(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
 		if valid([]hunt.Fault{a}) {
 			actions = append(actions, a)
 		}
@@ -43,7 +43,7 @@ func (t *Tester) Recording() hunt.Case { return t.newRecordingBatch().Case }
 // synced file names, if that strict model is enabled.
 func (t *Tester) newRecordingBatch() batch {
 	crash := powerLoss
-	crash.At = hunt.Span(t.Actions)
+	crash.At = hunt.LatestEnd(t.Actions)
 	slots := []slot{{entries: append(slices.Clone(t.Actions), crash)}}
 	if !slots[0].changesMembership() {
 		if t.strictNames {
@@ -57,10 +57,10 @@ func (t *Tester) newRecordingBatch() batch {
 // newRecordingJob returns the run that records the store's file operations.
 func (t *Tester) newRecordingJob() *hunt.Job {
 	t.recordingActive = true
-	t.Report.Recording = true
-	return t.newJob(t.newRecordingBatch(), func(b batch, r hunt.Round, o hunt.Played) (bool, error) {
+	t.Report.RecordingUnfinished = true
+	return t.newJob(t.newRecordingBatch(), func(b batch, r hunt.Round, o hunt.RunResult) (bool, error) {
 		t.recordingActive = false
-		t.Report.Recording = !o.Known()
+		t.Report.RecordingUnfinished = !o.HasVerdict()
 		return t.processRecordingRun(b, r, o)
 	})
 }
@@ -74,17 +74,17 @@ func (t *Tester) newPreviewJob() *hunt.Job {
 }
 
 // processRecordingRun extracts the kinds of file operation and the recovery time from a finished recording run.
-func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool, error) {
-	if !o.Known() {
-		t.AddUnjudged(&t.Report.Findings, r, o.Why)
+func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.RunResult) (bool, error) {
+	if !o.HasVerdict() {
+		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
 		return false, nil
 	}
 	var causes []opCause
 	actions := 0
 	for _, e := range o.Events {
-		c := opCause{Recovery, e.T, atEnd, []hunt.Fault{powerLoss}}
+		c := opCause{PhaseRecovery, e.T, atEnd, []hunt.Fault{powerLoss}}
 		if e.Type == run.ActionStarted {
-			c.phase = Action
+			c.phase = PhaseAction
 			c.setup = actionsToRepeatLast(t.Actions[:actions%len(t.Actions)+1])
 			actions++
 		} else if e.Type != run.FaultFired {
@@ -97,10 +97,10 @@ func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool
 		causes = append(causes, c)
 	}
 	// Keep the first measurement, because a later recording run shares the host with other runs.
-	if t.Report.Settle == 0 {
-		t.Report.Settle = roundUpCoarsely(recoveryTime(o.Events))
+	if t.Report.RecoveryTime == 0 {
+		t.Report.RecoveryTime = roundUpCoarsely(recoveryTime(o.Events))
 		if !t.Like.Load.Adjustable {
-			t.Report.Settle += toolRestartDelay
+			t.Report.RecoveryTime += toolRestartDelay
 		}
 	}
 	ops, err := run.ReadFileOps(run.FS(r.Dir))
@@ -108,21 +108,21 @@ func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool
 	t.addStartPoints()
 	if err != nil {
 		err = fmt.Errorf("%s: %w", r.Dir, err)
-	} else if len(t.Report.Kinds) == 0 && !t.Report.Recording {
+	} else if len(t.Report.Kinds) == 0 && !t.Report.RecordingUnfinished {
 		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)
 	}
 	if !o.Kept {
 		_, blamed := b.slotResults(o.Events, o.At)
 		f := t.newFailure(b, blamed, r, o)
-		f.Point = atRecordingRun
+		f.CrashPoint = atRecordingRun
 		t.recordingErr = err
-		return true, t.Suspect(&t.Report.Findings, f)
+		return true, t.QueueFailure(&t.Report.Findings, f)
 	}
 	if err != nil {
 		return true, err
 	}
 	t.updateReport()
-	t.Logf("%s: recorded %d kinds of file operation", r.Label, t.Report.Coverage.Seen)
+	t.Logf("%s: recorded %d kinds of file operation", r.Label, t.Report.Coverage.KindsSeen)
 	return true, os.RemoveAll(r.Dir)
 }
 

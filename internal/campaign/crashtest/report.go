@@ -22,39 +22,39 @@ type Report struct {
 	Campaign shard.Identity `json:"campaign"`
 	Seed     uint64         `json:"seed"`
 	// search time in nanoseconds, excluding the time for reproducing and shrinking failures
-	Took int64 `json:"took_ns"`
-	Runs int   `json:"runs"`
+	SearchTime int64 `json:"took_ns"`
+	Runs       int   `json:"runs"`
 	// number of attempts at crash points that passed or failed, including repetitions
-	Tested  int `json:"points_tested"`
-	PerHour int `json:"points_per_hour"`
+	PointsTested  int `json:"points_tested"`
+	PointsPerHour int `json:"points_per_hour"`
 	// time that the store gets to recover after each crash in a finding's scenario
-	Settle time.Duration `json:"settle_ns"`
+	RecoveryTime time.Duration `json:"settle_ns"`
 	// FirstStart records whether a run can repeat the nodes' first start: "repeatable", the reason why not, or "" if
 	// unknown.
 	FirstStart string `json:"first_start,omitempty"`
-	// Init is the time that the scenario's init command adds to a node's first start.
-	Init time.Duration `json:"init_ns,omitempty"`
+	// InitTime is the time that the scenario's init command adds to a node's first start.
+	InitTime time.Duration `json:"init_ns,omitempty"`
 	// whether the recording run is unfinished, so that kinds of file operation may be missing
-	Recording bool           `json:"recording,omitempty"`
-	Coverage  Coverage       `json:"coverage"`
-	Time      hunt.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
+	RecordingUnfinished bool           `json:"recording,omitempty"`
+	Coverage            Coverage       `json:"coverage"`
+	Time                hunt.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
 	hunt.Findings
 	Kinds []*Kind `json:"kinds"`
 }
 
 // Coverage counts kinds of file operation and their crash points.
 type Coverage struct {
-	Seen int `json:"kinds_seen"`
+	KindsSeen int `json:"kinds_seen"`
 	// number of kinds of file operation with at least one crash point that passed or failed
-	Tried       int `json:"kinds_tried"`
-	NeverFired  int `json:"kinds_never_fired"` // number of kinds of file operation whose triggers all expired
-	Points      int `json:"points"`
-	PointsTried int `json:"points_tried"`
-	// Unverified is the number of crash points whose trigger fired but whose fault was never verified.
-	Unverified int `json:"points_unverified"`
-	// Identical is the number of tried crash points that needed no run, because another point left the same disk
+	KindsTried      int `json:"kinds_tried"`
+	KindsNeverFired int `json:"kinds_never_fired"` // number of kinds of file operation whose triggers all expired
+	Points          int `json:"points"`
+	PointsTried     int `json:"points_tried"`
+	// PointsUnverified is the number of crash points whose trigger fired but whose fault was never verified.
+	PointsUnverified int `json:"points_unverified"`
+	// PointsIdentical is the number of tried crash points that needed no run, because another point left the same disk
 	// contents.
-	Identical int `json:"points_identical"`
+	PointsIdentical int `json:"points_identical"`
 }
 
 // Read returns the report in a crashtest's directory, with paths that are valid from the working directory.
@@ -64,7 +64,7 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 	}
 	if slices.ContainsFunc(r.Kinds, func(k *Kind) bool {
 		return k == nil || k.Points == nil || len(k.Nodes) == 0 || k.Calls < 1 ||
-			(len(k.Setup) == 0 && (k.Phase == Recovery || k.Phase == Action))
+			(len(k.Setup) == 0 && (k.Phase == PhaseRecovery || k.Phase == PhaseAction))
 	}) {
 		return r, r.Campaign, fmt.Errorf("%s: a kind is incomplete; remove the directory",
 			filepath.Join(dir, ReportFile))
@@ -81,11 +81,11 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 	var parts []hunt.Findings
 	for _, p := range set.Parts {
 		r := p.State
-		all.Took += r.Took
+		all.SearchTime += r.SearchTime
 		all.Time = all.Time.Plus(r.Time)
 		all.Runs += r.Runs
-		all.Settle = max(all.Settle, r.Settle)
-		all.Init = max(all.Init, r.Init)
+		all.RecoveryTime = max(all.RecoveryTime, r.RecoveryTime)
+		all.InitTime = max(all.InitTime, r.InitTime)
 		all.FirstStart = cmp.Or(all.FirstStart, r.FirstStart)
 		parts = append(parts, r.Findings)
 		for _, k := range r.Kinds {
@@ -104,7 +104,7 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 
 // Verdict returns the overall verdict. It is a pass only if some crash point was tested and the store recovered from
 // every one.
-func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Tested) }
+func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.PointsTested) }
 
 // maxListedItems is the maximum number of items in each list of the text report.
 const maxListedItems = 10
@@ -113,7 +113,7 @@ const maxListedItems = 10
 func (r Report) WriteText(w io.Writer) {
 	line := hunt.NewPrinter(w)
 	line("Tested", "%s on %s in %s (%d per hour)",
-		quantity.Plural(r.Tested, "crash point"), quantity.Plural(r.Runs, "cluster"), hunt.Seconds(r.Took), r.PerHour)
+		quantity.Plural(r.PointsTested, "crash point"), quantity.Plural(r.Runs, "cluster"), hunt.FormatSeconds(r.SearchTime), r.PointsPerHour)
 	line("Coverage", "%s", r.Coverage)
 	for _, phase := range phases {
 		kinds := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
@@ -121,13 +121,13 @@ func (r Report) WriteText(w io.Writer) {
 			line("", "%-9s %s", phase, coverageOf(kinds))
 		}
 	}
-	if n := r.Coverage.Identical; n > 0 {
+	if n := r.Coverage.PointsIdentical; n > 0 {
 		line("Identical", "%s needed no restart, since another point left the same disk", quantity.Plural(n, "point"))
 	}
 	if r.FirstStart != "" && r.FirstStart != firstStartRepeatable {
 		line("Start", "%s", r.FirstStart)
 	}
-	if n := r.Coverage.Unverified; n > 0 {
+	if n := r.Coverage.PointsUnverified; n > 0 {
 		line("Unverified", "%s fired without a verified fault; not counted as tried", quantity.Plural(n, "point"))
 	}
 	var never []string
@@ -137,7 +137,7 @@ func (r Report) WriteText(w io.Writer) {
 		}
 	}
 	printList(line, "Not fired", never)
-	if failed := r.failedPoints(); len(failed) > len(r.Found)+len(r.Stuck)+len(r.Suspected()) {
+	if failed := r.failedPoints(); len(failed) > len(r.Found)+len(r.FailedRecoveries)+len(r.UnconfirmedOrPending()) {
 		printList(line, "Failed", failed)
 	}
 	r.Print(line, "crash point")
@@ -146,7 +146,7 @@ func (r Report) WriteText(w io.Writer) {
 // printList prints up to maxListedItems items under a heading, and the number of items that remain.
 func printList(line hunt.Printer, head string, items []string) {
 	for i, item := range items[:min(len(items), maxListedItems)] {
-		line(hunt.First(i, head), "%s", item)
+		line(hunt.HeadingForLine(i, head), "%s", item)
 	}
 	if len(items) > maxListedItems {
 		line("", "%d more, listed in %s", len(items)-maxListedItems, ReportFile)
@@ -167,38 +167,38 @@ func (r Report) failedPoints() (failed []string) {
 }
 
 func (c Coverage) String() string {
-	kinds := quantity.Plural(c.Seen, "kind") + " of file operation"
+	kinds := quantity.Plural(c.KindsSeen, "kind") + " of file operation"
 	if c.Points == 0 {
 		return kinds + ", no crash points"
 	}
-	text := fmt.Sprintf("%d of %s, %d of %s", c.Tried, kinds, c.PointsTried, quantity.Plural(c.Points, "crash point"))
-	if c.NeverFired > 0 {
-		text += "; " + quantity.Plural(c.NeverFired, "kind") + " never fired"
+	text := fmt.Sprintf("%d of %s, %d of %s", c.KindsTried, kinds, c.PointsTried, quantity.Plural(c.Points, "crash point"))
+	if c.KindsNeverFired > 0 {
+		text += "; " + quantity.Plural(c.KindsNeverFired, "kind") + " never fired"
 	}
 	return text
 }
 
 func (k *Kind) neverFired() bool {
 	all := k.totalCount()
-	return all.Missed > 0 && all.Missed == all.attempts()
+	return all.TriggerExpired > 0 && all.TriggerExpired == all.attempts()
 }
 
 func coverageOf(kinds []*Kind) Coverage {
-	c := Coverage{Seen: len(kinds)}
+	c := Coverage{KindsSeen: len(kinds)}
 	for _, k := range kinds {
-		c.Tried += min(k.totalCount().withVerdict(), 1)
+		c.KindsTried += min(k.totalCount().withVerdict(), 1)
 		if k.neverFired() {
-			c.NeverFired++
+			c.KindsNeverFired++
 		}
 		for _, p := range k.Points {
 			c.Points++
 			if p.Identical > 0 && p.Identical == p.withVerdict() {
-				c.Identical++
+				c.PointsIdentical++
 			}
 			if p.withVerdict() > 0 {
 				c.PointsTried++
 			} else if p.Unverified > 0 {
-				c.Unverified++
+				c.PointsUnverified++
 			}
 		}
 	}
@@ -207,11 +207,11 @@ func coverageOf(kinds []*Kind) Coverage {
 
 // updateTotals recomputes the report's coverage and totals from the results of its crash points.
 func (r *Report) updateTotals() {
-	r.Kinds, r.Coverage, r.Tested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
+	r.Kinds, r.Coverage, r.PointsTested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
 	for _, k := range r.Kinds {
-		r.Tested += k.totalCount().withVerdict()
+		r.PointsTested += k.totalCount().withVerdict()
 	}
-	r.PerHour = int(float64(r.Tested) / time.Duration(max(r.Took, 1)).Hours())
+	r.PointsPerHour = int(float64(r.PointsTested) / time.Duration(max(r.SearchTime, 1)).Hours())
 }
 
 func (r *Report) findKind(key Key) *Kind {
@@ -227,7 +227,7 @@ func (r *Report) addKind(observed Kind) *Kind {
 	k := r.findKind(observed.Key)
 	if k == nil {
 		k = new(observed)
-		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)
+		k.Points, r.Kinds = map[string]AttemptCounts{}, append(r.Kinds, k)
 	}
 	switch { // If both replicas and other nodes perform an operation, only the replicas are tested.
 	case observed.NonReplica && !k.NonReplica:

@@ -57,13 +57,13 @@ func (t *Tester) Next(int) *hunt.Job {
 	switch {
 	case t.recordingErr != nil:
 		return nil
-	case (len(t.Report.Kinds) == 0 || t.Report.Recording) && !t.recordingActive:
+	case (len(t.Report.Kinds) == 0 || t.Report.RecordingUnfinished) && !t.recordingActive:
 		return t.newRecordingJob()
 	case len(t.Report.Kinds) == 0 && len(t.Actions) > 0 && !t.previewStarted:
 		return t.newPreviewJob()
-	case t.pointsStarted && !t.Continues(t.Report.Settle):
+	case t.pointsStarted && !t.CanStartTrial(t.Report.RecoveryTime):
 		return nil
-	case t.Report.FirstStart == "" && !t.controlActive && t.Continues(minControlTime):
+	case t.Report.FirstStart == "" && !t.controlActive && t.CanStartTrial(minControlTime):
 		if job := t.newControlJob(); job != nil {
 			return job
 		}
@@ -73,19 +73,19 @@ func (t *Tester) Next(int) *hunt.Job {
 	if slots == nil {
 		return nil
 	}
-	return t.newPointsJob(newBatch(t.Like, slots, t.Report.Settle))
+	return t.newPointsJob(newBatch(t.Like, slots, t.Report.RecoveryTime))
 }
 
 // newJob returns the job that runs a batch. onEnd is called with the started slots when the run has ended.
-func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.Played) (bool, error)) *hunt.Job {
+func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.RunResult) (bool, error)) *hunt.Job {
 	r := t.Round(b.Case, t.Seed, t.runsStarted)
 	r.FileOps = true
 	r.Trials = t.Like.Trials(b.slotStarts)
-	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // Allow extra time, because the runs share the host.
-	r.Trials.Heal = r.Trials.Recover + 5*t.Report.Init
+	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.RecoveryTime) // Allow extra time, because the runs share the host.
+	r.Trials.Heal = r.Trials.Recover + 5*t.Report.InitTime
 	t.runsStarted++
 	runs := t.runsStarted
-	return &hunt.Job{Round: r, Take: func(o hunt.Played) (bool, error) {
+	return &hunt.Job{Round: r, RecordResult: func(o hunt.RunResult) (bool, error) {
 		t.Report.Runs = max(t.Report.Runs, runs) // A resumed crashtest must not reuse the directory of a saved run.
 		t.Report.Time = t.Report.Time.Plus(o.Time)
 		return onEnd(b.withStartedSlots(o.Events), r, o)
@@ -103,7 +103,7 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 		}
 	}
 	begun := int64(0)
-	job := t.newJob(b.withShortBaseline(), func(played batch, r hunt.Round, o hunt.Played) (bool, error) {
+	job := t.newJob(b.withShortBaseline(), func(played batch, r hunt.Round, o hunt.RunResult) (bool, error) {
 		t.pointsInProgress.Add(-begun)
 		tested, err := t.recordRun(played, r, o)
 		for _, s := range b.slots {
@@ -122,7 +122,7 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
 		splittable := i > minPointsPerRun && len(b.slots)-i > minPointsPerRun
-		skipping = skipping || (i > required && !t.Continues(0)) || (splittable && t.needsPoints.Swap(false))
+		skipping = skipping || (i > required && !t.CanStartTrial(0)) || (splittable && t.needsPoints.Swap(false))
 		if !skipping && untried[i] {
 			begun++
 			t.pointsInProgress.Add(1)
@@ -138,7 +138,7 @@ func (t *Tester) candidatePoints() []crashPoint {
 	points := prioritizedPoints(t.Report.Kinds, t.variants)
 	tried := func(p crashPoint) bool { return p.count().withVerdict() > 0 }
 	untried := slices.DeleteFunc(slices.Clone(points), tried)
-	if t.For == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
+	if t.TimeLimit == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
 		points = untried
 	}
 	waiting, awaited := findEquivalentPoints(t.Report.Kinds, t.variants)
@@ -162,7 +162,7 @@ func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
 	// A crash point in the nodes' first start needs a new cluster, and has no write to lose. Such points are deferred
 	// until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
-	quick := t.Report.Init+t.Report.Settle <= minTriggerWait && len(t.Like.Nodes) == 1
+	quick := t.Report.InitTime+t.Report.RecoveryTime <= minTriggerWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points
 	i := slices.IndexFunc(points, crashPoint.inFirstStart)
 	if i >= 0 && (len(others) == 0 || (due && points[i].count().attempts() <= others[0].count().attempts())) {

@@ -30,7 +30,7 @@ type diskState struct {
 // predictedDisk returns the disk state that the crash point will leave, according to the recording run. It returns
 // false if the recording does not predict the state.
 func (p crashPoint) predictedDisk() (diskState, bool) {
-	return p.diskStateAt(p.kind.RecordedStart, p.kind.Durable)
+	return p.diskStateAt(p.kind.RecordedStart, p.kind.DiskVersions)
 }
 
 // diskStateAt returns the disk state that the crash point leaves in the given start of the node. versions holds the
@@ -93,7 +93,7 @@ func diskVersionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key]
 	versions := map[Key][2]uint64{}
 	for _, op := range ops {
 		if op.Node == fired.Node && op.Start == start {
-			versions[Key{Recovery, op.Op, op.File, op.Previous}] = op.Durable
+			versions[Key{PhaseRecovery, op.Op, op.File, op.PreviousOp}] = op.DurableVersions
 		}
 	}
 	return versions
@@ -111,7 +111,7 @@ func (t *Tester) passEquivalentPoints(p crashPoint, reading run.Event, versions 
 		sameDisk := known && predicted && !notReached && d == disk
 		sameCall := other.kind == p.kind && reading.Measured[milderVariants[p.name][other.name]] == 0.0
 		if _, inProgress := t.assignedPoints[other.id()]; (sameDisk || sameCall) && !inProgress {
-			other.add(Count{Passed: 1, Identical: 1})
+			other.add(AttemptCounts{Passed: 1, Identical: 1})
 		}
 	}
 }

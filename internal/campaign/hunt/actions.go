@@ -38,7 +38,7 @@ var actionSequences = []actionSequence{
 
 // IsAction reports whether the timeline entry is an operator action, which belongs in timeline.actions.
 func (f Fault) IsAction() bool {
-	_, ok := plan.ActionNamed(f.Kind)
+	_, ok := plan.LookupActionKind(f.Kind)
 	return ok
 }
 
@@ -94,14 +94,14 @@ type ActionCount struct {
 	Verified int `json:"verified"`
 }
 
-func (t *Tally) addActions(events []run.Event) {
+func (t *CoverageTally) addActions(events []run.Event) {
 	for _, e := range events {
 		if e.Type != run.ActionEnded {
 			continue
 		}
 		c := t.Actions[e.Kind]
 		c.Run++
-		if e.Bit == run.BitYes {
+		if e.Bit == run.EffectVerified {
 			c.Verified++
 		}
 		t.Actions[e.Kind] = c

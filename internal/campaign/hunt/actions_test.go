@@ -10,7 +10,7 @@ import (
 
 func TestEnablingOperatorActionsDoesNotChangeGeneratedFaults(t *testing.T) {
 	can := func(Fault) bool { return true }
-	plain, acting := NewGenerator(7, Numbered(3), can), NewGenerator(7, Numbered(3), can)
+	plain, acting := NewGenerator(7, NumberedLayout(3), can), NewGenerator(7, NumberedLayout(3), can)
 	acting.UseActions(func(all []Fault) bool { return all[0].Kind != plan.StoreDefragment })
 	kinds := map[string]int{}
 	for run := range 20 {
@@ -31,7 +31,7 @@ func TestEnablingOperatorActionsDoesNotChangeGeneratedFaults(t *testing.T) {
 }
 
 func TestShrinkKeepsOnlyTheActionThatCausesTheFailure(t *testing.T) {
-	c := Case{Nodes: Numbered(3), Faults: []Fault{
+	c := Case{Nodes: NumberedLayout(3), Faults: []Fault{
 		{For: maxFaultLength, Kind: "process.kill", Params: "on: n1, restart: {for}"},
 		{At: minFaultLength, For: minFaultLength, Kind: plan.StoreCompact, Params: "on: n2"},
 		{At: maxFaultLength, For: minFaultLength, Kind: plan.LeaderMove, Params: "on: leader"},

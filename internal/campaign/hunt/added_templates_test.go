@@ -8,7 +8,7 @@ import (
 )
 
 func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
-	want := NewGenerator(7, Numbered(3), supportsAll).Draw(1, plansPerRun, Coverage{})
+	want := NewGenerator(7, NumberedLayout(3), supportsAll).Draw(1, plansPerRun, Coverage{})
 	for _, tt := range []struct {
 		name   string
 		report Report
@@ -18,7 +18,7 @@ func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
 		{"resumed", Report{Runs: 1, FaultSet: addedFaultSet}, addedPlansPerRun},
 		{"resumed from a report without the added faults", Report{Runs: 1}, 0},
 	} {
-		d := NewGenerator(7, Numbered(3), supportsAll)
+		d := NewGenerator(7, NumberedLayout(3), supportsAll)
 		d.UseAddedFaults(&tt.report)
 		got := d.Draw(1, plansPerRun, Coverage{})
 		if len(got) != len(want)+tt.added || (tt.report.FaultSet > 0) != (tt.added > 0) {

@@ -30,7 +30,7 @@ type Case struct {
 	Faults   []Fault       `json:"faults"`           // the timeline's faults and actions
 	Before   time.Duration `json:"before_ns"`        // duration of the load before the first fault
 	After    time.Duration `json:"after_ns"`         // duration of the load after the last fault
-	// how long the store may take to recover after each plan; at least [MinRecover] is used
+	// how long the store may take to recover after each plan; at least [MinRecoveryTimeout] is used
 	Recover time.Duration `json:"recover_ns"`
 }
 
@@ -40,8 +40,8 @@ const (
 	Durable      = "no acknowledged write is lost"
 )
 
-// Numbered returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
-func Numbered(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
+// NumberedLayout returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
+func NumberedLayout(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
 
 // isResizable reports whether the override target.nodes can change the number of replicas, which holds for a target
 // without node groups.
@@ -56,8 +56,8 @@ func (c Case) expectations() []string {
 }
 
 const (
-	// MinRecover is the minimum recovery timeout. It is the shortest outage that a run's verdict counts as a hang.
-	MinRecover = 5 * time.Second
+	// MinRecoveryTimeout is the minimum recovery timeout. It is the shortest outage that a run's verdict counts as a hang.
+	MinRecoveryTimeout = 5 * time.Second
 	// nodeCheckTime is the time allowed for checking the nodes, between their recovery and the next plan.
 	nodeCheckTime = 1500 * time.Millisecond
 	// electionGap is a fault-free period that is just long enough for a leader election.
@@ -68,14 +68,14 @@ const (
 	wipePause = time.Second
 )
 
-// DefaultRecover returns the default recovery timeout of a target kind.
-func DefaultRecover(kind string) time.Duration {
+// DefaultRecoveryTimeout returns the default recovery timeout of a target kind.
+func DefaultRecoveryTimeout(kind string) time.Duration {
 	d, _ := target.Lookup(kind)
-	return max(d.RecoverWithin, MinRecover)
+	return max(d.RecoveryTimeout, MinRecoveryTimeout)
 }
 
 // recoveryTimeout returns how long the store may take to recover after a plan.
-func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover) }
+func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecoveryTimeout) }
 
 // quietPeriod returns the length of the fault-free period after each plan.
 func (c Case) quietPeriod() time.Duration { return c.recoveryTimeout() + nodeCheckTime }
@@ -91,7 +91,7 @@ type Session struct {
 	Plans        []Plan
 	planStarts   []time.Duration // start time of each plan, on the same clock as the run's events
 	mainFaultIDs []string        // ID of each plan's main fault
-	leaders      []string        // the leader at the start of each plan; set by [Session.AsPlayed]
+	leaders      []string        // the leader at the start of each plan; set by [Session.TruncateAt]
 }
 
 // NewSession schedules plans with a fault-free period after each. base supplies the other fields of the case.
@@ -114,8 +114,8 @@ func NewSession(base Case, plans []Plan) Session {
 	return s
 }
 
-// Until returns the plans that had started by the time at, given in ns of run time.
-func (s Session) Until(at int64) []Plan {
+// PlansStartedBy returns the plans that had started by the time at, given in ns of run time.
+func (s Session) PlansStartedBy(at int64) []Plan {
 	n := 0
 	for n < len(s.planStarts) && int64(s.planStarts[n]) <= at {
 		n++
@@ -126,7 +126,7 @@ func (s Session) Until(at int64) []Plan {
 // endOfPlanAt returns the last nanosecond of the plan that is active at the time at, including its quiet period. It
 // returns atEnd for the last plan.
 func (s Session) endOfPlanAt(at int64) int64 {
-	if next := len(s.Until(at)); next < len(s.planStarts) {
+	if next := len(s.PlansStartedBy(at)); next < len(s.planStarts) {
 		return int64(s.planStarts[next]) - 1
 	}
 	return atEnd
@@ -135,7 +135,7 @@ func (s Session) endOfPlanAt(at int64) int64 {
 // withStartedPlans returns the session with only the plans that its run has started, at their actual start times.
 func (s Session) withStartedPlans(events []run.Event) Session {
 	out := Session{Case: s.Case}
-	for _, t := range Begun(events) {
+	for _, t := range StartedTrials(events) {
 		out.Plans = append(out.Plans, s.Plans[t.Trial])
 		out.mainFaultIDs = append(out.mainFaultIDs, s.mainFaultIDs[t.Trial])
 		out.planStarts = append(out.planStarts, time.Duration(t.Start))
@@ -150,7 +150,7 @@ func (c Case) Trials(starts []time.Duration) *plan.Trials {
 }
 
 // Length returns the duration of the load.
-func (c Case) Length() time.Duration { return c.Before + Span(c.Faults) + c.After }
+func (c Case) Length() time.Duration { return c.Before + LatestEnd(c.Faults) + c.After }
 
 // Set returns the case as PATH=VALUE scenario overrides, merged with the user's own overrides.
 func (c Case) Set(userOverrides []string) []string {
@@ -176,7 +176,7 @@ func (c Case) Set(userOverrides []string) []string {
 
 // startsWithWipe reports whether the case begins by emptying the disks. No write may be acknowledged before they are
 // empty.
-func (c Case) startsWithWipe() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
+func (c Case) startsWithWipe() bool { return len(c.Faults) > 0 && c.Faults[0].WipesDisk() }
 
 // wasWipedInTime reports whether all replicas had exited, to have their disks emptied, before the load began.
 func (c Case) wasWipedInTime(events []run.Event) bool {
@@ -208,7 +208,7 @@ func (c Case) timelineLists() iter.Seq2[string, []string] {
 		for i, list := range [][]Fault{faults, actions} {
 			var entries []string
 			for n, f := range list {
-				if f.Chained && n > 0 {
+				if f.ArmAfterPrevious && n > 0 {
 					f.When += fmt.Sprint(", after: f", n)
 				}
 				entries = append(entries, f.String())

@@ -20,11 +20,11 @@ type Failure struct {
 	Cases []Case `json:"cases"` // candidate reproductions, the smallest first and the whole run last
 	Seed  uint64 `json:"seed"`  // seed of the failed run
 
-	// Stuck is set if the store did not recover. The failure is then reported as a [Stuck], and not as a [Finding].
-	Stuck bool `json:"stuck,omitempty"`
-	// Excused is set if a busy host may be the cause. The run then counts as inconclusive, unless the failure
+	// NotRecovered is set if the store did not recover. The failure is then reported as a [FailedRecovery], and not as a [Finding].
+	NotRecovered bool `json:"stuck,omitempty"`
+	// HostMayBeCause is set if a busy host may be the cause. The run then counts as inconclusive, unless the failure
 	// reproduces.
-	Excused bool `json:"excused,omitempty"`
+	HostMayBeCause bool `json:"excused,omitempty"`
 
 	seenAt time.Time
 }
@@ -39,16 +39,16 @@ const (
 	maxDismissals = 3
 )
 
-// Suspect queues a failure for reproduction, unless a failure of the same kind is already confirmed.
-func (l *Lab) Suspect(all *Findings, f Failure) error {
-	if f.Stuck {
+// QueueFailure queues a failure for reproduction, unless a failure of the same kind is already confirmed.
+func (l *Lab) QueueFailure(all *Findings, f Failure) error {
+	if f.NotRecovered {
 		f.Property = Liveness
 		f.Kind = noRecovery
 	}
 	if known, err := l.recordIfKnown(all, f); known {
 		return err
 	}
-	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.Point, quantity.Plural(f.Plans, "plan")), f.Why, f.Run)
+	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.CrashPoint, quantity.Plural(f.Plans, "plan")), f.Why, f.Run)
 	if f.Kind == findingKindOf(run.ReplicasDiffer) {
 		// An ordinary run compares the replicas only at its end, and further load may overwrite the difference.
 		for i, c := range f.Cases {
@@ -64,37 +64,37 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 
 // recordIfKnown reports whether a failure of the same kind as f is already confirmed. If so, and f is a failed
 // recovery, it also adds f to the report: as an inconclusive run if a busy host may be the cause, and otherwise as a
-// [Stuck].
+// [FailedRecovery].
 func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 	switch {
-	case !f.Stuck:
+	case !f.NotRecovered:
 		return all.hasKind(f.Finding, f.Cases[len(f.Cases)-1]), nil
-	case !slices.ContainsFunc(all.Stuck, func(s Stuck) bool { return s.Reproduced }):
+	case !slices.ContainsFunc(all.FailedRecoveries, func(s FailedRecovery) bool { return s.Reproduced }):
 		return false, nil
-	case f.Excused:
-		l.search.Dismiss(f.Point)
-		all.Unjudged = append(all.Unjudged, Unjudged{Run: f.Run, Why: f.Why})
+	case f.HostMayBeCause:
+		l.search.Dismiss(f.CrashPoint)
+		all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: f.Run, Why: f.Why})
 		return true, nil
 	}
-	return true, l.AddStuck(all, f.toFailedRecovery(), f.Cases[0], f.Seed)
+	return true, l.AddFailedRecovery(all, f.toFailedRecovery(), f.Cases[0], f.Seed)
 }
 
-func (f Failure) toFailedRecovery() Stuck {
-	return Stuck{Run: f.Run, Why: f.Why, Point: f.Point, Survivable: true}
+func (f Failure) toFailedRecovery() FailedRecovery {
+	return FailedRecovery{Run: f.Run, Why: f.Why, CrashPoint: f.CrashPoint, Survivable: true}
 }
 
 // symptomKey returns the key under which similar failures are counted in Lab.dismissalsBySymptom.
 func (f Failure) symptomKey() string {
-	if f.Excused { // A busy host can cause a failure at any crash point, so all such failures share one key.
+	if f.HostMayBeCause { // A busy host can cause a failure at any crash point, so all such failures share one key.
 		return "excused"
 	}
-	return f.Kind + f.Point
+	return f.Kind + f.CrashPoint
 }
 
 // mustPauseToReproduce reports whether the runs in progress should end so that a pending failure can be reproduced.
 func (l *Lab) mustPauseToReproduce(all *Findings) bool {
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
-		return (!l.Collect && !f.Stuck) || time.Since(f.seenAt) > maxReproductionDelay
+		return (!l.ContinueAfterFinding && !f.NotRecovered) || time.Since(f.seenAt) > maxReproductionDelay
 	})
 }
 
@@ -121,7 +121,7 @@ func (l *Lab) reproducePending(ctx context.Context, all *Findings) error {
 }
 
 // errSearchDone means that the search has a finding and ends. The remaining failures stay pending until the search
-// resumes with [Options.Collect].
+// resumes with [Options.ContinueAfterFinding].
 var errSearchDone = errors.New("the search has its finding")
 
 // confirmNextFailure turns the first pending failure into a finding if it reproduces.
@@ -145,7 +145,7 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	}
 	r := l.newShrinkerWithEarlyResult(&f.Finding)
 	if r.rate.Hits == 0 {
-		cases, timeout := f.Cases, max(l.Shrink, minReproduceTime)
+		cases, timeout := f.Cases, max(l.ShrinkTimeout, minReproduceTime)
 		if l.dismissalsBySymptom[f.symptomKey()] >= maxDismissals {
 			cases, timeout = cases[:(len(cases)+1)/2], 0
 		}
@@ -158,10 +158,10 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	switch {
 	case r.rate.Hits == 0:
 		return l.dismissFailure(all, f, r.tries)
-	case f.Stuck:
+	case f.NotRecovered:
 		st := f.toFailedRecovery()
 		st.Reproduced = true
-		return l.AddStuck(all, st, r.smallest, findingSeed)
+		return l.AddFailedRecovery(all, st, r.smallest, findingSeed)
 	}
 	name := fmt.Sprint("found-", len(all.Found)+1)
 	all.Found = append(all.Found, f.Finding)
@@ -178,31 +178,31 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 // dismissFailure records a failure that did not reproduce. tries is the number of ordinary runs that were attempted.
 func (l *Lab) dismissFailure(all *Findings, f Failure, tries int) (err error) {
 	l.dismissalsBySymptom[f.symptomKey()]++
-	l.search.Dismiss(f.Point)
+	l.search.Dismiss(f.CrashPoint)
 	f.Tries = tries
-	f.Shrunk = "not reproduced in " + quantity.Plural(tries, "ordinary run")
+	f.ShrinkSummary = "not reproduced in " + quantity.Plural(tries, "ordinary run")
 	if tries == 0 {
-		f.Shrunk = "not confirmed, since the ordinary runs were inconclusive"
+		f.ShrinkSummary = "not confirmed, since the ordinary runs were inconclusive"
 	}
-	l.Logf("%s: %s", filepath.Base(f.Run), f.Shrunk)
-	if f.Excused && tries > 0 {
-		all.Unjudged = append(all.Unjudged, Unjudged{Run: f.Run, Why: f.Why})
+	l.Logf("%s: %s", filepath.Base(f.Run), f.ShrinkSummary)
+	if f.HostMayBeCause && tries > 0 {
+		all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: f.Run, Why: f.Why})
 		return nil
 	}
 	f.File, err = l.Write(f.Cases[len(f.Cases)-1], filepath.Base(f.Run), f.Seed,
-		"The faults of a run that failed in a "+l.Command+". The failure was "+f.Shrunk+".")
+		"The faults of a run that failed in a "+l.Command+". The failure was "+f.ShrinkSummary+".")
 	all.Unconfirmed = append(all.Unconfirmed, f.Finding)
 	return err
 }
 
-// AddStuck records a run in which the store did not recover, and writes the run's last faults as a scenario.
-func (l *Lab) AddStuck(all *Findings, st Stuck, last Case, seed uint64) (err error) {
+// AddFailedRecovery records a run in which the store did not recover, and writes the run's last faults as a scenario.
+func (l *Lab) AddFailedRecovery(all *Findings, st FailedRecovery, last Case, seed uint64) (err error) {
 	comment := "The last plan of a " + l.Command + " before the store failed to recover. It was not reproduced."
 	if st.Reproduced {
 		comment = "Found by brownout " + l.Command + ": the store does not recover from these faults."
 	}
-	st.File, err = l.Write(last, fmt.Sprint("stuck-", len(all.Stuck)+1), seed, comment)
-	all.Stuck = append(all.Stuck, st)
+	st.File, err = l.Write(last, fmt.Sprint("stuck-", len(all.FailedRecoveries)+1), seed, comment)
+	all.FailedRecoveries = append(all.FailedRecoveries, st)
 	l.Logf("the store did not recover: %s; logs: %s, plan: %s",
 		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
 	return err

@@ -11,21 +11,21 @@ import (
 	"brownout/internal/run"
 )
 
-// A Tally accumulates a hunt's coverage: which faults were injected and verified, and in which cluster states.
-type Tally struct {
-	Plans    int
-	Compared int      // number of plans after which all replicas were found equal
-	Played   Coverage // number of plans whose main fault was injected, by coverage cell
-	Reached  Coverage // number of injected plans in which the targeted cluster state occurred, by coverage cell
-	// Doubted is the number of injected plans whose main fault was not verified, by coverage cell. Such plans never
+// A CoverageTally accumulates a hunt's coverage: which faults were injected and verified, and in which cluster states.
+type CoverageTally struct {
+	Plans                  int
+	PlansWithEqualReplicas int      // number of plans after which all replicas were found equal
+	InjectedPlans          Coverage // number of plans whose main fault was injected, by coverage cell
+	PlansReachingState     Coverage // number of injected plans in which the targeted cluster state occurred, by coverage cell
+	// UnverifiedPlans is the number of injected plans whose main fault was not verified, by coverage cell. Such plans never
 	// count as having reached their cluster state.
-	Doubted    Coverage
-	Verified   map[string]int    // number of verified faults, by kind
-	Unverified map[string]string // for each kind of fault, the reason why one such fault was not verified
-	Moments    []Met
-	Actions    map[string]ActionCount // action counts, by kind
-	Triggers   TriggerCount
-	Workloads  map[string]int // number of plans by [Case.Workload], not counting the scenario's own workload
+	UnverifiedPlans   Coverage
+	VerifiedFaults    map[string]int    // number of verified faults, by kind
+	UnverifiedReasons map[string]string // for each kind of fault, the reason why one such fault was not verified
+	ClusterStates     []StateCoverage
+	Actions           map[string]ActionCount // action counts, by kind
+	Triggers          TriggerCount
+	Workloads         map[string]int // number of plans by [Case.Workload], not counting the scenario's own workload
 }
 
 // A TriggerCount counts how many triggers on file operations a hunt armed, and how many of them fired.
@@ -34,38 +34,38 @@ type TriggerCount struct {
 	Fired int `json:"fired"`
 }
 
-// Met counts the plans that targeted one cluster state, such as an election, and the plans that reached it.
-type Met struct {
-	Moment string `json:"moment"`
-	Plans  int    `json:"plans"`
+// StateCoverage counts the plans that targeted one cluster state, such as an election, and the plans that reached it.
+type StateCoverage struct {
+	ClusterState string `json:"moment"`
+	Plans        int    `json:"plans"`
 	// number of plans in which the state occurred
-	Met   int  `json:"met"`
-	Known bool `json:"known"` // whether the state can be observed; if not, no plan counts as having reached it
+	Met        int  `json:"met"`
+	Observable bool `json:"known"` // whether the state can be observed; if not, no plan counts as having reached it
 }
 
-// NewTally returns a [Tally] without any coverage.
-func NewTally() *Tally {
-	t := &Tally{
-		Played: Coverage{}, Reached: Coverage{}, Doubted: Coverage{}, Verified: map[string]int{},
-		Unverified: map[string]string{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{},
+// NewCoverageTally returns a [CoverageTally] without any coverage.
+func NewCoverageTally() *CoverageTally {
+	t := &CoverageTally{
+		InjectedPlans: Coverage{}, PlansReachingState: Coverage{}, UnverifiedPlans: Coverage{}, VerifiedFaults: map[string]int{},
+		UnverifiedReasons: map[string]string{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{},
 	}
 	for _, m := range clusterStates {
-		t.Moments = append(t.Moments, Met{Moment: m.name})
+		t.ClusterStates = append(t.ClusterStates, StateCoverage{ClusterState: m.name})
 	}
 	return t
 }
 
-// Never returns the coverage cells that are not covered. A cell is covered if a plan reached its cluster state. If that
+// UncoveredCells returns the coverage cells that are not covered. A cell is covered if a plan reached its cluster state. If that
 // state cannot be observed, a plan with a verified main fault is enough.
-func (t *Tally) Never(cells []Cell) []Cell {
+func (t *CoverageTally) UncoveredCells(cells []Cell) []Cell {
 	return slices.DeleteFunc(slices.Clone(cells), func(c Cell) bool {
-		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
-		return t.Reached[c] > 0 || (t.Played[c] > t.Doubted[c] && !known)
+		known := slices.ContainsFunc(t.ClusterStates, func(m StateCoverage) bool { return m.ClusterState == c.ClusterState && m.Observable })
+		return t.PlansReachingState[c] > 0 || (t.InjectedPlans[c] > t.UnverifiedPlans[c] && !known)
 	})
 }
 
 // Add adds the coverage of a run's plans, which it reads from the run's events and node logs.
-func (t *Tally) Add(s Session, fsys fs.FS) error {
+func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return err
@@ -101,42 +101,42 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			t.Workloads[s.Workload]++
 		}
 		if seen(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual }) {
-			t.Compared++
+			t.PlansWithEqualReplicas++
 		}
 		if id := s.mainFaultIDs[i]; !seen(events,
 			func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
 			continue // The main fault came too late, or no node had the targeted role.
 		}
-		t.Played[p.Cell]++
+		t.InjectedPlans[p.Cell]++
 		if !verified[s.mainFaultIDs[i]] {
-			t.Doubted[p.Cell]++
+			t.UnverifiedPlans[p.Cell]++
 			continue
 		}
-		at := slices.IndexFunc(clusterStates, func(m clusterState) bool { return m.name == p.Cell.Moment })
+		at := slices.IndexFunc(clusterStates, func(m clusterState) bool { return m.name == p.Cell.ClusterState })
 		m := clusterStates[at]
-		met := &t.Moments[at]
+		met := &t.ClusterStates[at]
 		met.Plans++
-		met.Known = met.Known || m.logText == "" || len(logs) > 0
+		met.Observable = met.Observable || m.logText == "" || len(logs) > 0
 		if seen(events, func(e run.Event) bool { return e.Type == m.event }) ||
 			seen(logs, func(e run.Event) bool { return m.logText != "" && strings.Contains(e.Text, m.logText) }) {
 			met.Met++
-			t.Reached[p.Cell]++
+			t.PlansReachingState[p.Cell]++
 		}
 	}
 	return nil
 }
 
-// Verified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is enough
+// IsFaultVerified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is enough
 // that the fault hit a call on one node. A crash whose downtime was only longer than requested counts too, since a
 // search does not cover the length of downtimes.
-func Verified(e run.Event) bool {
+func IsFaultVerified(e run.Event) bool {
 	hits, _ := e.Measured["node_hits"].(float64)
-	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || e.Measured[run.OnlyLate] == true ||
-		(run.CauseOf(e.Measured) == run.NotCalled && hits > 0))
+	return e.Type == run.FaultMeasured && (e.Bit == run.EffectVerified || e.Measured[run.OnlyRestartLateKey] == true ||
+		(run.CauseOf(e.Measured) == run.CauseNoAffectedCall && hits > 0))
 }
 
 // addFaults counts the verified faults of a run, and returns whether each measured fault was verified, by ID.
-func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
+func (t *CoverageTally) addFaults(events []run.Event) (verified map[string]bool) {
 	latest := map[string]run.Event{}
 	var ids []string
 	for _, e := range events {
@@ -148,11 +148,11 @@ func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
 	verified = map[string]bool{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		e := latest[id]
-		verified[id] = Verified(e)
+		verified[id] = IsFaultVerified(e)
 		if verified[id] {
-			t.Verified[e.Kind]++
-		} else if t.Unverified[e.Kind] == "" || e.Bit == run.BitNo {
-			t.Unverified[e.Kind] = run.FirstLine(e.Text)
+			t.VerifiedFaults[e.Kind]++
+		} else if t.UnverifiedReasons[e.Kind] == "" || e.Bit == run.EffectAbsent {
+			t.UnverifiedReasons[e.Kind] = run.FirstLine(e.Text)
 		}
 	}
 	return verified

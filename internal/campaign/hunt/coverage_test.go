@@ -21,7 +21,7 @@ func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
 		{Cell: Cell{"net", roleLeader, "start"}, Faults: []Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
 		{Cell: Cell{"net", roleLeader, "calm"}, Faults: []Fault{{For: time.Second}}},
 	}
-	s := NewSession(Case{Nodes: Numbered(3)}, plans)
+	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)
 	var events strings.Builder
 	for _, e := range []run.Event{
 		{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ZeroTime: zero.Format(time.RFC3339Nano)})},
@@ -30,8 +30,8 @@ func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
 		{Type: run.FaultFired, Fault: "f2", T: s.planStarts[1].Nanoseconds() + 1},
 		// This election happens after the first plan.
 		{Type: run.LeaderChanged, T: s.planStarts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})},
-		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.BitYes},
-		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.BitYes},
+		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.EffectVerified},
+		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.EffectVerified},
 		{Type: run.FaultFired, Fault: "f3", T: s.planStarts[2].Nanoseconds() + 1},
 	} {
 		b, err := json.Marshal(e)
@@ -42,22 +42,22 @@ func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
 	}
 	log := zero.Add(s.planStarts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") +
 		" [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
-	tally := NewTally()
+	tally := NewCoverageTally()
 	err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: []byte(events.String())}, run.NodesDir + "/n2/stderr.log": {Data: []byte(log)}})
-	if err != nil || tally.Plans != 3 || tally.Compared != 1 || tally.Played[plans[2].Cell] != 0 {
-		t.Errorf("%d plans, %v, %v", tally.Plans, tally.Played, err)
+	if err != nil || tally.Plans != 3 || tally.PlansWithEqualReplicas != 1 || tally.InjectedPlans[plans[2].Cell] != 0 {
+		t.Errorf("%d plans, %v, %v", tally.Plans, tally.InjectedPlans, err)
 	}
 	// The first plan was injected, but no election followed.
-	if got, want := tally.Never([]Cell{plans[0].Cell, plans[1].Cell}), []Cell{plans[0].Cell}; !slices.Equal(got, want) {
+	if got, want := tally.UncoveredCells([]Cell{plans[0].Cell, plans[1].Cell}), []Cell{plans[0].Cell}; !slices.Equal(got, want) {
 		t.Errorf("never reached: %v, want %v", got, want)
 	}
-	for _, m := range tally.Moments {
-		want := Met{Moment: m.Moment}
-		switch m.Moment {
+	for _, m := range tally.ClusterStates {
+		want := StateCoverage{ClusterState: m.ClusterState}
+		switch m.ClusterState {
 		case "election":
-			want = Met{m.Moment, 1, 0, true}
+			want = StateCoverage{m.ClusterState, 1, 0, true}
 		case "snapshot install":
-			want = Met{m.Moment, 1, 1, true}
+			want = StateCoverage{m.ClusterState, 1, 1, true}
 		}
 		if m != want {
 			t.Errorf("%+v, want %+v", m, want)
@@ -67,8 +67,8 @@ func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
 
 func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 	cell := Cell{"power", roleLeader, "snapshot install"} // The store's logs do not show this cluster state.
-	s := NewSession(Case{Nodes: Numbered(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
-	for bit, covered := range map[run.Bit]bool{run.BitYes: true, run.BitNo: false} {
+	s := NewSession(Case{Nodes: NumberedLayout(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
+	for bit, covered := range map[run.Bit]bool{run.EffectVerified: true, run.EffectAbsent: false} {
 		var events bytes.Buffer
 		for _, e := range []run.Event{
 			{Type: run.FaultFired, Fault: "f1", T: s.planStarts[0].Nanoseconds()},
@@ -78,7 +78,7 @@ func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		tally := NewTally()
+		tally := NewCoverageTally()
 		if err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: events.Bytes()}}); err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 		tally.writeTo(&r, []Cell{cell})
 		var text strings.Builder
 		r.WriteText(&text)
-		if (len(r.Never) == 0) != covered || strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {
+		if (len(r.Uncovered) == 0) != covered || strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {
 			t.Errorf("verified %s:\n%s", bit, &text)
 		}
 	}

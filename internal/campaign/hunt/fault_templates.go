@@ -71,7 +71,7 @@ type clusterState struct {
 	logText    string        // text in kvserver's log that shows that the state was reached, if no event does
 }
 
-// The cluster states that kvserver reaches only with some of its settings; see [Variant].
+// The cluster states that kvserver reaches only with some of its settings; see [SettingsForRun].
 const (
 	snapshotInstall = "snapshot install"
 	logTruncation   = "log truncation"
@@ -131,7 +131,7 @@ type Fault struct {
 	When string        `json:"when,omitempty"` // the trigger's fields in YAML
 	Wait time.Duration `json:"wait_ns,omitempty"`
 	// whether the trigger is armed only once the previous fault has been injected
-	Chained bool `json:"chained,omitempty"`
+	ArmAfterPrevious bool `json:"chained,omitempty"`
 }
 
 const lengthPlaceholder = "{for}"
@@ -152,16 +152,16 @@ func (f Fault) String() string {
 
 func (f Fault) end() time.Duration { return f.At + f.Wait + f.For }
 
-// Span returns the latest time at which one of the faults or actions can end.
-func Span(entries []Fault) (end time.Duration) {
+// LatestEnd returns the latest time at which one of the faults or actions can end.
+func LatestEnd(entries []Fault) (end time.Duration) {
 	for _, f := range entries {
 		end = max(end, f.end())
 	}
 	return end
 }
 
-// Wipes reports whether the fault empties a node's disk.
-func (f Fault) Wipes() bool { return strings.Contains(f.Params, "data: lost") }
+// WipesDisk reports whether the fault empties a node's disk.
+func (f Fault) WipesDisk() bool { return strings.Contains(f.Params, "data: lost") }
 
 // restartsNode reports whether the fault makes a node restart from the data on its disk.
 func (f Fault) restartsNode() bool {

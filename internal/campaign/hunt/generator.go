@@ -20,9 +20,9 @@ import (
 // A Cell is one unit of a hunt's coverage: a combination of a fault family, the target node's role, and the cluster
 // state when the fault is injected.
 type Cell struct {
-	Family string `json:"family"`
-	Role   string `json:"role"`
-	Moment string `json:"moment"`
+	Family       string `json:"family"`
+	Role         string `json:"role"`
+	ClusterState string `json:"moment"`
 }
 
 // allNodesPowerLossCell is the coverage cell of the power losses on all nodes that end a run.
@@ -42,7 +42,7 @@ type Plan struct {
 	Survivable bool
 }
 
-func (p Plan) length() time.Duration { return Span(p.Faults) }
+func (p Plan) length() time.Duration { return LatestEnd(p.Faults) }
 
 // A Generator generates random plans for a target.
 type Generator struct {
@@ -126,7 +126,7 @@ func (d *Generator) replicaCells() (out []Cell) {
 // other node groups and for added templates are added to the requested number.
 func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
-	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(unreachableStates, c.Moment) })
+	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(unreachableStates, c.ClusterState) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
 		weights[i] = cellWeight(played[c])
@@ -139,7 +139,7 @@ func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...s
 		// Each run has its own settings and should test every cluster state with them, so make this state less likely
 		// to be chosen again.
 		for k, c := range cells {
-			if c.Moment == cells[i].Moment {
+			if c.ClusterState == cells[i].ClusterState {
 				weights[k] *= cellWeight(1)
 			}
 		}
@@ -187,9 +187,9 @@ func (d sampler) weightedIndex(weights []float64) int {
 	return len(weights) - 1
 }
 
-// Variant returns the settings that exercise a target's rarer code paths in one run, and the cluster states that cannot
+// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that cannot
 // occur with those settings.
-func Variant(kind string, run int) (out []Setting, unreachableStates []string) {
+func SettingsForRun(kind string, run int) (out []Setting, unreachableStates []string) {
 	d, _ := target.Lookup(kind)
 	if d.Variants == nil {
 		return nil, nil
@@ -214,7 +214,7 @@ const (
 // there is one, and the main fault. If the plan may affect a majority of the nodes, it sometimes has a further fault.
 func (d *Generator) randomPlan(r sampler, c Cell) Plan {
 	p := Plan{Cell: c, Survivable: c.Role != roleAll && r.IntN(3) > 0 && len(d.replicas) > 2}
-	m := clusterStateNamed(c.Moment)
+	m := clusterStateNamed(c.ClusterState)
 	target := c.Role
 	at := time.Duration(0)
 	if m.kind != "" {

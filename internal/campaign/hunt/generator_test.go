@@ -15,9 +15,9 @@ func supportsAll(Fault) bool { return true }
 
 // This test also checks that a different seed, run number or coverage gives different plans.
 func TestPlanGenerationIsDeterministic(t *testing.T) {
-	d := NewGenerator(7, Numbered(3), supportsAll)
+	d := NewGenerator(7, NumberedLayout(3), supportsAll)
 	first := d.Draw(2, 10, Coverage{})
-	if diff := cmp.Diff(first, NewGenerator(7, Numbered(3), supportsAll).Draw(2, 10, Coverage{})); diff != "" {
+	if diff := cmp.Diff(first, NewGenerator(7, NumberedLayout(3), supportsAll).Draw(2, 10, Coverage{})); diff != "" {
 		t.Errorf("the same seed gave other plans:\n%s", diff)
 	}
 	played := Coverage{}
@@ -25,7 +25,7 @@ func TestPlanGenerationIsDeterministic(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewGenerator(8, Numbered(3), supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
+		"seed": NewGenerator(8, NumberedLayout(3), supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
 		"coverage": d.Draw(2, 10, played),
 	} {
 		if cmp.Equal(first, other) {
@@ -40,14 +40,14 @@ func TestPlanGenerationIsDeterministic(t *testing.T) {
 // This test generates plans until nearly all coverage cells are covered, and loads every fifth run as a scenario.
 func TestRandomPlansAreValidScenarios(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		d := NewGenerator(uint64(nodes), Numbered(nodes), supportsAll)
+		d := NewGenerator(uint64(nodes), NumberedLayout(nodes), supportsAll)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
-			settings, outOfReach := Variant("kvserver", n)
+			settings, outOfReach := SettingsForRun("kvserver", n)
 			plans := d.Draw(n, plansPerRun, played, outOfReach...)
 			for _, p := range plans {
 				played[p.Cell]++
-				if slices.Contains(outOfReach, p.Cell.Moment) {
+				if slices.Contains(outOfReach, p.Cell.ClusterState) {
 					t.Errorf("run %d: drew %v, which %v rule out", n, p.Cell, settings)
 				}
 				if p.Survivable {
@@ -60,7 +60,7 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 			if n%5 > 0 { // Loading a scenario is slower than generating its plans.
 				continue
 			}
-			s := NewSession(Case{Settings: settings, Nodes: Numbered(nodes), Rate: 300}, plans)
+			s := NewSession(Case{Settings: settings, Nodes: NumberedLayout(nodes), Rate: 300}, plans)
 			sc, _, err := scenarios.Load(scenarios.Hunted, s.Set(nil))
 			if err != nil {
 				t.Fatalf("run %d: %v", n, err)
@@ -69,7 +69,7 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 				t.Errorf("the scenario lasts %v, the case %v", got, want)
 			}
 		}
-		if never := (&Tally{Played: played}).Never(d.Cells()); len(never) > len(d.Cells())/20 {
+		if never := (&CoverageTally{InjectedPlans: played}).UncoveredCells(d.Cells()); len(never) > len(d.Cells())/20 {
 			t.Errorf("%d of %d combinations were never drawn in 30 runs", len(never), len(d.Cells()))
 		}
 		if survivable < 90 {
@@ -81,7 +81,7 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 // An invalid fault must be generated again, because a scenario that rejects it would end the hunt.
 func TestGeneratorRetriesInvalidFaultValues(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
-	for _, p := range NewGenerator(1, Numbered(3), long).Draw(0, 200, Coverage{})[:198] {
+	for _, p := range NewGenerator(1, NumberedLayout(3), long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
 			t.Errorf("drew %v", f)
 		}
@@ -89,7 +89,7 @@ func TestGeneratorRetriesInvalidFaultValues(t *testing.T) {
 }
 
 func TestLastTwoPlansOfARunArePowerLossesOnAllNodes(t *testing.T) {
-	for _, p := range NewGenerator(1, Numbered(3), supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
+	for _, p := range NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
 		}
@@ -105,14 +105,14 @@ func TestRandomPlansAreValidForSingleNodeAndLeaderlessTargets(t *testing.T) {
 		"no leader": {3, []string{"target={kind: exec, command: ./store, port: 7000, client: ./client}"}},
 	} {
 		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
-		d := NewGenerator(1, Numbered(tt.nodes),
+		d := NewGenerator(1, NumberedLayout(tt.nodes),
 			func(f Fault) bool {
-				return load(Case{Nodes: Numbered(tt.nodes), Before: warmupTime, Faults: []Fault{f}}) == nil
+				return load(Case{Nodes: NumberedLayout(tt.nodes), Before: warmupTime, Faults: []Fault{f}}) == nil
 			})
 		if len(d.Cells()) < 30 {
 			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
 		}
-		if err := load(NewSession(Case{Nodes: Numbered(tt.nodes)}, d.Draw(0, 30, Coverage{})).Case); err != nil {
+		if err := load(NewSession(Case{Nodes: NumberedLayout(tt.nodes)}, d.Draw(0, 30, Coverage{})).Case); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -139,7 +139,7 @@ func maxAffectedNodes(p Plan, nodes int) (peak int) {
 }
 
 func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
-	d := NewGenerator(1, Numbered(3), func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
+	d := NewGenerator(1, NumberedLayout(3), func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
 	for _, p := range d.Draw(0, 50, Coverage{}) {
 		if p.Cell.Family != "net" {
 			t.Fatalf("drew %v", p)
@@ -148,8 +148,8 @@ func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
 }
 
 func TestReproductionCandidatesRangeFromNoFaultsToAllPlans(t *testing.T) {
-	plans := NewGenerator(1, Numbered(3), supportsAll).Draw(0, 4, Coverage{})
-	s := NewSession(Case{Nodes: Numbered(3)}, plans)
+	plans := NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 4, Coverage{})
+	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)
 	// Count the faults that restart a node. The power loss of the last plan is one of them.
 	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restartsNode() }))
 	count := func(plans []Plan) (n int) {
@@ -168,7 +168,7 @@ func TestReproductionCandidatesRangeFromNoFaultsToAllPlans(t *testing.T) {
 		{"failure after the last plan", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), 2 * count(plans[3:]), restarts, count(plans), count(plans)}},
 	} {
 		var got []int
-		for _, c := range NewSession(s.Case, s.Until(tt.at)).Suspects() {
+		for _, c := range NewSession(s.Case, s.PlansStartedBy(tt.at)).Suspects() {
 			got = append(got, len(c.Faults))
 		}
 		if !slices.Equal(got, tt.want) {

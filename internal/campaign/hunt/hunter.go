@@ -17,12 +17,12 @@ import (
 // A Hunter runs a hunt: it injects random fault plans until one makes the store violate a guarantee.
 type Hunter struct {
 	Lab
-	Generator *Generator
-	Vary      string   // kind of the target if its settings should vary between runs, and otherwise ""; see [Variant]
-	Workloads []string // workload kinds that alternate with the scenario's own workload, one per run
-	Report    Report   // report of the hunt to resume; zero for a new hunt
+	Generator        *Generator
+	VariedTargetKind string   // kind of the target if its settings should vary between runs, and otherwise ""; see [SettingsForRun]
+	Workloads        []string // workload kinds that alternate with the scenario's own workload, one per run
+	Report           Report   // report of the hunt to resume; zero for a new hunt
 
-	tally           *Tally
+	tally           *CoverageTally
 	queuedSessions  []Session    // sessions that have been generated but not started
 	runsStarted     int          // number of runs started, including those of earlier invocations
 	firstRun        int          // number of the first run of this invocation
@@ -32,15 +32,15 @@ type Hunter struct {
 // plansPerRun is the number of plans injected into one cluster. The run's recording is judged as a whole.
 const plansPerRun = 11
 
-// First returns the case of the first run.
-func (h *Hunter) First() Case {
-	return h.generateSession(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case
+// FirstCase returns the case of the first run.
+func (h *Hunter) FirstCase() Case {
+	return h.generateSession(h.Campaign.Shard.GlobalIndex(0), h.TimeLimit, Coverage{}).Case
 }
 
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
 func (h *Hunter) generateSession(number int, timeLeft time.Duration, played Coverage) Session {
-	settings, unreachableStates := Variant(h.Vary, number)
+	settings, unreachableStates := SettingsForRun(h.VariedTargetKind, number)
 	like := h.Like
 	like.Settings = settings
 	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
@@ -76,7 +76,7 @@ func (c Case) keepsFinalPowerLoss() bool {
 
 // Run injects plans until the time limit or a violation. The report is valid even after an error.
 func (h *Hunter) Run(ctx context.Context) (Report, error) {
-	h.Start(time.Duration(h.Report.Took))
+	h.Start(time.Duration(h.Report.SearchTime))
 	h.tally = newTallyFromReport(h.Report, h.Generator.Cells())
 	h.Report.Campaign = h.Campaign
 	h.Report.Seed = h.Generator.Seed
@@ -86,9 +86,9 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.runsStarted = h.Report.Runs
 	h.firstRun = h.runsStarted
 	h.updateReport()
-	err := h.Drive(ctx, h, &h.Report.Findings, h.parallelRuns())
+	err := h.RunSearch(ctx, h, &h.Report.Findings, h.parallelRuns())
 	if err != nil {
-		h.Report.Stopped = err.Error()
+		h.Report.StopReason = err.Error()
 	}
 	h.Store()
 	return h.Report, err
@@ -99,9 +99,9 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 // first.
 func (h *Hunter) Next(running int) *Job {
 	if running == 0 && len(h.queuedSessions) == 0 {
-		planned := maps.Clone(h.tally.Played)
+		planned := maps.Clone(h.tally.InjectedPlans)
 		for i := range h.parallelRuns() {
-			s := h.generateSession(h.Campaign.Shard.Item(h.runsStarted+i), h.Left(), planned)
+			s := h.generateSession(h.Campaign.Shard.GlobalIndex(h.runsStarted+i), h.Left(), planned)
 			for _, p := range s.Plans {
 				planned[p.Cell]++
 			}
@@ -112,7 +112,7 @@ func (h *Hunter) Next(running int) *Job {
 		return nil
 	}
 	s := h.queuedSessions[0]
-	if h.runsStarted > h.firstRun && !h.Continues(s.Before+s.Plans[0].length()+nodeCheckTime) {
+	if h.runsStarted > h.firstRun && !h.CanStartTrial(s.Before+s.Plans[0].length()+nodeCheckTime) {
 		return nil
 	}
 	h.queuedSessions = h.queuedSessions[1:]
@@ -121,7 +121,7 @@ func (h *Hunter) Next(running int) *Job {
 
 // newJob returns the job that runs a session. The job skips the plans that do not fit in the time limit.
 func (h *Hunter) newJob(s Session) *Job {
-	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.Item(h.runsStarted))
+	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.GlobalIndex(h.runsStarted))
 	h.runsStarted++
 	runs := h.runsStarted
 	r.FileOps = h.Generator.useTriggers
@@ -130,18 +130,18 @@ func (h *Hunter) newJob(s Session) *Job {
 	r.Trials.Begin = func(i int) bool {
 		p := s.Plans[i]
 		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && s.keepsFinalPowerLoss())
-		if !required && (begun < i || !h.Continues(p.length()+time.Second)) {
+		if !required && (begun < i || !h.CanStartTrial(p.length()+time.Second)) {
 			return false
 		}
 		begun++
 		h.plansInProgress.Add(1)
 		return true
 	}
-	return &Job{Round: r, Take: func(o Played) (bool, error) {
+	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
 		h.plansInProgress.Add(-int64(begun))
 		h.Report.Runs = max(h.Report.Runs, runs)
 		h.Report.Time = h.Report.Time.Plus(o.Time)
-		return o.Known() || o.Excused, h.recordRun(s.withStartedPlans(o.Events), r, o)
+		return o.HasVerdict() || o.Excused, h.recordRun(s.withStartedPlans(o.Events), r, o)
 	}}
 }
 
@@ -149,27 +149,27 @@ func (h *Hunter) newJob(s Session) *Job {
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	return fmt.Sprintf("%s, %d in progress; %d of %d combinations",
-		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.Never), r.Cells), 0
+		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.Uncovered), r.Cells), 0
 }
 
 // Dismiss implements [Search]. It does nothing, because a hunt has no crash points.
 func (*Hunter) Dismiss(string) {}
 
 // recordRun adds a finished run to the report. It removes the run's directory only if the run passed.
-func (h *Hunter) recordRun(s Session, r Round, o Played) error {
-	if o.Known() {
+func (h *Hunter) recordRun(s Session, r Round, o RunResult) error {
+	if o.HasVerdict() {
 		if err := h.addCoverage(s, r, o); err != nil {
 			return err
 		}
 	}
 	until := o.At
 	// One fault starts an outage, but a later fault of the same plan may be why the outage does not end.
-	if o.Unrecovered() || o.Excused {
+	if o.FailedToRecover() || o.Excused {
 		until = s.endOfPlanAt(o.At)
 	}
-	s = s.AsPlayed(o.Events, until)
+	s = s.TruncateAt(o.Events, until)
 	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable
-	f := Failure{Finding: o.Finding(r.Dir, h.Took(), h.tally.Plans), Cases: s.Suspects(), Seed: r.Seed}
+	f := Failure{Finding: o.Finding(r.Dir, h.SearchTime(), h.tally.Plans), Cases: s.Suspects(), Seed: r.Seed}
 	switch {
 	case o.Kept:
 		h.updateReport()
@@ -179,21 +179,21 @@ func (h *Hunter) recordRun(s Session, r Round, o Played) error {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
 		return os.RemoveAll(r.Dir)
-	case o.Stuck, o.Excused, o.Unrecovered() && !survivable:
+	case o.Stuck, o.Excused, o.FailedToRecover() && !survivable:
 		// All faults have healed, so the store must recover even if they affected a majority.
-		f.Stuck = true
-		f.Excused = o.Excused
+		f.NotRecovered = true
+		f.HostMayBeCause = o.Excused
 		f.Cases = []Case{s.lastPlans(1), s.lastPlans(len(s.Plans))}
-	case !o.Known():
-		h.AddUnjudged(&h.Report.Findings, r, o.Why)
+	case !o.HasVerdict():
+		h.AddInconclusiveRun(&h.Report.Findings, r, o.Why)
 		return nil
 	}
-	return h.Suspect(&h.Report.Findings, f)
+	return h.QueueFailure(&h.Report.Findings, f)
 }
 
 // addCoverage adds the plans and the file operations of a run with a verdict to the coverage.
-func (h *Hunter) addCoverage(s Session, r Round, o Played) error {
-	s.Plans = s.Until(o.At) // Later plans ran against a store that was already broken, so they do not count.
+func (h *Hunter) addCoverage(s Session, r Round, o RunResult) error {
+	s.Plans = s.PlansStartedBy(o.At) // Later plans ran against a store that was already broken, so they do not count.
 	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
 	}
@@ -209,12 +209,12 @@ func (h *Hunter) addCoverage(s Session, r Round, o Played) error {
 
 // updateReport brings the report's search time and counts up to date.
 func (h *Hunter) updateReport() {
-	h.Report.Took = int64(h.Took())
+	h.Report.SearchTime = int64(h.SearchTime())
 	h.tally.writeTo(&h.Report, h.Generator.Cells())
 }
 
 // Store saves the report. It implements [Search].
 func (h *Hunter) Store() {
 	h.updateReport()
-	h.Save(ReportFile, h.Report, h.Report.Runs > 0 || h.Report.Begun())
+	h.Save(ReportFile, h.Report, h.Report.Runs > 0 || h.Report.HasRunsOrFailures())
 }

@@ -60,7 +60,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	busy := run.Result{Verdict: run.Inconclusive, Reason: run.HostBusy}
 	unrecovered := []run.Event{
-		{T: 3 * second, Type: run.NodesNotBack}, {Type: run.StoreFailed, Data: run.Pack(run.FailureData{})},
+		{T: 3 * second, Type: run.NodesNotRecovered}, {Type: run.StoreFailed, Data: run.Pack(run.FailureData{})},
 	}
 	losesWrites := func(r Round) (run.Result, []run.Event, error) {
 		if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Kind == "power.loss" }) {
@@ -140,7 +140,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 		{
 			"only inconclusive search runs",
 			func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
-			run.Inconclusive, MaxUnjudged, "hunt.json run-1 run-2 run-3", "no record",
+			run.Inconclusive, MaxInconclusiveRuns, "hunt.json run-1 run-2 run-3", "no record",
 		},
 		{
 			"a disk that fills during shrinking", func(r Round) (run.Result, []run.Event, error) {
@@ -168,7 +168,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 					files = append(files, e.Name())
 				}
 				if got := strings.Join(files, " "); err != nil || !strings.HasPrefix(got, tt.files) ||
-					(len(r.Stuck) == 0 && got != tt.files) {
+					(len(r.FailedRecoveries) == 0 && got != tt.files) {
 					t.Errorf("left %s, %v; want %s", got, err, tt.files)
 				}
 			})
@@ -185,7 +185,7 @@ func TestPlansOfParallelRunsDoNotDependOnHostLoad(t *testing.T) {
 				}
 				return cleanResult, nil, nil
 			}), t.TempDir())
-			h.For = 15 * time.Minute
+			h.TimeLimit = 15 * time.Minute
 			h.Jobs = 0
 			h.Usage = func() HostUsage { return host }
 			r, _ := h.Run(t.Context())
@@ -201,9 +201,9 @@ func TestPlansOfParallelRunsDoNotDependOnHostLoad(t *testing.T) {
 }
 
 func newTestHunter(testbed Testbed, dir string) *Hunter {
-	return &Hunter{Generator: NewGenerator(1, Numbered(3), supportsAll), Lab: Lab{
-		Options: Options{Dir: dir, For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 1},
-		Command: "hunt", Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(3)},
+	return &Hunter{Generator: NewGenerator(1, NumberedLayout(3), supportsAll), Lab: Lab{
+		Options: Options{Dir: dir, TimeLimit: 10 * time.Minute, ShrinkTimeout: 10 * time.Minute, Tries: 3, Jobs: 1},
+		Command: "hunt", Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(3)},
 		Log: func(time.Duration, string) {},
 	}}
 }
@@ -217,10 +217,10 @@ func TestSearchThatContinuesAfterViolationsReproducesThemWithoutPausing(t *testi
 			}
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
-		h.Collect, h.Jobs, h.Shrink = true, 2, 0
+		h.ContinueAfterFinding, h.Jobs, h.ShrinkTimeout = true, 2, 0
 		began := time.Now()
 		r, err := h.Run(t.Context())
-		if paused := time.Since(began) - time.Duration(r.Took); err != nil || len(r.Found) != 1 || paused > 0 {
+		if paused := time.Since(began) - time.Duration(r.SearchTime); err != nil || len(r.Found) != 1 || paused > 0 {
 			t.Errorf("%v; paused for %v: %+v", err, paused, r.Findings)
 		}
 	})
@@ -237,7 +237,7 @@ func TestHuntConfirmsFailureAfterSeveralUnreproducedOnes(t *testing.T) {
 			}
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
-		h.For, h.Shrink = time.Hour, 0
+		h.TimeLimit, h.ShrinkTimeout = time.Hour, 0
 		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.Unconfirmed) != maxDismissals+1 {
 			t.Errorf("%v: %d found, %d unconfirmed", err, len(r.Found), len(r.Unconfirmed))
 		}
@@ -245,11 +245,11 @@ func TestHuntConfirmsFailureAfterSeveralUnreproducedOnes(t *testing.T) {
 }
 
 func TestFailedRecoveryIsReproducedWithAllFaultsOfItsPlan(t *testing.T) {
-	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewTally()}
+	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
 	kill := Fault{Kind: "process.kill"}
 	terminate := Fault{At: time.Second, Kind: "process.stop"}
 	s := NewSession(Case{}, []Plan{{Faults: []Fault{kill, terminate}}, {Faults: []Fault{kill}}})
-	if err := h.recordRun(s, Round{}, Played{Outcome: Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
+	if err := h.recordRun(s, Round{}, RunResult{Outcome: Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := h.Report.Pending[0].Cases[0].Faults; len(got) != 2 {

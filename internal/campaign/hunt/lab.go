@@ -42,12 +42,12 @@ type Round struct {
 
 // Options holds a search's limits and output directory.
 type Options struct {
-	Dir     string        // output directory
-	For     time.Duration // time limit of this invocation, excluding the time for reproducing and shrinking failures
-	Collect bool          // whether to continue after a violation
-	Shrink  time.Duration // time limit for shrinking each finding; 0 disables shrinking
-	Tries   int           // number of runs with which a finding's failure rate is measured
-	Jobs    int           // number of parallel runs; 0 adapts it to the host
+	Dir                  string        // output directory
+	TimeLimit            time.Duration // time limit of this invocation, excluding the time for reproducing and shrinking failures
+	ContinueAfterFinding bool          // whether to continue after a violation
+	ShrinkTimeout        time.Duration // time limit for shrinking each finding; 0 disables shrinking
+	Tries                int           // number of runs with which a finding's failure rate is measured
+	Jobs                 int           // number of parallel runs; 0 adapts it to the host
 }
 
 // A Lab runs the cases of a search (a hunt or a crashtest), and reproduces, shrinks and saves those that fail.
@@ -58,12 +58,12 @@ type Lab struct {
 	Testbed  Testbed
 	Like     Case   // base case with the nodes, load, rate and recovery timeout of all runs
 	From     string // the scenario's directory, against which its relative paths are resolved
-	// Brief shortens the analysis of a finding. It skips shrinking if the reproduction has only a few faults and
+	// SkipDetailedShrinking shortens the analysis of a finding. It skips shrinking if the reproduction has only a few faults and
 	// actions, and it skips measuring the failure rate for each prefix of the faults.
-	Brief  bool
-	Log    func(after time.Duration, line string)
-	Status func(line string) // redraws the progress line, or erases it; may be nil
-	Usage  func() HostUsage  // returns the host's usage since the previous call; may be nil
+	SkipDetailedShrinking bool
+	Log                   func(after time.Duration, line string)
+	Status                func(line string) // redraws the progress line, or erases it; may be nil
+	Usage                 func() HostUsage  // returns the host's usage since the previous call; may be nil
 
 	// MaxClusters is the number of clusters that the host can hold at a time; 0 for no limit. It does not change the
 	// plans of a search.
@@ -82,14 +82,14 @@ type Lab struct {
 	draining            *atomic.Bool       // when set, no run may begin another plan or crash point
 }
 
-// MaxUnjudged is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
+// MaxInconclusiveRuns is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
 // inconclusive too.
-const MaxUnjudged = 3
+const MaxInconclusiveRuns = 3
 
-var errInconclusiveRuns = fmt.Errorf("%d consecutive runs were inconclusive", MaxUnjudged)
+var errInconclusiveRuns = fmt.Errorf("%d consecutive runs were inconclusive", MaxInconclusiveRuns)
 
-// ErrUnjudged returns the error that ends a search after [MaxUnjudged] inconclusive runs.
-func ErrUnjudged(why string) error {
+// NewInconclusiveRunsError returns the error that ends a search after [MaxInconclusiveRuns] inconclusive runs.
+func NewInconclusiveRunsError(why string) error {
 	return fmt.Errorf("%w; the last: %s", errInconclusiveRuns, why)
 }
 
@@ -101,16 +101,18 @@ func (l *Lab) Start(priorSearchTime time.Duration) {
 	l.draining = new(atomic.Bool)
 }
 
-// Took returns the total search time of this invocation and all earlier ones.
-func (l *Lab) Took() time.Duration {
+// SearchTime returns the total search time of this invocation and all earlier ones.
+func (l *Lab) SearchTime() time.Duration {
 	return l.priorSearchTime + cmp.Or(l.pausedAt, time.Now()).Sub(l.startedAt)
 }
 
-// Left returns the time that remains until the time limit, [Options.For], expires.
-func (l *Lab) Left() time.Duration { return l.For - time.Since(l.startedAt) }
+// Left returns the time that remains until the time limit, [Options.TimeLimit], expires.
+func (l *Lab) Left() time.Duration { return l.TimeLimit - time.Since(l.startedAt) }
 
 // Logf prints a progress message.
-func (l *Lab) Logf(format string, a ...any) { l.Log(l.Took(), escape.Line(fmt.Sprintf(format, a...))) }
+func (l *Lab) Logf(format string, a ...any) {
+	l.Log(l.SearchTime(), escape.SingleLine(fmt.Sprintf(format, a...)))
+}
 
 // Round returns the request for the search's run with the given number, counted from 0.
 func (l *Lab) Round(c Case, seed uint64, number int) Round {
@@ -120,29 +122,29 @@ func (l *Lab) Round(c Case, seed uint64, number int) Round {
 	}
 }
 
-// Played is the result of a search run that has ended.
-type Played struct {
+// RunResult is the result of a search run that has ended.
+type RunResult struct {
 	Outcome
 	Events []run.Event
 	Time   TimeSplit // breakdown of the run's wall time; zero if the run has no verdict
 }
 
-// Play executes one run. It first removes the run's directory, which a killed search may have left behind.
-func (l *Lab) Play(ctx context.Context, r Round) (Played, error) {
+// RunRound executes one run. It first removes the run's directory, which a killed search may have left behind.
+func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	if err := os.RemoveAll(r.Dir); err != nil {
-		return Played{}, err
+		return RunResult{}, err
 	}
-	began := clock.Raw()
+	began := clock.MonotonicNow()
 	res, err := l.Testbed.Run(ctx, r)
 	if err != nil || res.Verdict == "" {
-		return Played{Outcome: Outcome{Why: res.Why}}, err
+		return RunResult{Outcome: Outcome{Why: res.Why}}, err
 	}
 	events, err := run.ReadEvents(run.FS(r.Dir))
-	return Played{r.OutcomeOf(res, events), events, splitTime(events, began, clock.Raw())}, err
+	return RunResult{r.OutcomeOf(res, events), events, splitTime(events, began, clock.MonotonicNow())}, err
 }
 
-// Begun returns the trials (plans or crash points) that a run has started, according to its events.
-func Begun(events []run.Event) (trials []run.TrialData) {
+// StartedTrials returns the trials (plans or crash points) that a run has started, according to its events.
+func StartedTrials(events []run.Event) (trials []run.TrialData) {
 	for _, e := range events {
 		if e.Type == run.TrialStarted {
 			// This cannot fail, because run.ReadEvents has validated all event data.
@@ -153,9 +155,9 @@ func Begun(events []run.Event) (trials []run.TrialData) {
 	return trials
 }
 
-// AddUnjudged records an inconclusive run.
-func (l *Lab) AddUnjudged(all *Findings, r Round, why string) {
-	all.Unjudged = append(all.Unjudged, Unjudged{Run: r.Dir, Why: why})
+// AddInconclusiveRun records an inconclusive run.
+func (l *Lab) AddInconclusiveRun(all *Findings, r Round, why string) {
+	all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: r.Dir, Why: why})
 	l.Logf("%s: inconclusive: %s; saved in %s", r.Label, why, r.Dir)
 }
 

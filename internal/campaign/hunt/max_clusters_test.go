@@ -36,7 +36,7 @@ func TestSearchRunsAtMostMaxClustersAtATime(t *testing.T) {
 		})}
 		h := newTestHunter(testbed, t.TempDir())
 		h.Jobs = 4
-		h.Shrink = 0
+		h.ShrinkTimeout = 0
 		h.MaxClusters = 2
 		report, err := h.Run(t.Context())
 		if err != nil || len(report.Found) == 0 || testbed.peak != h.MaxClusters {

@@ -21,9 +21,9 @@ var (
 	}
 )
 
-// UseNames enables DNS faults and, if newAddresses is set, restarts that change a node's address. Call it before
+// UseDNSFaults enables DNS faults and, if newAddresses is set, restarts that change a node's address. Call it before
 // [Generator.UseAddedFaults].
-func (d *Generator) UseNames(newAddresses bool) {
+func (d *Generator) UseDNSFaults(newAddresses bool) {
 	d.dnsAndAddressTemplates = dnsTemplates
 	if newAddresses {
 		d.dnsAndAddressTemplates = slices.Concat(dnsTemplates, addressTemplates)

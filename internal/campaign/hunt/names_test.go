@@ -9,8 +9,8 @@ import (
 
 func TestDNSFaultIsPairedWithFaultThatForcesLookups(t *testing.T) {
 	for _, newAddresses := range []bool{false, true} {
-		d := NewGenerator(7, Numbered(3), supportsAll)
-		d.UseNames(newAddresses)
+		d := NewGenerator(7, NumberedLayout(3), supportsAll)
+		d.UseDNSFaults(newAddresses)
 		d.UseAddedFaults(&Report{})
 		drawn := map[string]bool{}
 		for run := range 100 {

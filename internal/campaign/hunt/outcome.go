@@ -41,11 +41,11 @@ type Outcome struct {
 	EndedEarly string // why a run without a violation stopped injecting plans
 }
 
-// Known reports whether the run has a verdict.
-func (o Outcome) Known() bool { return o.Kept || o.Stuck || o.Broken != "" }
+// HasVerdict reports whether the run has a verdict.
+func (o Outcome) HasVerdict() bool { return o.Kept || o.Stuck || o.Broken != "" }
 
-// Unrecovered reports whether the run failed only because the store did not recover.
-func (o Outcome) Unrecovered() bool { return o.Stuck || o.Broken == Liveness }
+// FailedToRecover reports whether the run failed only because the store did not recover.
+func (o Outcome) FailedToRecover() bool { return o.Stuck || o.Broken == Liveness }
 
 // Finding returns the violation of the run in dir as a finding. searchTime and plans are the search time and the number
 // of plans so far.
@@ -82,7 +82,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		c.classifyRunWithoutFailure(&o, res, events)
 	}
 	// The run injected no further plan after this event.
-	if late := firstEventTime(events, run.NodesNotBack); late < o.At {
+	if late := firstEventTime(events, run.NodesNotRecovered); late < o.At {
 		o.At = late
 		if o.Kept && o.EndedEarly == "" {
 			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
@@ -144,14 +144,14 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 	case down >= 0:
 		o.Stuck = true
 		o.At = events[down].T
-		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.At(o.At))
+		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.TimeOffset(o.At))
 	case !slices.ContainsFunc(events, isStoreFailure): // The store served requests again, but too late.
 		o.Stuck = true
 		o.At = lastNodeStartTime(events, res.Progress)
-	case run.Rivals(res.FailedNodes) != nil:
+	case run.CompetingLeaders(res.FailedNodes) != nil:
 		o.Broken = Liveness
 		o.Kind = "several leaders"
-	case res.Load.HTTP && hasFailedAtStage(events, run.AtWrites):
+	case res.Load.HTTP && hasFailedAtStage(events, run.StageWrites):
 		o.Broken = Liveness
 		o.Kind = "request keeps failing"
 	default:
@@ -172,19 +172,19 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 		o.Kept = c.checksPassed(res)
 		o.At = killed.T
 		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node,
-			quantity.At(killed.T))
+			quantity.TimeOffset(killed.T))
 		if o.Kept {
 			o.EndedEarly = o.Why
 		}
 	case res.Reason == run.NodeEnded: // Something outside the run killed a node.
 	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, isStoreFailure)):
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
-		o.Excused = !disturbed && Begun(events) != nil
+		o.Excused = !disturbed && StartedTrials(events) != nil
 		if excusedHang {
 			o.At = res.Progress.Start
 		}
-	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingSeen:
-	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittle):
+	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingObserved:
+	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittleData):
 		// The stall may be caused by the load and not by the store.
 	default:
 		o.Kept = c.checksPassed(res)
@@ -258,7 +258,7 @@ func findMemoryPressureKill(events []run.Event) int {
 	// Compare times, not event order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
 		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
-			time.Duration(events[i].T-e.T).Abs() < maxFaultLength+MinRecover+nodeCheckTime
+			time.Duration(events[i].T-e.T).Abs() < maxFaultLength+MinRecoveryTimeout+nodeCheckTime
 	}
 	if !slices.ContainsFunc(events, pressure) {
 		return -1
@@ -285,7 +285,7 @@ func findPermanentExit(events []run.Event, quiet time.Duration) int {
 func lastNodeStartTime(events []run.Event, stall run.Progress) int64 {
 	at := stall.Start
 	for _, e := range events {
-		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > MinRecover {
+		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > MinRecoveryTimeout {
 			break
 		}
 		if e.Type == run.NodeStarted && e.T <= stall.End {

@@ -56,8 +56,8 @@ func TestOutcomeIsKnownOnlyWithAVerdict(t *testing.T) {
 		{Outcome{Broken: Safety}, true, false},
 		{Outcome{Broken: Uptime}, true, false},
 	} {
-		if tt.o.Known() != tt.known || tt.o.Unrecovered() != tt.unrecovered {
-			t.Errorf("%+v: known = %t and unrecovered = %t, want %t and %t", tt.o, tt.o.Known(), tt.o.Unrecovered(),
+		if tt.o.HasVerdict() != tt.known || tt.o.FailedToRecover() != tt.unrecovered {
+			t.Errorf("%+v: known = %t and unrecovered = %t, want %t and %t", tt.o, tt.o.HasVerdict(), tt.o.FailedToRecover(),
 				tt.known, tt.unrecovered)
 		}
 	}
@@ -144,7 +144,7 @@ func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
 	splitBrain.FailedNodes = []run.FailedNode{
 		{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership},
 	}
-	noWrites := []run.Event{storeFailureAtStage(run.AtWrites)}
+	noWrites := []run.Event{storeFailureAtStage(run.StageWrites)}
 	liveness := func(kind string) Outcome { return Outcome{Broken: Liveness, Kind: kind, At: atEnd} }
 	checkOutcomeCases(t, []outcomeCase{
 		{"an unknown node crashes", failed(run.NodeEnded), nil, Outcome{Broken: Uptime, Kind: "node ended", At: atEnd}},
@@ -165,7 +165,7 @@ func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
 		{"an HTTP request keeps failing", overHTTP, noWrites, liveness("request keeps failing")},
 		{
 			"a node stays behind under an HTTP load", overHTTP,
-			[]run.Event{storeFailureAtStage(run.AtCatchUp)},
+			[]run.Event{storeFailureAtStage(run.StageCatchUp)},
 			liveness("node stays behind"),
 		},
 		{"writes fail under another load", unrecovered, noWrites, liveness("node stays behind")},
@@ -189,14 +189,14 @@ func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.
 		{"the testbed broke", cleanInconclusiveResult(run.TestbedBroken), false},
 		{"the client broke", cleanInconclusiveResult(run.ClientBroken), false},
 		{"a reply was unreadable", cleanInconclusiveResult(run.ReplyUnreadable), false},
-		{"nothing was observed", cleanInconclusiveResult(run.NothingSeen), false},
+		{"nothing was observed", cleanInconclusiveResult(run.NothingObserved), false},
 		{"the load tool broke", cleanInconclusiveResult(run.ToolBroken), false},
 		{"the load tool broke after a stall", stalled(run.ToolBroken, false), true},
 		{"a stall", stalled(run.FaultNotSeen, false), true},
 		{"an HTTP load", overHTTP, true},
 		{"a stall under an HTTP load", stalled(run.FaultNotSeen, true), false},
-		{"too little was observed", cleanInconclusiveResult(run.TooLittle), true},
-		{"a stall of which too little was observed", stalled(run.TooLittle, false), false},
+		{"too little was observed", cleanInconclusiveResult(run.TooLittleData), true},
+		{"a stall of which too little was observed", stalled(run.TooLittleData, false), false},
 	} {
 		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, nil)
 		if want := (Outcome{Kept: tt.kept, Kind: findingKindOf(tt.res.Reason), At: atEnd}); got != want {
@@ -207,7 +207,7 @@ func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.
 
 func TestFailedRecoveryIsExcusedOnlyInAnUndisturbedRunThatBeganAPlan(t *testing.T) {
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
-	failure := storeFailureAtStage(run.AtReady)
+	failure := storeFailureAtStage(run.StageReady)
 	both := []run.Event{trial, failure}
 	busy := cleanInconclusiveResult(run.HostBusy)
 	withProgress := func(verdict string, end int64) run.Result {
@@ -237,7 +237,7 @@ func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
 	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
 	// The kill may be recorded before the fault that caused it.
 	killedThenNotBack := func(at int64) []run.Event {
-		return []run.Event{killed, pressure, {T: at, Type: run.NodesNotBack}}
+		return []run.Event{killed, pressure, {T: at, Type: run.NodesNotRecovered}}
 	}
 	ended := cleanInconclusiveResult(run.NodeEnded)
 	endedAt := func(at int64) Outcome {
@@ -257,7 +257,7 @@ func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
 
 func TestRunHasNoOutcomeIfItsDisksWereEmptiedAfterTheLoadBegan(t *testing.T) {
 	c := Case{
-		Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(1),
+		Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(1),
 		Faults: []Fault{{Kind: "process.restart", Params: "on: n1, data: lost"}},
 	}
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
@@ -294,12 +294,12 @@ func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
 		{"one check passes and the next is skipped", keyed, checks(run.Pass, run.NotChecked), true},
 		{"one check passes and the next is undecided", keyed, checks(run.Pass, run.Inconclusive), false},
 		{"all checks are skipped", keyed, checks(run.NotChecked), false},
-		{"requests were served, but no check ran", keyed, served(1, run.Held), false},
+		{"requests were served, but no check ran", keyed, served(1, run.AllChecksPassed), false},
 		{"linearizability is expected and holds", expecting(Linearizable), cleanResult, true},
 		{"linearizability is expected, but only a check passes", expecting(Linearizable), checks(run.Pass), false},
 		{"durability is expected, but only a check passes", expecting(Durable), checks(run.Pass), false},
-		{"a load without keys is served", Case{}, served(1, run.Held), true},
-		{"a load without keys is never served", Case{}, served(0, run.Held), false},
+		{"a load without keys is served", Case{}, served(1, run.AllChecksPassed), true},
+		{"a load without keys is never served", Case{}, served(0, run.AllChecksPassed), false},
 		{"the run is interrupted", Case{}, served(1, run.WasInterrupted), false},
 		{"the setup fails", Case{}, served(1, run.SetupFailed), false},
 		{"the host's disk is full", Case{}, served(1, run.DiskFull), false},
@@ -315,7 +315,7 @@ func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
 
 func TestOnlyAnOOMKillNearMemoryPressureOnItsNodeIsBlamedOnTheFault(t *testing.T) {
 	const at = 20 * second
-	const planLength = int64(maxFaultLength + MinRecover + nodeCheckTime)
+	const planLength = int64(maxFaultLength + MinRecoveryTimeout + nodeCheckTime)
 	killed := outOfMemoryExit(at)
 	malformed := run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: map[string]any{"expected": "maybe"}}
 	fault := func(event run.EventType, kind string, t int64) run.Event {
@@ -379,7 +379,7 @@ func TestExitIsPermanentIfTheNodeHadTimeButNeverBecameReady(t *testing.T) {
 
 func TestStallIsTimedByTheLastNodeStartOfItsPlan(t *testing.T) {
 	stall := run.Progress{Start: 10 * second, End: 30 * second}
-	limit := stall.Start + int64(MinRecover)
+	limit := stall.Start + int64(MinRecoveryTimeout)
 	start := func(t int64) run.Event { return run.Event{T: t, Type: run.NodeStarted} }
 	trial := func(t int64) run.Event { return run.Event{T: t, Type: run.TrialStarted} }
 	for _, tt := range []struct {

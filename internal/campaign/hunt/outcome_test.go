@@ -80,13 +80,13 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 		{"an external kill with memory.pressure in an earlier plan", killedFromOutside, []run.Event{longAgo, killed, end}, Outcome{At: atEnd}},
 		{
 			"nodes that recovered late", cleanResult,
-			[]run.Event{{T: 4, Type: run.NodesNotBack}, end},
+			[]run.Event{{T: 4, Type: run.NodesNotRecovered}, end},
 			Outcome{
 				Kept: true, At: 4,
 				EndedEarly: "the nodes did not recover within 5s; if that is normal for this store, raise --recover",
 			},
 		},
-		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotBack}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
+		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotRecovered}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
 		{"a node that never caught up in an inconclusive run", cleanResult, []run.Event{unsettled, end}, Outcome{At: atEnd}},
 		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
 	} {

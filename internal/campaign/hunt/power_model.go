@@ -17,23 +17,23 @@ const (
 // A ModelCheck is the result of repeating a finding with the default power-loss model, which keeps the file names that
 // common file systems keep. The finding was made with the strict model, which keeps only synced names.
 type ModelCheck struct {
-	// Needs is "synced" if only the strict model shows the finding, "ordered" if the default model shows it too, and
+	// RequiredModel is "synced" if only the strict model shows the finding, "ordered" if the default model shows it too, and
 	// "unknown" if the runs are not enough to decide.
-	Needs   string `json:"needs"`
-	Synced  Count  `json:"synced"`
-	Ordered Count  `json:"ordered"`
+	RequiredModel string       `json:"needs"`
+	StrictRuns    FailureCount `json:"synced"`
+	DefaultRuns   FailureCount `json:"ordered"`
 }
 
-// A Count is a number of failed runs out of a total.
-type Count struct {
+// A FailureCount is a number of failed runs out of a total.
+type FailureCount struct {
 	Failed int `json:"failed"`
 	Tries  int `json:"tries"`
 }
 
 func (m *ModelCheck) String() string {
 	counts := fmt.Sprintf("failed in %d of %d runs with %s, in %d of %d with %s",
-		m.Synced.Failed, m.Synced.Tries, strictModelParam, m.Ordered.Failed, m.Ordered.Tries, defaultModelParam)
-	switch m.Needs {
+		m.StrictRuns.Failed, m.StrictRuns.Tries, strictModelParam, m.DefaultRuns.Failed, m.DefaultRuns.Tries, defaultModelParam)
+	switch m.RequiredModel {
 	case "synced":
 		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts +
 			"; --no-strict-names disables that model"
@@ -43,8 +43,8 @@ func (m *ModelCheck) String() string {
 	return "unknown whether it requires the strict power-loss model: " + counts
 }
 
-// Strict reports whether the fault is a power loss with the strict model, which keeps only synced file names.
-func (f Fault) Strict() bool { return strings.Contains(f.Params, strictModelParam) }
+// UsesStrictModel reports whether the fault is a power loss with the strict model, which keeps only synced file names.
+func (f Fault) UsesStrictModel() bool { return strings.Contains(f.Params, strictModelParam) }
 
 // withDefaultPowerLossModel returns the faults with the default power-loss model in place of the strict one.
 func withDefaultPowerLossModel(faults []Fault) []Fault {
@@ -58,11 +58,11 @@ func withDefaultPowerLossModel(faults []Fault) []Fault {
 // retryWithDefaultModel repeats a case with the default power-loss model. strict is the case's failure rate with the
 // strict model. It stops at the first failure, or after enough passing runs to rule out that rate with 95 % confidence.
 // It returns nil for a case without the strict model. After an error, it returns the counts so far.
-func retryWithDefaultModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
-	if !slices.ContainsFunc(c.Faults, Fault.Strict) {
+func retryWithDefaultModel(c Case, strict FailureRate, fails FailFunc) (*ModelCheck, error) {
+	if !slices.ContainsFunc(c.Faults, Fault.UsesStrictModel) {
 		return nil, nil
 	}
-	m := &ModelCheck{Needs: "unknown", Synced: Count{strict.Hits, strict.N}}
+	m := &ModelCheck{RequiredModel: "unknown", StrictRuns: FailureCount{strict.Hits, strict.N}}
 	need := triesPerCase // Without a known failure rate, only a failing run is informative.
 	if strict.Hits > 0 {
 		// Adding 0.5 keeps a few tries from implying a failure rate of 100 %.
@@ -70,20 +70,20 @@ func retryWithDefaultModel(c Case, strict Rate, fails Fails) (*ModelCheck, error
 		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
 	}
 	c.Faults = withDefaultPowerLossModel(c.Faults)
-	for m.Ordered.Tries < min(need, maxTriesPerStep) {
+	for m.DefaultRuns.Tries < min(need, maxTriesPerStep) {
 		hit, err := fails(c)
 		if err != nil {
 			return m, err
 		}
-		m.Ordered.Tries++
+		m.DefaultRuns.Tries++
 		if hit {
-			m.Ordered.Failed = 1
-			m.Needs = "ordered"
+			m.DefaultRuns.Failed = 1
+			m.RequiredModel = "ordered"
 			return m, nil
 		}
 	}
 	if strict.Hits > 0 && need <= maxTriesPerStep {
-		m.Needs = "synced"
+		m.RequiredModel = "synced"
 	}
 	return m, nil
 }

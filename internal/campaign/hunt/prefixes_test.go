@@ -16,12 +16,12 @@ func TestFailureRateIsMeasuredForEachPrefixOfTheFaults(t *testing.T) {
 		tries++
 		return len(c.Faults) > 1 && tries%2 == 0, nil
 	}
-	want := []Step{{"", 0, 4}, {"one", 0, 4}, {"two", 2, 4}, {"three", 5, 5}}
-	got, err := Curve(c, Rate{Hits: 5, N: 5}, 4, fails)
+	want := []PrefixFailureRate{{"", 0, 4}, {"one", 0, 4}, {"two", 2, 4}, {"three", 5, 5}}
+	got, err := MeasurePrefixFailureRates(c, FailureRate{Hits: 5, N: 5}, 4, fails)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	got, err = Curve(c, Rate{}, 4, func(c Case) (bool, error) {
+	got, err = MeasurePrefixFailureRates(c, FailureRate{}, 4, func(c Case) (bool, error) {
 		if len(c.Faults) > 0 {
 			return false, errTimeout
 		}

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// UseProcess adds faults that target only the process with the given name on a replica. Call it after
+// UseProcessFaults adds faults that target only the process with the given name on a replica. Call it after
 // [Generator.UseAddedFaults].
-func (d *Generator) UseProcess(name string) {
+func (d *Generator) UseProcessFaults(name string) {
 	if strings.ContainsAny(name, "{}") { // Braces in the name would be parsed as a template placeholder.
 		return
 	}

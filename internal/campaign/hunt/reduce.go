@@ -19,16 +19,16 @@ import (
 const (
 	// triesPerCase is the number of runs that a candidate reproduction gets before the next candidate is tried.
 	triesPerCase = 3
-	// minReproduceTime is the time allowed for further rounds of reproduction if [Options.Shrink] is shorter.
+	// minReproduceTime is the time allowed for further rounds of reproduction if [Options.ShrinkTimeout] is shorter.
 	minReproduceTime = time.Minute
 	// findingSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
 	// operations.
 	findingSeed = 1
-	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.Brief] is set.
+	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.SkipDetailedShrinking] is set.
 	maxUnshrunkEntries = 3
 )
 
-// errShrinkTimeout means that the time allowed by [Options.Shrink] has run out.
+// errShrinkTimeout means that the time allowed by [Options.ShrinkTimeout] has run out.
 var errShrinkTimeout = errors.New("shrinking timed out")
 
 // A shrinker reproduces a failure in ordinary scenario runs, and then shrinks the failing case.
@@ -36,9 +36,9 @@ type shrinker struct {
 	*Lab
 	finding   *Finding
 	startedAt time.Time
-	tries     int  // number of runs so far
-	smallest  Case // the smallest case that is known to fail
-	rate      Rate // failure rate of that case
+	tries     int         // number of runs so far
+	smallest  Case        // the smallest case that is known to fail
+	rate      FailureRate // failure rate of that case
 }
 
 func (l *Lab) newShrinker(f *Finding) *shrinker {
@@ -58,7 +58,7 @@ func (r *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 		current := calls / triesPerCase
 		if calls%triesPerCase == 0 && calls > 0 {
 			r.Logf("not reproduced yet; trying candidate %d of %d, which takes %s",
-				current%len(cases)+1, len(cases), Seconds(int64(c.Length())))
+				current%len(cases)+1, len(cases), FormatSeconds(int64(c.Length())))
 		}
 		calls++
 		if current == unjudged {
@@ -80,40 +80,40 @@ func (r *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 // shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
 // fault, and stores the results in the finding. After an error, r.smallest is the smallest failing case so far.
 func (r *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
-	if r.Shrink > 0 {
+	if r.ShrinkTimeout > 0 {
 		err = r.shrink(ctx)
 	}
 	if err == nil {
 		r.finding.Model, err = retryWithDefaultModel(r.smallest, r.rate, r.newFailFunc(ctx, r.finding, r.parallelRuns(), &r.tries))
 	}
-	if err == nil && r.Shrink > 0 && len(r.smallest.Faults) > 0 && !r.Brief {
-		r.finding.Curve, err = Curve(r.smallest, r.rate, r.Tries, r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), r.Tries), &r.tries))
+	if err == nil && r.ShrinkTimeout > 0 && len(r.smallest.Faults) > 0 && !r.SkipDetailedShrinking {
+		r.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(r.smallest, r.rate, r.Tries, r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), r.Tries), &r.tries))
 	}
 	return err
 }
 
 func (r *shrinker) shrink(ctx context.Context) (err error) {
-	shrinkCtx, cancel := context.WithDeadlineCause(ctx, r.startedAt.Add(r.Shrink), errShrinkTimeout)
+	shrinkCtx, cancel := context.WithDeadlineCause(ctx, r.startedAt.Add(r.ShrinkTimeout), errShrinkTimeout)
 	defer cancel()
 	// The failure rate in the scenario file is measured without parallel runs.
 	failsAlone := r.newFailFunc(ctx, r.finding, 1, &r.tries)
 	cutShort := false
 	// A case that begins by emptying the disks is not shrunk, since a store cannot survive if only some nodes' disks
 	// are emptied.
-	if !r.Brief || (len(r.smallest.Faults) > maxUnshrunkEntries && !r.smallest.startsWithWipe()) {
+	if !r.SkipDetailedShrinking || (len(r.smallest.Faults) > maxUnshrunkEntries && !r.smallest.startsWithWipe()) {
 		r.Logf("reproduced in %s; shrinking", r.rate)
 		var all []Case
-		all, err = Shrink(r.smallest, Still(r.rate, r.newFailFunc(shrinkCtx, r.finding, r.parallelRuns(), &r.tries)))
+		all, err = Shrink(r.smallest, NewSequentialFailFunc(r.rate, r.newFailFunc(shrinkCtx, r.finding, r.parallelRuns(), &r.tries)))
 		cutShort = errors.Is(err, errShrinkTimeout)
 		r.smallest = all[len(all)-1]
-		r.rate = Rate{}
+		r.rate = FailureRate{}
 		if err == nil || cutShort {
-			r.smallest, r.rate, err = Confirm(all, r.Tries, failsAlone)
+			r.smallest, r.rate, err = ConfirmShrunkCase(all, r.Tries, failsAlone)
 		}
 	} else if r.rate.N < r.Tries {
-		var more Rate
-		more, err = Measure(r.smallest, r.Tries-r.rate.N, failsAlone)
-		r.rate = Rate{Hits: r.rate.Hits + more.Hits, N: r.rate.N + more.N}
+		var more FailureRate
+		more, err = MeasureFailureRate(r.smallest, r.Tries-r.rate.N, failsAlone)
+		r.rate = FailureRate{Hits: r.rate.Hits + more.Hits, N: r.rate.N + more.N}
 	}
 	faults, actions := splitFaultsAndActions(r.smallest.Faults)
 	left := "no faults"
@@ -123,17 +123,17 @@ func (r *shrinker) shrink(ctx context.Context) (err error) {
 	if len(actions) > 0 {
 		left += " and " + quantity.Plural(len(actions), "action")
 	}
-	r.finding.Shrunk = fmt.Sprintf("shrunk to %s in %d attempts", left, r.tries)
+	r.finding.ShrinkSummary = fmt.Sprintf("shrunk to %s in %d attempts", left, r.tries)
 	if cutShort {
-		r.finding.Shrunk += "; a longer --shrink may reduce it further"
+		r.finding.ShrinkSummary += "; a longer --shrink may reduce it further"
 	}
 	return err
 }
 
-// newFailFunc returns a [Fails] that reports whether a case fails in the same way as f, and that adds its runs to
+// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as f, and that adds its runs to
 // tries. A case is nearly always tried several times in a row, so the function starts jobs runs at once and returns one
 // buffered result per call. It returns an error once ctx has ended.
-func (l *Lab) newFailFunc(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
+func (l *Lab) newFailFunc(ctx context.Context, f *Finding, jobs int, tries *int) FailFunc {
 	var pendingCase []string // overrides of the case that the pending results belong to
 	var pending []bool
 	return func(c Case) (failed bool, err error) {
@@ -169,13 +169,13 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 		}
 		group.Go(func() error {
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
-				o, err := l.Play(ctx, r)
+				o, err := l.RunRound(ctx, r)
 				failed[i] = f.isReproducedBy(o.Outcome)
-				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.Known() || ctx.Err() != nil {
+				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.HasVerdict() || ctx.Err() != nil {
 					return err
 				}
-				if n == MaxUnjudged {
-					return ErrUnjudged(o.Why)
+				if n == MaxInconclusiveRuns {
+					return NewInconclusiveRunsError(o.Why)
 				}
 			}
 		})
@@ -193,7 +193,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 // isReproducedBy reports whether a run with outcome o failed in the same way as the finding.
 func (f *Finding) isReproducedBy(o Outcome) bool {
 	if f.Kind == noRecovery {
-		return o.Unrecovered()
+		return o.FailedToRecover()
 	}
 	// Any safety violation counts, because one bug can cause many kinds of wrong reply.
 	return o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety)
@@ -204,14 +204,14 @@ func (r *shrinker) writeScenario(name string) (err error) {
 	f := r.finding
 	f.Failed = r.rate.Hits
 	f.Tries = r.rate.N
-	comment := Comment(r.Command, f.Kind, f.failureRate(), f.Curve)
+	comment := FindingHeaderComment(r.Command, f.Kind, f.failureRate(), f.PrefixFailureRates)
 	if f.Model != nil {
 		comment += "\nModel: " + f.Model.String() + "."
 	}
 	if f.File, err = r.Write(r.smallest, name, findingSeed, comment); err != nil {
 		return err
 	}
-	if len(f.Curve) == 0 {
+	if len(f.PrefixFailureRates) == 0 {
 		return nil
 	}
 	return run.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(newFailureRateChart(f).SVG()))

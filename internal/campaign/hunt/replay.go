@@ -9,10 +9,10 @@ import (
 	"brownout/internal/run"
 )
 
-// AsPlayed returns the session without the plans and faults that start after until, and records the leader at the start
+// TruncateAt returns the session without the plans and faults that start after until, and records the leader at the start
 // of each plan.
-func (s Session) AsPlayed(events []run.Event, until int64) Session {
-	s.Plans = slices.Clone(s.Until(until))
+func (s Session) TruncateAt(events []run.Event, until int64) Session {
+	s.Plans = slices.Clone(s.PlansStartedBy(until))
 	s.leaders = make([]string, len(s.Plans))
 	for i := range s.Plans {
 		for _, e := range events {

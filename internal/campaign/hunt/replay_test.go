@@ -24,7 +24,7 @@ func TestReplayedPlanKeepsNodeRolesAndDropsLaterFaults(t *testing.T) {
 		{T: int64(s.planStarts[0]) + second, Type: run.LeaderChanged, Node: "n3"},
 		{T: int64(s.planStarts[1]) + second, Type: run.LeaderChanged, Node: "n2"},
 	}
-	got := s.AsPlayed(events, int64(s.planStarts[1])+3*second).lastPlans(1)
+	got := s.TruncateAt(events, int64(s.planStarts[1])+3*second).lastPlans(1)
 	if diff := cmp.Diff(on("n1", "n3", "n2", "leader").Faults, got.Faults); diff != "" {
 		t.Error(diff)
 	}

@@ -25,14 +25,14 @@ type Report struct {
 	Campaign shard.Identity `json:"campaign,omitzero"`
 	Seed     uint64         `json:"seed"`
 	// search time in nanoseconds, excluding the time for reproducing and shrinking failures
-	Took     int64 `json:"took_ns"`
-	Runs     int   `json:"runs"`
-	Plans    int   `json:"plans"`    // number of plans in runs with a verdict
-	Compared int   `json:"compared"` // number of plans after which all replicas were found equal
+	SearchTime             int64 `json:"took_ns"`
+	Runs                   int   `json:"runs"`
+	Plans                  int   `json:"plans"`    // number of plans in runs with a verdict
+	PlansWithEqualReplicas int   `json:"compared"` // number of plans after which all replicas were found equal
 	Findings
-	Moments []Met  `json:"moments"`
-	Cells   int    `json:"combinations"`
-	Never   []Cell `json:"never"` // coverage cells that were never run or whose cluster state was not reached
+	ClusterStates []StateCoverage `json:"moments"`
+	Cells         int             `json:"combinations"`
+	Uncovered     []Cell          `json:"never"` // coverage cells that were never run or whose cluster state was not reached
 
 	Covered []CellCount            `json:"covered,omitempty"`
 	Actions map[string]ActionCount `json:"actions,omitempty"` // action counts, by kind
@@ -52,44 +52,46 @@ type Report struct {
 
 // Findings are the runs of a search that did not pass.
 type Findings struct {
-	Found    []Finding  `json:"found"`
-	Stuck    []Stuck    `json:"stuck"`
-	Unjudged []Unjudged `json:"unjudged"`
-	Stopped  string     `json:"stopped,omitempty"` // why the search ended early, or which shards are missing
+	Found            []Finding         `json:"found"`
+	FailedRecoveries []FailedRecovery  `json:"stuck"`
+	InconclusiveRuns []InconclusiveRun `json:"unjudged"`
+	StopReason       string            `json:"stopped,omitempty"` // why the search ended early, or which shards are missing
 
 	Pending     []Failure `json:"pending,omitempty"`     // failures that await reproduction
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
-	// NotChecked describes the violations that the search could not have found with its load.
+	// DescribeUnchecked describes the violations that the search could not have found with its load.
 	NotChecked string `json:"not_checked,omitempty"`
 
-	Started []Started `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
+	Started []StartedRun `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 }
 
-// Started holds the data needed to reproduce a run that has started, but whose result is not in the report yet.
-type Started struct {
+// StartedRun holds the data needed to reproduce a run that has started, but whose result is not in the report yet.
+type StartedRun struct {
 	Run  string `json:"run"` // name of the run's directory
 	Case Case   `json:"case"`
 	Seed uint64 `json:"seed"`
 }
 
-// Begun reports whether a search has a run in progress or a failure, even if no run has ended.
-func (f Findings) Begun() bool { return len(f.Started)+len(f.Found)+len(f.Suspected()) > 0 }
+// HasRunsOrFailures reports whether a search has a run in progress or a failure, even if no run has ended.
+func (f Findings) HasRunsOrFailures() bool {
+	return len(f.Started)+len(f.Found)+len(f.UnconfirmedOrPending()) > 0
+}
 
 // Resume prepares the findings for a search that starts or continues. It replaces nil lists with empty ones, which JSON
 // encodes as [].
 func (f *Findings) Resume() {
 	*f = Findings{
-		Found: append([]Finding{}, f.Found...), Stuck: append([]Stuck{}, f.Stuck...),
-		Unjudged: append([]Unjudged{}, f.Unjudged...), NotChecked: f.NotChecked,
+		Found: append([]Finding{}, f.Found...), FailedRecoveries: append([]FailedRecovery{}, f.FailedRecoveries...),
+		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), NotChecked: f.NotChecked,
 		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started,
 	}
 }
 
-// Suspected returns the failures that no ordinary run has confirmed.
-func (f Findings) Suspected() []Finding {
+// UnconfirmedOrPending returns the failures that no ordinary run has confirmed.
+func (f Findings) UnconfirmedOrPending() []Finding {
 	all := slices.Clone(f.Unconfirmed)
 	for _, p := range f.Pending {
-		p.Shrunk = "not repeated until the search resumes"
+		p.ShrinkSummary = "not repeated until the search resumes"
 		all = append(all, p.Finding)
 	}
 	return all
@@ -99,25 +101,25 @@ func (f Findings) Suspected() []Finding {
 func (f *Findings) hasKind(found Finding, c Case) bool {
 	// A finding that occurs only with the strict power-loss model does not cover a failure of the same kind with the
 	// default model.
-	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
+	strict := slices.ContainsFunc(c.Faults, Fault.UsesStrictModel)
 	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrictModel()) }
 	return slices.ContainsFunc(f.Found, same)
 }
 
 // A Finding is a violation and the minimal plan that reproduces it.
 type Finding struct {
-	Property Property `json:"promise"`
-	Kind     string   `json:"kind"` // short name, such as "stale read" or "hang"
-	Why      string   `json:"why"`
-	Point    string   `json:"point,omitempty"` // the crash point, in a crashtest
-	After    int64    `json:"after_ns"`        // search time until the violation, in nanoseconds
-	Plans    int      `json:"plans"`           // number of plans run until the violation
-	Run      string   `json:"run"`             // the run's directory
-	File     string   `json:"file,omitempty"`
-	Failed   int      `json:"failed"` // number of runs of the scenario File that failed, out of [Finding.Tries] runs
-	Tries    int      `json:"tries"`
-	Shrunk   string   `json:"shrunk"` // a sentence on the result of reproducing and shrinking the failure
-	Curve    []Step   `json:"curve,omitempty"`
+	Property           Property            `json:"promise"`
+	Kind               string              `json:"kind"` // short name, such as "stale read" or "hang"
+	Why                string              `json:"why"`
+	CrashPoint         string              `json:"point,omitempty"` // the crash point, in a crashtest
+	After              int64               `json:"after_ns"`        // search time until the violation, in nanoseconds
+	Plans              int                 `json:"plans"`           // number of plans run until the violation
+	Run                string              `json:"run"`             // the run's directory
+	File               string              `json:"file,omitempty"`
+	Failed             int                 `json:"failed"` // number of runs of the scenario File that failed, out of [Finding.Tries] runs
+	Tries              int                 `json:"tries"`
+	ShrinkSummary      string              `json:"shrunk"` // a sentence on the result of reproducing and shrinking the failure
+	PrefixFailureRates []PrefixFailureRate `json:"curve,omitempty"`
 
 	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
 	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the
@@ -125,9 +127,9 @@ type Finding struct {
 	Model *ModelCheck `json:"names,omitempty"`
 }
 
-func (f *Finding) needsStrictModel() bool { return f.Model != nil && f.Model.Needs == "synced" }
+func (f *Finding) needsStrictModel() bool { return f.Model != nil && f.Model.RequiredModel == "synced" }
 
-func (f *Finding) failureRate() Rate { return Rate{Hits: f.Failed, N: f.Tries} }
+func (f *Finding) failureRate() FailureRate { return FailureRate{Hits: f.Failed, N: f.Tries} }
 
 func (f *Finding) failureRateText() string {
 	if f.Tries == 0 {
@@ -136,19 +138,19 @@ func (f *Finding) failureRateText() string {
 	return fmt.Sprint("fails in ", f.failureRate())
 }
 
-// Stuck is a run in which the store or a node did not recover after a plan.
-type Stuck struct {
-	Run   string `json:"run"`
-	Why   string `json:"why"`
-	Point string `json:"point,omitempty"` // the crash point, in a crashtest
-	File  string `json:"file,omitempty"`  // path of the scenario file with the plan
+// FailedRecovery is a run in which the store or a node did not recover after a plan.
+type FailedRecovery struct {
+	Run        string `json:"run"`
+	Why        string `json:"why"`
+	CrashPoint string `json:"point,omitempty"` // the crash point, in a crashtest
+	File       string `json:"file,omitempty"`  // path of the scenario file with the plan
 	// always true, except in reports of older versions for faults on a majority of the nodes
 	Survivable bool `json:"survivable"`
 	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 }
 
-// Unjudged is an inconclusive run.
-type Unjudged struct {
+// InconclusiveRun is an inconclusive run.
+type InconclusiveRun struct {
 	Run string `json:"run"`
 	Why string `json:"why"`
 }
@@ -162,9 +164,9 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	switch {
 	case len(f.Found) > 0:
 		return run.Violation
-	case len(f.Stuck) > 0:
+	case len(f.FailedRecoveries) > 0:
 		return run.Fail
-	case f.Stopped != "", len(f.Suspected()) > 0, plans == 0, runs == len(f.Unjudged):
+	case f.StopReason != "", len(f.UnconfirmedOrPending()) > 0, plans == 0, runs == len(f.InconclusiveRuns):
 		return run.Inconclusive
 	}
 	return run.Pass
@@ -172,11 +174,11 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 
 // coverageSummary returns a short description of the coverage for progress messages.
 func (r Report) coverageSummary() string {
-	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.Never), r.Cells)
+	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.Uncovered), r.Cells)
 	var missed []string
-	for _, m := range r.Moments {
+	for _, m := range r.ClusterStates {
 		if m.Met == 0 {
-			missed = append(missed, displayStateName(m.Moment))
+			missed = append(missed, displayStateName(m.ClusterState))
 		}
 	}
 	if missed != nil {
@@ -199,53 +201,53 @@ type Printer func(head, format string, a ...any)
 // NewPrinter returns a printer that writes to w.
 func NewPrinter(w io.Writer) Printer {
 	return func(head, format string, a ...any) {
-		fmt.Fprintf(w, "%-10s %s\n", head, escape.Line(fmt.Sprintf(format, a...)))
+		fmt.Fprintf(w, "%-10s %s\n", head, escape.SingleLine(fmt.Sprintf(format, a...)))
 	}
 }
 
-// First returns the heading for line i of a list: head for the first line, and "" for the others.
-func First(i int, head string) string { return []string{head, ""}[min(i, 1)] }
+// HeadingForLine returns the heading for line i of a list: head for the first line, and "" for the others.
+func HeadingForLine(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 
-// Seconds formats a duration in nanoseconds, rounded to whole seconds.
-func Seconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
+// FormatSeconds formats a duration in nanoseconds, rounded to whole seconds.
+func FormatSeconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := NewPrinter(w)
 	line("Tested", "%s on %s in %s (%.0f per hour)", quantity.Plural(r.Plans, "plan"), quantity.Plural(r.Runs, "cluster"),
-		Seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
-	if r.Compared > 0 {
-		line("", "replicas were compared after %d of them", r.Compared)
+		FormatSeconds(r.SearchTime), float64(r.Plans)/time.Duration(r.SearchTime).Hours())
+	if r.PlansWithEqualReplicas > 0 {
+		line("", "replicas were compared after %d of them", r.PlansWithEqualReplicas)
 	}
-	line("Coverage", "%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.Never), r.Cells)
-	for _, m := range r.Moments {
+	line("Coverage", "%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.Uncovered), r.Cells)
+	for _, m := range r.ClusterStates {
 		switch {
 		case m.Plans == 0:
-			line("", "%-17s not run", displayStateName(m.Moment))
-		case !m.Known:
-			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.Moment), quantity.Plural(m.Plans, "plan"))
+			line("", "%-17s not run", displayStateName(m.ClusterState))
+		case !m.Observable:
+			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.ClusterState), quantity.Plural(m.Plans, "plan"))
 		default:
-			line("", "%-17s reached by %d of %s", displayStateName(m.Moment), m.Met, quantity.Plural(m.Plans, "plan"))
+			line("", "%-17s reached by %d of %s", displayStateName(m.ClusterState), m.Met, quantity.Plural(m.Plans, "plan"))
 		}
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
-		line(First(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
+		line(HeadingForLine(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
 	}
 	if t := r.Triggers; t.Armed > 0 {
 		line("Triggers", "%d of %d fired", t.Fired, t.Armed)
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Workloads)) {
-		line(First(i, "Workloads"), "%-17s %d of the plans", kind, r.Workloads[kind])
+		line(HeadingForLine(i, "Workloads"), "%-17s %d of the plans", kind, r.Workloads[kind])
 	}
-	if len(r.Never) <= maxListedCells {
-		for i, c := range r.Never {
-			line(First(i, "Missed"), "%s, %s, %s", c.Family, c.Role, displayStateName(c.Moment))
+	if len(r.Uncovered) <= maxListedCells {
+		for i, c := range r.Uncovered {
+			line(HeadingForLine(i, "Missed"), "%s, %s, %s", c.Family, c.Role, displayStateName(c.ClusterState))
 		}
 	} else if r.Runs > 0 {
-		line("Missed", "%d combinations, listed in %s", len(r.Never), ReportFile)
+		line("Missed", "%d combinations, listed in %s", len(r.Uncovered), ReportFile)
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Unverified)) {
-		line(First(i, "Scope"), "%s was never verified, and covers nothing: %s", kind, r.Unverified[kind])
+		line(HeadingForLine(i, "Scope"), "%s was never verified, and covers nothing: %s", kind, r.Unverified[kind])
 	}
 	r.Print(line, "plan")
 }
@@ -256,48 +258,48 @@ func (f Findings) Print(line Printer, unit string) {
 	if f.NotChecked != "" {
 		line("Scope", "%s", f.NotChecked)
 	}
-	if f.Stopped != "" {
-		line("Incomplete", "%s", f.Stopped)
+	if f.StopReason != "" {
+		line("Incomplete", "%s", f.StopReason)
 	}
-	for i, u := range f.Unjudged {
-		line(First(i, "No verdict"), "%s: %s", u.Run, u.Why)
+	for i, u := range f.InconclusiveRuns {
+		line(HeadingForLine(i, "No verdict"), "%s: %s", u.Run, u.Why)
 	}
-	for _, s := range f.Stuck {
+	for _, s := range f.FailedRecoveries {
 		line("Stuck", "%s", s.Why)
-		if s.Point != "" {
-			line("", "fault: %s", s.Point)
+		if s.CrashPoint != "" {
+			line("", "fault: %s", s.CrashPoint)
 		}
 		line("", "logs: %s, plan: %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
 	}
-	for _, u := range f.Suspected() {
+	for _, u := range f.UnconfirmedOrPending() {
 		line("Suspected", "%s", u.Why)
-		if u.Point != "" {
-			line("", "fault: %s", u.Point)
+		if u.CrashPoint != "" {
+			line("", "fault: %s", u.CrashPoint)
 		}
-		line("", "%s; see %s", u.Shrunk, u.Run)
+		line("", "%s; see %s", u.ShrinkSummary, u.Run)
 	}
-	if len(f.Found) == 0 && len(f.Suspected()) > 0 {
+	if len(f.Found) == 0 && len(f.UnconfirmedOrPending()) > 0 {
 		line("Found", "no violation that an ordinary run confirms")
 	} else if len(f.Found) == 0 {
 		line("Found", "no violation")
 	}
 	for i, f := range f.Found {
 		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
-		if f.Point != "" {
-			line("", "fault: %s", f.Point)
+		if f.CrashPoint != "" {
+			line("", "fault: %s", f.CrashPoint)
 		}
 		if f.Guarantee.Text != "" {
 			line("Guarantee", "%s", f.Guarantee.Text)
 		}
-		line("", "after %s and %s, in %s", Seconds(f.After), quantity.Plural(f.Plans, unit), f.Run)
-		if f.Shrunk != "" {
-			line("", "%s", f.Shrunk)
+		line("", "after %s and %s, in %s", FormatSeconds(f.After), quantity.Plural(f.Plans, unit), f.Run)
+		if f.ShrinkSummary != "" {
+			line("", "%s", f.ShrinkSummary)
 		}
 		if f.Model != nil {
 			line("Model", "%s", f.Model)
 		}
-		for i, s := range f.Curve {
-			line(First(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())
+		for i, s := range f.PrefixFailureRates {
+			line(HeadingForLine(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.LastFaultKind, "no fault"), s.Ratio())
 		}
 		if f.File != "" {
 			line("Reproduce", "brownout run %s   (%s)", f.File, f.failureRateText())
@@ -311,13 +313,13 @@ func newFailureRateChart(f *Finding) plot.Chart {
 		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",
 		Lines: make([]plot.Line, 1),
 	}
-	for i, s := range f.Curve {
+	for i, s := range f.PrefixFailureRates {
 		low, high := s.Ratio().Interval(0.95)
 		p := plot.Point{
 			X: float64(i + 1), Y: 100 * float64(s.Failed) / float64(s.Tries), Low: 100 * low,
 			High: 100 * high,
 		}
-		c.Names = append(c.Names, cmp.Or(s.Last, "none"))
+		c.Categories = append(c.Categories, cmp.Or(s.LastFaultKind, "none"))
 		c.Lines[0].Points = append(c.Lines[0].Points, p)
 	}
 	return c

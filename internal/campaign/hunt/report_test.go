@@ -6,7 +6,7 @@ import (
 )
 
 func TestFailureRateChartLabelsEachFault(t *testing.T) {
-	f := &Finding{Kind: "stale read", Curve: []Step{{Tries: 10}, {Last: "net.partition", Failed: 3, Tries: 10}, {Last: "process.kill", Failed: 10, Tries: 10}}}
+	f := &Finding{Kind: "stale read", PrefixFailureRates: []PrefixFailureRate{{Tries: 10}, {LastFaultKind: "net.partition", Failed: 3, Tries: 10}, {LastFaultKind: "process.kill", Failed: 10, Tries: 10}}}
 	svg := newFailureRateChart(f).SVG()
 	for _, want := range []string{"stale read", ">none<", ">net.partition<", ">process.kill<", ">100<"} {
 		if !strings.Contains(svg, want) {

@@ -20,9 +20,9 @@ import (
 // A CellCount is the stored coverage of one combination of fault family, node role and cluster state.
 type CellCount struct {
 	Cell
-	Plans   int `json:"plans"`
-	Reached int `json:"reached"`
-	Doubted int `json:"unverified,omitempty"` // number of plans whose main fault was not verified
+	Plans      int `json:"plans"`
+	Reached    int `json:"reached"`
+	Unverified int `json:"unverified,omitempty"` // number of plans whose main fault was not verified
 }
 
 // Read returns the report in a hunt's directory, with paths that are valid from the working directory.
@@ -34,9 +34,9 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 	return r, r.Campaign, nil
 }
 
-// Resumable reads the report of an interrupted search from dir. It returns the zero report if there is none, and an
+// ReadForResume reads the report of an interrupted search from dir. It returns the zero report if there is none, and an
 // error if the report belongs to another campaign.
-func Resumable[T any](dir string, want shard.Identity, read func(string) (T, shard.Identity, error)) (T, error) {
+func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T, shard.Identity, error)) (T, error) {
 	r, have, err := read(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
@@ -46,7 +46,7 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 		have.Name = want.Name
 		have.Hash = want.Hash
 	}
-	if why := have.Differs(want); err == nil && why != "" {
+	if why := have.Mismatch(want); err == nil && why != "" {
 		err = fmt.Errorf("%s holds another campaign: %s; choose another directory with --out, or remove this one",
 			dir, why)
 	}
@@ -63,8 +63,8 @@ func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	for _, e := range entries {
 		dir := filepath.Join(l.Dir, e.Name())
 		_, err := os.Stat(filepath.Join(dir, run.ResultFile))
-		listed := slices.ContainsFunc(all.Unjudged, func(u Unjudged) bool { return filepath.Base(u.Run) == e.Name() })
-		i := slices.IndexFunc(all.Started, func(s Started) bool { return s.Run == e.Name() })
+		listed := slices.ContainsFunc(all.InconclusiveRuns, func(u InconclusiveRun) bool { return filepath.Base(u.Run) == e.Name() })
+		i := slices.IndexFunc(all.Started, func(s StartedRun) bool { return s.Run == e.Name() })
 		if !runDirPattern.MatchString(e.Name()) || listed || (i < 0 && !errors.Is(err, fs.ErrNotExist)) {
 			continue
 		}
@@ -91,7 +91,7 @@ func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 // keepViolation renames the directory of a killed run, so that the next run with the same number does not overwrite it,
 // and records the run's violation. started is nil for a reproduction run and for a search of an older version. In that
 // case the violation is recorded as unconfirmed.
-func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *Started) error {
+func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *StartedRun) error {
 	kept := dir + "-killed"
 	for n := 2; exists(kept); n++ {
 		kept = fmt.Sprint(dir, "-killed-", n)
@@ -103,11 +103,11 @@ func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *
 	if err != nil {
 		return err
 	}
-	found := l.Like.OutcomeOf(res, events).Finding(kept, l.Took(), len(Begun(events)))
+	found := l.Like.OutcomeOf(res, events).Finding(kept, l.SearchTime(), len(StartedTrials(events)))
 	if started != nil {
-		return l.Suspect(all, Failure{Finding: found, Cases: []Case{started.Case}, Seed: started.Seed})
+		return l.QueueFailure(all, Failure{Finding: found, Cases: []Case{started.Case}, Seed: started.Seed})
 	}
-	found.Shrunk = "the search was killed during this run"
+	found.ShrinkSummary = "the search was killed during this run"
 	all.Unconfirmed = append(all.Unconfirmed, found)
 	l.Logf("violation in a run that was killed: %s; saved in %s", found.Why, kept)
 	return nil
@@ -120,11 +120,11 @@ func exists(path string) bool {
 
 // newTallyFromReport returns the coverage of a stored report. Older versions stored only the cells that were never
 // reached.
-func newTallyFromReport(r Report, cells []Cell) *Tally {
-	t := NewTally()
+func newTallyFromReport(r Report, cells []Cell) *CoverageTally {
+	t := NewCoverageTally()
 	if r.Covered == nil && r.Plans > 0 {
 		for _, c := range cells {
-			if !slices.Contains(r.Never, c) {
+			if !slices.Contains(r.Uncovered, c) {
 				r.Covered = append(r.Covered, CellCount{Cell: c, Plans: 1, Reached: 1})
 			}
 		}
@@ -134,28 +134,28 @@ func newTallyFromReport(r Report, cells []Cell) *Tally {
 }
 
 // addReport adds the counts of a stored report.
-func (t *Tally) addReport(r Report) {
+func (t *CoverageTally) addReport(r Report) {
 	t.Plans += r.Plans
-	t.Compared += r.Compared
+	t.PlansWithEqualReplicas += r.PlansWithEqualReplicas
 	t.Triggers = TriggerCount{t.Triggers.Armed + r.Triggers.Armed, t.Triggers.Fired + r.Triggers.Fired}
 	for kind, plans := range r.Workloads {
 		t.Workloads[kind] += plans
 	}
 	for _, c := range r.Covered {
-		t.Played[c.Cell] += c.Plans
-		t.Reached[c.Cell] += c.Reached
-		t.Doubted[c.Cell] += c.Doubted
+		t.InjectedPlans[c.Cell] += c.Plans
+		t.PlansReachingState[c.Cell] += c.Reached
+		t.UnverifiedPlans[c.Cell] += c.Unverified
 	}
 	for kind, n := range r.Verified {
-		t.Verified[kind] += n
+		t.VerifiedFaults[kind] += n
 	}
-	maps.Copy(t.Unverified, r.Unverified)
-	for _, m := range r.Moments {
-		if i := slices.IndexFunc(t.Moments, func(o Met) bool { return o.Moment == m.Moment }); i >= 0 {
-			sum := &t.Moments[i]
+	maps.Copy(t.UnverifiedReasons, r.Unverified)
+	for _, m := range r.ClusterStates {
+		if i := slices.IndexFunc(t.ClusterStates, func(o StateCoverage) bool { return o.ClusterState == m.ClusterState }); i >= 0 {
+			sum := &t.ClusterStates[i]
 			sum.Plans += m.Plans
 			sum.Met += m.Met
-			sum.Known = sum.Known || m.Known
+			sum.Observable = sum.Observable || m.Observable
 		}
 	}
 	for kind, c := range r.Actions {
@@ -164,19 +164,19 @@ func (t *Tally) addReport(r Report) {
 }
 
 // writeTo copies the counts into a report.
-func (t *Tally) writeTo(r *Report, cells []Cell) {
+func (t *CoverageTally) writeTo(r *Report, cells []Cell) {
 	r.Plans = t.Plans
-	r.Compared = t.Compared
+	r.PlansWithEqualReplicas = t.PlansWithEqualReplicas
 	r.Actions = t.Actions
 	r.Triggers = t.Triggers
 	r.Workloads = t.Workloads
-	r.Verified = t.Verified
-	r.Unverified = maps.Clone(t.Unverified)
-	maps.DeleteFunc(r.Unverified, func(kind, _ string) bool { return t.Verified[kind] > 0 })
-	r.Moments, r.Cells, r.Never, r.Covered = t.Moments, len(cells), t.Never(cells), nil
+	r.Verified = t.VerifiedFaults
+	r.Unverified = maps.Clone(t.UnverifiedReasons)
+	maps.DeleteFunc(r.Unverified, func(kind, _ string) bool { return t.VerifiedFaults[kind] > 0 })
+	r.ClusterStates, r.Cells, r.Uncovered, r.Covered = t.ClusterStates, len(cells), t.UncoveredCells(cells), nil
 	for _, c := range cells {
-		if t.Played[c] > 0 {
-			r.Covered = append(r.Covered, CellCount{c, t.Played[c], t.Reached[c], t.Doubted[c]})
+		if t.InjectedPlans[c] > 0 {
+			r.Covered = append(r.Covered, CellCount{c, t.InjectedPlans[c], t.PlansReachingState[c], t.UnverifiedPlans[c]})
 		}
 	}
 }
@@ -186,18 +186,18 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	first := set.Parts[0].State
 	all := Report{Campaign: first.Campaign, Seed: first.Seed}
 	all.Campaign.Shard = shard.Shard{}
-	t := NewTally()
+	t := NewCoverageTally()
 	var cells []Cell // the union of the shards' coverage cells, since hosts may support different faults
 	var parts []Findings
 	for _, p := range set.Parts {
 		r := p.State
 		t.addReport(r)
-		all.Took += r.Took
+		all.SearchTime += r.SearchTime
 		all.Time = all.Time.Plus(r.Time)
 		all.Runs += r.Runs
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
 		parts = append(parts, r.Findings)
-		own := slices.Clone(r.Never)
+		own := slices.Clone(r.Uncovered)
 		for _, c := range r.Covered {
 			own = append(own, c.Cell)
 		}
@@ -238,11 +238,11 @@ func (f *Findings) MoveTo(dir string) {
 	for i := range f.Unconfirmed {
 		move(&f.Unconfirmed[i].Run, &f.Unconfirmed[i].File)
 	}
-	for i := range f.Stuck {
-		move(&f.Stuck[i].Run, &f.Stuck[i].File)
+	for i := range f.FailedRecoveries {
+		move(&f.FailedRecoveries[i].Run, &f.FailedRecoveries[i].File)
 	}
-	for i := range f.Unjudged {
-		move(&f.Unjudged[i].Run)
+	for i := range f.InconclusiveRuns {
+		move(&f.InconclusiveRuns[i].Run)
 	}
 }
 
@@ -251,16 +251,16 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 	stopped := slices.Clone(missing)
 	for _, p := range parts {
 		all.Found = append(all.Found, p.Found...)
-		all.Unconfirmed = append(all.Unconfirmed, p.Suspected()...)
-		all.Stuck = append(all.Stuck, p.Stuck...)
-		all.Unjudged = append(all.Unjudged, p.Unjudged...)
+		all.Unconfirmed = append(all.Unconfirmed, p.UnconfirmedOrPending()...)
+		all.FailedRecoveries = append(all.FailedRecoveries, p.FailedRecoveries...)
+		all.InconclusiveRuns = append(all.InconclusiveRuns, p.InconclusiveRuns...)
 		all.NotChecked = cmp.Or(all.NotChecked, p.NotChecked)
-		if p.Stopped != "" {
-			stopped = append(stopped, p.Stopped)
+		if p.StopReason != "" {
+			stopped = append(stopped, p.StopReason)
 		}
 	}
 	all.Resume()
-	all.Stopped = strings.Join(stopped, "; ")
+	all.StopReason = strings.Join(stopped, "; ")
 	copyAs := func(file *string, name string, number int) {
 		source, missing := fs.ReadFile(run.FS(filepath.Dir(*file)), filepath.Base(*file))
 		if missing != nil {
@@ -276,8 +276,8 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 	for i := range all.Unconfirmed {
 		copyAs(&all.Unconfirmed[i].File, "unconfirmed", i+1)
 	}
-	for i := range all.Stuck {
-		copyAs(&all.Stuck[i].File, "stuck", i+1)
+	for i := range all.FailedRecoveries {
+		copyAs(&all.FailedRecoveries[i].File, "stuck", i+1)
 	}
 	return all, err
 }

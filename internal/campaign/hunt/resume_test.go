@@ -35,11 +35,11 @@ func TestResumedHuntAddsPlansWithoutReusingSeeds(t *testing.T) {
 				h.Save(ReportFile, first, true)
 			}
 			h = newTestHunter(testbed, dir)
-			if h.Report, err = Resumable(dir, id, Read); err != nil {
+			if h.Report, err = ReadForResume(dir, id, Read); err != nil {
 				t.Fatal(err)
 			}
 			second, err := h.Run(t.Context())
-			if err != nil || second.Plans <= first.Plans || second.Took <= first.Took || second.Runs != len(seeds) ||
+			if err != nil || second.Plans <= first.Plans || second.SearchTime <= first.SearchTime || second.Runs != len(seeds) ||
 				len(slices.Compact(slices.Sorted(slices.Values(seeds)))) != len(seeds) {
 				t.Errorf("old %v: %v; %d plans, then %d; seeds %v", old, err, first.Plans, second.Plans, seeds)
 			}
@@ -96,10 +96,10 @@ func TestResumeChecksTheRunsOfAKilledSearchForViolations(t *testing.T) {
 func TestResumeRejectsReportOfAnotherScenario(t *testing.T) {
 	dir := t.TempDir()
 	newTestHunter(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}}, true)
-	if _, err := Resumable(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
+	if _, err := ReadForResume(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
 		t.Errorf("a newer version: %v", err)
 	}
-	if _, err := Resumable(dir, shard.Identity{Name: "b"}, Read); err == nil ||
+	if _, err := ReadForResume(dir, shard.Identity{Name: "b"}, Read); err == nil ||
 		!strings.Contains(err.Error(), "it is a, not b") {
 		t.Errorf("another scenario: %v", err)
 	}
@@ -119,7 +119,7 @@ func TestMergeCombinesFindingsOfShardsAndReportsMissingShards(t *testing.T) {
 				}
 				return cleanResult, nil, nil
 			}), t.TempDir())
-			h.Campaign.Shard = shard.Shard{I: i + 1, Of: 3}
+			h.Campaign.Shard = shard.Shard{Index: i + 1, Count: 3}
 			r, _ := h.Run(t.Context())
 			dirs, plans = append(dirs, h.Dir), plans+r.Plans
 		}
@@ -135,8 +135,8 @@ func TestMergeCombinesFindingsOfShardsAndReportsMissingShards(t *testing.T) {
 			}
 			return r
 		}
-		if r := merged(dirs[:2]); r.Verdict() != run.Inconclusive || r.Stopped != "shard 3 of 3 is missing" {
-			t.Errorf("without a shard: %s, %q", r.Verdict(), r.Stopped)
+		if r := merged(dirs[:2]); r.Verdict() != run.Inconclusive || r.StopReason != "shard 3 of 3 is missing" {
+			t.Errorf("without a shard: %s, %q", r.Verdict(), r.StopReason)
 		}
 		r := merged(append(dirs, dirs[0]))
 		if _, err := os.Stat(filepath.Join(out, "found-1.yaml")); err != nil ||
@@ -161,7 +161,7 @@ func TestResumedHuntReproducesPendingFailure(t *testing.T) {
 		}
 		h := newTestHunter(testbed, dir)
 		h.Report, _, _ = Read(dir)
-		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.Suspected()) > 0 || r.Runs != 1 {
+		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.UnconfirmedOrPending()) > 0 || r.Runs != 1 {
 			t.Errorf("%v after %d runs: %+v", err, r.Runs, r.Findings)
 		}
 	})
@@ -178,7 +178,7 @@ func TestResumeRemovesUnfinishedRunsOfKilledSearch(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := newTestHunter(fakeTestbed(func(Round) (run.Result, []run.Event, error) { return run.Result{}, nil, os.ErrClosed }), dir)
-		h.Report.Unjudged = []Unjudged{{Run: filepath.Join(dir, "run-99")}}
+		h.Report.InconclusiveRuns = []InconclusiveRun{{Run: filepath.Join(dir, "run-99")}}
 		_, _ = h.Run(t.Context())
 		for name, kept := range map[string]bool{
 			"run-97": false, "try-9": false, "run-98": true, "run-99": true, "run-97-notes": true,

@@ -8,18 +8,18 @@ import (
 	"brownout/internal/plan"
 )
 
-// CaseOf returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery is
+// NewBaseCase returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery is
 // the recovery timeout, or 0 for the target's default.
-func CaseOf(p *plan.Plan, recovery time.Duration) Case {
+func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 	c := Case{
 		Nodes:   p.Target.Layout(),
 		Load:    p.Load.Source(),
-		Recover: cmp.Or(recovery, DefaultRecover(p.Target.Kind)),
+		Recover: cmp.Or(recovery, DefaultRecoveryTimeout(p.Target.Kind)),
 	}
 	if c.Load.Scheduled {
 		c.Rate = int(p.Load.Rate)
 	}
-	for _, level := range expect.Levels(p) {
+	for _, level := range expect.IsolationLevels(p) {
 		c.Expect = append(c.Expect, string(level))
 	}
 	switch program := p.Target.Program; {
@@ -32,9 +32,9 @@ func CaseOf(p *plan.Plan, recovery time.Duration) Case {
 	return c
 }
 
-// NotChecked returns a note on the violations that a search cannot find with the plan's load. It returns "" if the load
+// DescribeUnchecked returns a note on the violations that a search cannot find with the plan's load. It returns "" if the load
 // records a history that can be checked.
-func NotChecked(p *plan.Plan) string {
+func DescribeUnchecked(p *plan.Plan) string {
 	const text = "consistency was not checked, because this load records no keys or values; "
 	switch {
 	case p.Load.Source().Keyed:

@@ -38,7 +38,7 @@ func TestNonReplicaNodesGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 		}
 		replicas = append(replicas, p)
 	}
-	want := NewGenerator(1, Numbered(3), supportsAll).Draw(0, plansPerRun, Coverage{})
+	want := NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, plansPerRun, Coverage{})
 	if diff := cmp.Diff(want, replicas); diff != "" || others == 0 {
 		t.Errorf("%d plans for the proxy; those of the replicas:\n%s", others, diff)
 	}
@@ -46,10 +46,10 @@ func TestNonReplicaNodesGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 
 func TestShortHuntOfMultiServiceTargetEndsWithPowerLoss(t *testing.T) {
 	h := Hunter{Generator: NewGenerator(1, serviceTarget.Layout(), supportsAll)}
-	h.Like = CaseOf(&plan.Plan{Target: serviceTarget}, 0)
+	h.Like = NewBaseCase(&plan.Plan{Target: serviceTarget}, 0)
 	s := h.generateSession(0, 40*time.Second, Coverage{})
 	last := s.Plans[len(s.Plans)-1]
-	if len(s.Plans) < 2 || last.Cell != allNodesPowerLossCell || last.Faults[0].Strict() || s.minLength() > 40*time.Second {
+	if len(s.Plans) < 2 || last.Cell != allNodesPowerLossCell || last.Faults[0].UsesStrictModel() || s.minLength() > 40*time.Second {
 		t.Errorf("%v: %v", s.Length(), s.Faults)
 	}
 }
@@ -62,7 +62,7 @@ func TestScenarioOverridesOmitSettingsThatDoNotApplyToTheTarget(t *testing.T) {
 		"workload.load.rate=50/s expect=[]": {Target: serviceTarget, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50}},
 		"expect=[]":                         {Target: serviceTarget, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
 	} {
-		set := slices.DeleteFunc(CaseOf(&p, 0).Set(nil),
+		set := slices.DeleteFunc(NewBaseCase(&p, 0).Set(nil),
 			func(s string) bool { return strings.HasPrefix(s, "timeline=") })
 		if got := strings.Join(set, " "); got != want {
 			t.Errorf("%s, want %s", got, want)
@@ -87,10 +87,10 @@ func TestRunWithExternalLoadToolIsClassifiedByRequestsAndChecks(t *testing.T) {
 		"a broken testbed":  {res: run.Result{Phases: served, Checks: check(run.Fail), Reason: run.TestbedBroken}},
 		"a broken tool":     {res: run.Result{Phases: served, Reason: run.ToolBroken}},
 		"a stuck tool": {res: run.Result{
-			Phases: served, Reason: run.TooLittle, Progress: run.Progress{Verdict: "stalled", End: 60 * second},
+			Phases: served, Reason: run.TooLittleData, Progress: run.Progress{Verdict: "stalled", End: 60 * second},
 		}},
 	} {
-		o := CaseOf(&plan.Plan{Load: plan.Load{Tool: &plan.Tool{}}}, 0).OutcomeOf(tt.res, nil)
+		o := NewBaseCase(&plan.Plan{Load: plan.Load{Tool: &plan.Tool{}}}, 0).OutcomeOf(tt.res, nil)
 		if o.Kept != tt.kept || o.Broken != tt.broken || o.Stuck {
 			t.Errorf("%s: %+v", name, o)
 		}
@@ -102,7 +102,7 @@ func TestStalledHTTPLoadIsNeitherAPassNorAFailedRecovery(t *testing.T) {
 		Phases: []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}, Load: run.Load{HTTP: true},
 		Progress: run.Progress{Verdict: "stalled", End: 60 * second},
 	}
-	if o := CaseOf(&plan.Plan{Load: plan.Load{Kind: plan.HTTPKind}}, 0).OutcomeOf(res, nil); o.Kept || o.Stuck {
+	if o := NewBaseCase(&plan.Plan{Load: plan.Load{Kind: plan.HTTPKind}}, 0).OutcomeOf(res, nil); o.Kept || o.Stuck {
 		t.Errorf("%+v", o)
 	}
 }

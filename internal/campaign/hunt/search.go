@@ -13,7 +13,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Search is a hunt or a crashtest. [Lab.Drive] calls its methods, and [Job.Take], from a single goroutine.
+// A Search is a hunt or a crashtest. [Lab.RunSearch] calls its methods, and [Job.RecordResult], from a single goroutine.
 type Search interface {
 	// Next returns the next run to start, or nil if none is available yet. running is the number of runs in progress.
 	Next(running int) *Job
@@ -31,8 +31,8 @@ type Job struct {
 	Round
 	// Optional is set for a run that only prepares other runs. It is cancelled and discarded at the time limit.
 	Optional bool
-	// Take adds the finished run to the report, and reports whether the run tested anything.
-	Take func(Played) (tested bool, err error)
+	// RecordResult adds the finished run to the report, and reports whether the run tested anything.
+	RecordResult func(RunResult) (tested bool, err error)
 }
 
 const (
@@ -52,10 +52,10 @@ func (l *Lab) parallelRuns() int { return cmp.Or(l.Jobs, defaultJobs) }
 // capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
 func (l *Lab) capClusters(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
 
-// Continues reports whether a run may begin another plan or crash point of the given length. It is safe for concurrent
+// CanStartTrial reports whether a run may begin another plan or crash point of the given length. It is safe for concurrent
 // use.
-func (l *Lab) Continues(length time.Duration) bool {
-	return !l.draining.Load() && (l.For == 0 || l.Left() > length)
+func (l *Lab) CanStartTrial(length time.Duration) bool {
+	return !l.draining.Load() && (l.TimeLimit == 0 || l.Left() > length)
 }
 
 // A searchDriver starts the runs of one search and collects their results.
@@ -73,14 +73,14 @@ type searchDriver struct {
 
 type endedJob struct {
 	*Job
-	result      Played
+	result      RunResult
 	err         error
 	interrupted bool // whether the run's context was cancelled
 }
 
-// Drive runs at most limit jobs at a time, until the search has none left or has a finding. If [Options.Jobs] is 0, it
+// RunSearch runs at most limit jobs at a time, until the search has none left or has a finding. If [Options.Jobs] is 0, it
 // adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
-func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) error {
+func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
 	if err := l.judgeUnfinishedRuns(ctx, all); err != nil {
 		return err
@@ -158,27 +158,29 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 	}
 	d.running++
 	d.findings.Started = append(d.findings.Started,
-		Started{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
+		StartedRun{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
 	d.search.Store()
 	go func() {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		if job.Optional && d.For > 0 {
+		if job.Optional && d.TimeLimit > 0 {
 			defer time.AfterFunc(d.Left(), cancel).Stop()
 		}
-		played, err := d.Play(ctx, job.Round)
+		played, err := d.RunRound(ctx, job.Round)
 		d.endedJobs <- endedJob{job, played, err, ctx.Err() != nil}
 	}()
 	return true
 }
 
-// hasFinalFinding reports whether the search has a finding and, without [Options.Collect], must end.
-func (l *Lab) hasFinalFinding(all *Findings) bool { return !l.Collect && len(all.Found) > 0 }
+// hasFinalFinding reports whether the search has a finding and, without [Options.ContinueAfterFinding], must end.
+func (l *Lab) hasFinalFinding(all *Findings) bool {
+	return !l.ContinueAfterFinding && len(all.Found) > 0
+}
 
 // removeStarted removes a job from the report's list of runs in progress.
 func (d *searchDriver) removeStarted(job *Job) {
 	d.findings.Started = slices.DeleteFunc(d.findings.Started,
-		func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
+		func(s StartedRun) bool { return s.Run == filepath.Base(job.Dir) })
 }
 
 // finishJob passes an ended job to the search, and gives up after too many consecutive runs that tested nothing.
@@ -190,15 +192,15 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	if e.interrupted && e.result.Broken == "" {
 		return os.RemoveAll(e.Dir)
 	}
-	tested, err := e.Take(e.result)
+	tested, err := e.RecordResult(e.result)
 	d.search.Store()
 	d.untestedRuns++
 	if tested {
 		d.untestedRuns = 0
 	}
 	// Allow for the runs in progress, because one disturbance of the host can affect all parallel runs.
-	if d.untestedRuns >= MaxUnjudged+d.running && d.stopErr == nil {
-		d.stopErr = ErrUnjudged(cmp.Or(e.result.Why, "it injected no fault"))
+	if d.untestedRuns >= MaxInconclusiveRuns+d.running && d.stopErr == nil {
+		d.stopErr = NewInconclusiveRunsError(cmp.Or(e.result.Why, "it injected no fault"))
 	}
 	return err
 }
@@ -208,13 +210,13 @@ func (d *searchDriver) showProgress() {
 	line, done := d.search.Progress()
 	line += "; " + quantity.Plural(d.running, "cluster")
 	switch {
-	case !d.Continues(0):
+	case !d.CanStartTrial(0):
 		line += "; finishing"
-	case d.For > 0:
-		line += fmt.Sprintf("; %s left", Seconds(int64(d.Left())))
+	case d.TimeLimit > 0:
+		line += fmt.Sprintf("; %s left", FormatSeconds(int64(d.Left())))
 	case done > 0.1:
 		// An earlier estimate would be poor, because the first runs only start clusters and record file operations.
-		line += fmt.Sprintf("; about %s left", Seconds(int64(float64(d.Took())*(1-done)/done)))
+		line += fmt.Sprintf("; about %s left", FormatSeconds(int64(float64(d.SearchTime())*(1-done)/done)))
 	}
 	if time.Since(d.lastLogged) >= max(logInterval, time.Since(d.startedAt)/20) {
 		d.lastLogged = time.Now()

@@ -10,22 +10,22 @@ import (
 	"brownout/internal/stats"
 )
 
-// Fails is a function that runs a case once and reports whether it reproduces the violation. An error aborts the
+// FailFunc is a function that runs a case once and reports whether it reproduces the violation. An error aborts the
 // caller.
-type Fails func(Case) (bool, error)
+type FailFunc func(Case) (bool, error)
 
-// A Rate is a case's number of failures out of its attempts.
-type Rate = stats.Ratio
+// A FailureRate is a case's number of failures out of its attempts.
+type FailureRate = stats.Ratio
 
 // maxReproduceRounds is the number of rounds over all candidates after which a failure counts as too rare to reproduce.
 const maxReproduceRounds = 4
 
 // Reproduce returns the first case that fails again, and its failure rate. The rate has no failures if no case fails.
 // The cases must be ordered smallest first. Each gets tries attempts per round.
-func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
+func Reproduce(cases []Case, tries int, fails FailFunc) (c Case, r FailureRate, err error) {
 	for round := range maxReproduceRounds {
 		for _, c = range cases {
-			r, err = Measure(c, tries, fails)
+			r, err = MeasureFailureRate(c, tries, fails)
 			r.N += round * tries
 			if r.Hits > 0 || err != nil {
 				return c, r, err
@@ -35,8 +35,8 @@ func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error)
 	return c, r, nil
 }
 
-// Measure returns a case's failure rate over tries attempts, or over the attempts before an error.
-func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
+// MeasureFailureRate returns a case's failure rate over tries attempts, or over the attempts before an error.
+func MeasureFailureRate(c Case, tries int, fails FailFunc) (r FailureRate, err error) {
 	for range tries {
 		hit, err := fails(c)
 		if err != nil {
@@ -48,17 +48,17 @@ func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
 }
 
 const (
-	// rejectRateFactor is the factor by which a smaller case's failure rate must drop for [Still] to reject the case.
+	// rejectRateFactor is the factor by which a smaller case's failure rate must drop for [NewSequentialFailFunc] to reject the case.
 	rejectRateFactor = 4
-	// decisionErrorRate is the probability that [Still] wrongly accepts, or wrongly rejects, a case.
+	// decisionErrorRate is the probability that [NewSequentialFailFunc] wrongly accepts, or wrongly rejects, a case.
 	decisionErrorRate = 0.1
 	// maxTriesPerStep is the maximum number of runs for one decision. It is enough for a failure rate of one in ten.
 	maxTriesPerStep = 30
 )
 
-// Still returns a function that reports whether a smaller case still fails about as often as rate. It uses Wald's
+// NewSequentialFailFunc returns a function that reports whether a smaller case still fails about as often as rate. It uses Wald's
 // sequential probability ratio test of rate against a quarter of rate.
-func Still(rate Rate, fails Fails) Fails {
+func NewSequentialFailFunc(rate FailureRate, fails FailFunc) FailFunc {
 	// Keep the rate away from 0 and 1, which a few tries cannot establish.
 	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1)
 	low := high / rejectRateFactor
@@ -85,7 +85,7 @@ func Still(rate Rate, fails Fails) Fails {
 
 // Shrink reduces a failing case step by step, and accepts each step for which stillFails returns true. It returns the
 // original case and every accepted step, smallest last, even after an error.
-func Shrink(c Case, stillFails Fails) ([]Case, error) {
+func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	steps := []Case{c}
 	var failed error
 	try := func(smaller Case) bool {
@@ -158,7 +158,7 @@ func Shrink(c Case, stillFails Fails) ([]Case, error) {
 		try(smaller)
 	}
 	for smaller := c; c.isResizable() && len(c.Nodes.Replicas()) > 3; {
-		smaller.Nodes = Numbered(len(c.Nodes.Replicas()) - 2)
+		smaller.Nodes = NumberedLayout(len(c.Nodes.Replicas()) - 2)
 		if !try(smaller) {
 			break
 		}
@@ -177,25 +177,25 @@ func Shrink(c Case, stillFails Fails) ([]Case, error) {
 	return steps, failed
 }
 
-// Confirm measures the failure rate of the last and smallest of the cases that shrinking accepted. If that case never
+// ConfirmShrunkCase measures the failure rate of the last and smallest of the cases that shrinking accepted. If that case never
 // fails, an earlier step was wrongly accepted, so the function retries at half the index, down to the first case.
-func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
+func ConfirmShrunkCase(cases []Case, tries int, fails FailFunc) (c Case, r FailureRate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]
-		if r, err = Measure(c, tries, fails); r.Hits > 0 || err != nil || i == 0 {
+		if r, err = MeasureFailureRate(c, tries, fails); r.Hits > 0 || err != nil || i == 0 {
 			return c, r, err
 		}
 	}
 }
 
-// Comment returns the header comment of a finding's scenario file, with its failure rates.
-func Comment(command, kind string, r Rate, curve []Step) string {
+// FindingHeaderComment returns the header comment of a finding's scenario file, with its failure rates.
+func FindingHeaderComment(command, kind string, r FailureRate, curve []PrefixFailureRate) string {
 	text := fmt.Sprintf("Found by brownout %s: %s\n\nFailure rate: %s.", command, kind, r)
 	if r.N == 0 {
 		text = fmt.Sprintf("Found by brownout %s: %s\n\nThe failure rate was not measured.", command, kind)
 	}
 	for _, s := range curve[:max(0, len(curve)-1)] {
-		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.Last, "no fault"), s.Failed, s.Tries)
+		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.LastFaultKind, "no fault"), s.Failed, s.Tries)
 	}
 	return text
 }

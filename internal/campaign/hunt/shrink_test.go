@@ -30,8 +30,8 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 		correct, tries := 0, 0
 		for n := range 100 {
 			r := seed.Stream(uint64(n), "flaky")
-			s := NewSession(Case{Nodes: Numbered(5), Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
-				NewGenerator(uint64(n), Numbered(5), supportsAll).Draw(0, 6, Coverage{}))
+			s := NewSession(Case{Nodes: NumberedLayout(5), Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
+				NewGenerator(uint64(n), NumberedLayout(5), supportsAll).Draw(0, 6, Coverage{}))
 			one, two := 2, len(s.Faults)-2
 			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
 			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
@@ -44,8 +44,8 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 				setting := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s[0] == "b=2" })
 				return has("one") && has("two") && setting && c.After >= time.Second && r.Float64() < tt.rate, nil
 			}
-			measured := Rate{Hits: int(10 * tt.rate), N: 10}
-			all, err := Shrink(s.Case, Still(measured, fails))
+			measured := FailureRate{Hits: int(10 * tt.rate), N: 10}
+			all, err := Shrink(s.Case, NewSequentialFailFunc(measured, fails))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -64,7 +64,7 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 }
 
 func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
-	s := NewSession(Case{Nodes: Numbered(3)}, NewGenerator(1, Numbered(3), supportsAll).Draw(0, 6, Coverage{}))
+	s := NewSession(Case{Nodes: NumberedLayout(3)}, NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 6, Coverage{}))
 	left, errTimeout := 4, errors.New("time is over")
 	all, err := Shrink(s.Case, func(Case) (bool, error) {
 		if left--; left < 0 {
@@ -78,7 +78,7 @@ func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
 	}
 }
 
-// If shrinking went too far, [Confirm] must return an earlier case that does fail.
+// If shrinking went too far, [ConfirmShrunkCase] must return an earlier case that does fail.
 func TestShrinkingFallsBackToLargerCaseIfSmallestDoesNotFail(t *testing.T) {
 	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
 	for _, tt := range []struct {
@@ -92,23 +92,23 @@ func TestShrinkingFallsBackToLargerCaseIfSmallestDoesNotFail(t *testing.T) {
 		{"only the original case fails", 300, 400, 3},
 		{"no case fails again", 500, 400, 0},
 	} {
-		c, r, err := Confirm(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.minRate, nil })
-		if err != nil || c.Rate != tt.want || r != (Rate{Hits: tt.hits, N: 3}) {
+		c, r, err := ConfirmShrunkCase(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.minRate, nil })
+		if err != nil || c.Rate != tt.want || r != (FailureRate{Hits: tt.hits, N: 3}) {
 			t.Errorf("%s: %d a second, %v, %v; want %d", tt.name, c.Rate, r, err, tt.want)
 		}
 	}
 }
 
 func TestReproduceReturnsFirstFailingCaseAndItsFailureRate(t *testing.T) {
-	cases := []Case{{Nodes: Numbered(1)}, {Nodes: Numbered(2)}, {Nodes: Numbered(3)}}
+	cases := []Case{{Nodes: NumberedLayout(1)}, {Nodes: NumberedLayout(2)}, {Nodes: NumberedLayout(3)}}
 	for _, tt := range []struct {
 		name string
 		from int // smallest number of nodes with which every second run fails
 		want int
-		rate Rate
+		rate FailureRate
 	}{
-		{"the second case is the first to fail", 2, 2, Rate{Hits: 2, N: 4}},
-		{"none fails", 9, 3, Rate{N: 4 * maxReproduceRounds}},
+		{"the second case is the first to fail", 2, 2, FailureRate{Hits: 2, N: 4}},
+		{"none fails", 9, 3, FailureRate{N: 4 * maxReproduceRounds}},
 	} {
 		n := 0
 		c, r, err := Reproduce(cases, 4,
@@ -121,14 +121,14 @@ func TestReproduceReturnsFirstFailingCaseAndItsFailureRate(t *testing.T) {
 
 // The formatted scenario file must describe the same scenario as the one that was run.
 func TestWrittenFindingFileParsesToTheScenarioThatWasRun(t *testing.T) {
-	settings, _ := Variant("kvserver", 0)
-	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings},
-		NewGenerator(3, Numbered(3), supportsAll).Draw(0, 2, Coverage{}))
+	settings, _ := SettingsForRun("kvserver", 0)
+	s := NewSession(Case{Nodes: NumberedLayout(3), Rate: 300, Settings: settings},
+		NewGenerator(3, NumberedLayout(3), supportsAll).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := s.File(source, Comment("hunt", "stale read", Rate{Hits: 9, N: 10}, nil))
+	file := s.File(source, FindingHeaderComment("hunt", "stale read", FailureRate{Hits: 9, N: 10}, nil))
 	got, err := scenarios.Parse(file, want.File)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)

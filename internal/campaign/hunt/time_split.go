@@ -49,7 +49,7 @@ func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 	load, _ := run.Unpack[run.LoadStartData](events[loads])
 	now := began
 	spend := func(part *time.Duration, until int64) {
-		next := min(max(load.Zero+until, now), ended)
+		next := min(max(load.ZeroMonotonicNS+until, now), ended)
 		*part += time.Duration(next - now)
 		now = next
 	}

@@ -21,7 +21,7 @@ func TestRunTimeIsSplitIntoStartLoadFaultAndRecovery(t *testing.T) {
 	before := []run.Event{
 		node(-40, run.NodeStarted), node(-30, run.NodeReady),
 		{T: -20, Type: run.Note, Kind: run.ClusterNote},
-		{T: -5, Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{Zero: zero})},
+		{T: -5, Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ZeroMonotonicNS: zero})},
 	}
 	after := []run.Event{{T: 100, Type: run.LoadEnded}, {T: 107, Type: run.RunEnded}}
 	for _, tt := range []struct {

@@ -108,7 +108,7 @@ var faultSimplifications = []func(Fault) Fault{
 	func(f Fault) Fault {
 		f.When = ""
 		f.Wait = 0
-		f.Chained = false
+		f.ArmAfterPrevious = false
 		return f
 	},
 	func(f Fault) Fault {

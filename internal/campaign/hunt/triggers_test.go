@@ -12,7 +12,7 @@ import (
 
 // This test also checks that faultSimplifications undo the changes to the main fault.
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
-	plain, with := NewGenerator(1, Numbered(3), supportsAll), NewGenerator(1, Numbered(3), supportsAll)
+	plain, with := NewGenerator(1, NumberedLayout(3), supportsAll), NewGenerator(1, NumberedLayout(3), supportsAll)
 	with.UseTriggers()
 	with.FileOps = mergeFrequentOps(nil, []run.FileOp{
 		{Op: "rename", File: "*.snap", Count: 50},
@@ -41,7 +41,7 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 			t.Fatalf("no fault has %s", want)
 		}
 		if _, _, err := scenarios.Load(scenarios.Hunted,
-			Case{Nodes: Numbered(3), Before: warmupTime, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
+			Case{Nodes: NumberedLayout(3), Before: warmupTime, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
 			t.Error(err)
 		}
 	}

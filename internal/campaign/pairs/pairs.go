@@ -29,7 +29,7 @@ type Options struct {
 	// PATH=VALUE overrides of the scenario: for both targets, for target a only, and for target b only
 	Set, A, B    []string
 	Gates        []string
-	Within, Risk string // equivalence margin and allowed probability of a false answer, as percentages
+	Margin, Risk string // equivalence margin and allowed probability of a false answer, as percentages
 	Pairs        int    // maximum number of pairs of runs; 0 if a time limit determines the number
 	Slice        time.Duration
 	Seed         *uint64 // seed of the first pair of runs; nil to use the scenario's seed
@@ -47,7 +47,7 @@ func (opt Options) runnerOptions(scenario string, pair int) (arms [2]runner.Opti
 			return arms, attributeToFlag(err, set, [...]string{"--a", "--b"}[i])
 		}
 		arms[i].Source = source
-		arms[i].Locate = scenarios.Locate
+		arms[i].LocateError = scenarios.Locate
 	}
 	// If only one target has a disk fault, run both on the slowfs file system, so that its overhead affects both.
 	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() {
@@ -69,11 +69,11 @@ func attributeToFlag(err error, set []string, flag string) error {
 	return err
 }
 
-// Experiment validates the options and returns a new comparison of the scenario.
-func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
-	margin, err := quantity.ParsePercent(opt.Within)
+// NewExperiment validates the options and returns a new comparison of the scenario.
+func (opt Options) NewExperiment(scenario string) (*compare.Experiment, error) {
+	margin, err := quantity.ParsePercent(opt.Margin)
 	if err != nil || margin <= 0 {
-		return nil, fmt.Errorf("--within %q: want a percentage above 0, such as 10%%", opt.Within)
+		return nil, fmt.Errorf("--within %q: want a percentage above 0, such as 10%%", opt.Margin)
 	}
 	risk, err := quantity.ParsePercent(opt.Risk)
 	if err != nil || risk <= 0 || risk >= 50 {
@@ -96,7 +96,7 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	e := compare.New(arms[0].Plan, gates, risk/100, margin)
 	e.A, e.B = opt.A, opt.B
 	if opt.Pairs > 0 {
-		e.Plan(opt.Pairs)
+		e.SetMaxPairs(opt.Pairs)
 	}
 	return e, nil
 }
@@ -104,30 +104,30 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 // parseGates parses the --gate conditions. It returns an error unless both plans can measure each of them.
 func (opt Options) parseGates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 	for _, text := range opt.Gates {
-		g, err := metric.ParseGate(text, metric.Operations(a.Load)...)
+		g, err := metric.ParseGate(text, metric.OpNames(a.Load)...)
 		if err != nil {
 			return nil, fmt.Errorf("--gate: %w", err)
 		}
 		gates = append(gates, g)
 	}
 	for _, g := range gates {
-		if err := g.Usable(metric.ForGate, a); err != nil {
+		if err := g.CheckUsable(metric.ForGate, a); err != nil {
 			return nil, fmt.Errorf("--gate %q: %w", g, err)
 		}
-		if err := g.Usable(metric.ForGate, b); err != nil {
+		if err := g.CheckUsable(metric.ForGate, b); err != nil {
 			return nil, fmt.Errorf("--gate %q: in b, %w", g, err)
 		}
 	}
 	return gates, nil
 }
 
-// Outline returns a description of a comparison that has not run yet.
-func (opt Options) Outline(e *compare.Experiment, scenario string) (compare.Outline, error) {
+// Preview returns a description of a comparison that has not run yet.
+func (opt Options) Preview(e *compare.Experiment, scenario string) (compare.Preview, error) {
 	arms, err := opt.runnerOptions(scenario, 0)
 	if err != nil {
-		return compare.Outline{}, err
+		return compare.Preview{}, err
 	}
-	return e.Outline(arms[0].Plan, arms[1].Plan), nil
+	return e.Preview(arms[0].Plan, arms[1].Plan), nil
 }
 
 // Run executes the next pair of runs. The target whose load starts first alternates from pair to pair.
@@ -148,7 +148,7 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 		arm.Dir = filepath.Join(dir, name)
 		arm.ID = runner.NewID(arm.Plan.Scenario)
 		arm.Pair = pairSession
-		arm.Watch = true
+		arm.StopOnViolation = true
 		arm.Warn = func(err error) { fmt.Fprintf(progress, "brownout: %s: %v\n", name, err) }
 		runs.Go(func() { outcomes[i] = runner.Run(ctx, arm) })
 	}

@@ -18,7 +18,7 @@ const LockFile = ".lock"
 // Lock takes an exclusive lock on a directory, so that no second campaign runs in it. The lock lasts until the returned
 // file is closed or the process ends.
 func Lock(dir string) (*os.File, error) {
-	if err := run.Inside(dir, LockFile); err != nil {
+	if err := run.CheckInsideDir(dir, LockFile); err != nil {
 		return nil, err
 	}
 	f, err := owner.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)

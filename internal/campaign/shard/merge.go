@@ -25,9 +25,9 @@ func Hash(inputs ...any) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%#v", inputs)))
 }
 
-// Differs describes the first difference between two identities. It returns "" if both identify the same shard of the
+// Mismatch describes the first difference between two identities. It returns "" if both identify the same shard of the
 // same campaign.
-func (id Identity) Differs(o Identity) string {
+func (id Identity) Mismatch(o Identity) string {
 	switch {
 	case id.Name != o.Name:
 		return fmt.Sprintf("it is %s, not %s", cmp.Or(id.Name, "unnamed"), cmp.Or(o.Name, "unnamed"))
@@ -44,19 +44,19 @@ func (id Identity) Differs(o Identity) string {
 }
 
 // campaignMismatch returns why id does not belong to the same campaign as o, or "" if it does. Unlike
-// [Identity.Differs], it ignores the shard's index.
+// [Identity.Mismatch], it ignores the shard's index.
 func (id Identity) campaignMismatch(o Identity) string {
-	of := max(1, o.Shard.Of)
+	of := max(1, o.Shard.Count)
 	o.Shard = id.Shard
-	if why := id.Differs(o); why != "" || max(1, id.Shard.Of) == of {
+	if why := id.Mismatch(o); why != "" || max(1, id.Shard.Count) == of {
 		return why
 	}
 	return fmt.Sprintf("it is shard %s, but the others belong to a split into %d", id.Shard, of)
 }
 
-// Find returns the directories, among dirs and their direct subdirectories, that contain the named file. unmatched
+// FindDirs returns the directories, among dirs and their direct subdirectories, that contain the named file. unmatched
 // lists the elements of dirs in which no such directory was found.
-func Find(dirs []string, file string) (found, unmatched []string, err error) {
+func FindDirs(dirs []string, file string) (found, unmatched []string, err error) {
 	has := func(dir string) bool {
 		_, err := os.Lstat(filepath.Join(dir, file))
 		return err == nil
@@ -72,7 +72,7 @@ func Find(dirs []string, file string) (found, unmatched []string, err error) {
 		}
 		before := len(found)
 		for _, e := range entries {
-			if below := filepath.Join(dir, e.Name()); run.Inside(dir, e.Name()) == nil && has(below) {
+			if below := filepath.Join(dir, e.Name()); run.CheckInsideDir(dir, e.Name()) == nil && has(below) {
 				found = append(found, below)
 			}
 		}
@@ -120,9 +120,9 @@ func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (s
 		taken[ids[i].Shard] = dir
 		set.Parts = append(set.Parts, Part[T]{dir, states[i]})
 	}
-	for i := range wanted.Shard.Of {
-		if _, ok := taken[Shard{i + 1, wanted.Shard.Of}]; !ok {
-			set.Missing = append(set.Missing, fmt.Sprintf("shard %d of %d is missing", i+1, wanted.Shard.Of))
+	for i := range wanted.Shard.Count {
+		if _, ok := taken[Shard{i + 1, wanted.Shard.Count}]; !ok {
+			set.Missing = append(set.Missing, fmt.Sprintf("shard %d of %d is missing", i+1, wanted.Shard.Count))
 		}
 	}
 	return set, nil

@@ -9,28 +9,28 @@ import (
 
 // A Shard is the part of a campaign that one machine runs; the zero value is the whole campaign.
 type Shard struct {
-	I int `json:"i,omitempty"` // index of the shard, counted from 1
+	Index int `json:"i,omitempty"` // index of the shard, counted from 1
 	// total number of shards
-	Of int `json:"of,omitempty"`
+	Count int `json:"of,omitempty"`
 }
 
-func (s Shard) String() string { return fmt.Sprintf("%d/%d", max(1, s.I), max(1, s.Of)) }
+func (s Shard) String() string { return fmt.Sprintf("%d/%d", max(1, s.Index), max(1, s.Count)) }
 
-// Share returns the number of items in the largest shard when the given number of items is split.
-func (s Shard) Share(items int) int { return (items + max(1, s.Of) - 1) / max(1, s.Of) }
+// MaxItems returns the number of items in the largest shard when the given number of items is split.
+func (s Shard) MaxItems(items int) int { return (items + max(1, s.Count) - 1) / max(1, s.Count) }
 
 // Has reports whether an item, counted from 0, belongs to the shard.
-func (s Shard) Has(item int) bool { return s.Of <= 1 || item%s.Of == s.I-1 }
+func (s Shard) Has(item int) bool { return s.Count <= 1 || item%s.Count == s.Index-1 }
 
-// Item returns the index in the whole campaign of the shard's nth item. Both count from 0.
-func (s Shard) Item(n int) int { return n*max(1, s.Of) + max(0, s.I-1) }
+// GlobalIndex returns the index in the whole campaign of the shard's nth item. Both count from 0.
+func (s Shard) GlobalIndex(n int) int { return n*max(1, s.Count) + max(0, s.Index-1) }
 
 // Dir returns the shard's output directory, given the default directory of the whole campaign.
 func (s Shard) Dir(campaignDir string) string {
-	if s.Of <= 1 {
+	if s.Count <= 1 {
 		return campaignDir
 	}
-	return fmt.Sprintf("%s-%dof%d", campaignDir, s.I, s.Of)
+	return fmt.Sprintf("%s-%dof%d", campaignDir, s.Index, s.Count)
 }
 
 // schedulerEnvVars lists the environment variables in which job schedulers give a job's shard index and the number of
@@ -51,9 +51,9 @@ var schedulerEnvVars = []struct {
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},
 }
 
-// Of returns the shard that text, such as "2/4", names. If text is empty, it reads the shard from the job scheduler's
+// FromFlagOrEnv returns the shard that text, such as "2/4", names. If text is empty, it reads the shard from the job scheduler's
 // environment variables.
-func Of(text string, env func(string) string) (Shard, error) {
+func FromFlagOrEnv(text string, env func(string) string) (Shard, error) {
 	if text != "" {
 		i, of, _ := strings.Cut(text, "/")
 		return parse("--shard "+text, i, of, 1)

@@ -25,7 +25,7 @@ func TestShardIsParsedFromFlagOrSchedulerEnvironment(t *testing.T) {
 		{"", map[string]string{"CI_NODE_INDEX": "2", "CI_NODE_TOTAL": "2"}, Shard{2, 2}, ""},
 		{"", map[string]string{"BROWNOUT_SHARD_INDEX": "2", "BROWNOUT_SHARDS": "3"}, Shard{3, 3}, ""},
 	} {
-		got, err := Of(tt.flag, func(name string) string { return tt.env[name] })
+		got, err := FromFlagOrEnv(tt.flag, func(name string) string { return tt.env[name] })
 		if got != tt.want || (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) {
 			t.Errorf("%q, %v: %v, %v; want %v, %q", tt.flag, tt.env, got, err, tt.want, tt.err)
 		}
@@ -37,7 +37,7 @@ func TestEachItemBelongsToExactlyOneShard(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		s := Shard{i, 3}
 		for n := range 4 {
-			item := s.Item(n)
+			item := s.GlobalIndex(n)
 			if items = append(items, item); !s.Has(item) || s.Has(item+1) || !(Shard{}).Has(item) {
 				t.Errorf("shard %s and item %d", s, item)
 			}

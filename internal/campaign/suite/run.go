@@ -23,14 +23,14 @@ type Job struct {
 
 // A Runner executes plans in sequence.
 type Runner struct {
-	Out     string // output directory; "" for the default directory, run.StoreDir
+	OutDir  string // output directory; "" for the default directory, run.StoreDir
 	Subdirs bool   // whether each run gets its own directory in Out
 
 	Retries  int  // maximum number of retries of an inconclusive run
 	FailFast bool // whether to stop after the first failure or violation
 
-	Begin func(Job) runner.Options // returns the options of a run
-	Ended func(text.Outcome)       // receives the outcome of each run
+	OptionsFor func(Job) runner.Options // returns the options of a run
+	OnRunEnd   func(text.Outcome)       // receives the outcome of each run
 
 	execute func(context.Context, runner.Options) text.Outcome // replaces [runner.Run] in tests
 }
@@ -45,13 +45,13 @@ func (r Runner) Run(ctx context.Context, plans []*plan.Plan) (done []text.Outcom
 		for retries := 0; ; retries++ {
 			runsByName[p.Scenario]++
 			outcome := r.runOnce(ctx, p, Job{Index: i, Number: runsByName[p.Scenario]})
-			outcome.Again = outcome.Code == run.Inconclusive.ExitCode() && retries < r.Retries && ctx.Err() == nil
-			r.Ended(outcome)
+			outcome.Again = outcome.ExitCode == run.Inconclusive.ExitCode() && retries < r.Retries && ctx.Err() == nil
+			r.OnRunEnd(outcome)
 			done = append(done, outcome)
 			if outcome.Again {
 				continue
 			}
-			if r.stopsSuite(outcome.Code) || ctx.Err() != nil {
+			if r.stopsSuite(outcome.ExitCode) || ctx.Err() != nil {
 				return done, len(plans) - i - 1
 			}
 			break
@@ -62,20 +62,20 @@ func (r Runner) Run(ctx context.Context, plans []*plan.Plan) (done []text.Outcom
 
 func (r Runner) runOnce(ctx context.Context, p *plan.Plan, job Job) text.Outcome {
 	job.ID = runner.NewID(p.Scenario)
-	job.Dir = RunDir(r.Out, job.ID)
-	if r.Out != "" && r.Subdirs {
-		job.Dir = filepath.Join(r.Out, fmt.Sprintf("%s-%d", p.Scenario, job.Number))
+	job.Dir = RunDir(r.OutDir, job.ID)
+	if r.OutDir != "" && r.Subdirs {
+		job.Dir = filepath.Join(r.OutDir, fmt.Sprintf("%s-%d", p.Scenario, job.Number))
 	}
 	began := time.Now()
-	outcome := r.execute(ctx, r.Begin(job))
+	outcome := r.execute(ctx, r.OptionsFor(job))
 	outcome.File = p.File
 	outcome.Number = job.Number
-	outcome.Took = time.Since(began)
-	if outcome.Code == runner.ExitInterrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		outcome.Code = run.Inconclusive.ExitCode()
+	outcome.WallTime = time.Since(began)
+	if outcome.ExitCode == runner.ExitInterrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		outcome.ExitCode = run.Inconclusive.ExitCode()
 		// The result may be complete, if the time limit expired while the run was being judged.
 		if outcome.Result.Schema != "" {
-			outcome.Code = outcome.Result.ExitCode
+			outcome.ExitCode = outcome.Result.ExitCode
 		}
 	}
 	return outcome
@@ -109,7 +109,7 @@ func ExitCode(done []text.Outcome, notStarted int) int {
 	}
 	for _, outcome := range done {
 		if !outcome.Again {
-			codes = append(codes, outcome.Code)
+			codes = append(codes, outcome.ExitCode)
 		}
 	}
 	return WorstCode(codes...)

@@ -51,13 +51,13 @@ func TestRunnerRetriesOrStopsByExitCode(t *testing.T) {
 			}
 			var dirs []string
 			r := tt.runner
-			r.Out = "out"
+			r.OutDir = "out"
 			r.Subdirs = true
-			r.Begin = func(job Job) runner.Options { return runner.Options{Dir: job.Dir} }
+			r.OptionsFor = func(job Job) runner.Options { return runner.Options{Dir: job.Dir} }
 			r.execute = func(_ context.Context, opt runner.Options) text.Outcome {
-				return text.Outcome{Dir: opt.Dir, Code: tt.codes[len(dirs)]}
+				return text.Outcome{Dir: opt.Dir, ExitCode: tt.codes[len(dirs)]}
 			}
-			r.Ended = func(o text.Outcome) { dirs = append(dirs, filepath.Base(o.Dir)) }
+			r.OnRunEnd = func(o text.Outcome) { dirs = append(dirs, filepath.Base(o.Dir)) }
 			done, notStarted := r.Run(ctx, plans)
 			code := ExitCode(done, notStarted)
 			if got := strings.Join(dirs, " "); got != tt.wantDirs || notStarted != tt.wantNotStarted || code != tt.wantCode {
@@ -105,10 +105,10 @@ func TestExitCodeCombinesTheOutcomes(t *testing.T) {
 		want    int
 	}{
 		{"all pass", []text.Outcome{{}, {}}, 0, 0},
-		{"a retry passes", []text.Outcome{{Code: 4, Again: true}, {}}, 0, 0},
-		{"a retry is inconclusive too", []text.Outcome{{Code: 4, Again: true}, {Code: 4}}, 0, 4},
+		{"a retry passes", []text.Outcome{{ExitCode: 4, Again: true}, {}}, 0, 0},
+		{"a retry is inconclusive too", []text.Outcome{{ExitCode: 4, Again: true}, {ExitCode: 4}}, 0, 4},
 		{"a run was not started", []text.Outcome{{}}, 1, 4},
-		{"a failure outranks a run that was not started", []text.Outcome{{Code: 1}}, 1, 1},
+		{"a failure outranks a run that was not started", []text.Outcome{{ExitCode: 1}}, 1, 1},
 	} {
 		if got := ExitCode(tt.done, tt.missing); got != tt.want {
 			t.Errorf("%s: exit %d, want %d", tt.name, got, tt.want)

@@ -30,7 +30,7 @@ type Run struct {
 	Dir      string        `json:"dir"` // name of the run's directory inside the suite's directory
 	Code     int           `json:"exit_code"`
 	Error    string        `json:"error,omitempty"` // why the run has no result
-	Took     time.Duration `json:"took_ns"`
+	Duration time.Duration `json:"took_ns"`
 	Retried  bool          `json:"retried,omitempty"`
 }
 
@@ -38,7 +38,7 @@ type Run struct {
 func Save(dir string, id shard.Identity, done []text.Outcome, notStarted int) error {
 	s := State{Campaign: id, Runs: []Run{}, NotStarted: notStarted}
 	for _, o := range done {
-		r := Run{o.Scenario, o.File, o.Seed, filepath.Base(o.Dir), o.Code, "", o.Took, o.Again}
+		r := Run{o.Scenario, o.File, o.Seed, filepath.Base(o.Dir), o.ExitCode, "", o.WallTime, o.Again}
 		if o.Result.Schema == "" {
 			r.Error = o.Reason()
 		}
@@ -70,29 +70,29 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 		for _, r := range p.State.Runs {
 			o := text.Outcome{
 				Scenario: r.Scenario, File: r.File, Seed: r.Seed, Dir: filepath.Join(p.Dir, filepath.Base(r.Dir)),
-				Code: r.Code, Took: r.Took, Again: r.Retried,
+				ExitCode: r.Code, WallTime: r.Duration, Again: r.Retried,
 			}
 			if r.Error != "" {
 				o.Err = errors.New(r.Error)
-			} else if err := run.Inside(p.Dir, filepath.Base(r.Dir)); err != nil {
+			} else if err := run.CheckInsideDir(p.Dir, filepath.Base(r.Dir)); err != nil {
 				o.Err = err
 				o.Dir = ""
 			} else if o.Result, o.Err = run.ReadResult(run.FS(o.Dir)); o.Err != nil {
 				o.Result = run.Result{}
 				o.Err = fmt.Errorf("%s: %w", o.Dir, o.Err)
 			}
-			if o.Code == runner.ExitInterrupted || (o.Code == 0 && o.Err != nil) {
-				o.Code = inconclusive
+			if o.ExitCode == runner.ExitInterrupted || (o.ExitCode == 0 && o.Err != nil) {
+				o.ExitCode = inconclusive
 			}
 			add(o)
 		}
 		if n := p.State.NotStarted; n > 0 {
-			add(text.Outcome{Scenario: "shard", Dir: p.Dir, Code: inconclusive, Err: fmt.Errorf(
+			add(text.Outcome{Scenario: "shard", Dir: p.Dir, ExitCode: inconclusive, Err: fmt.Errorf(
 				"shard %s in %s is incomplete; runs not started: %d", p.State.Campaign.Shard, p.Dir, n)})
 		}
 	}
 	for _, why := range set.Missing {
-		add(text.Outcome{Scenario: "shard", Code: inconclusive, Err: errors.New(why)})
+		add(text.Outcome{Scenario: "shard", ExitCode: inconclusive, Err: errors.New(why)})
 	}
 	return all
 }

@@ -12,11 +12,11 @@ import (
 
 func TestMergeCountsMissingShardsAndResultsAsInconclusive(t *testing.T) {
 	one, two := t.TempDir(), t.TempDir()
-	id := func(i int) shard.Identity { return shard.Identity{Shard: shard.Shard{I: i, Of: 3}} }
+	id := func(i int) shard.Identity { return shard.Identity{Shard: shard.Shard{Index: i, Count: 3}} }
 	gone := text.Outcome{Scenario: "a", Dir: "a-1"}
 	gone.Result.Schema = "any"
 	if err := errors.Join(
-		Save(one, id(1), []text.Outcome{{Scenario: "a", Dir: "a-1", Code: 5, Err: errors.New("no fuse")}}, 2),
+		Save(one, id(1), []text.Outcome{{Scenario: "a", Dir: "a-1", ExitCode: 5, Err: errors.New("no fuse")}}, 2),
 		Save(two, id(2), []text.Outcome{gone}, 0),
 	); err != nil {
 		t.Fatal(err)
@@ -24,7 +24,7 @@ func TestMergeCountsMissingShardsAndResultsAsInconclusive(t *testing.T) {
 	set, err := shard.Gather([]string{one, two}, Read)
 	var got []string
 	for _, o := range Merge(set) {
-		got = append(got, fmt.Sprint(o.Scenario, o.Number, " exit ", o.Code))
+		got = append(got, fmt.Sprint(o.Scenario, o.Number, " exit ", o.ExitCode))
 	}
 	if want := []string{"a1 exit 5", "shard1 exit 4", "a2 exit 4", "shard2 exit 4"}; err != nil ||
 		!slices.Equal(got, want) {

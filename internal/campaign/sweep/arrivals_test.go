@@ -31,10 +31,10 @@ func TestRelativeThroughputCorrectsForRandomArrivals(t *testing.T) {
 		{"retries", plan.Load{Rate: 200, Mix: mix, Retries: 1}, 88, 88, 0.8},
 	} {
 		v := Trial{
-			Offered: offeredRates(tt.load),
-			Phases:  []run.Phase{oneSecondPhase("baseline", 110, 110), oneSecondPhase("fault", tt.due, tt.done)},
+			OfferedRates: offeredRates(tt.load),
+			Phases:       []run.Phase{oneSecondPhase("baseline", 110, 110), oneSecondPhase("fault", tt.due, tt.done)},
 		}
-		if got, ok := throughput.Of(v); !ok || !(math.Abs(got-tt.want) < 1e-9) {
+		if got, ok := throughput.ValueIn(v); !ok || !(math.Abs(got-tt.want) < 1e-9) {
 			t.Errorf("%s: %v, %v; want %v", tt.name, got, ok, tt.want)
 		}
 	}

@@ -46,7 +46,7 @@ func (d *Design) prepareStabilityMap(limit scenarios.Words) error {
 		return s.Mistake(limit, "recovery is measured after a trigger and compared with a baseline",
 			"give the timeline a baseline, a fault or load entry, and a recovery of about 10s")
 	}
-	d.Map = true
+	d.FindsStabilityMap = true
 	d.Dose = i
 	d.sweptFormat = sc
 	return nil
@@ -72,21 +72,21 @@ func whyRecoveryUnclassified(r run.Result) string {
 		}
 	}
 	for _, a := range r.Actions {
-		if a.Verified != run.BitYes {
+		if a.Verified != run.EffectVerified {
 			return fmt.Sprintf("%s %s was not verified: %s", a.ID, a.Kind, a.Why)
 		}
 	}
 	for _, e := range r.LoadEntries {
-		if e.Verified != run.BitYes {
+		if e.Verified != run.EffectVerified {
 			return e.Label() + " was not verified: " + e.Why
 		}
 	}
 	return ""
 }
 
-// A Cell is one point of a stability map. It counts the valid trials at one load by their recovery class, such as
+// A LoadResult is one point of a stability map. It counts the valid trials at one load by their recovery class, such as
 // "recovered" or "metastable".
-type Cell struct {
+type LoadResult struct {
 	Setting Setting                   `json:"-"`
 	Load    float64                   `json:"load"`
 	Classes map[run.RecoveryClass]int `json:"classes"`
@@ -94,35 +94,35 @@ type Cell struct {
 	safe, unsafe int
 }
 
-// A Boundary is the highest load at which the store recovers from one triggering fault. [Boundary.Safe] is 0 if the
-// store recovered at no tested load, and [Boundary.Unsafe] is 0 if it recovered at all of them.
+// A Boundary is the highest load at which the store recovers from one triggering fault. [Boundary.HighestSafeLoad] is 0 if the
+// store recovered at no tested load, and [Boundary.LowestUnsafeLoad] is 0 if it recovered at all of them.
 type Boundary struct {
-	Curve  string  `json:"curve,omitempty"`
-	Legend string  `json:"-"` // readable form of Curve
-	Safe   float64 `json:"highest_safe_load"`
-	Unsafe float64 `json:"lowest_unsafe_load"`
+	Curve            string  `json:"curve,omitempty"`
+	Legend           string  `json:"-"` // readable form of Curve
+	HighestSafeLoad  float64 `json:"highest_safe_load"`
+	LowestUnsafeLoad float64 `json:"lowest_unsafe_load"`
 	// the most frequent recovery class at the lowest unsafe load
-	Beyond run.RecoveryClass `json:"class_beyond,omitempty"`
-	Runs   int               `json:"runs"`
-	Mixed  int               `json:"contradicting_runs"` // number of trials whose result contradicts the boundary
-	Cells  []Cell            `json:"cells"`              // the tested loads and their results, in ascending order
+	UnsafeClass       run.RecoveryClass `json:"class_beyond,omitempty"`
+	Runs              int               `json:"runs"`
+	ContradictingRuns int               `json:"contradicting_runs"` // number of trials whose result contradicts the boundary
+	Cells             []LoadResult      `json:"cells"`              // the tested loads and their results, in ascending order
 
 	firstUnsafeIndex int // index in Cells of the lowest unsafe load
 }
 
-// A Map is a stability map: the highest load at which the store recovers, for each triggering fault of a sweep. Loads
+// A StabilityMap is a stability map: the highest load at which the store recovers, for each triggering fault of a sweep. Loads
 // are in the unit in which the sweep file gives them.
-type Map struct {
-	Safe       float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
-	Boundaries []Boundary `json:"boundaries"`
+type StabilityMap struct {
+	HighestSafeLoad float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
+	Boundaries      []Boundary `json:"boundaries"`
 }
 
 // findBoundary splits a curve's loads into safe and unsafe so that the fewest trials are on the wrong side. If several
 // splits are equally good, it chooses the one at the lowest load.
 func (d *Design) findBoundary(c Curve, trials []Trial) Boundary {
-	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
+	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []LoadResult{}}
 	for _, s := range d.sortedBySweptValue(c) {
-		cell := Cell{Setting: s, Load: d.sweptFormat.parseValue(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
+		cell := LoadResult{Setting: s, Load: d.sweptFormat.parseValue(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
 		for _, v := range trials {
 			if v.Excluded != "" || !v.equal(s) {
 				continue
@@ -137,39 +137,39 @@ func (d *Design) findBoundary(c Curve, trials []Trial) Boundary {
 		if n := cell.safe + cell.unsafe; n > 0 {
 			b.Cells = append(b.Cells, cell)
 			b.Runs += n
-			b.Mixed += cell.safe
+			b.ContradictingRuns += cell.safe
 		}
 	}
-	wrong := b.Mixed
+	wrong := b.ContradictingRuns
 	for i, cell := range b.Cells {
 		wrong += cell.unsafe - cell.safe
-		if wrong < b.Mixed {
-			b.Mixed = wrong
+		if wrong < b.ContradictingRuns {
+			b.ContradictingRuns = wrong
 			b.firstUnsafeIndex = i + 1
 		}
 	}
 	if b.firstUnsafeIndex > 0 {
-		b.Safe = b.Cells[b.firstUnsafeIndex-1].Load
+		b.HighestSafeLoad = b.Cells[b.firstUnsafeIndex-1].Load
 	}
 	if b.firstUnsafeIndex < len(b.Cells) {
 		cell := b.Cells[b.firstUnsafeIndex]
-		b.Unsafe = cell.Load
-		b.Beyond = slices.MaxFunc([]run.RecoveryClass{run.Metastable, run.Stuck, run.Overloaded, run.Unavailable},
+		b.LowestUnsafeLoad = cell.Load
+		b.UnsafeClass = slices.MaxFunc([]run.RecoveryClass{run.Metastable, run.Stuck, run.Overloaded, run.Unavailable},
 			func(x, y run.RecoveryClass) int { return cmp.Compare(cell.Classes[x], cell.Classes[y]) })
 	}
 	return b
 }
 
 // stabilityMap returns the highest safe load of each curve, or nil if the sweep does not ask for a stability map.
-func (d *Design) stabilityMap(trials []Trial) *Map {
-	if !d.Map {
+func (d *Design) stabilityMap(trials []Trial) *StabilityMap {
+	if !d.FindsStabilityMap {
 		return nil
 	}
-	m := &Map{Safe: math.Inf(1)}
+	m := &StabilityMap{HighestSafeLoad: math.Inf(1)}
 	for _, c := range d.Curves(trials) {
 		b := d.findBoundary(c, trials)
 		m.Boundaries = append(m.Boundaries, b)
-		m.Safe = min(m.Safe, b.Safe)
+		m.HighestSafeLoad = min(m.HighestSafeLoad, b.HighestSafeLoad)
 	}
 	return m
 }
@@ -184,18 +184,18 @@ func (d *Design) nextBoundarySettings(c Curve, before []Trial) []Setting {
 			return t.valid >= trials || t.invalid > d.Sweep.Retries
 		})
 	}
-	if pending := needingTrials(1, c.Doses...); len(pending) > 0 {
+	if pending := needingTrials(1, c.Settings...); len(pending) > 0 {
 		return pending
 	}
 	b := d.findBoundary(c, before)
 	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+maxBisections {
 		return nil // Give up: the outcome is random over a wide range of loads near the boundary.
 	}
-	if b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
+	if b.HighestSafeLoad > 0 && b.LowestUnsafeLoad > targetLoadRatio*b.HighestSafeLoad {
 		// The midpoint may have no valid trial, so also try the thirds.
 		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} {
-			s, load := d.withSweptValue(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
-			if pending := needingTrials(1, s); len(pending) > 0 && b.Safe < load && load < b.Unsafe {
+			s, load := d.withSweptValue(b.Cells[0].Setting, b.HighestSafeLoad*math.Pow(b.LowestUnsafeLoad/b.HighestSafeLoad, part))
+			if pending := needingTrials(1, s); len(pending) > 0 && b.HighestSafeLoad < load && load < b.LowestUnsafeLoad {
 				return pending
 			}
 		}
@@ -210,8 +210,8 @@ func (d *Design) nextBoundarySettings(c Curve, before []Trial) []Setting {
 // maxBisections is the number of bisections that narrow a load ratio of 1000 down to [targetLoadRatio].
 const maxBisections = 7
 
-// MapLines describes a stability map in sentences, the highest safe load last.
-func (d *Design) MapLines(m *Map) (out []string) {
+// DescribeStabilityMap describes a stability map in sentences, the highest safe load last.
+func (d *Design) DescribeStabilityMap(m *StabilityMap) (out []string) {
 	if m == nil {
 		return nil
 	}
@@ -221,31 +221,31 @@ func (d *Design) MapLines(m *Map) (out []string) {
 		switch {
 		case b.Runs == 0:
 			text = "no valid trial"
-		case b.Unsafe == 0:
-			text = "recovers at every tested load, up to " + d.FormatDose(b.Safe)
-		case b.Safe == 0:
-			text = fmt.Sprintf("%s even at the lowest load, %s", b.Beyond, d.FormatDose(b.Unsafe))
+		case b.LowestUnsafeLoad == 0:
+			text = "recovers at every tested load, up to " + d.FormatSweptValue(b.HighestSafeLoad)
+		case b.HighestSafeLoad == 0:
+			text = fmt.Sprintf("%s even at the lowest load, %s", b.UnsafeClass, d.FormatSweptValue(b.LowestUnsafeLoad))
 		default:
-			text = fmt.Sprintf("recovers up to %s, %s from %s", d.FormatDose(b.Safe), b.Beyond, d.FormatDose(b.Unsafe))
+			text = fmt.Sprintf("recovers up to %s, %s from %s", d.FormatSweptValue(b.HighestSafeLoad), b.UnsafeClass, d.FormatSweptValue(b.LowestUnsafeLoad))
 		}
 		text += fmt.Sprintf("; n=%d", b.Runs)
-		if b.Mixed > 0 {
-			text += fmt.Sprintf(", %d on the other side", b.Mixed)
+		if b.ContradictingRuns > 0 {
+			text += fmt.Sprintf(", %d on the other side", b.ContradictingRuns)
 		}
-		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
+		if !d.Sweep.Search && b.HighestSafeLoad > 0 && b.LowestUnsafeLoad > targetLoadRatio*b.HighestSafeLoad {
 			text += "; add search: true to narrow the range"
 		}
 		if b.Legend != "" {
 			text = b.Legend + ": " + text
 		}
 		out = append(out, text)
-		bounded = bounded || b.Unsafe > 0
+		bounded = bounded || b.LowestUnsafeLoad > 0
 	}
 	switch {
-	case m.Safe == 0:
+	case m.HighestSafeLoad == 0:
 		return append(out, "highest safe load: unknown; no tested load was safe for every trigger")
 	case !bounded:
-		return append(out, "highest safe load: at least "+d.FormatDose(m.Safe)+"; list a higher load to find it")
+		return append(out, "highest safe load: at least "+d.FormatSweptValue(m.HighestSafeLoad)+"; list a higher load to find it")
 	}
-	return append(out, "highest safe load: "+d.FormatDose(m.Safe))
+	return append(out, "highest safe load: "+d.FormatSweptValue(m.HighestSafeLoad))
 }

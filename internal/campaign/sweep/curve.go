@@ -23,8 +23,8 @@ type Point struct {
 // A Curve is a group of settings that differ only in the swept value, which is the value of the numeric field on the x
 // axis.
 type Curve struct {
-	Setting // the field values that all settings of the curve share; the swept field's value is ""
-	Doses   []Setting
+	Setting  // the field values that all settings of the curve share; the swept field's value is ""
+	Settings []Setting
 }
 
 const (
@@ -39,7 +39,7 @@ func newPoint(f Metric, s Setting, trials []Trial) Point {
 		if trials[i].Excluded != "" || !trials[i].equal(s) {
 			continue
 		}
-		if x, ok := f.Of(trials[i]); ok {
+		if x, ok := f.ValueIn(trials[i]); ok {
 			values = append(values, x)
 		}
 	}
@@ -71,7 +71,7 @@ func (p Point) withValues(f Metric, values []float64) Point {
 	for i := range values {
 		values[i] = max(values[i], minPositiveValue)
 	}
-	g := stats.NewGeometric(values)
+	g := stats.NewGeometricMean(values)
 	p.Mid = g.Mean
 	p.logStdDev = g.SD
 	p.Low, p.High = g.Interval(confidence)
@@ -80,7 +80,7 @@ func (p Point) withValues(f Metric, values []float64) Point {
 
 // Points returns a curve's points for a metric, in ascending order of the swept value.
 func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
-	for _, s := range c.Doses {
+	for _, s := range c.Settings {
 		p := newPoint(f, s, trials)
 		if d.Dose >= 0 {
 			p.Dose = d.sweptFormat.parseValue(s.Levels[d.Dose])
@@ -102,8 +102,8 @@ func (d *Design) Curves(trials []Trial) []Curve {
 		}
 		for i := range out {
 			c := &out[i]
-			if c.equal(d.curveOf(v.Setting)) && !slices.ContainsFunc(c.Doses, v.equal) {
-				c.Doses = append(c.Doses, v.Setting)
+			if c.equal(d.curveOf(v.Setting)) && !slices.ContainsFunc(c.Settings, v.equal) {
+				c.Settings = append(c.Settings, v.Setting)
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func (d *Design) listedCurves() (out []Curve) {
 		if i < 0 {
 			out, i = append(out, Curve{Setting: shared}), len(out)
 		}
-		out[i].Doses = append(out[i].Doses, s)
+		out[i].Settings = append(out[i].Settings, s)
 	}
 	return out
 }

@@ -25,8 +25,8 @@ func (d *Design) Label(s Setting) string {
 	if s.Control {
 		out = append([]string{"no fault"}, out...)
 	}
-	if s.Way != "" {
-		out = append(out, "ramp "+s.Way)
+	if s.RampDirection != "" {
+		out = append(out, "ramp "+s.RampDirection)
 	}
 	return strings.Join(out, ", ")
 }
@@ -60,8 +60,8 @@ func pathWithinFault(path string) string {
 	return path
 }
 
-// Estimate describes the remaining runs and their duration.
-func (d *Design) Estimate(done []Trial) string {
+// RemainingWorkText describes the remaining runs and their duration.
+func (d *Design) RemainingWorkText(done []Trial) string {
 	minRuns, maxRuns := d.Runs(done)
 	if maxRuns == 0 {
 		return fmt.Sprintf("%s: all %d runs are done", d.Sweep.Name, len(done))
@@ -84,7 +84,7 @@ func (d *Design) Estimate(done []Trial) string {
 	if d.Sweep.Search && len(d.Limits) > 0 {
 		text += ", plus runs at the values that the search selects"
 	}
-	if d.Shard.Of > 1 {
+	if d.Shard.Count > 1 {
 		text += fmt.Sprintf("; shard %s", d.Shard)
 	}
 	if len(done) > 0 {
@@ -99,7 +99,7 @@ func (d *Design) trialDuration(done []Trial) time.Duration {
 	if len(done) > 0 {
 		sum := int64(0)
 		for _, v := range done {
-			sum += v.Took
+			sum += v.Duration
 		}
 		return time.Duration(sum / int64(len(done)))
 	}
@@ -122,22 +122,22 @@ func (d *Design) trialDuration(done []Trial) time.Duration {
 // Describe prints the sweep's varied fields, its goals, and the order of its next block of trials.
 func (d *Design) Describe(w io.Writer, done []Trial) error {
 	var b strings.Builder
-	fmt.Fprintln(&b, d.Estimate(done))
+	fmt.Fprintln(&b, d.RemainingWorkText(done))
 	fmt.Fprintln(&b)
 	for _, f := range d.Sweep.Factors {
-		fmt.Fprintf(&b, "%s: %s\n", f.Path, escape.Line(strings.Join(f.Shown(), ", ")))
+		fmt.Fprintf(&b, "%s: %s\n", f.Path, escape.SingleLine(strings.Join(f.Shown(), ", ")))
 	}
 	s := d.Sweep
 	fmt.Fprintf(&b, "%d settings and %d fault-free controls in each block; each runs %s times",
 		len(d.settings), len(d.controls), d.Repeats())
-	if d.Within > 0 {
-		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric, quantity.Percent(d.Within*100))
+	if d.TargetPrecision > 0 {
+		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric, quantity.Percent(d.TargetPrecision*100))
 	}
 	fmt.Fprintf(&b, "\nan inconclusive run is retried, at most %d times per setting\n", s.Retries)
 	for _, l := range d.Limits {
 		fmt.Fprintf(&b, "threshold to find: %s\n", l.Text)
 	}
-	if d.Map {
+	if d.FindsStabilityMap {
 		b.WriteString("threshold to find: the highest load at which the store recovers\n")
 	}
 	next := d.Next(done)
@@ -145,31 +145,31 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 		fmt.Fprintf(&b, "\nblock %d, in this order (seed %d):\n", next[0].Block+1, s.Seed)
 	}
 	for _, v := range next {
-		fmt.Fprintf(&b, "  %s\n", escape.Line(d.Label(v.Setting)))
+		fmt.Fprintf(&b, "  %s\n", escape.SingleLine(d.Label(v.Setting)))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// An Outline summarizes the remaining work of a sweep. It is the JSON form of the text that [Design.Describe] prints.
-type Outline struct {
-	Name      string   `json:"name"`
-	Settings  int      `json:"settings"`
-	Controls  int      `json:"controls"`
-	Least     int      `json:"runs_least"`
-	Most      int      `json:"runs_most"`
-	Each      int64    `json:"run_ns"` // estimated duration of a trial
-	Shard     Shard    `json:"shard,omitzero"`
-	NextBlock []string `json:"next_block"`
+// An RemainingWork summarizes the remaining work of a sweep. It is the JSON form of the text that [Design.Describe] prints.
+type RemainingWork struct {
+	Name          string   `json:"name"`
+	Settings      int      `json:"settings"`
+	Controls      int      `json:"controls"`
+	MinRuns       int      `json:"runs_least"`
+	MaxRuns       int      `json:"runs_most"`
+	TrialDuration int64    `json:"run_ns"` // estimated duration of a trial
+	Shard         Shard    `json:"shard,omitzero"`
+	NextBlock     []string `json:"next_block"`
 }
 
-// Outline returns the work that remains after the trials in done.
-func (d *Design) Outline(done []Trial) Outline {
-	o := Outline{
+// RemainingWork returns the work that remains after the trials in done.
+func (d *Design) RemainingWork(done []Trial) RemainingWork {
+	o := RemainingWork{
 		Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls),
-		Each: int64(d.trialDuration(done)), Shard: d.Shard, NextBlock: []string{},
+		TrialDuration: int64(d.trialDuration(done)), Shard: d.Shard, NextBlock: []string{},
 	}
-	o.Least, o.Most = d.Runs(done)
+	o.MinRuns, o.MaxRuns = d.Runs(done)
 	for _, v := range d.Next(done) {
 		o.NextBlock = append(o.NextBlock, d.Label(v.Setting))
 	}
@@ -182,17 +182,17 @@ func (d *Design) Line(v Trial) string {
 	if v.Excluded != "" {
 		return text + "  excluded: " + v.Excluded
 	}
-	if d.Map {
+	if d.FindsStabilityMap {
 		text += fmt.Sprintf("  %-10s", v.Recovery)
 	}
-	value, ok := d.Metric.Of(v)
+	value, ok := d.Metric.ValueIn(v)
 	if !ok {
 		return text + "  no value for " + d.Metric.String()
 	}
 	text = fmt.Sprintf("%s  %s %s", text, d.Metric, Format(value, d.Metric.Unit()))
 	shown := map[string]bool{d.Metric.String(): true}
 	for _, l := range d.Limits {
-		if value, ok := l.Metric.Of(v); ok && !shown[l.Metric.String()] {
+		if value, ok := l.Metric.ValueIn(v); ok && !shown[l.Metric.String()] {
 			shown[l.Metric.String()] = true
 			text += fmt.Sprintf("  %s %s", l.Metric, Format(value, l.Metric.Unit()))
 		}
@@ -204,4 +204,4 @@ func (d *Design) Line(v Trial) string {
 }
 
 // Format formats a value in the unit of a [Metric].
-func Format(v float64, unit string) string { return metric.Show(v, unit) }
+func Format(v float64, unit string) string { return metric.FormatValue(v, unit) }

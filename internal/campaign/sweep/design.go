@@ -16,24 +16,24 @@ import (
 // A Setting is one combination of values (levels) for the scenario fields that a sweep varies (its factors). A control
 // setting runs without faults, and has "" for the factors that are fields of faults.
 type Setting struct {
-	Levels  []string `json:"levels"`
-	Control bool     `json:"control,omitempty"`
-	Way     string   `json:"way,omitempty"` // direction of the load ramp, "up" or "down", in a sweep with stairs
+	Levels        []string `json:"levels"`
+	Control       bool     `json:"control,omitempty"`
+	RampDirection string   `json:"way,omitempty"` // direction of the load ramp, "up" or "down", in a sweep with stairs
 }
 
 func (s Setting) equal(o Setting) bool {
-	return s.Control == o.Control && s.Way == o.Way && slices.Equal(s.Levels, o.Levels)
+	return s.Control == o.Control && s.RampDirection == o.RampDirection && slices.Equal(s.Levels, o.Levels)
 }
 
 // A Design is the plan of a sweep. It decides which settings run, in which order and how often.
 type Design struct {
-	Sweep  *scenarios.Sweep
-	Metric Metric  // the main metric, which the sweep reports for each setting
-	Within float64 // target relative half-width of Metric's confidence interval; 0 for a fixed number of runs
-	Limits []Limit
-	Dose   int // index of the swept factor, the numeric field on the x axis; -1 if there is none
-	Shard  Shard
-	Map    bool // whether the sweep searches for the load above which the store fails metastably
+	Sweep             *scenarios.Sweep
+	Metric            Metric  // the main metric, which the sweep reports for each setting
+	TargetPrecision   float64 // target relative half-width of Metric's confidence interval; 0 for a fixed number of runs
+	Limits            []Limit
+	Dose              int // index of the swept factor, the numeric field on the x axis; -1 if there is none
+	Shard             Shard
+	FindsStabilityMap bool // whether the sweep searches for the load above which the store fails metastably
 
 	settings     []Setting
 	controls     []Setting
@@ -80,13 +80,13 @@ func newDesign(s *scenarios.Sweep, shard Shard, maxRuns int, stored bool) (*Desi
 	if err := d.parseGoals(); err != nil {
 		return nil, err
 	}
-	if s.Search && (d.Dose < 0 || (len(d.Limits) == 0 && !d.Map)) {
+	if s.Search && (d.Dose < 0 || (len(d.Limits) == 0 && !d.FindsStabilityMap)) {
 		return nil, s.TooMuch("search needs a numeric field and at least one limit",
 			"for example, limits: [throughput < 90% of baseline]")
 	}
-	if s.Search && shard.Of > len(d.listedCurves()) {
+	if s.Search && shard.Count > len(d.listedCurves()) {
 		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d shards: each curve is searched "+
-			"sequentially, and there are %d curves", shard.Of, len(d.listedCurves())), "")
+			"sequentially, and there are %d curves", shard.Count, len(d.listedCurves())), "")
 	}
 	if err := d.prepareLoadRamp(); err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func newDesign(s *scenarios.Sweep, shard Shard, maxRuns int, stored bool) (*Desi
 // "search".
 func (d *Design) Repeats() scenarios.Repeats {
 	r := d.Sweep.Repeats
-	if d.Within == 0 && !d.Sweep.Search {
+	if d.TargetPrecision == 0 && !d.Sweep.Search {
 		r.Most = r.Least
 	}
 	return r
@@ -146,7 +146,7 @@ func (d *Design) expandSettings(maxRuns int) error {
 		d.settings = append(d.settings, Setting{Levels: row})
 		d.recordFileOps(sc)
 		d.recordMetricScope(sc)
-		if sc.Timeline.Faulty() == 0 || d.Map {
+		if sc.Timeline.Faulty() == 0 || d.FindsStabilityMap {
 			continue
 		}
 		c := d.controlOf(row)
@@ -194,8 +194,8 @@ func (d *Design) completeLevels(s Setting) []string {
 // fault-free control and each setting that needs more trials once. Its order is random but seeded, so that drift of the
 // host affects all settings equally.
 func (d *Design) Next(done []Trial) []Trial {
-	first := max(0, d.Shard.I-1)
-	step := max(1, d.Shard.Of)
+	first := max(0, d.Shard.Index-1)
+	step := max(1, d.Shard.Count)
 	if d.Sweep.Search {
 		first = 0
 		step = 1
@@ -235,11 +235,11 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 	for _, s := range all {
 		t := countTrialsOf(s, done)
 		if !slices.Contains(t.blocks, block) && t.invalid <= d.Sweep.Retries {
-			out = append(out, Trial{Setting: s, Block: block, Try: t.tries[block] + 1})
+			out = append(out, Trial{Setting: s, Block: block, Attempt: t.tries[block] + 1})
 		}
 	}
 	// Retries of inconclusive trials come last, which gives a busy host time to become idle.
-	slices.SortStableFunc(out, func(a, b Trial) int { return cmp.Compare(a.Try, b.Try) })
+	slices.SortStableFunc(out, func(a, b Trial) int { return cmp.Compare(a.Attempt, b.Attempt) })
 	return out
 }
 
@@ -272,8 +272,8 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 	if d.Sweep.Search {
 		return d.nextSearchSettings(before)
 	}
-	minRepeats := d.Shard.Share(d.Sweep.Repeats.Least)
-	maxRepeats := d.Shard.Share(d.Sweep.Repeats.Most)
+	minRepeats := d.Shard.MaxItems(d.Sweep.Repeats.Least)
+	maxRepeats := d.Shard.MaxItems(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
 		t := countTrialsOf(s, before)
 		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats ||
@@ -288,18 +288,18 @@ func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 // isPreciseEnough reports whether the main metric's confidence interval at a setting is as narrow as requested. A shard
 // assumes that the other shards contribute as many trials as it does.
 func (d *Design) isPreciseEnough(s Setting, trials []Trial) bool {
-	if d.Within == 0 {
+	if d.TargetPrecision == 0 {
 		return true
 	}
 	p := newPoint(d.Metric, s, trials)
 	if p.N < 2 {
 		return false
 	}
-	shards := math.Sqrt(float64(max(1, d.Shard.Of)))
+	shards := math.Sqrt(float64(max(1, d.Shard.Count)))
 	if d.Metric.MayBeZero() {
-		return stats.NewMean(p.values).HalfWidth(p.N, confidence)/shards <= d.Within*math.Abs(p.Mid)
+		return stats.NewMean(p.values).HalfWidth(p.N, confidence)/shards <= d.TargetPrecision*math.Abs(p.Mid)
 	}
-	return math.Log(p.High/p.Low)/2/shards <= math.Log1p(d.Within)
+	return math.Log(p.High/p.Low)/2/shards <= math.Log1p(d.TargetPrecision)
 }
 
 // Runs returns the minimum and maximum number of remaining trials.
@@ -307,7 +307,7 @@ func (d *Design) Runs(done []Trial) (minRuns, maxRuns int) {
 	count := func(repeats int) (n int) {
 		for _, s := range append(slices.Clone(d.settings), d.controls...) {
 			t := countTrialsOf(s, done)
-			n += max(0, d.Shard.Share(repeats)-t.valid)
+			n += max(0, d.Shard.MaxItems(repeats)-t.valid)
 		}
 		return n
 	}
@@ -316,7 +316,7 @@ func (d *Design) Runs(done []Trial) (minRuns, maxRuns int) {
 	}
 	minRuns, maxRuns = count(d.Repeats().Least), count(d.Repeats().Most)
 	// A search for the stability map runs each listed load only once.
-	if d.Map && d.Sweep.Search && len(d.Limits) == 0 {
+	if d.FindsStabilityMap && d.Sweep.Search && len(d.Limits) == 0 {
 		minRuns, maxRuns = count(1), count(1)+len(d.listedCurves())*(maxBisections+2*d.Repeats().Least-2)
 	}
 	return max(minRuns, 1), max(maxRuns, 1)

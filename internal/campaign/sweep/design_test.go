@@ -166,7 +166,7 @@ func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
 func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"repeats: 3\nretries: 2\n")
 	done := fakeStore{slowdown: constantSlowdown(2), isInvalid: func(v Trial) bool {
-		return !v.Control && (v.Levels[0] == "100ms" || (v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1))
+		return !v.Control && (v.Levels[0] == "100ms" || (v.Levels[0] == "10ms" && v.Block == 1 && v.Attempt == 1))
 	}}.runSweep(t, d)
 	for level, want := range map[string]trialCounts{"1ms": {valid: 3}, "10ms": {valid: 3, invalid: 1}, "100ms": {invalid: 3}} {
 		if got := countTrialsOf(Setting{Levels: []string{level}}, done); got.valid != want.valid ||
@@ -180,7 +180,7 @@ func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
 func TestShardsTogetherRunEveryRepetition(t *testing.T) {
 	blocks := map[int]int{}
 	for i := range 3 {
-		d, err := loadDesign(t, varyThreeDelays+"repeats: 6\n", Shard{I: i + 1, Of: 3})
+		d, err := loadDesign(t, varyThreeDelays+"repeats: 6\n", Shard{Index: i + 1, Count: 3})
 		if err != nil {
 			t.Fatal(err)
 		}

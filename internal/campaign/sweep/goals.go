@@ -66,7 +66,7 @@ func (d *Design) parseGoals() error {
 func (d *Design) parseUntil(ops []string) error {
 	w := d.Sweep.Until
 	if w.Text == "" {
-		d.Metric.Query = metric.Of("p50", metric.All, metric.Period{})
+		d.Metric.Query = metric.NewQuery("p50", metric.AllOps, metric.Period{})
 		ratio := func(s metric.Scope) []metric.Problem { return d.Metric.CheckRatio("baseline", s) }
 		d.Metric.Relative = len(d.controls) > 0 && d.problemsIfUnmeasurable(ratio) == nil
 		return nil
@@ -76,8 +76,8 @@ func (d *Design) parseUntil(ops []string) error {
 		return d.syntaxError(w, err, "p50(put) ±5% or p50(put) / baseline ±5%")
 	}
 	d.Metric = newRelativeMetric(p.Query, p.Reference)
-	d.Within = p.Within / 100
-	if p.FromHeal() || (p.Period == metric.Phase("fixed") && !d.loadedFromDisk) {
+	d.TargetPrecision = p.HalfWidthPercent / 100
+	if p.CountsFromHeal() || (p.Period == metric.Phase("fixed") && !d.loadedFromDisk) {
 		d.controls = nil // A fault-free control has no fault to heal and no fix, so it cannot have this metric.
 	}
 	return d.checkMeasurable(w, p.Query, func(s metric.Scope) []metric.Problem {
@@ -98,7 +98,7 @@ func (d *Design) checkMeasurable(w scenarios.Words, q metric.Query, check func(m
 	if d.loadedFromDisk {
 		return nil
 	}
-	if why := q.Refusal(metric.ForSharedCluster, plan.Load{}); why != "" && d.sharesCluster() {
+	if why := q.UnsuitableReason(metric.ForSharedCluster, plan.Load{}); why != "" && d.sharesCluster() {
 		return d.Sweep.Mistake(w, why, "")
 	}
 	if problems := d.problemsIfUnmeasurable(check); problems != nil {

@@ -60,7 +60,7 @@ func (d *Design) Job(next []Trial, version string) (Job, error) {
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	j.queries = d.queries()
-	j.forStabilityMap = d.Map
+	j.forStabilityMap = d.FindsStabilityMap
 	j.requestedMetrics = d.requestedMetrics()
 	return j, err
 }
@@ -106,12 +106,12 @@ func (v Trial) name() string {
 	if len(word) > 80 {
 		word = word[:80]
 	}
-	if v.Way != "" {
-		word += "-" + v.Way
+	if v.RampDirection != "" {
+		word += "-" + v.RampDirection
 	}
 	name := fmt.Sprintf("block%03d-%s", v.Block+1, word)
-	if v.Try > 1 {
-		name += fmt.Sprintf("-try%d", v.Try)
+	if v.Attempt > 1 {
+		name += fmt.Sprintf("-try%d", v.Attempt)
 	}
 	return name
 }
@@ -184,9 +184,9 @@ const minRest = time.Second
 // length of the final part of that time, which the next trial is compared with.
 func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 	if r := d.Sweep.Rest; r > 0 {
-		return r, min(r/2, turns.Stretch)
+		return r, min(r/2, turns.BaselineDuration)
 	}
-	return turns.Next(0, kinds...), turns.Stretch
+	return turns.NextFaultStart(0, kinds...), turns.BaselineDuration
 }
 
 // newLongRunningJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
@@ -206,7 +206,7 @@ func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 			combined = *sc
 			combined.Timeline.Faults = nil
 			combined.Expect = nil
-			combined.Timeline.Baseline = max(combined.Timeline.Baseline, turns.Calm)
+			combined.Timeline.Baseline = max(combined.Timeline.Baseline, turns.FaultFreeGap)
 			// The run is named after its first trial, and marked as holding several.
 			j.Name = strings.Replace(v.name(), "-", "-standing-from-", 1)
 			j.Source = source
@@ -248,8 +248,8 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 		v := &out[i]
 		v.Run = j.Name
 		v.Verdict = res.Verdict
-		v.Took = int64(took) / int64(len(out))
-		v.Offered = offeredRates(j.Plan.Load)
+		v.Duration = int64(took) / int64(len(out))
+		v.OfferedRates = offeredRates(j.Plan.Load)
 		if runErr != nil {
 			v.Verdict = run.Inconclusive
 			v.Excluded = runErr.Error()
@@ -262,11 +262,11 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	others, err := turns.ReadOthers(events)
+	others, err := turns.ReadExternalCPUUsage(events)
 	if err != nil {
 		return nil, err
 	}
-	rec, err := judge.Open(context.Background(), fsys, res, j.queries...)
+	rec, err := judge.OpenRecording(context.Background(), fsys, res, j.queries...)
 	if err != nil {
 		return nil, err
 	}
@@ -314,14 +314,14 @@ func whyInvalid(r run.Result) string {
 // isInconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
 // run shows nothing about consistency, but its latencies are valid.
 func isInconclusiveBecauseReadOnly(r run.Result) bool {
-	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
+	return r.Reason == run.NothingObserved && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
 	})
 }
 
 // whyUnverified returns why a fault is not known to have taken effect, or "" if it was verified.
 func whyUnverified(f run.Fault) string {
-	if f.Bit == run.BitYes {
+	if f.Bit == run.EffectVerified {
 		return ""
 	}
 	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
@@ -330,35 +330,35 @@ func whyUnverified(f run.Fault) string {
 // maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
 const maxForeignCPU = 0.3
 
-// checkHostLoad sets [Trial.Foreign] of v to the highest CPU share of other processes in the baseline and fault phases.
+// checkHostLoad sets [Trial.ForeignCPU] of v to the highest CPU share of other processes in the baseline and fault phases.
 // It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
-func (j Job) checkHostLoad(v *Trial, others turns.Others) string {
+func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
 	when := ""
 	for _, p := range v.Phases {
-		if share := others.Share(p.Start, p.End); share > v.Foreign && (p.Name == "baseline" || p.Name == "fault") {
-			v.Foreign = share
+		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU && (p.Name == "baseline" || p.Name == "fault") {
+			v.ForeignCPU = share
 			when = p.Name
 		}
 	}
-	if v.Foreign <= maxForeignCPU || j.Busy {
+	if v.ForeignCPU <= maxForeignCPU || j.Busy {
 		return ""
 	}
 	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
-		100*v.Foreign, when, 100*maxForeignCPU)
+		100*v.ForeignCPU, when, 100*maxForeignCPU)
 }
 
 // perTrialReasons are the reasons for an inconclusive run on a shared cluster that do not invalidate all of its trials.
 var perTrialReasons = []run.Reason{
-	run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet,
-	run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent,
+	run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultOverlappedNoOps,
+	run.FaultNotHealed, run.FaultNotFired, run.BaselineUnstable, run.LoadNotSent,
 }
 
 // maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
 const maxBaselineRatio = 1.5
 
 // measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
-func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
-	ops := rec.Scheduled()
+func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.ExternalCPUUsage, trials []Trial) {
+	ops := rec.ScheduledOps()
 	deadline := judge.NewDeadline(ops, j.Plan)
 	var baseline []float64
 	for i := range trials {
@@ -372,7 +372,7 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Ot
 			{Name: "baseline", Start: before[0], End: before[1]},
 			{Name: "fault", Start: start, End: end},
 		} {
-			p.Ops, _ = judge.Numbers(ops, deadline, 1, p.Start, p.End)
+			p.Ops, _ = judge.OpMetrics(ops, deadline, 1, p.Start, p.End)
 			v.Phases = append(v.Phases, p)
 		}
 		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) &&

@@ -84,12 +84,12 @@ func TestReadOnlyRunsAreValidTrials(t *testing.T) {
 		bit    run.Bit
 		want   string
 	}{
-		{"only reads", ops(10, 10), run.BitYes, ""},
-		{"the fault was not verified", ops(10, 10), run.BitNo, "net.delay was not verified"},
-		{"no read was answered", ops(0, 10), run.BitYes, "nothing observed"},
-		{"all writes were refused", ops(10, 20), run.BitYes, "nothing observed"},
+		{"only reads", ops(10, 10), run.EffectVerified, ""},
+		{"the fault was not verified", ops(10, 10), run.EffectAbsent, "net.delay was not verified"},
+		{"no read was answered", ops(0, 10), run.EffectVerified, "nothing observed"},
+		{"all writes were refused", ops(10, 20), run.EffectVerified, "nothing observed"},
 	} {
-		r := run.Result{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: "nothing observed", Phases: tt.phases, Faults: []run.Fault{{Kind: "net.delay", Bit: tt.bit}}}
+		r := run.Result{Verdict: run.Inconclusive, Reason: run.NothingObserved, Why: "nothing observed", Phases: tt.phases, Faults: []run.Fault{{Kind: "net.delay", Bit: tt.bit}}}
 		if got := whyInvalid(r); !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

@@ -129,8 +129,8 @@ func (d *Design) Legend(s Setting) string {
 			out = append(out, d.FactorName(i)+": "+levelName(level))
 		}
 	}
-	if s.Way != "" {
-		out = append(out, "ramp "+s.Way)
+	if s.RampDirection != "" {
+		out = append(out, "ramp "+s.RampDirection)
 	}
 	return Capitalize(strings.Join(out, ", "))
 }
@@ -145,9 +145,9 @@ func levelName(level string) string {
 	return strings.Join(strings.Fields(plain.Replace(faultTimesPattern.ReplaceAllString(level, ""))), " ")
 }
 
-// Categories returns the name of the x axis of a sweep that varies no numeric field, and a function that returns a
+// CategoryAxis returns the name of the x axis of a sweep that varies no numeric field, and a function that returns a
 // setting's label on that axis.
-func (d *Design) Categories() (axis string, name func(Setting) string) {
+func (d *Design) CategoryAxis() (axis string, name func(Setting) string) {
 	if len(d.Sweep.Factors) != 1 {
 		return "setting", func(s Setting) string { return cmp.Or(d.Legend(s), "As in the scenario") }
 	}
@@ -158,7 +158,7 @@ func (d *Design) Categories() (axis string, name func(Setting) string) {
 
 // Title returns a readable name of the metric without its unit, such as "p99 latency of put".
 func (f Metric) Title() string {
-	if f.IsSeries() || f.FromHeal() {
+	if f.IsSeries() || f.CountsFromHeal() {
 		return f.Query.String()
 	}
 	latency := " latency"

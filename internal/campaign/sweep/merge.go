@@ -32,7 +32,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			return nil, nil, nil, err
 		}
 		d = shardDesign
-		shardTrials, err := Trials(dir)
+		shardTrials, err := ReadTrials(dir)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -60,7 +60,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 
 // findSweepDirs returns the sweep directories among dirs and their subdirectories.
 func findSweepDirs(dirs []string) ([]string, error) {
-	found, none, err := shard.Find(dirs, StateFile)
+	found, none, err := shard.FindDirs(dirs, StateFile)
 	if len(none) > 0 {
 		return nil, fmt.Errorf("%s: not a sweep: no %s in it or in its subdirectories", none[0], StateFile)
 	}
@@ -71,7 +71,7 @@ func findSweepDirs(dirs []string) ([]string, error) {
 func RunDirs(dir string) (runs []string, err error) {
 	found, _ := findSweepDirs([]string{dir}) // An error means that dir has no sweep, which is not an error here.
 	for _, part := range found {
-		trials, err := Trials(part)
+		trials, err := ReadTrials(part)
 		if err != nil {
 			return nil, err
 		}
@@ -88,10 +88,10 @@ func RunDirs(dir string) (runs []string, err error) {
 	return runs, nil
 }
 
-// Mixed returns an error if trials from several hosts cannot be merged. hostSummary describes the hosts' baselines, and
+// CheckHostsComparable returns an error if trials from several hosts cannot be merged. hostSummary describes the hosts' baselines, and
 // is empty for a single host.
-func (d *Design) Mixed(trials []Trial) (hostSummary string, err error) {
-	if d.Metric.Relative && d.Metric.FromHeal() {
+func (d *Design) CheckHostsComparable(trials []Trial) (hostSummary string, err error) {
+	if d.Metric.Relative && d.Metric.CountsFromHeal() {
 		return "", fmt.Errorf("%s has no value in the baseline; remove --relative", d.Metric.Query)
 	}
 	var hosts []string
@@ -105,20 +105,20 @@ func (d *Design) Mixed(trials []Trial) (hostSummary string, err error) {
 	}
 	baseline := d.Metric
 	if baseline.MayBeZero() { // The hosts are compared by a geometric mean, which needs a positive metric.
-		baseline = Metric{Query: metric.Of("p50", metric.All, metric.Period{})}
+		baseline = Metric{Query: metric.NewQuery("p50", metric.AllOps, metric.Period{})}
 	}
 	baseline.Relative = false
 	baseline.Period = metric.Phase("baseline")
 	var each []string
-	var first stats.Geometric
+	var first stats.GeometricMean
 	for i, host := range hosts {
 		var values []float64
 		for _, v := range trials {
-			if x, ok := baseline.Of(v); ok && v.Excluded == "" && v.Host == host && x > 0 {
+			if x, ok := baseline.ValueIn(v); ok && v.Excluded == "" && v.Host == host && x > 0 {
 				values = append(values, x)
 			}
 		}
-		g := stats.NewGeometric(values)
+		g := stats.NewGeometricMean(values)
 		text := fmt.Sprintf("%s on %s", Format(g.Mean, baseline.Unit()), host)
 		if i == 0 {
 			first = g
@@ -129,7 +129,7 @@ func (d *Design) Mixed(trials []Trial) (hostSummary string, err error) {
 	}
 	hostSummary = fmt.Sprintf("%d hosts; %s is %s", len(hosts), baseline, strings.Join(each, ", "))
 	for _, f := range d.requestedMetrics() {
-		if f.FromHeal() {
+		if f.CountsFromHeal() {
 			return hostSummary, fmt.Errorf("%s cannot be merged across hosts, and has no ratio to a baseline: %s; "+
 				"merge the directories of one host", f, hostSummary)
 		}

@@ -54,9 +54,9 @@ func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			writeShard(t, dir, "1", tt.more, Shard{I: 1, Of: 2}, "a", 1)
-			writeShard(t, dir, "2", tt.more, Shard{I: 2, Of: 2}, tt.second, tt.slower)
-			writeShard(t, dir, "3", tt.more, Shard{I: 2, Of: 2}, "a", 1)
+			writeShard(t, dir, "1", tt.more, Shard{Index: 1, Count: 2}, "a", 1)
+			writeShard(t, dir, "2", tt.more, Shard{Index: 2, Count: 2}, tt.second, tt.slower)
+			writeShard(t, dir, "3", tt.more, Shard{Index: 2, Count: 2}, "a", 1)
 			writeShard(t, dir, "4", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
 			d, trials, notes, err := Merge([]string{dir})
 			if err != nil || len(trials) != 16 {
@@ -66,7 +66,7 @@ func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
 				"shard 2/2 was already read from") || !strings.Contains(all, "its file or its --set overrides differ") {
 				t.Errorf("notes:\n%s", all)
 			}
-			how, err := d.Mixed(trials)
+			how, err := d.CheckHostsComparable(trials)
 			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) ||
 				!strings.Contains(how, tt.how) || (how == "") != (tt.how == "") {
 				t.Errorf("%q, %v; want %q, %q", how, err, tt.how, tt.err)
@@ -77,8 +77,8 @@ func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
 
 func TestMergeReportsMissingShards(t *testing.T) {
 	dir := t.TempDir()
-	writeShard(t, dir, "1", varyThreeDelays, Shard{I: 1, Of: 3}, "a", 1)
-	writeShard(t, dir, "3", varyThreeDelays, Shard{I: 3, Of: 3}, "a", 1)
+	writeShard(t, dir, "1", varyThreeDelays, Shard{Index: 1, Count: 3}, "a", 1)
+	writeShard(t, dir, "3", varyThreeDelays, Shard{Index: 3, Count: 3}, "a", 1)
 	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil ||
 		strings.Join(notes, "") != "shard 2 of 3 is missing" {
 		t.Errorf("%q, %v", notes, err)
@@ -93,9 +93,9 @@ func TestMergeReportsMissingShards(t *testing.T) {
 func TestMergeKeepsTheSweepWithMostShards(t *testing.T) {
 	dir := t.TempDir()
 	writeShard(t, dir, "1", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
-	writeShard(t, dir, "2", varyThreeDelays, Shard{I: 1, Of: 3}, "a", 1)
-	writeShard(t, dir, "3", varyThreeDelays, Shard{I: 1, Of: 2}, "a", 1)
-	writeShard(t, dir, "4", varyThreeDelays, Shard{I: 2, Of: 2}, "a", 1)
+	writeShard(t, dir, "2", varyThreeDelays, Shard{Index: 1, Count: 3}, "a", 1)
+	writeShard(t, dir, "3", varyThreeDelays, Shard{Index: 1, Count: 2}, "a", 1)
+	writeShard(t, dir, "4", varyThreeDelays, Shard{Index: 2, Count: 2}, "a", 1)
 	_, _, notes, err := Merge([]string{dir})
 	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to " +
 		"a split into 2"

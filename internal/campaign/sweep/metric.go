@@ -10,15 +10,15 @@ import (
 // A Metric is a quantity that a sweep measures and plots: a query, optionally as a ratio or a percentage.
 type Metric struct {
 	metric.Query
-	Relative bool // whether the value is divided by its value in the trial's baseline phase
-	ToFault  bool // whether a Relative value is divided by the fault phase's value instead
-	Percent  bool // whether a count of outcomes is given as a percentage of the operations
+	Relative        bool // whether the value is divided by its value in the trial's baseline phase
+	RelativeToFault bool // whether a Relative value is divided by the fault phase's value instead
+	Percent         bool // whether a count of outcomes is given as a percentage of the operations
 }
 
 // newRelativeMetric returns the metric that divides a query by its value in a phase. If phase is "", the metric is the
 // query itself.
 func newRelativeMetric(q metric.Query, phase string) Metric {
-	return Metric{Query: q, Relative: phase != "", ToFault: phase == "fault"}
+	return Metric{Query: q, Relative: phase != "", RelativeToFault: phase == "fault"}
 }
 
 // Reference returns the phase that the metric is relative to, or "".
@@ -26,7 +26,7 @@ func (f Metric) Reference() string {
 	switch {
 	case !f.Relative:
 		return ""
-	case f.ToFault:
+	case f.RelativeToFault:
 		return "fault"
 	}
 	return "baseline"
@@ -57,8 +57,8 @@ func (f Metric) Unit() string {
 // 0.
 func (f Metric) countsEvents() bool { return f.IsOutcome() || f.Name == metric.LeaderChanges }
 
-// Of returns the metric's value in a trial, and whether the trial has it.
-func (f Metric) Of(v Trial) (float64, bool) {
+// ValueIn returns the metric's value in a trial, and whether the trial has it.
+func (f Metric) ValueIn(v Trial) (float64, bool) {
 	if !f.Relative {
 		return f.absoluteValue(v)
 	}
@@ -75,7 +75,7 @@ func (f Metric) absoluteValue(v Trial) (float64, bool) {
 		return f.valueFromPhases(v)
 	}
 	if f.Percent {
-		m = m.Share()
+		m = m.AsPercentOfOps()
 	}
 	return m.Value, m.Problem == ""
 }
@@ -84,12 +84,12 @@ func (f Metric) absoluteValue(v Trial) (float64, bool) {
 func (f Metric) arrivalCorrectedValue(v Trial) (float64, bool) {
 	value, ok := f.absoluteValue(v)
 	if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
-		value *= arrivalCorrection(p, f.opKind(), v.Offered[f.opKind()])
+		value *= arrivalCorrection(p, f.opKind(), v.OfferedRates[f.opKind()])
 	}
 	return value, ok
 }
 
-func (f Metric) opKind() string { return cmp.Or(f.Op, metric.All) }
+func (f Metric) opKind() string { return cmp.Or(f.Op, metric.AllOps) }
 
 // phase returns the trial's phase that the metric is measured in. The default is the fault phase, or the baseline if
 // the trial has no fault phase.
@@ -119,4 +119,4 @@ func newLimit(text string, c metric.Condition) Limit {
 }
 
 // isMetBy reports whether the limit's condition is true for the metric value v.
-func (l Limit) isMetBy(v float64) bool { return metric.Holds(v, l.Cmp, l.Value) }
+func (l Limit) isMetBy(v float64) bool { return metric.ComparisonHolds(v, l.Cmp, l.Value) }

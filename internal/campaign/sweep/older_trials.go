@@ -15,7 +15,7 @@ import (
 
 // valueFromPhases returns the metric's absolute value in a trial that has no stored value for it.
 func (f Metric) valueFromPhases(v Trial) (float64, bool) {
-	if f.IsSeries() || f.FromHeal() || f.Percent || f.Shard != "" {
+	if f.IsSeries() || f.CountsFromHeal() || f.Percent || f.Shard != "" {
 		return 0, false // Older versions did not support these metrics.
 	}
 	if f.Name == metric.LeaderChanges {
@@ -55,17 +55,17 @@ func (f Metric) valueFromPhase(v Trial, p run.Phase) (float64, bool) {
 	if timed && q.N == 0 { // A closed-loop load hung for the whole phase.
 		return float64(q.Max), true
 	}
-	ns, ok := v.Latencies[f.Subject()+" in "+p.Name]
+	ns, ok := v.Latencies[f.MetricText()+" in "+p.Name]
 	return ns, ok
 }
 
 // latency returns the latency quantiles of an operation kind in a phase, and whether they are known.
 func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
-	o, charged := v.Charged[p.Name][kind]
+	o, charged := v.FailuresAsTimeouts[p.Name][kind]
 	if !charged {
 		o = p.Ops[kind]
 	}
-	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && v.Offered == nil && p.End > p.Start {
+	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && v.OfferedRates == nil && p.End > p.Start {
 		d := p.End - p.Start // Every client of a closed-loop load waited for the whole phase.
 		return run.Quantiles{P50: d, P90: d, P99: d, P999: d, Max: d}, true
 	}
@@ -81,14 +81,14 @@ func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 // failures as timeouts.
 func (d *Design) remeasureOldTrials(fsys fs.FS, trials []Trial) error {
 	uncharged := func(v Trial) bool {
-		return v.Values == nil && v.Charged == nil &&
-			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failedOps(p.Ops[metric.All]) > 0 })
+		return v.Values == nil && v.FailuresAsTimeouts == nil &&
+			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failedOps(p.Ops[metric.AllOps]) > 0 })
 	}
 	if !slices.ContainsFunc(trials, uncharged) {
 		return nil
 	}
 	queries := slices.DeleteFunc(d.queries(), func(q metric.Query) bool { return !q.IsLatency() })
-	rec, err := judge.Open(context.Background(), fsys, run.Result{}, queries...)
+	rec, err := judge.OpenRecording(context.Background(), fsys, run.Result{}, queries...)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func TestOutlierFilterDropsIsolatedTrialsAndKeepsRealChanges(t *testing.T) {
 		for i, values := range tt.curve {
 			points = append(points, Point{Dose: float64(i + 1)}.withValues(l.Metric, values))
 		}
-		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.pointsWithOutliers) != tt.doubts ||
+		if c := FindThreshold(l, points); c.Outliers != tt.outliers || len(c.pointsWithOutliers) != tt.doubts ||
 			c.Runs != countTrials(points) {
 			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs,
 				len(c.pointsWithOutliers), tt.outliers, tt.doubts)

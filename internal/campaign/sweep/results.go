@@ -16,43 +16,43 @@ import (
 
 // Results summarizes a sweep.
 type Results struct {
-	Schema     string     `json:"schema"`
-	Name       string     `json:"name"`
-	Dir        string     `json:"dir"`
-	Trials     int        `json:"visits"`
-	Counted    int        `json:"counted"`
-	LeftOut    []LeftOut  `json:"left_out"`
-	Violations []string   `json:"violations"` // runs in which the store violated a guarantee
-	Missing    []string   `json:"missing"`    // settings without a valid trial
-	Metric     string     `json:"figure"`
-	Unit       string     `json:"unit"`
-	Doses      string     `json:"dose,omitempty"` // path of the swept field, the numeric field on the x axis
-	DoseUnit   string     `json:"dose_unit,omitempty"`
-	Settings   []Measured `json:"settings"`
-	Zones      []Zone     `json:"zones"`
-	Map        *Map       `json:"stability,omitempty"`
-	Notes      []string   `json:"notes,omitempty"` // notes about values that are missing or known only as a bound
+	Schema       string           `json:"schema"`
+	Name         string           `json:"name"`
+	Dir          string           `json:"dir"`
+	Trials       int              `json:"visits"`
+	Counted      int              `json:"counted"`
+	LeftOut      []ExclusionCount `json:"left_out"`
+	Violations   []string         `json:"violations"` // runs in which the store violated a guarantee
+	Missing      []string         `json:"missing"`    // settings without a valid trial
+	Metric       string           `json:"figure"`
+	Unit         string           `json:"unit"`
+	SweptField   string           `json:"dose,omitempty"` // path of the swept field, the numeric field on the x axis
+	SweptUnit    string           `json:"dose_unit,omitempty"`
+	Settings     []SettingResult  `json:"settings"`
+	Zones        []CurveThreshold `json:"zones"`
+	StabilityMap *StabilityMap    `json:"stability,omitempty"`
+	Notes        []string         `json:"notes,omitempty"` // notes about values that are missing or known only as a bound
 }
 
-// LeftOut counts the trials that were excluded from the results for one kind of reason.
-type LeftOut struct {
+// ExclusionCount counts the trials that were excluded from the results for one kind of reason.
+type ExclusionCount struct {
 	Why string `json:"why"` // reason of the first such trial
 	N   int    `json:"n"`
 }
 
-// Measured is the result of the main metric at one setting.
-type Measured struct {
-	Setting string  `json:"setting"`
-	Legend  string  `json:"-"` // readable form of Setting
-	N       int     `json:"n"`
-	Mean    float64 `json:"mean"`
-	Low     float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; 0 with fewer than two trials
-	High    float64 `json:"high,omitempty"`
-	Failed  float64 `json:"failed_pct,omitempty"` // percentage of operations that failed or have an unknown outcome
+// SettingResult is the result of the main metric at one setting.
+type SettingResult struct {
+	Setting       string  `json:"setting"`
+	Legend        string  `json:"-"` // readable form of Setting
+	N             int     `json:"n"`
+	Mean          float64 `json:"mean"`
+	Low           float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; 0 with fewer than two trials
+	High          float64 `json:"high,omitempty"`
+	FailedPercent float64 `json:"failed_pct,omitempty"` // percentage of operations that failed or have an unknown outcome
 }
 
 // Interval formats the confidence interval and the number of trials.
-func (m Measured) Interval(unit string) string {
+func (m SettingResult) Interval(unit string) string {
 	if m.N < 2 {
 		return "(n=1)"
 	}
@@ -60,16 +60,16 @@ func (m Measured) Interval(unit string) string {
 }
 
 // Failures formats the error rate, or returns "" if it is 0.
-func (m Measured) Failures() string {
-	if m.Failed == 0 {
+func (m SettingResult) Failures() string {
+	if m.FailedPercent == 0 {
 		return ""
 	}
-	return quantity.Digits(m.Failed) + " % errors"
+	return quantity.ThreeDigits(m.FailedPercent) + " % errors"
 }
 
-// A Zone is the threshold of one limit on one curve: the swept value at which the limit's condition starts or stops
+// A CurveThreshold is the threshold of one limit on one curve: the swept value at which the limit's condition starts or stops
 // holding.
-type Zone struct {
+type CurveThreshold struct {
 	Curve  string `json:"curve,omitempty"`
 	Legend string `json:"-"` // readable form of Curve
 	Crossing
@@ -79,12 +79,12 @@ type Zone struct {
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
-		Unit: d.Metric.Unit(), Map: d.stabilityMap(trials), Notes: d.incompleteValueNotes(trials),
-		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
+		Unit: d.Metric.Unit(), StabilityMap: d.stabilityMap(trials), Notes: d.incompleteValueNotes(trials),
+		LeftOut: []ExclusionCount{}, Violations: []string{}, Missing: []string{}, Settings: []SettingResult{}, Zones: []CurveThreshold{},
 	}
 	if d.Dose >= 0 {
-		r.Doses = d.Sweep.Factors[d.Dose].Path
-		r.DoseUnit = d.sweptFormat.Unit
+		r.SweptField = d.Sweep.Factors[d.Dose].Path
+		r.SweptUnit = d.sweptFormat.Unit
 	}
 	for _, v := range trials {
 		if v.Verdict == run.Violation && !slices.Contains(r.Violations, v.Run) {
@@ -96,9 +96,9 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 		// Group the reasons that differ only in their numbers or in the details after the colon.
 		why, _, _ := strings.Cut(v.Excluded, ": ")
-		i := slices.IndexFunc(r.LeftOut, func(l LeftOut) bool { return withoutDigits(l.Why) == withoutDigits(why) })
+		i := slices.IndexFunc(r.LeftOut, func(l ExclusionCount) bool { return withoutDigits(l.Why) == withoutDigits(why) })
 		if i < 0 {
-			r.LeftOut, i = append(r.LeftOut, LeftOut{Why: why}), len(r.LeftOut)
+			r.LeftOut, i = append(r.LeftOut, ExclusionCount{Why: why}), len(r.LeftOut)
 		}
 		r.LeftOut[i].N++
 	}
@@ -108,8 +108,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 			r.Missing = append(r.Missing, d.Label(s))
 			return
 		}
-		m := Measured{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid}
-		m.Failed = failedPercent(d.Metric, s, trials)
+		m := SettingResult{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid}
+		m.FailedPercent = failedPercent(d.Metric, s, trials)
 		if p.N > 1 {
 			m.Low, m.High = p.Low, p.High
 		}
@@ -121,7 +121,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 		for _, l := range d.Limits {
 			if points := d.Points(c, l.Metric, trials); d.Dose >= 0 && len(points) > 0 {
-				r.Zones = append(r.Zones, Zone{d.Label(c.Setting), d.Legend(c.Setting), d.reportedThreshold(l, points)})
+				r.Zones = append(r.Zones, CurveThreshold{d.Label(c.Setting), d.Legend(c.Setting), d.reportedThreshold(l, points)})
 			}
 		}
 	}
@@ -141,7 +141,7 @@ const (
 // reportedThreshold returns a limit's threshold as it is reported: the fitted value if the tested values on both sides
 // are close enough for a line, and otherwise only the range between them.
 func (d *Design) reportedThreshold(l Limit, points []Point) Crossing {
-	c := Cross(l, points)
+	c := FindThreshold(l, points)
 	if !c.Found {
 		return c
 	}
@@ -152,18 +152,18 @@ func (d *Design) reportedThreshold(l Limit, points []Point) Crossing {
 	a, b := c.bracket[0], c.bracket[1]
 	low, high := d.sweptFormat.parseValue(a.Levels[d.Dose]), d.sweptFormat.parseValue(b.Levels[d.Dose])
 	if c.jumps || high/low > maxFitRatio {
-		c.Between = true
+		c.OnlyRangeKnown = true
 		c.Low = low
 		c.High = high
 		c.Dose = min(max(c.Dose, low), high)
-		c.Sure = l.isOutsideInterval(a) && l.isOutsideInterval(b)
+		c.Certain = l.isOutsideInterval(a) && l.isOutsideInterval(b)
 	}
 	return c
 }
 
-// Narrow returns a hint on narrowing a threshold's range, or "" if that is impossible or unnecessary.
-func (d *Design) Narrow(z Zone) string {
-	if !z.Between || d.Sweep.Search {
+// NarrowingHint returns a hint on narrowing a threshold's range, or "" if that is impossible or unnecessary.
+func (d *Design) NarrowingHint(z CurveThreshold) string {
+	if !z.OnlyRangeKnown || d.Sweep.Search {
 		return ""
 	}
 	switch mid := d.sweptFormat.parseValue(d.sweptFormat.formatRounded(math.Sqrt(z.Low * z.High))); {
@@ -180,7 +180,7 @@ func (d *Design) Metrics() (out []Metric) {
 	all := d.requestedMetrics()
 	for _, name := range []string{"throughput", "p50", "p99"} {
 		all = append(all, Metric{
-			Query:    metric.Of(name, d.Metric.opKind(), metric.Period{}),
+			Query:    metric.NewQuery(name, d.Metric.opKind(), metric.Period{}),
 			Relative: d.Metric.Relative,
 		})
 	}
@@ -192,12 +192,12 @@ func (d *Design) Metrics() (out []Metric) {
 	return out
 }
 
-// FormatDose formats a value of the swept field, the numeric field on the x axis.
-func (d *Design) FormatDose(v float64) string { return d.sweptFormat.print(v) }
+// FormatSweptValue formats a value of the swept field, the numeric field on the x axis.
+func (d *Design) FormatSweptValue(v float64) string { return d.sweptFormat.print(v) }
 
 // sortedBySweptValue returns a curve's settings in ascending order of the swept value.
 func (d *Design) sortedBySweptValue(c Curve) []Setting {
-	out := slices.Clone(c.Doses)
+	out := slices.Clone(c.Settings)
 	if d.Dose >= 0 {
 		slices.SortStableFunc(out, func(a, b Setting) int {
 			return cmp.Compare(d.sweptFormat.parseValue(a.Levels[d.Dose]), d.sweptFormat.parseValue(b.Levels[d.Dose]))
@@ -218,7 +218,7 @@ func withoutDigits(s string) string {
 // WriteTables writes runs.parquet and runs.csv. They have a row for each phase of each trial, and a column for each
 // varied field.
 func (d *Design) WriteTables(dir string, trials []Trial) error {
-	var more []export.Column
+	var more []export.ExtraColumn
 	var scales []*numberFormat
 	for i, f := range d.Sweep.Factors {
 		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.uniqueName(i, pathWithinFault))
@@ -228,21 +228,21 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		}
 		sc, isNumber := findNumberFormat(levels)
 		if !isNumber {
-			more = append(more, export.Column{Name: name, Zero: ""})
+			more = append(more, export.ExtraColumn{Name: name, ZeroValue: ""})
 			scales = append(scales, nil)
 			continue
 		}
-		more = append(more, export.Column{Name: strings.Trim(name+"_"+sc.Unit, "_"), Zero: (*float64)(nil)})
+		more = append(more, export.ExtraColumn{Name: strings.Trim(name+"_"+sc.Unit, "_"), ZeroValue: (*float64)(nil)})
 		scales = append(scales, &sc)
 	}
-	more = append(more, export.Column{Name: "control", Zero: false}, export.Column{Name: "way", Zero: ""},
-		export.Column{Name: "block", Zero: int64(0)}, export.Column{Name: "try", Zero: int64(0)},
-		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""},
-		export.Column{Name: "machine", Zero: ""})
-	more = append(more, export.Column{Name: "run_dir", Zero: ""}, export.Column{Name: "trial", Zero: ""})
-	var rows []export.Marked
+	more = append(more, export.ExtraColumn{Name: "control", ZeroValue: false}, export.ExtraColumn{Name: "way", ZeroValue: ""},
+		export.ExtraColumn{Name: "block", ZeroValue: int64(0)}, export.ExtraColumn{Name: "try", ZeroValue: int64(0)},
+		export.ExtraColumn{Name: "foreign_cpu", ZeroValue: 0.0}, export.ExtraColumn{Name: "left_out", ZeroValue: ""},
+		export.ExtraColumn{Name: "machine", ZeroValue: ""})
+	more = append(more, export.ExtraColumn{Name: "run_dir", ZeroValue: ""}, export.ExtraColumn{Name: "trial", ZeroValue: ""})
+	var rows []export.RunWithExtraValues
 	for _, v := range trials {
-		m := export.Marked{Result: run.Result{Scenario: d.Sweep.Name}}
+		m := export.RunWithExtraValues{Result: run.Result{Scenario: d.Sweep.Name}}
 		if res, err := run.ReadResult(run.FS(v.dir)); err == nil { // A run that could not be judged has no result.
 			m.Result = res
 		}
@@ -262,12 +262,12 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 				m.Values = append(m.Values, &value)
 			}
 		}
-		m.Values = append(m.Values, v.Control, v.Way, int64(v.Block+1), int64(v.Try), v.Foreign, v.Excluded, v.Host)
+		m.Values = append(m.Values, v.Control, v.RampDirection, int64(v.Block+1), int64(v.Attempt), v.ForeignCPU, v.Excluded, v.Host)
 		m.Values = append(m.Values, v.Run, v.name())
 		rows = append(rows, m)
 	}
 	for _, format := range []export.Format{export.Parquet, export.CSV} {
-		if _, err := export.MarkedRuns(filepath.Clean(dir), format, more, rows); err != nil {
+		if _, err := export.WriteRunsWithExtraColumns(filepath.Clean(dir), format, more, rows); err != nil {
 			return err
 		}
 	}

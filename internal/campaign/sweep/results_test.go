@@ -58,8 +58,8 @@ func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 				Trial{Setting: s, Phases: []run.Phase{{Name: "fault", Ops: map[string]run.Ops{"all": {Rate: rate}}}}})
 		}
 		z := d.Results(trials, "").Zones[0]
-		hint := strings.Contains(d.Narrow(z), "search: true")
-		if want := tt.low > 0; !z.Found || z.Between != want || hint != want ||
+		hint := strings.Contains(d.NarrowingHint(z), "search: true")
+		if want := tt.low > 0; !z.Found || z.OnlyRangeKnown != want || hint != want ||
 			(want && (z.Low != tt.low || z.High != tt.high)) {
 			t.Errorf("%s: %+v, hint %v; want %v to %v", tt.name, z.Crossing, hint, tt.low, tt.high)
 		}
@@ -120,20 +120,20 @@ func TestRefusedOperationsCountAsTimeoutsInLatency(t *testing.T) {
 	}}}}
 	p50, rate := Metric{Query: metric.Query{Metric: metric.Metric{Name: "p50", Op: "put"}}},
 		Metric{Query: metric.Query{Metric: metric.Metric{Name: "throughput", Op: "put"}}}
-	if v, ok := p50.Of(trials[0]); ok {
+	if v, ok := p50.ValueIn(trials[0]); ok {
 		t.Errorf("without the history, refusals have a latency of %v ns", v)
 	}
 	if err := (&Design{Metric: p50}).remeasureOldTrials(fsys, trials); err != nil {
 		t.Fatal(err)
 	}
-	if v, ok := p50.Of(trials[0]); !ok || v < 0.99e9 {
+	if v, ok := p50.ValueIn(trials[0]); !ok || v < 0.99e9 {
 		t.Errorf("p50 of refusals: %v ns, %v; want the timeout", v, ok)
 	}
 	hung := Trial{Phases: []run.Phase{{Name: "fault", End: 5e9, Ops: map[string]run.Ops{"all": {}}}}}
-	if v, ok := rate.Of(hung); !ok || v != 0 {
+	if v, ok := rate.ValueIn(hung); !ok || v != 0 {
 		t.Errorf("throughput of a store that hangs: %v, %v; want 0", v, ok)
 	}
-	if v, ok := p50.Of(hung); !ok || v != 5e9 {
+	if v, ok := p50.ValueIn(hung); !ok || v != 5e9 {
 		t.Errorf("p50 of a store that hangs: %v, %v; want the whole phase", v, ok)
 	}
 }

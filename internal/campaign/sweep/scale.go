@@ -31,7 +31,7 @@ var numberFormats = []numberFormat{
 		"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err },
 		func(v float64) string { return quantity.Rate{OfMax: v}.String() },
 	},
-	{"factor", quantity.ParseFactor, func(v float64) string { return quantity.Digits(v) + "x" }},
+	{"factor", quantity.ParseFactor, func(v float64) string { return quantity.ThreeDigits(v) + "x" }},
 }
 
 // parseNumber reads a plain number, or a count such as 10k.

@@ -19,7 +19,7 @@ func (d *Design) nextSearchSettings(before []Trial) (pending []Setting) {
 		if !d.Shard.Has(i) {
 			continue
 		}
-		if d.Map {
+		if d.FindsStabilityMap {
 			pending = append(pending, d.nextBoundarySettings(c, before)...)
 		}
 		if len(d.Limits) > 0 {
@@ -41,10 +41,10 @@ func (d *Design) nextCurveSettings(c Curve, before []Trial) (pending []Setting) 
 			}
 		}
 	}
-	add(c.Doses, d.Sweep.Repeats.Least)
+	add(c.Settings, d.Sweep.Repeats.Least)
 	for _, l := range d.Limits {
 		points := d.Points(c, l.Metric, before)
-		crossing := Cross(l, points)
+		crossing := FindThreshold(l, points)
 		add(d.informativeSettings(l, crossing, points), d.Sweep.Repeats.Most)
 		// Repeat the point, to distinguish an outlier from a curve that is not monotonic.
 		for _, p := range crossing.pointsWithOutliers {
@@ -83,7 +83,7 @@ func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out [
 // logarithmic range, whatever the curve's shape.
 func (l Limit) nextValueToTry(c Crossing) float64 {
 	a, b := c.bracket[0].Dose, c.bracket[1].Dose
-	if l.Metric.MayBeZero() || c.UpTo || b/a <= maxBracketRatio {
+	if l.Metric.MayBeZero() || c.HoldsBelow || b/a <= maxBracketRatio {
 		return math.Sqrt(a * b)
 	}
 	third := math.Cbrt(b / a)
@@ -102,7 +102,7 @@ func (d *Design) settingsAroundThreshold(c Crossing, points []Point) (out []Sett
 		}
 	}
 	straight := c.bracket[1].Dose/c.bracket[0].Dose <= c.linearRange*reuseRatio
-	if straight && ((c.Sure && c.High/c.Low <= targetPrecision*targetPrecision) || spent >= 3*d.Sweep.Repeats.Most) {
+	if straight && ((c.Certain && c.High/c.Low <= targetPrecision*targetPrecision) || spent >= 3*d.Sweep.Repeats.Most) {
 		return nil
 	}
 	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {

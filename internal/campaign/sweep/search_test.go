@@ -33,7 +33,7 @@ func findCrossings(
 	done := w.withCurve(slowdown, d).runSweep(t, d)
 	c := d.Curves(done)[0]
 	for _, l := range d.Limits {
-		found = append(found, Cross(l, d.Points(c, l.Metric, done)))
+		found = append(found, FindThreshold(l, d.Points(c, l.Metric, done)))
 	}
 	return found, len(done)
 }
@@ -115,13 +115,15 @@ func TestThresholdIsFoundOnlyWhereTheMetricCrossesTheLimit(t *testing.T) {
 		limit    string
 		check    func(Crossing) bool
 	}{
-		{"the limit is never met", func(float64) float64 { return 1 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && !c.Always }},
-		{"the limit is always met", func(float64) float64 { return 9 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && c.Always }},
+		{"the limit is never met", func(float64) float64 { return 1 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && !c.HoldsAtLowestValue }},
+		{"the limit is always met", func(float64) float64 { return 9 }, "throughput(put) < 50% of baseline", func(c Crossing) bool { return !c.Found && c.HoldsAtLowestValue }},
 		{
 			"a curve that is not monotonic",
 			func(ms float64) float64 { return 1 + 8*math.Exp(-math.Pow(math.Log(ms/10), 2)) },
 			"throughput(put) < 50% of baseline",
-			func(c Crossing) bool { return c.Found && c.Sure && len(c.Back) > 0 && c.Back[0] > 20e6 },
+			func(c Crossing) bool {
+				return c.Found && c.Certain && len(c.NonMonotonicValues) > 0 && c.NonMonotonicValues[0] > 20e6
+			},
 		},
 		{
 			"a latency limit relative to the baseline", func(ms float64) float64 { return 1 + ms }, "p50(put) > 4x baseline",
@@ -157,7 +159,7 @@ func TestLineFitExcludesFlatPartOfCurve(t *testing.T) {
 	for _, p := range [][2]float64{{1, 1}, {10, 0.971}, {21.5, 0.564}, {100, 0.117}} {
 		points = append(points, Point{Dose: p[0]}.withValues(l.Metric, p[1:]))
 	}
-	if c := Cross(l, points); c.Dose < 10 || c.Dose > 21.5 {
+	if c := FindThreshold(l, points); c.Dose < 10 || c.Dose > 21.5 {
 		t.Errorf("a loss of 10 %% from %.3g on, want between 10 and 21.5", c.Dose)
 	}
 }
@@ -173,10 +175,10 @@ func TestConfidenceIntervalIncludesNoiseOfRepeatedTrials(t *testing.T) {
 		}
 		return out
 	}
-	if c := Cross(l, curve(0.6, 0.601, 0.599, 0.6, 0.601, 0.599)); !c.Sure || c.High/c.Low > 1.2 {
-		t.Errorf("without noise: %v to %v, sure: %v", c.Low, c.High, c.Sure)
+	if c := FindThreshold(l, curve(0.6, 0.601, 0.599, 0.6, 0.601, 0.599)); !c.Certain || c.High/c.Low > 1.2 {
+		t.Errorf("without noise: %v to %v, sure: %v", c.Low, c.High, c.Certain)
 	}
-	if c := Cross(l, curve(0.6, 0.66, 0.6, 0.55, 0.6, 0.66)); c.High/c.Low < 1.5 || c.High > 10 {
+	if c := FindThreshold(l, curve(0.6, 0.66, 0.6, 0.55, 0.6, 0.66)); c.High/c.Low < 1.5 || c.High > 10 {
 		t.Errorf("with 9 %% of noise: %v to %v; want a wide interval that ends by 10", c.Low, c.High)
 	}
 }

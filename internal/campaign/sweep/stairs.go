@@ -16,7 +16,7 @@ import (
 // loadPath is the scenario field that holds the offered load.
 const loadPath = "workload.load.rate"
 
-// Directions of a load ramp, the values of [Setting.Way].
+// Directions of a load ramp, the values of [Setting.RampDirection].
 const (
 	rampUp   = "up"
 	rampDown = "down"
@@ -44,10 +44,10 @@ func (d *Design) prepareLoadRamp() error {
 	}
 	var both []Setting
 	for _, setting := range d.settings {
-		setting.Way = rampUp
+		setting.RampDirection = rampUp
 		both = append(both, setting)
 		if d.sweptFormat.parseValue(setting.Levels[d.Dose]) < d.maxSweptValue() {
-			setting.Way = rampDown
+			setting.RampDirection = rampDown
 			both = append(both, setting)
 		}
 	}
@@ -99,7 +99,7 @@ func (d *Design) newLoadRampJob(next []Trial, version string) (Job, error) {
 			way = rampDown
 		}
 		for _, v := range next {
-			if v.Way == way && v.Levels[d.Dose] == level &&
+			if v.RampDirection == way && v.Levels[d.Dose] == level &&
 				slices.Equal(d.levelsWithoutSweptValue(v.Setting), d.levelsWithoutSweptValue(next[0].Setting)) {
 				j.Trials = append(j.Trials, v)
 				j.timeSlices = append(j.timeSlices, timeSlice{

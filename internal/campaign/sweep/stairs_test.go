@@ -30,19 +30,19 @@ func TestLoadRampStepsUpAndThenDownInOneRun(t *testing.T) {
 	}
 	var steps, trials []string
 	for _, thin := range j.Plan.Load.Thin {
-		steps = append(steps, thin.At.String()+" "+d.FormatDose(thin.To*j.Plan.Load.Rate))
+		steps = append(steps, thin.At.String()+" "+d.FormatSweptValue(thin.To*j.Plan.Load.Rate))
 	}
 	if want := []string{"0s 100/s", "7s 200/s", "12s 400/s", "17s 200/s", "22s 100/s"}; !slices.Equal(steps, want) {
 		t.Errorf("steps %q, want %q", steps, want)
 	}
 	for _, v := range j.Trials {
-		trials = append(trials, v.Levels[0]+" "+v.Way)
+		trials = append(trials, v.Levels[0]+" "+v.RampDirection)
 	}
 	if want := []string{"100/s up", "200/s up", "400/s up", "200/s down", "100/s down"}; !slices.Equal(trials, want) ||
 		j.timeSlices[4].start != 23e9 || j.timeSlices[4].end != 27e9 {
 		t.Errorf("visits %q at %v, want %q", trials, j.timeSlices, want)
 	}
-	if curves := d.Curves(nil); len(curves) != 2 || len(curves[0].Doses) != 3 || len(curves[1].Doses) != 2 {
+	if curves := d.Curves(nil); len(curves) != 2 || len(curves[0].Settings) != 3 || len(curves[1].Settings) != 2 {
 		t.Errorf("curves %+v, want one for each way", curves)
 	}
 }

@@ -54,7 +54,7 @@ type Store struct {
 // Open creates or resumes a sweep's directory and locks it. It refuses the directory of another sweep.
 func Open(dir string, want State, source []byte) (*Store, error) {
 	want.Schema = Schema
-	if err := run.Inside(dir, RunsDir); err != nil {
+	if err := run.CheckInsideDir(dir, RunsDir); err != nil {
 		return nil, err
 	}
 	if err := owner.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
@@ -71,7 +71,7 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 		err = errors.Join(run.WriteFile(filepath.Join(dir, SourceFile), source),
 			writeJSON(filepath.Join(dir, StateFile), want))
 	case err == nil:
-		if why := have.identity().Differs(want.identity()); why != "" {
+		if why := have.identity().Mismatch(want.identity()); why != "" {
 			err = fmt.Errorf("%s holds another sweep: %s; choose another directory with --out, or remove this one", dir,
 				why)
 		}
@@ -97,15 +97,15 @@ func readState(dir string) (s State, err error) {
 	return s, err
 }
 
-// Trials returns all trials stored in a sweep's directory. It skips runs that were killed before they stored their
+// ReadTrials returns all trials stored in a sweep's directory. It skips runs that were killed before they stored their
 // trials.
-func Trials(dir string) (all []Trial, err error) {
+func ReadTrials(dir string) (all []Trial, err error) {
 	entries, err := fs.ReadDir(run.FS(dir), RunsDir)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	for _, e := range entries {
-		if err := run.Inside(dir, filepath.Join(RunsDir, e.Name())); err != nil {
+		if err := run.CheckInsideDir(dir, filepath.Join(RunsDir, e.Name())); err != nil {
 			return nil, err
 		}
 		var some []Trial
@@ -122,7 +122,7 @@ func Trials(dir string) (all []Trial, err error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Trial) int {
-		return cmp.Or(cmp.Compare(a.Block, b.Block), cmp.Compare(a.Try, b.Try), strings.Compare(a.Run, b.Run))
+		return cmp.Or(cmp.Compare(a.Block, b.Block), cmp.Compare(a.Attempt, b.Attempt), strings.Compare(a.Run, b.Run))
 	})
 	return all, nil
 }
@@ -133,7 +133,7 @@ type Runner func(ctx context.Context, j Job, dir string) ([]Trial, error)
 // Run executes the missing runs in sequence. A run is complete once its trials are written.
 func (s *Store) Run(ctx context.Context, d *Design, runner Runner, version string) ([]Trial, error) {
 	for {
-		done, err := Trials(s.Dir)
+		done, err := ReadTrials(s.Dir)
 		if err != nil {
 			return nil, err
 		}
@@ -190,7 +190,7 @@ func Load(dir string) (*Design, State, error) {
 	if err != nil {
 		return nil, st, err
 	}
-	if err := run.Inside(dir, SourceFile); err != nil {
+	if err := run.CheckInsideDir(dir, SourceFile); err != nil {
 		return nil, st, err
 	}
 	sw, err := scenarios.LoadStoredSweep(filepath.Join(dir, SourceFile), st.Set)

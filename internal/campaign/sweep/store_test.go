@@ -71,7 +71,7 @@ func runsCSV(t *testing.T, dir string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trials, err := Trials(filepath.Join(dir, "out"))
+	trials, err := ReadTrials(filepath.Join(dir, "out"))
 	if err == nil {
 		err = d.WriteTables(dir, trials)
 	}
@@ -140,7 +140,7 @@ func TestOpenRejectsLockedDirectoryOrDifferentSweep(t *testing.T) {
 		{func(s *State) { s.Name = "b" }, "it is a, not b"},
 		{func(s *State) { s.Hash = "2" }, "its file or its --set overrides differ"},
 		{func(s *State) { s.Version = "v2" }, "run by brownout v1, not v2"},
-		{func(s *State) { s.Shard = Shard{I: 2, Of: 3} }, "it is shard 1/1, not 2/3"},
+		{func(s *State) { s.Shard = Shard{Index: 2, Count: 3} }, "it is shard 1/1, not 2/3"},
 	} {
 		want := state
 		tt.change(&want)

@@ -7,25 +7,25 @@ import (
 
 // A Crossing is a threshold: the swept value at which a limit's condition starts or stops holding.
 type Crossing struct {
-	Limit  string `json:"limit"`
-	Found  bool   `json:"found"`
-	Always bool   `json:"always,omitempty"` // whether the condition holds even at the lowest swept value
+	Limit              string `json:"limit"`
+	Found              bool   `json:"found"`
+	HoldsAtLowestValue bool   `json:"always,omitempty"` // whether the condition holds even at the lowest swept value
 	// whether the condition holds below the threshold instead of above it, as for a quota
-	UpTo bool `json:"up_to,omitempty"`
+	HoldsBelow bool `json:"up_to,omitempty"`
 	// Dose is the estimated threshold, and Low and High are the ends of its confidence interval.
 	Dose float64 `json:"dose,omitempty"`
 	Low  float64 `json:"dose_low,omitempty"`
 	High float64 `json:"dose_high,omitempty"`
 	// whether the confidence interval lies within the range of the tested values
-	Sure bool `json:"sure,omitempty"`
+	Certain bool `json:"sure,omitempty"`
 	// swept values beyond the threshold at which the condition does not hold
-	Back []float64 `json:"turns_back,omitempty"`
-	Runs int       `json:"runs"` // number of trials on the curve
+	NonMonotonicValues []float64 `json:"turns_back,omitempty"`
+	Runs               int       `json:"runs"` // number of trials on the curve
 
 	Outliers int `json:"outliers,omitempty"` // number of those trials excluded as outliers
 
-	// Between is set if only a range is known. Low and High are then adjacent tested values, and Dose is a guess.
-	Between bool `json:"between,omitempty"`
+	// OnlyRangeKnown is set if only a range is known. Low and High are then adjacent tested values, and Dose is a guess.
+	OnlyRangeKnown bool `json:"between,omitempty"`
 
 	pointsWithOutliers []Point // points that had outliers
 	bracket            []Point // the points on both sides of the threshold, or the nearest end point if none was found
@@ -34,8 +34,8 @@ type Crossing struct {
 	linearRange float64 // see [fittedLine.linearRange]; set only if a line was fitted
 }
 
-// Cross finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept value.
-func Cross(l Limit, points []Point) Crossing {
+// FindThreshold finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept value.
+func FindThreshold(l Limit, points []Point) Crossing {
 	kept, suspect := withoutOutliers(l.Metric, points)
 	if !l.Metric.MayBeZero() {
 		l.noise = estimateNoise(points)
@@ -50,7 +50,7 @@ func Cross(l Limit, points []Point) Crossing {
 // findThreshold finds the threshold on a curve without outliers, whether the limit's condition holds above or below it.
 func (l Limit) findThreshold(points []Point) Crossing {
 	c := l.findRisingThreshold(points)
-	if !c.Always || l.isMetBy(points[len(points)-1].Mid) {
+	if !c.HoldsAtLowestValue || l.isMetBy(points[len(points)-1].Mid) {
 		return c
 	}
 	// The condition holds at low values only, as for a quota. Search again on the reciprocals of the swept values.
@@ -58,12 +58,12 @@ func (l Limit) findThreshold(points []Point) Crossing {
 	if !m.Found {
 		return c
 	}
-	m.Always = true
-	m.UpTo = true
+	m.HoldsAtLowestValue = true
+	m.HoldsBelow = true
 	m.bracket = withReciprocalValues(m.bracket)
 	m.Dose, m.Low, m.High = 1/m.Dose, 1/m.High, 1/m.Low
-	for i, dose := range m.Back {
-		m.Back[i] = 1 / dose
+	for i, dose := range m.NonMonotonicValues {
+		m.NonMonotonicValues[i] = 1 / dose
 	}
 	return m
 }
@@ -83,11 +83,11 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	at := l.splitIndex(points)
 	for i, p := range points {
 		if i > at && !l.isMetBy(p.Mid) && l.isOutsideInterval(p) && slices.ContainsFunc(points[at:i], l.isClearlyMetAt) {
-			c.Back = append(c.Back, p.Dose)
+			c.NonMonotonicValues = append(c.NonMonotonicValues, p.Dose)
 		}
 	}
 	c.bracket = points[max(at-1, 0):min(at+1, len(points))]
-	c.Always = at == 0 && len(points) > 0
+	c.HoldsAtLowestValue = at == 0 && len(points) > 0
 	c.Found = len(c.bracket) == 2
 	if !c.Found {
 		return c
@@ -95,7 +95,7 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	a, b := c.bracket[0], c.bracket[1]
 	c.jumps = l.isJump(a.Mid, b.Mid)
 	if c.jumps {
-		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.isOutsideInterval(a) &&
+		c.Dose, c.Low, c.High, c.Certain = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.isOutsideInterval(a) &&
 			l.isOutsideInterval(b)
 		return c
 	}
@@ -110,7 +110,7 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	}
 	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/minIntervalRatio),
 		minDose), min(max(high, line.root()*minIntervalRatio), maxDose)
-	c.Sure = low >= minDose && high <= maxDose
+	c.Certain = low >= minDose && high <= maxDose
 	c.linearRange = line.linearRange()
 	return c
 }

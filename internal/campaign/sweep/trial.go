@@ -13,32 +13,32 @@ import (
 type Trial struct {
 	Setting
 	// index, from 0, of the block: the round of the sweep in which each setting runs once
-	Block int    `json:"block"`
-	Try   int    `json:"try"`            // attempt at this setting in this block, from 1
-	Run   string `json:"run,omitempty"`  // name of the run's directory
-	Host  string `json:"host,omitempty"` // identifier of the host that ran the trial
+	Block   int    `json:"block"`
+	Attempt int    `json:"try"`            // attempt at this setting in this block, from 1
+	Run     string `json:"run,omitempty"`  // name of the run's directory
+	Host    string `json:"host,omitempty"` // identifier of the host that ran the trial
 
 	Excluded string      `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
 	Verdict  run.Verdict `json:"verdict"`
 	Phases   []run.Phase `json:"phases"`
-	// Foreign is the highest share of the host's CPU time that other processes used in the baseline or fault phase,
+	// ForeignCPU is the highest share of the host's CPU time that other processes used in the baseline or fault phase,
 	// from 0 to 1.
-	Foreign       float64 `json:"foreign_cpu"`
+	ForeignCPU    float64 `json:"foreign_cpu"`
 	LeaderChanges int     `json:"leader_changes"`
-	Took          int64   `json:"took_ns"` // duration in nanoseconds, including setup and judging
+	Duration      int64   `json:"took_ns"` // duration in nanoseconds, including setup and judging
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
 
-	// Offered holds the planned operations per second, by operation kind; see [offeredRates].
-	Offered map[string]float64 `json:"offered_per_s,omitempty"`
+	// OfferedRates holds the planned operations per second, by operation kind; see [offeredRates].
+	OfferedRates map[string]float64 `json:"offered_per_s,omitempty"`
 
 	// Values holds the measurements by query, such as "p95(put) in baseline".
 	Values map[string]metric.Measurement `json:"values,omitempty"`
 
-	// Only trials stored by older versions have [Trial.Charged] and Latencies. The former holds statistics, by phase
+	// Only trials stored by older versions have [Trial.FailuresAsTimeouts] and Latencies. The former holds statistics, by phase
 	// and operation kind, that count failures as timeouts. Latencies holds the latency metrics that Phases lacks.
-	Charged   map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
-	Latencies map[string]float64            `json:"latencies_ns,omitempty"`
+	FailuresAsTimeouts map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
+	Latencies          map[string]float64            `json:"latencies_ns,omitempty"`
 
 	dir string // directory of the trial's run; set when the trial is read from disk
 }

@@ -19,7 +19,7 @@ func (d *Design) queries() (all []metric.Query) {
 	}
 	for _, f := range d.Metrics() {
 		add(f.Query)
-		if !f.FromHeal() {
+		if !f.CountsFromHeal() {
 			add(f.In("baseline"))
 			add(f.In(cmp.Or(f.Reference(), "baseline")))
 		}
@@ -30,7 +30,7 @@ func (d *Design) queries() (all []metric.Query) {
 
 // errorsQuery returns the query that counts the errors among the metric's operations.
 func (f Metric) errorsQuery() metric.Query {
-	q := metric.Of(metric.Errors, f.opKind(), f.Period)
+	q := metric.NewQuery(metric.Errors, f.opKind(), f.Period)
 	q.Shard = f.Shard
 	return q
 }
@@ -41,10 +41,10 @@ func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	v.Values = map[string]metric.Measurement{}
 	for _, written := range queries {
 		q := v.resolvePeriod(written)
-		m := q.Measure(src, metric.Policy{})
-		if spans, _ := q.Spans(src); m.Reason == run.TooLittle && spans != nil && allClientsHung(src, spans) {
+		m := q.Measure(src, metric.SamplePolicy{})
+		if spans, _ := q.Spans(src); m.Reason == run.TooLittleData && spans != nil && allClientsHung(src, spans) {
 			if q.IsLatency() {
-				m = metric.Measurement{Value: float64(metric.Total(spans))}
+				m = metric.Measurement{Value: float64(metric.TotalLength(spans))}
 			} else if q.IsOutcome() {
 				m = metric.Measurement{}
 			}
@@ -60,7 +60,7 @@ func (v *Trial) resolvePeriod(q metric.Query) metric.Query {
 	switch {
 	case v.Control && q.Period.Place == metric.DuringFault:
 		return q.In("fault")
-	case q.Period.Name != "" || q.FromHeal():
+	case q.Period.Name != "" || q.CountsFromHeal():
 	case q.Name == metric.LeaderChanges && recovers:
 		// Count over the whole run, because an election may end after the fault has healed.
 		return q.In("run")
@@ -72,7 +72,7 @@ func (v *Trial) resolvePeriod(q metric.Query) metric.Query {
 
 // allClientsHung reports whether every client of a closed-loop load waited for the whole of spans.
 func allClientsHung(src metric.Source, spans []metric.Span) bool {
-	all := metric.Ops{Kind: metric.All}
+	all := metric.Ops{Kind: metric.AllOps}
 	return !src.Load.Scheduled && src.Count(all, spans).All() == 0 && src.Completed(all, spans) == 0
 }
 
@@ -120,7 +120,7 @@ func (d *Design) incompleteValueNotes(trials []Trial) (notes []string) {
 }
 
 func (f Metric) whyMissing(v Trial) string {
-	if _, ok := f.Of(v); ok {
+	if _, ok := f.ValueIn(v); ok {
 		return ""
 	}
 	return "no value: " + cmp.Or(v.Values[f.Query.String()].Problem, v.Values[f.In(f.Reference()).String()].Problem,
@@ -129,9 +129,9 @@ func (f Metric) whyMissing(v Trial) string {
 
 func (f Metric) whyLowerBound(v Trial) string {
 	switch m := v.Values[f.Query.String()]; {
-	case !m.AtLeast || m.Problem != "":
+	case !m.IsLowerBound || m.Problem != "":
 		return ""
-	case f.FromHeal():
+	case f.CountsFromHeal():
 		return "the run ended first, so the value is a lower bound; lengthen timeline.recovery"
 	}
 	return "the value is a lower bound, from the last bucket of a histogram"

@@ -43,13 +43,13 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, l := range d.Limits {
-		if v, ok := l.Metric.Of(stored); !ok || !l.isMetBy(v) {
+		if v, ok := l.Metric.ValueIn(stored); !ok || !l.isMetBy(v) {
 			t.Errorf("%s: %v, %v", l.Text, v, ok)
 		}
 	}
 	older := Trial{Phases: stored.Phases}
-	now, _ := d.Metric.Of(stored)
-	if was, ok := d.Metric.Of(older); !ok || was != now {
+	now, _ := d.Metric.ValueIn(stored)
+	if was, ok := d.Metric.ValueIn(older); !ok || was != now {
 		t.Errorf("%s is %v, and %v from the phases", d.Metric, now, was)
 	}
 }
@@ -69,7 +69,7 @@ func TestMissingAndBoundedValuesAreReported(t *testing.T) {
 	}
 	l := newLimit(c.String(), c)
 	var trials []Trial
-	for _, m := range []metric.Measurement{{}, {Value: 2e9, Low: 2e9, AtLeast: true}, {Problem: "not healed"}} {
+	for _, m := range []metric.Measurement{{}, {Value: 2e9, Low: 2e9, IsLowerBound: true}, {Problem: "not healed"}} {
 		trials = append(trials, Trial{Values: map[string]metric.Measurement{c.Query.String(): m}})
 	}
 	notes := (&Design{Metric: l.Metric, Limits: []Limit{l}}).incompleteValueNotes(trials)

@@ -5,15 +5,15 @@ import (
 	"brownout/internal/stats"
 )
 
-// Others is a time series of the share of host CPU time that processes outside the testbed used.
-type Others []run.HostPart
+// ExternalCPUUsage is a time series of the share of host CPU time that processes outside the testbed used.
+type ExternalCPUUsage []run.HostCPUInterval
 
 // busyMargin is the share of host CPU time by which other processes must exceed their median share before they are
 // assumed to have affected a measurement.
 const busyMargin = 0.08
 
-// ReadOthers extracts the CPU usage of other processes on the host from a run's events.
-func ReadOthers(events []run.Event) (out Others, err error) {
+// ReadExternalCPUUsage extracts the CPU usage of other processes on the host from a run's events.
+func ReadExternalCPUUsage(events []run.Event) (out ExternalCPUUsage, err error) {
 	for _, e := range events {
 		if e.Type != run.HostNoise {
 			continue
@@ -28,16 +28,16 @@ func ReadOthers(events []run.Event) (out Others, err error) {
 }
 
 // Busy reports whether other processes used clearly more CPU from start to end than their median usage.
-func (o Others) Busy(start, end int64) bool {
+func (o ExternalCPUUsage) Busy(start, end int64) bool {
 	var all []float64
 	for _, p := range o {
 		all = append(all, p.ForeignCPU)
 	}
-	return o.Share(start, end) > stats.Median(all)+busyMargin
+	return o.MeanShare(start, end) > stats.Median(all)+busyMargin
 }
 
-// Share returns the share of CPU time that other processes used in an interval, from 0 to 1.
-func (o Others) Share(start, end int64) float64 {
+// MeanShare returns the share of CPU time that other processes used in an interval, from 0 to 1.
+func (o ExternalCPUUsage) MeanShare(start, end int64) float64 {
 	sum := 0.0
 	n := 0
 	for _, p := range o {

@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// Calm is the fault-free period before each fault.
-	Calm = 4200 * time.Millisecond
-	// Stretch is the length of the last part of [Calm], which serves as the fault's baseline.
-	Stretch = 4 * time.Second
+	// FaultFreeGap is the fault-free period before each fault.
+	FaultFreeGap = 4200 * time.Millisecond
+	// BaselineDuration is the length of the last part of [FaultFreeGap], which serves as the fault's baseline.
+	BaselineDuration = 4 * time.Second
 )
 
 // slowSettlingKinds lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed
 // pages, a large heap, or a node that has to catch up.
 var slowSettlingKinds = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
 
-// Settle returns how long the effects of a fault kind may last after it ends.
-func Settle(kind string) time.Duration {
+// SettleTime returns how long the effects of a fault kind may last after it ends.
+func SettleTime(kind string) time.Duration {
 	for _, l := range slowSettlingKinds {
 		if strings.HasPrefix(kind, l) {
 			return 4 * time.Second
@@ -28,11 +28,11 @@ func Settle(kind string) time.Duration {
 	return 2 * time.Second
 }
 
-// Next returns the earliest time at which a fault may start, if faults of the given kinds end at the time end.
-func Next(end time.Duration, kinds ...string) time.Duration {
+// NextFaultStart returns the earliest time at which a fault may start, if faults of the given kinds end at the time end.
+func NextFaultStart(end time.Duration, kinds ...string) time.Duration {
 	settle := time.Duration(0)
 	for _, k := range kinds {
-		settle = max(settle, Settle(k))
+		settle = max(settle, SettleTime(k))
 	}
-	return end + settle + Calm
+	return end + settle + FaultFreeGap
 }

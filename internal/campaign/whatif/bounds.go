@@ -35,8 +35,8 @@ func (r *recordedRun) boundByCPUTime(out *Resource, t trialSet, m rankingMetric,
 func boundByRemovals(all []Resource) {
 	for i := range all {
 		for _, other := range all {
-			if other.Removed != nil && other.Culprit != all[i].Culprit && other.hasSignificantShare() {
-				all[i].lowerShareBound(1-*other.Removed, "what remains without "+other.Name)
+			if other.RemovedShare != nil && other.Culprit != all[i].Culprit && other.hasSignificantShare() {
+				all[i].lowerShareBound(1-*other.RemovedShare, "what remains without "+other.Name)
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func (r *Resource) lowerShareBound(maxShare float64, why string) {
 // unreliable, so it is replaced by the middle of the capped interval.
 func (r *Resource) applyBound() {
 	maxShare := r.bound.maxShare
-	if r.bound.why == "" || r.Share == nil || r.Removed != nil || r.Interval.High <= maxShare {
+	if r.bound.why == "" || r.Share == nil || r.RemovedShare != nil || r.Interval.High <= maxShare {
 		return
 	}
 	if *r.Share > maxShare {

@@ -156,7 +156,7 @@ func chooseSliceLength(p *plan.Plan, m rankingMetric) time.Duration {
 // hasConstantEffect reports whether a fault's intensity does not vary, so that it can stay active for the whole
 // experiment.
 func hasConstantEffect(f plan.Fault) bool {
-	kind, _ := plan.KindNamed(f.Kind)
+	kind, _ := plan.LookupKind(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
 	varies := f.Params.Has("idle_ns") || (f.Kind == "net.rate" && f.Params.Has("trace"))
 	return (!kind.Instant || pauses) && !varies && f.Profile == nil && f.When == nil

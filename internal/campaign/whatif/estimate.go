@@ -41,7 +41,7 @@ func (r *recordedRun) trialsOf(resource int, m rankingMetric, from, to int64) (t
 	why := "the experiment ended early"
 	for i := 0; i+n < len(r.slices); i++ {
 		all := r.slices[i : i+n+1]
-		if all[0].Treatment != plan.Unchanged || all[0].Resource != resource {
+		if all[0].Treatment != plan.TreatmentBaseline || all[0].Resource != resource {
 			continue
 		}
 		failed := slices.IndexFunc(all, func(s recordedSlice) bool { return s.failure != "" })
@@ -62,9 +62,9 @@ func (r *recordedRun) trialsOf(resource int, m rankingMetric, from, to int64) (t
 			t.baselineValues = append(t.baselineValues, max(stats.Median(near), 1))
 			for k := range all {
 				switch s := &all[k]; s.Treatment {
-				case plan.Relieved:
+				case plan.TreatmentRelieved:
 					t.costRemoved = append(t.costRemoved, s)
-				case plan.Delayed:
+				case plan.TreatmentDelayed:
 					t.delayed = append(t.delayed, s)
 				}
 			}
@@ -84,7 +84,7 @@ func (t trialSet) removedCosts() []string {
 	if len(t.costRemoved) == 0 {
 		return nil
 	}
-	return t.costRemoved[0].Relieved
+	return t.costRemoved[0].Suspended
 }
 
 // estimateShare fills in a resource's share of the metric, or returns an error that explains why it is unknown. noise
@@ -145,7 +145,7 @@ func (r *recordedRun) estimateShare(out *Resource, subject plan.Subject, t trial
 		clampShare(share + half),
 	}
 	if gain, _ := trimmedMean(gains, 0); credited {
-		out.Removed = new(clampShare(gain))
+		out.RemovedShare = new(clampShare(gain))
 	}
 	return nil
 }
@@ -157,20 +157,20 @@ func clampShare(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) /
 // slices that removed it. On success it adds the evidence to out.
 func (r *recordedRun) verifyCostRemoval(out *Resource, subject plan.Subject, t trialSet) error {
 	for _, id := range t.removedCosts() {
-		if e := r.faults[id]; slices.Contains(subject.Faults, id) && e.Bit != run.BitYes {
+		if e := r.faults[id]; slices.Contains(subject.Faults, id) && e.Bit != run.EffectVerified {
 			return fmt.Errorf("%s was not verified: %s", id, e.Text)
 		}
 	}
 	for _, e := range r.limitProbes {
 		device, _, _ := strings.Cut(e.Kind, ".")
-		if device == string(subject.Lift) && e.Bit != run.BitYes && haveCommonElement(e.Nodes, nodesAndLinks(subject)) {
+		if device == string(subject.Lift) && e.Bit != run.EffectVerified && haveCommonElement(e.Nodes, nodesAndLinks(subject)) {
 			return fmt.Errorf("the scenario's %s was not verified: %s", e.Kind, e.Text)
 		}
 	}
 	evidence := "without " + describeRemoval(subject, t)
 	before, ok := r.resourceCost(subject, t.baselineSlices())
 	after, measured := r.resourceCost(subject, t.costRemoved)
-	minDrop := float64(t.costRemoved[0].Removed) / 2
+	minDrop := float64(t.costRemoved[0].RemovedDelayNS) / 2
 	if subject.Culprit == run.CulpritThrottling {
 		minDrop = before / 2
 	}

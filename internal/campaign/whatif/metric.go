@@ -23,9 +23,9 @@ type rankingMetric struct{ metric.Metric }
 // throughput for a closed loop, and otherwise the median latency of the most frequent write.
 func parseRankingMetric(text string, p *plan.Plan) (m rankingMetric, during string, err error) {
 	text = cmp.Or(text, defaultMetric(p.Load))
-	q, err := metric.Parse(text, metric.Operations(p.Load)...)
+	q, err := metric.Parse(text, metric.OpNames(p.Load)...)
 	if err == nil {
-		err = q.Usable(metric.ForRanking, p)
+		err = q.CheckUsable(metric.ForRanking, p)
 	}
 	if err != nil {
 		return m, "", fmt.Errorf("--metric %q: %w", text, err)
@@ -61,7 +61,7 @@ func isWrite(l plan.Load, op string) bool {
 // operations.
 func (m rankingMetric) fractionOfLoad(p *plan.Plan) (share float64) {
 	for _, s := range p.Load.Mix {
-		if m.Op == metric.All || m.Op == s.Kind {
+		if m.Op == metric.AllOps || m.Op == s.Kind {
 			share += s.P
 		}
 	}

@@ -53,7 +53,7 @@ type Resource struct {
 	Share    *float64  `json:"share"`
 	Interval *Interval `json:"interval"` // 95 % confidence interval of Share
 	// the part of Share that was measured directly, by removing an emulated cost
-	Removed *float64 `json:"removed_share,omitempty"`
+	RemovedShare *float64 `json:"removed_share,omitempty"`
 	// the resource's cost in the baseline slices, such as its fsync latency
 	Cost     *int64   `json:"cost_ns,omitempty"`
 	Trials   int      `json:"trials"`
@@ -111,7 +111,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 		if err := r.readTelemetry(fsys); err != nil {
 			return nil, err
 		}
-		r.ops, err = judge.Open(context.Background(), fsys, run.Result{}, metric.Query{Metric: m.Metric})
+		r.ops, err = judge.OpenRecording(context.Background(), fsys, run.Result{}, metric.Query{Metric: m.Metric})
 		if err != nil {
 			return nil, err
 		}
@@ -265,7 +265,7 @@ func (r *Resource) setNodeAndAdvice(m rankingMetric) {
 	t := r.trials
 	if len(t.removedCosts()) > 0 && !r.subject.Aside {
 		first := t.costRemoved[0]
-		r.causedByLimit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
+		r.causedByLimit = first.RemovedDelayNS == 0 && r.RemovedShare != nil && *r.RemovedShare > *r.Share/2
 		if r.subject.Node == "" || (r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil) {
 			r.Node = commonNode(first.suspended)
 		}

@@ -39,18 +39,18 @@ func (m latencyModel) simulateRun(t *testing.T, scenario string) fstest.MapFS {
 	}
 	lead(0, "n1")
 	counters, factor, id := map[string]float64{}, 1.0, int64(0)
-	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
+	for i, s := range append(all, plan.TimeSlice{Treatment: plan.TreatmentBaseline}) {
 		start, subject := int64(w.Start+time.Duration(i)*w.Slice), w.Resources[s.Resource]
 		if i == m.electionSlice && i > 0 {
 			lead(start, "n2")
 			factor = 3
 		}
-		data := run.SliceData{Index: i, Began: start}
-		if s.Treatment != plan.Unchanged && subject.Lift != "" {
-			data.Relieved = []string{string(subject.Lift)}
-			data.Removed = int64(1e6 * m.emulated[subject.Culprit+" "+nodesAndLinks(subject)[0]])
+		data := run.SliceData{Index: i, StartNS: start}
+		if s.Treatment != plan.TreatmentBaseline && subject.Lift != "" {
+			data.Suspended = []string{string(subject.Lift)}
+			data.RemovedDelayNS = int64(1e6 * m.emulated[subject.Culprit+" "+nodesAndLinks(subject)[0]])
 		}
-		if s.Treatment == plan.Delayed {
+		if s.Treatment == plan.TreatmentDelayed {
 			data.Added = 500_000
 		}
 		write(&events, run.Event{T: start, Type: run.SliceStarted, Data: run.Pack(data)})
@@ -94,12 +94,12 @@ func (m latencyModel) cost(name string, subject plan.Subject, treatment plan.Tre
 		cost = 0.1
 	}
 	culprit, place, _ := strings.Cut(name, " ")
-	if treatment == plan.Unchanged || culprit != subject.Culprit || !slices.Contains(nodesAndLinks(subject), place) {
+	if treatment == plan.TreatmentBaseline || culprit != subject.Culprit || !slices.Contains(nodesAndLinks(subject), place) {
 		return cost
 	}
 	cost -= m.emulated[name]
 	switch {
-	case treatment == plan.Relieved || subject.Delay == m.unresponsiveDevice:
+	case treatment == plan.TreatmentRelieved || subject.Delay == m.unresponsiveDevice:
 		return cost
 	case subject.Delay == plan.DeviceCPU:
 		return cost * (1 + plan.CPUSlowdown)

@@ -83,7 +83,7 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 				s.TimeSlice = planned[d.Index]
 			}
 			if d.Index > 0 {
-				r.slices[d.Index-1].to = d.Began
+				r.slices[d.Index-1].to = d.StartNS
 			}
 			r.slices = append(r.slices, s)
 		}
@@ -123,7 +123,7 @@ func (r *recordedRun) samples(key seriesKey, from, to int64) []seriesPoint {
 
 // countCompleted returns the number of scheduled operations that succeeded between two times.
 func (r *recordedRun) countCompleted(from, to int64) int64 {
-	return r.ops.Completed(metric.Ops{Kind: metric.All}, []metric.Span{{Start: from, End: to}})
+	return r.ops.Completed(metric.Ops{Kind: metric.AllOps}, []metric.Span{{Start: from, End: to}})
 }
 
 // measureSlice returns the metric's value in a time slice, in nanoseconds. For throughput, that is the time per
@@ -133,7 +133,7 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 	src.Latencies = r.latencies
 	spans := func(until int64) []metric.Span { return []metric.Span{{Start: s.from, End: until}} }
 	over := func(until int64) metric.Measurement {
-		return metric.Query{Metric: m.Metric}.Over(src, metric.Policy{Exact: true}, spans(until), "")
+		return metric.Query{Metric: m.Metric}.MeasureOver(src, metric.SamplePolicy{Exact: true}, spans(until), "")
 	}
 	median := func(until int64) int64 {
 		return stats.Median(slices.Collect(r.latencies(m.Ops(), m.Service, spans(until))))
@@ -168,7 +168,7 @@ func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []metric.Spa
 // baselineValues returns the metric's value in each baseline slice between two times.
 func (r *recordedRun) baselineValues(from, to int64) (all []float64) {
 	for _, s := range r.slices {
-		if s.hasValue && s.Treatment == plan.Unchanged && s.from >= from && s.to <= to {
+		if s.hasValue && s.Treatment == plan.TreatmentBaseline && s.from >= from && s.to <= to {
 			all = append(all, s.value)
 		}
 	}
@@ -179,8 +179,8 @@ func (r *recordedRun) baselineValues(from, to int64) (all []float64) {
 func (r *recordedRun) isBacklogged() bool {
 	var waits stats.Hist
 	for _, s := range r.slices {
-		for o := range r.ops.Scheduled().During(s.from, s.to) {
-			if s.Treatment == plan.Unchanged && o.Due >= s.from && o.Due < s.to {
+		for o := range r.ops.ScheduledOps().During(s.from, s.to) {
+			if s.Treatment == plan.TreatmentBaseline && o.Due >= s.from && o.Due < s.to {
 				waits.Record(max(o.Call-o.Due, 0))
 			}
 		}

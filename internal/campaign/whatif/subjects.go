@@ -34,7 +34,7 @@ func resourcesToMeasure(p *plan.Plan) (all []plan.Subject) {
 		groups[g.Name] = g
 	}
 	var nodes, replicas []plan.Endpoint
-	for _, n := range program.Planned(p.Target) {
+	for _, n := range program.PlannedNodeInfos(p.Target) {
 		e := plan.Endpoint{Name: n.Name, Group: n.Group}
 		if groups[n.Group].Job {
 			continue

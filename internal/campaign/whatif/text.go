@@ -21,7 +21,7 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	baseline := formatNanos(r.Baseline)
 	shareOf := r.Metric
 	if strings.HasPrefix(r.Metric, throughput) {
-		baseline = quantity.Digits(r.Baseline) + "/s"
+		baseline = quantity.ThreeDigits(r.Baseline) + "/s"
 		shareOf = "the time per operation"
 	}
 	if r.Baseline == 0 {
@@ -84,17 +84,17 @@ func (r Resource) summary() string {
 	return fmt.Sprintf("%3.0f %%\t(%.0f to %.0f)\t%s", 100**r.Share, 100*r.Interval.Low, 100*r.Interval.High, cost)
 }
 
-// Outline returns a one-line description of an experiment that has not run yet.
-func Outline(w *plan.WhatIf) string {
+// DescribeExperiment returns a one-line description of an experiment that has not run yet.
+func DescribeExperiment(w *plan.WhatIf) string {
 	length := time.Duration(len(w.Slices())) * w.Slice
 	return fmt.Sprintf("%s of %d resources: %d rounds in slices of %v, %v in all", w.Metric, len(w.Resources), w.Rounds,
 		w.Slice, length.Round(time.Second))
 }
 
-// PlanText prints what an experiment will do.
-func PlanText(out io.Writer, p *plan.Plan) error {
+// PrintPlan prints what an experiment will do.
+func PrintPlan(out io.Writer, p *plan.Plan) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "What if    %s, seed %d: %s\n", p.Scenario, p.Seed, Outline(p.WhatIf))
+	fmt.Fprintf(table, "What if    %s, seed %d: %s\n", p.Scenario, p.Seed, DescribeExperiment(p.WhatIf))
 	for _, note := range p.WhatIf.Notes {
 		fmt.Fprintf(table, "Note       %s\n", note)
 	}
@@ -105,9 +105,9 @@ func PlanText(out io.Writer, p *plan.Plan) error {
 	return table.Flush()
 }
 
-// Progress converts the event that starts a round of the experiment into a progress note. It returns any other event
+// ProgressEvent converts the event that starts a round of the experiment into a progress note. It returns any other event
 // unchanged.
-func Progress(w *plan.WhatIf, e run.Event) run.Event {
+func ProgressEvent(w *plan.WhatIf, e run.Event) run.Event {
 	d, err := run.Unpack[run.SliceData](e)
 	if perRound := len(w.Slices()) / w.Rounds; err == nil && d.Index%perRound == 0 && d.Index/perRound < w.Rounds {
 		text := fmt.Sprintf("whatif     round %d of %d", d.Index/perRound+1, w.Rounds)

@@ -18,14 +18,14 @@ type series struct {
 
 type seriesKey struct{ node, source, name string }
 
-// A Rival implements BARO (Pham et al., FSE 2024), the best published simple rule for root cause analysis, with which
+// A BARO implements BARO (Pham et al., FSE 2024), the best published simple rule for root cause analysis, with which
 // brownout's diagnosis is compared. BARO blames the metric that rose most, in interquartile ranges of its baseline.
 // Unlike the diagnosis, it is given the fault's start time.
-type Rival map[seriesKey]*series
+type BARO map[seriesKey]*series
 
-// NewRival reads a run's telemetry, without brownout's own metrics.
-func NewRival(fsys fs.FS) (Rival, error) {
-	r := Rival{}
+// NewBARO reads a run's telemetry, without brownout's own metrics.
+func NewBARO(fsys fs.FS) (BARO, error) {
+	r := BARO{}
 	last := map[seriesKey][2]float64{}
 	for s, err := range run.Samples(fsys) {
 		if err != nil {
@@ -33,7 +33,7 @@ func NewRival(fsys fs.FS) (Rival, error) {
 		}
 		for name, v := range s.Observed().Values {
 			k := seriesKey{s.Node, s.Source, name}
-			if m, _ := run.MetricNamed(s.Source, name); m.Kind == run.Counter {
+			if m, _ := run.LookupMetric(s.Source, name); m.Kind == run.Counter {
 				was, seen := last[k]
 				last[k] = [2]float64{float64(s.T), v}
 				if !seen || v < was[1] || float64(s.T) <= was[0] {
@@ -56,9 +56,9 @@ func (s *series) valuesIn(start, end int64) []float64 {
 	return s.values[from:max(from, to)]
 }
 
-// Names finds the metric whose peak in an interval rose most over the preceding baseline. It returns the cause of
+// Blame finds the metric whose peak in an interval rose most over the preceding baseline. It returns the cause of
 // slowness that the metric suggests, and the metric's node.
-func (r Rival) Names(start, end int64) (culprit, node string) {
+func (r BARO) Blame(start, end int64) (culprit, node string) {
 	highest := 0.0
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
 		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)

@@ -14,9 +14,9 @@ type Cause struct {
 	// After is a culprit that precedes the true one, as a stopped node precedes its recovery. The diagnosis may name it
 	// first.
 	After string `json:"after,omitempty"`
-	// Throughout is true if the store is slow from the start. There is then no slowdown to explain, so the diagnosed
+	// SlowFromStart is true if the store is slow from the start. There is then no slowdown to explain, so the diagnosed
 	// bottleneck is scored instead.
-	Throughout bool `json:"throughout,omitempty"`
+	SlowFromStart bool `json:"throughout,omitempty"`
 }
 
 // CauseFile is the file that holds a run's [Cause]. A diagnosis cannot read it.
@@ -32,7 +32,7 @@ type causeSetup struct {
 // causeSetups lists the causes of slowness other than injected faults, including configurations that are slow from the
 // start.
 var causeSetups = []causeSetup{
-	{Cause{Name: "burst", Culprit: run.CulpritOverload}, Targets, func(d paramSource, s *scenarioDraft) {
+	{Cause{Name: "burst", Culprit: run.CulpritOverload}, DefaultTargets, func(d paramSource, s *scenarioDraft) {
 		s.load = fmt.Sprintf("{at: 0s, for: 3s, rate: %d/s}", overloadRate(d, s))
 	}},
 	{Cause{Name: "hot row", Culprit: run.CulpritHotKey}, []string{postgres}, func(d paramSource, s *scenarioDraft) {
@@ -46,7 +46,7 @@ var causeSetups = []causeSetup{
 		s.rate = 150
 		s.load = fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.interpolateInt(64, 512))
 	}},
-	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, Targets, func(d paramSource, s *scenarioDraft) {
+	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, DefaultTargets, func(d paramSource, s *scenarioDraft) {
 		s.keyCount = d.interpolateInt(1500, 3000)
 		s.valueBytes = 32 << 10
 		s.preload = true
@@ -58,7 +58,7 @@ var causeSetups = []causeSetup{
 		}[s.target]
 	}},
 	{
-		Cause{Name: "frequent snapshots", Culprit: run.CulpritBackground, Throughout: true},
+		Cause{Name: "frequent snapshots", Culprit: run.CulpritBackground, SlowFromStart: true},
 		[]string{kvserver},
 		func(d paramSource, s *scenarioDraft) {
 			s.keyCount = d.interpolateInt(2000, 4000)
@@ -82,7 +82,7 @@ var causeSetups = []causeSetup{
 	},
 	{
 		Cause{Name: "log replay", Culprit: run.CulpritRecovery, After: run.CulpritDown},
-		Targets,
+		DefaultTargets,
 		func(d paramSource, s *scenarioDraft) {
 			s.nodes = 1
 			s.keyCount = d.interpolateInt(2000, 4000)
@@ -93,7 +93,7 @@ var causeSetups = []causeSetup{
 		},
 	},
 	{
-		Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true},
+		Cause{Name: "quota", Culprit: run.CulpritRefused, SlowFromStart: true},
 		[]string{etcd},
 		func(d paramSource, s *scenarioDraft) {
 			s.config["quota"] = fmt.Sprintf("%dMiB", d.interpolateInt(6, 2))
@@ -107,35 +107,35 @@ var causeSetups = []causeSetup{
 	}},
 
 	{
-		Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true},
+		Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, SlowFromStart: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
 			s.network = "{delays: [{between: all, delay: " + d.millis(3, 50) + "}]}"
 		},
 	},
 	{
-		Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true},
+		Cause{Name: "distant clients", Culprit: run.CulpritNetwork, SlowFromStart: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
 			s.network = "{delays: [{between: [client, all], delay: " + d.millis(3, 30) + "}]}"
 		},
 	},
 	{
-		Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true},
+		Cause{Name: "slow volume", Culprit: run.CulpritDisk, SlowFromStart: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
 			s.resources = "{disk: {latency: " + d.millis(4, 30) + "}}"
 		},
 	},
 	{
-		Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true},
+		Cause{Name: "few IOPS", Culprit: run.CulpritDisk, SlowFromStart: true},
 		[]string{kvserver, etcd},
 		func(d paramSource, s *scenarioDraft) {
 			s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.interpolateInt(200, 60))
 		},
 	},
 	{
-		Cause{Name: "CPU limit", Culprit: run.CulpritThrottling, Throughout: true},
+		Cause{Name: "CPU limit", Culprit: run.CulpritThrottling, SlowFromStart: true},
 		[]string{kvserver, etcd},
 		func(d paramSource, s *scenarioDraft) {
 			s.rate = 500
@@ -143,12 +143,12 @@ var causeSetups = []causeSetup{
 		},
 	},
 	{
-		Cause{Name: "too much load", Culprit: run.CulpritOverload, Throughout: true},
-		Targets,
+		Cause{Name: "too much load", Culprit: run.CulpritOverload, SlowFromStart: true},
+		DefaultTargets,
 		func(d paramSource, s *scenarioDraft) { s.rate = overloadRate(d, s) },
 	},
 	{
-		Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true},
+		Cause{Name: "large values", Culprit: run.CulpritLargeValues, SlowFromStart: true},
 		nil,
 		func(d paramSource, s *scenarioDraft) {
 			s.keyCount = 100
@@ -157,7 +157,7 @@ var causeSetups = []causeSetup{
 		},
 	},
 	{
-		Cause{Name: "verbose codec", Culprit: run.CulpritSerialization, Throughout: true},
+		Cause{Name: "verbose codec", Culprit: run.CulpritSerialization, SlowFromStart: true},
 		[]string{kvserver},
 		func(d paramSource, s *scenarioDraft) {
 			s.rate = 300

@@ -17,8 +17,8 @@ const (
 	postgres = "postgresql"
 )
 
-// Targets are the stores on which the blind test runs by default.
-var Targets = []string{kvserver, etcd, postgres}
+// DefaultTargets are the stores on which the blind test runs by default.
+var DefaultTargets = []string{kvserver, etcd, postgres}
 
 // ExampleDir is the directory that holds the client program for PostgreSQL. Scenarios are parsed as if they were in
 // this directory.

@@ -15,23 +15,23 @@ import (
 	"brownout/internal/target"
 )
 
-// A Trial is one generated run of the blind test. It has either many faults in sequence, or one other cause of
+// A GeneratedRun is one generated run of the blind test. It has either many faults in sequence, or one other cause of
 // slowness.
-type Trial struct {
+type GeneratedRun struct {
 	Target string
 	Source []byte  // the scenario file
 	Cause  *Cause  // nil for a run with faults
 	Busy   float64 // constant CPU load to run outside the cluster, in CPUs; 0 for none
 }
 
-// Options configure which trials [Draw] generates.
+// Options configure which trials [Generate] generates.
 type Options struct {
-	Seed    uint64
-	Faults  int     // total number of cases with injected faults
-	PerRun  int     // maximum number of fault cases in one run
-	Pairs   float64 // share of the fault cases that have two faults at once
-	Causes  int     // number of runs with a cause other than a fault
-	Targets []string
+	Seed            uint64
+	Faults          int     // total number of cases with injected faults
+	MaxFaultsPerRun int     // maximum number of fault cases in one run
+	PairShare       float64 // share of the fault cases that have two faults at once
+	Causes          int     // number of runs with a cause other than a fault
+	Targets         []string
 }
 
 const (
@@ -39,16 +39,16 @@ const (
 	pairOffset  = 2300 * time.Millisecond // how long each fault of a pair is active without the other
 )
 
-// Draw generates the runs of a blind test. Runs alternate between the targets, and the runs with other causes are
+// Generate generates the runs of a blind test. Runs alternate between the targets, and the runs with other causes are
 // spread among the runs with faults, so every prefix is a fair sample. The same options give the same runs.
-func Draw(o Options) (out []Trial) {
+func Generate(o Options) (out []GeneratedRun) {
 	r := seed.Stream(o.Seed, "blindtest")
 	faults := shuffleBag[faultTemplate]{all: faultTemplates}
 	causes := shuffleBag[targetSetup]{all: targetSetups(o.Targets)}
-	runs := max(1, (o.Faults+o.PerRun-1)/o.PerRun)
+	runs := max(1, (o.Faults+o.MaxFaultsPerRun-1)/o.MaxFaultsPerRun)
 	for i := range runs {
 		if n := (i+1)*o.Faults/runs - i*o.Faults/runs; n > 0 {
-			out = append(out, generateFaultRun(r, &faults, o.Targets[i%len(o.Targets)], n, o.Pairs))
+			out = append(out, generateFaultRun(r, &faults, o.Targets[i%len(o.Targets)], n, o.PairShare))
 		}
 		for range (i+1)*o.Causes/runs - i*o.Causes/runs {
 			out = append(out, generateCauseRun(r, causes.next(r, func(targetSetup) bool { return true })))
@@ -114,23 +114,23 @@ func targetSetups(targets []string) (out []targetSetup) {
 	return out
 }
 
-func generateCauseRun(r *rand.Rand, p targetSetup) Trial {
+func generateCauseRun(r *rand.Rand, p targetSetup) GeneratedRun {
 	s := newScenarioDraft(r, p.target)
 	s.keyDistribution = "uniform"
 	s.warmup = time.Second
 	s.baseline = 5 * time.Second
-	if !p.Throughout {
+	if !p.SlowFromStart {
 		s.recovery = 3 * time.Second
 	}
 	p.apply(paramSource{Rand: r, severity: r.Float64()}, s)
-	return Trial{Target: p.target, Source: s.toYAML(), Cause: &p.Cause}
+	return GeneratedRun{Target: p.target, Source: s.toYAML(), Cause: &p.Cause}
 }
 
-func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, cases int, pairs float64) Trial {
+func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, cases int, pairs float64) GeneratedRun {
 	s := newScenarioDraft(r, name)
-	t := Trial{Target: name}
-	s.baseline = 2 * turns.Calm
-	s.recovery = turns.Calm + 2*time.Second
+	t := GeneratedRun{Target: name}
+	s.baseline = 2 * turns.FaultFreeGap
+	s.recovery = turns.FaultFreeGap + 2*time.Second
 	s.hasCache = name == kvserver && r.IntN(2) == 0
 	switch { // on two CPUs, five nodes or a busy host leave little headroom
 	case name == kvserver && r.IntN(3) == 0:
@@ -139,13 +139,13 @@ func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, c
 	case r.IntN(4) == 0:
 		t.Busy = float64(10+r.IntN(30)) / 100
 	}
-	k, _ := target.Named(name)
+	k, _ := target.LookupKind(name)
 	at := time.Duration(0)
 	for i := range cases {
 		fits := func(w faultTemplate) bool {
-			f, _ := plan.KindNamed(w.kind)
+			f, _ := plan.LookupKind(w.kind)
 			return (!w.mustBeLast || i == cases-1) && (w.onlyOn != "cache" || s.hasCache) &&
-				(f.Asks == "" || k.Serves(f.Asks))
+				(f.AdminPath == "" || k.ServesAdminPath(f.AdminPath))
 		}
 		drawn := []faultTemplate{b.next(r, fits)}
 		if r.Float64() < pairs && canPair(drawn[0]) {
@@ -163,7 +163,7 @@ func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, c
 					generateFault(r, s, w)))
 			kinds = append(kinds, w.kind)
 		}
-		at = turns.Next(at+length, kinds...)
+		at = turns.NextFaultStart(at+length, kinds...)
 	}
 	t.Source = s.toYAML()
 	return t
@@ -179,12 +179,12 @@ func canPair(w faultTemplate) bool {
 func generateFault(r *rand.Rand, s *scenarioDraft, w faultTemplate) string {
 	d := paramSource{r, minSeverity + (1-minSeverity)*r.Float64(), float64((100-s.readPercent)*s.rate*(s.valueBytes+200)) / 100}
 	role := d.pick("leader", "leader", "leader", "follower")
-	k, _ := plan.KindNamed(w.kind)
+	k, _ := plan.LookupKind(w.kind)
 	var place string
 	switch {
-	case k.Where == plan.OnNodes && w.onlyOn != "":
+	case k.SelectorForm == plan.OnNodes && w.onlyOn != "":
 		place = "on: " + w.onlyOn
-	case k.Where == plan.OnNodes:
+	case k.SelectorForm == plan.OnNodes:
 		place = "on: " + role
 	case w.onlyOn != "":
 		place = "from: leader, to: " + w.onlyOn

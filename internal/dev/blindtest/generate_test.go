@@ -11,12 +11,12 @@ import (
 )
 
 func TestGeneratesValidScenariosForEveryFaultAndCauseOfSlowness(t *testing.T) {
-	o := Options{Seed: 1, Faults: 280, PerRun: 8, Pairs: 0.1, Causes: len(targetSetups(Targets)), Targets: Targets}
-	trials := Draw(o)
-	if !reflect.DeepEqual(trials, Draw(o)) {
+	o := Options{Seed: 1, Faults: 280, MaxFaultsPerRun: 8, PairShare: 0.1, Causes: len(targetSetups(DefaultTargets)), Targets: DefaultTargets}
+	trials := Generate(o)
+	if !reflect.DeepEqual(trials, Generate(o)) {
 		t.Error("the same seed drew different trials")
 	}
-	trials = append(trials, Draw(Options{Seed: 2, Faults: 24, PerRun: 8, Causes: 6, Targets: []string{"redis", "nats", "zookeeper"}})...)
+	trials = append(trials, Generate(Options{Seed: 2, Faults: 24, MaxFaultsPerRun: 8, Causes: 6, Targets: []string{"redis", "nats", "zookeeper"}})...)
 	drawn := map[string]bool{}
 	for _, trial := range trials {
 		s, err := scenarios.Parse(trial.Source, filepath.Join("../../..", ExampleDir, "blindtest.yaml"))

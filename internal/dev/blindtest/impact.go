@@ -124,8 +124,8 @@ func degradation(now map[string]float64, before []map[string]float64) map[string
 }
 
 // measureImpact measures the client impact in an interval by comparing it with the nearby baseline intervals.
-func (c *clientStats) measureImpact(start, end int64) Effect {
-	e := Effect{Lost: map[string]float64{}}
+func (c *clientStats) measureImpact(start, end int64) ClientImpact {
+	e := ClientImpact{Lost: map[string]float64{}}
 	i := slices.IndexFunc(c.baseline, func(s [2]int64) bool { return s[0] == start && s[1] == end })
 	now := c.metrics(start, end)
 	times := c.degradationAt(now, start, i)
@@ -135,18 +135,18 @@ func (c *clientStats) measureImpact(start, end int64) Effect {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(times)) {
-		e.Known = true
+		e.Measured = true
 		factor := times[name]
 		limit := max(minImpactFactor, c.noiseFactors[name])
 		if name == "throughput" {
 			limit = max(1/(2-minImpactFactor), c.noiseFactors[name]) // 30 % less throughput
 		} else {
-			e.Slow = max(e.Slow, factor)
+			e.MaxLatencyFactor = max(e.MaxLatencyFactor, factor)
 		}
-		if factor >= limit && factor > e.Times {
+		if factor >= limit && factor > e.Factor {
 			e.Felt = true
 			e.What = name
-			e.Times = factor
+			e.Factor = factor
 		}
 	}
 	return e
@@ -193,13 +193,13 @@ type CauseCase struct {
 // noise. A short run has too few baseline intervals to estimate the noise, so the limits are fixed at several times a
 // healthy cluster's latency.
 func (c *clientStats) newCauseCase(cause Cause, start, end int64) *CauseCase {
-	if !cause.Throughout {
+	if !cause.SlowFromStart {
 		e := c.measureImpact(start, end)
-		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Times < 2) ||
-			(strings.HasPrefix(e.What, "p99") && e.Times < 4) {
+		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Factor < 2) ||
+			(strings.HasPrefix(e.What, "p99") && e.Factor < 4) {
 			return nil
 		}
-		return &CauseCase{cause, start, end, fmt.Sprintf("%s %.1f times worse", e.What, e.Times)}
+		return &CauseCase{cause, start, end, fmt.Sprintf("%s %.1f times worse", e.What, e.Factor)}
 	}
 	now := c.metrics(start, end)
 	p50 := now["p50(put)"] / 1e6

@@ -15,65 +15,65 @@ import (
 	"brownout/internal/run"
 )
 
-// A Truth is the ground truth about one injected fault, as recorded in the run's events.
-type Truth struct {
-	Fault   string
-	Kind    string
-	Culprit string
-	Also    []string // other diagnoses that also count as correct
-	Role    string   // leader, follower or cache
-	Nodes   []string // nodes that are correct to blame; for several links, their common nodes; nil for any
+// A InjectedFault is the ground truth about one injected fault, as recorded in the run's events.
+type InjectedFault struct {
+	Fault         string
+	Kind          string
+	Culprit       string
+	OtherCulprits []string // other diagnoses that also count as correct
+	Role          string   // leader, follower or cache
+	Nodes         []string // nodes that are correct to blame; for several links, their common nodes; nil for any
 	// Dose holds the fault's requested parameters, such as a delay or a rate.
 	Dose     map[string]any
 	Severity string // fault intensity, as text
 	Start    int64  // in ns, like all times in this package
 	End      int64
-	Effect   Effect // client impact while no other fault was active
+	Impact   ClientImpact // client impact while no other fault was active
 }
 
 // A Case is an interval with one or more active faults, on which the diagnosis is scored.
 type Case struct {
 	Dir        string
 	Start, End int64
-	Truths     []Truth
-	Effect     Effect
+	Faults     []InjectedFault
+	Impact     ClientImpact
 }
 
-// A Clean is an interval with no fault in it or shortly before it.
-type Clean struct {
+// A FaultFreeInterval is an interval with no fault in it or shortly before it.
+type FaultFreeInterval struct {
 	Dir        string
 	Start, End int64
-	Effect     Effect // client impact in the interval, which no injected fault has caused
+	Impact     ClientImpact // client impact in the interval, which no injected fault has caused
 }
 
-// An Effect is the client impact in an interval.
-type Effect struct {
-	Known bool // the interval was long enough to measure
+// An ClientImpact is the client impact in an interval.
+type ClientImpact struct {
+	Measured bool // the interval was long enough to measure
 	// Felt is true if the interval had client impact.
-	Felt  bool
-	What  string  // metric that changed most, if there was impact
-	Times float64 // factor by which that metric was worse than in the nearby baseline
+	Felt   bool
+	What   string  // metric that changed most, if there was impact
+	Factor float64 // factor by which that metric was worse than in the nearby baseline
 	// largest slowdown factor among p50 and p99 of reads and writes, even if too small to count
-	Slow float64
-	Lost map[string]float64 // added median latency of reads and writes, in ns
+	MaxLatencyFactor float64
+	Lost             map[string]float64 // added median latency of reads and writes, in ns
 }
 
-// Labels are the ground truth of one run.
-type Labels struct {
-	Dir    string
-	Target string
-	Nodes  int
-	Cause  *CauseCase // set for a run with a cause other than a fault, if it had client impact
-	Cases  []Case
-	Clean  []Clean
-	Spread map[string]float64 // variation of each metric over the fault-free intervals, as a factor
-	No     []string           // the faults that are excluded from scoring, each with the reason
-	Busy   int                // number of intervals that are excluded from scoring because the host was busy
+// GroundTruth are the ground truth of one run.
+type GroundTruth struct {
+	Dir          string
+	Target       string
+	Nodes        int
+	Cause        *CauseCase // set for a run with a cause other than a fault, if it had client impact
+	Cases        []Case
+	FaultFree    []FaultFreeInterval
+	NoiseFactors map[string]float64 // variation of each metric over the fault-free intervals, as a factor
+	Exclusions   []string           // the faults that are excluded from scoring, each with the reason
+	Busy         int                // number of intervals that are excluded from scoring because the host was busy
 }
 
 const (
 	secondNanos            = int64(1e9)
-	faultFreeIntervalNanos = int64(turns.Stretch)
+	faultFreeIntervalNanos = int64(turns.BaselineDuration)
 	recoveryMargin         = 2 * secondNanos     // how long a fault may still affect clients after it has healed
 	minImpactInterval      = 3 * secondNanos / 2 // shortest interval in which client impact can be measured
 	minImpactFactor        = 1.3                 // smallest factor of degradation that counts as client impact
@@ -88,9 +88,9 @@ const (
 	writeOp         = "put"
 )
 
-// Label reads the ground truth from a run's plan, events and history. It must be called after the diagnosis.
-func Label(fsys fs.FS, dir string) (Labels, error) {
-	l := Labels{Dir: dir}
+// ReadGroundTruth reads the ground truth from a run's plan, events and history. It must be called after the diagnosis.
+func ReadGroundTruth(fsys fs.FS, dir string) (GroundTruth, error) {
+	l := GroundTruth{Dir: dir}
 	var p plan.Plan
 	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
 		return l, err
@@ -106,7 +106,7 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 		return l, err
 	}
 	if len(ops) == 0 {
-		l.No = []string{"the run has no operations"}
+		l.Exclusions = []string{"the run has no operations"}
 		return l, nil
 	}
 	var cause Cause
@@ -115,24 +115,24 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	}
 	baselineStart := phaseStart(p.Phases, "baseline")
 	end := int64(p.Phases[len(p.Phases)-1].End)
-	var truths []Truth
+	var truths []InjectedFault
 	switch {
-	case cause.Throughout:
-		truths = []Truth{{Start: baselineStart, End: end}}
+	case cause.SlowFromStart:
+		truths = []InjectedFault{{Start: baselineStart, End: end}}
 	case cause.Name != "":
-		truths = []Truth{{Start: phaseStart(p.Phases, "fault"), End: end}}
+		truths = []InjectedFault{{Start: phaseStart(p.Phases, "fault"), End: end}}
 	default:
-		truths, l.No = injectedFaults(&p, events)
+		truths, l.Exclusions = injectedFaults(&p, events)
 	}
 	c := newClientStats(ops, faultFreeIntervals(truths, baselineStart, end))
-	l.Spread = c.noiseFactors
+	l.NoiseFactors = c.noiseFactors
 	if cause.Name != "" {
 		l.Cause = c.newCauseCase(cause, truths[0].Start, cmp.Or(phaseStart(p.Phases, "recovery"), end))
 		if l.Cause == nil {
-			l.No = append(l.No, cause.Name+": too little client impact")
+			l.Exclusions = append(l.Exclusions, cause.Name+": too little client impact")
 		}
 	}
-	busy, err := turns.ReadOthers(events)
+	busy, err := turns.ReadExternalCPUUsage(events)
 	if err != nil {
 		return l, err
 	}
@@ -143,7 +143,7 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 		}
 		effect := c.measureImpact(s[0], s[1])
 		effect.Felt = effect.Felt || c.hasStall(s[0], s[1])
-		l.Clean = append(l.Clean, Clean{dir, s[0], s[1], effect})
+		l.FaultFree = append(l.FaultFree, FaultFreeInterval{dir, s[0], s[1], effect})
 	}
 	for _, faultCase := range groupIntoCases(dir, truths, c) {
 		if busy.Busy(faultCase.Start, faultCase.End) {
@@ -166,18 +166,18 @@ func phaseStart(phases []plan.Phase, name string) int64 {
 }
 
 // injectedFaults returns the faults that were active, sorted by start time, and the reasons for excluding some from
-// scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [Truth] without a
+// scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [InjectedFault] without a
 // culprit.
-func injectedFaults(p *plan.Plan, events []run.Event) (out []Truth, excluded []string) {
+func injectedFaults(p *plan.Plan, events []run.Event) (out []InjectedFault, excluded []string) {
 	leader := leaderLookup(events)
 	for _, f := range p.Faults {
-		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: formatParams(f.Params)}
+		t := InjectedFault{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: formatParams(f.Params)}
 		w, _ := templateOf(f, p.Target.Kind)
 		if len(w.culprits) > 0 {
 			t.Culprit = w.culprits[0]
-			t.Also = w.culprits[1:]
+			t.OtherCulprits = w.culprits[1:]
 		}
-		verified := run.BitUnmeasured
+		verified := run.EffectUnmeasured
 		why := "it was never injected"
 		for _, e := range events {
 			if e.Fault != f.ID {
@@ -209,7 +209,7 @@ func injectedFaults(p *plan.Plan, events []run.Event) (out []Truth, excluded []s
 			continue
 		case t.Culprit == "":
 			excluded = append(excluded, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
-		case verified != run.BitYes:
+		case verified != run.EffectVerified:
 			excluded = append(excluded, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity,
 				verified, why))
 			t.Culprit = ""
@@ -221,7 +221,7 @@ func injectedFaults(p *plan.Plan, events []run.Event) (out []Truth, excluded []s
 			continue
 		}
 		until := nextReadyTime(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
-		if j := slices.IndexFunc(out, func(t Truth) bool {
+		if j := slices.IndexFunc(out, func(t InjectedFault) bool {
 			return t.Start-onsetTolerance <= e.T && e.T <= t.End && t.acceptsCulprit(run.CulpritDown)
 		}); j >= 0 { // the fault lasts until its node serves again
 			out[j].End = max(out[j].End, until)
@@ -231,9 +231,9 @@ func injectedFaults(p *plan.Plan, events []run.Event) (out []Truth, excluded []s
 			continue
 		}
 		excluded = append(excluded, e.Node+" ended by itself")
-		out = append(out, Truth{Start: e.T, End: until})
+		out = append(out, InjectedFault{Start: e.T, End: until})
 	}
-	slices.SortStableFunc(out, func(a, b Truth) int { return cmp.Compare(a.Start, b.Start) })
+	slices.SortStableFunc(out, func(a, b InjectedFault) int { return cmp.Compare(a.Start, b.Start) })
 	return out, excluded
 }
 
@@ -314,7 +314,7 @@ func leaderLookup(events []run.Event) func(int64) string {
 
 // faultFreeIntervals divides the fault-free time between start and end into intervals of faultFreeIntervalNanos. It
 // fits as many as possible before each fault, counting back from the fault's start.
-func faultFreeIntervals(truths []Truth, start, end int64) (out [][2]int64) {
+func faultFreeIntervals(truths []InjectedFault, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
 		var some [][2]int64
@@ -335,21 +335,21 @@ func faultFreeIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 
 // groupIntoCases groups overlapping faults into cases, and measures their client impact. It drops a case that includes
 // a fault that is excluded from scoring.
-func groupIntoCases(dir string, truths []Truth, c *clientStats) (out []Case) {
+func groupIntoCases(dir string, truths []InjectedFault, c *clientStats) (out []Case) {
 	for i := 0; i < len(truths); {
 		group := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}
 		for ; i < len(truths) && truths[i].Start < group.End; i++ {
 			group.End = max(group.End, truths[i].End)
-			group.Truths = append(group.Truths, truths[i])
+			group.Faults = append(group.Faults, truths[i])
 		}
-		if slices.ContainsFunc(group.Truths, func(t Truth) bool { return t.Culprit == "" }) {
+		if slices.ContainsFunc(group.Faults, func(t InjectedFault) bool { return t.Culprit == "" }) {
 			continue
 		}
-		group.Effect = c.measureImpact(group.Start, group.End)
-		for j := range group.Truths {
-			t := &group.Truths[j]
+		group.Impact = c.measureImpact(group.Start, group.End)
+		for j := range group.Faults {
+			t := &group.Faults[j]
 			from, to := t.Start, t.End
-			for k, o := range group.Truths {
+			for k, o := range group.Faults {
 				switch {
 				case k == j:
 				case o.Start > t.Start:
@@ -359,7 +359,7 @@ func groupIntoCases(dir string, truths []Truth, c *clientStats) (out []Case) {
 				}
 			}
 			if to-from >= minImpactInterval {
-				t.Effect = c.measureImpact(from, to)
+				t.Impact = c.measureImpact(from, to)
 			}
 		}
 		out = append(out, group)

@@ -49,9 +49,9 @@ func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
 		}, ""},
 		{"equally slow during the whole run", func(int64, history.Kind) float64 { return 20 }, ""},
 	} {
-		calm := faultFreeIntervals([]Truth{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos, 60*secondNanos)
+		calm := faultFreeIntervals([]InjectedFault{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos, 60*secondNanos)
 		got := newClientStats(generateOps(tt.slower), calm).measureImpact(40*secondNanos, 45*secondNanos)
-		if !got.Known || got.Felt != (tt.want != "") || (tt.want != "" && got.What != tt.want) {
+		if !got.Measured || got.Felt != (tt.want != "") || (tt.want != "" && got.What != tt.want) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -69,7 +69,7 @@ func TestStallIsDetectedWithOnlyOneBaselineInterval(t *testing.T) {
 }
 
 func TestBaselineIntervalsExcludeFaultsAndTheirRecovery(t *testing.T) {
-	got := faultFreeIntervals([]Truth{{Start: 14 * secondNanos, End: 19 * secondNanos}, {Start: 16 * secondNanos, End: 21 * secondNanos}, {Start: 26 * secondNanos, End: 30 * secondNanos}}, 4*secondNanos, 41*secondNanos)
+	got := faultFreeIntervals([]InjectedFault{{Start: 14 * secondNanos, End: 19 * secondNanos}, {Start: 16 * secondNanos, End: 21 * secondNanos}, {Start: 26 * secondNanos, End: 30 * secondNanos}}, 4*secondNanos, 41*secondNanos)
 	want := [][2]int64{{6 * secondNanos, 10 * secondNanos}, {10 * secondNanos, 14 * secondNanos}, {33 * secondNanos, 37 * secondNanos}, {37 * secondNanos, 41 * secondNanos}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -80,10 +80,10 @@ func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 	slower := func(due int64, _ history.Kind) float64 {
 		return 1 + 9*float64(btoi(due >= 40*secondNanos && due < 45*secondNanos))
 	}
-	truths := []Truth{{Culprit: "disk", Start: 40 * secondNanos, End: 45 * secondNanos}, {Culprit: "cpu", Start: 42 * secondNanos, End: 47 * secondNanos}}
+	truths := []InjectedFault{{Culprit: "disk", Start: 40 * secondNanos, End: 45 * secondNanos}, {Culprit: "cpu", Start: 42 * secondNanos, End: 47 * secondNanos}}
 	cases := groupIntoCases("", truths, newClientStats(generateOps(slower), faultFreeIntervals(truths, 4*secondNanos, 60*secondNanos)))
-	if len(cases) != 1 || !cases[0].Effect.Felt || !cases[0].Truths[0].Effect.Felt || cases[0].Truths[1].Effect.Felt ||
-		!cases[0].Truths[1].Effect.Known {
+	if len(cases) != 1 || !cases[0].Impact.Felt || !cases[0].Faults[0].Impact.Felt || cases[0].Faults[1].Impact.Felt ||
+		!cases[0].Faults[1].Impact.Measured {
 		t.Errorf("%+v; want one case in which only the first fault is felt", cases)
 	}
 }
@@ -93,7 +93,7 @@ func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 func TestUnexpectedNodeDowntimeIsExcludedFromScoring(t *testing.T) {
 	p := &plan.Plan{Phases: []plan.Phase{{Name: "baseline", End: 60e9}}}
 	ended := func(expected bool) run.Event {
-		return run.Event{T: 20 * secondNanos, Type: run.NodeExited, Node: "n3", Data: run.Pack(run.ExitData{Expected: expected, Code: 2})}
+		return run.Event{T: 20 * secondNanos, Type: run.NodeExited, Node: "n3", Data: run.Pack(run.ExitData{Expected: expected, ExitCode: 2})}
 	}
 	ready := run.Event{T: 30 * secondNanos, Type: run.NodeReady, Node: "n3"}
 	for _, tt := range []struct {

@@ -44,83 +44,83 @@ func (s *Score) Print(out io.Writer, title string) {
 	_ = w.Flush()
 	fmt.Fprintln(out)
 	line := func(what string, v any) { fmt.Fprintf(w, "%s\t%v\n", what, v) }
-	line("culprit correct, single faults with client impact", s.Single.Culprit)
-	line("culprit and node correct", s.Single.Node)
-	for _, g := range slices.Sorted(maps.Keys(s.Groups)) {
-		line("  "+g, s.Groups[g].Node)
+	line("culprit correct, single faults with client impact", s.SingleFaults.Culprit)
+	line("culprit and node correct", s.SingleFaults.Node)
+	for _, g := range slices.Sorted(maps.Keys(s.ByTarget)) {
+		line("  "+g, s.ByTarget[g].Node)
 	}
-	line("causes not injected, and slow from the start", s.Causes)
-	line("wrong, yet stated as certain", s.Misled)
-	for _, level := range slices.Sorted(maps.Keys(s.Levels)) {
-		line(fmt.Sprintf("correct, of the answers with confidence %.2f", level), s.Levels[level])
+	line("causes not injected, and slow from the start", s.OtherCauses)
+	line("wrong, yet stated as certain", s.ConfidentlyWrong)
+	for _, level := range slices.Sorted(maps.Keys(s.ByConfidence)) {
+		line(fmt.Sprintf("correct, of the answers with confidence %.2f", level), s.ByConfidence[level])
 	}
-	line("another culprit named, instead or in addition", s.Beside)
-	line("onset, median error", fmt.Sprintf("%.2f s (n=%d)", stats.Median(s.Onsets), len(s.Onsets)))
-	if len(s.Shares) > 0 {
-		mostlyExplained := stats.Ratio{N: len(s.Shares)}
-		for _, share := range s.Shares {
+	line("another culprit named, instead or in addition", s.WrongSuspectNamed)
+	line("onset, median error", fmt.Sprintf("%.2f s (n=%d)", stats.Median(s.OnsetErrors), len(s.OnsetErrors)))
+	if len(s.ExplainedShares) > 0 {
+		mostlyExplained := stats.Ratio{N: len(s.ExplainedShares)}
+		for _, share := range s.ExplainedShares {
 			mostlyExplained.Hits += btoi(share >= 0.9)
 		}
-		line("share of the slowdown explained, median", fmt.Sprintf("%.0f %%", 100*stats.Median(s.Shares)))
+		line("share of the slowdown explained, median", fmt.Sprintf("%.0f %%", 100*stats.Median(s.ExplainedShares)))
 		line("  90 % or more", mostlyExplained)
 	}
-	line("pairs, both found", s.Pairs)
-	line("pairs, at least one found", s.Either)
-	if len(s.Parts) > 0 {
+	line("pairs, both found", s.PairsFound)
+	line("pairs, at least one found", s.PairsPartlyFound)
+	if len(s.PairShareErrors) > 0 {
 		line("share of each fault of a pair, median error",
-			fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*stats.Median(s.Parts), len(s.Parts)))
+			fmt.Sprintf("%.0f %% of the whole (n=%d)", 100*stats.Median(s.PairShareErrors), len(s.PairShareErrors)))
 	}
-	line("faults without impact, reported as such", s.Unfelt)
-	line("fault-free windows with a slowdown reported", s.Blamed)
-	line("culprit named where something else slowed clients", s.Other)
+	line("faults without impact, reported as such", s.NoImpactRecognized)
+	line("fault-free windows with a slowdown reported", s.FalsePositives)
+	line("culprit named where something else slowed clients", s.BlamedWithoutFault)
 	_ = w.Flush()
 }
 
-// PrintDoses writes each fault's intensity and client impact, and the faults that are excluded from scoring.
-func PrintDoses(out io.Writer, all []Labels) {
+// PrintFaultIntensities writes each fault's intensity and client impact, and the faults that are excluded from scoring.
+func PrintFaultIntensities(out io.Writer, all []GroundTruth) {
 	type dose struct {
-		Truth
+		InjectedFault
 		nodes int
 		dir   string
 	}
 	var doses []dose
 	for _, l := range all {
 		for _, c := range l.Cases {
-			for _, t := range c.Truths {
+			for _, t := range c.Faults {
 				doses = append(doses, dose{t, l.Nodes, l.Dir})
 			}
 		}
 	}
 	slices.SortStableFunc(doses, func(a, b dose) int {
 		return cmp.Or(cmp.Compare(a.Culprit, b.Culprit), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Role, b.Role),
-			cmp.Compare(a.Effect.Slow, b.Effect.Slow))
+			cmp.Compare(a.Impact.MaxLatencyFactor, b.Impact.MaxLatencyFactor))
 	})
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CULPRIT\tFAULT\tROLE\tNODES\tIMPACT\tSLOWDOWN\tINTENSITY\tRUN")
 	for _, d := range doses {
 		impact := "no"
 		switch {
-		case !d.Effect.Known:
+		case !d.Impact.Measured:
 			impact = "?"
-		case d.Effect.Felt:
-			impact = d.Effect.What
+		case d.Impact.Felt:
+			impact = d.Impact.What
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%.1fx\t%s\t%s %s\n", d.Culprit, d.Kind, d.Role, d.nodes, impact,
-			d.Effect.Slow, d.Severity, d.dir, d.Fault)
+			d.Impact.MaxLatencyFactor, d.Severity, d.dir, d.Fault)
 	}
 	_ = w.Flush()
 	for _, l := range all {
 		disturbed := 0
-		for _, c := range l.Clean {
-			disturbed += btoi(c.Effect.Felt)
+		for _, c := range l.FaultFree {
+			disturbed += btoi(c.Impact.Felt)
 		}
 		fmt.Fprintf(out, "%s: %d cases, %d clean intervals (%d with other client impact), %d excluded "+
-			"(host busy); spread", l.Dir, len(l.Cases), len(l.Clean), disturbed, l.Busy)
-		for _, name := range slices.Sorted(maps.Keys(l.Spread)) {
-			fmt.Fprintf(out, " %s %.2fx", name, l.Spread[name])
+			"(host busy); spread", l.Dir, len(l.Cases), len(l.FaultFree), disturbed, l.Busy)
+		for _, name := range slices.Sorted(maps.Keys(l.NoiseFactors)) {
+			fmt.Fprintf(out, " %s %.2fx", name, l.NoiseFactors[name])
 		}
 		fmt.Fprintln(out)
-		for _, why := range l.No {
+		for _, why := range l.Exclusions {
 			fmt.Fprintf(out, "    excluded: %s\n", why)
 		}
 	}
@@ -128,19 +128,19 @@ func PrintDoses(out io.Writer, all []Labels) {
 
 // Diagnosis returns BARO's answers in the form of a diagnosis. BARO is run only on the intervals that l lists, and
 // always names a culprit.
-func (r Rival) Diagnosis(l Labels) run.Diagnosis {
+func (r BARO) Diagnosis(l GroundTruth) run.Diagnosis {
 	var d run.Diagnosis
 	ask := func(start, end int64) {
-		culprit, node := r.Names(start, end)
+		culprit, node := r.Blame(start, end)
 		d.Slow = append(d.Slow, run.SlowTime{
-			Start: start, End: end, Answer: run.Named,
+			Start: start, End: end, Answer: run.AnswerSingleCause,
 			Suspects: []run.Suspect{{Culprit: cmp.Or(culprit, answerOther), Node: node, Onset: start}},
 		})
 	}
 	for _, c := range l.Cases {
 		ask(c.Start, c.End)
 	}
-	for _, c := range l.Clean {
+	for _, c := range l.FaultFree {
 		ask(c.Start, c.End)
 	}
 	return d

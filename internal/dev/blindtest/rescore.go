@@ -12,22 +12,22 @@ import (
 	"brownout/internal/run"
 )
 
-// Diagnose is a function that diagnoses a run from its files. With blackbox it ignores the target's own metrics and
+// DiagnoseFunc is a function that diagnoses a run from its files. With blackbox it ignores the target's own metrics and
 // traces.
-type Diagnose func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
+type DiagnoseFunc func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
 
-// These files in a run's directory hold the diagnoses, which are written before the plan is read. [GlassFile] holds the
-// diagnosis with all signals. [BlackFile] holds the diagnosis without the store's own metrics and traces.
+// These files in a run's directory hold the diagnoses, which are written before the plan is read. [FullDiagnosisFile] holds the
+// diagnosis with all signals. [BlackBoxDiagnosisFile] holds the diagnosis without the store's own metrics and traces.
 const (
-	GlassFile = "diagnosis.json"
-	BlackFile = "diagnosis-blackbox.json"
+	FullDiagnosisFile     = "diagnosis.json"
+	BlackBoxDiagnosisFile = "diagnosis-blackbox.json"
 )
 
-// Again diagnoses recorded runs, and prints the scores of the diagnoses. With a nil diagnose it prints only the faults
+// DiagnoseAndScore diagnoses recorded runs, and prints the scores of the diagnoses. With a nil diagnose it prints only the faults
 // and the score of the comparison method, BARO.
-func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
+func DiagnoseAndScore(out io.Writer, dirs []string, diagnose DiagnoseFunc) error {
 	var allSignals, blackBox, baro Score
-	var all []Labels
+	var all []GroundTruth
 	var errs []error
 	for _, dir := range dirs {
 		l, err := scoreRun(dir, diagnose, &allSignals, &blackBox, &baro)
@@ -37,7 +37,7 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 		}
 		all = append(all, l)
 	}
-	PrintDoses(out, all)
+	PrintFaultIntensities(out, all)
 	if diagnose != nil {
 		allSignals.Print(out, "With all signals")
 		blackBox.Print(out, "Black box: without the target's own metrics and traces")
@@ -47,7 +47,7 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 		title string
 		of    Score
 	}{{"all signals", allSignals}, {"black box", blackBox}} {
-		for _, w := range s.of.Wrong {
+		for _, w := range s.of.WrongAnswers {
 			fmt.Fprintf(out, "\nwrong with %s: %s\n", s.title, w)
 		}
 	}
@@ -56,35 +56,35 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 
 // scoreRun diagnoses the run in dir and writes the diagnoses there. It adds the run to the scores for the diagnosis
 // with all signals, the black-box diagnosis and BARO.
-func scoreRun(dir string, diagnose Diagnose, allSignals, blackBox, baro *Score) (Labels, error) {
+func scoreRun(dir string, diagnose DiagnoseFunc, allSignals, blackBox, baro *Score) (GroundTruth, error) {
 	fsys := os.DirFS(dir)
 	diagnoses := map[string]run.Diagnosis{}
-	for _, name := range []string{GlassFile, BlackFile} {
+	for _, name := range []string{FullDiagnosisFile, BlackBoxDiagnosisFile} {
 		if diagnose == nil {
 			break
 		}
-		d, err := diagnose(fsys, name == BlackFile)
+		d, err := diagnose(fsys, name == BlackBoxDiagnosisFile)
 		if err != nil {
-			return Labels{}, err
+			return GroundTruth{}, err
 		}
 		b, err := json.MarshalIndent(d, "", "  ")
 		if err != nil {
-			return Labels{}, err
+			return GroundTruth{}, err
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), append(b, '\n'), 0o644); err != nil {
-			return Labels{}, err
+			return GroundTruth{}, err
 		}
 		diagnoses[name] = d
 	}
-	l, err := Label(fsys, dir) // read the ground truth only after the diagnoses are written
+	l, err := ReadGroundTruth(fsys, dir) // read the ground truth only after the diagnoses are written
 	if err != nil {
 		return l, err
 	}
 	if diagnose != nil {
-		allSignals.Add(l, diagnoses[GlassFile])
-		blackBox.Add(l, diagnoses[BlackFile])
+		allSignals.Add(l, diagnoses[FullDiagnosisFile])
+		blackBox.Add(l, diagnoses[BlackBoxDiagnosisFile])
 	}
-	r, err := NewRival(fsys)
+	r, err := NewBARO(fsys)
 	if err != nil {
 		return l, err
 	}

@@ -13,9 +13,9 @@ import (
 // These are the columns of the confusion matrix for the answers that name no cause of slowness.
 const (
 	answerOther   = "other" // BARO blamed a metric that suggests no known cause
-	answerNone    = string(run.None)
-	answerHidden  = string(run.Hidden)
-	answerUnclear = string(run.Unclear)
+	answerNone    = string(run.AnswerNoSlowdown)
+	answerHidden  = string(run.AnswerNoClientImpact)
+	answerUnclear = string(run.AnswerUnexplained)
 )
 
 // These are the rows of the confusion matrix for the intervals in which no cause should be found.
@@ -30,37 +30,37 @@ const onsetTolerance = secondNanos
 
 // A Score is the accuracy of the diagnoses of some runs.
 type Score struct {
-	Matrix map[string]map[string]int // confusion matrix: number of cases by ground truth (row) and answer (column)
-	Single Tally                     // accuracy on all single faults with client impact
-	Groups map[string]*Tally         // accuracy on single faults with client impact, by store
+	Matrix       map[string]map[string]int // confusion matrix: number of cases by ground truth (row) and answer (column)
+	SingleFaults Accuracy                  // accuracy on all single faults with client impact
+	ByTarget     map[string]*Accuracy      // accuracy on single faults with client impact, by store
 	// accuracy on causes that were not injected, including stores that are slow from the start
-	Causes stats.Ratio
-	Misled stats.Ratio // share of single faults and other causes with a wrong answer stated as certain
-	Beside stats.Ratio // share of single faults with client impact for which a wrong suspect was named
-	Pairs  stats.Ratio // share of overlapping fault pairs in which both faults were found
-	Either stats.Ratio // share of overlapping fault pairs in which at least one fault was found
-	Unfelt stats.Ratio // share of faults without client impact that were reported as such
-	Blamed stats.Ratio // share of fault-free intervals in which a slowdown was wrongly reported
-	Other  stats.Ratio // share of fault-free intervals with client impact in which a suspect was named
-	Onsets []float64   // errors of the diagnosed start time in seconds, where cause and node are correct
-	Shares []float64   // for each correct single suspect, the share of the slowdown attributed to it
+	OtherCauses        stats.Ratio
+	ConfidentlyWrong   stats.Ratio // share of single faults and other causes with a wrong answer stated as certain
+	WrongSuspectNamed  stats.Ratio // share of single faults with client impact for which a wrong suspect was named
+	PairsFound         stats.Ratio // share of overlapping fault pairs in which both faults were found
+	PairsPartlyFound   stats.Ratio // share of overlapping fault pairs in which at least one fault was found
+	NoImpactRecognized stats.Ratio // share of faults without client impact that were reported as such
+	FalsePositives     stats.Ratio // share of fault-free intervals in which a slowdown was wrongly reported
+	BlamedWithoutFault stats.Ratio // share of fault-free intervals with client impact in which a suspect was named
+	OnsetErrors        []float64   // errors of the diagnosed start time in seconds, where cause and node are correct
+	ExplainedShares    []float64   // for each correct single suspect, the share of the slowdown attributed to it
 	// for each fault of a pair, the error of the share of the slowdown attributed to it
-	Parts []float64
-	Wrong []string // a description of each wrong answer, with its evidence
+	PairShareErrors []float64
+	WrongAnswers    []string // a description of each wrong answer, with its evidence
 
-	Levels map[float64]stats.Ratio // accuracy of the first suspect, by its stated confidence
+	ByConfidence map[float64]stats.Ratio // accuracy of the first suspect, by its stated confidence
 }
 
-// A Tally counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause, and
+// A Accuracy counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause, and
 // Node those that also name the right node.
-type Tally struct{ Culprit, Node stats.Ratio }
+type Accuracy struct{ Culprit, Node stats.Ratio }
 
 // Add scores one run.
-func (s *Score) Add(l Labels, d run.Diagnosis) {
+func (s *Score) Add(l GroundTruth, d run.Diagnosis) {
 	if s.Matrix == nil {
 		s.Matrix = map[string]map[string]int{}
-		s.Groups = map[string]*Tally{}
-		s.Levels = map[float64]stats.Ratio{}
+		s.ByTarget = map[string]*Accuracy{}
+		s.ByConfidence = map[float64]stats.Ratio{}
 	}
 	if l.Cause != nil {
 		s.addCause(l, d)
@@ -68,7 +68,7 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 	for _, c := range l.Cases {
 		s.addCase(l, c, slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
 	}
-	for _, c := range l.Clean {
+	for _, c := range l.FaultFree {
 		slowdowns := slowdownsOverlapping(d, c.Start, c.End)
 		// Ignore a slowdown that only spills over from before the interval, or that begins in its last second and
 		// continues after it.
@@ -76,11 +76,11 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 			return (t.Start < c.Start && t.End < c.Start+secondNanos) || (t.End > c.End && t.Start > c.End-secondNanos)
 		})
 		a := answerFromSlowdowns(slowdowns)
-		if c.Effect.Felt {
-			s.Other.Add(a.suspects != nil)
+		if c.Impact.Felt {
+			s.BlamedWithoutFault.Add(a.suspects != nil)
 			continue
 		}
-		s.Blamed.Add(a.label != answerNone)
+		s.FalsePositives.Add(a.label != answerNone)
 		s.countInMatrix(rowClean, a.label)
 		s.countByConfidence(a, false)
 		if a.label != answerNone {
@@ -91,77 +91,77 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 
 // addCause scores a run whose cause of slowness is not an injected fault. It uses the diagnosed bottleneck if the store
 // is slow from the start, and otherwise the diagnosed slowdown.
-func (s *Score) addCause(l Labels, d run.Diagnosis) {
+func (s *Score) addCause(l GroundTruth, d run.Diagnosis) {
 	c := l.Cause
 	a := answerFromSlowdowns(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
-	if c.Throughout {
+	if c.SlowFromStart {
 		a = answerFromBottleneck(d)
 	}
 	ok := a.label == c.Culprit ||
 		(a.label == c.After && slices.ContainsFunc(a.suspects,
 			func(x run.Suspect) bool { return x.Culprit == c.Culprit }))
 	s.countInMatrix(c.Name, a.label)
-	s.Causes.Add(ok)
+	s.OtherCauses.Add(ok)
 	s.countByConfidence(a, ok)
-	s.Misled.Add(!ok && a.label != c.After && a.isCertain())
+	s.ConfidentlyWrong.Add(!ok && a.label != c.After && a.isCertain())
 	if !ok {
 		s.recordWrongAnswer(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
 	}
 }
 
-func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
+func (s *Score) addCase(l GroundTruth, c Case, slow []run.SlowTime) {
 	a := answerFromSlowdowns(slow)
-	withImpact := slices.DeleteFunc(slices.Clone(c.Truths), func(t Truth) bool { return !t.Effect.Felt })
+	withImpact := slices.DeleteFunc(slices.Clone(c.Faults), func(t InjectedFault) bool { return !t.Impact.Felt })
 	switch {
-	case len(c.Truths) > 1 && len(withImpact) < 2: // a fault without client impact cannot be found, so the pair is not scored
+	case len(c.Faults) > 1 && len(withImpact) < 2: // a fault without client impact cannot be found, so the pair is not scored
 		return
-	case len(c.Truths) > 1:
+	case len(c.Faults) > 1:
 		found := 0
-		parts := impactShares(c.Truths)
-		for j, t := range c.Truths {
+		parts := impactShares(c.Faults)
+		for j, t := range c.Faults {
 			i := slices.IndexFunc(a.suspects, t.matches)
 			if i < 0 {
 				continue
 			}
 			found++
 			if share := a.suspects[i].Share; share != nil && parts != nil && len(slow) == 1 {
-				s.Parts = append(s.Parts, math.Abs(*share-parts[j]))
+				s.PairShareErrors = append(s.PairShareErrors, math.Abs(*share-parts[j]))
 			}
 		}
-		s.Pairs.Add(found == len(c.Truths))
-		s.Either.Add(found > 0)
-		if found < len(c.Truths) {
+		s.PairsFound.Add(found == len(c.Faults))
+		s.PairsPartlyFound.Add(found > 0)
+		if found < len(c.Faults) {
 			s.recordWrongAnswer(l.Dir, c.Start, c.End, c.String(), a)
 		}
 		return
-	case !c.Effect.Felt:
+	case !c.Impact.Felt:
 		ok := a.label == answerNone || a.label == answerHidden
-		s.Unfelt.Add(ok)
+		s.NoImpactRecognized.Add(ok)
 		s.countInMatrix(rowNoImpact, a.label)
-		if !ok && !c.Truths[0].matches(a.firstSuspect()) {
+		if !ok && !c.Faults[0].matches(a.firstSuspect()) {
 			s.recordWrongAnswer(l.Dir, c.Start, c.End, c.String(), a)
 		}
 		return
 	}
-	t := c.Truths[0]
+	t := c.Faults[0]
 	s.countInMatrix(t.Culprit, a.label)
 	culprit := t.acceptsCulprit(a.label)
 	node := culprit && t.matches(a.firstSuspect())
 	group := l.Target
-	s.Misled.Add(!node && a.isCertain())
+	s.ConfidentlyWrong.Add(!node && a.isCertain())
 	s.countByConfidence(a, node)
-	if s.Groups[group] == nil {
-		s.Groups[group] = &Tally{}
+	if s.ByTarget[group] == nil {
+		s.ByTarget[group] = &Accuracy{}
 	}
-	for _, of := range []*Tally{&s.Single, s.Groups[group]} {
+	for _, of := range []*Accuracy{&s.SingleFaults, s.ByTarget[group]} {
 		of.Culprit.Add(culprit)
 		of.Node.Add(node)
 	}
-	s.Beside.Add(slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return !t.matches(x) }))
+	s.WrongSuspectNamed.Add(slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return !t.matches(x) }))
 	if node {
-		s.Onsets = append(s.Onsets, math.Abs(float64(a.firstSuspect().Onset-t.Start))/1e9)
+		s.OnsetErrors = append(s.OnsetErrors, math.Abs(float64(a.firstSuspect().Onset-t.Start))/1e9)
 		if share := a.firstSuspect().Share; share != nil && len(a.suspects) == 1 {
-			s.Shares = append(s.Shares, *share)
+			s.ExplainedShares = append(s.ExplainedShares, *share)
 		}
 	} else {
 		s.recordWrongAnswer(l.Dir, c.Start, c.End, c.String(), a)
@@ -171,13 +171,13 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 // impactShares returns each fault's share of the added median latency, measured while no other fault was active. It
 // uses reads or writes, whichever slowed down more. It returns nil if a fault was not alone for long enough, or if no
 // latency was added.
-func impactShares(faults []Truth) []float64 {
+func impactShares(faults []InjectedFault) []float64 {
 	sum := map[string]float64{}
 	for _, t := range faults {
-		if !t.Effect.Known {
+		if !t.Impact.Measured {
 			return nil
 		}
-		for kind, lost := range t.Effect.Lost {
+		for kind, lost := range t.Impact.Lost {
 			sum[kind] += lost
 		}
 	}
@@ -190,7 +190,7 @@ func impactShares(faults []Truth) []float64 {
 	}
 	out := make([]float64, len(faults))
 	for i, t := range faults {
-		out[i] = t.Effect.Lost[kind] / sum[kind]
+		out[i] = t.Impact.Lost[kind] / sum[kind]
 	}
 	return out
 }
@@ -199,9 +199,9 @@ func impactShares(faults []Truth) []float64 {
 // name no cause or state no confidence.
 func (s *Score) countByConfidence(a caseAnswer, right bool) {
 	if first := a.firstSuspect(); first.Culprit == a.label && first.Confidence > 0 {
-		level := s.Levels[first.Confidence]
+		level := s.ByConfidence[first.Confidence]
 		level.Add(right)
-		s.Levels[first.Confidence] = level
+		s.ByConfidence[first.Confidence] = level
 	}
 }
 
@@ -219,16 +219,16 @@ func (s *Score) recordWrongAnswer(dir string, start, end int64, truth string, a 
 		text += fmt.Sprintf("\n          %d. %s@%s since %.1f s, confidence %.2f: %s", i+1, p.Culprit, p.Node,
 			float64(p.Onset)/1e9, p.Confidence, strings.Join(p.Evidence, "; "))
 	}
-	s.Wrong = append(s.Wrong, text)
+	s.WrongAnswers = append(s.WrongAnswers, text)
 }
 
 // String describes the case.
 func (c Case) String() string {
 	var b []string
-	for _, t := range c.Truths {
+	for _, t := range c.Faults {
 		what := "no impact"
-		if e := t.Effect; e.Felt {
-			what = fmt.Sprintf("%s %.1f times worse", e.What, e.Times)
+		if e := t.Impact; e.Felt {
+			what = fmt.Sprintf("%s %.1f times worse", e.What, e.Factor)
 		}
 		b = append(b, fmt.Sprintf("%s@%s (%s) by %s %s, %s: %s", t.Culprit, strings.Join(t.Nodes, "/"), t.Role, t.Fault,
 			t.Kind, t.Severity, what))
@@ -236,12 +236,12 @@ func (c Case) String() string {
 	return strings.Join(b, "; and ")
 }
 
-func (t Truth) acceptsCulprit(culprit string) bool {
-	return culprit == t.Culprit || slices.Contains(t.Also, culprit)
+func (t InjectedFault) acceptsCulprit(culprit string) bool {
+	return culprit == t.Culprit || slices.Contains(t.OtherCulprits, culprit)
 }
 
 // matches reports whether a suspect names a correct culprit and node for this fault.
-func (t Truth) matches(s run.Suspect) bool {
+func (t InjectedFault) matches(s run.Suspect) bool {
 	return t.acceptsCulprit(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
 }
 
@@ -278,7 +278,7 @@ func answerFromSlowdowns(slow []run.SlowTime) caseAnswer {
 	for _, t := range slow {
 		a.suspects = append(a.suspects, t.Suspects...)
 	}
-	if w := slow[0].Answer; (w == run.Named || w == run.Several) && len(slow[0].Suspects) > 0 {
+	if w := slow[0].Answer; (w == run.AnswerSingleCause || w == run.AnswerSeveralCauses) && len(slow[0].Suspects) > 0 {
 		a.label = slow[0].Suspects[0].Culprit
 	}
 	return a

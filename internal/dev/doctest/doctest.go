@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// Generated fails the test unless the generated part with the given name in a Markdown page equals text. If
+// CheckGenerated fails the test unless the generated part with the given name in a Markdown page equals text. If
 // BROWNOUT_GENERATE is set, it writes text to that part instead.
-func Generated(t *testing.T, page, name, text string) {
+func CheckGenerated(t *testing.T, page, name, text string) {
 	t.Helper()
 	content, err := os.ReadFile(page)
 	if err != nil {
@@ -38,8 +38,8 @@ func Generated(t *testing.T, page, name, text string) {
 	}
 }
 
-// Text escapes a description for Markdown, except in its code spans.
-func Text(s string) string {
+// EscapeMarkdown escapes a description for Markdown, except in its code spans.
+func EscapeMarkdown(s string) string {
 	parts := strings.Split(s, "`")
 	for i := 0; i < len(parts); i += 2 {
 		parts[i] = strings.NewReplacer("<", `\<`, "*", `\*`).Replace(parts[i])
@@ -47,29 +47,29 @@ func Text(s string) string {
 	return strings.Join(parts, "`")
 }
 
-// Code formats words as comma-separated Markdown code spans.
-func Code(words ...string) string { return "`" + strings.Join(words, "`, `") + "`" }
+// CodeSpans formats words as comma-separated Markdown code spans.
+func CodeSpans(words ...string) string { return "`" + strings.Join(words, "`, `") + "`" }
 
-// Item returns a Markdown list item with a name and its description.
-func Item(name, description string) string {
-	return "- " + Code(name) + ": " + Text(description) + "\n"
+// ListItem returns a Markdown list item with a name and its description.
+func ListItem(name, description string) string {
+	return "- " + CodeSpans(name) + ": " + EscapeMarkdown(description) + "\n"
 }
 
-// Header returns the header row of a Markdown table, and the separator line below it.
-func Header(cells ...string) string {
-	return Row(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
+// TableHeader returns the header row of a Markdown table, and the separator line below it.
+func TableHeader(cells ...string) string {
+	return TableRow(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
 }
 
-// Row returns one line of a Markdown table.
-func Row(cells ...string) string {
+// TableRow returns one line of a Markdown table.
+func TableRow(cells ...string) string {
 	line := "|"
 	for _, cell := range cells {
-		line += " " + strings.ReplaceAll(Text(cell), "|", `\|`) + " |"
+		line += " " + strings.ReplaceAll(EscapeMarkdown(cell), "|", `\|`) + " |"
 	}
 	return line + "\n"
 }
 
-// Fenced returns a fenced Markdown code block.
-func Fenced(language, text string) string {
+// CodeBlock returns a fenced Markdown code block.
+func CodeBlock(language, text string) string {
 	return "```" + language + "\n" + strings.Trim(text, "\n") + "\n```\n"
 }

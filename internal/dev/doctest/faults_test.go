@@ -26,10 +26,10 @@ func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 		if k.Instant {
 			b.WriteString(" It needs no `for`.")
 		}
-		fmt.Fprintf(&b, "\n\n**Mechanism** (%s): %s.\n\n", Code(plan.Providers[k.Name]...), mechanism)
+		fmt.Fprintf(&b, "\n\n**Mechanism** (%s): %s.\n\n", CodeSpans(plan.Providers[k.Name]...), mechanism)
 		fmt.Fprintf(&b, "**Verified by** %s.\n\n%s", k.Probe, formatFaultParameters(k, first))
 	}
-	Generated(t, faultsPage, "faults", b.String())
+	CheckGenerated(t, faultsPage, "faults", b.String())
 }
 
 func TestGeneratedDocsIndexLinksToEveryFault(t *testing.T) {
@@ -42,7 +42,7 @@ func TestGeneratedDocsIndexLinksToEveryFault(t *testing.T) {
 	for _, family := range sortedKeys(families) {
 		list += "- " + strings.Join(families[family], ", ") + "\n"
 	}
-	Generated(t, faultsPage, "index", list)
+	CheckGenerated(t, faultsPage, "index", list)
 }
 
 func faultLink(name string) string {
@@ -52,8 +52,8 @@ func faultLink(name string) string {
 // formatFaultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links to
 // that fault.
 func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
-	if k.Where == plan.Cut {
-		list = Item("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
+	if k.SelectorForm == plan.OnPartition {
+		list = ListItem("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
 	}
 	shared := map[string][]string{}
 	for _, p := range k.Params {
@@ -66,7 +66,7 @@ func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 		list += item
 	}
 	for _, earlier := range sortedKeys(shared) {
-		list += fmt.Sprintf("- %s: as for %s\n", Code(shared[earlier]...), faultLink(earlier))
+		list += fmt.Sprintf("- %s: as for %s\n", CodeSpans(shared[earlier]...), faultLink(earlier))
 	}
 	return list
 }
@@ -89,8 +89,8 @@ func formatParameter(p plan.Param) string {
 	if p.Default != "" {
 		values += "; default " + p.Default
 	}
-	mark := map[plan.Worse]string{plan.Higher: "↑", plan.Lower: "↓"}[p.Worse]
-	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, Text(values), Text(p.Doc))
+	mark := map[plan.WorseDirection]string{plan.HigherIsWorse: "↑", plan.LowerIsWorse: "↓"}[p.Worse]
+	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, EscapeMarkdown(values), EscapeMarkdown(p.Doc))
 }
 
 func TestGeneratedDocsListWhatEachInjectionMechanismCannotDo(t *testing.T) {
@@ -106,27 +106,27 @@ func TestGeneratedDocsListWhatEachInjectionMechanismCannotDo(t *testing.T) {
 	}
 	list := ""
 	for _, provider := range sortedKeys(reasons) {
-		list += Item(provider, strings.Join(reasons[provider], "; "))
+		list += ListItem(provider, strings.Join(reasons[provider], "; "))
 	}
-	Generated(t, faultsPage, "refusals", list)
+	CheckGenerated(t, faultsPage, "refusals", list)
 }
 
 func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
 	list := ""
 	for _, k := range plan.FixKinds {
 		about := k.Doc + ". Verified by " + k.Probe + "."
-		if k.On != "" {
-			about += " `on` defaults to " + Code(k.On) + "."
+		if k.DefaultSelector != "" {
+			about += " `on` defaults to " + CodeSpans(k.DefaultSelector) + "."
 		}
 		if !slices.ContainsFunc(plan.ActionKinds, func(a plan.FixKind) bool { return a.Name == k.Name }) {
 			about += " Only in `fixes`."
 		}
-		list += Item(k.Name+": "+k.Example, about)
+		list += ListItem(k.Name+": "+k.Example, about)
 		for _, p := range k.Params {
 			list += "  " + formatParameter(p)
 		}
 	}
-	Generated(t, faultsPage, "fixes", list)
+	CheckGenerated(t, faultsPage, "fixes", list)
 }
 
 // providerNeeds maps each mechanism that is the preferred way to inject some fault to what it requires of the host, as
@@ -157,9 +157,9 @@ func TestGeneratedDocsListHostRequirementsOfEveryFault(t *testing.T) {
 		}
 		kinds[need] = append(kinds[need], k.Name)
 	}
-	table := Header("faults", "need")
+	table := TableHeader("faults", "need")
 	for _, need := range sortedKeys(kinds) {
-		table += Row(Code(kinds[need]...), need)
+		table += TableRow(CodeSpans(kinds[need]...), need)
 	}
-	Generated(t, docsDir+"start/install.md", "needs", table)
+	CheckGenerated(t, docsDir+"start/install.md", "needs", table)
 }

@@ -64,7 +64,7 @@ func (s *schema) describe() string {
 // appendAllowedValues adds the list of allowed values to a description that does not already name them all.
 func appendAllowedValues(description string, words []string) string {
 	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w) }) {
-		return description + "; values: " + Code(words...)
+		return description + "; values: " + CodeSpans(words...)
 	}
 	return description
 }
@@ -93,13 +93,13 @@ func formatFieldList(fields map[string]schema, path, indent string, seen map[str
 	}
 	for _, name := range fresh {
 		field := fields[name]
-		list += indent + Item(name, field.describe())
+		list += indent + ListItem(name, field.describe())
 		if name != "config" && name != "mix" { // the pages on targets and workloads describe their fields
 			list += formatFieldList(field.fields(), path+"."+name, indent+"  ", seen)
 		}
 	}
 	for _, earlier := range sortedKeys(repeated) {
-		list += indent + "- " + Code(repeated[earlier]...) + ": as in " + Code(earlier) + "\n"
+		list += indent + "- " + CodeSpans(repeated[earlier]...) + ": as in " + CodeSpans(earlier) + "\n"
 	}
 	return list
 }
@@ -121,5 +121,5 @@ func TestGeneratedDocsDescribeEveryScenarioField(t *testing.T) {
 		sections += "\n## " + name + "\n\n" + formatFieldList(section.fields(), name, "", seen)
 		top[name] = schema{Description: section.Description}
 	}
-	Generated(t, docsDir+"reference/scenario.md", "fields", "## Top level\n\n"+formatFieldList(top, "", "", seen)+sections)
+	CheckGenerated(t, docsDir+"reference/scenario.md", "fields", "## Top level\n\n"+formatFieldList(top, "", "", seen)+sections)
 }

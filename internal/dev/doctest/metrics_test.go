@@ -40,13 +40,13 @@ func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 			m.Doc += "†"
 		}
 		if m.Name != run.ReadingsFailed {
-			lists[m.Source][string(m.Kind)] += Item(m.Name, m.Doc)
+			lists[m.Source][string(m.Kind)] += ListItem(m.Name, m.Doc)
 		}
 	}
 	var b strings.Builder
-	b.WriteString(Header("placeholder", "words", "meaning"))
-	for _, p := range run.MetricParts {
-		b.WriteString(Row(Code("{"+p.Name+"}"), Code(p.Words...), p.Doc))
+	b.WriteString(TableHeader("placeholder", "words", "meaning"))
+	for _, p := range run.MetricPlaceholders {
+		b.WriteString(TableRow(CodeSpans("{"+p.Name+"}"), CodeSpans(p.Values...), p.Doc))
 	}
 	for _, s := range telemetrySources {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.name, s.about)
@@ -54,13 +54,13 @@ func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 			fmt.Fprintf(&b, "\nIts %ss:\n\n%s", kind, lists[s.name][kind])
 		}
 	}
-	Generated(t, docsDir+"reference/metrics.md", "metrics", b.String())
+	CheckGenerated(t, docsDir+"reference/metrics.md", "metrics", b.String())
 }
 
 func TestGeneratedDocsListEveryStatisticForExpectations(t *testing.T) {
-	table := Header("metric", "meaning", "example")
+	table := TableHeader("metric", "meaning", "example")
 	for _, s := range metric.Statistics {
-		table += Row(Code(s.Name), s.Doc, Code(s.Example+" "+s.Limit))
+		table += TableRow(CodeSpans(s.Name), s.Doc, CodeSpans(s.Example+" "+s.Limit))
 	}
-	Generated(t, docsDir+"write/expectations.md", "statistics", table)
+	CheckGenerated(t, docsDir+"write/expectations.md", "statistics", table)
 }

@@ -12,59 +12,59 @@ import (
 // inconclusiveCauses describes the cause behind each reason for an inconclusive run. The manual's table adds the remedy
 // that a result prints.
 var inconclusiveCauses = map[run.Reason]string{
-	run.WasInterrupted:  "Ctrl-C or a signal",
-	run.ChangedByHand:   "the run was changed from the live view",
-	run.TestbedBroken:   "a component of brownout failed",
-	run.FileLimit:       "a process ran out of open files",
-	run.DiskFull:        "the host's disk filled up",
-	run.HostPolicy:      "AppArmor, SELinux or permissions denied an access",
-	run.NodeEnded:       "something other than a fault killed a node",
-	run.EndedEarly:      "the run stopped early, or calibration failed",
-	run.TestbedLate:     "brownout itself lacked CPU time",
-	run.HostBusy:        "other work took the host's CPUs or disk",
-	run.HostUnknown:     "host noise was not recorded",
-	run.NodesStood:      "something other than a fault stalled nodes",
-	run.LoadNotSent:     "requests were not sent on schedule",
-	run.FaultNotFired:   "no node had the role, or a trigger expired",
-	run.FaultNotSeen:    "a fault did not have the requested effect",
-	run.FaultUnmeasured: "a fault was masked or too short",
-	run.FaultNotMet:     "no operation overlapped a fault",
-	run.FaultNotHealed:  "a fault outlasted its end",
-	run.FixNotSeen:      "a fix was not verified",
-	run.ActionNotSeen:   "an action had no effect or timed out",
-	run.ActionRejected:  "the store refused an action",
-	run.ResourceNotSeen: "a resource limit or link delay was not verified",
-	run.Unsteady:        "the baseline varied or drifted",
-	run.Undecided:       "a check lacked time, memory or final reads",
-	run.NothingSeen:     "a check had no evidence",
-	run.TooLittle:       "too few operations, or recovery was still under way",
-	run.SetupFailed:     "an `init` or `setup` step, or a non-replica, failed",
-	run.ToolBroken:      "the load tool never worked or did not resume",
-	run.ClientBroken:    "the client program exited or broke its protocol",
-	run.ReplyUnreadable: "a reply was malformed, or beyond a limit of the built-in client",
-	run.CheckNotRun:     "a check command did not start or timed out",
-	run.NoPercentiles:   "the load tool's summaries lack the metric",
-	run.NotUnderstood:   "an expectation is from another version",
-	run.LoginRefused:    "a login or a certificate was refused",
-	run.RequestFailing:  "an HTTP request never succeeded, or not at the end",
+	run.WasInterrupted:         "Ctrl-C or a signal",
+	run.ChangedByHand:          "the run was changed from the live view",
+	run.TestbedBroken:          "a component of brownout failed",
+	run.FileLimit:              "a process ran out of open files",
+	run.DiskFull:               "the host's disk filled up",
+	run.HostPolicy:             "AppArmor, SELinux or permissions denied an access",
+	run.NodeEnded:              "something other than a fault killed a node",
+	run.EndedEarly:             "the run stopped early, or calibration failed",
+	run.TestbedLate:            "brownout itself lacked CPU time",
+	run.HostBusy:               "other work took the host's CPUs or disk",
+	run.HostNoiseUnmeasured:    "host noise was not recorded",
+	run.NodesWereStalled:       "something other than a fault stalled nodes",
+	run.LoadNotSent:            "requests were not sent on schedule",
+	run.FaultNotFired:          "no node had the role, or a trigger expired",
+	run.FaultNotSeen:           "a fault did not have the requested effect",
+	run.FaultUnmeasured:        "a fault was masked or too short",
+	run.FaultOverlappedNoOps:   "no operation overlapped a fault",
+	run.FaultNotHealed:         "a fault outlasted its end",
+	run.FixNotSeen:             "a fix was not verified",
+	run.ActionNotSeen:          "an action had no effect or timed out",
+	run.ActionRejected:         "the store refused an action",
+	run.ResourceNotSeen:        "a resource limit or link delay was not verified",
+	run.BaselineUnstable:       "the baseline varied or drifted",
+	run.Undecided:              "a check lacked time, memory or final reads",
+	run.NothingObserved:        "a check had no evidence",
+	run.TooLittleData:          "too few operations, or recovery was still under way",
+	run.SetupFailed:            "an `init` or `setup` step, or a non-replica, failed",
+	run.ToolBroken:             "the load tool never worked or did not resume",
+	run.ClientBroken:           "the client program exited or broke its protocol",
+	run.ReplyUnreadable:        "a reply was malformed, or beyond a limit of the built-in client",
+	run.CheckNotRun:            "a check command did not start or timed out",
+	run.NoPercentiles:          "the load tool's summaries lack the metric",
+	run.ExpectationUnsupported: "an expectation is from another version",
+	run.LoginRefused:           "a login or a certificate was refused",
+	run.RequestFailing:         "an HTTP request never succeeded, or not at the end",
 }
 
 func TestGeneratedDocsExplainEveryReasonForAVerdict(t *testing.T) {
 	verdicts := readFile(t, docsDir+"start/results.md")
-	table := Header("reason", "cause", "remedy")
+	table := TableHeader("reason", "cause", "remedy")
 	for _, r := range slices.Sorted(slices.Values(run.Reasons())) {
-		name := Code(string(r))
+		name := CodeSpans(string(r))
 		if cause := inconclusiveCauses[r]; cause != "" {
-			table += Row(name, cause, text.Next(run.Result{Verdict: run.Inconclusive, Reason: r}))
+			table += TableRow(name, cause, text.NextStepAdvice(run.Result{Verdict: run.Inconclusive, Reason: r}))
 		} else if !strings.Contains(verdicts, name) {
 			t.Errorf("neither docs/start/results.md nor the table inconclusive explains %s", r)
 		}
 	}
-	Generated(t, docsDir+"start/troubleshooting.md", "reasons", table)
+	CheckGenerated(t, docsDir+"start/troubleshooting.md", "reasons", table)
 }
 
 func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
-	table := Header("file", "content")
+	table := TableHeader("file", "content")
 	for _, f := range [][2]string{
 		{run.ResultFile, "all verdicts and metrics"},
 		{"report.html", "the [report](../start/results.md#the-report)"},
@@ -87,7 +87,7 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 		{run.CleanupFile, "every change to the host, and whether it was undone"},
 		{run.CrashFile, "the stack, if brownout itself crashed"},
 	} {
-		table += Row(Code(f[0]), f[1])
+		table += TableRow(CodeSpans(f[0]), f[1])
 	}
-	Generated(t, docsDir+"reference/files.md", "files", table)
+	CheckGenerated(t, docsDir+"reference/files.md", "files", table)
 }

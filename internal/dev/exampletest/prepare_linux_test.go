@@ -52,7 +52,7 @@ func saveEtcdImage(t *testing.T, b installation, dir string) {
 	if b.source == builtFromSource {
 		binary += "-" + b.version
 	}
-	libraries, err := program.Inspect(binary)
+	libraries, err := program.InspectBinary(binary)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,7 @@ func checkRun(t *testing.T, e example, b installation, out, output string) {
 	if len(result.Durability.Lost) > 0 {
 		reason = run.WriteLost // The result's own reason is a linearizability violation if a read saw the lost write.
 	}
-	if want := cmp.Or(e.reason, run.Held); reason != want {
+	if want := cmp.Or(e.reason, run.AllChecksPassed); reason != want {
 		t.Errorf("reason %s, want %s:\n%s", reason, want, output)
 	}
 	if b.source == condaForge && result.Target.Kind != "compose" {

@@ -47,7 +47,7 @@ func ProgramVersion(name, minVersion string) Need {
 		if match == nil {
 			return fmt.Sprintf("%s --version printed no version: %.80q", name, out)
 		}
-		if err := AtLeast(name, match[1], minVersion); err != nil {
+		if err := CheckMinVersion(name, match[1], minVersion); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -55,8 +55,8 @@ func ProgramVersion(name, minVersion string) Need {
 	return need
 }
 
-// AtLeast returns an error that matches [errors.ErrUnsupported] if a program's version is older than minVersion.
-func AtLeast(program, version, minVersion string) error {
+// CheckMinVersion returns an error that matches [errors.ErrUnsupported] if a program's version is older than minVersion.
+func CheckMinVersion(program, version, minVersion string) error {
 	if slices.Compare(versionNumbers(version), versionNumbers(minVersion)) < 0 {
 		return fmt.Errorf("%w: %s is version %s, and the test needs %s or later",
 			errors.ErrUnsupported, program, version, minVersion)

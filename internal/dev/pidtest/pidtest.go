@@ -15,21 +15,21 @@ var Suites = []string{"etcd", "zookeeper", "redis", "plain-redis", "plain-postgr
 
 // Options configure [Run].
 type Options struct {
-	Brownout string // path of the brownout binary
-	Suites   []string
-	Seed     uint64
-	For      time.Duration // how long each diagnosis observes the server
-	Out      io.Writer     // receives the result of each case
-	Keep     string        // directory in which to save the diagnoses; "" saves none
+	BinaryPath string // path of the brownout binary
+	Suites     []string
+	Seed       uint64
+	ObserveFor time.Duration // how long each diagnosis observes the server
+	Out        io.Writer     // receives the result of each case
+	SaveDir    string        // directory in which to save the diagnoses; "" saves none
 }
 
 // A Score counts the cases by their outcome.
 type Score struct {
-	// Faulty counts the cases with a known cause of slowness. Right counts those of them in which the diagnosis named
+	// Faulty counts the cases with a known cause of slowness. Correct counts those of them in which the diagnosis named
 	// the correct cause and node.
-	Faulty, Right int
-	// Healthy counts the cases without a cause of slowness. Accused counts those of them in which the diagnosis still
+	Faulty, Correct int
+	// Healthy counts the cases without a cause of slowness. FalsePositives counts those of them in which the diagnosis still
 	// reported a problem.
-	Healthy, Accused int
-	Unverified       int // cases not scored, because the fault had no verified effect
+	Healthy, FalsePositives int
+	Unverified              int // cases not scored, because the fault had no verified effect
 }

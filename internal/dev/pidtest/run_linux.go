@@ -62,7 +62,7 @@ func (t *scorer) runBrownout(ctx context.Context, result any, args ...string) er
 		args = append(args, "-o", "json")
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, t.Brownout, args...)
+	cmd := exec.CommandContext(ctx, t.BinaryPath, args...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -75,7 +75,7 @@ func (t *scorer) runBrownout(ctx context.Context, result any, args ...string) er
 }
 
 func (t *scorer) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, err error) {
-	err = t.runBrownout(ctx, &d, append([]string{"diagnose", "--for", t.For.String()}, args...)...)
+	err = t.runBrownout(ctx, &d, append([]string{"diagnose", "--for", t.ObserveFor.String()}, args...)...)
 	if err == nil && d.Bottleneck == nil {
 		err = errors.New("the diagnosis has no bottleneck")
 	}
@@ -90,26 +90,26 @@ func (t *scorer) scoreCase(name, culprit, node string, d run.Diagnosis) error {
 	switch {
 	case culprit == "":
 		t.Healthy++
-		if d.Answer != run.None {
-			t.Accused++
+		if d.Answer != run.AnswerNoSlowdown {
+			t.FalsePositives++
 			verdict = "WRONG"
 		}
 	case b.Culprit == culprit && strings.Contains(b.Node, node):
 		t.Faulty++
-		t.Right++
+		t.Correct++
 	default:
 		t.Faulty++
 		verdict = "WRONG"
 	}
 	fmt.Fprintf(t.Out, "%s  %s: %s\n       %s\n", verdict, t.suite, name, b.Text)
-	if t.Keep == "" {
+	if t.SaveDir == "" {
 		return nil
 	}
 	text, err := json.Marshal(d)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(t.Keep, fmt.Sprintf("%s-%d.json", t.suite, t.Faulty+t.Healthy)), text, 0o644)
+	return os.WriteFile(filepath.Join(t.SaveDir, fmt.Sprintf("%s-%d.json", t.suite, t.Faulty+t.Healthy)), text, 0o644)
 }
 
 // scoreCluster injects faults into the nodes of "brownout up", and scores a diagnosis that is given only their pids.
@@ -193,7 +193,7 @@ func (t *scorer) removeFaults(ctx context.Context, cluster string) (verified boo
 	err = t.runBrownout(ctx, &faults, "fault", "ls", "-c", cluster)
 	verified = true
 	for _, f := range faults {
-		verified = verified && f.Bit != string(run.BitNo)
+		verified = verified && f.Bit != string(run.EffectAbsent)
 		err = errors.Join(err, t.runBrownout(ctx, nil, "fault", "rm", "-c", cluster, f.ID))
 	}
 	return verified, err

@@ -141,7 +141,7 @@ func (g guest) mustPass(command string, providers ...string) {
 	}
 	var verified []string
 	for _, f := range r.Faults {
-		if f.Bit != run.BitYes || f.Healed != run.HealedYes || f.Overlap == 0 {
+		if f.Bit != run.EffectVerified || f.Healed != run.HealedYes || f.Overlap == 0 {
 			g.t.Errorf("%s: verified %s, healed %s, %d operations: %s", f.Kind, f.Bit, f.Healed, f.Overlap, f.Why)
 		}
 		verified = append(verified, f.Provider)

@@ -35,8 +35,8 @@ var (
 	quantityValuePattern = lazyRegexp(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
 )
 
-// Named reports whether the name of a variable, flag or setting indicates that its value is secret.
-func Named(name string) bool {
+// IsSecretName reports whether the name of a variable, flag or setting indicates that its value is secret.
+func IsSecretName(name string) bool {
 	named, _ := classifyName(name)
 	return named
 }
@@ -62,8 +62,8 @@ func classifyName(name string) (named, password bool) {
 	return password || words[len(words)-1] == "cookie" || slices.ContainsFunc(words, keyWordPattern().MatchString), password
 }
 
-// Is reports whether value is a secret when it is assigned to name.
-func Is(name, value string) bool {
+// IsSecretValue reports whether value is a secret when it is assigned to name.
+func IsSecretValue(name, value string) bool {
 	named, password := classifyName(name)
 	return named && strings.TrimSpace(value) != "" && !slices.Contains(switchValues, strings.ToLower(value)) &&
 		!indirectValuePattern().MatchString(value) && (password || !quantityValuePattern().MatchString(value))
@@ -95,7 +95,7 @@ var (
 // redis://user:X@host.
 func findDeclaredSecrets(text string) (spans []Span) {
 	add := func(s Span) {
-		if Is(s.Name, text[s.Start:s.End]) {
+		if IsSecretValue(s.Name, text[s.Start:s.End]) {
 			spans = append(spans, s)
 		}
 	}
@@ -111,7 +111,7 @@ func findDeclaredSecrets(text string) (spans []Span) {
 		for end < len(text) && (isAlnum(text[end]) || strings.IndexByte("_.-", text[end]) >= 0) {
 			end++
 		}
-		if end > start && Named(text[start:end]) {
+		if end > start && IsSecretName(text[start:end]) {
 			s := findValueAfterName(text, start, end)
 			add(s)
 			end = max(end, s.End-1)
@@ -198,7 +198,7 @@ func (f Field) declaredSecrets() []Span {
 		context = program[max(0, len(program)-32):] + " " + last[max(0, len(last)-32):] + " "
 	}
 	var spans []Span
-	if (f.Secret && f.Text != "") || Is(name, f.Text) {
+	if (f.Secret && f.Text != "") || IsSecretValue(name, f.Text) {
 		spans = append(spans, Span{name, 0, len(strings.TrimRight(f.Text, "\r\n"))})
 	}
 	for _, s := range findDeclaredSecrets(context + f.Text) {

@@ -18,18 +18,18 @@ var (
 	identifierFields = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )
 
-// IsInput reports whether the field at a path in a scenario or plan is passed to a user's program, and so may declare
+// IsProgramInputField reports whether the field at a path in a scenario or plan is passed to a user's program, and so may declare
 // secrets.
-func IsInput(path []string) bool { return containsAnyKey(path, inputFields) }
+func IsProgramInputField(path []string) bool { return containsAnyKey(path, inputFields) }
 
-// IsLogin reports whether path leads to the password or the token in target.auth.
-func IsLogin(path []string) bool {
+// IsLoginField reports whether path leads to the password or the token in target.auth.
+func IsLoginField(path []string) bool {
 	n := len(path)
 	return n >= 2 && path[n-2] == "auth" && (path[n-1] == "password" || path[n-1] == "token")
 }
 
-// IsFree reports whether the field at a path holds free text, such as a command or a message.
-func IsFree(path []string) bool {
+// IsFreeTextField reports whether the field at a path holds free text, such as a command or a message.
+func IsFreeTextField(path []string) bool {
 	return containsAnyKey(path, inputFields) || containsAnyKey(path, freeTextFields)
 }
 
@@ -37,11 +37,11 @@ func containsAnyKey(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
-// LearnJSON adds to s the secrets that are declared in a JSON plan, in the fields for which [IsInput] is true.
-func (s *Set) LearnJSON(doc []byte) {
+// AddFromPlanJSON adds to s the secrets that are declared in a JSON plan, in the fields for which [IsProgramInputField] is true.
+func (s *Set) AddFromPlanJSON(doc []byte) {
 	rewriteStrings(doc, func(path []string, f Field) string {
-		if IsInput(path) {
-			s.Learn(f)
+		if IsProgramInputField(path) {
+			s.AddFromField(f)
 		}
 		return f.Text
 	})
@@ -58,8 +58,8 @@ func MaskJSON(doc []byte) []byte {
 		case slices.Contains(identifierFields, f.Name) && !slices.Contains(path, "env"):
 			return f.Text
 		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // the content of a Compose secret file
-			return Masked
-		case IsFree(path):
+			return Placeholder
+		case IsFreeTextField(path):
 			return Replace(f.Text, s.findInFreeText(f), maskSpan)
 		}
 		f.Name = "" // Here a field named "key" holds a key of the store under test, not a secret.
@@ -99,7 +99,7 @@ func rewriteStrings(doc []byte, replace func(path []string, f Field) string) []b
 				before = nil
 				continue
 			}
-			field := Field{Name: path[len(path)-1], Before: before, Text: text, Secret: IsLogin(path)}
+			field := Field{Name: path[len(path)-1], Before: before, Text: text, Secret: IsLoginField(path)}
 			if masked := replace(path, field); masked != text {
 				out.Write(doc[done:start])
 				_ = enc.Encode(masked) // a string always encodes

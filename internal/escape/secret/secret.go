@@ -17,8 +17,8 @@ import (
 	"unicode/utf8"
 )
 
-// Masked is the text that replaces a secret.
-const Masked = "***"
+// Placeholder is the text that replaces a secret.
+const Placeholder = "***"
 
 var (
 	registerMu  sync.Mutex
@@ -65,8 +65,8 @@ func (s *Set) Register() {
 	registry.Store(all)
 }
 
-// Mark declares that the values of the variable, flag or setting with the given name are secret.
-func Mark(name string) { markedNames.Store(strings.TrimLeft(name, "-"), true) }
+// MarkNameSecret declares that the values of the variable, flag or setting with the given name are secret.
+func MarkNameSecret(name string) { markedNames.Store(strings.TrimLeft(name, "-"), true) }
 
 func isMarked(name string) bool {
 	_, whole := markedNames.Load(strings.TrimLeft(name, "-"))
@@ -74,16 +74,16 @@ func isMarked(name string) bool {
 	return whole || last
 }
 
-func maskSpan(Span) string { return Masked }
+func maskSpan(Span) string { return Placeholder }
 
 // Mask masks free text: a command, a program's output or an error message.
 func Mask(text string) string {
 	return Replace(text, registeredSet().findInFreeText(Field{Text: text}), maskSpan)
 }
 
-// Cut masks free text and returns its first n characters. Masking must come first: truncated text may end in a part of
+// MaskAndTruncate masks free text and returns its first n characters. Masking must come first: truncated text may end in a part of
 // a secret, which later masking would not recognize.
-func Cut(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) }
+func MaskAndTruncate(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) }
 
 // MaskOutput masks text that may be structured, such as JSON. A secret that could also be one of brownout's own words
 // or numbers is masked only where the text presents it as a secret, such as after "password=".
@@ -100,15 +100,15 @@ func MaskSource(line string) string {
 	})
 }
 
-// Pattern extends a regular expression that contains a secret, so that it also matches a log in which the secret is
+// MatchMaskedToo extends a regular expression that contains a secret, so that it also matches a log in which the secret is
 // masked.
-func Pattern(expr string) string {
+func MatchMaskedToo(expr string) string {
 	spans := registeredSet().Find(Field{Text: expr}, true)
 	for _, v := range registeredSet().values {
 		spans = append(spans, Occurrences(v.name, expr, regexp.QuoteMeta(v.forms[0]))...)
 	}
 	masked := Replace(expr, spans, func(s Span) string {
-		return "(?:" + expr[s.Start:s.End] + "|" + regexp.QuoteMeta(Masked) + ")"
+		return "(?:" + expr[s.Start:s.End] + "|" + regexp.QuoteMeta(Placeholder) + ")"
 	})
 	if _, err := regexp.Compile(masked); err != nil || masked == expr {
 		return expr
@@ -137,9 +137,9 @@ func Environ() (env []string) {
 	return env
 }
 
-// Inherit registers the secrets that the parent process passed in the variables from [Environ]. It then unsets those
+// InheritFromEnviron registers the secrets that the parent process passed in the variables from [Environ]. It then unsets those
 // variables, so that child processes do not see them.
-func Inherit() {
+func InheritFromEnviron() {
 	var s Set
 	for _, variable := range os.Environ() {
 		name, encoded, _ := strings.Cut(variable, "=")
@@ -148,7 +148,7 @@ func Inherit() {
 		case strings.HasPrefix(name, envValuePrefix) && len(b) > 1:
 			s.values = append(s.values, secretValue{forms: encodedForms(string(b[1:])), scope: maskScope(b[0])})
 		case strings.HasPrefix(name, envNamePrefix):
-			Mark(string(b))
+			MarkNameSecret(string(b))
 		default:
 			continue
 		}

@@ -52,7 +52,7 @@ func TestMaskHidesPlainEncodedAndTruncatedSecrets(t *testing.T) {
 			t.Errorf("Mask(%q) = %q, want %q", text, got, want)
 		}
 	}
-	if expr := Pattern(`^up with swordfish$`); !regexp.MustCompile(expr).MatchString("up with ***") {
+	if expr := MatchMaskedToo(`^up with swordfish$`); !regexp.MustCompile(expr).MatchString("up with ***") {
 		t.Errorf("%s does not match the masked line", expr)
 	}
 }
@@ -87,8 +87,8 @@ func TestSecretsAreInheritedThroughEnvironmentVariables(t *testing.T) {
 	name, encoded, _ := strings.Cut(Environ()[0], "=")
 	t.Setenv(name, encoded)
 	setSecrets(t)
-	Inherit()
-	if got := Mask("made-up-1"); got != Masked || os.Getenv(name) != "" {
+	InheritFromEnviron()
+	if got := Mask("made-up-1"); got != Placeholder || os.Getenv(name) != "" {
 		t.Errorf("got %q, and %s=%q", got, name, os.Getenv(name))
 	}
 }
@@ -99,7 +99,7 @@ func FuzzMaskJSON(f *testing.F) {
 		value := "Z9-" + strings.ToValidUTF8(tail, "") + "-Z9"
 		setSecrets(t, value)
 		doc, _ := json.Marshal(map[string][]string{"command": {text, text + value + text}})
-		registeredSet().LearnJSON(doc)
+		registeredSet().AddFromPlanJSON(doc)
 		var back map[string][]string
 		if err := json.Unmarshal(MaskJSON(doc), &back); err != nil || strings.Contains(back["command"][1], value) {
 			t.Errorf("%s became %q, %v", doc, back, err)

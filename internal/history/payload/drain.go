@@ -44,9 +44,9 @@ func (d *Drain) Add(op *history.Op) bool {
 	return true
 }
 
-// Stated reports whether the store explicitly reported that the queue is empty, as opposed to only returning no
+// ReportedEmpty reports whether the store explicitly reported that the queue is empty, as opposed to only returning no
 // messages.
-func (d *Drain) Stated() bool { return d.reportedEmpty }
+func (d *Drain) ReportedEmpty() bool { return d.reportedEmpty }
 
 // Wait returns how long dequeues must keep returning no messages. Even a store that reports an empty queue is given
 // time to redeliver, because its message count may lag.
@@ -54,7 +54,7 @@ func (d *Drain) Wait() time.Duration {
 	if d.reportedEmpty {
 		return d.ackTimeout * 3 / 2
 	}
-	return d.ackTimeout + StallAfter
+	return d.ackTimeout + StallTimeout
 }
 
 // Covers reports whether the drain lasted long enough to receive every message that has been in the queue since the

@@ -53,13 +53,13 @@ func (a Answer) Data() history.Data { return Encode(a) }
 // A Role is the way in which a client of the watch workload uses its watch.
 type Role string
 
-// These are the roles of watchers. A Live watcher follows the latest revision, and a Resuming watcher periodically
-// resumes on the next node. Past and Future watchers start before and after the current revision. A Slow watcher falls
+// These are the roles of watchers. A RoleLive watcher follows the latest revision, and a RoleResuming watcher periodically
+// resumes on the next node. RolePast and RoleFuture watchers start before and after the current revision. A RoleSlow watcher falls
 // behind and then catches up.
 const (
-	Live     Role = "live"
-	Resuming Role = "resuming"
-	Past     Role = "past"
-	Future   Role = "future"
-	Slow     Role = "slow"
+	RoleLive     Role = "live"
+	RoleResuming Role = "resuming"
+	RolePast     Role = "past"
+	RoleFuture   Role = "future"
+	RoleSlow     Role = "slow"
 )

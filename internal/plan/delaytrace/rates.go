@@ -60,7 +60,7 @@ func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 		}
 	}
 	length := times[len(times)-1]
-	steps := min(max(length/plan.RateStepLeast.Milliseconds(), 1), plan.MostDurations)
+	steps := min(max(length/plan.MinRateStepDuration.Milliseconds(), 1), plan.MaxTraceEntries)
 	t := make(plan.RateTrace, steps)
 	for i := range steps {
 		from := i * length / steps
@@ -68,7 +68,7 @@ func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 		packets, _ := slices.BinarySearch(times, to+1)
 		times = times[packets:]
 		t[i].At = time.Duration(from) * time.Millisecond
-		t[i].Bits = int64(packets) * 1500 * 8000 / (to - from)
+		t[i].BitsPerSec = int64(packets) * 1500 * 8000 / (to - from)
 	}
 	return t, nil
 }
@@ -144,10 +144,10 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 		return nil, "", err
 	}
 	trace := averageIntoSteps(times, rates)
-	if len(trace) > plan.MostDurations {
-		line := t.rows[slices.Index(times, trace[plan.MostDurations].At)].line
+	if len(trace) > plan.MaxTraceEntries {
+		line := t.rows[slices.Index(times, trace[plan.MaxTraceEntries].At)].line
 		return nil, "", &Error{
-			Line: line, Msg: fmt.Sprintf("the trace has %d steps; at most %d", len(trace), plan.MostDurations),
+			Line: line, Msg: fmt.Sprintf("the trace has %d steps; at most %d", len(trace), plan.MaxTraceEntries),
 			Hint: fmt.Sprintf("truncate it, for example with head -n %d", line-1),
 		}
 	}
@@ -155,11 +155,11 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 	return trace, fmt.Sprintf("column %.40s%s", name, assumed), nil
 }
 
-// averageIntoSteps merges rows until each step lasts at least [plan.RateStepLeast]. A step has the time-weighted mean
+// averageIntoSteps merges rows until each step lasts at least [plan.MinRateStepDuration]. A step has the time-weighted mean
 // rate of its rows.
 func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	n := len(times)
-	end := plan.RateStepLeast
+	end := plan.MinRateStepDuration
 	if n > 1 {
 		end = 2*times[n-1] - times[n-2]
 	}
@@ -168,8 +168,8 @@ func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace)
 	var bits float64
 	for i, rate := range rates {
 		bits += rate * (times[i+1] - times[i]).Seconds()
-		if length := times[i+1] - from; length >= plan.RateStepLeast || i == n-1 {
-			t = append(t, plan.RateStep{At: from, Bits: int64(math.Round(bits / length.Seconds()))})
+		if length := times[i+1] - from; length >= plan.MinRateStepDuration || i == n-1 {
+			t = append(t, plan.RateStep{At: from, BitsPerSec: int64(math.Round(bits / length.Seconds()))})
 			from = times[i+1]
 			bits = 0
 		}

@@ -31,8 +31,8 @@ func WriteAnnotations(w io.Writer, annotations []Annotation) error {
 				fmt.Fprintf(&b, "line=%d,", a.Line)
 			}
 		}
-		fmt.Fprintf(&b, "title=%s::%s\n", escape.GitHubProperty(a.Title), escape.GitHub(a.Text))
+		fmt.Fprintf(&b, "title=%s::%s\n", escape.GitHubProperty(a.Title), escape.GitHubMessage(a.Text))
 	}
-	_, err := escape.Raw(w).Write(b.Bytes())
+	_, err := escape.RawWriter(w).Write(b.Bytes())
 	return err
 }

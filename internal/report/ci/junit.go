@@ -55,7 +55,7 @@ type problem struct {
 // Add adds a test case. An inconclusive case is an error, not a skip, because CI systems count skips as green. A
 // repeated name gets a number, because CI systems keep only one of two cases with the same name.
 func (s *Suite) Add(c Case) {
-	added := testCase{Class: s.Name, Name: escape.Line(c.Name), Output: escape.Visible(c.Output)}
+	added := testCase{Class: s.Name, Name: escape.SingleLine(c.Name), Output: escape.NonGraphic(c.Output)}
 	if s.nameCounts == nil {
 		s.nameCounts = map[string]int{}
 	}
@@ -63,7 +63,7 @@ func (s *Suite) Add(c Case) {
 	if n := s.nameCounts[added.Name]; n > 1 {
 		added.Name += fmt.Sprintf(" (%d)", n)
 	}
-	p := &problem{Message: escape.Visible(c.Message), Type: c.Type, Details: escape.Visible(c.Details)}
+	p := &problem{Message: escape.NonGraphic(c.Message), Type: c.Type, Details: escape.NonGraphic(c.Details)}
 	switch c.Verdict {
 	case run.Pass:
 	case run.NotChecked:

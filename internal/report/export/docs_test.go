@@ -43,11 +43,11 @@ func TestGeneratedDocsDescribeEveryExportedTableColumn(t *testing.T) {
 				name += "?"
 			}
 			if name != "run" {
-				b.WriteString(doctest.Item(name, field.Tag.Get("doc")))
+				b.WriteString(doctest.ListItem(name, field.Tag.Get("doc")))
 			}
 		}
 	}
-	doctest.Generated(t, filesDocPath, "tables", b.String())
+	doctest.CheckGenerated(t, filesDocPath, "tables", b.String())
 }
 
 var codeBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")

@@ -21,17 +21,17 @@ type Format string
 
 // The supported export formats.
 const (
-	Parquet     Format = "parquet"
-	CSV         Format = "csv"
-	OpenMetrics Format = "openmetrics" // telemetry, for Prometheus
-	HDR         Format = "hlog"        // latencies, for HdrHistogram's tools
-	EDN         Format = "edn"         // histories, for Jepsen's and Knossos' checkers
-	Pprof       Format = "pprof"       // sampled stacks, for go tool pprof
-	Folded      Format = "folded"      // sampled stacks, for flame graph tools
+	Parquet      Format = "parquet"
+	CSV          Format = "csv"
+	OpenMetrics  Format = "openmetrics" // telemetry, for Prometheus
+	HDR          Format = "hlog"        // latencies, for HdrHistogram's tools
+	EDN          Format = "edn"         // histories, for Jepsen's and Knossos' checkers
+	Pprof        Format = "pprof"       // sampled stacks, for go tool pprof
+	FoldedStacks Format = "folded"      // sampled stacks, for flame graph tools
 )
 
 // Formats lists all formats.
-var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN, Pprof, Folded}
+var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN, Pprof, FoldedStacks}
 
 // Check returns an error if the format is unknown.
 func (f Format) Check() error {
@@ -47,15 +47,15 @@ type Run struct {
 	Result run.Result
 }
 
-// A Table describes one file that an export has written.
-type Table struct {
+// A WrittenFile describes one file that an export has written.
+type WrittenFile struct {
 	File string `json:"file"`
 	Rows int    `json:"rows"` // number of rows, samples, histograms, operations or stacks
 }
 
 // Write exports runs into a directory, which it creates if needed. For a table format, it replaces either all existing
 // tables or, on an error, none of them.
-func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, error) {
+func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]WrittenFile, error) {
 	if err := format.Check(); err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, e
 			err = t.add(r)
 		}
 	}
-	var written []Table
+	var written []WrittenFile
 	for _, f := range t.files {
 		err = errors.Join(err, f.finish())
 	}
@@ -84,7 +84,7 @@ func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, e
 			f.discard()
 			continue
 		}
-		var table Table
+		var table WrittenFile
 		if table, err = f.publish(); err == nil {
 			written = append(written, table)
 		}

@@ -57,7 +57,7 @@ func recordedRun(t *testing.T) Run {
 			{Name: "baseline", End: 1e6, Ops: map[string]run.Ops{"all": {OK: 1, Rate: 1000, Response: run.Quantiles{P50: 1e6, N: 1}}, "put": {OK: 1, Response: run.Quantiles{P50: 1e6, P99: 1e6, N: 1}}}},
 			{Name: "fault", Start: 1e6, End: 3e6, Ops: map[string]run.Ops{"all": {OK: 1}}},
 		},
-		Faults:    []run.Fault{{ID: "f1", Kind: "disk.delay", Nodes: []string{"n1"}, Provider: "fuse", Start: 1.5e6, End: 3e6, Bit: run.BitYes, Healed: run.HealedYes, Recovery: -1, Requested: map[string]any{"add_ns": 20}}},
+		Faults:    []run.Fault{{ID: "f1", Kind: "disk.delay", Nodes: []string{"n1"}, Provider: "fuse", Start: 1.5e6, End: 3e6, Bit: run.EffectVerified, Healed: run.HealedYes, Recovery: -1, Requested: map[string]any{"add_ns": 20}}},
 		Diagnosis: run.Diagnosis{Suspects: []run.Suspect{{Culprit: "disk", Node: "n1", Role: "leader"}}},
 	}}
 }
@@ -205,7 +205,7 @@ func TestOpenMetricsExportContainsTelemetryAndFaultPeriods(t *testing.T) {
 		t.Fatal(err)
 	}
 	doc := func(name string) string {
-		m, _ := run.MetricNamed(run.CgroupSource, name)
+		m, _ := run.LookupMetric(run.CgroupSource, name)
 		return "# HELP brownout_cgroup_" + name + " " + m.Doc + "\n"
 	}
 	if d := cmp.Diff(`# TYPE brownout_cgroup_cpu_ns counter

@@ -133,16 +133,16 @@ func phaseAt(phases []run.Phase, at int64) string {
 // addStages writes the stages of a run's traced operations. It skips runs without trace records, such as those of
 // stores other than kvserver.
 func (t *tableSet) addStages(r Run) error {
-	err := trace.Each(r.Files, func(s *trace.Story) error {
+	err := trace.ForEachRequest(r.Files, func(s *trace.RequestTrace) error {
 		for _, st := range s.Stages {
-			row := stageRow{r.Result.Run, s.Op.ID, st.Name, st.Node, st.Start, st.End, s.Slow}
+			row := stageRow{r.Result.Run, s.Op.ID, st.Name, st.Node, st.Start, st.End, s.RecordedAsSlow}
 			if err := t.stages.add(row); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	if errors.Is(err, trace.ErrNoNotes) {
+	if errors.Is(err, trace.ErrNoRecords) {
 		return nil
 	}
 	return err
@@ -160,7 +160,7 @@ func eachTelemetryValue(fsys fs.FS, visit func(run.Value)) error {
 func (t *tableSet) addTelemetry(r Run) (failed error) {
 	err := eachTelemetryValue(r.Files, func(v run.Value) {
 		if failed == nil {
-			m, _ := run.MetricNamed(v.Source, v.Name) // An unknown metric gets an empty unit and kind.
+			m, _ := run.LookupMetric(v.Source, v.Name) // An unknown metric gets an empty unit and kind.
 			failed = t.telemetry.add(
 				sampleRow{r.Result.Run, v.T, v.Node, v.Source, v.Name, v.V, string(m.Unit), string(m.Kind)})
 		}

@@ -10,25 +10,25 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// A Column is an extra column that [MarkedRuns] adds to the runs table.
-type Column struct {
-	Name string
-	Zero any // the zero value of the column's type: string, int64, bool, or *float64 for a nullable number
+// A ExtraColumn is an extra column that [WriteRunsWithExtraColumns] adds to the runs table.
+type ExtraColumn struct {
+	Name      string
+	ZeroValue any // the zero value of the column's type: string, int64, bool, or *float64 for a nullable number
 }
 
-// A Marked is a run's result together with a value for each extra [Column].
-type Marked struct {
+// A RunWithExtraValues is a run's result together with a value for each extra [ExtraColumn].
+type RunWithExtraValues struct {
 	Result run.Result
 	Values []any
 }
 
-// MarkedRuns writes the runs table with the extra columns before its usual columns.
-func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Table, error) {
+// WriteRunsWithExtraColumns writes the runs table with the extra columns before its usual columns.
+func WriteRunsWithExtraColumns(folder string, format Format, extra []ExtraColumn, runs []RunWithExtraValues) (WrittenFile, error) {
 	if format != Parquet && format != CSV {
-		return Table{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)
+		return WrittenFile{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)
 	}
 	if err := owner.MkdirAll(folder, 0o755); err != nil {
-		return Table{}, err
+		return WrittenFile{}, err
 	}
 	own := reflect.TypeFor[runRow]()
 	used := columnNames(own)
@@ -40,14 +40,14 @@ func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Ta
 		}
 		used = append(used, name)
 		fields = append(fields, reflect.StructField{
-			Name: fmt.Sprintf("More%d", i), Type: reflect.TypeOf(c.Zero),
+			Name: fmt.Sprintf("More%d", i), Type: reflect.TypeOf(c.ZeroValue),
 			Tag: reflect.StructTag(fmt.Sprintf(`parquet:"%s"`, name)),
 		})
 	}
 	shape := reflect.StructOf(slices.AppendSeq(fields, own.Fields()))
 	t, err := newTable[any](folder, "runs", format, shape)
 	if err != nil {
-		return Table{}, err
+		return WrittenFile{}, err
 	}
 	for _, r := range runs {
 		rows, rowsErr := phaseRows(&r.Result)
@@ -65,7 +65,7 @@ func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Ta
 	}
 	if err = errors.Join(err, t.finish()); err != nil {
 		t.discard()
-		return Table{}, err
+		return WrittenFile{}, err
 	}
 	return t.publish()
 }

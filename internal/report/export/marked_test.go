@@ -13,14 +13,14 @@ import (
 
 func TestRunsTableCanBeWrittenWithExtraLeadingColumns(t *testing.T) {
 	addedDelay := 20e6
-	runs := []Marked{
+	runs := []RunWithExtraValues{
 		{run.Result{Run: "a", Phases: []run.Phase{{Name: "baseline"}, {Name: "fault"}}}, []any{&addedDelay, "leader", int64(3)}},
 		{run.Result{Run: "b", Phases: []run.Phase{{Name: "baseline"}}}, []any{(*float64)(nil), "", int64(5)}},
 	}
-	more := []Column{{"add_ns", (*float64)(nil)}, {"on", ""}, {"nodes", int64(0)}}
+	more := []ExtraColumn{{"add_ns", (*float64)(nil)}, {"on", ""}, {"nodes", int64(0)}}
 	dir := t.TempDir()
 	for _, format := range []Format{CSV, Parquet} {
-		if written, err := MarkedRuns(dir, format, more, runs); err != nil || written.Rows != 3 {
+		if written, err := WriteRunsWithExtraColumns(dir, format, more, runs); err != nil || written.Rows != 3 {
 			t.Fatalf("%s: %+v, %v; want 3 rows", format, written, err)
 		}
 	}

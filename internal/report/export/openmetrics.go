@@ -108,7 +108,7 @@ func readFamilies(fsys fs.FS, points *spillFile) (map[string]*metricFamily, erro
 			metric, labels := metricAndLabels(id)
 			name := escape.MetricName("brownout_" + v.Source + "_" + metric)
 			if all[name] == nil {
-				m, _ := run.MetricNamed(v.Source, v.Name)
+				m, _ := run.LookupMetric(v.Source, v.Name)
 				all[name] = &metricFamily{m, map[string]*timeSeries{}}
 			}
 			s = cmp.Or(all[name].series[labels], &timeSeries{})

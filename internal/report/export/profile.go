@@ -38,11 +38,11 @@ func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
 		}
 		phase := "none"
 		for _, p := range r.Result.Phases {
-			if middle := sample.T - sample.For/2; p.Start <= middle && middle < p.End {
+			if middle := sample.T - sample.IntervalNS/2; p.Start <= middle && middle < p.End {
 				phase = p.Name
 			}
 		}
-		for state, stacks := range map[string][]run.Stack{onCPU: sample.On, offCPU: sample.Off} {
+		for state, stacks := range map[string][]run.Stack{onCPU: sample.OnCPU, offCPU: sample.OffCPU} {
 			for _, s := range stacks {
 				sums[stackKey{sample.Node, phase, state, s.Frames}] += s.NS
 			}
@@ -62,7 +62,7 @@ func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
 func writeFoldedStacks(w io.Writer, r Run, _ string) (int, error) {
 	sums, keys, err := sumStacks(r)
 	for _, k := range keys {
-		stack := escape.Line(strings.Join([]string{k.node, k.phase, k.state, k.frames}, ";"))
+		stack := escape.SingleLine(strings.Join([]string{k.node, k.phase, k.state, k.frames}, ";"))
 		if _, err := fmt.Fprintf(w, "%s %d\n", stack, sums[k]); err != nil {
 			return 0, err
 		}
@@ -138,7 +138,7 @@ func (p *pprofBuilder) add(field uint64, m protoMessage) { p.protoMessage = p.wi
 func (p *pprofBuilder) stringIndex(s string) uint64 {
 	if _, ok := p.strings[s]; !ok {
 		p.strings[s] = uint64(len(p.strings))
-		p.add(profileString, protoMessage(escape.Line(s)))
+		p.add(profileString, protoMessage(escape.SingleLine(s)))
 	}
 	return p.strings[s]
 }

@@ -21,15 +21,15 @@ import (
 // perRunWriters maps each format that has one file per run to its writer. A writer gets a directory for temporary
 // files, and returns the number of samples, intervals, operations or stacks.
 var perRunWriters = map[Format]func(w io.Writer, r Run, dir string) (int, error){
-	OpenMetrics: writeOpenMetrics,
-	HDR:         writeLatencyLog,
-	EDN:         writeEDNHistory,
-	Pprof:       writePprofProfile,
-	Folded:      writeFoldedStacks,
+	OpenMetrics:  writeOpenMetrics,
+	HDR:          writeLatencyLog,
+	EDN:          writeEDNHistory,
+	Pprof:        writePprofProfile,
+	FoldedStacks: writeFoldedStacks,
 }
 
 // writePerRunFiles writes a file for each run.
-func writePerRunFiles(folder string, format Format, runs iter.Seq2[Run, error]) (written []Table, err error) {
+func writePerRunFiles(folder string, format Format, runs iter.Seq2[Run, error]) (written []WrittenFile, err error) {
 	for r, err := range runs {
 		if err != nil {
 			return written, err
@@ -43,15 +43,15 @@ func writePerRunFiles(folder string, format Format, runs iter.Seq2[Run, error]) 
 	return written, nil
 }
 
-func writeRunFile(folder string, format Format, r Run) (Table, error) {
+func writeRunFile(folder string, format Format, r Run) (WrittenFile, error) {
 	base := r.Result.Run + "." + string(format)
 	if base != filepath.Base(base) {
-		return Table{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
+		return WrittenFile{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
 	}
 	name := filepath.Join(folder, base)
 	f, err := run.Create(name + ".tmp")
 	if err != nil {
-		return Table{}, err
+		return WrittenFile{}, err
 	}
 	out := bufio.NewWriterSize(f, 1<<18)
 	n, err := perRunWriters[format](out, r, folder)
@@ -60,9 +60,9 @@ func writeRunFile(folder string, format Format, r Run) (Table, error) {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
-		return Table{}, err
+		return WrittenFile{}, err
 	}
-	return Table{name, n}, nil
+	return WrittenFile{name, n}, nil
 }
 
 // histogramInterval is the period that one histogram of a latency log covers. The last histogram of a phase may cover

@@ -25,7 +25,7 @@ type rowWriter[Row any] interface {
 // A tableFile is a [table] of any row type.
 type tableFile interface {
 	finish() error
-	publish() (Table, error)
+	publish() (WrittenFile, error)
 	discard()
 }
 
@@ -78,8 +78,8 @@ func (t *table[Row]) finish() error {
 	return nil
 }
 
-func (t *table[Row]) publish() (Table, error) {
-	return Table{t.name, t.rows}, os.Rename(t.file.Name(), t.name)
+func (t *table[Row]) publish() (WrittenFile, error) {
+	return WrittenFile{t.name, t.rows}, os.Rename(t.file.Name(), t.name)
 }
 
 func (t *table[Row]) discard() { _ = os.Remove(t.file.Name()) }

@@ -18,22 +18,22 @@ var stateStyles = map[run.State]struct {
 	label  string
 	colour int
 }{
-	run.OnCPU:       {"on CPU", 2},
-	run.InCodec:     {"serialization", 5},
-	run.InGC:        {"GC", 8},
-	run.Runnable:    {"runnable", 4},
-	run.Throttled:   {"throttled", 1},
-	run.InDisk:      {"disk", 0},
-	run.OnLocks:     {"locks", 3},
-	run.OnMemory:    {"memory", 7},
-	run.NotRunning:  {"stopped", 6},
-	run.Exited:      {"down", 11},
-	run.OnLink:      {"network", 9},
-	run.OnDependent: {"downstream", 9},
-	run.Asleep:      {"blocked", 6},
-	run.Queued:      {"queue", 10},
-	run.Unexplained: {"unattributed", 10},
-	otherStates:     {"other", 10},
+	run.OnCPU:           {"on CPU", 2},
+	run.InCodec:         {"serialization", 5},
+	run.InGC:            {"GC", 8},
+	run.Runnable:        {"runnable", 4},
+	run.Throttled:       {"throttled", 1},
+	run.InDisk:          {"disk", 0},
+	run.OnLocks:         {"locks", 3},
+	run.OnMemory:        {"memory", 7},
+	run.NotRunning:      {"stopped", 6},
+	run.Exited:          {"down", 11},
+	run.OnLink:          {"network", 9},
+	run.OnDownstream:    {"downstream", 9},
+	run.AsleepInProgram: {"blocked", 6},
+	run.Queued:          {"queue", 10},
+	run.Unexplained:     {"unattributed", 10},
+	otherStates:         {"other", 10},
 }
 
 // threadTimeWindowCount returns the number of time windows in the thread-time charts of a run that ends at end. Windows
@@ -41,7 +41,7 @@ var stateStyles = map[run.State]struct {
 func threadTimeWindowCount(end int64) int { return int(min(max(end/4e8, 2), 80)) }
 
 // threadTimeCharts returns a stacked chart of thread time for each node. All charts share one scale.
-func threadTimeCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
+func threadTimeCharts(accounts []run.Account) (cells []ChartCell, charts []Chart) {
 	var x Numbers
 	times := map[string]map[run.State]Numbers{} // thread time in each window, by node and state
 	shown := map[run.State]bool{}
@@ -51,7 +51,7 @@ func threadTimeCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 		for _, n := range a.Nodes {
 			if times[n.Node] == nil {
 				times[n.Node] = map[run.State]Numbers{}
-				cells = append(cells, Cell{fmt.Sprint("account-", len(cells)), n.Node})
+				cells = append(cells, ChartCell{fmt.Sprint("account-", len(cells)), n.Node})
 				for _, state := range run.States {
 					times[n.Node][state] = slices.Repeat(Numbers{math.NaN()}, len(accounts))
 				}
@@ -69,7 +69,7 @@ func threadTimeCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 		return nil, nil
 	}
 	for _, cell := range cells {
-		c := Chart{ID: cell.ID, Unit: "share", Over: "time", Stack: true, Top: top, X: x}
+		c := Chart{ID: cell.ID, Unit: "share", XAxis: "time", Stacked: true, Top: top, X: x}
 		for _, state := range run.States {
 			if s := stateStyles[state]; shown[state] {
 				c.Lines = append(c.Lines, Line{Text: s.label, Colour: s.colour, Values: times[cell.Node][state]})
@@ -101,7 +101,7 @@ func latencyBreakdowns(accounts []run.Account, phases []run.Phase) (out []latenc
 			continue
 		}
 		t := latencyBreakdown{
-			Title: fmt.Sprintf("%s, %s to %s", windowName(a, phases), text.At(a.Start), text.At(a.End)),
+			Title: fmt.Sprintf("%s, %s to %s", windowName(a, phases), text.FormatRunTime(a.Start), text.FormatRunTime(a.End)),
 			Note: fmt.Sprintf("%s took %s on average; %.0f/s offered, %.0f/s served", a.Of,
 				quantity.Time(int64(a.Latency)), a.Offered, a.Served),
 		}

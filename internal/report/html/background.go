@@ -18,7 +18,7 @@ func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
 		kinds = append(kinds, history.Delivery)
 	}
 	for _, e := range r.Expectations {
-		s, err := expect.Of(e, r)
+		s, err := expect.ParseFromResult(e, r)
 		if k := history.Kind(s.Metric.Op); err == nil && k.Row().Background && r.Load.Keyed() {
 			kinds = append(kinds, k)
 		}
@@ -34,7 +34,7 @@ func (c *clientStats) addBackground(fsys fs.FS, kinds []history.Kind, end int64)
 	}
 	t := c.timeline
 	t.background = kinds
-	return judge.EachBackground(context.Background(), fsys, func(op *history.Op) {
+	return judge.ForEachBackgroundOp(context.Background(), fsys, func(op *history.Op) {
 		i := slices.Index(kinds, op.Kind)
 		if i < 0 || op.Due < 0 || op.Due >= end {
 			return

@@ -85,8 +85,8 @@ func injectMarkup(t *testing.T, files fstest.MapFS) {
 		v.Core = append(v.Core, json.RawMessage(fmt.Sprintf(`{"op":1,"client":1,"key":"k","kind":"put","value":%q,"outcome":"ok","due_ns":1,"call_ns":1,"return_ns":9}`, "<img>")))
 	}
 	r.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostileMarkup, Count: 3}}
-	r.Diagnosis.Answer, r.Diagnosis.Text = run.Named, hostileMarkup
-	r.Diagnosis.Slow = []run.SlowTime{{Start: 1, End: 2e9, Answer: run.Named, Text: hostileMarkup, Suspects: []run.Suspect{{Culprit: hostileMarkup, Node: hostileMarkup, Signals: []run.Signal{{Name: hostileMarkup, Why: hostileMarkup}}}}}}
+	r.Diagnosis.Answer, r.Diagnosis.Text = run.AnswerSingleCause, hostileMarkup
+	r.Diagnosis.Slow = []run.SlowTime{{Start: 1, End: 2e9, Answer: run.AnswerSingleCause, Text: hostileMarkup, Suspects: []run.Suspect{{Culprit: hostileMarkup, Node: hostileMarkup, Signals: []run.Signal{{Name: hostileMarkup, Why: hostileMarkup}}}}}}
 	b, err := json.Marshal(r)
 	if err != nil {
 		t.Fatal(err)

@@ -152,5 +152,5 @@ func callLabel(e run.CallEdge) string {
 	if e.Before > 0 {
 		latency = quantity.Time(int64(e.Before)) + " → " + latency
 	}
-	return fmt.Sprintf("%s/s, %s", quantity.Digits(e.PerS), latency)
+	return fmt.Sprintf("%s/s, %s", quantity.ThreeDigits(e.PerS), latency)
 }

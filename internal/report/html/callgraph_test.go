@@ -71,7 +71,7 @@ func TestPageShowsTheSlowestRequestAcrossNodes(t *testing.T) {
 		}
 	}
 	slow := request("n1", "client", 1100e6, 40e6, run.RequestWait{State: run.StatePeer, Peer: run.Endpoint{Node: "n3"}})
-	lock := run.RequestWait{State: run.StateBlocked, Behind: run.StateCPU, By: "batch"}
+	lock := run.RequestWait{State: run.StateBlocked, WakerState: run.StateCPU, WakerName: "batch"}
 	slow.Callees = []run.SlowRequest{request("n3", "n1", 1104e6, 30e6, lock)}
 	early := request("n2", "client", 0, 90e6, lock)
 	internal := request("n2", "n3", 1100e6, 90e6, lock)
@@ -90,7 +90,7 @@ func TestPageShowsTheSlowestRequestAcrossNodes(t *testing.T) {
 		}
 		files[name] = &fstest.MapFile{Data: append(data, '\n')}
 	}
-	page, err := Make(files)
+	page, err := Render(files)
 	if err != nil {
 		t.Fatal(err)
 	}

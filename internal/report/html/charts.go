@@ -20,21 +20,21 @@ import (
 // Charts is the data that the page's script draws; web/data.js declares the same types. Points in time are in seconds
 // since the start of the run, and latencies are in ns.
 type Charts struct {
-	Start  float64 `json:"start"`
-	End    float64 `json:"end"`
-	Phases []Band  `json:"phases"`
-	Faults []Band  `json:"faults"`
-	Marks  []Mark  `json:"marks"`
-	Charts []Chart `json:"charts"`
-	Flames []Flame `json:"flames,omitempty"` // two graphs for each node: on-CPU and off-CPU
+	Start  float64      `json:"start"`
+	End    float64      `json:"end"`
+	Phases []Band       `json:"phases"`
+	Faults []Band       `json:"faults"`
+	Marks  []Mark       `json:"marks"`
+	Charts []Chart      `json:"charts"`
+	Flames []FlameGraph `json:"flames,omitempty"` // two graphs for each node: on-CPU and off-CPU
 }
 
 // A Band is a labelled time interval that a chart highlights: a phase, fault, scheduled load change or operator action.
 type Band struct {
-	Start float64 `json:"start"`
-	End   float64 `json:"end"`
-	Text  string  `json:"text"`
-	Short string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
+	Start     float64 `json:"start"`
+	End       float64 `json:"end"`
+	Text      string  `json:"text"`
+	ShortText string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
 }
 
 // A Mark is a labelled point in time in a chart.
@@ -48,17 +48,17 @@ type Mark struct {
 type Chart struct {
 	ID   string `json:"id"`   // the id of the HTML element to draw into
 	Unit string `json:"unit"` // the unit of the y axis: "ns", "per_s", "count" or "share"
-	// Over selects the x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %).
-	Over   string  `json:"over"`
-	Log    bool    `json:"log,omitempty"`
-	Stack  bool    `json:"stack,omitempty"` // whether the lines are stacked
-	Small  bool    `json:"small,omitempty"` // whether the legend is hidden
-	Names  bool    `json:"names,omitempty"` // whether the faults and marks in the chart get labels
-	Top    float64 `json:"top,omitempty"`   // the y axis extends to at least this value
-	X      Numbers `json:"x"`
-	Lines  []Line  `json:"lines"`
-	Limits []Limit `json:"limits,omitempty"`
-	Heat   *Heat   `json:"heat,omitempty"` // heat map behind the lines
+	// XAxis selects the x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %).
+	XAxis      string   `json:"over"`
+	Log        bool     `json:"log,omitempty"`
+	Stacked    bool     `json:"stack,omitempty"` // whether the lines are stacked
+	HideLegend bool     `json:"small,omitempty"` // whether the legend is hidden
+	ShowLabels bool     `json:"names,omitempty"` // whether the faults and marks in the chart get labels
+	Top        float64  `json:"top,omitempty"`   // the y axis extends to at least this value
+	X          Numbers  `json:"x"`
+	Lines      []Line   `json:"lines"`
+	Limits     []Limit  `json:"limits,omitempty"`
+	Heat       *HeatMap `json:"heat,omitempty"` // heat map behind the lines
 }
 
 // A Line is one series of a chart.
@@ -134,7 +134,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 			kinds = append(kinds, k)
 		}
 	}
-	if text.Summarized(r) {
+	if text.HasOnlyMeanLatencies(r) {
 		curves = []latencyCurve{{metric.Mean, "all"}}
 	} else if len(curves) == 0 {
 		curves = []latencyCurve{{"p50", "all"}, {"p99", "all"}}
@@ -146,7 +146,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	}
 	x := t.midpoints()
 	colours := operationColours(kinds)
-	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
+	response := Chart{ID: "response", Unit: "ns", XAxis: "time", Log: true, ShowLabels: true, X: x}
 	drawn := map[string]int{}
 	for _, c := range curves {
 		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.latencies(c)}
@@ -154,11 +154,11 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		drawn[c.kind]++
 	}
 	done := func(c *opCounts) int64 { return c.completed }
-	rate := Chart{ID: "throughput", Unit: "per_s", Over: "time", X: x, Lines: []Line{
+	rate := Chart{ID: "throughput", Unit: "per_s", XAxis: "time", X: x, Lines: []Line{
 		{Text: "successful", Colour: totalColour, Values: t.ratePerSecond("all", done)},
 		{Text: "requested", Colour: slate, Dash: 1, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.due })},
 	}}
-	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
+	errors := Chart{ID: "errors", Unit: "per_s", XAxis: "time", X: x, Top: 1, Lines: []Line{
 		{Text: "failed", Colour: brown, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.fail })},
 		{Text: "unknown outcome", Colour: purple, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.unknown })},
 		{Text: "late", Colour: slate, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.late })},
@@ -180,7 +180,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 			response.Limits = append(response.Limits, l.Limit)
 		}
 	}
-	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heatMap()}
+	heat := Chart{ID: "heat", Unit: "ns", XAxis: "time", Log: true, X: x, Heat: t.heatMap()}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		if slices.Contains(t.background, kind) {
 			continue
@@ -236,8 +236,8 @@ type metricLimit struct {
 func expectationLimits(r run.Result, t *timeline) (out []metricLimit) {
 	n := metricSource(r)
 	for _, e := range r.Expectations {
-		s, err := expect.Of(e, r)
-		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
+		s, err := expect.ParseFromResult(e, r)
+		if err != nil || s.Kind != expect.Comparison || s.Metric.Shard != "" || s.Metric.Service {
 			continue
 		}
 		if e.Reason == run.FaultNotFired { // The fault was never injected, so there is no period to draw.
@@ -272,10 +272,10 @@ func expectationLimits(r run.Result, t *timeline) (out []metricLimit) {
 		b.Value = value
 		shown := quantity.Time(int64(value))
 		if b.throughputKind != "" {
-			shown = quantity.Digits(value) + "/s"
+			shown = quantity.ThreeDigits(value) + "/s"
 		}
 		b.Text = fmt.Sprintf("%s %s %s%s", s.Metric, s.Cmp, shown, lineSuffix(e))
-		periods, _ := expect.Periods(s, n)
+		periods, _ := expect.MeasuredPeriods(s, n)
 		var lines []metricLimit
 		for _, sp := range periods {
 			b.Start, b.End = seconds(sp.Start), seconds(sp.End)
@@ -286,13 +286,13 @@ func expectationLimits(r run.Result, t *timeline) (out []metricLimit) {
 	return out
 }
 
-// metricSource returns a result's phases and timeline entries in the form that [expect.Periods] needs.
+// metricSource returns a result's phases and timeline entries in the form that [expect.MeasuredPeriods] needs.
 func metricSource(r run.Result) metric.Source {
 	n := metric.Source{Phases: r.Phases}
 	for _, f := range r.Faults {
 		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: f.End > f.Start})
 	}
-	n.Faults = append(n.Faults, metric.OfLoad(r.LoadEntries)...)
+	n.Faults = append(n.Faults, metric.LoadEntriesAsFaults(r.LoadEntries)...)
 	for _, a := range r.Actions {
 		period := run.Fault{ID: a.ID, Kind: a.Kind, Start: a.Start, End: a.End}
 		n.Faults = append(n.Faults, metric.Fault{Fault: period, Fired: a.Done > 0})
@@ -309,7 +309,7 @@ func lineSuffix(e run.Expectation) string {
 }
 
 // limitValue returns an expectation's limit in ns or in operations per second, and whether it could be determined.
-func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bool) {
+func limitValue(s expect.Expression, phases []run.Phase, t *timeline) (float64, bool) {
 	switch s.Limit.Form {
 	case metric.Time:
 		return float64(s.Limit.Time), true

@@ -9,9 +9,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A Conflict holds the diagram of one consistency violation, and the path of the violation's own page if the run has
+// A ViolationDiagram holds the diagram of one consistency violation, and the path of the violation's own page if the run has
 // one.
-type Conflict struct {
+type ViolationDiagram struct {
 	text.Diagram
 	Page string
 }
@@ -20,14 +20,14 @@ type Conflict struct {
 const maxConflicts = 3
 
 // conflictDiagrams returns a diagram of the first violation of each kind.
-func conflictDiagrams(fsys fs.FS, r run.Result) (out []Conflict, err error) {
+func conflictDiagrams(fsys fs.FS, r run.Result) (out []ViolationDiagram, err error) {
 	drawn := map[string]bool{}
-	for i, v := range text.Conflicts(r) {
+	for i, v := range text.AllViolations(r) {
 		if drawn[v.Label] || len(out) == maxConflicts {
 			continue
 		}
 		drawn[v.Label] = true
-		diagram, diagramErr := text.NewDiagram(v, r.Faults, historyformat.Words{})
+		diagram, diagramErr := text.NewDiagram(v, r.Faults, historyformat.Terminology{})
 		if diagramErr != nil {
 			err = fmt.Errorf("%s: %w", run.ResultFile, diagramErr)
 		}
@@ -35,7 +35,7 @@ func conflictDiagrams(fsys fs.FS, r run.Result) (out []Conflict, err error) {
 		if _, err := fs.Stat(fsys, page); err != nil {
 			page = ""
 		}
-		out = append(out, Conflict{diagram, page})
+		out = append(out, ViolationDiagram{diagram, page})
 	}
 	return out, err
 }

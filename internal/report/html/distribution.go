@@ -38,7 +38,7 @@ const pointsPerPercentileNine = 20
 // ends at the phase's slowest operation, because higher percentiles are unknown.
 func (s *phaseLatencies) charts() (out []Chart) {
 	for k, class := range []string{"reads", "writes"} {
-		c := Chart{ID: "spread-" + class, Unit: "ns", Over: "share", Log: true}
+		c := Chart{ID: "spread-" + class, Unit: "ns", XAxis: "share", Log: true}
 		maxCount := int64(0)
 		for i := range s.phases {
 			maxCount = max(maxCount, s.counts[2*i+k].due)
@@ -72,8 +72,8 @@ func (s *phaseLatencies) charts() (out []Chart) {
 	return out
 }
 
-// Heat is a heat map of operations by time and latency.
-type Heat struct {
+// HeatMap is a heat map of operations by time and latency.
+type HeatMap struct {
 	Width  float64 `json:"width"`  // the width of a column, in seconds
 	Rows   Numbers `json:"rows"`   // the latencies at which the rows begin and end, in ns
 	Counts [][]int `json:"counts"` // the number of operations, indexed by column and then by row
@@ -83,7 +83,7 @@ type Heat struct {
 const heatRowsPerDoubling = 4
 
 // heatMap returns the heat map of all operations, or nil if there are none. Each row merges several histogram buckets.
-func (t *timeline) heatMap() *Heat {
+func (t *timeline) heatMap() *HeatMap {
 	const bucketsPerRow = 1 << bucketBits / heatRowsPerDoubling
 	low, high := bucketCount, 0
 	for i := range t.slices {
@@ -96,7 +96,7 @@ func (t *timeline) heatMap() *Heat {
 	if low > high {
 		return nil
 	}
-	h := &Heat{Width: t.sliceSeconds()}
+	h := &HeatMap{Width: t.sliceSeconds()}
 	for row := low; row <= high+1; row++ {
 		h.Rows = append(h.Rows, float64(bucketStart(row*bucketsPerRow)))
 	}

@@ -15,7 +15,7 @@ import (
 // left out.
 type factList struct {
 	Title   string
-	Facts   []Fact
+	Facts   []ListItem
 	Omitted int
 }
 
@@ -24,22 +24,22 @@ func entryLists(res run.Result) (out []factList) {
 	load := factList{Title: "Load"}
 	actions := factList{Title: "Actions"}
 	entries, omitted := keepMostImportant(res.LoadEntries, func(e run.LoadEntry) int64 {
-		return entryRank(e.ID, e.Verified == run.BitYes, e.Recovery)
+		return entryRank(e.ID, e.Verified == run.EffectVerified, e.Recovery)
 	})
 	for _, e := range entries {
-		when := fmt.Sprintf("at %s for %s", quantity.At(e.Start), quantity.Time(e.End-e.Start))
+		when := fmt.Sprintf("at %s for %s", quantity.TimeOffset(e.Start), quantity.Time(e.End-e.Start))
 		load.Facts = append(load.Facts,
-			Fact{verdictMark(e.Verified), e.Label() + ": " + e.Requested, joinClauses(when, text.LoadMeasured(e))})
+			ListItem{verdictMark(e.Verified), e.Label() + ": " + e.Requested, joinClauses(when, text.DescribeOfferedLoad(e))})
 	}
 	load.Omitted = omitted
 	listedActions, omitted := keepMostImportant(res.Actions, func(a run.Action) int64 {
-		return entryRank(a.ID, a.Verified == run.BitYes, max(a.Done-a.Start, 0))
+		return entryRank(a.ID, a.Verified == run.EffectVerified, max(a.Done-a.Start, 0))
 	})
 	for _, a := range listedActions {
 		actions.Facts = append(actions.Facts,
-			Fact{
-				verdictMark(a.Verified), a.ID + " " + text.Acted(a),
-				joinClauses(text.ActionOutcome(a), text.ActionImpact(a)),
+			ListItem{
+				verdictMark(a.Verified), a.ID + " " + text.DescribeAction(a),
+				joinClauses(text.DescribeActionOutcome(a), text.DescribeActionImpact(a)),
 			})
 	}
 	actions.Omitted = omitted

@@ -45,57 +45,57 @@ var eventLabels = map[run.EventType]struct {
 	label string
 	rank  eventRank
 }{
-	run.Violated:         {"violation", rankAlarm},
-	run.StoreFailed:      {"store failed", rankAlarm},
-	run.TestbedFailed:    {"brownout failed", rankAlarm},
-	run.NodesNotBack:     {"nodes did not recover", rankAlarm},
-	run.PolicyDenied:     {"denied by the host's policy", rankAlarm},
-	run.SpaceShort:       {"host disk short of space", rankAlarm},
-	run.Interrupted:      {"interrupted", rankAlarm},
-	run.FaultFailed:      {"failed", rankAlarm},
-	run.TriggerExpired:   {"trigger never fired", rankAlarm},
-	run.TriggerFired:     {"trigger fired", rankMilestone},
-	run.PhaseStarted:     {"phase started", rankMilestone},
-	run.FaultFired:       {"injected", rankMilestone},
-	run.FaultHealed:      {"healed", rankMilestone},
-	run.FaultRemoved:     {"removed manually", rankMilestone},
-	run.FixApplied:       {"applied", rankMilestone},
-	run.ActionStarted:    {"started", rankMilestone},
-	run.ActionEnded:      {"ended", rankMilestone},
-	run.MemberChanged:    {"membership", rankMilestone},
-	run.LeaderChanged:    {"is leader", rankMilestone},
-	run.NodeOOM:          {"out of memory", rankMilestone},
-	run.NodeExited:       {"exited", rankMilestone},
-	run.PhaseHeld:        {"phase held", rankRoutine},
-	run.PhaseReleased:    {"phase released", rankRoutine},
-	run.LoadStarted:      {"load started", rankRoutine},
-	run.LoadEnded:        {"load ended", rankRoutine},
-	run.FaultMeasured:    {"measured", rankRoutine},
-	run.FaultVerified:    {"heal checked", rankRoutine},
-	run.FaultChanged:     {"moved", rankRoutine},
-	run.RoleMoved:        {"role moved", rankRoutine},
-	run.FixMeasured:      {"measured", rankRoutine},
-	run.NodeStarted:      {"started", rankRoutine},
-	run.NodeReady:        {"ready", rankRoutine},
-	run.NodeStood:        {"stalled", rankRoutine},
-	run.FinalReads:       {"final reads done", rankRoutine},
-	run.RunEnded:         {"run ended", rankRoutine},
-	run.NonReplica:       {"not a replica", rankRoutine},
-	run.StepDone:         {"step done", rankRoutine},
-	run.ToolExited:       {"load tool exited", rankMilestone},
-	run.StepFailed:       {"step failed", rankAlarm},
-	run.ToolFailed:       {"load tool failed", rankAlarm},
-	run.CheckRan:         {"check ran", rankMilestone},
-	run.ToolReport:       {"", rankHidden},
-	run.ResourceMeasured: {"resource measured", rankRoutine},
-	run.Note:             {"note", rankRoutine},
-	run.HostNoise:        {"", rankHidden},
-	run.ReplicaState:     {"", rankHidden},
-	run.TrialStarted:     {"", rankHidden},
-	run.ReplicasEqual:    {"", rankHidden},
-	run.CacheReport:      {"", rankHidden},
-	run.OverheadReport:   {"", rankHidden},
-	run.WireReport:       {"", rankHidden},
+	run.ViolationFound:    {"violation", rankAlarm},
+	run.StoreFailed:       {"store failed", rankAlarm},
+	run.TestbedFailed:     {"brownout failed", rankAlarm},
+	run.NodesNotRecovered: {"nodes did not recover", rankAlarm},
+	run.PolicyDenied:      {"denied by the host's policy", rankAlarm},
+	run.DiskSpaceLow:      {"host disk short of space", rankAlarm},
+	run.Interrupted:       {"interrupted", rankAlarm},
+	run.FaultFailed:       {"failed", rankAlarm},
+	run.TriggerExpired:    {"trigger never fired", rankAlarm},
+	run.TriggerFired:      {"trigger fired", rankMilestone},
+	run.PhaseStarted:      {"phase started", rankMilestone},
+	run.FaultFired:        {"injected", rankMilestone},
+	run.FaultHealed:       {"healed", rankMilestone},
+	run.FaultRemoved:      {"removed manually", rankMilestone},
+	run.FixApplied:        {"applied", rankMilestone},
+	run.ActionStarted:     {"started", rankMilestone},
+	run.ActionEnded:       {"ended", rankMilestone},
+	run.MemberChanged:     {"membership", rankMilestone},
+	run.LeaderChanged:     {"is leader", rankMilestone},
+	run.NodeOOM:           {"out of memory", rankMilestone},
+	run.NodeExited:        {"exited", rankMilestone},
+	run.PhaseHeld:         {"phase held", rankRoutine},
+	run.PhaseReleased:     {"phase released", rankRoutine},
+	run.LoadStarted:       {"load started", rankRoutine},
+	run.LoadEnded:         {"load ended", rankRoutine},
+	run.FaultMeasured:     {"measured", rankRoutine},
+	run.FaultHealVerified: {"heal checked", rankRoutine},
+	run.FaultChanged:      {"moved", rankRoutine},
+	run.RoleMoved:         {"role moved", rankRoutine},
+	run.FixMeasured:       {"measured", rankRoutine},
+	run.NodeStarted:       {"started", rankRoutine},
+	run.NodeReady:         {"ready", rankRoutine},
+	run.NodeStalled:       {"stalled", rankRoutine},
+	run.FinalReads:        {"final reads done", rankRoutine},
+	run.RunEnded:          {"run ended", rankRoutine},
+	run.NonReplica:        {"not a replica", rankRoutine},
+	run.StepDone:          {"step done", rankRoutine},
+	run.ToolExited:        {"load tool exited", rankMilestone},
+	run.StepFailed:        {"step failed", rankAlarm},
+	run.ToolFailed:        {"load tool failed", rankAlarm},
+	run.CheckRan:          {"check ran", rankMilestone},
+	run.ToolReport:        {"", rankHidden},
+	run.ResourceMeasured:  {"resource measured", rankRoutine},
+	run.Note:              {"note", rankRoutine},
+	run.HostNoise:         {"", rankHidden},
+	run.ReplicaState:      {"", rankHidden},
+	run.TrialStarted:      {"", rankHidden},
+	run.ReplicasEqual:     {"", rankHidden},
+	run.CacheReport:       {"", rankHidden},
+	run.OverheadReport:    {"", rankHidden},
+	run.WireReport:        {"", rankHidden},
 }
 
 // eventRows returns the events in time order, and how many were left out to bound the list.
@@ -125,23 +125,23 @@ func newEventRow(e run.Event) eventRow {
 	}
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
-		detail = joinClauses(strings.TrimSpace(e.Kind+" "+describeLocation(e.Nodes)), text.Params(e.Requested))
+		detail = joinClauses(strings.TrimSpace(e.Kind+" "+describeLocation(e.Nodes)), text.FormatParams(e.Requested))
 		if !strings.Contains(detail, e.Text) { // e.Text is the scenario's choice of nodes, such as "on leader".
 			detail += " (" + e.Text + ")"
 		}
 	case run.FaultMeasured, run.FixMeasured:
-		kind.label = text.Effect(e.Bit)
+		kind.label = text.EffectLabel(e.Bit)
 		if d, err := run.Unpack[run.MeasureData](e); err == nil && d.Final != nil && !*d.Final {
 			kind.rank = rankHidden // A later event has the final measurement.
 		}
 	case run.ResourceMeasured:
 		subject = strings.TrimSpace(e.Kind + " " + describeLocation(e.Nodes))
 	case run.ActionEnded:
-		kind.label = text.Effect(e.Bit)
+		kind.label = text.EffectLabel(e.Bit)
 	case run.MemberChanged:
 		detail = e.Kind
-	case run.FaultVerified:
-		detail = joinClauses(text.Heal(e.Healed), e.Text)
+	case run.FaultHealVerified:
+		detail = joinClauses(text.HealLabel(e.Healed), e.Text)
 	case run.FaultChanged:
 		detail = describeLocation(e.Nodes)
 		if detail == "" {
@@ -152,13 +152,13 @@ func newEventRow(e run.Event) eventRow {
 			kind.label = "no leader"
 		}
 		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
-			detail = fmt.Sprintf("%s, term %d", strings.TrimPrefix(d.Of(), " of "), d.Term)
+			detail = fmt.Sprintf("%s, term %d", strings.TrimPrefix(d.ShardSuffix(), " of "), d.Term)
 		} else if err == nil && d.Term > 0 {
 			detail = fmt.Sprintf("term %d", d.Term)
 		}
-	case run.NodeStood:
-		if d, err := run.Unpack[run.StoodData](e); err == nil {
-			detail = fmt.Sprintf("%s for %s from %s", d.How, quantity.Time(d.End-d.Start), quantity.At(d.Start))
+	case run.NodeStalled:
+		if d, err := run.Unpack[run.StallData](e); err == nil {
+			detail = fmt.Sprintf("%s for %s from %s", d.Kind, quantity.Time(d.End-d.Start), quantity.TimeOffset(d.Start))
 		}
 	case run.NodeExited:
 		if isUnexpectedExit(e) {

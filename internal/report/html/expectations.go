@@ -39,7 +39,7 @@ type gauge struct {
 
 // newGauge returns the gauge of an expectation, or nil if the expectation has no observed value or no limit.
 func newGauge(e run.Expectation, res run.Result) *gauge {
-	s, err := expect.Of(e, res)
+	s, err := expect.ParseFromResult(e, res)
 	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
 		return nil
 	}
@@ -76,14 +76,14 @@ func newFaultView(f run.Fault) faultView {
 	b := faultView{Fault: f}
 	measured := text.FirstClause(f.Why)
 	switch {
-	case !text.Injected(f):
-		b.Dose = joinClauses(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
+	case !text.WasInjected(f):
+		b.Dose = joinClauses(strings.TrimSpace("requested "+text.FormatParams(f.Requested)), "not injected", f.Why)
 		return b
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
-			cmp.Or(text.Params(f.Requested), f.Kind), cmp.Or(text.Params(f.Measured), "nothing"))
+			cmp.Or(text.FormatParams(f.Requested), f.Kind), cmp.Or(text.FormatParams(f.Measured), "nothing"))
 	case measured != f.Why:
-		b.Dose = text.Rounded(measured)
+		b.Dose = text.RoundMeasurements(measured)
 		b.Rest = f.Why
 	default:
 		b.Dose = f.Why
@@ -102,17 +102,17 @@ func newFaultView(f run.Fault) faultView {
 }
 
 // fixFacts returns a list item for each fix: when it was applied and how much performance it restored.
-func fixFacts(r run.Result) (out []Fact) {
+func fixFacts(r run.Result) (out []ListItem) {
 	for _, f := range r.Fixes {
 		when := "never applied"
 		if f.Done > 0 {
-			when = "at " + quantity.At(f.Done)
+			when = "at " + quantity.TimeOffset(f.Done)
 		}
 		if f.Regained != nil {
-			when += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.Digits(100**f.Regained), f.Lost)
+			when += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.ThreeDigits(100**f.Regained), f.Lost)
 		}
 		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + describeLocation(f.Nodes))
-		out = append(out, Fact{verdictMark(f.TookHold), name, joinClauses(when, f.Why)})
+		out = append(out, ListItem{verdictMark(f.TookHold), name, joinClauses(when, f.Why)})
 	}
 	return out
 }

@@ -28,10 +28,10 @@ const (
 	offCPUSampleNS = 2e8
 )
 
-// A Flame is the data of one flame graph: a node's on-CPU or off-CPU profile in each of the compared periods.
-type Flame struct {
+// A FlameGraph is the data of one flame graph: a node's on-CPU or off-CPU profile in each of the compared periods.
+type FlameGraph struct {
 	Node    string  `json:"node"`
-	On      bool    `json:"on"`
+	OnCPU   bool    `json:"on"`
 	Frames  []Frame `json:"frames"`  // in depth-first order; the first is the root
 	Samples []int   `json:"samples"` // number of stack samples in each period
 }
@@ -42,8 +42,8 @@ type Frame struct {
 	Depth int     `json:"depth"`
 	Time  Numbers `json:"time"` // thread-seconds per second, for each period
 
-	// Differs lists the indices of the periods in which Time differs significantly from its value in the first period.
-	Differs []int `json:"differs,omitempty"`
+	// DifferingPeriods lists the indices of the periods in which Time differs significantly from its value in the first period.
+	DifferingPeriods []int `json:"differs,omitempty"`
 }
 
 // flameGraphs holds the flame graphs of a run.
@@ -51,7 +51,7 @@ type flameGraphs struct {
 	Periods []string // title of each period
 	Nodes   []string
 	Omitted int // number of nodes that have no graph
-	graphs  []Flame
+	graphs  []FlameGraph
 }
 
 // A flamePeriod is a titled set of time spans whose stack samples are summed into one flame graph.
@@ -63,9 +63,9 @@ type flamePeriod struct {
 // contains reports whether a sample's interval lies in the period. It allows 10 % of the interval for the jitter of the
 // sampler's ticks.
 func (p flamePeriod) contains(sample run.StackSample) bool {
-	slack := sample.For / 10
+	slack := sample.IntervalNS / 10
 	return slices.ContainsFunc(p.spans, func(s [2]int64) bool {
-		return sample.T-sample.For >= s[0]-slack && sample.T <= s[1]+slack
+		return sample.T-sample.IntervalNS >= s[0]-slack && sample.T <= s[1]+slack
 	})
 }
 
@@ -141,11 +141,11 @@ type nodeProfile struct {
 }
 
 func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bool) {
-	p.sampledNS[period] += float64(sample.For)
-	for _, s := range sample.On {
+	p.sampledNS[period] += float64(sample.IntervalNS)
+	for _, s := range sample.OnCPU {
 		p.onCPU.add(s.Frames, period, float64(s.NS))
 	}
-	for _, s := range sample.Off {
+	for _, s := range sample.OffCPU {
 		if _, known := idle[s.Frames]; !known {
 			idle[s.Frames] = run.StackKind(s.Frames, false) == run.StackIdle
 		}
@@ -185,8 +185,8 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 		p := profiles[node]
 		sampled := p.sampledNS[:len(periods)]
 		out.graphs = append(out.graphs,
-			Flame{node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS), p.onCPU.sampleCounts(len(periods), onCPUSampleNS)},
-			Flame{
+			FlameGraph{node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS), p.onCPU.sampleCounts(len(periods), onCPUSampleNS)},
+			FlameGraph{
 				node, false, p.offCPU.widestFrames(sampled, offCPUSampleNS),
 				p.offCPU.sampleCounts(len(periods), offCPUSampleNS),
 			})
@@ -235,11 +235,11 @@ func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame)
 		minWidth = widths[len(widths)-maxFrames]
 	}
 	walk(t, "all", 0, minWidth, func(f *callTree, name string, depth int) {
-		frame := Frame{Name: escape.Line(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
+		frame := Frame{Name: escape.SingleLine(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
 		for i, ns := range sampled {
 			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))
 			if ratesDiffer(f.time[0]/sample, sampled[0], f.time[i]/sample, ns) {
-				frame.Differs = append(frame.Differs, i)
+				frame.DifferingPeriods = append(frame.DifferingPeriods, i)
 			}
 		}
 		out = append(out, frame)

@@ -19,11 +19,11 @@ func addStacks(t *testing.T, files fstest.MapFS, names ...string) {
 	var out []byte
 	for i := range int64(4) {
 		s := run.StackSample{
-			T: (i + 1) * 1e9, For: 1e9, Node: "n1", On: []run.Stack{{Frames: "main;work", NS: 2e9}},
-			Off: []run.Stack{{Frames: "main;do_fsync", NS: 1e8 + i/2*4e8}, {Frames: "main;ep_poll", NS: 1e9}},
+			T: (i + 1) * 1e9, IntervalNS: 1e9, Node: "n1", OnCPU: []run.Stack{{Frames: "main;work", NS: 2e9}},
+			OffCPU: []run.Stack{{Frames: "main;do_fsync", NS: 1e8 + i/2*4e8}, {Frames: "main;ep_poll", NS: 1e9}},
 		}
 		for k, name := range names {
-			s.On = append(s.On, run.Stack{Frames: "main;" + name + ";a;b", NS: 2e9 + int64(k)})
+			s.OnCPU = append(s.OnCPU, run.Stack{Frames: "main;" + name + ";a;b", NS: 2e9 + int64(k)})
 		}
 		b, err := json.Marshal(s)
 		if err != nil {
@@ -95,7 +95,7 @@ func TestThreadTimeChartsStackTheThreadStatesOfEachNode(t *testing.T) {
 	var got []string
 	for i, c := range charts {
 		for _, l := range c.Lines {
-			got = append(got, fmt.Sprint(cells[i].Node, " ", l.Text, l.Values, c.Top, c.Stack))
+			got = append(got, fmt.Sprint(cells[i].Node, " ", l.Text, l.Values, c.Top, c.Stacked))
 		}
 	}
 	want := []string{

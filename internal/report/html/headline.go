@@ -56,42 +56,42 @@ var anomalyTexts = map[string]string{
 
 // reasonTexts maps the reason of an inconclusive run to an explanation.
 var reasonTexts = map[run.Reason]string{
-	run.WasInterrupted:  "it was interrupted",
-	run.ChangedByHand:   "a fault was healed manually before its scheduled end",
-	run.TestbedBroken:   "a brownout component failed",
-	run.NodeEnded:       "a node exited, and no fault explains it",
-	run.FileLimit:       "a process ran out of open files",
-	run.DiskFull:        "the host's disk ran out of space",
-	run.HostPolicy:      "the host's security policy denied an access",
-	run.EndedEarly:      "it ended early",
-	run.TestbedLate:     "brownout fell behind its schedule",
-	run.HostBusy:        "other processes kept the host busy",
-	run.HostUnknown:     "host noise was not measured",
-	run.NodesStood:      "nodes stalled for a reason other than a fault",
-	run.LoadNotSent:     "the load was not sent as requested",
-	run.FaultNotFired:   "a fault was never injected",
-	run.FaultNotSeen:    "a fault did not take effect",
-	run.FaultUnmeasured: "a fault could not be verified",
-	run.FaultNotMet:     "no operation ran while a fault was active",
-	run.FaultNotHealed:  "a fault remained active after its end",
-	run.ResourceNotSeen: "a resource limit or link delay was not verified",
-	run.ActionNotSeen:   "an action had no verified effect",
-	run.ActionRejected:  "the store rejected an action",
-	run.FixNotSeen:      "a fix was not verified",
-	run.Unsteady:        "the baseline was not stable",
-	run.Undecided:       "the checker did not finish",
-	run.NothingSeen:     "no read or no write succeeded",
-	run.TooLittle:       "an expectation had too few samples",
-	run.LoginRefused:    "a login or a certificate was refused",
-	run.SetupFailed:     "a step of the scenario failed",
-	run.ClientBroken:    "the client program crashed",
-	run.ReplyUnreadable: "brownout cannot represent a reply",
-	run.MemoryExceeded:  "a node exceeded its memory limit",
-	run.ToolBroken:      "the load tool did not work, or did not resume",
-	run.RequestFailing:  "a request of the load did not succeed",
-	run.CheckNotRun:     "a check did not run to its end",
-	run.NoPercentiles:   "the load tool's summaries cannot answer an expectation",
-	run.NotUnderstood:   "an expectation needs another version of brownout",
+	run.WasInterrupted:         "it was interrupted",
+	run.ChangedByHand:          "a fault was healed manually before its scheduled end",
+	run.TestbedBroken:          "a brownout component failed",
+	run.NodeEnded:              "a node exited, and no fault explains it",
+	run.FileLimit:              "a process ran out of open files",
+	run.DiskFull:               "the host's disk ran out of space",
+	run.HostPolicy:             "the host's security policy denied an access",
+	run.EndedEarly:             "it ended early",
+	run.TestbedLate:            "brownout fell behind its schedule",
+	run.HostBusy:               "other processes kept the host busy",
+	run.HostNoiseUnmeasured:    "host noise was not measured",
+	run.NodesWereStalled:       "nodes stalled for a reason other than a fault",
+	run.LoadNotSent:            "the load was not sent as requested",
+	run.FaultNotFired:          "a fault was never injected",
+	run.FaultNotSeen:           "a fault did not take effect",
+	run.FaultUnmeasured:        "a fault could not be verified",
+	run.FaultOverlappedNoOps:   "no operation ran while a fault was active",
+	run.FaultNotHealed:         "a fault remained active after its end",
+	run.ResourceNotSeen:        "a resource limit or link delay was not verified",
+	run.ActionNotSeen:          "an action had no verified effect",
+	run.ActionRejected:         "the store rejected an action",
+	run.FixNotSeen:             "a fix was not verified",
+	run.BaselineUnstable:       "the baseline was not stable",
+	run.Undecided:              "the checker did not finish",
+	run.NothingObserved:        "no read or no write succeeded",
+	run.TooLittleData:          "an expectation had too few samples",
+	run.LoginRefused:           "a login or a certificate was refused",
+	run.SetupFailed:            "a step of the scenario failed",
+	run.ClientBroken:           "the client program crashed",
+	run.ReplyUnreadable:        "brownout cannot represent a reply",
+	run.MemoryExceeded:         "a node exceeded its memory limit",
+	run.ToolBroken:             "the load tool did not work, or did not resume",
+	run.RequestFailing:         "a request of the load did not succeed",
+	run.CheckNotRun:            "a check did not run to its end",
+	run.NoPercentiles:          "the load tool's summaries cannot answer an expectation",
+	run.ExpectationUnsupported: "an expectation needs another version of brownout",
 }
 
 // headline returns the outcome of a run in one sentence.
@@ -115,7 +115,7 @@ func headline(r run.Result) string {
 			}
 			return "Consistency violation: " + anomaly + "."
 		}
-		if v := text.Conflicts(r); len(v) > 0 {
+		if v := text.AllViolations(r); len(v) > 0 {
 			r.Why = v[0].Label // The label is enough, because the page shows the violation's diagram below.
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
@@ -123,7 +123,7 @@ func headline(r run.Result) string {
 		}
 		return "The store violated a guarantee: " + withFullStop(r.Why)
 	case run.Fail:
-		if (r.Reason == run.Missed || r.Reason == "") && len(missed) > 0 {
+		if (r.Reason == run.ExpectationMissed || r.Reason == "") && len(missed) > 0 {
 			return failedExpectationsText(missed)
 		}
 	case run.Inconclusive:
@@ -143,7 +143,7 @@ func failedExpectationsText(missed []run.Expectation) string {
 	e := missed[0]
 	msg := "Expectation failed: " + e.Text
 	if e.Observed != nil {
-		msg += ". Observed " + text.Quantity(*e.Observed, e.Unit)
+		msg += ". Observed " + text.FormatQuantity(*e.Observed, e.Unit)
 	}
 	if more := len(missed) - 1; more > 0 {
 		msg += fmt.Sprintf("; %d more failed", more)
@@ -167,8 +167,8 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	}
 	switch d.Answer {
 	case run.NotChecked:
-		return withFullStop(text.Why(d))
-	case run.None:
+		return withFullStop(text.SummarizeDiagnosis(d))
+	case run.AnswerNoSlowdown:
 		if verdict == run.Violation { // That the clients were not slowed down is irrelevant to a violation.
 			return ""
 		}
@@ -176,9 +176,9 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 			return withFullStop(d.Text)
 		}
 		return "no client impact."
-	case run.Unclear:
+	case run.AnswerUnexplained:
 		return "clients were slowed down" + describeClientImpact(worst.Felt) + ", and no measured metric explains it."
-	case run.Hidden, run.Named, run.Several:
+	case run.AnswerNoClientImpact, run.AnswerSingleCause, run.AnswerSeveralCauses:
 	default:
 		return ""
 	}
@@ -191,7 +191,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // The evidence quotes the store's error message.
 			reason = strings.TrimSuffix(s.Evidence[0], ".")
 		}
-		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.Several) {
+		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.AnswerSeveralCauses) {
 			reasons = append(reasons, reason)
 		}
 	}
@@ -199,7 +199,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 		return withFullStop(d.Text)
 	}
 	because := strings.Join(reasons, " and ")
-	if d.Answer == run.Hidden {
+	if d.Answer == run.AnswerNoClientImpact {
 		return because + ", with no client impact."
 	}
 	return because + describeClientImpact(worst.Felt) + "."
@@ -243,7 +243,7 @@ func describeClientImpact(impacts []run.Felt) string {
 	}
 	for _, f := range impacts {
 		if f.What == "throughput" && f.Now > 0 && f.Before/f.Now > minFactor {
-			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.Digits(f.Before), quantity.Digits(f.Now))
+			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.ThreeDigits(f.Before), quantity.ThreeDigits(f.Now))
 		}
 	}
 	return ""

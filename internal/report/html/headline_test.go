@@ -54,7 +54,7 @@ func TestHeadlineStatesVerdictAndReasonInOneSentence(t *testing.T) {
 
 func TestEveryVerdictReasonAndCauseOfSlownessHasAnExplanation(t *testing.T) {
 	others := []run.Reason{
-		run.Held, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.Missed,
+		run.AllChecksPassed, run.NotLinearizable, run.WriteLost, run.ReplicasDiffer, run.Hang, run.ExpectationMissed,
 		run.NotRecovered, run.NeverReady, run.CheckFailed,
 	}
 	if got, want := len(reasonTexts)+len(others), len(run.Reasons()); got != want {
@@ -77,18 +77,18 @@ func TestSlowdownCauseNamesDiagnosedCauseAndClientImpact(t *testing.T) {
 		want     string
 	}{
 		{"", nil, nil, ""},
-		{run.None, nil, nil, "no client impact."},
-		{run.Named, []run.Suspect{disk}, impacts, "slow disk on n1 (leader): p50(put) latency rose from 2ms to 20ms."},
-		{run.Named, []run.Suspect{disk}, impacts[:1], "slow disk on n1 (leader): p99(get) latency rose from 1ms to 9ms."},
+		{run.AnswerNoSlowdown, nil, nil, "no client impact."},
+		{run.AnswerSingleCause, []run.Suspect{disk}, impacts, "slow disk on n1 (leader): p50(put) latency rose from 2ms to 20ms."},
+		{run.AnswerSingleCause, []run.Suspect{disk}, impacts[:1], "slow disk on n1 (leader): p99(get) latency rose from 1ms to 9ms."},
 		{
-			run.Several,
+			run.AnswerSeveralCauses,
 			[]run.Suspect{disk, {Culprit: run.CulpritCPU, Node: "n2"}},
 			nil,
 			"slow disk on n1 (leader) and CPU contention on n2.",
 		},
-		{run.Hidden, []run.Suspect{disk}, impacts, "slow disk on n1 (leader), with no client impact."},
+		{run.AnswerNoClientImpact, []run.Suspect{disk}, impacts, "slow disk on n1 (leader), with no client impact."},
 		{
-			run.Unclear, nil,
+			run.AnswerUnexplained, nil,
 			[]run.Felt{{What: "throughput", Before: 100, Now: 10}},
 			"clients were slowed down: throughput fell from 100/s to 10/s, and no measured metric explains it.",
 		},

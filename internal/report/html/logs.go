@@ -81,7 +81,7 @@ type logFileView struct {
 // readLogs scans the logs of all nodes. On an error it returns what could be read.
 func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
 	out := &nodeLogs{failures: r.failurePoints(res), sliceWidth: max(end/logRateSlices, 1e8)}
-	clock := nodelog.ClockOf(r.events, end)
+	clock := nodelog.NewClock(r.events, end)
 	out.hasWallClock = !clock.Zero.IsZero()
 	var anchors []logAnchor
 	for _, f := range out.failures {
@@ -95,7 +95,7 @@ func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
 	slices.SortFunc(anchors, func(a, b logAnchor) int { return cmp.Compare(a.at, b.at) })
 	var errs []error
 	for _, node := range r.nodeNames() {
-		for _, name := range nodelog.Of(r.fsys, node).Files() {
+		for _, name := range nodelog.NewLog(r.fsys, node).Files() {
 			f := &logFile{node: node, name: name, linesPerSlice: make([]int, end/out.sliceWidth)}
 			s := logScanner{logFile: f, clock: clock, anchors: anchors, sliceWidth: out.sliceWidth}
 			for _, failed := range res.FailedNodes {
@@ -122,7 +122,7 @@ func (r *runData) failurePoints(res run.Result) (out []failurePoint) {
 	}
 	for _, e := range r.events {
 		switch {
-		case e.Type == run.Violated && len(out) == 0:
+		case e.Type == run.ViolationFound && len(out) == 0:
 			out = append(out, failurePoint{title: "the violation", at: e.T})
 		case e.Type == run.StoreFailed:
 			out = append(out, failurePoint{title: "the failure of the store", at: e.T})
@@ -131,11 +131,11 @@ func (r *runData) failurePoints(res run.Result) (out []failurePoint) {
 		}
 	}
 	for _, e := range res.Expectations {
-		s, err := expect.Of(e, res)
-		if err != nil || e.Verdict != run.Fail || s.Check != expect.Compare {
+		s, err := expect.ParseFromResult(e, res)
+		if err != nil || e.Verdict != run.Fail || s.Kind != expect.Comparison {
 			continue
 		}
-		if periods, _ := expect.Periods(s, metricSource(res)); len(periods) > 0 {
+		if periods, _ := expect.MeasuredPeriods(s, metricSource(res)); len(periods) > 0 {
 			out = append(out, failurePoint{title: "the start of the period of “" + e.Text + "”", at: periods[0].Start})
 			break
 		}
@@ -202,7 +202,7 @@ func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 		return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.turn, b.turn))
 	})
 	for _, c := range all {
-		text := escape.Visible(template.HTMLEscapeString(c.Text))
+		text := escape.NonGraphic(template.HTMLEscapeString(c.Text))
 		budget -= logRowOverheadBytes + len(text) + 4*strings.Count(text, "+")
 		if budget < 0 { // The cost above includes 4 extra bytes for each "+", which html/template escapes.
 			break
@@ -216,7 +216,7 @@ func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 func (l *nodeLogs) mergeByTime(lines []logLine) []logLine {
 	slices.SortFunc(lines, func(a, b logLine) int {
 		byFile := cmp.Compare(slices.Index(l.files, a.file), slices.Index(l.files, b.file))
-		return cmp.Or(byFile, cmp.Compare(a.Number, b.Number))
+		return cmp.Or(byFile, cmp.Compare(a.LineNumber, b.LineNumber))
 	})
 	for i := range lines {
 		line := &lines[i]
@@ -244,14 +244,14 @@ func (l *nodeLogs) excerpts(res run.Result) (out []excerpt) {
 			title = "Around the first serious error of " + f.node
 		}
 		lines := f.lines()
-		i := slices.IndexFunc(lines, func(line logLine) bool { return line.Number == number })
+		i := slices.IndexFunc(lines, func(line logLine) bool { return line.LineNumber == number })
 		if i < 0 {
 			continue
 		}
 		e := excerpt{Title: title}
 		for _, line := range lines[max(i-contextLines, 0):min(i+contextLines+1, len(lines))] {
 			row := line.row()
-			if line.Number == number {
+			if line.LineNumber == number {
 				row.Class += " culprit"
 			}
 			e.Rows = append(e.Rows, row)
@@ -279,7 +279,7 @@ func (l *nodeLogs) excerptAround(at failurePoint) excerpt {
 		}
 	}
 	slices.SortStableFunc(near, func(a, b logLine) int { return cmp.Compare(distance(a), distance(b)) })
-	e := excerpt{Title: fmt.Sprintf("Around %s, at %s", at.title, quantity.At(at.at))}
+	e := excerpt{Title: fmt.Sprintf("Around %s, at %s", at.title, quantity.TimeOffset(at.at))}
 	before := 0
 	for _, line := range l.mergeByTime(near[:min(len(near), 2*contextLines)]) {
 		e.Rows = append(e.Rows, line.row())
@@ -300,7 +300,7 @@ func (l *nodeLogs) excerptAround(at failurePoint) excerpt {
 func (l logLine) row() logRow {
 	row := logRow{
 		Node: l.file.node, Text: l.Text, Class: []string{"info", "warning", "error", "error"}[l.Severity()],
-		Place: fmt.Sprintf("%s:%d", strings.TrimSuffix(path.Base(l.file.name), ".log"), l.Number),
+		Place: fmt.Sprintf("%s:%d", strings.TrimSuffix(path.Base(l.file.name), ".log"), l.LineNumber),
 	}
 	if l.hasTimestamp {
 		row.Time = formatRunTime(l.at)
@@ -315,7 +315,7 @@ func (l logLine) row() logRow {
 // rateChart returns a chart of log lines per second, including lines that are not shown. It has a series for each node
 // if there are few nodes, and otherwise one for all.
 func (l *nodeLogs) rateChart() Chart {
-	c := Chart{ID: "log-rate", Unit: "per_s", Over: "time", Top: 1}
+	c := Chart{ID: "log-rate", Unit: "per_s", XAxis: "time", Top: 1}
 	nodes := map[string]bool{}
 	for _, f := range l.files {
 		nodes[f.node] = true

@@ -117,7 +117,7 @@ func (s *logScanner) add(e nodelog.Entry) {
 		s.keepContext(s.anchors[0].priority)
 	}
 	if s.failureLine == 0 && e.Is(s.firstError) {
-		s.failureLine = e.Number
+		s.failureLine = e.LineNumber
 		s.keepContext(priorityFailure)
 	}
 	s.keepIfSevere(l)
@@ -161,7 +161,7 @@ func (s *logScanner) keepIfSevere(l logLine) {
 	s.severityCounts[severity]++
 	switch {
 	case severity == nodelog.Fatal && s.firstFatalLine == 0:
-		s.firstFatalLine = l.Number
+		s.firstFatalLine = l.LineNumber
 		s.keepContext(priorityError)
 	case s.severityCounts[severity] > maxLinesPerSeverity:
 	case severity >= nodelog.Error:
@@ -184,9 +184,9 @@ func (s *logScanner) keepRecent(p logPriority) {
 }
 
 func (s *logScanner) keep(l logLine, p logPriority) {
-	if old, ok := s.keptLines[l.Number]; !ok || p < old.priority {
+	if old, ok := s.keptLines[l.LineNumber]; !ok || p < old.priority {
 		l.priority = p
-		s.keptLines[l.Number] = l.truncated()
+		s.keptLines[l.LineNumber] = l.truncated()
 	}
 }
 
@@ -197,6 +197,6 @@ func (l logLine) truncated() logLine {
 
 // lines returns the kept lines in file order.
 func (f *logFile) lines() []logLine {
-	byNumber := func(a, b logLine) int { return cmp.Compare(a.Number, b.Number) }
+	byNumber := func(a, b logLine) int { return cmp.Compare(a.LineNumber, b.LineNumber) }
 	return slices.SortedFunc(maps.Values(f.keptLines), byNumber)
 }

@@ -133,7 +133,7 @@ func TestLogLinesAroundFailureAreKept(t *testing.T) {
 func TestLogTextIsEscaped(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(hostileMarkup + "\x1b[31m\xff")}
-	b, err := Make(files)
+	b, err := Render(files)
 	if err != nil || bytes.Contains(b, []byte("<img")) ||
 		!bytes.Contains(b, []byte(`&lt;b&gt;&amp;amp;\u001b[31m\xff`)) {
 		t.Errorf("the log's text is not shown as text, %v", err)
@@ -144,7 +144,7 @@ func TestPageOmitsEmptySections(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{}
 	files[run.PlanFile] = &fstest.MapFile{Data: []byte(`{"description":"why it runs","tags":["nightly"]}`)}
-	b, err := Make(files)
+	b, err := Render(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestTruncatedEventListKeepsUnexpectedNodeExit(t *testing.T) {
 	}
 	events = append(events, run.Event{
 		T: 1e9, Type: run.NodeExited, Node: "n1", Text: "exit code 1", Tail: []string{"tail"},
-		Data: run.Pack(run.ExitData{Code: 1}),
+		Data: run.Pack(run.ExitData{ExitCode: 1}),
 	})
 	rows, omitted := eventRows(events)
 	first, last := rows[0], rows[len(rows)-1]

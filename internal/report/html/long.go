@@ -46,7 +46,7 @@ func entryRank(id string, verified bool, recovery int64) int64 {
 }
 
 func faultRank(f run.Fault) int64 {
-	return entryRank(f.ID, f.Bit == run.BitYes && f.Healed == run.HealedYes && !f.NotBack, f.Recovery)
+	return entryRank(f.ID, f.Bit == run.EffectVerified && f.Healed == run.HealedYes && !f.NotBack, f.Recovery)
 }
 
 // entryBands returns a time band for each fault, scheduled load change and operator action. If there are many,

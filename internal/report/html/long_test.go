@@ -29,11 +29,11 @@ func TestPageStaysSmallWhenFaultRepeatsThousandsOfTimes(t *testing.T) {
 		res.Actions = append(res.Actions,
 			run.Action{ID: plan.RepeatedID("a1", n), Kind: "leader.move", Start: f.Start, Done: f.End, End: f.End})
 	}
-	res.Faults[2500].Bit = run.BitNo
+	res.Faults[2500].Bit = run.EffectAbsent
 	if files[run.ResultFile].Data, err = json.Marshal(res); err != nil {
 		t.Fatal(err)
 	}
-	page, err := Make(files)
+	page, err := Render(files)
 	if err != nil || len(page) > 3e5 {
 		t.Errorf("the page has %d bytes, %v", len(page), err)
 	}

@@ -67,7 +67,7 @@ func (s *outageDetector) outages() (out []Outage) {
 		if s.succeededTicks.has(i) {
 			if start, end := int64(last+1)*tickNS, int64(i)*tickNS; last >= 0 && anyDue && end-start >= minLength {
 				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
-					s.opClass, quantity.Time(end-start), quantity.At(start))})
+					s.opClass, quantity.Time(end-start), quantity.TimeOffset(start))})
 			}
 			last = i
 			anyDue = false
@@ -79,7 +79,7 @@ func (s *outageDetector) outages() (out []Outage) {
 		first++
 	}
 	if start, end := int64(first)*tickNS, int64(s.dueTicks.n)*tickNS; end-start >= minLength {
-		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.opClass, quantity.At(start))
+		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.opClass, quantity.TimeOffset(start))
 		out = append(out, Outage{start, end, text})
 	}
 	return out

@@ -11,14 +11,14 @@ import (
 	"brownout/internal/history"
 )
 
-// MostBeside is the maximum number of runs that [Beside] can overlay in one chart.
-const MostBeside = 6
+// MaxOverlaidRuns is the maximum number of runs that [Overlay] can overlay in one chart.
+const MaxOverlaidRuns = 6
 
-// Beside returns charts that overlay the given runs, named A, B and so on, on a time axis that is zero at each run's
+// Overlay returns charts that overlay the given runs, named A, B and so on, on a time axis that is zero at each run's
 // first fault. It also returns messages about data that could not be read.
-func Beside(runs []fs.FS) (Charts, []string, error) {
-	if len(runs) == 0 || len(runs) > MostBeside {
-		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MostBeside)
+func Overlay(runs []fs.FS) (Charts, []string, error) {
+	if len(runs) == 0 || len(runs) > MaxOverlaidRuns {
+		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MaxOverlaidRuns)
 	}
 	all := make([]*alignedRun, len(runs))
 	width := initialSliceWidth
@@ -98,13 +98,13 @@ func (c *Charts) addFault(b Band, runName string) {
 			math.Abs(c.Faults[i].End-b.End) < tolerance {
 			if !strings.HasSuffix(names, runName) {
 				c.Faults[i].Text = names + ", " + runName + ": " + text
-				c.Faults[i].Short = names + ", " + runName + ": " + b.Short
+				c.Faults[i].ShortText = names + ", " + runName + ": " + b.ShortText
 			}
 			return
 		}
 	}
 	b.Text = runName + ": " + b.Text
-	b.Short = runName + ": " + b.Short
+	b.ShortText = runName + ": " + b.ShortText
 	c.Faults = append(c.Faults, b)
 }
 
@@ -154,9 +154,9 @@ func overlayCharts(all []*alignedRun, before int64) []Chart {
 		x[i] = math.Round(1e3*(x[i]-seconds(before))) / 1e3
 	}
 	charts := []Chart{
-		{ID: "beside-p50", Unit: "ns", Over: "time", Log: true, Names: true, X: x},
-		{ID: "beside-p99", Unit: "ns", Over: "time", Log: true, X: x},
-		{ID: "beside-throughput", Unit: "per_s", Over: "time", X: x},
+		{ID: "beside-p50", Unit: "ns", XAxis: "time", Log: true, ShowLabels: true, X: x},
+		{ID: "beside-p99", Unit: "ns", XAxis: "time", Log: true, X: x},
+		{ID: "beside-throughput", Unit: "per_s", XAxis: "time", X: x},
 	}
 	for i, a := range all {
 		t := a.timeline

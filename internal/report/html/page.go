@@ -26,16 +26,16 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// File is the name of the report file in a run's directory.
-const File = "report.html"
+// FileName is the name of the report file in a run's directory.
+const FileName = "report.html"
 
 //go:embed web/page.html web/page.css web/uplot
 //go:embed web/units.js web/colours.js web/labels.js web/marks.js web/chart.js web/logs.js web/flame.js web/main.js
 //go:embed web/runs.html web/runs.css web/runs.js
 var webFiles embed.FS
 
-// Web returns the static files: styles, scripts and the page that lists runs.
-func Web() fs.FS {
+// StaticFiles returns the static files: styles, scripts and the page that lists runs.
+func StaticFiles() fs.FS {
 	files, err := fs.Sub(webFiles, "web")
 	if err != nil {
 		panic(err) // unreachable: "web" is a valid path
@@ -51,16 +51,16 @@ var scriptModules = []string{
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
-	b, err := Make(run.FS(dir))
+	b, err := Render(run.FS(dir))
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+File+"-*")
+	f, err := os.CreateTemp(filepath.Dir(path), "."+FileName+"-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // After a successful rename, this fails harmlessly.
-	owner.Give(f)
+	owner.ChownToSudoUser(f)
 	_, err = f.Write(b)
 	if chmodErr := f.Chmod(0o644); err == nil {
 		err = chmodErr
@@ -74,8 +74,8 @@ func Write(dir, path string) error {
 	return os.Rename(f.Name(), path)
 }
 
-// Make renders the report of the run in fsys. It returns an error if fsys holds no run.
-func Make(fsys fs.FS) ([]byte, error) {
+// Render renders the report of the run in fsys. It returns an error if fsys holds no run.
+func Render(fsys fs.FS) ([]byte, error) {
 	r, err := readRun(fsys)
 	if err != nil {
 		return nil, err
@@ -100,9 +100,9 @@ func render(v *pageView, charts Charts) ([]byte, error) {
 	for budget := logBudgetBytes / 2; ; budget /= 2 {
 		var b bytes.Buffer
 		if err := pageTemplate().Execute(&b, v); err != nil {
-			return nil, fmt.Errorf("render %s: %w", File, err)
+			return nil, fmt.Errorf("render %s: %w", FileName, err)
 		}
-		out := escape.Visible(b.String()) // The template escapes markup, but not control characters.
+		out := escape.NonGraphic(b.String()) // The template escapes markup, but not control characters.
 		if len(out) < maxPageBytes || v.Logs == nil || budget < logBudgetBytes/16 {
 			return []byte(out), nil
 		}

@@ -39,7 +39,7 @@ func TestPageShowsVerdictAndHeadline(t *testing.T) {
 		"violation":    {"✗ VIOLATION", "Consistency violation: "},
 		"inconclusive": {"? INCONCLUSIVE", "The run is inconclusive"},
 	} {
-		b, err := Make(loadRecordedRun(t, name))
+		b, err := Render(loadRecordedRun(t, name))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -64,7 +64,7 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 			t.Run(fmt.Sprint(name, " ", what), func(t *testing.T) {
 				files := loadRecordedRun(t, "fail")
 				damage(files)
-				b, err := Make(files)
+				b, err := Render(files)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -79,7 +79,7 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 			})
 		}
 	}
-	if _, err := Make(fstest.MapFS{"notes.txt": {}}); err == nil || !strings.Contains(err.Error(), "no run") {
+	if _, err := Render(fstest.MapFS{"notes.txt": {}}); err == nil || !strings.Contains(err.Error(), "no run") {
 		t.Errorf("a directory without a run: %v", err)
 	}
 }

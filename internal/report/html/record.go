@@ -25,8 +25,8 @@ type runData struct {
 	gaps     gapList
 }
 
-// A Gap describes content that is missing from the page because a file could not be read.
-type Gap struct {
+// A MissingContent describes content that is missing from the page because a file could not be read.
+type MissingContent struct {
 	Lacks string // the missing content
 	Why   string // the file and its error
 }
@@ -34,7 +34,7 @@ type Gap struct {
 // missingVerdict describes the content that is missing from the page of a run without a result file.
 const missingVerdict = "the verdict and its reason; brownout check can compute them"
 
-type gapList []Gap
+type gapList []MissingContent
 
 // add records that the content described by lacks is missing from the page because of err. It does nothing if err is
 // nil.
@@ -46,7 +46,7 @@ func (g *gapList) add(lacks string, err error) {
 	if path, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
 		why = path.Path + " is missing"
 	}
-	*g = append(*g, Gap{lacks, why})
+	*g = append(*g, MissingContent{lacks, why})
 }
 
 // readRun reads the small files of a run. It fails only if fsys holds no run at all.
@@ -118,9 +118,9 @@ func (r *runData) reconstructResult() run.Result {
 			faultIndex[e.Fault] = len(res.Faults)
 			res.Faults = append(res.Faults, run.Fault{
 				ID: e.Fault, Kind: e.Kind, Nodes: e.Nodes, Provider: e.Provider,
-				Requested: e.Requested, Bit: run.BitUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1,
+				Requested: e.Requested, Bit: run.EffectUnmeasured, Start: e.T, Healed: run.HealedNo, Recovery: -1,
 			})
-		case run.FaultMeasured, run.FaultHealed, run.FaultVerified:
+		case run.FaultMeasured, run.FaultHealed, run.FaultHealVerified:
 			i, fired := faultIndex[e.Fault]
 			if !fired {
 				continue
@@ -197,7 +197,7 @@ func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
 // readHistory reads one history file. If a binary history file was cut short, it reads the part that is complete.
 func readHistory(fsys fs.FS, name string, visit func(*history.Op)) error {
 	err := history.EachInFile(fsys, name, visit)
-	if errors.Is(err, history.ErrTorn) {
+	if errors.Is(err, history.ErrTruncated) {
 		f, fileErr := fsys.Open(name)
 		if fileErr != nil {
 			return err

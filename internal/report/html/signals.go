@@ -77,18 +77,18 @@ var healthSignals = []healthSignal{
 	},
 	{
 		"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource,
-		deriveRate, run.MemorySome, "", 0.01,
+		deriveRate, run.MemoryPressureSome, "", 0.01,
 	},
 }
 
-// A Row shows one metric as a small chart for each node.
-type Row struct {
+// A MetricRow shows one metric as a small chart for each node.
+type MetricRow struct {
 	Title, Help string
-	Cells       []Cell
+	Cells       []ChartCell
 }
 
-// A Cell is the placeholder for one node's chart in a [Row].
-type Cell struct{ ID, Node string }
+// A ChartCell is the placeholder for one node's chart in a [MetricRow].
+type ChartCell struct{ ID, Node string }
 
 // A metricSeries holds one reading of a node's metric for each time slice.
 type metricSeries []reading
@@ -164,7 +164,7 @@ func matchesMetric(pattern, name string) bool {
 // signalRows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Some
 // signals get no row, and only their titles are returned: quiet lists the signals that stayed negligible, and unknown
 // lists those that were not measured for this target.
-func (t *nodeMetrics) signalRows() (rows []Row, charts []Chart, quiet, unknown []string) {
+func (t *nodeMetrics) signalRows() (rows []MetricRow, charts []Chart, quiet, unknown []string) {
 	x := make(Numbers, 0, maxSignalSlices)
 	n := 0
 	for _, line := range t.series {
@@ -180,7 +180,7 @@ func (t *nodeMetrics) signalRows() (rows []Row, charts []Chart, quiet, unknown [
 			continue
 		}
 		unknown = slices.DeleteFunc(unknown, func(title string) bool { return title == s.title })
-		row := Row{Title: s.title, Help: s.help}
+		row := MetricRow{Title: s.title, Help: s.help}
 		var rowCharts []Chart
 		top := 0.0
 		known := false
@@ -193,9 +193,9 @@ func (t *nodeMetrics) signalRows() (rows []Row, charts []Chart, quiet, unknown [
 				}
 			}
 			id := fmt.Sprintf("node-%s-%s", s.id, node)
-			row.Cells = append(row.Cells, Cell{id, node})
+			row.Cells = append(row.Cells, ChartCell{id, node})
 			lines := []Line{{Text: s.title, Colour: totalColour, Values: values}}
-			rowCharts = append(rowCharts, Chart{ID: id, Unit: s.unit, Over: "time", Small: true, X: x, Lines: lines})
+			rowCharts = append(rowCharts, Chart{ID: id, Unit: s.unit, XAxis: "time", HideLegend: true, X: x, Lines: lines})
 		}
 		measured[s.title] = known
 		switch {

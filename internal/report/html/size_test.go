@@ -40,7 +40,7 @@ func BenchmarkMake(b *testing.B) {
 			}
 			b.ResetTimer()
 			for range b.N {
-				page, err := Make(os.DirFS(dir))
+				page, err := Render(os.DirFS(dir))
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -94,7 +94,7 @@ func TestPageOfMillionOperationsStaysUnderOneMegabyte(t *testing.T) {
 	for i := range 25 {
 		files[fmt.Sprintf("nodes/n%d/stderr.log", i+1)] = &fstest.MapFile{Data: log}
 	}
-	page, err := Make(files)
+	page, err := Render(files)
 	if err != nil || len(page) >= 1e6 {
 		t.Errorf("the page has %d bytes, %v", len(page), err)
 	}

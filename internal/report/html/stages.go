@@ -24,7 +24,7 @@ type stageCategory struct {
 var stageCategories = []stageCategory{
 	{
 		"stalled", "the process was stopped or waited for a CPU",
-		[]string{trace.WaitsForCPU, trace.Throttled, trace.Stopped, trace.Collecting, trace.WaitsForGo},
+		[]string{trace.StageRunQueueWait, trace.StageThrottled, trace.StageStopped, trace.StageGCPause, trace.StageGoSchedulerWait},
 	},
 	{"client queue", "the request was due, and no client was free", []string{"waits in the client"}},
 	{
@@ -44,7 +44,7 @@ var stageCategories = []stageCategory{
 	{"lock", "wait for the state machine's lock", []string{"lock wait"}},
 	{"downstream", "write-through to the cache before the response", []string{"downstream"}},
 	{"processing", "encoding, decoding, reading and applying", []string{"decode", "encode", "read", "apply"}},
-	{"not recorded", "not covered by any trace record", []string{trace.Unseen}},
+	{"not recorded", "not covered by any trace record", []string{trace.StageNotRecorded}},
 }
 
 // categoryColours holds the palette index in page.css for each entry of stageCategories.
@@ -62,8 +62,8 @@ func categoryOf(stage string) int {
 	return len(stageCategories) - 1
 }
 
-// A Journey is a waterfall diagram that shows the stages of one request as bars along a time axis.
-type Journey struct {
+// A Waterfall is a waterfall diagram that shows the stages of one request as bars along a time axis.
+type Waterfall struct {
 	Title string
 	// What is the caption below the title.
 	What  string
@@ -81,7 +81,7 @@ type Bar struct {
 // requestTraces holds the charts and waterfalls that are built from the nodes' trace records.
 type requestTraces struct {
 	charts     []Chart
-	waterfalls []Journey
+	waterfalls []Waterfall
 	legend     []stageCategory // the categories that appear in the charts
 	omitted    int             // number of periods without a waterfall
 }
@@ -96,14 +96,14 @@ const maxStageSlices = 80
 // a target that writes no trace records.
 func readRequestTraces(fsys fs.FS, end int64, periods []period) (*requestTraces, error) {
 	out := &requestTraces{}
-	notes, err := trace.Read(fsys, trace.Pick{Op: -1}, false)
-	if errors.Is(err, trace.ErrNoNotes) {
+	notes, err := trace.Read(fsys, trace.Selector{Op: -1}, false)
+	if errors.Is(err, trace.ErrNoRecords) {
 		return out, nil
 	}
 	if err != nil {
 		return out, err
 	}
-	traces := notes.Fair()
+	traces := notes.RandomSample()
 	if len(traces) == 0 {
 		return out, nil
 	}
@@ -118,7 +118,7 @@ func readRequestTraces(fsys fs.FS, end int64, periods []period) (*requestTraces,
 		out.waterfalls = append(out.waterfalls, medianWaterfall(p, traces))
 	}
 	out.omitted = max(len(periods)-maxWaterfalls, 0)
-	for _, slowest := range notes.Select(trace.Pick{Op: -1, Slowest: 1}) {
+	for _, slowest := range notes.Select(trace.Selector{Op: -1, Slowest: 1}) {
 		out.waterfalls = append(out.waterfalls, newWaterfall("Slowest request", slowest))
 	}
 	return out, nil
@@ -126,32 +126,32 @@ func readRequestTraces(fsys fs.FS, end int64, periods []period) (*requestTraces,
 
 // medianWaterfall returns the waterfall of a period's median write, or of its median read if it has no traced write.
 // traces must be sorted by latency.
-func medianWaterfall(p period, traces []*trace.Story) Journey {
+func medianWaterfall(p period, traces []*trace.RequestTrace) Waterfall {
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
-		in := slices.DeleteFunc(slices.Clone(traces), func(s *trace.Story) bool {
-			return s.Slow || !p.contains(&s.Op) || trace.ClassOf(s.Op.Kind) != class
+		in := slices.DeleteFunc(slices.Clone(traces), func(s *trace.RequestTrace) bool {
+			return s.RecordedAsSlow || !p.contains(&s.Op) || trace.ClassOf(s.Op.Kind) != class
 		})
 		if len(in) > 0 {
 			return newWaterfall("Typical "+strings.TrimSuffix(string(class), "s")+" during "+p.name, in[len(in)/2])
 		}
 	}
-	return Journey{Title: "Typical request during " + p.name, What: "No request of the traced sample succeeded."}
+	return Waterfall{Title: "Typical request during " + p.name, What: "No request of the traced sample succeeded."}
 }
 
 // stageCharts returns a stacked chart for writes and one for reads, with the time per stage category in each time
 // slice. It averages the requests between the 25th and 75th latency percentiles, so that the parts add up to a typical
 // request.
-func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
+func stageCharts(traces []*trace.RequestTrace, end int64) (charts []Chart) {
 	width := max(end/maxStageSlices, 1e8)
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
-		columns := make([][]*trace.Story, end/width+1)
+		columns := make([][]*trace.RequestTrace, end/width+1)
 		for _, s := range traces {
-			if i := s.Op.Due / width; trace.ClassOf(s.Op.Kind) == class && !s.Slow && i >= 0 &&
+			if i := s.Op.Due / width; trace.ClassOf(s.Op.Kind) == class && !s.RecordedAsSlow && i >= 0 &&
 				i < int64(len(columns)) {
 				columns[i] = append(columns[i], s)
 			}
 		}
-		c := Chart{ID: "stages-" + string(class), Unit: "ns", Over: "time", Stack: true}
+		c := Chart{ID: "stages-" + string(class), Unit: "ns", XAxis: "time", Stacked: true}
 		sums := make([]Numbers, len(stageCategories))
 		for i := range sums {
 			sums[i] = make(Numbers, len(columns))
@@ -159,7 +159,7 @@ func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
 		categoryTotals := make([]float64, len(stageCategories))
 		for i, column := range columns {
 			c.X = append(c.X, seconds(int64(i)*width+width/2))
-			slices.SortFunc(column, func(a, b *trace.Story) int { return cmp.Compare(a.Op.Return-a.Op.Due, b.Op.Return-b.Op.Due) })
+			slices.SortFunc(column, func(a, b *trace.RequestTrace) int { return cmp.Compare(a.Op.Return-a.Op.Due, b.Op.Return-b.Op.Due) })
 			middle := column[len(column)/4 : len(column)-len(column)/4]
 			for _, s := range middle {
 				for _, st := range s.Stages {
@@ -192,10 +192,10 @@ func stageCharts(traces []*trace.Story, end int64) (charts []Chart) {
 }
 
 // newWaterfall returns the waterfall of one traced request. It merges consecutive short stages into one row.
-func newWaterfall(title string, s *trace.Story) Journey {
+func newWaterfall(title string, s *trace.RequestTrace) Waterfall {
 	took := max(s.Op.Return-s.Op.Due, 1)
-	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s",
-		s.Op.Kind, s.Op.Key, quantity.At(s.Op.Due), quantity.Time(took), s.Node)}
+	j := Waterfall{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s",
+		s.Op.Kind, s.Op.Key, quantity.TimeOffset(s.Op.Due), quantity.Time(took), s.Node)}
 	type part struct {
 		trace.Stage
 		numShort int
@@ -217,7 +217,7 @@ func newWaterfall(title string, s *trace.Story) Journey {
 	for _, p := range parts {
 		at := categoryOf(p.Name)
 		b := Bar{
-			Text: trace.Label(p.Name), Note: quantity.Time(p.Length()),
+			Text: trace.StageLabel(p.Name), Note: quantity.Time(p.Length()),
 			Class: fmt.Sprint("fill", categoryColours[at]),
 		}
 		if p.Node != "" && !strings.Contains(p.Name, p.Node) {

@@ -13,17 +13,17 @@ import (
 
 // sampleTraces returns 5 s of request traces: writes that take 10 ms, half of it on the leader's disk, and reads that
 // take 1 ms.
-func sampleTraces() (out []*trace.Story) {
+func sampleTraces() (out []*trace.RequestTrace) {
 	for at := int64(1); at < 5e9; at += 1e7 {
-		write := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k1", Due: at, Return: at + 10e6}, Node: "n1"}
+		write := &trace.RequestTrace{Op: history.Op{Kind: history.Put, Key: "k1", Due: at, Return: at + 10e6}, Node: "n1"}
 		write.Stages = []trace.Stage{
 			{Name: "network to n1", Node: "client", Start: at, End: at + 1e6},
 			{Name: "hand over", Node: "n1", Start: at + 1e6, End: at + 1.01e6},
 			{Name: "decode", Node: "n1", Start: at + 1.01e6, End: at + 1.02e6},
 			{Name: "leader's log: fsync", Node: "n1", Start: at + 1.02e6, End: at + 6.02e6},
-			{Name: "follower: " + trace.WaitsForCPU, Node: "n2", Start: at + 6.02e6, End: at + 10e6},
+			{Name: "follower: " + trace.StageRunQueueWait, Node: "n2", Start: at + 6.02e6, End: at + 10e6},
 		}
-		read := &trace.Story{Op: history.Op{Kind: history.Get, Key: "k1", Due: at, Return: at + 1e6}, Node: "n1"}
+		read := &trace.RequestTrace{Op: history.Op{Kind: history.Get, Key: "k1", Due: at, Return: at + 1e6}, Node: "n1"}
 		read.Stages = []trace.Stage{{Name: "confirm leadership", Node: "n1", Start: at, End: at + 1e6}}
 		out = append(out, write, read)
 	}

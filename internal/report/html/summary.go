@@ -13,22 +13,22 @@ import (
 
 // A Summary is a run's entry in the list of runs. It is built from the run's result and manifest only.
 type Summary struct {
-	Run      string   `json:"run"` // name of the run's directory
-	Scenario string   `json:"scenario"`
-	Started  string   `json:"started"`
-	Target   string   `json:"target"`
-	Verdict  string   `json:"verdict"` // a [run.Verdict], [Running], [Elsewhere], or "" if there is none
-	Headline string   `json:"headline"`
-	Notes    []string `json:"notes,omitempty"` // warnings, the target's guarantee, and skipped checks
-	Cause    string   `json:"cause"`
-	Factor   float64  `json:"factor"` // p99 in the fault phase divided by the baseline's; 0 if unknown
-	Lacks    []string `json:"lacks"`  // descriptions of the data that could not be read, with the reasons
+	Run         string   `json:"run"` // name of the run's directory
+	Scenario    string   `json:"scenario"`
+	Started     string   `json:"started"`
+	Target      string   `json:"target"`
+	Verdict     string   `json:"verdict"` // a [run.Verdict], [VerdictRunning], [VerdictLinkedOutside], or "" if there is none
+	Headline    string   `json:"headline"`
+	Notes       []string `json:"notes,omitempty"` // warnings, the target's guarantee, and skipped checks
+	Cause       string   `json:"cause"`
+	P99Slowdown float64  `json:"factor"` // p99 in the fault phase divided by the baseline's; 0 if unknown
+	Lacks       []string `json:"lacks"`  // descriptions of the data that could not be read, with the reasons
 }
 
 // Values of Summary.Verdict for runs without a verdict.
 const (
-	Running   = "running"
-	Elsewhere = "elsewhere" // a symbolic link to a run outside the served directory
+	VerdictRunning       = "running"
+	VerdictLinkedOutside = "elsewhere" // a symbolic link to a run outside the served directory
 )
 
 // activityTimeout is how long after its last write a run without a result is still considered to be running.
@@ -57,17 +57,17 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	}
 	s := Summary{
 		Scenario: res.Scenario, Started: formatStartTime(m), Target: describeTarget(res.Target),
-		Verdict: string(res.Verdict), Headline: headline(res), Factor: p99Slowdown(res), Lacks: []string{},
+		Verdict: string(res.Verdict), Headline: headline(res), P99Slowdown: p99Slowdown(res), Lacks: []string{},
 	}
 	if judged {
-		s.Cause = slowdownCause(res.Verdict, text.Checked(res).Diagnosis)
-		s.Notes = text.Notes(res)
-		if unchecked := text.Unchecked(res); unchecked != "" {
+		s.Cause = slowdownCause(res.Verdict, text.MarkSkippedChecks(res).Diagnosis)
+		s.Notes = text.VerdictNotes(res)
+		if unchecked := text.SkippedChecksNote(res); unchecked != "" {
 			s.Notes = append(s.Notes, unchecked)
 		}
 	}
 	if running {
-		s.Verdict = Running
+		s.Verdict = VerdictRunning
 		s.Headline = "This run is in progress or being analysed."
 	}
 	for _, g := range missing {
@@ -90,7 +90,7 @@ func describeTarget(t run.Target) string {
 	if t.Kind == "" {
 		return ""
 	}
-	return text.Cluster(t)
+	return text.DescribeCluster(t)
 }
 
 // p99Slowdown returns the p99 latency of the fault phase divided by that of the baseline, or 0 if either is unknown.

@@ -150,7 +150,7 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxTotalLinks/(len(names)*len(names)), 1))] {
 		d := layOutTopology(names, []run.Fault{f}, r.leadersAt(f.Start))
 		d.Title = faultLabel(f)
-		d.Note = quantity.At(f.Start) + " to " + quantity.At(f.End)
+		d.Note = quantity.TimeOffset(f.Start) + " to " + quantity.TimeOffset(f.End)
 		out = append(out, d)
 	}
 	if len(entries) == 1 && len(faults) == 1 && all.Note == "" {

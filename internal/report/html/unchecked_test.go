@@ -26,7 +26,7 @@ func TestPageShowsLogAndNoChartsWhenNodeFailedToStart(t *testing.T) {
 	const exited = `{"t_ns":-1,"type":"node.exited","node":"n1","text":"exit code 1\nstarting\nno such file",` +
 		`"data":{"code":1,"expected":false}}` + "\n"
 	stored := run.Result{
-		Schema: run.ResultSchema, Verdict: run.Fail, Reason: run.NodeEnded, Diagnosis: run.Diagnosis{Answer: run.None},
+		Schema: run.ResultSchema, Verdict: run.Fail, Reason: run.NodeEnded, Diagnosis: run.Diagnosis{Answer: run.AnswerNoSlowdown},
 		Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"},
 		Load: run.Load{Verdict: "ok"}, Host: run.Noise{Noise: "quiet"},
 	}
@@ -38,7 +38,7 @@ func TestPageShowsLogAndNoChartsWhenNodeFailedToStart(t *testing.T) {
 		"no result":         {run.EventsFile: {Data: []byte(exited)}},
 	} {
 		files[run.HistoryFile] = &fstest.MapFile{}
-		b, err := Make(files)
+		b, err := Render(files)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestWarningAppearsInPageHeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Warnings = []string{"the store refused most writes"}
-	b, err := Make(withResult(t, files, r))
+	b, err := Render(withResult(t, files, r))
 	header, _, _ := strings.Cut(string(b), "</header>")
 	if err != nil || !strings.Contains(header, r.Warnings[0]) || strings.Contains(header, "All expectations") {
 		t.Errorf("the header hides the warning, %v", err)

@@ -9,37 +9,37 @@ import (
 	"brownout/internal/run"
 )
 
-// A Fact is a list item: a status mark, a subject and details.
-type Fact struct {
+// A ListItem is a list item: a status mark, a subject and details.
+type ListItem struct {
 	Mark, What, Text string
 }
 
 // validityFacts returns the facts that show how reliable the run's measurements are, such as host noise and load
 // accuracy.
-func validityFacts(r run.Result) (out []Fact) {
+func validityFacts(r run.Result) (out []ListItem) {
 	if h := r.Host; h.Noise == run.NotChecked {
-		out = append(out, Fact{verdictMark(h.Noise), "host: not checked", h.Why})
+		out = append(out, ListItem{verdictMark(h.Noise), "host: not checked", h.Why})
 	} else if h.Noise != "" {
 		text := fmt.Sprintf("other processes used up to %s %% of the CPU time in a phase",
-			quantity.Digits(100*h.ForeignCPU))
+			quantity.ThreeDigits(100*h.ForeignCPU))
 		if h.TestbedCPU > 0 {
-			text += fmt.Sprintf("; brownout itself used %s %%", quantity.Digits(100*h.TestbedCPU))
+			text += fmt.Sprintf("; brownout itself used %s %%", quantity.ThreeDigits(100*h.TestbedCPU))
 		}
 		if h.StolenCPU >= 0.01 {
-			text += fmt.Sprintf("; CPU steal was %s %%", quantity.Digits(100*h.StolenCPU))
+			text += fmt.Sprintf("; CPU steal was %s %%", quantity.ThreeDigits(100*h.StolenCPU))
 		}
 		if h.DiskStalled > 0 {
 			text += fmt.Sprintf("; the host's disk stalled %s %% of the time, for up to %s",
-				quantity.Digits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
+				quantity.ThreeDigits(100*h.DiskStalled), quantity.Time(h.FsyncMax))
 		}
-		out = append(out, Fact{verdictMark(h.Noise), "the host was " + h.Noise, joinClauses(text, h.Why)})
+		out = append(out, ListItem{verdictMark(h.Noise), "the host was " + h.Noise, joinClauses(text, h.Why)})
 	}
 	if l := r.Load; l.Verdict == run.NotChecked {
-		out = append(out, Fact{verdictMark(l.Verdict), "load: not checked", l.Why})
+		out = append(out, ListItem{verdictMark(l.Verdict), "load: not checked", l.Why})
 	} else if l.Tool != nil {
-		out = append(out, Fact{
+		out = append(out, ListItem{
 			verdictMark(l.Verdict), "latency and throughput come from " + l.Origin(),
-			joinClauses(text.ToolWords(*l.Tool), l.Why),
+			joinClauses(text.DescribeLoadTool(*l.Tool), l.Why),
 		})
 	} else if l.Verdict != "" {
 		text := fmt.Sprintf("send delay after the due time: p50 %s, p99 %s",
@@ -51,7 +51,7 @@ func validityFacts(r run.Result) (out []Fact) {
 			"ok": "the load was sent on time", "waited": "the load was not sent as requested",
 			"starved": "the testbed was overloaded",
 		}[l.Verdict]
-		out = append(out, Fact{verdictMark(l.Verdict), what, joinClauses(text, l.Why)})
+		out = append(out, ListItem{verdictMark(l.Verdict), what, joinClauses(text, l.Why)})
 	}
 	if w := r.Wire; w.Frames > 0 {
 		sign := verdictMark("ok")
@@ -61,19 +61,19 @@ func validityFacts(r run.Result) (out []Fact) {
 			sign = verdictMark("unknown")
 			text = fmt.Sprintf("%s; it fell behind and dropped %d", text, w.Lost)
 		}
-		out = append(out, Fact{sign, "link emulator", text})
+		out = append(out, ListItem{sign, "link emulator", text})
 	}
 	for _, x := range r.Resources {
-		out = append(out, Fact{verdictMark(x.Verified), text.ResourceName(x), x.Why})
+		out = append(out, ListItem{verdictMark(x.Verified), text.ResourceName(x), x.Why})
 	}
 	if o := r.Overhead; o != nil {
-		out = append(out, Fact{
+		out = append(out, ListItem{
 			verdictMark("ok"), "CPU overhead",
-			joinClauses(text.OverheadWords(*o), text.OverheadParts(*o)),
+			joinClauses(text.DescribeOverhead(*o), text.DescribeOverheadParts(*o)),
 		})
 	}
 	for _, residue := range r.Cleanup.Residue {
-		out = append(out, Fact{"?", "possibly left on the host", residue})
+		out = append(out, ListItem{"?", "possibly left on the host", residue})
 	}
 	return out
 }

@@ -24,7 +24,7 @@ type pageView struct {
 	Style, Program template.HTML
 	// Data is the chart data in the encoding of [encodeCharts].
 	Data string
-	Gaps []Gap
+	Gaps []MissingContent
 
 	run.Result
 	Manifest run.Manifest
@@ -44,11 +44,11 @@ type pageView struct {
 	// Worst is the slowdown that the diagnosis describes, and Others are the remaining slowdowns.
 	Worst      *run.SlowTime
 	Others     []run.SlowTime
-	Conflicts  []Conflict
+	Conflicts  []ViolationDiagram
 	Outages    []Outage
 	Summarized bool     // whether only mean latencies are known
 	Spreads    []string // the ids of the latency distribution charts
-	Rows       []Row
+	Rows       []MetricRow
 	// Quiet holds the titles of the node health metrics that stayed negligible on all nodes.
 	Quiet []string
 	// Unknown holds the titles of the node health metrics that were not measured for this target.
@@ -56,14 +56,14 @@ type pageView struct {
 	// Stages holds the ids of the request stage charts.
 	Stages    []string
 	Legend    []stageCategory
-	Journeys  []Journey
+	Journeys  []Waterfall
 	Requests  []latencyBreakdown
 	Calls     *callDiagram
-	Waterfall *Journey
-	Threads   []Cell // placeholders for the nodes' thread-time charts
+	Waterfall *Waterfall
+	Threads   []ChartCell // placeholders for the nodes' thread-time charts
 	Flames    *flameGraphs
 	// Trust holds the facts that show how reliable the measurements are.
-	Trust []Fact
+	Trust []ListItem
 	// Limits holds caveats on what the run cannot show.
 	Limits    []string
 	File      string // text of the scenario file
@@ -139,20 +139,20 @@ func (v *pageView) During(t run.SlowTime) string {
 // templateFuncs are the functions that the page template can call.
 var templateFuncs = template.FuncMap{
 	"mark":     verdictMark,
-	"word":     text.Word,
-	"injected": text.Injected,
-	"where":    text.Where,
+	"word":     text.VerdictLabel,
+	"injected": text.WasInjected,
+	"where":    text.ExpectationPosition,
 	"time":     quantity.Time,
-	"at":       text.At,
-	"planned":  text.ScenarioTime,
-	"rounded":  text.Rounded,
-	"lost":     text.LossCount,
-	"losses":   text.LossGroups,
-	"example":  text.LossExample,
+	"at":       text.FormatRunTime,
+	"planned":  text.FormatPlannedStart,
+	"rounded":  text.RoundMeasurements,
+	"lost":     text.DescribeLostWriteCount,
+	"losses":   text.DescribeLostWriteGroups,
+	"example":  text.DescribeLostWrite,
 	"join":     func(s []string) string { return strings.Join(s, ", ") },
 	"upper":    func(v run.Verdict) string { return strings.ToUpper(string(v)) },
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
-	"value":    func(v *float64, unit string) string { return text.Quantity(*v, unit) },
+	"value":    func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
 	"quantity": formatSignal,
 	"least":    func(a, b int) int { return min(a, b) },
 	"target":   describeTarget,
@@ -161,7 +161,7 @@ var templateFuncs = template.FuncMap{
 	"remedy":   func(culprit string) run.Suspect { return run.Suspect{Culprit: culprit}.WithRemedy() },
 	"evidence": furtherEvidence,
 	"compared": hasBaseline,
-	"effect":   text.Effect,
+	"effect":   text.EffectLabel,
 	// Results of older versions store a stage's increase instead of its values before and during the slowdown.
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") },
 }
@@ -181,13 +181,13 @@ func hasBaseline(t run.SlowTime) bool {
 // formatSignal formats a value of the diagnosis with its unit.
 func formatSignal(v float64, unit string) string {
 	if unit == "share" {
-		return quantity.Digits(100*v) + " %"
+		return quantity.ThreeDigits(100*v) + " %"
 	}
-	return text.Quantity(v, unit)
+	return text.FormatQuantity(v, unit)
 }
 
 // verdictMark returns the symbol that is shown with a verdict, so that the page conveys nothing by colour alone.
-func verdictMark(word any) string { return text.Mark(fmt.Sprint(word)) }
+func verdictMark(word any) string { return text.VerdictSymbol(fmt.Sprint(word)) }
 
 // A pageTask computes one part of the page, concurrently with other tasks. A run's files may be damaged in unforeseen
 // ways, so an error or a panic in a task removes only its part from the page.
@@ -241,14 +241,14 @@ func (c *clientStats) add(op *history.Op) {
 
 // buildView reads the remaining files of the run, and returns the template's data and the charts.
 func (r *runData) buildView() (*pageView, Charts) {
-	res := text.Checked(r.result)
+	res := text.MarkSkippedChecks(r.result)
 	res.FailedNodes = r.failedNodes()
 	v := &pageView{
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
-		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.Next(res),
+		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.NextStepAdvice(res),
 		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
 		Trust: validityFacts(res), Limits: limitations(r.manifest, res),
-		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
+		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),
 	}
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
 		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
@@ -259,7 +259,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 		if e.Verdict == run.Pass {
 			v.Met++
 		}
-		e.Why = text.OwnReason(e, res)
+		e.Why = text.ExpectationReason(e, res)
 		v.Expected = append(v.Expected, expectationView{e, newGauge(e, res), checkExplanations[e.Text]})
 	}
 	var listed []run.Fault

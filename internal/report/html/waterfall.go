@@ -26,14 +26,14 @@ var requestStateStyles = map[run.RequestState]struct {
 	run.StateCPU:          {"on CPU", run.OnCPU},
 	run.StateRunnable:     {"runnable", run.Runnable},
 	run.StateDisk:         {"in disk I/O", run.InDisk},
-	run.StatePeer:         {"waiting for", run.OnDependent},
+	run.StatePeer:         {"waiting for", run.OnDownstream},
 	run.StateUnsent:       {"unsent", run.OnLink},
 	run.StateUnattributed: {"unattributed", run.Unexplained},
 }
 
 // readWaterfall returns the waterfall of the slowest client request that arrived during a call graph's window, or nil
 // if there is none.
-func readWaterfall(fsys fs.FS, g *run.CallGraph) (*Journey, error) {
+func readWaterfall(fsys fs.FS, g *run.CallGraph) (*Waterfall, error) {
 	var slowest run.SlowRequest
 	for sample, err := range run.Requests(fsys) {
 		if err != nil {
@@ -48,7 +48,7 @@ func readWaterfall(fsys fs.FS, g *run.CallGraph) (*Journey, error) {
 	if slowest.NS == 0 {
 		return nil, nil
 	}
-	j := &Journey{Title: fmt.Sprintf("at %s, from %s", text.At(slowest.Start), slowest.Caller.Addr)}
+	j := &Waterfall{Title: fmt.Sprintf("at %s, from %s", text.FormatRunTime(slowest.Start), slowest.Caller.Addr)}
 	j.Steps = requestRows(slowest, slowest, 0)
 	if extra := len(j.Steps) - maxWaterfallRows; extra > 0 {
 		j.Steps = j.Steps[:maxWaterfallRows]
@@ -99,8 +99,8 @@ func waitLabel(w run.RequestWait) string {
 		}
 		return label
 	}
-	if w.Behind == "" {
+	if w.WakerState == "" {
 		return name(w.State, w.Why)
 	}
-	return fmt.Sprintf("%s while %s is %s", name(w.State, ""), cmp.Or(w.By, "a thread"), name(w.Behind, w.BehindWhy))
+	return fmt.Sprintf("%s while %s is %s", name(w.State, ""), cmp.Or(w.WakerName, "a thread"), name(w.WakerState, w.WakerWhy))
 }

@@ -14,11 +14,11 @@ func TestEveryCauseOfSlownessHasATutorial(t *testing.T) {
 		run.CulpritThrottling, run.CulpritLocks, run.CulpritDownstream,
 	} {
 		l, p, ok := Get(c)
-		if !ok || l.Culprit != c || p.Name != l.Plays[0].Name {
+		if !ok || l.Culprit != c || p.Name != l.Demos[0].Name {
 			t.Errorf("%s: %q, %q, %v", c, l.Title, p.Name, ok)
 			continue
 		}
-		if l.Inside == "" || l.Looks == "" || l.Cure == "" || len(l.Tools) < 2 {
+		if l.Mechanism == "" || l.Symptoms == "" || l.Remedy == "" || len(l.Tools) < 2 {
 			t.Errorf("%s is not explained", c)
 		}
 		if _, p, ok := Get(c + "-follower"); c != run.CulpritDownstream && (!ok || p.Name != c+"-follower") {
@@ -42,7 +42,7 @@ func slowUntilFixResult() run.Result {
 		Verdict: run.Fail, Why: "an expectation was missed",
 		Phases:       []run.Phase{phase("warmup", 0, 1, 9e6, 0), phase("baseline", 1, 5, 2e6, 0), phase("fault", 5, 10, 32e6, 5), phase("fixed", 10, 16, 3e6, 0)},
 		Expectations: []run.Expectation{{Text: "p99 < 1ms", Verdict: run.Fail, Why: "it was 9ms"}, {Text: "linearizable", Verdict: run.Pass}},
-		Diagnosis: run.Diagnosis{Answer: run.Named, Slow: []run.SlowTime{
+		Diagnosis: run.Diagnosis{Answer: run.AnswerSingleCause, Slow: []run.SlowTime{
 			{Start: 5e9, End: 10.2e9, Text: "disk on n1, leader"},
 			{Start: 15.9e9, End: 20e9, Text: "what came later"},
 		}},
@@ -52,7 +52,7 @@ func slowUntilFixResult() run.Result {
 func TestTutorialPrintsPhasesDiagnosisAndVerdictInOrder(t *testing.T) {
 	l, p, _ := Get("disk")
 	var b strings.Builder
-	s := Tell(&b, l, p)
+	s := StartNarration(&b, l, p)
 	s.Event(run.Event{Type: run.LeaderChanged, Node: "n1"})
 	for _, step := range []struct {
 		phase string
@@ -62,7 +62,7 @@ func TestTutorialPrintsPhasesDiagnosisAndVerdictInOrder(t *testing.T) {
 			s.Event(run.Event{Type: run.FaultFired, Nodes: []string{"n1"}})
 		}
 		s.Event(run.Event{Type: run.PhaseStarted, Phase: step.phase})
-		s.Pace(step.pace)
+		s.RecordLatency(step.pace)
 	}
 	s.End(slowUntilFixResult())
 	at := 0
@@ -91,7 +91,7 @@ func TestVerdictReasonIsPrintedOnceWithin80Columns(t *testing.T) {
 	res.Why = "p99 < 1ms: " + res.Expectations[0].Why
 	l, p, _ := Get("disk")
 	var b strings.Builder
-	Tell(&b, l, p).End(res)
+	StartNarration(&b, l, p).End(res)
 	if strings.Count(b.String(), "it was 9ms") != 1 {
 		t.Errorf("want the reason once:\n%s", &b)
 	}
@@ -103,7 +103,7 @@ func TestVerdictReasonIsPrintedOnceWithin80Columns(t *testing.T) {
 }
 
 func TestTutorialResultTextContainsVerdictLatencyAndDiagnosis(t *testing.T) {
-	got := Measurements(slowUntilFixResult())
+	got := FormatResult(slowUntilFixResult())
 	for _, want := range []string{": fail\n", "32ms", "Diagnosis before the fix: disk on n1"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)

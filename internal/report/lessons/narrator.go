@@ -12,11 +12,11 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Story prints a commentary on a tutorial run as it happens: the fault, its effect and the fix, with the latencies
+// A Narrator prints a commentary on a tutorial run as it happens: the fault, its effect and the fix, with the latencies
 // that the run measures.
-type Story struct {
+type Narrator struct {
 	w    io.Writer
-	play Play
+	play Demo
 
 	mu              sync.Mutex
 	phase           string
@@ -28,21 +28,21 @@ type Story struct {
 
 const lineWidth = 80
 
-// Tell prints the introduction of the lesson l, and returns a [Story] that comments on the run of the scenario p.
-func Tell(w io.Writer, l Lesson, p Play) *Story {
-	s := &Story{w: w, play: p}
-	s.printSection(strings.ToUpper(l.Title), l.Inside)
+// StartNarration prints the introduction of the lesson l, and returns a [Narrator] that comments on the run of the scenario p.
+func StartNarration(w io.Writer, l Lesson, p Demo) *Narrator {
+	s := &Narrator{w: w, play: p}
+	s.printSection(strings.ToUpper(l.Title), l.Mechanism)
 	fmt.Fprintln(w, "\nStarting three nodes and their clients …")
 	return s
 }
 
 // printSection prints a headline and a wrapped paragraph.
-func (s *Story) printSection(head, text string) {
+func (s *Narrator) printSection(head, text string) {
 	fmt.Fprintf(s.w, "\n%s\n%s", head, wrapText(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
 }
 
-// Pace records the median latency of the last half second.
-func (s *Story) Pace(p50 time.Duration) {
+// RecordLatency records the median latency of the last half second.
+func (s *Narrator) RecordLatency(p50 time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p50 > 0 {
@@ -51,7 +51,7 @@ func (s *Story) Pace(p50 time.Duration) {
 }
 
 // Event prints the commentary for an event of the run.
-func (s *Story) Event(e run.Event) {
+func (s *Narrator) Event(e run.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch e.Type {
@@ -63,19 +63,19 @@ func (s *Story) Event(e run.Event) {
 		if !s.faultDescribed {
 			s.faultDescribed = true
 			s.printPhaseLatency() // Report the baseline first, because a fault may fire just before its phase begins.
-			s.printSection("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Breaks+" "+s.play.So)
+			s.printSection("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Fault+" "+s.play.Effect)
 		}
 	case run.FixMeasured:
-		if e.Bit != run.BitYes {
+		if e.Bit != run.EffectVerified {
 			fmt.Fprint(s.w, wrapText("The fix was not verified: "+e.Text, lineWidth, "  "))
 		}
-	case run.Violated, run.TestbedFailed, run.StoreFailed, run.Interrupted:
+	case run.ViolationFound, run.TestbedFailed, run.StoreFailed, run.Interrupted:
 		fmt.Fprint(s.w, wrapText("! "+e.Text, lineWidth, "  "))
 	}
 }
 
 // printPhaseLatency prints the median latency of the phase that is ending, and clears its samples.
-func (s *Story) printPhaseLatency() {
+func (s *Narrator) printPhaseLatency() {
 	medians := s.medians
 	s.medians = nil
 	if len(medians) == 0 || s.phase == "warmup" {
@@ -95,7 +95,7 @@ func (s *Story) printPhaseLatency() {
 }
 
 // enterPhase prints the latency of the current phase and announces the next one.
-func (s *Story) enterPhase(phase string) {
+func (s *Narrator) enterPhase(phase string) {
 	s.printPhaseLatency()
 	s.phase = phase
 	switch phase {
@@ -109,7 +109,7 @@ func (s *Story) enterPhase(phase string) {
 }
 
 // End prints the diagnosis, the client metrics and the verdict.
-func (s *Story) End(res run.Result) {
+func (s *Narrator) End(res run.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.printSection("DIAGNOSIS",

@@ -16,9 +16,9 @@ import (
 	"brownout/internal/analysis/trace"
 )
 
-// Batch is the number of request traces to send in one HTTP request, which makes a body of about 3 MB. By default a
+// TracesPerBatch is the number of request traces to send in one HTTP request, which makes a body of about 3 MB. By default a
 // collector rejects bodies above 20 MiB.
-const Batch = 500
+const TracesPerBatch = 500
 
 // Write writes batches of traces as one JSON document.
 func Write(w io.Writer, parts iter.Seq[trace.OTLP]) error {
@@ -60,7 +60,7 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 			}
 			return err
 		}
-		sent += int64(part.Spans())
+		sent += int64(part.NumSpans())
 		refused += n
 		size += len(body)
 		why = cmp.Or(why, message)

@@ -19,13 +19,13 @@ import (
 // TestSendReportsRejectedSpans sends two batches of two spans each to collectors that accept all, some or none of the
 // spans.
 func TestSendReportsRejectedSpans(t *testing.T) {
-	story := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k", Outcome: history.OK, Return: 9}, Node: "n1", Stages: []trace.Stage{{Name: "apply", Node: "n1", End: 9}}}
-	doc := trace.NewOTLP("r", time.Unix(1, 0), []*trace.Story{story})
+	story := &trace.RequestTrace{Op: history.Op{Kind: history.Put, Key: "k", Outcome: history.OK, Return: 9}, Node: "n1", Stages: []trace.Stage{{Name: "apply", Node: "n1", End: 9}}}
+	doc := trace.NewOTLP("r", time.Unix(1, 0), []*trace.RequestTrace{story})
 	parts := slices.Values([]trace.OTLP{doc, doc})
 	var file bytes.Buffer
 	var whole trace.OTLP
-	if err := errors.Join(Write(&file, parts), json.Unmarshal(file.Bytes(), &whole)); err != nil || whole.Spans() != 4 {
-		t.Errorf("%d spans in the file, %v", whole.Spans(), err)
+	if err := errors.Join(Write(&file, parts), json.Unmarshal(file.Bytes(), &whole)); err != nil || whole.NumSpans() != 4 {
+		t.Errorf("%d spans in the file, %v", whole.NumSpans(), err)
 	}
 	for _, tt := range []struct {
 		name     string
@@ -55,7 +55,7 @@ func TestSendReportsRejectedSpans(t *testing.T) {
 				if err := json.NewDecoder(r.Body).Decode(&part); err != nil || r.URL.Path != "/v1/traces" {
 					t.Errorf("%s: %v", r.URL, err)
 				}
-				got += part.Spans()
+				got += part.NumSpans()
 				w.WriteHeader(tt.status)
 				_, _ = io.WriteString(w, tt.response)
 			}))

@@ -118,11 +118,11 @@ func (c Chart) computeLayout() *layout {
 
 // placeTicks chooses ticks of the x axis whose labels do not overlap, and returns the height of the labels.
 func (l *layout) placeTicks() float64 {
-	if l.Names == nil {
+	if l.Categories == nil {
 		free := math.Inf(-1)
 		for _, v := range l.x.ticks() {
 			half := textWidth(formatTick(v)) / 2
-			if at := l.x.position(v); at-half >= free && at+half <= l.width && (!l.WholeX || v == math.Trunc(v)) {
+			if at := l.x.position(v); at-half >= free && at+half <= l.width && (!l.IntegerTicksX || v == math.Trunc(v)) {
 				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels,
 					[]string{formatTick(v)}), at+half+4
 			}
@@ -131,13 +131,13 @@ func (l *layout) placeTicks() float64 {
 	}
 	l.x.isLog = false
 	l.x.min = 0.5
-	l.x.max = float64(len(l.Names)) + 0.5
-	slot := (l.x.to - l.x.from) / float64(len(l.Names))
+	l.x.max = float64(len(l.Categories)) + 0.5
+	slot := (l.x.to - l.x.from) / float64(len(l.Categories))
 	height := 0.0
-	l.rotateTickLabels = slices.ContainsFunc(l.Names, func(name string) bool {
+	l.rotateTickLabels = slices.ContainsFunc(l.Categories, func(name string) bool {
 		return slices.ContainsFunc(strings.Fields(name), func(word string) bool { return textWidth(word) > slot-4 })
 	})
-	for i, name := range l.Names {
+	for i, name := range l.Categories {
 		lines := wrapText(name, slot-4, 6)
 		height = max(height, lineHeight*float64(len(lines)))
 		if l.rotateTickLabels {
@@ -179,7 +179,7 @@ func (l *layout) draw(surface canvas) {
 	for _, z := range l.Zones {
 		low, high := l.x.position(z.Low), l.x.position(z.High)
 		from, to := high, right
-		if z.UpTo {
+		if z.ShadeLeft {
 			from, to = left, low
 		}
 		surface.rect(low, top, max(0, high-low), bottom-top, zoneColour, 0.06)
@@ -194,7 +194,7 @@ func (l *layout) draw(surface canvas) {
 		}
 	}
 	for _, v := range l.y.ticks() {
-		if l.WholeY && v != math.Trunc(v) {
+		if l.IntegerTicksY && v != math.Trunc(v) {
 			continue
 		}
 		horizontalLine(l.y.position(v), strokeStyle{colour: gridColour, width: 1})
@@ -205,7 +205,7 @@ func (l *layout) draw(surface canvas) {
 	}
 	for _, z := range l.Zones {
 		marks := []float64{z.X}
-		if z.Between {
+		if z.OnlyRangeKnown {
 			marks = []float64{z.Low, z.High}
 		}
 		for _, v := range marks {
@@ -213,7 +213,7 @@ func (l *layout) draw(surface canvas) {
 		}
 	}
 	for i, line := range l.Lines {
-		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, palette[i%len(palette)]), l.Names == nil || line.Joined)
+		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, palette[i%len(palette)]), l.Categories == nil || line.JoinPoints)
 	}
 	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, strokeStyle{colour: "#57606a", width: 1})
 	write((left+right)/2, l.xLabelY, l.xLabel, anchorMiddle, false)
@@ -223,7 +223,7 @@ func (l *layout) draw(surface canvas) {
 			surface.rect(margin, e.y-10, 18, 12, zoneColour, 0.2)
 			surface.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, strokeStyle{colour: e.colour, width: 1})
 		} else {
-			if l.Names == nil || e.series.Joined {
+			if l.Categories == nil || e.series.JoinPoints {
 				surface.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}},
 					strokeStyle{colour: e.colour, width: 1.6})
 			}

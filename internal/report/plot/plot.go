@@ -15,20 +15,20 @@ type Chart struct {
 	Lines  []Line
 	Zones  []Zone
 	Limits []float64 // y values at which dashed horizontal lines are drawn
-	// Names holds the categories of a non-numeric x axis. The points are then at x = 1, 2, ..., and by default no line
+	// Categories holds the categories of a non-numeric x axis. The points are then at x = 1, 2, ..., and by default no line
 	// joins them.
-	Names          []string
-	WholeX, WholeY bool    // whether the x or y axis gets ticks only at whole numbers
-	Width          float64 // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
+	Categories                   []string
+	IntegerTicksX, IntegerTicksY bool    // whether the x or y axis gets ticks only at whole numbers
+	Width                        float64 // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
 }
 
 // A Line is a named series of points.
 type Line struct {
-	Name   string
-	Points []Point
-	Colour string // colour as #rrggbb; "" selects the next colour of the palette
-	Mark   Mark
-	Joined bool // whether a line joins the points although the x axis has categories
+	Name       string
+	Points     []Point
+	Colour     string // colour as #rrggbb; "" selects the next colour of the palette
+	Mark       Mark
+	JoinPoints bool // whether a line joins the points although the x axis has categories
 }
 
 // A Mark is the shape that is drawn at each point of a line.
@@ -58,13 +58,13 @@ func (m Mark) draw(surface canvas, x, y float64, colour string) {
 // A Point is a value with a confidence interval for Y, from Low to High. Both are 0 if there is no interval.
 type Point struct{ X, Y, Low, High float64 }
 
-// A Zone is a shaded area to the right of the threshold X, or to its left if [Zone.UpTo] is set. Low and High are the
+// A Zone is a shaded area to the right of the threshold X, or to its left if [Zone.ShadeLeft] is set. Low and High are the
 // lower and upper bound of the threshold.
 type Zone struct {
-	X, Low, High float64
-	Text         string
-	UpTo         bool
-	Between      bool // whether only the range from Low to High is known, and not X
+	X, Low, High   float64
+	Text           string
+	ShadeLeft      bool
+	OnlyRangeKnown bool // whether only the range from Low to High is known, and not X
 }
 
 // An axis maps data values to pixel positions.

@@ -42,7 +42,7 @@ func (r *runIndex) open(name string) (fs.FS, error) {
 	}
 	fsys := run.FS(filepath.Join(r.root.Name(), name))
 	_, err := r.root.Stat(name)
-	if err != nil || !run.Is(fsys) {
+	if err != nil || !run.IsRunDir(fsys) {
 		return nil, fmt.Errorf("run %q: no such run in this directory", name)
 	}
 	return fsys, nil
@@ -88,7 +88,7 @@ func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 			return nil
 		} else if err != nil {
 			to, _ := r.root.Readlink(name) // If Readlink fails, the message only lacks the link's target.
-			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, "+
+			return &html.Summary{Run: name, Verdict: html.VerdictLinkedOutside, Headline: fmt.Sprintf("This is a link to %s, "+
 				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}
 	}
@@ -110,7 +110,7 @@ func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	}
 	s := html.Summarize(fsys, now)
 	s.Run = name
-	if s.Verdict != html.Running {
+	if s.Verdict != html.VerdictRunning {
 		r.mu.Lock()
 		r.cache[name] = cachedSummary{files, s}
 		r.mu.Unlock()

@@ -53,8 +53,8 @@ func New(folder, address string) (*Site, error) {
 // Close releases the directory.
 func (s *Site) Close() error { return s.runs.root.Close() }
 
-// Loopback reports whether the site is reachable from this host only.
-func (s *Site) Loopback() bool { return s.loopback }
+// IsLoopbackOnly reports whether the site is reachable from this host only.
+func (s *Site) IsLoopbackOnly() bool { return s.loopback }
 
 func isLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
@@ -80,7 +80,7 @@ func (s *Site) Serve(ctx context.Context, l net.Listener) error {
 // Handler returns the site's HTTP handler.
 func (s *Site) Handler() http.Handler {
 	mux := http.NewServeMux()
-	web := html.Web()
+	web := html.StaticFiles()
 	mux.HandleFunc("GET /{$}",
 		func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, web, "runs.html") })
 	mux.Handle("GET /web/", http.StripPrefix("/web", http.FileServerFS(web)))
@@ -155,7 +155,7 @@ func (s *Site) serveOverlay(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer func() { <-s.buildSlot }()
-	charts, lacks, err := html.Beside(chosen)
+	charts, lacks, err := html.Overlay(chosen)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -185,13 +185,13 @@ func (s *Site) serveReport(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	b, err := fs.ReadFile(fsys, html.File)
+	b, err := fs.ReadFile(fsys, html.FileName)
 	if err != nil || len(b) == 0 {
 		if !s.acquireBuildSlot(r.Context()) {
 			return
 		}
 		defer func() { <-s.buildSlot }()
-		if b, err = html.Make(fsys); err != nil {
+		if b, err = html.Render(fsys); err != nil {
 			http.Error(w, err.Error(), http.StatusNotFound)
 			return
 		}
@@ -213,8 +213,8 @@ func serveJSON(w http.ResponseWriter, r *http.Request, v any) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
 }
 
-// Address returns the URL of a site that listens on l.
-func Address(l net.Listener) string {
+// URL returns the URL of a site that listens on l.
+func URL(l net.Listener) string {
 	host := l.Addr().String()
 	// The listener is bound to all addresses, so localhost reaches it.
 	if at, err := netip.ParseAddrPort(host); err == nil && at.Addr().IsUnspecified() {

@@ -77,7 +77,7 @@ func newRunsDir(t testing.TB) string {
 	check(os.Symlink(elsewhere, filepath.Join(dir, "run-elsewhere")))
 	check(os.Symlink("run-pass", filepath.Join(dir, "latest")))
 	check(os.WriteFile(filepath.Join(elsewhere, "secret"), []byte("secret"), 0o644))
-	check(os.Symlink(filepath.Join(elsewhere, "secret"), filepath.Join(dir, "run-pass", html.File)))
+	check(os.Symlink(filepath.Join(elsewhere, "secret"), filepath.Join(dir, "run-pass", html.FileName)))
 	check(os.Mkdir(filepath.Join(dir, "notes"), 0o755))
 	return dir
 }
@@ -113,7 +113,7 @@ func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
 		"run-torn":      {"", "result.json:"},
 		"run-killed":    {"", "result.json is missing"},
 		"run-live":      {"running", ""},
-		"run-elsewhere": {html.Elsewhere, ""},
+		"run-elsewhere": {html.VerdictLinkedOutside, ""},
 		hostileRunName:  {"fail", ""},
 	}
 	for _, r := range got.Runs {
@@ -154,7 +154,7 @@ func TestServerServesOnlyItsOwnPagesAndRunReports(t *testing.T) {
 			t.Errorf("%s has no policy", path)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(dir, "run-fail", html.File)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, "run-fail", html.FileName)); err == nil {
 		t.Error("a page was written into a run's directory")
 	}
 }

@@ -25,14 +25,14 @@ func printLatencyBreakdown(b *printer, accounts []run.Account) {
 		source = "measured in the kernel"
 	}
 	b.printf("\nMean time of %s, %s to %s, %s\n",
-		cmp.Or(a.Of, "requests"), At(a.Start), At(a.End), source)
+		cmp.Or(a.Of, "requests"), FormatRunTime(a.Start), FormatRunTime(a.End), source)
 	printBreakdownRows(b, a.Parts, accounts[1:])
 	if len(accounts) > 1 {
-		b.printf("  reference: %s to %s\n", At(accounts[1].Start), At(accounts[1].End))
+		b.printf("  reference: %s to %s\n", FormatRunTime(accounts[1].Start), FormatRunTime(accounts[1].End))
 	}
 	if len(a.SlowParts) > 0 {
 		b.printf("\nMean time of the slowest %s %%, which took %s or more\n",
-			quantity.Digits(100*a.SlowShare), quantity.Time(int64(a.SlowFrom)))
+			quantity.ThreeDigits(100*a.SlowShare), quantity.Time(int64(a.SlowFrom)))
 		printBreakdownRows(b, a.SlowParts, nil)
 	}
 }
@@ -92,7 +92,7 @@ func printCallGraph(b *printer, g *run.CallGraph) {
 		added[n.Name] = n.Added
 	}
 	for _, e := range g.Edges {
-		b.printf("  "+row, width, e.From+" to "+e.To, quantity.Digits(e.PerS), formatTime(e.Latency),
+		b.printf("  "+row, width, e.From+" to "+e.To, quantity.ThreeDigits(e.PerS), formatTime(e.Latency),
 			formatTime(e.Before), formatTime(e.Added),
 			formatTime(added[e.To]))
 	}

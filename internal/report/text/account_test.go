@@ -9,7 +9,7 @@ import (
 
 func TestDiagnosisShowsBottleneckEvenWithoutSlowdown(t *testing.T) {
 	d := run.Diagnosis{
-		Answer: run.None, Text: "no period was slower than the rest",
+		Answer: run.AnswerNoSlowdown, Text: "no period was slower than the rest",
 		Bottleneck: &run.Bottleneck{
 			Culprit: run.CulpritNetwork, Node: "n1", Text: "network on n1", Evidence: []string{"n1: RTT 66ms"},
 			Remedy: "move the leader", Command: "ss -tin",

@@ -16,48 +16,48 @@ func printActions(b *printer, r run.Result) {
 	}
 	b.WriteString("\nActions\n")
 	for _, a := range r.Actions {
-		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.ID), Acted(a))
-		b.printf("      %s\n", ActionOutcome(a))
-		if impact := ActionImpact(a); impact != "" {
+		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.ID), DescribeAction(a))
+		b.printf("      %s\n", DescribeActionOutcome(a))
+		if impact := DescribeActionImpact(a); impact != "" {
 			b.printf("      client impact: %s\n", impact)
 		}
 	}
 }
 
-// Acted describes an operator action in one line: its kind, nodes, time and parameters.
-func Acted(a run.Action) string {
-	when := "at " + quantity.At(a.Start)
+// DescribeAction describes an operator action in one line: its kind, nodes, time and parameters.
+func DescribeAction(a run.Action) string {
+	when := "at " + quantity.TimeOffset(a.Start)
 	if a.Done > 0 {
 		when += ", took " + quantity.Time(a.Done-a.Start)
 	}
 	what := joinNonEmpty(" ", a.Kind, withLabel("on ", strings.Join(a.Nodes, ", ")), when)
-	return joinNonEmpty(": ", what, shorten(Params(a.Requested), 120))
+	return joinNonEmpty(": ", what, shorten(FormatParams(a.Requested), 120))
 }
 
-// ActionOutcome returns a phrase that states whether an action was verified, followed by the evidence.
-func ActionOutcome(a run.Action) string {
+// DescribeActionOutcome returns a phrase that states whether an action was verified, followed by the evidence.
+func DescribeActionOutcome(a run.Action) string {
 	switch {
-	case a.Verified == run.BitYes:
+	case a.Verified == run.EffectVerified:
 		return "verified: " + a.Why
 	case a.Rejected != "":
 		return "rejected by the store: " + a.Rejected
-	case a.Verified == run.BitNo:
+	case a.Verified == run.EffectAbsent:
 		return "no effect: " + a.Why
 	}
 	return "not verified: " + a.Why
 }
 
-// ActionImpact compares the latency during an action with the baseline's, and counts the errors. It returns "" if no
+// DescribeActionImpact compares the latency during an action with the baseline's, and counts the errors. It returns "" if no
 // operation ran during the action.
-func ActionImpact(a run.Action) string {
+func DescribeActionImpact(a run.Action) string {
 	if a.During == nil || (a.During.N == 0 && a.Errors == 0) {
 		return ""
 	}
-	p50 := Duration(a.During.P50)
-	p99 := Duration(a.During.P99)
+	p50 := FormatDuration(a.During.P50)
+	p99 := FormatDuration(a.During.P99)
 	if a.Before != nil {
-		p50 = Duration(a.Before.P50) + " → " + p50
-		p99 = Duration(a.Before.P99) + " → " + p99
+		p50 = FormatDuration(a.Before.P50) + " → " + p50
+		p99 = FormatDuration(a.Before.P99) + " → " + p99
 	}
 	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, quantity.Plural(int(a.Errors), "error"))
 }
@@ -69,14 +69,14 @@ func printActionsMarkdown(b *printer, r run.Result) {
 	}
 	b.WriteString("\n## Actions\n\n| action | outcome | client impact |\n|---|---|---|\n")
 	for _, a := range r.Actions {
-		b.printf("| %s %s | %s %s | %s |\n", a.ID, Acted(a), Mark(string(a.Verified)), ActionOutcome(a),
-			ActionImpact(a))
+		b.printf("| %s %s | %s %s | %s |\n", a.ID, DescribeAction(a), VerdictSymbol(string(a.Verified)), DescribeActionOutcome(a),
+			DescribeActionImpact(a))
 	}
 }
 
 // actionVerdict returns the verdict of an action's JUnit test case.
 func actionVerdict(a run.Action) run.Verdict {
-	if a.Verified == run.BitYes {
+	if a.Verified == run.EffectVerified {
 		return run.Pass
 	}
 	return run.Inconclusive
@@ -87,11 +87,11 @@ func describePlannedOperations(all []plan.Fix) (lines []string) {
 	for _, f := range all {
 		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
 			joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
-		details := joinNonEmpty(", ", Params(f.Params), formatSettings(f.Config))
+		details := joinNonEmpty(", ", FormatParams(f.Params), formatSettings(f.Config))
 		if c := f.Commands; c != nil {
-			details = joinNonEmpty(", ", details, ShellWords(c.Run...),
-				withLabel("node command ", ShellWords(c.Node...)),
-				withLabel("env ", formatSettings(c.Env)), withLabel("verify ", ShellWords(c.Verify...)))
+			details = joinNonEmpty(", ", details, QuoteCommand(c.Run...),
+				withLabel("node command ", QuoteCommand(c.Node...)),
+				withLabel("env ", formatSettings(c.Env)), withLabel("verify ", QuoteCommand(c.Verify...)))
 		}
 		lines = append(lines, joinNonEmpty(": ", what, details))
 	}

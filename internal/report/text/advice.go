@@ -17,11 +17,11 @@ var adviceByReason = map[run.Reason]string{
 	run.EndedEarly: "check the end of " + run.EventsFile + " and the logs in " + run.NodesDir + "/, then run it again",
 	run.TestbedLate: "reduce the load, use fewer clients or nodes, or run on more CPUs; " +
 		"brownout doctor shows the host's capacity",
-	run.HostBusy:      "run it again on a quieter host; brownout doctor shows the current noise",
-	run.HostUnknown:   "run it again: " + run.EventsFile + " has no record of the host's other load",
-	run.NodesStood:    "find out what stalled the nodes, and run it again without that",
-	run.LoadNotSent:   "use a lower rate (workload.load.rate)",
-	run.FaultNotFired: "increase the fault's duration (for), or select a node instead of a role",
+	run.HostBusy:            "run it again on a quieter host; brownout doctor shows the current noise",
+	run.HostNoiseUnmeasured: "run it again: " + run.EventsFile + " has no record of the host's other load",
+	run.NodesWereStalled:    "find out what stalled the nodes, and run it again without that",
+	run.LoadNotSent:         "use a lower rate (workload.load.rate)",
+	run.FaultNotFired:       "increase the fault's duration (for), or select a node instead of a role",
 	run.FaultNotSeen: "see the probe's measurement in the verdict; " +
 		"brownout calibrate shows which faults this host can inject accurately",
 	run.ResourceNotSeen: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
@@ -29,19 +29,19 @@ var adviceByReason = map[run.Reason]string{
 	run.FileLimit: "raise the hard limit: ulimit -n 65536 in a root shell, or --ulimit nofile=65536 for a container",
 	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
 		"--dry-run shows the estimate",
-	run.HostPolicy:      "allow the access that the verdict names, and run it again",
-	run.FaultUnmeasured: "see the verdict for why the probe could not measure; run it again with no overlapping fault",
-	run.FaultNotMet:     "increase the fault's duration (for) or the load",
+	run.HostPolicy:           "allow the access that the verdict names, and run it again",
+	run.FaultUnmeasured:      "see the verdict for why the probe could not measure; run it again with no overlapping fault",
+	run.FaultOverlappedNoOps: "increase the fault's duration (for) or the load",
 	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +
 		"/, and reduce the load if the store was catching up",
-	run.FixNotSeen:     "apply the fix earlier, or keep the fault active for longer after it",
-	run.ActionNotSeen:  "give the action more time (for), and check that it changes something",
-	run.ActionRejected: "see the store's message in the verdict; change the action or its time",
-	run.Unsteady:       "use a longer warmup and baseline",
-	run.Undecided:      "check it again with more time (--budget), or use more keys or less load",
-	run.NothingSeen:    "use a mix with reads and writes, and a longer run",
-	run.TooLittle:      "lengthen the phase or the fault, or increase the load",
-	run.LoginRefused:   "make target.auth and target.tls match the nodes' configuration",
+	run.FixNotSeen:       "apply the fix earlier, or keep the fault active for longer after it",
+	run.ActionNotSeen:    "give the action more time (for), and check that it changes something",
+	run.ActionRejected:   "see the store's message in the verdict; change the action or its time",
+	run.BaselineUnstable: "use a longer warmup and baseline",
+	run.Undecided:        "check it again with more time (--budget), or use more keys or less load",
+	run.NothingObserved:  "use a mix with reads and writes, and a longer run",
+	run.TooLittleData:    "lengthen the phase or the fault, or increase the load",
+	run.LoginRefused:     "make target.auth and target.tls match the nodes' configuration",
 	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +
@@ -53,12 +53,12 @@ var adviceByReason = map[run.Reason]string{
 	run.CheckNotRun:     "correct the check's command, or raise its timeout",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
 		"print one line for each, or set workload.output: ignore to measure on the clients' link",
-	run.NotUnderstood: "check it with the version of brownout that recorded it",
+	run.ExpectationUnsupported: "check it with the version of brownout that recorded it",
 }
 
-// Next returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns "" for a
+// NextStepAdvice returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns "" for a
 // pass.
-func Next(r run.Result) string {
+func NextStepAdvice(r run.Result) string {
 	reproduce := fmt.Sprintf("--seed %d", r.Seed)
 	switch r.Verdict {
 	case run.Violation:
@@ -70,11 +70,11 @@ func Next(r run.Result) string {
 		return "inspect the conflicting operations in " + where +
 			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + reproduce
 	case run.Fail:
-		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NeverReady {
+		if run.CompetingLeaders(r.FailedNodes) != nil && r.Reason == run.NeverReady {
 			return "check the store's replication settings and target.leader. If several leaders are intended, " +
 				"write target.leaders: many, or give each replica set's groups a set"
 		}
-		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
+		if run.CompetingLeaders(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
 			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " +
 				reproduce
 		}
@@ -97,16 +97,16 @@ func Next(r run.Result) string {
 				"node logs in " + run.NodesDir + "/"
 		}
 		if c := r.Host.Cause; c != nil && c.Metric == run.OuterQuota &&
-			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.Unsteady) {
+			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.BaselineUnstable) {
 			return "raise the CPU quota of the job or container, or limit it with a cpuset instead"
 		}
-		if r.Reason == run.TooLittle && r.Recovery != nil && r.Recovery.Abandoned > 0 {
+		if r.Reason == run.TooLittleData && r.Recovery != nil && r.Recovery.Abandoned > 0 {
 			return "a backlog may still have been draining; lengthen timeline.recovery"
 		}
 		if r.Reason == run.LoadNotSent && r.Load.MoreClients {
 			return "use more clients (workload.load.clients) or a lower rate (workload.load.rate)"
 		}
-		if r.Reason == run.TooLittle && len(r.FailedNodes) > 0 {
+		if r.Reason == run.TooLittleData && len(r.FailedNodes) > 0 {
 			return "a replica was still catching up; lengthen timeline.recovery"
 		}
 		return cmp.Or(adviseOnFault(r), adviceByReason[r.Reason],

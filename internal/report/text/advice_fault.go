@@ -17,13 +17,13 @@ func adviseOnFault(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
 		case run.FaultNotFired:
-			return wasNeverTriggered(f) || (f.Remedy != "" && !Injected(f))
+			return wasNeverTriggered(f) || (f.Remedy != "" && !WasInjected(f))
 		case run.FaultNotSeen:
-			return f.Bit == run.BitNo
+			return f.Bit == run.EffectAbsent
 		case run.FaultUnmeasured:
-			return f.Bit != run.BitYes && f.Bit != run.BitNo
+			return f.Bit != run.EffectVerified && f.Bit != run.EffectAbsent
 		case run.FaultNotHealed:
-			return f.Bit == run.BitYes && f.Healed != run.HealedYes
+			return f.Bit == run.EffectVerified && f.Healed != run.HealedYes
 		}
 		return false
 	})
@@ -39,24 +39,24 @@ func adviseOnFault(r run.Result) string {
 			"the event, or raise when.within", f.ID)
 	}
 	switch cause {
-	case run.TooShort:
+	case run.CauseTooShort:
 		return adviseLongerFault(f)
-	case run.NotCalled:
+	case run.CauseNoAffectedCall:
 		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID,
 			adviseUsingAffectedOperations(f, r.Target))
-	case run.NotReached:
+	case run.CauseLimitNotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, adviseReachingLimit(f))
-	case run.OutsideDisk:
+	case run.CauseFilesOutsideDisk:
 		return "keep those files below {data}, or for a compose service name their directory in " +
 			"target.services.NAME.data; a file that the store does not need after a crash belongs in /run"
-	case run.Undone:
+	case run.CauseRemovedExternally:
 		return fmt.Sprintf("something outside the run removed %s; find out what, and run it again without that", f.ID)
 	}
 	other := overlappingFaultID(r.Faults, f)
 	switch {
-	case cause == run.Overlapped || (cause == "" && other != "" && r.Reason == run.FaultUnmeasured):
+	case cause == run.CauseOtherFault || (cause == "" && other != "" && r.Reason == run.FaultUnmeasured):
 		return adviseSeparatingFaults(f, other)
-	case cause == run.ProbeStarved || hostWasBusy(r.Host):
+	case cause == run.CauseProbeStarved || hostWasBusy(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
 			"(brownout doctor shows the current noise)", f.ID)
 	case r.Reason != run.FaultNotSeen:
@@ -140,12 +140,12 @@ func adviseReachingLimit(f run.Fault) string {
 		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
 			"or use memory.pressure, which needs no limit"
 	}
-	k, _ := plan.KindNamed(f.Kind)
+	k, _ := plan.LookupKind(f.Kind)
 	for _, p := range k.Params {
-		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
+		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.LowerIsWorse {
 			if current := plan.Params(f.Requested).Float(p.Key()); current > minParamValue(p) {
 				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load",
-					quantity.Field(p.Key(), v),
+					quantity.FormatParameter(p.Key(), v),
 					p.Min)
 			}
 		}

@@ -33,36 +33,36 @@ func TestAdviceForUnverifiedFaultDependsOnWhatWasMeasured(t *testing.T) {
 			name: "measured CPU use is above the quota", kind: "cpu.quota", want: "weaker than requested",
 			requested: values{"of_demand": 90.0}, measured: values{"asked_percent": 10.0, "percent": 20.0},
 		},
-		{name: "store made no call that the fault affects", measured: run.NotCalled.Mark(nil), want: "did nothing that f1 affects"},
+		{name: "store made no call that the fault affects", measured: run.CauseNoAffectedCall.Mark(nil), want: "did nothing that f1 affects"},
 		{
 			name: "limit not reached", kind: "disk.iops", want: "lower it (currently limit 500",
-			requested: values{"limit": 500.0}, measured: run.NotReached.Mark(nil),
+			requested: values{"limit": 500.0}, measured: run.CauseLimitNotReached.Mark(nil),
 		},
 		{
 			name: "limit not reached although it is at its minimum", kind: "disk.iops", want: "f1; increase the load",
-			requested: values{"limit": 1.0}, measured: run.NotReached.Mark(nil),
+			requested: values{"limit": 1.0}, measured: run.CauseLimitNotReached.Mark(nil),
 		},
 		{name: "host has high CPU steal", requested: delay, measured: values{"p50_ns": 4e9}, stolen: 0.47, want: "quieter host"},
 		{name: "another fault", requested: delay, measured: values{"p50_ns": 6e9}, overlapping: true, want: "f1 from f2"},
-		{name: "another program reverted the fault", measured: run.Undone.Mark(nil), want: "outside the run"},
+		{name: "another program reverted the fault", measured: run.CauseRemovedExternally.Mark(nil), want: "outside the run"},
 		{name: "not healed", reason: run.FaultNotHealed, want: "still measured the fault"},
-		{name: "probe was too starved to verify the heal", reason: run.FaultNotHealed, measured: run.ProbeStarved.Mark(nil), want: "quieter host"},
+		{name: "probe was too starved to verify the heal", reason: run.FaultNotHealed, measured: run.CauseProbeStarved.Mark(nil), want: "quieter host"},
 	} {
 		f := run.Fault{
 			ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}, Requested: tt.requested, Measured: tt.measured,
-			Bit: run.BitNo, End: int64(8 * time.Second),
+			Bit: run.EffectAbsent, End: int64(8 * time.Second),
 		}
 		r := run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Host: run.Noise{StolenCPU: tt.stolen}}
 		if tt.reason == run.FaultNotHealed {
-			r.Reason, f.Bit = tt.reason, run.BitYes
-		} else if run.CauseOf(tt.measured) == run.TooShort {
-			r.Reason, f.Bit = run.FaultUnmeasured, run.BitUnmeasured
+			r.Reason, f.Bit = tt.reason, run.EffectVerified
+		} else if run.CauseOf(tt.measured) == run.CauseTooShort {
+			r.Reason, f.Bit = run.FaultUnmeasured, run.EffectUnmeasured
 		}
 		r.Faults = []run.Fault{f}
 		if tt.overlapping {
-			r.Faults = append(r.Faults, run.Fault{ID: "f2", Nodes: []string{"n2>n1"}, Bit: run.BitYes, End: f.End})
+			r.Faults = append(r.Faults, run.Fault{ID: "f2", Nodes: []string{"n2>n1"}, Bit: run.EffectVerified, End: f.End})
 		}
-		if got := Next(r); !strings.Contains(got, tt.want) {
+		if got := NextStepAdvice(r); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -13,7 +13,7 @@ func TestAdviceRepeatsRemedyOfFaultThatCouldNotBeInjected(t *testing.T) {
 		Verdict: run.Inconclusive, Reason: run.FaultNotFired, Why: "fault f1 was never injected: " + why,
 		Faults: []run.Fault{{ID: "f1", Kind: "memory.limit", Why: why, Remedy: "use 13 MiB or more"}},
 	}
-	if got := Next(r); !strings.HasSuffix(got, "use 13 MiB or more") {
+	if got := NextStepAdvice(r); !strings.HasSuffix(got, "use 13 MiB or more") {
 		t.Errorf("Next = %q", got)
 	}
 }

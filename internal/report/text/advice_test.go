@@ -9,7 +9,7 @@ import (
 // An inconclusive run gets the advice for its reason.
 func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	for r := range adviceByReason {
-		if next := Next(run.Result{Verdict: run.Inconclusive, Reason: r}); next != adviceByReason[r] {
+		if next := NextStepAdvice(run.Result{Verdict: run.Inconclusive, Reason: r}); next != adviceByReason[r] {
 			t.Errorf("%s: %s", r, next)
 		}
 	}
@@ -29,7 +29,7 @@ func TestResultsWithoutReasonFieldGetAdvice(t *testing.T) {
 	} {
 		tt.old.Verdict = run.Inconclusive
 		tt.old.Upgrade()
-		if next := Next(tt.old); next != adviceByReason[tt.want] {
+		if next := NextStepAdvice(tt.old); next != adviceByReason[tt.want] {
 			t.Errorf("%s: next %q", tt.old.Why, next)
 		}
 	}

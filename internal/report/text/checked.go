@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Mark returns the symbol for a verdict, such as ✓ or ✗. Only a check that ran and passed gets ✓.
-func Mark(verdict string) string {
+// VerdictSymbol returns the symbol for a verdict, such as ✓ or ✗. Only a check that ran and passed gets ✓.
+func VerdictSymbol(verdict string) string {
 	switch verdict {
 	case "pass", "ok", "yes", "quiet":
 		return "✓"
@@ -21,8 +21,8 @@ func Mark(verdict string) string {
 	return "?"
 }
 
-// Word returns the label that reports print for a verdict.
-func Word(verdict string) string {
+// VerdictLabel returns the label that reports print for a verdict.
+func VerdictLabel(verdict string) string {
 	if verdict == run.NotChecked {
 		return notCheckedLabel
 	}
@@ -31,36 +31,36 @@ func Word(verdict string) string {
 
 const notCheckedLabel = "not checked"
 
-// Effect returns the label that states whether a probe verified that a fault or a fix took effect.
-func Effect(b run.Bit) string {
-	return cmp.Or(map[run.Bit]string{run.BitYes: "verified", run.BitNo: "not verified"}[b], "not measured")
+// EffectLabel returns the label that states whether a probe verified that a fault or a fix took effect.
+func EffectLabel(b run.Bit) string {
+	return cmp.Or(map[run.Bit]string{run.EffectVerified: "verified", run.EffectAbsent: "not verified"}[b], "not measured")
 }
 
-// Heal returns the label that states whether a probe verified that a fault's effect was gone after the fault was
+// HealLabel returns the label that states whether a probe verified that a fault's effect was gone after the fault was
 // removed.
-func Heal(h run.Healed) string {
+func HealLabel(h run.Healed) string {
 	return cmp.Or(map[run.Healed]string{run.HealedYes: "healed", run.HealedNo: "not healed"}[h], "heal not verified")
 }
 
-// Measured reports whether the workload of a run sent any operation.
-func Measured(r run.Result) bool {
+// HasOperations reports whether the workload of a run sent any operation.
+func HasOperations(r run.Result) bool {
 	return slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		all := p.Ops["all"]
 		return all.All() > 0
 	})
 }
 
-// Checked returns a copy of r in which each check that had no data has the verdict [run.NotChecked]. Stored results can
+// MarkSkippedChecks returns a copy of r in which each check that had no data has the verdict [run.NotChecked]. Stored results can
 // have "ok" or "unknown" for such checks. Every output format passes a result through this function before rendering
 // it.
-func Checked(r run.Result) run.Result {
+func MarkSkippedChecks(r run.Result) run.Result {
 	const noOps = "no operation was sent"
 	markUnchecked := func(verdict, why *string, stored string, empty bool, defaultWhy string) {
 		if *verdict == stored && empty {
 			*verdict, *why = run.NotChecked, cmp.Or(*why, defaultWhy)
 		}
 	}
-	idle := !Measured(r)
+	idle := !HasOperations(r)
 	r.Consistency = markHistoryIfUnchecked(r.Consistency)
 	if n := r.Consistency.Counts; n != (run.Counts{}) { // results of the earliest versions have no operation counts
 		c := &r.Consistency
@@ -76,14 +76,14 @@ func Checked(r run.Result) run.Result {
 	markUnchecked(&r.Host.Noise, &r.Host.Why, "quiet", len(r.Phases) == 0, "no phase started")
 	markUnchecked(&r.Host.Noise, &r.Host.Why, "unknown", r.Host.ForeignCPU == 0, "the host was not measured")
 	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
-	if d := &r.Diagnosis; d.Answer == run.None && !served {
+	if d := &r.Diagnosis; d.Answer == run.AnswerNoSlowdown && !served {
 		d.Answer = run.NotChecked
 		d.Text = "no operation succeeded"
 	}
 	return r
 }
 
-// markHistoryIfUnchecked is like [Checked] for the consistency result alone. An "ok" verdict has a reason (Why) only if
+// markHistoryIfUnchecked is like [MarkSkippedChecks] for the consistency result alone. An "ok" verdict has a reason (Why) only if
 // the history proves nothing, so such a verdict becomes [run.NotChecked].
 func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
@@ -93,10 +93,10 @@ func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	return c
 }
 
-// Unchecked returns a note that names which of the linearizability and durability checks a run skipped, or "" if it
+// SkippedChecksNote returns a note that names which of the linearizability and durability checks a run skipped, or "" if it
 // skipped neither.
-func Unchecked(r run.Result) string {
-	r = Checked(r)
+func SkippedChecksNote(r run.Result) string {
+	r = MarkSkippedChecks(r)
 	var names []string
 	if r.Consistency.Verdict == run.NotChecked {
 		names = append(names, "linearizability")
@@ -110,8 +110,8 @@ func Unchecked(r run.Result) string {
 	return notCheckedLabel + ": " + strings.Join(names, ", ")
 }
 
-// Notes returns the lines that accompany a verdict: the store's documented guarantee, and the warnings.
-func Notes(r run.Result) (notes []string) {
+// VerdictNotes returns the lines that accompany a verdict: the store's documented guarantee, and the warnings.
+func VerdictNotes(r run.Result) (notes []string) {
 	if g := r.Guarantee; g != nil && g.Text != "" {
 		notes = append(notes, "guarantee: "+g.Text)
 	}
@@ -121,5 +121,5 @@ func Notes(r run.Result) (notes []string) {
 	return notes
 }
 
-// Injected reports whether a fault was ever active.
-func Injected(f run.Fault) bool { return f.Start != 0 || f.End != 0 }
+// WasInjected reports whether a fault was ever active.
+func WasInjected(f run.Fault) bool { return f.Start != 0 || f.End != 0 }

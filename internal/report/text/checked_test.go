@@ -13,8 +13,8 @@ import (
 func renderAllFormats(t *testing.T, r run.Result) map[string]string {
 	t.Helper()
 	var text, md, junit, github bytes.Buffer
-	err := errors.Join(Text(&text, r, false), Summary(&md, nil, r), JUnit(&junit, nil, r),
-		GitHub(&github, Outcome{Result: r}, ""))
+	err := errors.Join(WriteFullResult(&text, r, false), WriteMarkdownSummary(&md, nil, r), WriteJUnit(&junit, nil, r),
+		WriteGitHubAnnotations(&github, Outcome{Result: r}, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,10 +27,10 @@ func TestChecksWithoutDataAreNotShownAsPassed(t *testing.T) {
 		all := renderAllFormats(t, run.Result{
 			Schema: run.ResultSchema, Verdict: run.Fail, Why: "n1 exited",
 			FailedNodes: []run.FailedNode{{Node: "n1", State: "exited", LogTail: []string{"starting", "no such file"}}},
-			Faults:      []run.Fault{{ID: "f1", Kind: "disk.delay", Bit: run.BitUnmeasured, Healed: run.HealedYes}},
+			Faults:      []run.Fault{{ID: "f1", Kind: "disk.delay", Bit: run.EffectUnmeasured, Healed: run.HealedYes}},
 			Consistency: run.Consistency{Verdict: word}, Durability: run.Durability{Verdict: word},
 			Load: run.Load{Verdict: word}, Host: run.Noise{Noise: host},
-			Diagnosis: run.Diagnosis{Answer: run.None, Text: "nothing was slow"},
+			Diagnosis: run.Diagnosis{Answer: run.AnswerNoSlowdown, Text: "nothing was slow"},
 		})
 		for format, text := range all {
 			want := []string{"not checked", "not injected", "no such file"}
@@ -71,7 +71,7 @@ func TestNotCheckedNoteNamesOnlySkippedChecks(t *testing.T) {
 	} {
 		r := passingResult()
 		tt.change(&r)
-		if got := Unchecked(r); got != tt.want {
+		if got := SkippedChecksNote(r); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"brownout/internal/run"
 )
 
-// Conflicts returns all violations of a result: first those of linearizability, then those that the workload's own
+// AllViolations returns all violations of a result: first those of linearizability, then those that the workload's own
 // checks found.
-func Conflicts(r run.Result) []run.Conflict {
+func AllViolations(r run.Result) []run.Conflict {
 	all := slices.Clone(r.Consistency.Violations)
 	for _, c := range slices.Concat(r.Checks, r.Consistency.Checks) {
 		all = append(all, c.Violations...)
@@ -21,20 +21,20 @@ func Conflicts(r run.Result) []run.Conflict {
 	return all
 }
 
-// Sentence summarizes a consistency violation in one sentence. The full proof, with exact times, is in the checker's
+// DescribeViolation summarizes a consistency violation in one sentence. The full proof, with exact times, is in the checker's
 // explanation.
-func Sentence(v run.Conflict) string {
+func DescribeViolation(v run.Conflict) string {
 	if s := describeStaleRead(v); s != "" {
 		return s
 	}
 	if v.Core != nil && v.Brief == "" {
 		return v.Text // the history may come from another tool and have synthetic times, so do not round them
 	}
-	return Rounded(cmp.Or(v.Brief, v.Text))
+	return RoundMeasurements(cmp.Or(v.Brief, v.Text))
 }
 
-// LossExample describes a lost write in one sentence.
-func LossExample(l run.LostWrite) string { return Rounded(cmp.Or(l.Brief, l.Text)) }
+// DescribeLostWrite describes a lost write in one sentence.
+func DescribeLostWrite(l run.LostWrite) string { return RoundMeasurements(cmp.Or(l.Brief, l.Text)) }
 
 // describeStaleRead describes a read that returned an older value than an earlier acknowledged write had set. It
 // returns "" for any other kind of conflict.
@@ -55,7 +55,7 @@ func describeStaleRead(v run.Conflict) string {
 	if read.Kind != hist.Get || write.Return > read.Call {
 		return ""
 	}
-	var terms historyformat.Words
+	var terms historyformat.Terminology
 	written := string(write.Kind)
 	if write.Value != nil {
 		written += " " + formatValue(terms, write.Value, false)
@@ -64,16 +64,16 @@ func describeStaleRead(v run.Conflict) string {
 	if read.Result != nil {
 		found = "the older " + formatValue(terms, read.Result, true)
 	}
-	when := "at " + At(read.Call)
-	if At(read.Call) == At(write.Return) {
-		when = Duration(read.Call-write.Return) + " later"
+	when := "at " + FormatRunTime(read.Call)
+	if FormatRunTime(read.Call) == FormatRunTime(write.Return) {
+		when = FormatDuration(read.Call-write.Return) + " later"
 	}
 	return joinNonEmpty(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
-		written, withLabel(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
+		written, withLabel(" by ", write.Node), FormatRunTime(write.Return), cmp.Or(read.Node, "a read"), found, when))
 }
 
-// LossCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
-func LossCount(d run.Durability) string {
+// DescribeLostWriteCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
+func DescribeLostWriteCount(d run.Durability) string {
 	keys := map[string]bool{}
 	for _, l := range d.Lost {
 		keys[l.Key] = true
@@ -86,9 +86,9 @@ func LossCount(d run.Durability) string {
 		on)
 }
 
-// LossGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.
+// DescribeLostWriteGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.
 // The numbers add up to the total of lost writes.
-func LossGroups(d run.Durability) (groups []string) {
+func DescribeLostWriteGroups(d run.Durability) (groups []string) {
 	all := len(d.Lost) + d.Unlisted
 	rest := all
 	for _, l := range d.Losses {
@@ -96,9 +96,9 @@ func LossGroups(d run.Durability) (groups []string) {
 		if l.Writes == all {
 			count = "all"
 		}
-		when := "from " + At(l.First) + " to " + At(l.Last)
-		if At(l.First) == At(l.Last) {
-			when = "at " + At(l.First)
+		when := "from " + FormatRunTime(l.First) + " to " + FormatRunTime(l.Last)
+		if FormatRunTime(l.First) == FormatRunTime(l.Last) {
+			when = "at " + FormatRunTime(l.First)
 		}
 		groups = append(groups, joinNonEmpty(" ", count, "acknowledged", withLabel("by ", l.Node), when))
 		rest -= l.Writes

@@ -47,7 +47,7 @@ func newCycle(v run.Conflict) *Cycle {
 			lines = append(lines, "and "+quantity.Plural(more, "more step"))
 		}
 		if !v.Untimed {
-			lines[0] += ", ended at " + quantity.At(v.Steps[i].At)
+			lines[0] += ", ended at " + quantity.TimeOffset(v.Steps[i].At)
 		}
 		box := CycleBox{Top: c.Height, Height: len(lines)*lineHeight + 10, Sentence: v.Steps[i].Text}
 		for n, line := range lines {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Why returns a one-sentence diagnosis of what slowed a run's clients, or "" if there is no diagnosis.
-func Why(d run.Diagnosis) string {
+// SummarizeDiagnosis returns a one-sentence diagnosis of what slowed a run's clients, or "" if there is no diagnosis.
+func SummarizeDiagnosis(d run.Diagnosis) string {
 	if d.Answer == "" {
 		return ""
 	}
@@ -21,7 +21,7 @@ func Why(d run.Diagnosis) string {
 	}
 	slow := 0
 	for _, t := range d.Slow {
-		if t.Answer != run.Hidden {
+		if t.Answer != run.AnswerNoClientImpact {
 			slow++
 		}
 	}
@@ -31,8 +31,8 @@ func Why(d run.Diagnosis) string {
 	return text
 }
 
-// Bottleneck returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no bottleneck.
-func Bottleneck(d run.Diagnosis) []string {
+// BottleneckLines returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no bottleneck.
+func BottleneckLines(d run.Diagnosis) []string {
 	if d.Bottleneck == nil || d.Answer == run.NotChecked {
 		return nil
 	}
@@ -42,14 +42,14 @@ func Bottleneck(d run.Diagnosis) []string {
 // Diagnosis prints the diagnosis of a run's slowdowns, with its evidence, as terminal text.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	b := t.newPrinter()
-	if why := cmp.Or(Why(d), d.Text); len(d.Slow) == 0 && why != "" {
+	if why := cmp.Or(SummarizeDiagnosis(d), d.Text); len(d.Slow) == 0 && why != "" {
 		b.printf("%s\n", why)
 	}
 	for i, t := range d.Slow {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		b.printf("%s to %s  %s\n", At(t.Start), At(t.End), t.Text)
+		b.printf("%s to %s  %s\n", FormatRunTime(t.Start), FormatRunTime(t.End), t.Text)
 		for _, s := range t.Suspects {
 			printSuspectedCause(b, t, s)
 		}
@@ -58,9 +58,9 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 			for _, f := range t.Felt {
 				before := ""
 				if f.Before > 0 {
-					before = Quantity(f.Before, f.Unit) + " → "
+					before = FormatQuantity(f.Before, f.Unit) + " → "
 				}
-				b.printf("    %-12s %s%s\n", f.What, before, Quantity(f.Now, f.Unit))
+				b.printf("    %-12s %s%s\n", f.What, before, FormatQuantity(f.Now, f.Unit))
 			}
 		}
 		if len(t.RuledOut) > 0 {
@@ -74,7 +74,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		if b.Len() > 0 {
 			b.WriteByte('\n')
 		}
-		b.printf("Bottleneck: %s\n", Rounded(x.Text))
+		b.printf("Bottleneck: %s\n", RoundMeasurements(x.Text))
 		printEvidence(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
 	}
 	if len(d.Accounts) > 0 {
@@ -84,9 +84,9 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		printLinks(b, d.Accounts[0])
 	}
 	switch d.Method {
-	case run.ByRequests:
+	case run.MethodRequestTracing:
 		b.WriteString("\nMethod: requests, timed in the kernel\n")
-	case run.ByMeters:
+	case run.MethodNodeMetrics:
 		b.printf("\nMethod: meters, because %s\n", d.MethodWhy)
 	}
 	for _, m := range d.Missing {
@@ -105,13 +105,13 @@ func printSuspectedCause(b *printer, t run.SlowTime, s run.Suspect) {
 	explains := ""
 	switch {
 	case s.Share == nil:
-	case t.Answer == run.Several:
-		share = fmt.Sprintf(", %s %% of the slowdown", quantity.Digits(100**s.Share))
-	case t.Answer == run.Named:
-		explains = fmt.Sprintf("; it explains %s %% of the added latency", quantity.Digits(100**s.Share))
+	case t.Answer == run.AnswerSeveralCauses:
+		share = fmt.Sprintf(", %s %% of the slowdown", quantity.ThreeDigits(100**s.Share))
+	case t.Answer == run.AnswerSingleCause:
+		explains = fmt.Sprintf("; it explains %s %% of the added latency", quantity.ThreeDigits(100**s.Share))
 	}
 	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
-		s.Culprit, s.Node, role, At(s.Onset), share, s.Confidence, explains)
+		s.Culprit, s.Node, role, FormatRunTime(s.Onset), share, s.Confidence, explains)
 	printEvidence(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
 }
 

@@ -39,9 +39,9 @@ type DiagramBar struct {
 }
 
 // NewDiagram lays out a violation. If it returns an error, the diagram is usable but has no timeline.
-func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (Diagram, error) {
+func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Terminology) (Diagram, error) {
 	d := Diagram{
-		Heading: joinNonEmpty(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(Sentence(v), v.Key+": "),
+		Heading: joinNonEmpty(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(DescribeViolation(v), v.Key+": "),
 		Proof: slices.Concat([]string{v.Text}, v.Arrows, v.Context), Again: v.Again, Cycle: newCycle(v),
 	}
 	if d.Cycle != nil {
@@ -49,7 +49,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (
 	}
 	conflictOps, err := decodeConflictOps(&v)
 	for _, s := range v.Steps {
-		d.Rows = append(d.Rows, DiagramBar{Text: Rounded(s.Text), Conflicting: true, start: s.At, end: s.At})
+		d.Rows = append(d.Rows, DiagramBar{Text: RoundMeasurements(s.Text), Conflicting: true, start: s.At, end: s.At})
 	}
 	for _, o := range conflictOps {
 		if o.Client < 0 { // this entry is the key's initial value, which has no time and so gets no row
@@ -80,7 +80,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (
 	for _, f := range faults {
 		if f.End > f.Start && f.Start <= to && f.End >= from {
 			band := DiagramBar{Text: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f)), start: f.Start, end: f.End}
-			band.Time = At(f.Start) + " to " + At(f.End)
+			band.Time = FormatRunTime(f.Start) + " to " + FormatRunTime(f.End)
 			band.setPosition(from, to)
 			d.Faults = append(d.Faults, band)
 		}
@@ -89,13 +89,13 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Words) (
 }
 
 // describeOp returns an operation's kind, values, outcome and node as a phrase.
-func describeOp(terms historyformat.Words, o *hist.Op) string {
+func describeOp(terms historyformat.Terminology, o *hist.Op) string {
 	return terms.Kind(o) + opValuesAndOutcome(terms, o) + withLabel(" on ", o.Node)
 }
 
 // chooseTimeFormat returns the shortest time format in which the different start times of rows look different.
 func chooseTimeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
-	for _, format := range []func(int64) string{At, quantity.At} {
+	for _, format := range []func(int64) string{FormatRunTime, quantity.TimeOffset} {
 		distinct := !v.Untimed
 		for i := 1; i < len(rows); i++ {
 			a, b := rows[i-1].start, rows[i].start
@@ -135,5 +135,5 @@ func (d Diagram) renderPage(runID string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render a violation: %w", err)
 	}
-	return []byte(escape.Visible(b.String())), nil
+	return []byte(escape.NonGraphic(b.String())), nil
 }

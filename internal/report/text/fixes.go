@@ -16,15 +16,15 @@ func printFixes(b *printer, r run.Result) {
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		b.printf("  %s  %s\n", b.withVerdictSymbol(string(f.TookHold), f.ID), Fixed(r, f))
-		if f.TookHold != run.BitYes && f.Why != "" {
+		b.printf("  %s  %s\n", b.withVerdictSymbol(string(f.TookHold), f.ID), DescribeFix(r, f))
+		if f.TookHold != run.EffectVerified && f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
 	}
 }
 
-// Fixed returns one line that describes a mitigation (a fix) and how much of the fault's client impact it removed.
-func Fixed(r run.Result, f run.Fix) string {
+// DescribeFix returns one line that describes a mitigation (a fix) and how much of the fault's client impact it removed.
+func DescribeFix(r run.Result, f run.Fix) string {
 	what := f.Kind
 	for _, fault := range r.Faults {
 		switch {
@@ -46,9 +46,9 @@ func Fixed(r run.Result, f run.Fix) string {
 		what += " on " + strings.Join(f.Nodes, ", ")
 	}
 	switch f.TookHold {
-	case run.BitNo:
+	case run.EffectAbsent:
 		return what + ": did not take effect"
-	case run.BitYes:
+	case run.EffectVerified:
 	default:
 		what += " (not verified)"
 	}
@@ -62,12 +62,12 @@ func Fixed(r run.Result, f run.Fix) string {
 // mitigation f and after it.
 func formatFixMetric(f run.Fix) string {
 	name := f.Lost
-	show := func(p *run.Pace) string { return Duration(p.P50) }
+	show := func(p *run.Pace) string { return FormatDuration(p.P50) }
 	switch f.Lost {
 	case "p99":
-		show = func(p *run.Pace) string { return Duration(p.P99) }
+		show = func(p *run.Pace) string { return FormatDuration(p.P99) }
 	case "throughput":
-		show = func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }
+		show = func(p *run.Pace) string { return quantity.ThreeDigits(p.Throughput) + "/s" }
 	default:
 		name = "p50"
 	}
@@ -103,13 +103,13 @@ func printFixesMarkdown(b *printer, r run.Result) {
 			return strings.Join(words, " → ")
 		}
 		about := f.Why
-		if f.TookHold == run.BitYes && f.Fixed != nil {
+		if f.TookHold == run.EffectVerified && f.Fixed != nil {
 			about = formatRestoredShare(f)
 		}
-		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
-			Mark(string(f.TookHold)), f.TookHold,
-			column(func(p *run.Pace) string { return Duration(p.P50) }),
-			column(func(p *run.Pace) string { return Duration(p.P99) }),
-			column(func(p *run.Pace) string { return quantity.Digits(p.Throughput) + "/s" }), about)
+		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(DescribeFix(r, f), ": ", 2)[0],
+			VerdictSymbol(string(f.TookHold)), f.TookHold,
+			column(func(p *run.Pace) string { return FormatDuration(p.P50) }),
+			column(func(p *run.Pace) string { return FormatDuration(p.P99) }),
+			column(func(p *run.Pace) string { return quantity.ThreeDigits(p.Throughput) + "/s" }), about)
 	}
 }

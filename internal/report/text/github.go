@@ -28,11 +28,11 @@ func (r Remark) Place() string {
 }
 
 // Remarks returns one remark for each unmet expectation of a run, preceded by the verdict's reason if no expectation
-// covers it. Remarks for the run's [Notes] and for its skipped checks follow. A run that passed has only the remarks
+// covers it. Remarks for the run's [VerdictNotes] and for its skipped checks follow. A run that passed has only the remarks
 // for notes and skipped checks.
 func Remarks(o Outcome) []Remark {
 	all := problemRemarks(o)
-	for _, note := range append(Notes(o.Result), Unchecked(o.Result)) {
+	for _, note := range append(VerdictNotes(o.Result), SkippedChecksNote(o.Result)) {
 		if note != "" {
 			all = append(all, Remark{File: o.File, Text: strings.TrimPrefix(note, "warning: ")})
 		}
@@ -54,7 +54,7 @@ func problemRemarks(o Outcome) (all []Remark) {
 		if e.Verdict == run.Pass {
 			continue
 		}
-		text := joinNonEmpty(": ", e.Text, cmp.Or(e.Why, Observed(e)))
+		text := joinNonEmpty(": ", e.Text, cmp.Or(e.Why, FormatObserved(e)))
 		r := Remark{e.Verdict != run.Inconclusive, e.File, e.Line, text}
 		all = append(all, r)
 		verdictCovered = verdictCovered || r.Broken == failed
@@ -65,9 +65,9 @@ func problemRemarks(o Outcome) (all []Remark) {
 	return all
 }
 
-// GitHub writes a run's remarks as GitHub Actions annotations on the scenario's lines: errors for failed checks,
+// WriteGitHubAnnotations writes a run's remarks as WriteGitHubAnnotations Actions annotations on the scenario's lines: errors for failed checks,
 // warnings for inconclusive ones. root is the repository's directory.
-func GitHub(w io.Writer, o Outcome, root string) error {
+func WriteGitHubAnnotations(w io.Writer, o Outcome, root string) error {
 	var annotations []ci.Annotation
 	for _, r := range Remarks(o) {
 		a := ci.Annotation{IsError: r.Broken, Line: r.Line, Title: "brownout: " + o.Scenario, Text: r.Text}
@@ -79,9 +79,9 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 	return ci.WriteAnnotations(w, annotations)
 }
 
-// StepSummary writes a GitHub Actions step summary of several runs. existingBytes is the summary's current size, which
-// matters because GitHub drops a summary that is too long.
-func StepSummary(w io.Writer, all []Outcome, existingBytes int64) error {
+// WriteGitHubStepSummary writes a WriteGitHubAnnotations Actions step summary of several runs. existingBytes is the summary's current size, which
+// matters because WriteGitHubAnnotations drops a summary that is too long.
+func WriteGitHubStepSummary(w io.Writer, all []Outcome, existingBytes int64) error {
 	const minUsefulBytes = 1000 // less space than this cannot hold a useful summary
 	if available := maxSummaryBytes - existingBytes; available > minUsefulBytes {
 		return writeCombinedSummary(w, all, int(available))
@@ -89,7 +89,7 @@ func StepSummary(w io.Writer, all []Outcome, existingBytes int64) error {
 	return nil
 }
 
-// relativeToRoot returns a file's path relative to the directory root, which is the form that GitHub expects. It
+// relativeToRoot returns a file's path relative to the directory root, which is the form that WriteGitHubAnnotations expects. It
 // returns file unchanged if the file is outside root.
 func relativeToRoot(root, file string) string {
 	path, err := filepath.Abs(file)

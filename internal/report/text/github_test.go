@@ -37,12 +37,12 @@ func TestGitHubAnnotationsMarkFailuresAsErrorsAndInconclusiveRunsAsWarnings(t *t
 			"::error file=" + here +
 				"/a.yaml,title=brownout%3A s::why\n::warning title=brownout%3A s::errors = 0: 100%25%0Aof them\n",
 		},
-		{"an unsupported host", Outcome{Scenario: "s", Code: 5, Err: errors.ErrUnsupported}, "::warning title=brownout%3A s::unsupported operation\n"},
-		{"a directory that is not empty", Outcome{Scenario: "s", Code: 2, Err: errors.New("not empty")}, "::error title=brownout%3A s::not empty\n"},
+		{"an unsupported host", Outcome{Scenario: "s", ExitCode: 5, Err: errors.ErrUnsupported}, "::warning title=brownout%3A s::unsupported operation\n"},
+		{"a directory that is not empty", Outcome{Scenario: "s", ExitCode: 2, Err: errors.New("not empty")}, "::error title=brownout%3A s::not empty\n"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var b strings.Builder
-			if err := GitHub(&b, tt.one, root); err != nil || b.String() != tt.want {
+			if err := WriteGitHubAnnotations(&b, tt.one, root); err != nil || b.String() != tt.want {
 				t.Errorf("%v, got\n%s\nwant\n%s", err, b.String(), tt.want)
 			}
 		})
@@ -63,7 +63,7 @@ func TestGitHubStepSummaryStaysWithinSizeLimit(t *testing.T) {
 		some, tail bool
 	}{{0, true, false}, {maxSummaryBytes - 1500, true, true}, {maxSummaryBytes, false, false}} {
 		var b strings.Builder
-		if err := StepSummary(&b, all, tt.before); err != nil {
+		if err := WriteGitHubStepSummary(&b, all, tt.before); err != nil {
 			t.Fatal(err)
 		}
 		if (b.Len() > 0) != tt.some || strings.Contains(b.String(), "(truncated;") != tt.tail ||

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// JUnit writes a result as JUnit XML. It writes one test case for each expectation, for linearizability, for
+// WriteJUnit writes a result as WriteJUnit XML. It writes one test case for each expectation, for linearizability, for
 // durability, for each fault's verification, and for the run as a whole.
 //
 // A missed expectation is a failure. An inconclusive expectation is an error. A history check that had no data is
@@ -20,12 +20,12 @@ import (
 //
 // Class and name are unique among the runs in one directory. CI systems keep only one of two duplicate test cases, and
 // it may not be the one that failed.
-func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return ci.WriteSuite(w, newJUnitSuite(r)) }
+func WriteJUnit(w io.Writer, _ fs.FS, r run.Result) error { return ci.WriteSuite(w, newJUnitSuite(r)) }
 
 // junitClassName returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
 // one directory have different names.
 func junitClassName(scenario string, number int) string {
-	scenario = escape.Line(scenario)
+	scenario = escape.SingleLine(scenario)
 	if number > 1 {
 		return fmt.Sprintf("brownout.%s.%d", scenario, number)
 	}
@@ -36,19 +36,19 @@ func junitClassName(scenario string, number int) string {
 const verdictSkipped run.Verdict = run.NotChecked
 
 func newJUnitSuite(r run.Result) ci.Suite {
-	r = Checked(r)
+	r = MarkSkippedChecks(r)
 	s := ci.Suite{Name: junitClassName(r.Scenario, r.Number)}
-	out := Notes(r)
+	out := VerdictNotes(r)
 	for _, line := range RecoveryLines(r.Recovery) {
 		out = append(out, "recovery: "+line)
 	}
-	if why := Why(r.Diagnosis); why != "" {
+	if why := SummarizeDiagnosis(r.Diagnosis); why != "" {
 		out = append(out, "diagnosis: "+why)
 	}
-	for _, line := range Bottleneck(r.Diagnosis) {
+	for _, line := range BottleneckLines(r.Diagnosis) {
 		out = append(out, "bottleneck: "+line)
 	}
-	s.Output = escape.Visible(strings.Join(out, "\n"))
+	s.Output = escape.NonGraphic(strings.Join(out, "\n"))
 	add := func(name string, v run.Verdict, kind, message, details string) {
 		if v == verdictSkipped {
 			message = strings.TrimSuffix(notCheckedLabel+": "+message, ": ")
@@ -56,8 +56,8 @@ func newJUnitSuite(r run.Result) ci.Suite {
 		s.Add(ci.Case{Name: name, Verdict: v, Message: message, Type: kind, Details: details})
 	}
 	for _, e := range r.Expectations {
-		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmp.Or(e.Why, Observed(e)),
-			strings.TrimSpace(Observed(e)+"\n"+Where(e)))
+		add("expect: "+e.Text, e.Verdict, string(e.Verdict), cmp.Or(e.Why, FormatObserved(e)),
+			strings.TrimSpace(FormatObserved(e)+"\n"+ExpectationPosition(e)))
 	}
 	var conflicts []string
 	for _, v := range r.Consistency.Violations {
@@ -77,11 +77,11 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	}
 	for _, f := range r.Faults {
 		v := run.Inconclusive
-		message := fmt.Sprintf("%s, %s. %s", Effect(f.Bit), Heal(f.Healed), f.Why)
+		message := fmt.Sprintf("%s, %s. %s", EffectLabel(f.Bit), HealLabel(f.Healed), f.Why)
 		switch {
-		case f.Bit == run.BitYes && f.Healed == run.HealedYes:
+		case f.Bit == run.EffectVerified && f.Healed == run.HealedYes:
 			v = run.Pass
-		case !Injected(f):
+		case !WasInjected(f):
 			message = "not injected. " + f.Why
 		}
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
@@ -92,10 +92,10 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	}
 	for _, e := range r.LoadEntries {
 		add("load: "+e.Label(), passIfVerified(e.Verified), "load", e.Why,
-			"requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
+			"requested "+e.Requested+"\nmeasured "+DescribeOfferedLoad(e))
 	}
 	for _, a := range r.Actions {
-		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", ActionOutcome(a), Acted(a))
+		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", DescribeActionOutcome(a), DescribeAction(a))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))
 	var end int64
@@ -108,7 +108,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 
 // verdictCaseBody returns the body of the test case "verdict": the notes, and the end of each failed node's log.
 func verdictCaseBody(r run.Result) string {
-	lines := Notes(r)
+	lines := VerdictNotes(r)
 	for _, n := range r.FailedNodes {
 		lines = append(lines, n.Node+" "+n.State)
 		if n.FirstError != "" {
@@ -126,7 +126,7 @@ func verdictCaseBody(r run.Result) string {
 
 // passIfVerified returns [run.Pass] if a probe verified the effect, and [run.Inconclusive] otherwise.
 func passIfVerified(b run.Bit) run.Verdict {
-	if b == run.BitYes {
+	if b == run.EffectVerified {
 		return run.Pass
 	}
 	return run.Inconclusive

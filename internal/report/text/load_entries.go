@@ -37,22 +37,22 @@ func printLoadEntries(b *printer, r run.Result) {
 	}
 	b.WriteString("\nLoad entries\n")
 	printWithRepetitions(b, r.LoadEntries, func(e run.LoadEntry) repetition {
-		return repetition{e.ID, e.Label(), e.Verified == run.BitYes, e.End > e.Start, e.Recovery}
+		return repetition{e.ID, e.Label(), e.Verified == run.EffectVerified, e.End > e.Start, e.Recovery}
 	}, func(e run.LoadEntry) {
 		if e.End == e.Start {
 			b.printf("  %s  not started\n      requested %s; %s\n", e.Label(), e.Requested, e.Why)
 			return
 		}
-		b.printf("  %s %s for %s: %s\n", e.Label(), formatWithAtPrefix(e.Start), Duration(e.End-e.Start), e.Requested)
+		b.printf("  %s %s for %s: %s\n", e.Label(), formatWithAtPrefix(e.Start), FormatDuration(e.End-e.Start), e.Requested)
 		b.printf("      %s  recovery time: %s\n",
-			b.withVerdictSymbol(string(e.Verified), Effect(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery},
+			b.withVerdictSymbol(string(e.Verified), EffectLabel(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery},
 				r.Phases))
-		b.printf("      %s\n", LoadMeasured(e))
+		b.printf("      %s\n", DescribeOfferedLoad(e))
 	})
 }
 
-// LoadMeasured describes the load that was actually offered during a scheduled change of the load.
-func LoadMeasured(e run.LoadEntry) string {
+// DescribeOfferedLoad describes the load that was actually offered during a scheduled change of the load.
+func DescribeOfferedLoad(e run.LoadEntry) string {
 	var shares []string
 	for _, s := range e.Shares {
 		shares = append(shares, fmt.Sprintf("%s %.0f %%", s.Name, 100*s.Offered))
@@ -71,8 +71,8 @@ func printLoadEntriesMarkdown(b *printer, entries []run.LoadEntry, phases []run.
 	b.WriteString("\n## Load entries\n\n| entry | requested | measured | verified | recovery time |\n")
 	b.WriteString("|---|---|---|---|---|\n")
 	for _, e := range entries {
-		b.printf("| %s | %s | %s | %s %s | %s |\n", e.Label(), e.Requested, LoadMeasured(e),
-			Mark(string(e.Verified)), e.Verified, formatRecoveryTime(run.Fault{Recovery: e.Recovery}, phases))
+		b.printf("| %s | %s | %s | %s %s | %s |\n", e.Label(), e.Requested, DescribeOfferedLoad(e),
+			VerdictSymbol(string(e.Verified)), e.Verified, formatRecoveryTime(run.Fault{Recovery: e.Recovery}, phases))
 	}
 }
 
@@ -107,15 +107,15 @@ func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repet
 		if n == 1 {
 			continue
 		}
-		mark := run.BitYes
+		mark := run.EffectVerified
 		times := ""
 		if verified < n {
-			mark = run.BitNo
+			mark = run.EffectAbsent
 		}
 		slices.Sort(recoveries)
 		if len(recoveries) > 0 {
 			times = fmt.Sprintf("recovery time: median %s, max %s",
-				Duration(recoveries[len(recoveries)/2]), Duration(recoveries[len(recoveries)-1]))
+				FormatDuration(recoveries[len(recoveries)/2]), FormatDuration(recoveries[len(recoveries)-1]))
 		}
 		count := func(n int, what string) string {
 			if n == 0 {

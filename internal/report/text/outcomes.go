@@ -23,10 +23,10 @@ type Outcome struct {
 	Number   int    // sequence number among the runs of this scenario
 	Seed     uint64
 	Dir      string
-	Code     int           // exit code of this run alone
+	ExitCode int           // exit code of this run alone
 	Result   run.Result    // the zero value if the run produced no verdict
 	Err      error         // reason why the run produced no verdict
-	Took     time.Duration // wall time, including the checks
+	WallTime time.Duration // wall time, including the checks
 	Again    bool          // whether the run was inconclusive and was retried, so that it does not count
 }
 
@@ -39,7 +39,7 @@ func (o Outcome) status() string {
 		return string(o.Result.Verdict)
 	case errors.Is(o.Err, errors.ErrUnsupported):
 		return "unsupported"
-	case o.Code == run.Inconclusive.ExitCode():
+	case o.ExitCode == run.Inconclusive.ExitCode():
 		return string(run.Inconclusive)
 	}
 	return "not run"
@@ -57,7 +57,7 @@ func (o Outcome) fullReason() string {
 func (o Outcome) Reason() string {
 	if r := o.Result; r.Verdict == run.Violation {
 		if len(r.Durability.Lost) > 1 {
-			return LossCount(r.Durability) + "; " + briefReason(r)
+			return DescribeLostWriteCount(r.Durability) + "; " + briefReason(r)
 		}
 		return briefReason(r)
 	}
@@ -71,8 +71,8 @@ var statusOrder = []string{
 	string(run.Pass),
 }
 
-// Count returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
-func Count(all []Outcome) string {
+// FormatVerdictCounts returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
+func FormatVerdictCounts(all []Outcome) string {
 	count := map[string]int{}
 	retried := 0
 	for _, o := range all {
@@ -99,10 +99,10 @@ func Count(all []Outcome) string {
 	return text
 }
 
-// Tally prints the number of runs per verdict and a line for each run.
-func Tally(w io.Writer, all []Outcome) error {
+// WriteRunList prints the number of runs per verdict and a line for each run.
+func WriteRunList(w io.Writer, all []Outcome) error {
 	b := Terminal{}.newPrinter()
-	b.printf("%s\n", Count(all))
+	b.printf("%s\n", FormatVerdictCounts(all))
 	printOutcomes(b, all)
 	return b.writeWrapped(w)
 }
@@ -118,14 +118,14 @@ func printOutcomes(b *printer, all []Outcome) {
 			why = "(retried) " + why
 		}
 		b.printf("  %-12s  %-*s  seed %-6d  %s\n", o.status(), width, o.Dir, o.Seed, why)
-		for _, note := range Notes(o.Result) {
+		for _, note := range VerdictNotes(o.Result) {
 			b.printf("  %-12s  %s\n", "", note)
 		}
 	}
 }
 
-// JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. It omits retried runs.
-func JUnitOfAll(w io.Writer, all []Outcome) error {
+// WriteCombinedJUnit writes one JUnit file for several runs, as [WriteJUnit] does for one. It omits retried runs.
+func WriteCombinedJUnit(w io.Writer, all []Outcome) error {
 	var suites []ci.Suite
 	for _, o := range all {
 		switch {
@@ -144,7 +144,7 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 // writeCombinedSummary writes one Markdown page for several runs, truncated to maxBytes.
 func writeCombinedSummary(w io.Writer, all []Outcome, maxBytes int) error {
 	var tally strings.Builder
-	if err := Tally(&tally, all); err != nil {
+	if err := WriteRunList(&tally, all); err != nil {
 		return err
 	}
 	page := newMarkdownPrinter()
@@ -153,22 +153,22 @@ func writeCombinedSummary(w io.Writer, all []Outcome, maxBytes int) error {
 		switch {
 		case o.Again:
 		case o.hasResult():
-			if err := Summary(page, nil, o.Result); err != nil {
+			if err := WriteMarkdownSummary(page, nil, o.Result); err != nil {
 				return err
 			}
 			page.WriteByte('\n')
 		default:
 			page.printf("# %s %s: %s\n\n%s\n\n",
-				Mark(string(run.Inconclusive)), strings.ToUpper(o.status()), o.Scenario, o.fullReason())
+				VerdictSymbol(string(run.Inconclusive)), strings.ToUpper(o.status()), o.Scenario, o.fullReason())
 		}
 	}
 	_, err := w.Write(truncatePage(page.Bytes(), maxBytes))
 	return err
 }
 
-// Folder writes one junit.xml and one summary.md into a directory of runs. They cover the given runs and the earlier
+// WriteCombinedReports writes one junit.xml and one summary.md into a directory of runs. They cover the given runs and the earlier
 // runs in that directory.
-func Folder(folder string, all []Outcome) error {
+func WriteCombinedReports(folder string, all []Outcome) error {
 	known := map[string]bool{}
 	for _, o := range all {
 		known[filepath.Clean(o.Dir)] = true
@@ -185,12 +185,12 @@ func Folder(folder string, all []Outcome) error {
 		}
 		if r, err := run.ReadResult(run.FS(dir)); err == nil {
 			earlier = append(earlier,
-				Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
+				Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, ExitCode: r.ExitCode, Result: r})
 		}
 	}
 	all = append(earlier, all...)
 	var junit, page bytes.Buffer
-	if err := errors.Join(JUnitOfAll(&junit, all), writeCombinedSummary(&page, all, maxSummaryBytes)); err != nil {
+	if err := errors.Join(WriteCombinedJUnit(&junit, all), writeCombinedSummary(&page, all, maxSummaryBytes)); err != nil {
 		return err
 	}
 	return errors.Join(

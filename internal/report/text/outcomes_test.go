@@ -25,15 +25,15 @@ func TestJUnitCaseNamesAreUniqueAcrossRuns(t *testing.T) {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := Write(dir, os.DirFS(dir), r); err != nil {
+		if err := WriteReports(dir, os.DirFS(dir), r); err != nil {
 			t.Fatal(err)
 		}
-		if n > 1 { // leave out run 1, which stands for an earlier run that [Folder] must find on disk
+		if n > 1 { // leave out run 1, which stands for an earlier run that [WriteCombinedReports] must find on disk
 			all = append(all, Outcome{Scenario: r.Scenario, Number: n, Dir: dir, Result: r})
 		}
 	}
-	all = append(all, Outcome{Scenario: "other", Number: 1, Dir: filepath.Join(folder, "other-1"), Code: 5, Err: errors.ErrUnsupported})
-	if err := Folder(folder, all); err != nil {
+	all = append(all, Outcome{Scenario: "other", Number: 1, Dir: filepath.Join(folder, "other-1"), ExitCode: 5, Err: errors.ErrUnsupported})
+	if err := WriteCombinedReports(folder, all); err != nil {
 		t.Fatal(err)
 	}
 	each, err := filepath.Glob(filepath.Join(folder, "*", run.JUnitFile))
@@ -84,12 +84,12 @@ func TestRunListCountsRunsPerVerdictAndShowsEachReason(t *testing.T) {
 	missed := sampleResults["fail"]
 	all := []Outcome{
 		{Scenario: "a", Dir: "runs/a", Seed: 1, Result: passingResult()},
-		{Scenario: "b", Dir: "runs/b", Seed: 2, Code: 1, Result: missed},
-		{Scenario: "c", Dir: "runs/c", Seed: 3, Code: 5, Err: fmt.Errorf("disk.delay: %w", errors.ErrUnsupported)},
-		{Scenario: "d", Dir: "runs/d", Seed: 4, Code: 4, Err: errors.New("nothing to judge")},
+		{Scenario: "b", Dir: "runs/b", Seed: 2, ExitCode: 1, Result: missed},
+		{Scenario: "c", Dir: "runs/c", Seed: 3, ExitCode: 5, Err: fmt.Errorf("disk.delay: %w", errors.ErrUnsupported)},
+		{Scenario: "d", Dir: "runs/d", Seed: 4, ExitCode: 4, Err: errors.New("nothing to judge")},
 	}
 	var b strings.Builder
-	if err := Tally(&b, all); err != nil {
+	if err := WriteRunList(&b, all); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// OverheadWords returns a phrase that compares brownout's own CPU use with that of the nodes.
-func OverheadWords(o run.Overhead) string {
+// DescribeOverhead returns a phrase that compares brownout's own CPU use with that of the nodes.
+func DescribeOverhead(o run.Overhead) string {
 	words := fmt.Sprintf("testbed %s CPUs", formatCPUs(o, o.Testbed))
 	if o.Ratio > 0 {
 		words += fmt.Sprintf(", nodes %s CPUs, ratio %.2f", formatCPUs(o, o.Nodes), o.Ratio)
@@ -23,8 +23,8 @@ func OverheadWords(o run.Overhead) string {
 	return words
 }
 
-// OverheadParts lists the CPU use of each of brownout's own components, largest first.
-func OverheadParts(o run.Overhead) string {
+// DescribeOverheadParts lists the CPU use of each of brownout's own components, largest first.
+func DescribeOverheadParts(o run.Overhead) string {
 	parts := o.Parts.All()
 	slices.SortStableFunc(parts, func(a, b run.OverheadPart) int { return cmp.Compare(*b.CPU, *a.CPU) })
 	var words []string
@@ -46,6 +46,6 @@ func describeScrape(s *plan.Scrape) string {
 	if s == nil {
 		return ""
 	}
-	return joinNonEmpty(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.ScrapeEvery)),
+	return joinNonEmpty(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.DefaultScrapeInterval)),
 		withLabel("keep ", strings.Join(s.Keep, " ")))
 }

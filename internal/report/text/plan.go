@@ -14,15 +14,15 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Command is the command line of one node, with its placeholders expanded.
-type Command struct {
+// A NodeCommand is the command line of one node, with its placeholders expanded.
+type NodeCommand struct {
 	Node string
 	Argv []string
 	Init []string // command that runs before Argv if the node's disk is empty
 }
 
-// Plan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the expectations.
-func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
+// PrintPlan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the expectations.
+func (t Terminal) PrintPlan(w io.Writer, p *plan.Plan, commands []NodeCommand) error {
 	b := t.newPrinter()
 	b.printField("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
 	if p.Description != "" {
@@ -98,12 +98,12 @@ func printPlanCluster(b *printer, p *plan.Plan) {
 
 // formatNodeCommands returns one line per distinct command, with the nodes that run it. Unless full is set, it
 // shortens long commands.
-func formatNodeCommands(commands []Command, full bool) (lines []string) {
+func formatNodeCommands(commands []NodeCommand, full bool) (lines []string) {
 	const maxLen = 115
 	var order []string
 	nodes := map[string][]string{}
 	for _, c := range commands {
-		line := ShellWords(c.Argv...)
+		line := QuoteCommand(c.Argv...)
 		if nodes[line] == nil {
 			order = append(order, line)
 		}
@@ -126,8 +126,8 @@ func formatNodeCommands(commands []Command, full bool) (lines []string) {
 
 var shellSafePattern = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
 
-// ShellWords joins arguments into a command line, quoted for a POSIX shell.
-func ShellWords(argv ...string) string {
+// QuoteCommand joins arguments into a command line, quoted for a POSIX shell.
+func QuoteCommand(argv ...string) string {
 	words := slices.Clone(argv)
 	for i, a := range words {
 		if !shellSafePattern.MatchString(a) {
@@ -146,15 +146,15 @@ func describePlanLoad(l plan.Load) []string {
 	case l.Closed:
 		rate = "closed loop"
 	case l.OfMax > 0:
-		rate = "open loop at " + quantity.Digits(100*l.OfMax) + "% of the measured maximum"
+		rate = "open loop at " + quantity.ThreeDigits(100*l.OfMax) + "% of the measured maximum"
 	}
 	var mix []string
 	for _, s := range l.Mix {
-		mix = append(mix, s.Kind+" "+quantity.Digits(100*s.P)+"%")
+		mix = append(mix, s.Kind+" "+quantity.ThreeDigits(100*s.P)+"%")
 	}
 	retries := ""
 	preloaded := ""
-	if share := func(v float64) string { return quantity.Digits(100*v) + "%" }; l.Retries > 0 {
+	if share := func(v float64) string { return quantity.ThreeDigits(100*v) + "%" }; l.Retries > 0 {
 		retries = joinNonEmpty(", ", fmt.Sprint("retries ", l.Retries),
 			labelIfNonZero("backoff ", l.Backoff, quantity.Duration),
 			labelIfNonZero("jitter ", l.Jitter, share), labelIfNonZero("retry budget ", l.RetryBudget, share))
@@ -219,7 +219,7 @@ func describePlannedFault(f plan.Fault, baselineEnd time.Duration) string {
 	}
 	what := joinNonEmpty(" ", f.Kind, withLabel("on ", f.On), withLabel("from ", f.From), withLabel("to ", f.To),
 		withLabel("split ", f.Split))
-	return joinNonEmpty(": ", f.ID+"  "+when+"  "+what, joinNonEmpty(", ", Params(f.Params), profile,
+	return joinNonEmpty(": ", f.ID+"  "+when+"  "+what, joinNonEmpty(", ", FormatParams(f.Params), profile,
 		withLabel("plane ", f.Plane), withLabel("follow ", f.Follow), withLabel("provider ", f.Provider)))
 }
 

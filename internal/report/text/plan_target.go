@@ -88,24 +88,24 @@ func describeProgram(p *plan.Program, replica bool) string {
 
 // describeQuery describes how brownout asks a node whether it is ready or is the leader.
 func describeQuery(q plan.Question) string {
-	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), ShellWords(q.Command...),
+	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), QuoteCommand(q.Command...),
 		withLabel("log line ", q.Log),
 		labelIfNonZero("TCP port ", int64(q.TCP), func(v int64) string { return fmt.Sprint(v) }),
 		withLabel("field ", q.Field), withLabel("match ", q.Match))
 }
 
 // printPlanSetup prints the nodes' init commands and the setup steps.
-func printPlanSetup(b *printer, t plan.Target, commands []Command) {
-	var inits []Command
+func printPlanSetup(b *printer, t plan.Target, commands []NodeCommand) {
+	var inits []NodeCommand
 	for _, c := range commands {
 		if len(c.Init) > 0 {
-			inits = append(inits, Command{Node: c.Node, Argv: c.Init})
+			inits = append(inits, NodeCommand{Node: c.Node, Argv: c.Init})
 		}
 	}
 	b.printList("Init", formatNodeCommands(inits, true))
 	var steps []string
 	for _, s := range t.Setup {
-		line := cmp.Or(s.On, "first replica") + ": " + ShellWords(s.Command...)
+		line := cmp.Or(s.On, "first replica") + ": " + QuoteCommand(s.Command...)
 		if s.Retry {
 			line += " (until it succeeds)"
 		}

@@ -74,7 +74,7 @@ func (p *printer) withANSIStyle(code string, text escapedText) escapedText {
 // colourByVerdict returns text in the colour of a verdict: green for a pass, red for a failure and yellow otherwise.
 func (p *printer) colourByVerdict(verdict, text string) escapedText {
 	code := "33"
-	switch Mark(verdict) {
+	switch VerdictSymbol(verdict) {
 	case "✓":
 		code = "32"
 	case "✗":
@@ -85,12 +85,12 @@ func (p *printer) colourByVerdict(verdict, text string) escapedText {
 
 // formatCheck formats the result of one check, as in "✓ durable: ok".
 func (p *printer) formatCheck(what, verdict string) escapedText {
-	return p.withVerdictSymbol(verdict, what+": "+Word(verdict))
+	return p.withVerdictSymbol(verdict, what+": "+VerdictLabel(verdict))
 }
 
 // withVerdictSymbol returns the verdict's symbol followed by text, both in the verdict's colour.
 func (p *printer) withVerdictSymbol(verdict, text string) escapedText {
-	return p.colourByVerdict(verdict, Mark(verdict)+" "+text)
+	return p.colourByVerdict(verdict, VerdictSymbol(verdict)+" "+text)
 }
 
 // writeWrapped wraps each line of the report to the terminal's width and writes the report to w.
@@ -111,6 +111,6 @@ func (p *printer) write(w io.Writer) error {
 	for i := range parts {
 		parts[i] = escape.Terminal(parts[i])
 	}
-	_, err := io.WriteString(escape.Raw(w), strings.Join(parts, "\x1b"))
+	_, err := io.WriteString(escape.RawWriter(w), strings.Join(parts, "\x1b"))
 	return err
 }

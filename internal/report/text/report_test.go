@@ -40,7 +40,7 @@ func passingResult() run.Result {
 		Faults: []run.Fault{{
 			ID: "f1", Kind: "disk.delay", Nodes: []string{"n4"}, Provider: "fuse",
 			Requested: map[string]any{"add_ns": 20e6, "op": "fsync"},
-			Measured:  map[string]any{"p50_ns": 20.1e6, "n": 487.0}, Bit: run.BitYes, Start: 13e9, End: 28e9,
+			Measured:  map[string]any{"p50_ns": 20.1e6, "n": 487.0}, Bit: run.EffectVerified, Start: 13e9, End: 28e9,
 			Healed: run.HealedYes, Recovery: 1_300_000_000,
 			RoleMoved: "n4 became leader at 20.1s",
 		}},
@@ -85,7 +85,7 @@ var sampleResults = map[string]run.Result{
 		"testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)", func(r *run.Result) {
 			r.Load.Verdict, r.Load.Why, r.Load.Dropped = "starved", "300 of 2000 due operations were never sent (limit 0.1 %)", 300
 			r.Expectations[1].Verdict, r.Expectations[1].Why = run.Inconclusive, "11.4x; but testbed starved"
-			r.Faults[0].Bit, r.Faults[0].Healed, r.Faults[0].Why = run.BitUnmeasured, run.HealedNo, "the meter saw no fsync"
+			r.Faults[0].Bit, r.Faults[0].Healed, r.Faults[0].Why = run.EffectUnmeasured, run.HealedNo, "the meter saw no fsync"
 			r.Durability = run.Durability{Verdict: "unknown", Acknowledged: 5, Why: "no final read of 1 keys with acknowledged writes: [k4]"}
 			r.Cleanup.Residue = []string{"cgroup bo-x1"}
 		}),
@@ -94,13 +94,13 @@ var sampleResults = map[string]run.Result{
 
 func TestReportsMatchGoldenFiles(t *testing.T) {
 	forms := map[string]func(io.Writer, fs.FS, run.Result) error{
-		"txt": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, false) },
-		"md":  Summary,
+		"txt": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, false) },
+		"md":  WriteMarkdownSummary,
 		"short": func(w io.Writer, _ fs.FS, r run.Result) error {
 			return errors.Join(Terminal{Width: 80}.Findings(w, r), Terminal{Width: 80}.Verdict(w, r))
 		},
-		"xml":    JUnit,
-		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, true) },
+		"xml":    WriteJUnit,
+		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, true) },
 	}
 	for name, r := range sampleResults {
 		r.Upgrade() // the fixtures use the oldest result format
@@ -131,10 +131,10 @@ func TestReportsMatchGoldenFiles(t *testing.T) {
 func TestColouredTextEqualsPlainTextWithoutCodes(t *testing.T) {
 	for name, r := range sampleResults {
 		var plain, colour bytes.Buffer
-		if err := Text(&plain, r, false); err != nil {
+		if err := WriteFullResult(&plain, r, false); err != nil {
 			t.Fatal(err)
 		}
-		if err := Text(&colour, r, true); err != nil {
+		if err := WriteFullResult(&colour, r, true); err != nil {
 			t.Fatal(err)
 		}
 		bare := strings.NewReplacer("\x1b[0m", "", "\x1b[1m", "", "\x1b[31m", "", "\x1b[32m", "", "\x1b[33m",
@@ -150,7 +150,7 @@ func TestJUnitIsWellFormedAndCountsCases(t *testing.T) {
 	r.Consistency.Violations = slices.Clone(r.Consistency.Violations) // other tests share the sample
 	r.Consistency.Violations[0].Text = "bytes \x00\x1b\xff and ]]> and <tags>"
 	var b bytes.Buffer
-	if err := JUnit(&b, nil, r); err != nil {
+	if err := WriteJUnit(&b, nil, r); err != nil {
 		t.Fatal(err)
 	}
 	var s struct {
@@ -174,7 +174,7 @@ func TestMarkdownSummaryIsTruncatedAtSizeLimit(t *testing.T) {
 			run.Conflict{Label: "stale read", Text: strings.Repeat("a", 100)})
 	}
 	var b bytes.Buffer
-	if err := Summary(&b, nil, r); err != nil {
+	if err := WriteMarkdownSummary(&b, nil, r); err != nil {
 		t.Fatal(err)
 	}
 	if b.Len() > maxSummaryBytes || !strings.HasSuffix(b.String(), "truncated; the full result is in result.json)\n") {
@@ -184,7 +184,7 @@ func TestMarkdownSummaryIsTruncatedAtSizeLimit(t *testing.T) {
 
 func TestWriteCreatesAllReportFiles(t *testing.T) {
 	dir := t.TempDir()
-	if err := Write(dir, os.DirFS(dir), passingResult()); err != nil {
+	if err := WriteReports(dir, os.DirFS(dir), passingResult()); err != nil {
 		t.Fatal(err)
 	}
 	got, err := run.ReadResult(os.DirFS(dir))

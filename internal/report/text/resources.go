@@ -30,7 +30,7 @@ func printResources(b *printer, r run.Result) {
 	}
 	for _, x := range r.Resources {
 		verdict := "not verified"
-		if x.Verified == run.BitYes {
+		if x.Verified == run.EffectVerified {
 			verdict = "verified"
 		}
 		b.printf("  %s\n      %s: %s\n", b.withVerdictSymbol(string(x.Verified), ResourceName(x)), verdict, x.Why)
@@ -42,9 +42,9 @@ func printResources(b *printer, r run.Result) {
 func mergeVerifiedResources(all []run.Resource) (out []run.Resource) {
 	for _, x := range all {
 		i := slices.IndexFunc(out, func(o run.Resource) bool {
-			return o.Verified == run.BitYes && o.Name == x.Name && Params(o.Requested) == Params(x.Requested)
+			return o.Verified == run.EffectVerified && o.Name == x.Name && FormatParams(o.Requested) == FormatParams(x.Requested)
 		})
-		if i < 0 || x.Verified != run.BitYes {
+		if i < 0 || x.Verified != run.EffectVerified {
 			out = append(out, x)
 			continue
 		}
@@ -59,7 +59,7 @@ func printResourcesMarkdown(b *printer, r run.Result) {
 		b.WriteString("\n## Resources\n\n| resource | verified | measurement |\n|---|---|---|\n")
 	}
 	for _, x := range r.Resources {
-		b.printf("| %s | %s %s | %s |\n", ResourceName(x), Mark(string(x.Verified)), x.Verified, x.Why)
+		b.printf("| %s | %s %s | %s |\n", ResourceName(x), VerdictSymbol(string(x.Verified)), x.Verified, x.Why)
 	}
 }
 

@@ -63,7 +63,7 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 
 // renderShortReport renders a result, without its verdict, at the level of condensing d.
 func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
-	s := &shortReport{t.newPrinter(), Checked(r), d}
+	s := &shortReport{t.newPrinter(), MarkSkippedChecks(r), d}
 	for _, section := range []func(){
 		s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes,
 		s.printExplanation,
@@ -99,7 +99,7 @@ const (
 func (s *shortReport) printLine(prefix escapedText, text string, maxRows int) {
 	indent := visibleWidth(string(prefix))
 	width := max(s.Width, screenColumns)
-	line := strings.TrimRight(string(prefix)+escape.Line(text), " ")
+	line := strings.TrimRight(string(prefix)+escape.SingleLine(text), " ")
 	kept := []rune(line)
 	kept = kept[:min(len(kept), maxRows*width+len(prefix))]
 	for len(kept) > len(prefix) && wrappedHeight(Wrap(line, width, indent), width) > maxRows {
@@ -127,7 +127,7 @@ func (s *shortReport) printItem(verdict, text string, maxRows int) {
 }
 
 func (s *shortReport) verdictBullet(verdict string) escapedText {
-	return "  " + s.colourByVerdict(verdict, Mark(verdict)) + " "
+	return "  " + s.colourByVerdict(verdict, VerdictSymbol(verdict)) + " "
 }
 
 // printNote writes an indented note below an item. It skips the note at the highest level of condensing, or if the
@@ -140,7 +140,7 @@ func (s *shortReport) printNote(text string) {
 
 // isInVerdictReason reports whether the reason that is printed with the verdict already contains text.
 func (s *shortReport) isInVerdictReason(text string) bool {
-	return s.result.Verdict != run.Pass && strings.Contains(Rounded(s.result.Why), Rounded(text))
+	return s.result.Verdict != run.Pass && strings.Contains(RoundMeasurements(s.result.Why), RoundMeasurements(text))
 }
 
 // printClippedField writes a label and its text, truncated to maxRows rows. It writes nothing if text is empty.
@@ -184,20 +184,20 @@ func (s *shortReport) printExplanation() {
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"
 		} else if !s.isInVerdictReason(c.Why) {
-			text += ": " + Rounded(c.Why)
+			text += ": " + RoundMeasurements(c.Why)
 		}
 		s.printClippedField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
 	}
 	s.printClippedField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityVerifiedOnOneLine, 2))
 	if st := r.Stopped; st != nil {
-		s.printClippedField("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
+		s.printClippedField("Run", "stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
 			unlimitedRows)
 	}
 	s.printClippedField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
 	next, command := nextSteps(r)
 	s.printClippedField("Next", next, unlimitedRows)
 	s.printVerbatimField("Reproduce", command)
-	s.printVerbatimField("Report", s.Report)
+	s.printVerbatimField("Report", s.ReportLocation)
 	if s.density < densityNoHints {
 		s.printVerbatimField("Details", s.DetailsCommand)
 	}
@@ -206,16 +206,16 @@ func (s *shortReport) printExplanation() {
 // briefDiagnosis returns the cause of the worst slowdown. It omits the client impact, which the latency table shows.
 func briefDiagnosis(d run.Diagnosis) string {
 	switch b := d.Bottleneck; {
-	case d.Answer == run.None && b != nil && b.Culprit != run.CulpritUnknown:
+	case d.Answer == run.AnswerNoSlowdown && b != nil && b.Culprit != run.CulpritUnknown:
 		return "no slowdown; the bottleneck is " + b.Culprit + withLabel(" on ", b.Node)
-	case d.Answer == run.None:
+	case d.Answer == run.AnswerNoSlowdown:
 		return "no slowdown"
-	case d.Answer == run.Unclear:
+	case d.Answer == run.AnswerUnexplained:
 		return "a slowdown that no node metric explains"
 	case d.Answer == run.NotChecked:
-		return Why(d)
+		return SummarizeDiagnosis(d)
 	}
-	return Rounded(FirstClause(d.Text))
+	return RoundMeasurements(FirstClause(d.Text))
 }
 
 // printVerdict prints the verdict, its reason and its notes.
@@ -239,7 +239,7 @@ func (s *shortReport) printVerdict() {
 // The text before the caveat is unchanged, so that the user's limit keeps its digits.
 func roundCaveat(why string, e run.Expectation) string {
 	if finding, rest, found := strings.Cut(why, e.Caveat); found && e.Caveat != "" {
-		return finding + Rounded(e.Caveat+rest)
+		return finding + RoundMeasurements(e.Caveat+rest)
 	}
 	return why
 }
@@ -259,19 +259,19 @@ func briefReason(r run.Result) string {
 				return roundCaveat(r.Why, e)
 			}
 		}
-		return Rounded(r.Why)
+		return RoundMeasurements(r.Why)
 	}
-	for _, v := range Conflicts(r) {
+	for _, v := range AllViolations(r) {
 		if _, rest, found := strings.Cut(r.Why, v.Text); found {
-			return v.Label + ": " + Sentence(v) + rest
+			return v.Label + ": " + DescribeViolation(v) + rest
 		}
 	}
 	if lost := r.Durability.Lost; len(lost) > 0 {
 		if _, rest, found := strings.Cut(r.Why, lost[0].Text); found {
-			return LossExample(lost[0]) + Rounded(rest)
+			return DescribeLostWrite(lost[0]) + RoundMeasurements(rest)
 		}
 	}
-	return Rounded(r.Why)
+	return RoundMeasurements(r.Why)
 }
 
 // reasonsQuotingOutput are the reasons whose message ends with the output of a user's program. That output is printed

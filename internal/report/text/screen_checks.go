@@ -48,7 +48,7 @@ func (s *shortReport) printExpectationsAndChecks() {
 
 // expectedCheckName returns the name of the check that an expectation refers to, if it refers to one.
 func expectedCheckName(e run.Expectation, r run.Result) string {
-	if sentence, err := expect.Of(e, r); err == nil {
+	if sentence, err := expect.ParseFromResult(e, r); err == nil {
 		return sentence.CheckName("")
 	}
 	return e.Text
@@ -61,7 +61,7 @@ func (s *shortReport) printFoldedChecks(checks []verdictRow) {
 	var rest []verdictRow
 	for _, c := range checks {
 		switch {
-		case Mark(c.verdict) == "✓":
+		case VerdictSymbol(c.verdict) == "✓":
 			passed = append(passed, c.name)
 		case c.verdict == run.NotChecked:
 			skipped = append(skipped, c.name)
@@ -117,19 +117,19 @@ func (s *shortReport) printOutputTail(lines []string) {
 func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
 	row := verdictRow{verdict: string(e.Verdict), name: e.Text}
 	if e.Observed != nil {
-		row.value = Quantity(*e.Observed, e.Unit)
+		row.value = FormatQuantity(*e.Observed, e.Unit)
 	}
 	if e.Verdict == run.Pass {
 		return row
 	}
-	row.value = joinNonEmpty("  ", row.value, Where(e))
-	row.notes = []string{roundCaveat(OwnReason(e, s.result), e)}
+	row.value = joinNonEmpty("  ", row.value, ExpectationPosition(e))
+	row.notes = []string{roundCaveat(ExpectationReason(e, s.result), e)}
 	return row
 }
 
-// OwnReason returns the reason why an expectation was not met, without the parts that are already printed with the
+// ExpectationReason returns the reason why an expectation was not met, without the parts that are already printed with the
 // verdict, a fault or a violation.
-func OwnReason(e run.Expectation, r run.Result) string {
+func ExpectationReason(e run.Expectation, r run.Result) string {
 	why := e.Finding()
 	if !strings.Contains(r.Why, e.Caveat) {
 		why = e.Why
@@ -170,13 +170,13 @@ func (s *shortReport) checkRows() (rows []verdictRow) {
 }
 
 func (s *shortReport) checkRow(name, verdict, why string) verdictRow {
-	row := verdictRow{verdict: verdict, name: name, value: Word(verdict)}
+	row := verdictRow{verdict: verdict, name: name, value: VerdictLabel(verdict)}
 	switch {
-	case Mark(verdict) == "✓":
-		row.value = Rounded(FirstClause(why))
+	case VerdictSymbol(verdict) == "✓":
+		row.value = RoundMeasurements(FirstClause(why))
 	case why == "" || s.isInVerdictReason(why):
 	default:
-		row.value += ": " + Rounded(why)
+		row.value += ": " + RoundMeasurements(why)
 	}
 	return row
 }
@@ -190,7 +190,7 @@ func (s *shortReport) anomalyRow(c run.Check) verdictRow {
 	}
 	return verdictRow{
 		verdict: string(c.Verdict), name: c.Name, value: strings.Join(labels, ", "),
-		notes: []string{Rounded(c.Violations[0].Text)},
+		notes: []string{RoundMeasurements(c.Violations[0].Text)},
 	}
 }
 
@@ -219,12 +219,12 @@ func (s *shortReport) durabilityRow() verdictRow {
 		row.notes = []string{d.Caveat}
 	case d.Verdict == "lost":
 		row.value = ""
-		row.notes = []string{LossCount(d), strings.Join(LossGroups(d), "; ")}
+		row.notes = []string{DescribeLostWriteCount(d), strings.Join(DescribeLostWriteGroups(d), "; ")}
 		if s.density == densityEssentialsOnly {
-			row.value = LossCount(d)
+			row.value = DescribeLostWriteCount(d)
 		}
 	case d.Why == s.result.Consistency.Why:
-		row.value = Word(d.Verdict)
+		row.value = VerdictLabel(d.Verdict)
 	}
 	return row
 }

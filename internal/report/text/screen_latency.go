@@ -13,7 +13,7 @@ import (
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
 // for the recovery.
 func (s *shortReport) printLatency() {
-	if !Measured(s.result) {
+	if !HasOperations(s.result) {
 		return
 	}
 	rows := s.latencyRows()
@@ -38,11 +38,11 @@ func (s *shortReport) printLatency() {
 	for _, row := range rows {
 		q := row.Response
 		n := row.All()
-		times := cells(Duration(q.P50), Duration(q.P99), Duration(q.Max), formatMeanLatency(row.Ops))
+		times := cells(FormatDuration(q.P50), FormatDuration(q.P99), FormatDuration(q.Max), formatMeanLatency(row.Ops))
 		if n == 0 {
 			times = cells("–", "–", "–", "–")
 		}
-		s.printf(format, nameWidth, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors(),
+		s.printf(format, nameWidth, "  "+row.name, quantity.ThreeDigits(row.Rate), times, n, row.Errors(),
 			aborts(row.Aborts))
 	}
 	if s.density < densityEssentialsOnly {
@@ -111,7 +111,7 @@ func formatP99ByRequest(r run.Result) (line string) {
 		var each []string
 		for _, row := range phaseRows(p) {
 			if row.name != "all" && row.Response.N > 0 {
-				each = append(each, row.name+" "+Duration(row.Response.P99))
+				each = append(each, row.name+" "+FormatDuration(row.Response.P99))
 			}
 		}
 		if !r.Load.Keyed() && len(each) > 1 && (p.Name == "baseline" || p.Name == "fault") {

@@ -15,7 +15,7 @@ import (
 func renderShortForm(t *testing.T, r run.Result) string {
 	t.Helper()
 	dir := "runs/" + r.Run
-	term := Terminal{Width: 80, Report: dir + "/report.html", DetailsCommand: "brownout show --details " + dir}
+	term := Terminal{Width: 80, ReportLocation: dir + "/report.html", DetailsCommand: "brownout show --details " + dir}
 	var b strings.Builder
 	if err := errors.Join(term.Findings(&b, r), term.Verdict(&b, r)); err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func twoFaultResult() run.Result {
 	r.Faults = append(r.Faults, run.Fault{
 		ID: "f2", Kind: "net.delay", Selector: "leader → followers", At: new(int64(7e9)), Start: 20_001e6,
 		End:       25_001e6,
-		Requested: map[string]any{"add_ns": 1e7, "order": "free"}, Bit: run.BitYes, Healed: run.HealedYes,
+		Requested: map[string]any{"add_ns": 1e7, "order": "free"}, Bit: run.EffectVerified, Healed: run.HealedYes,
 		Why: "one-way latency +10.13ms (requested +10ms); p99 +10.98ms, sd 277.9µs",
 	})
 	for i, f := range r.Faults {
@@ -40,7 +40,7 @@ func twoFaultResult() run.Result {
 	for _, text := range []string{"no acknowledged write is lost", "errors < 1%"} {
 		r.Expectations = append(r.Expectations, run.Expectation{Text: text, Verdict: run.Pass})
 	}
-	r.Diagnosis = run.Diagnosis{Answer: run.None}
+	r.Diagnosis = run.Diagnosis{Answer: run.AnswerNoSlowdown}
 	r.Recovery = &run.Recovery{Class: run.Recovered}
 	return r
 }
@@ -91,10 +91,10 @@ func TestShortResultFitsOnOneScreen(t *testing.T) {
 			for _, name := range []string{"complete", "unique", "ordered", "authentic", "checks[0]"} {
 				r.Checks = append(r.Checks, run.Check{Name: name, Verdict: run.Pass, Why: long})
 			}
-			r.LoadEntries = []run.LoadEntry{{ID: "l1", End: 1, Verified: run.BitYes, Why: long}}
-			r.Actions = []run.Action{{ID: "a1", Verified: run.BitYes, Why: long}}
-			r.Fixes = []run.Fix{{ID: "fix1", TookHold: run.BitYes}}
-			r.Resources = []run.Resource{{Name: "cpu", Verified: run.BitYes, Why: long}}
+			r.LoadEntries = []run.LoadEntry{{ID: "l1", End: 1, Verified: run.EffectVerified, Why: long}}
+			r.Actions = []run.Action{{ID: "a1", Verified: run.EffectVerified, Why: long}}
+			r.Fixes = []run.Fix{{ID: "fix1", TookHold: run.EffectVerified}}
+			r.Resources = []run.Resource{{Name: "cpu", Verified: run.EffectVerified, Why: long}}
 			r.Periods = append(r.Periods, run.Period{ID: "l1"}, run.Period{ID: "a1"})
 		},
 		func(r *run.Result) {
@@ -102,7 +102,7 @@ func TestShortResultFitsOnOneScreen(t *testing.T) {
 				r.Expectations[i].Text += " " + long
 			}
 			r.Faults[0].Why = long
-			r.Diagnosis = run.Diagnosis{Answer: run.Named, Text: long}
+			r.Diagnosis = run.Diagnosis{Answer: run.AnswerSingleCause, Text: long}
 		},
 		func(r *run.Result) {
 			r.Warnings = []string{long}
@@ -176,7 +176,7 @@ func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 		`"1.2345s" from 10.77.0.12 sent 99.97%`: `"1.2345s" from 10.77.0.12 sent 99.97%`,
 		"+12.31ms (requested +12.25ms)":         "+12.3ms (requested +12.25ms)",
 	} {
-		if got := Rounded(in); got != want {
+		if got := RoundMeasurements(in); got != want {
 			t.Errorf("Rounded(%q) = %q, want %q", in, got, want)
 		}
 	}
@@ -199,7 +199,7 @@ func TestClusterDescriptionNamesNodeCountAndProgramButNotShell(t *testing.T) {
 		"2 nodes of postgres": {Kind: "exec", Nodes: 2, Program: "postgres"},
 		"1 node of etcd 3.7":  {Kind: "etcd", Nodes: 1, Version: "3.7"},
 	} {
-		if got := Cluster(target); got != want {
+		if got := DescribeCluster(target); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -42,7 +42,7 @@ type timelineEntry struct {
 // mergeRepetitions replaces the repetitions of each timeline entry with a single one: the first repetition that was not
 // verified, or the first repetition if all were verified.
 func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
-	unverified := func(e timelineEntry) bool { return e.verified != run.BitYes }
+	unverified := func(e timelineEntry) bool { return e.verified != run.EffectVerified }
 	for _, group := range groupRepetitions(all, func(e timelineEntry) string { return e.id }) {
 		e := group[max(slices.IndexFunc(group, unverified), 0)]
 		if n := len(group); n > 1 {
@@ -72,7 +72,7 @@ func (s *shortReport) printTimeline() {
 	}
 	var folded []string
 	for _, e := range others {
-		if s.density < densityVerifiedOnOneLine || e.verified != run.BitYes {
+		if s.density < densityVerifiedOnOneLine || e.verified != run.EffectVerified {
 			s.printEntry(e)
 		} else if !slices.Contains(folded, e.id) {
 			folded = append(folded, e.id)
@@ -84,13 +84,13 @@ func (s *shortReport) printTimeline() {
 }
 
 func (s *shortReport) printEntry(e timelineEntry) {
-	if s.density >= densityOneLineEach && e.verified == run.BitYes {
+	if s.density >= densityOneLineEach && e.verified == run.EffectVerified {
 		s.printItem("yes", joinNonEmpty(": ", e.label, e.notes[0]), oneRow)
 		return
 	}
 	s.printItem(string(e.verified), joinNonEmpty(" ", e.label, e.timing), s.rowLimit(densityEssentialsOnly, 2))
 	for i, note := range e.notes {
-		if i == 0 || s.density < densityClippedNotes || e.verified != run.BitYes {
+		if i == 0 || s.density < densityClippedNotes || e.verified != run.EffectVerified {
 			s.printNote(note)
 		}
 	}
@@ -98,31 +98,31 @@ func (s *shortReport) printEntry(e timelineEntry) {
 
 func newFaultEntry(f run.Fault) timelineEntry {
 	e := timelineEntry{id: f.ID, verified: f.Bit, label: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f))}
-	if !Injected(f) {
+	if !WasInjected(f) {
 		e.verified = run.NotChecked
 		e.timing = "was not injected"
 		e.notes = []string{f.Explanation()}
 		return e
 	}
-	e.timing = joinNonEmpty(" ", "at", At(f.Start), ScenarioTime(f), "for", Duration(f.End-f.Start))
+	e.timing = joinNonEmpty(" ", "at", FormatRunTime(f.Start), FormatPlannedStart(f), "for", FormatDuration(f.End-f.Start))
 	switch {
-	case f.Bit != run.BitYes:
-		e.timing += ": " + Effect(f.Bit)
-		e.notes = []string{Rounded(f.Why)}
+	case f.Bit != run.EffectVerified:
+		e.timing += ": " + EffectLabel(f.Bit)
+		e.notes = []string{RoundMeasurements(f.Why)}
 	case f.Healed != run.HealedYes:
-		e.verified = run.BitUnmeasured
-		e.timing += ": " + Heal(f.Healed)
-		e.notes = []string{Rounded(f.Why)}
+		e.verified = run.EffectUnmeasured
+		e.timing += ": " + HealLabel(f.Healed)
+		e.notes = []string{RoundMeasurements(f.Why)}
 	default:
-		measured := cmp.Or(Rounded(FirstClause(f.Why)), withLabel("measured ", Params(f.Measured)))
+		measured := cmp.Or(RoundMeasurements(FirstClause(f.Why)), withLabel("measured ", FormatParams(f.Measured)))
 		// Append the requested parameters, except those whose values the measurement already shows.
 		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
-		rest := Chosen(f.Kind, f.Requested)
+		rest := NonDefaultParams(f.Kind, f.Requested)
 		maps.DeleteFunc(rest, func(key string, v any) bool {
 			value := formatParamValue(key, v)
 			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
-		e.notes = []string{joinNonEmpty("; ", measured, Params(rest))}
+		e.notes = []string{joinNonEmpty("; ", measured, FormatParams(rest))}
 	}
 	if t := f.Trigger; t != nil {
 		e.notes = append(e.notes, "triggered "+t.Event)
@@ -151,9 +151,9 @@ func faultLocation(f run.Fault) string {
 	return "on " + f.Selector + " (" + nodes + ")"
 }
 
-// ScenarioTime returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns "" if the
+// FormatPlannedStart returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns "" if the
 // scenario specifies none.
-func ScenarioTime(f run.Fault) string {
+func FormatPlannedStart(f run.Fault) string {
 	if f.At == nil {
 		return ""
 	}
@@ -162,11 +162,11 @@ func ScenarioTime(f run.Fault) string {
 
 func formatBaselineOffset(d time.Duration) string { return "(baseline + " + quantity.Duration(d) + ")" }
 
-// Chosen returns the parameters of a fault that differ from their defaults. It always keeps the parameter "op" of a
+// NonDefaultParams returns the parameters of a fault that differ from their defaults. It always keeps the parameter "op" of a
 // disk fault.
-func Chosen(kind string, params map[string]any) map[string]any {
+func NonDefaultParams(kind string, params map[string]any) map[string]any {
 	chosen := maps.Clone(params)
-	k, _ := plan.KindNamed(kind)
+	k, _ := plan.LookupKind(kind)
 	for _, p := range k.Params {
 		value := formatParamValue(p.Key(), params[p.Key()])
 		if p.Name != "op" && (value == p.Default || value+"%" == p.Default) {
@@ -178,37 +178,37 @@ func Chosen(kind string, params map[string]any) map[string]any {
 
 // formatParamValue formats a parameter's value as it is written in a scenario.
 func formatParamValue(key string, v any) string {
-	_, value, _ := strings.Cut(quantity.Field(key, v), " ")
+	_, value, _ := strings.Cut(quantity.FormatParameter(key, v), " ")
 	return strings.ReplaceAll(value, " ", "")
 }
 
 // nonFaultEntries returns the load changes, actions, mitigations and resource limits of a result.
 func nonFaultEntries(r run.Result) (out []timelineEntry) {
 	measured := func(verified run.Bit, why string) []string {
-		if verified == run.BitYes {
+		if verified == run.EffectVerified {
 			why = FirstClause(why)
 		}
-		return []string{Rounded(why)}
+		return []string{RoundMeasurements(why)}
 	}
 	for _, e := range r.LoadEntries {
-		when := "at " + At(e.Start) + " for " + Duration(e.End-e.Start)
+		when := "at " + FormatRunTime(e.Start) + " for " + FormatDuration(e.End-e.Start)
 		if e.End == e.Start {
 			when = "did not start"
 		}
-		notes := []string{Rounded(LoadMeasured(e))}
+		notes := []string{RoundMeasurements(DescribeOfferedLoad(e))}
 		out = append(out, timelineEntry{e.ID, e.Verified, e.Label() + " " + e.Requested, when, notes})
 	}
 	for _, a := range r.Actions {
 		what := joinNonEmpty(" ", a.ID, a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
 		out = append(out, timelineEntry{
-			a.ID, a.Verified, what, "at " + At(a.Start),
-			measured(a.Verified, ActionOutcome(a)),
+			a.ID, a.Verified, what, "at " + FormatRunTime(a.Start),
+			measured(a.Verified, DescribeActionOutcome(a)),
 		})
 	}
 	for _, f := range r.Fixes {
-		what, effect, _ := strings.Cut(Fixed(r, f), ": ")
-		if f.TookHold != run.BitYes {
-			effect = Rounded(f.Why)
+		what, effect, _ := strings.Cut(DescribeFix(r, f), ": ")
+		if f.TookHold != run.EffectVerified {
+			effect = RoundMeasurements(f.Why)
 		}
 		out = append(out, timelineEntry{f.ID, f.TookHold, f.ID + " " + what, "", []string{effect}})
 	}

@@ -15,28 +15,28 @@ import (
 // maxSummaryBytes is the maximum size of summary.md. CI systems truncate longer summaries.
 const maxSummaryBytes = 900 << 10
 
-// Summary writes a result as Markdown.
-func Summary(w io.Writer, _ fs.FS, r run.Result) error {
-	r = Checked(r)
+// WriteMarkdownSummary writes a result as Markdown.
+func WriteMarkdownSummary(w io.Writer, _ fs.FS, r run.Result) error {
+	r = MarkSkippedChecks(r)
 	b := newMarkdownPrinter()
-	b.printf("# %s %s: %s\n\n%s\n\n", Mark(string(r.Verdict)), strings.ToUpper(string(r.Verdict)), r.Scenario, r.Why)
-	for _, note := range Notes(r) {
+	b.printf("# %s %s: %s\n\n%s\n\n", VerdictSymbol(string(r.Verdict)), strings.ToUpper(string(r.Verdict)), r.Scenario, r.Why)
+	for _, note := range VerdictNotes(r) {
 		b.printf("> **%s**\n\n", note)
 	}
 	for _, line := range RecoveryLines(r.Recovery) {
 		b.printf("Recovery: %s.\n\n", line)
 	}
-	if why := Why(r.Diagnosis); why != "" {
+	if why := SummarizeDiagnosis(r.Diagnosis); why != "" {
 		b.printf("Diagnosis: %s.\n\n", why)
 	}
-	for _, line := range Bottleneck(r.Diagnosis) {
+	for _, line := range BottleneckLines(r.Diagnosis) {
 		b.printf("Bottleneck: %s.\n\n", line)
 	}
 	b.printf("%s, run %s, exit code %d.\n", describeTarget(r), r.Run, r.ExitCode)
 	if st := r.Stopped; st != nil {
 		b.printf("\nThe run %s.\n", describeStop(st))
 	}
-	if next := Next(r); next != "" {
+	if next := NextStepAdvice(r); next != "" {
 		b.printf("\nNext: %s.\n", strings.TrimSuffix(next, "."))
 	}
 	printFailedNodesMarkdown(b, r.FailedNodes)
@@ -44,13 +44,13 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 		b.WriteString("\n## Expectations\n\n| | expectation | observed | source | details |\n|---|---|---|---|---|\n")
 		for _, e := range r.Expectations {
 			b.printf("| %s %s | %s | %s | %s | %s |\n",
-				Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
+				VerdictSymbol(string(e.Verdict)), e.Verdict, e.Text, FormatObserved(e), ExpectationPosition(e), e.Why)
 		}
 	}
 	c := r.Consistency
 	d := r.Durability
 	item := func(what, verdict, words string) {
-		b.printf("- %s %s: **%s**", Mark(verdict), what, Word(verdict))
+		b.printf("- %s %s: **%s**", VerdictSymbol(verdict), what, VerdictLabel(verdict))
 		if words != "" {
 			b.printf(" (%s)", words)
 		}
@@ -81,12 +81,12 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	printOutputMarkdown(b, r.Load.Output)
 	item("host", r.Host.Noise, formatCheckDetails(r.Host.Noise, describeHost(r.Host), r.Host.Why))
 	if o := r.Overhead; o != nil {
-		b.printf("- overhead: %s (%s)\n", OverheadWords(*o), OverheadParts(*o))
+		b.printf("- overhead: %s (%s)\n", DescribeOverhead(*o), DescribeOverheadParts(*o))
 	}
 	if r.Wire.Frames > 0 {
 		b.printf("- link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
 	}
-	if Measured(r) {
+	if HasOperations(r) {
 		b.printf("- leader changes: %d\n", r.LeaderChanges)
 	}
 	if r.Downstream != nil {
@@ -121,18 +121,18 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 	for _, f := range faults {
 		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider,
 			formatParamsOrNothing(f.Requested))
-		if !Injected(f) {
-			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
+		if !WasInjected(f) {
+			b.printf("%s | %s not injected | | |\n", f.Why, VerdictSymbol(run.NotChecked))
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",
-			formatParamsOrNothing(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed,
+			formatParamsOrNothing(f.Measured), VerdictSymbol(string(f.Bit)), f.Bit, VerdictSymbol(string(f.Healed)), f.Healed,
 			formatRecoveryTime(f, phases))
 	}
 }
 
 func printPhasesMarkdown(b *printer, r run.Result) {
-	if !Measured(r) {
+	if !HasOperations(r) {
 		return
 	}
 	note := "Latency is measured from when an operation was due"
@@ -155,7 +155,7 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 				fails += fmt.Sprintf(" (and %d aborted)", o.Aborts)
 			}
 			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %s | %d | %d |\n", p.Name, row.name, o.Rate,
-				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max),
+				FormatDuration(q.P50), FormatDuration(q.P90), FormatDuration(q.P99), FormatDuration(q.P999), FormatDuration(q.Max),
 				q.N, fails, o.Unknown, o.Late)
 		}
 	}
@@ -171,15 +171,15 @@ func truncatePage(b []byte, n int) []byte {
 	return append(b[:bytes.LastIndexByte(b, '\n')+1], note...)
 }
 
-// Write writes result.json, summary.md, junit.xml and the diagrams of violations into a run's directory.
-func Write(dir string, fsys fs.FS, r run.Result) error {
+// WriteReports writes result.json, summary.md, junit.xml and the diagrams of violations into a run's directory.
+func WriteReports(dir string, fsys fs.FS, r run.Result) error {
 	if err := run.WriteResult(dir, r); err != nil {
 		return fmt.Errorf("write %s: %w", run.ResultFile, err)
 	}
 	for _, f := range []struct {
 		name  string
 		write func(io.Writer, fs.FS, run.Result) error
-	}{{run.SummaryFile, Summary}, {run.JUnitFile, JUnit}} {
+	}{{run.SummaryFile, WriteMarkdownSummary}, {run.JUnitFile, WriteJUnit}} {
 		var b bytes.Buffer
 		if err := f.write(&b, fsys, r); err != nil {
 			return fmt.Errorf("make %s: %w", f.name, err)
@@ -188,7 +188,7 @@ func Write(dir string, fsys fs.FS, r run.Result) error {
 			return fmt.Errorf("write %s: %w", f.name, err)
 		}
 	}
-	if err := run.Inside(dir, run.ViolationsDir); err != nil {
+	if err := run.CheckInsideDir(dir, run.ViolationsDir); err != nil {
 		return err
 	}
 	if err := writeViolations(filepath.Join(dir, run.ViolationsDir), r); err != nil {

@@ -19,14 +19,14 @@ type Terminal struct {
 	Details bool
 	Width   int // columns at which lines wrap; 0 for no wrapping
 
-	Report         string // location of the HTML report, printed after the findings; optional
+	ReportLocation string // location of the HTML report, printed after the findings; optional
 	DetailsCommand string // the command that prints the result with details; optional
 }
 
-func (t Terminal) newPrinter() *printer { return &printer{escape: escape.Line, Terminal: t} }
+func (t Terminal) newPrinter() *printer { return &printer{escape: escape.SingleLine, Terminal: t} }
 
-// Text prints a result in full, ending with its verdict.
-func Text(w io.Writer, r run.Result, colour bool) error {
+// WriteFullResult prints a result in full, ending with its verdict.
+func WriteFullResult(w io.Writer, r run.Result, colour bool) error {
 	t := Terminal{Colour: colour, Details: true}
 	return cmp.Or(t.Findings(w, r), t.Verdict(w, r))
 }
@@ -36,7 +36,7 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	if !t.Details {
 		return t.fitToScreen(r).write(w)
 	}
-	r = Checked(r)
+	r = MarkSkippedChecks(r)
 	b := t.newPrinter()
 	printResources(b, r)
 	printFaults(b, r)
@@ -51,10 +51,10 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	printFailedNodes(b, r.FailedNodes)
 	b.WriteByte('\n')
 	b.printList("Recovery", RecoveryLines(r.Recovery))
-	if why := Why(r.Diagnosis); why != "" {
+	if why := SummarizeDiagnosis(r.Diagnosis); why != "" {
 		b.printField("Diagnosis", "%s", why)
 	}
-	b.printList("Bottleneck", Bottleneck(r.Diagnosis))
+	b.printList("Bottleneck", BottleneckLines(r.Diagnosis))
 	if st := r.Stopped; st != nil {
 		b.printField("Run", "%s (use --on-violation continue to finish the run)", describeStop(st))
 	}
@@ -67,13 +67,13 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	}
 	b.Reset()
 	b.printVerbatimField("Reproduce", command)
-	b.printVerbatimField("Report", t.Report)
+	b.printVerbatimField("Report", t.ReportLocation)
 	return b.write(w)
 }
 
 // nextSteps returns a result's remedy and, separately, the command that repeats the run.
 func nextSteps(r run.Result) (next, command string) {
-	next, command, _ = strings.Cut(Next(r), ". Reproduce with: ")
+	next, command, _ = strings.Cut(NextStepAdvice(r), ". Reproduce with: ")
 	if strings.HasPrefix(command, "--") {
 		command = "run the same scenario with " + command
 	}
@@ -88,15 +88,15 @@ func (t Terminal) Verdict(w io.Writer, r run.Result) error {
 		return b.write(w)
 	}
 	b.printHeadline(string(r.Verdict), r.Scenario, r.ExitCode, describeTarget(r))
-	for _, note := range Notes(r) {
-		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.Line(note))))
+	for _, note := range VerdictNotes(r) {
+		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.SingleLine(note))))
 	}
 	b.printf("  %s\n", r.Why)
 	return b.writeWrapped(w)
 }
 
-// History prints the result of checking a standalone history file.
-func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
+// PrintHistoryCheck prints the result of checking a standalone history file.
+func (t Terminal) PrintHistoryCheck(w io.Writer, name string, c run.Consistency) error {
 	b := t.newPrinter()
 	b.printf("%s\n", path.Clean(name))
 	if c.Engine == "" && c.Checks != nil {
@@ -130,17 +130,17 @@ func HistoryReason(c run.Consistency) string {
 	return cmp.Or(c.Why, c.Verdict)
 }
 
-// Conclusion prints the overall verdict of a command with its exit code, and the reason that decided it.
-func (t Terminal) Conclusion(w io.Writer, verdict, subject string, code int, reason string) error {
+// PrintConclusion prints the overall verdict of a command with its exit code, and the reason that decided it.
+func (t Terminal) PrintConclusion(w io.Writer, verdict, subject string, code int, reason string) error {
 	b := t.newPrinter()
 	b.printHeadline(verdict, subject, code, "")
 	b.printf("  %s\n", reason)
 	return b.writeWrapped(w)
 }
 
-// Overall prints a line for each of several runs, then their overall verdict with the reason of the worst run.
+// PrintOverallVerdict prints a line for each of several runs, then their overall verdict with the reason of the worst run.
 // missing is the number of runs that were not started; code is the command's exit code.
-func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
+func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code int) error {
 	b := t.newPrinter()
 	b.WriteString("\nRuns\n")
 	printOutcomes(b, all)
@@ -151,7 +151,7 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 		return slices.Index(statusOrder, x.status()) - slices.Index(statusOrder, y.status())
 	})
 	verdict := worst.status()
-	subject := Count(all)
+	subject := FormatVerdictCounts(all)
 	reason := worst.Scenario + ": " + worst.Reason()
 	if verdict == string(run.Pass) {
 		reason = "every run passed"
@@ -163,7 +163,7 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 		verdict = string(run.Inconclusive)
 		reason = "the command did not complete"
 	}
-	return t.Conclusion(w, verdict, subject, code, reason)
+	return t.PrintConclusion(w, verdict, subject, code, reason)
 }
 
 // printHeadline prints the first line of a verdict.

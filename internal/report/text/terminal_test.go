@@ -37,7 +37,7 @@ func TestOverallVerdictGivesReasonOfWorstRun(t *testing.T) {
 		{[]Outcome{pass, {Scenario: "c", Err: errors.ErrUnsupported}}, 0, 5, "(exit 5)\n  c: unsupported operation\n"},
 	} {
 		var b strings.Builder
-		if err := (Terminal{}).Overall(&b, tt.all, tt.missing, tt.code); err != nil ||
+		if err := (Terminal{}).PrintOverallVerdict(&b, tt.all, tt.missing, tt.code); err != nil ||
 			!strings.HasSuffix(b.String(), tt.want) {
 			t.Errorf("got %v:\n%s\nwant the end:\n%s", err, &b, tt.want)
 		}
@@ -94,7 +94,7 @@ func TestPlanIsPrintedWithClusterLoadFaultsAndExpectations(t *testing.T) {
 		Expect: []plan.Expectation{{Text: "linearizable"}},
 	}
 	var b strings.Builder
-	err := Terminal{}.Plan(&b, p, []Command{
+	err := Terminal{}.PrintPlan(&b, p, []NodeCommand{
 		{Node: "n1", Argv: []string{"db", "it's"}},
 		{Node: "n2", Argv: []string{"db"}},
 		{Node: "n3", Argv: []string{"db"}},
@@ -119,7 +119,7 @@ Disk       at least 226 MiB (history 0.4 MiB, telemetry 0.6 MiB, nodes' data 193
 }
 
 func TestLongCommandsAreShortenedUnlessFullOutputIsRequested(t *testing.T) {
-	long := []Command{{Node: "n1", Argv: strings.Fields(strings.Repeat("--flag ", 40) + "end")}}
+	long := []NodeCommand{{Node: "n1", Argv: strings.Fields(strings.Repeat("--flag ", 40) + "end")}}
 	if got := formatNodeCommands(long, false); len(got) != 2 || !strings.HasSuffix(got[0], "--flag …") {
 		t.Errorf("shortened: %q", got)
 	}

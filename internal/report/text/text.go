@@ -24,11 +24,11 @@ import (
 // describeStop describes when a run was stopped early because of a violation.
 func describeStop(st *run.Stopped) string {
 	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
-		formatWithAtPrefix(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
+		formatWithAtPrefix(st.Returned+st.StoppedIn), FormatDuration(st.StoppedIn), st.Op)
 }
 
 func describeTarget(r run.Result) string {
-	return fmt.Sprintf("%s, seed %d", Cluster(r.Target), r.Seed)
+	return fmt.Sprintf("%s, seed %d", DescribeCluster(r.Target), r.Seed)
 }
 
 // launcherPattern matches the names of shells, interpreters and wrappers. Such a program name does not identify the
@@ -36,8 +36,8 @@ func describeTarget(r run.Result) string {
 var launcherPattern = regexp.MustCompile(
 	`^(exec|(a|ba|da|k|z)?sh|busybox|env|nice|taskset|tini|dumb-init|java|node|ruby|perl|python[\d.]*|.*\.sh)$`)
 
-// Cluster describes a target, as in "3 nodes of etcd 3.7.4".
-func Cluster(t run.Target) string {
+// DescribeCluster describes a target, as in "3 nodes of etcd 3.7.4".
+func DescribeCluster(t run.Target) string {
 	name := t.Kind
 	if name == "exec" || name == "compose" {
 		name = t.Program
@@ -62,60 +62,60 @@ func printExpectations(b *printer, r run.Result) {
 	}
 	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
 	for _, e := range r.Expectations {
-		observed := Observed(e)
+		observed := FormatObserved(e)
 		if e.Verdict == run.Pass {
-			observed = fmt.Sprintf("%-24s %s", observed, Where(e))
+			observed = fmt.Sprintf("%-24s %s", observed, ExpectationPosition(e))
 		}
 		line := strings.TrimRight(fmt.Sprintf("%-*s  %s", textWidth, e.Text, observed), " ")
-		b.printf("  %s %s\n", b.colourByVerdict(string(e.Verdict), Mark(string(e.Verdict))), line)
+		b.printf("  %s %s\n", b.colourByVerdict(string(e.Verdict), VerdictSymbol(string(e.Verdict))), line)
 		if e.Verdict != run.Pass {
 			b.printf("      %s%s%s\n",
-				b.colourByVerdict(string(e.Verdict), string(e.Verdict)), withLabel(" at ", Where(e)),
+				b.colourByVerdict(string(e.Verdict), string(e.Verdict)), withLabel(" at ", ExpectationPosition(e)),
 				withLabel(": ", e.Why))
 		}
 	}
 }
 
-// Observed formats an expectation's measured value and its limit. It returns "" if nothing was measured.
-func Observed(e run.Expectation) string {
+// FormatObserved formats an expectation's measured value and its limit. It returns "" if nothing was measured.
+func FormatObserved(e run.Expectation) string {
 	if e.Observed == nil {
 		return ""
 	}
 	if e.Limit == nil {
-		return Quantity(*e.Observed, e.Unit)
+		return FormatQuantity(*e.Observed, e.Unit)
 	}
-	return fmt.Sprintf("%s (limit %s)", Quantity(*e.Observed, e.Unit), Quantity(*e.Limit, e.Unit))
+	return fmt.Sprintf("%s (limit %s)", FormatQuantity(*e.Observed, e.Unit), FormatQuantity(*e.Limit, e.Unit))
 }
 
-// Where returns an expectation's position in its scenario file as FILE:LINE.
-func Where(e run.Expectation) string {
+// ExpectationPosition returns an expectation's position in its scenario file as FILE:LINE.
+func ExpectationPosition(e run.Expectation) string {
 	if e.File == "" {
 		return ""
 	}
 	return fmt.Sprintf("%s:%d", strings.TrimPrefix(e.File, "./"), e.Line)
 }
 
-// Quantity formats a number with its unit, to three significant digits.
-func Quantity(v float64, unit string) string {
+// FormatQuantity formats a number with its unit, to three significant digits.
+func FormatQuantity(v float64, unit string) string {
 	switch unit {
 	case "ns":
-		return Duration(int64(v))
+		return FormatDuration(int64(v))
 	case "%":
-		return quantity.Digits(v) + " %"
+		return quantity.ThreeDigits(v) + " %"
 	case "x":
-		return quantity.Digits(v) + "x"
+		return quantity.ThreeDigits(v) + "x"
 	case "per_s":
-		return quantity.Digits(v) + "/s"
+		return quantity.ThreeDigits(v) + "/s"
 	case "bytes", "bytes_per_s":
-		return metric.Show(v, unit)
+		return metric.FormatValue(v, unit)
 	case "count":
-		return quantity.Digits(v)
+		return quantity.ThreeDigits(v)
 	}
-	return strings.TrimSpace(quantity.Digits(v) + " " + unit)
+	return strings.TrimSpace(quantity.ThreeDigits(v) + " " + unit)
 }
 
-// Duration formats nanoseconds to three significant digits.
-func Duration(ns int64) string { return quantity.Time(ns) }
+// FormatDuration formats nanoseconds to three significant digits.
+func FormatDuration(ns int64) string { return quantity.Time(ns) }
 
 func printHistory(b *printer, r run.Result) {
 	b.WriteString("\nHistory\n")
@@ -125,7 +125,7 @@ func printHistory(b *printer, r run.Result) {
 		b.printf("  %s  %s\n", b.formatCheck("durable", d.Verdict), describeDurability(d))
 	}
 	if len(d.Lost) > 0 {
-		b.printf("      %s\n", joinNonEmpty(": ", LossCount(d), strings.Join(LossGroups(d), "; ")))
+		b.printf("      %s\n", joinNonEmpty(": ", DescribeLostWriteCount(d), strings.Join(DescribeLostWriteGroups(d), "; ")))
 	}
 	for i, l := range d.Lost {
 		if i == maxListedViolations {
@@ -196,7 +196,7 @@ const maxListedViolations = 5
 func printConsistency(b *printer, c run.Consistency) {
 	numbers := quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key")
 	if b.Details {
-		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, Duration(c.CPU))
+		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, FormatDuration(c.CPU))
 	}
 	if c.Verdict == "ok" {
 		numbers += c.Evidence.Note()
@@ -239,7 +239,7 @@ func printReadModes(b *printer, all []run.Level) {
 	for _, l := range all {
 		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
 		if l.Stale > 0 {
-			b.printf(", by up to %s and %d versions", Duration(l.StaleMax), l.VersionsMax)
+			b.printf(", by up to %s and %d versions", FormatDuration(l.StaleMax), l.VersionsMax)
 		}
 		for _, g := range []struct {
 			name string
@@ -251,7 +251,7 @@ func printReadModes(b *printer, all []run.Level) {
 			if g.Verdict == "unknown" && g.Checked == 0 {
 				g.Verdict = run.NotChecked
 			}
-			b.printf("; %s %s %s", g.name, Mark(g.Verdict), Word(g.Verdict))
+			b.printf("; %s %s %s", g.name, VerdictSymbol(g.Verdict), VerdictLabel(g.Verdict))
 			if g.Broken > 0 {
 				b.printf(" (%d of %d)", g.Broken, g.Checked)
 			}
@@ -288,8 +288,8 @@ func printFaults(b *printer, r run.Result) {
 	b.WriteString("\nFaults\n")
 	printWithRepetitions(b, r.Faults, func(f run.Fault) repetition {
 		return repetition{
-			f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes,
-			Injected(f), f.Recovery,
+			f.ID, f.ID + " " + f.Kind, f.Bit == run.EffectVerified && f.Healed == run.HealedYes,
+			WasInjected(f), f.Recovery,
 		}
 	}, func(f run.Fault) {
 		if t := f.Trigger; t != nil && t.At == 0 {
@@ -299,23 +299,23 @@ func printFaults(b *printer, r run.Result) {
 			}
 			return
 		}
-		if !Injected(f) {
+		if !WasInjected(f) {
 			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind,
 				formatParamsOrNothing(f.Requested), f.Why)
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
-			joinNonEmpty(" ", formatWithAtPrefix(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), withLabel(": ",
-				Params(f.Requested)))
+			joinNonEmpty(" ", formatWithAtPrefix(f.Start), FormatPlannedStart(f)), FormatDuration(f.End-f.Start), withLabel(": ",
+				FormatParams(f.Requested)))
 		b.printf("      %s  %s  latency recovery time: %s\n",
-			b.withVerdictSymbol(string(f.Bit), Effect(f.Bit)), b.withVerdictSymbol(string(f.Healed), Heal(f.Healed)),
+			b.withVerdictSymbol(string(f.Bit), EffectLabel(f.Bit)), b.withVerdictSymbol(string(f.Healed), HealLabel(f.Healed)),
 			formatRecoveryTime(f, r.Phases))
 		if f.Restart > 0 {
 			b.printf("      time to restart: %s from the start of the process until it was ready\n",
-				Duration(f.Restart))
+				FormatDuration(f.Restart))
 		}
 		if t := f.Trigger; t != nil {
-			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node, Duration(t.At-t.Armed), t.Event)
+			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node, FormatDuration(t.At-t.Armed), t.Event)
 		}
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
@@ -341,17 +341,17 @@ func formatRecoveryTime(f run.Fault, phases []run.Phase) string {
 	case f.Recovery < 0:
 		return "longer than the run"
 	}
-	return Duration(f.Recovery)
+	return FormatDuration(f.Recovery)
 }
 
 // formatWithAtPrefix formats a time since the start of the run, with the prefix "at ".
-func formatWithAtPrefix(ns int64) string { return "at " + quantity.At(ns) }
+func formatWithAtPrefix(ns int64) string { return "at " + quantity.TimeOffset(ns) }
 
-// Params formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
-func Params(p map[string]any) string {
+// FormatParams formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
+func FormatParams(p map[string]any) string {
 	var words []string
 	for _, k := range slices.Sorted(maps.Keys(p)) {
-		words = append(words, quantity.Field(k, p[k]))
+		words = append(words, quantity.FormatParameter(k, p[k]))
 	}
 	return strings.Join(words, ", ")
 }
@@ -385,7 +385,7 @@ func phaseRows(p run.Phase) (rows []latencyRow) {
 // printPhases prints the latency of each phase by operation and shard, and the latency during each fault, action or
 // load change.
 func printPhases(b *printer, r run.Result) {
-	if !Measured(r) {
+	if !HasOperations(r) {
 		return
 	}
 	if origin := r.Load.Origin(); origin != "" {
@@ -414,8 +414,8 @@ func printPhases(b *printer, r run.Result) {
 	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, row := range rows {
 		q := row.Response
-		b.printf(format, nameWidth, row.name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99),
-			Duration(q.Max),
+		b.printf(format, nameWidth, row.name, int64(math.Round(row.Rate)), FormatDuration(q.P50), FormatDuration(q.P99),
+			FormatDuration(q.Max),
 			q.N, row.Fail, row.Unknown)
 	}
 	for _, p := range r.Phases {
@@ -436,8 +436,8 @@ func printClientErrors(b *printer, all []run.ClientError) {
 	}
 }
 
-// formatParamsOrNothing is [Params], but returns "nothing" for an empty map.
-func formatParamsOrNothing(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
+// formatParamsOrNothing is [FormatParams], but returns "nothing" for an empty map.
+func formatParamsOrNothing(p map[string]any) string { return cmp.Or(FormatParams(p), "nothing") }
 
 // shorten collapses the white space in s, truncates it to maxRunes characters, and appends "..." if it was longer.
 func shorten(s string, maxRunes int) string {
@@ -450,10 +450,10 @@ func shorten(s string, maxRunes int) string {
 
 func describeLoad(l run.Load) string {
 	if l.Tool != nil {
-		return ToolWords(*l.Tool)
+		return DescribeLoadTool(*l.Tool)
 	}
 	words := fmt.Sprintf("send lag p50 %s, p99 %s; %d never sent",
-		Duration(l.Lateness.P50), Duration(l.Lateness.P99), l.Dropped)
+		FormatDuration(l.Lateness.P50), FormatDuration(l.Lateness.P99), l.Dropped)
 	if l.OfferedPerS > 0 {
 		words += fmt.Sprintf("; offered %.0f/s", l.OfferedPerS)
 	}
@@ -472,13 +472,13 @@ func describeHost(h run.Noise) string {
 		words += fmt.Sprintf(", brownout %.0f %%", h.TestbedCPU*100)
 	}
 	if h.FsyncP50 > 0 {
-		words += ", fsync p50 " + Duration(h.FsyncP50)
+		words += ", fsync p50 " + FormatDuration(h.FsyncP50)
 	}
 	if h.StolenCPU >= 0.01 {
 		words += fmt.Sprintf(", %.0f %% CPU steal", h.StolenCPU*100)
 	}
 	if h.DiskStalled > 0 {
-		words += fmt.Sprintf(", disk stalled %.1f %% of the time (up to %s)", h.DiskStalled*100, Duration(h.FsyncMax))
+		words += fmt.Sprintf(", disk stalled %.1f %% of the time (up to %s)", h.DiskStalled*100, FormatDuration(h.FsyncMax))
 	}
 	return words
 }
@@ -502,12 +502,12 @@ func printTestbed(b *printer, r run.Result) {
 		b.printf("    link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
 	}
 	if o := r.Overhead; o != nil {
-		b.printf("    overhead: %s\n      %s\n", OverheadWords(*o), OverheadParts(*o))
+		b.printf("    overhead: %s\n      %s\n", DescribeOverhead(*o), DescribeOverheadParts(*o))
 	}
 	if r.Downstream != nil {
 		b.printf("    cache: %s\n", describeDownstream(*r.Downstream))
 	}
-	if Measured(r) {
+	if HasOperations(r) {
 		b.printf("    leader changes: %d\n", r.LeaderChanges)
 	}
 	for _, residue := range r.Cleanup.Residue {
@@ -522,17 +522,17 @@ const lateDeliveryThreshold = 5 * time.Millisecond
 func describeDownstream(d run.Downstream) string {
 	return fmt.Sprintf("%d write-throughs, wait mean %s, max %s; %d failed (%d on a full queue); %d "+
 		"timeouts, %d retries",
-		d.Writes, Duration(d.WaitMean), Duration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
+		d.Writes, FormatDuration(d.WaitMean), FormatDuration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
 }
 
 // describeLinkEmulator summarizes the link emulator's accuracy: its delivery lag and the packets that it dropped.
 func describeLinkEmulator(w run.Wire) string {
-	s := fmt.Sprintf("%d packets delayed, delivery lag p99 %s", w.Frames, Duration(w.LatenessP99))
+	s := fmt.Sprintf("%d packets delayed, delivery lag p99 %s", w.Frames, FormatDuration(w.LatenessP99))
 	if w.LatenessMax > 0 {
-		s += fmt.Sprintf(", max %s", Duration(w.LatenessMax))
+		s += fmt.Sprintf(", max %s", FormatDuration(w.LatenessMax))
 	}
 	if w.LatenessMax > lateDeliveryThreshold.Nanoseconds() {
-		s += fmt.Sprintf(" (above %s)", Duration(lateDeliveryThreshold.Nanoseconds()))
+		s += fmt.Sprintf(" (above %s)", FormatDuration(lateDeliveryThreshold.Nanoseconds()))
 	}
 	if w.Lost > 0 {
 		s += fmt.Sprintf("; overloaded, dropped %d", w.Lost)

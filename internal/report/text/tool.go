@@ -10,15 +10,15 @@ import (
 	"brownout/internal/run"
 )
 
-// Summarized reports whether a run's operations were derived from an external load tool's periodic summaries, which
+// HasOnlyMeanLatencies reports whether a run's operations were derived from an external load tool's periodic summaries, which
 // have only mean latencies.
-func Summarized(r run.Result) bool {
+func HasOnlyMeanLatencies(r run.Result) bool {
 	return r.Load.Tool != nil && r.Load.Tool.Source == run.FromIntervals
 }
 
-// ToolWords describes the run of an external load tool: its command, its restarts and the number of its packets that
+// DescribeLoadTool describes the run of an external load tool: its command, its restarts and the number of its packets that
 // brownout failed to capture.
-func ToolWords(t run.Tool) string {
+func DescribeLoadTool(t run.Tool) string {
 	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
 	if t.Restarts > 0 {
 		words += fmt.Sprintf("; %s, %d after a failure", quantity.Plural(t.Restarts, "restart"), t.Failures)
@@ -46,7 +46,7 @@ func formatMeanLatency(o run.Ops) string {
 	if o.OK+o.Unknown == 0 {
 		return "unknown"
 	}
-	return Duration(o.Mean)
+	return FormatDuration(o.Mean)
 }
 
 // printMeanLatencies prints the latency table for a load that reports only mean latencies.
@@ -79,14 +79,14 @@ func describePlannedTool(t *plan.Tool) []string {
 	case t.Output.Expected():
 		source = "its output"
 	}
-	return []string{ShellWords(t.Command...), "measured from " + source}
+	return []string{QuoteCommand(t.Command...), "measured from " + source}
 }
 
 // describePlannedChecks returns a line for each of a plan's check commands.
 func describePlannedChecks(checks []plan.Check) (out []string) {
 	for _, c := range checks {
 		out = append(out, fmt.Sprintf("%s%s, timeout %s: %s",
-			c.Name, withLabel(" on ", c.On), quantity.Duration(c.Timeout), ShellWords(c.Command...)))
+			c.Name, withLabel(" on ", c.On), quantity.Duration(c.Timeout), QuoteCommand(c.Command...)))
 	}
 	return out
 }

@@ -22,25 +22,25 @@ import (
 // maxDrawnConflicts is the maximum number of consistency violations for which diagrams are written.
 const maxDrawnConflicts = 10
 
-// Violations writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
+// WriteViolationDiagrams writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
 // N.svg (their timeline, with nodes and active faults) and N.html (a page with its diagram). It removes the files of
 // an earlier call and leaves other files alone.
-func Violations(dir string, c run.Consistency, faults []run.Fault) error {
+func WriteViolationDiagrams(dir string, c run.Consistency, faults []run.Fault) error {
 	return writeViolations(dir, run.Result{Consistency: c, Faults: faults})
 }
 
-// writeViolations is like [Violations] for all [Conflicts] of a result. Conflicts from a workload's checks get no
+// writeViolations is like [WriteViolationDiagrams] for all [AllViolations] of a result. Conflicts from a workload's checks get no
 // N.svg.
 func writeViolations(dir string, r run.Result) error {
 	c := r.Consistency
-	all := Conflicts(r)
+	all := AllViolations(r)
 	if err := removeOldDiagrams(dir); err != nil {
 		return err
 	}
 	if len(all) == 0 {
 		return nil
 	}
-	terms := historyformat.Words{Format: historyformat.Format(c.Format), Model: historyformat.Model(c.Model)}
+	terms := historyformat.Terminology{Format: historyformat.Format(c.Format), Model: historyformat.Model(c.Model)}
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func removeOldDiagrams(dir string) error {
 func decodeConflictOps(v *run.Conflict) ([]hist.Op, error) {
 	ops := make([]hist.Op, 0, len(v.Core))
 	for _, raw := range v.Core {
-		o, err := hist.DecodeCore(raw)
+		o, err := hist.DecodeEvidence(raw)
 		if err != nil {
 			return nil, fmt.Errorf("core of a conflict on %s: %w", v.Key, err)
 		}
@@ -138,7 +138,7 @@ type opBar struct {
 
 // drawTimeline returns an SVG image of a conflict. It draws the operations as bars over time, with the active faults
 // behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
-func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms historyformat.Words) []byte {
+func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms historyformat.Terminology) []byte {
 	from, to := v.At, v.At
 	first := v.At // earliest call time of any client; this excludes the initial value, which has no real time
 	for i := range ops {
@@ -260,7 +260,7 @@ func explanationLines(v *run.Conflict) (lines []string) {
 }
 
 // opTooltip returns the tooltip of an operation's bar: its id, client, times and outcome.
-func opTooltip(v *run.Conflict, o *hist.Op, terms historyformat.Words) string {
+func opTooltip(v *run.Conflict, o *hist.Op, terms historyformat.Terminology) string {
 	if o.Client < 0 {
 		return "initial value"
 	}
@@ -278,7 +278,7 @@ func formatConflictTime(v *run.Conflict, t int64) string {
 
 // formatValue formats a value and abbreviates a long one. whole is true if s is a key's entire value, and false if it
 // is only an appended part.
-func formatValue(terms historyformat.Words, s *string, whole bool) string {
+func formatValue(terms historyformat.Terminology, s *string, whole bool) string {
 	text := terms.Value(s, whole)
 	switch {
 	case text == "" && s == nil:
@@ -294,7 +294,7 @@ func formatValue(terms historyformat.Words, s *string, whole bool) string {
 }
 
 // opLabel returns the label of an operation's bar in an SVG timeline.
-func opLabel(terms historyformat.Words, o *hist.Op) string {
+func opLabel(terms historyformat.Terminology, o *hist.Op) string {
 	if o.Client < 0 {
 		return formatValue(terms, o.Value, true) // the row's name already marks this as the initial value
 	}
@@ -306,7 +306,7 @@ func opLabel(terms historyformat.Words, o *hist.Op) string {
 }
 
 // opValuesAndOutcome returns the values and the outcome of an operation, each preceded by a space.
-func opValuesAndOutcome(terms historyformat.Words, o *hist.Op) (out string) {
+func opValuesAndOutcome(terms historyformat.Terminology, o *hist.Op) (out string) {
 	lock := terms.Model == historyformat.Mutex // lock operations have no values worth printing
 	switch {
 	case lock:

@@ -31,7 +31,7 @@ func TestConsistencyViolationIsWrittenAsJSONAndSVGAndHTML(t *testing.T) {
 	}
 	faults := []run.Fault{{ID: "f1", Kind: "net.partition", Nodes: []string{"n1>n2"}, Start: 2e9, End: 6e9}}
 	dir := filepath.Join(t.TempDir(), "violations")
-	if err := Violations(dir, run.Consistency{Violations: []run.Conflict{v}}, faults); err != nil {
+	if err := WriteViolationDiagrams(dir, run.Consistency{Violations: []run.Conflict{v}}, faults); err != nil {
 		t.Fatal(err)
 	}
 	read := func(name string) string {
@@ -62,7 +62,7 @@ func TestConsistencyViolationIsWrittenAsJSONAndSVGAndHTML(t *testing.T) {
 	if page := read("1.html"); !strings.Contains(page, "net.partition") {
 		t.Error("1.html does not tell of the fault")
 	}
-	if err := Violations(dir+"2", run.Consistency{}, nil); err != nil {
+	if err := WriteViolationDiagrams(dir+"2", run.Consistency{}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(dir + "2"); err == nil {
@@ -74,14 +74,14 @@ func TestConsistencyViolationIsWrittenAsJSONAndSVGAndHTML(t *testing.T) {
 func TestDiagramOfHistoryWithoutTimestampsShowsLineNumbers(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
-	svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, historyformat.Words{}))
+	svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, historyformat.Terminology{}))
 	for _, want := range []string{"line 1 to line 41", ">line 1<", ">line 41<", `width="818.2"`} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("lacks %q:\n%s", want, svg)
 		}
 	}
 	if svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41}, core, nil,
-		historyformat.Words{})); strings.Contains(svg,
+		historyformat.Terminology{})); strings.Contains(svg,
 		"line 1") {
 		t.Errorf("of a history with times:\n%s", svg)
 	}
@@ -105,7 +105,7 @@ func TestViolationDiagramNamesClientsAndDrawsOrderingArrows(t *testing.T) {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
 	svg := string(drawTimeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil,
-		historyformat.Words{Format: "edn"}))
+		historyformat.Terminology{Format: "edn"}))
 	for want, n := range map[string]int{
 		">process 7<": 1, ">process 9<": 1, "conflicting operations": 1,
 		"url(#head0)": 2 + 1, "url(#head1)": 1 + 1,
@@ -123,7 +123,7 @@ func TestWritingViolationDiagramsReplacesOnlyFilesThatBrownoutWrote(t *testing.T
 	}}
 	dir := t.TempDir()
 	write := func(n int) error {
-		return Violations(dir, run.Consistency{Violations: slices.Repeat([]run.Conflict{conflict}, n)}, nil)
+		return WriteViolationDiagrams(dir, run.Consistency{Violations: slices.Repeat([]run.Conflict{conflict}, n)}, nil)
 	}
 	names := func() string {
 		files, err := filepath.Glob(filepath.Join(dir, "*"))

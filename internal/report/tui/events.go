@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Line returns the progress line for an event, or "" if the event is not shown to users.
-func Line(e run.Event) string {
+// EventLine returns the progress line for an event, or "" if the event is not shown to users.
+func EventLine(e run.Event) string {
 	nodes := strings.Join(e.Nodes, " ")
 	switch e.Type {
 	case run.PhaseStarted:
@@ -33,35 +33,35 @@ func Line(e run.Event) string {
 	case run.ToolFailed, run.StepFailed:
 		return "! " + e.Text
 	case run.FaultFired:
-		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider, Dose(e.Requested))
+		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider, FormatParams(e.Requested))
 	case run.FaultMeasured:
-		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.Effect(e.Bit), e.Text)
+		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.EffectLabel(e.Bit), e.Text)
 	case run.FaultChanged:
 		if len(e.Nodes) > 0 {
 			return fmt.Sprintf("  %s %s  moved with the role to %s", e.Fault, e.Kind, nodes)
 		}
 		// Report only the lowest and highest intensity, because a fault whose intensity follows a sine wave passes
 		// through forty levels.
-		if v := eventData[run.ChangeData](e).Severity; v != nil && (*v == 0 || *v == 1) {
+		if v := eventData[run.FaultChangeData](e).Severity; v != nil && (*v == 0 || *v == 1) {
 			return fmt.Sprintf("  %s %s  at %.0f%% intensity", e.Fault, e.Kind, *v*100)
 		}
 	case run.FaultRemoved:
 		return fmt.Sprintf("  %s %s  healed manually, ahead of schedule", e.Fault, e.Kind)
 	case run.FaultHealed:
 		return fmt.Sprintf("▲ %s %s  removed", e.Fault, e.Kind)
-	case run.FaultVerified:
-		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.Heal(e.Healed), e.Text)
+	case run.FaultHealVerified:
+		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.HealLabel(e.Healed), e.Text)
 	case run.FixApplied, run.ActionStarted:
-		return fmt.Sprintf("◆ %s %s  %s  %s", e.Fix, e.Kind, nodes, Dose(e.Requested))
+		return fmt.Sprintf("◆ %s %s  %s  %s", e.Fix, e.Kind, nodes, FormatParams(e.Requested))
 	case run.FixMeasured, run.ActionEnded:
-		return fmt.Sprintf("  %s %s  %s: %s", e.Fix, e.Kind, text.Effect(e.Bit), e.Text)
+		return fmt.Sprintf("  %s %s  %s: %s", e.Fix, e.Kind, text.EffectLabel(e.Bit), e.Text)
 	case run.TriggerFired:
 		return fmt.Sprintf("  %s %s  triggered on %s: %s", e.Fault, e.Kind, e.Node, e.Text)
 	case run.FaultFailed, run.RoleMoved, run.TriggerExpired:
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
 	case run.LeaderChanged:
 		d := eventData[run.LeaderData](e)
-		shardSuffix := d.Of()
+		shardSuffix := d.ShardSuffix()
 		if len(e.Nodes) > 1 {
 			return "leaders    " + nodes + shardSuffix
 		}
@@ -77,8 +77,8 @@ func Line(e run.Event) string {
 	case run.MemberChanged:
 		return fmt.Sprintf("node %s    %s", e.Node, e.Kind)
 	case run.ResourceMeasured:
-		return fmt.Sprintf("resource   %s on %s  %s: %s", e.Kind, nodes, text.Effect(e.Bit), e.Text)
-	case run.SpaceShort:
+		return fmt.Sprintf("resource   %s on %s  %s: %s", e.Kind, nodes, text.EffectLabel(e.Bit), e.Text)
+	case run.DiskSpaceLow:
 		return "! disk     " + e.Text
 	case run.PolicyDenied:
 		return "! policy   " + e.Text
@@ -86,7 +86,7 @@ func Line(e run.Event) string {
 		return "! testbed  " + e.Text
 	case run.StoreFailed:
 		return "! store    " + e.Text
-	case run.Violated:
+	case run.ViolationFound:
 		return "! violation " + e.Text
 	case run.Interrupted:
 		return "! interrupted: " + e.Text
@@ -96,24 +96,24 @@ func Line(e run.Event) string {
 	return ""
 }
 
-// BriefLine is like [Line], but omits details that the final result also prints: measurements and successful
+// BriefEventLine is like [EventLine], but omits details that the final result also prints: measurements and successful
 // verifications.
-func BriefLine(e run.Event) string {
+func BriefEventLine(e run.Event) string {
 	switch e.Type {
 	case run.FaultFired:
-		dose := Dose(text.Chosen(e.Kind, e.Requested))
+		dose := FormatParams(text.NonDefaultParams(e.Kind, e.Requested))
 		return strings.TrimSpace(fmt.Sprintf("▼ %s %s  on %s  %s", e.Fault, e.Kind, strings.Join(e.Nodes, " "), dose))
 	case run.FaultMeasured, run.FixMeasured, run.ActionEnded, run.ResourceMeasured:
-		if e.Bit != run.BitNo {
+		if e.Bit != run.EffectAbsent {
 			return ""
 		}
-		return "! " + strings.TrimSpace(cmp.Or(e.Fix, e.Fault)+" "+e.Kind) + "  " + text.Effect(e.Bit)
-	case run.FaultVerified:
+		return "! " + strings.TrimSpace(cmp.Or(e.Fix, e.Fault)+" "+e.Kind) + "  " + text.EffectLabel(e.Bit)
+	case run.FaultHealVerified:
 		if e.Healed == run.HealedYes {
 			return ""
 		}
-		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, text.Heal(e.Healed))
-	case run.Violated:
+		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, text.HealLabel(e.Healed))
+	case run.ViolationFound:
 		return "! violation found"
 	case run.TriggerExpired:
 		return fmt.Sprintf("! %s %s  its trigger never fired", e.Fault, e.Kind)
@@ -128,7 +128,7 @@ func BriefLine(e run.Event) string {
 			return ""
 		}
 	}
-	return Line(e)
+	return EventLine(e)
 }
 
 // eventData decodes the data of an event that this process produced. It ignores errors, which are detected later when
@@ -140,5 +140,5 @@ func eventData[T any](e run.Event) T {
 
 func firstLine(s string) string { s, _, _ = strings.Cut(s, "\n"); return s }
 
-// Dose formats a fault's parameters (its intensity), as in "add 20ms, op fsync".
-func Dose(m map[string]any) string { return text.Params(m) }
+// FormatParams formats a fault's parameters (its intensity), as in "add 20ms, op fsync".
+func FormatParams(m map[string]any) string { return text.FormatParams(m) }

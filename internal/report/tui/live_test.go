@@ -74,7 +74,7 @@ func simulateRun(p *plan.Plan, until time.Duration) *Model {
 				e.Type = run.FaultFired
 				event(e)
 			case f.Start + sec:
-				e.Type, e.Nodes, e.Bit, e.Text = run.FaultMeasured, nil, run.BitYes, "20ms added to fsync asked, 19.97ms measured by a probe on the node's disk (p50, n=79)"
+				e.Type, e.Nodes, e.Bit, e.Text = run.FaultMeasured, nil, run.EffectVerified, "20ms added to fsync asked, 19.97ms measured by a probe on the node's disk (p50, n=79)"
 				event(e)
 			case f.End:
 				e.Type = run.FaultHealed
@@ -102,7 +102,7 @@ func simulateRun(p *plan.Plan, until time.Duration) *Model {
 func feedNodeSamples(m *Model, i int, at time.Duration, fsyncNS float64) {
 	name, s := fmt.Sprintf("n%d", i+1), at.Seconds()+1
 	send := func(source string, values map[string]float64) {
-		m.Sample(run.Sample{T: int64(at) + 1, Node: name, Source: source, Values: values})
+		m.AddSample(run.Sample{T: int64(at) + 1, Node: name, Source: source, Values: values})
 	}
 	send(run.CgroupSource, map[string]float64{run.CgroupCPU: s * 3e8, run.CgroupMemory: 40 << 20, run.CgroupThrottledTime: 0, run.CgroupFrozen: 0})
 	send(run.SchedSource, map[string]float64{run.SchedWait: s * 1e7})
@@ -140,7 +140,7 @@ func TestScreensMatchGoldenFiles(t *testing.T) {
 		{"many", many, 80, 24, 17 * sec},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := simulateRun(tt.plan, tt.at).Screen(tt.width, tt.height, startTime.Add(tt.at))
+			got := simulateRun(tt.plan, tt.at).Render(tt.width, tt.height, startTime.Add(tt.at))
 			checkFits(t, got, tt.width, tt.height)
 			checkGolden(t, tt.name, got)
 		})
@@ -159,8 +159,8 @@ func TestScreenFitsEveryTerminalSize(t *testing.T) {
 		}
 		for _, width := range []int{1, 2, 13, 59, 60, 61, 80, 333} {
 			for _, height := range []int{1, 2, 7, 14, 15, 16, 19, 24, 31, 70} {
-				checkFits(t, m.Screen(width, height, startTime.Add(at)), width, height)
-				checkFits(t, Help(width, height), width, height)
+				checkFits(t, m.Render(width, height, startTime.Add(at)), width, height)
+				checkFits(t, RenderHelp(width, height), width, height)
 			}
 		}
 	}
@@ -173,9 +173,9 @@ func TestScreenEscapesControlCharacters(t *testing.T) {
 	m := New(p, "")
 	m.Event(run.Event{Type: run.Note, Text: "g\r\x1b]0;title\x07\nh"}, startTime)
 	m.Event(run.Event{Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1\x1b[1m"}, Requested: map[string]any{"op": "\x1b[5m"}}, startTime)
-	m.Event(run.Event{Type: run.FaultMeasured, Fault: "f1", Bit: run.BitYes, Text: "\x1bc"}, startTime)
+	m.Event(run.Event{Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified, Text: "\x1bc"}, startTime)
 	for _, size := range [][2]int{{50, 10}, {80, 24}, {200, 60}} {
-		text := ansi.Strip(m.Screen(size[0], size[1], startTime))
+		text := ansi.Strip(m.Render(size[0], size[1], startTime))
 		if i := strings.IndexFunc(text, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }); i >= 0 {
 			t.Errorf("%dx%d shows %q", size[0], size[1], text[i:min(i+20, len(text))])
 		}
@@ -227,7 +227,7 @@ func BenchmarkScreen(b *testing.B) {
 	for _, size := range [][2]int{{80, 24}, {200, 60}} {
 		b.Run(fmt.Sprintf("%dx%d", size[0], size[1]), func(b *testing.B) {
 			for b.Loop() {
-				m.Screen(size[0], size[1], startTime.Add(19*sec))
+				m.Render(size[0], size[1], startTime.Add(19*sec))
 			}
 		})
 	}

@@ -88,7 +88,7 @@ func New(p *plan.Plan, label string) *Model {
 		m.totalDuration = p.Phases[n-1].End
 	}
 	for _, f := range p.Faults {
-		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requestedParams: Dose(f.Params)})
+		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requestedParams: FormatParams(f.Params)})
 	}
 	for _, n := range p.Target.Layout() {
 		if n.Serves || len(p.Target.Groups) > 0 {
@@ -113,7 +113,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	if e.Type == run.LoadStarted {
 		m.startTime = now.Add(-time.Duration(e.T))
 	}
-	if text := Line(e); text != "" {
+	if text := EventLine(e); text != "" {
 		m.eventLines = append(m.eventLines, eventLine{time.Duration(e.T), !m.startTime.IsZero(), text})
 		m.eventLines = m.eventLines[max(0, len(m.eventLines)-maxEventLines):]
 	}
@@ -141,7 +141,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 		m.activity = "running the final reads"
 	case run.RunEnded:
 		m.activity = "stopping the nodes"
-	case run.Violated:
+	case run.ViolationFound:
 		m.violation = e.Text
 	case run.LeaderChanged:
 		shard := 0
@@ -170,7 +170,7 @@ func (f *fault) applyEvent(e run.Event) {
 	case run.FaultFired:
 		f.state = faultActive
 		f.injectedAt = at
-		f.requestedParams = Dose(e.Requested)
+		f.requestedParams = FormatParams(e.Requested)
 	case run.FaultMeasured:
 		f.verified = e.Bit
 		f.measurement = e.Text
@@ -187,7 +187,7 @@ func (f *fault) applyEvent(e run.Event) {
 			f.injectedAt = at
 			f.healedAt = at
 		}
-		f.verified = run.BitNo
+		f.verified = run.EffectAbsent
 		f.measurement = e.Text
 	}
 }
@@ -236,8 +236,8 @@ func (m *Model) Load(p workload.Progress, now time.Time) {
 	m.loadPoints = append(m.loadPoints, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS})
 }
 
-// Sample records a node's telemetry sample.
-func (m *Model) Sample(s run.Sample) {
+// AddSample records a node's telemetry sample.
+func (m *Model) AddSample(s run.Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.latestSampleTime = max(m.latestSampleTime, s.T)

@@ -43,7 +43,7 @@ type row struct {
 
 // add escapes text and appends it, truncated to the remaining width.
 func (r *row) add(s lipgloss.Style, text string) *row {
-	text, width := truncate(escape.Line(text), r.remainingWidth)
+	text, width := truncate(escape.SingleLine(text), r.remainingWidth)
 	r.remainingWidth -= width
 	if text != "" {
 		r.b.WriteString(s.Render(text))
@@ -103,8 +103,8 @@ func (s *canvas) newRow() *row { return &row{remainingWidth: s.width} }
 
 func (s *canvas) addRow(r *row) { s.rows = append(s.rows, r.b.String()) }
 
-// Screen renders the run in at most height lines of at most width columns.
-func (m *Model) Screen(width, height int, now time.Time) string {
+// Render renders the run in at most height lines of at most width columns.
+func (m *Model) Render(width, height int, now time.Time) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := &canvas{width: width, height: height, gutterWidth: min(max(width*3/10, 22), 34)}
@@ -235,8 +235,8 @@ func (m *Model) drawHeader(s *canvas) {
 	t := m.plan.Target
 	r := s.newRow()
 	left := max(s.width-lipgloss.Width(right)-1, 0)
-	r.addCell(boldStyle, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
-	nodes := text.Cluster(run.Target{Kind: t.Kind, Nodes: t.Nodes})
+	r.addCell(boldStyle, " "+m.title, min(lipgloss.Width(escape.SingleLine(m.title))+1, left))
+	nodes := text.DescribeCluster(run.Target{Kind: t.Kind, Nodes: t.Nodes})
 	r.addCell(plainStyle, fmt.Sprintf("  %s, seed %d", nodes, m.plan.Seed), left+r.remainingWidth-s.width)
 	s.addRow(r.add(boldStyle, right))
 }
@@ -339,7 +339,7 @@ func (m *Model) loadMetrics() (p99, p99Ratio, perS, rateRatio string) {
 		p99 = "-"
 	}
 	if m.baseline != nil {
-		p99Ratio = quantity.Digits(safeRatio(latest.p99, m.baseline.p99)) + "x"
+		p99Ratio = quantity.ThreeDigits(safeRatio(latest.p99, m.baseline.p99)) + "x"
 		rateRatio = fmt.Sprintf("%.0f%%", 100*safeRatio(latest.okPerS, m.baseline.okPerS))
 	}
 	return p99, p99Ratio, perS, rateRatio
@@ -458,15 +458,15 @@ func (m *Model) drawActiveFaults(s *canvas, lines int) {
 		style := faintStyle
 		measurement := "not measured yet"
 		switch f.verified {
-		case run.BitYes:
+		case run.EffectVerified:
 			mark = "✓"
 			style = goodStyle
 			measurement = f.measurement
-		case run.BitNo:
+		case run.EffectAbsent:
 			mark = "✗"
 			style = badStyle
 			measurement = f.measurement
-		case run.BitUnmeasured:
+		case run.EffectUnmeasured:
 			mark = "?"
 			style = warningStyle
 			measurement = f.measurement
@@ -561,8 +561,8 @@ func (m *Model) keyHints(s *canvas) *row {
 		"space").add(hold, holdLabel).add(boldStyle, "?").add(plainStyle, " help")
 }
 
-// Help renders the help screen in at most height lines of at most width columns.
-func Help(width, height int) string {
+// RenderHelp renders the help screen in at most height lines of at most width columns.
+func RenderHelp(width, height int) string {
 	s := &canvas{width: width, height: height}
 	addEntry := func(key, text string) { s.addRow(s.newRow().addCell(boldStyle, " "+key, 12).add(plainStyle, text)) }
 	addEntry("q, Ctrl-C", "stop the run: heal, save and check the results; exit code 130")

@@ -20,9 +20,9 @@ type Clock struct {
 	offsetKnown bool          // whether offset has been determined
 }
 
-// ClockOf returns the clock for a run that lasted until end or until its last event, whichever is later. The clock's
+// NewClock returns the clock for a run that lasted until end or until its last event, whichever is later. The clock's
 // [Clock.Zero] is unset if the run did not record its wall-clock start time.
-func ClockOf(events []run.Event, end int64) Clock {
+func NewClock(events []run.Event, end int64) Clock {
 	const slack = 5 * time.Second // how far a timestamp may lie outside the recorded events
 	var c Clock
 	first := int64(0)

@@ -84,7 +84,7 @@ func FuzzClock(f *testing.F) {
 func TestScanReportsLineNumbersAndTruncatesLongLines(t *testing.T) {
 	files := fstest.MapFS{"log": {Data: []byte("a\r\n\n" + strings.Repeat("x", 3*maxScannedBytes) + "\nlast")}}
 	var got [][2]int
-	err := Scan(files, "log", func(e Entry) { got = append(got, [2]int{e.Number, len(e.Text)}) })
+	err := Scan(files, "log", func(e Entry) { got = append(got, [2]int{e.LineNumber, len(e.Text)}) })
 	if want := [][2]int{{1, 1}, {3, maxScannedBytes}, {4, 4}}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("numbers and lengths %v, %v; want %v", got, err, want)
 	}

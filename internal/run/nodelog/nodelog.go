@@ -22,8 +22,8 @@ const (
 	maxTailBytes = 16 << 10
 )
 
-// A Mark is a position in a node's logs, given as the size of each log file at some moment.
-type Mark = [len(logFileNames)]int64
+// A Position is a position in a node's logs, given as the size of each log file at some moment.
+type Position = [len(logFileNames)]int64
 
 // A Log gives access to the stderr and stdout log files of one node.
 type Log struct {
@@ -31,11 +31,11 @@ type Log struct {
 	Dir string // the node's directory in FS
 }
 
-// Of returns the log of a node in a run's directory.
-func Of(runDir fs.FS, node string) Log { return Log{runDir, path.Join(run.NodesDir, node)} }
+// NewLog returns the log of a node in a run's directory.
+func NewLog(runDir fs.FS, node string) Log { return Log{runDir, path.Join(run.NodesDir, node)} }
 
 // End returns the current end of the log.
-func (l Log) End() (m Mark) {
+func (l Log) End() (m Position) {
 	for i, name := range logFileNames {
 		if st, err := fs.Stat(l.FS, path.Join(l.Dir, name)); err == nil {
 			m[i] = st.Size()
@@ -49,9 +49,9 @@ func (l Log) End() (m Mark) {
 //
 // The result quotes one of the most severe error lines. If several lines are equally severe, Failed prefers the lines
 // logged during the latest fault, and among those the first.
-func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
+func (l Log) Failed(node, state string, marks []Position) run.FailedNode {
 	if len(marks) == 0 {
-		marks = []Mark{{}}
+		marks = []Position{{}}
 	}
 	var best logLine
 	end := l.End()
@@ -67,11 +67,11 @@ func (l Log) Failed(node, state string, marks []Mark) run.FailedNode {
 	return l.describe(node, state, best)
 }
 
-// Exited describes a node whose process exited. reason is the log line that [Log.ExitReason] returned.
-func (l Log) Exited(node, state, reason string) run.FailedNode {
+// DescribeExitedNode describes a node whose process exited. reason is the log line that [Log.ExitReason] returned.
+func (l Log) DescribeExitedNode(node, state, reason string) run.FailedNode {
 	found := logLine{text: reason}
 	end := l.End()
-	lines := l.readLines(Mark{max(end[0]-maxReadBytes, 0), max(end[1]-maxReadBytes, 0)}, end)
+	lines := l.readLines(Position{max(end[0]-maxReadBytes, 0), max(end[1]-maxReadBytes, 0)}, end)
 	if i := slices.IndexFunc(lines, func(l logLine) bool { return reason != "" && l.displayText() == reason }); i >= 0 {
 		found = lines[i]
 	}
@@ -80,10 +80,10 @@ func (l Log) Exited(node, state, reason string) run.FailedNode {
 
 // ExitReason returns the log line that explains the exit of a process, or "". started is the log position at which the
 // process started. exitedWithError is true if the process exited with an error code and was not killed.
-func (l Log) ExitReason(started Mark, exitedWithError bool) string {
+func (l Log) ExitReason(started Position, exitedWithError bool) string {
 	const maxRecentLines = 100 // an error before this many final lines probably did not end the process
 	end := l.End()
-	lines := l.readLines(Mark{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
+	lines := l.readLines(Position{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
 	if found := findMostSevere(lines, rankFatal); found.rank == rankFatal {
 		return found.displayText()
 	}
@@ -111,7 +111,7 @@ func (l Log) ExitReason(started Mark, exitedWithError bool) string {
 func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	out := run.FailedNode{Node: node, State: state, FirstError: found.displayText()}
 	end := l.End()
-	tail := l.readLines(Mark{max(end[0]-maxTailBytes, 0), max(end[1]-maxTailBytes, 0)}, end)
+	tail := l.readLines(Position{max(end[0]-maxTailBytes, 0), max(end[1]-maxTailBytes, 0)}, end)
 	if len(tail) == 0 {
 		return out
 	}
@@ -128,7 +128,7 @@ func (l Log) describe(node, state string, found logLine) run.FailedNode {
 }
 
 // readLines returns the non-blank lines between two marks, file by file.
-func (l Log) readLines(from, to Mark) (out []logLine) {
+func (l Log) readLines(from, to Position) (out []logLine) {
 	for i, name := range logFileNames {
 		f, err := l.FS.Open(path.Join(l.Dir, name))
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 func newTestLog(stderr, stdout string) Log {
-	return Of(fstest.MapFS{
+	return NewLog(fstest.MapFS{
 		"nodes/n1/stderr.log": {Data: []byte(stderr)},
 		"nodes/n1/stdout.log": {Data: []byte(stdout)},
 	}, "n1")
@@ -52,7 +52,7 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 		},
 		{"empty log", "", "", true, ""},
 	} {
-		if got := newTestLog(tt.stderr, tt.stdout).ExitReason(Mark{}, tt.exitedWithError); got != tt.want {
+		if got := newTestLog(tt.stderr, tt.stdout).ExitReason(Position{}, tt.exitedWithError); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
@@ -137,9 +137,9 @@ func TestFailedNodeReportQuotesMostSevereErrorLoggedAfterFault(t *testing.T) {
 		},
 	} {
 		var text string
-		var marks []Mark
+		var marks []Position
 		for _, part := range tt.parts {
-			marks, text = append(marks, Mark{int64(len(text))}), text+part
+			marks, text = append(marks, Position{int64(len(text))}), text+part
 		}
 		if got := newTestLog(text, "").Failed("n1", "", marks[1:]).FirstError; got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
@@ -152,7 +152,7 @@ func FuzzFailed(f *testing.F) {
 	f.Add("ERROR \xff\n", int64(0))
 	f.Add(`{"level":"fatal","msg":"a\nb"}`, int64(-3))
 	f.Fuzz(func(t *testing.T, text string, from int64) {
-		n := newTestLog(text, "").Failed("n1", "", []Mark{{from}})
+		n := newTestLog(text, "").Failed("n1", "", []Position{{from}})
 		for _, line := range append(n.LogTail, n.FirstError) {
 			if len(line) > maxLineBytes || !utf8.ValidString(line) || strings.Contains(line, "\n") {
 				t.Errorf("line %q", line)

@@ -14,8 +14,8 @@ const maxScannedBytes = 32 << 10
 
 // An Entry is one line of a log file.
 type Entry struct {
-	Number int    // line number, from 1
-	Text   string // untrusted text, without the line break
+	LineNumber int    // line number, from 1
+	Text       string // untrusted text, without the line break
 }
 
 // Files returns the paths of the node's log files, which need not exist.

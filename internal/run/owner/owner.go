@@ -2,7 +2,7 @@
 // no ownership.
 //
 // A file or directory changes its owner when it is created, so existing files keep their owners. A directory in which
-// nodes write is registered with [Adopt] while it is empty. After the nodes have stopped, [Release] changes the owner
+// nodes write is registered with [RegisterOutputDir] while it is empty. After the nodes have stopped, [ChownOutputDir] changes the owner
 // of all its contents.
 package owner
 
@@ -27,15 +27,15 @@ func lookupSudoUser() (user, bool) {
 	return user{int(uid), int(gid)}, valid && os.Geteuid() == 0
 }
 
-// Give makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors, because
+// ChownToSudoUser makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors, because
 // some file systems have no owners.
-func Give(f *os.File) {
+func ChownToSudoUser(f *os.File) {
 	if u, ok := lookupSudoUser(); ok {
 		_ = f.Chown(u.uid, u.gid)
 	}
 }
 
-// chownToSudoUser is like [Give] for a path. It does not follow a symbolic link.
+// chownToSudoUser is like [ChownToSudoUser] for a path. It does not follow a symbolic link.
 func chownToSudoUser(path string) {
 	if u, ok := lookupSudoUser(); ok {
 		_ = os.Lchown(path, u.uid, u.gid) // some file systems have no owners
@@ -50,7 +50,7 @@ func chownToSudoUser(path string) {
 func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|os.O_CREATE|os.O_EXCL, perm)
 	if err == nil {
-		Give(f)
+		ChownToSudoUser(f)
 		return f, nil
 	}
 	f, err = os.OpenFile(path, flag|os.O_CREATE, perm)

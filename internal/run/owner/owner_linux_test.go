@@ -30,11 +30,11 @@ func TestOnlyNewFilesAreChownedToSudoUser(t *testing.T) {
 		f, err := OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0o600)
 		failOnError(t, err, f.Close())
 	}
-	failOnError(t, os.Mkdir("run", 0o755), Adopt("run"), os.Mkdir("run/data", 0),
+	failOnError(t, os.Mkdir("run", 0o755), RegisterOutputDir("run"), os.Mkdir("run/data", 0),
 		os.WriteFile("run/data/tool", nil, 0), os.Chmod("run/data/tool", 0o100|fs.ModeSetuid|fs.ModeSetgid),
 		os.Link("run/data/tool", "run/twin"), os.Link("old/file", "run/hard"), os.Symlink("../old", "run/soft"),
 		syscall.Mkfifo("run/fifo", 0o600))
-	failOnError(t, os.Rename("run", "moved"), os.Symlink("old", "run"), Release("run"), Release("old"))
+	failOnError(t, os.Rename("run", "moved"), os.Symlink("old", "run"), ChownOutputDir("run"), ChownOutputDir("old"))
 	for _, tt := range []struct {
 		path string
 		uid  uint32
@@ -57,7 +57,7 @@ func TestOnlyNewFilesAreChownedToSudoUser(t *testing.T) {
 			t.Errorf("%s: user %d, mode %v; want %+v", tt.path, uid, st.Mode(), tt)
 		}
 	}
-	if dirs := Pending(); dirs != nil {
+	if dirs := PendingOutputDirs(); dirs != nil {
 		t.Errorf("still adopted: %v", dirs)
 	}
 }

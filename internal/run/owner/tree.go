@@ -11,14 +11,14 @@ import (
 	"syscall"
 )
 
-// adoptedDirs maps the absolute path of each directory passed to [Adopt] to its open *os.Root. [Release] works on the
+// adoptedDirs maps the absolute path of each directory passed to [RegisterOutputDir] to its open *os.Root. [ChownOutputDir] works on the
 // open directory, even if the path has since been made to refer to another directory. The code that removes an entry
 // must close the entry's root.
 var adoptedDirs sync.Map
 
-// Adopt declares that everything in dir is this command's output, so that [Release] later transfers its ownership to
+// RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later transfers its ownership to
 // the user who ran sudo.
-func Adopt(dir string) error {
+func RegisterOutputDir(dir string) error {
 	if _, ok := lookupSudoUser(); !ok {
 		return nil
 	}
@@ -36,18 +36,18 @@ func Adopt(dir string) error {
 	return nil
 }
 
-// Pending returns the directories that were passed to [Adopt] and not yet to [Release].
-func Pending() (dirs []string) {
+// PendingOutputDirs returns the directories that were passed to [RegisterOutputDir] and not yet to [ChownOutputDir].
+func PendingOutputDirs() (dirs []string) {
 	for dir := range adoptedDirs.Range {
 		dirs = append(dirs, dir.(string))
 	}
 	return dirs
 }
 
-// Release makes the user who ran sudo the owner of the contents of dir, if dir was passed to [Adopt]. Call it after the
+// ChownOutputDir makes the user who ran sudo the owner of the contents of dir, if dir was passed to [RegisterOutputDir]. Call it after the
 // nodes have stopped. It clears setuid and setgid bits, and lets the user read and delete everything. It follows no
 // symbolic link, and skips devices, other file systems, and files that also have a hard link outside dir.
-func Release(dir string) error {
+func ChownOutputDir(dir string) error {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in Adopt
 	openRoot, ok := adoptedDirs.LoadAndDelete(path)
 	if !ok {

@@ -15,13 +15,13 @@ var (
 	targetPrefixPattern = regexp.MustCompile(`^\w+: `)
 )
 
-// Names fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
+// CheckMetricNames fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
 // lists for that source. Target-specific metrics may be absent.
-func Names(t testing.TB, source string, values map[string]float64) {
+func CheckMetricNames(t testing.TB, source string, values map[string]float64) {
 	t.Helper()
 	written := map[string]bool{run.ReadingsFailed: true} // the sampler writes this metric for every source
 	for name := range values {
-		if _, ok := run.MetricNamed(source, name); !ok {
+		if _, ok := run.LookupMetric(source, name); !ok {
 			t.Errorf("%s reports %q, which is not in run.Metrics", source, name)
 		}
 		written[name] = true

@@ -66,8 +66,8 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return e.What + "; " + e.Remedy }
 
-// Refused reports whether err wraps a [RefusedError].
-func Refused(err error) bool {
+// IsRefused reports whether err wraps a [RefusedError].
+func IsRefused(err error) bool {
 	_, ok := errors.AsType[*RefusedError](err)
 	return ok
 }
@@ -90,7 +90,7 @@ func (a *Access) LoginRefused(addr, serverReply string) error {
 	return e
 }
 
-// Forbidden returns the error for a server that accepts the login but denies a request.
-func Forbidden(addr, serverReply string) error {
+// NewForbiddenError returns the error for a server that accepts the login but denies a request.
+func NewForbiddenError(addr, serverReply string) error {
 	return &RefusedError{addr + " denied a request (" + serverReply + ")", "set target.auth to a user with that permission"}
 }

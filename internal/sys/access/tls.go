@@ -124,7 +124,7 @@ func (a *Access) Secure(ctx context.Context, raw net.Conn, alpn ...string) (net.
 	}
 	conn, err := a.handshake(ctx, raw, alpn)
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-		return nil, TLSUnsupported(raw.RemoteAddr().String())
+		return nil, NewTLSUnsupportedError(raw.RemoteAddr().String())
 	}
 	return conn, err
 }
@@ -192,7 +192,7 @@ func (c *tlsConn) Write(p []byte) (int, error) {
 	if err != nil && !c.receivedData.Load() && !errors.Is(err, os.ErrDeadlineExceeded) {
 		// The server has closed the connection. Try to read the TLS alert that it may have sent before.
 		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
-		if _, alert := c.Read(make([]byte, 1)); Refused(alert) {
+		if _, alert := c.Read(make([]byte, 1)); IsRefused(alert) {
 			return n, alert
 		}
 	}
@@ -202,7 +202,7 @@ func (c *tlsConn) Write(p []byte) (int, error) {
 // Close closes the socket without sending close_notify, which would block if a fault has filled the send buffer.
 func (c *tlsConn) Close() error { return c.NetConn().Close() }
 
-// convertAlertToRefusal converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [RefusalOn]. It
+// convertAlertToRefusal converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [ConnRefusalError]. It
 // returns other errors unchanged.
 func (c *tlsConn) convertAlertToRefusal(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
@@ -228,37 +228,37 @@ func (c *tlsConn) convertAlertToRefusal(err error) error {
 	return &e
 }
 
-// RefusalOn returns the [RefusedError] that occurred while reading from conn, or nil. It is for use with libraries that
+// ConnRefusalError returns the [RefusedError] that occurred while reading from conn, or nil. It is for use with libraries that
 // flatten errors to text.
-func RefusalOn(conn net.Conn) error {
+func ConnRefusalError(conn net.Conn) error {
 	if c, ok := conn.(*tlsConn); ok && c.refusal.Load() != nil {
 		return c.refusal.Load()
 	}
 	return nil
 }
 
-// Socket returns the underlying connection of a TLS connection, or conn itself if it does not use TLS.
-func Socket(conn net.Conn) net.Conn {
+// UnderlyingConn returns the underlying connection of a TLS connection, or conn itself if it does not use TLS.
+func UnderlyingConn(conn net.Conn) net.Conn {
 	if c, ok := conn.(*tlsConn); ok {
 		return c.NetConn()
 	}
 	return conn
 }
 
-// TLSRequired returns the error for a server that requires TLS when the client has none configured.
-func TLSRequired(addr string) error {
+// NewTLSRequiredError returns the error for a server that requires TLS when the client has none configured.
+func NewTLSRequiredError(addr string) error {
 	return &RefusedError{addr + " requires TLS", "add target.tls with ca, and with cert and key for mutual TLS"}
 }
 
-// TLSUnsupported returns the error for a server that does not support TLS when the client has it configured.
-func TLSUnsupported(addr string) error {
+// NewTLSUnsupportedError returns the error for a server that does not support TLS when the client has it configured.
+func NewTLSUnsupportedError(addr string) error {
 	return &RefusedError{addr + " does not speak TLS", "remove target.tls, or set port to the node's TLS port"}
 }
 
 // detectTLSTimeout is the timeout of [Access.MissingTLS]. A server without TLS may never answer a handshake.
 const detectTLSTimeout = 200 * time.Millisecond
 
-// MissingTLS returns [TLSRequired] if TLS is not configured and the server at addr presents a certificate, and
+// MissingTLS returns [NewTLSRequiredError] if TLS is not configured and the server at addr presents a certificate, and
 // otherwise nil. Call it after the server has dropped a request, which is the only symptom that a client without TLS
 // sees.
 func (a *Access) MissingTLS(ctx context.Context, base DialFunc, addr string) error {
@@ -274,7 +274,7 @@ func (a *Access) MissingTLS(ctx context.Context, base DialFunc, addr string) err
 	defer raw.Close()
 	err = tls.Client(raw, &tls.Config{ServerName: "brownout", RootCAs: x509.NewCertPool()}).HandshakeContext(ctx)
 	if _, presented := errors.AsType[*tls.CertificateVerificationError](err); presented {
-		return TLSRequired(addr)
+		return NewTLSRequiredError(addr)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func TestTLSHandshakeErrorNamesTheConfigFieldToFix(t *testing.T) {
 		a := &access.Access{TLS: tt.files}
 		for _, dial := range []access.DialFunc{a.Dial(nil), a.DialAny(nil)} {
 			err := httpGet(t, dial, secure)
-			named := access.Refused(err) && strings.Contains(err.Error(), tt.want)
+			named := access.IsRefused(err) && strings.Contains(err.Error(), tt.want)
 			if (err == nil) != (tt.want == "") || (err != nil && !named) {
 				t.Errorf("%s: %v, want %q", name, err, tt.want)
 			}
@@ -82,7 +82,7 @@ func TestDialAnyFallsBackToPlaintextButDialFails(t *testing.T) {
 	if err := httpGet(t, a.DialAny(nil), plain); err != nil {
 		t.Errorf("DialAny: %v", err)
 	}
-	if err := httpGet(t, a.Dial(nil), plain); !access.Refused(err) {
+	if err := httpGet(t, a.Dial(nil), plain); !access.IsRefused(err) {
 		t.Errorf("Dial: %v, want a refusal", err)
 	}
 	if err := new(access.Access).MissingTLS(t.Context(), nil, plain); err != nil {

@@ -65,8 +65,8 @@ func (t *Ticker) Stop() {
 	}
 }
 
-// Ticks is like [New], but returns the ticker's channel and its Stop method.
-func Ticks(period, phase time.Duration) (c <-chan time.Time, stop func()) {
+// NewTickChannel is like [New], but returns the ticker's channel and its Stop method.
+func NewTickChannel(period, phase time.Duration) (c <-chan time.Time, stop func()) {
 	t := New(period, phase)
 	return t.C, t.Stop
 }

@@ -6,7 +6,7 @@
 // which delays frames). The "out program" runs on the frames that the link emulator writes to its TAP, and sends each
 // frame to its destination port. Both programs update counters.
 //
-// A frame's pair of ports is read from its MAC addresses; see [MAC]. Broadcast and multicast frames have no pair and
+// A frame's pair of ports is read from its MAC addresses; see [PortMAC]. Broadcast and multicast frames have no pair and
 // are dropped, so that a partition is complete. Address resolution does not need such frames, because every node has
 // permanent neighbour entries for all other nodes.
 //

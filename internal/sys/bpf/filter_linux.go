@@ -14,16 +14,16 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Slots is the maximum number of packet filters for one directed pair of ports. Each filter occupies a [Slot]. A set of
+// NumFilterSlots is the maximum number of packet filters for one directed pair of ports. Each filter occupies a [FilterSlot]. A set of
 // slots is represented as a bit mask, with bit i for slot i.
-const Slots = 8
+const NumFilterSlots = 8
 
-// A Slot is a packet filter and its action. The zero value is a free slot.
-type Slot struct {
-	Ports    []uint16 // source or destination ports to match; empty matches all ports
-	Protocol uint8    // IP protocol number of TCP or UDP; 0 matches all protocols
-	Above    int      // match only IP packets larger than this many bytes
-	Action   Rule     // the action for matching packets: Drop, Wire or Device
+// A FilterSlot is a packet filter and its action. The zero value is a free slot.
+type FilterSlot struct {
+	Ports           []uint16 // source or destination ports to match; empty matches all ports
+	Protocol        uint8    // IP protocol number of TCP or UDP; 0 matches all protocols
+	LargerThanBytes int      // match only IP packets larger than this many bytes
+	Action          Rule     // the action for matching packets: Drop, Wire or Device
 }
 
 // Device is the action that redirects a packet to a network device. The device is chosen by the set of all Device slots
@@ -45,7 +45,7 @@ type Filters struct {
 // each slot, in bytes. Every other field is a bit mask of slots: those that accept the named protocol, those that
 // accept any port, or those that have the named action.
 type pairMasks struct {
-	Above                    [Slots]uint32
+	Above                    [NumFilterSlots]uint32
 	TCP, UDP, Other, AnyPort uint32
 	Drop, Wire, Device       uint32
 }
@@ -73,7 +73,7 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 	}
 	f.masksByPair = hash("bo_filters", unsafe.Sizeof(pairMasks{}), maxPairs)
 	f.values = hash("bo_values", 4, 32*maxPairs)
-	f.matchCounts = hash("bo_matched", 8*Slots, maxPairs)
+	f.matchCounts = hash("bo_matched", 8*NumFilterSlots, maxPairs)
 	if err == nil {
 		f.prog, err = loadProgram("bo_pair", s.pairCode(f.classifyCode()))
 	}
@@ -98,12 +98,12 @@ func (f *Filters) Close() {
 // Attach installs the filter program on a device in place of the program that [Steering.AttachPort] attached. It stays
 // attached until the device is destroyed.
 func (f *Filters) Attach(c *link.Conn, index int) error {
-	return c.ReplaceProgram(index, f.prog.FD(), "bo_pair")
+	return c.ReplaceIngressProgram(index, f.prog.FD(), "bo_pair")
 }
 
 // Set replaces the filters of a pair. devices maps each mask of [Device] slots to a device index. A slot that does not
 // change keeps applying to every packet during the update.
-func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) error {
+func (f *Filters) Set(src, dst int, slots [NumFilterSlots]FilterSlot, devices map[uint8]int) error {
 	pair := pairKey(src, dst)
 	values := map[uint32]uint32{}
 	for mask, index := range devices {
@@ -119,7 +119,7 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 				*mask |= 1 << i
 			}
 		}
-		m.Above[i] = uint32(s.Above)
+		m.Above[i] = uint32(s.LargerThanBytes)
 		include(&m.TCP, s.Protocol != unix.IPPROTO_UDP)
 		include(&m.UDP, s.Protocol != unix.IPPROTO_TCP)
 		include(&m.Other, s.Protocol == 0)
@@ -133,7 +133,7 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 	}
 	var errs []error
 	if f.valuesByPair[pair] == nil {
-		errs = append(errs, f.matchCounts.Put(pair, [Slots]uint64{}))
+		errs = append(errs, f.matchCounts.Put(pair, [NumFilterSlots]uint64{}))
 	}
 	for k, v := range values {
 		errs = append(errs, f.values.Put(k, v))
@@ -151,8 +151,8 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 	return nil
 }
 
-// Matched returns the total number of packets that have matched each slot of a pair, excluding link probes.
-func (f *Filters) Matched(src, dst int) (packets [Slots]uint64) {
+// MatchCounts returns the total number of packets that have matched each slot of a pair, excluding link probes.
+func (f *Filters) MatchCounts(src, dst int) (packets [NumFilterSlots]uint64) {
 	_ = f.matchCounts.Lookup(pairKey(src, dst), &packets) // a pair that never had a filter has no entry
 	return packets
 }
@@ -253,7 +253,7 @@ func (f *Filters) matchSlotsCode() asm.Instructions {
 	var m pairMasks
 	code := asm.Instructions{asm.Mov.Imm(asm.R7, 0)}
 	// Compare sizes by the sign of their difference, since branches would multiply the BPF verifier's work.
-	for i := range int32(Slots) {
+	for i := range int32(NumFilterSlots) {
 		code = append(code,
 			loadMask(asm.R2, uintptr(4*i)),
 			asm.Sub.Reg(asm.R2, asm.R1),
@@ -283,9 +283,9 @@ func (f *Filters) countMatchesCode() asm.Instructions {
 	code := append(asm.Instructions{
 		asm.LoadMem(asm.R1, asm.RFP, ttlOffset, asm.Word),
 		asm.JEq.Imm(asm.R1, netns.ProbeTTL, "counted"),
-		asm.JEq.Imm(asm.R1, netns.CraftedTTL, "counted"),
+		asm.JEq.Imm(asm.R1, netns.CraftedProbeTTL, "counted"),
 	}, mapLookupCode(f.matchCounts, "counted")...)
-	for i := range int32(Slots) {
+	for i := range int32(NumFilterSlots) {
 		code = append(code,
 			asm.Mov.Reg(asm.R1, asm.R7),
 			asm.RSh.Imm(asm.R1, i),

@@ -17,9 +17,9 @@ import (
 // packets.
 type Flow struct{ Src, Dst netip.AddrPort }
 
-// Flows holds an eBPF program that drops the packets of selected TCP connections at the ports of a switch, before the
+// FlowBlocker holds an eBPF program that drops the packets of selected TCP connections at the ports of a switch, before the
 // programs of [Steering] see them. It is safe for concurrent use.
-type Flows struct {
+type FlowBlocker struct {
 	blockedFlows *ebpf.Map // maps each blocked flow to the number of its packets that were dropped
 	prog         *ebpf.Program
 }
@@ -30,9 +30,9 @@ const (
 	maxFlows    = 1 << 16
 )
 
-// LoadFlows loads the flow program without attaching it.
-func LoadFlows() (_ *Flows, err error) {
-	f := &Flows{}
+// LoadFlowBlocker loads the flow program without attaching it.
+func LoadFlowBlocker() (_ *FlowBlocker, err error) {
+	f := &FlowBlocker{}
 	defer func() {
 		if err != nil {
 			f.Close()
@@ -52,7 +52,7 @@ func LoadFlows() (_ *Flows, err error) {
 
 // Close releases the program and its map. On devices to which the program is attached, it keeps dropping the packets of
 // blocked flows.
-func (f *Flows) Close() {
+func (f *FlowBlocker) Close() {
 	if f.blockedFlows != nil {
 		f.blockedFlows.Close()
 	}
@@ -63,18 +63,20 @@ func (f *Flows) Close() {
 
 // Attach runs the program on the ingress of the device with the given index in c's namespace. It runs before the
 // program that [Steering.AttachPort] attached.
-func (f *Flows) Attach(c *link.Conn, index int) error {
-	if err := c.FirstProgram(index, f.prog.FD(), "bo_flow"); err != nil {
+func (f *FlowBlocker) Attach(c *link.Conn, index int) error {
+	if err := c.AttachFirstIngressProgram(index, f.prog.FD(), "bo_flow"); err != nil {
 		return asUnsupported(err)
 	}
 	return nil
 }
 
 // Detach removes the program from a device.
-func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(index) }
+func (f *FlowBlocker) Detach(c *link.Conn, index int) error {
+	return c.DetachFirstIngressProgram(index)
+}
 
-// Cut blocks a flow: its packets are dropped until [Flows.Heal] is called.
-func (f *Flows) Cut(flow Flow) error {
+// Cut blocks a flow: its packets are dropped until [FlowBlocker.Heal] is called.
+func (f *FlowBlocker) Cut(flow Flow) error {
 	if err := f.blockedFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil &&
 		!errors.Is(err, ebpf.ErrKeyExist) {
 		return fmt.Errorf("cut flow %s to %s: %w", flow.Src, flow.Dst, err)
@@ -83,16 +85,16 @@ func (f *Flows) Cut(flow Flow) error {
 }
 
 // Heal stops dropping the packets of a flow. Healing a flow that is not blocked is not an error.
-func (f *Flows) Heal(flow Flow) error {
+func (f *FlowBlocker) Heal(flow Flow) error {
 	if err := f.blockedFlows.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return fmt.Errorf("heal flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil
 }
 
-// Dropped returns the number of packets dropped since [Flows.Cut] blocked a flow. ok is false if the flow is not
+// DroppedPackets returns the number of packets dropped since [FlowBlocker.Cut] blocked a flow. ok is false if the flow is not
 // blocked.
-func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
+func (f *FlowBlocker) DroppedPackets(flow Flow) (n uint64, ok bool) {
 	err := f.blockedFlows.Lookup(flowKey(flow), &n)
 	return n, err == nil
 }
@@ -118,7 +120,7 @@ func flowKey(f Flow) (k [flowKeySize]byte) {
 // programCode returns the instructions of the eBPF program, which builds the key of the frame's flow at FP-40 and looks
 // it up. LoadAbs and LoadInd return numbers in host byte order, so the program converts them back to network byte
 // order.
-func (f *Flows) programCode() asm.Instructions {
+func (f *FlowBlocker) programCode() asm.Instructions {
 	const key = -flowKeySize
 	store := func(offset int32, at int16, size asm.Size) asm.Instructions {
 		ins := asm.Instructions{asm.LoadAbs(offset, size)}

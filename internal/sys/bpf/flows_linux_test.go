@@ -39,7 +39,7 @@ func tcpFrame(src, dst netip.AddrPort, words int, flags byte) []byte {
 
 func TestFlowProgramDropsOnlyPacketsOfBlockedTCPFlows(t *testing.T) {
 	needs.Host(t, needs.Root)
-	f, err := LoadFlows()
+	f, err := LoadFlowBlocker()
 	needs.Supported(t, err)
 	defer f.Close()
 	at := netip.MustParseAddrPort
@@ -88,7 +88,7 @@ func TestFlowProgramDropsOnlyPacketsOfBlockedTCPFlows(t *testing.T) {
 			}
 		})
 	}
-	if n, ok := f.Dropped(Flow{a, b}); n != 2 || !ok {
+	if n, ok := f.DroppedPackets(Flow{a, b}); n != 2 || !ok {
 		t.Errorf("%d packets were dropped, %v; want 2", n, ok)
 	}
 	for range 2 { // healing twice is not an error

@@ -8,9 +8,9 @@ import (
 
 const skbMarkOffset = 8 // offset of the mark field in struct __sk_buff
 
-// Mute drops every frame that leaves a device, except those from sockets with the given mark, until
-// [link.Conn.RemoveEgress] is called. The device must have the hook that [link.Conn.Ingress] adds.
-func Mute(c *link.Conn, index int, mark int32) error {
+// BlockEgress drops every frame that leaves a device, except those from sockets with the given mark, until
+// [link.Conn.DetachEgressProgram] is called. The device must have the hook that [link.Conn.AddClsact] adds.
+func BlockEgress(c *link.Conn, index int, mark int32) error {
 	p, err := loadProgram("bo_mute", asm.Instructions{
 		asm.LoadMem(asm.R2, asm.R1, skbMarkOffset, asm.Word),
 		asm.Mov.Imm(asm.R0, tcActUnspec),
@@ -22,5 +22,5 @@ func Mute(c *link.Conn, index int, mark int32) error {
 		return asUnsupported(err)
 	}
 	defer p.Close() // the device keeps its own reference to the program
-	return c.EgressProgram(index, p.FD(), "bo_mute")
+	return c.AttachEgressProgram(index, p.FD(), "bo_mute")
 }

@@ -19,18 +19,18 @@ const (
 	maxBusyWaitLoops = 4000 // limits the iterations of the busy wait, because the BPF verifier simulates each iteration
 )
 
-// A Slowdown makes the CPU slower for the tasks of some cgroups. A timer interrupts each CPU every 240 µs. If the
+// A CPUSlowdown makes the CPU slower for the tasks of some cgroups. A timer interrupts each CPU every 240 µs. If the
 // running task is in such a cgroup, the handler busy-waits for a fixed part of the period. The task is thus delayed in
 // proportion to its CPU time, and never while it sleeps. The kernel stops the timers when this process exits.
-type Slowdown struct {
+type CPUSlowdown struct {
 	slowedCgroups *ebpf.Map
 	timerFDs      []int
 }
 
-// NewSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from 0
+// NewCPUSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from 0
 // to 1.
-func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
-	s := &Slowdown{}
+func NewCPUSlowdown(cpus []int, fraction float64) (_ *CPUSlowdown, err error) {
+	s := &CPUSlowdown{}
 	defer func() {
 		if err != nil {
 			s.Close()
@@ -68,10 +68,10 @@ func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
 }
 
 // Add slows down the cgroup with this id, which is the inode number of its directory in the v2 hierarchy.
-func (s *Slowdown) Add(cgroup uint64) error { return s.slowedCgroups.Put(cgroup, uint32(1)) }
+func (s *CPUSlowdown) Add(cgroup uint64) error { return s.slowedCgroups.Put(cgroup, uint32(1)) }
 
 // Remove returns a cgroup to full speed.
-func (s *Slowdown) Remove(cgroup uint64) error {
+func (s *CPUSlowdown) Remove(cgroup uint64) error {
 	if err := s.slowedCgroups.Delete(cgroup); !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *Slowdown) Remove(cgroup uint64) error {
 }
 
 // Close stops the timers.
-func (s *Slowdown) Close() {
+func (s *CPUSlowdown) Close() {
 	for _, fd := range s.timerFDs {
 		unix.Close(fd)
 	}

@@ -32,7 +32,7 @@ func TestSlowdownRaisesCPUTimeOnlyInSelectedCgroup(t *testing.T) {
 	if err := syscall.Fstat(int(dir.Fd()), &st); err != nil {
 		t.Fatal(err)
 	}
-	s, err := NewSlowdown(proc.AllowedCPUs(), 1)
+	s, err := NewCPUSlowdown(proc.AllowedCPUs(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}

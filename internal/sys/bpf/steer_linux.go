@@ -20,9 +20,9 @@ import (
 // number 0 means multicast as a destination, and the userspace link emulator in the map of ports.
 const MaxPorts = 63
 
-// MAC returns the locally administered MAC address of port i. It consists of 0x02, the letters "bo", two zero bytes and
+// PortMAC returns the locally administered PortMAC address of port i. It consists of 0x02, the letters "bo", two zero bytes and
 // i+1.
-func MAC(i int) net.HardwareAddr { return net.HardwareAddr{0x02, 'b', 'o', 0, 0, byte(i + 1)} }
+func PortMAC(i int) net.HardwareAddr { return net.HardwareAddr{0x02, 'b', 'o', 0, 0, byte(i + 1)} }
 
 // A Rule is the action for the frames of one directed pair of ports.
 type Rule uint32
@@ -34,9 +34,9 @@ const (
 	Wire             // redirect to the link emulator's TAP
 )
 
-// To returns the rule that sends a pair's frames out of a device in the switch's namespace. index must be greater than
+// RedirectTo returns the rule that sends a pair's frames out of a device in the switch's namespace. index must be greater than
 // 2.
-func To(index int) Rule { return Rule(index) }
+func RedirectTo(index int) Rule { return Rule(index) }
 
 // Counters holds the packet counts of a directed pair of ports, as a network without offloads would carry the packets:
 // a GSO super-packet counts as its segments. Bytes counts the bytes of Ethernet frames, with a super-packet's headers
@@ -161,10 +161,10 @@ func (s *Steering) AttachPort(c *link.Conn, i, index int) error {
 	return attachIngressProgram(c, index, s.portIngressProg, "bo_pair")
 }
 
-// AttachWire registers the device with the given index as the link emulator's TAP, to which [Wire] frames are
-// redirected. It also calls [Steering.AttachOut] for that device.
-func (s *Steering) AttachWire(c *link.Conn, index int) error {
-	if err := s.AttachOut(c, index); err != nil {
+// AttachLinkEmulator registers the device with the given index as the link emulator's TAP, to which [Wire] frames are
+// redirected. It also calls [Steering.AttachForwarder] for that device.
+func (s *Steering) AttachLinkEmulator(c *link.Conn, index int) error {
+	if err := s.AttachForwarder(c, index); err != nil {
 		return err
 	}
 	if err := s.ports.Put(uint32(emulatorPortNumber), uint32(index)); err != nil {
@@ -173,14 +173,14 @@ func (s *Steering) AttachWire(c *link.Conn, index int) error {
 	return nil
 }
 
-// AttachOut attaches an ingress program to the device with the given index. The program forwards each frame to its
-// destination port, so that frames redirected by [To] are delivered.
-func (s *Steering) AttachOut(c *link.Conn, index int) error {
+// AttachForwarder attaches an ingress program to the device with the given index. The program forwards each frame to its
+// destination port, so that frames redirected by [RedirectTo] are delivered.
+func (s *Steering) AttachForwarder(c *link.Conn, index int) error {
 	return attachIngressProgram(c, index, s.forwardProg, "bo_out")
 }
 
 func attachIngressProgram(c *link.Conn, index int, p *ebpf.Program, name string) error {
-	if err := c.Ingress(index); err != nil {
+	if err := c.AddClsact(index); err != nil {
 		return asUnsupported(err)
 	}
 	if err := c.Program(index, p.FD(), name); err != nil {
@@ -202,8 +202,10 @@ func (s *Steering) Set(src, dst int, r Rule) error {
 // Counters reads the counters of a directed pair of ports.
 func (s *Steering) Counters(src, dst int) (Counters, error) { return s.readCounters(pairKey(src, dst)) }
 
-// Groups returns the counters of the broadcast and multicast frames that port src sent.
-func (s *Steering) Groups(src int) (Counters, error) { return s.readCounters(uint32(src+1) << 6) }
+// MulticastCounters returns the counters of the broadcast and multicast frames that port src sent.
+func (s *Steering) MulticastCounters(src int) (Counters, error) {
+	return s.readCounters(uint32(src+1) << 6)
+}
 
 func (s *Steering) readCounters(key uint32) (c Counters, err error) {
 	if err := s.counts.Lookup(key, &c); err != nil {
@@ -380,7 +382,7 @@ func Probe() error {
 		return err
 	}
 	defer ns.Close()
-	c, err := link.At(ns)
+	c, err := link.OpenIn(ns)
 	if err != nil {
 		return err
 	}

@@ -58,8 +58,8 @@ func TestSteeringProgramsPassOrDropFramesAndCountThem(t *testing.T) {
 	}
 	frame := func(src, dst int) []byte {
 		b := make([]byte, 64)
-		copy(b, MAC(dst))
-		copy(b[6:], MAC(src))
+		copy(b, PortMAC(dst))
+		copy(b[6:], PortMAC(src))
 		b[12] = 0x08
 		return b
 	}

@@ -15,9 +15,9 @@ import (
 
 // A Frame is a captured Ethernet frame.
 type Frame struct {
-	At   time.Duration // capture time on CLOCK_REALTIME
-	Out  bool          // true if the namespace sent the frame, false if it received it
-	Data []byte        // the captured bytes; valid only during the callback of [Socket.Read]
+	At       time.Duration // capture time on CLOCK_REALTIME
+	Outgoing bool          // true if the namespace sent the frame, false if it received it
+	Data     []byte        // the captured bytes; valid only during the callback of [Socket.Read]
 	// Length is the frame's size in bytes, which exceeds len(Data) if the frame did not fit in the read buffer.
 	Length int
 }
@@ -83,7 +83,7 @@ func (s *Socket) Read(f func(Frame)) error {
 		}
 		fr := Frame{At: parseTimestamp(s.controlBuf[:oobn]), Data: s.buf[:min(n, len(s.buf))], Length: n}
 		if ll, ok := from.(*unix.SockaddrLinklayer); ok {
-			fr.Out = ll.Pkttype == unix.PACKET_OUTGOING
+			fr.Outgoing = ll.Pkttype == unix.PACKET_OUTGOING
 		}
 		f(fr)
 	}

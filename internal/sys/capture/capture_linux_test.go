@@ -39,7 +39,7 @@ func TestSocketCapturesFramesInBothDirections(t *testing.T) {
 			if now := time.Duration(time.Now().UnixNano()); f.At < before || f.At > now {
 				t.Errorf("a frame at %v, not in %v..%v", f.At, before, now)
 			}
-			if f.Out {
+			if f.Outgoing {
 				out++
 			} else {
 				in++
@@ -61,7 +61,7 @@ func TestCaptureFilterOmitsUDPProbePackets(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if err := s.Filter(100); err != nil {
+	if err := s.SetFilter(100); err != nil {
 		t.Fatal(err)
 	}
 	probe, err := stamp.Open(ns, netip.MustParseAddr("127.0.0.1"), 1<<20)

@@ -12,7 +12,7 @@
 // for unusual mount points, and for waiting until a group is frozen or empty.
 //
 // The package changes only cgroups whose names begin with [Prefix], and on v2 the cgroup.subtree_control of their
-// parent. In a container on a v2-only host, it moves that parent's processes to [Leaf] while runs are active.
+// parent. In a container on a v2-only host, it moves that parent's processes to [ContainerLeaf] while runs are active.
 package cgroup
 
 // Prefix begins the name of every group that this package creates or removes.

@@ -71,7 +71,7 @@ func (h *Host) Create(name string) (*Group, error) {
 }
 
 // createOrRollBack creates the group. For a top-level group in a container on v2, it first moves the container's
-// processes to [Leaf]. On error it undoes its changes.
+// processes to [ContainerLeaf]. On error it undoes its changes.
 func (g *Group) createOrRollBack() error {
 	var top *hierarchy
 	if g.isTopLevel() {
@@ -514,7 +514,7 @@ func (g *Group) Kill() error {
 // killIfMember kills a process if it is still in the group. By the time the process is opened, its PID may have been
 // reused.
 func (g *Group) killIfMember(pid int) error {
-	p, err := proc.Open(pid)
+	p, err := proc.OpenPidfd(pid)
 	if errors.Is(err, syscall.EINVAL) { // older kernels return EINVAL for a process that is being reaped
 		err = os.ErrNotExist
 	}
@@ -551,14 +551,14 @@ func (g *Group) containsProcess(pid int) (bool, error) {
 	return false, nil
 }
 
-// DeleteWithin is the timeout of [Group.Delete], unless its context ends earlier.
-const DeleteWithin = 5 * time.Second
+// DeleteTimeout is the timeout of [Group.Delete], unless its context ends earlier.
+const DeleteTimeout = 5 * time.Second
 
 // Delete kills the group's processes and removes the group with its descendants. It thaws the processes first, since
-// processes frozen by v1 ignore SIGKILL. A missing group is not an error. If ctx ends or [DeleteWithin] passes first,
+// processes frozen by v1 ignore SIGKILL. A missing group is not an error. If ctx ends or [DeleteTimeout] passes first,
 // the error lists the directories that remain.
 func (g *Group) Delete(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, DeleteWithin)
+	ctx, cancel := context.WithTimeout(ctx, DeleteTimeout)
 	defer cancel()
 	var last error
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
@@ -577,7 +577,7 @@ func (g *Group) Delete(ctx context.Context) error {
 	}
 }
 
-// restoreContainerCgroup moves a container's processes back from [Leaf] to the container's top cgroup, if g was the
+// restoreContainerCgroup moves a container's processes back from [ContainerLeaf] to the container's top cgroup, if g was the
 // last top-level group.
 func (g *Group) restoreContainerCgroup() error {
 	if !g.isTopLevel() {

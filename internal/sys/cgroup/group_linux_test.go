@@ -172,7 +172,7 @@ func TestDiscoverFindsControllersOnThisHost(t *testing.T) {
 func TestCreatedCgroupHasPredictedDirectoriesAndCanBeOpened(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
-	if want := h.Plan(g.Name()); !slices.Equal(g.Paths(), want) {
+	if want := h.DirsFor(g.Name()); !slices.Equal(g.Paths(), want) {
 		t.Errorf("paths = %v, planned %v", g.Paths(), want)
 	}
 	for _, p := range g.Paths() {
@@ -227,7 +227,7 @@ func TestChildOfThreadThatJoinedCgroupStartsInThatCgroup(t *testing.T) {
 	}
 	done := make(chan error)
 	go func() {
-		// Use a dedicated thread that exits afterwards and is not the main thread; see proc.OnSpareThread.
+		// Use a dedicated thread that exits afterwards and is not the main thread; see proc.RunOnDisposableThread.
 		done <- onSpareThread(func() error {
 			for _, f := range files {
 				_, err := f.WriteString("0")

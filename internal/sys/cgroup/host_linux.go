@@ -169,9 +169,9 @@ func (h *Host) v1Hierarchy(controller string) *hierarchy {
 	return nil
 }
 
-// Plan returns the directories that [Host.Create] would create for name, so that the caller can record them in a
+// DirsFor returns the directories that [Host.Create] would create for name, so that the caller can record them in a
 // journal first.
-func (h *Host) Plan(name string) []string {
+func (h *Host) DirsFor(name string) []string {
 	var dirs []string
 	for _, hi := range h.hierarchies {
 		if hi.writable {

@@ -12,27 +12,27 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Found is an existing cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the cgroup's
+// A ExistingCgroup is an existing cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the cgroup's
 // processes.
-type Found struct {
+type ExistingCgroup struct {
 	Path  string // the cgroup's path, as /proc/PID/cgroup shows it
 	group Group
 }
 
 // Pids returns the processes of the cgroup and of those below it.
-func (f *Found) Pids() ([]int, error) { return f.group.Pids() }
+func (f *ExistingCgroup) Pids() ([]int, error) { return f.group.Pids() }
 
 // shortContainerIDLen is the length to which container runtimes abbreviate a container ID.
 const shortContainerIDLen = 12
 
 // Find opens a cgroup by its directory, by its path in /proc/PID/cgroup, by the name of a systemd unit, or by the id of
 // a container. The error matches [os.ErrNotExist] if there is none.
-func (h *Host) Find(name string) (*Found, error) {
+func (h *Host) Find(name string) (*ExistingCgroup, error) {
 	if at, err := filepath.Abs(name); err == nil && h.fs.version(at) != 0 {
 		if _, err := os.Stat(filepath.Join(at, "cgroup.procs")); err != nil {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 		}
-		f := &Found{at, Group{host: h, name: at, dirs: []groupDir{{path: at}}}}
+		f := &ExistingCgroup{at, Group{host: h, name: at, dirs: []groupDir{{path: at}}}}
 		for _, hi := range h.hierarchies {
 			if isAtOrBelow(at, hi.dir) {
 				f.Path = filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
@@ -53,7 +53,7 @@ func (h *Host) Find(name string) (*Found, error) {
 	if g.dirs == nil {
 		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 	}
-	return &Found{g.name, Group{host: h, name: g.name, dirs: g.dirs}}, nil
+	return &ExistingCgroup{g.name, Group{host: h, name: g.name, dirs: g.dirs}}, nil
 }
 
 // existingGroup returns a Group for a cgroup path, with only those of its directories that exist.
@@ -100,10 +100,10 @@ type Limits struct {
 	Memory int64   // bytes; 0 means no limit
 }
 
-// Of returns a reader for the cgroups of a process, and their limits. The cgroups' paths may differ between
+// OpenProcessCgroups returns a reader for the cgroups of a process, and their limits. The cgroups' paths may differ between
 // hierarchies. For the CPU controller, the reader uses the ancestor with the lowest quota, because that ancestor counts
 // the throttling. The reader is nil if the process is only in root cgroups.
-func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
+func (h *Host) OpenProcessCgroups(pid int) (r *Reader, limits Limits, err error) {
 	b, err := proc.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	if err != nil {
 		return nil, limits, err

@@ -21,7 +21,7 @@ func testDevice(t *testing.T) (path string, dev uint64) {
 	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 1<<20)); err != nil {
 		t.Fatal(err)
 	}
-	loop, err := dm.Attach(file)
+	loop, err := dm.AttachLoop(file)
 	needs.Supported(t, err)
 	t.Cleanup(func() { loop.Close() })
 	var st unix.Stat_t

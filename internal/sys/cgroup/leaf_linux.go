@@ -17,20 +17,20 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Leaf is the name of the cgroup that holds a container's own processes while brownout runs are active.
+// ContainerLeaf is the name of the cgroup that holds a container's own processes while brownout runs are active.
 //
 // On v2, only the host's root cgroup may both hold processes and delegate controllers. A container's processes are in
-// its top cgroup, where brownout creates its groups. The processes therefore move to Leaf before the first run's group
+// its top cgroup, where brownout creates its groups. The processes therefore move to ContainerLeaf before the first run's group
 // is created, and move back after the last run's group is deleted.
-const Leaf = Prefix + "init"
+const ContainerLeaf = Prefix + "init"
 
-// ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
+// ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [ContainerLeaf].
 const ownContainerRemedy = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
 
 // moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.
 const moveTimeout = 2 * time.Second
 
-// errControllersInUse means that the container's processes must stay in [Leaf], because other cgroups still use the
+// errControllersInUse means that the container's processes must stay in [ContainerLeaf], because other cgroups still use the
 // delegated controllers. That is harmless.
 var errControllersInUse = errors.New("sibling cgroups that brownout did not create use controllers")
 
@@ -60,7 +60,7 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 	return top, func() { f.Close() }, nil
 }
 
-// delegateControllers moves the processes of the top cgroup to [Leaf], and enables the controllers for its children.
+// delegateControllers moves the processes of the top cgroup to [ContainerLeaf], and enables the controllers for its children.
 // The caller must hold the lock of lockTop.
 //
 // A process that is exiting cannot be moved and is not listed in cgroup.procs, but the kernel still counts it and
@@ -84,7 +84,7 @@ func (h *hierarchy) delegateControllers() error {
 	}
 }
 
-// moveToLeaf moves the processes of the top cgroup to [Leaf], so that the top cgroup can delegate controllers. The
+// moveToLeaf moves the processes of the top cgroup to [ContainerLeaf], so that the top cgroup can delegate controllers. The
 // caller must hold the lock of lockTop.
 func (h *hierarchy) moveToLeaf() error {
 	if ps, err := listMemberPIDs(h.dir); err != nil || len(ps) == 0 {
@@ -97,7 +97,7 @@ func (h *hierarchy) moveToLeaf() error {
 			Cure: ownContainerRemedy,
 		}
 	}
-	leaf := filepath.Join(h.dir, Leaf)
+	leaf := filepath.Join(h.dir, ContainerLeaf)
 	if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return enableError(h.dir, err)
 	}
@@ -125,10 +125,10 @@ func (h *hierarchy) whyNotMovable() string {
 	return ""
 }
 
-// restore moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The
+// restore moves the processes back from [ContainerLeaf] to the top cgroup, unless a run's group still exists. The
 // caller must hold the lock of lockTop.
 func (h *hierarchy) restore() error {
-	leaf := filepath.Join(h.dir, Leaf)
+	leaf := filepath.Join(h.dir, ContainerLeaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (h *hierarchy) restore() error {
 		return err
 	}
 	for _, e := range es {
-		if e.IsDir() && e.Name() != Leaf && validateGroupName(e.Name()) == nil {
+		if e.IsDir() && e.Name() != ContainerLeaf && validateGroupName(e.Name()) == nil {
 			return nil // deleting the last run's group will move the processes back
 		}
 	}
@@ -218,7 +218,7 @@ func listMemberPIDs(dir string) ([]int, error) {
 	return ps, nil
 }
 
-// Restore moves a container's processes back from [Leaf], as deleting the last run's group does. It is needed when a
+// Restore moves a container's processes back from [ContainerLeaf], as deleting the last run's group does. It is needed when a
 // run was killed before it created its group. It returns [os.ErrNotExist] if there is no leaf, and does nothing while a
 // run's group exists.
 func (h *Host) Restore() error {
@@ -230,7 +230,7 @@ func (h *Host) Restore() error {
 	if top == nil {
 		return os.ErrNotExist
 	}
-	if _, err := os.Stat(filepath.Join(top.dir, Leaf)); err != nil {
+	if _, err := os.Stat(filepath.Join(top.dir, ContainerLeaf)); err != nil {
 		return err
 	}
 	return top.restore()

@@ -20,7 +20,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestCgroupsCanBeCreatedInsideAContainer checks that a container's processes move to [Leaf] while brownout's groups exist, and move back
+// TestCgroupsCanBeCreatedInsideAContainer checks that a container's processes move to [ContainerLeaf] while brownout's groups exist, and move back
 // afterwards. It re-executes the test binary as the first process of a container.
 func TestCgroupsCanBeCreatedInsideAContainer(t *testing.T) {
 	if os.Getenv(inContainerEnv) != "" {

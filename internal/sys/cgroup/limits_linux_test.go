@@ -50,10 +50,10 @@ func TestMemoryLimitCanBeLoweredRaisedAndRemoved(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	unset, err := g.MemoryLimit()
 	needs.Supported(t, err)
-	if unset != NoLimit {
+	if unset != NoMemoryLimit {
 		t.Fatalf("limit of a new group = %d", unset)
 	}
-	for _, limit := range []int64{64 << 20, 32 << 20, 128 << 20, NoLimit, 16 << 20, NoLimit} {
+	for _, limit := range []int64{64 << 20, 32 << 20, 128 << 20, NoMemoryLimit, 16 << 20, NoMemoryLimit} {
 		if err := g.SetMemoryLimit(limit); err != nil {
 			t.Errorf("limit %d: %v", limit, err)
 		}

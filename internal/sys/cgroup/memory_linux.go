@@ -23,8 +23,8 @@ type Memory struct {
 	UnderOOM bool // true if a task is currently waiting for memory; set only on v1
 }
 
-// NoLimit is the value of a memory limit that means unlimited.
-const NoLimit = int64(-1)
+// NoMemoryLimit is the value of a memory limit that means unlimited.
+const NoMemoryLimit = int64(-1)
 
 // memoryDir returns the group's directory for the memory controller, and the cgroup version.
 func (g *Group) memoryDir() (dir string, version int, err error) { return g.Dir("memory") }
@@ -71,12 +71,12 @@ func (g *Group) Memory() (Memory, error) {
 	return m, err
 }
 
-// SetMemoryLimit limits the group's memory to the given number of bytes and keeps the group from swapping. [NoLimit]
+// SetMemoryLimit limits the group's memory to the given number of bytes and keeps the group from swapping. [NoMemoryLimit]
 // removes the limit. If the kernel cannot reclaim enough memory, v1 returns EBUSY and v2 kills processes. The limit
 // never exceeds that of the [Baseline].
 func (g *Group) SetMemoryLimit(bytes int64) error {
 	defer g.beginChange()()
-	if g.baseMemory > 0 && (bytes == NoLimit || bytes > g.baseMemory) {
+	if g.baseMemory > 0 && (bytes == NoMemoryLimit || bytes > g.baseMemory) {
 		bytes = g.baseMemory
 	}
 	dir, version, err := g.memoryDir()
@@ -104,7 +104,7 @@ func (g *Group) SetMemoryLimit(bytes int64) error {
 func setMemoryLimitV2(dir string, bytes int64) error {
 	value := strconv.FormatInt(bytes, 10)
 	swap := "0"
-	if bytes == NoLimit {
+	if bytes == NoMemoryLimit {
 		value = "max"
 		swap = "max"
 	}
@@ -119,7 +119,7 @@ func setMemoryLimitV2(dir string, bytes int64) error {
 // count failed charges.
 func setMemoryLimitV1(dir string, bytes int64) error {
 	swappiness := []byte("0")
-	if bytes == NoLimit {
+	if bytes == NoMemoryLimit {
 		var err error
 		if swappiness, err = proc.ReadFile(filepath.Join(filepath.Dir(dir), "memory.swappiness")); err != nil {
 			return err
@@ -136,7 +136,7 @@ func setMemoryLimitV1(dir string, bytes int64) error {
 // possible number of whole pages.
 const unlimitedMemoryThreshold = int64(1) << 62
 
-// MemoryLimit reads the group's own limit, or [NoLimit].
+// MemoryLimit reads the group's own limit, or [NoMemoryLimit].
 func (g *Group) MemoryLimit() (int64, error) { return g.memoryLimit(nil) }
 
 func (g *Group) memoryLimit(files *proc.Reader) (int64, error) {
@@ -150,13 +150,13 @@ func (g *Group) memoryLimit(files *proc.Reader) (int64, error) {
 			return 0, err
 		}
 		if string(b) == "max\n" {
-			return NoLimit, nil
+			return NoMemoryLimit, nil
 		}
 		return readIntWith(files, dir+"/memory.max")
 	}
 	n, err := readIntWith(files, dir+"/memory.limit_in_bytes")
 	if n >= unlimitedMemoryThreshold {
-		n = NoLimit
+		n = NoMemoryLimit
 	}
 	return n, err
 }
@@ -183,7 +183,7 @@ func (g *Group) SetOOMPause(on bool) error {
 	return nil
 }
 
-// SetMemoryHigh throttles the group's processes when their memory usage exceeds the given number of bytes. [NoLimit]
+// SetMemoryHigh throttles the group's processes when their memory usage exceeds the given number of bytes. [NoMemoryLimit]
 // removes the threshold. It requires cgroup v2.
 func (g *Group) SetMemoryHigh(bytes int64) error {
 	defer g.beginChange()()
@@ -198,7 +198,7 @@ func (g *Group) SetMemoryHigh(bytes int64) error {
 		}
 	}
 	value := strconv.FormatInt(bytes, 10)
-	if bytes == NoLimit {
+	if bytes == NoMemoryLimit {
 		value = "max"
 	}
 	if err := write(filepath.Join(dir, "memory.high"), value); err != nil {

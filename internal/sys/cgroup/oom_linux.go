@@ -9,7 +9,7 @@ type OOM struct {
 	// AtLimit is the number of allocations that the group's own limit refused. On v1, it includes allocations that
 	// succeeded after reclaim.
 	AtLimit uint64
-	Limit   int64 // the group's own memory limit in bytes, or [NoLimit]
+	Limit   int64 // the group's own memory limit in bytes, or [NoMemoryLimit]
 }
 
 // OOM reads the group's out-of-memory counters.

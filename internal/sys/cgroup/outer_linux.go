@@ -9,25 +9,25 @@ import (
 	"time"
 )
 
-// An OuterQuota is a CPU quota that applies to brownout itself, such as that of a container or a CI job. It is set on
+// An AncestorQuota is a CPU quota that applies to brownout itself, such as that of a container or a CI job. It is set on
 // this process's cgroup or on an ancestor.
-type OuterQuota struct {
+type AncestorQuota struct {
 	Dir   string
 	Quota Quota
 }
 
-func (q OuterQuota) String() string {
+func (q AncestorQuota) String() string {
 	return fmt.Sprintf("an outer CPU quota of %.3g CPUs (%s)", q.Quota.Percent()/100, q.Dir)
 }
 
-// OuterQuotas returns the quotas that apply to this process and that it can read, the innermost first.
-func OuterQuotas() []OuterQuota {
+// AncestorQuotas returns the quotas that apply to this process and that it can read, the innermost first.
+func AncestorQuotas() []AncestorQuota {
 	mountinfo, _ := os.ReadFile("/proc/self/mountinfo")
 	own, _ := os.ReadFile("/proc/self/cgroup")
 	return outerQuotas(string(mountinfo), string(own))
 }
 
-func outerQuotas(mountinfo, procCgroup string) (out []OuterQuota) {
+func outerQuotas(mountinfo, procCgroup string) (out []AncestorQuota) {
 	mounts, _ := parseMounts(mountinfo) // ignore parse errors, which [Discover] reports
 	paths, _ := parseProcCgroup(procCgroup)
 	path, v1 := paths["cpu"]
@@ -43,7 +43,7 @@ func outerQuotas(mountinfo, procCgroup string) (out []OuterQuota) {
 		for rel := filepath.Join("/", strings.TrimPrefix(path, m.root)); ; rel = filepath.Dir(rel) {
 			dir := filepath.Join(m.point, rel)
 			if q, err := readQuota(dir, version); err == nil && q.Quota >= 0 {
-				out = append(out, OuterQuota{dir, q})
+				out = append(out, AncestorQuota{dir, q})
 			}
 			if rel == "/" {
 				break
@@ -53,10 +53,10 @@ func outerQuotas(mountinfo, procCgroup string) (out []OuterQuota) {
 	return out
 }
 
-// Throttled returns two cumulative measures of throttling. overCPUs is the throttled time summed over all CPUs, and
+// ThrottledTime returns two cumulative measures of throttling. overCPUs is the throttled time summed over all CPUs, and
 // periods is the total length of the quota periods that ended throttled. Each grows by at least the time for which the
 // quota stalls a thread. Both are 0 if they cannot be read.
-func (q OuterQuota) Throttled() (overCPUs, periods time.Duration) {
+func (q AncestorQuota) ThrottledTime() (overCPUs, periods time.Duration) {
 	kv, _ := readFlatFile(nil, filepath.Join(q.Dir, "cpu.stat"))
 	overCPUs = time.Duration(kv["throttled_time"]) + time.Duration(kv["throttled_usec"])*time.Microsecond
 	return overCPUs, time.Duration(kv["nr_throttled"]) * q.Quota.Period

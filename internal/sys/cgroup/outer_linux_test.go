@@ -31,7 +31,7 @@ func TestCPUQuotaOfAncestorCgroupIsFoundOnV1AndV2(t *testing.T) {
 		if len(got) != 1 || got[0].Dir != filepath.Join(dir, "job") || got[0].Quota.Percent() != 50 {
 			t.Fatalf("%s: %v, want half a CPU on job", tt.mount, got)
 		}
-		if sum, periods := got[0].Throttled(); sum != 2*time.Millisecond || periods != 300*time.Millisecond {
+		if sum, periods := got[0].ThrottledTime(); sum != 2*time.Millisecond || periods != 300*time.Millisecond {
 			t.Errorf("%s: throttled for %v in %v", tt.mount, sum, periods)
 		}
 	}

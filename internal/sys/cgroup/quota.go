@@ -13,10 +13,10 @@ const (
 	MaxPeriod = time.Second
 	MinQuota  = time.Millisecond // smallest CPU time per period
 
-	// FairQuota is the smallest quota per period that throttles evenly: one CFS bandwidth slice. With a smaller quota,
+	// MinEvenThrottlingQuota is the smallest quota per period that throttles evenly: one CFS bandwidth slice. With a smaller quota,
 	// a task overruns by up to a timer tick. The kernel then throttles it for several periods, so its stalls are far
 	// longer than the period.
-	FairQuota = 5 * time.Millisecond
+	MinEvenThrottlingQuota = 5 * time.Millisecond
 
 	DefaultPeriod = 100 * time.Millisecond // the kernel's default period
 )
@@ -62,13 +62,13 @@ func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 }
 
 // Fair reports whether q is large enough to throttle evenly, without stalls that are far longer than its period. If
-// not, the string explains why and suggests a longer period. See [FairQuota].
+// not, the string explains why and suggests a longer period. See [MinEvenThrottlingQuota].
 func (q Quota) Fair() (bool, string) {
-	if q.Quota < 0 || q.Quota >= FairQuota {
+	if q.Quota < 0 || q.Quota >= MinEvenThrottlingQuota {
 		return true, ""
 	}
 	return false, fmt.Sprintf("a quota of %v a period is less than one bandwidth slice of %v: stalls will be far longer than the period; use a period of %v or more",
-		q.Quota, FairQuota, minPeriod(q.Percent(), FairQuota))
+		q.Quota, MinEvenThrottlingQuota, minPeriod(q.Percent(), MinEvenThrottlingQuota))
 }
 
 // minPeriod returns the shortest period in which percent of one CPU amounts to at least quota.

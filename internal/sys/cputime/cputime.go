@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// An Account adds up the CPU time of one activity. It is safe for concurrent use. The zero value is ready for use,
-// and a nil Account counts nothing.
-type Account struct{ ns atomic.Int64 }
+// An Accumulator adds up the CPU time of one activity. It is safe for concurrent use. The zero value is ready for use,
+// and a nil Accumulator counts nothing.
+type Accumulator struct{ ns atomic.Int64 }
 
 // Do calls f and adds the CPU time that the calling thread used meanwhile. That costs two system calls, so pass a batch
 // of work. f may make system calls, but should not wait for other goroutines, because it is locked to its thread.
-func (a *Account) Do(f func()) {
+func (a *Accumulator) Do(f func()) {
 	if a == nil {
 		f()
 		return
@@ -26,14 +26,14 @@ func (a *Account) Do(f func()) {
 }
 
 // Add adds CPU time that the caller measured.
-func (a *Account) Add(d time.Duration) {
+func (a *Accumulator) Add(d time.Duration) {
 	if a != nil {
 		a.ns.Add(int64(d))
 	}
 }
 
 // Total returns the CPU time so far.
-func (a *Account) Total() time.Duration {
+func (a *Accumulator) Total() time.Duration {
 	if a == nil {
 		return 0
 	}

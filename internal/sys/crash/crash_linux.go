@@ -38,9 +38,9 @@ type reexecArgs struct {
 
 var currentReexecArgs atomic.Pointer[reexecArgs]
 
-// Handle makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with code if
+// ReexecOnCrash makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with code if
 // that fails. A later call replaces these settings. Calls must not be concurrent.
-func Handle(code int, args, env []string) error {
+func ReexecOnCrash(code int, args, env []string) error {
 	s := &reexecArgs{path: unsafe.StringData("/proc/self/exe\x00"), exitCode: uintptr(code)}
 	var err error
 	if s.argv, err = syscall.SlicePtrFromStrings(append([]string{os.Args[0]}, args...)); err != nil {
@@ -97,8 +97,8 @@ func onAbort() {
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.exitCode, 0, 0)
 }
 
-// Collect starts recording the crash stack traces of this process and of each child that calls [Join].
-func Collect() error {
+// CollectStacks starts recording the crash stack traces of this process and of each child that calls [ReportToParent].
+func CollectStacks() error {
 	if _, err := unix.FcntlInt(uintptr(stackFD), unix.F_GETFD, 0); err == nil && !isCollecting() {
 		return fmt.Errorf("file descriptor %d is in use", stackFD)
 	}
@@ -121,9 +121,9 @@ func isCollecting() bool {
 	return name == "/memfd:"+stackFileName+" (deleted)"
 }
 
-// Join sends this process's crash stack trace to its parent, if the parent has called [Collect]. This process's own
+// ReportToParent sends this process's crash stack trace to its parent, if the parent has called [CollectStacks]. This process's own
 // children do not inherit the file.
-func Join() {
+func ReportToParent() {
 	if isCollecting() {
 		f := os.NewFile(uintptr(stackFD), stackFileName)
 		_ = debug.SetCrashOutput(f, debug.CrashOptions{}) // on failure, the stack trace still goes to standard error
@@ -131,7 +131,7 @@ func Join() {
 	}
 }
 
-// Stacks returns the stack traces that were recorded since [Collect]. It also works after [Handle] has re-executed the
+// Stacks returns the stack traces that were recorded since [CollectStacks]. It also works after [ReexecOnCrash] has re-executed the
 // program.
 func Stacks() string {
 	if !isCollecting() {

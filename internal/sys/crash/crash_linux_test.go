@@ -42,10 +42,10 @@ func TestMain(m *testing.M) {
 	case role == "successor":
 		printStacksAndExit()
 	case role == "join":
-		Join()
+		ReportToParent()
 		panic("planted")
 	case crashScenarios[role] != nil:
-		if errors.Join(Collect(), Handle(9, []string{"successor"}, nil)) == nil {
+		if errors.Join(CollectStacks(), ReexecOnCrash(9, []string{"successor"}, nil)) == nil {
 			go crashScenarios[role]()
 			time.Sleep(time.Hour)
 		}

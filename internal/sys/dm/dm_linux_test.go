@@ -33,7 +33,7 @@ func newTestDevice(t *testing.T) (Device, string) {
 	if err := os.Truncate(file, testSectors*512); err != nil {
 		t.Fatal(err)
 	}
-	l, err := Attach(file)
+	l, err := AttachLoop(file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 // A Loop is a loop device. It is detached when its last user closes it; an open Loop counts as a user.
 type Loop struct{ f *os.File }
 
-// Attach creates a loop device that is backed by file.
-func Attach(file string) (*Loop, error) {
+// AttachLoop creates a loop device that is backed by file.
+func AttachLoop(file string) (*Loop, error) {
 	backing, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ type Namespace struct {
 	Kind int
 }
 
-// Of returns the network, UTS (host name), IPC, PID and mount namespaces of a process.
-func Of(pid int) []Namespace {
+// NamespacesOf returns the network, UTS (host name), IPC, PID and mount namespaces of a process.
+func NamespacesOf(pid int) []Namespace {
 	var all []Namespace
 	for _, ns := range []Namespace{
 		{"net", unix.CLONE_NEWNET},

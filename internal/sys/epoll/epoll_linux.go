@@ -98,7 +98,7 @@ func (p *Poller) appendEvents(n int) {
 // runs meanwhile.
 func (p *Poller) Wait(d time.Duration) ([]Event, error) {
 	if p.lacksEpollPwait2 {
-		return p.Park(d)
+		return p.WaitYielding(d)
 	}
 	d = max(d, 0)
 	p.events = p.events[:0]
@@ -112,9 +112,9 @@ func (p *Poller) Wait(d time.Duration) ([]Event, error) {
 	return p.events, nil
 }
 
-// Park waits for events for at most d. Unlike [Poller.Wait], it always parks the goroutine, so that other goroutines
+// WaitYielding waits for events for at most d. Unlike [Poller.Wait], it always parks the goroutine, so that other goroutines
 // can run.
-func (p *Poller) Park(d time.Duration) ([]Event, error) {
+func (p *Poller) WaitYielding(d time.Duration) ([]Event, error) {
 	p.events = p.events[:0]
 	var errno syscall.Errno
 	parked := false
@@ -155,8 +155,8 @@ func Receive(fd int, b []byte) int {
 	return n
 }
 
-// Quiet reports whether a socket is open and has nothing to read.
-func Quiet(fd int) bool {
+// IsOpenAndIdle reports whether a socket is open and has nothing to read.
+func IsOpenAndIdle(fd int) bool {
 	var b [1]byte
 	_, errno := rawSocketIO(unix.SYS_RECVFROM, fd, b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
 	return errno == unix.EAGAIN

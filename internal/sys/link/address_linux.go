@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RemoveAddress undoes [Conn.Address] and [Conn.LocalCongestion].
+// RemoveAddress undoes [Conn.AddAddress] and [Conn.SetLocalCongestionControl].
 func (c *Conn) RemoveAddress(index int, p netip.Prefix) error {
 	ip := p.Addr().AsSlice()
 	a := &netlink.Addr{LinkIndex: index, IPNet: &net.IPNet{IP: ip, Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}}
@@ -20,9 +20,9 @@ func (c *Conn) RemoveAddress(index int, p netip.Prefix) error {
 	return nil
 }
 
-// HiddenRoute is like [Conn.HostRoute], but uses from as the IPv4 source address. It makes from a local address by
+// AddRouteFromUnlistedAddress is like [Conn.AddHostRoute], but uses from as the IPv4 source address. It makes from a local address by
 // adding a local route, so that from does not appear among the device's addresses.
-func (c *Conn) HiddenRoute(index int, from, to netip.Addr, congestion string) error {
+func (c *Conn) AddRouteFromUnlistedAddress(index int, from, to netip.Addr, congestion string) error {
 	out := &netlink.Route{
 		LinkIndex: index, Dst: netlink.NewIPNet(to.AsSlice()), Src: from.AsSlice(), Scope: netlink.SCOPE_LINK,
 		Congctl: congestion,

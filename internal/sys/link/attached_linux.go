@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Programs returns the names of a device's ingress filters, in the order in which they run. For a filter that is not an
+// IngressFilterNames returns the names of a device's ingress filters, in the order in which they run. For a filter that is not an
 // eBPF program, it returns the filter's kind.
-func (c *Conn) Programs(index int) (names []string, err error) {
+func (c *Conn) IngressFilterNames(index int) (names []string, err error) {
 	all, err := c.handle.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
 		netlink.HANDLE_MIN_INGRESS)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) { // the device has no ingress hook
@@ -34,8 +34,8 @@ func (c *Conn) Programs(index int) (names []string, err error) {
 	return names, nil
 }
 
-// Passes reports whether a device is up and has a carrier.
-func (c *Conn) Passes(index int) (bool, error) {
+// IsRunning reports whether a device is up and has a carrier.
+func (c *Conn) IsRunning(index int) (bool, error) {
 	l, err := c.handle.LinkByIndex(index)
 	if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
 		return false, nil

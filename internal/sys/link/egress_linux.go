@@ -6,9 +6,9 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// EgressProgram runs a loaded eBPF program of type sched_cls on every frame that leaves a device, until
-// [Conn.RemoveEgress] is called. The device must have the hook that [Conn.Ingress] adds.
-func (c *Conn) EgressProgram(index, fd int, name string) error {
+// AttachEgressProgram runs a loaded eBPF program of type sched_cls on every frame that leaves a device, until
+// [Conn.DetachEgressProgram] is called. The device must have the hook that [Conn.AddClsact] adds.
+func (c *Conn) AttachEgressProgram(index, fd int, name string) error {
 	err := c.handle.FilterAdd(&netlink.BpfFilter{
 		FilterAttrs: egressAttrs(index), Fd: fd, Name: name,
 		DirectAction: true,
@@ -19,8 +19,8 @@ func (c *Conn) EgressProgram(index, fd int, name string) error {
 	return nil
 }
 
-// RemoveEgress detaches the program that [Conn.EgressProgram] attached.
-func (c *Conn) RemoveEgress(index int) error {
+// DetachEgressProgram detaches the program that [Conn.AttachEgressProgram] attached.
+func (c *Conn) DetachEgressProgram(index int) error {
 	if err := c.handle.FilterDel(&netlink.BpfFilter{FilterAttrs: egressAttrs(index)}); err != nil {
 		return fmt.Errorf("detach the program from egress of link %d: %w", index, err)
 	}

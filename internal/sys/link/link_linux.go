@@ -18,8 +18,8 @@ import (
 // requests one at a time.
 type Conn struct{ handle *netlink.Handle }
 
-// At opens a Conn inside the network namespace ns. The Conn keeps the namespace alive until it is closed.
-func At(ns *os.File) (*Conn, error) {
+// OpenIn opens a Conn inside the network namespace ns. The Conn keeps the namespace alive until it is closed.
+func OpenIn(ns *os.File) (*Conn, error) {
 	h, err := netlink.NewHandleAt(netns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
 	if err != nil {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
@@ -30,8 +30,8 @@ func At(ns *os.File) (*Conn, error) {
 // Close closes the socket.
 func (c *Conn) Close() { c.handle.Close() }
 
-// Bridge creates a learning bridge without spanning tree or multicast snooping, and brings it up.
-func (c *Conn) Bridge(name string, index, mtu int) error {
+// AddBridge creates a learning bridge without spanning tree or multicast snooping, and brings it up.
+func (c *Conn) AddBridge(name string, index, mtu int) error {
 	no := false
 	b := &netlink.Bridge{LinkAttrs: newLinkAttrs(name, index, mtu), MulticastSnooping: &no}
 	b.Flags = net.FlagUp
@@ -44,21 +44,21 @@ func (c *Conn) Bridge(name string, index, mtu int) error {
 // A Veth describes a veth pair. One end, the port, joins a bridge in the Conn's namespace. The other end, the peer, is
 // in another namespace.
 type Veth struct {
-	Name    string // port name, in the Conn's namespace
-	Index   int    // port's interface index, chosen by the caller
-	Bridge  int    // index of the bridge that the port joins
-	MTU     int    // MTU of both ends
-	Peer    string // name of the peer
-	PeerMAC net.HardwareAddr
-	PeerNS  *os.File // the peer's namespace
+	Name        string // port name, in the Conn's namespace
+	Index       int    // port's interface index, chosen by the caller
+	BridgeIndex int    // index of the bridge that the port joins
+	MTU         int    // MTU of both ends
+	Peer        string // name of the peer
+	PeerMAC     net.HardwareAddr
+	PeerNS      *os.File // the peer's namespace
 }
 
-// Veth creates the pair, adds the port to its bridge and brings the port up. The peer is created directly in its
+// AddVeth creates the pair, adds the port to its bridge and brings the port up. The peer is created directly in its
 // namespace, because moving it there would cost an RCU grace period.
-func (c *Conn) Veth(v Veth) error {
+func (c *Conn) AddVeth(v Veth) error {
 	l := netlink.NewVeth(newLinkAttrs(v.Name, v.Index, v.MTU))
 	l.Flags = net.FlagUp
-	l.MasterIndex = v.Bridge
+	l.MasterIndex = v.BridgeIndex
 	l.PeerName = v.Peer
 	l.PeerHardwareAddr = v.PeerMAC
 	l.PeerNamespace = netlink.NsFd(v.PeerNS.Fd())
@@ -68,9 +68,9 @@ func (c *Conn) Veth(v Veth) error {
 	return nil
 }
 
-// Couple creates a veth pair with both ends in this namespace, and brings both up without addresses. It returns the
+// AddLocalVethPair creates a veth pair with both ends in this namespace, and brings both up without addresses. It returns the
 // index of the end named peerName.
-func (c *Conn) Couple(name string, index, mtu int, peerName string) (int, error) {
+func (c *Conn) AddLocalVethPair(name string, index, mtu int, peerName string) (int, error) {
 	l := netlink.NewVeth(newLinkAttrs(name, index, mtu))
 	l.PeerName = peerName
 	if err := c.handle.LinkAdd(l); err != nil {
@@ -79,7 +79,7 @@ func (c *Conn) Couple(name string, index, mtu int, peerName string) (int, error)
 	other, err := c.Index(peerName)
 	for _, i := range []int{index, other} {
 		if err == nil {
-			err = errors.Join(c.NoLinkLocal(i), c.Up(i))
+			err = errors.Join(c.DisableLinkLocal(i), c.SetUp(i))
 		}
 	}
 	if err != nil {
@@ -88,8 +88,8 @@ func (c *Conn) Couple(name string, index, mtu int, peerName string) (int, error)
 	return other, nil
 }
 
-// Segments returns a device's maximum number of GSO segments.
-func (c *Conn) Segments(index int) (int, error) {
+// MaxGSOSegments returns a device's maximum number of GSO segments.
+func (c *Conn) MaxGSOSegments(index int) (int, error) {
 	l, err := c.handle.LinkByIndex(index)
 	if err != nil {
 		return 0, fmt.Errorf("find link %d: %w", index, err)
@@ -97,9 +97,9 @@ func (c *Conn) Segments(index int) (int, error) {
 	return int(l.Attrs().GSOMaxSegs), nil
 }
 
-// SetSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself, even on
+// SetMaxGSOSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself, even on
 // existing connections.
-func (c *Conn) SetSegments(index, maxSegments int) error {
+func (c *Conn) SetMaxGSOSegments(index, maxSegments int) error {
 	if err := c.handle.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
 		maxSegments); err != nil {
 		return fmt.Errorf("set GSO segments of link %d to %d: %w", index, maxSegments, err)
@@ -133,17 +133,17 @@ func (c *Conn) Index(name string) (int, error) {
 	return l.Attrs().Index, nil
 }
 
-// Up brings a device up.
-func (c *Conn) Up(index int) error {
+// SetUp brings a device up.
+func (c *Conn) SetUp(index int) error {
 	if err := c.handle.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}); err != nil {
 		return fmt.Errorf("bring link %d up: %w", index, err)
 	}
 	return nil
 }
 
-// Running waits until a device that was brought up can forward frames. A device drops frames for a moment after its
+// WaitUntilRunning waits until a device that was brought up can forward frames. A device drops frames for a moment after its
 // peer comes up, because the kernel activates it from a work queue, and a bridge port starts forwarding even later.
-func (c *Conn) Running(ctx context.Context, index int) error {
+func (c *Conn) WaitUntilRunning(ctx context.Context, index int) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -163,8 +163,8 @@ func (c *Conn) Running(ctx context.Context, index int) error {
 	}
 }
 
-// Local waits until the local route for ip exists. For an IPv6 address, the kernel adds that route asynchronously.
-func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
+// WaitForLocalRoute waits until the local route for ip exists. For an IPv6 address, the kernel adds that route asynchronously.
+func (c *Conn) WaitForLocalRoute(ctx context.Context, ip netip.Addr) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -180,9 +180,9 @@ func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
 	}
 }
 
-// Configure sets a device's MTU and the length of its transmit queue in packets. A queue of 0 leaves the length
+// SetMTUAndQueueLength sets a device's MTU and the length of its transmit queue in packets. A queue of 0 leaves the length
 // unchanged.
-func (c *Conn) Configure(index, mtu, queue int) error {
+func (c *Conn) SetMTUAndQueueLength(index, mtu, queue int) error {
 	l := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
 	if err := c.handle.LinkSetMTU(l, mtu); err != nil {
 		return fmt.Errorf("set MTU of link %d to %d: %w", index, mtu, err)
@@ -195,9 +195,9 @@ func (c *Conn) Configure(index, mtu, queue int) error {
 	return nil
 }
 
-// NoLinkLocal stops the kernel from generating a link-local IPv6 address for a device, and thus from sending router
+// DisableLinkLocal stops the kernel from generating a link-local IPv6 address for a device, and thus from sending router
 // solicitations and multicast reports. Call it before Up. It does nothing on a kernel without IPv6.
-func (c *Conn) NoLinkLocal(index int) error {
+func (c *Conn) DisableLinkLocal(index int) error {
 	const none = 1 // IN6_ADDR_GEN_MODE_NONE
 	err := c.handle.LinkSetIP6AddrGenMode(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, none)
 	if err != nil && !errors.Is(err, unix.EAFNOSUPPORT) && !errors.Is(err, unix.EOPNOTSUPP) {
@@ -206,9 +206,9 @@ func (c *Conn) NoLinkLocal(index int) error {
 	return nil
 }
 
-// Address adds an address with its prefix. IPv6 addresses are usable at once:
+// AddAddress adds an address with its prefix. IPv6 addresses are usable at once:
 // duplicate address detection (RFC 4862) is skipped.
-func (c *Conn) Address(index int, p netip.Prefix) error {
+func (c *Conn) AddAddress(index int, p netip.Prefix) error {
 	a := &netlink.Addr{
 		LinkIndex: index,
 		IPNet:     &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())},
@@ -222,8 +222,8 @@ func (c *Conn) Address(index int, p netip.Prefix) error {
 	return nil
 }
 
-// Neighbour adds a permanent neighbour entry, so that no ARP or NDP request is sent.
-func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
+// AddNeighbour adds a permanent neighbour entry, so that no ARP or NDP request is sent.
+func (c *Conn) AddNeighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
 	err := c.handle.NeighSet(&netlink.Neigh{
 		LinkIndex: index, State: netlink.NUD_PERMANENT, IP: ip.AsSlice(),
 		HardwareAddr: mac,
@@ -234,8 +234,8 @@ func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
 	return nil
 }
 
-// Overruns returns how many frames a device dropped on transmit. A TAP drops frames when its reader is too slow.
-func (c *Conn) Overruns(index int) (uint64, error) {
+// TxDropped returns how many frames a device dropped on transmit. A TAP drops frames when its reader is too slow.
+func (c *Conn) TxDropped(index int) (uint64, error) {
 	l, err := c.handle.LinkByIndex(index)
 	if err != nil {
 		return 0, fmt.Errorf("read statistics of link %d: %w", index, err)
@@ -246,8 +246,8 @@ func (c *Conn) Overruns(index int) (uint64, error) {
 	return 0, nil
 }
 
-// Received returns how many frames a device has received.
-func (c *Conn) Received(index int) (uint64, error) {
+// RxPackets returns how many frames a device has received.
+func (c *Conn) RxPackets(index int) (uint64, error) {
 	l, err := c.handle.LinkByIndex(index)
 	if err != nil {
 		return 0, fmt.Errorf("read statistics of link %d: %w", index, err)
@@ -258,8 +258,8 @@ func (c *Conn) Received(index int) (uint64, error) {
 	return 0, nil
 }
 
-// Ingress adds a clsact qdisc to a device, which provides the hooks for ingress and egress programs.
-func (c *Conn) Ingress(index int) error {
+// AddClsact adds a clsact qdisc to a device, which provides the hooks for ingress and egress programs.
+func (c *Conn) AddClsact(index int) error {
 	err := c.handle.QdiscAdd(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
 		LinkIndex: index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT,
 	}})
@@ -277,13 +277,13 @@ const (
 )
 
 // Program attaches a loaded eBPF program of type sched_cls to a device's ingress, where it runs on every received frame
-// until the device is destroyed. The device must have the hook that [Conn.Ingress] adds.
+// until the device is destroyed. The device must have the hook that [Conn.AddClsact] adds.
 func (c *Conn) Program(index, fd int, name string) error {
 	return c.attachIngressProgram(index, fd, name, defaultFilterPriority)
 }
 
-// ReplaceProgram atomically replaces the program that [Conn.Program] attached.
-func (c *Conn) ReplaceProgram(index, fd int, name string) error {
+// ReplaceIngressProgram atomically replaces the program that [Conn.Program] attached.
+func (c *Conn) ReplaceIngressProgram(index, fd int, name string) error {
 	f := &netlink.BpfFilter{FilterAttrs: ingressAttrs(index, defaultFilterPriority), Fd: fd, Name: name, DirectAction: true}
 	if err := c.handle.FilterReplace(f); err != nil {
 		return fmt.Errorf("replace %s at ingress of link %d: %w", name, index, err)
@@ -291,14 +291,14 @@ func (c *Conn) ReplaceProgram(index, fd int, name string) error {
 	return nil
 }
 
-// FirstProgram attaches a second ingress program, which runs before that of [Conn.Program] until [Conn.RemoveFirst] is
+// AttachFirstIngressProgram attaches a second ingress program, which runs before that of [Conn.Program] until [Conn.DetachFirstIngressProgram] is
 // called. The program must return TC_ACT_UNSPEC to pass a frame on.
-func (c *Conn) FirstProgram(index, fd int, name string) error {
+func (c *Conn) AttachFirstIngressProgram(index, fd int, name string) error {
 	return c.attachIngressProgram(index, fd, name, firstFilterPriority)
 }
 
-// RemoveFirst detaches the program that [Conn.FirstProgram] attached, if any.
-func (c *Conn) RemoveFirst(index int) error {
+// DetachFirstIngressProgram detaches the program that [Conn.AttachFirstIngressProgram] attached, if any.
+func (c *Conn) DetachFirstIngressProgram(index int) error {
 	err := c.handle.FilterDel(&netlink.BpfFilter{FilterAttrs: ingressAttrs(index, firstFilterPriority)})
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("detach the first program from ingress of link %d: %w", index, err)
@@ -324,9 +324,9 @@ func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 	}
 }
 
-// RouteCongestion sets the TCP congestion control algorithm on the route to a device's subnet. The host allows only a
+// SetRouteCongestionControl sets the TCP congestion control algorithm on the route to a device's subnet. The host allows only a
 // few algorithms as a namespace's default, but allows any algorithm on a route.
-func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) error {
+func (c *Conn) SetRouteCongestionControl(index int, p netip.Prefix, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{
 			IP:   p.Masked().Addr().AsSlice(),
@@ -347,8 +347,8 @@ func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) err
 	return nil
 }
 
-// LocalCongestion is like [Conn.RouteCongestion], but for connections from a namespace to one of its own addresses.
-func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error {
+// SetLocalCongestionControl is like [Conn.SetRouteCongestionControl], but for connections from a namespace to one of its own addresses.
+func (c *Conn) SetLocalCongestionControl(index int, a netip.Addr, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())},
 		Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Protocol: unix.RTPROT_KERNEL, Congctl: congestion,

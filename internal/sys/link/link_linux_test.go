@@ -19,7 +19,7 @@ func TestFirstTCPConnectionAcrossNewBridgeLosesNoSYN(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, err := At(ns)
+		c, err := OpenIn(ns)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,25 +33,25 @@ func TestFirstTCPConnectionAcrossNewBridgeLosesNoSYN(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	must(sw.Bridge("br", 2, 1500))
+	must(sw.AddBridge("br", 2, 1500))
 	var ns [2]*os.File
 	ips := [2]netip.Prefix{netip.MustParsePrefix("10.9.8.1/24"), netip.MustParsePrefix("fd09::1/64")}
 	for i := range ns {
 		var c *Conn
 		ns[i], c = newNamespace()
-		must(sw.Veth(Veth{Name: []string{"a", "b"}[i], Index: 10 + i, Bridge: 2, MTU: 1500, Peer: "eth0", PeerMAC: net.HardwareAddr{2, 0, 0, 0, 0, byte(i)}, PeerNS: ns[i]}))
+		must(sw.AddVeth(Veth{Name: []string{"a", "b"}[i], Index: 10 + i, BridgeIndex: 2, MTU: 1500, Peer: "eth0", PeerMAC: net.HardwareAddr{2, 0, 0, 0, 0, byte(i)}, PeerNS: ns[i]}))
 		index, err := c.Index("eth0")
 		must(err)
-		must(c.NoLinkLocal(index))
+		must(c.DisableLinkLocal(index))
 		for _, p := range ips {
 			a := p.Addr()
 			if i == 1 {
 				a = a.Next()
 			}
-			must(c.Address(index, netip.PrefixFrom(a, p.Bits())))
+			must(c.AddAddress(index, netip.PrefixFrom(a, p.Bits())))
 		}
-		must(c.Up(index))
-		must(sw.Running(t.Context(), 10+i))
+		must(c.SetUp(index))
+		must(sw.WaitUntilRunning(t.Context(), 10+i))
 	}
 	for _, p := range ips {
 		l, err := netns.Listen(t.Context(), ns[1], "tcp", netip.AddrPortFrom(p.Addr().Next(), 80).String())
@@ -79,7 +79,7 @@ func TestTAPDeviceIsVisibleOnlyInItsNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ns.Close()
-	tap, err := Tap(ns, "bo-test-tap")
+	tap, err := CreateTap(ns, "bo-test-tap")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestSysctlAffectsOnlyItsNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ns.Close()
-	if err := Sysctl(ns, Setting{"ipv4/ip_default_ttl", "33"}); err != nil {
+	if err := SetSysctls(ns, SysctlSetting{"ipv4/ip_default_ttl", "33"}); err != nil {
 		t.Fatal(err)
 	}
 	var inside []byte
@@ -118,7 +118,7 @@ func TestSysctlAffectsOnlyItsNamespace(t *testing.T) {
 	if after, _ := os.ReadFile(path); string(inside) != "33\n" || string(after) != string(before) {
 		t.Errorf("inside %q, on the host %q; want 33 and %q", inside, after, before)
 	}
-	if cc, err := Congestion(ns, "no-such", "cubic", "reno"); err != nil || !strings.Contains("cubic reno", cc) {
+	if cc, err := SetDefaultCongestionControl(ns, "no-such", "cubic", "reno"); err != nil || !strings.Contains("cubic reno", cc) {
 		t.Errorf("congestion control = %q, %v", cc, err)
 	}
 }

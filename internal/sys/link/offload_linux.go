@@ -16,8 +16,8 @@ var offloadCommands = map[string]uint32{
 	"tcp-segmentation-offload": 0x1e, "generic-segmentation-offload": 0x23, "generic-receive-offload": 0x2b,
 }
 
-// Offloads reports which offloads are enabled on a device in ns.
-func Offloads(ns *os.File, device string) (map[string]bool, error) {
+// EnabledOffloads reports which offloads are enabled on a device in ns.
+func EnabledOffloads(ns *os.File, device string) (map[string]bool, error) {
 	on := map[string]bool{}
 	err := netns.Do(ns, func() error {
 		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)

@@ -7,9 +7,9 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// HostRoute adds a route to a single address directly over a device. TCP connections on that route use the named
+// AddHostRoute adds a route to a single address directly over a device. TCP connections on that route use the named
 // congestion control algorithm.
-func (c *Conn) HostRoute(index int, to netip.Addr, congestion string) error {
+func (c *Conn) AddHostRoute(index int, to netip.Addr, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: netlink.NewIPNet(to.AsSlice()), Scope: netlink.SCOPE_LINK, Congctl: congestion,
 	}

@@ -9,11 +9,11 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Setting is a sysctl of a network namespace: a path below /proc/sys/net and its value.
-type Setting struct{ Path, Value string }
+// A SysctlSetting is a sysctl of a network namespace: a path below /proc/sys/net and its value.
+type SysctlSetting struct{ Path, Value string }
 
-// Sysctl applies settings in ns, in order, and stops at the first error. ns must be a namespace that brownout created.
-func Sysctl(ns *os.File, settings ...Setting) error {
+// SetSysctls applies settings in ns, in order, and stops at the first error. ns must be a namespace that brownout created.
+func SetSysctls(ns *os.File, settings ...SysctlSetting) error {
 	return netns.Do(ns, func() error {
 		for _, s := range settings {
 			if err := os.WriteFile("/proc/sys/net/"+s.Path, []byte(s.Value), 0); err != nil {
@@ -24,9 +24,9 @@ func Sysctl(ns *os.File, settings ...Setting) error {
 	})
 }
 
-// Congestion sets the default congestion control of ns to the first of names that ns may use, and returns that name. A
+// SetDefaultCongestionControl sets the default congestion control of ns to the first of names that ns may use, and returns that name. A
 // namespace may only choose from the host's net.ipv4.tcp_allowed_congestion_control, which can lack cubic.
-func Congestion(ns *os.File, names ...string) (chosen string, err error) {
+func SetDefaultCongestionControl(ns *os.File, names ...string) (chosen string, err error) {
 	const path = "/proc/sys/net/ipv4/tcp_congestion_control"
 	err = netns.Do(ns, func() error {
 		for _, name := range names {
@@ -40,9 +40,9 @@ func Congestion(ns *os.File, names ...string) (chosen string, err error) {
 	return chosen, err
 }
 
-// CongestionKnown returns an error unless the kernel has loaded the named TCP congestion control algorithm. The check
+// CheckCongestionControl returns an error unless the kernel has loaded the named TCP congestion control algorithm. The check
 // is needed because a route accepts any name, and connections then silently use the default.
-func CongestionKnown(ns *os.File, name string) error {
+func CheckCongestionControl(ns *os.File, name string) error {
 	return netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/sys/net/ipv4/tcp_available_congestion_control")
 		if err != nil {

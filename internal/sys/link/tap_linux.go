@@ -14,13 +14,13 @@ import (
 
 const tunPath = "/dev/net/tun"
 
-// Tap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte virtio-net
+// CreateTap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte virtio-net
 // header in native byte order. As that header indicates, the kernel may deliver unfinished checksums and whole TCP
 // super-packets (and UDP ones, since Linux 6.2). The device lives as long as ns. Frames sent to it are dropped while it
 // has no reader.
 //
 // The error matches [errors.ErrUnsupported] if the host has no TUN driver.
-func Tap(ns *os.File, name string) (*os.File, error) {
+func CreateTap(ns *os.File, name string) (*os.File, error) {
 	var file *os.File
 	err := netns.Do(ns, func() error {
 		fd, err := openTun()

@@ -35,7 +35,7 @@ func attributePath(name string) string {
 //
 // AppArmor attaches a profile by a program's path, even below another root. A profile that describes the host's MySQL
 // thus denies a container's MySQL access to its own files. The host's profiles do not apply in another namespace; see
-// [ExecIn].
+// [SetExecNamespace].
 //
 // CreateNamespace fails if a profile confines this process, because the host's administrator then wants the process's
 // children to be confined too.
@@ -78,10 +78,10 @@ func Namespaces() []string {
 	return names
 }
 
-// ExecIn makes the calling thread's children execute their programs unconfined, in an AppArmor namespace. Their
-// descendants stay in that namespace. The setting cannot be cleared, so ExecIn locks the goroutine to its thread
+// SetExecNamespace makes the calling thread's children execute their programs unconfined, in an AppArmor namespace. Their
+// descendants stay in that namespace. The setting cannot be cleared, so SetExecNamespace locks the goroutine to its thread
 // permanently.
-func ExecIn(namespace string) error {
+func SetExecNamespace(namespace string) error {
 	runtime.LockOSThread()
 	if err := os.WriteFile(attributePath("exec"), []byte("exec :"+namespace+":unconfined"), 0); err != nil {
 		return fmt.Errorf("enter AppArmor namespace %s: %w", namespace, err)

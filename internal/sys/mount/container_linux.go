@@ -69,9 +69,9 @@ func Attach(tree *os.File, at string) error {
 		unix.MoveMount(int(tree.Fd()), "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH))
 }
 
-// ReadOnly remounts one mount as read-only. It preserves the nosuid, nodev and noexec flags, which a process in a user
+// RemountReadOnly remounts one mount as read-only. It preserves the nosuid, nodev and noexec flags, which a process in a user
 // namespace may not clear.
-func ReadOnly(at string) error {
+func RemountReadOnly(at string) error {
 	var st unix.Statfs_t
 	err := unix.Statfs(at, &st)
 	if err == nil {

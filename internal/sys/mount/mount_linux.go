@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Private stops the propagation of mounts between this namespace and all others, in both directions. That is needed
+// MakePrivate stops the propagation of mounts between this namespace and all others, in both directions. That is needed
 // because systemd makes / a shared mount, and new namespaces inherit the setting.
-func Private() error {
+func MakePrivate() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
@@ -45,8 +45,8 @@ func BindReadOnly(from, to string) error {
 	return nil
 }
 
-// NoExec reports whether path is on a mount that forbids executing its files.
-func NoExec(path string) bool {
+// IsNoExec reports whether path is on a mount that forbids executing its files.
+func IsNoExec(path string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(path, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
 }
@@ -54,7 +54,7 @@ func NoExec(path string) bool {
 // AllowExec removes noexec from a file or directory in this mount namespace, by mounting it over itself. It needs Linux
 // 5.12. If the kernel or the container refuses, noexec stays in place.
 func AllowExec(path string) {
-	if NoExec(path) && Bind(path, path) == nil {
+	if IsNoExec(path) && Bind(path, path) == nil {
 		_ = unix.MountSetattr(-1, path, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_NOEXEC})
 	}
 }
@@ -93,10 +93,10 @@ var knownDevices = []deviceNode{
 	{"fuse", 10, 229, 0o600},
 }
 
-// Devices creates the named device nodes (null, zero, full, random, urandom, tty, fuse) in a directory on a file system
+// CreateDevices creates the named device nodes (null, zero, full, random, urandom, tty, fuse) in a directory on a file system
 // without nodev. In a container that may not create device nodes, it bind-mounts them from /dev instead; the error
 // matches [os.ErrNotExist] if /dev lacks one.
-func Devices(dir string, names ...string) error {
+func CreateDevices(dir string, names ...string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(knownDevices, func(d deviceNode) bool { return d.name == name })
 		if i < 0 {
@@ -127,9 +127,9 @@ func bindDevice(from, to string) error {
 	return Bind(from, to)
 }
 
-// Part bind-mounts from/path read-only at root/path. If the source is a symbolic link (such as /bin to usr/bin), Part
+// BindSubpath bind-mounts from/path read-only at root/path. If the source is a symbolic link (such as /bin to usr/bin), BindSubpath
 // recreates the link instead. It does nothing if the source does not exist.
-func Part(from, root, path string) error {
+func BindSubpath(from, root, path string) error {
 	source := filepath.Join(from, path)
 	to := filepath.Join(root, path)
 	st, err := os.Lstat(source)
@@ -152,9 +152,9 @@ func Part(from, root, path string) error {
 	return createAndBindReadOnly(source, to, st)
 }
 
-// Show bind-mounts a host file or directory read-only below root, at the same path, following links. A path that is
+// BindHostPath bind-mounts a host file or directory read-only below root, at the same path, following links. A path that is
 // already visible there is left alone.
-func Show(root, path string) error {
+func BindHostPath(root, path string) error {
 	to := filepath.Join(root, path)
 	if _, err := os.Lstat(to); err == nil {
 		return nil
@@ -169,7 +169,7 @@ func Show(root, path string) error {
 	// A program finds its libraries relative to its real path, so keep a symlink to a file as a symlink.
 	if link, err := os.Lstat(path); err == nil && link.Mode()&os.ModeSymlink != 0 && !st.IsDir() {
 		if real, err := filepath.EvalSymlinks(path); err == nil {
-			return errors.Join(Show(root, real), os.Symlink(real, to))
+			return errors.Join(BindHostPath(root, real), os.Symlink(real, to))
 		}
 	}
 	return createAndBindReadOnly(path, to, st)
@@ -186,8 +186,8 @@ func createAndBindReadOnly(from, to string, st os.FileInfo) error {
 	return BindReadOnly(from, to)
 }
 
-// Pivot makes dir, which must be a mount point, the root of this namespace, and detaches the old root.
-func Pivot(dir string) error {
+// PivotRoot makes dir, which must be a mount point, the root of this namespace, and detaches the old root.
+func PivotRoot(dir string) error {
 	// Use the same directory as new_root and put_old. The old root is then mounted over the new one and detached again,
 	// so it needs no directory of its own; see pivot_root(2).
 	if err := os.Chdir(dir); err != nil {
@@ -202,9 +202,9 @@ func Pivot(dir string) error {
 	return os.Chdir("/")
 }
 
-// Points returns the mount points that this process sees at or below dir, in
+// ListMountPoints returns the mount points that this process sees at or below dir, in
 // the order they were mounted.
-func Points(dir string) ([]string, error) {
+func ListMountPoints(dir string) ([]string, error) {
 	b, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
 		return nil, err

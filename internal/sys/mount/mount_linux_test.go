@@ -32,16 +32,16 @@ func TestMain(m *testing.M) {
 // test to check.
 func buildAndDescribeRoot(dir string) error {
 	for _, f := range []func() error{
-		Private,
+		MakePrivate,
 		func() error { return Tmpfs(dir, 1<<20, 0o755) },
 		func() error { return os.Mkdir(filepath.Join(dir, "dev"), 0o755) },
-		func() error { return Devices(filepath.Join(dir, "dev"), "null", "zero", "random", "urandom") },
+		func() error { return CreateDevices(filepath.Join(dir, "dev"), "null", "zero", "random", "urandom") },
 		func() error { return os.Mkdir(filepath.Join(dir, "proc"), 0o555) },
 		func() error { return Proc(filepath.Join(dir, "proc")) },
-		func() error { return Part("/", dir, "/usr") },
-		func() error { return Part("/", dir, "/bin") },
-		func() error { return Part("/", dir, "/no/such/thing") },
-		func() error { return Pivot(dir) },
+		func() error { return BindSubpath("/", dir, "/usr") },
+		func() error { return BindSubpath("/", dir, "/bin") },
+		func() error { return BindSubpath("/", dir, "/no/such/thing") },
+		func() error { return PivotRoot(dir) },
 	} {
 		if err := f(); err != nil {
 			return err
@@ -56,7 +56,7 @@ func buildAndDescribeRoot(dir string) error {
 		names = append(names, e.Name())
 	}
 	fmt.Println("root", names)
-	points, err := Points("/")
+	points, err := ListMountPoints("/")
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ zero [0 0 0 0] <nil>
 }
 
 func TestUnknownOrMissingDeviceIsAnError(t *testing.T) {
-	if err := Devices(t.TempDir(), "mem"); err == nil {
+	if err := CreateDevices(t.TempDir(), "mem"); err == nil {
 		t.Error("/dev/mem was made")
 	}
 	if err := bindDevice("/dev/no-such-device", filepath.Join(t.TempDir(), "x")); err == nil {
@@ -133,7 +133,7 @@ func TestBindReadOnlyLeavesNoMountOnError(t *testing.T) {
 		_ = unix.Unmount(dir, unix.MNT_DETACH)
 		t.Error("a directory that is not there was bound")
 	}
-	if ps, err := Points(dir); err != nil || len(ps) != 0 {
+	if ps, err := ListMountPoints(dir); err != nil || len(ps) != 0 {
 		t.Errorf("mount points = %v, %v; want none", ps, err)
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Query encodes a query for the IPv4 addresses of a name.
-func Query(id uint16, name string) ([]byte, error) {
+// EncodeQuery encodes a query for the IPv4 addresses of a name.
+func EncodeQuery(id uint16, name string) ([]byte, error) {
 	m := new(dns.Msg).SetQuestion(dns.Fqdn(name), dns.TypeA)
 	m.Id = id
 	return m.Pack()
 }
 
-// A Reply is the answer to a [Query].
+// A Reply is the answer to a [EncodeQuery].
 type Reply struct {
 	ID    uint16
 	Error string // the response code in lower case; "" for success

@@ -168,7 +168,7 @@ func (s *Server) buildReply(query *dns.Msg, probe bool) (reply *dns.Msg, delay t
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q := query.Question[0]
-	name := Canonical(q.Name)
+	name := CanonicalName(q.Name)
 	rng := s.nodeRNG
 	if probe {
 		rng = s.probeRNG

@@ -23,8 +23,8 @@ type Host struct {
 // A Zone holds all records of a server. It must not be changed after it is passed to a server.
 type Zone []Host
 
-// Canonical returns a name in lower case and without a final dot.
-func Canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+// CanonicalName returns a name in lower case and without a final dot.
+func CanonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // Lookup returns the addresses of a canonical name.
 func (z Zone) Lookup(name string) (addrs []netip.Addr) {
@@ -42,7 +42,7 @@ func (z Zone) Names() []string {
 	for _, h := range z {
 		for _, name := range h.Names {
 			if h.Addr.Is4() {
-				names[Canonical(name)] = true
+				names[CanonicalName(name)] = true
 			}
 		}
 	}
@@ -55,7 +55,7 @@ func (z Zone) Names() []string {
 func (z Zone) answer(q dns.Question) (records []dns.RR, code int) {
 	code = dns.RcodeNameError
 	header := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: recordTTLSeconds}
-	for _, addr := range z.Lookup(Canonical(q.Name)) {
+	for _, addr := range z.Lookup(CanonicalName(q.Name)) {
 		code = dns.RcodeSuccess
 		switch {
 		case q.Qtype == dns.TypeA && addr.Is4():

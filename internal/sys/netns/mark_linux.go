@@ -14,17 +14,17 @@ import (
 // sockets: setting a mark needs CAP_NET_ADMIN, which no program under test has.
 const ProbeMark = 0x626f
 
-// OwnMark is the SO_MARK of the connections that [Dial] opens. It distinguishes brownout's own connections from those
+// DialMark is the SO_MARK of the connections that [Dial] opens. It distinguishes brownout's own connections from those
 // of an external load generator.
-const OwnMark = 0x626e
+const DialMark = 0x626e
 
 // ProbeTTL is the IPv4 TTL of link probes. The switch recognizes probes by their TTL, since a socket mark does not
 // leave its namespace.
 const ProbeTTL = 211
 
-// CraftedTTL is the TTL of hand-built probe packets, whose destination address does not exist. It is 1, so that no
+// CraftedProbeTTL is the TTL of hand-built probe packets, whose destination address does not exist. It is 1, so that no
 // namespace forwards them.
-const CraftedTTL = 1
+const CraftedProbeTTL = 1
 
 // MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It can be used as the Control function of a [net.Dialer]
 // or [net.ListenConfig].
@@ -34,7 +34,7 @@ func MarkProbe(_, _ string, c syscall.RawConn) error {
 	return cmp.Or(err, setErr, setMark(c, ProbeMark))
 }
 
-func setOwnMark(_, _ string, c syscall.RawConn) error { return setMark(c, OwnMark) }
+func setOwnMark(_, _ string, c syscall.RawConn) error { return setMark(c, DialMark) }
 
 func setMark(c syscall.RawConn, mark int) error {
 	var setErr error

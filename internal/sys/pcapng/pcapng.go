@@ -34,8 +34,8 @@ type Direction uint32
 
 // Directions, with their values in the epb_flags option.
 const (
-	In  Direction = 1
-	Out Direction = 2
+	Inbound  Direction = 1
+	Outbound Direction = 2
 )
 
 // A Packet is a frame that was captured on one interface.
@@ -90,8 +90,8 @@ func (w *Writer) Write(p Packet) error {
 	return w.writeBlock(packetBlock, w.buf)
 }
 
-// Drops records the number of frames that an interface's capture missed.
-func (w *Writer) Drops(i int, at time.Duration, n uint64) error {
+// WriteDropCount records the number of frames that an interface's capture missed.
+func (w *Writer) WriteDropCount(i int, at time.Duration, n uint64) error {
 	body := appendLE32(nil, uint32(i), uint32(uint64(at)>>32), uint32(at))
 	body = appendOption(body, optStatisticsDropCount, binary.LittleEndian.AppendUint64(nil, n))
 	return w.writeBlock(statisticsBlock, appendOption(body, optEnd, nil))

@@ -33,11 +33,11 @@ func TestWriterProducesValidPcapngBlocks(t *testing.T) {
 	}
 	at := 1_700_000_000*time.Second + 123456789
 	for n := range 5 { // covers every amount of padding
-		if err := w.Write(Packet{Interface: n % 2, At: at, Direction: Out, Data: bytes.Repeat([]byte{7}, 60+n), Length: 1500}); err != nil {
+		if err := w.Write(Packet{Interface: n % 2, At: at, Direction: Outbound, Data: bytes.Repeat([]byte{7}, 60+n), Length: 1500}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := w.Drops(1, at, 9); err != nil {
+	if err := w.WriteDropCount(1, at, 9); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Write(Packet{Interface: 2}); err == nil {
@@ -60,7 +60,7 @@ func TestWriterProducesValidPcapngBlocks(t *testing.T) {
 		t.Errorf("packet: interface %d at %v, %d of %d bytes", le.Uint32(second), stamp, le.Uint32(second[12:]),
 			le.Uint32(second[16:]))
 	}
-	if flags := second[20+64:]; le.Uint16(flags) != optPacketFlags || le.Uint32(flags[4:]) != uint32(Out) {
+	if flags := second[20+64:]; le.Uint16(flags) != optPacketFlags || le.Uint32(flags[4:]) != uint32(Outbound) {
 		t.Errorf("flags %x", flags)
 	}
 }

@@ -7,9 +7,9 @@ type Kind uint8
 
 // Kinds of records.
 const (
-	Running Kind = iota + 1 // a periodic sample of a thread that was running on a CPU
-	Leaving                 // a sample of a thread that was being switched off its CPU
-	Lost                    // the ring buffer was full, and Record.N records are missing
+	Running     Kind = iota + 1 // a periodic sample of a thread that was running on a CPU
+	SwitchedOut                 // a sample of a thread that was being switched off its CPU
+	Lost                        // the ring buffer was full, and Record.N records are missing
 )
 
 // A Record is one entry of the kernel's ring buffer.
@@ -68,7 +68,7 @@ func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 			return r, false
 		}
 		r = Record{
-			Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]),
+			Kind: SwitchedOut, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]),
 			Stack: b[40 : 40+8*n],
 		}
 		if onCPUEvents[u64(b[8:])] {

@@ -16,10 +16,10 @@ import (
 
 // Options configures a [Sampler].
 type Options struct {
-	Hz     int // number of samples of running threads, per second on each CPU
-	Leaves int // approximate number of samples at context switches, per second on each CPU
-	Depth  int // maximum stack depth; outer frames are dropped
-	Ring   int // size of each CPU's ring buffer in bytes; must be the page size times a power of two
+	Hz                     int // number of samples of running threads, per second on each CPU
+	SwitchSamplesPerSecond int // approximate number of samples at context switches, per second on each CPU
+	MaxStackDepth          int // maximum stack depth; outer frames are dropped
+	RingBufferBytes        int // size of each CPU's ring buffer in bytes; must be the page size times a power of two
 }
 
 // A Sampler records the stacks of the host's threads. Only one goroutine may call its Read method.
@@ -45,7 +45,7 @@ func Open(o Options) (_ *Sampler, err error) {
 	onCPUAttr := softwareEventAttr(unix.PERF_COUNT_SW_CPU_CLOCK, o)
 	onCPUAttr.Sample = uint64(1e9 / o.Hz)
 	switchAttr := softwareEventAttr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES, o)
-	switchAttr.Sample = uint64(o.Leaves)
+	switchAttr.Sample = uint64(o.SwitchSamplesPerSecond)
 	switchAttr.Bits |= unix.PerfBitFreq
 	for _, cpu := range cpus {
 		fd, id, err := s.openEvent(&onCPUAttr, cpu)
@@ -53,7 +53,7 @@ func Open(o Options) (_ *Sampler, err error) {
 			return nil, err
 		}
 		s.onCPUEvents[id] = true
-		r, err := newRingBuffer(fd, o.Ring)
+		r, err := newRingBuffer(fd, o.RingBufferBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +79,7 @@ func softwareEventAttr(config uint64, o Options) unix.PerfEventAttr {
 		Type: unix.PERF_TYPE_SOFTWARE, Config: config, Size: uint32(unsafe.Sizeof(unix.PerfEventAttr{})),
 		Sample_type:      unix.PERF_SAMPLE_IDENTIFIER | unix.PERF_SAMPLE_TID | unix.PERF_SAMPLE_PERIOD | unix.PERF_SAMPLE_CALLCHAIN,
 		Bits:             unix.PerfBitDisabled | unix.PerfBitExcludeHv | unix.PerfBitExcludeGuest | unix.PerfBitExcludeIdle,
-		Sample_max_stack: uint16(o.Depth),
+		Sample_max_stack: uint16(o.MaxStackDepth),
 	}
 }
 

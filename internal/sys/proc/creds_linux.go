@@ -11,19 +11,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Drop permanently removes this thread's privileges, so that a program that it executes has none and can gain none. It
+// DropPrivileges permanently removes this thread's privileges, so that a program that it executes has none and can gain none. It
 // clears the supplementary groups and all five capability sets, sets gid and uid, and sets no_new_privs. With uid 0,
 // the thread stays root but has no capabilities.
 //
 // The same goroutine must call [syscall.Exec] next: it stays locked to the thread, and the other, still privileged
-// threads end with the exec. Drop uses raw system calls, since Go's setuid changes all threads but not their bounding
+// threads end with the exec. DropPrivileges uses raw system calls, since Go's setuid changes all threads but not their bounding
 // sets.
 //
 // warnings lists the steps that the host refused, such as dropping the bounding set without CAP_SETPCAP. An error means
 // that the user or group did not change.
-func Drop(uid, gid int) (warnings []error, err error) {
+func DropPrivileges(uid, gid int) (warnings []error, err error) {
 	runtime.LockOSThread() // never unlocked, because the caller must exec on this thread
-	if err := DropBounding(); err != nil {
+	if err := DropBoundingCapabilities(); err != nil {
 		warnings = append(warnings, err)
 	}
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil &&
@@ -65,9 +65,9 @@ func Drop(uid, gid int) (warnings []error, err error) {
 	return warnings, nil
 }
 
-// DropBounding removes all capabilities except those in keep from the calling thread's bounding set, so that its
+// DropBoundingCapabilities removes all capabilities except those in keep from the calling thread's bounding set, so that its
 // children cannot gain them from a file or a change of user.
-func DropBounding(keep ...uintptr) error {
+func DropBoundingCapabilities(keep ...uintptr) error {
 	for c := uintptr(0); c < 64; c++ {
 		if slices.Contains(keep, c) {
 			continue

@@ -19,17 +19,17 @@ func FileLimit() int {
 	return int(min(limit.Cur, math.MaxInt32))
 }
 
-// CachedFiles returns how many files all [Reader]s together may keep open, given the limit of open files.
-func CachedFiles(limit int) int { return limit / fileCacheDivisor }
+// MaxCachedFiles returns how many files all [Reader]s together may keep open, given the limit of open files.
+func MaxCachedFiles(limit int) int { return limit / fileCacheDivisor }
 
-// FileLimitFor returns an open file limit that allows for the given number of files, in addition to the [CachedFiles]
+// FileLimitFor returns an open file limit that allows for the given number of files, in addition to the [MaxCachedFiles]
 // that the [Reader]s keep open.
 func FileLimitFor(files int) int { return files + (files+fileCacheDivisor-2)/(fileCacheDivisor-1) }
 
 // tryReserveCachedFile increments numCachedFiles and returns true, unless the [Reader]s already keep the maximum number
 // of files open.
 func tryReserveCachedFile() bool {
-	if numCachedFiles.Add(1) > int64(CachedFiles(FileLimit())) {
+	if numCachedFiles.Add(1) > int64(MaxCachedFiles(FileLimit())) {
 		numCachedFiles.Add(-1)
 		return false
 	}

@@ -28,8 +28,8 @@ func TestAllReadersTogetherKeepALimitedNumberOfFilesOpen(t *testing.T) {
 			}
 			kept += len(r.openFiles)
 		}
-		if _, err := os.ReadFile("/proc/stat"); err != nil || kept != CachedFiles(limit) {
-			t.Errorf("the readers keep %d files, want %d; opening another: %v", kept, CachedFiles(limit), err)
+		if _, err := os.ReadFile("/proc/stat"); err != nil || kept != MaxCachedFiles(limit) {
+			t.Errorf("the readers keep %d files, want %d; opening another: %v", kept, MaxCachedFiles(limit), err)
 		}
 		for _, r := range readers {
 			r.Close()

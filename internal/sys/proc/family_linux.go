@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// rescanInterval is how often a [Family] searches for new descendants. Each search reads all of /proc.
+// rescanInterval is how often a [DescendantCPUTracker] searches for new descendants. Each search reads all of /proc.
 const rescanInterval = 2 * time.Second
 
-// A Family adds up the CPU time of a process's descendants. The zero value is ready for use.
-type Family struct {
+// A DescendantCPUTracker adds up the CPU time of a process's descendants. The zero value is ready for use.
+type DescendantCPUTracker struct {
 	mu            sync.Mutex
 	lastScan      time.Time
 	cpuTimeByPID  map[int]time.Duration // each descendant's CPU time at the last reading, by pid
@@ -20,7 +20,7 @@ type Family struct {
 
 // CPUTime returns the CPU time that the descendants of root have used so far. It misses a process that starts and exits
 // between two scans.
-func (f *Family) CPUTime(root int) time.Duration {
+func (f *DescendantCPUTracker) CPUTime(root int) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.lastScan) >= rescanInterval {
@@ -40,7 +40,7 @@ func (f *Family) CPUTime(root int) time.Duration {
 	return sum
 }
 
-func (f *Family) scanDescendants(root int) {
+func (f *DescendantCPUTracker) scanDescendants(root int) {
 	f.lastScan = time.Now()
 	entries, _ := os.ReadDir("/proc") // on error, new descendants are not found and count as unrelated programs
 	children := map[int][]int{}

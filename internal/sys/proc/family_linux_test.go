@@ -19,7 +19,7 @@ func TestDescendantCPUTimeIncludesGrandchildrenThatExited(t *testing.T) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Error(err)
 	}
-	var f Family
+	var f DescendantCPUTracker
 	running := f.CPUTime(os.Getpid())
 	in.Close()
 	if err := cmd.Wait(); err != nil {

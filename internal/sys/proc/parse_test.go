@@ -246,7 +246,7 @@ func TestStealFractionIsRelativeToBusyPlusStealTime(t *testing.T) {
 		{CPU{Steal: 1, Idle: 99}, 0.05},
 		{CPU{Steal: 100}, 1},
 	} {
-		if got := tt.cpu.Stolen(); got != tt.want {
+		if got := tt.cpu.StealFraction(); got != tt.want {
 			t.Errorf("%+v.Stolen() = %v, want %v", tt.cpu, got, tt.want)
 		}
 	}

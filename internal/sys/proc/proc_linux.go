@@ -105,10 +105,10 @@ func ReadSchedStats(pid int) (SchedStat, error) {
 
 // A Task is one thread of a process.
 type Task struct {
-	TID     int
-	Name    string
-	State   byte
-	Waiting string // the kernel function in which the thread sleeps (wchan); "" if it is running or unknown
+	TID         int
+	Name        string
+	State       byte
+	WaitChannel string // the kernel function in which the thread sleeps (wchan); "" if it is running or unknown
 }
 
 // Tasks returns all threads of a process.
@@ -218,9 +218,9 @@ type Pidfd struct {
 	pid int
 }
 
-// Open returns a pidfd of a process; see pidfd_open(2). The process need not be a child. The error matches
+// OpenPidfd returns a pidfd of a process; see pidfd_open(2). The process need not be a child. The error matches
 // [os.ErrNotExist] if the process does not exist.
-func Open(pid int) (*Pidfd, error) {
+func OpenPidfd(pid int) (*Pidfd, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open pidfd of %d: %w", pid, wrapESRCH(err))
@@ -245,8 +245,8 @@ func (p *Pidfd) Signal(sig syscall.Signal) error {
 	})
 }
 
-// Ended reports whether the process has exited. A zombie counts as exited.
-func (p *Pidfd) Ended() bool {
+// HasExited reports whether the process has exited. A zombie counts as exited.
+func (p *Pidfd) HasExited() bool {
 	ended := false
 	_ = p.withFD(func(fd int) error { ended = isReadable(fd); return nil })
 	return ended

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 		time.Sleep(time.Minute)
 		os.Exit(0)
 	case "drop":
-		warnings, err := Drop(54321, 54321)
+		warnings, err := DropPrivileges(54321, 54321)
 		fmt.Println(warnings, err)
 		if err == nil {
 			err = syscall.Exec("/proc/self/exe", os.Args[:1], []string{"BROWNOUT_TEST_CHILD=show"})
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(1)
 	case "droproot":
-		warnings, err := Drop(0, 0)
+		warnings, err := DropPrivileges(0, 0)
 		fmt.Println(warnings, err)
 		if err == nil {
 			err = syscall.Exec("/proc/self/exe", os.Args[:1], []string{"BROWNOUT_TEST_CHILD=show"})
@@ -90,12 +90,12 @@ func TestPidfdSignalsProcessAndWaitsForExit(t *testing.T) {
 	if kids, err := findChildrenByScanningProc(os.Getpid()); err != nil || !slices.Contains(kids, cmd.Process.Pid) {
 		t.Errorf("childrenByParent = %v, %v; want %d among them", kids, err, cmd.Process.Pid)
 	}
-	p, err := Open(cmd.Process.Pid)
+	p, err := OpenPidfd(cmd.Process.Pid)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	if p.Ended() {
+	if p.HasExited() {
 		t.Error("a living process counts as ended")
 	}
 	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -108,8 +108,8 @@ func TestPidfdSignalsProcessAndWaitsForExit(t *testing.T) {
 	}
 	long, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := p.Wait(long); err != nil || !p.Ended() {
-		t.Errorf("Wait for a killed process = %v, ended %v", err, p.Ended())
+	if err := p.Wait(long); err != nil || !p.HasExited() {
+		t.Errorf("Wait for a killed process = %v, ended %v", err, p.HasExited())
 	}
 	_ = cmd.Wait()
 	if err := p.Signal(syscall.SIGKILL); !errors.Is(err, os.ErrNotExist) {

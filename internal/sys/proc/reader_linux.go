@@ -10,7 +10,7 @@ import (
 )
 
 // A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. All Readers
-// together keep at most [CachedFiles] open. Only one goroutine may use a Reader. A nil *Reader works, but keeps no
+// together keep at most [MaxCachedFiles] open. Only one goroutine may use a Reader. A nil *Reader works, but keeps no
 // files open.
 type Reader struct {
 	openFiles map[string]*openFile

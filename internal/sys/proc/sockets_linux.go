@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sockets returns the inode numbers of the sockets that the given processes have open. It ignores processes that have
+// SocketInodes returns the inode numbers of the sockets that the given processes have open. It ignores processes that have
 // exited.
-func Sockets(pids []int) (map[uint32]bool, error) {
+func SocketInodes(pids []int) (map[uint32]bool, error) {
 	inodes := map[uint32]bool{}
 	for _, pid := range pids {
 		if err := addSockets(inodes, pid); err != nil && !errors.Is(wrapESRCH(err), fs.ErrNotExist) {

@@ -8,29 +8,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TimerSlack is Linux's default timer slack: the time by which a thread's sleep may overrun.
-const TimerSlack = 50 * time.Microsecond
+// DefaultTimerSlack is Linux's default timer slack: the time by which a thread's sleep may overrun.
+const DefaultTimerSlack = 50 * time.Microsecond
 
-// UsualSlack resets the calling thread's timer slack to the default. A new process inherits the slack of the thread
+// ResetTimerSlack resets the calling thread's timer slack to the default. A new process inherits the slack of the thread
 // that starts it, and some of brownout's threads change their slack. A slack of 5 ms triples the latency of a program
 // under test.
-func UsualSlack() {
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(TimerSlack), 0, 0, 0)
+func ResetTimerSlack() {
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(DefaultTimerSlack), 0, 0, 0)
 }
 
-// OnSpareThread runs f on a thread that exits afterwards, so that permanent changes to the thread (cgroups, a time
+// RunOnDisposableThread runs f on a thread that exits afterwards, so that permanent changes to the thread (cgroups, a time
 // namespace for children) affect nothing else. That thread is never the main thread, and has the default timer slack.
-func OnSpareThread(f func()) {
+func RunOnDisposableThread(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine
 		if unix.Gettid() == os.Getpid() {
-			OnSpareThread(f) // the nested call gets another thread, since this goroutine occupies the main thread
+			RunOnDisposableThread(f) // the nested call gets another thread, since this goroutine occupies the main thread
 			runtime.UnlockOSThread()
 			return
 		}
-		UsualSlack()
+		ResetTimerSlack()
 		f()
 	}()
 	<-done

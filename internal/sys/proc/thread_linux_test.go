@@ -12,9 +12,9 @@ import (
 // The precision of a target's timers must not depend on which thread started the target.
 func TestChildProcessGetsDefaultTimerSlackAfterReset(t *testing.T) {
 	var got string
-	OnSpareThread(func() {
+	RunOnDisposableThread(func() {
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(5*time.Millisecond), 0, 0, 0)
-		UsualSlack()
+		ResetTimerSlack()
 		out, err := exec.Command("cat", "/proc/self/timerslack_ns").Output()
 		if err != nil {
 			t.Error(err)

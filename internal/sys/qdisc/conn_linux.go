@@ -16,8 +16,8 @@ import (
 // A Conn is a netlink socket inside one network namespace.
 type Conn struct{ socket *nl.SocketHandle }
 
-// At opens a Conn inside ns.
-func At(ns *os.File) (*Conn, error) {
+// OpenIn opens a Conn inside ns.
+func OpenIn(ns *os.File) (*Conn, error) {
 	s, err := nl.GetNetlinkSocketAt(netns.NsHandle(ns.Fd()), netns.None(), unix.NETLINK_ROUTE)
 	if err != nil {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
@@ -102,7 +102,7 @@ func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 
 // Probe checks for sch_netem on the loopback of a private namespace, and reports whether it supports a seed.
 func Probe(ns *os.File) (seeded bool, err error) {
-	c, err := At(ns)
+	c, err := OpenIn(ns)
 	if err != nil {
 		return false, err
 	}

@@ -34,17 +34,17 @@ func newVethNamespace(t *testing.T) (ns *os.File, index, other int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ns.Close() })
-	c, err := link.At(ns)
+	c, err := link.OpenIn(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	index = 10
-	if other, err = c.Couple("a", index, 1500, "b"); err != nil {
+	if other, err = c.AddLocalVethPair("a", index, 1500, "b"); err != nil {
 		t.Fatal(err)
 	}
-	err = errors.Join(c.Address(index, netip.MustParsePrefix("10.9.0.1/24")),
-		c.Neighbour(index, netip.MustParseAddr("10.9.0.2"), net.HardwareAddr{2, 0, 0, 0, 0, 9}))
+	err = errors.Join(c.AddAddress(index, netip.MustParsePrefix("10.9.0.1/24")),
+		c.AddNeighbour(index, netip.MustParseAddr("10.9.0.2"), net.HardwareAddr{2, 0, 0, 0, 0, 9}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func newVethNamespace(t *testing.T) (ns *os.File, index, other int) {
 
 func TestKernelAcceptsAndReportsNetemSettings(t *testing.T) {
 	ns, index, _ := newVethNamespace(t)
-	c, err := At(ns)
+	c, err := OpenIn(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestKernelAcceptsAndReportsNetemSettings(t *testing.T) {
 		{Delay: 20 * time.Millisecond, Jitter: 5 * time.Millisecond, Limit: 1000},
 		{Delay: 20 * time.Millisecond, Reorder: 0.25, Limit: 1000},
 		{Loss: 0.1, Duplicate: 0.02, Corrupt: 0.3, Limit: 1000},
-		{GE: &GE{0.05, 0.5, 1, 0}, Limit: 1000},
+		{BurstLoss: &GilbertElliott{0.05, 0.5, 1, 0}, Limit: 1000},
 		{BytesPerSec: 1_250_000, Limit: 30},
 		{BytesPerSec: 5_000_000_000, Limit: 30},
 		{Limit: 1000},
@@ -84,12 +84,12 @@ func TestKernelAcceptsAndReportsNetemSettings(t *testing.T) {
 // The test sends many packets through netem and counts those that arrive at the other end of the veth pair.
 func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 	ns, index, other := newVethNamespace(t)
-	c, err := At(ns)
+	c, err := OpenIn(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	l, err := link.At(ns)
+	l, err := link.OpenIn(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,8 +108,8 @@ func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 	}{
 		{"healthy", Netem{}, 1, 0},
 		{"loss", Netem{Loss: 0.1}, 0.9, 1},
-		{"bursts", Netem{GE: &GE{0.05, 0.5, 1, 0}}, 1 - 1.0/11, 3}, // in theory the variance ratio is (2-p-r)/(p+r)
-		{"bursts that lose half of their packets", Netem{GE: &GE{0.05, 0.5, 0.5, 0}}, 1 - 0.5/11, 3},
+		{"bursts", Netem{BurstLoss: &GilbertElliott{0.05, 0.5, 1, 0}}, 1 - 1.0/11, 3}, // in theory the variance ratio is (2-p-r)/(p+r)
+		{"bursts that lose half of their packets", Netem{BurstLoss: &GilbertElliott{0.05, 0.5, 0.5, 0}}, 1 - 0.5/11, 3},
 		{"duplicates", Netem{Duplicate: 0.2}, 1.2, 1},
 		{"all lost", Netem{Loss: 1}, 0, 0},
 	} {
@@ -118,7 +118,7 @@ func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 			if err := c.Set(index, tt.n); err != nil {
 				t.Fatal(err)
 			}
-			before, err := l.Received(other)
+			before, err := l.RxPackets(other)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -127,7 +127,7 @@ func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			after, err := l.Received(other)
+			after, err := l.RxPackets(other)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,28 +12,28 @@ import (
 // the rate limit and the delay.
 type Netem struct {
 	Delay, Jitter time.Duration
-	// Table is the distribution of the jitter: its quantile function at evenly
+	// JitterDistribution is the distribution of the jitter: its quantile function at evenly
 	// spaced points, in units of Jitter. Nil is uniform between -1 and 1.
-	Table []float64
+	JitterDistribution []float64
 
 	Loss      float64 // probability that a packet is dropped; all probabilities are in 0..1
 	Duplicate float64
-	Reorder   float64 // probability that a packet skips the delay
-	Corrupt   float64 // probability that one bit of a packet is flipped
-	GE        *GE     // if not nil, a model of bursty loss that replaces Loss
+	Reorder   float64         // probability that a packet skips the delay
+	Corrupt   float64         // probability that one bit of a packet is flipped
+	BurstLoss *GilbertElliott // if not nil, a model of bursty loss that replaces Loss
 
 	BytesPerSec uint64 // rate limit; 0 means no limit
 	Limit       uint32 // queue limit in packets; the excess is dropped
 	Seed        uint64 // random seed, since Linux 6.7; older kernels ignore it
 }
 
-// GE holds the probabilities of the Gilbert-Elliott model of bursty packet loss. ToBad and ToGood are the probabilities
+// GilbertElliott holds the probabilities of the Gilbert-Elliott model of bursty packet loss. ToBad and ToGood are the probabilities
 // of moving to the bad and to the good state. LossBad and LossGood are the probabilities of losing a packet in each
 // state. NB: the kernel expects 1-LossBad, which it calls "h".
-type GE struct{ ToBad, ToGood, LossBad, LossGood float64 }
+type GilbertElliott struct{ ToBad, ToGood, LossBad, LossGood float64 }
 
-// MaxTable is the maximum number of points in a distribution table.
-const MaxTable = 16384
+// MaxDistributionPoints is the maximum number of points in a distribution table.
+const MaxDistributionPoints = 16384
 
 // Netlink attributes and constants of netem, from include/uapi/linux/pkt_sched.h.
 const (
@@ -105,8 +105,8 @@ func (n Netem) encodeOptions() ([]byte, error) {
 	if table != nil {
 		attr(attrDelayDistribution, table)
 	}
-	if n.GE != nil {
-		g := *n.GE
+	if n.BurstLoss != nil {
+		g := *n.BurstLoss
 		ge := u32(encodeProbability(g.ToBad), encodeProbability(g.ToGood), encodeProbability(1-g.LossBad),
 			encodeProbability(g.LossGood))
 		// prepend the attribute's header: its length and then its type, in little-endian order
@@ -127,15 +127,15 @@ func (n Netem) encodeTable() (time.Duration, []byte, error) {
 	if n.Jitter == 0 {
 		return 0, nil, nil
 	}
-	points := n.Table
+	points := n.JitterDistribution
 	if points == nil { // send a uniform table, since the kernel would otherwise keep the previous one
 		points = make([]float64, 4096)
 		for i := range points {
 			points[i] = 2*(float64(i)+0.5)/float64(len(points)) - 1
 		}
 	}
-	if len(points) > MaxTable {
-		return 0, nil, fmt.Errorf("netem: table has %d points; the kernel accepts %d", len(points), MaxTable)
+	if len(points) > MaxDistributionPoints {
+		return 0, nil, fmt.Errorf("netem: table has %d points; the kernel accepts %d", len(points), MaxDistributionPoints)
 	}
 	maxAbs := 0.0
 	for _, p := range points {
@@ -191,7 +191,7 @@ func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 			return forEachAttr(body, func(kind uint16, body []byte) error {
 				if kind == lossGilbertElliott && len(body) >= 16 {
 					v := func(i int) float64 { return p(nativeEndian.Uint32(body[4*i:])) }
-					n.GE = &GE{v(0), v(1), 1 - v(2), v(3)}
+					n.BurstLoss = &GilbertElliott{v(0), v(1), 1 - v(2), v(3)}
 				}
 				return nil
 			})
@@ -233,11 +233,11 @@ func (n Netem) firstDifference(got Netem) string {
 	check("corruption", near(got.Corrupt, n.Corrupt), n.Corrupt, got.Corrupt)
 	check("rate", got.BytesPerSec == n.BytesPerSec, n.BytesPerSec, got.BytesPerSec)
 	check("limit", got.Limit == n.Limit, n.Limit, got.Limit)
-	if n.GE == nil {
-		check("loss", near(got.Loss, n.Loss) && got.GE == nil, n.Loss, got.Loss)
+	if n.BurstLoss == nil {
+		check("loss", near(got.Loss, n.Loss) && got.BurstLoss == nil, n.Loss, got.Loss)
 	} else {
-		check("burst loss", got.GE != nil && near(got.GE.ToBad, n.GE.ToBad) && near(got.GE.ToGood, n.GE.ToGood) &&
-			near(got.GE.LossBad, n.GE.LossBad) && near(got.GE.LossGood, n.GE.LossGood), n.GE, got.GE)
+		check("burst loss", got.BurstLoss != nil && near(got.BurstLoss.ToBad, n.BurstLoss.ToBad) && near(got.BurstLoss.ToGood, n.BurstLoss.ToGood) &&
+			near(got.BurstLoss.LossBad, n.BurstLoss.LossBad) && near(got.BurstLoss.LossGood, n.BurstLoss.LossGood), n.BurstLoss, got.BurstLoss)
 	}
 	return bad
 }

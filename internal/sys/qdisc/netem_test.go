@@ -17,7 +17,7 @@ func TestEncodedNetemOptionsDecodeToTheSameSettings(t *testing.T) {
 		{"jitter", Netem{Delay: 20 * time.Millisecond, Jitter: 5 * time.Millisecond, Limit: 9}},
 		{"loss, duplication, reordering and corruption", Netem{Delay: 1, Loss: 0.05, Duplicate: 0.02, Reorder: 0.25, Corrupt: 0.1, Limit: 9}},
 		{"total loss", Netem{Loss: 1, Limit: 9}},
-		{"bursts", Netem{GE: &GE{0.05, 0.5, 1, 0.001}, Limit: 9}},
+		{"bursts", Netem{BurstLoss: &GilbertElliott{0.05, 0.5, 1, 0.001}, Limit: 9}},
 		{"rate that fits in 32 bits", Netem{BytesPerSec: 125_000, Limit: 9}},
 		{"rate that needs 64 bits", Netem{BytesPerSec: 5e9, Limit: 9}},
 	} {
@@ -46,7 +46,7 @@ func TestFirstDifferenceDetectsChangedNetemSettings(t *testing.T) {
 		{Delay: time.Millisecond, Loss: 0.2, Limit: 10},
 		{Delay: 2 * time.Millisecond, Loss: 0.1, Limit: 10},
 		{Delay: time.Millisecond, Loss: 0.1, Limit: 10, Corrupt: 0.1},
-		{Delay: time.Millisecond, Loss: 0.1, Limit: 10, GE: &GE{ToBad: 1}},
+		{Delay: time.Millisecond, Loss: 0.1, Limit: 10, BurstLoss: &GilbertElliott{ToBad: 1}},
 	} {
 		if a.firstDifference(b) == "" {
 			t.Errorf("%+v passes for %+v", b, a)
@@ -62,7 +62,7 @@ func TestEncodeOptionsRejectsInvalidNetemSettings(t *testing.T) {
 		{Delay: -1},
 		{Delay: 1, Reorder: 0.1, BytesPerSec: 1},
 		{Jitter: time.Minute},
-		{Jitter: 1, Table: make([]float64, MaxTable+1)},
+		{Jitter: 1, JitterDistribution: make([]float64, MaxDistributionPoints+1)},
 	} {
 		if _, err := n.encodeOptions(); err == nil {
 			t.Errorf("%+v was taken", n)
@@ -72,12 +72,12 @@ func TestEncodeOptionsRejectsInvalidNetemSettings(t *testing.T) {
 
 // The kernel computes a delay offset from a table entry t as sigma*t/NETEM_DIST_SCALE. The test does the same.
 func TestEncodedJitterDistributionKeepsLargeOutliers(t *testing.T) {
-	n := Netem{Jitter: time.Millisecond, Table: []float64{-1, 0, 1, 35}}
+	n := Netem{Jitter: time.Millisecond, JitterDistribution: []float64{-1, 0, 1, 35}}
 	sigma, table, err := n.encodeTable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range n.Table {
+	for i, want := range n.JitterDistribution {
 		step := int16(nativeEndian.Uint16(table[2*i:]))
 		got := float64(sigma) * float64(step) / distributionTableScale / float64(n.Jitter)
 		if math.Abs(got-want) > 0.001 {
@@ -87,7 +87,7 @@ func TestEncodedJitterDistributionKeepsLargeOutliers(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	b, _ := Netem{Delay: 1, Loss: 0.5, GE: &GE{0.1, 0.2, 0.3, 0.4}, Limit: 5}.encodeOptions()
+	b, _ := Netem{Delay: 1, Loss: 0.5, BurstLoss: &GilbertElliott{0.1, 0.2, 0.3, 0.4}, Limit: 5}.encodeOptions()
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, _, err := decodeOptions(b)
@@ -99,7 +99,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		n.Table = nil
+		n.JitterDistribution = nil
 		back, _, err := decodeOptions(again)
 		if err != nil {
 			t.Fatal(err)

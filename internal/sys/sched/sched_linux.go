@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RealTime gives all current and future threads of this process a SCHED_FIFO priority (1 to 99). If a thread runs for
+// SetRealTimePriority gives all current and future threads of this process a SCHED_FIFO priority (1 to 99). If a thread runs for
 // longer than limit without sleeping (RLIMIT_RTTIME), the kernel sends SIGXCPU repeatedly, or kills the process if kill
 // is set.
 //
 // All threads need the priority: on a busy host, a real-time thread stalled for up to 140 ms while it waited for a
 // runtime thread of normal priority.
-func RealTime(priority uint32, limit time.Duration, kill bool) error {
+func SetRealTimePriority(priority uint32, limit time.Duration, kill bool) error {
 	rlimit := unix.Rlimit{Cur: uint64(limit.Microseconds()), Max: unix.RLIM_INFINITY}
 	if kill {
 		rlimit.Max = rlimit.Cur
@@ -29,10 +29,10 @@ func RealTime(priority uint32, limit time.Duration, kill bool) error {
 	return forEachThread("give real-time priority to", func(tid int) error { return unix.SchedSetAttr(tid, &fifo, 0) })
 }
 
-// Favour gives all current and future threads of this process normal scheduling and a nice value (-20 to 19). With
+// SetOwnNice gives all current and future threads of this process normal scheduling and a nice value (-20 to 19). With
 // autogroups (sched(7)), the nice value counts only within the session, so a session leader also sets the autogroup's
 // value.
-func Favour(nice int32) error {
+func SetOwnNice(nice int32) error {
 	if sid, err := unix.Getsid(0); err == nil && sid == os.Getpid() {
 		if err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0); err != nil &&
 			!errors.Is(err, os.ErrNotExist) {
@@ -65,8 +65,8 @@ func forEachThread(action string, f func(tid int) error) error {
 	return nil
 }
 
-// Ordinary gives a newly started child normal scheduling and a nice value, whatever priority it inherited.
-func Ordinary(pid int, nice int32) error {
+// SetNormalScheduling gives a newly started child normal scheduling and a nice value, whatever priority it inherited.
+func SetNormalScheduling(pid int, nice int32) error {
 	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
 	if err := unix.SchedSetAttr(pid, &ordinary, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("reset scheduling of process %d: %w", pid, err)

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // TestRealTimePrioritySignalsBusyThreadAndCanBeReverted checks that new threads inherit real-time priority, that a
-// thread that never sleeps causes SIGXCPU, and that [Favour] restores normal scheduling. It uses a child process,
+// thread that never sleeps causes SIGXCPU, and that [SetOwnNice] restores normal scheduling. It uses a child process,
 // because the priority applies to all threads.
 func TestRealTimePrioritySignalsBusyThreadAndCanBeReverted(t *testing.T) {
 	needs.Host(t, needs.Root)
@@ -50,7 +50,7 @@ func TestRealTimePrioritySignalsBusyThreadAndCanBeReverted(t *testing.T) {
 func runChildChecks() error {
 	busy := make(chan os.Signal, 1)
 	signal.Notify(busy, syscall.SIGXCPU)
-	if err := RealTime(1, 50*time.Millisecond, false); err != nil {
+	if err := SetRealTimePriority(1, 50*time.Millisecond, false); err != nil {
 		return err
 	}
 	var signalled atomic.Bool
@@ -76,7 +76,7 @@ func runChildChecks() error {
 	if err := <-result; err != nil {
 		return err
 	}
-	if err := Favour(-5); err != nil {
+	if err := SetOwnNice(-5); err != nil {
 		return err
 	}
 	runtime.LockOSThread()

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Cost returns the latency that interception adds to a system call that is continued immediately. It compares the
+// MeasureOverhead returns the latency that interception adds to a system call that is continued immediately. It compares the
 // medians of n fdatasync calls on a memfd, with and without a filter.
-func Cost(n int) (cost time.Duration, err error) {
+func MeasureOverhead(n int) (cost time.Duration, err error) {
 	onDisposableThread(func() { cost, err = measureCostOnThisThread(max(n, 1)) })
 	return cost, err
 }
@@ -37,7 +37,7 @@ func measureCostOnThisThread(n int) (time.Duration, error) {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return 0, fmt.Errorf("set no_new_privs: %w", err)
 	}
-	l, err := Install(Syncs)
+	l, err := Install(SyncCalls)
 	if err != nil {
 		return 0, err
 	}

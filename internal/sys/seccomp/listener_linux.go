@@ -31,10 +31,10 @@ const (
 
 // A Call is an intercepted system call, which is blocked until the listener continues or fails it.
 type Call struct {
-	ID   uint64
-	TID  int // the calling thread's ID, in this process's PID namespace
-	NR   int
-	Args [6]uint64
+	ID     uint64
+	TID    int // the calling thread's ID, in this process's PID namespace
+	Number int
+	Args   [6]uint64
 }
 
 // notification is the kernel's struct seccomp_notif.
@@ -166,7 +166,7 @@ func (l *Listener) Serve(f func(Call)) error {
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifRecv, uintptr(unsafe.Pointer(&n)))
 		switch errno {
 		case 0:
-			f(Call{ID: n.id, TID: int(n.pid), NR: int(n.nr), Args: n.args})
+			f(Call{ID: n.id, TID: int(n.pid), Number: int(n.nr), Args: n.args})
 		case unix.EINTR, unix.ENOENT: // interrupted, or the caller was killed meanwhile
 		default:
 			return fmt.Errorf("receive a system call: %w", errno)
@@ -187,8 +187,8 @@ func (l *Listener) send(r response) {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifSend, uintptr(unsafe.Pointer(&r)))
 }
 
-// Waits reports whether the thread that made the intercepted call with this ID is still blocked in it.
-func (l *Listener) Waits(id uint64) bool {
+// IsPending reports whether the thread that made the intercepted call with this ID is still blocked in it.
+func (l *Listener) IsPending(id uint64) bool {
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifIDValid, uintptr(unsafe.Pointer(&id)))
 	return errno == 0
 }

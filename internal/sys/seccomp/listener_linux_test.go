@@ -66,13 +66,13 @@ func TestListenerContinuesOrFailsInterceptedCalls(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")
 	var where []string
-	runWithFilter(t, slices.Concat(Syncs, syscallNumbers(Opens), syscallNumbers(Renames)), func(l *Listener, c Call) {
-		at, err := c.Where()
+	runWithFilter(t, slices.Concat(SyncCalls, syscallNumbers(Opens), syscallNumbers(Renames)), func(l *Listener, c Call) {
+		at, err := c.FilePath()
 		if err != nil {
-			t.Errorf("call %d: %v", c.NR, err)
+			t.Errorf("call %d: %v", c.Number, err)
 		}
 		where = append(where, at)
-		if slices.Contains(Syncs, c.NR) {
+		if slices.Contains(SyncCalls, c.Number) {
 			l.Fail(c.ID, syscall.EIO)
 			return
 		}
@@ -112,7 +112,7 @@ func syscallNumbers(m map[int]Path) (nrs []int) {
 
 // BenchmarkTrap measures the cost of intercepting a call that is continued immediately.
 func BenchmarkTrap(b *testing.B) {
-	cost, err := Cost(b.N)
+	cost, err := MeasureOverhead(b.N)
 	needs.Supported(b, err)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(cost.Nanoseconds()), "trap-p50-ns")

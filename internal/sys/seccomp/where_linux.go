@@ -13,23 +13,23 @@ import (
 // the call has no directory descriptor.
 type Path struct{ pathArg, dirArg int }
 
-// Syncs, Writes and Reads list system calls whose first argument is a file descriptor.
+// SyncCalls, WriteCalls and ReadCalls list system calls whose first argument is a file descriptor.
 var (
-	Syncs  = []int{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE}
-	Writes = []int{unix.SYS_PWRITE64, unix.SYS_WRITE, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2}
-	Reads  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
+	SyncCalls  = []int{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE}
+	WriteCalls = []int{unix.SYS_PWRITE64, unix.SYS_WRITE, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2}
+	ReadCalls  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
 )
 
-// Syncfs lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.Where] does not apply to it.
-var Syncfs = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
+// SyncfsCalls lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.FilePath] does not apply to it.
+var SyncfsCalls = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
 
-// Where returns the path of the file that the call operates on, as the calling thread sees it, or a name such as
+// FilePath returns the path of the file that the call operates on, as the calling thread sees it, or a name such as
 // "pipe:[7]". The calling process can change its memory at any time, so the result must not be used for security
 // decisions.
-func (c Call) Where() (string, error) {
-	p, ok := Opens[c.NR]
+func (c Call) FilePath() (string, error) {
+	p, ok := Opens[c.Number]
 	if !ok {
-		p, ok = Renames[c.NR]
+		p, ok = Renames[c.Number]
 	}
 	if !ok {
 		return os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[0])))

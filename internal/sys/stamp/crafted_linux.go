@@ -15,7 +15,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Flow describes a stream of hand-built packets that [Crafted] sockets exchange.
+// A Flow describes a stream of hand-built packets that [RawSocket] sockets exchange.
 type Flow struct {
 	ID       uint16 // distinguishes the packets of concurrent flows
 	Protocol uint8  // IP protocol number of TCP or UDP
@@ -26,12 +26,12 @@ type Flow struct {
 // so no namespace accepts the flow's packets.
 func (f Flow) address() uint32 { return 240<<24 | uint32(f.ID) }
 
-// A Crafted is a packet socket that exchanges hand-built TCP or UDP packets with arbitrary ports, addressed by MAC. The
+// A RawSocket is a packet socket that exchanges hand-built TCP or UDP packets with arbitrary ports, addressed by MAC. The
 // IP stacks at both ends discard the packets, so they neither need a free port nor reach the program that owns the
 // port. It is safe for concurrent use.
-type Crafted struct {
-	Corrupted atomic.Int64 // packets received with a wrong checksum
-	TooBig    atomic.Int64 // ICMP "fragmentation needed" messages received
+type RawSocket struct {
+	Corrupted           atomic.Int64 // packets received with a wrong checksum
+	FragmentationNeeded atomic.Int64 // ICMP "fragmentation needed" messages received
 
 	socket   *Socket
 	flow     Flow
@@ -41,20 +41,20 @@ type Crafted struct {
 
 const etherHeaderLen, ipHeaderLen, udpHeaderLen, tcpHeaderLen = 14, 20, 8, 20
 
-// TCPExtra is how many bytes longer a TCP header is than a UDP header. A crafted TCP packet omits that many bytes from
+// TCPExtraHeaderBytes is how many bytes longer a TCP header is than a UDP header. A crafted TCP packet omits that many bytes from
 // the end of its datagram, so that it is as large as the UDP packet would be.
-const TCPExtra = tcpHeaderLen - udpHeaderLen
+const TCPExtraHeaderBytes = tcpHeaderLen - udpHeaderLen
 
-// OpenCrafted opens a socket on a device inside ns. buffer is the size of its send and receive buffers in bytes.
-func OpenCrafted(ns *os.File, device string, f Flow, buffer int) (*Crafted, error) {
-	c := &Crafted{socket: newSocket(), flow: f}
+// OpenRawSocket opens a socket on a device inside ns. buffer is the size of its send and receive buffers in bytes.
+func OpenRawSocket(ns *os.File, device string, f Flow, buffer int) (*RawSocket, error) {
+	c := &RawSocket{socket: newSocket(), flow: f}
 	if err := netns.Do(ns, func() error { return c.open(device, buffer) }); err != nil {
 		return nil, fmt.Errorf("open packet socket on %s: %w", device, err)
 	}
 	return c, nil
 }
 
-func (c *Crafted) open(device string, buffer int) error {
+func (c *RawSocket) open(device string, buffer int) error {
 	dev, err := net.InterfaceByName(device)
 	if err != nil {
 		return err
@@ -86,11 +86,11 @@ func (c *Crafted) open(device string, buffer int) error {
 }
 
 // Close closes the socket. It must not be in use.
-func (c *Crafted) Close() error { return c.socket.Close() }
+func (c *RawSocket) Close() error { return c.socket.Close() }
 
 // Send sends datagrams back to back. Source and destination port swap with each call. A datagram that the kernel
 // rejects is lost.
-func (c *Crafted) Send(to *Crafted, datagrams [][]byte) {
+func (c *RawSocket) Send(to *RawSocket, datagrams [][]byte) {
 	sourceIndex := c.numSends.Add(1) % 2
 	frames := make([][]byte, len(datagrams))
 	for i, d := range datagrams {
@@ -106,7 +106,7 @@ func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 	const dontFragment, ack = 0x40, 0x10
 	be := binary.BigEndian
 	p := make([]byte, ipHeaderLen+udpHeaderLen+len(datagram))
-	copy(p, []byte{0x45, 0, 0, 0, 0, 0, dontFragment, 0, netns.CraftedTTL, f.Protocol})
+	copy(p, []byte{0x45, 0, 0, 0, 0, 0, dontFragment, 0, netns.CraftedProbeTTL, f.Protocol})
 	be.PutUint16(p[2:], uint16(len(p)))
 	be.PutUint32(p[12:], f.address())
 	be.PutUint32(p[16:], f.address())
@@ -128,14 +128,14 @@ func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 }
 
 // Receive is like [Socket.Receive], but passes only packets with correct checksums to f.
-func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
+func (c *RawSocket) Receive(f func(datagram []byte, at time.Duration)) {
 	c.socket.Receive(func(frame []byte, at time.Duration) {
 		switch p := frame[etherHeaderLen:]; {
 		case len(p) < ipHeaderLen+tcpHeaderLen || checksum(p[:ipHeaderLen], 0) != 0:
 			c.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_ICMP:
 			if p[ipHeaderLen] == 3 && p[ipHeaderLen+1] == 4 && checksum(p[ipHeaderLen:], 0) == 0 {
-				c.TooBig.Add(1)
+				c.FragmentationNeeded.Add(1)
 			}
 		case len(frame) < maxDatagramSize && transportChecksum(p) != 0:
 			// The packet is corrupt. A frame of maxDatagramSize may have been truncated on receipt, so its checksum is

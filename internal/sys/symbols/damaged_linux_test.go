@@ -22,7 +22,7 @@ func TestGoFunctionsHaveNamesDespiteADamagedSymbolTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := reflect.TypeFor[Finder]().PkgPath() + ".readBinary"; !strings.Contains(b.functions.names, want) {
+	if want := reflect.TypeFor[Symbolizer]().PkgPath() + ".readBinary"; !strings.Contains(b.functions.names, want) {
 		t.Errorf("%d functions, and %s is not among them", len(b.functions.entries), want)
 	}
 }

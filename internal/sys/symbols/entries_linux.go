@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// Programs finds the executables and libraries that processes have mapped, and reads each file once. The zero value is
+// ProgramCache finds the executables and libraries that processes have mapped, and reads each file once. The zero value is
 // ready for use. It is not safe for concurrent use.
-type Programs struct {
+type ProgramCache struct {
 	byID map[string]*Program // programs by device and inode; the value is nil if the file cannot be read
 }
 
@@ -32,8 +32,8 @@ type Entry struct {
 	Offset uint64
 }
 
-// Of returns the programs that a process has mapped.
-func (ps *Programs) Of(pid int) (out []*Program) {
+// MappedBy returns the programs that a process has mapped.
+func (ps *ProgramCache) MappedBy(pid int) (out []*Program) {
 	if ps.byID == nil {
 		ps.byID = map[string]*Program{}
 	}

@@ -45,7 +45,7 @@ func checkUprobeCallCounts(t *testing.T, file string, inlines bool) {
 	if _, err := out.Read([]byte{0}); err != nil {
 		t.Fatal(err)
 	}
-	p := new(Programs).Of(cmd.Process.Pid)[0]
+	p := new(ProgramCache).MappedBy(cmd.Process.Pid)[0]
 	want := map[string]int{
 		"main.small": 3, "main.large": 3, "main.leaf": 3, "value.Wrapped": 3, "value.Tiny": 3, "main.generic": 3,
 		"main.inlined": 3, "main.never": 0,
@@ -66,7 +66,7 @@ func checkUprobeCallCounts(t *testing.T, file string, inlines bool) {
 		for _, e := range entries {
 			sites = append(sites, uprobe.Site{Path: p.Path(), Offset: e.Offset})
 		}
-		if traps[name], err = uprobe.Stop(cmd.Process.Pid, sites, 1000, nil); err != nil {
+		if traps[name], err = uprobe.StopAtNthHit(cmd.Process.Pid, sites, 1000, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// Unknown is the name of a function without a symbol.
-const Unknown = "[unknown]"
+// UnknownFunction is the name of a function without a symbol.
+const UnknownFunction = "[unknown]"
 
-// A Finder resolves addresses in processes and in the kernel to function names. It reads each file once. Only one
+// A Symbolizer resolves addresses in processes and in the kernel to function names. It reads each file once. Only one
 // goroutine may use it.
-type Finder struct {
+type Symbolizer struct {
 	kernel    symbolTable
 	binaries  map[string]*elfImage // ELF files by device and inode; the value is nil if the file cannot be read
 	demangled map[string]string    // cache of demangled names, by symbol name
 }
 
-// NewFinder reads the kernel's symbols.
-func NewFinder() *Finder {
-	f := &Finder{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
+// NewSymbolizer reads the kernel's symbols.
+func NewSymbolizer() *Symbolizer {
+	f := &Symbolizer{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
 	if k, err := os.Open("/proc/kallsyms"); err == nil {
 		f.kernel = readKallsyms(k)
 		k.Close()
@@ -31,7 +31,7 @@ func NewFinder() *Finder {
 }
 
 // Preload reads the symbols of the files that a process has mapped, so that later lookups of its addresses are fast.
-func (f *Finder) Preload(pid int) {
+func (f *Symbolizer) Preload(pid int) {
 	p := f.Process(pid)
 	for i := range p.maps {
 		if m := &p.maps[i]; strings.HasPrefix(m.file, "/") && !strings.HasPrefix(m.file, "//anon") {
@@ -41,7 +41,7 @@ func (f *Finder) Preload(pid int) {
 }
 
 // Kernel returns the name of the kernel function at an address.
-func (f *Finder) Kernel(addr uint64) string {
+func (f *Symbolizer) Kernel(addr uint64) string {
 	if name := f.kernel.find(addr); name != "" {
 		return name
 	}
@@ -50,7 +50,7 @@ func (f *Finder) Kernel(addr uint64) string {
 
 // A Process resolves the addresses of one running process.
 type Process struct {
-	finder     *Finder
+	finder     *Symbolizer
 	dir        string // the process's directory in /proc
 	exe        string
 	maps       []mapping
@@ -65,7 +65,7 @@ const rereadInterval = time.Second
 
 // Process returns a [Process] that resolves the addresses of the process with the given pid, in the caller's PID
 // namespace.
-func (f *Finder) Process(pid int) *Process {
+func (f *Symbolizer) Process(pid int) *Process {
 	p := &Process{finder: f, dir: "/proc/" + strconv.Itoa(pid)}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
 	p.readMaps() // read now, since the process may exit before the first lookup
@@ -79,14 +79,14 @@ func (p *Process) readMaps() {
 	p.mapsReadAt = time.Now()
 }
 
-// Replaced reports whether the process has executed another program or exited.
-func (p *Process) Replaced() bool {
+// HasExecedOrExited reports whether the process has executed another program or exited.
+func (p *Process) HasExecedOrExited() bool {
 	exe, err := os.Readlink(p.dir + "/exe")
 	return err != nil || exe != p.exe
 }
 
-// Function returns the function at an address, or the file's name in brackets if the file has no symbols.
-func (p *Process) Function(addr uint64) string {
+// FunctionName returns the function at an address, or the file's name in brackets if the file has no symbols.
+func (p *Process) FunctionName(addr uint64) string {
 	m := p.mappingAt(addr)
 	if m == nil && time.Since(p.mapsReadAt) > rereadInterval {
 		p.readMaps()
@@ -94,7 +94,7 @@ func (p *Process) Function(addr uint64) string {
 	}
 	switch {
 	case m == nil:
-		return Unknown
+		return UnknownFunction
 	case m.file == "" || strings.HasPrefix(m.file, "//anon") || strings.HasPrefix(m.file, "[anon"):
 		return p.jitFunction(addr)
 	case strings.HasPrefix(m.file, "["): // a special mapping, such as [vdso]
@@ -178,7 +178,7 @@ func (p *Process) jitFunction(addr uint64) string {
 		}
 	}
 	if name == "" {
-		return Unknown
+		return UnknownFunction
 	}
 	return name
 }

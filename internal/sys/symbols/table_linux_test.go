@@ -17,7 +17,7 @@ func somewhere() int { return 1 }
 func TestAddressInThisProgramResolvesToFunctionName(t *testing.T) {
 	const want = "brownout/internal/sys/symbols.somewhere"
 	addr := uint64(reflect.ValueOf(somewhere).Pointer())
-	if got := NewFinder().Process(os.Getpid()).Function(addr + 1); got != want {
+	if got := NewSymbolizer().Process(os.Getpid()).FunctionName(addr + 1); got != want {
 		t.Errorf("Function = %q, want %q", got, want)
 	}
 	f, err := elf.Open("/proc/self/exe")
@@ -35,7 +35,7 @@ func TestAddressInThisProgramResolvesToFunctionName(t *testing.T) {
 }
 
 func TestPreloadReadsTheProgramsSymbols(t *testing.T) {
-	f := NewFinder()
+	f := NewSymbolizer()
 	f.Preload(os.Getpid())
 	m := f.Process(os.Getpid()).mappingAt(uint64(reflect.ValueOf(somewhere).Pointer()))
 	if m == nil || f.binaries[m.id] == nil {

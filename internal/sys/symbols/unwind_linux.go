@@ -27,7 +27,7 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	var bp uint64 // the frame pointer; 0 until it is recovered from a frame that saved it
 	for pc != 0 && len(names) < depth {
 		pc-- // step back into the call instruction, which may be the last one of its function
-		names = append(names, p.Function(pc))
+		names = append(names, p.FunctionName(pc))
 		rule, found := p.frameRuleAt(pc)
 		var caller uint64
 		switch rule.register {

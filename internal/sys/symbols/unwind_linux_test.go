@@ -47,7 +47,7 @@ func TestExternalUnwindListsCallersOfSleepingCProgram(t *testing.T) {
 			}
 			sp, _ := strconv.ParseUint(call[7], 0, 64)
 			pc, _ := strconv.ParseUint(call[8], 0, 64)
-			f := &Finder{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
+			f := &Symbolizer{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
 			got := strings.Join(f.Process(cmd.Process.Pid).Unwind(sp, pc, 20), " ")
 			if !strings.Contains(got, " inner outer main ") || !strings.HasSuffix(got, " _start") {
 				t.Errorf("stack = %s", got)

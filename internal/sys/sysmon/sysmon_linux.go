@@ -22,9 +22,9 @@ const (
 	// relaxedTimerSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
 	// running for that much longer.
 	relaxedTimerSlack = 5 * time.Millisecond
-	// Dozing is sysmon's timer slack while every caller of [Relax] has also called [Doze]. It lets sysmon sleep much
+	// DozeTimerSlack is sysmon's timer slack while every caller of [Relax] has also called [Doze]. It lets sysmon sleep much
 	// longer than relaxedTimerSlack does.
-	Dozing = 100 * time.Millisecond
+	DozeTimerSlack = 100 * time.Millisecond
 	// extraProcs is added to GOMAXPROCS to make up for the Ps that system calls hold for longer. With two extra Ps on
 	// two CPUs, a garbage collection took three times as long.
 	extraProcs = 1
@@ -55,7 +55,7 @@ func Relax() (restore func()) {
 	return sync.OnceFunc(func() { addRelaxCalls(-1) })
 }
 
-// Doze raises sysmon's timer slack further, to [Dozing], until wake is called. It takes effect only while every caller
+// Doze raises sysmon's timer slack further, to [DozeTimerSlack], until wake is called. It takes effect only while every caller
 // of [Relax] has called Doze. A goroutine in a system call then keeps its P (a scheduler slot; see GOMAXPROCS) for that
 // long, so the caller must have spare Ps.
 func Doze() (wake func()) {
@@ -74,7 +74,7 @@ func updateSlack() {
 	switch {
 	case sysmonTID == 0:
 	case numDozeCalls >= numRelaxCalls:
-		setSlack(sysmonTID, Dozing)
+		setSlack(sysmonTID, DozeTimerSlack)
 	default:
 		setSlack(sysmonTID, relaxedTimerSlack)
 		// interrupts a long sleep that is in progress; the runtime ignores the signal
@@ -146,7 +146,7 @@ func resetInheritedSlack(ctx context.Context, monitorTID int) {
 		}
 		for _, tid := range listThreads() {
 			if !known[tid] && readSlack(tid) >= relaxedTimerSlack {
-				setSlack(tid, proc.TimerSlack)
+				setSlack(tid, proc.DefaultTimerSlack)
 			}
 			known[tid] = true
 		}

@@ -46,7 +46,7 @@ func TestSysmonTimerSlackIsRaisedUntilLastCallerRestoresIt(t *testing.T) {
 	}{
 		{"two Relax calls are active", func() {}, procs + extraProcs, relaxedTimerSlack},
 		{"one of the two callers calls Doze", func() { wake = Doze() }, procs + extraProcs, relaxedTimerSlack},
-		{"only the caller of Doze remains", first, procs + extraProcs, Dozing},
+		{"only the caller of Doze remains", first, procs + extraProcs, DozeTimerSlack},
 		{"the Doze call ends", func() { wake() }, procs + extraProcs, relaxedTimerSlack},
 		{"the first restore function is called again", first, procs + extraProcs, relaxedTimerSlack},
 		{"no Relax call is active", second, procs, before},
@@ -69,7 +69,7 @@ func TestInheritedTimerSlackIsResetToDefault(t *testing.T) {
 	}
 	restore := Relax()
 	restore() // triggers a final pass over all threads
-	if got := readSlack(unix.Gettid()); got != proc.TimerSlack {
-		t.Errorf("the thread has a timer slack of %v, want %v", got, proc.TimerSlack)
+	if got := readSlack(unix.Gettid()); got != proc.DefaultTimerSlack {
+		t.Errorf("the thread has a timer slack of %v, want %v", got, proc.DefaultTimerSlack)
 	}
 }

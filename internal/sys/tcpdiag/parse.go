@@ -11,26 +11,26 @@ import (
 
 // A Conn holds the kernel's state of one end of a TCP connection.
 type Conn struct {
-	Local, Remote netip.AddrPort
-	Cookie        uint64 // the kernel's ID of the socket, which is unique until reboot
-	Inode         uint32 // the socket's inode number; 0 until the connection is accepted
-	RTT           time.Duration
-	RTTVar        time.Duration
-	MinRTT        time.Duration
-	Unacked       uint32 // segments sent but not yet acknowledged
-	Lost          uint32 // segments believed lost and not yet sent again
-	NotSent       uint32 // bytes written but not yet sent
-	Retrans       uint32 // total retransmitted segments
-	Segments      uint32 // number of data segments sent, including retransmissions
-	Packets       uint32 // number of segments sent and received, including ACKs and keepalives
-	Mark          uint32 // the socket's SO_MARK; 0 if this process lacks CAP_NET_ADMIN
-	Timeouts      uint8  // consecutive retransmission timeouts
-	Spurious      uint32 // retransmissions that the peer reported as duplicates
-	BytesSent     uint64 // bytes sent that the peer has acknowledged
-	BytesReceived uint64
-	RecvQueue     uint32 // bytes received that the program has not read yet
-	SendQueue     uint32 // bytes written that the peer has not acknowledged yet
-	WindowFull    bool   // true if the peer's receive window has no room for another segment
+	Local, Remote   netip.AddrPort
+	Cookie          uint64 // the kernel's ID of the socket, which is unique until reboot
+	Inode           uint32 // the socket's inode number; 0 until the connection is accepted
+	RTT             time.Duration
+	RTTVar          time.Duration
+	MinRTT          time.Duration
+	Unacked         uint32 // segments sent but not yet acknowledged
+	Lost            uint32 // segments believed lost and not yet sent again
+	NotSent         uint32 // bytes written but not yet sent
+	Retrans         uint32 // total retransmitted segments
+	Segments        uint32 // number of data segments sent, including retransmissions
+	Packets         uint32 // number of segments sent and received, including ACKs and keepalives
+	Mark            uint32 // the socket's SO_MARK; 0 if this process lacks CAP_NET_ADMIN
+	Timeouts        uint8  // consecutive retransmission timeouts
+	SpuriousRetrans uint32 // retransmissions that the peer reported as duplicates
+	BytesSent       uint64 // bytes sent that the peer has acknowledged
+	BytesReceived   uint64
+	RecvQueue       uint32 // bytes received that the program has not read yet
+	SendQueue       uint32 // bytes written that the peer has not acknowledged yet
+	WindowFull      bool   // true if the peer's receive window has no room for another segment
 
 	SegmentsIn uint32 // data segments received
 	// Time since the last data was sent, the last data was received, and the last ACK was received. The resolution is
@@ -111,7 +111,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 				c.MinRTT = 0 // the kernel has not measured an RTT yet
 			}
 			if len(body) >= 232 { // struct tcp_info includes snd_wnd (Linux 5.4)
-				c.Spurious = n.Uint32(body[216:])
+				c.SpuriousRetrans = n.Uint32(body[216:])
 				c.WindowFull = n.Uint32(body[228:]) < c.SendQueue-c.NotSent+n.Uint32(body[16:])
 			}
 			ok = true

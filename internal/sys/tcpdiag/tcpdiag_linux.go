@@ -65,8 +65,8 @@ func (s *Socket) Conns() ([]Conn, error) {
 	return s.listConns(1 << stateEstablished)
 }
 
-// Listening returns the addresses of listening sockets.
-func (s *Socket) Listening() (addrs []netip.AddrPort, err error) {
+// ListeningAddrs returns the addresses of listening sockets.
+func (s *Socket) ListeningAddrs() (addrs []netip.AddrPort, err error) {
 	const listen = 10 // TCP_LISTEN
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,8 +77,8 @@ func (s *Socket) Listening() (addrs []netip.AddrPort, err error) {
 	return addrs, err
 }
 
-// Closing returns the connections that this end has closed and the kernel still keeps.
-func (s *Socket) Closing() (conns []Conn, err error) {
+// ClosingConns returns the connections that this end has closed and the kernel still keeps.
+func (s *Socket) ClosingConns() (conns []Conn, err error) {
 	const states = 1<<4 | 1<<5 | 1<<6 | 1<<9 | 1<<11 // FIN_WAIT1, FIN_WAIT2, TIME_WAIT, LAST_ACK, CLOSING
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +86,8 @@ func (s *Socket) Closing() (conns []Conn, err error) {
 	return conns, err
 }
 
-// Active returns the connections that are established or have sent their SYN.
-func (s *Socket) Active() ([]Conn, error) {
+// ActiveConns returns the connections that are established or have sent their SYN.
+func (s *Socket) ActiveConns() ([]Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.listConns(1<<1 | 1<<2)

@@ -103,7 +103,7 @@ func TestIncrementalPollingReturnsSameConnectionsAsFullListing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	w, err := NewWatch(ns)
+	w, err := NewWatcher(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func BenchmarkConns(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer s.Close()
-	w, err := NewWatch(ns)
+	w, err := NewWatcher(ns)
 	if err != nil {
 		b.Fatal(err)
 	}

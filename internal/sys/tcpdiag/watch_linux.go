@@ -16,11 +16,11 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Watch polls the TCP connections of one network namespace. Listing all connections walks the host's whole connection
-// table, which takes a millisecond, while looking up a known connection is immediate. A Watch therefore looks up the
+// A Watcher polls the TCP connections of one network namespace. Listing all connections walks the host's whole connection
+// table, which takes a millisecond, while looking up a known connection is immediate. A Watcher therefore looks up the
 // connections that it knows, and lists all connections only periodically, when their number changes, or when one
 // closes.
-type Watch struct {
+type Watcher struct {
 	socket            *Socket
 	sockstat          *os.File // the namespace's /proc/net/sockstat
 	sockstat6         *os.File // the namespace's /proc/net/sockstat6; nil without IPv6
@@ -53,9 +53,9 @@ type mmsghdr struct {
 	_   [4]byte
 }
 
-// NewWatch starts watching ns, or this process's namespace if ns is nil.
-func NewWatch(ns *os.File) (w *Watch, err error) {
-	w = &Watch{recvBuf: make([]byte, batchSize*maxReplySize)}
+// NewWatcher starts watching ns, or this process's namespace if ns is nil.
+func NewWatcher(ns *os.File) (w *Watcher, err error) {
+	w = &Watcher{recvBuf: make([]byte, batchSize*maxReplySize)}
 	open := func() error {
 		var err error
 		if w.sockstat, err = os.Open("/proc/thread-self/net/sockstat"); err != nil {
@@ -80,7 +80,7 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 }
 
 // Close closes the Watch's files and socket, which releases its references to the network namespace.
-func (w *Watch) Close() error {
+func (w *Watcher) Close() error {
 	var errs []error
 	for _, f := range []*os.File{w.sockstat, w.sockstat6, w.netDev} {
 		if f != nil {
@@ -95,7 +95,7 @@ func (w *Watch) Close() error {
 
 // Conns returns the established connections, as [Socket.Conns] does. They are valid
 // until the next call.
-func (w *Watch) Conns() ([]Conn, error) {
+func (w *Watcher) Conns() ([]Conn, error) {
 	w.socket.mu.Lock()
 	defer w.socket.mu.Unlock()
 	counts, err := w.readSocketCounts()
@@ -113,11 +113,11 @@ func (w *Watch) Conns() ([]Conn, error) {
 	return slices.DeleteFunc(slices.Clone(w.knownConns), func(c Conn) bool { return c.state != stateEstablished }), nil
 }
 
-// Listening returns the addresses of listening sockets; see [Socket.Listening].
-func (w *Watch) Listening() ([]netip.AddrPort, error) { return w.socket.Listening() }
+// ListeningAddrs returns the addresses of listening sockets; see [Socket.ListeningAddrs].
+func (w *Watcher) ListeningAddrs() ([]netip.AddrPort, error) { return w.socket.ListeningAddrs() }
 
 // Traffic returns the total bytes that the namespace's interfaces have sent and received, excluding loopback.
-func (w *Watch) Traffic() (sent, received uint64, err error) {
+func (w *Watcher) Traffic() (sent, received uint64, err error) {
 	w.socket.mu.Lock()
 	defer w.socket.mu.Unlock()
 	n, err := w.netDev.ReadAt(w.recvBuf, 0)
@@ -129,7 +129,7 @@ func (w *Watch) Traffic() (sent, received uint64, err error) {
 }
 
 // readSocketCounts returns the numbers of IPv4 and IPv6 TCP sockets in use, as text.
-func (w *Watch) readSocketCounts() ([]byte, error) {
+func (w *Watcher) readSocketCounts() ([]byte, error) {
 	var all []byte
 	for _, f := range []*os.File{w.sockstat, w.sockstat6} {
 		if f == nil {
@@ -150,7 +150,7 @@ func (w *Watch) readSocketCounts() ([]byte, error) {
 }
 
 // refreshKnownConns looks up each known connection again, and reports whether all of them still exist.
-func (w *Watch) refreshKnownConns() bool {
+func (w *Watcher) refreshKnownConns() bool {
 	for chunk := range slices.Chunk(w.knownConns, batchSize) {
 		if !w.refreshBatch(chunk) {
 			return false
@@ -161,7 +161,7 @@ func (w *Watch) refreshKnownConns() bool {
 
 // refreshBatch looks up at most batchSize connections with one send, and updates conns from the replies, which arrive
 // in the same order. It reports whether all lookups succeeded.
-func (w *Watch) refreshBatch(conns []Conn) bool {
+func (w *Watcher) refreshBatch(conns []Conn) bool {
 	n := binary.NativeEndian
 	const size = unix.NLMSG_HDRLEN + reqV2Size
 	first := w.socket.seq + 1

@@ -13,7 +13,7 @@ const (
 	futexCall
 	lockCall
 
-	// The classes from here on are used only by [Events]; [Threads] ignores them.
+	// The classes from here on are used only by [EventTracer]; [ThreadTracer] ignores them.
 	metadataCall
 	fcntlCall
 	epollCall

@@ -16,14 +16,14 @@ type Event struct {
 	// NetNS is the inode number of the socket's network namespace.
 	NetNS uint32
 
-	// Group is the number that was passed to [Events.Add] for the thread's process.
+	// Group is the number that was passed to [EventTracer.Add] for the thread's process.
 	Group                 uint16
 	Flags                 Flags
 	LocalPort, RemotePort uint16
 
 	Kind Kind
-	// In is what the thread waits for, in Slept and Woken events.
-	In       Wait
+	// WaitKind is what the thread waits for, in Slept and Woken events.
+	WaitKind Wait
 	Protocol Protocol
 	_        [5]byte
 	Data     [64]byte // a name or the socket's addresses; see [Event.Name] and [Event.Ends]
@@ -37,25 +37,25 @@ type Kind uint8
 const (
 	Scheduled Kind = iota + 1 // the thread got a CPU
 	Preempted                 // the thread was preempted; Data holds its name, as it does for Slept and Exited
-	// the thread went to sleep, waiting for Event.In; for a futex, Event.Arg is the futex's address
+	// the thread went to sleep, waiting for Event.WaitKind; for a futex, Event.Arg is the futex's address
 	Slept
-	// Woken reports that the thread was woken from the wait in Event.In. If the waker is in the same group, Event.Other
+	// Woken reports that the thread was woken from the wait in Event.WaitKind. If the waker is in the same group, Event.Other
 	// is its thread ID. Otherwise Event.Arg may hold the waker's process ID, and Event.Data its name.
 	Woken
 	Forked // the thread was created; Event.Other is the ID of the thread that created it
 	Exited
-	ThreadCut // the thread's further events are not reported, because tracing is paused
-	Paused    // tracing paused because the event budget is used up
+	ThreadTraceEnded // the thread's further events are not reported, because tracing is paused
+	Paused           // tracing paused because the event budget is used up
 
-	Arrived         // data arrived on a socket that had no unread data
+	DataArrived     // data arrived on a socket that had no unread data
 	Received        // a thread read from the socket; Event.Other is the byte count, and Event.Arg the arrival time or 0
 	ReceivedNothing // a read found no data on an accepted socket whose last request is unanswered
 	Wrote
-	Drained // the socket's send queue became empty; Event.Arg is the time
+	SendQueueDrained // the socket's send queue became empty; Event.Arg is the time
 	Connecting
 	Connected
 	Closed
-	SocketCut // the socket's further events are not reported, because tracing is paused
+	SocketTraceEnded // the socket's further events are not reported, because tracing is paused
 
 	Resumed // tracing resumed after a pause
 	Dropped // events were lost up to this time, or are lost until the next Resumed event
@@ -86,17 +86,17 @@ type Flags uint16
 
 // Flags of events.
 const (
-	OverQuota Flags = 1 << iota // in Preempted and Woken events: the thread's cgroup is throttled
-	ByTimer                     // in Woken events: a timer woke the thread
-	Accepted                    // the socket is the server's end of a connection
-	Early                       // in Received events: the data arrived while the connection was in the accept queue
-	Pending                     // in Wrote events: the TCP socket has unread data
-	Nagle                       // in Wrote events: Nagle's algorithm holds back the written data
+	OverQuota           Flags = 1 << iota // in Preempted and Woken events: the thread's cgroup is throttled
+	WokenByTimer                          // in Woken events: a timer woke the thread
+	Accepted                              // the socket is the server's end of a connection
+	ArrivedBeforeAccept                   // in Received events: the data arrived while the connection was in the accept queue
+	HasUnreadData                         // in Wrote events: the TCP socket has unread data
+	HeldByNagle                           // in Wrote events: Nagle's algorithm holds back the written data
 	// In Wrote events, the next three flags give the other reasons why data remains unsent: the socket is corked, the
 	// peer's receive window is full, or congestion control holds the data back.
-	Cork
-	Window
-	Congestion
+	HeldByCork
+	HeldByReceiveWindow
+	HeldByCongestion
 )
 
 // A Protocol is the type of a socket.

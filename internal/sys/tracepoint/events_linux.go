@@ -19,9 +19,9 @@ const (
 	minResumeBudget = 2_400  // a pause lasts until the budget has grown to this many events
 )
 
-// Events is a tracer that reports the scheduler and socket events of groups of processes. Only one goroutine may use
+// EventTracer is a tracer that reports the scheduler and socket events of groups of processes. Only one goroutine may use
 // it.
-type Events struct {
+type EventTracer struct {
 	*attachedObject
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
 	// mapped twice in a row.
@@ -34,8 +34,8 @@ type Events struct {
 }
 
 // OpenEvents loads and attaches the BPF programs that report events. Tracing is paused until the first call of
-// [Events.Renew]. Any error matches [errors.ErrUnsupported].
-func OpenEvents() (*Events, error) {
+// [EventTracer.DrainAndRefillBudget]. Any error matches [errors.ErrUnsupported].
+func OpenEvents() (*EventTracer, error) {
 	e, err := openEvents()
 	if err != nil {
 		return nil, asUnsupported("request tracing", "6.3", err)
@@ -43,7 +43,7 @@ func OpenEvents() (*Events, error) {
 	return e, nil
 }
 
-func openEvents() (*Events, error) {
+func openEvents() (*EventTracer, error) {
 	var ns unix.Stat_t
 	if err := unix.Stat("/proc/self/ns/pid", &ns); err != nil {
 		return nil, fmt.Errorf("find the PID namespace: %w", err)
@@ -54,7 +54,7 @@ func openEvents() (*Events, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Events{attachedObject: a, limit: maxEventBudget, lastRefill: monotonicNanos()}
+	e := &EventTracer{attachedObject: a, limit: maxEventBudget, lastRefill: monotonicNanos()}
 	ring := a.Maps["bo_events"]
 	page := os.Getpagesize()
 	e.consumerMem, err = a.mmap(ring, 0, page, unix.PROT_READ|unix.PROT_WRITE)
@@ -68,15 +68,15 @@ func openEvents() (*Events, error) {
 }
 
 // Close detaches the programs.
-func (e *Events) Close() error { return e.close() }
+func (e *EventTracer) Close() error { return e.close() }
 
-// Add starts tracing a process, its threads and its future children as members of the given group. Like [Threads.Add],
+// Add starts tracing a process, its threads and its future children as members of the given group. Like [ThreadTracer.Add],
 // it ignores a process that has exited or is already in a group.
-func (e *Events) Add(group, pid int) error { return addProcess(e.Maps["bo_tasks"], group, pid) }
+func (e *EventTracer) Add(group, pid int) error { return addProcess(e.Maps["bo_tasks"], group, pid) }
 
-// Renew passes new events to f, as [Events.Drain] does. It then refills the budget of events that the BPF programs may
+// DrainAndRefillBudget passes new events to f, as [EventTracer.Drain] does. It then refills the budget of events that the BPF programs may
 // emit, and resumes paused tracing if the budget is large enough. Call it several times a second.
-func (e *Events) Renew(f func(*Event)) error {
+func (e *EventTracer) DrainAndRefillBudget(f func(*Event)) error {
 	e.Drain(f)
 	var spent, dropped uint64
 	if err := errors.Join(e.Variables["spent"].Get(&spent), e.Variables["dropped"].Get(&dropped)); err != nil {
@@ -94,7 +94,7 @@ func (e *Events) Renew(f func(*Event)) error {
 	if err != nil || e.tracing || e.limit < spent+minResumeBudget {
 		return err
 	}
-	if e.Resting() {
+	if e.IsDetached() {
 		if err := e.attachPrograms(); err != nil {
 			return err
 		}
@@ -107,22 +107,22 @@ func (e *Events) Renew(f func(*Event)) error {
 	return e.Variables["tracing"].Set(uint64(1))
 }
 
-// Rest detaches the frequently run BPF programs while tracing is paused; [Events.Renew] attaches them again. Even when
+// Rest detaches the frequently run BPF programs while tracing is paused; [EventTracer.DrainAndRefillBudget] attaches them again. Even when
 // the programs report nothing, they slow down a busy server by a few percent.
-func (e *Events) Rest(f func(*Event)) error {
-	if e.tracing || e.Resting() {
+func (e *EventTracer) Rest(f func(*Event)) error {
+	if e.tracing || e.IsDetached() {
 		return nil
 	}
 	f(&Event{Kind: Dropped, Time: monotonicNanos()})
 	return e.detachPrograms("bo_switch", "bo_waking", "bo_arrive", "bo_read", "bo_write", "bo_segment")
 }
 
-// Resting reports whether [Events.Rest] has detached some programs.
-func (e *Events) Resting() bool { return len(e.links) < len(e.Programs) }
+// IsDetached reports whether [EventTracer.Rest] has detached some programs.
+func (e *EventTracer) IsDetached() bool { return len(e.links) < len(e.Programs) }
 
 // Drain calls f with each new event, which is valid only during the call. It reads the ring buffer in place, because
 // the reader of cilium/ebpf would take a lock and make a copy for each record.
-func (e *Events) Drain(f func(*Event)) {
+func (e *EventTracer) Drain(f func(*Event)) {
 	data := e.producerMem[os.Getpagesize():]
 	consumed := (*atomic.Uint64)(unsafe.Pointer(&e.consumerMem[0]))
 	end := (*atomic.Uint64)(unsafe.Pointer(&e.producerMem[0])).Load()
@@ -136,7 +136,7 @@ func (e *Events) Drain(f func(*Event)) {
 		if event.Kind == Paused {
 			e.tracing = false
 		}
-		if !e.Resting() {
+		if !e.IsDetached() {
 			f(event)
 		}
 	}

@@ -15,37 +15,37 @@ import (
 // A Counter identifies a total over the threads of a group of processes. The total is a count, or a time in ns.
 type Counter int
 
-// The counters of a group. Those before [Runs] are times, which also grow while a wait is in progress.
+// The counters of a group. Those before [NumRuns] are times, which also grow while a wait is in progress.
 const (
 	runningState     Counter = iota // the state of a thread that is on a CPU; its time is not counted
-	Runnable                        // time waiting for a CPU
-	Throttled                       // time throttled by a CPU quota
+	RunnableTime                    // time waiting for a CPU
+	ThrottledTime                   // time throttled by a CPU quota
 	unknownSleepTime                // time asleep for an unknown reason; the next three counters cover known reasons
-	Disk                            // time asleep in a sync or file system call
-	Lock                            // time asleep on a contended lock
-	Fault                           // time asleep in a page fault or a memory stall
-	Reclaim                         // time in memory reclaim
-	Sync                            // time in fsync and similar calls, from entry to return
-	Read                            // time in reads from files
-	Write                           // time in writes to files
-	File                            // time in other file system calls
+	DiskWaitTime                    // time asleep in a sync or file system call
+	LockWaitTime                    // time asleep on a contended lock
+	PageFaultTime                   // time asleep in a page fault or a memory stall
+	ReclaimTime                     // time in memory reclaim
+	SyncTime                        // time in fsync and similar calls, from entry to return
+	ReadTime                        // time in reads from files
+	WriteTime                       // time in writes to files
+	FileCallTime                    // time in other file system calls
 
-	Runs  // number of times that a thread got a CPU
-	Disks // number of sleeps in a sync or file system call
-	Locks // number of sleeps on a lock
-	Syncs // number of completed fsync and similar calls
+	NumRuns      // number of times that a thread got a CPU
+	NumDiskWaits // number of sleeps in a sync or file system call
+	NumLockWaits // number of sleeps on a lock
+	NumSyncs     // number of completed fsync and similar calls
 	// The next three counters are the numbers of completed reads from files, writes to files and other file system
 	// calls.
-	Reads
-	Writes
-	Files
+	NumReads
+	NumWrites
+	NumFileCalls
 
-	// BehindOwn and the next three counters split the [Runnable] time of completed waits by the task that had the CPU
-	// meanwhile. BehindOwn is the time waiting behind a task of the same group.
-	BehindOwn
-	BehindGroups // time waiting for a CPU behind a task of another group
-	BehindOthers // time waiting for a CPU behind a task outside of all groups
-	BehindIdle   // time waiting for a CPU that was idle
+	// WaitBehindOwnGroup and the next three counters split the [RunnableTime] time of completed waits by the task that had the CPU
+	// meanwhile. WaitBehindOwnGroup is the time waiting behind a task of the same group.
+	WaitBehindOwnGroup
+	WaitBehindOtherGroups // time waiting for a CPU behind a task of another group
+	WaitBehindExternal    // time waiting for a CPU behind a task outside of all groups
+	WaitOnIdleCPU         // time waiting for a CPU that was idle
 
 	numCounters
 )
@@ -53,8 +53,8 @@ const (
 // Totals holds every counter of a group.
 type Totals [numCounters]uint64
 
-// Threads is a tracer that measures where threads spend their time, summed over each group of processes.
-type Threads struct {
+// ThreadTracer is a tracer that measures where threads spend their time, summed over each group of processes.
+type ThreadTracer struct {
 	*attachedObject
 	totalsMem []byte // the memory-mapped bo_totals map
 
@@ -62,14 +62,14 @@ type Threads struct {
 	groups        []groupState
 	openedAt      int64
 	attachedAt    int64 // time in ns at which the programs were last attached
-	detachedAt    int64 // time in ns at which [Threads.Rest] detached the programs; 0 while they are attached
+	detachedAt    int64 // time in ns at which [ThreadTracer.Rest] detached the programs; 0 while they are attached
 	detachedNanos int64 // total time in ns for which the programs were detached, up to the last Resume
 	numDetaches   uint32
 }
 
 // A groupState is the userspace state of one group's counters.
 type groupState struct {
-	waitTimes           [Runs]waitTimeCounter
+	waitTimes           [NumRuns]waitTimeCounter
 	totalsAtAttach      Totals // the totals at the time when the programs were last attached
 	countsWhileAttached Totals // the counts from the last attach until the programs were detached; set by Rest
 }
@@ -102,7 +102,7 @@ func (c *waitTimeCounter) read(word, now uint64) uint64 {
 
 // OpenThreads attaches the BPF programs and starts counting for the groups numbered 0 to groups-1. Any error matches
 // [errors.ErrUnsupported].
-func OpenThreads(groups int) (*Threads, error) {
+func OpenThreads(groups int) (*ThreadTracer, error) {
 	t, err := openThreads(groups)
 	if err != nil {
 		return nil, asUnsupported("scheduler and system call tracepoints", "5.18", err)
@@ -110,7 +110,7 @@ func OpenThreads(groups int) (*Threads, error) {
 	return t, nil
 }
 
-func openThreads(groups int) (*Threads, error) {
+func openThreads(groups int) (*ThreadTracer, error) {
 	a, err := loadAndAttach(loadThreads, func(spec *ebpf.CollectionSpec) error {
 		spec.Maps["bo_totals"].MaxEntries = uint32(groups + 1)
 		return nil
@@ -125,32 +125,34 @@ func openThreads(groups int) (*Threads, error) {
 		return nil, errors.Join(err, a.close())
 	}
 	now := monotonicNanos()
-	return &Threads{
+	return &ThreadTracer{
 		attachedObject: a, totalsMem: memory, groups: make([]groupState, groups), openedAt: now,
 		attachedAt: now,
 	}, nil
 }
 
 // Close detaches the programs.
-func (t *Threads) Close() error { return t.close() }
+func (t *ThreadTracer) Close() error { return t.close() }
 
 // Add puts a process, its threads and its future children into a group. It returns nil if the process has exited or is
 // already in a group.
-func (t *Threads) Add(group, pid int) error { return addProcess(t.Maps["bo_threads"], group+1, pid) }
+func (t *ThreadTracer) Add(group, pid int) error {
+	return addProcess(t.Maps["bo_threads"], group+1, pid)
+}
 
-// Totals returns a group's counters. While the programs are detached, between [Threads.Rest] and [Threads.Resume], it
+// Totals returns a group's counters. While the programs are detached, between [ThreadTracer.Rest] and [ThreadTracer.Resume], it
 // extrapolates the counters from their rates in the preceding period of measurement.
-func (t *Threads) Totals(group int) Totals {
+func (t *ThreadTracer) Totals(group int) Totals {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.totals(group)
 }
 
-func (t *Threads) totals(group int) Totals {
+func (t *ThreadTracer) totals(group int) Totals {
 	g := &t.groups[group]
 	totals := t.readCounters(group)
 	for c := range numCounters {
-		if c == Reclaim { // the memory reclaim programs are never detached, so this counter needs no extrapolation
+		if c == ReclaimTime { // the memory reclaim programs are never detached, so this counter needs no extrapolation
 			continue
 		}
 		if t.detachedAt != 0 {
@@ -161,25 +163,25 @@ func (t *Threads) totals(group int) Totals {
 	return totals
 }
 
-func (t *Threads) counterWord(group int, c Counter) *atomic.Uint64 {
+func (t *ThreadTracer) counterWord(group int, c Counter) *atomic.Uint64 {
 	return (*atomic.Uint64)(unsafe.Pointer(&t.totalsMem[(group+1)*totalsSize+8*int(c)]))
 }
 
 // readCounters returns the current values of a group's counters in the BPF map.
-func (t *Threads) readCounters(group int) (totals Totals) {
+func (t *ThreadTracer) readCounters(group int) (totals Totals) {
 	for c := range numCounters {
 		totals[c] = t.counterWord(group, c).Load()
 	}
 	now := monotonicNanos()
-	for c := range Runs {
+	for c := range NumRuns {
 		totals[c] = t.groups[group].waitTimes[c].read(totals[c], uint64(now))
 	}
 	return totals
 }
 
-// Rest detaches the frequently run BPF programs. The same goroutine must call [Threads.Resume] before it calls Rest
+// Rest detaches the frequently run BPF programs. The same goroutine must call [ThreadTracer.Resume] before it calls Rest
 // again.
-func (t *Threads) Rest() error {
+func (t *ThreadTracer) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.groups {
@@ -189,20 +191,20 @@ func (t *Threads) Rest() error {
 	return t.detachPrograms("bo_sys_enter", "bo_sys_exit", "bo_sched_wakeup", "bo_sched_switch")
 }
 
-// Resume attaches the programs again after [Threads.Rest]. As when counting first starts, a wait that is already in
+// Resume attaches the programs again after [ThreadTracer.Rest]. As when counting first starts, a wait that is already in
 // progress is not counted.
-func (t *Threads) Resume() error {
+func (t *ThreadTracer) Resume() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.groups {
 		g := &t.groups[i]
 		g.totalsAtAttach = t.totals(i)
 		for c := range numCounters {
-			if c != Reclaim {
+			if c != ReclaimTime {
 				t.counterWord(i, c).Store(0)
 			}
 		}
-		g.waitTimes = [Runs]waitTimeCounter{Reclaim: g.waitTimes[Reclaim]}
+		g.waitTimes = [NumRuns]waitTimeCounter{ReclaimTime: g.waitTimes[ReclaimTime]}
 	}
 	t.attachedAt = monotonicNanos()
 	t.detachedNanos += t.attachedAt - t.detachedAt
@@ -214,17 +216,17 @@ func (t *Threads) Resume() error {
 	return t.attachPrograms("bo_sys_exit", "bo_sched_wakeup") // attach the programs that end a wait before those that start one
 }
 
-// Coverage returns the fraction of the time during which the programs were attached. Do not call it between
-// [Threads.Rest] and [Threads.Resume].
-func (t *Threads) Coverage() float64 {
+// AttachedFraction returns the fraction of the time during which the programs were attached. Do not call it between
+// [ThreadTracer.Rest] and [ThreadTracer.Resume].
+func (t *ThreadTracer) AttachedFraction() float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return 1 - float64(t.detachedNanos)/float64(monotonicNanos()-t.openedAt)
 }
 
-// Neighbours returns how long a group waited for a CPU behind the long time slices of tasks outside of all groups, by
-// task name. These times are part of [BehindOthers].
-func (t *Threads) Neighbours(group int) map[string]time.Duration {
+// WaitsBehindExternalTasks returns how long a group waited for a CPU behind the long time slices of tasks outside of all groups, by
+// task name. These times are part of [WaitBehindExternal].
+func (t *ThreadTracer) WaitsBehindExternalTasks(group int) map[string]time.Duration {
 	waits := map[string]time.Duration{}
 	var key struct {
 		Group int32
@@ -233,7 +235,7 @@ func (t *Threads) Neighbours(group int) map[string]time.Duration {
 	var ns uint64
 	for all := t.Maps["bo_neighbours"].Iterate(); all.Next(&key, &ns); {
 		if int(key.Group) == group+1 {
-			waits[unix.ByteSliceToString(key.Name[:])] += time.Duration(float64(ns) / t.Coverage())
+			waits[unix.ByteSliceToString(key.Name[:])] += time.Duration(float64(ns) / t.AttachedFraction())
 		}
 	}
 	return waits

@@ -33,7 +33,7 @@ func TestWaitTimeCounterIncludesWaitsInProgress(t *testing.T) {
 }
 
 // startShell starts a shell in a group. The shell runs script once release is called.
-func startShell(t *testing.T, threads *Threads, group int, script string) (cmd *exec.Cmd, release func() error) {
+func startShell(t *testing.T, threads *ThreadTracer, group int, script string) (cmd *exec.Cmd, release func() error) {
 	t.Helper()
 	cmd = exec.CommandContext(t.Context(), "sh", "-c", "read _; "+script)
 	cmd.Dir = t.TempDir()
@@ -74,11 +74,11 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := threads.Totals(0)
-		if got[Syncs] != 8 || got[Writes] != 7 || got[Reads] < 8 || got[Sync] == 0 || got[Lock] != 0 {
+		if got[NumSyncs] != 8 || got[NumWrites] != 7 || got[NumReads] < 8 || got[SyncTime] == 0 || got[LockWaitTime] != 0 {
 			t.Errorf("%d syncs in %d ns, %d writes, %d reads, %d ns on locks; want 8 syncs and 7 writes",
-				got[Syncs], got[Sync], got[Writes], got[Reads], got[Lock])
+				got[NumSyncs], got[SyncTime], got[NumWrites], got[NumReads], got[LockWaitTime])
 		}
-		if again := threads.Totals(0); again[Sync] != got[Sync] || again[Disk] != got[Disk] {
+		if again := threads.Totals(0); again[SyncTime] != got[SyncTime] || again[DiskWaitTime] != got[DiskWaitTime] {
 			t.Errorf("times grow after the exit: %v, then %v", got, again)
 		}
 	})
@@ -93,27 +93,27 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 		}
 		_, release := startShell(t, threads, 1, "exec flock "+strconv.Quote(f.Name())+" true")
 		release()
-		eventually(t, "50 ms on the lock", func() bool { return threads.Totals(1)[Lock] > 50e6 })
-		if n := threads.Totals(1)[Locks]; n != 1 {
+		eventually(t, "50 ms on the lock", func() bool { return threads.Totals(1)[LockWaitTime] > 50e6 })
+		if n := threads.Totals(1)[NumLockWaits]; n != 1 {
 			t.Errorf("%d lock waits, want 1", n)
 		}
 	})
 	t.Run("run-queue wait is charged to the task that had the CPU", func(t *testing.T) {
-		for group, owner := range map[int]*Threads{0: nil, 2: threads, 3: threads} {
+		for group, owner := range map[int]*ThreadTracer{0: nil, 2: threads, 3: threads} {
 			cmd, release := startShell(t, owner, group, "printf spinner >/proc/$$/comm; while :; do :; done")
-			if err := proc.Pin(cmd.Process.Pid, proc.AllowedCPUs()[:1]); err != nil {
+			if err := proc.PinToCPUs(cmd.Process.Pid, proc.AllowedCPUs()[:1]); err != nil {
 				t.Fatal(err)
 			}
 			release()
 		}
 		eventually(t, "waits behind the other group and the neighbour", func() bool {
 			a, b := threads.Totals(2), threads.Totals(3)
-			return a[BehindGroups]+b[BehindGroups] > 10e6 &&
-				threads.Neighbours(2)["spinner"]+threads.Neighbours(3)["spinner"] > 10e6
+			return a[WaitBehindOtherGroups]+b[WaitBehindOtherGroups] > 10e6 &&
+				threads.WaitsBehindExternalTasks(2)["spinner"]+threads.WaitsBehindExternalTasks(3)["spinner"] > 10e6
 		})
 		got := threads.Totals(2)
-		if split := got[BehindGroups] + got[BehindOthers] + got[BehindIdle]; got[BehindOwn] > split/10 ||
-			split > got[Runnable]+1e6 || got[Throttled] != 0 {
+		if split := got[WaitBehindOtherGroups] + got[WaitBehindExternal] + got[WaitOnIdleCPU]; got[WaitBehindOwnGroup] > split/10 ||
+			split > got[RunnableTime]+1e6 || got[ThrottledTime] != 0 {
 			t.Errorf("totals = %v", got)
 		}
 	})
@@ -129,7 +129,7 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 		for range 100 {
 			_, _ = unix.Write(fd, []byte{1, 0, 0, 0, 0, 0, 0, 0})
 		}
-		if n := threads.Totals(4)[Writes]; n > 50 {
+		if n := threads.Totals(4)[NumWrites]; n > 50 {
 			t.Errorf("%d writes to files", n)
 		}
 	})
@@ -154,8 +154,8 @@ func TestLockWaitStopsCountingIfItEndsWhileBPFProgramsAreDetached(t *testing.T) 
 		return f
 	}
 	grows := func(what string) {
-		was := threads.Totals(0)[Lock]
-		eventually(t, what, func() bool { return threads.Totals(0)[Lock] > was+10e6 })
+		was := threads.Totals(0)[LockWaitTime]
+		eventually(t, what, func() bool { return threads.Totals(0)[LockWaitTime] > was+10e6 })
 	}
 	wait := func(f *os.File) *exec.Cmd {
 		cmd, release := startShell(t, threads, 0, "exec flock "+strconv.Quote(f.Name())+" true")
@@ -176,11 +176,11 @@ func TestLockWaitStopsCountingIfItEndsWhileBPFProgramsAreDetached(t *testing.T) 
 	check(during.Wait())
 	grows("the estimate")
 	check(threads.Resume())
-	was := threads.Totals(0)[Lock]
+	was := threads.Totals(0)[LockWaitTime]
 	check(second.Close())
 	check(after.Wait())
-	if now := threads.Totals(0)[Lock]; now != was || was < 20e6 || threads.Coverage() >= 1 {
-		t.Errorf("%d ns on locks, then %d, with coverage %v", was, now, threads.Coverage())
+	if now := threads.Totals(0)[LockWaitTime]; now != was || was < 20e6 || threads.AttachedFraction() >= 1 {
+		t.Errorf("%d ns on locks, then %d, with coverage %v", was, now, threads.AttachedFraction())
 	}
 	wait(lock())
 	grows("the next measurement")

@@ -37,7 +37,7 @@ const (
 	keyDisarmed
 )
 
-// Probe returns nil if this host supports [Stop], and otherwise an error that matches [errors.ErrUnsupported].
+// Probe returns nil if this host supports [StopAtNthHit], and otherwise an error that matches [errors.ErrUnsupported].
 func Probe() error {
 	t := &Trap{}
 	defer t.Close()
@@ -58,10 +58,10 @@ func Probe() error {
 	return nil
 }
 
-// Stop attaches a uprobe to each site and counts their executions together. The thread that makes the nth execution
+// StopAtNthHit attaches a uprobe to each site and counts their executions together. The thread that makes the nth execution
 // gets SIGSTOP before it continues, and stopped is then called with the index of the site. init is the PID of a PID
 // namespace's init process. Only the other processes of that namespace are counted.
-func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err error) {
+func StopAtNthHit(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err error) {
 	t := &Trap{}
 	defer func() {
 		if err != nil {

@@ -22,14 +22,14 @@ type Request struct {
 	// Read requests a [Reading] of each traced process's clock.
 	Read bool
 
-	// Restore removes the redirection of the vDSO's clock functions if there is no skew; see [CanRestore].
+	// Restore removes the redirection of the vDSO's clock functions if there is no skew; see [CanRestoreVDSO].
 	Restore bool
 }
 
-// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. If it does not, the code
+// CanRestoreVDSO reports whether the kernel's vDSO reads this host's clock without a system call. If it does not, the code
 // that the tracer injected has to stay in use after a skew ends, because the seccomp filter would stop each of the
 // vDSO's system calls.
-func CanRestore() bool {
+func CanRestoreVDSO() bool {
 	raw, _ := os.ReadFile("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	return strings.Contains(string(raw), "tsc")
 }

@@ -34,7 +34,7 @@ type caller struct {
 	conn *connection // nil while the caller is not connected
 }
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (*caller) Supports(kind history.Kind) bool { return kind.In(catalog.Queue) }
 
 // IsOpen implements [client.Opener].
@@ -107,7 +107,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Result: client.Refused, Err: err}
 	}
 	if !c.IsOpen(addr) {
-		return client.NoReply(false, errors.New("the connection is closed"))
+		return client.NoReplyAttempt(false, errors.New("the connection is closed"))
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()

@@ -177,7 +177,7 @@ func TestRefusedConnectionErrorNamesTheScenarioFieldToFix(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			err := NewDialer().CheckAccess(ctx, tt.broker.newCluster(nil), "broker:5672", "k0")
-			if access.Refused(err) != (tt.field != "") || !strings.Contains(fmt.Sprint(err), tt.field) {
+			if access.IsRefused(err) != (tt.field != "") || !strings.Contains(fmt.Sprint(err), tt.field) {
 				t.Errorf("%v: got %v, want a remedy with %q", tt.broker, err, tt.field)
 			}
 		})

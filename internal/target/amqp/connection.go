@@ -58,7 +58,7 @@ func connect(ctx context.Context, to workload.Cluster, addr string) (*connection
 	}
 	if err != nil {
 		socket.Close()
-		return nil, cmp.Or(access.RefusalOn(socket), fmt.Errorf("AMQP handshake: %w", err))
+		return nil, cmp.Or(access.ConnRefusalError(socket), fmt.Errorf("AMQP handshake: %w", err))
 	}
 	return c, nil
 }

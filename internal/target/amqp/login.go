@@ -32,14 +32,14 @@ func saslMechanisms(a *access.Access) []amqp091.Authentication {
 
 func virtualHost(to workload.Cluster) string { return cmp.Or(to.Options[OptionVirtualHost], "/") }
 
-// Admit implements [client.Admitter]. It tests the client's credentials by connecting. RabbitMQ refuses a login by
+// Admit implements [client.AccessChecker]. It tests the client's credentials by connecting. RabbitMQ refuses a login by
 // closing the connection. During the load, a closed connection may also mean a crash, so only this method reports it as
 // a refusal.
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
 	err := c.Open(ctx, addr, deadline)
 	switch {
-	case err == nil || ctx.Err() != nil || access.Refused(err):
+	case err == nil || ctx.Err() != nil || access.IsRefused(err):
 		return err
 	case errors.Is(err, amqp091.ErrVhost), replyCode(err) == amqp091.NotAllowed:
 		return &access.RefusedError{

@@ -37,17 +37,17 @@ func (c *connection) send(req history.Request) client.Attempt {
 		return c.sendAckOrNack(req)
 	}
 	if err := c.declareQueue(req.Key); err != nil {
-		return client.NoReply(false, fmt.Errorf("declare the queue: %w", err))
+		return client.NoReplyAttempt(false, fmt.Errorf("declare the queue: %w", err))
 	}
 	if req.Kind == history.Enqueue {
 		if err := c.publish(req); err != nil {
-			return client.NoReply(true, err)
+			return client.NoReplyAttempt(true, err)
 		}
 		return newSuccessAttempt("")
 	}
 	batch, err := c.dequeue(req.Key, catalog.PullOf(req))
 	if err != nil {
-		return client.NoReply(true, err)
+		return client.NoReplyAttempt(true, err)
 	}
 	return newSuccessAttempt(catalog.Encode(batch))
 }
@@ -173,7 +173,7 @@ func (s *subscription) trackDelivery(d amqp091.Delivery) payload.Item {
 // sendAckOrNack sends an ack or a nack for each delivery that req lists. The broker confirms neither.
 func (c *connection) sendAckOrNack(req history.Request) client.Attempt {
 	s := c.subscriptions[req.Key]
-	ids := catalog.IDsOf(req)
+	ids := catalog.MessageIDsOf(req)
 	for _, id := range ids {
 		if s == nil || s.unacked[id] == 0 {
 			return client.Attempt{Result: client.Refused, Err: errors.New("the channel of the delivery is closed")}
@@ -187,7 +187,7 @@ func (c *connection) sendAckOrNack(req history.Request) client.Attempt {
 			err = s.channel.Reject(s.unacked[id], true)
 		}
 		if err != nil {
-			return client.NoReply(true, err)
+			return client.NoReplyAttempt(true, err)
 		}
 		delete(s.unacked, id)
 	}

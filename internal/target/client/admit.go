@@ -7,8 +7,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// An Admitter is a [Caller] whose server checks a client's credentials only when the first request arrives.
-type Admitter interface {
+// An AccessChecker is a [Caller] whose server checks a client's credentials only when the first request arrives.
+type AccessChecker interface {
 	// Admit tests whether the server accepts the client's credentials, by sending a request without side effects. key
 	// is one of the workload's keys. ctx has a deadline.
 	Admit(ctx context.Context, addr, key string) error
@@ -23,14 +23,14 @@ func (d *Dialer) CheckAccess(ctx context.Context, to workload.Cluster, addr, key
 	}
 	defer call.Close()
 	switch c := call.(type) {
-	case Admitter:
+	case AccessChecker:
 		err = c.Admit(ctx, addr, key)
 	case Opener:
 		if deadline, _ := ctx.Deadline(); to.Access != nil {
 			err = c.Open(ctx, addr, deadline)
 		}
 	}
-	if !access.Refused(err) {
+	if !access.IsRefused(err) {
 		return nil
 	}
 	return err

@@ -1,10 +1,10 @@
 package client
 
-// NoReply returns the Attempt for a request that got no reply. The outcome is unknown if any part of the request was
+// NoReplyAttempt returns the Attempt for a request that got no reply. The outcome is unknown if any part of the request was
 // sent.
-func NoReply(sent bool, err error) Attempt {
+func NoReplyAttempt(sent bool, err error) Attempt {
 	if sent {
-		return Attempt{Result: Maybe, Err: err, Broken: true}
+		return Attempt{Result: OutcomeUnknown, Err: err, Broken: true}
 	}
-	return Attempt{Result: Never, Err: err, Broken: true}
+	return Attempt{Result: NotApplied, Err: err, Broken: true}
 }

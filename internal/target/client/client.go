@@ -28,8 +28,8 @@ type Opener interface {
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
-// Asker is a [Caller] that can ask a node for the leader.
-type Asker interface {
+// LeaderQuerier is a [Caller] that can ask a node for the leader.
+type LeaderQuerier interface {
 	Caller
 	// Leaders returns the address of each shard's leader as the node at addr reports it, or "" for a shard that has no
 	// leader. A follower may return "" even if a leader exists.
@@ -42,8 +42,8 @@ type Starter interface {
 	Start(ctx context.Context, addr string) error
 }
 
-// A Spreader is a [Caller] that can be configured to send some operations to replicas instead of the leader.
-type Spreader interface {
+// A ReplicaRouter is a [Caller] that can be configured to send some operations to replicas instead of the leader.
+type ReplicaRouter interface {
 	// Spreads reports whether Call chooses a replica for req itself, so that no leader is needed.
 	Spreads(req history.Request) bool
 }
@@ -54,8 +54,8 @@ type Sharder interface {
 	ShardOf(key string, shards int) int
 }
 
-// An Extender is a [Caller] that implements operations beyond key-value.
-type Extender interface {
+// An ExtendedCaller is a [Caller] that implements operations beyond key-value.
+type ExtendedCaller interface {
 	// Supports reports whether Call can send this operation.
 	Supports(kind history.Kind) bool
 }
@@ -65,11 +65,11 @@ type Attempt struct {
 	Result Result
 	Reply  history.Reply // set if Result is Answered; the Client fills in Reply.Node
 	Err    error         // set unless Result is Answered
-	To     string        // the address to try next if Result is [Moved], or "" if that address is unknown
+	To     string        // the address to try next if Result is [Redirected], or "" if that address is unknown
 	// From is the address of the node that replied, if that is not the requested node, as in a read from a replica.
-	From    string
-	Broken  bool // the node did not reply at all, so the next attempt should use another node
-	Elected bool // the reply shows that a leader election has taken place
+	From        string
+	Broken      bool // the node did not reply at all, so the next attempt should use another node
+	SawElection bool // the reply shows that a leader election has taken place
 }
 
 // A Result classifies an attempt.
@@ -77,11 +77,11 @@ type Result int
 
 // The possible results of an attempt. Answered means that the node returned the operation's result.
 const (
-	Answered Result = iota
-	Never           // the operation was not applied and never will be, so a retry is safe
-	Moved           // the operation was not applied, and the node redirected the client to another node
-	Refused         // the operation was not applied, and a retry is pointless
-	Maybe           // unknown outcome: the operation may have been applied, or may be applied later
+	Answered       Result = iota
+	NotApplied            // the operation was not applied and never will be, so a retry is safe
+	Redirected            // the operation was not applied, and the node redirected the client to another node
+	Refused               // the operation was not applied, and a retry is pointless
+	OutcomeUnknown        // unknown outcome: the operation may have been applied, or may be applied later
 )
 
 // maxRedirects limits how many redirects one operation follows without a backoff. During an election, two nodes may
@@ -189,7 +189,7 @@ func (c *Client) Warm(ctx context.Context) error {
 // Do implements [workload.Client]. It retries for as long as ctx allows, but only while it is certain that no earlier
 // attempt was applied.
 func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
-	if e, ok := c.caller.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
+	if e, ok := c.caller.(ExtendedCaller); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
 		return failureReply(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
 	}
 	deadline, ok := ctx.Deadline()
@@ -202,7 +202,7 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	var retryStats history.Reply
 	reply := c.sendWithRetries(ctx, deadline, req, &retryStats)
 	if retryStats.Refusal != nil {
-		reply.Sends = retryStats.Sends
+		reply.SendCount = retryStats.SendCount
 		reply.Refusal = retryStats.Refusal
 		reply.RefusedAt = retryStats.RefusedAt
 	}
@@ -220,19 +220,19 @@ func (c *Client) sendWithRetries(
 		nearDeadline := last.Err != nil && time.Until(deadline) < pause
 		a, err := c.routeAndSend(ctx, deadline, shard, req)
 		if err != nil { // Prefer the error of an earlier attempt, which is more informative than the lack of a leader.
-			return failureReply(Never, c.nodeName(last.From), cmp.Or(last.Err, err))
+			return failureReply(NotApplied, c.nodeName(last.From), cmp.Or(last.Err, err))
 		}
-		retryStats.Sends++
+		retryStats.SendCount++
 		if a.Result == Answered {
 			a.Reply.Node = c.nodeName(a.From)
 			return a.Reply
 		}
-		if nearDeadline && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
+		if nearDeadline && a.Result == NotApplied && errors.Is(a.Err, context.DeadlineExceeded) {
 			a = last // This retry had no time to connect, so report the more informative previous attempt.
 		}
 		last = a
 		answered := time.Now()
-		if a.Result != Never || !backOff(ctx, deadline, &pause) {
+		if a.Result != NotApplied || !backOff(ctx, deadline, &pause) {
 			return failureReply(a.Result, c.nodeName(a.From), a.Err)
 		}
 		if retryStats.Refusal == nil {
@@ -259,12 +259,12 @@ func (c *Client) routeAndSend(
 	ctx context.Context, deadline time.Time, shard int, req history.Request,
 ) (Attempt, error) {
 	c.adaptToMembership()
-	if s, ok := c.caller.(Spreader); ok && s.Spreads(req) {
+	if s, ok := c.caller.(ReplicaRouter); ok && s.Spreads(req) {
 		addr := cmp.Or(c.leaders[shard], c.suspectLeaders[shard].addr, c.endpoints[c.nextEndpoint()].Addr)
 		a := c.caller.Call(ctx, addr, deadline, req)
 		a.From = cmp.Or(a.From, addr)
-		if a.Result == Moved {
-			a.Result = Never
+		if a.Result == Redirected {
+			a.Result = NotApplied
 		}
 		return a, nil
 	}
@@ -275,7 +275,7 @@ func (c *Client) routeAndSend(
 	if !resumed {
 		var err error
 		routed := req
-		if workload.IsAudit(ctx) {
+		if workload.IsAuditRead(ctx) {
 			routed.Kind = history.Put
 		}
 		if addr, err = c.route(ctx, deadline, shard, routed); err != nil {
@@ -291,17 +291,17 @@ func (c *Client) routeAndSend(
 				return Attempt{Result: Refused, Err: vetoErr, From: addr}, nil
 			}
 		}
-		a := Attempt{Result: Never, Err: err, Broken: true}
+		a := Attempt{Result: NotApplied, Err: err, Broken: true}
 		if err == nil {
 			a = c.caller.Call(ctx, addr, deadline, req)
 		}
 		// Follow redirects only to known nodes. Any other address means that the reply is corrupt.
-		if a.Result == Moved && (c.nodeName(a.To) == "" || redirects == maxRedirects) {
-			a.Result = Never
+		if a.Result == Redirected && (c.nodeName(a.To) == "" || redirects == maxRedirects) {
+			a.Result = NotApplied
 		}
 		c.updateRouting(shard, addr, sent, req, a)
 		a.From = cmp.Or(a.From, addr)
-		if a.Result != Moved {
+		if a.Result != Redirected {
 			return a, nil
 		}
 		addr = a.To
@@ -318,7 +318,7 @@ func (c *Client) open(ctx context.Context, addr string, deadline time.Time) erro
 
 func failureReply(r Result, node string, err error) history.Reply {
 	outcome := history.Fail
-	if r == Maybe {
+	if r == OutcomeUnknown {
 		outcome = history.Unknown
 	}
 	var noAnswer *NoAnswerError

@@ -22,11 +22,11 @@ type Conns struct {
 	// Connect opens connections for a client that runs outside the clients' network namespace. If it is nil, a
 	// net.Dialer is used.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Greet performs the protocol's handshake on each new connection. It is nil if there is no handshake.
-	Greet func(c *Conn) error
-	// Unasked reads unsolicited messages on an idle connection and reports whether the connection is still usable. The
+	// Handshake performs the protocol's handshake on each new connection. It is nil if there is no handshake.
+	Handshake func(c *Conn) error
+	// ReadUnsolicited reads unsolicited messages on an idle connection and reports whether the connection is still usable. The
 	// field is nil if the servers send no such messages.
-	Unasked func(c *Conn) bool
+	ReadUnsolicited func(c *Conn) bool
 
 	byAddr map[string]*Conn
 }
@@ -46,9 +46,9 @@ type Conn struct {
 	unreadBytes  []byte // reply bytes that the event loop has received and that the buffered reader has not yet read
 }
 
-// Use sets the underlying connection. A handshake may call this method to switch to TLS, provided that no input is
+// SetConn sets the underlying connection. A handshake may call this method to switch to TLS, provided that no input is
 // buffered.
-func (c *Conn) Use(conn net.Conn) {
+func (c *Conn) SetConn(conn net.Conn) {
 	c.Conn = conn
 	c.socket = newSocket(conn)
 	c.fd = fileDescriptor(conn)
@@ -110,9 +110,9 @@ func (cs *Conns) Drop(addr string) {
 	}
 }
 
-// Ask sends a request to an address and calls read for the reply. On failure the connection is dropped unless [Await]
+// RoundTrip sends a request to an address and calls read for the reply. On failure the connection is dropped unless [AwaitMessage]
 // timed out, and sent reports whether any part of the request may have arrived.
-func (cs *Conns) Ask(
+func (cs *Conns) RoundTrip(
 	ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error,
 ) (sent bool, err error) {
 	conn := cs.byAddr[addr]
@@ -160,10 +160,10 @@ func (cs *Conns) Ask(
 	return true, nil
 }
 
-// Await waits for the first byte of a message. A read function passed to [Conns.Ask] calls [Await] if its protocol can
+// AwaitMessage waits for the first byte of a message. A read function passed to [Conns.RoundTrip] calls [AwaitMessage] if its protocol can
 // skip late replies. The connection then survives a timeout, which spares a slow node a new handshake from every
 // client.
-func Await(in *bufio.Reader) error {
+func AwaitMessage(in *bufio.Reader) error {
 	_, err := in.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return lateReplyError{err}
@@ -186,7 +186,7 @@ func (e *NoAnswerError) Unwrap() error { return e.Err }
 func (cs *Conns) IsOpen(addr string) bool {
 	conn := cs.byAddr[addr]
 	if conn != nil && conn.replyOverdue {
-		if Retransmitting(conn.Conn) || (isStale(conn.Conn) && !conn.hasLateReply()) {
+		if IsRetransmitting(conn.Conn) || (isStale(conn.Conn) && !conn.hasLateReply()) {
 			cs.Drop(addr)
 			return false
 		}
@@ -196,7 +196,7 @@ func (cs *Conns) IsOpen(addr string) bool {
 		return conn != nil
 	}
 	// The peer may have closed the idle connection. Detect that before sending, while a retry is still safe.
-	if isStale(conn.Conn) && (cs.Unasked == nil || !cs.Unasked(conn) || isStale(conn.Conn)) {
+	if isStale(conn.Conn) && (cs.ReadUnsolicited == nil || !cs.ReadUnsolicited(conn) || isStale(conn.Conn)) {
 		cs.Drop(addr)
 		return false
 	}
@@ -204,13 +204,13 @@ func (cs *Conns) IsOpen(addr string) bool {
 	return true
 }
 
-// Stale reports whether the peer has closed an idle connection or has sent data on it. It does not block.
-func Stale(conn net.Conn) bool { return isStale(conn) }
+// IsStale reports whether the peer has closed an idle connection or has sent data on it. It does not block.
+func IsStale(conn net.Conn) bool { return isStale(conn) }
 
 // hasLateReply reports whether a late reply can be read, as opposed to the end of the stream. Call it only after either
 // a reply or the end of the stream has arrived.
 func (c *Conn) hasLateReply() bool {
-	return c.SetDeadline(time.Now().Add(idleCheckThreshold)) == nil && Await(c.In) == nil
+	return c.SetDeadline(time.Now().Add(idleCheckThreshold)) == nil && AwaitMessage(c.In) == nil
 }
 
 // Open implements [Opener].
@@ -236,11 +236,11 @@ func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (
 		return nil, err
 	}
 	conn := new(Conn)
-	conn.Use(raw)
+	conn.SetConn(raw)
 	conn.In = bufio.NewReader(connReader{conn})
-	if cs.Greet != nil {
+	if cs.Handshake != nil {
 		defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()
-		if err := errors.Join(conn.SetDeadline(deadline), cs.Greet(conn)); err != nil {
+		if err := errors.Join(conn.SetDeadline(deadline), cs.Handshake(conn)); err != nil {
 			return nil, errors.Join(err, raw.Close())
 		}
 	}

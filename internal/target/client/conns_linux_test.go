@@ -40,12 +40,12 @@ func TestConnectionSurvivesTimeoutBetweenMessages(t *testing.T) {
 			defer server.Close()
 			raw := cs.byAddr[addr].Conn
 			deadline := time.Now().Add(time.Minute)
-			sent, err := cs.Ask(t.Context(), addr, deadline, []byte("q\n"), func(in *bufio.Reader) error {
+			sent, err := cs.RoundTrip(t.Context(), addr, deadline, []byte("q\n"), func(in *bufio.Reader) error {
 				if _, _ = io.WriteString(server, tt.before); tt.before != "" {
 					_, _ = in.Peek(1)
 				}
 				_ = raw.SetDeadline(time.Now())
-				if err := Await(in); err != nil {
+				if err := AwaitMessage(in); err != nil {
 					return err
 				}
 				_, err := in.ReadString('\n')
@@ -81,7 +81,7 @@ func TestFastConnTransfersDataLargerThanSocketBuffers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn = Fast(conn)
+	conn = NewFastConn(conn)
 	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
 	written := make(chan error)
 	go func() {

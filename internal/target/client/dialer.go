@@ -14,9 +14,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// OptionForeign is the client option that marks a third-party server, which only speaks the protocol of a built-in
+// OptionThirdParty is the client option that marks a third-party server, which only speaks the protocol of a built-in
 // target. Clients send such a server nothing but operations, and find its leader with [workload.Cluster.LeaderOf].
-const OptionForeign = "foreign"
+const OptionThirdParty = "foreign"
 
 // A Dialer creates clients for one kind of target. Only the New field is required.
 type Dialer struct {
@@ -51,23 +51,23 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
 		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
 	}
-	switch to.Prefer {
+	switch to.Routing {
 	case "leader", "":
 		c.followsLeader = true
 		c.mayStayWithOldLeader = d.leaderClientCount.Add(1)%2 == 0
 	case plan.RouteAny, plan.RouteRoundRobin:
-		c.roundRobin = to.Prefer == plan.RouteRoundRobin
+		c.roundRobin = to.Routing == plan.RouteRoundRobin
 		c.membership.clientIndex = int(d.spreadClientCount.Add(1) - 1)
 		c.homeIndex = c.membership.clientIndex % len(to.Endpoints)
 	case "nearest":
-	case workload.ByClient:
+	case workload.RouteByClient:
 		c.callerRoutes = true
 		to.LeaderOf = nil
 	default:
-		c.homeIndex = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
+		c.homeIndex = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Routing })
 		c.pinned = true
 		if c.homeIndex < 0 {
-			return nil, unknownNodeError(to.Prefer)
+			return nil, unknownNodeError(to.Routing)
 		}
 	}
 	var err error
@@ -79,11 +79,11 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	}
 	c.opener, _ = c.caller.(Opener)
 	c.direct.c = c
-	c.direct.caller, _ = c.caller.(Simple)
-	_, canQueryLeader := c.caller.(Asker)
+	c.direct.caller, _ = c.caller.(DirectCaller)
+	_, canQueryLeader := c.caller.(LeaderQuerier)
 	c.shared, c.releaseShared = d.acquireShared(to, canQueryLeader)
 	c.discovery = c.shared.discovery
-	if to.Prefer == "nearest" {
+	if to.Routing == "nearest" {
 		c.shared.nearestOnce.Do(func() { c.shared.nearestIndex = findNearest(ctx, to.Endpoints) })
 		c.homeIndex = c.shared.nearestIndex
 	}
@@ -100,16 +100,16 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 	if s == nil {
 		s = &sharedState{
 			downNodes: map[string]outage{}, connectedAt: map[string]time.Time{},
-			idleLeaderQueriers: map[string][]Asker{},
+			idleLeaderQueriers: map[string][]LeaderQuerier{},
 		}
 		switch {
 		case len(to.Endpoints) == 1:
 		case to.LeaderOf != nil:
 			s.discovery = newLeaderDiscovery(to, newSupervisorLeaderQuery(to))
-		case canQueryLeader && to.Options[OptionForeign] == "":
-			s.discovery = newLeaderDiscovery(to, s.newPooledLeaderQuery(func() (Asker, error) {
+		case canQueryLeader && to.Options[OptionThirdParty] == "":
+			s.discovery = newLeaderDiscovery(to, s.newPooledLeaderQuery(func() (LeaderQuerier, error) {
 				c, err := d.New(to)
-				a, _ := c.(Asker)
+				a, _ := c.(LeaderQuerier)
 				return a, err
 			}))
 		}
@@ -133,7 +133,7 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 	})
 }
 
-// MostClients implements [workload.Costly]. It returns the maximum number of clients that perform the final reads.
+// MostClients implements [workload.CostlyDialer]. It returns the maximum number of clients that perform the final reads.
 func (d *Dialer) MostClients() int { return d.Most }
 
 // findNearest connects to every node and returns the index of the endpoint with the fastest TCP handshake.

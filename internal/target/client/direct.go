@@ -10,9 +10,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// Simple is implemented by a [Caller] whose operations consist of one request and one reply on a [Conn]. The load
+// DirectCaller is implemented by a [Caller] whose operations consist of one request and one reply on a [Conn]. The load
 // generator's event loop can send such operations itself.
-type Simple interface {
+type DirectCaller interface {
 	// Encode appends to b the bytes that Call would send first, and returns the connection to send them on. The
 	// connection is nil if none is open, or if Call would do more than send that request and call Decode.
 	Encode(b []byte, addr string, req history.Request) (*Conn, []byte)
@@ -23,7 +23,7 @@ type Simple interface {
 // A directClient implements [workload.Direct]. It lets the load generator's event loop send a Client's operations.
 type directClient struct {
 	c      *Client
-	caller Simple
+	caller DirectCaller
 
 	// The following fields describe the most recently prepared request.
 	shard int
@@ -34,7 +34,7 @@ type directClient struct {
 	resumedSentAt time.Time
 }
 
-// Direct implements [workload.Director].
+// Direct implements [workload.DirectProvider].
 func (c *Client) Direct() workload.Direct {
 	if c.direct.caller == nil || c.callerRoutes {
 		return nil

@@ -100,19 +100,19 @@ func (c *Client) updateRouting(shard int, addr string, sent time.Time, req histo
 			c.lastWriteAddr = addr
 			c.shared.recordLeader(addr, false)
 		}
-	case a.Result == Moved:
+	case a.Result == Redirected:
 		c.leaders[shard] = a.To
 		c.shared.recordLeader(a.To, true)
-	case a.Result == Never || a.Broken:
+	case a.Result == NotApplied || a.Broken:
 		c.leaders[shard] = ""
-		c.suspectLeaders[shard] = newSuspectLeader(addr, sent, a.Result == Maybe)
+		c.suspectLeaders[shard] = newSuspectLeader(addr, sent, a.Result == OutcomeUnknown)
 		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 		c.homeIndex = (at + 1) % len(c.endpoints)
 	}
 	if d != nil && a.Broken {
 		d.markUnreachable(c.suspectLeaders[shard], a.Err)
 	}
-	if d != nil && (a.Elected || a.Result == Maybe || (a.Result == Moved && !c.followersRedirect)) {
+	if d != nil && (a.SawElection || a.Result == OutcomeUnknown || (a.Result == Redirected && !c.followersRedirect)) {
 		d.refresh(queryInterval)
 	}
 }

@@ -83,14 +83,14 @@ func (execCaller) Close() error { return nil }
 
 func (p execCaller) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
 	if err := p.contact(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
-		return Attempt{Result: Maybe, Err: err, Broken: true}
+		return Attempt{Result: OutcomeUnknown, Err: err, Broken: true}
 	} else if err != nil {
-		return Attempt{Result: Never, Err: err}
+		return Attempt{Result: NotApplied, Err: err}
 	}
 	if p.slow || (addr == p.partitionedLeader && req.Kind != history.Get) {
 		p.withLock(func() { p.hungOps++ })
 		<-ctx.Done()
-		return Attempt{Result: Maybe, Err: ctx.Err(), Broken: true}
+		return Attempt{Result: OutcomeUnknown, Err: ctx.Err(), Broken: true}
 	}
 	a.Reply.Outcome = history.OK
 	p.withLock(func() {
@@ -98,13 +98,13 @@ func (p execCaller) Call(ctx context.Context, addr string, _ time.Time, req hist
 			return
 		}
 		if p.followerOps++; req.Kind != history.Get {
-			a = Attempt{Result: Moved, To: p.reportedLeader, Err: errors.New("read-only")}
+			a = Attempt{Result: Redirected, To: p.reportedLeader, Err: errors.New("read-only")}
 		}
 	})
 	return a
 }
 
-// A nativeCaller is a caller that also implements [Opener] and [Asker].
+// A nativeCaller is a caller that also implements [Opener] and [LeaderQuerier].
 type nativeCaller struct {
 	execCaller
 	connGeneration map[string]int
@@ -137,7 +137,7 @@ func (s *store) dial(t *testing.T, leaderSource, prefer string, n int) (clients 
 		}
 		return execCaller{s}, nil
 	}}
-	to := workload.Cluster{Endpoints: testEndpoints, Prefer: prefer}
+	to := workload.Cluster{Endpoints: testEndpoints, Routing: prefer}
 	if leaderSource == "supervisor" {
 		to.LeaderOf = s.leaderOf
 	}
@@ -394,14 +394,14 @@ func TestRetriedRequestReportsSendCountAndFirstRefusal(t *testing.T) {
 		s := newFakeStore("n1")
 		c := s.dial(t, "program", "n1", 1)[0]
 		get := history.Request{Kind: history.Get, Key: "k"}
-		if rep := c.Do(t.Context(), get); rep.Refusal != nil || rep.Sends != 0 {
+		if rep := c.Do(t.Context(), get); rep.Refusal != nil || rep.SendCount != 0 {
 			t.Errorf("a request that was sent once: %+v", rep)
 		}
 		s.withLock(func() { s.down["n1"] = true })
 		began := time.Now()
 		time.AfterFunc(12*time.Millisecond, func() { s.withLock(func() { s.down["n1"] = false }) })
 		rep := c.Do(t.Context(), get) // The client sends at 0, 5 and 15 ms.
-		if rep.Outcome != history.OK || rep.Sends != 3 || !rep.RefusedAt.Equal(began) || rep.Refusal == nil {
+		if rep.Outcome != history.OK || rep.SendCount != 3 || !rep.RefusedAt.Equal(began) || rep.Refusal == nil {
 			t.Errorf("%+v, want success at the third send, and a refusal at once", rep)
 		}
 	})

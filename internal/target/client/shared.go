@@ -20,9 +20,9 @@ type sharedState struct {
 	nearestIndex int // index of the nearest endpoint, measured once
 
 	mu                 sync.Mutex
-	downNodes          map[string]outage    // nodes that are unreachable, by address
-	connectedAt        map[string]time.Time // time of the latest successful connection, by address
-	idleLeaderQueriers map[string][]Asker   // idle callers for leader queries, by address
+	downNodes          map[string]outage          // nodes that are unreachable, by address
+	connectedAt        map[string]time.Time       // time of the latest successful connection, by address
+	idleLeaderQueriers map[string][]LeaderQuerier // idle callers for leader queries, by address
 	// knownLeader is the leader's address according to redirects and acknowledged writes. It is "" before the first
 	// redirect.
 	knownLeader string
@@ -40,7 +40,7 @@ func (s *sharedState) close() {
 	}
 	for _, idle := range s.idleLeaderQueriers {
 		for _, a := range idle {
-			_ = a.Close() // The error does not matter, because an [Asker] sends no writes.
+			_ = a.Close() // The error does not matter, because an [LeaderQuerier] sends no writes.
 		}
 	}
 }
@@ -72,9 +72,9 @@ func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline 
 
 // newPooledLeaderQuery returns a function that queries nodes for the leader through dedicated callers. The callers are
 // pooled, so that their connections are reused.
-func (s *sharedState) newPooledLeaderQuery(newAsker func() (Asker, error)) leaderQueryFunc {
+func (s *sharedState) newPooledLeaderQuery(newAsker func() (LeaderQuerier, error)) leaderQueryFunc {
 	return func(ctx context.Context, node workload.Endpoint) (leaders []string, err error) {
-		var a Asker
+		var a LeaderQuerier
 		s.mu.Lock()
 		if idle := s.idleLeaderQueriers[node.Addr]; len(idle) > 0 {
 			a = idle[len(idle)-1]

@@ -97,9 +97,9 @@ func (s *fastSocket) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
 }
 
-// Fast returns a connection whose reads and writes bypass the Go scheduler, if conn is plain TCP. One goroutine may
+// NewFastConn returns a connection whose reads and writes bypass the Go scheduler, if conn is plain TCP. One goroutine may
 // read while another writes.
-func Fast(conn net.Conn) net.Conn {
+func NewFastConn(conn net.Conn) net.Conn {
 	in, ok := newSocket(conn).(*fastSocket)
 	if !ok {
 		return conn

@@ -6,5 +6,5 @@ import "net"
 
 func newSocket(conn net.Conn) socket { return plainSocket{conn} }
 
-// Fast returns conn unchanged. The faster path needs Linux and a build without the race detector.
-func Fast(conn net.Conn) net.Conn { return conn }
+// NewFastConn returns conn unchanged. The faster path needs Linux and a build without the race detector.
+func NewFastConn(conn net.Conn) net.Conn { return conn }

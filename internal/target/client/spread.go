@@ -51,5 +51,5 @@ func (c *Client) updateNonLeaderRouting(addr string, a Attempt) {
 	if c.roundRobin && !c.redirected { // An attempt that followed a redirect does not advance the rotation.
 		c.homeIndex = (at + 1) % len(c.endpoints)
 	}
-	c.redirected = a.Result == Moved
+	c.redirected = a.Result == Redirected
 }

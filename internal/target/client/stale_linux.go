@@ -13,7 +13,7 @@ import (
 // isStale reports whether the peer has closed an idle connection or has sent unsolicited bytes on it. It does not
 // block.
 func isStale(conn net.Conn) bool {
-	sc, ok := access.Socket(conn).(syscall.Conn)
+	sc, ok := access.UnderlyingConn(conn).(syscall.Conn)
 	if !ok {
 		return false
 	}
@@ -23,14 +23,14 @@ func isStale(conn net.Conn) bool {
 	}
 	gone := false
 	// Use Control, because raw.Read fails once the previous deadline has passed.
-	err = raw.Control(func(fd uintptr) { gone = !epoll.Quiet(int(fd)) })
+	err = raw.Control(func(fd uintptr) { gone = !epoll.IsOpenAndIdle(int(fd)) })
 	return gone || err != nil
 }
 
-// Retransmitting reports whether the peer has not acknowledged data sent to it. The kernel of a slow or paused process
+// IsRetransmitting reports whether the peer has not acknowledged data sent to it. The kernel of a slow or paused process
 // still acknowledges; a powered-off or partitioned host does not.
-func Retransmitting(conn net.Conn) bool {
-	sc, ok := access.Socket(conn).(syscall.Conn)
+func IsRetransmitting(conn net.Conn) bool {
+	sc, ok := access.UnderlyingConn(conn).(syscall.Conn)
 	if !ok {
 		return true
 	}

@@ -7,5 +7,5 @@ import "net"
 // isStale always returns false, because this system cannot check a connection. The next operation detects a closed one.
 func isStale(net.Conn) bool { return false }
 
-// Retransmitting always returns true, which is the safe assumption on a system that cannot query the TCP state.
-func Retransmitting(net.Conn) bool { return true }
+// IsRetransmitting always returns true, which is the safe assumption on a system that cannot query the TCP state.
+func IsRetransmitting(net.Conn) bool { return true }

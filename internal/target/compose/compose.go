@@ -46,8 +46,8 @@ type Override struct {
 	Metrics *plan.Scrape `json:",omitempty"`
 }
 
-// Resolved is a compose project that has been converted to node groups. Groups is nil if there are errors.
-type Resolved struct {
+// ResolvedProject is a compose project that has been converted to node groups. Groups is nil if there are errors.
+type ResolvedProject struct {
 	Groups           []plan.Group
 	Errors, Warnings []Problem
 	Auth             *plan.Auth // the credentials that the replicas require from clients; nil if none are known
@@ -56,12 +56,12 @@ type Resolved struct {
 // Resolve converts a compose project to node groups. It reads the compose files and the images' configurations, but
 // unpacks nothing. shared holds the settings of the target as a whole: replicas take their port, client and probes from
 // it, and its Env holds the variables for interpolation. dir is the scenario's directory.
-func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
+func Resolve(spec Spec, shared plan.Program, dir string) ResolvedProject {
 	p := &project{spec: spec, shared: shared}
 	if !p.resolve(dir) {
-		return Resolved{Errors: p.errors, Warnings: p.warnings}
+		return ResolvedProject{Errors: p.errors, Warnings: p.warnings}
 	}
-	return Resolved{Groups: p.nodeGroups(), Warnings: p.warnings, Auth: p.replicaLogin()}
+	return ResolvedProject{Groups: p.nodeGroups(), Warnings: p.warnings, Auth: p.replicaLogin()}
 }
 
 // replicaLogin returns the credentials that the replicas are configured with, or nil if none are known.

@@ -31,7 +31,7 @@ var testArchive = imagetest.Save(
 
 // resolveProject writes a compose file to a new directory named app, changes to that directory, and resolves the
 // project. more holds additional files, as pairs of name and content.
-func resolveProject(t *testing.T, text string, services map[string]Override, more ...string) Resolved {
+func resolveProject(t *testing.T, text string, services map[string]Override, more ...string) ResolvedProject {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "app")
 	t.Setenv(image.DirEnv, t.TempDir())

@@ -10,7 +10,7 @@ import (
 
 // formatContainers formats the value that field extracts from each service's container. If r has errors, it formats
 // those instead.
-func formatContainers(r Resolved, field func(*plan.Container) any) string {
+func formatContainers(r ResolvedProject, field func(*plan.Container) any) string {
 	if r.Errors != nil {
 		return fmt.Sprint(r.Errors)
 	}

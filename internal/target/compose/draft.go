@@ -15,25 +15,25 @@ import (
 // A Draft holds the choices for generating a starter scenario for a compose project.
 type Draft struct {
 	Spec    Spec
-	Roles   []Role   // the services that need an entry in target.services
-	Victims []Victim // Victims lists the services to inject faults into. The first is a replica.
-	Client  string   // the built-in client protocol for the replicas, or "" if there is none
-	Front   *Front   // Front is the project's HTTP entry point. It is nil if no service is known to serve HTTP.
-	SQL     bool     // Client is an SQL protocol, so the workload runs transactions
-	Supply  []string // Supply lists the shell commands that pull or build the missing images.
-	Notes   []string // sentences that explain choices to the user
+	Roles   []ServiceRole   // the services that need an entry in target.services
+	Victims []FaultTarget   // Victims lists the services to inject faults into. The first is a replica.
+	Client  string          // the built-in client protocol for the replicas, or "" if there is none
+	Front   *HTTPEntryPoint // Front is the project's HTTP entry point. It is nil if no service is known to serve HTTP.
+	SQL     bool            // Client is an SQL protocol, so the workload runs transactions
+	Supply  []string        // Supply lists the shell commands that pull or build the missing images.
+	Notes   []string        // sentences that explain choices to the user
 }
 
-// A Role is the entry of one service in the target.services section of a generated scenario.
-type Role struct {
+// A ServiceRole is the entry of one service in the target.services section of a generated scenario.
+type ServiceRole struct {
 	Service               string
 	Replica, Job, LeftOut bool
 	Port                  int
 	ReadyPath             string // path of an HTTP readiness probe; may be empty
 }
 
-// A Victim is a stateful service that the generated scenario injects faults into.
-type Victim struct {
+// A FaultTarget is a stateful service that the generated scenario injects faults into.
+type FaultTarget struct {
 	On       string // selector for the node that gets the faults
 	Syncs    bool   // the service is known to fsync files on its node's disk
 	Volatile bool   // the service is configured so that a crash loses acknowledged writes
@@ -178,8 +178,8 @@ func (s *service) hostNames() []string {
 	return names
 }
 
-func (p *project) newFaultTarget(s *service) Victim {
-	v := Victim{On: s.group}
+func (p *project) newFaultTarget(s *service) FaultTarget {
+	v := FaultTarget{On: s.group}
 	if s.nodeCount > 1 {
 		v.On += "-1"
 	}
@@ -205,9 +205,9 @@ func (p *project) draftPort(s *service) int {
 
 // draftRoles returns the entries of target.services for a generated scenario. sets holds the replica sets that the
 // scenario uses, and front is the HTTP entry point or nil.
-func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
+func (p *project) draftRoles(sets [][]*service, front *HTTPEntryPoint) (roles []ServiceRole) {
 	for _, s := range p.services {
-		r := Role{Service: s.Name, Replica: slices.Contains(sets[0], s)}
+		r := ServiceRole{Service: s.Name, Replica: slices.Contains(sets[0], s)}
 		switch {
 		case slices.Contains(slices.Concat(sets...), s):
 			r.Port = p.draftPort(s)

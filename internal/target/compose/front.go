@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Front is the HTTP entry point of a project: the service to which a generated scenario sends HTTP requests.
-type Front struct {
+// HTTPEntryPoint is the HTTP entry point of a project: the service to which a generated scenario sends HTTP requests.
+type HTTPEntryPoint struct {
 	Group string
 	Port  int
 	Path  string
@@ -33,7 +33,7 @@ var (
 
 // findHTTPEntryPoint returns the service that is most likely the project's HTTP entry point, or nil. sets holds the
 // replica sets of the project's stores.
-func (p *project) findHTTPEntryPoint(sets [][]*service) *Front {
+func (p *project) findHTTPEntryPoint(sets [][]*service) *HTTPEntryPoint {
 	stateful := slices.Concat(sets...)
 	others := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool {
 		return s.isJob || s.isIdleContainer() || slices.Contains(stateful, s) || p.isTestRunner(s)
@@ -57,7 +57,7 @@ func (p *project) findHTTPEntryPoint(sets [][]*service) *Front {
 	if best == nil {
 		return nil
 	}
-	f := &Front{Group: best.group, Port: p.draftPort(best), Path: "/", Guessed: true}
+	f := &HTTPEntryPoint{Group: best.group, Port: p.draftPort(best), Path: "/", Guessed: true}
 	if port, path := p.healthURL(best); port == f.Port {
 		f.Path = path
 		// The path may be unusable if the health check sends credentials.

@@ -76,7 +76,7 @@ func (p *project) findImages(services []*service) {
 		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
 	}
 	for _, entry := range p.spec.Images {
-		if _, path := SplitEntry(entry); p.isMissing(path) {
+		if _, path := SplitImageEntry(entry); p.isMissing(path) {
 			msg += "; " + path + " does not exist"
 		}
 	}
@@ -100,7 +100,7 @@ func (p *project) listImages() (all []image.Image) {
 		p.addFieldError("images", "", "%v", err)
 	}
 	for _, entry := range p.spec.Images {
-		name, path := SplitEntry(entry)
+		name, path := SplitImageEntry(entry)
 		if p.isMissing(path) {
 			continue
 		}
@@ -127,8 +127,8 @@ func (p *project) isMissing(path string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// SplitEntry splits an entry of target.images, which has the form PATH or NAME=PATH.
-func SplitEntry(entry string) (name, path string) {
+// SplitImageEntry splits an entry of target.images, which has the form PATH or NAME=PATH.
+func SplitImageEntry(entry string) (name, path string) {
 	if name, path, ok := strings.Cut(entry, "="); ok && !strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "/") {
 		return name, path
 	}
@@ -156,7 +156,7 @@ func (p *project) imageFetchCommands(services, missing []*service) (commands []s
 	}
 	archive := DefaultArchive
 	for _, entry := range slices.Backward(p.spec.Images) {
-		_, path := SplitEntry(entry)
+		_, path := SplitImageEntry(entry)
 		if st, err := os.Stat(resolvePath(p.dir, path)); err != nil {
 			archive = path
 			break

@@ -16,7 +16,7 @@ func registerVariables(env map[string]string) {
 	var s secret.Set
 	for name, value := range env {
 		if value != os.Getenv(name) { // The variables of brownout's own environment are already known.
-			s.Learn(secret.Field{Name: name, Text: value})
+			s.AddFromField(secret.Field{Name: name, Text: value})
 		}
 	}
 	s.Register()
@@ -32,10 +32,10 @@ func (p *project) registerSecrets() {
 	for name, f := range p.Secrets {
 		text := cmp.Or(f.Content, p.Environment[f.Environment], read(f.File))
 		s.Add(name, text)
-		s.Learn(secret.Field{Text: text})
+		s.AddFromField(secret.Field{Text: text})
 	}
 	for _, f := range p.Configs {
-		s.Learn(secret.Field{Text: read(f.File)})
+		s.AddFromField(secret.Field{Text: read(f.File)})
 	}
 	for name := range p.Services {
 		s.Public(name)

@@ -57,7 +57,7 @@ func (p *project) newService(config types.ServiceConfig) *service {
 func groupName(service string) string {
 	name := strings.ToLower(strings.ReplaceAll(service, ".", "-"))
 	// "any" and "nearest" are values of workload.endpoints.
-	if !selector.ValidGroup(name) || name == "any" || name == "nearest" {
+	if !selector.IsValidGroupName(name) || name == "any" || name == "nearest" {
 		name = "svc-" + name
 	}
 	return name[:min(len(name), 60)]

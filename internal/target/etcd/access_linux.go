@@ -73,7 +73,7 @@ func (t *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err
 	if refused := c.accessRefusal(); refused != nil {
 		return refused
 	}
-	if t.Path == "" && !t.statusSeen.Load() && c.socket.Load() != nil && !access.Refused(err) {
+	if t.Path == "" && !t.statusSeen.Load() && c.socket.Load() != nil && !access.IsRefused(err) {
 		return cmp.Or(n.Access().MissingTLS(ctx, inside.Dialer(n), n.Addr(t.port)), normalizeTimeout(err))
 	}
 	return normalizeTimeout(err)

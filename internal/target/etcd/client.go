@@ -31,7 +31,7 @@ func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
 		c := &caller{connect: to.Connect, access: to.Access, staleReads: stale, conns: map[string]*conn{}}
-		c.locker.electionTimeout = kind.Duration(to.Options, optionElection)
+		c.locker.electionTimeout = kind.DurationSetting(to.Options, optionElection)
 		if to.Workload == "watch" {
 			c.options = watchDialOptions
 		}
@@ -75,7 +75,7 @@ func (c *caller) IsOpen(addr string) bool {
 	if conn == nil || conn.GetState() != connectivity.Ready {
 		return false
 	}
-	if conn.timedOut && client.Retransmitting(*conn.socket.Load()) {
+	if conn.timedOut && client.IsRetransmitting(*conn.socket.Load()) {
 		c.drop(addr)
 		return false
 	}
@@ -106,7 +106,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return err
 }
 
-// Leaders implements [client.Asker]. It returns addr if that node is the leader, and no address otherwise.
+// Leaders implements [client.LeaderQuerier]. It returns addr if that node is the leader, and no address otherwise.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (c *caller) drop(addr string) {
 // requireLeader is the request metadata that makes a node without a leader reject a request immediately.
 var requireLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (*caller) Supports(kind history.Kind) bool {
 	return catalog.IsLease(kind) || slices.Contains([]history.Kind{
 		catalog.Range, catalog.Txn, catalog.Compact, catalog.Revision, catalog.Watch, catalog.Poll,
@@ -152,7 +152,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, requireLeader), deadline)
 	defer cancel()
 	if err := c.Open(ctx, addr, deadline); err != nil {
-		return client.Attempt{Result: client.Never, Err: err, Broken: true}
+		return client.Attempt{Result: client.NotApplied, Err: err, Broken: true}
 	}
 	conn := c.conns[addr]
 	var answer catalog.Answer
@@ -165,7 +165,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		}
 		elected := c.maxRaftTerm != 0 && h.GetRaftTerm() > c.maxRaftTerm
 		c.maxRaftTerm = max(c.maxRaftTerm, h.GetRaftTerm())
-		return client.Attempt{Reply: reply, Elected: elected}
+		return client.Attempt{Reply: reply, SawElection: elected}
 	}
 	a := client.Attempt{Err: err}
 	a.Result, a.Broken = classifyError(err, req.Kind.IsRead())

@@ -25,7 +25,7 @@ var etcdBinary = needs.Need{Name: "etcd", External: true, Probe: func() error {
 	if err != nil {
 		return err
 	}
-	return needs.AtLeast(path, version, "3.5")
+	return needs.CheckMinVersion(path, version, "3.5")
 }}
 
 // An etcdProcess is an etcd process that the test starts on the loopback interface.
@@ -93,7 +93,7 @@ func startMembers(t *testing.T, count int) []*etcdProcess {
 
 func newClient(t *testing.T, prefer string, options map[string]string, members ...*etcdProcess) workload.Client {
 	t.Helper()
-	to := workload.Cluster{Prefer: prefer, Options: options}
+	to := workload.Cluster{Routing: prefer, Options: options}
 	for _, m := range members {
 		to.Endpoints = append(to.Endpoints, m.Endpoint)
 	}

@@ -26,7 +26,7 @@ func startCluster(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return targettest.Up(tb, target, cfg), target.(*Server)
+	return targettest.StartCluster(tb, target, cfg), target.(*Server)
 }
 
 // leaderOf returns the cluster's leader.
@@ -45,7 +45,7 @@ func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.No
 func TestExternalClusterStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	t.Parallel()
 	c, target := startCluster(t, cluster.Config{})
-	targettest.Conform(t, c)
+	targettest.CheckFailover(t, c)
 	for _, n := range c.Nodes() {
 		v, err := target.Metrics(t.Context(), n)
 		if err != nil {

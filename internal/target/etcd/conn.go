@@ -50,7 +50,7 @@ func newConn(
 			c.socket.Store(&conn)
 			c.dialErr.Store(nil)
 		}
-		return client.Fast(conn), err
+		return client.NewFastConn(conn), err
 	}
 	cc, err := grpc.NewClient("passthrough:///"+addr, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -77,11 +77,11 @@ func newConn(
 
 // accessRefusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
 func (c *conn) accessRefusal() error {
-	if err := c.dialErr.Load(); err != nil && access.Refused(*err) {
+	if err := c.dialErr.Load(); err != nil && access.IsRefused(*err) {
 		return *err
 	}
 	if socket := c.socket.Load(); socket != nil {
-		return access.RefusalOn(*socket)
+		return access.ConnRefusalError(*socket)
 	}
 	return nil
 }

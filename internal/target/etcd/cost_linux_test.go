@@ -182,7 +182,7 @@ func startSandboxed(b *testing.B, ctx context.Context, name string, cfg cluster.
 		}
 		return st.Usage + telemetry.CPUTime(inits...)
 	}}
-	d.endpoints.Connect, d.endpoints.Endpoints = targettest.Clients(c).Connect, targettest.Clients(c).Endpoints
+	d.endpoints.Connect, d.endpoints.Endpoints = targettest.ClientConfig(c).Connect, targettest.ClientConfig(c).Endpoints
 	return d
 }
 

@@ -29,16 +29,16 @@ type refusal struct {
 
 var refusals = []refusal{
 	{
-		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), client.Never,
+		rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests), client.NotApplied,
 		"before it is proposed, while much is committed and not applied: processInternalRaftRequestOnce",
 	},
 	{
-		rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader), client.Never,
+		rpctypes.ErrorDesc(rpctypes.ErrGRPCNoLeader), client.NotApplied,
 		"before the request is looked at, since we ask for it: newUnaryInterceptor",
 	},
-	{rpctypes.ErrorDesc(rpctypes.ErrGRPCNotCapable), client.Never, "the same, while a cluster comes up"},
+	{rpctypes.ErrorDesc(rpctypes.ErrGRPCNotCapable), client.NotApplied, "the same, while a cluster comes up"},
 	{
-		"raft proposal dropped", client.Never,
+		"raft proposal dropped", client.NotApplied,
 		"by the node's own Raft, which has no leader or hands its lead over: raft.Step; a proposal that was sent on to the leader is dropped in silence",
 	},
 
@@ -59,12 +59,12 @@ var refusals = []refusal{
 // classifyError returns the result of an operation whose request was sent and failed with err. broken is true if the
 // node did not respond at all.
 func classifyError(err error, read bool) (result client.Result, broken bool) {
-	if access.Refused(err) || errors.Is(err, history.ErrAborted) {
+	if access.IsRefused(err) || errors.Is(err, history.ErrAborted) {
 		return client.Refused, false
 	}
 	if e, ok := errors.AsType[loginError](err); ok {
 		_, broken = classifyError(e.error, true)
-		return client.Never, broken
+		return client.NotApplied, broken
 	}
 	st, _ := status.FromError(err)
 	for _, r := range refusals {
@@ -74,12 +74,12 @@ func classifyError(err error, read bool) (result client.Result, broken bool) {
 	}
 	switch st.Code() {
 	case codes.DeadlineExceeded, codes.Canceled:
-		return client.Maybe, true
+		return client.OutcomeUnknown, true
 	case codes.Unavailable: // This code comes from etcd itself, or from gRPC when the connection breaks.
 		broken = !strings.HasPrefix(st.Message(), "etcdserver: ")
 	}
 	if read { // A read changes nothing, so it is always safe to retry.
-		return client.Never, broken
+		return client.NotApplied, broken
 	}
-	return client.Maybe, broken
+	return client.OutcomeUnknown, broken
 }

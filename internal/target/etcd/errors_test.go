@@ -18,8 +18,8 @@ func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 		result client.Result
 		broken bool
 	}
-	notApplied, refused, unknown := classification{result: client.Never}, classification{result: client.Refused}, classification{result: client.Maybe}
-	unknownNoReply, notAppliedNoReply := classification{client.Maybe, true}, classification{client.Never, true}
+	notApplied, refused, unknown := classification{result: client.NotApplied}, classification{result: client.Refused}, classification{result: client.OutcomeUnknown}
+	unknownNoReply, notAppliedNoReply := classification{client.OutcomeUnknown, true}, classification{client.NotApplied, true}
 	for _, tt := range []struct {
 		name        string
 		err         error
@@ -57,7 +57,7 @@ func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 
 func TestEveryKnownRejectionErrorIsDocumentedAndMeansNotApplied(t *testing.T) {
 	for _, r := range refusals {
-		if r.text == "" || r.origin == "" || (r.result != client.Never && r.result != client.Refused) {
+		if r.text == "" || r.origin == "" || (r.result != client.NotApplied && r.result != client.Refused) {
 			t.Errorf("%+v", r)
 		}
 	}

@@ -42,5 +42,5 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 // failoverTime returns the time allowed for electing a new leader. It covers two elections in case of a split vote, and
 // each election timeout is random, up to twice the setting.
 func failoverTime(config map[string]string) time.Duration {
-	return 4 * kind.Duration(config, "election")
+	return 4 * kind.DurationSetting(config, "election")
 }

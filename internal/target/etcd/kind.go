@@ -15,18 +15,18 @@ import (
 var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
 	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
-	Settings: settings, Check: checkSettings, Guarantees: guarantees, Failover: failoverTime,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees, FailoverTime: failoverTime,
 	Actions: []string{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
-	Fixed:     []string{optionReads},
-	Logins:    []string{kind.Password, kind.UserPassword},
-	Workloads: []string{"watch", "lease", "txn"}, Operations: []string{"range", "txn", "compact"},
+	FixedSettings: []string{optionReads},
+	AuthForms:     []string{kind.AuthPassword, kind.AuthUserPassword},
+	Workloads:     []string{"watch", "lease", "txn"}, Operations: []string{"range", "txn", "compact"},
 }
 
 // Recipe builds etcd from its Go module.
 var Recipe = install.Recipe{
-	Name: "etcd", Program: "etcd", Package: "go.etcd.io/etcd/server/v3", Known: []string{"3.5.36", "3.6.17", "3.7.4"},
+	Name: "etcd", Program: "etcd", Package: "go.etcd.io/etcd/server/v3", KnownVersions: []string{"3.5.36", "3.6.17", "3.7.4"},
 }
 
 const linearizable, serializable = "linearizable", "serializable"
@@ -35,34 +35,34 @@ const linearizable, serializable = "linearizable", "serializable"
 // defaults are etcd's, except for "procs".
 var settings = []kind.Setting{
 	{
-		Name: "version", Form: kind.Text, Default: "latest",
+		Name: "version", Type: kind.Text, Default: "latest",
 		Doc: "version or prefix, such as 3.6; latest: the newest built one, else the installed one",
 	},
 	{
-		Name: "reads", Form: kind.Word, Words: []string{linearizable, serializable}, Default: linearizable,
+		Name: "reads", Type: kind.Enum, Choices: []string{linearizable, serializable}, Default: linearizable,
 		Doc: "read consistency; serializable reads are served from any node's local state and may be stale",
 	},
 	{
-		Name: "heartbeat", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(10 * time.Second),
+		Name: "heartbeat", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(10 * time.Second),
 		Default: "100ms", Doc: "heartbeat interval, in whole milliseconds",
 	},
 	{
-		Name: "election", Form: kind.Time, Least: int64(5 * time.Millisecond), Most: int64(50 * time.Second),
+		Name: "election", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(50 * time.Second),
 		Default: "1s", Doc: "election timeout, in whole milliseconds; at least 5 times heartbeat",
 	},
 	{
-		Name: "snapshot_count", Least: 1, Most: 1 << 40, Default: "10000",
+		Name: "snapshot_count", Min: 1, Max: 1 << 40, Default: "10000",
 		Doc: "log entries between snapshots; etcd 3.5's own default is 100000",
 	},
 	{
-		Name: "quota", Form: kind.Bytes, Least: 1 << 16, Most: 1 << 40, Default: "2GiB",
+		Name: "quota", Type: kind.Bytes, Min: 1 << 16, Max: 1 << 40, Default: "2GiB",
 		Doc: "database size above which writes are rejected",
 	},
 	{
-		Name: "procs", Least: 0, Most: 1 << 10, Default: "0",
+		Name: "procs", Min: 0, Max: 1 << 10, Default: "0",
 		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
 	},
-	{Name: "flags", Form: kind.Text, Doc: "extra etcd flags, such as --max-txn-ops=256 --unsafe-no-fsync"},
+	{Name: "flags", Type: kind.Text, Doc: "extra etcd flags, such as --max-txn-ops=256 --unsafe-no-fsync"},
 }
 
 // reservedFlags lists the etcd flags that the "flags" setting must not contain. Each maps to the setting to use
@@ -78,13 +78,13 @@ var reservedFlags = map[string]string{
 }
 
 // checkSettings returns the errors in the heartbeat and election settings, and in the extra flags.
-func checkSettings(config map[string]string) (out []kind.Mistake) {
+func checkSettings(config map[string]string) (out []kind.SettingError) {
 	addError := func(setting, format string, a ...any) {
-		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
+		out = append(out, kind.SettingError{Setting: setting, Msg: fmt.Sprintf(format, a...)})
 	}
 	all := withDefaults(config)
-	heartbeat := kind.Duration(all, "heartbeat")
-	election := kind.Duration(all, "election")
+	heartbeat := kind.DurationSetting(all, "heartbeat")
+	election := kind.DurationSetting(all, "election")
 	if election < 5*heartbeat {
 		at := "election"
 		if config[at] == "" {
@@ -94,7 +94,7 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 			quantity.Duration(heartbeat))
 	}
 	for _, name := range []string{"heartbeat", "election"} {
-		if d := kind.Duration(all, name); d%time.Millisecond != 0 {
+		if d := kind.DurationSetting(all, name); d%time.Millisecond != 0 {
 			addError(name, "%s %s is not in whole milliseconds", name, quantity.Duration(d))
 		}
 	}

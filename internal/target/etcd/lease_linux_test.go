@@ -9,5 +9,5 @@ import (
 func TestExternalLeaseCanBeAcquiredRenewedAndReleased(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)
-	targettest.Leases(t, newClient(t, "leader", nil, members...), newClient(t, "leader", nil, members...))
+	targettest.CheckLeases(t, newClient(t, "leader", nil, members...), newClient(t, "leader", nil, members...))
 }

@@ -139,7 +139,7 @@ func (l *login) interceptUnary(
 	case isTokenRejected(err):
 		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
 	case isPermissionDenied(err):
-		return access.Forbidden(l.addr, path.Base(method)+": "+status.Convert(err).Message())
+		return access.NewForbiddenError(l.addr, path.Base(method)+": "+status.Convert(err).Message())
 	}
 	return err
 }
@@ -164,7 +164,7 @@ func checkReadAccess(ctx context.Context, cc *grpc.ClientConn, key string) error
 	return err
 }
 
-// Admit implements [client.Admitter]. It tests the client's credentials by reading key.
+// Admit implements [client.AccessChecker]. It tests the client's credentials by reading key.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	deadline, _ := ctx.Deadline()
 	if err := c.Open(ctx, addr, deadline); err != nil {

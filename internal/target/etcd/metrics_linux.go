@@ -30,13 +30,13 @@ var scrapedSeries = map[string]metricMapping{
 	"etcd_disk_backend_commit_duration_seconds_count": {run.EtcdCommits, 1},
 	"etcd_disk_backend_commit_duration_seconds_sum":   {run.EtcdCommitTime, 1e9},
 	"etcd_disk_wal_write_bytes_total":                 {run.KVStoreBytes, 1},
-	"etcd_server_proposals_pending":                   {run.EtcdPending, 1},
-	"etcd_server_proposals_failed_total":              {run.EtcdFailed, 1},
-	"etcd_server_leader_changes_seen_total":           {run.EtcdLeaders, 1},
+	"etcd_server_proposals_pending":                   {run.EtcdProposalsPending, 1},
+	"etcd_server_proposals_failed_total":              {run.EtcdProposalsFailed, 1},
+	"etcd_server_leader_changes_seen_total":           {run.EtcdLeaderChanges, 1},
 	"etcd_server_slow_apply_total":                    {run.EtcdSlowApplies, 1},
 	"etcd_server_slow_read_indexes_total":             {run.EtcdSlowReads, 1},
 	"etcd_server_heartbeat_send_failures_total":       {run.EtcdHeartbeatsLate, 1},
-	"etcd_mvcc_db_total_size_in_bytes":                {run.EtcdDatabase, 1},
+	"etcd_mvcc_db_total_size_in_bytes":                {run.EtcdDatabaseBytes, 1},
 	"process_resident_memory_bytes":                   {run.EtcdMemory, 1},
 	"go_goroutines":                                   {run.KVGoroutines, 1},
 	"go_memstats_heap_alloc_bytes":                    {run.KVHeap, 1},
@@ -80,7 +80,7 @@ func (s *scraper) scrapeIfDue(ctx context.Context, n *cluster.Node, v map[string
 	if len(n.Peers()) > 9 { // A response has histograms for each peer, so scrape large clusters less often.
 		node.nextScrape = node.nextScrape.Add(scrapeInterval)
 	}
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	text, err := node.Get(ctx)
 	if err != nil {

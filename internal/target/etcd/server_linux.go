@@ -37,7 +37,7 @@ type Server struct {
 	kind.Installed
 	port    int // the port on which the nodes serve clients
 	metrics scraper
-	http    inside.HTTP
+	http    inside.HTTPClient
 
 	statusSeen  atomic.Bool // set once any node has reported its status
 	authMu      sync.Mutex  // authMu is held while enableAuth turns on authentication.
@@ -52,8 +52,8 @@ type Server struct {
 	maxCompactedRevision int64 // the highest compacted revision that Digests has seen
 }
 
-// Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
-func Speaking(port int) *Server {
+// NewStatusServer returns a Server that only queries the status of a program that speaks etcd's protocol on port.
+func NewStatusServer(port int) *Server {
 	return &Server{port: port, conns: map[string]*conn{}, everStarted: map[string]bool{}, joinClusterFlags: map[string]string{}}
 }
 
@@ -62,7 +62,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	t := Speaking(clientPort)
+	t := NewStatusServer(clientPort)
 	t.Config = withDefaults(p.Config)
 	t.Find = Recipe.Find
 	var err error
@@ -166,7 +166,7 @@ func httpURL(a netip.Addr, port int) string {
 }
 
 func settingInMilliseconds(config map[string]string, name string) string {
-	return strconv.FormatInt(kind.Duration(config, name).Milliseconds(), 10)
+	return strconv.FormatInt(kind.DurationSetting(config, name).Milliseconds(), 10)
 }
 
 // Status implements [cluster.Target]. etcd responds only after its cluster has had a leader.
@@ -196,7 +196,7 @@ func raftRoleOf(st *pb.StatusResponse) string {
 
 // queryStatus returns a node's status and the name of its leader, or "" if it has no leader.
 func (t *Server) queryStatus(ctx context.Context, n *cluster.Node) (st *pb.StatusResponse, leader string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	c, err := t.conn(n)
 	if err != nil {
@@ -249,7 +249,7 @@ func (t *Server) conn(n *cluster.Node) (*conn, error) {
 	}
 	timeout := handshakeTimeout
 	if n.Access().HasTLS() {
-		timeout = inside.Within
+		timeout = inside.QueryTimeout
 	}
 	c, err := newConn(n.Addr(t.port), n.Access(), inside.Dialer(n), timeout, grpc.WithIdleTimeout(idleTimeout))
 	if err == nil {
@@ -260,7 +260,7 @@ func (t *Server) conn(n *cluster.Node) (*conn, error) {
 
 // Digests implements [cluster.Replicated]. It returns a hash of all keys and their history.
 func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, 10*inside.QueryTimeout)
 	defer cancel()
 	c, err := t.conn(n)
 	if err != nil {

@@ -26,7 +26,7 @@ func dialFuncFor(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	return to.Access.DialAny(to.Connect)
 }
 
-// Admit implements [client.Admitter]. It returns an [access.RefusedError] if the server refuses the credentials or the
+// Admit implements [client.AccessChecker]. It returns an [access.RefusedError] if the server refuses the credentials or the
 // TLS settings of a request. It sends a request with possible side effects only after the server has refused a HEAD
 // request for the same path.
 //
@@ -46,7 +46,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 			status, failed = c.send(ctx, addr, deadline, r, op)
 		}
 		switch {
-		case access.Refused(failed.Err):
+		case access.IsRefused(failed.Err):
 			return failed.Err
 		case failed.Err != nil:
 			return c.access.MissingTLS(ctx, c.dialPlain, addr)
@@ -66,7 +66,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 func (c *caller) loginRefusedError(addr string, r plan.HTTPRequest) error {
 	answer := "HTTP 401 to the request " + r.Name
 	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
-		if secret.Named(name) {
+		if secret.IsSecretName(name) {
 			return &access.RefusedError{
 				What:   addr + " refused the login (" + answer + ")",
 				Remedy: "correct the header " + name + " in workload.requests or workload.headers",

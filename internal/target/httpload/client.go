@@ -81,7 +81,7 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 	return c, nil
 }
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (c *caller) Supports(kind history.Kind) bool {
 	_, ok := c.requests[kind]
 	return ok
@@ -112,12 +112,12 @@ func (c *caller) send(
 		return 0, client.Attempt{Result: client.Refused, Err: err}
 	}
 	var resp *http.Response
-	sent, err := c.Ask(ctx, addr, deadline, c.out.Bytes(), func(in *bufio.Reader) (err error) {
+	sent, err := c.RoundTrip(ctx, addr, deadline, c.out.Bytes(), func(in *bufio.Reader) (err error) {
 		resp, err = c.readResponse(in, req)
 		return err
 	})
 	if err != nil {
-		return 0, client.NoReply(sent, err)
+		return 0, client.NoReplyAttempt(sent, err)
 	}
 	if req.Close || resp.Close || resp.StatusCode == http.StatusSwitchingProtocols || c.in.Buffered() > 0 {
 		c.Drop(addr)
@@ -142,7 +142,7 @@ func (c *caller) readResponse(in io.Reader, req *http.Request) (*http.Response, 
 	}
 }
 
-// attemptForStatus converts a response status to an Attempt. It never returns [client.Never], because the client would
+// attemptForStatus converts a response status to an Attempt. It never returns [client.NotApplied], because the client would
 // then send the request again.
 func (c *caller) attemptForStatus(r plan.HTTPRequest, status int) client.Attempt {
 	if acceptsStatus(r, status) || (c.isProbe && status < http.StatusInternalServerError) {
@@ -150,7 +150,7 @@ func (c *caller) attemptForStatus(r plan.HTTPRequest, status int) client.Attempt
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 	}
 	a := client.Attempt{
-		Result: client.Maybe,
+		Result: client.OutcomeUnknown,
 		Err:    fmt.Errorf("%s: HTTP %d %s", r.Name, status, http.StatusText(status)),
 	}
 	// Only reads and 4xx responses certainly had no effect. After any other status, such as a proxy's 504, the

@@ -57,7 +57,7 @@ func operationID(op history.Request) int64 {
 	rest := strings.TrimPrefix(op.Value, "v")
 	padding := strings.TrimLeft(rest, "0123456789")
 	id, _ := strconv.ParseInt(strings.TrimSuffix(rest, padding), 10, 64)
-	return id % history.Again
+	return id % history.RetryIDStep
 }
 
 // isRead reports whether HTTP defines the request's method as free of side effects.
@@ -91,11 +91,11 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 	return req, nil
 }
 
-// Check validates every field of a request except its name. In each returned [kind.Mistake], Setting names a field of
+// Check validates every field of a request except its name. In each returned [kind.SettingError], Setting names a field of
 // the request.
-func Check(r plan.HTTPRequest) (out []kind.Mistake) {
+func Check(r plan.HTTPRequest) (out []kind.SettingError) {
 	addMistake := func(field, hint, format string, a ...any) {
-		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
+		out = append(out, kind.SettingError{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
 	sample := history.Request{Key: "k0", Value: "v1"}
 	if !httpTokenPattern().MatchString(r.Method) || r.Method == http.MethodConnect {

@@ -18,8 +18,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// Within is the timeout of a query. A query needs a timeout because the node may be frozen.
-const Within = 500 * time.Millisecond
+// QueryTimeout is the timeout of a query. A query needs a timeout because the node may be frozen.
+const QueryTimeout = 500 * time.Millisecond
 
 // Dial opens a connection to an address in the node's own namespace. It replaces an earlier IPv4 address of the node
 // with the current one, so that a client that reconnects automatically still reaches the node.
@@ -36,8 +36,8 @@ func Dialer(n *cluster.Node) access.DialFunc {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) { return Dial(ctx, n, addr) }
 }
 
-// HTTP is a client with keep-alive connections to each node. The zero value is ready for concurrent use.
-type HTTP struct {
+// HTTPClient is a client with keep-alive connections to each node. The zero value is ready for concurrent use.
+type HTTPClient struct {
 	mu      sync.Mutex
 	clients map[string]*http.Client // keyed by node name
 }
@@ -50,7 +50,7 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string {
-	return fmt.Sprintf("GET %s: %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), secret.Cut(e.Text, 200))
+	return fmt.Sprintf("GET %s: %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), secret.MaskAndTruncate(e.Text, 200))
 }
 
 // maxBodyBytes limits how much of a response body is read.
@@ -58,8 +58,8 @@ const maxBodyBytes = 16 << 20
 
 // Get returns the response body for url, whose host must be an IP address. It uses the node's credentials and TLS
 // settings.
-func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, Within)
+func (h *HTTPClient) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -81,7 +81,7 @@ func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, er
 	return b, nil
 }
 
-func (h *HTTP) client(n *cluster.Node) *http.Client {
+func (h *HTTPClient) client(n *cluster.Node) *http.Client {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c, ok := h.clients[n.Name()]

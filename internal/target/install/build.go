@@ -52,7 +52,7 @@ func (r Recipe) Build(ctx context.Context, version string, progress io.Writer) (
 	}
 	if err := g.run(ctx, "get", r.Package+"@v"+version); err != nil {
 		return Program{}, fmt.Errorf("get %s %s: %w (known to work: %s)", name, version, err,
-			strings.Join(r.Known, ", "))
+			strings.Join(r.KnownVersions, ", "))
 	}
 	made := filepath.Join(work, r.Program)
 	if err := g.run(ctx, "build", "-trimpath", "-o", made, r.Package); err != nil {

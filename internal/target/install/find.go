@@ -55,8 +55,8 @@ type Program struct {
 	Path    string `json:"path"`
 }
 
-// Built returns the built programs of the recipe called name, oldest version first.
-func Built(name string) (all []Program) {
+// ListBuilt returns the built programs of the recipe called name, oldest version first.
+func ListBuilt(name string) (all []Program) {
 	for _, dir := range searchDirs() {
 		files, _ := os.ReadDir(dir) // The directory may not exist.
 		for _, f := range files {
@@ -77,7 +77,7 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 		version = ""
 	}
 	var others []string
-	for _, p := range slices.Backward(Built(r.Name)) {
+	for _, p := range slices.Backward(ListBuilt(r.Name)) {
 		if versionMatches(version, p.Version) {
 			return p.Path, p.Version, checkArchitecture(p.Path)
 		}
@@ -105,7 +105,7 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 	if err != nil && !errors.Is(err, exec.ErrNotFound) {
 		what += fmt.Sprintf(" (%v)", err)
 	}
-	return "", "", kind.Missing("%s: brownout target build %s", what, build)
+	return "", "", kind.NewMissingError("%s: brownout target build %s", what, build)
 }
 
 // versionQueryTimeout limits how long a program may take to print its version.
@@ -147,7 +147,7 @@ func checkArchitecture(path string) error {
 		return nil
 	}
 	if want, ok := elfMachines[runtime.GOARCH]; ok && f.Machine != want {
-		return kind.Missing("%s is built for %v, but this host is %s: remove it and build it here",
+		return kind.NewMissingError("%s is built for %v, but this host is %s: remove it and build it here",
 			path, f.Machine, runtime.GOARCH)
 	}
 	return nil

@@ -37,7 +37,7 @@ func TestNewestVersionMatchingAPrefixIsSelected(t *testing.T) {
 	}
 }
 
-var etcdRecipe = Recipe{Name: "etcd", Program: "etcd", Known: []string{"3.5.36", "3.6.17", "3.7.4"}}
+var etcdRecipe = Recipe{Name: "etcd", Program: "etcd", KnownVersions: []string{"3.5.36", "3.6.17", "3.7.4"}}
 
 func TestResolveVersionErrorListsKnownVersions(t *testing.T) {
 	r := etcdRecipe
@@ -156,7 +156,7 @@ func TestBuildCompilesFromModuleProxyAndReusesTheResult(t *testing.T) {
 	tool, err := findGo(t.Context(), goCandidates(), goEnv())
 	needs.Supported(t, err)
 	const module = "example.com/store"
-	store := Recipe{Name: "store", Program: "stored", Package: module, Known: []string{"1.2.3"}}
+	store := Recipe{Name: "store", Program: "stored", Package: module, KnownVersions: []string{"1.2.3"}}
 	dir := filepath.Join(t.TempDir(), "targets")
 	t.Setenv(DirEnv, dir)
 	t.Setenv("GOMODCACHE", filepath.Join(t.TempDir(), "mod"))

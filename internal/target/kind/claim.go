@@ -2,8 +2,8 @@ package kind
 
 import "brownout/internal/run"
 
-// PowerCuts lists the fault kinds that drop unsynced data.
-var PowerCuts = []string{"power.loss", "disk.torn"}
+// PowerLossFaults lists the fault kinds that drop unsynced data.
+var PowerLossFaults = []string{"power.loss", "disk.torn"}
 
 // Promised returns a claim that the store documents a guarantee, which holds except after the given faults.
 func Promised(text string, except ...string) run.Claim {

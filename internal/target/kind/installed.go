@@ -91,8 +91,8 @@ func (t *Installed) GoEnv(n *cluster.Node) []string {
 	return []string{"GOMAXPROCS=" + strconv.Itoa(procs)}
 }
 
-// Missing returns an error for a program that is absent or unusable. It matches [errors.ErrUnsupported].
-func Missing(format string, a ...any) error { return missingError(fmt.Sprintf(format, a...)) }
+// NewMissingError returns an error for a program that is absent or unusable. It matches [errors.ErrUnsupported].
+func NewMissingError(format string, a ...any) error { return missingError(fmt.Sprintf(format, a...)) }
 
 type missingError string
 

@@ -22,43 +22,43 @@ type Kind struct {
 	Settings []Setting // the fields that target.config accepts
 
 	// Check validates the settings in combination. It may be nil.
-	Check func(config map[string]string) []Mistake
-	// Cache lists the fields of target.downstream. It is nil if the target cannot write through to a cache.
-	Cache []Setting
-	// Admin lists the endpoints of the target's admin socket, which some faults and fixes need. See
+	Check func(config map[string]string) []SettingError
+	// CacheSettings lists the fields of target.downstream. It is nil if the target cannot write through to a cache.
+	CacheSettings []Setting
+	// AdminPaths lists the endpoints of the target's admin socket, which some faults and fixes need. See
 	// [cluster.Administered].
-	Admin []string
+	AdminPaths []string
 	// Workloads lists the workload kinds other than kv that the target's client supports. Operations lists the optional
 	// operations that the client supports.
 	Workloads, Operations []string
 	// Actions lists the operator actions that the target implements, other than exec and a plain node.restart, which
 	// every target supports.
 	Actions []string
-	// Refuses explains why one of Actions does not work with config, which includes the defaults. It returns an empty
+	// WhyUnsupported explains why one of Actions does not work with config, which includes the defaults. It returns an empty
 	// msg if the action works. The field may be nil.
-	Refuses func(action string, config map[string]string, nodes int) (msg, hint string)
-	// NoRejoin explains why member.add cannot bring back a removed node. It is empty if a removed node can rejoin.
-	NoRejoin string
-	// Fixed lists the settings that a restart cannot change. A nil list means that a restart cannot change any setting.
-	Fixed []string
+	WhyUnsupported func(action string, config map[string]string, nodes int) (msg, hint string)
+	// NoRejoinReason explains why member.add cannot bring back a removed node. It is empty if a removed node can rejoin.
+	NoRejoinReason string
+	// FixedSettings lists the settings that a restart cannot change. A nil list means that a restart cannot change any setting.
+	FixedSettings []string
 
-	// Logins lists the forms of target.auth that brownout can configure on the target's nodes. If the list is empty,
+	// AuthForms lists the forms of target.auth that brownout can configure on the target's nodes. If the list is empty,
 	// the target does not support TLS either.
-	Logins []string
+	AuthForms []string
 
 	// Guarantees returns the guarantees that the store documents for config, which includes the defaults. It is nil if
 	// the scenario must declare the guarantees.
 	Guarantees func(config map[string]string, nodes int) run.Guarantees
-	// Failover returns how long the store's own timeouts may delay its recovery. It is nil if no setting affects that
+	// FailoverTime returns how long the store's own timeouts may delay its recovery. It is nil if no setting affects that
 	// delay.
-	Failover func(config map[string]string) time.Duration
+	FailoverTime func(config map[string]string) time.Duration
 }
 
-// The forms of credentials that target.auth can hold, for [Kind.Logins].
+// The forms of credentials that target.auth can hold, for [Kind.AuthForms].
 const (
-	Password     = "password"
-	UserPassword = "user and password"
-	Token        = "token"
+	AuthPassword     = "password"
+	AuthUserPassword = "user and password"
+	AuthToken        = "token"
 )
 
 // A Constructor returns the target for a plan. Relative paths in the plan are resolved against dir.
@@ -66,7 +66,7 @@ type Constructor func(t plan.Target, dir string) (cluster.Target, error)
 
 // Validate returns all errors in config, both in individual settings and in their combination.
 func (k Kind) Validate(config map[string]string) error {
-	mistakes := Check(k.Settings, config, k.Name)
+	mistakes := CheckSettings(k.Settings, config, k.Name)
 	if k.Check != nil {
 		mistakes = append(mistakes, k.Check(config)...)
 	}
@@ -105,8 +105,8 @@ type FieldError struct {
 func (e *FieldError) Error() string { return "target." + e.Field + ": " + e.Err.Error() }
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// A Mistake is a validation error in a setting.
-type Mistake struct {
+// A SettingError is a validation error in a setting.
+type SettingError struct {
 	Setting   string
 	Msg, Hint string
 }
@@ -122,5 +122,5 @@ func findSetting(all []Setting, name string) (Setting, bool) {
 	return all[i], true
 }
 
-// Serves reports whether the target's nodes serve path on their admin socket.
-func (k Kind) Serves(path string) bool { return slices.Contains(k.Admin, path) }
+// ServesAdminPath reports whether the target's nodes serve path on their admin socket.
+func (k Kind) ServesAdminPath(path string) bool { return slices.Contains(k.AdminPaths, path) }

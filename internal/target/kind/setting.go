@@ -12,27 +12,27 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Form is the type of a setting's value.
-type Form int
+// A ValueType is the type of a setting's value.
+type ValueType int
 
 // The types that a setting's value can have.
 const (
-	Count Form = iota // an integer, such as 8 or 2k
-	Word              // one of the values in [Setting.Words]
-	Time              // a duration, such as 20ms
-	Bytes             // a size, such as 64MiB
-	Text              // any text that is not blank
+	Count ValueType = iota // an integer, such as 8 or 2k
+	Enum                   // one of the values in [Setting.Choices]
+	Time                   // a duration, such as 20ms
+	Bytes                  // a size, such as 64MiB
+	Text                   // any text that is not blank
 )
 
 // A Setting is one field of target.config.
 type Setting struct {
 	Name, Doc string
-	Form      Form
-	Words     []string
+	Type      ValueType
+	Choices   []string
 	// These fields are the minimum and the maximum value, as a count, a size in bytes or a duration in nanoseconds. The
 	// value is unbounded if both are 0.
-	Least, Most int64
-	Default     string
+	Min, Max int64
+	Default  string
 }
 
 // An Error describes an invalid value of a setting, with a hint on how to correct it.
@@ -46,11 +46,11 @@ func (e *Error) Error() string { return e.Msg }
 // Canonical validates the value t and returns it in the form that targets read. For example, a size becomes a number of
 // bytes.
 func (s Setting) Canonical(t string) (string, error) {
-	switch s.Form {
-	case Word:
-		if !slices.Contains(s.Words, t) {
-			similar := nearest.Suggest(t, s.Words)
-			msg := fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Words, ", "))
+	switch s.Type {
+	case Enum:
+		if !slices.Contains(s.Choices, t) {
+			similar := nearest.Suggest(t, s.Choices)
+			msg := fmt.Sprintf("%q is not one of %s", t, strings.Join(s.Choices, ", "))
 			return "", &Error{msg, similar.Hint(), similar}
 		}
 		return t, nil
@@ -62,26 +62,26 @@ func (s Setting) Canonical(t string) (string, error) {
 	case Time:
 		v, err := quantity.ParseDuration(t)
 		if err == nil && !s.inRange(int64(v)) {
-			err = fmt.Errorf("%s is not in %s..%s", t, quantity.Duration(time.Duration(s.Least)),
-				quantity.Duration(time.Duration(s.Most)))
+			err = fmt.Errorf("%s is not in %s..%s", t, quantity.Duration(time.Duration(s.Min)),
+				quantity.Duration(time.Duration(s.Max)))
 		}
 		return quantity.Duration(v), err
 	case Count, Bytes:
 	}
 	v, err := s.parseNumber(t)
 	if err == nil && !s.inRange(v) {
-		err = fmt.Errorf("%s is not in %d..%d", t, s.Least, s.Most)
+		err = fmt.Errorf("%s is not in %d..%d", t, s.Min, s.Max)
 	}
 	return strconv.FormatInt(v, 10), err
 }
 
 func (s Setting) inRange(v int64) bool {
-	return (s.Least == 0 && s.Most == 0) || (v >= s.Least && v <= s.Most)
+	return (s.Min == 0 && s.Max == 0) || (v >= s.Min && v <= s.Max)
 }
 
 // parseNumber parses a count or a size. A size may be a bare number of bytes, which is its canonical form.
 func (s Setting) parseNumber(t string) (int64, error) {
-	if s.Form == Bytes {
+	if s.Type == Bytes {
 		if v, err := strconv.ParseInt(t, 10, 64); err == nil {
 			return v, nil
 		}
@@ -90,16 +90,16 @@ func (s Setting) parseNumber(t string) (int64, error) {
 	return quantity.ParseCount(t)
 }
 
-// Check validates each setting of config individually. targetName is used in error messages.
-func Check(known []Setting, config map[string]string, targetName string) (out []Mistake) {
+// CheckSettings validates each setting of config individually. targetName is used in error messages.
+func CheckSettings(known []Setting, config map[string]string, targetName string) (out []SettingError) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		s, ok := findSetting(known, name)
 		if !ok {
-			out = append(out, Mistake{Setting: name, Msg: fmt.Sprintf("unknown setting %q of %s", name, targetName)})
+			out = append(out, SettingError{Setting: name, Msg: fmt.Sprintf("unknown setting %q of %s", name, targetName)})
 			continue
 		}
 		if _, err := s.Canonical(config[name]); err != nil {
-			m := Mistake{Setting: name, Msg: err.Error()}
+			m := SettingError{Setting: name, Msg: err.Error()}
 			if e, ok := err.(*Error); ok {
 				m.Hint = e.Hint
 			}
@@ -109,8 +109,8 @@ func Check(known []Setting, config map[string]string, targetName string) (out []
 	return out
 }
 
-// Duration returns a setting as a duration, or 0 if it is absent or invalid.
-func Duration(config map[string]string, name string) time.Duration {
+// DurationSetting returns a setting as a duration, or 0 if it is absent or invalid.
+func DurationSetting(config map[string]string, name string) time.Duration {
 	v, err := quantity.ParseDuration(config[name])
 	if err != nil {
 		return 0

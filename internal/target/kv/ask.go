@@ -22,10 +22,10 @@ type Answer struct {
 	Call, Return int64  // send and receive times in ns, on the host's monotonic clock
 }
 
-// Ask sends a command to the node that serves its key. words holds the command's name and arguments, and words[1] is
+// SendCommand sends a command to the node that serves its key. words holds the command's name and arguments, and words[1] is
 // the key. The function first finds and connects to that node with a read-only command, so the timing is that of a
 // client that already knows the cluster.
-func Ask(
+func SendCommand(
 	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string,
 ) (Answer, error) {
 	if len(words) < 2 {
@@ -79,9 +79,9 @@ func sendToNode(
 	if r.Kind == '-' {
 		return a, "", fmt.Errorf("%s: %s", addr, r.Text)
 	}
-	a = Answer{Addr: addr, Call: clock.Raw()}
+	a = Answer{Addr: addr, Call: clock.MonotonicNow()}
 	r, err = send(words...)
-	a.Return = clock.Raw()
+	a.Return = clock.MonotonicNow()
 	if err != nil {
 		return a, "", err
 	}
@@ -93,7 +93,7 @@ func sendToNode(
 	return a, "", nil
 }
 
-// maxRedirects limits how many redirects [Ask] follows from one starting node.
+// maxRedirects limits how many redirects [SendCommand] follows from one starting node.
 const maxRedirects = 3
 
 // redirectTarget returns the address in a -MOVED reply. ok is false for any other reply, and for an address that is not

@@ -35,7 +35,7 @@ const (
 	readsLocal  = "local"
 )
 
-// Leaders implements [client.Asker]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. When
+// Leaders implements [client.LeaderQuerier]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. When
 // nodes serve reads locally, Leaders also sends CLUSTER INFO to rule out that case.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
@@ -46,7 +46,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 		request = slices.Concat(info, request, info)
 		answers = []*resp.Reply{&before, &list, &after}
 	}
-	_, err := c.Ask(ctx, addr, deadline, request, resp.Into(answers...))
+	_, err := c.RoundTrip(ctx, addr, deadline, request, resp.ReadInto(answers...))
 	switch {
 	case err != nil:
 		return nil, err
@@ -85,12 +85,12 @@ type caller struct {
 	requestBuf []byte
 }
 
-// Encode implements [client.Simple].
+// Encode implements [client.DirectCaller].
 func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
 	return c.To(addr), resp.AppendRequest(b, req, "CAS")
 }
 
-// Decode implements [client.Simple].
+// Decode implements [client.DirectCaller].
 func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, error) {
 	return resp.ReadResult(req, in)
 }
@@ -99,9 +99,9 @@ func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, err
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	c.requestBuf = resp.AppendRequest(c.requestBuf[:0], req, "CAS")
 	var r resp.Reply
-	sent, err := c.Ask(ctx, addr, deadline, c.requestBuf, resp.Into(&r))
+	sent, err := c.RoundTrip(ctx, addr, deadline, c.requestBuf, resp.ReadInto(&r))
 	if err != nil {
-		return client.NoReply(sent, err)
+		return client.NoReplyAttempt(sent, err)
 	}
 	rep, err := resp.Decode(req, r)
 	if err == nil {
@@ -109,11 +109,11 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	}
 	a := client.Attempt{Result: classifyFailure(r), Err: err}
 	// The reply belongs to another request, so all later replies on this connection would be mismatched too.
-	if a.Result == client.Maybe && r.Kind != '-' {
+	if a.Result == client.OutcomeUnknown && r.Kind != '-' {
 		c.Drop(addr)
 	}
 	// The reply has the form "MOVED slot host:port".
-	if f := strings.Fields(r.Text); a.Result == client.Moved && len(f) == 3 {
+	if f := strings.Fields(r.Text); a.Result == client.Redirected && len(f) == 3 {
 		a.To = c.to.EndpointAt(f[2])
 	}
 	return a
@@ -123,17 +123,17 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 // codes.
 func classifyFailure(r resp.Reply) client.Result {
 	if r.Kind != '-' {
-		return client.Maybe
+		return client.OutcomeUnknown
 	}
 	switch word, _, _ := strings.Cut(r.Text, " "); word {
 	case "MOVED":
-		return client.Moved
+		return client.Redirected
 	case "UNAVAIL":
-		return client.Never
+		return client.NotApplied
 	case "ERR", "NOSESSION", "NOPROTO":
 		return client.Refused
 	}
-	return client.Maybe // This covers UNKNOWN and any unrecognized error code.
+	return client.OutcomeUnknown // This covers UNKNOWN and any unrecognized error code.
 }
 
 // ShardOf implements [client.Sharder].

@@ -59,15 +59,15 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 			Timeout: time.Second,
 		},
 		Target: Kind.Name, Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, End: 1200 * time.Millisecond,
-		Spool: filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
+		SpoolPath: filepath.Join(dir, "history.bin"), HistoryPath: filepath.Join(dir, "history.jsonl"),
 	}
 	dialed := g.Dial(t.Context(), spec)
-	spec.Zero = clock.Raw()
+	spec.ClockZero = clock.MonotonicNow()
 	rep, err := g.Run(t.Context(), spec)
 	if err := errors.Join(dialed, err, g.Finish(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	f, err := os.Open(spec.History)
+	f, err := os.Open(spec.HistoryPath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestClientSendsTheRestOfAPartiallyWrittenRequest(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	c.Do(ctx, history.Request{Kind: history.Get, Key: "k"})
-	req, direct := history.Request{Kind: history.Put, Key: "k", Value: "v"}, c.(workload.Director).Direct()
+	req, direct := history.Request{Kind: history.Put, Key: "k", Value: "v"}, c.(workload.DirectProvider).Direct()
 	fd, request := direct.Prepare(req, nil)
 	direct.Resume(time.Now(), epoll.Send(fd, request[:len(request)/2]), nil)
 	if rep := c.Do(ctx, req); rep.Outcome != history.OK || strings.Join(s.commands(), ",") != "GET k,SET k v" {

@@ -154,7 +154,7 @@ func newClientFor(t *testing.T, prefer string, servers ...*fakeKV) workload.Clie
 	for i, s := range servers {
 		endpoints = append(endpoints, workload.Endpoint{Node: "n" + strconv.Itoa(i+1), Addr: s.addr()})
 	}
-	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Prefer: prefer})
+	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Routing: prefer})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,7 +279,7 @@ func TestClientTracksLeaderPerShard(t *testing.T) {
 	for i, s := range servers {
 		endpoints = append(endpoints, workload.Endpoint{Node: "n" + strconv.Itoa(i+1), Addr: s.addr()})
 	}
-	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Shards: shards, Prefer: "leader"})
+	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Shards: shards, Routing: "leader"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -312,7 +312,7 @@ func TestClientReadsFromLeaderEvenIfFollowersServeReads(t *testing.T) {
 	endpoints := []workload.Endpoint{{Node: "n1", Addr: behind.addr()}, {Node: "n2", Addr: leader.addr()}}
 	for reads, want := range map[string]string{"local": "n2", "": "n1"} {
 		c, err := NewDialer().Dial(t.Context(),
-			workload.Cluster{Endpoints: endpoints, Prefer: "leader", Options: map[string]string{"reads": reads}})
+			workload.Cluster{Endpoints: endpoints, Routing: "leader", Options: map[string]string{"reads": reads}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -393,11 +393,11 @@ func TestDialValidatesRoutingModeAndEndpoints(t *testing.T) {
 		bad    bool
 	}{{"leader", false}, {"any", false}, {"nearest", false}, {"n1", false}, {"", false}, {"n9", true}, {"follower", true}} {
 		if _, err := NewDialer().Dial(t.Context(),
-			workload.Cluster{Endpoints: e, Prefer: tt.prefer}); (err != nil) != tt.bad {
+			workload.Cluster{Endpoints: e, Routing: tt.prefer}); (err != nil) != tt.bad {
 			t.Errorf("Dial %q: %v", tt.prefer, err)
 		}
 	}
-	if _, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: nil, Prefer: "leader"}); err == nil {
+	if _, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: nil, Routing: "leader"}); err == nil {
 		t.Error("Dial without endpoints succeeded")
 	}
 }
@@ -415,7 +415,7 @@ func BenchmarkPut(b *testing.B) {
 		}
 	}()
 	c, err := NewDialer().Dial(b.Context(),
-		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, Prefer: "leader"})
+		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, Routing: "leader"})
 	if err != nil {
 		b.Fatal(err)
 	}

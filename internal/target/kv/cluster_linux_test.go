@@ -30,7 +30,7 @@ func telemetrySources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 	for _, n := range c.Nodes() {
 		nodes = append(nodes, telemetry.Node{
 			Name: n.Name(), Group: n.Group(), Pids: n.Pids, NetNS: n.NetNS(), Peers: peers,
-			Admin: func(ctx context.Context) (map[string]float64,
+			TargetMetrics: func(ctx context.Context) (map[string]float64,
 				error,
 			) {
 				return n.Target().(*Server).Metrics(ctx, n)
@@ -46,7 +46,7 @@ func telemetrySources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 		t.Cleanup(func() { closing() })
 		all = append(all, s...)
 	}
-	host, err := telemetry.NewHost(func() time.Duration {
+	host, err := telemetry.NewHostMonitor(func() time.Duration {
 		st, err := c.Group().Stat()
 		if err != nil {
 			return 0
@@ -67,7 +67,7 @@ func TestRealClusterFailsOverUnderLoadWithTelemetry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := targettest.Up(t, target, cluster.Config{})
+	c := targettest.StartCluster(t, target, cluster.Config{})
 	checkHostsFileAddrs(t, t.Context(), c)
 	var wg sync.WaitGroup
 	sampled, conns := map[string]map[string]float64{}, 0.0
@@ -75,7 +75,7 @@ func TestRealClusterFailsOverUnderLoadWithTelemetry(t *testing.T) {
 	defer stop()
 	all := telemetrySources(t, c)
 	wg.Go(func() {
-		s := telemetry.Sampler{Clock: clock.At(clock.Raw())}
+		s := telemetry.Sampler{Clock: clock.NewWithZero(clock.MonotonicNow())}
 		if err := s.Run(watch, all, func(sm run.Sample) error {
 			if len(sm.Values) > 1 {
 				sampled[sm.Node+" "+sm.Source] = sm.Values
@@ -86,7 +86,7 @@ func TestRealClusterFailsOverUnderLoadWithTelemetry(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	targettest.Conform(t, c)
+	targettest.CheckFailover(t, c)
 	stop()
 	wg.Wait()
 	for _, source := range []string{"n1 cgroup", "n1 io", "n2 sched", "n3 tcp", "n2 runtime", "client tcp", "host host"} {

@@ -30,6 +30,6 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 // failoverTime returns how long kvserver's timeouts may delay a failover. It allows for one RPC that times out and for
 // a split vote. Raft randomizes the heartbeat and election timeouts up to twice their settings.
 func failoverTime(config map[string]string) time.Duration {
-	return kind.Duration(config, "rpc_timeout") + 2*kind.Duration(config, "heartbeat") +
-		2*kind.Duration(config, "election")
+	return kind.DurationSetting(config, "rpc_timeout") + 2*kind.DurationSetting(config, "heartbeat") +
+		2*kind.DurationSetting(config, "election")
 }

@@ -76,7 +76,7 @@ func runClients(t *testing.T, endpoints []workload.Endpoint) (ops []history.Op) 
 	start := time.Now()
 	for n := range clients {
 		wg.Go(func() {
-			c, err := d.Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Prefer: "leader"})
+			c, err := d.Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Routing: "leader"})
 			if err != nil {
 				t.Error(err)
 				return

@@ -94,7 +94,7 @@ func (t *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) 
 }
 
 func (t *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	return t.adminClient(n.Admin(), "status").Status(ctx)
 }

@@ -82,7 +82,7 @@ func startInNamespace(t *testing.T) (*fakeKV, *workload.Generator, workload.Spec
 	return s, g, workload.Spec{
 		Load: testLoad, Seed: 7, Target: "kvserver",
 		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:6379"}},
-		Spool:     filepath.Join(dir, "history.bin"), History: filepath.Join(dir, "history.jsonl"),
+		SpoolPath: filepath.Join(dir, "history.bin"), HistoryPath: filepath.Join(dir, "history.jsonl"),
 	}
 }
 
@@ -116,7 +116,7 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	if err != nil || maxRate <= 0 {
 		t.Fatalf("calibrated %v/s, %v", maxRate, err)
 	}
-	spec.Zero = clock.Raw() + int64(50*time.Millisecond)
+	spec.ClockZero = clock.MonotonicNow() + int64(50*time.Millisecond)
 	spec.Rate, spec.End = min(max(maxRate/2, 50), 1000), 1200*time.Millisecond
 	rep, err := g.Run(ctx, spec)
 	if err != nil {
@@ -139,7 +139,7 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	if err := g.Finish(ctx); err != nil {
 		t.Errorf("finished twice: %v", err)
 	}
-	ops := readHistory(t, spec.History)
+	ops := readHistory(t, spec.HistoryPath)
 	if len(ops) != int(rep.Sent)+100 {
 		t.Errorf("history of %d operations, want %d and 100 final reads", len(ops), rep.Sent)
 	}
@@ -148,7 +148,7 @@ func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 		if op.Phase == "final" {
 			final++
 			if got := s.values[op.Key]; (op.Result == nil && got != "") ||
-				(op.Result != nil && *op.Result != (history.Padding{Size: 64}).Short(got)) {
+				(op.Result != nil && *op.Result != (history.Padding{Size: 64}).Strip(got)) {
 				t.Errorf("final read of %s = %v, the server has %q", op.Key, op.Result, got)
 			}
 		}
@@ -176,7 +176,7 @@ func TestCanceledLoadStillWritesItsHistory(t *testing.T) {
 			s.mu.Unlock()
 		}
 	}()
-	spec.Zero, spec.Rate, spec.End = clock.Raw(), 500, time.Hour
+	spec.ClockZero, spec.Rate, spec.End = clock.MonotonicNow(), 500, time.Hour
 	rep, err := g.Run(ctx, spec)
 	if err != nil || rep.OK == 0 {
 		t.Fatalf("report = %+v, %v", rep, err)
@@ -184,7 +184,7 @@ func TestCanceledLoadStillWritesItsHistory(t *testing.T) {
 	if err := g.Finish(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if ops := readHistory(t, spec.History); int64(len(ops)) != rep.Sent+rep.Unsent {
+	if ops := readHistory(t, spec.HistoryPath); int64(len(ops)) != rep.Sent+rep.Unsent {
 		t.Errorf("history of %d operations, want %d", len(ops), rep.Sent+rep.Unsent)
 	}
 }
@@ -193,14 +193,14 @@ func TestKilledLoadGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	_, g, spec := startInNamespace(t)
-	spec.Zero, spec.Rate, spec.End = clock.Raw(), 1000, time.Hour
+	spec.ClockZero, spec.Rate, spec.End = clock.MonotonicNow(), 1000, time.Hour
 	failed := make(chan error, 1)
 	go func() {
 		_, err := g.Run(ctx, spec)
 		failed <- err
 	}()
 	for { // Wait until the spool holds enough operations to recover.
-		if st, err := os.Stat(spec.Spool); err == nil && st.Size() > 4000 {
+		if st, err := os.Stat(spec.SpoolPath); err == nil && st.Size() > 4000 {
 			break
 		}
 		select {
@@ -212,7 +212,7 @@ func TestKilledLoadGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	if err := syscall.Kill(g.PID(), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-failed; !errors.Is(err, workload.ErrGone) || !strings.Contains(err.Error(), "killed") {
+	if err := <-failed; !errors.Is(err, workload.ErrExited) || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("run = %v, want that the process was killed", err)
 	}
 	select {
@@ -220,13 +220,13 @@ func TestKilledLoadGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("Done was not closed")
 	}
-	if _, err := g.FinalReads(ctx, spec, keyNames(3), time.Second); !errors.Is(err, workload.ErrGone) {
+	if _, err := g.FinalReads(ctx, spec, keyNames(3), time.Second); !errors.Is(err, workload.ErrExited) {
 		t.Errorf("final reads of a dead generator = %v", err)
 	}
-	if err := g.Finish(ctx); !errors.Is(err, workload.ErrGone) {
+	if err := g.Finish(ctx); !errors.Is(err, workload.ErrExited) {
 		t.Errorf("finish = %v, want that the process had ended", err)
 	}
-	ops := readHistory(t, spec.History)
+	ops := readHistory(t, spec.HistoryPath)
 	done, lost := 0, 0
 	for _, op := range ops {
 		switch op.Outcome {
@@ -251,7 +251,7 @@ func TestLoadGeneratorRejectsInvalidSpec(t *testing.T) {
 		{"no rate", func(s *workload.Spec) { s.Rate = 0 }, "rate: 0 is not positive"},
 		{"no client for the target", func(s *workload.Spec) { s.Target = "etcd" }, `no client for "etcd"`},
 		{"no clients", func(s *workload.Spec) { s.Load.Clients = 0 }, "clients: 0"},
-		{"spool file cannot be created", func(s *workload.Spec) { s.Spool = "/proc/none/x" }, "open spool"},
+		{"spool file cannot be created", func(s *workload.Spec) { s.SpoolPath = "/proc/none/x" }, "open spool"},
 	} {
 		bad := spec
 		bad.Rate, bad.End = 100, time.Second

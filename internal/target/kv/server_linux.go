@@ -295,7 +295,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 }
 
 func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	m, err := t.adminClient(admin, "metrics").Metrics(ctx)
 	if err != nil {
@@ -411,7 +411,7 @@ func addRaftMetrics(v map[string]float64, group string, stats map[string]string)
 
 // Digests implements [cluster.Replicated].
 func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, 10*inside.QueryTimeout)
 	defer cancel()
 	var st kvserver.StateHash
 	if err := adminGet(ctx, n.Admin(), "/statehash", &st); err != nil {

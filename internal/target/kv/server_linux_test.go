@@ -141,7 +141,7 @@ func startSingleNodeServer(t testing.TB) (addr, admin string) {
 func TestRealServerExecutesOperationsAndReportsMetrics(t *testing.T) {
 	addr, admin := startSingleNodeServer(t)
 	c, err := NewDialer().Dial(t.Context(),
-		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "leader"})
+		workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Routing: "leader"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func TestRealServerExecutesOperationsAndReportsMetrics(t *testing.T) {
 	}
 	var inBuckets, minNS, maxNS float64
 	for name, n := range m {
-		if lo, hi, ok := run.FsyncBucket(name); ok {
+		if lo, hi, ok := run.ParseFsyncBucketName(name); ok {
 			inBuckets += n
 			minNS += n * float64(lo)
 			maxNS += n * float64(hi)
@@ -203,7 +203,7 @@ func TestFlattenedMetricsMatchDeclaredMetricNames(t *testing.T) {
 		"state": "Leader", "term": "2", "commit_index": "7", "applied_index": "7", "last_log_index": "8",
 		"fsm_pending": "0", "last_contact": "0",
 	}
-	runtest.Names(t, run.RuntimeSource, flattenMetrics(kvserver.Metrics{
+	runtest.CheckMetricNames(t, run.RuntimeSource, flattenMetrics(kvserver.Metrics{
 		Downstream: &kvserver.DownstreamMetrics{}, Raft: stats,
 		Shards: []kvserver.ShardMetrics{{Raft: stats}, {Raft: stats}},
 	}))

@@ -70,7 +70,7 @@ func (t *Server) nextStartSettings(n *cluster.Node) (map[string]string, error) {
 
 // InForce implements [cluster.Resettable]. It queries the node for its active settings.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	var c kvserver.Config
 	if err := adminGet(ctx, n.Admin(), "/settings", &c); err != nil {

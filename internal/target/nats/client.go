@@ -65,7 +65,7 @@ func newCaller(to workload.Cluster) *caller {
 	return c
 }
 
-// Leaders implements [client.Asker]. It requests the stream info, which any node forwards to the bucket's leader.
+// Leaders implements [client.LeaderQuerier]. It requests the stream info, which any node forwards to the bucket's leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	m, _, err := c.request(ctx, addr, deadline, apiStreamInfo, "", nil)
 	if err != nil {
@@ -94,7 +94,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	return nil, nil
 }
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (*caller) Supports(kind history.Kind) bool {
 	return isWatchOp(kind) || kind == catalog.Publish || kind == catalog.Consume || kind.In(catalog.Queue)
 }
@@ -149,7 +149,7 @@ func (c *caller) readModifyWrite(at callParams, req history.Request) client.Atte
 	for {
 		current, failed := c.get(at, req.Key, false)
 		if failed != nil {
-			failed.Result = client.Never // Nothing has been written yet.
+			failed.Result = client.NotApplied // Nothing has been written yet.
 			return *failed
 		}
 		value := req.Value
@@ -190,18 +190,18 @@ func (c *caller) get(at callParams, key string, direct bool) (e entry, failed *c
 	}
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
-		a := client.NoReply(sent, err)
+		a := client.NoReplyAttempt(sent, err)
 		return e, &a
 	}
 	if m.status == statusNoResponders {
-		return e, &client.Attempt{Result: client.Never, Err: errNoLeader}
+		return e, &client.Attempt{Result: client.NotApplied, Err: errNoLeader}
 	}
 	if direct {
 		switch value := string(m.data); {
 		case m.status == 404 || m.headerField(headerOperation) != "":
 			return e, nil
 		case m.status != 0:
-			return e, &client.Attempt{Result: client.Never, Err: fmt.Errorf("direct get: status %d", m.status)}
+			return e, &client.Attempt{Result: client.NotApplied, Err: fmt.Errorf("direct get: status %d", m.status)}
 		default:
 			e.value = &value
 			return e, nil
@@ -218,14 +218,14 @@ func (c *caller) get(at callParams, key string, direct bool) (e entry, failed *c
 	switch err := json.Unmarshal(m.data, &answer); {
 	case err != nil:
 		c.Drop(at.addr)
-		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %w", history.ErrUnreadable, err)}
+		return e, &client.Attempt{Result: client.OutcomeUnknown, Err: fmt.Errorf("%w to get: %w", history.ErrUnreadable, err)}
 	case answer.Error != nil && answer.Error.ErrCode == codeNoMessage:
 		return e, nil
 	case answer.Error != nil:
-		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // A read has no effect, so a retry is safe.
+		return e, &client.Attempt{Result: client.NotApplied, Err: answer.Error} // A read has no effect, so a retry is safe.
 	case answer.Message == nil:
 		return e, &client.Attempt{
-			Result: client.Maybe,
+			Result: client.OutcomeUnknown,
 			Err:    fmt.Errorf("%w to get: %.100q", history.ErrUnreadable, m.data),
 		}
 	}
@@ -247,10 +247,10 @@ func (c *caller) put(at callParams, key, header, value string) (a client.Attempt
 func (c *caller) publish(at callParams, key, header, value string) (seq uint64, a client.Attempt, conflict bool) {
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keyPrefix+key, header, []byte(value))
 	if err != nil {
-		return 0, client.NoReply(sent, err), false
+		return 0, client.NoReplyAttempt(sent, err), false
 	}
 	if m.status == statusNoResponders {
-		return 0, client.Attempt{Result: client.Never, Err: errNoLeader}, false
+		return 0, client.Attempt{Result: client.NotApplied, Err: errNoLeader}, false
 	}
 	var ack struct {
 		Error *apiError `json:"error"`
@@ -258,7 +258,7 @@ func (c *caller) publish(at callParams, key, header, value string) (seq uint64, 
 	}
 	if err := json.Unmarshal(m.data, &ack); err != nil {
 		return 0, client.Attempt{
-			Result: client.Maybe,
+			Result: client.OutcomeUnknown,
 			Err:    fmt.Errorf("%w to put: %w", history.ErrUnreadable, err),
 		}, false
 	}
@@ -268,7 +268,7 @@ func (c *caller) publish(at callParams, key, header, value string) (seq uint64, 
 	}
 	if ack.Seq == 0 {
 		err := fmt.Errorf("%w to put: %.100q", history.ErrUnreadable, m.data)
-		return 0, client.Attempt{Result: client.Maybe, Err: err}, false
+		return 0, client.Attempt{Result: client.OutcomeUnknown, Err: err}, false
 	}
 	return ack.Seq, client.Attempt{Reply: newWriteReply(ack.Seq)}, false
 }

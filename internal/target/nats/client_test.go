@@ -180,7 +180,7 @@ func TestClientSendsFirstRequestToLeader(t *testing.T) {
 		}
 		return `{"seq":5}`
 	})
-	if rep := doWithTimeout(t, dial(t, workload.Cluster{Prefer: "leader"}, addr,
+	if rep := doWithTimeout(t, dial(t, workload.Cluster{Routing: "leader"}, addr,
 		startFakeServer(t, func(string) string { return `{"seq":5}` })), time.Second, putRequest); rep.Node != "n2" {
 		t.Errorf("%+v", rep)
 	}

@@ -49,8 +49,8 @@ var errProtocol = fmt.Errorf("%w: not the NATS protocol", history.ErrUnreadable)
 func newConn(inbox string, a *access.Access, connect access.DialFunc) *conn {
 	c := &conn{inbox: "_INBOX." + inbox + ".", access: a, login: a.Login()}
 	c.Connect = connect
-	c.Greet = c.handshake
-	c.Unasked = replyToPings
+	c.Handshake = c.handshake
+	c.ReadUnsolicited = replyToPings
 	return c
 }
 
@@ -82,7 +82,7 @@ func (c *conn) request(
 ) (m message, sent bool, err error) {
 	inbox := c.nextInbox()
 	c.sendBuf = appendMessage(c.sendBuf[:0], subject, inbox, header, data)
-	sent, err = c.Ask(ctx, addr, deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
+	sent, err = c.RoundTrip(ctx, addr, deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
 		m, err = readReply(in, inbox)
 		return err
 	})
@@ -119,7 +119,7 @@ func readReply(in *bufio.Reader, inbox string) (message, error) {
 // readNextMessage returns the next MSG or HMSG message, and skips other protocol lines.
 func readNextMessage(in *bufio.Reader) (message, error) {
 	for {
-		if err := client.Await(in); err != nil {
+		if err := client.AwaitMessage(in); err != nil {
 			return message{}, err
 		}
 		line, err := in.ReadSlice('\n')

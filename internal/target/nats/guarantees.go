@@ -24,7 +24,7 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 		g.Durability = kind.Undeclared("conf sets sync_interval, which determines NATS's durability guarantee")
 	case config[settingSync] != syncAlways:
 		g.Durability = kind.Promised("NATS guarantees linearizable writes, but without sync_interval: always "+
-			"it may lose acknowledged ones when even one node loses power", kind.PowerCuts...)
+			"it may lose acknowledged ones when even one node loses power", kind.PowerLossFaults...)
 	}
 	g.Watch = new(g.Durability)
 	g.Queue = new(g.Durability)

@@ -16,11 +16,11 @@ import (
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: checkSettings, Guarantees: guarantees,
-	Logins:    []string{kind.UserPassword, kind.Token},
-	Actions:   []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot},
-	Refuses:   whyActionUnsupported,
-	Workloads: []string{"watch", catalog.Stream, catalog.Queue},
-	Fixed:     []string{settingReads}, NoRejoin: "NATS does not take a removed server back within a run",
+	AuthForms:      []string{kind.AuthUserPassword, kind.AuthToken},
+	Actions:        []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot},
+	WhyUnsupported: whyActionUnsupported,
+	Workloads:      []string{"watch", catalog.Stream, catalog.Queue},
+	FixedSettings:  []string{settingReads}, NoRejoinReason: "NATS does not take a removed server back within a run",
 }
 
 // whyActionUnsupported returns a message and a hint if a cluster of this size cannot perform the action.
@@ -33,11 +33,11 @@ func whyActionUnsupported(action string, _ map[string]string, nodes int) (msg, h
 
 // Recipe builds NATS from its Go module.
 var Recipe = install.Recipe{
-	Name: "nats", Program: "nats-server", Package: "github.com/nats-io/nats-server/v2", Known: []string{"2.15.3"},
+	Name: "nats", Program: "nats-server", Package: "github.com/nats-io/nats-server/v2", KnownVersions: []string{"2.15.3"},
 }
 
-// Durable holds the settings that make writes wait for fsync.
-var Durable = map[string]string{settingSync: syncAlways}
+// DurableConfig holds the settings that make writes wait for fsync.
+var DurableConfig = map[string]string{settingSync: syncAlways}
 
 // Names of settings that are used in several places.
 const (
@@ -57,34 +57,34 @@ const (
 
 var settings = []kind.Setting{
 	{
-		Name: settingVersion, Form: kind.Text, Default: "latest",
+		Name: settingVersion, Type: kind.Text, Default: "latest",
 		Doc: "version or prefix, such as 2.15; latest: the newest built one, else the installed one",
 	},
 	{
-		Name: settingSync, Form: kind.Text, Default: "2m",
+		Name: settingSync, Type: kind.Text, Default: "2m",
 		Doc: "fsync interval, or always to fsync before each acknowledgement",
 	},
 	{
-		Name: settingReads, Form: kind.Word, Words: []string{readsFromLeader, readsFromAnyReplica},
+		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromLeader, readsFromAnyReplica},
 		Default: readsFromLeader,
 		Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only " +
 			"while it is partitioned",
 	},
 	{
-		Name: settingProcs, Least: 0, Most: 1 << 10, Default: "0",
+		Name: settingProcs, Min: 0, Max: 1 << 10, Default: "0",
 		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
 	},
-	{Name: settingConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
+	{Name: settingConf, Type: kind.Text, Doc: "extra lines for the server configuration file"},
 }
 
 // checkSettings returns an error if sync_interval is neither "always" nor a duration of at least 1 ms.
-func checkSettings(config map[string]string) []kind.Mistake {
+func checkSettings(config map[string]string) []kind.SettingError {
 	text := config[settingSync]
 	if text == "" || text == syncAlways {
 		return nil
 	}
 	if d, err := quantity.ParseDuration(text); err != nil || d < time.Millisecond {
-		return []kind.Mistake{{
+		return []kind.SettingError{{
 			Setting: settingSync, Msg: `"` + text + `" is neither always nor a duration of at least 1ms`,
 			Hint: "write always, or 10s",
 		}}

@@ -44,17 +44,17 @@ func (c *conn) handshake(to *client.Conn) error {
 	case !ok || json.Unmarshal([]byte(text), &info) != nil:
 		return fmt.Errorf("%w: %.40q", errProtocol, line)
 	case info.Required && !c.access.HasTLS():
-		return access.TLSRequired(addr)
+		return access.NewTLSRequiredError(addr)
 	case !c.access.HasTLS():
 	case !info.Required && !info.Available:
-		return access.TLSUnsupported(addr)
+		return access.NewTLSUnsupportedError(addr)
 	default:
 		// No context is needed, because the connection has a deadline.
 		secured, err := c.access.Secure(context.Background(), to.Conn)
 		if err != nil {
 			return err
 		}
-		to.Use(secured)
+		to.SetConn(secured)
 	}
 	if _, err := io.WriteString(to, connectLine(c.login)+"SUB "+c.inbox+"* 1\r\nPING\r\n"); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (c *conn) handshake(to *client.Conn) error {
 // serverError returns the error of an -ERR line.
 func serverError(from, line string) error {
 	if strings.HasPrefix(line, "-ERR 'Permissions Violation") {
-		return access.Forbidden(from, line)
+		return access.NewForbiddenError(from, line)
 	}
 	return errors.New(line)
 }

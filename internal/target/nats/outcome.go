@@ -30,11 +30,11 @@ var (
 func classifyWriteError(code int) (result client.Result, conflict bool) {
 	switch {
 	case slices.Contains(conflictCodes, code):
-		return client.Never, true
+		return client.NotApplied, true
 	case slices.Contains(retryableCodes, code):
-		return client.Never, false
+		return client.NotApplied, false
 	case slices.Contains(permanentErrorCodes, code):
 		return client.Refused, false
 	}
-	return client.Maybe, false
+	return client.OutcomeUnknown, false
 }

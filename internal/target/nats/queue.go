@@ -29,9 +29,9 @@ func (c *caller) callQueue(at callParams, req history.Request) client.Attempt {
 		a.Reply.Data = ""
 		return a
 	case history.Ack:
-		return c.acknowledge(at, "+ACK", catalog.IDsOf(req))
+		return c.acknowledge(at, "+ACK", catalog.MessageIDsOf(req))
 	case history.Nack:
-		return c.acknowledge(at, "-NAK", catalog.IDsOf(req))
+		return c.acknowledge(at, "-NAK", catalog.MessageIDsOf(req))
 	default:
 		a := c.dequeue(at, req.Key, catalog.PullOf(req))
 		c.hasDurableConsumer[req.Key] = a.Result == client.Answered
@@ -46,7 +46,7 @@ func (c *caller) dequeue(at callParams, key string, p payload.Pull) client.Attem
 	}
 	if !c.hasDurableConsumer[key] {
 		if err := c.ensureDurableConsumer(at, key, p); err != nil {
-			return failed(client.Never, fmt.Errorf("create the consumer: %w", err))
+			return failed(client.NotApplied, fmt.Errorf("create the consumer: %w", err))
 		}
 	}
 	items, err := c.pullItems(at, key, p)
@@ -54,16 +54,16 @@ func (c *caller) dequeue(at callParams, key string, p payload.Pull) client.Attem
 	switch {
 	case len(items) > 0: // These messages were delivered, even if the rest of the batch failed.
 	case errors.Is(err, errNoLeader): // The request reached no consumer. The consumer may still be starting.
-		return failed(client.Never, err)
+		return failed(client.NotApplied, err)
 	case err != nil:
-		return failed(client.Maybe, err)
+		return failed(client.OutcomeUnknown, err)
 	case p.Drain:
 		var info struct {
 			Ready   int64 `json:"num_pending"`
 			Unacked int64 `json:"num_ack_pending"`
 		}
 		if err := c.callAPI(at, apiConsumerInfo+key, nil, &info); err != nil {
-			return failed(client.Never, fmt.Errorf("query the consumer: %w", err))
+			return failed(client.NotApplied, fmt.Errorf("query the consumer: %w", err))
 		}
 		batch.Empty = new(info.Ready+info.Unacked == 0)
 	}
@@ -94,7 +94,7 @@ func (c *caller) pullItems(at callParams, key string, p payload.Pull) ([]payload
 		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, p.Max, wait))
 	items := []payload.Item{}
 	var refusal error
-	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
+	_, err := c.RoundTrip(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
 		for len(items) < p.Max && refusal == nil {
 			m, err := readNextMessage(in)
 			switch consumer, _, _ := m.parseDeliveryInfo(); {
@@ -127,15 +127,15 @@ func (c *caller) acknowledge(at callParams, word string, ids []string) client.At
 		c.sendBuf = appendMessage(c.sendBuf, id, reply, "", []byte(word))
 	}
 	var m message
-	sent, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
+	sent, err := c.RoundTrip(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
 		m, err = readReply(in, inbox)
 		return err
 	})
 	switch {
 	case err != nil:
-		return client.NoReply(sent, err)
+		return client.NoReplyAttempt(sent, err)
 	case m.status != 0: // The outcome is unknown, because the acks before the last one may have arrived.
-		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the consumer answered with status %d", m.status)}
+		return client.Attempt{Result: client.OutcomeUnknown, Err: fmt.Errorf("the consumer answered with status %d", m.status)}
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK}}
 }

@@ -27,7 +27,7 @@ const maxReplicas = 5
 // Server runs a NATS server with JetStream on each node of a cluster.
 type Server struct {
 	kind.Installed
-	monitor            inside.HTTP
+	monitor            inside.HTTPClient
 	bucketCreator      bucketCreator
 	systemAccount      bool          // whether the servers get a system account; set by AllowMemberChanges
 	completedSnapshots atomic.Uint64 // the number of "snapshot complete" advisories received
@@ -55,7 +55,7 @@ func findBinary(version string) (path, found string, err error) {
 	}
 	var major, minor int
 	if _, err := fmt.Sscanf(found, "%d.%d.", &major, &minor); err == nil && (major < 2 || (major == 2 && minor < 10)) {
-		return "", "", kind.Missing("%s is NATS %s, but 2.10 or later is required: brownout target build nats",
+		return "", "", kind.NewMissingError("%s is NATS %s, but 2.10 or later is required: brownout target build nats",
 			path, found)
 	}
 	return path, found, nil

@@ -31,7 +31,7 @@ var natsBinary = needs.Need{Name: "nats", External: true, Probe: func() error {
 	if err != nil {
 		return err
 	}
-	return needs.AtLeast(path, version, "2.15")
+	return needs.CheckMinVersion(path, version, "2.15")
 }}
 
 func TestInvalidSettingsAreRejected(t *testing.T) {
@@ -99,8 +99,8 @@ func TestExternalKeyValueOperationsWorkAcrossLeaderFailure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := targettest.Up(t, target, cluster.Config{})
-	to := targettest.Clients(c)
+	c := targettest.StartCluster(t, target, cluster.Config{})
+	to := targettest.ClientConfig(c)
 	client := dial(t, to)
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
@@ -159,7 +159,7 @@ func TestExternalPublishedMessagesAreConsumedInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	target.(*Server).ServeWorkload(catalog.Stream)
-	targettest.Streams(t, dial(t, targettest.Clients(targettest.Up(t, target, cluster.Config{}))))
+	targettest.CheckStreams(t, dial(t, targettest.ClientConfig(targettest.StartCluster(t, target, cluster.Config{}))))
 }
 
 func TestExternalQueueRedeliversUnacknowledgedMessages(t *testing.T) {
@@ -170,8 +170,8 @@ func TestExternalQueueRedeliversUnacknowledgedMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	target.(*Server).ServeWorkload(catalog.Queue)
-	to := targettest.Clients(targettest.Up(t, target, cluster.Config{Nodes: 1}))
-	targettest.Queues(t, dial(t, to), dial(t, to))
+	to := targettest.ClientConfig(targettest.StartCluster(t, target, cluster.Config{Nodes: 1}))
+	targettest.CheckQueues(t, dial(t, to), dial(t, to))
 }
 
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }

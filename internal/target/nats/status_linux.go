@@ -121,7 +121,7 @@ func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
 		return errors.New("the bucket could not be created yet")
 	}
 	defer func() { m.nextAttempt = time.Now().Add(bucketCreateInterval) }()
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	c := newConn("make", n.Access(), inside.Dialer(n))

@@ -46,7 +46,7 @@ func (c *caller) consume(at callParams, req history.Request) client.Attempt {
 	if err != nil {
 		c.cursor = streamCursor{}
 		_, noReply := errors.AsType[*client.NoAnswerError](err)
-		return client.Attempt{Result: client.Never, Err: err, Broken: noReply || !c.IsOpen(at.addr)}
+		return client.Attempt{Result: client.NotApplied, Err: err, Broken: noReply || !c.IsOpen(at.addr)}
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: catalog.Encode(batch)}}
 }
@@ -85,7 +85,7 @@ func (c *caller) pullBatch(at callParams, f catalog.Fetch, batch *catalog.Batch)
 	c.sendBuf = appendMessage(c.sendBuf[:0], apiNextMessage+c.cursor.name, inbox, "",
 		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, f.Max, time.Duration(f.WaitMS)*time.Millisecond))
 	var consumerErr error
-	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
+	_, err := c.RoundTrip(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
 		for count := 0; count < f.Max && consumerErr == nil; {
 			m, err := readNextMessage(in)
 			switch name, offset, number := m.parseDeliveryInfo(); {

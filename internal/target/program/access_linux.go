@@ -28,7 +28,7 @@ func httpAccessRefusal(ctx context.Context, n *cluster.Node, addr string, lenien
 	case answered && e.Code == http.StatusUnauthorized && (!lenient || (a.HasLogin() && n.Serves())):
 		return a.LoginRefused(addr, "HTTP status 401 for "+e.URL)
 	case answered && e.Code == http.StatusForbidden && !lenient:
-		return access.Forbidden(addr, "HTTP status 403 for "+e.URL)
+		return access.NewForbiddenError(addr, "HTTP status 403 for "+e.URL)
 	case answered && (lenient || e.Code != http.StatusBadRequest), err == nil, os.IsTimeout(err), n.Lives() > 1:
 		return nil
 	}

@@ -57,7 +57,7 @@ func (t *Target) applyOverride(c cluster.Command, n *cluster.Node) cluster.Comma
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.env)) {
 		c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
-		c.Env = append(c.Env, name+"="+ExpandAll([]string{About(o.env[name], n.Name())}, n)[0])
+		c.Env = append(c.Env, name+"="+ExpandArgsForNode([]string{BindNodePlaceholders(o.env[name], n.Name())}, n)[0])
 	}
 	return c
 }
@@ -91,7 +91,7 @@ func ActionArgv(argv []string, on, subject *cluster.Node) []string {
 	}
 	argv = slices.Clone(argv)
 	for i, a := range argv {
-		argv[i] = About(a, subject.Name())
+		argv[i] = BindNodePlaceholders(a, subject.Name())
 	}
-	return ExpandAll(argv, on)
+	return ExpandArgsForNode(argv, on)
 }

@@ -17,10 +17,10 @@ const (
 	maxInterpreterDepth = 5   // the longest chain of script interpreters, as in execve(2)
 )
 
-// Inspect returns the interpreter and shared libraries that a host program needs, or an error if a node cannot run the
+// InspectBinary returns the interpreter and shared libraries that a host program needs, or an error if a node cannot run the
 // program. The list is best effort: a program that the kernel can execute is accepted even if it cannot be read.
 // libraryPath holds the directories of the node's LD_LIBRARY_PATH.
-func Inspect(path string, libraryPath ...string) (needs []string, err error) {
+func InspectBinary(path string, libraryPath ...string) (needs []string, err error) {
 	return inspect(path, libraryPath, 0)
 }
 

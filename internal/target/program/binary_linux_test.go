@@ -27,14 +27,14 @@ func writeProgram(t *testing.T, name string, content []byte, mode os.FileMode) s
 	return path
 }
 
-// readHostShell returns the contents of /bin/sh, and the loader and libraries that [Inspect] lists for it.
+// readHostShell returns the contents of /bin/sh, and the loader and libraries that [InspectBinary] lists for it.
 func readHostShell(t *testing.T) (image []byte, files []string) {
 	t.Helper()
 	image, err := os.ReadFile("/bin/sh")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files, err = Inspect("/bin/sh"); err != nil {
+	if files, err = InspectBinary("/bin/sh"); err != nil {
 		t.Fatal(err)
 	}
 	if len(files) < 2 || elf.Class(image[elf.EI_CLASS]) != elf.ELFCLASS64 {
@@ -70,7 +70,7 @@ func TestLibrariesAreFoundDespiteDamagedELFSectionHeaders(t *testing.T) {
 	} {
 		image := slices.Clone(sh)
 		damage(image)
-		if got, err := Inspect(writeProgram(t, "sh", image, 0o755)); err != nil || !slices.Equal(got, want) {
+		if got, err := InspectBinary(writeProgram(t, "sh", image, 0o755)); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s: %v, %v; want %v", name, got, err, want)
 		}
 	}
@@ -86,7 +86,7 @@ func TestShebangLineIsParsedAsTheKernelDoes(t *testing.T) {
 		"#!/bin/sh\r\n":       "Windows line endings",
 		"#!\n/bin/sh\n":       "names no interpreter",
 	} {
-		files, err := Inspect(writeProgram(t, "script", []byte(line), 0o755))
+		files, err := InspectBinary(writeProgram(t, "script", []byte(line), 0o755))
 		if wantErr == "" && (err != nil || !slices.Contains(files, "/bin/sh")) {
 			t.Errorf("%q: %v, %v; want /bin/sh", line, files, err)
 		}
@@ -98,31 +98,31 @@ func TestShebangLineIsParsedAsTheKernelDoes(t *testing.T) {
 	if err := os.WriteFile(loop, []byte("#!"+loop+"\n"), 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Inspect(loop); !strings.Contains(fmt.Sprint(err), "name each other") {
+	if _, err := InspectBinary(loop); !strings.Contains(fmt.Sprint(err), "name each other") {
 		t.Errorf("a script that is its own interpreter: %v", err)
 	}
 }
 
 func TestBinaryInspectionRejectsOnlyProgramsThatCannotRun(t *testing.T) {
 	sh, files := readHostShell(t)
-	if _, err := Inspect(writeProgram(t, "unreadable", sh, 0o711)); err != nil {
+	if _, err := InspectBinary(writeProgram(t, "unreadable", sh, 0o711)); err != nil {
 		t.Errorf("a program that others may only execute: %v", err)
 	}
-	if _, err := Inspect(writeProgram(t, "cut", sh[:100], 0o755)); !strings.Contains(fmt.Sprint(err), "damaged") {
+	if _, err := InspectBinary(writeProgram(t, "cut", sh[:100], 0o755)); !strings.Contains(fmt.Sprint(err), "damaged") {
 		t.Errorf("a truncated program: %v", err)
 	}
 
 	libc := filepath.Base(files[1])
 	renamed := "X" + libc[1:]
 	program := writeProgram(t, "sh", bytes.Replace(sh, []byte(libc+"\x00"), []byte(renamed+"\x00"), 1), 0o755)
-	if _, err := Inspect(program); isSystemLoader(files[0]) && !strings.Contains(fmt.Sprint(err), renamed) {
+	if _, err := InspectBinary(program); isSystemLoader(files[0]) && !strings.Contains(fmt.Sprint(err), renamed) {
 		t.Errorf("a missing library: %v", err)
 	}
 	library := filepath.Join(t.TempDir(), renamed)
 	if err := os.Symlink(files[1], library); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := Inspect(program, filepath.Dir(library)); err != nil || !slices.Contains(got, library) {
+	if got, err := InspectBinary(program, filepath.Dir(library)); err != nil || !slices.Contains(got, library) {
 		t.Errorf("a library in LD_LIBRARY_PATH: %v, %v", got, err)
 	}
 }
@@ -131,7 +131,7 @@ func TestKernelExecCheckLoadsProgramWithoutRunningIt(t *testing.T) {
 	skipWithoutPtrace(t)
 	sh, _ := readHostShell(t)
 	sh[elf.EI_VERSION] = 0x7f // Package debug/elf rejects this version, but the kernel ignores the field.
-	if _, err := Inspect(writeProgram(t, "odd", sh, 0o755)); err != nil {
+	if _, err := InspectBinary(writeProgram(t, "odd", sh, 0o755)); err != nil {
 		t.Errorf("a program with an invalid header that the kernel executes: %v", err)
 	}
 	script := writeProgram(t, "script", []byte("#!/bin/sh\n: >\"$0.ran\"\n"), 0o755)

@@ -43,7 +43,7 @@ func TestBinaryInspectionExplainsWhyProgramCannotRun(t *testing.T) {
 		{write("foreign", string(foreign), 0o755), "is for MIPS"},
 		{write("good", "#!/bin/sh\n", 0o755), ""},
 	} {
-		_, err := Inspect(tt.path)
+		_, err := InspectBinary(tt.path)
 		if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 			t.Errorf("Inspect(%s): %v, want %q", filepath.Base(tt.path), err, tt.want)
 		}
@@ -54,7 +54,7 @@ func TestBinaryInspectionFindsSharedLibraries(t *testing.T) {
 	if _, err := os.Stat("/bin/sh"); os.IsNotExist(err) || runtime.GOOS != "linux" {
 		t.Skip("needs /bin/sh")
 	}
-	needs, err := Inspect("/bin/sh")
+	needs, err := InspectBinary("/bin/sh")
 	if err != nil {
 		t.Fatal(err)
 	}

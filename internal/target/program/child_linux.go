@@ -18,7 +18,7 @@ const clientNiceness = -10
 // dropRealtimePriority removes the real-time priority that a client program may inherit from the load generator. With
 // that priority, a CPU-bound client would starve the nodes.
 func dropRealtimePriority(pid int) {
-	if err := sched.Ordinary(pid, clientNiceness); err != nil {
+	if err := sched.SetNormalScheduling(pid, clientNiceness); err != nil {
 		fmt.Fprintln(os.Stderr, "load: cannot reset the client's priority:", err)
 	}
 }

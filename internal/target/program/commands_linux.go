@@ -21,7 +21,7 @@ const selfCommand = "brownout"
 // host files to mount into the nodes.
 func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 	var dirs []string
-	for _, d := range filepath.SplitList(Path(t.spec.Env)) {
+	for _, d := range filepath.SplitList(SearchPath(t.spec.Env)) {
 		if t.spec.Image == "" && isDotRelative(d) {
 			d = resolvePath(dir, d)
 		}
@@ -117,7 +117,7 @@ func (t *Target) resolveCommand(dir string, command []string, main bool) (argv [
 	if t.spec.Image != "" {
 		return argv, argv[0], nil
 	}
-	needs, err := Inspect(argv[0], filepath.SplitList(t.spec.Env["LD_LIBRARY_PATH"])...)
+	needs, err := InspectBinary(argv[0], filepath.SplitList(t.spec.Env["LD_LIBRARY_PATH"])...)
 	t.mounts = append(t.mounts, needs...)
 	return argv, argv[0], err
 }

@@ -111,7 +111,7 @@ func (d *dependencyScanner) add(path string) {
 }
 
 func (d *dependencyScanner) addProgram(path string) {
-	needs, err := Inspect(path)
+	needs, err := InspectBinary(path)
 	if err != nil && len(needs) == 0 {
 		return
 	}

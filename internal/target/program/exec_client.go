@@ -21,12 +21,12 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Lines names the protocol of user-supplied client programs. A program reads one JSON request per line from standard
+// LinesProtocol names the protocol of user-supplied client programs. A program reads one JSON request per line from standard
 // input, and writes one JSON reply per line to standard output, in the same order.
-const Lines = "lines"
+const LinesProtocol = "lines"
 
-// Abort is the outcome by which a client program reports [history.ErrAborted].
-const Abort history.Outcome = "abort"
+// OutcomeAbort is the outcome by which a client program reports [history.ErrAborted].
+const OutcomeAbort history.Outcome = "abort"
 
 // argvOption holds a client program's command, as JSON.
 const argvOption = "argv"
@@ -126,7 +126,7 @@ func (l *execClient) start() error {
 		return err
 	}
 	if err := l.launch(cmd); err != nil {
-		return fmt.Errorf("%s: %w", history.ClientUnstarted, err)
+		return fmt.Errorf("%s: %w", history.ClientStartFailed, err)
 	}
 	dropRealtimePriority(cmd.Process.Pid)
 	answers := make(chan []byte, 16)
@@ -254,7 +254,7 @@ func (l *execClient) exitError() error {
 	return fmt.Errorf("%s: %s", history.ClientExited, l.stop(exitGracePeriod))
 }
 
-// Supports implements [client.Extender]: the program receives every operation.
+// Supports implements [client.ExtendedCaller]: the program receives every operation.
 func (*execClient) Supports(history.Kind) bool { return true }
 
 // Call implements [client.Caller].
@@ -273,18 +273,18 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 	if l.pendingReplies > 0 && time.Since(l.lastReply) > hangTimeout {
 		l.stop(0)
 		return client.Attempt{
-			Result: client.Never,
-			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientSilent, hangTimeout), Broken: true,
+			Result: client.NotApplied,
+			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientNoReply, hangTimeout), Broken: true,
 		}
 	}
 	// An unsolicited line would be taken for the next reply, and make the store look incorrect.
 	if l.pendingReplies == 0 && len(l.replies) > 0 {
-		err := fmt.Errorf("%s %q without a request", history.ClientGarbled, secret.Cut(string(<-l.replies), 100))
+		err := fmt.Errorf("%s %q without a request", history.ClientBadReply, secret.MaskAndTruncate(string(<-l.replies), 100))
 		l.stop(0)
 		return client.Attempt{Result: client.Refused, Err: err}
 	}
 	if err := l.send(q); err != nil {
-		return client.Attempt{Result: client.Maybe, Err: l.exitError()}
+		return client.Attempt{Result: client.OutcomeUnknown, Err: l.exitError()}
 	}
 	return l.awaitReply(ctx, deadline, req)
 }
@@ -302,7 +302,7 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 		case line, ok := <-l.replies:
 			if !ok {
 				return client.Attempt{
-					Result: client.Maybe,
+					Result: client.OutcomeUnknown,
 					Err:    l.exitError(),
 				}
 			}
@@ -311,7 +311,7 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 			a, err := l.parseReply(line, req)
 			if err != nil { // After a garbled line, replies can no longer be matched to requests.
 				l.stop(0)
-				return client.Attempt{Result: client.Maybe, Err: err}
+				return client.Attempt{Result: client.OutcomeUnknown, Err: err}
 			}
 			if l.pendingReplies > 0 {
 				continue
@@ -321,7 +321,7 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 		case <-timer.C:
 		}
 		return client.Attempt{
-			Result: client.Maybe, Err: &client.NoAnswerError{Err: context.DeadlineExceeded},
+			Result: client.OutcomeUnknown, Err: &client.NoAnswerError{Err: context.DeadlineExceeded},
 			Broken: true,
 		}
 	}
@@ -332,7 +332,7 @@ func (l *execClient) parseReply(line []byte, req history.Request) (client.Attemp
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
 		return client.Attempt{}, fmt.Errorf("%s %q, which is not a JSON object of the protocol",
-			history.ClientGarbled, secret.Cut(string(line), 100))
+			history.ClientBadReply, secret.MaskAndTruncate(string(line), 100))
 	}
 	reason := errors.New(a.Error)
 	if a.Error == "" {
@@ -353,21 +353,21 @@ func (l *execClient) parseReply(line []byte, req history.Request) (client.Attemp
 			rep.Found = a.Result
 		}
 		return client.Attempt{Reply: rep}, nil
-	case Abort:
+	case OutcomeAbort:
 		reason = fmt.Errorf("%w: %w", history.ErrAborted, reason)
 		return client.Attempt{Result: client.Refused, Reply: rep, Err: reason}, nil
 	case history.Unknown:
-		return client.Attempt{Result: client.Maybe, Reply: rep, Err: reason}, nil
+		return client.Attempt{Result: client.OutcomeUnknown, Reply: rep, Err: reason}, nil
 	case history.Fail:
 		for _, e := range l.endpoints {
 			if e.Node == a.Leader || l.currentAddr(e.Addr) == a.Leader {
-				return client.Attempt{Result: client.Moved, To: e.Addr, Reply: rep, Err: reason}, nil
+				return client.Attempt{Result: client.Redirected, To: e.Addr, Reply: rep, Err: reason}, nil
 			}
 		}
-		return client.Attempt{Result: client.Never, Reply: rep, Err: reason}, nil
+		return client.Attempt{Result: client.NotApplied, Reply: rep, Err: reason}, nil
 	}
 	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown",
-		history.ClientGarbled, a.Outcome)
+		history.ClientBadReply, a.Outcome)
 }
 
 // A stderrTail forwards a program's standard error to the log and keeps the last 4 KiB.

@@ -24,7 +24,7 @@ func newShellScriptClient(t *testing.T, script string) workload.Client {
 	}
 	c, err := NewDialer().Dial(t.Context(), workload.Cluster{
 		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "10.77.0.1:7000"}, {Node: "n2", Addr: "10.77.0.2:7000"}},
-		Options:   map[string]string{argvOption: string(argv)}, Prefer: "leader",
+		Options:   map[string]string{argvOption: string(argv)}, Routing: "leader",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestClientProgramCanChooseTheNode(t *testing.T) {
 		*) echo '{"outcome":"unknown"}';; esac; done`})
 	c, err := NewDialer().Dial(t.Context(), workload.Cluster{
 		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "a:1"}, {Node: "n2", Addr: "b:1"}},
-		Options:   map[string]string{argvOption: string(argv)}, Prefer: workload.ByClient,
+		Options:   map[string]string{argvOption: string(argv)}, Routing: workload.RouteByClient,
 		Nodes: func() []workload.Node {
 			return []workload.Node{
 				{Name: "n1", Addr: "a:1", Role: "follower", Replica: true},

@@ -7,23 +7,23 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Declarable lists the fields that a scenario can set in target.guarantees.
-var Declarable = []kind.Setting{
+// GuaranteeSettings lists the fields that a scenario can set in target.guarantees.
+var GuaranteeSettings = []kind.Setting{
 	{
-		Name: "consistency", Form: kind.Word, Words: []string{"linearizable", "stale_reads"},
+		Name: "consistency", Type: kind.Enum, Choices: []string{"linearizable", "stale_reads"},
 		Doc: "read guarantee. linearizable: every read returns the latest write; stale_reads: reads may be stale",
 	},
 	{
-		Name: "durability", Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
+		Name: "durability", Type: kind.Enum, Choices: []string{"always", "unless_power_loss", "none"},
 		Doc: "when acknowledged writes are guaranteed to survive",
 	},
 	{
-		Name: "revisions", Form: kind.Word, Words: []string{"consecutive"},
+		Name: "revisions", Type: kind.Enum, Choices: []string{"consecutive"},
 		Doc: "consecutive: each write raises the store's revision by one, and nothing else does",
 	},
 	{
-		Name: "isolation", Form: kind.Word,
-		Words: []string{
+		Name: "isolation", Type: kind.Enum,
+		Choices: []string{
 			"read_uncommitted", "read_committed", "snapshot_isolation", "serializable",
 			"strict_serializable",
 		},
@@ -35,7 +35,7 @@ var Declarable = []kind.Setting{
 
 func workloadGuaranteeSetting(workload string) kind.Setting {
 	return kind.Setting{
-		Name: workload, Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
+		Name: workload, Type: kind.Enum, Choices: []string{"always", "unless_power_loss", "none"},
 		Doc: "when the guarantees that the workload " + workload + " checks hold",
 	}
 }
@@ -47,7 +47,7 @@ func workloadClaim(declared map[string]string, workload string) *run.Claim {
 	case "always":
 		return new(kind.Promised(text))
 	case "unless_power_loss":
-		return new(kind.Promised(text+" unless a node loses power", kind.PowerCuts...))
+		return new(kind.Promised(text+" unless a node loses power", kind.PowerLossFaults...))
 	case "none":
 		return new(kind.NotPromised("the scenario declares no guarantees for a " + workload))
 	}
@@ -82,7 +82,7 @@ func Guarantees(declared map[string]string) run.Guarantees {
 	case "always":
 		g.Durability = kind.Promised(prefix + "keeps every acknowledged write")
 	case "unless_power_loss":
-		g.Durability = kind.Promised(prefix+"keeps acknowledged writes unless a node loses power", kind.PowerCuts...)
+		g.Durability = kind.Promised(prefix+"keeps acknowledged writes unless a node loses power", kind.PowerLossFaults...)
 	case "none":
 		g.Durability = kind.NotPromised(prefix + "may lose acknowledged writes")
 	}

@@ -42,8 +42,8 @@ func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error 
 	if !failed(s) {
 		t.wasHealthy.Store(n.Name(), true)
 	} else if ctx.Err() == nil {
-		asked := strings.Join(ExpandAll(q.Command, n), " ")
-		t.prober.recordAnswer(n, Answer{Probe: readyProbe, Asked: asked, Raw: string(s.out), Err: s.err})
+		asked := strings.Join(ExpandArgsForNode(q.Command, n), " ")
+		t.prober.recordAnswer(n, ProbeReport{Probe: readyProbe, Request: asked, Response: string(s.out), Err: s.err})
 	}
 	return s.err
 }

@@ -18,14 +18,14 @@ var leaderWords = []string{"leader", "master", "primary", "leading", "active", "
 
 // parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name,
 // number or address.
-func parseRole(answer string, self int, nodes []Place) (role, leader string) {
+func parseRole(answer string, self int, nodes []NodeInfo) (role, leader string) {
 	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
 	named := func(name string) bool { return containsWord(text, strings.ToLower(name)) }
-	at := slices.IndexFunc(nodes, func(n Place) bool {
+	at := slices.IndexFunc(nodes, func(n NodeInfo) bool {
 		return !n.Auxiliary && (text == fmt.Sprint(n.Number) || named(n.IP.String()) || named(n.Name))
 	})
 	if at < 0 {
-		at = slices.IndexFunc(nodes, func(n Place) bool {
+		at = slices.IndexFunc(nodes, func(n NodeInfo) bool {
 			return !n.Auxiliary && slices.ContainsFunc(n.Aliases, named)
 		})
 	}
@@ -39,7 +39,7 @@ func parseRole(answer string, self int, nodes []Place) (role, leader string) {
 }
 
 // fixedRole returns the role of nodes[self] and the name of its leader, for a scenario that names the primaries itself.
-func fixedRole(primaries string, self int, nodes []Place) (role, leader string) {
+func fixedRole(primaries string, self int, nodes []NodeInfo) (role, leader string) {
 	for _, w := range selector.Parse(primaries).Words {
 		for _, n := range nodesInScope(w.Text, nodes) {
 			if n.Name == nodes[self].Name {
@@ -101,15 +101,15 @@ func jsonField(text []byte, field string) (string, error) {
 	}
 	var v any
 	if err := json.Unmarshal(text, &v); err != nil {
-		return "", fmt.Errorf("%q is not JSON: %w", secret.Cut(string(text), 100), err)
+		return "", fmt.Errorf("%q is not JSON: %w", secret.MaskAndTruncate(string(text), 100), err)
 	}
 	for name := range strings.SplitSeq(field, ".") {
 		object, ok := v.(map[string]any)
 		if !ok {
-			return "", fmt.Errorf("%q has no field %s", secret.Cut(string(text), 200), field)
+			return "", fmt.Errorf("%q has no field %s", secret.MaskAndTruncate(string(text), 200), field)
 		}
 		if v, ok = object[name]; !ok {
-			return "", fmt.Errorf("%q has no field %s", secret.Cut(string(text), 200), field)
+			return "", fmt.Errorf("%q has no field %s", secret.MaskAndTruncate(string(text), 200), field)
 		}
 	}
 	if v == nil {

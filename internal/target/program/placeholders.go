@@ -17,8 +17,8 @@ import (
 	"brownout/internal/selector"
 )
 
-// A Place holds the values that placeholders expand to for one node.
-type Place struct {
+// A NodeInfo holds the values that placeholders expand to for one node.
+type NodeInfo struct {
 	Name   string
 	Number int // the node's number, starting at 1
 	IP     netip.Addr
@@ -27,9 +27,9 @@ type Place struct {
 	Port   int    // the client port; 0 if the node has none
 	// Auxiliary is true for a node that is not a replica of the store, such as a proxy.
 	Auxiliary bool
-	// Absent is true for a replica that is not currently a member. Placeholders refer to such a node only by its own
+	// NonMember is true for a replica that is not currently a member. Placeholders refer to such a node only by its own
 	// name.
-	Absent bool
+	NonMember bool
 	// Aliases lists the other host names and addresses by which the node is known.
 	Aliases []string
 }
@@ -60,7 +60,7 @@ var formatFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.Mu
 //
 // {{name}} yields the literal text {name}. Anything that is not a placeholder is left unchanged, because files may hold
 // JSON or scripts.
-func Expand(text string, self int, nodes []Place) (string, error) {
+func Expand(text string, self int, nodes []NodeInfo) (string, error) {
 	var failed error
 	out := placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '$' {
@@ -93,19 +93,19 @@ func Expand(text string, self int, nodes []Place) (string, error) {
 
 // nodesInScope returns the nodes that a placeholder's prefix names. The prefix is a node, a group, a replica set or
 // "all".
-func nodesInScope(name string, nodes []Place) []Place {
-	isGroup := slices.ContainsFunc(nodes, func(n Place) bool { return n.Group == name })
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Place) bool {
+func nodesInScope(name string, nodes []NodeInfo) []NodeInfo {
+	isGroup := slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Group == name })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n NodeInfo) bool {
 		if !isGroup && name != "" && n.Set == name {
-			return n.Absent
+			return n.NonMember
 		}
-		return n.Name != name && (n.Absent || (n.Group != name && (name != selector.All || n.Auxiliary)))
+		return n.Name != name && (n.NonMember || (n.Group != name && (name != selector.All || n.Auxiliary)))
 	})
 }
 
 // isOtherSyntax reports whether a dotted word in braces belongs to another language, like {log.dir}, and is not a
 // placeholder.
-func isOtherSyntax(word string, nodes []Place) bool {
+func isOtherSyntax(word string, nodes []NodeInfo) bool {
 	prefix, word, dotted := strings.Cut(word, ".")
 	switch {
 	case !dotted:
@@ -116,12 +116,12 @@ func isOtherSyntax(word string, nodes []Place) bool {
 	return !hasCustomGroups(nodes) && len(nodesInScope(prefix, nodes)) == 0
 }
 
-func hasCustomGroups(nodes []Place) bool {
-	return slices.ContainsFunc(nodes, func(n Place) bool { return n.Group != "" && n.Group != plan.StoreGroup })
+func hasCustomGroups(nodes []NodeInfo) bool {
+	return slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Group != "" && n.Group != plan.StoreGroup })
 }
 
 // placeholderValue returns the text that one placeholder expands to.
-func placeholderValue(whole, format string, self int, nodes []Place) (string, error) {
+func placeholderValue(whole, format string, self int, nodes []NodeInfo) (string, error) {
 	literal := "{" + strings.TrimSpace(whole+" "+format) + "}"
 	prefix, word, dotted := strings.Cut(whole, ".")
 	if !dotted {
@@ -133,7 +133,7 @@ func placeholderValue(whole, format string, self int, nodes []Place) (string, er
 	}
 	candidates := nodesInScope(prefix, nodes)
 	if !dotted && self >= 0 {
-		candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Set != nodes[self].Set })
+		candidates = slices.DeleteFunc(candidates, func(n NodeInfo) bool { return n.Set != nodes[self].Set })
 	}
 	isList := slices.Contains(listPlaceholders, word)
 	unknown := func(name string, known []string) error {
@@ -153,7 +153,7 @@ func placeholderValue(whole, format string, self int, nodes []Place) (string, er
 		return "", fmt.Errorf("{%s} needs a format for each node, as in {%[1]s <ip>:7000}", whole)
 	case isList:
 		if word == "others" && self >= 0 {
-			candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Name == nodes[self].Name })
+			candidates = slices.DeleteFunc(candidates, func(n NodeInfo) bool { return n.Name == nodes[self].Name })
 		}
 		return formatNodes(word, format, candidates)
 	case !slices.Contains(scalarPlaceholders, word):
@@ -168,7 +168,7 @@ func placeholderValue(whole, format string, self int, nodes []Place) (string, er
 }
 
 // formatNodes expands a list placeholder: it applies format to each node and joins the results.
-func formatNodes(word, format string, nodes []Place) (text string, err error) {
+func formatNodes(word, format string, nodes []NodeInfo) (text string, err error) {
 	var parts []string
 	for _, n := range nodes {
 		parts = append(parts, formatFieldPattern().ReplaceAllStringFunc(format, func(m string) string {
@@ -186,7 +186,7 @@ func formatNodes(word, format string, nodes []Place) (text string, err error) {
 }
 
 // scalarValue returns the value of a scalar placeholder for the node n.
-func scalarValue(word string, n Place) string {
+func scalarValue(word string, n NodeInfo) string {
 	switch word {
 	case "name":
 		return n.Name
@@ -204,8 +204,8 @@ func scalarValue(word string, n Place) string {
 	return "/data"
 }
 
-// Split splits a command line at spaces, except inside quotes and placeholders. There is no other shell syntax.
-func Split(text string) ([]string, error) {
+// SplitCommand splits a command line at spaces, except inside quotes and placeholders. There is no other shell syntax.
+func SplitCommand(text string) ([]string, error) {
 	var out []string
 	var word []rune
 	begun := false
@@ -247,12 +247,12 @@ func Split(text string) ([]string, error) {
 	return out, nil
 }
 
-// Places returns the placeholder values of all nodes in n's cluster.
-func Places(n *cluster.Node) (all []Place) {
+// NodeInfos returns the placeholder values of all nodes in n's cluster.
+func NodeInfos(n *cluster.Node) (all []NodeInfo) {
 	for _, o := range n.All() {
 		p := placeOf(o)
 		p.Set = o.Set()
-		p.Absent = o != n && o.Serves() && !o.IsMember() && o.Membership() != cluster.Down
+		p.NonMember = o != n && o.Serves() && !o.IsMember() && o.Membership() != cluster.Down
 		if s, ok := o.Target().(cluster.Server); ok {
 			p.Port = s.ClientPort()
 		}
@@ -272,9 +272,9 @@ func Places(n *cluster.Node) (all []Place) {
 	return all
 }
 
-// Planned returns the placeholder values of the nodes that t describes, before any node exists. The ports of built-in
+// PlannedNodeInfos returns the placeholder values of the nodes that t describes, before any node exists. The ports of built-in
 // targets are 0.
-func Planned(t plan.Target) (all []Place) {
+func PlannedNodeInfos(t plan.Target) (all []NodeInfo) {
 	var groups []cluster.Group
 	ports := map[string]int{}
 	instances := map[string][]plan.Instance{}
@@ -303,12 +303,12 @@ func Planned(t plan.Target) (all []Place) {
 	return all
 }
 
-func placeOf(n *cluster.Node) Place {
-	return Place{Name: n.Name(), Number: n.Index() + 1, IP: n.IP4(), Group: n.GroupName(), Auxiliary: !n.Serves()}
+func placeOf(n *cluster.Node) NodeInfo {
+	return NodeInfo{Name: n.Name(), Number: n.Index() + 1, IP: n.IP4(), Group: n.GroupName(), Auxiliary: !n.Serves()}
 }
 
-// ExpandFor replaces the placeholders in each argument. An argument with an invalid placeholder is left unchanged.
-func ExpandFor(argv []string, self int, nodes []Place) []string {
+// ExpandArgs replaces the placeholders in each argument. An argument with an invalid placeholder is left unchanged.
+func ExpandArgs(argv []string, self int, nodes []NodeInfo) []string {
 	out := slices.Clone(argv)
 	for i, a := range argv {
 		if text, err := Expand(a, self, nodes); err == nil {
@@ -318,9 +318,9 @@ func ExpandFor(argv []string, self int, nodes []Place) []string {
 	return out
 }
 
-// ExpandAll replaces the placeholders in each argument with the values of n.
-func ExpandAll(argv []string, n *cluster.Node) []string {
-	return ExpandFor(argv, slices.Index(n.All(), n), Places(n))
+// ExpandArgsForNode replaces the placeholders in each argument with the values of n.
+func ExpandArgsForNode(argv []string, n *cluster.Node) []string {
+	return ExpandArgs(argv, slices.Index(n.All(), n), NodeInfos(n))
 }
 
 // configuredIP returns the address of the node peer to use in n's configuration. If peer is another node, this is its
@@ -332,20 +332,20 @@ func configuredIP(peer, n *cluster.Node) netip.Addr {
 	return peer.FirstIP4()
 }
 
-// expandConfig is like [ExpandAll], for the command, environment and files that n starts with. It uses the original
+// expandConfig is like [ExpandArgsForNode], for the command, environment and files that n starts with. It uses the original
 // addresses of the other nodes.
 func expandConfig(argv []string, n *cluster.Node) []string {
-	places := Places(n)
+	places := NodeInfos(n)
 	for i, o := range n.All() {
 		places[i].IP = configuredIP(o, n)
 	}
-	return ExpandFor(argv, slices.Index(n.All(), n), places)
+	return ExpandArgs(argv, slices.Index(n.All(), n), places)
 }
 
 func expandText(text string, n *cluster.Node) string { return expandConfig([]string{text}, n)[0] }
 
-// About makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node called name.
-func About(text, name string) string {
+// BindNodePlaceholders makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node called name.
+func BindNodePlaceholders(text, name string) string {
 	for _, word := range scalarPlaceholders {
 		text = strings.ReplaceAll(text, "{node."+word+"}", "{"+name+"."+word+"}")
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var threeNodes = []Place{
+var threeNodes = []NodeInfo{
 	{Name: "n1", Number: 1, IP: netip.MustParseAddr("10.77.0.1")},
 	{Name: "n2", Number: 2, IP: netip.MustParseAddr("10.77.0.2")},
 	{Name: "n3", Number: 3, IP: netip.MustParseAddr("10.77.0.3")},
@@ -55,7 +55,7 @@ func TestSplitKeepsQuotedTextAndPlaceholdersInOneArgument(t *testing.T) {
 		{"x 'y", nil, true},
 		{"x {name", nil, true},
 	} {
-		got, err := Split(tt.in)
+		got, err := SplitCommand(tt.in)
 		if diff := cmp.Diff(tt.want, got); (diff != "" && !tt.bad) || (err != nil) != tt.bad {
 			t.Errorf("Split(%q): %v\n%s", tt.in, err, diff)
 		}

@@ -80,7 +80,7 @@ type probeKey struct{ node, probe string }
 type prober struct {
 	mu      sync.Mutex
 	states  map[probeKey]*probeState
-	answers map[probeKey]Answer
+	answers map[probeKey]ProbeReport
 }
 
 // stateOf returns the state of a probe for the node's current process. The caller must hold mu.
@@ -152,7 +152,7 @@ func (ps *prober) runOnce(ctx context.Context, p *probeState, probe string, q pl
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
 	defer cancel()
 	began := time.Now()
-	argv := ExpandAll(q.Command, p.node)
+	argv := ExpandArgsForNode(q.Command, p.node)
 	r, err := p.node.Poll(ctx, argv...)
 	s := probeResult{out: r.Stdout, finishedAt: time.Now(), duration: time.Since(began)}
 	switch {
@@ -187,20 +187,20 @@ func (t *Target) isReportedLeader(n *cluster.Node) bool {
 }
 
 // recordAnswer stores a as the latest result of one of n's probes.
-func (ps *prober) recordAnswer(n *cluster.Node, a Answer) {
+func (ps *prober) recordAnswer(n *cluster.Node, a ProbeReport) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.answers == nil {
-		ps.answers = map[probeKey]Answer{}
+		ps.answers = map[probeKey]ProbeReport{}
 	}
 	if a.Err != nil {
-		a.Reading = ""
+		a.Interpretation = ""
 	}
 	ps.answers[probeKey{n.Name(), a.Probe}] = a
 }
 
-// Answers implements [Answerer].
-func (t *Target) Answers(node string) (all []Answer) {
+// Answers implements [ProbeReporter].
+func (t *Target) Answers(node string) (all []ProbeReport) {
 	t.prober.mu.Lock()
 	defer t.prober.mu.Unlock()
 	for _, probe := range []string{readyProbe, leaderProbe} {

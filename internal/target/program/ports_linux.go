@@ -54,7 +54,7 @@ func (p *portDiagnoser) explainConnectError(err error, n *cluster.Node, port int
 	if time.Since(l.takenAt) >= listenersMaxAge {
 		l = listenerSnapshot{takenAt: time.Now()}
 		if s, err := tcpdiag.Open(n.NetNS()); err == nil { // The explanation is optional, so ignore errors.
-			l.addrs, _ = s.Listening()
+			l.addrs, _ = s.ListeningAddrs()
 			_ = s.Close()
 		}
 		if p.listeners == nil {

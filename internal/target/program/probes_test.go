@@ -11,7 +11,7 @@ import (
 )
 
 // clusterWithConnectionPool has a primary, two standbys and a connection pool.
-var clusterWithConnectionPool = Planned(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
+var clusterWithConnectionPool = PlannedNodeInfos(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
 	{Name: "primary", Count: 1, Serves: true},
 	{Name: "standby", Count: 2, Serves: true},
 	{Name: "pool", Count: 1, Program: &plan.Program{Port: 6432}},
@@ -48,7 +48,7 @@ func TestScriptUsesAShellOnlyForShellSyntax(t *testing.T) {
 		"a && b": true, "echo x>>f": true, "a\nb": true, `x "$HOME"`: true,
 		"A=1 x": true, "exit 1": true, "rm x*": true,
 	} {
-		argv, err := Script(text)
+		argv, err := ScriptArgv(text)
 		if err != nil || isScript(argv) != shell {
 			t.Errorf("Script(%q) = %q, %v", text, argv, err)
 		}
@@ -72,8 +72,8 @@ func FuzzScript(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		argv, err := Script(text)
-		if words, _ := Split(text); err == nil && fmt.Sprint(argv) != fmt.Sprint(words) &&
+		argv, err := ScriptArgv(text)
+		if words, _ := SplitCommand(text); err == nil && fmt.Sprint(argv) != fmt.Sprint(words) &&
 			(!isScript(argv) || argv[2] != strings.TrimSpace(text)) {
 			t.Errorf("Script(%q) = %q is neither its words nor its text", text, argv)
 		}
@@ -81,7 +81,7 @@ func FuzzScript(f *testing.F) {
 }
 
 func TestParseRoleFromProbeResponse(t *testing.T) {
-	nodes := append([]Place(nil), clusterWithConnectionPool...)
+	nodes := append([]NodeInfo(nil), clusterWithConnectionPool...)
 	nodes[2].Aliases = []string{"db3"}
 	for _, tt := range []struct {
 		q              plan.Question

@@ -33,7 +33,7 @@ type Target struct {
 	etcd           *etcd.Server // queries the nodes' status; nil unless the client protocol is etcd
 	redis          redis.Probe
 	sql            *sqlProbe // nil unless the client protocol is an SQL protocol
-	http           inside.HTTP
+	http           inside.HTTPClient
 	ports          portDiagnoser
 
 	resolvedCommands map[string][]string // setup and action commands with host paths, keyed by their text in the plan
@@ -111,11 +111,11 @@ func (t *Target) resolveClient(dir string) error {
 		t.clientProtocol = t.spec.Client[0]
 		t.sql = newSQLProbe(t.spec)
 		if t.clientProtocol == "etcd" {
-			t.etcd = etcd.Speaking(t.spec.Port)
+			t.etcd = etcd.NewStatusServer(t.spec.Port)
 		}
 		return nil
 	}
-	t.clientProtocol = Lines
+	t.clientProtocol = LinesProtocol
 	argv := slices.Clone(t.spec.Client)
 	for i, a := range argv {
 		if p := resolvePath(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") ||
@@ -149,13 +149,13 @@ func (t *Target) Protocol() (string, map[string]string) {
 		return t.clientProtocol, t.sql.Options()
 	}
 	if t.clientProtocol == amqp.Protocol {
-		return t.clientProtocol, map[string]string{client.OptionForeign: "true", amqp.OptionVirtualHost: t.spec.Database}
+		return t.clientProtocol, map[string]string{client.OptionThirdParty: "true", amqp.OptionVirtualHost: t.spec.Database}
 	}
-	if t.clientProtocol != Lines {
-		return t.clientProtocol, map[string]string{client.OptionForeign: "true"}
+	if t.clientProtocol != LinesProtocol {
+		return t.clientProtocol, map[string]string{client.OptionThirdParty: "true"}
 	}
 	argv, _ := json.Marshal(t.spec.Client) // Strings cannot fail to encode.
-	return Lines, map[string]string{argvOption: string(argv)}
+	return LinesProtocol, map[string]string{argvOption: string(argv)}
 }
 
 // Furniture implements [cluster.Furnished]. It returns what is mounted into each node.

@@ -30,9 +30,9 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 		return err
 	}
 	q := t.spec.Ready
-	a := Answer{Probe: readyProbe, Asked: "the process runs", Reading: "ready"}
+	a := ProbeReport{Probe: readyProbe, Request: "the process runs", Interpretation: "ready"}
 	connect := func(what string, port int) {
-		a.Asked = "connect to " + n.Addr(port)
+		a.Request = "connect to " + n.Addr(port)
 		if conn, err := inside.Dial(ctx, n, n.Addr(port)); err != nil {
 			a.Err = t.ports.explainConnectError(fmt.Errorf("%s %d: %w", what, port, err), n, port)
 		} else {
@@ -41,7 +41,7 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 		}
 	}
 	if t.sql != nil && n.Serves() && q.TCP == 0 {
-		a.Asked = "log in at " + n.Addr(t.spec.Port)
+		a.Request = "log in at " + n.Addr(t.spec.Port)
 		a.Err = t.sqlReady(ctx, n, fresh)
 	} else if t.spec.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.isProbedOverTLS(n)) {
 		connect("client port", t.spec.Port)
@@ -52,12 +52,12 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 	case q.TCP != 0:
 		connect("ready.tcp port", q.TCP)
 	case q.Log != "":
-		a.Asked = "search the log for " + q.Log
+		a.Request = "search the log for " + q.Log
 		response, a.Err = t.searchLog(n, q.Log)
 	case q.HTTP != "":
-		a.Asked, response, a.Err = t.httpProbe(ctx, n, q, q.Match == "")
+		a.Request, response, a.Err = t.httpProbe(ctx, n, q, q.Match == "")
 		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && q.Match == "" {
-			a.Reading = fmt.Sprintf("ready (status %d is below 500)", e.Code)
+			a.Interpretation = fmt.Sprintf("ready (status %d is below 500)", e.Code)
 			a.Err = nil
 		} else if a.Err == nil {
 			a.Err = checkResponse(response, q)
@@ -77,14 +77,14 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 			}
 			return waitingPace.pauseAfter(s.duration)
 		}, func(s probeResult) bool { return !passed(s) })
-		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
+		a.Request = strings.Join(ExpandArgsForNode(q.Command, n), " ")
 		response = s.out
 		a.Err = s.err
 		if a.Err == nil && !passed(s) {
 			a.Err = checkResponse(response, q)
 		}
 	}
-	a.Raw = string(response)
+	a.Response = string(response)
 	if a.Err == nil || ctx.Err() == nil {
 		t.prober.recordAnswer(n, a)
 	}
@@ -141,7 +141,7 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 	if s.matchedLine != nil {
 		return s.matchedLine, nil
 	}
-	re, err := regexp.Compile(secret.Pattern(expr))
+	re, err := regexp.Compile(secret.MatchMaskedToo(expr))
 	if err != nil {
 		return nil, err
 	}

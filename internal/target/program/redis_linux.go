@@ -19,17 +19,17 @@ func (t *Target) Slots() plan.Slots { return t.redis.Slots() }
 func (t *Target) Shards() int { return max(len(t.Slots()), 1) }
 
 // redisStatus queries a server's role, or its roles in a Redis Cluster. It records the request and any error in a.
-func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
-	a.Asked = "ROLE"
+func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *ProbeReport) (st cluster.Status, response []byte) {
+	a.Request = "ROLE"
 	st = cluster.Status{Node: n.Name(), Ready: true}
 	text, clustered, err := t.redis.Role(ctx, n, t.spec.Port)
 	switch {
 	case clustered:
-		a.Asked = "CLUSTER NODES"
+		a.Request = "CLUSTER NODES"
 		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.spec.Port)
 	case text != "":
-		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), Places(n))
-	case access.Refused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):
+		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), NodeInfos(n))
+	case access.IsRefused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):
 		// EOF is ignored, because a proxy may close the connection on ROLE.
 		a.Err = err
 	}

@@ -24,27 +24,27 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true}
 	q := t.spec.Leader
-	a := Answer{Probe: leaderProbe}
-	places := Places(n)
+	a := ProbeReport{Probe: leaderProbe}
+	places := NodeInfos(n)
 	self := slices.Index(n.All(), n)
 	var response []byte
 	switch {
 	case !n.Serves() || t.spec.Leaders == cluster.NoLeader:
 		return st, nil
 	case q.Node != "":
-		a.Asked = "fixed by the scenario"
+		a.Request = "fixed by the scenario"
 		response = []byte(q.Node)
 		st.Role, st.Leader = fixedRole(q.Node, self, places)
 	case q.HTTP != "":
-		a.Asked, response, a.Err = t.httpProbe(ctx, n, q, false)
+		a.Request, response, a.Err = t.httpProbe(ctx, n, q, false)
 	case q.Command != nil:
 		s := t.prober.run(ctx, n, leaderProbe, q, func(s probeResult) time.Duration { return t.leaderPollInterval(n, s) },
 			func(probeResult) bool { return true })
-		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
+		a.Request = strings.Join(ExpandArgsForNode(q.Command, n), " ")
 		response = s.out
 		a.Err = s.err
 	case t.etcd != nil:
-		a.Asked = "etcd's status call"
+		a.Request = "etcd's status call"
 		st, a.Err = t.etcd.Status(ctx, n)
 		response = []byte(st.Leader)
 	case t.sql != nil:
@@ -70,8 +70,8 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 			st.Unmatched = describeUnrecognizedRole(q, response)
 		}
 	}
-	a.Raw = string(response)
-	a.Reading = describeStatus(st)
+	a.Response = string(response)
+	a.Interpretation = describeStatus(st)
 	if a.Err == nil || ctx.Err() == nil {
 		t.prober.recordAnswer(n, a)
 	}

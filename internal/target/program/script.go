@@ -16,14 +16,14 @@ var shellArgv = []string{"/bin/sh", "-ec"}
 // shellWords are the keywords and built-ins that need a shell if a command starts with them.
 var shellWords = strings.Fields("! . : { case cd eval exec exit export for if set ulimit umask unset until while")
 
-// Script returns the arguments that run text, which is in shell syntax. A text that consists only of words and quotes
+// ScriptArgv returns the arguments that run text, which is in shell syntax. A text that consists only of words and quotes
 // is split into arguments instead, so that the node needs no shell.
-func Script(text string) ([]string, error) {
+func ScriptArgv(text string) ([]string, error) {
 	text = strings.TrimSpace(text)
 	if needsShell(text) {
 		return append(slices.Clone(shellArgv), text), nil
 	}
-	return Split(text)
+	return SplitCommand(text)
 }
 
 func needsShell(text string) bool {
@@ -70,7 +70,7 @@ func ReplacePaths(script, dir string, replace func(path string) string) string {
 			continue
 		}
 		path = replace(path)
-		if _, unclosed := Split(script[:m[3]]); unclosed == nil && strings.ContainsAny(path, " '\"$`\\|&;<>()*?[#") {
+		if _, unclosed := SplitCommand(script[:m[3]]); unclosed == nil && strings.ContainsAny(path, " '\"$`\\|&;<>()*?[#") {
 			path = "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 		}
 		out.WriteString(script[done:m[3]] + path)
@@ -79,8 +79,8 @@ func ReplacePaths(script, dir string, replace func(path string) string) string {
 	return out.String() + script[done:]
 }
 
-// Path returns the PATH of a node: the directories of env's PATH, then the default ones.
-func Path(env map[string]string) string {
+// SearchPath returns the PATH of a node: the directories of env's PATH, then the default ones.
+func SearchPath(env map[string]string) string {
 	var dirs []string
 	for _, dir := range filepath.SplitList(env["PATH"] + ":" + cluster.SearchPath) {
 		if dir != "" && dir != "$PATH" && dir != "${PATH}" && !slices.Contains(dirs, dir) {
@@ -96,5 +96,5 @@ func StepArgv(n *cluster.Node, argv []string) []string {
 	if t, ok := n.Target().(interface{ withResolvedPaths([]string) []string }); ok {
 		argv = t.withResolvedPaths(argv)
 	}
-	return ExpandAll(argv, n)
+	return ExpandArgsForNode(argv, n)
 }

@@ -58,26 +58,26 @@ func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) erro
 	if answered, _ := t.sql.lastQueryOK.Load(n.Name()); answered == true && !fresh {
 		return nil // The caller runs sqlStatus next, which connects anyway.
 	}
-	if _, err := t.sqlRole(ctx, n); !access.Refused(err) {
+	if _, err := t.sqlRole(ctx, n); !access.IsRefused(err) {
 		return err
 	}
 	return nil
 }
 
 // sqlStatus queries whether a server is writable. It records the request and any error in a.
-func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
+func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *ProbeReport) (st cluster.Status, response []byte) {
 	role, err := t.sqlRole(ctx, n)
-	a.Asked = "SQL: is the node writable?"
+	a.Request = "SQL: is the node writable?"
 	a.Err = err
 	t.sql.lastQueryOK.Store(n.Name(), err == nil)
-	if !access.Refused(err) {
+	if !access.IsRefused(err) {
 		t.sql.refusedSince.Delete(n.Name())
 	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(),
 		time.Now()); time.Since(first.(time.Time)) < loginGracePeriod {
 		a.Err = errors.New(err.Error()) // During the grace period, hide the refusal, which would end the run.
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}
-	if role.Leads {
+	if role.IsLeader {
 		st.Role = cluster.RoleLeader
 		st.Leader = n.Name()
 		st.RoleOnly = false

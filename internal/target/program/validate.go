@@ -26,11 +26,11 @@ var clientHints = map[string]string{
 	"nats":       "use target.kind: nats, or name a client program",
 }
 
-// Check validates the program of nodes[self]. In each returned [kind.Mistake], Setting names a field of the scenario's
+// Check validates the program of nodes[self]. In each returned [kind.SettingError], Setting names a field of the scenario's
 // target section.
-func Check(p *plan.Program, self int, nodes []Place) (out []kind.Mistake) {
+func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError) {
 	addError := func(field, hint, format string, a ...any) {
-		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
+		out = append(out, kind.SettingError{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
 	checkPlaceholders := func(field string, texts ...string) {
 		for _, text := range texts {
@@ -103,7 +103,7 @@ func Check(p *plan.Program, self int, nodes []Place) (out []kind.Mistake) {
 			addError("leader", "to send clients there, write workload.endpoints: "+name, "%s is not a replica", name)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b kind.Mistake) int { return strings.Compare(a.Setting, b.Setting) })
+	slices.SortStableFunc(out, func(a, b kind.SettingError) int { return strings.Compare(a.Setting, b.Setting) })
 	return out
 }
 

@@ -31,9 +31,9 @@ const (
 	optReads       = settingReads
 )
 
-// BehindProxy adapts any target's client options to a proxy endpoint, which forwards only data operations.
-func BehindProxy(options map[string]string) map[string]string {
-	out := map[string]string{client.OptionForeign: "true"}
+// OptionsForProxy adapts any target's client options to a proxy endpoint, which forwards only data operations.
+func OptionsForProxy(options map[string]string) map[string]string {
+	out := map[string]string{client.OptionThirdParty: "true"}
 	maps.Copy(out, options)
 	delete(out, optSentinel)
 	delete(out, OptionSlots)
@@ -78,7 +78,7 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 	c.consumerName = "c" + strconv.FormatInt(consumerCount.Add(1), 10)
 	c.conns = newAuthenticatedConns(to.Access, to.Connect)
 	c.sentinelConns.Connect = to.Access.Dial(to.Connect)
-	leader := to.Prefer == "" || to.Prefer == "leader"
+	leader := to.Routing == "" || to.Routing == "leader"
 	c.anyEndpoint = !leader
 	for _, e := range to.Endpoints {
 		c.nodeAddrs = append(c.nodeAddrs, e.Addr)
@@ -105,13 +105,13 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return c.conns.Open(ctx, addr, deadline)
 }
 
-// Spreads implements [client.Spreader]. It reports whether req is a read from a replica, or has a key whose slot has
+// Spreads implements [client.ReplicaRouter]. It reports whether req is a read from a replica, or has a key whose slot has
 // moved.
 func (c *caller) Spreads(req history.Request) bool {
 	return (c.replicaReads && req.Kind == history.Get) || c.movedSlotAddr(req.Key) != ""
 }
 
-// Encode implements [client.Simple].
+// Encode implements [client.DirectCaller].
 func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
 	if c.Spreads(req) || c.isWriteToReplica(addr, req) || (c.waitReplicas != "" && req.Kind != history.Get) {
 		return nil, nil
@@ -124,7 +124,7 @@ func (c *caller) isWriteToReplica(addr string, req history.Request) bool {
 	return req.Kind != history.Get && c.anyEndpoint && c.primary != "" && c.primary != addr
 }
 
-// Decode implements [client.Simple].
+// Decode implements [client.DirectCaller].
 func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, error) {
 	return resp.ReadResult(req, in)
 }
@@ -137,10 +137,10 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	case c.Spreads(req):
 		return c.readFromReplica(ctx, addr, deadline, req)
 	case c.isWriteToReplica(addr, req):
-		return client.Attempt{Result: client.Moved, To: c.primary, Err: errors.New("a replica")}
+		return client.Attempt{Result: client.Redirected, To: c.primary, Err: errors.New("a replica")}
 	}
 	a := c.send(ctx, addr, deadline, req)
-	if a.Result == client.Moved && slices.Contains(c.nodeAddrs, a.To) {
+	if a.Result == client.Redirected && slices.Contains(c.nodeAddrs, a.To) {
 		c.primary = a.To
 	} else if a.Result != client.Answered && c.primary == addr {
 		c.primary = ""
@@ -156,7 +156,7 @@ func (c *caller) readFromReplica(
 		addr := c.nodeAddrs[0]
 		if addr != primary {
 			a := c.send(ctx, addr, deadline, req)
-			if a.Result == client.Answered || a.Result == client.Maybe {
+			if a.Result == client.Answered || a.Result == client.OutcomeUnknown {
 				a.From = addr
 				a.Broken = false
 				return a
@@ -191,9 +191,9 @@ func (c *caller) sendWithAsking(
 		c.sendBuf = resp.AppendCommand(c.sendBuf, "WAIT", c.waitReplicas,
 			strconv.FormatInt(max(1, c.waitTimeout.Milliseconds()), 10))
 	}
-	sent, err := c.conns.Ask(ctx, addr, deadline, c.sendBuf, resp.Into(replies...))
+	sent, err := c.conns.RoundTrip(ctx, addr, deadline, c.sendBuf, resp.ReadInto(replies...))
 	if err != nil {
-		return client.NoReply(sent, err)
+		return client.NoReplyAttempt(sent, err)
 	}
 	rep, err := decode(req, r)
 	if err != nil {
@@ -201,13 +201,13 @@ func (c *caller) sendWithAsking(
 	}
 	if waits && (req.Kind != history.CAS || rep.Swapped) {
 		if err := c.checkReplicated(acks); err != nil {
-			return client.Attempt{Result: client.Maybe, Err: err}
+			return client.Attempt{Result: client.OutcomeUnknown, Err: err}
 		}
 	}
 	return client.Attempt{Reply: rep}
 }
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (*caller) Supports(kind history.Kind) bool {
 	return kind == catalog.Publish || kind == catalog.Consume || catalog.IsLease(kind) || kind.In(catalog.Queue)
 }
@@ -269,7 +269,7 @@ func (c *caller) failedAttempt(
 	a := client.Attempt{Err: err}
 	if r.Kind != '-' { // The connection is out of sync, so later replies would be mismatched too.
 		c.conns.Drop(addr)
-		a.Result = client.Maybe
+		a.Result = client.OutcomeUnknown
 		return a
 	}
 	a.Result, a.To = classifyError(r.Text)
@@ -277,7 +277,7 @@ func (c *caller) failedAttempt(
 		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas " +
 			"from workload.mix")
 	}
-	if a.Result == client.Moved && a.To == "" {
+	if a.Result == client.Redirected && a.To == "" {
 		a.To = c.findPrimary(ctx, addr, deadline)
 	}
 	return a
@@ -294,7 +294,7 @@ func (c *caller) findPrimary(ctx context.Context, addr string, deadline time.Tim
 	return to
 }
 
-// Leaders implements [client.Asker]. A server counts as the primary only if the Sentinel on its node agrees, because a
+// Leaders implements [client.LeaderQuerier]. A server counts as the primary only if the Sentinel on its node agrees, because a
 // former primary accepts writes until it learns that it was replaced.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	if c.slotRanges != nil {
@@ -310,7 +310,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 // queryPrimaryViaRole asks a server for its primary's address, which may be its own.
 func (c *caller) queryPrimaryViaRole(ctx context.Context, addr string, deadline time.Time) (string, error) {
 	var r resp.Reply
-	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "ROLE"), resp.Into(&r))
+	_, err := c.conns.RoundTrip(ctx, addr, deadline, resp.AppendCommand(nil, "ROLE"), resp.ReadInto(&r))
 	switch {
 	case err != nil:
 		return "", err
@@ -332,8 +332,8 @@ func (c *caller) queryPrimaryViaSentinel(ctx context.Context, addr string, deadl
 	}
 	at := net.JoinHostPort(host, c.sentinelPort)
 	var r resp.Reply
-	_, err = c.sentinelConns.Ask(ctx, at, deadline,
-		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
+	_, err = c.sentinelConns.RoundTrip(ctx, at, deadline,
+		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.ReadInto(&r))
 	c.sentinelConns.Drop(at) // Sentinels are rarely queried, so the connection is not kept.
 	switch {
 	case err != nil:

@@ -51,15 +51,15 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 	case a.Result == client.Answered:
 	case a.To == "":
 		delete(c.movedSlots, slot)
-	case a.Result == client.Moved:
+	case a.Result == client.Redirected:
 		c.movedSlots[slot] = a.To
 	default: // This is an ASK redirect: the slot is migrating, and the redirect applies only to this key.
 		to := a.To
 		a = c.sendWithAsking(ctx, to, deadline, req, true)
 		a.From = to
 		a.Broken = false // The node at addr did respond, so it must not be marked as broken.
-		if a.Result == client.Moved {
-			a.Result = client.Never
+		if a.Result == client.Redirected {
+			a.Result = client.NotApplied
 		}
 	}
 	return a
@@ -84,7 +84,7 @@ func (c *caller) redirectEndpoint(named, from string) string {
 // clusterLeaders asks a node for the primary of each shard.
 func (c *caller) clusterLeaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var r resp.Reply
-	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "CLUSTER", "NODES"), resp.Into(&r))
+	_, err := c.conns.RoundTrip(ctx, addr, deadline, resp.AppendCommand(nil, "CLUSTER", "NODES"), resp.ReadInto(&r))
 	if err != nil {
 		return nil, err
 	}

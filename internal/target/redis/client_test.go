@@ -205,7 +205,7 @@ func TestWriteToReplicaIsRedirectedToPrimary(t *testing.T) {
 		"ROLE": "*5\r\n$5\r\nslave\r\n$9\r\n127.0.0.1\r\n:" + primary.port() + "\r\n$9\r\nconnected\r\n:7",
 	})
 	for _, prefer := range []string{"leader", "n1"} {
-		c := dial(t, workload.Cluster{Prefer: prefer}, replica.addr(), primary.addr())
+		c := dial(t, workload.Cluster{Routing: prefer}, replica.addr(), primary.addr())
 		for range 3 {
 			if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 				t.Errorf("%s: %+v", prefer, rep)

@@ -26,8 +26,8 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := targettest.Up(t, target, cluster.Config{})
-			to := targettest.Clients(c)
+			c := targettest.StartCluster(t, target, cluster.Config{})
+			to := targettest.ClientConfig(c)
 			client := dial(t, to)
 			if rep := doWithTimeout(t, client, 5*time.Second, putRequest); rep.Outcome != history.OK ||
 				rep.Node != "n1" {
@@ -53,7 +53,7 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 				st := c.Statuses(ctx)[0]
 				return st.Role == cluster.RoleFollower && st.Ready
 			})
-			to.Prefer = "n1"
+			to.Routing = "n1"
 			if rep := doWithTimeout(t, dial(t, to), 5*time.Second, getRequest); rep.Node != "n1" || rep.Found == nil ||
 				*rep.Found != "w" {
 				t.Errorf("a read from it: %+v", rep)

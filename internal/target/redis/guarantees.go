@@ -53,7 +53,7 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 		// With everysec, Redis also delays writing to the file while an fsync is slow, so any exit can lose writes.
 		g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
 	default:
-		g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
+		g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerLossFaults...)
 	}
 	return g
 }
@@ -61,5 +61,5 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 // failoverTime returns the time allowed for a failover. It covers one failed attempt, after which Sentinel waits twice
 // failover_timeout before it retries.
 func failoverTime(config map[string]string) time.Duration {
-	return kind.Duration(config, settingDownAfter) + 2*kind.Duration(config, settingFailoverTimeout)
+	return kind.DurationSetting(config, settingDownAfter) + 2*kind.DurationSetting(config, settingFailoverTimeout)
 }

@@ -15,21 +15,21 @@ import (
 var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
-	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Redis"), Failover: failoverTime,
-	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: authForms, Refuses: whyActionUnsupported,
+	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Redis"), FailoverTime: failoverTime,
+	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms, WhyUnsupported: whyActionUnsupported,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
 var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas and Sentinel, or with shards a cluster",
-	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Valkey"), Failover: failoverTime,
-	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: authForms, Refuses: whyActionUnsupported,
+	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Valkey"), FailoverTime: failoverTime,
+	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms, WhyUnsupported: whyActionUnsupported,
 }
 
 var workloads = []string{catalog.Lease, catalog.Stream, catalog.Queue}
 
-var authForms = []string{kind.Password, kind.UserPassword, kind.Token}
+var authForms = []string{kind.AuthPassword, kind.AuthUserPassword, kind.AuthToken}
 
 var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact}
 
@@ -40,8 +40,8 @@ var fixedSettings = []string{
 	settingAnnounce,
 }
 
-// Durable holds the settings that make writes wait for fsync.
-var Durable = map[string]string{settingFsync: "always"}
+// DurableConfig holds the settings that make writes wait for fsync.
+var DurableConfig = map[string]string{settingFsync: "always"}
 
 // Names of settings that are used in several places.
 const (
@@ -72,76 +72,76 @@ const (
 // settings lists the settings of both Redis and Valkey.
 var settings = []kind.Setting{
 	{
-		Name: settingFsync, Form: kind.Word, Words: []string{"always", "everysec", "no"}, Default: "everysec",
+		Name: settingFsync, Type: kind.Enum, Choices: []string{"always", "everysec", "no"}, Default: "everysec",
 		Doc: "fsync policy of the append-only file. always: before each acknowledgement; everysec: once a second; " +
 			"no: left to the kernel",
 	},
 	{
-		Name: settingWait, Least: 0, Most: 24, Default: "0",
+		Name: settingWait, Min: 0, Max: 24, Default: "0",
 		Doc: "replicas that must acknowledge a write (the client sends " +
 			"WAIT after each). If fewer do so in time, the outcome is unknown",
 	},
 	{
-		Name: settingWaitTimeout, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute),
+		Name: settingWaitTimeout, Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute),
 		Default: "500ms",
 		Doc:     "timeout of WAIT; requires wait",
 	},
 	{
-		Name: settingMinReplicas, Least: 0, Most: 24, Default: "0",
+		Name: settingMinReplicas, Min: 0, Max: 24, Default: "0",
 		Doc: "a primary with fewer reachable replicas rejects writes (min-replicas-to-write)",
 	},
 	{
-		Name: settingReplicaLag, Form: kind.Time, Least: int64(time.Second), Most: int64(time.Hour), Default: "10s",
+		Name: settingReplicaLag, Type: kind.Time, Min: int64(time.Second), Max: int64(time.Hour), Default: "10s",
 		Doc: "maximum lag of a reachable replica, in whole seconds (min-replicas-max-lag); requires " +
 			"min_replicas_to_write",
 	},
 	{
-		Name: settingDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
+		Name: settingDownAfter, Type: kind.Time, Min: int64(10 * time.Millisecond), Max: int64(time.Hour),
 		Default: "1s",
 		Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own " +
 			"default is 30s); with shards, cluster-node-timeout",
 	},
 	{
-		Name: settingFailoverTimeout, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour),
+		Name: settingFailoverTimeout, Type: kind.Time, Min: int64(100 * time.Millisecond), Max: int64(time.Hour),
 		Default: defaultFailoverTimeout,
 		Doc: "failover timeout; a failed failover is retried after twice this time (failover-timeout; Redis's own " +
 			"default is 3m)",
 	},
 	{
-		Name: settingReads, Form: kind.Word, Words: []string{readsFromPrimary, readsFromReplica},
+		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromPrimary, readsFromReplica},
 		Default: readsFromPrimary,
 		Doc:     "where clients with endpoints: leader send reads; replica reads may be stale",
 	},
 	{
-		Name: settingShards, Least: 1, Most: 25,
+		Name: settingShards, Min: 1, Max: 25,
 		Doc: "primaries of a Redis Cluster, which replaces Sentinel if this is above 1. The other nodes are their " +
 			"replicas; a failover needs at least 3 primaries",
 	},
 	{
-		Name: settingAnnounce, Form: kind.Word, Words: []string{"ip", announceHostname},
+		Name: settingAnnounce, Type: kind.Enum, Choices: []string{"ip", announceHostname},
 		Doc: "how servers and Sentinels know each other; hostname sets resolve-hostnames, announce-hostnames and " +
 			"the announced names. Default: ip",
 	},
-	{Name: settingConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
+	{Name: settingConf, Type: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
 }
 
 // checkSettings returns the errors in the combination of settings, which validating each setting by itself does not
 // find.
-func checkSettings(config map[string]string) (out []kind.Mistake) {
+func checkSettings(config map[string]string) (out []kind.SettingError) {
 	for _, s := range []struct{ name, of string }{
 		{settingWaitTimeout, settingWait},
 		{settingReplicaLag, settingMinReplicas},
 	} {
 		if config[s.name] != "" && (config[s.of] == "" || config[s.of] == "0") {
-			out = append(out, kind.Mistake{
+			out = append(out, kind.SettingError{
 				Setting: s.name,
 				Msg:     fmt.Sprintf("%s has no effect without %s", s.name, s.of),
 			})
 		}
 	}
-	if d := kind.Duration(config, settingReplicaLag); d%time.Second != 0 {
+	if d := kind.DurationSetting(config, settingReplicaLag); d%time.Second != 0 {
 		out = append(out,
-			kind.Mistake{
+			kind.SettingError{
 				Setting: settingReplicaLag,
 				Msg:     fmt.Sprintf("%s: must be whole seconds", config[settingReplicaLag]),
 			})
@@ -151,9 +151,9 @@ func checkSettings(config map[string]string) (out []kind.Mistake) {
 
 func isClustered(config map[string]string) bool { return plan.Target{Config: config}.Shards() > 1 }
 
-func checkClusterSettings(config map[string]string) (out []kind.Mistake) {
+func checkClusterSettings(config map[string]string) (out []kind.SettingError) {
 	addError := func(setting, msg, hint string) {
-		out = append(out, kind.Mistake{Setting: setting, Msg: msg, Hint: hint})
+		out = append(out, kind.SettingError{Setting: setting, Msg: msg, Hint: hint})
 	}
 	switch {
 	case !isClustered(config):
@@ -172,7 +172,7 @@ func checkClusterSettings(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// whyActionUnsupported implements [kind.Kind.Refuses]. Membership changes are not supported in a Redis Cluster.
+// whyActionUnsupported implements [kind.Kind.WhyUnsupported]. Membership changes are not supported in a Redis Cluster.
 func whyActionUnsupported(action string, config map[string]string, _ int) (msg, hint string) {
 	if isClustered(config) && (action == plan.MemberAdd || action == plan.MemberRemove) {
 		return "brownout does not change the members of a Redis Cluster", "run redis-cli --cluster in an exec action"

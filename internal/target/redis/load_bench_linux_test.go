@@ -68,11 +68,11 @@ func runLoadGenerator(b *testing.B, port string) (int64, error) {
 			Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}, Closed: true, Clients: benchClients,
 		},
 		Target: Protocol, Endpoints: []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:" + port}}, End: time.Second,
-		Spool: filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
+		SpoolPath: filepath.Join(dir, run.SpoolFile), HistoryPath: filepath.Join(dir, run.HistoryFile),
 	}
 	var rep workload.Report
 	if err = g.Dial(ctx, spec); err == nil {
-		spec.Zero = clock.Raw()
+		spec.ClockZero = clock.MonotonicNow()
 		rep, err = g.Run(ctx, spec)
 	}
 	return rep.OK, errors.Join(err, g.Finish(ctx))

@@ -19,7 +19,7 @@ func newAuthenticatedConns(a *access.Access, base access.DialFunc) client.Conns 
 	if a == nil {
 		return client.Conns{Connect: base}
 	}
-	return client.Conns{Connect: a.Dial(base), Greet: func(conn *client.Conn) error { return logIn(a, conn) }}
+	return client.Conns{Connect: a.Dial(base), Handshake: func(conn *client.Conn) error { return logIn(a, conn) }}
 }
 
 // logIn sends AUTH. Without credentials it sends PING, whose reply shows that the server has accepted the certificate.
@@ -55,7 +55,7 @@ func asAccessRefusal(a *access.Access, addr string, r resp.Reply) error {
 	switch {
 	case r.Kind != '-':
 	case word == "NOPERM":
-		return access.Forbidden(addr, r.Text)
+		return access.NewForbiddenError(addr, r.Text)
 	case word == "NOAUTH", word == "WRONGPASS", strings.Contains(r.Text, "invalid password"):
 		return a.LoginRefused(addr, strings.TrimSuffix(r.Text, "."))
 	}
@@ -70,7 +70,7 @@ const plaintextPingTimeout = 150 * time.Millisecond
 // handshake, and a server with TLS drops a plaintext request.
 func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialFunc, addr string, err error) error {
 	switch {
-	case access.Refused(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, os.ErrDeadlineExceeded):
+	case access.IsRefused(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, os.ErrDeadlineExceeded):
 		return err
 	case !a.HasTLS():
 		return cmp.Or(a.MissingTLS(ctx, base, addr), err)
@@ -78,15 +78,15 @@ func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialF
 	plain := client.Conns{Connect: base}
 	defer plain.Close()
 	var r resp.Reply
-	_, failed := plain.Ask(ctx, addr, time.Now().Add(plaintextPingTimeout), resp.AppendCommand(nil, "PING"),
-		resp.Into(&r))
+	_, failed := plain.RoundTrip(ctx, addr, time.Now().Add(plaintextPingTimeout), resp.AppendCommand(nil, "PING"),
+		resp.ReadInto(&r))
 	if failed == nil && (r.Text == "PONG" || asAccessRefusal(a, addr, r) != nil) {
-		return access.TLSUnsupported(addr)
+		return access.NewTLSUnsupportedError(addr)
 	}
 	return err
 }
 
-// Admit implements [client.Admitter]. It tests whether the server accepts the client. With credentials it reads a key,
+// Admit implements [client.AccessChecker]. It tests whether the server accepts the client. With credentials it reads a key,
 // which also checks the user's permissions.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	request := resp.AppendCommand(nil, "PING")
@@ -95,7 +95,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	}
 	deadline, _ := ctx.Deadline()
 	var r resp.Reply
-	if _, err := c.conns.Ask(ctx, addr, deadline, request, resp.Into(&r)); err != nil {
+	if _, err := c.conns.RoundTrip(ctx, addr, deadline, request, resp.ReadInto(&r)); err != nil {
 		return explainTLSMismatch(ctx, c.to.Access, c.to.Connect, addr, err)
 	}
 	// No workload needs the permission for PING, so its absence is not an error.

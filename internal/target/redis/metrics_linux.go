@@ -22,13 +22,13 @@ var infoMetrics = []infoMetric{
 	{"total_commands_processed", run.KVCommands, 1},
 	{"total_error_replies", run.KVFailures, 1},
 	{"used_memory", run.RedisMemory, 1},
-	{"blocked_clients", run.RedisBlocked, 1},
+	{"blocked_clients", run.RedisBlockedClients, 1},
 	{"connected_slaves", run.RedisReplicas, 1},
-	{"sync_full", run.RedisSyncs, 1},
+	{"sync_full", run.RedisFullResyncs, 1},
 	{"aof_pending_bio_fsync", run.RedisFsyncWait, 1},
 	{"aof_delayed_fsync", run.RedisFsyncLate, 1},
-	{"aof_current_size", run.RedisFile, 1},
-	{"latest_fork_usec", run.RedisFork, 1e3},
+	{"aof_current_size", run.RedisAOFBytes, 1},
+	{"latest_fork_usec", run.RedisForkTime, 1e3},
 }
 
 // Metrics implements [cluster.Metered].
@@ -65,7 +65,7 @@ func parseInfoMetrics(info string) map[string]float64 {
 		v[run.RedisOffset] = x
 	}
 	if behind, ok := maxReplicaLag(fields, v[run.RedisOffset]); ok {
-		v[run.RedisBehind] = behind
+		v[run.RedisReplicaLagBytes] = behind
 	}
 	return v
 }

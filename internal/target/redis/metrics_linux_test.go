@@ -32,17 +32,17 @@ master_repl_offset:500
 
 func TestInfoReplyIsParsedIntoMetrics(t *testing.T) {
 	want := map[string]float64{
-		run.KVClients: 3, run.KVCommands: 70, run.KVFailures: 4, run.RedisMemory: 1000, run.RedisBlocked: 1,
-		run.RedisReplicas: 2, run.RedisSyncs: 2,
-		run.RedisFsyncWait: 0, run.RedisFsyncLate: 2, run.RedisFile: 900, run.RedisFork: 250_000, run.RedisOffset: 500,
-		run.RedisBehind: 20,
+		run.KVClients: 3, run.KVCommands: 70, run.KVFailures: 4, run.RedisMemory: 1000, run.RedisBlockedClients: 1,
+		run.RedisReplicas: 2, run.RedisFullResyncs: 2,
+		run.RedisFsyncWait: 0, run.RedisFsyncLate: 2, run.RedisAOFBytes: 900, run.RedisForkTime: 250_000, run.RedisOffset: 500,
+		run.RedisReplicaLagBytes: 20,
 	}
 	got := parseInfoMetrics(infoReply)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 	for name := range got {
-		if _, ok := run.MetricNamed(run.RuntimeSource, name); !ok {
+		if _, ok := run.LookupMetric(run.RuntimeSource, name); !ok {
 			t.Errorf("%s is not in run.Metrics", name)
 		}
 	}

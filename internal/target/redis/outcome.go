@@ -10,18 +10,18 @@ import (
 // errorResults maps the first word of an error reply to the result of the operation. Redis returns all of these errors
 // before it executes the command. After an unlisted error, the command may have been executed.
 var errorResults = map[string]client.Result{
-	"READONLY": client.Moved, // the server is a replica
-	"MOVED":    client.Moved, // in a cluster, another node owns the key
+	"READONLY": client.Redirected, // the server is a replica
+	"MOVED":    client.Redirected, // in a cluster, another node owns the key
 
-	"ASK":         client.Never, // the key is migrating to another node
-	"TRYAGAIN":    client.Never,
-	"CLUSTERDOWN": client.Never,
-	"LOADING":     client.Never, // the server is loading its data from disk or from its primary
-	"MASTERDOWN":  client.Never, // a disconnected replica is not allowed to serve stale data
-	"NOREPLICAS":  client.Never, // min-replicas-to-write is not met
-	"MISCONF":     client.Never, // the server cannot write to its disk
-	"OOM":         client.Never, // maxmemory is reached
-	"BUSY":        client.Never, // the server is running a long script
+	"ASK":         client.NotApplied, // the key is migrating to another node
+	"TRYAGAIN":    client.NotApplied,
+	"CLUSTERDOWN": client.NotApplied,
+	"LOADING":     client.NotApplied, // the server is loading its data from disk or from its primary
+	"MASTERDOWN":  client.NotApplied, // a disconnected replica is not allowed to serve stale data
+	"NOREPLICAS":  client.NotApplied, // min-replicas-to-write is not met
+	"MISCONF":     client.NotApplied, // the server cannot write to its disk
+	"OOM":         client.NotApplied, // maxmemory is reached
+	"BUSY":        client.NotApplied, // the server is running a long script
 
 	"NOAUTH":    client.Refused,
 	"WRONGPASS": client.Refused,
@@ -51,14 +51,14 @@ func classifyError(text string) (result client.Result, to string) {
 	}
 	f := strings.Fields(text)
 	if len(f) == 0 {
-		return client.Maybe, ""
+		return client.OutcomeUnknown, ""
 	}
 	result, ok := errorResults[f[0]]
 	if !ok && slices.ContainsFunc(refusalPrefixes, func(r string) bool { return strings.HasPrefix(text, r) }) {
 		return client.Refused, ""
 	}
 	if !ok {
-		return client.Maybe, ""
+		return client.OutcomeUnknown, ""
 	}
 	if (f[0] == "MOVED" || f[0] == "ASK") && len(f) == 3 { // the reply has the form "MOVED slot host:port"
 		to = f[2]

@@ -31,7 +31,7 @@ type Probe struct {
 
 // query sends pipelined commands to a port of a node and returns the replies.
 func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
+	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	var request []byte
@@ -43,7 +43,7 @@ func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands .
 	}
 	addr := n.Addr(port)
 	conns, replied := a.takeConn(n, port)
-	_, err := conns.Ask(ctx, addr, deadline, request, resp.Into(into...))
+	_, err := conns.RoundTrip(ctx, addr, deadline, request, resp.ReadInto(into...))
 	switch { // After an error the connection is already closed, so it is not kept.
 	case err == nil:
 		a.putIdle(addr, conns)

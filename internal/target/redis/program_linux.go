@@ -29,20 +29,20 @@ var versionPattern = regexp.MustCompile(`\bv=((\d+)\.\S+)`)
 func (f serverVariant) findBinary() (path, version string, err error) {
 	path, err = exec.LookPath(f.program)
 	if err != nil {
-		return "", "", kind.Missing("%s is not installed: %s", f.program, f.installCommand)
+		return "", "", kind.NewMissingError("%s is not installed: %s", f.program, f.installCommand)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "--version").Output()
 	if err != nil {
-		return "", "", kind.Missing("%s does not run on this host: %v", path, err)
+		return "", "", kind.NewMissingError("%s does not run on this host: %v", path, err)
 	}
 	m := versionPattern.FindSubmatch(out)
 	if m == nil {
-		return "", "", kind.Missing("%s --version printed no version: %.80q", path, out)
+		return "", "", kind.NewMissingError("%s --version printed no version: %.80q", path, out)
 	}
 	if major, _ := strconv.Atoi(string(m[2])); major < f.minMajorVersion {
-		return "", "", kind.Missing("%s is version %s; brownout needs %d or later", path, m[1], f.minMajorVersion)
+		return "", "", kind.NewMissingError("%s is version %s; brownout needs %d or later", path, m[1], f.minMajorVersion)
 	}
 	return path, string(m[1]), nil
 }

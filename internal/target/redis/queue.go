@@ -51,9 +51,9 @@ func queueCommand(req history.Request, consumer string) []string {
 		return append(script, strconv.Itoa(p.Max), strconv.FormatInt(p.AckTimeoutMS, 10))
 	case history.Nack: // An old delivery time lets any consumer claim the messages.
 		claim := []string{"XCLAIM", req.Key, groupName, consumer, "0"}
-		return slices.Concat(claim, catalog.IDsOf(req), []string{"TIME", "1", "JUSTID"})
+		return slices.Concat(claim, catalog.MessageIDsOf(req), []string{"TIME", "1", "JUSTID"})
 	default:
-		return append(script, catalog.IDsOf(req)...)
+		return append(script, catalog.MessageIDsOf(req)...)
 	}
 }
 

@@ -105,10 +105,10 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	line(`save ""`)                    // Disable snapshots, because the append-only file has all data.
 	line("repl-diskless-sync-delay 0") // Start a replica's sync at once, without waiting for more replicas.
 	line("min-replicas-to-write", config[settingMinReplicas])
-	line("min-replicas-max-lag", int(kind.Duration(config, settingReplicaLag)/time.Second))
+	line("min-replicas-max-lag", int(kind.DurationSetting(config, settingReplicaLag)/time.Second))
 	if t.Shards() > 1 {
 		line("cluster-enabled yes")
-		line("cluster-node-timeout", kind.Duration(config, settingDownAfter).Milliseconds())
+		line("cluster-node-timeout", kind.DurationSetting(config, settingDownAfter).Milliseconds())
 	}
 	if a.HasLogin() {
 		line(loginDirectives(a.Auth, config[settingConf]))
@@ -117,7 +117,9 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	return b.Bytes()
 }
 
-func (t *Server) durationSetting(name string) time.Duration { return kind.Duration(t.Config, name) }
+func (t *Server) durationSetting(name string) time.Duration {
+	return kind.DurationSetting(t.Config, name)
+}
 
 // initialServerConf returns the configuration file for a server's first start. Later the server rewrites the file with
 // the role that the Sentinels assign.

@@ -240,7 +240,7 @@ func TestExternalUnsetSettingsReportTheirDefaults(t *testing.T) {
 	if err != nil || config["wait"] != "1" || config["appendfsync"] != "everysec" || config["reads"] != "primary" {
 		t.Errorf("settings %v, %v", config, err)
 	}
-	if _, version := s.Program(); version == "" || kind.Duration(config, "down_after") != time.Second {
+	if _, version := s.Program(); version == "" || kind.DurationSetting(config, "down_after") != time.Second {
 		t.Errorf("version %q, %v", version, config)
 	}
 }

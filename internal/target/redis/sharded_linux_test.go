@@ -21,11 +21,11 @@ func TestExternalClientsFollowAMigratingSlot(t *testing.T) {
 	t.Parallel()
 	server, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{settingShards: "3", settingDownAfter: "1m"}}, "")
 	needs.Supported(t, err)
-	c := targettest.Up(t, server, cluster.Config{Disk: cluster.DiskPlain, Ready: time.Minute})
+	c := targettest.StartCluster(t, server, cluster.Config{Disk: cluster.DiskPlain, Ready: time.Minute})
 	if got := c.Leaders(); !slices.Equal(got, []string{"n1", "n2", "n3"}) {
 		t.Fatalf("leaders = %v", got)
 	}
-	to := targettest.Clients(c)
+	to := targettest.ClientConfig(c)
 	to.Shards = 3
 	writer, err := NewDialer().Dial(t.Context(), to)
 	if err != nil {
@@ -45,7 +45,7 @@ func TestExternalClientsFollowAMigratingSlot(t *testing.T) {
 		defer conns.Close()
 		var r resp.Reply
 		command := resp.AppendCommand(nil, "CLUSTER", "SETSLOT", strconv.Itoa(slots.Of("a")), state, sentinelID(other))
-		_, err := conns.Ask(t.Context(), on.Addr(serverPort), time.Now().Add(time.Minute), command, resp.Into(&r))
+		_, err := conns.RoundTrip(t.Context(), on.Addr(serverPort), time.Now().Add(time.Minute), command, resp.ReadInto(&r))
 		if r.Text != "OK" {
 			t.Fatalf("SETSLOT %s: %v, %v", state, r, err)
 		}

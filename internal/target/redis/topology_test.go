@@ -47,7 +47,7 @@ func TestSlotRangesArePredictedFromSetupCommands(t *testing.T) {
 		"cluster addslotsrange 900 16383; CLUSTER ADDSLOTSRANGE 0 899": {0, 900},
 		"./form-cluster.sh": nil,
 	} {
-		if got := SlotsIn(commands, 6); !slices.Equal(got, want) {
+		if got := PredictSlotRanges(commands, 6); !slices.Equal(got, want) {
 			t.Errorf("SlotsIn(%q) = %v, want %v", commands, got, want)
 		}
 	}

@@ -39,7 +39,7 @@ func TestExternalLeaseStreamAndQueueOperationsWork(t *testing.T) {
 			var clients [2]workload.Client
 			for i := range clients {
 				if clients[i], err = dialer.Dial(t.Context(), workload.Cluster{
-					Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "n1",
+					Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Routing: "n1",
 					Options: map[string]string{"argv": `["python3","../../../docs/examples/redis/client.py"]`},
 				}); err != nil {
 					t.Fatal(err)
@@ -51,9 +51,9 @@ func TestExternalLeaseStreamAndQueueOperationsWork(t *testing.T) {
 			if rep := clients[0].Do(ctx, history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK {
 				t.Fatalf("the server did not start: %v", rep.Err)
 			}
-			targettest.Leases(t, clients[0], clients[1])
-			targettest.Streams(t, clients[0])
-			targettest.Queues(t, clients[0], clients[1])
+			targettest.CheckLeases(t, clients[0], clients[1])
+			targettest.CheckStreams(t, clients[0])
+			targettest.CheckQueues(t, clients[0], clients[1])
 		})
 	}
 }

@@ -145,8 +145,8 @@ func (r Reply) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Into returns a function that reads one reply into each element of replies, in order.
-func Into(replies ...*Reply) func(*bufio.Reader) error {
+// ReadInto returns a function that reads one reply into each element of replies, in order.
+func ReadInto(replies ...*Reply) func(*bufio.Reader) error {
 	return func(in *bufio.Reader) (err error) {
 		for i := 0; i < len(replies) && err == nil; i++ {
 			*replies[i], err = Read(in)

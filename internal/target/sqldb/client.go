@@ -56,7 +56,7 @@ func newCaller(protocol string, to workload.Cluster) *caller {
 		config:         Config{protocol, to.Options[optionDatabase], to.Options[optionManyLeaders] == "true"},
 		to:             to,
 		isolationLevel: to.Settings[catalog.Isolation],
-		leaderOnly:     cmp.Or(to.Prefer, "leader") == "leader",
+		leaderOnly:     cmp.Or(to.Routing, "leader") == "leader",
 		sessions:       map[string]*session{},
 	}
 	if to.Final { // At repeatable read, a read waits for no lock and returns only committed data.
@@ -65,12 +65,12 @@ func newCaller(protocol string, to workload.Cluster) *caller {
 	return c
 }
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (*caller) Supports(kind history.Kind) bool { return kind.In(catalog.Transactions) }
 
 // IsOpen implements [client.Opener].
 func (c *caller) IsOpen(addr string) bool {
-	if s := c.sessions[addr]; s != nil && client.Stale(s.socket) {
+	if s := c.sessions[addr]; s != nil && client.IsStale(s.socket) {
 		c.drop(addr)
 	}
 	return c.sessions[addr] != nil
@@ -99,7 +99,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return nil
 }
 
-// Admit implements [client.Admitter]. It tests the client's credentials with a read. Like any operation, the read
+// Admit implements [client.AccessChecker]. It tests the client's credentials with a read. Like any operation, the read
 // creates the table if it is missing.
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
@@ -114,7 +114,7 @@ func (c *caller) Start(ctx context.Context, addr string) error {
 		return nil
 	}
 	a := c.Call(ctx, addr, time.Now().Add(startTimeout), history.Request{Kind: history.Get})
-	if access.Refused(a.Err) || errors.Is(a.Err, errTooManyConnections) {
+	if access.IsRefused(a.Err) || errors.Is(a.Err, errTooManyConnections) {
 		return a.Err
 	}
 	return nil
@@ -123,14 +123,14 @@ func (c *caller) Start(ctx context.Context, addr string) error {
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	if err := c.Open(ctx, addr, deadline); err != nil {
-		return client.NoReply(false, err)
+		return client.NoReplyAttempt(false, err)
 	}
 	s := c.sessions[addr]
 	defer s.applyDeadline(ctx, deadline)()
 	switch serves, err := c.canServe(s, req); {
 	case err != nil:
 		c.drop(addr)
-		return client.NoReply(false, err)
+		return client.NoReplyAttempt(false, err)
 	case !serves:
 		return c.redirect(addr, errors.New("the node is a standby or read-only"))
 	}
@@ -168,11 +168,11 @@ func newFailedAttempt(class errorClass, at operationStage, err error) client.Att
 	}
 	switch {
 	case at == stageUnsent:
-		a.Result = client.Never
+		a.Result = client.NotApplied
 	case class == classConflict, class == classLockTimeout && at == stageOpen:
 		a.Err = fmt.Errorf("%w: %w", history.ErrAborted, err)
 	case at == stageCommitting:
-		a.Result = client.Maybe
+		a.Result = client.OutcomeUnknown
 	}
 	return a
 }
@@ -200,7 +200,7 @@ func (c *caller) redirect(addr string, err error) client.Attempt {
 	all := c.to.Endpoints
 	if c.leaderOnly || len(all) == 1 {
 		c.drop(addr) // Through a proxy, the next connection may reach the primary.
-		return client.Attempt{Result: client.Never, Err: err}
+		return client.Attempt{Result: client.NotApplied, Err: err}
 	}
 	if s := c.sessions[all[c.primaryIndex].Addr]; s == nil || s.isStandby {
 		c.primaryIndex = (c.primaryIndex + 1) % len(all)
@@ -208,7 +208,7 @@ func (c *caller) redirect(addr string, err error) client.Attempt {
 	if all[c.primaryIndex].Addr == addr {
 		c.primaryIndex = (c.primaryIndex + 1) % len(all)
 	}
-	return client.Attempt{Result: client.Moved, To: all[c.primaryIndex].Addr, Err: err}
+	return client.Attempt{Result: client.Redirected, To: all[c.primaryIndex].Addr, Err: err}
 }
 
 // createTable creates the table after an operation found it missing, and lets the operation be retried. If a crash lost
@@ -223,7 +223,7 @@ func (c *caller) createTable(addr string, missing error) client.Attempt {
 	case s.classify(err) == classNoResponse:
 		c.drop(addr)
 	}
-	return client.Attempt{Result: client.Never, Err: cmp.Or(err, missing)}
+	return client.Attempt{Result: client.NotApplied, Err: cmp.Or(err, missing)}
 }
 
 func newForbiddenAttempt(addr string, err error) client.Attempt {

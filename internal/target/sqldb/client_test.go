@@ -90,7 +90,7 @@ func (f *fakePostgres) statements() string {
 // runOperation runs one operation against the servers, which are named n1, n2 and so on.
 func runOperation(t *testing.T, req history.Request, prefer, level string, servers ...*fakePostgres) history.Reply {
 	t.Helper()
-	to := workload.Cluster{Prefer: prefer, Settings: map[string]string{"isolation": level}}
+	to := workload.Cluster{Routing: prefer, Settings: map[string]string{"isolation": level}}
 	for i := range servers {
 		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: fmt.Sprint("n", i+1), Addr: fmt.Sprint(i)})
 	}
@@ -176,15 +176,15 @@ func TestMySQLErrorAndTransactionStageDetermineOutcome(t *testing.T) {
 		{&mysql.MySQLError{Number: 1213}, stageCommitting, client.Refused, true},
 		{&mysql.MySQLError{Number: 3101}, stageCommitting, client.Refused, true},
 		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40001"))}, stageCommitting, client.Refused, true},
-		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40003"))}, stageCommitting, client.Maybe, false},
+		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40003"))}, stageCommitting, client.OutcomeUnknown, false},
 		{&mysql.MySQLError{Number: 1020}, stageOpen, client.Refused, true},
 		{&mysql.MySQLError{Number: 1205}, stageOpen, client.Refused, true},
-		{&mysql.MySQLError{Number: 1205}, stageUnsent, client.Never, false},
-		{&mysql.MySQLError{Number: 1205}, stageCommitting, client.Maybe, false},
-		{&mysql.MySQLError{Number: 1180}, stageCommitting, client.Maybe, false},
-		{&mysql.MySQLError{Number: 1047}, stageCommitting, client.Maybe, false},
+		{&mysql.MySQLError{Number: 1205}, stageUnsent, client.NotApplied, false},
+		{&mysql.MySQLError{Number: 1205}, stageCommitting, client.OutcomeUnknown, false},
+		{&mysql.MySQLError{Number: 1180}, stageCommitting, client.OutcomeUnknown, false},
+		{&mysql.MySQLError{Number: 1047}, stageCommitting, client.OutcomeUnknown, false},
 		{io.EOF, stageOpen, client.Refused, false},
-		{io.EOF, stageCommitting, client.Maybe, false},
+		{io.EOF, stageCommitting, client.OutcomeUnknown, false},
 	} {
 		a := newFailedAttempt(new(mysqlDriver).classify(tt.err), tt.at, tt.err)
 		if a.Result != tt.want || errors.Is(a.Err, history.ErrAborted) != tt.aborted {
@@ -209,7 +209,7 @@ func TestRequestedSQLLevelMapsToDocumentedIsolationGuarantee(t *testing.T) {
 		{MySQL, "serializable", "any", history.ReadCommitted},
 	} {
 		l := plan.Load{Endpoints: tt.endpoints, Settings: map[string]string{"isolation": tt.asked}}
-		if got, _ := Documented(tt.protocol, l, pair); got != tt.want {
+		if got, _ := DocumentedIsolation(tt.protocol, l, pair); got != tt.want {
 			t.Errorf("%+v: %s", tt, got)
 		}
 	}

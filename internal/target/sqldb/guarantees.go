@@ -11,9 +11,9 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Documented returns the isolation guarantee that a database documents for the SQL isolation level that the load
+// DocumentedIsolation returns the isolation guarantee that a database documents for the SQL isolation level that the load
 // requests.
-func Documented(protocol string, l plan.Load, replicas plan.Layout) (history.Isolation, run.Claim) {
+func DocumentedIsolation(protocol string, l plan.Load, replicas plan.Layout) (history.Isolation, run.Claim) {
 	requested := l.Settings[catalog.Isolation]
 	// A standby or a second writable node does not share the first node's locks and snapshots.
 	multiNode := len(replicas) > 1 && (l.Endpoints != "leader" || replicas[0].Leaders != selector.OneLeader)

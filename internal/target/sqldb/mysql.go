@@ -57,7 +57,7 @@ func loginMySQL(c Config, a *access.Access, socket net.Conn) (driver, error) {
 // explainMySQLLoginError converts a login error to an error that includes a remedy, if one is known.
 func explainMySQLLoginError(a *access.Access, addr string, err error) error {
 	if errors.Is(err, mysql.ErrNoTLS) {
-		return access.TLSUnsupported(addr)
+		return access.NewTLSUnsupportedError(addr)
 	}
 	e, answered := errors.AsType[*mysql.MySQLError](err)
 	if !answered {
@@ -74,7 +74,7 @@ func explainMySQLLoginError(a *access.Access, addr string, err error) error {
 			What: addr + ": " + e.Message, Remedy: "create a user for the host '%', and name it in target.auth",
 		}
 	case 3159:
-		return access.TLSRequired(addr)
+		return access.NewTLSRequiredError(addr)
 	case 1040, 1203:
 		return fmt.Errorf("%w; %w", e, errTooManyConnections)
 	}
@@ -205,7 +205,7 @@ func (m *mysqlDriver) queryRole() (Role, error) {
 			return Role{Text: "replicates another server; if it takes writes too, write target.leaders: many"}, err
 		}
 	}
-	return Role{Leads: true, Writable: true, Text: "writable"}, nil
+	return Role{IsLeader: true, Writable: true, Text: "writable"}, nil
 }
 
 // galeraRole returns the role of a Galera node. Member 0 is the leader, unless the scenario declares many leaders.
@@ -219,7 +219,7 @@ func (m *mysqlDriver) galeraRole() (Role, error) {
 			status["wsrep_ready"], status["wsrep_cluster_status"])
 	}
 	index := status["wsrep_local_index"]
-	return Role{Leads: m.manyLeaders || index == "0", Writable: true, Text: "writable, Galera member " + index}, nil
+	return Role{IsLeader: m.manyLeaders || index == "0", Writable: true, Text: "writable, Galera member " + index}, nil
 }
 
 // isReplicating reports whether the server applies another server's binary log. It returns false if the user lacks the

@@ -53,7 +53,7 @@ func explainPostgresLoginError(a *access.Access, addr string, err error) error {
 	e, answered := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case strings.Contains(err.Error(), "server refused TLS"):
-		return access.TLSUnsupported(addr)
+		return access.NewTLSUnsupportedError(addr)
 	case errors.Is(err, os.ErrDeadlineExceeded), pgconn.Timeout(err):
 		return fmt.Errorf("log in at %s: %w", addr, os.ErrDeadlineExceeded)
 	case !answered:
@@ -70,7 +70,7 @@ func explainPostgresLoginError(a *access.Access, addr string, err error) error {
 	case strings.HasPrefix(e.Code, "28"), strings.Contains(e.Message, "authentication failed"):
 		return a.LoginRefused(addr, e.Message)
 	case e.Code == "42501":
-		return access.Forbidden(addr, e.Message)
+		return access.NewForbiddenError(addr, e.Message)
 	case e.Code == "53300":
 		return fmt.Errorf("%w; %w", e, errTooManyConnections)
 	}
@@ -148,7 +148,7 @@ func (p *postgresDriver) prepare(bool) error {
 func (p *postgresDriver) queryRole() (Role, error) {
 	answer, err := p.queryValue("SELECT pg_is_in_recovery() OR current_setting('transaction_read_only') = 'on'")
 	if answer != nil && *answer == "f" {
-		return Role{Leads: true, Writable: true, Text: "writable"}, nil
+		return Role{IsLeader: true, Writable: true, Text: "writable"}, nil
 	}
 	return Role{Text: "in recovery or read-only"}, err
 }

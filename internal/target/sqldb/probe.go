@@ -70,7 +70,7 @@ func (p *Probe) takeIdle(addr string) *session {
 	if !ok || !s.closeTimer.Stop() {
 		return nil
 	}
-	if client.Stale(s.socket) {
+	if client.IsStale(s.socket) {
 		s.close()
 		return nil
 	}

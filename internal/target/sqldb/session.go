@@ -54,8 +54,8 @@ type driver interface {
 
 // A Role is a node's replication role.
 type Role struct {
-	Leads, Writable bool
-	Text            string // a description of what the server reported
+	IsLeader, Writable bool
+	Text               string // a description of what the server reported
 }
 
 // An errorClass describes what an error means for a transaction.

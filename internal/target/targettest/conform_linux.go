@@ -42,18 +42,18 @@ func Main(m *testing.M, protocol string, d workload.Dialer) {
 	os.Exit(m.Run())
 }
 
-// Up starts three nodes of target, or cfg.Groups if that is set, and stops them when the test ends. The caller may set
+// StartCluster starts three nodes of target, or cfg.Groups if that is set, and stops them when the test ends. The caller may set
 // other fields of cfg.
-func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
+func StartCluster(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
 	tb.Helper()
-	cfg.ID = fmt.Sprint("t", clock.Raw())
+	cfg.ID = fmt.Sprint("t", clock.MonotonicNow())
 	cfg.Dir = tb.TempDir()
 	if cfg.Groups == nil {
 		cfg.Nodes = 3
 		cfg.Target = target
 	}
 	var err error
-	cfg.Journal, err = undo.Create(filepath.Join(cfg.Dir, run.CleanupFile), undo.Revert)
+	cfg.Journal, err = undo.CreateJournal(filepath.Join(cfg.Dir, run.CleanupFile), undo.Revert)
 	must(tb, err)
 	c, err := cluster.Up(tb.Context(), cfg)
 	must(tb, err)
@@ -61,10 +61,10 @@ func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Clust
 	return c
 }
 
-// Clients returns the configuration with which a client in the test process reaches the leader. The cluster's target
+// ClientConfig returns the configuration with which a client in the test process reaches the leader. The cluster's target
 // must be a [cluster.Speaker].
-func Clients(c *cluster.Cluster) (to workload.Cluster) {
-	to.Prefer = "leader"
+func ClientConfig(c *cluster.Cluster) (to workload.Cluster) {
+	to.Routing = "leader"
 	to.Access = c.Nodes()[0].Access()
 	to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
@@ -76,23 +76,23 @@ func Clients(c *cluster.Cluster) (to workload.Cluster) {
 	return to
 }
 
-// Conform is the failover test that every target must pass. It runs every key-value operation against c while the
+// CheckFailover is the failover test that every target must pass. It runs every key-value operation against c while the
 // leader is killed and restarted. The cluster must recover, the history must be linearizable, and the replicas of a
 // [cluster.Replicated] target must be equal.
-func Conform(t *testing.T, c *cluster.Cluster) {
+func CheckFailover(t *testing.T, c *cluster.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	dir := t.TempDir()
-	to := Clients(c)
+	to := ClientConfig(c)
 	keys := []string{"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}
 	load, err := workload.Start(ctx, "/proc/self/exe", c.ClientNetNS(), filepath.Join(dir, "load.log"), "conform")
 	must(t, err)
 	t.Cleanup(func() { _ = load.Finish(context.Background()) })
 	spec := workload.Spec{
-		Load: plan.Load{Keys: len(keys), Dist: "uniform", ValueSize: 64, Rate: 100, Clients: 8, Endpoints: to.Prefer},
-		Zero: clock.Raw() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints,
-		Options: to.Options,
-		Spool:   filepath.Join(dir, run.SpoolFile), History: filepath.Join(dir, run.HistoryFile),
+		Load:      plan.Load{Keys: len(keys), Dist: "uniform", ValueSize: 64, Rate: 100, Clients: 8, Endpoints: to.Routing},
+		ClockZero: clock.MonotonicNow() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints,
+		Options:   to.Options,
+		SpoolPath: filepath.Join(dir, run.SpoolFile), HistoryPath: filepath.Join(dir, run.HistoryFile),
 	}
 	spec.Target, _ = c.Target().(cluster.Speaker).Protocol()
 	for _, op := range []string{"get", "put", "cas", "append", "delete"} {
@@ -111,7 +111,7 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 	if rep.OK < int64(len(keys)) || rep.Dropped > 0 || len(missing) > 0 {
 		t.Errorf("load: %+v; unreadable keys: %v", rep, missing)
 	}
-	f, err := os.Open(spec.History)
+	f, err := os.Open(spec.HistoryPath)
 	must(t, err)
 	defer f.Close()
 	ops, err := history.ReadAll(f)

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Queues tests the operations of the queue workload with two clients of a store. It closes the client a.
-func Queues(t *testing.T, a, b workload.Client) {
+// CheckQueues tests the operations of the queue workload with two clients of a store. It closes the client a.
+func CheckQueues(t *testing.T, a, b workload.Client) {
 	request := func(kind history.Kind, data any) history.Request {
 		return history.Request{Kind: kind, Key: "jobs", Data: catalog.Encode(data)}
 	}

@@ -27,8 +27,8 @@ func mustDo[T any](t *testing.T, c workload.Client, req history.Request) (reply 
 	return reply
 }
 
-// Leases tests the operations of the lease workload with two clients of a store.
-func Leases(t *testing.T, a, b workload.Client) {
+// CheckLeases tests the operations of the lease workload with two clients of a store.
+func CheckLeases(t *testing.T, a, b workload.Client) {
 	request := func(kind history.Kind, holder string) history.Request {
 		data := catalog.Encode(catalog.LeaseRequest{Holder: holder, TTLMS: 60_000})
 		return history.Request{Kind: kind, Key: "lock", Data: data}
@@ -53,8 +53,8 @@ func Leases(t *testing.T, a, b workload.Client) {
 	}
 }
 
-// Streams tests the operations of the stream workload with a client of a store.
-func Streams(t *testing.T, c workload.Client) {
+// CheckStreams tests the operations of the stream workload with a client of a store.
+func CheckStreams(t *testing.T, c workload.Client) {
 	var want []catalog.Message
 	for _, value := range []string{"v1", "v2", "v3"} {
 		mustDo[any](t, c, history.Request{Kind: catalog.Publish, Key: "other", Value: "v0"})

@@ -53,12 +53,12 @@ func asAccessRefusal(a *access.Access, addr string, err error) error {
 	case codeAuthFailed, codeAuthRequired:
 		return a.LoginRefused(addr, err.Error())
 	case codeNoAuth:
-		return access.Forbidden(addr, err.Error())
+		return access.NewForbiddenError(addr, err.Error())
 	}
 	return err
 }
 
-// Admit implements [client.Admitter]. It tests the client's credentials by reading key, unless the nodes cannot require
+// Admit implements [client.AccessChecker]. It tests the client's credentials by reading key, unless the nodes cannot require
 // any.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if c.to.Access == nil && c.to.Options[optionCustomConfig] == "" {

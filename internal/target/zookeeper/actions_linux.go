@@ -57,7 +57,7 @@ func adminRequest(ctx context.Context, n *cluster.Node, kind int32, body func(*f
 	f = c.beginRequest(typeClose)
 	var m message
 	var answer replyCode
-	_, err := c.conns.Ask(ctx, n.Addr(clientPort), deadline, f.finish(), func(in *bufio.Reader) (err error) {
+	_, err := c.conns.RoundTrip(ctx, n.Addr(clientPort), deadline, f.finish(), func(in *bufio.Reader) (err error) {
 		m, answer, err = c.readReply(in, c.xid-1)
 		return err
 	})

@@ -32,7 +32,7 @@ func NewDialer() *client.Dialer {
 // newSessionCaller returns a caller that requests sessions with the given timeout.
 func newSessionCaller(to workload.Cluster, timeout time.Duration) *caller {
 	c := &caller{to: to, localReads: to.Options[optionReads] == readsLocal, requestedSessionTimeout: timeout}
-	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Greet: c.handshake}
+	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Handshake: c.handshake}
 	return c
 }
 
@@ -109,7 +109,7 @@ func (c *caller) handshake(conn *client.Conn) error {
 	return logIn(c.to.Access, conn)
 }
 
-// Leaders implements [client.Asker]. It returns addr if that node is the leader. A follower does not report which node
+// Leaders implements [client.LeaderQuerier]. It returns addr if that node is the leader. A follower does not report which node
 // is the leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	text, err := sendFourLetterCommand(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
@@ -296,7 +296,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	f.writeBool(false) // Do not set a watch.
 	c.sendBuf = f.finish()
 	var m message
-	code, err := o.roundTrip(client.Never, func(in *bufio.Reader) (code replyCode, err error) {
+	code, err := o.roundTrip(client.NotApplied, func(in *bufio.Reader) (code replyCode, err error) {
 		if sync {
 			if _, code, err = c.readReply(in, c.xid-1); err != nil || code != codeOK {
 				return code, errors.Join(err, codeToError(code))
@@ -315,7 +315,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	m.readBytes(4 * 8) // Skip the zxids and the times of creation and last modification.
 	version = m.readInt()
 	if m.err != nil {
-		o.result = client.Never
+		o.result = client.NotApplied
 		o.broken = true
 		return nil, 0, m.err
 	}
@@ -351,8 +351,8 @@ func (o *operation) create(value *string) (replyCode, error) {
 			return code, err
 		}
 		if _, err := o.createAt(parentPath, nil); err != nil {
-			if o.result == client.Maybe { // Only the parent may have been created, so the key is unchanged.
-				o.result = client.Never
+			if o.result == client.OutcomeUnknown { // Only the parent may have been created, so the key is unchanged.
+				o.result = client.NotApplied
 			}
 			return code, err
 		}
@@ -381,7 +381,7 @@ func (c *caller) appendCreate(kind int32, path string, value *string, flags int3
 // sendWrite sends the buffered write request and returns the reply's code. Any code other than codeOK or an expected
 // one is also returned as an error.
 func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
-	code, err := o.roundTrip(client.Maybe, func(in *bufio.Reader) (replyCode, error) {
+	code, err := o.roundTrip(client.OutcomeUnknown, func(in *bufio.Reader) (replyCode, error) {
 		_, code, err := o.caller.readReply(in, o.caller.xid)
 		return code, err
 	})
@@ -401,12 +401,12 @@ func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 func (o *operation) roundTrip(
 	ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error),
 ) (code replyCode, err error) {
-	wasSent, err := o.caller.conns.Ask(o.ctx, o.addr, o.deadline, o.caller.sendBuf, func(in *bufio.Reader) (err error) {
+	wasSent, err := o.caller.conns.RoundTrip(o.ctx, o.addr, o.deadline, o.caller.sendBuf, func(in *bufio.Reader) (err error) {
 		code, err = read(in)
 		return err
 	})
 	if err != nil {
-		o.result = client.Never
+		o.result = client.NotApplied
 		o.broken = !errors.Is(err, errSessionExpired)
 		if wasSent {
 			o.result = ifUnanswered
@@ -438,7 +438,7 @@ func (c *caller) beginRequest(kind int32) frame {
 // readReply returns the reply to the request xid. It skips late replies to earlier requests.
 func (c *caller) readReply(in *bufio.Reader, xid int32) (message, replyCode, error) {
 	for {
-		if err := client.Await(in); err != nil {
+		if err := client.AwaitMessage(in); err != nil {
 			return message{}, 0, err
 		}
 		m, err := readMessage(in)

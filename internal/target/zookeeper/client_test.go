@@ -13,7 +13,7 @@ import (
 const testKey = "k7"
 
 func newTestCluster(prefer, reads string, nodes ...*fakeNode) workload.Cluster {
-	to := workload.Cluster{Prefer: prefer, Options: map[string]string{optionReads: reads}}
+	to := workload.Cluster{Routing: prefer, Options: map[string]string{optionReads: reads}}
 	for i, n := range nodes {
 		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: "n" + string(rune('1'+i)), Addr: n.addr()})
 	}
@@ -85,17 +85,17 @@ func TestUnansweredRequestHasUnknownOutcomeOnlyIfItWrites(t *testing.T) {
 		want   client.Result
 		asked  string
 	}{
-		{history.Get, true, "get " + path, client.Never, "sync get"},
-		{history.Get, true, "sync " + path, client.Never, "sync"},
-		{history.Put, true, "set " + path, client.Maybe, "set"},
-		{history.Put, false, "create " + path, client.Maybe, "set create"},
-		{history.Put, false, "create " + parentPath, client.Never, "set create create"},
-		{history.Delete, true, "set " + path, client.Maybe, "set"},
-		{history.Append, true, "get " + path, client.Never, "get"},
-		{history.Append, true, "set " + path, client.Maybe, "get set"},
-		{history.Append, false, "create " + path, client.Maybe, "get create"},
-		{history.CAS, true, "get " + path, client.Never, "get"},
-		{history.CAS, true, "set " + path, client.Maybe, "get set"},
+		{history.Get, true, "get " + path, client.NotApplied, "sync get"},
+		{history.Get, true, "sync " + path, client.NotApplied, "sync"},
+		{history.Put, true, "set " + path, client.OutcomeUnknown, "set"},
+		{history.Put, false, "create " + path, client.OutcomeUnknown, "set create"},
+		{history.Put, false, "create " + parentPath, client.NotApplied, "set create create"},
+		{history.Delete, true, "set " + path, client.OutcomeUnknown, "set"},
+		{history.Append, true, "get " + path, client.NotApplied, "get"},
+		{history.Append, true, "set " + path, client.OutcomeUnknown, "get set"},
+		{history.Append, false, "create " + path, client.OutcomeUnknown, "get create"},
+		{history.CAS, true, "get " + path, client.NotApplied, "get"},
+		{history.CAS, true, "set " + path, client.OutcomeUnknown, "get set"},
 	} {
 		e := newEnsemble()
 		if tt.silent != "create "+parentPath {
@@ -124,19 +124,19 @@ func TestErrorCodeDeterminesWhetherWriteMayHaveApplied(t *testing.T) {
 		code replyCode
 		want client.Result
 	}{
-		{-1, client.Maybe},   // system error
-		{-2, client.Maybe},   // runtime inconsistency
-		{-4, client.Maybe},   // connection loss
-		{-5, client.Maybe},   // marshalling error, which can also occur after the write
-		{-7, client.Maybe},   // operation timeout
-		{-122, client.Maybe}, // request timeout
-		{-999, client.Maybe}, // an unknown code
+		{-1, client.OutcomeUnknown},   // system error
+		{-2, client.OutcomeUnknown},   // runtime inconsistency
+		{-4, client.OutcomeUnknown},   // connection loss
+		{-5, client.OutcomeUnknown},   // marshalling error, which can also occur after the write
+		{-7, client.OutcomeUnknown},   // operation timeout
+		{-122, client.OutcomeUnknown}, // request timeout
+		{-999, client.OutcomeUnknown}, // an unknown code
 		{-8, client.Refused},
 		{-102, client.Refused},
 		{-125, client.Refused},
-		{-112, client.Never},
-		{-119, client.Never},
-		{-127, client.Never},
+		{-112, client.NotApplied},
+		{-119, client.NotApplied},
+		{-127, client.NotApplied},
 	} {
 		e := newEnsemble()
 		e.intercept = func(string) (replyCode, bool, bool) { return tt.code, false, true }

@@ -23,8 +23,8 @@ func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	target := opened.(*Target)
-	c := targettest.Up(t, target, cluster.Config{})
-	targettest.Conform(t, c)
+	c := targettest.StartCluster(t, target, cluster.Config{})
+	targettest.CheckFailover(t, c)
 	starts := 0
 	for _, n := range c.Nodes() {
 		starts += n.Lives()
@@ -36,14 +36,14 @@ func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	}
 	var holders [2]workload.Client
 	for i := range holders {
-		to := targettest.Clients(c)
-		to.Prefer = c.Nodes()[i].Name() // At least one of the two nodes is a follower.
+		to := targettest.ClientConfig(c)
+		to.Routing = c.Nodes()[i].Name() // At least one of the two nodes is a follower.
 		if holders[i], err = NewDialer().Dial(t.Context(), to); err != nil {
 			t.Fatal(err)
 		}
 		defer holders[i].Close()
 	}
-	targettest.Leases(t, holders[0], holders[1])
+	targettest.CheckLeases(t, holders[0], holders[1])
 	if starts != 4 {
 		t.Errorf("%d lives of 3 nodes, one of which was killed", starts)
 	}

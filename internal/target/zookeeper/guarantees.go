@@ -27,7 +27,7 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 	g.Lease = new(kind.Promised("ZooKeeper keeps an ephemeral znode until its session is closed or times out"))
 	if noForceSyncPattern().MatchString(config["zoo_cfg"] + "\n" + config["jvm"]) {
 		g.Durability = kind.Promised("ZooKeeper with forceSync=no may lose writes when a node loses power",
-			kind.PowerCuts...)
+			kind.PowerLossFaults...)
 		g.Lease = new(g.Durability)
 	}
 	return g
@@ -36,5 +36,5 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 // failoverTime returns the time allowed for electing a new leader: twice the timeout after which a follower and its
 // leader disconnect.
 func failoverTime(config map[string]string) time.Duration {
-	return 2 * time.Duration(settingInt(config, "sync_limit")) * kind.Duration(config, "tick_time")
+	return 2 * time.Duration(settingInt(config, "sync_limit")) * kind.DurationSetting(config, "tick_time")
 }

@@ -26,7 +26,7 @@ const minJavaVersion = 17
 // debianJarDir is where Debian's packages install their jars.
 const debianJarDir = "/usr/share/java"
 
-func newMissingError(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
+func newMissingError(what, remedy string) error { return kind.NewMissingError("%s: %s", what, remedy) }
 
 // findInstallation finds ZooKeeper in the directory home, or the host's package if home is "".
 func findInstallation(home string) (installation, error) {

@@ -17,9 +17,9 @@ import (
 // Kind describes the Apache ZooKeeper target.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
-	Settings: settings, Check: checkSettings, Admin: adminPaths, Guarantees: guarantees, Failover: failoverTime,
-	Logins:  []string{kind.UserPassword},
-	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"}, Workloads: []string{catalog.Lease},
+	Settings: settings, Check: checkSettings, AdminPaths: adminPaths, Guarantees: guarantees, FailoverTime: failoverTime,
+	AuthForms: []string{kind.AuthUserPassword},
+	Actions:   []string{plan.MemberAdd, plan.MemberRemove}, FixedSettings: []string{"reads"}, Workloads: []string{catalog.Lease},
 }
 
 // adminPaths lists the paths that jvm/Garbage.java serves on each node's admin socket.
@@ -33,39 +33,39 @@ const (
 
 var settings = []kind.Setting{
 	{
-		Name: "gc", Form: kind.Word, Words: []string{"serial", "g1", "zgc"}, Default: "g1",
+		Name: "gc", Type: kind.Enum, Choices: []string{"serial", "g1", "zgc"}, Default: "g1",
 		Doc: "garbage collector. serial stops the world for all of its work, g1 for most, zgc for almost none",
 	},
-	{Name: "heap", Form: kind.Bytes, Least: 32 << 20, Most: 1 << 40, Default: "256MiB", Doc: "heap size of each node"},
+	{Name: "heap", Type: kind.Bytes, Min: 32 << 20, Max: 1 << 40, Default: "256MiB", Doc: "heap size of each node"},
 	{
-		Name: "reads", Form: kind.Word, Words: []string{readsSync, readsLocal}, Default: readsSync,
+		Name: "reads", Type: kind.Enum, Choices: []string{readsSync, readsLocal}, Default: readsSync,
 		Doc: "read mode. sync: the node first catches up with the leader; local: from the node's own state, " +
 			"which may be stale",
 	},
 	{
-		Name: "tick_time", Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Minute),
+		Name: "tick_time", Type: kind.Time, Min: int64(10 * time.Millisecond), Max: int64(time.Minute),
 		Default: "200ms", Doc: "ZooKeeper's tickTime; heartbeats are sent every half tick",
 	},
 	{
-		Name: "sync_limit", Least: 2, Most: 10000, Default: "5",
+		Name: "sync_limit", Min: 2, Max: 10000, Default: "5",
 		Doc: "ticks without a reply after which a follower and its leader disconnect",
 	},
 	{
-		Name: "snap_count", Least: 2, Most: 1 << 30, Default: "100k",
+		Name: "snap_count", Min: 2, Max: 1 << 30, Default: "100k",
 		Doc: "maximum number of transactions between snapshots",
 	},
 	{
-		Name: "garbage", Form: kind.Text, Default: "0B/s",
+		Name: "garbage", Type: kind.Text, Default: "0B/s",
 		Doc: "extra allocation rate of each node, such as 200MiB/s; see also the fault gc.storm",
 	},
 	{
-		Name: "garbage_kept", Form: kind.Bytes, Least: 0, Most: 1 << 40, Default: "0B",
+		Name: "garbage_kept", Type: kind.Bytes, Min: 0, Max: 1 << 40, Default: "0B",
 		Doc: "live part of that garbage, which the GC has to copy or mark; at most half of the heap",
 	},
-	{Name: "zoo_cfg", Form: kind.Text, Doc: "extra lines for zoo.cfg"},
-	{Name: "jvm", Form: kind.Text, Doc: "extra java options, separated by spaces"},
+	{Name: "zoo_cfg", Type: kind.Text, Doc: "extra lines for zoo.cfg"},
+	{Name: "jvm", Type: kind.Text, Doc: "extra java options, separated by spaces"},
 	{
-		Name: "home", Form: kind.Text,
+		Name: "home", Type: kind.Text,
 		Doc: "directory of an unpacked Apache archive under /opt or /usr; default: the host's package",
 	},
 }
@@ -78,9 +78,9 @@ var reservedFields = []string{
 }
 
 // checkSettings returns the errors in the settings for extra allocation ("garbage") and in the extra zoo.cfg lines.
-func checkSettings(config map[string]string) (out []kind.Mistake) {
+func checkSettings(config map[string]string) (out []kind.SettingError) {
 	addError := func(setting, hint, format string, a ...any) {
-		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...), Hint: hint})
+		out = append(out, kind.SettingError{Setting: setting, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
 	if g := config["garbage"]; g != "" {
 		if _, err := quantity.ParseByteRate(g); err != nil {

@@ -24,7 +24,7 @@ const (
 	flagEphemeral    = 1
 )
 
-// Supports implements [client.Extender].
+// Supports implements [client.ExtendedCaller].
 func (*caller) Supports(kind history.Kind) bool { return catalog.IsLease(kind) }
 
 func (o *operation) doLeaseOperation(req history.Request) (rep history.Reply, err error) {
@@ -57,7 +57,7 @@ func (o *operation) readLockHolder() (lock catalog.Inspection, err error) {
 	if err == nil {
 		lock.Holder, _, err = o.get(false)
 	}
-	o.result = client.Never // Whatever the error, the lock is unchanged.
+	o.result = client.NotApplied // Whatever the error, the lock is unchanged.
 	return lock, err
 }
 
@@ -67,7 +67,7 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		return got, err
 	}
 	if _, err := o.createAt(parentPath, nil); err != nil {
-		o.result = client.Never
+		o.result = client.NotApplied
 		return got, err
 	}
 	if o.caller.leaseHolder != nil {
@@ -79,7 +79,7 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		c.sendBuf = c.sendBuf[:0]
 		c.appendCreate(typeCreate2, o.path, &want.Holder, flagEphemeral)
 		var m message
-		code, err := o.roundTrip(client.Maybe, func(in *bufio.Reader) (code replyCode, err error) {
+		code, err := o.roundTrip(client.OutcomeUnknown, func(in *bufio.Reader) (code replyCode, err error) {
 			m, code, err = c.readReply(in, c.xid)
 			return code, err
 		})
@@ -92,9 +92,9 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 		m.readBuffer() // Skip the path in the reply.
 		got = catalog.Acquisition{
 			Acquired: true, Token: m.readLong(), TTLMS: c.session.timeout.Milliseconds(),
-			SlackMS: kind.Duration(c.to.Options, optionTickTime).Milliseconds(),
+			SlackMS: kind.DurationSetting(c.to.Options, optionTickTime).Milliseconds(),
 		}
-		o.result = client.Maybe
+		o.result = client.OutcomeUnknown
 		return m.err
 	})
 	return got, err
@@ -118,7 +118,7 @@ func (o *operation) renew(holder string) (catalog.Renewal, error) {
 	if err == nil && expired && held {
 		err = errors.New("the session expired, but its znode exists")
 	}
-	o.result = client.Maybe // Whatever the error, the session's timeout may have been restarted.
+	o.result = client.OutcomeUnknown // Whatever the error, the session's timeout may have been restarted.
 	return catalog.Renewal{Held: held}, err
 }
 

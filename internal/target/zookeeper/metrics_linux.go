@@ -107,9 +107,9 @@ func addServerMetrics(v map[string]float64, s server, monitor map[string]float64
 		v[run.ZKLatencyMax] = s.maxLatencyMS * 1e6
 		v[run.ZKEpoch] = float64(s.zxid >> 32)
 		v[run.ZKTransactions] = float64(s.zxid & (1<<32 - 1))
-		v[run.ZKLeads] = 0
+		v[run.ZKIsLeader] = 0
 		if s.isLeader() {
-			v[run.ZKLeads] = 1
+			v[run.ZKIsLeader] = 1
 		}
 	}
 	for name, zk := range map[string]string{
@@ -144,8 +144,8 @@ func addGCMetrics(v map[string]float64, l *gcLog) {
 		if s == nil {
 			s = &pauseTotal{}
 		}
-		v[run.MetricName(run.ZKKindCount, kind)] = float64(s.count)
-		v[run.MetricName(run.ZKKindTime, kind)] = float64(s.ns)
+		v[run.MetricName(run.ZKGCPauseCount, kind)] = float64(s.count)
+		v[run.MetricName(run.ZKGCPauseTime, kind)] = float64(s.ns)
 	}
 }
 

@@ -27,17 +27,17 @@ var errorCodes = map[replyCode]struct {
 }{
 	-6:                 {"unimplemented", client.Refused},
 	-8:                 {"bad arguments", client.Refused},
-	codeNoNode:         {"no such znode", client.Never},
+	codeNoNode:         {"no such znode", client.NotApplied},
 	codeNoAuth:         {"not authorized", client.Refused},
-	codeBadVersion:     {"version mismatch", client.Never},
-	codeNodeExists:     {"the znode exists", client.Never},
-	codeSessionExpired: {"the session expired", client.Never},
+	codeBadVersion:     {"version mismatch", client.NotApplied},
+	codeNodeExists:     {"the znode exists", client.NotApplied},
+	codeSessionExpired: {"the session expired", client.NotApplied},
 	-114:               {"invalid access list", client.Refused},
 	codeAuthRequired:   {"authentication required", client.Refused},
 	codeAuthFailed:     {"authentication failed", client.Refused},
-	-119:               {"the node is read-only", client.Never},
+	-119:               {"the node is read-only", client.NotApplied},
 	-125:               {"a quota is exceeded", client.Refused},
-	-127:               {"the node is overloaded and dropped the request", client.Never},
+	-127:               {"the node is overloaded and dropped the request", client.NotApplied},
 }
 
 // A codeError is an error code that a node returned.
@@ -55,5 +55,5 @@ func resultForCode(c replyCode) client.Result {
 	if known, ok := errorCodes[c]; ok {
 		return known.result
 	}
-	return client.Maybe
+	return client.OutcomeUnknown
 }

@@ -222,7 +222,7 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 // queryNode sends a four-letter command to n from inside its network namespace, and returns the reply.
 func queryNode(ctx context.Context, n *cluster.Node, word string) (string, error) {
 	return sendFourLetterCommand(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word,
-		inside.Within)
+		inside.QueryTimeout)
 }
 
 // Status implements [cluster.Target].

@@ -103,7 +103,7 @@ func TestReportedMetricsMatchDeclaredMetricNames(t *testing.T) {
 	addServerMetrics(v, s, monitor)
 	addGCMetrics(v, &gcLog{})
 	for name := range v {
-		if _, ok := run.MetricNamed(run.RuntimeSource, name); !ok {
+		if _, ok := run.LookupMetric(run.RuntimeSource, name); !ok {
 			t.Errorf("package run has no row for %s", name)
 		}
 	}

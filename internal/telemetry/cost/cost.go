@@ -12,13 +12,13 @@ import (
 // The CPU time spent on each kind of observation: sampling metrics, sampling stacks, and the probes that detect stalls
 // of nodes and of the disk.
 var (
-	Telemetry cputime.Account
-	Stacks    cputime.Account
-	Probes    cputime.Account
+	Telemetry cputime.Accumulator
+	Stacks    cputime.Accumulator
+	Probes    cputime.Accumulator
 )
 
-// Rest returns the process's CPU time that has not been charged to [Telemetry], [Stacks] or [Probes].
-func Rest() time.Duration {
+// UnchargedCPU returns the process's CPU time that has not been charged to [Telemetry], [Stacks] or [Probes].
+func UnchargedCPU() time.Duration {
 	return cputime.Process() - Telemetry.Total() - Stacks.Total() - Probes.Total()
 }
 
@@ -31,17 +31,17 @@ var currentBurst struct {
 	sync.Mutex
 	start            time.Time
 	pending          int           // number of queries in this burst that have not returned
-	unchargedAtStart time.Duration // value of [Rest] when the burst began
+	unchargedAtStart time.Duration // value of [UnchargedCPU] when the burst began
 }
 
-// Query calls f, which queries a node and waits for its response, and charges the CPU time to [Telemetry]. A query runs
+// MeasureQuery calls f, which queries a node and waits for its response, and charges the CPU time to [Telemetry]. A query runs
 // on several goroutines, so no thread's CPU clock covers it. All periodic queries start on the same tick, so they are
 // measured together, as one burst, with the process's CPU clock.
-func Query(f func()) {
+func MeasureQuery(f func()) {
 	currentBurst.Lock()
 	if time.Since(currentBurst.start) > maxBurstDuration {
 		currentBurst.start = time.Now()
-		currentBurst.unchargedAtStart = Rest()
+		currentBurst.unchargedAtStart = UnchargedCPU()
 		currentBurst.pending = 0
 	}
 	began := currentBurst.start
@@ -56,7 +56,7 @@ func Query(f func()) {
 	currentBurst.pending--
 	// charge only once per burst, because reading the process's CPU clock iterates over all threads
 	if currentBurst.pending == 0 {
-		// after this, [Rest] returns currentBurst.unchargedAtStart again
-		Telemetry.Add(max(Rest()-currentBurst.unchargedAtStart, 0))
+		// after this, [UnchargedCPU] returns currentBurst.unchargedAtStart again
+		Telemetry.Add(max(UnchargedCPU()-currentBurst.unchargedAtStart, 0))
 	}
 }

@@ -175,8 +175,8 @@ func (q *stateQuery) explainHeld(r *request, t *thread, s *span) {
 	}
 	q.Why = run.WhyChild
 	// A child process works for the request, so the child's state becomes the request's state.
-	if q.Behind != "" && q.Behind != run.StateBlocked {
-		q.RequestWait = run.RequestWait{State: q.Behind, Why: q.BehindWhy, Peer: q.Peer, By: q.By}
+	if q.WakerState != "" && q.WakerState != run.StateBlocked {
+		q.RequestWait = run.RequestWait{State: q.WakerState, Why: q.WakerWhy, Peer: q.Peer, WakerName: q.WakerName}
 		if q.State == run.StateCPU {
 			q.Why = run.WhyChild
 		}
@@ -188,7 +188,7 @@ func (q *stateQuery) explainHeld(r *request, t *thread, s *span) {
 func (q *stateQuery) explainQueued(t *thread, resumed int64) {
 	q.State = run.StateQueued
 	q.followWakers(t, resumed)
-	if q.Behind == "" {
+	if q.WakerState == "" {
 		q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: run.StateUnattributed}}
 	}
 }
@@ -209,14 +209,14 @@ func (q *stateQuery) followWakers(t *thread, done int64) {
 		s, done = t.relevantSpan(t.spanIndexAt(q.at), done)
 		// the thread only polls, as the Go runtime's sysmon thread does
 		if s.waitKind == tracepoint.InSleep && done-s.from < maxRecheckTime {
-			q.Behind = ""
-			q.BehindWhy = ""
+			q.WakerState = ""
+			q.WakerWhy = ""
 			return
 		}
 		q.loopIdle = t.isEventLoop && t.usesEpoll && t.mayBeIdle(s)
-		q.Behind, q.BehindWhy = q.describeSpan(s)
+		q.WakerState, q.WakerWhy = q.describeSpan(s)
 		q.wakingSocket = s.socket
-		if q.Behind != run.StateBlocked || !s.waitsForThread() {
+		if q.WakerState != run.StateBlocked || !s.waitsForThread() {
 			return
 		}
 		t = s.waker
@@ -281,11 +281,11 @@ func (q *stateQuery) describeSpan(s *span) (run.RequestState, string) {
 	if q.loopIdle && s.waker != nil {
 		return run.StateBlocked, ""
 	}
-	if q.In == "" {
-		q.In = waitNames[s.waitKind]
+	if q.Syscall == "" {
+		q.Syscall = waitNames[s.waitKind]
 	}
-	if s.waker != nil && (q.By == "" || s.waitKind == tracepoint.InChild) {
-		q.By = s.waker.name
+	if s.waker != nil && (q.WakerName == "" || s.waitKind == tracepoint.InChild) {
+		q.WakerName = s.waker.name
 		q.PID = int(s.waker.pid)
 	}
 	switch s.waitKind {

@@ -100,13 +100,13 @@ func (x *exchange) awaitsReply() bool { return x.end == 0 && !x.lost }
 func (x *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 	var why string
 	switch {
-	case flags&tracepoint.Nagle != 0:
+	case flags&tracepoint.HeldByNagle != 0:
 		why = run.WhyNagle
-	case flags&tracepoint.Cork != 0:
+	case flags&tracepoint.HeldByCork != 0:
 		why = run.WhyCork
-	case flags&tracepoint.Window != 0:
+	case flags&tracepoint.HeldByReceiveWindow != 0:
 		why = run.WhyWindow
-	case flags&tracepoint.Congestion != 0:
+	case flags&tracepoint.HeldByCongestion != 0:
 		why = run.WhyCongestion
 	default:
 		x.markDrained(now)
@@ -163,10 +163,10 @@ func (k *Tracker) handleSocketEvent(e *tracepoint.Event) {
 	}
 	s.lastUsed = k.now
 	switch e.Kind {
-	case tracepoint.Arrived:
+	case tracepoint.DataArrived:
 		s.unreadSince = k.now
 		s.arrivedWhileTracing = k.isTracing()
-	case tracepoint.Drained:
+	case tracepoint.SendQueueDrained:
 		if x := s.latestExchange(); x != nil {
 			x.markDrained(min(e.Arg, k.now))
 		}
@@ -176,7 +176,7 @@ func (k *Tracker) handleSocketEvent(e *tracepoint.Event) {
 		}
 	case tracepoint.Closed:
 		k.closeSocket(s)
-	case tracepoint.SocketCut:
+	case tracepoint.SocketTraceEnded:
 		k.resetSocket(s)
 	default:
 		k.handleSocketSyscall(k.identifySocket(s, e), k.findOrAddThread(e), e)
@@ -211,7 +211,7 @@ func (k *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.Event)
 		t.lastReadSocket = s
 	case tracepoint.Wrote:
 		t.hasWritten = true
-		if e.Flags&tracepoint.Pending == 0 {
+		if e.Flags&tracepoint.HasUnreadData == 0 {
 			s.unreadSince = 0 // the data was consumed by splice, which causes no event
 		}
 		if s.accepted {
@@ -300,7 +300,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 			(s.unreadSince == 0 && known && (s.reader == nil || k.isTracing()))
 		r = &request{
 			exchange: exchange{socket: s, start: arrived, countsInSamples: counted},
-			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.Early != 0, overlapped: overlapped,
+			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.ArrivedBeforeAccept != 0, overlapped: overlapped,
 		}
 		s.request = r
 		k.requests = append(k.requests, r)
@@ -349,7 +349,7 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	s.missedEvents = false
 	from := k.lastTracingWindow().from
-	if !k.isTracing() || k.now-from < int64(Lag) {
+	if !k.isTracing() || k.now-from < int64(FlushDelay) {
 		return nil
 	}
 	s.request = &request{exchange: exchange{socket: s, start: from, countsInSamples: true}, reader: t, firstRead: from}

@@ -28,7 +28,7 @@ type node struct {
 // intervalSums accumulates a node's statistics for the current interval.
 type intervalSums struct {
 	finished, unfinished requestGroups
-	calls                []run.Calls
+	calls                []run.CallTotals
 	cpuByThreadName      map[string]int64
 	lostRequests         int64
 	slowest, mostCPU     topRequest
@@ -49,10 +49,10 @@ func (best *topRequest) replaceIfHigher(r *request, value int64) {
 func newIntervalSums() intervalSums { return intervalSums{cpuByThreadName: map[string]int64{}} }
 
 // requestGroups holds the totals of requests, grouped by port, caller and latency bucket.
-type requestGroups []run.Served
+type requestGroups []run.RequestTotals
 
 // findOrAddGroup returns the group for a request of the given age on a socket, and creates the group if necessary.
-func (all *requestGroups) findOrAddGroup(s *socket, age int64) *run.Served {
+func (all *requestGroups) findOrAddGroup(s *socket, age int64) *run.RequestTotals {
 	below := lowestLatencyBucket
 	for below <= age {
 		below *= 4
@@ -63,12 +63,12 @@ func (all *requestGroups) findOrAddGroup(s *socket, age int64) *run.Served {
 	}
 	for i := range *all {
 		g := &(*all)[i]
-		if g.Below == below && g.Stream == s.isStream() && g.Port == s.port &&
+		if g.BucketLimitNS == below && g.Stream == s.isStream() && g.Port == s.port &&
 			(g.Caller == s.peer || g.Caller == caller) {
 			return g
 		}
 	}
-	*all = append(*all, run.Served{Port: s.port, Caller: caller, Below: below, Stream: s.isStream()})
+	*all = append(*all, run.RequestTotals{Port: s.port, Caller: caller, BucketLimitNS: below, Stream: s.isStream()})
 	return &(*all)[len(*all)-1]
 }
 
@@ -107,7 +107,7 @@ func addPart(parts []run.RequestPart, p *run.RequestPart) []run.RequestPart {
 }
 
 // condense sorts each group's parts by time, drops the details of small parts, and returns the groups.
-func (all requestGroups) condense() []run.Served {
+func (all requestGroups) condense() []run.RequestTotals {
 	longest := func(a, b run.RequestPart) int { return cmp.Compare(b.NS, a.NS) }
 	for i, g := range all {
 		slices.SortStableFunc(g.Parts, longest)
@@ -117,7 +117,7 @@ func (all requestGroups) condense() []run.Served {
 			case p.NS < g.NS/100 && p.State != run.StatePeer:
 				p = run.RequestPart{RequestWait: run.RequestWait{State: p.State}, NS: p.NS}
 			case rank >= maxParts:
-				p.By = ""
+				p.WakerName = ""
 				p.PID = 0
 				p.Peer.Addr = ""
 			}
@@ -214,17 +214,17 @@ func (k *Tracker) sumCalls(end int64) {
 		sum.NS += ns
 		sum.Max = max(sum.Max, ns)
 		sum.Failed += boolToInt(c.failed)
-		sum.Unsent += unsent
+		sum.UnsentNS += unsent
 		if r := c.callee; r != nil && r.end != 0 {
-			sum.Joined++
-			sum.Network += max(r.start-c.start-unsent, 0) + max(c.end-r.finishTime(), 0)
+			sum.MatchedAtCallee++
+			sum.NetworkNS += max(r.start-c.start-unsent, 0) + max(c.end-r.finishTime(), 0)
 		}
 		return true
 	})
 }
 
 // callTotalsFor returns the totals of the node's calls to the peer of s, and creates them if necessary.
-func (n *node) callTotalsFor(s *socket) *run.Calls {
+func (n *node) callTotalsFor(s *socket) *run.CallTotals {
 	peer := s.peer
 	if len(n.calls) >= maxGroups {
 		peer.Addr = ""
@@ -234,7 +234,7 @@ func (n *node) callTotalsFor(s *socket) *run.Calls {
 			return c
 		}
 	}
-	n.calls = append(n.calls, run.Calls{Peer: peer, Stream: s.isStream()})
+	n.calls = append(n.calls, run.CallTotals{Peer: peer, Stream: s.isStream()})
 	return &n.calls[len(n.calls)-1]
 }
 
@@ -253,8 +253,8 @@ func (k *Tracker) sumCPU(t *thread, end int64) {
 
 func (k *Tracker) buildSample(n *node, end int64) run.RequestSample {
 	s := run.RequestSample{
-		T: end - k.runZero, For: end - k.lastFlush, Node: n.name, Traced: k.tracedTime(k.lastFlush, end), Lost: n.lostRequests,
-		Served: n.finished.condense(), Open: n.unfinished.condense(), Calls: n.calls, CPU: n.cpuByThreadName,
+		T: end - k.runZero, IntervalNS: end - k.lastFlush, Node: n.name, TracedNS: k.tracedTime(k.lastFlush, end), Lost: n.lostRequests,
+		Served: n.finished.condense(), Unfinished: n.unfinished.condense(), Calls: n.calls, CPU: n.cpuByThreadName,
 	}
 	if r := n.slowest.request; r != nil {
 		s.Slow = append(s.Slow, k.buildSlowRequest(r, maxCalleeDepth))

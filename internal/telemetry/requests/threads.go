@@ -176,7 +176,7 @@ func (k *Tracker) handleThreadEvent(e *tracepoint.Event) {
 	case tracepoint.Woken:
 		// A thread whose state is unknown has been asleep since tracing was last resumed.
 		if last := t.lastSpan(); last.state == threadUnknown && k.isTracing() {
-			t.spans = append(t.spans, span{from: max(last.from, k.lastTracingWindow().from), state: threadAsleep, waitKind: e.In})
+			t.spans = append(t.spans, span{from: max(last.from, k.lastTracingWindow().from), state: threadAsleep, waitKind: e.WaitKind})
 		}
 		was := t.lastSpan().state
 		t.wokenOnCPU = was == threadRunning
@@ -193,7 +193,7 @@ func (k *Tracker) handleThreadEvent(e *tracepoint.Event) {
 	case tracepoint.Exited:
 		t.exited = true
 		k.resetThread(t)
-	case tracepoint.ThreadCut:
+	case tracepoint.ThreadTraceEnded:
 		k.resetThread(t)
 	}
 }
@@ -217,7 +217,7 @@ func (k *Tracker) resetThread(t *thread) {
 }
 
 func (k *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
-	s := span{from: k.now, state: threadAsleep, waitKind: e.In, futex: uint32(e.Arg)}
+	s := span{from: k.now, state: threadAsleep, waitKind: e.WaitKind, futex: uint32(e.Arg)}
 	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.waitKind != tracepoint.InEpoll {
 		// The sleep counts as a wait for the call's reply, unless the thread may be an event loop that uses poll.
 		if !t.isEventLoop || t.sharesRequests || c.socket.protocol == tracepoint.OverUDP {
@@ -239,7 +239,7 @@ func (k *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
 	switch {
 	case t.lastSpan().cause == wokenWithoutReply:
 		return t.lastSpan().wakeup
-	case e.Flags&tracepoint.ByTimer != 0:
+	case e.Flags&tracepoint.WokenByTimer != 0:
 		return wakeup{cause: wokenByTimer}
 	case e.Data[0] != 0:
 		return wakeup{cause: wokenByThread, waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}}}

@@ -35,7 +35,7 @@ const (
 // A Tracer reads socket and scheduler events from the kernel and passes them to a [Tracker].
 type Tracer struct {
 	mu      sync.Mutex // guards events and tracker; never held while samples are emitted
-	events  *tracepoint.Events
+	events  *tracepoint.EventTracer
 	tracker *Tracker // nil outside Run
 
 	lastPaused time.Time // when Run last found tracing paused
@@ -70,7 +70,7 @@ func (t *Tracer) Run(
 	for _, n := range nodes {
 		groups = append(groups, n.Name)
 	}
-	t.setTracker(NewTracker(groups, names, c.Zero(), clock.Raw()))
+	t.setTracker(NewTracker(groups, names, c.Zero(), clock.MonotonicNow()))
 	defer t.setTracker(nil)
 	var known map[int]bool
 	steady := beat.New(time.Duration(sampleInterval), 0)
@@ -131,38 +131,38 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k := t.tracker
-	now := clock.Raw()
+	now := clock.MonotonicNow()
 	t.events.Drain(k.Add)
 	if !k.isTracing() {
 		t.lastPaused = time.Now()
 	}
-	if !k.isTracing() && len(k.sockets) > 0 && !t.events.Resting() && k.isTracingWindowShort(now) && !k.hasPendingExchange(now) {
+	if !k.isTracing() && len(k.sockets) > 0 && !t.events.IsDetached() && k.isTracingWindowShort(now) && !k.hasPendingExchange(now) {
 		if err := t.events.Rest(k.Add); err != nil {
 			return nil, err
 		}
 	}
-	for k.lastFlush+sampleInterval+int64(Lag) <= now {
+	for k.lastFlush+sampleInterval+int64(FlushDelay) <= now {
 		samples = append(samples, k.Flush(k.lastFlush+sampleInterval)...)
 	}
 	if last {
 		return append(samples, k.Flush(now)...), nil
 	}
-	return samples, t.events.Renew(k.Add) // renew last, so that the work above is not part of a traced period
+	return samples, t.events.DrainAndRefillBudget(k.Add) // renew last, so that the work above is not part of a traced period
 }
 
 // earlyReadTimer returns a timer for an early read, or nil if none is needed.
 func (t *Tracer) earlyReadTimer() <-chan time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.events.Resting() || clock.Raw()-t.tracker.lastDrop > int64(readInterval) {
+	if t.events.IsDetached() || clock.MonotonicNow()-t.tracker.lastDrop > int64(readInterval) {
 		return nil
 	}
 	return time.After(earlyReadDelay)
 }
 
-// Holds returns the result of [Tracker.Holds] after reading all pending events. Any goroutine may call it, even on a
+// IsServingRequest returns the result of [Tracker.IsServingRequest] after reading all pending events. Any goroutine may call it, even on a
 // nil Tracer.
-func (t *Tracer) Holds(tid int) (holds, known bool) {
+func (t *Tracer) IsServingRequest(tid int) (holds, known bool) {
 	if t == nil {
 		return false, false
 	}
@@ -172,5 +172,5 @@ func (t *Tracer) Holds(tid int) (holds, known bool) {
 		return false, false
 	}
 	t.events.Drain(t.tracker.Add)
-	return t.tracker.Holds(tid)
+	return t.tracker.IsServingRequest(tid)
 }

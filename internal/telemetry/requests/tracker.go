@@ -19,8 +19,8 @@ import (
 const (
 	never = math.MaxInt64
 
-	// Lag is how long after its end an interval can be turned into samples. By then, a reply is assumed to be complete.
-	Lag = 100 * time.Millisecond
+	// FlushDelay is how long after its end an interval can be turned into samples. By then, a reply is assumed to be complete.
+	FlushDelay = 100 * time.Millisecond
 	// minMessageGap is the minimum time between two messages. Reads or writes that are closer together count as parts
 	// of one message.
 	minMessageGap = int64(time.Millisecond)
@@ -133,9 +133,9 @@ func (k *Tracker) hasPendingExchange(now int64) bool {
 	return false
 }
 
-// Holds reports whether a thread is working on an unanswered request. known is false if the thread is not being traced,
+// IsServingRequest reports whether a thread is working on an unanswered request. known is false if the thread is not being traced,
 // or if its process serves no requests or passes them between threads.
-func (k *Tracker) Holds(tid int) (holds, known bool) {
+func (k *Tracker) IsServingRequest(tid int) (holds, known bool) {
 	t := k.threads[uint32(tid)]
 	if t == nil || t.lastSpan().state == threadUnknown {
 		return false, false
@@ -146,7 +146,7 @@ func (k *Tracker) Holds(tid int) (holds, known bool) {
 }
 
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
-// [Lag] after end.
+// [FlushDelay] after end.
 func (k *Tracker) Flush(end int64) []run.RequestSample {
 	k.sumCalls(end)
 	oldest := k.sumRequests(end)

@@ -16,7 +16,7 @@ import (
 const ms = time.Millisecond
 
 func waitLabel(w run.RequestWait) string {
-	return strings.Join(strings.Fields(fmt.Sprintln(w.State, w.Why, w.Behind, w.BehindWhy, w.Peer.Addr)), " ")
+	return strings.Join(strings.Fields(fmt.Sprintln(w.State, w.Why, w.WakerState, w.WakerWhy, w.Peer.Addr)), " ")
 }
 
 // sumServedParts sums the time of served requests by state, and counts the requests. It skips streams.
@@ -71,7 +71,7 @@ func (s *eventScript) advanceMS(n time.Duration) *eventScript {
 
 func (s *eventScript) arrive(socket uint64) *eventScript {
 	s.arrivalTimes[socket] = s.time
-	return s.addEvent(tp.Event{Kind: tp.Arrived, Socket: socket})
+	return s.addEvent(tp.Event{Kind: tp.DataArrived, Socket: socket})
 }
 
 func (s *eventScript) read(tid uint32, socket uint64) *eventScript {
@@ -88,7 +88,7 @@ func (s *eventScript) write(tid uint32, socket uint64) *eventScript {
 }
 
 func (s *eventScript) sleep(tid uint32, in tp.Wait) *eventScript {
-	return s.addEvent(tp.Event{Kind: tp.Slept, TID: tid, In: in})
+	return s.addEvent(tp.Event{Kind: tp.Slept, TID: tid, WaitKind: in})
 }
 
 func (s *eventScript) wake(tid, by uint32) *eventScript {
@@ -96,7 +96,7 @@ func (s *eventScript) wake(tid, by uint32) *eventScript {
 }
 
 func (s *eventScript) wakeByTimer(tid uint32) *eventScript {
-	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Flags: tp.ByTimer}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
+	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Flags: tp.WokenByTimer}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
 }
 
 func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
@@ -167,10 +167,10 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 				s.receive(1, 1).write(1, 1)
 			}
 			s.addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(200).addEvent(tp.Event{Kind: tp.Resumed}).advanceMS(3000)
-			s.addEvent(tp.Event{Kind: tp.Woken, TID: 1, In: tp.InSync}).write(1, 1)
+			s.addEvent(tp.Event{Kind: tp.Woken, TID: 1, WaitKind: tp.InSync}).write(1, 1)
 		}, parts{"disk sync": 3000 * ms}},
 		{"time after a thread stops being traced is unattributed", func(s *eventScript) {
-			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.ThreadCut, TID: 1}).advanceMS(7).write(1, 1)
+			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.ThreadTraceEnded, TID: 1}).advanceMS(7).write(1, 1)
 		}, parts{"cpu": 3 * ms, "unattributed": 7 * ms}},
 		{"a request is discarded if events were dropped", func(s *eventScript) {
 			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(7).write(1, 1)
@@ -189,12 +189,12 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 func TestUnfinishedRequestIsReportedInEachInterval(t *testing.T) {
 	s := newEventScript().receive(1, 1).sleep(1, tp.InSync)
 	for range 3 {
-		open := s.Flush(s.advanceMS(250).time)[0].Open
+		open := s.Flush(s.advanceMS(250).time)[0].Unfinished
 		if len(open) != 1 || open[0].NS != int64(250*ms) || waitLabel(open[0].Parts[0].RequestWait) != "disk sync" {
 			t.Fatalf("open = %+v, want 250 ms in fsync", open)
 		}
 	}
-	if holds, _ := s.Holds(1); !holds {
+	if holds, _ := s.IsServingRequest(1); !holds {
 		t.Error("the thread holds no request")
 	}
 }
@@ -213,9 +213,9 @@ func FuzzTracker(f *testing.F) {
 		for ; len(b) >= 5; b = b[5:] {
 			e := tp.Event{
 				Kind: tp.Kind(1 + b[0]%uint8(tp.Resumed)), TID: uint32(1 + b[1]%3), Other: uint32(b[2] % 4),
-				In: tp.Wait(b[2]) % (tp.InStop + 1), Flags: tp.Flags(b[3]) &^ tp.Accepted, Arg: s.time - int64(b[3]),
+				WaitKind: tp.Wait(b[2]) % (tp.InStop + 1), Flags: tp.Flags(b[3]) &^ tp.Accepted, Arg: s.time - int64(b[3]),
 			}
-			if e.Kind >= tp.Arrived && e.Kind <= tp.SocketCut {
+			if e.Kind >= tp.DataArrived && e.Kind <= tp.SocketTraceEnded {
 				e.Socket = 8 + uint64(b[1]>>6)
 			}
 			s.advanceMS(time.Duration(b[4] % 3)).addEvent(e)
@@ -225,7 +225,7 @@ func FuzzTracker(f *testing.F) {
 		}
 		for _, sample := range samples {
 			for _, g := range sample.Served {
-				if g.NS < g.Max || g.NS > g.Count*g.Max || g.Max >= g.Below {
+				if g.NS < g.Max || g.NS > g.Count*g.Max || g.Max >= g.BucketLimitNS {
 					t.Fatalf("times do not add up: %+v", g)
 				}
 			}

@@ -23,7 +23,7 @@ type Recorder struct {
 	Keep     []string // patterns of the metric names to record; nil records all metrics
 	Required []string // metrics that are recorded even if Keep omits them, with a higher series limit
 
-	Dropped int // number of series in the latest scrape that exceeded the limits
+	DroppedSeries int // number of series in the latest scrape that exceeded the limits
 
 	acceptedSeries map[string]bool
 	lastValues     map[string]float64 // values of the latest scrape; nil before the first full sample
@@ -138,8 +138,8 @@ func (r *Recorder) parseAll(text []byte) (map[string]float64, error) {
 	return sample, nil
 }
 
-// Series returns the number of series of the latest scrape that were recorded.
-func (r *Recorder) Series() int { return len(r.lastValues) }
+// SeriesCount returns the number of series of the latest scrape that were recorded.
+func (r *Recorder) SeriesCount() int { return len(r.lastValues) }
 
 // enforceSeriesLimits deletes from now the series that exceed the limits. It accepts or rejects new series by whole
 // metric families, starting with the smallest family.
@@ -154,7 +154,7 @@ func (r *Recorder) enforceSeriesLimits(now map[string]float64) error {
 			added[metricFamily(metric)] = append(added[metricFamily(metric)], name)
 		}
 	}
-	r.Dropped = 0
+	r.DroppedSeries = 0
 	bySize := func(a, b string) int { return cmp.Or(cmp.Compare(len(added[a]), len(added[b])), cmp.Compare(a, b)) }
 	for _, f := range slices.SortedFunc(maps.Keys(added), bySize) {
 		required := slices.ContainsFunc(r.Required, func(metric string) bool { return metricFamily(metric) == f })
@@ -173,7 +173,7 @@ func (r *Recorder) enforceSeriesLimits(now map[string]float64) error {
 				r.acceptedSeries[name] = true
 			} else {
 				delete(now, name)
-				r.Dropped++
+				r.DroppedSeries++
 			}
 		}
 	}

@@ -87,12 +87,12 @@ func TestMetricsBeyondSeriesLimitAreDroppedUnlessRequired(t *testing.T) {
 		return append(b, "small 1\n"...)
 	}
 	var all Recorder
-	if got, err := all.Sample(text(MaxSeries)); err != nil || got["small"] != 1 || all.Dropped != MaxSeries {
-		t.Errorf("%d values, %d dropped, %v; want only the small metric", len(got), all.Dropped, err)
+	if got, err := all.Sample(text(MaxSeries)); err != nil || got["small"] != 1 || all.DroppedSeries != MaxSeries {
+		t.Errorf("%d values, %d dropped, %v; want only the small metric", len(got), all.DroppedSeries, err)
 	}
 	required := Recorder{Required: []string{"big"}}
-	if _, err := required.Sample(text(MaxSeries)); err != nil || required.Dropped != 0 {
-		t.Errorf("a required metric: %d dropped, %v", required.Dropped, err)
+	if _, err := required.Sample(text(MaxSeries)); err != nil || required.DroppedSeries != 0 {
+		t.Errorf("a required metric: %d dropped, %v", required.DroppedSeries, err)
 	}
 	if _, err := required.Sample(text(2 * MaxSeries)); err == nil {
 		t.Error("a part of a required metric was recorded as if it were the whole")

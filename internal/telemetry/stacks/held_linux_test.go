@@ -27,12 +27,12 @@ func TestSleepingThreadIsIdleOnlyIfNotServingRequest(t *testing.T) {
 		missing[frame] = cmd.Process.Pid
 		nodes = append(nodes, Node{frame, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }})
 	}
-	s, err := Open(clock.At(clock.Raw()), nodes, Symbols(nodes))
+	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), nodes, LoadSymbols(nodes))
 	needs.Supported(t, err)
 	defer s.Close()
-	s.Holds = func(tid int) (bool, bool) { return tid == missing[run.RequestFrame], true }
+	s.IsServingRequest = func(tid int) (bool, bool) { return tid == missing[run.RequestFrame], true }
 	err = s.Run(ctx, func(sample run.StackSample) error {
-		for _, st := range sample.Off {
+		for _, st := range sample.OffCPU {
 			if strings.HasPrefix(st.Frames, sample.Node) && strings.Contains(st.Frames, "nanosleep") {
 				delete(missing, sample.Node)
 			}

@@ -49,14 +49,14 @@ const (
 // Recording every wait costs a tenth of a core at thousands of context switches per second. The kernel therefore
 // records only some waits, and the sampler periodically polls what each thread is waiting for.
 type Sampler struct {
-	// Holds reports whether a thread is serving a request, and whether that is known. The caller may replace it before
+	// IsServingRequest reports whether a thread is serving a request, and whether that is known. The caller may replace it before
 	// Run.
-	Holds func(tid int) (holds, known bool)
+	IsServingRequest func(tid int) (holds, known bool)
 
 	perf              *perf.Sampler
 	clock             clock.Clock
 	nodes             []Node
-	finder            *symbols.Finder
+	finder            *symbols.Symbolizer
 	seed              maphash.Seed
 	procs             map[int]*process
 	leafIsEnoughCache map[string]bool // cached results of [isLeafFunctionEnough], by kernel function
@@ -89,10 +89,10 @@ type polledThread struct {
 	idlePolls             int  // consecutive polls that found the same idle wait; reset when perf samples the thread
 }
 
-// Symbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
+// LoadSymbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
 // call it before measuring.
-func Symbols(nodes []Node) *symbols.Finder {
-	f := symbols.NewFinder()
+func LoadSymbols(nodes []Node) *symbols.Symbolizer {
+	f := symbols.NewSymbolizer()
 	for _, n := range nodes {
 		pids, _ := n.Pids() // a node that is down has no processes
 		for _, pid := range pids {
@@ -102,14 +102,14 @@ func Symbols(nodes []Node) *symbols.Finder {
 	return f
 }
 
-// Open starts recording stacks. names, which comes from [Symbols], resolves addresses to function names. An error that
+// Open starts recording stacks. names, which comes from [LoadSymbols], resolves addresses to function names. An error that
 // matches [errors.ErrUnsupported] describes what the host lacks.
-func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) {
-	p, err := perf.Open(perf.Options{Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth, Ring: ringBufferSize})
+func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer) (*Sampler, error) {
+	p, err := perf.Open(perf.Options{Hz: sampleHz, SwitchSamplesPerSecond: offCPUSampleHz, MaxStackDepth: maxStackDepth, RingBufferBytes: ringBufferSize})
 	if err != nil {
 		return nil, err
 	}
-	now := clock.Raw()
+	now := clock.MonotonicNow()
 	var files []*proc.Reader
 	for range nodes {
 		files = append(files, proc.NewReader())
@@ -117,7 +117,7 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) 
 	return &Sampler{
 		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
 		procs: map[int]*process{}, leafIsEnoughCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
-		Holds: func(int) (bool, bool) { return false, false }, unwoundWaits: map[sleepSite]wait{},
+		IsServingRequest: func(int) (bool, bool) { return false, false }, unwoundWaits: map[sleepSite]wait{},
 	}, nil
 }
 
@@ -144,7 +144,7 @@ func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) err
 // poll reads the kernel's records and the threads' states, and emits samples if they are due.
 func (s *Sampler) poll(last bool, emit func(run.StackSample) error) (err error) {
 	s.readRecords()
-	now := clock.Raw()
+	now := clock.MonotonicNow()
 	s.pollCount++
 	s.pollThreads(now - s.lastPoll)
 	s.lastPoll = now
@@ -253,7 +253,7 @@ func (s *Sampler) pollThreads(elapsed int64) {
 	for _, p := range s.procs {
 		files := s.files[p.nodeIndex]
 		for tid, t := range p.threads {
-			holds, followed := s.Holds(tid)
+			holds, followed := s.IsServingRequest(tid)
 			if !holds && t.idlePolls >= idlePollStride && (s.pollCount+tid)%idlePollStride != 0 {
 				t.waits[t.lastWait] += elapsed
 				continue
@@ -309,14 +309,14 @@ func (s *Sampler) emitSamples(now int64, emit func(run.StackSample) error) error
 	}
 	for pid, p := range s.procs {
 		s.sumProcess(p, on[p.nodeIndex], off[p.nodeIndex])
-		if p.exited || p.symbols.Replaced() {
+		if p.exited || p.symbols.HasExecedOrExited() {
 			delete(s.procs, pid)
 		}
 	}
 	for i, n := range s.nodes {
 		if err := emit(run.StackSample{
-			T: now - s.clock.Zero(), For: now - s.lastEmit, Node: n.Name,
-			On: foldStacks(on[i], true, maxOnCPUStacks), Off: foldStacks(off[i], false, maxOffCPUStacks),
+			T: now - s.clock.Zero(), IntervalNS: now - s.lastEmit, Node: n.Name,
+			OnCPU: foldStacks(on[i], true, maxOnCPUStacks), OffCPU: foldStacks(off[i], false, maxOffCPUStacks),
 		}); err != nil {
 			return fmt.Errorf("write stacks: %w", err)
 		}
@@ -396,20 +396,20 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 		if kernel {
 			names = append(names, s.finder.Kernel(a))
 		} else {
-			names = append(names, p.symbols.Function(a))
+			names = append(names, p.symbols.FunctionName(a))
 		}
 	})
 	if len(names) == 0 {
-		return symbols.Unknown
+		return symbols.UnknownFunction
 	}
 	return joinFrames(names)
 }
 
-// Check returns an error if this host does not allow stack sampling.
-func Check() error {
+// CheckSupported returns an error if this host does not allow stack sampling.
+func CheckSupported() error {
 	s, err := perf.Open(perf.Options{
-		Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth,
-		Ring: os.Getpagesize(),
+		Hz: sampleHz, SwitchSamplesPerSecond: offCPUSampleHz, MaxStackDepth: maxStackDepth,
+		RingBufferBytes: os.Getpagesize(),
 	})
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func burn(d time.Duration) (n uint32) {
 func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
-	s, err := Open(clock.At(clock.Raw()), []Node{self}, Symbols([]Node{self}))
+	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), []Node{self}, LoadSymbols([]Node{self}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,12 +61,12 @@ func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	}()
 	var on, off int64
 	if err := s.Run(ctx, func(sm run.StackSample) error {
-		for _, st := range sm.On {
+		for _, st := range sm.OnCPU {
 			if strings.Contains(st.Frames, "stacks.burn") {
 				on += st.NS
 			}
 		}
-		for _, st := range sm.Off {
+		for _, st := range sm.OffCPU {
 			if run.StackKind(st.Frames, false) == run.StackFsync {
 				off += st.NS
 				seen.Store(true)

@@ -16,9 +16,9 @@ type Stage int
 
 // The stages of a run, in the order in which they occur.
 const (
-	Loading  Stage = iota // the scheduled operations run
-	Settling              // the load has ended, and the store recovers from its faults
-	Draining              // the final reads are done: the actor reads the remaining data and returns
+	Loading    Stage = iota // the scheduled operations run
+	Recovering              // the load has ended, and the store recovers from its faults
+	Draining                // the final reads are done: the actor reads the remaining data and returns
 )
 
 // A Session gives an [Actor] its own client and its own log in the history. Only one goroutine may use it.
@@ -38,7 +38,7 @@ type Session interface {
 	// Nodes returns the names of the cluster members that clients can reach.
 	Nodes() []string
 	// Ledger returns the record of undelivered queue messages, which all clients of the load share.
-	Ledger() *Ledger
+	Ledger() *QueueLedger
 	Stage() Stage
 	// Now returns the time since the start of the run's clock.
 	Now() time.Duration

@@ -32,11 +32,11 @@ type Workload struct {
 	// every workload.
 	Ops []string
 
-	Mix      []plan.Share // the default mix; nil for equal shares of Ops
-	Keys     int64        // the default number of keys; 0 to use the default of the kv workload
-	Rate     float64      // the default operations per second; 0 to use the default of the kv workload
-	Optional []string     // the Ops that are available only if the target lists them as supported
-	Settings []Setting
+	Mix         []plan.Share // the default mix; nil for equal shares of Ops
+	Keys        int64        // the default number of keys; 0 to use the default of the kv workload
+	Rate        float64      // the default operations per second; 0 to use the default of the kv workload
+	OptionalOps []string     // the Ops that are available only if the target lists them as supported
+	Settings    []Setting
 	// Background lists the operations that the Actors send, and the names of derived latencies such as delivery.
 	// Expectations can refer to these names, but "all", the throughput and the diagnosis do not count them.
 	Background []string
@@ -49,36 +49,36 @@ type Workload struct {
 	Stream func(id int64, kind history.Kind, key string) history.Request
 	// Compose returns the function that builds the requests of a load whose requests have several keys; it may be nil.
 	// That function is called once for each operation, in order. If Compose is set, Stream builds only probe requests.
-	Compose func(l plan.Load, random *rand.Rand) func(Draw) history.Request
+	Compose func(l plan.Load, random *rand.Rand) func(ChosenOp) history.Request
 	// Retry returns a copy of a request from Compose whose written values belong to another id. It must be a pure
 	// function.
 	Retry func(req history.Request, id int64) history.Request
-	// Writes returns the keys that a request from Compose writes, so that the final reads can include them.
-	Writes func(req history.Request) []string
+	// WrittenKeys returns the keys that a request from Compose writes, so that the final reads can include them.
+	WrittenKeys func(req history.Request) []string
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
-	// First returns the test write that is sent before the timeline starts, for a workload whose Final is nil. Each
-	// attempt has a different id. First may be nil.
-	First func(l plan.Load, id int64) history.Request
-	// ReadFirst returns the request that reads back the write of First. It is nil if reading would remove the data, as
+	// FirstWrite returns the test write that is sent before the timeline starts, for a workload whose Final is nil. Each
+	// attempt has a different id. FirstWrite may be nil.
+	FirstWrite func(l plan.Load, id int64) history.Request
+	// ReadFirstWrite returns the request that reads back the write of First. It is nil if reading would remove the data, as
 	// in a queue.
-	ReadFirst func(write history.Request, reply history.Reply) history.Request
-	// Marker returns the request for the given attempt of the marker write. The marker is a last write after the final
-	// reads, and the Actors read until they receive it. Marker may be nil.
-	Marker func(l plan.Load, try int) history.Request
+	ReadFirstWrite func(write history.Request, reply history.Reply) history.Request
+	// MarkerWrite returns the request for the given attempt of the marker write. The marker is a last write after the final
+	// reads, and the Actors read until they receive it. MarkerWrite may be nil.
+	MarkerWrite func(l plan.Load, try int) history.Request
 	// Exchange sends a sequence of operations that depend on each other, such as a write and its read, on behalf of
 	// [Workload.Try]. It may be nil.
-	Exchange func(l plan.Load, send Send)
-	// Online returns a checker that runs during the load; it may be nil.
-	Online func() OnlineChecker
+	Exchange func(l plan.Load, send SendFunc)
+	// NewOnlineChecker returns a checker that runs during the load; it may be nil.
+	NewOnlineChecker func() OnlineChecker
 }
 
-// A Draw holds the id, kind and key that the generator has chosen for an operation.
-type Draw struct {
-	ID   int64
-	Kind history.Kind
-	Key  string
-	More func() string // returns another random key from the same distribution
+// A ChosenOp holds the id, kind and key that the generator has chosen for an operation.
+type ChosenOp struct {
+	ID      int64
+	Kind    history.Kind
+	Key     string
+	NextKey func() string // returns another random key from the same distribution
 }
 
 // An OnlineChecker receives operations as they return and reports the first violation.
@@ -86,8 +86,8 @@ type OnlineChecker interface {
 	Add(op *history.Op) (text string, bad bool)
 }
 
-// Named returns the workload called name; "" means [Default].
-func Named(name string) (Workload, error) {
+// ByName returns the workload called name; "" means [Default].
+func ByName(name string) (Workload, error) {
 	i := slices.IndexFunc(Workloads, func(w Workload) bool { return w.Name == cmp.Or(name, Default) })
 	if i < 0 {
 		return Workload{}, fmt.Errorf("unknown workload %q; want one of %s", name, strings.Join(Names(), ", "))
@@ -95,9 +95,9 @@ func Named(name string) (Workload, error) {
 	return Workloads[i], nil
 }
 
-// For returns the workload of the load l. For an HTTP load, it adds the load's own request names to the operations.
-func For(l plan.Load) (Workload, error) {
-	w, err := Named(l.Kind)
+// ForLoad returns the workload of the load l. ForLoad an HTTP load, it adds the load's own request names to the operations.
+func ForLoad(l plan.Load) (Workload, error) {
+	w, err := ByName(l.Kind)
 	if w.Name == plan.HTTPKind && l.HTTP != nil {
 		for _, r := range l.HTTP.Requests {
 			w.Ops = append(w.Ops, r.Name)
@@ -137,7 +137,7 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 	}
 	var dropped float64
 	for _, s := range w.Mix {
-		if slices.Contains(w.Optional, s.Kind) && !slices.Contains(supported, s.Kind) {
+		if slices.Contains(w.OptionalOps, s.Kind) && !slices.Contains(supported, s.Kind) {
 			dropped += s.P
 		} else {
 			mix = append(mix, s)

@@ -47,8 +47,8 @@ func (s *simulation) Stage() catalog.Stage {
 	case s.now < 3*time.Second:
 		id := int64(len(s.writes) + 1)
 		s.Do(context.Background(), s.workload.Stream(id, s.workload.Write("k0").Kind, "k0"), 0)
-	case s.stage != catalog.Draining && s.workload.Marker != nil:
-		op, _ := s.Send(context.Background(), s.workload.Marker(s.load, 0), 0)
+	case s.stage != catalog.Draining && s.workload.MarkerWrite != nil:
+		op, _ := s.Send(context.Background(), s.workload.MarkerWrite(s.load, 0), 0)
 		op.Phase = history.Final
 		s.Record(&op)
 		fallthrough
@@ -98,10 +98,10 @@ func TestWatchersAndConsumersTolerateLagButDetectStalledDelivery(t *testing.T) {
 			s.load = plan.Load{Keys: 1, Settings: map[string]string{
 				setting: "1", "distance": "2", "reopen": "10s", "stall": "1s",
 			}}
-			s.workload, _ = catalog.Named("watch")
+			s.workload, _ = catalog.ByName("watch")
 			s.Checker = watch.New(watch.Options{AllCuts: true})
 			if setting == "consumers" {
-				s.workload, _ = catalog.Named("stream")
+				s.workload, _ = catalog.ByName("stream")
 				s.Checker = stream.New(stream.Options{FinalReads: true})
 			}
 			s.workload.Actors(s.load, 1)[0](t.Context(), &s)
@@ -110,7 +110,7 @@ func TestWatchersAndConsumersTolerateLagButDetectStalledDelivery(t *testing.T) {
 				t.Fatal(err)
 			}
 			last := findings[len(findings)-1]
-			broken := s.stalls || s.lag > payload.StallAfter
+			broken := s.stalls || s.lag > payload.StallTimeout
 			if strings.HasPrefix(last.Why, "stalled") != broken || (last.Verdict == checker.OK) == broken ||
 				findings[0].Verdict == checker.Illegal || s.now > time.Minute {
 				t.Errorf("%s, lag %v, stalls %v: after %v: %+v", setting, s.lag, s.stalls, s.now, findings)

@@ -10,14 +10,14 @@ import (
 
 // kvWorkload reads and writes registers. Its payloads are the value fields of [history.Op].
 var kvWorkload = Workload{
-	Name:     Default,
-	Ops:      []string{"get", "put", "cas", "append", "delete", string(Range)},
-	Optional: []string{string(Range)},
-	Mix:      []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
-	Stream:   keyValueRequest,
-	Exchange: writeAndGet,
-	Final:    func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
-	Online:   func() OnlineChecker { return checker.NewOnline() },
+	Name:             Default,
+	Ops:              []string{"get", "put", "cas", "append", "delete", string(Range)},
+	OptionalOps:      []string{string(Range)},
+	Mix:              []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
+	Stream:           keyValueRequest,
+	Exchange:         writeAndGet,
+	Final:            func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
+	NewOnlineChecker: func() OnlineChecker { return checker.NewOnline() },
 }
 
 // rangeQuery reads up to ten keys in name order. All keys of a load begin with "k", so the range ends at "l".

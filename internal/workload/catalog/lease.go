@@ -34,25 +34,25 @@ var leaseWorkload = Workload{
 	Rate:       100,
 	Settings: []Setting{
 		{
-			Name: "holders", Form: Count, Default: "8", Least: 1, Most: 256,
+			Name: "holders", Type: Count, Default: "8", Min: 1, Max: 256,
 			Doc: "clients that acquire and renew leases; they take the keys in pairs",
 		},
 		{
-			Name: "ttl", Form: Duration, Default: "2s",
-			Least: int64(100 * time.Millisecond), Most: int64(10 * time.Minute),
+			Name: "ttl", Type: Duration, Default: "2s",
+			Min: int64(100 * time.Millisecond), Max: int64(10 * time.Minute),
 			Doc: "requested time to live of a lease; holders renew after a third of the granted one",
 		},
 		{
-			Name: "hold", Form: Duration, Default: "2s", Least: int64(time.Millisecond), Most: int64(1000 * time.Hour),
+			Name: "hold", Type: Duration, Default: "2s", Min: int64(time.Millisecond), Max: int64(1000 * time.Hour),
 			Doc: "mean time for which a holder keeps a lease alive",
 		},
-		{Name: "abandon", Form: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
+		{Name: "abandon", Type: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
 	},
-	Stream:    func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
-	First:     acquireUnusedKey,
-	ReadFirst: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
-	Exchange:  acquireAndRelease,
-	Actors:    newLeaseActors,
+	Stream:         func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
+	FirstWrite:     acquireUnusedKey,
+	ReadFirstWrite: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
+	Exchange:       acquireAndRelease,
+	Actors:         newLeaseActors,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }

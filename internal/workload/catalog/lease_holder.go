@@ -231,7 +231,7 @@ func (h *leaseHolder) inspect(ctx context.Context) (name string, ok bool) {
 func (h *leaseHolder) holdLease(ctx context.Context, g *leaseGrant) (leftToExpire bool) {
 	mean := h.settings.Duration("hold")
 	length := mean/2 + time.Duration(h.random.Int64N(int64(mean)))
-	end := h.lock.chooseLeaseEnding(h.settings.Share("abandon"), h.random.Float64())
+	end := h.lock.chooseLeaseEnding(h.settings.Fraction("abandon"), h.random.Float64())
 	if end == endByEarlyRelease {
 		length = min(length, lockTick/2)
 	}

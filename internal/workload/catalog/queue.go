@@ -25,32 +25,32 @@ var queueWorkload = Workload{
 	Rate: 200,
 	Settings: []Setting{
 		{
-			Name: "consumers", Form: Count, Default: "4", Most: 256,
+			Name: "consumers", Type: Count, Default: "4", Max: 256,
 			Doc: "clients that compete for messages; they take the queues in turn",
 		},
 		{
-			Name: "backlogs", Form: Count, Default: "1", Most: 1000,
+			Name: "backlogs", Type: Count, Default: "1", Max: 1000,
 			Doc: "queues that only the final drain reads, so that faults hit stored messages; never the first one",
 		},
 		{
-			Name: "nack", Form: Percent, Default: "5%",
+			Name: "nack", Type: Percent, Default: "5%",
 			Doc: "share of deliveries that consumers hold for up to half of ack_timeout, " +
 				"and then return to the queue; now and then a consumer drops its connection instead",
 		},
 		{
-			Name: "queue_type", Form: Word, Default: "quorum", Words: []string{"quorum", "classic"},
+			Name: "queue_type", Type: Word, Default: "quorum", AllowedWords: []string{"quorum", "classic"},
 			Doc: "type of the queues that client: amqp declares unless they exist: quorum or classic",
 		},
 		{
-			Name: "ack_timeout", Form: Duration, Default: "2s",
-			Least: int64(100 * time.Millisecond), Most: int64(45 * time.Second),
+			Name: "ack_timeout", Type: Duration, Default: "2s",
+			Min: int64(100 * time.Millisecond), Max: int64(45 * time.Second),
 			Doc: "time after which the store delivers an unacknowledged message again",
 		},
 	},
-	Stream:   enqueueRequest,
-	First:    func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
-	Exchange: enqueueAndDequeue,
-	Actors:   newQueueActors,
+	Stream:     enqueueRequest,
+	FirstWrite: func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
+	Exchange:   enqueueAndDequeue,
+	Actors:     newQueueActors,
 }
 
 func enqueueRequest(id int64, _ history.Kind, key string) history.Request {
@@ -63,8 +63,8 @@ func PullOf(req history.Request) (p payload.Pull) {
 	return p
 }
 
-// IDsOf returns the message ids in an ack or nack request, for a client whose message ids are strings.
-func IDsOf(req history.Request) []string {
+// MessageIDsOf returns the message ids in an ack or nack request, for a client whose message ids are strings.
+func MessageIDsOf(req history.Request) []string {
 	var r payload.Receipt
 	_ = json.Unmarshal([]byte(req.Data), &r) // This package encoded the payload, so it is valid JSON.
 	return r.IDs
@@ -102,11 +102,11 @@ func ackOrNackRequest(kind history.Kind, key string, items []payload.Raw) histor
 	return history.Request{Kind: kind, Key: key, Data: history.Data(`{"ids":[` + strings.Join(ids, ",") + "]}")}
 }
 
-func enqueueAndDequeue(l plan.Load, send Send) {
+func enqueueAndDequeue(l plan.Load, send SendFunc) {
 	enqueue := enqueueRequest(firstProbeID, history.Enqueue, FirstKey)
 	send(enqueue, "")
 	answers := []history.Kind{history.Ack}
-	if Settings(l.Settings).Share("nack") > 0 {
+	if Settings(l.Settings).Fraction("nack") > 0 {
 		answers = []history.Kind{history.Nack, history.Ack}
 	}
 	for _, kind := range answers {

@@ -9,15 +9,15 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Ledger tracks the acknowledged messages that each queue has yet to deliver, so that the consumers can stop reading
+// A QueueLedger tracks the acknowledged messages that each queue has yet to deliver, so that the consumers can stop reading
 // after the load as soon as all messages have arrived. No verdict depends on it. The producers and consumers of a load
 // share one ledger; the zero value is empty.
-type Ledger struct {
+type QueueLedger struct {
 	mu     sync.Mutex // guards queues and the fields of its values
 	queues map[string]*queueState
 }
 
-// A queueState is the part of a [Ledger] that belongs to one queue.
+// A queueState is the part of a [QueueLedger] that belongs to one queue.
 type queueState struct {
 	// outstanding holds the values whose enqueue was confirmed but that are not consumed yet. consumedEarly holds the
 	// values that were consumed before their producer got the confirmation. No value is in both sets.
@@ -27,7 +27,7 @@ type queueState struct {
 }
 
 // withQueue calls f with a queue's state while it holds the lock.
-func (l *Ledger) withQueue(key string, f func(*queueState)) {
+func (l *QueueLedger) withQueue(key string, f func(*queueState)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.queues == nil {
@@ -39,8 +39,8 @@ func (l *Ledger) withQueue(key string, f func(*queueState)) {
 	f(l.queues[key])
 }
 
-// Confirm adds the message of a successful enqueue to the ledger. It ignores other operations.
-func (l *Ledger) Confirm(op *history.Op) {
+// ConfirmEnqueue adds the message of a successful enqueue to the ledger. It ignores other operations.
+func (l *QueueLedger) ConfirmEnqueue(op *history.Op) {
 	if op.Kind != history.Enqueue {
 		return
 	}
@@ -53,7 +53,7 @@ func (l *Ledger) Confirm(op *history.Op) {
 }
 
 // markConsumed records that the given messages of a queue were consumed.
-func (l *Ledger) markConsumed(key string, items []payload.Raw, now time.Duration) {
+func (l *QueueLedger) markConsumed(key string, items []payload.Raw, now time.Duration) {
 	l.withQueue(key, func(a *queueState) {
 		for _, item := range items {
 			value := item.Field("value").Text()

@@ -20,7 +20,7 @@ type fakeBroker struct {
 	checker.Checker
 	quirks   string
 	keys     []string
-	ledger   Ledger
+	ledger   QueueLedger
 	now      time.Duration
 	messages []queuedMessage
 }
@@ -34,8 +34,8 @@ func (b *fakeBroker) hasQuirk(quirk string) bool      { return strings.Contains(
 func (b *fakeBroker) Record(op *history.Op)           { b.Add(op) }
 func (b *fakeBroker) Reconnect(context.Context) error { return nil }
 
-func (b *fakeBroker) Ledger() *Ledger    { return &b.ledger }
-func (b *fakeBroker) Now() time.Duration { return b.now }
+func (b *fakeBroker) Ledger() *QueueLedger { return &b.ledger }
+func (b *fakeBroker) Now() time.Duration   { return b.now }
 
 func (b *fakeBroker) Sleep(_ context.Context, d time.Duration) bool {
 	b.now += max(d, 0)
@@ -50,7 +50,7 @@ func (b *fakeBroker) Stage() Stage {
 	for _, key := range b.keys {
 		op, _ := b.Send(context.Background(), enqueueRequest(int64(b.now), history.Enqueue, key), 0)
 		b.Add(&op)
-		b.ledger.Confirm(&op)
+		b.ledger.ConfirmEnqueue(&op)
 	}
 	return Loading
 }
@@ -73,7 +73,7 @@ func (b *fakeBroker) Send(_ context.Context, req history.Request, _ time.Duratio
 	case req.Kind == history.Dequeue:
 		rep.Data = Encode(b.dequeue(req.Key, PullOf(req)))
 	case req.Kind == history.Ack && !b.hasQuirk("ignores-acks"), b.hasQuirk("nack-deletes"):
-		ids := IDsOf(req)
+		ids := MessageIDsOf(req)
 		b.messages = slices.DeleteFunc(b.messages, func(j queuedMessage) bool { return slices.Contains(ids, j.value) })
 	}
 	op.Data = history.Payload(req.Kind, req.Data, rep.Data)

@@ -17,7 +17,7 @@ import (
 // acknowledges the delivery.
 type queueWorker struct {
 	Session
-	ledger    *Ledger
+	ledger    *QueueLedger
 	pull      payload.Pull
 	timeout   time.Duration
 	nackShare float64 // share of deliveries that are held and then nacked
@@ -60,7 +60,7 @@ func newQueueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 		all = slices.Compact(all)
 		actors = append(actors, func(ctx context.Context, s Session) {
 			w := &queueWorker{
-				Session: s, ledger: s.Ledger(), pull: dequeuePayload(l), timeout: l.Timeout, nackShare: settings.Share("nack"),
+				Session: s, ledger: s.Ledger(), pull: dequeuePayload(l), timeout: l.Timeout, nackShare: settings.Fraction("nack"),
 				rng: seed.Stream(runSeed, "nack"+strconv.Itoa(i)),
 			}
 			w.crashAt = s.Now() + firstCrashDelay + time.Duration(i)*w.ackTimeout()
@@ -116,7 +116,7 @@ func (w *queueWorker) drain(ctx context.Context, keys []string) {
 	w.nackShare = 0
 	began := w.Now()
 	// A late redelivery restarts the wait that proves the queue empty, so the timeout includes two ack timeouts.
-	idleTimeout := payload.StallAfter + 2*w.ackTimeout() + shortStallTimeout
+	idleTimeout := payload.StallTimeout + 2*w.ackTimeout() + shortStallTimeout
 	for len(keys) > 0 && ctx.Err() == nil {
 		next := w.Now() + 2*fetchInterval
 		keys = slices.DeleteFunc(keys, func(key string) (done bool) {

@@ -10,36 +10,36 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Form is the type of a [Setting]'s value.
-type Form int
+// A SettingType is the type of a [Setting]'s value.
+type SettingType int
 
 // The types that a setting's value can have.
 const (
-	Count    Form = iota // an integer within the setting's range
-	Duration             // a duration within the setting's range, which is given in nanoseconds
-	Percent              // a percentage from 0% to 100%
-	Word                 // one of the setting's allowed words
+	Count    SettingType = iota // an integer within the setting's range
+	Duration                    // a duration within the setting's range, which is given in nanoseconds
+	Percent                     // a percentage from 0% to 100%
+	Word                        // one of the setting's allowed words
 )
 
 // A Setting is a field of a scenario's workload section that only some workloads have.
 type Setting struct {
 	Name, Doc string
-	Form      Form
+	Type      SettingType
 	Default   string // the default value, in the form that [Setting.Canonical] returns
 	// These are the inclusive bounds of a count or a duration.
-	Least, Most int64
-	Words       []string
+	Min, Max     int64
+	AllowedWords []string
 }
 
 // Canonical validates a value and returns the form in which a plan stores it.
 func (s Setting) Canonical(text string) (string, error) {
 	parse := quantity.ParseCount
 	format := func(v int64) string { return strconv.FormatInt(v, 10) }
-	switch s.Form {
+	switch s.Type {
 	case Word:
 		word := strings.NewReplacer("-", " ", "_", " ").Replace(strings.ToLower(text))
-		if !slices.Contains(s.Words, word) {
-			return "", fmt.Errorf("%q is not one of %s", text, strings.Join(s.Words, ", "))
+		if !slices.Contains(s.AllowedWords, word) {
+			return "", fmt.Errorf("%q is not one of %s", text, strings.Join(s.AllowedWords, ", "))
 		}
 		return word, nil
 	case Percent:
@@ -54,8 +54,8 @@ func (s Setting) Canonical(text string) (string, error) {
 	case Count:
 	}
 	v, err := parse(text)
-	if err == nil && (v < s.Least || v > s.Most) {
-		err = fmt.Errorf("%s is out of range (%s to %s)", text, format(s.Least), format(s.Most))
+	if err == nil && (v < s.Min || v > s.Max) {
+		err = fmt.Errorf("%s is out of range (%s to %s)", text, format(s.Min), format(s.Max))
 	}
 	return format(v), err
 }
@@ -75,8 +75,8 @@ func (s Settings) Duration(name string) time.Duration {
 	return v
 }
 
-// Share returns the value of the named percentage setting as a fraction from 0 to 1.
-func (s Settings) Share(name string) float64 {
+// Fraction returns the value of the named percentage setting as a fraction from 0 to 1.
+func (s Settings) Fraction(name string) float64 {
 	v, _ := quantity.ParsePercent(s[name])
 	return v / 100
 }

@@ -28,14 +28,14 @@ var streamWorkload = Workload{
 	Keys:       2,
 	Rate:       200,
 	Settings: []Setting{{
-		Name: "consumers", Form: Count, Default: "4", Most: 256,
+		Name: "consumers", Type: Count, Default: "4", Max: 256,
 		Doc: "clients that each follow one stream from its start; they take the keys in turn",
 	}},
-	Stream:    publishRequest,
-	First:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },
-	ReadFirst: consumeFromPublished,
-	Exchange:  publishAndConsume,
-	Actors:    newStreamActors,
+	Stream:         publishRequest,
+	FirstWrite:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },
+	ReadFirstWrite: consumeFromPublished,
+	Exchange:       publishAndConsume,
+	Actors:         newStreamActors,
 }
 
 func publishRequest(id int64, _ history.Kind, key string) history.Request {
@@ -59,7 +59,7 @@ const (
 	maxMarkerAttempts = 20
 	markerRetryPause  = 250 * time.Millisecond
 	markerTimeout     = 6 * time.Second // after this time, a consumer no longer retries a failed [endMarker] publish
-	// shortStallTimeout replaces [payload.StallAfter] as the time to wait for progress where a longer wait would prove
+	// shortStallTimeout replaces [payload.StallTimeout] as the time to wait for progress where a longer wait would prove
 	// nothing: if no end marker was published, or after an earlier stall.
 	shortStallTimeout = 4 * time.Second
 )
@@ -121,7 +121,7 @@ func (c *streamConsumer) finalTimeout() time.Duration { return max(c.load.Timeou
 func (c *streamConsumer) publishMarker(ctx context.Context, read int, until time.Duration) endMarker {
 	key := read % c.load.Keys
 	for try := 0; try < maxMarkerAttempts && ctx.Err() == nil; try++ {
-		req := publishRequest(history.Preloaded+int64(read*maxMarkerAttempts+try), Publish, "k"+strconv.Itoa(key))
+		req := publishRequest(history.PreloadIDBase+int64(read*maxMarkerAttempts+try), Publish, "k"+strconv.Itoa(key))
 		if op, rep := c.do(ctx, req, history.Final, c.finalTimeout()); op.Outcome == history.OK {
 			return endMarker{key, req.Value, payload.Raw(rep.Data).Field("offset").Number(math.MaxInt64)}
 		}
@@ -136,7 +136,7 @@ func (c *streamConsumer) publishMarker(ctx context.Context, read int, until time
 // readToMarker reads a stream from the offset from until it has received or passed the end marker, or makes no more
 // progress. A consumer is already past the marker at the start if the stream has lost its tail and reuses offsets.
 func (c *streamConsumer) readToMarker(ctx context.Context, end endMarker, from int64, phase string) {
-	stallTimeout := payload.StallAfter
+	stallTimeout := payload.StallTimeout
 	if c.stalled || end.value == "" {
 		stallTimeout = shortStallTimeout
 	}

@@ -15,9 +15,9 @@ const firstProbeID = 2_000_000_000
 // FirstKey is the first key of the key space, which every load has.
 const FirstKey = "k0"
 
-// A Send is a function that repeats a request until it succeeds with a reply whose value or payload contains want.
+// A SendFunc is a function that repeats a request until it succeeds with a reply whose value or payload contains want.
 // After it has given up once, it sends nothing and returns the zero reply.
-type Send func(req history.Request, want string) history.Reply
+type SendFunc func(req history.Request, want string) history.Reply
 
 // Probe returns the nth test request, which is not recorded in the history. Unlike [Workload.Stream], it sets the
 // expected value of a compare-and-swap, so the request is ready to send.
@@ -44,7 +44,7 @@ func ProbeKinds(l plan.Load) (kinds []history.Kind) {
 
 // Try sends each kind of operation that the load and its background clients use once, and reads back the written data.
 // It shows whether a store supports the workload.
-func (w Workload) Try(l plan.Load, send Send) {
+func (w Workload) Try(l plan.Load, send SendFunc) {
 	var sent []history.Kind
 	sendAndTrack := func(req history.Request, want string) history.Reply {
 		sent = append(sent, req.Kind)
@@ -60,7 +60,7 @@ func (w Workload) Try(l plan.Load, send Send) {
 	}
 }
 
-func writeAndGet(l plan.Load, send Send) {
+func writeAndGet(l plan.Load, send SendFunc) {
 	for _, kind := range []history.Kind{history.Put, history.Append} {
 		if slices.Contains(l.Kinds(), string(kind)) {
 			write := keyValueRequest(firstProbeID, kind, FirstKey)
@@ -71,9 +71,9 @@ func writeAndGet(l plan.Load, send Send) {
 	}
 }
 
-func putAndWatch(_ plan.Load, send Send) {
+func putAndWatch(_ plan.Load, send SendFunc) {
 	current := decodeAnswer(send(history.Request{Kind: Revision}, "")).Revision
-	from := Query{From: current + 1, Watcher: string(payload.Live)}
+	from := Query{From: current + 1, Watcher: string(payload.RoleLive)}
 	send(history.Request{Kind: Watch, Key: watchPrefix, Data: from.Data()}, "")
 	put := watchRequest(firstProbeID, history.Put, FirstKey)
 	send(put, "")
@@ -81,7 +81,7 @@ func putAndWatch(_ plan.Load, send Send) {
 	send(history.Request{Kind: history.Get, Key: FirstKey}, put.Value)
 }
 
-func acquireAndRelease(l plan.Load, send Send) {
+func acquireAndRelease(l plan.Load, send SendFunc) {
 	const holder = "h0-1"
 	lease := Encode(LeaseRequest{Holder: holder, TTLMS: Settings(l.Settings).Duration("ttl").Milliseconds()})
 	send(history.Request{Kind: Acquire, Key: FirstKey, Data: lease}, `"acquired":true`)
@@ -91,7 +91,7 @@ func acquireAndRelease(l plan.Load, send Send) {
 	send(history.Request{Kind: Release, Key: FirstKey, Data: lease}, "")
 }
 
-func publishAndConsume(_ plan.Load, send Send) {
+func publishAndConsume(_ plan.Load, send SendFunc) {
 	publish := publishRequest(firstProbeID, Publish, FirstKey)
 	send(consumeFromPublished(publish, send(publish, "")), publish.Value)
 }

@@ -23,7 +23,7 @@ func TestTryingAWorkloadSendsEachKindOfOperationOnce(t *testing.T) {
 		for name := range strings.FieldsSeq(tt.mix) {
 			load.Mix = append(load.Mix, plan.Share{Kind: name})
 		}
-		w, _ := For(load)
+		w, _ := ForLoad(load)
 		var sent []string
 		w.Try(load, func(req history.Request, _ string) history.Reply {
 			sent = append(sent, string(req.Kind))

@@ -37,25 +37,25 @@ var txnWorkload = Workload{
 	Rate: 200,
 	Settings: []Setting{
 		{
-			Name: Isolation, Form: Word, Default: Serializable,
-			Words: []string{ReadUncommitted, ReadCommitted, RepeatableRead, Serializable},
-			Doc:   "SQL isolation level that the client asks the database for",
+			Name: Isolation, Type: Word, Default: Serializable,
+			AllowedWords: []string{ReadUncommitted, ReadCommitted, RepeatableRead, Serializable},
+			Doc:          "SQL isolation level that the client asks the database for",
 		},
 		{
-			Name: "steps", Form: Count, Default: "4", Least: 2, Most: maxSteps,
+			Name: "steps", Type: Count, Default: "4", Min: 2, Max: maxSteps,
 			Doc: "most reads and appends in one transaction",
 		},
 		{
-			Name: "list_length", Form: Count, Default: "32", Least: 2, Most: 1000,
+			Name: "list_length", Type: Count, Default: "32", Min: 2, Max: 1000,
 			Doc: "planned appends after which a key continues with a new list",
 		},
 	},
-	Stream:   singleStepProbe,
-	Compose:  newTxnSource,
-	Retry:    func(req history.Request, id int64) history.Request { return txnRequest(id, req.Key, StepsOf(req)) },
-	Writes:   appendedLists,
-	Exchange: appendAndRead,
-	Final:    readList,
+	Stream:      singleStepProbe,
+	Compose:     newTxnSource,
+	Retry:       func(req history.Request, id int64) history.Request { return txnRequest(id, req.Key, StepsOf(req)) },
+	WrittenKeys: appendedLists,
+	Exchange:    appendAndRead,
+	Final:       readList,
 }
 
 // StepsOf decodes the steps of a transaction request that this package built.
@@ -88,7 +88,7 @@ type txnSource struct {
 	appends                 map[string]int // number of appends planned so far for each key
 }
 
-func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
+func newTxnSource(l plan.Load, random *rand.Rand) func(ChosenOp) history.Request {
 	settings := Settings(l.Settings)
 	s := &txnSource{
 		random:      random,
@@ -103,14 +103,14 @@ func newTxnSource(l plan.Load, random *rand.Rand) func(Draw) history.Request {
 // Go release.
 func (s *txnSource) randBelow(n int) int { return int(s.random.Uint64() % uint64(n)) }
 
-func (s *txnSource) next(d Draw) history.Request {
+func (s *txnSource) next(d ChosenOp) history.Request {
 	steps := make([]payload.Step, 2+s.randBelow(s.maxTxnSteps-1))
 	appendStep := s.randBelow(len(steps)) // This step always appends, so that a transact operation is never read-only.
 	var written []string
 	for i := range steps {
 		key := d.Key
 		if i > 0 {
-			key = d.More()
+			key = d.NextKey()
 		}
 		steps[i] = payload.Step{Op: payload.StepRead, Key: listName(key, int64(s.appends[key]/s.listLength))}
 		if d.Kind == history.Transact && (i == appendStep || s.randBelow(4) == 0) {
@@ -155,7 +155,7 @@ func appendedLists(req history.Request) (lists []string) {
 	return lists
 }
 
-func appendAndRead(_ plan.Load, send Send) {
+func appendAndRead(_ plan.Load, send SendFunc) {
 	send(singleStepProbe(firstProbeID, history.Transact, FirstKey), "")
 	send(singleStepProbe(firstProbeID, history.Query, FirstKey), strconv.Itoa(firstProbeID))
 }

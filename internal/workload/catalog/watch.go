@@ -17,10 +17,10 @@ import (
 
 // watchWorkload writes keys while watchers follow their changes.
 var watchWorkload = Workload{
-	Name:       "watch",
-	Ops:        []string{"get", "put", "delete", string(Range), string(Txn), string(Compact)},
-	Optional:   []string{string(Range), string(Txn), string(Compact)},
-	Background: []string{string(Revision), string(Watch), string(Poll), string(Delivery)},
+	Name:        "watch",
+	Ops:         []string{"get", "put", "delete", string(Range), string(Txn), string(Compact)},
+	OptionalOps: []string{string(Range), string(Txn), string(Compact)},
+	Background:  []string{string(Revision), string(Watch), string(Poll), string(Delivery)},
 	Mix: []plan.Share{
 		{Kind: "put", P: 0.55},
 		{Kind: "get", P: 0.1},
@@ -30,47 +30,47 @@ var watchWorkload = Workload{
 	},
 	Rate: 200,
 	Settings: []Setting{
-		watcherCountSetting(payload.Live, "3",
+		watcherCountSetting(payload.RoleLive, "3",
 			"watchers that follow the latest revision, and reconnect only when their watch breaks"),
-		watcherCountSetting(payload.Resuming, "1", "watchers that resume on the next node after each reopen"),
-		watcherCountSetting(payload.Past, "1",
+		watcherCountSetting(payload.RoleResuming, "1", "watchers that resume on the next node after each reopen"),
+		watcherCountSetting(payload.RolePast, "1",
 			"watchers that start at a past revision, which may be compacted, after each reopen"),
-		watcherCountSetting(payload.Future, "1", "watchers that start at a future revision"),
-		watcherCountSetting(payload.Slow, "1", "watchers that read little for each stall, and then catch up"),
+		watcherCountSetting(payload.RoleFuture, "1", "watchers that start at a future revision"),
+		watcherCountSetting(payload.RoleSlow, "1", "watchers that read little for each stall, and then catch up"),
 		{
-			Name: "reopen", Form: Duration, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
+			Name: "reopen", Type: Duration, Min: int64(10 * time.Millisecond), Max: int64(time.Hour),
 			Default: "500ms", Doc: "lifetime of the watches of resuming, past and future watchers",
 		},
 		{
-			Name: "distance", Least: 2, Most: 1 << 30, Default: "200",
+			Name: "distance", Min: 2, Max: 1 << 30, Default: "200",
 			Doc: "revisions by which past and future watches start away from the current one, at most",
 		},
 		{
-			Name: "stall", Form: Duration, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
+			Name: "stall", Type: Duration, Min: int64(10 * time.Millisecond), Max: int64(time.Hour),
 			Default: "3s", Doc: "period in which a slow watcher reads only 10 responses",
 		},
 		{
-			Name: "progress", Form: Duration, Most: int64(time.Hour), Default: "200ms",
+			Name: "progress", Type: Duration, Max: int64(time.Hour), Default: "200ms",
 			Doc: "interval of each watcher's progress requests; 0s for none",
 		},
 	},
-	Actors:   newWatchActors,
-	Stream:   watchRequest,
-	Final:    kvWorkload.Final,
-	Exchange: putAndWatch,
-	Marker:   watchMarker,
+	Actors:      newWatchActors,
+	Stream:      watchRequest,
+	Final:       kvWorkload.Final,
+	Exchange:    putAndWatch,
+	MarkerWrite: watchMarker,
 }
 
 // watcherSettingName returns the name of the setting that holds the number of watchers with a role.
 func watcherSettingName(r payload.Role) string {
-	if r == payload.Live {
+	if r == payload.RoleLive {
 		return "watchers"
 	}
 	return string(r) + "_watchers"
 }
 
 func watcherCountSetting(r payload.Role, count, doc string) Setting {
-	return Setting{Name: watcherSettingName(r), Most: 1000, Default: count, Doc: doc}
+	return Setting{Name: watcherSettingName(r), Max: 1000, Default: count, Doc: doc}
 }
 
 // watchPrefix is the common prefix of all keys of a load.
@@ -108,7 +108,7 @@ func isMarker(value string) bool {
 }
 
 func newWatchActors(l plan.Load, runSeed uint64) (all []Actor) {
-	for _, r := range []payload.Role{payload.Live, payload.Resuming, payload.Past, payload.Future, payload.Slow} {
+	for _, r := range []payload.Role{payload.RoleLive, payload.RoleResuming, payload.RolePast, payload.RoleFuture, payload.RoleSlow} {
 		for range Settings(l.Settings).Count(watcherSettingName(r)) {
 			w := &watcher{
 				role: r, settings: l.Settings, timeout: l.Timeout, nodeIndex: len(all),
@@ -180,13 +180,13 @@ func (w *watcher) run(ctx context.Context, s Session) {
 // chooseStartRevision chooses the start revision of the next watch, for a watcher whose role is to start at a past or a
 // future revision.
 func (w *watcher) chooseStartRevision(ctx context.Context) {
-	if w.role != payload.Past && w.role != payload.Future {
+	if w.role != payload.RolePast && w.role != payload.RoleFuture {
 		return
 	}
 	distance := int64(w.settings.Count("distance"))
 	switch current, ok := w.currentRevision(ctx); {
 	case !ok:
-	case w.role == payload.Past:
+	case w.role == payload.RolePast:
 		w.nextRevision = max(w.firstRevision, current-w.random.Int64N(distance))
 	default:
 		w.nextRevision = current + distance - w.random.Int64N(distance/2)
@@ -225,7 +225,7 @@ func decodeAnswer(rep history.Reply) (a Answer) {
 // watcher keeps its position and its watch.
 func (w *watcher) isDraining(ctx context.Context) bool {
 	if w.lastAdvance == 0 && w.session.Stage() == Draining {
-		if w.role == payload.Future {
+		if w.role == payload.RoleFuture {
 			current, _ := w.currentRevision(ctx)
 			w.done = w.done || w.nextRevision > current // The watcher is done if its watch starts after the marker.
 		}
@@ -238,7 +238,7 @@ func (w *watcher) isDraining(ctx context.Context) bool {
 // later of since and the last progress, up to at. A watch that replaces a stalled watch gets half the time, because it
 // only has to fetch a marker that was written long ago.
 func (w *watcher) drainTimedOut(at, since time.Duration) bool {
-	timeout := payload.StallAfter
+	timeout := payload.StallTimeout
 	if w.stalled {
 		timeout /= 2
 	}
@@ -265,10 +265,10 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 	opened := s.Now()
 	stallStart := opened
 	// A watch that starts at a future revision is not reopened before its first event.
-	waiting := w.role == payload.Future
+	waiting := w.role == payload.RoleFuture
 	for ctx.Err() == nil && !w.done {
 		draining := w.isDraining(ctx)
-		if w.role == payload.Slow && s.Stage() == Loading && s.Now() < stallStart+stall {
+		if w.role == payload.RoleSlow && s.Stage() == Loading && s.Now() < stallStart+stall {
 			s.Sleep(ctx, stall/readsPerStall)
 		} else if s.Now() > stallStart+2*stall {
 			stallStart = s.Now()
@@ -290,7 +290,7 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 		case draining:
 		case waiting:
 			opened = s.Now()
-		case w.role != payload.Live && w.role != payload.Slow && s.Now() > opened+w.settings.Duration("reopen"):
+		case w.role != payload.RoleLive && w.role != payload.RoleSlow && s.Now() > opened+w.settings.Duration("reopen"):
 			return false
 		}
 	}

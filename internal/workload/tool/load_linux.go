@@ -51,12 +51,12 @@ const (
 
 // Options describes how to run a load tool.
 type Options struct {
-	Load   plan.Load
-	Length time.Duration // length of the timeline
-	Dir    string        // run directory
-	Shell  Shell
-	Nodes  map[netip.Addr]string
-	Emit   func(run.Event)
+	Load           plan.Load
+	TimelineLength time.Duration // length of the timeline
+	Dir            string        // run directory
+	Shell          Shell
+	Nodes          map[netip.Addr]string
+	Emit           func(run.Event)
 	// Command returns the command for each start of the tool. left is the remaining time of the timeline.
 	Command func(left time.Duration) Command
 }
@@ -67,7 +67,9 @@ type FailedError struct{ Why, Output string }
 func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
 
 // Excerpt returns the end of the tool's output, which the error message quotes.
-func (e *FailedError) Excerpt() run.Excerpt { return run.Excerpt{Source: run.Output, Tail: e.Output} }
+func (e *FailedError) Excerpt() run.Excerpt {
+	return run.Excerpt{Source: run.ExcerptFromOutput, Tail: e.Output}
+}
 
 // A Load runs the user's load tool, restarts it when it exits, and records its requests.
 type Load struct {
@@ -86,14 +88,14 @@ type Load struct {
 	requestRecorder // the recorder's mutex also guards the fields below
 	failure         error
 	report          run.Tool
-	restartGaps     []run.Still
+	restartGaps     []run.TimeRange
 	progress        workload.Progress
 	process         *process // nil between an exit and the restart
 	usedCPU         time.Duration
 
 	// Only the supervising goroutine uses the fields below.
 	maskedLog *secret.Writer // masks secrets and writes to log
-	tail      *Tail
+	tail      *TailWriter
 	lines     *lineWriter
 	startedAt time.Duration
 	restartAt time.Duration
@@ -152,7 +154,7 @@ func (l *Load) openLogAndCapture() error {
 	if l.socket, err = capture.Open(l.Shell.NetNS, linkDevice); err != nil {
 		return errors.Join(err, file.Close())
 	}
-	if err = l.socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err == nil {
+	if err = l.socket.SetFilter(snapLength, netns.DialMark, netns.ProbeMark); err == nil {
 		l.spool, err = createSpool(l.spoolPath)
 	}
 	if err != nil {
@@ -228,7 +230,7 @@ func (l *Load) readCapturedPackets() error {
 		l.report.Packets++
 		if s, ok := parseFrame(frame.Data); ok {
 			s.at = frame.At + offset
-			l.link.addSegment(s, frame.Out)
+			l.link.addSegment(s, frame.Outgoing)
 		}
 	})
 }
@@ -244,7 +246,7 @@ func (l *Load) stopCapture() {
 // updateProgress updates the live metrics and flushes the recorded requests to disk.
 func (l *Load) updateProgress(now time.Duration) error {
 	l.link.flushIdleConns(now, false)
-	l.progress = l.liveMetrics.Turn()
+	l.progress = l.liveMetrics.RotateWindow()
 	l.progress.OK = l.counts.OK
 	l.progress.Failed = l.counts.Fail
 	l.progress.Unknown = l.counts.Unknown
@@ -304,7 +306,7 @@ func (l *Load) markWorking() {
 	}
 	if l.gapStart > l.timelineStart && l.firstCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
 		l.restartGaps = append(l.restartGaps,
-			run.Still{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstCall - l.timelineStart)})
+			run.TimeRange{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstCall - l.timelineStart)})
 	}
 	l.working = true
 	l.backoff = 0
@@ -313,14 +315,14 @@ func (l *Load) markWorking() {
 
 func (l *Load) launchTool(now time.Duration) error {
 	l.mu.Lock()
-	left := l.Length
+	left := l.TimelineLength
 	// If the load has no end, each start of the tool gets the whole length.
 	if l.timelineStart != never && l.timelineEnd != never {
 		left = max(left-(now-l.timelineStart), 0)
 	}
 	l.mu.Unlock()
 	c := l.Command(left)
-	l.tail = &Tail{}
+	l.tail = &TailWriter{}
 	l.lines = &lineWriter{onLine: func([]byte) {}}
 	l.startedAt = now
 	l.paused = false
@@ -369,7 +371,7 @@ func (l *Load) handleExit() error {
 		return nil
 	}
 	l.report.Restarts++
-	d := run.ToolExitData{Code: code}
+	d := run.ToolExitData{ExitCode: code}
 	text := fmt.Sprintf("load tool exited with code %d; restart in %v", code, l.backoff)
 	if code != 0 {
 		l.report.Failures++
@@ -385,7 +387,7 @@ func (l *Load) handleExit() error {
 func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) {
 	l.mu.Lock()
 	l.timelineStart = c.Time(0).Sub(l.createdAt)
-	l.timelineEnd = l.timelineStart + l.Length
+	l.timelineEnd = l.timelineStart + l.TimelineLength
 	l.mu.Unlock()
 	defer context.AfterFunc(ctx, l.cancel)()
 	<-l.done
@@ -395,8 +397,8 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.completeReport(l.report))})
 	r := l.counts
 	r.Offered = r.Sent
-	r.Still = append([]run.Still{}, l.restartGaps...)
-	r.StillLeast = int64(minRestartGap)
+	r.Stalls = append([]run.TimeRange{}, l.restartGaps...)
+	r.MinStallNS = int64(minRestartGap)
 	return r, cmp.Or(l.failure, l.flush())
 }
 
@@ -409,7 +411,7 @@ func (l *Load) EndAt(_ context.Context, end time.Duration) error {
 	}
 	l.timelineEnd = l.timelineStart + min(end, never-l.timelineStart)
 	if end != clock.Never {
-		l.Length = end
+		l.TimelineLength = end
 	}
 	return nil
 }
@@ -444,5 +446,5 @@ func (l *Load) writeHistory() error {
 		err = errors.Join(err, l.spool.close())
 	}
 	history := filepath.Join(l.Dir, run.HistoryFile)
-	return errors.Join(err, workload.Recover(workload.Spec{Load: l.Load, Spool: l.spoolPath, History: history}))
+	return errors.Join(err, workload.Recover(workload.Spec{Load: l.Load, SpoolPath: l.spoolPath, HistoryPath: history}))
 }

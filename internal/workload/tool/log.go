@@ -19,10 +19,10 @@ const (
 	tailLines     = 10
 )
 
-// A Tail is a writer that keeps the end of its input.
-type Tail struct{ b []byte }
+// A TailWriter is a writer that keeps the end of its input.
+type TailWriter struct{ b []byte }
 
-func (t *Tail) Write(b []byte) (int, error) {
+func (t *TailWriter) Write(b []byte) (int, error) {
 	t.b = append(t.b, b...)
 	if len(t.b) > 2*logTailSize {
 		t.b = append(t.b[:0], t.b[len(t.b)-logTailSize:]...)
@@ -31,7 +31,7 @@ func (t *Tail) Write(b []byte) (int, error) {
 }
 
 // String returns the last lines that are not blank, each of bounded length.
-func (t *Tail) String() string {
+func (t *TailWriter) String() string {
 	var lines []string
 	text := secret.Mask(string(stripColours(t.b)))
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
@@ -58,7 +58,7 @@ func stripColours(b []byte) []byte {
 type boundedLog struct {
 	w    io.WriteCloser
 	size int
-	tail Tail
+	tail TailWriter
 }
 
 func (l *boundedLog) Write(b []byte) (int, error) {

@@ -28,7 +28,7 @@ type requestRecorder struct {
 	timelineStart, timelineEnd time.Duration
 
 	counts        run.LoadData
-	liveMetrics   workload.Meter
+	liveMetrics   workload.LatencyMeter
 	intervals     []time.Duration
 	lastSummaryAt time.Duration // when the latest summary arrived
 

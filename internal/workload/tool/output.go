@@ -21,9 +21,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// Measurements returns the names of the fields that can be extracted from a line of the tool's output. A line with rate
+// MeasurementNames returns the names of the fields that can be extracted from a line of the tool's output. A line with rate
 // or count summarizes an interval; any other line is one request.
-func Measurements() []string {
+func MeasurementNames() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
 		"node", "rate", "count", "errors", "error_rate", "skipped", "elapsed_s",
@@ -74,7 +74,7 @@ func newOutputParser(o plan.Output) (*outputParser, error) {
 	_, preset := plan.OutputPresets[o.Format]
 	o = o.Resolved()
 	p := &outputParser{jsonPaths: map[string]string{}, requiredValues: o.Where, trustsOK: preset}
-	for _, name := range Measurements() {
+	for _, name := range MeasurementNames() {
 		p.jsonPaths[name] = name
 	}
 	names := slices.Sorted(maps.Keys(o.Keys))
@@ -95,7 +95,7 @@ func newOutputParser(o plan.Output) (*outputParser, error) {
 		return p, nil
 	}
 	for _, name := range names {
-		if all := Measurements(); !slices.Contains(all, name) {
+		if all := MeasurementNames(); !slices.Contains(all, name) {
 			return nil, fmt.Errorf("unknown measurement %q: %s", name,
 				cmp.Or(nearest.Hint(name, all), "want one of "+strings.Join(all, ", ")))
 		}
@@ -223,7 +223,7 @@ func failureReason(f map[string]string) string {
 	status, err := strconv.Atoi(f["status"])
 	switch {
 	case !slices.Contains([]string{"", "0", "false"}, f["error"]):
-		return strings.ToValidUTF8(secret.Cut(string(f["error"]), 200), "")
+		return strings.ToValidUTF8(secret.MaskAndTruncate(string(f["error"]), 200), "")
 	case f["ok"] == "false" && status >= 300:
 		return "status " + f["status"]
 	case f["ok"] == "false" || f["ok"] == "0":

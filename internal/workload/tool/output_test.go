@@ -71,7 +71,7 @@ func FuzzParseLine(f *testing.F) {
 }
 
 func TestExpandReplacesKnownPlaceholdersAndKeepsOthers(t *testing.T) {
-	v := Values{Leader: "n2", LeaderIP: "10.77.0.2", Port: 80, Left: 9500 * time.Millisecond}
+	v := PlaceholderValues{Leader: "n2", LeaderIP: "10.77.0.2", Port: 80, Left: 9500 * time.Millisecond}
 	got := v.Expand("{leader}:{port} {leader.name} -T {duration} ${port} {{port}} %{http_code} {n1.ip}")
 	if want := "10.77.0.2:80 n2 -T 12 ${port} {{port}} %{{http_code}} {n1.ip}"; got != want {
 		t.Errorf("%q, want %q", got, want)

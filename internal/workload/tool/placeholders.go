@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Values holds the values of the placeholders, such as {leader} and {duration}, that only the commands of load tools
+// PlaceholderValues holds the values of the placeholders, such as {leader} and {duration}, that only the commands of load tools
 // and checks can use.
-type Values struct {
+type PlaceholderValues struct {
 	Leader, LeaderIP string // the leader's name and address
 	Port             int
 	Left             time.Duration // time until the end of the timeline
@@ -23,7 +23,7 @@ const durationMarginSeconds = 2
 
 var placeholderPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[$%]?\{+[a-z_.]+\}`) })
 
-func (v Values) byPlaceholder() map[string]string {
+func (v PlaceholderValues) byPlaceholder() map[string]string {
 	port := strconv.Itoa(v.Port)
 	return map[string]string{
 		"leader": v.LeaderIP, "leader.ip": v.LeaderIP, "leader.name": v.Leader, "leader.port": port,
@@ -33,7 +33,7 @@ func (v Values) byPlaceholder() map[string]string {
 }
 
 // Expand replaces the placeholders of v, and leaves all others for the target to expand. It escapes curl's %{name}.
-func (v Values) Expand(text string) string {
+func (v PlaceholderValues) Expand(text string) string {
 	table := v.byPlaceholder()
 	return placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '%' && m[2] != '{' {
@@ -47,7 +47,7 @@ func (v Values) Expand(text string) string {
 }
 
 // Env returns the values as environment variables, for scripts.
-func (v Values) Env() (env []string) {
+func (v PlaceholderValues) Env() (env []string) {
 	table := v.byPlaceholder()
 	for _, name := range []string{"leader", "port", "duration"} {
 		env = append(env, "BROWNOUT_"+strings.ToUpper(name)+"="+table[name])

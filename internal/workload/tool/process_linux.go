@@ -22,11 +22,11 @@ import (
 	"brownout/internal/undo"
 )
 
-// Helper is the hidden subcommand that makes brownout run [InitMain].
-const Helper = "_command"
+// InitSubcommand is the hidden subcommand that makes brownout run [InitMain].
+const InitSubcommand = "_command"
 
-// NotStarted is the exit code of a command that could not be executed, as in a shell.
-const NotStarted = 127
+// ExitCodeNotStarted is the exit code of a command that could not be executed, as in a shell.
+const ExitCodeNotStarted = 127
 
 // fdControl is the file descriptor of the init process's end of a pipe from the supervisor. Each byte on the pipe is
 // the number of a signal to send to all processes of the command.
@@ -34,24 +34,24 @@ const fdControl = 3
 
 // A Shell starts commands in the clients' network namespace. The commands see the host's file system.
 type Shell struct {
-	Exe   string // the path of the brownout executable
-	Run   string // the run's short id, which marks the processes for cleanup
-	Dir   string // working directory
-	Hosts string // file that replaces /etc/hosts
-	NetNS *os.File
+	Exe       string // the path of the brownout executable
+	Run       string // the run's short id, which marks the processes for cleanup
+	Dir       string // working directory
+	HostsFile string // file that replaces /etc/hosts
+	NetNS     *os.File
 }
 
 // A Command is a program with its arguments, and the environment variables that it gets in addition to the
 // supervisor's.
 type Command struct{ Argv, Env []string }
 
-// A MissingError reports a command whose program is not installed on this host.
-type MissingError struct {
+// A MissingProgramError reports a command whose program is not installed on this host.
+type MissingProgramError struct {
 	Path string // the command's position in the scenario, such as checks[0]
 	Err  error
 }
 
-func (e *MissingError) Error() string { return e.Path + ": " + e.Err.Error() }
+func (e *MissingProgramError) Error() string { return e.Path + ": " + e.Err.Error() }
 
 // A process is a command that runs under an init process in its own PID namespace, so that none of its children
 // outlives it.
@@ -68,7 +68,7 @@ type process struct {
 // start starts a command. If terminal is set, the command's output goes through a pseudo-terminal, which makes C
 // programs flush each line.
 func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) {
-	owner, err := undo.Self(s.Run)
+	owner, err := undo.CurrentOwner(s.Run)
 	if err != nil {
 		return nil, err
 	}
@@ -82,15 +82,15 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 		return nil, errors.Join(err, control.Close())
 	}
 	defer w.Close()
-	cmd := exec.Command(s.Exe, slices.Concat([]string{Helper, s.Hosts, s.Dir}, c.Argv)...)
+	cmd := exec.Command(s.Exe, slices.Concat([]string{InitSubcommand, s.HostsFile, s.Dir}, c.Argv)...)
 	cmd.Stdout = w
 	cmd.Stderr = w
 	cmd.ExtraFiles = []*os.File{childEnd}
 	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isProxyVariable),
 		[]string{"PYTHONUNBUFFERED=1", "TERM=dumb", "NO_COLOR=1", "PAGER=cat"}, c.Env,
-		[]string{undo.RunEnv + "=" + owner.String()})
+		[]string{undo.RunEnvVar + "=" + owner.String()})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS}
-	if err := netns.Do(s.NetNS, func() error { proc.UsualSlack(); return cmd.Start() }); err != nil {
+	if err := netns.Do(s.NetNS, func() error { proc.ResetTimerSlack(); return cmd.Start() }); err != nil {
 		return nil, errors.Join(err, control.Close(), r.Close())
 	}
 	p := &process{cmd: cmd, control: control, done: make(chan struct{})}
@@ -159,7 +159,7 @@ func (p *process) stop(grace time.Duration) {
 func (p *process) cpuTime() (sum time.Duration) {
 	dir := fmt.Sprintf("/proc/%d/root/proc/", p.cmd.Process.Pid)
 	// Until the init process has mounted its own /proc, the directory is the host's.
-	if b, _ := os.ReadFile(dir + "1/cmdline"); !strings.Contains(string(b), "\x00"+Helper+"\x00") {
+	if b, _ := os.ReadFile(dir + "1/cmdline"); !strings.Contains(string(b), "\x00"+InitSubcommand+"\x00") {
 		return p.updateCPUTime(0)
 	}
 	entries, _ := os.ReadDir(dir)
@@ -185,10 +185,10 @@ func (p *process) updateCPUTime(used time.Duration) time.Duration {
 // Exec runs a command to its end and returns its exit code and last lines. If ctx ends first, the command is killed and
 // the error is the cause.
 func (s Shell) Exec(ctx context.Context, c Command) (code int, tail string, err error) {
-	var out Tail
+	var out TailWriter
 	p, err := s.start(c, &out, false)
 	if err != nil {
-		return NotStarted, "", err
+		return ExitCodeNotStarted, "", err
 	}
 	select {
 	case <-p.done:
@@ -204,11 +204,11 @@ func (s Shell) Exec(ctx context.Context, c Command) (code int, tail string, err 
 // remaining processes.
 func InitMain(args []string) int {
 	if len(args) < 3 || os.Getpid() != 1 {
-		fmt.Fprintln(os.Stderr, Helper+": this is an internal process of brownout, not a command")
+		fmt.Fprintln(os.Stderr, InitSubcommand+": this is an internal process of brownout, not a command")
 		return 2
 	}
 	syscall.CloseOnExec(fdControl)
-	err := mount.Private()
+	err := mount.MakePrivate()
 	if err == nil {
 		err = errors.Join(mount.Proc("/proc"), mount.Bind(args[0], "/etc/hosts"), os.Chdir(args[1]))
 	}
@@ -220,7 +220,7 @@ func InitMain(args []string) int {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return NotStarted
+		return ExitCodeNotStarted
 	}
 	go func() {
 		control := os.NewFile(fdControl, "supervisor")

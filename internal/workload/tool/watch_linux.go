@@ -11,12 +11,12 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// watchTimeout is how long a request that [Watch] observes may stay unanswered.
+// watchTimeout is how long a request that [RecordTraffic] observes may stay unanswered.
 const watchTimeout = time.Second
 
-// Watch records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
+// RecordTraffic records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
 // ends. The recorded times are on the same clock as the results of the function now.
-func Watch(
+func RecordTraffic(
 	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
 ) error {
 	socket, err := capture.Open(ns, linkDevice)
@@ -24,7 +24,7 @@ func Watch(
 		return err
 	}
 	defer socket.Close()
-	if err := socket.Filter(snapLength, netns.OwnMark, netns.ProbeMark); err != nil {
+	if err := socket.SetFilter(snapLength, netns.DialMark, netns.ProbeMark); err != nil {
 		return err
 	}
 	l := newLinkTracker(nodes, watchTimeout, func(r request) {
@@ -38,7 +38,7 @@ func Watch(
 		err := socket.Read(func(f capture.Frame) {
 			if s, ok := parseFrame(f.Data); ok {
 				s.at = f.At + offset
-				l.addSegment(s, f.Out)
+				l.addSegment(s, f.Outgoing)
 			}
 		})
 		if err != nil {

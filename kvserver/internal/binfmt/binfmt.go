@@ -12,19 +12,19 @@ func AppendBytes[T []byte | string](b []byte, s T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// ErrShort reports a truncated entry.
-var ErrShort = errors.New("entry is truncated")
+// ErrTruncated reports a truncated entry.
+var ErrTruncated = errors.New("entry is truncated")
 
-// A Reader consumes values from Rest. After the first truncated value, [Reader.Short] is set and all values are empty.
+// A Reader consumes values from Rest. After the first truncated value, [Reader.Truncated] is set and all values are empty.
 type Reader struct {
-	Rest  []byte
-	Short bool
+	Rest      []byte
+	Truncated bool
 }
 
 // Byte reads one byte.
 func (r *Reader) Byte() byte {
 	if len(r.Rest) == 0 {
-		r.Short = true
+		r.Truncated = true
 		return 0
 	}
 	v := r.Rest[0]
@@ -36,7 +36,7 @@ func (r *Reader) Byte() byte {
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 {
-		r.Short = true
+		r.Truncated = true
 		r.Rest = nil
 		return 0
 	}
@@ -48,7 +48,7 @@ func (r *Reader) Uvarint() uint64 {
 func (r *Reader) Bytes() []byte {
 	n := r.Uvarint()
 	if n > uint64(len(r.Rest)) {
-		r.Short = true
+		r.Truncated = true
 		r.Rest = nil
 		return []byte{}
 	}

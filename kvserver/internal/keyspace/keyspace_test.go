@@ -37,7 +37,7 @@ func TestTrieHandlesHashCollisions(t *testing.T) {
 }
 
 func TestReleasingSnapshotDropsItsReferenceToEveryPartition(t *testing.T) {
-	m := NewPartedMap(maphash.MakeSeed())
+	m := NewPartitionedMap(maphash.MakeSeed())
 	snapshot := m.Freeze()
 	m.Set([]byte("k"), "v")
 	snapshot.Release()

@@ -60,7 +60,7 @@ func (t *Trie) Reader() Reader                { return t.published.Load() }
 func (t *Trie) Empty() Map                    { return NewTrie(t.seed) }
 func (t *Trie) Place([]byte) uint8            { return 0 }
 func (t *Trie) Done()                         {}
-func (t *Trie) Freeze() Frozen                { return t.published.Load() }
+func (t *Trie) Freeze() Snapshot              { return t.published.Load() }
 
 func (t *Trie) Publish() {
 	state := t.working

@@ -200,8 +200,8 @@ func decodeLog(b []byte) (raft.Log, error) {
 	if ext := r.Bytes(); len(ext) > 0 {
 		l.Extensions = append([]byte{}, ext...)
 	}
-	if r.Short {
-		return raft.Log{}, binfmt.ErrShort
+	if r.Truncated {
+		return raft.Log{}, binfmt.ErrTruncated
 	}
 	l.Data = append([]byte{}, r.Rest...) // b is only valid inside the transaction
 	return l, nil

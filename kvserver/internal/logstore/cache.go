@@ -12,8 +12,8 @@ import (
 type Cache struct {
 	raft.LogStore
 	maxEntries, maxBytes int
-	signalBytes          uint64        // [Cache.Grown] is signaled each time the log has grown by this many bytes
-	Grown                chan struct{} // signaled when the log has grown enough that its size should be checked
+	signalBytes          uint64        // [Cache.SizeCheckCh] is signaled each time the log has grown by this many bytes
+	SizeCheckCh          chan struct{} // signaled when the log has grown enough that its size should be checked
 
 	mu                sync.RWMutex
 	recentEntries     []*raft.Log // the cached entries, with consecutive indexes
@@ -21,15 +21,15 @@ type Cache struct {
 	firstSizedIndex   uint64      // index of the first entry whose size is known
 	baseBytes         uint64      // cumulative size in bytes of the entries before firstSizedIndex
 	cumulativeBytes   []uint64    // element i is the log's size in bytes up to and including entry firstSizedIndex+i
-	lastSignaledBytes uint64      // the cumulative size when [Cache.Grown] was last signaled
+	lastSignaledBytes uint64      // the cumulative size when [Cache.SizeCheckCh] was last signaled
 }
 
-// NewCache returns a Cache that holds at most maxEntries entries and maxBytes bytes of store. It signals [Cache.Grown]
+// NewCache returns a Cache that holds at most maxEntries entries and maxBytes bytes of store. It signals [Cache.SizeCheckCh]
 // each time the log has grown by an eighth of snapshotBytes.
 func NewCache(store raft.LogStore, maxEntries, maxBytes, snapshotBytes int) *Cache {
 	return &Cache{
 		LogStore: store, maxEntries: maxEntries, maxBytes: maxBytes,
-		signalBytes: uint64(snapshotBytes) / 8, Grown: make(chan struct{}, 1),
+		signalBytes: uint64(snapshotBytes) / 8, SizeCheckCh: make(chan struct{}, 1),
 	}
 }
 
@@ -62,7 +62,7 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	if end := c.cumulativeBytes[len(c.cumulativeBytes)-1]; end-c.lastSignaledBytes >= c.signalBytes {
 		c.lastSignaledBytes = end
 		select {
-		case c.Grown <- struct{}{}:
+		case c.SizeCheckCh <- struct{}{}:
 		default:
 		}
 	}
@@ -163,9 +163,9 @@ func (c *Cache) BytesAfter(i uint64) uint64 {
 	return c.cumulativeBytes[n-1] - c.cumulativeBytes[i-c.firstSizedIndex]
 }
 
-// IndexWithin returns the lowest index such that the entries after it take at most the given number of bytes. It
+// CompactionIndex returns the lowest index such that the entries after it take at most the given number of bytes. It
 // returns 0 if all entries of known size fit.
-func (c *Cache) IndexWithin(bytes uint64) uint64 {
+func (c *Cache) CompactionIndex(bytes uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	n := len(c.cumulativeBytes)

@@ -62,7 +62,7 @@ func TestCacheTracksLogSizeInBytes(t *testing.T) {
 			}
 			sum += size(i)
 		}
-		if at := c.IndexWithin(3000); c.BytesAfter(at) > 3000 || (at > first && c.BytesAfter(at-1) <= 3000) {
+		if at := c.CompactionIndex(3000); c.BytesAfter(at) > 3000 || (at > first && c.BytesAfter(at-1) <= 3000) {
 			t.Fatalf("round %d: before(3000) = %d, with %d bytes behind it", round, at, c.BytesAfter(at))
 		}
 	}

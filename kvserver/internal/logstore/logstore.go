@@ -27,7 +27,7 @@ type Options struct {
 	SegmentBytes int
 	Times        *DiskTimes // receives the times of the WAL's writes and syncs
 
-	SyncEvery         time.Duration // for a planted bug: the minimum interval between syncs of a WAL segment
+	SyncInterval      time.Duration // for a planted bug: the minimum interval between syncs of a WAL segment
 	UnsyncedSnapshots bool          // for a planted bug: skip the sync of a snapshot's directory
 }
 
@@ -47,7 +47,7 @@ func Open(o Options, log hclog.Logger) (Store, raft.SnapshotStore, error) {
 	var store *deferredTruncation
 	switch o.Kind {
 	case "wal":
-		store, err = openWAL(dir, o.SegmentBytes, log, walFS{times: o.Times, syncInterval: o.SyncEvery})
+		store, err = openWAL(dir, o.SegmentBytes, log, walFS{times: o.Times, syncInterval: o.SyncInterval})
 	case "bolt":
 		var b *boltLog
 		if b, err = openBolt(filepath.Join(dir, "log.db")); err == nil {

@@ -18,7 +18,7 @@ import (
 type VoteStore struct {
 	raft.StableStore
 	pendingVoteTerm *uint64       // the term of a vote, held back until its candidate is written; used only by Raft's main loop
-	Retry           atomic.Bool   // whether to retry failed writes of the term
+	RetryTermWrites atomic.Bool   // whether to retry failed writes of the term
 	shutdownCh      chan struct{} // closed by Shutdown, to abort retries
 	shutdownOnce    sync.Once
 }
@@ -46,7 +46,7 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 	}
 	for {
 		err := s.StableStore.SetUint64(key, v)
-		if err == nil || string(key) != keyCurrentTerm || !s.Retry.Load() {
+		if err == nil || string(key) != keyCurrentTerm || !s.RetryTermWrites.Load() {
 			return err
 		}
 		select {

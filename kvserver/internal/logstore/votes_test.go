@@ -57,7 +57,7 @@ func TestNodeRetriesTermWriteUntilDiskRecovers(t *testing.T) {
 	disk := &failingStableStore{StableStore: mem}
 	store := NewVoteStore(disk)
 	n := startFollower(t, mem, store)
-	store.Retry.Store(true)
+	store.RetryTermWrites.Store(true)
 	disk.failing.Store(true)
 	vote := make(chan bool, 1)
 	go func() { vote <- n.requestVote("a", 3).Granted }()

@@ -99,8 +99,8 @@ func decodeCommand(record []byte, each func([]byte)) error {
 	r.Uvarint() // skip the entry's term
 	kind := raft.LogType(r.Uvarint())
 	data := r.Bytes()
-	if r.Short {
-		return binfmt.ErrShort
+	if r.Truncated {
+		return binfmt.ErrTruncated
 	}
 	if kind == raft.LogCommand {
 		each(data)

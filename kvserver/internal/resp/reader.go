@@ -8,18 +8,18 @@ import (
 	"io"
 )
 
-// MaxValue is the size in bytes of the largest value that the server stores.
-const MaxValue = 8 << 20
+// MaxValueBytes is the size in bytes of the largest value that the server stores.
+const MaxValueBytes = 8 << 20
 
 // These constants limit a request, so that a client cannot make the server allocate memory for data that it has not
 // sent. Redis has the same limits, some of them larger.
 const (
 	maxArgs = 1 << 20 // maximum number of arguments of a command
-	// maxBulkBytes is the maximum size of one argument. It is above [MaxValue], so that an oversized value gets an
+	// maxBulkBytes is the maximum size of one argument. It is above [MaxValueBytes], so that an oversized value gets an
 	// error reply instead of a disconnect.
-	maxBulkBytes = 2 * MaxValue
-	MaxRequest   = 4 * MaxValue // maximum size of one command in bytes
-	maxLineBytes = 64 << 10     // maximum size of an inline command, or of a line that announces a length
+	maxBulkBytes    = 2 * MaxValueBytes
+	MaxRequestBytes = 4 * MaxValueBytes // maximum size of one command in bytes
+	maxLineBytes    = 64 << 10          // maximum size of an inline command, or of a line that announces a length
 
 	minBufSize          = 4 << 10         // initial size of a connection's read buffer
 	maxBufSize          = 16 * minBufSize // size to which the read buffer grows if the client keeps filling it
@@ -150,7 +150,7 @@ func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
 			switch {
 			case !ok || n < 0 || n > maxBulkBytes:
 				return false, protocolError("invalid bulk length")
-			case r.pos+int(n) > MaxRequest:
+			case r.pos+int(n) > MaxRequestBytes:
 				return false, protocolError("too big request")
 			}
 			r.bulkLen = int(n)

@@ -15,7 +15,7 @@ type Writer struct {
 	w        io.Writer
 	buf      []byte
 	err      error
-	Version3 bool // whether the client has requested protocol version 3 instead of version 2
+	UseRESP3 bool // whether the client has requested protocol version 3 instead of version 2
 }
 
 // NewWriter returns a Writer that starts in protocol version 2.
@@ -46,8 +46,8 @@ func (w *Writer) writeHeader(kind byte, n int64) {
 	w.endLine()
 }
 
-// Word writes a simple string, such as OK.
-func (w *Writer) Word(s string) {
+// SimpleString writes a simple string, such as OK.
+func (w *Writer) SimpleString(s string) {
 	w.buf = append(append(w.buf, '+'), s...)
 	w.endLine()
 }
@@ -72,7 +72,7 @@ func (w *Writer) Null() { w.writeNull('$') }
 func (w *Writer) NullArray() { w.writeNull('*') }
 
 func (w *Writer) writeNull(kind byte) {
-	if !w.Version3 {
+	if !w.UseRESP3 {
 		w.writeHeader(kind, -1)
 		return
 	}
@@ -80,10 +80,10 @@ func (w *Writer) writeNull(kind byte) {
 	w.endLine()
 }
 
-// Pairs begins a map of n keys, each followed by its value. Protocol version 2 has no maps, so it gets an array of 2n
+// Map begins a map of n keys, each followed by its value. Protocol version 2 has no maps, so it gets an array of 2n
 // elements.
-func (w *Writer) Pairs(n int) {
-	if w.Version3 {
+func (w *Writer) Map(n int) {
+	if w.UseRESP3 {
 		w.writeHeader('%', int64(n))
 	} else {
 		w.Array(2 * n)
@@ -92,7 +92,7 @@ func (w *Writer) Pairs(n int) {
 
 // Set begins an unordered set of n elements. Protocol version 2 has no sets, so it gets an array.
 func (w *Writer) Set(n int) {
-	if w.Version3 {
+	if w.UseRESP3 {
 		w.writeHeader('~', int64(n))
 	} else {
 		w.Array(n)
@@ -101,7 +101,7 @@ func (w *Writer) Set(n int) {
 
 // Text writes a human-readable string: a verbatim string in protocol version 3, and a bulk string in version 2.
 func (w *Writer) Text(s string) {
-	if !w.Version3 {
+	if !w.UseRESP3 {
 		w.Bulk(s)
 		return
 	}

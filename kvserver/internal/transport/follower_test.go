@@ -143,7 +143,7 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	mem := raft.NewInmemStore()
 	disk := &blockingLogStore{LogStore: mem}
 	n := startFollower(t, f, a, b, disk, mem)
-	if resp := n.sendAppendEntries("a", a, 2, 0, 0); !resp.Success || !BeginsLease(&resp) {
+	if resp := n.sendAppendEntries("a", a, 2, 0, 0); !resp.Success || !CanStartLease(&resp) {
 		t.Fatalf("first heartbeat: %+v, want it accepted by the main loop", resp)
 	}
 	release := disk.blockWrites(nil)
@@ -153,7 +153,7 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	eventually(t, "held write", func() bool { return disk.blockedWrites.Load() == 1 })
 
 	before := time.Now()
-	if resp := n.sendAppendEntries("a", a, 2, 0, 0); !resp.Success || resp.Term != 2 || BeginsLease(&resp) {
+	if resp := n.sendAppendEntries("a", a, 2, 0, 0); !resp.Success || resp.Term != 2 || CanStartLease(&resp) {
 		t.Errorf("heartbeat during a write: %+v, want it accepted, but no lease", resp)
 	}
 	newer := make(chan raft.AppendEntriesResponse, 1)

@@ -177,7 +177,7 @@ func (c *messageCoder) codeEntries(all *[]*raft.Log) {
 	codeUvarint(c, &n)
 	if !c.encoding {
 		if n > uint64(len(c.in.Rest)) { // each entry takes at least one byte, so the count is invalid
-			c.in.Short = true
+			c.in.Truncated = true
 			return
 		}
 		logs := make([]raft.Log, n)
@@ -273,7 +273,7 @@ func (f frame) decodeRequest() (any, error) {
 func (f frame) decodeReply(m any) (text string, err error) {
 	r := binfmt.Reader{Rest: f.body}
 	text = string(r.Bytes())
-	if r.Short {
+	if r.Truncated {
 		return "", errMalformedMessage
 	}
 	if len(r.Rest) == 0 && text != "" {
@@ -285,7 +285,7 @@ func (f frame) decodeReply(m any) (text string, err error) {
 func decodeMessage(b []byte, m any) error {
 	c := messageCoder{in: binfmt.Reader{Rest: b}}
 	c.codeFields(m)
-	if c.in.Short || len(c.in.Rest) > 0 {
+	if c.in.Truncated || len(c.in.Rest) > 0 {
 		return fmt.Errorf("%w: %T of %d bytes", errMalformedMessage, m, len(b))
 	}
 	return nil

@@ -61,9 +61,11 @@ func (b *heartbeatFastPath) replyIfUnchanged(a *raft.AppendEntriesRequest) *raft
 	}
 }
 
-// BeginsLease reports whether a response is a success from the follower's main loop. Only such a response may start a
+// CanStartLease reports whether a response is a success from the follower's main loop. Only such a response may start a
 // read lease.
-func BeginsLease(resp *raft.AppendEntriesResponse) bool { return resp.Success && !resp.NoRetryBackoff }
+func CanStartLease(resp *raft.AppendEntriesResponse) bool {
+	return resp.Success && !resp.NoRetryBackoff
+}
 
 // withholdLease marks a successful reply of a node that is not a follower, so that the reply does not start a read
 // lease for the leader. After a handover, the Raft library's candidate accepts messages from a leader of its term and

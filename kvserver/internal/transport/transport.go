@@ -73,14 +73,14 @@ const (
 
 // Config holds the settings of a [Mux].
 type Config struct {
-	Addr        string   // listen address, also advertised to peers
-	Members     []string // addresses of all nodes, in the order of the trace file's list of members
-	Groups      int
-	RPCTimeout  time.Duration
-	PeerTimeout time.Duration // TCP_USER_TIMEOUT of outbound connections
-	Heartbeat   time.Duration // Raft's heartbeat timeout
-	Lease       time.Duration // length of a read lease; 0 without lease reads
-	AcceptStale bool          // for a planted bug: accept entries from the leader of an earlier term
+	Addr            string   // listen address, also advertised to peers
+	Members         []string // addresses of all nodes, in the order of the trace file's list of members
+	Groups          int
+	RPCTimeout      time.Duration
+	PeerTimeout     time.Duration // TCP_USER_TIMEOUT of outbound connections
+	Heartbeat       time.Duration // Raft's heartbeat timeout
+	Lease           time.Duration // length of a read lease; 0 without lease reads
+	AcceptStaleTerm bool          // for a planted bug: accept entries from the leader of an earlier term
 }
 
 // Listen starts accepting connections from peers.
@@ -97,7 +97,7 @@ func Listen(c Config, log hclog.Logger, recorder *stages.Recorder) (*Mux, error)
 	for i := range c.Groups {
 		l.Groups = append(l.Groups, &Group{
 			Mux: l, shard: uint8(i), rpcCh: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
-			fastPath: newHeartbeatFastPath(c), voteGuard: newRestartVoteGuard(c), acceptStaleTerm: c.AcceptStale,
+			fastPath: newHeartbeatFastPath(c), voteGuard: newRestartVoteGuard(c), acceptStaleTerm: c.AcceptStaleTerm,
 		})
 	}
 	for i, addr := range c.Members {
@@ -127,8 +127,8 @@ func (l *Mux) shutdown() {
 	}
 }
 
-// Conns returns the number of open connections.
-func (l *Mux) Conns() int {
+// NumConns returns the number of open connections.
+func (l *Mux) NumConns() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.conns)

@@ -13,7 +13,7 @@ import (
 func (n *Node) Block(indent string) string {
 	var b strings.Builder
 	for _, item := range n.Items {
-		b.WriteString(indent + "- " + item.Inline() + "\n")
+		b.WriteString(indent + "- " + item.FormatInline() + "\n")
 	}
 	for _, e := range n.Keys {
 		b.WriteString(indent + Quote(e.Key) + ":")
@@ -21,20 +21,20 @@ func (n *Node) Block(indent string) string {
 		if nested || len(e.Value.Items) > 0 || (indent == "" && len(e.Value.Keys) > 0) {
 			b.WriteString("\n" + e.Value.Block(indent+"  "))
 		} else {
-			b.WriteString(" " + e.Value.Inline() + "\n")
+			b.WriteString(" " + e.Value.FormatInline() + "\n")
 		}
 	}
 	return b.String()
 }
 
-// Inline renders n on one line, in YAML flow style.
-func (n *Node) Inline() string {
+// FormatInline renders n on one line, in YAML flow style.
+func (n *Node) FormatInline() string {
 	var parts []string
 	for _, item := range n.Items {
-		parts = append(parts, item.Inline())
+		parts = append(parts, item.FormatInline())
 	}
 	for _, e := range n.Keys {
-		parts = append(parts, Quote(e.Key)+": "+e.Value.Inline())
+		parts = append(parts, Quote(e.Key)+": "+e.Value.FormatInline())
 	}
 	switch n.Kind {
 	case Mapping:
@@ -50,7 +50,7 @@ func (n *Node) Inline() string {
 // Quote returns s as a YAML scalar that is valid in both block and flow style. It adds quotes only if s might need
 // them.
 func Quote(s string) string {
-	if IsPlain(s) && !strings.EqualFold(s, "null") && !strings.Contains(s, " -") {
+	if NeedsNoQuotes(s) && !strings.EqualFold(s, "null") && !strings.Contains(s, " -") {
 		return s
 	}
 	return strconv.Quote(s)
@@ -60,5 +60,5 @@ var plainScalarPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9 ./%_+-]*[A-Za-z0-9%])?$`)
 })
 
-// IsPlain reports whether text needs no quotes anywhere in YAML.
-func IsPlain(text string) bool { return plainScalarPattern().MatchString(text) }
+// NeedsNoQuotes reports whether text needs no quotes anywhere in YAML.
+func NeedsNoQuotes(text string) bool { return plainScalarPattern().MatchString(text) }

@@ -12,13 +12,13 @@ const SecretPrefix = "${secret:"
 
 // A Variable is an environment variable that was expanded in a scalar, with its value.
 type Variable struct {
-	Name, Value string
-	Marked      bool // whether the reference was written as ${secret:NAME}
+	Name, Value  string
+	MarkedSecret bool // whether the reference was written as ${secret:NAME}
 }
 
 // Reference returns the text that refers to the variable: ${NAME} or ${secret:NAME}.
 func (v Variable) Reference() string {
-	if v.Marked {
+	if v.MarkedSecret {
 		return SecretPrefix + v.Name + "}"
 	}
 	return "${" + v.Name + "}"

@@ -27,25 +27,25 @@ type Position struct{ Line, Col int }
 
 // A Node is a YAML value with its position in the file. It supports only the subset of YAML that scenarios use.
 type Node struct {
-	Kind    Kind
-	At      Position
-	Text    string   // value of a scalar
-	Raw     string   // source text of a scalar, including any quotes; "" if it spans several lines
-	Flow    bool     // whether the mapping or list is written with braces or brackets
-	End     Position // position of the closing bracket of a flow mapping or list
-	Aliased bool     // whether the node has a YAML anchor or a merge key (<<), or was copied for an alias
-	Items   []*Node  // items of a list
-	Keys    []Entry  // entries of a mapping
+	Kind       Kind
+	At         Position
+	Text       string   // value of a scalar
+	Raw        string   // source text of a scalar, including any quotes; "" if it spans several lines
+	FlowStyle  bool     // whether the mapping or list is written with braces or brackets
+	End        Position // position of the closing bracket of a flow mapping or list
+	UsesAnchor bool     // whether the node has a YAML anchor or a merge key (<<), or was copied for an alias
+	Items      []*Node  // items of a list
+	Keys       []Entry  // entries of a mapping
 
 	Variables []Variable // variables that were expanded in a scalar
 }
 
 // An Entry is a key of a mapping with its value. At and Colon are the positions of the key and of the colon after it.
 type Entry struct {
-	Key   string
-	At    Position
-	Colon Position
-	Value *Node
+	Key           string
+	At            Position
+	ColonPosition Position
+	Value         *Node
 }
 
 // Width returns the number of characters that an error at this node should underline.
@@ -53,7 +53,7 @@ func (n *Node) Width() int {
 	switch {
 	case n.Raw != "":
 		return utf8.RuneCountInString(n.Raw)
-	case n.Flow && n.End.Line == n.At.Line:
+	case n.FlowStyle && n.End.Line == n.At.Line:
 		return n.End.Col - n.At.Col + 1
 	}
 	return 1
@@ -69,8 +69,8 @@ func (n *Node) Entry(key string) *Entry {
 	return nil
 }
 
-// CutIndex splits a leading list index off a path. For "[2].more" it returns 2 and ".more".
-func CutIndex(path string) (i int, after string, ok bool) {
+// CutListIndex splits a leading list index off a path. For "[2].more" it returns 2 and ".more".
+func CutListIndex(path string) (i int, after string, ok bool) {
 	inner, opened := strings.CutPrefix(path, "[")
 	digits, after, closed := strings.Cut(inner, "]")
 	i, err := strconv.Atoi(digits)
@@ -81,7 +81,7 @@ func CutIndex(path string) (i int, after string, ok bool) {
 func (n *Node) Find(path string) *Node {
 	for path != "" && n != nil {
 		if strings.HasPrefix(path, "[") {
-			i, after, ok := CutIndex(path)
+			i, after, ok := CutListIndex(path)
 			if !ok || i >= len(n.Items) {
 				return nil
 			}
@@ -138,8 +138,8 @@ func (n *Node) height() (h int) {
 	return h
 }
 
-// Shift adds the given number of lines to the line numbers of n and of its keys. It does not change the nodes below n.
-func (n *Node) Shift(lines int) {
+// ShiftLines adds the given number of lines to the line numbers of n and of its keys. It does not change the nodes below n.
+func (n *Node) ShiftLines(lines int) {
 	n.At.Line += lines
 	n.End.Line += lines
 	for i := range n.Keys {
@@ -151,7 +151,7 @@ func (n *Node) Shift(lines int) {
 func (n *Node) LastLine() (int, bool) {
 	line := n.At.Line
 	switch {
-	case n.Flow:
+	case n.FlowStyle:
 		return n.End.Line, n.End.Line > 0
 	case n.Kind == Scalar && n.Raw == "":
 		return 0, false

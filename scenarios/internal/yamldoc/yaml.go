@@ -192,14 +192,14 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		n, err := c.convert(a.Value, depth)
 		if err == nil {
 			c.anchors[a.Name.GetToken().Value] = n
-			n.Aliased = true
+			n.UsesAnchor = true
 		}
 		return n, err
 	case *ast.AliasNode:
 		return c.expandAlias(a.Value.GetToken().Value, n.At, depth)
 	case *ast.SequenceNode:
 		n.Kind = List
-		n.Flow = a.IsFlowStyle
+		n.FlowStyle = a.IsFlowStyle
 		n.At = positionOf(a.Start)
 		if a.End != nil {
 			n.End = positionOf(a.End)
@@ -263,14 +263,14 @@ func (c *converter) expandAlias(name string, at Position, depth int) (*Node, err
 	n := anchored.Clone()
 	n.At = at
 	n.Raw = "*" + name
-	n.Flow = false
+	n.FlowStyle = false
 	return n, nil
 }
 
 // fillMapping converts the entries of the mapping a and stores them in n. It expands merge keys (<<).
 func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 	n.Kind = Mapping
-	n.Flow = a.IsFlowStyle
+	n.FlowStyle = a.IsFlowStyle
 	if a.IsFlowStyle && a.Start != nil {
 		n.At = positionOf(a.Start)
 	}
@@ -288,8 +288,8 @@ func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 			return err
 		}
 		name := key.GetToken()
-		e := Entry{Key: c.unmask(name.Value), At: positionOf(name), Colon: positionOf(v.Start), Value: value}
-		if i == 0 && !n.Flow {
+		e := Entry{Key: c.unmask(name.Value), At: positionOf(name), ColonPosition: positionOf(v.Start), Value: value}
+		if i == 0 && !n.FlowStyle {
 			n.At = e.At
 		}
 		switch {
@@ -297,10 +297,10 @@ func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 			n.Keys = append(n.Keys, e)
 		case value.Kind == List:
 			merged = append(merged, value.Items...)
-			n.Aliased = true
+			n.UsesAnchor = true
 		default:
 			merged = append(merged, value)
-			n.Aliased = true
+			n.UsesAnchor = true
 		}
 	}
 	// Add the entries of the merge keys (<<). The mapping's own keys take precedence, and an earlier merged mapping

@@ -10,9 +10,9 @@ import (
 	"slices"
 )
 
-// Nested returns an error if two slices on a track of a Chrome trace overlap without one containing the other. Viewers
+// CheckSliceNesting returns an error if two slices on a track of a Chrome trace overlap without one containing the other. Viewers
 // drop or move such slices.
-func Nested(file []byte) error {
+func CheckSliceNesting(file []byte) error {
 	var p struct {
 		Events []struct {
 			Name    string  `json:"name"`
@@ -58,9 +58,9 @@ func Nested(file []byte) error {
 	return nil
 }
 
-// Within returns an error if a span of an OTLP trace extends beyond its parent's time, or if its parent is missing. It
+// CheckSpanNesting returns an error if a span of an OTLP trace extends beyond its parent's time, or if its parent is missing. It
 // also returns the start times of the requests, which are the spans without a parent or link.
-func Within(file []byte) (requests []int64, err error) {
+func CheckSpanNesting(file []byte) (requests []int64, err error) {
 	type span struct {
 		ID     string `json:"spanId"`
 		Parent string `json:"parentSpanId"`

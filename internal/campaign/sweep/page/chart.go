@@ -11,7 +11,7 @@ import (
 // newMetricChart returns the chart of a metric in the units that its axes name, and false if no trial has the metric.
 func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Results) (plot.Chart, bool) {
 	var c plot.Chart
-	xName, category := d.Categories()
+	xName, category := d.CategoryAxis()
 	if d.Dose >= 0 {
 		xName = d.FactorName(d.Dose)
 	}
@@ -20,8 +20,8 @@ func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r swe
 		l := plot.Line{Name: d.Legend(curve.Setting)}
 		for _, p := range d.Points(curve, f, trials) {
 			if d.Dose < 0 {
-				c.Names = append(c.Names, category(p.Setting))
-				p.Dose = float64(len(c.Names))
+				c.Categories = append(c.Categories, category(p.Setting))
+				p.Dose = float64(len(c.Categories))
 				l.Name = ""
 			}
 			if p.N < 2 {
@@ -38,10 +38,10 @@ func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r swe
 	}
 	c.Title = sweep.Capitalize(f.Title() + " vs. " + xName)
 	var xSize, ySize float64
-	c.X, xSize = sweep.AxisLabel(xName, r.DoseUnit, slices.Min(xs), slices.Max(xs))
+	c.X, xSize = sweep.AxisLabel(xName, r.SweptUnit, slices.Min(xs), slices.Max(xs))
 	c.Y, ySize = sweep.AxisLabel(f.Title(), f.AxisUnit(), slices.Min(ys), slices.Max(ys))
-	c.WholeX = r.DoseUnit == "" && !slices.ContainsFunc(xs, func(x float64) bool { return x != math.Trunc(x) })
-	c.WholeY = f.Unit() == "count" && !f.IsSeries()
+	c.IntegerTicksX = r.SweptUnit == "" && !slices.ContainsFunc(xs, func(x float64) bool { return x != math.Trunc(x) })
+	c.IntegerTicksY = f.Unit() == "count" && !f.IsSeries()
 	for _, l := range c.Lines {
 		for i, p := range l.Points {
 			l.Points[i] = plot.Point{X: p.X / xSize, Y: p.Y / ySize, Low: p.Low / ySize, High: p.High / ySize}
@@ -58,8 +58,8 @@ func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r swe
 			if z.Limit != limit.Text || !z.Found {
 				continue
 			}
-			where := "at " + d.FormatDose(roundToThreeDigits(z.Dose))
-			if z.Between {
+			where := "at " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
+			if z.OnlyRangeKnown {
 				where = formatRange(d, z)
 			}
 			text := "Crosses " + sweep.Format(limit.Value, f.Unit()) + " " + where
@@ -67,8 +67,8 @@ func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r swe
 				text += " (" + z.Legend + ")"
 			}
 			c.Zones = append(c.Zones, plot.Zone{
-				X: z.Dose / xSize, Low: z.Low / xSize, High: z.High / xSize, Text: text, UpTo: z.UpTo,
-				Between: z.Between,
+				X: z.Dose / xSize, Low: z.Low / xSize, High: z.High / xSize, Text: text, ShadeLeft: z.HoldsBelow,
+				OnlyRangeKnown: z.OnlyRangeKnown,
 			})
 		}
 	}

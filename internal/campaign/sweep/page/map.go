@@ -17,11 +17,11 @@ const stabilityMapFile = "stability-map"
 // results.
 func newStabilityChart(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 	c := plot.Chart{Title: "Recovery by trigger and load", X: "Trigger"}
-	if r.Map == nil {
+	if r.StabilityMap == nil {
 		return c, false
 	}
 	var loads []float64
-	for _, b := range r.Map.Boundaries {
+	for _, b := range r.StabilityMap.Boundaries {
 		for _, cell := range b.Cells {
 			loads = append(loads, cell.Load)
 		}
@@ -30,7 +30,7 @@ func newStabilityChart(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 		return c, false
 	}
 	var size float64
-	c.Y, size = sweep.AxisLabel(d.FactorName(d.Dose), r.DoseUnit, slices.Min(loads), slices.Max(loads))
+	c.Y, size = sweep.AxisLabel(d.FactorName(d.Dose), r.SweptUnit, slices.Min(loads), slices.Max(loads))
 	classes := []run.RecoveryClass{
 		run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded, run.Unavailable,
 	}
@@ -42,10 +42,10 @@ func newStabilityChart(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 		{Mark: plot.Cross, Colour: plot.Grey},
 		{Mark: plot.Cross, Colour: plot.Purple},
 	}
-	edge := plot.Line{Name: "highest safe load for the trigger", Joined: true, Mark: plot.NoMark, Colour: plot.Blue}
-	for i, b := range r.Map.Boundaries {
+	edge := plot.Line{Name: "highest safe load for the trigger", JoinPoints: true, Mark: plot.NoMark, Colour: plot.Blue}
+	for i, b := range r.StabilityMap.Boundaries {
 		x := float64(i + 1)
-		c.Names = append(c.Names, cmp.Or(b.Legend, "as in the scenario"))
+		c.Categories = append(c.Categories, cmp.Or(b.Legend, "as in the scenario"))
 		for _, cell := range b.Cells {
 			for k, class := range classes {
 				// Draw repeated trials side by side, with the safe ones on the left.
@@ -59,14 +59,14 @@ func newStabilityChart(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 				}
 			}
 		}
-		if b.Safe > 0 {
-			edge.Points = append(edge.Points, plot.Point{X: x - 0.5, Y: b.Safe / size},
-				plot.Point{X: x + 0.5, Y: b.Safe / size})
+		if b.HighestSafeLoad > 0 {
+			edge.Points = append(edge.Points, plot.Point{X: x - 0.5, Y: b.HighestSafeLoad / size},
+				plot.Point{X: x + 0.5, Y: b.HighestSafeLoad / size})
 		}
 	}
 	c.Lines = slices.DeleteFunc(append([]plot.Line{edge}, marks...), func(l plot.Line) bool { return l.Points == nil })
-	if r.Map.Safe > 0 {
-		c.Title += "; highest safe load " + d.FormatDose(r.Map.Safe)
+	if r.StabilityMap.HighestSafeLoad > 0 {
+		c.Title += "; highest safe load " + d.FormatSweptValue(r.StabilityMap.HighestSafeLoad)
 	}
 	return c, true
 }

@@ -23,8 +23,8 @@ func roundToThreeDigits(v float64) float64 {
 	return short
 }
 
-// Methods returns a methods paragraph for a paper, generated from the runs' manifests.
-func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
+// MethodsParagraph returns a methods paragraph for a paper, generated from the runs' manifests.
+func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
 	var hosts, targets []string
 	var first run.Manifest
 	seen := map[string]bool{}
@@ -71,7 +71,7 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	maxForeignCPU := 0.0
 	for _, v := range trials {
 		if v.Excluded == "" {
-			maxForeignCPU = max(maxForeignCPU, v.Foreign)
+			maxForeignCPU = max(maxForeignCPU, v.ForeignCPU)
 		}
 	}
 	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ",
@@ -83,13 +83,13 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		summary = "arithmetic means with 95 % confidence intervals (Student's t"
 	}
 	fmt.Fprintf(&b, "Values are %s, n = %s). ", summary, formatTrialCounts(r))
-	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
+	if slices.ContainsFunc(r.Settings, func(m sweep.SettingResult) bool { return m.FailedPercent > 0 }) {
 		b.WriteString("A failed operation counts with a latency of at least the client timeout. ")
 	}
-	if d.Within > 0 {
+	if d.TargetPrecision > 0 {
 		fmt.Fprintf(&b, "Each setting was repeated until the confidence interval of %s was within ±%s, or %d times; "+
 			"with this stopping rule, the intervals' coverage is somewhat below 95 %%. ",
-			d.Metric, quantity.Percent(d.Within*100), s.Repeats.Most)
+			d.Metric, quantity.Percent(d.TargetPrecision*100), s.Repeats.Most)
 	}
 	if s.Search {
 		b.WriteString("A search chose the values: it narrowed the range around each limit, " +

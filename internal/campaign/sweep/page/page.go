@@ -35,11 +35,11 @@ var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMa
 // Write writes the page, the charts and the methods paragraph into dir.
 func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	results := d.Results(trials, dir)
-	methods, err := Methods(d, trials, results)
+	methods, err := MethodsParagraph(d, trials, results)
 	if err != nil {
 		return err
 	}
-	if err := run.Inside(dir, FiguresDir); err != nil {
+	if err := run.CheckInsideDir(dir, FiguresDir); err != nil {
 		return err
 	}
 	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
@@ -79,7 +79,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		title += ", relative to " + d.Metric.Reference()
 	}
 	data := map[string]any{
-		"Results": results, "Metric": title, "Charts": charts, "Methods": methods, "Zones": Zones(d, results),
+		"Results": results, "Metric": title, "Charts": charts, "Methods": methods, "Zones": DescribeThresholds(d, results),
 		"Runs": trialRows(dir, d, trials),
 	}
 	if err := pageTemplate.Execute(&b, data); err != nil {
@@ -94,50 +94,50 @@ func fileName(name string) string {
 		func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
 }
 
-func formatRange(d *sweep.Design, z sweep.Zone) string {
-	return fmt.Sprintf("between %s and %s", d.FormatDose(z.Low), d.FormatDose(z.High))
+func formatRange(d *sweep.Design, z sweep.CurveThreshold) string {
+	return fmt.Sprintf("between %s and %s", d.FormatSweptValue(z.Low), d.FormatSweptValue(z.High))
 }
 
-// Zones returns a sentence about each threshold.
-func Zones(d *sweep.Design, r sweep.Results) (out []string) {
+// DescribeThresholds returns a sentence about each threshold.
+func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 	for _, z := range r.Zones {
 		text := z.Limit
 		if z.Curve != "" {
 			text += " (" + z.Legend + ")"
 		}
 		switch {
-		case z.Between && z.UpTo:
+		case z.OnlyRangeKnown && z.HoldsBelow:
 			text += " ends " + formatRange(d, z)
-		case z.Between:
+		case z.OnlyRangeKnown:
 			text += " begins " + formatRange(d, z)
 		case z.Found:
-			side := "holds from " + d.FormatDose(roundToThreeDigits(z.Dose))
-			if z.UpTo {
-				side = "holds up to " + d.FormatDose(roundToThreeDigits(z.Dose))
+			side := "holds from " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
+			if z.HoldsBelow {
+				side = "holds up to " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
 			}
 			text += fmt.Sprintf(" %s (95 %% CI %s to %s)",
-				side, d.FormatDose(roundToThreeDigits(z.Low)), d.FormatDose(roundToThreeDigits(z.High)))
-		case z.Always:
+				side, d.FormatSweptValue(roundToThreeDigits(z.Low)), d.FormatSweptValue(roundToThreeDigits(z.High)))
+		case z.HoldsAtLowestValue:
 			text += " holds even at the lowest value"
 		default:
 			text += " holds at no tested value"
 		}
-		if z.Found && !z.Sure {
+		if z.Found && !z.Certain {
 			text += ", uncertain: the metric is too noisy near the threshold"
 		}
-		if len(z.Back) > 0 {
-			text += fmt.Sprintf("; not monotonic: it no longer holds at %s", d.FormatDose(z.Back[0]))
+		if len(z.NonMonotonicValues) > 0 {
+			text += fmt.Sprintf("; not monotonic: it no longer holds at %s", d.FormatSweptValue(z.NonMonotonicValues[0]))
 		}
 		text += fmt.Sprintf("; n=%d", z.Runs)
 		if z.Outliers > 0 {
 			text += fmt.Sprintf(", %d excluded as outliers", z.Outliers)
 		}
-		if hint := d.Narrow(z); hint != "" {
+		if hint := d.NarrowingHint(z); hint != "" {
 			text += "; " + hint
 		}
 		out = append(out, text)
 	}
-	return slices.Concat(out, r.Notes, d.MapLines(r.Map))
+	return slices.Concat(out, r.Notes, d.DescribeStabilityMap(r.StabilityMap))
 }
 
 // A trialRow is one trial in the page's table of runs.
@@ -149,7 +149,7 @@ type trialRow struct {
 func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []trialRow) {
 	for _, v := range trials {
 		r := trialRow{Trial: v, Legend: d.Legend(v.Setting)}
-		if value, ok := d.Metric.Of(v); ok {
+		if value, ok := d.Metric.ValueIn(v); ok {
 			r.Value = sweep.Format(value, d.Metric.Unit())
 		}
 		if to, err := filepath.Rel(dir, v.Dir()); err == nil {

@@ -19,13 +19,13 @@ func Loopback(t testing.TB) *os.File {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ns.Close() })
-	c, err := link.At(ns)
+	c, err := link.OpenIn(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	const loopback = 1
-	if err := c.Up(loopback); err != nil {
+	if err := c.SetUp(loopback); err != nil {
 		t.Fatal(err)
 	}
 	return ns
