@@ -285,7 +285,8 @@ func TestClusterStartRejectsInvalidContainerSettings(t *testing.T) {
 		"user.max_user_namespaces":         {},
 	} {
 		c.Root = image
-		cfg, _ := testConfig(t, 1, shellTarget{mainScript: "sleep 1000", readyScript: "false", options: Furniture{Container: &c}})
+		cfg, _ := testConfig(t, 1,
+			shellTarget{mainScript: "sleep 1000", readyScript: "false", options: Furniture{Container: &c}})
 		cfg.simulateNoFreeUIDs = strings.HasPrefix(want, "user.")
 		_, err := Up(t.Context(), cfg)
 		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.simulateNoFreeUIDs {

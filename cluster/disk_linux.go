@@ -183,7 +183,10 @@ func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
 // LoseToZeros is like [Node.LoseDisk], or like [Node.LoseNames] if names is true, except that a file that has grown
 // keeps its size. The lost part reads as zeros.
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, TornFraction: tornFraction(torn), IncludeDirEntries: names, ZeroFillLostData: true})
+	return n.requestPowerLoss(ctx, request{
+		Verb: verbLosePower, TornFraction: tornFraction(torn),
+		IncludeDirEntries: names, ZeroFillLostData: true,
+	})
 }
 
 // tornFraction returns a pointer to the fraction of a file's last write that survives a power loss. It returns nil if

@@ -197,7 +197,10 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 		}
 		p.slots[i] = slot
 		m := slot.filter
-		table[i] = bpf.FilterSlot{Ports: m.PortList(), Protocol: m.Protocol, LargerThanBytes: m.Above, Action: slot.action()}
+		table[i] = bpf.FilterSlot{
+			Ports: m.PortList(), Protocol: m.Protocol, LargerThanBytes: m.Above,
+			Action: slot.action(),
+		}
 	}
 	if err := s.filters.prog.Set(pair[0], pair[1], table, devices); err != nil {
 		return err

@@ -231,7 +231,10 @@ func (in *initProcess) handle(req request) (response, error) {
 			return response{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
 				"(use power.loss with provider: ext4): %w", in.trap.installErr)
 		}
-		return response{}, in.disk.trackUnsynced(faultfs.Keep{Torn: req.TornFraction != nil, Names: req.IncludeDirEntries}, false)
+		return response{}, in.disk.trackUnsynced(faultfs.Keep{
+			Torn:  req.TornFraction != nil,
+			Names: req.IncludeDirEntries,
+		}, false)
 	case verbLosePower:
 		if in.targetPID != 0 {
 			return response{}, errors.New("the target is still running")

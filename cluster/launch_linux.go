@@ -232,7 +232,8 @@ func enterMain(argv []string) int {
 		go l.send(w)
 		err = (&exec.Cmd{
 			Path: selfPath, Args: launcherArgv, Env: []string{}, ExtraFiles: []*os.File{r},
-			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, SysProcAttr: withUserNamespace(&syscall.SysProcAttr{}),
+			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+			SysProcAttr: withUserNamespace(&syscall.SysProcAttr{}),
 		}).Run()
 	}
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -141,7 +141,8 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	case p == nil && imp == healthy:
 		return nil
 	case p == nil:
-		if p, err = s.createNetemDevice(fmt.Sprintf("%d-%d", src, dst), firstPairNetemIndex+MaxPorts*src+dst); err != nil {
+		if p, err = s.createNetemDevice(fmt.Sprintf("%d-%d", src, dst),
+			firstPairNetemIndex+MaxPorts*src+dst); err != nil {
 			return err
 		}
 		s.netem.pairs[pair] = p

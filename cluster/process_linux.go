@@ -56,7 +56,8 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 	if !b.cluster.isGoingDown() {
 		// An exit with a restart is expected during startup: services that start together crash until their
 		// dependencies are up.
-		n.emitExit(t, cause, expect || t.hasCompleted() || (willRestart && (faulted || !b.clusterUp.Load())), willRestart)
+		n.emitExit(t, cause, expect || t.hasCompleted() || (willRestart && (faulted || !b.clusterUp.Load())),
+			willRestart)
 	}
 	if willRestart && n.restart(t, wait) {
 		return

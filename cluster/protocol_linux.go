@@ -31,11 +31,12 @@ type request struct {
 	PID         int            `json:"pid,omitempty"`
 	// JobID is the ID of a one-off command, or of a trigger that pauses a file operation.
 	JobID int64 `json:"job,omitempty"`
-	// TornFraction is, for verbLosePower, the fraction of each file's last write that survives. For verbTrackUnsynced, any
-	// non-nil value enables such partial writes.
+	// TornFraction is, for verbLosePower, the fraction of each file's last write that survives. For verbTrackUnsynced,
+	// any non-nil value enables such partial writes.
 	TornFraction   *float64 `json:"torn,omitempty"`
 	OmitHistograms bool     `json:"brief,omitempty"` // for verbDiskStats: omit the latency histograms
-	// IncludeDirEntries makes verbLosePower and verbTrackUnsynced include the directory entries whose directory was not synced.
+	// IncludeDirEntries makes verbLosePower and verbTrackUnsynced include the directory entries whose directory was not
+	// synced.
 	IncludeDirEntries bool `json:"names,omitempty"`
 	// ZeroFillLostData makes verbLosePower keep the size of a file that has grown. The lost part then reads as zeros.
 	ZeroFillLostData bool `json:"zeros,omitempty"`
@@ -100,8 +101,8 @@ type sandboxSpec struct {
 	Hostname string `json:"hostname"`
 	TmpBytes int64  `json:"tmp_bytes"`
 	ShmBytes int64  `json:"shm_bytes"`
-	// IsExternalProgram is true if the target is an external program (it implements [Furnished]). Such a program expects more of
-	// an ordinary machine, such as service directories, than this binary does.
+	// IsExternalProgram is true if the target is an external program (it implements [Furnished]). Such a program
+	// expects more of an ordinary machine, such as service directories, than this binary does.
 	IsExternalProgram bool           `json:"foreign,omitempty"`
 	Cgroups           []cgroup.View  `json:"cgroups,omitempty"` // the cgroups to mount at /sys/fs/cgroup
 	Container         *containerSpec `json:"container,omitempty"`

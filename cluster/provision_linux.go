@@ -17,8 +17,10 @@ import (
 func (c *Cluster) newSandboxSpec(n *Node, hosts string) sandboxSpec {
 	f, isExternal := n.sandboxOptions()
 	s := sandboxSpec{
-		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, TrappedOps: c.cfg.Trap, UseLoopDevice: c.cfg.Loop,
-		TrackedChanges: c.cfg.Keep, HostsFile: extraHostsLines(f) + hosts, HostPaths: f.Show, Image: f.Image, UID: n.sandbox.uid,
+		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, TrappedOps: c.cfg.Trap,
+		UseLoopDevice:  c.cfg.Loop,
+		TrackedChanges: c.cfg.Keep, HostsFile: extraHostsLines(f) + hosts, HostPaths: f.Show, Image: f.Image,
+		UID:      n.sandbox.uid,
 		Hostname: cmp.Or(f.Hostname, n.name), IsExternalProgram: isExternal, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
 		DiskLimits: n.diskLimits(), CPUs: n.sandbox.cpus, WatchFiles: c.cfg.WatchFiles, Files: n.Resources().Files,

@@ -95,7 +95,8 @@ func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.Fil
 	}
 	var errs []error
 	for _, prefix := range old {
-		errs = append(errs, p.conn.RemoveAddress(p.eth0Index, prefix), p.conn.AddNeighbour(p.eth0Index, prefix.Addr(), p.MAC))
+		errs = append(errs, p.conn.RemoveAddress(p.eth0Index, prefix),
+			p.conn.AddNeighbour(p.eth0Index, prefix.Addr(), p.MAC))
 	}
 	for _, prefix := range s.prefixes(p) {
 		errs = append(errs, p.conn.WaitForLocalRoute(ctx, prefix.Addr()))
@@ -113,5 +114,6 @@ func (s *Switch) replaceAddresses(ctx context.Context, index int, portNS *os.Fil
 func addProbeRoute(p, q *port) error {
 	from := probeIP(p.Index)
 	to := probeIP(q.Index)
-	return errors.Join(p.conn.AddNeighbour(p.eth0Index, to, q.MAC), p.conn.AddRouteFromUnlistedAddress(p.eth0Index, from, to, p.Congestion))
+	return errors.Join(p.conn.AddNeighbour(p.eth0Index, to, q.MAC),
+		p.conn.AddRouteFromUnlistedAddress(p.eth0Index, from, to, p.Congestion))
 }

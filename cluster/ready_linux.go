@@ -94,7 +94,8 @@ func (c *Cluster) describeWait(st []Status) string {
 			first.Err = hinted.Err
 		}
 		why, _, _ := strings.Cut(notReadyReason(first), "\n")
-		text := fmt.Sprintf("%s to be ready: %s", strings.Join(namesWhere(st, isNotReady), ", "), secret.MaskAndTruncate(why, 220))
+		text := fmt.Sprintf("%s to be ready: %s", strings.Join(namesWhere(st, isNotReady), ", "),
+			secret.MaskAndTruncate(why, 220))
 		if n, ok := c.Node(first.Node); ok {
 			if line := n.lastLogLine(); line != "" {
 				text += fmt.Sprintf("; %s last logged: %s", n.name, line)

@@ -19,8 +19,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// startCommand runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb decides
-// whether the command runs in the node's cgroup, under its seccomp trap and in its container:
+// startCommand runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb
+// decides whether the command runs in the node's cgroup, under its seccomp trap and in its container:
 //
 //	                  cgroup  trap  container
 //	verbStart         yes     yes   yes

@@ -254,7 +254,8 @@ func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) er
 	}
 	p.conn = conn
 	err = s.conn.AddVeth(link.Veth{
-		Name: fmt.Sprintf("bo-port%d", p.Index), Index: firstPortIndex + p.Index, BridgeIndex: bridgeIndex, MTU: s.cfg.MTU,
+		Name: fmt.Sprintf("bo-port%d", p.Index), Index: firstPortIndex + p.Index, BridgeIndex: bridgeIndex,
+		MTU:  s.cfg.MTU,
 		Peer: eth0Name, PeerMAC: p.MAC, PeerNS: portNS,
 	})
 	if err != nil {
@@ -428,7 +429,10 @@ func (s *Switch) startWire(ctx context.Context) error {
 	if err := s.conn.SetUp(s.tapIndex); err != nil {
 		return err
 	}
-	p := wire.ProcessConfig{Exe: s.cfg.Exe, Args: []string{"_wire"}, Tap: tap, Seed: s.cfg.Seed, ReplyTimeout: s.wireTimeout}
+	p := wire.ProcessConfig{
+		Exe: s.cfg.Exe, Args: []string{"_wire"}, Tap: tap, Seed: s.cfg.Seed,
+		ReplyTimeout: s.wireTimeout,
+	}
 	if s.cfg.Run != "" {
 		p.Env = []string{undo.RunEnvVar + "=" + s.cfg.Run}
 	}

@@ -144,7 +144,9 @@ func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 
 // delayCall blocks until the time end. It returns early if stillApplies is false for the current fault rules, or if the
 // process that made the intercepted call is gone.
-func (t *syscallTrap) delayCall(l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool) {
+func (t *syscallTrap) delayCall(
+	l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool,
+) {
 	const pollInterval = 200 * time.Millisecond // how often to check whether the caller was killed
 	for left := time.Until(end); left > faultfs.PreciseSleepWindow; left = time.Until(end) {
 		change := *t.rulesChanged.Load()

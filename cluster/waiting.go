@@ -37,7 +37,8 @@ func StartWait(emit func(run.Event), what string) *Wait {
 			case <-time.After(pause):
 			}
 			line, _, _ := strings.Cut((*w.description.Load())(), "\n")
-			text := fmt.Sprintf("waiting    %v for %s", time.Since(began).Round(time.Second), secret.MaskAndTruncate(line, 400))
+			text := fmt.Sprintf("waiting    %v for %s", time.Since(began).Round(time.Second),
+				secret.MaskAndTruncate(line, 400))
 			emit(run.Event{Type: run.Note, Text: text})
 		}
 	})

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-var errFilesNotWatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w", errors.ErrUnsupported)
+var errFilesNotWatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w",
+	errors.ErrUnsupported)
 
 // A heldCall is a file operation that has been paused by a trigger; see [Node.HoldFileOp].
 type heldCall struct {

@@ -67,7 +67,8 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 		}
 		settings := calibrationSettingsOf(k, provider.Name)
 		for _, d := range settings.Doses {
-			r, err := calibrateWithLeastSteal(ctx, b, k, provider, d, max(settings.Hold, samplingTime(settings.Share, d)))
+			r, err := calibrateWithLeastSteal(ctx, b, k, provider, d,
+				max(settings.Hold, samplingTime(settings.Share, d)))
 			switch {
 			case ctx.Err() != nil || errors.Is(err, errNotHealed):
 				return rows, fmt.Errorf("calibrate %s: %w", k.Kind, err)

@@ -166,8 +166,8 @@ func TestExclusiveNoisyNeighbourIsInjectedVerifiedAndHealed(t *testing.T) {
 	checkProviderConformance(t, "neighbour.")
 }
 
-// checkProviderConformance runs the conformance test on the providers of all kinds of fault whose names begin with one of the
-// given prefixes.
+// checkProviderConformance runs the conformance test on the providers of all kinds of fault whose names begin with one
+// of the given prefixes.
 func checkProviderConformance(t *testing.T, prefixes ...string) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -138,7 +138,8 @@ func TestExampleOfANewFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	defer func() { plan.Kinds = savedKinds }()
 	events := map[run.EventType]run.Event{}
 	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.NewWithZero(clock.MonotonicNow()), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
-	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.MechanismTable), niceMechanism)), bed.Clock,
+	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.MechanismTable), niceMechanism)),
+		bed.Clock,
 		bed.Seed, bed.Emit)
 	f := plan.Fault{ID: "f1", Kind: "process.nice", On: "one follower", Start: 900 * time.Millisecond, End: 1300 * time.Millisecond, Params: faults.Dose{"by": int64(10)}}
 	if err := errors.Join(n.Play(t.Context(), []plan.Fault{f}), n.Close(t.Context())); err != nil {

@@ -48,8 +48,8 @@ func (b Bench) NetemImpairment(l fault.Link) wire.Impairment {
 	return b.Cluster.Switch().Emulated(from, to)
 }
 
-// PacketMeterConstructors maps each kind of fault that affects a fraction of the packets to the constructor of its meter. The
-// meters work with any provider.
+// PacketMeterConstructors maps each kind of fault that affects a fraction of the packets to the constructor of its
+// meter. The meters work with any provider.
 var PacketMeterConstructors = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
 	"net.loss": net.NewLossMeter, "net.duplicate": net.NewDuplicationMeter, "net.reorder": net.NewReorderMeter,
 	"net.corrupt": net.NewCorruptionMeter,

@@ -72,7 +72,9 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 
 // subtestsOnSeparateLinks returns two functions. start runs a subtest concurrently, on a link that no other subtest is
 // using. wait waits for all these subtests.
-func subtestsOnSeparateLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*testing.T, faults.Site)), wait func()) {
+func subtestsOnSeparateLinks(
+	t *testing.T, c *cluster.Cluster,
+) (start func(string, func(*testing.T, faults.Site)), wait func()) {
 	free := make(chan faults.Link, len(c.Nodes())*len(c.Nodes()))
 	for i, to := range c.Nodes() {
 		free <- faults.Link{From: cluster.ClientName, To: to.Name()}

@@ -55,7 +55,8 @@ func TestTerminationFaultIsActiveFromSIGTERMUntilRestart(t *testing.T) {
 		defer mu.Unlock()
 		events[e.Type] = e
 	}
-	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.NewWithZero(clock.MonotonicNow()), Emit: emit})
+	n, err := faults.NewNemesis(t.Context(),
+		faults.Bed{Cluster: c, Clock: clock.NewWithZero(clock.MonotonicNow()), Emit: emit})
 	if err != nil {
 		t.Fatal(err)
 	}

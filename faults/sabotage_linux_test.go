@@ -27,8 +27,9 @@ func checkNotVerified(
 	}
 }
 
-// No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestFaultsInjectedAtHalfIntensityAreNotVerified,
-// since a meter that rejects half of the intensity also rejects an absent fault.
+// No fault is injected, so no meter may verify its fault. The table leaves out the kinds in
+// TestFaultsInjectedAtHalfIntensityAreNotVerified, since a meter that rejects half of the intensity also rejects an
+// absent fault.
 func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)

@@ -74,7 +74,8 @@ func TestProcessPauseThatOutlastsTheMeasurementIsVerified(t *testing.T) {
 	}
 	measureCtx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
-	if r, answer, err := m.Measure(measureCtx, dose); err != nil || (!answer.Yes && !runtest.MeasuredAtLeastRequested(dose, r.Values)) {
+	if r, answer, err := m.Measure(measureCtx, dose); err != nil ||
+		(!answer.Yes && !runtest.MeasuredAtLeastRequested(dose, r.Values)) {
 		t.Errorf("Measure = %v, %v, %q, %v; want a pause of 800ms", r.Values, answer.Yes, answer.Why, err)
 	}
 	if err := pause.Heal(t.Context()); err != nil {

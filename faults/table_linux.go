@@ -24,7 +24,8 @@ import (
 // mechanismTable holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to the
 // table of its family. The commands doctor and calibrate, and the nemesis, iterate over mechanismTable.
 var mechanismTable = sortByKind(slices.Concat(
-	net.Mechanisms, disk.Mechanisms, cpu.Mechanisms, memory.Mechanisms, process.Mechanisms, clock.Mechanisms, server.Mechanisms, neighbour.Mechanisms,
+	net.Mechanisms, disk.Mechanisms, cpu.Mechanisms, memory.Mechanisms, process.Mechanisms, clock.Mechanisms,
+	server.Mechanisms, neighbour.Mechanisms,
 	dns.Mechanisms,
 ))
 
@@ -32,7 +33,8 @@ func sortByKind(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Ben
 	kindIndex := func(m fault.Mechanism[fault.Bench]) int {
 		return slices.IndexFunc(plan.Kinds, func(k plan.Kind) bool { return k.Name == m.Kind })
 	}
-	slices.SortStableFunc(rows, func(a, b fault.Mechanism[fault.Bench]) int { return cmp.Compare(kindIndex(a), kindIndex(b)) })
+	slices.SortStableFunc(rows,
+		func(a, b fault.Mechanism[fault.Bench]) int { return cmp.Compare(kindIndex(a), kindIndex(b)) })
 	return rows
 }
 

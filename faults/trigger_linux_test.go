@@ -53,8 +53,8 @@ func publishStep(name string) error {
 	return os.Rename(string(append(append(frame[:0], name...), ".tmp"...)), name+".snap")
 }
 
-// countCompletedOps counts the file operations that have taken effect since the given start of the node's process. Each step
-// has a write, a create and a rename.
+// countCompletedOps counts the file operations that have taken effect since the given start of the node's process. Each
+// step has a write, a create and a rename.
 func countCompletedOps(n *cluster.Node, start int) float64 {
 	dir := filepath.Join(n.Dir(), "data", fmt.Sprint(start))
 	log, err := os.Stat(dir + "/log")

@@ -128,7 +128,10 @@ func newEntryEncoder(name string, paddingBytes, fields int) (*entryEncoder, erro
 	case fields < 0 || fields > maxUnusedFields:
 		return nil, fmt.Errorf("codec_fields: %d is not in 0..%d", fields, maxUnusedFields)
 	}
-	return &entryEncoder{c, paddingBytes, fields, newCommandExtras(paddingBytes, fields), newProfileLabels("encode", c.name)}, nil
+	return &entryEncoder{
+		c, paddingBytes, fields, newCommandExtras(paddingBytes, fields),
+		newProfileLabels("encode", c.name),
+	}, nil
 }
 
 // sizeEstimate returns an upper bound of a command's size in an entry, not counting the codec's own overhead.
@@ -222,5 +225,8 @@ func (m *codecStats) summary() Coding {
 
 func (s *codecState) summary() Codec {
 	active := s.active.Load()
-	return Codec{active.codec.name, active.paddingBytes, active.numUnusedFields, s.encodeStats.summary(), s.decodeStats.summary()}
+	return Codec{
+		active.codec.name, active.paddingBytes, active.numUnusedFields, s.encodeStats.summary(),
+		s.decodeStats.summary(),
+	}
 }

@@ -148,7 +148,8 @@ func (f *frontEnd) clusterNodes() string {
 		}
 		host, port := p.clientHostPort()
 		_, peerPort, _ := net.SplitHostPort(p.Raft)
-		fmt.Fprintf(&b, "%s %s:%d@%s %s %s 0 0 %d connected%s\n", redisNodeID(p.ID), host, port, peerPort, flags, master,
+		fmt.Fprintf(&b, "%s %s:%d@%s %s %s 0 0 %d connected%s\n", redisNodeID(p.ID), host, port, peerPort,
+			flags, master,
 			i+1, ranges)
 	}
 	return b.String()

@@ -75,7 +75,8 @@ func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
 	}
 	f.openConns.Add(1)
 	cl := &client{
-		id: f.acceptedConns.Add(1), conn: conn, connectedAt: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
+		id: f.acceptedConns.Add(1), conn: conn, connectedAt: time.Now(), in: resp.NewReader(conn),
+		w:             resp.NewWriter(conn),
 		batchFinished: make(chan struct{}, 1), pendingShrank: make(chan struct{}, 1), readerDone: make(chan struct{}),
 	}
 	cl.readerBatch.call = newCall(make(chan struct{}, 1))

@@ -54,7 +54,8 @@ func newGroup(s *server, index int) *group {
 	if s.cfg.Shards > 1 {
 		g.log = s.log.Named(fmt.Sprint("shard", index))
 	}
-	g.isInitialLeader = s.cfg.Kick && !s.cfg.Join && (s.cfg.Shards == 1 || s.cfg.Peers[index%len(s.cfg.Peers)].ID == s.cfg.ID)
+	g.isInitialLeader = s.cfg.Kick && !s.cfg.Join &&
+		(s.cfg.Shards == 1 || s.cfg.Peers[index%len(s.cfg.Peers)].ID == s.cfg.ID)
 	g.fsm.bugs = newFSMBugs(s.cfg)
 	g.fsm.tracer = s.tracer
 	g.fsm.group = uint8(index)

@@ -48,7 +48,10 @@ type shardLock struct {
 }
 
 func newLocks(c Config) *locks {
-	l := &locks{mode: cmp.Or(c.Lock, lockModeRW), timings: &lockTimings{}, faults: &lockFaults{}, watchdog: &lockWatchdog{}}
+	l := &locks{
+		mode: cmp.Or(c.Lock, lockModeRW), timings: &lockTimings{}, faults: &lockFaults{},
+		watchdog: &lockWatchdog{},
+	}
 	if l.mode == lockModeSharded {
 		l.shards = make([]shardLock, c.LockShards)
 	}

@@ -41,7 +41,8 @@ func TestReadmeTablesMatchTheCode(t *testing.T) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestReadmeTablesMatchTheCode -update", readmeFile)
+		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestReadmeTablesMatchTheCode -update",
+			readmeFile)
 	}
 	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(text)
 	if _, err := ParseConfig([]byte(example[1])); err != nil {

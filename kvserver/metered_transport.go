@@ -61,8 +61,9 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 // transportConfig returns the settings of the connections to peers.
 func (c Config) transportConfig() transport.Config {
 	t := transport.Config{
-		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat), AcceptStaleTerm: c.Bug == bugStaleTermAccepted,
-		RPCTimeout: time.Duration(c.RPCTimeout), PeerTimeout: time.Duration(c.PeerTimeout),
+		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat),
+		AcceptStaleTerm: c.Bug == bugStaleTermAccepted,
+		RPCTimeout:      time.Duration(c.RPCTimeout), PeerTimeout: time.Duration(c.PeerTimeout),
 	}
 	for _, p := range c.Peers {
 		t.Members = append(t.Members, p.Raft)

@@ -243,7 +243,8 @@ func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	}
 	write("meanwhile")
 	for shard, term := range terms {
-		if lead := k.waitForLeaderOf(shard); lead != shard || k.nodes[lead].srv.groups[shard].raft.CurrentTerm() != term {
+		if lead := k.waitForLeaderOf(shard); lead != shard ||
+			k.nodes[lead].srv.groups[shard].raft.CurrentTerm() != term {
 			t.Errorf("shard %d has another leader or term since a node that did not lead it stopped", shard)
 		}
 	}

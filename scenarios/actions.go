@@ -221,7 +221,8 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 			reject("", fmt.Sprintf("%s has %s; or map it to a command: target.actions: {%s: COMMAND}", def.Name,
 				strings.Join(supported, ", "), k.Name), "the target %s has no %s", def.Name, k.Name)
 		case t.Actions[k.Name] == nil && def.WhyUnsupported != nil:
-			if msg, hint := def.WhyUnsupported(k.Name, def.WithDefaults(groupTarget.Config), groupTarget.Nodes); msg != "" {
+			if msg, hint := def.WhyUnsupported(k.Name, def.WithDefaults(groupTarget.Config),
+				groupTarget.Nodes); msg != "" {
 				reject("", hint, "%s", msg)
 			}
 		}

@@ -203,7 +203,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		} else if n.Kind == yamldoc.Mapping && s.scalar != nil && len(n.Keys) == 1 {
 			hint = "quote text that contains a colon"
 		}
-		d.addError(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", lastFieldName(path), n.Kind, s.describeExpected()), hint)
+		d.addError(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", lastFieldName(path), n.Kind,
+			s.describeExpected()), hint)
 		d.offerShapeCorrections(n, s, path)
 	}
 }
@@ -247,7 +248,8 @@ func (l *scalarSpec) parse(text string) error {
 	if word, ok := matchEnum(text, l.enum); ok {
 		text = word
 	} else if len(l.enum) > 0 {
-		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", ")), text, l.enum, "")
+		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", ")),
+			text, l.enum, "")
 	}
 	err := l.set(text)
 	if e, ok := errors.AsType[*quantity.UnitError](err); ok {
@@ -364,7 +366,8 @@ func firstFieldNameAfter(prefix, path string) string {
 func (d *decoder) decodeList(n *yamldoc.Node, s *spec, path string) {
 	for i, item := range n.Items {
 		if i == s.maxItems {
-			d.addError(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items), lastFieldName(path),
+			d.addError(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items),
+				lastFieldName(path),
 				s.maxItems),
 				"")
 			return

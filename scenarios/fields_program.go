@@ -103,12 +103,15 @@ func scriptSpec(doc, example string, dest func() *[]string) *spec {
 // stringListSpec returns a spec that decodes a list of strings. The decoded list replaces any list that a node group
 // has inherited from the target.
 func stringListSpec(doc, example string, dest func() *[]string) *spec {
-	return &spec{doc: doc, maxItems: 1000, beforeDecode: func(*yamldoc.Node) { *dest() = nil }, itemSpec: func(int) *spec {
-		return &spec{doc: "list item", scalar: &scalarSpec{example: example, set: func(t string) error {
-			*dest() = append(*dest(), t)
-			return nil
-		}}}
-	}}
+	return &spec{
+		doc: doc, maxItems: 1000, beforeDecode: func(*yamldoc.Node) { *dest() = nil },
+		itemSpec: func(int) *spec {
+			return &spec{doc: "list item", scalar: &scalarSpec{example: example, set: func(t string) error {
+				*dest() = append(*dest(), t)
+				return nil
+			}}}
+		},
+	}
 }
 
 // stringMapSpec returns a spec that decodes a mapping from user-chosen names to strings.

@@ -107,7 +107,9 @@ func (s *Scenario) checksWithDefaults() []plan.Check {
 
 // validateCommandPlaceholders checks that a command is not empty, and that its arguments and environment use only known
 // placeholders. onNode is true if the command runs on a node, and false if it runs in the clients' network namespace.
-func (s *Scenario) validateCommandPlaceholders(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
+func (s *Scenario) validateCommandPlaceholders(
+	path string, argv []string, env map[string]string, onNode bool,
+) (out []problem) {
 	self := -1
 	places := program.PlannedNodeInfos(s.Target.toPlan())
 	if onNode && len(places) > 0 {

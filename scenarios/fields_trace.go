@@ -46,7 +46,10 @@ func (f *Fault) readDelayTrace(p plan.Param) error {
 	if len(t.Delays) > plan.MaxTraceEntries {
 		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
 			name, t.Lines[plan.MaxTraceEntries], len(t.Delays), plan.MaxTraceEntries)
-		return &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MaxTraceEntries]-1)}
+		return &hintedError{
+			msg,
+			fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MaxTraceEntries]-1),
+		}
 	}
 	words := make([]string, len(t.Delays))
 	for i, d := range t.Delays {

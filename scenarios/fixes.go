@@ -91,10 +91,13 @@ func restartConfigSpec(f *Fix) *spec {
 	for _, setting := range sp.fields {
 		setting.spec.scalar.example = cmp.Or(setting.spec.scalar.example, "text")
 		if setting.spec.extraSchemaForms != nil {
-			*setting.spec = spec{doc: setting.name + " as in target.config", schemaAcceptsAny: true, scalar: &scalarSpec{
-				example: setting.spec.scalar.example,
-				set:     func(t string) error { f.Config[setting.name] = t; return nil },
-			}}
+			*setting.spec = spec{
+				doc: setting.name + " as in target.config", schemaAcceptsAny: true,
+				scalar: &scalarSpec{
+					example: setting.spec.scalar.example,
+					set:     func(t string) error { f.Config[setting.name] = t; return nil },
+				},
+			}
 		}
 	}
 	return sp
@@ -109,7 +112,8 @@ func (s *Scenario) validateFixes() (out []problem) {
 		out = append(out, problem{path: "timeline.fixes", msg: fmt.Sprintf("%d fixes; at most %d", n, maxFixes)})
 	}
 	for i := range s.Timeline.Fixes {
-		out = append(out, prefixProblemPaths(fmt.Sprintf("timeline.fixes[%d]", i), s.validateFix(&s.Timeline.Fixes[i]))...)
+		out = append(out, prefixProblemPaths(fmt.Sprintf("timeline.fixes[%d]", i),
+			s.validateFix(&s.Timeline.Fixes[i]))...)
 	}
 	return out
 }

@@ -200,7 +200,10 @@ func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 	}
 	all := d.correctionsIntoOtherMappings(yamldoc.Entry{Value: n}, from, from.key)
 	wrap := func(text string, value *yamldoc.Node) {
-		all = append(all, correction{hint: "write " + from.key + ": " + text, addAt: keyLocation{parent: path}, value: value})
+		all = append(all, correction{
+			hint: "write " + from.key + ": " + text, addAt: keyLocation{parent: path},
+			value: value,
+		})
 	}
 	shown := abbreviateValue(n)
 	if n.Kind == yamldoc.Scalar {
@@ -254,7 +257,10 @@ func rejectProgramFields(sp *spec, n *yamldoc.Node, kind string) {
 			sp.keyCorrections[f.name] = []correction{exec}
 		}
 		if n.Entry("command") == nil || n.Entry("kind") != nil {
-			remove := correction{hint: "remove " + f.name, name: "to remove it", removeAt: keyLocation{"target", f.name}}
+			remove := correction{
+				hint: "remove " + f.name, name: "to remove it",
+				removeAt: keyLocation{"target", f.name},
+			}
 			sp.keyCorrections[f.name] = append(sp.keyCorrections[f.name], remove)
 		}
 	}

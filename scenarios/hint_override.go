@@ -64,7 +64,8 @@ func (doc *document) hintForUnknownPath(u *unknownPathError, value string) strin
 	for _, g := range u.guesses {
 		changed := doc.clone()
 		if err := changed.applyOverride(g.path + "=" + value); err != nil {
-			closest = cmp.Or(closest, closestCorrectionHint(g.path, &Error{Msg: err.Error(), suggestion: problemAt("", err).suggestion}))
+			closest = cmp.Or(closest,
+				closestCorrectionHint(g.path, &Error{Msg: err.Error(), suggestion: problemAt("", err).suggestion}))
 			continue
 		}
 		newErrs := slices.DeleteFunc(errorsOf(changed), func(e *Error) bool {

@@ -60,8 +60,11 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 		profile := profileSpec(&e.Profile)
 		profile.doc = "course from the workload's load to the entry's (default: the entry's throughout)"
 		rate := &spec{
-			doc:    "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
-			scalar: &scalarSpec{example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern, set: e.setRate},
+			doc: "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
+			scalar: &scalarSpec{
+				example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern,
+				set: e.setRate,
+			},
 		}
 		keys := &spec{doc: "keys during the entry", scalar: keyDistributionSpec(&e.Keys).scalar, fields: []field{
 			{"count", false, keyCountSpec("number of keys to use, from the first on", "10", &e.Keys.Count)},

@@ -222,7 +222,10 @@ func (s *spec) matchField(path string) (*field, string) {
 func cutListIndex(rest, listPath string) (int, string, error) {
 	i, after, ok := yamldoc.CutListIndex(rest)
 	if !ok {
-		return 0, "", &hintedError{fmt.Sprintf("%s is a list", listPath), fmt.Sprintf("add an index, such as %s[0]", listPath)}
+		return 0, "", &hintedError{
+			fmt.Sprintf("%s is a list", listPath),
+			fmt.Sprintf("add an index, such as %s[0]", listPath),
+		}
 	}
 	return i, after, nil
 }

@@ -246,7 +246,8 @@ func (doc *document) locateError(e *Error) *Error {
 	}
 	from, line := doc.fileOfLine(e.Line)
 	lines := from.lines()
-	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), formatExcerpt(lines, from.userLine, line, e.Col, e.Width)
+	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), formatExcerpt(lines, from.userLine, line,
+		e.Col, e.Width)
 	if line <= len(lines) {
 		if _, hint := findLookalike(lines[line-1]); hint != "" {
 			if e.Hint != "" {

@@ -172,7 +172,8 @@ func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
 		other, _ := findParam(k, name)
 		return given.Has(other.Key())
 	}
-	return p.Default != "" && (p.OnlyWith == nil || slices.ContainsFunc(p.OnlyWith, has)) && (p.DefaultUnless == "" || !has(p.DefaultUnless))
+	return p.Default != "" && (p.OnlyWith == nil || slices.ContainsFunc(p.OnlyWith, has)) &&
+		(p.DefaultUnless == "" || !has(p.DefaultUnless))
 }
 
 // planLoad converts the workload to a [plan.Load]. It sorts the operation mix into the fixed order of the workload

@@ -184,7 +184,8 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 			continue
 		}
 		for _, param := range k.Params {
-			if ((param.Default != "" && param.OnlyWith == nil) || param.Required) && !p.Faults[0].Params.Has(param.Key()) {
+			if ((param.Default != "" && param.OnlyWith == nil) || param.Required) &&
+				!p.Faults[0].Params.Has(param.Key()) {
 				t.Errorf("%s: no %s in the plan", k.Name, param.Key())
 			}
 		}
@@ -243,7 +244,8 @@ func TestResolveValidatesScenariosBuiltInGoCode(t *testing.T) {
 			`workload.mix: invalid share 1 of "scan"`,
 		},
 		{
-			"operation listed twice in the mix", func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} },
+			"operation listed twice in the mix",
+			func(s *Scenario) { s.Workload.Mix = []plan.Share{{Kind: "get", P: .5}, {Kind: "get", P: .5}} },
 			"get is listed twice",
 		},
 		{"rate", func(s *Scenario) { s.Workload.Load.Rate = -1 }, "workload.load.rate: -1/s"},

@@ -16,7 +16,9 @@ import (
 // forEachSecretCandidate calls visit for every scalar at or below n. It passes the scalar's path, and the context that
 // package secret needs to decide whether the scalar holds a secret. name is the mapping key of n. If n is a list item,
 // before holds the text of the preceding items.
-func forEachSecretCandidate(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
+func forEachSecretCandidate(
+	n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field),
+) {
 	if n.Kind == yamldoc.Scalar {
 		if !isProgramInput(path) {
 			// Hide the name of one of brownout's own fields, such as "key", because it does not indicate a secret.

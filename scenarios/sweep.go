@@ -167,7 +167,8 @@ func newSweep(file *document, src []byte, set []string, maxValidated int) (*Swee
 	// the tree is changed then.
 	file.treeDiffersFromText = file.treeDiffersFromText || file.root.FlowStyle
 	s := &Sweep{
-		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats}, Retries: defaultSweepRetries, file: file,
+		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats},
+		Retries: defaultSweepRetries, file: file,
 		secrets: file.findSecrets(), unmaskedValues: map[string]string{},
 	}
 	if _, masked := treeForStorage(file.root, "", s.secrets); masked {

@@ -31,7 +31,8 @@ func (s *Scenario) validateTargetSupport() (out []problem) {
 	}
 	for i, f := range s.Timeline.Fixes {
 		k, _ := plan.LookupFixKind(f.Kind)
-		out = append(out, t.validateAdminSupport(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.AdminPath,
+		out = append(out, t.validateAdminSupport(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On,
+			k.AdminPath,
 			"fault.heal, limit.raise and load.thin work with every target")...)
 	}
 	return out

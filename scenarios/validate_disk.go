@@ -23,7 +23,8 @@ func (f *Fault) needsSlowFS() bool {
 		f.Kind == plan.DiskDamage:
 		return false
 	case f.Provider == "":
-		return !slices.Contains(plan.Providers[f.Kind], seccompProvider) || plan.FineSelectorParam(f.Kind, f.Params) != ""
+		return !slices.Contains(plan.Providers[f.Kind], seccompProvider) ||
+			plan.FineSelectorParam(f.Kind, f.Params) != ""
 	}
 	return f.Provider != seccompProvider && !slices.Contains(loopDeviceProviders, f.Provider)
 }

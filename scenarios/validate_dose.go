@@ -59,7 +59,8 @@ func (f *Fault) validateFeasibility() (out []problem) {
 	}
 	mustOutlast := func(name string, what string) {
 		if v := p.Duration(name); f.For > 0 && v >= f.For {
-			reject(name, []remedy{longerDurationRemedy(2 * v)}, "%s %s, but the fault ends after %s", what, d(v), d(f.For))
+			reject(name, []remedy{longerDurationRemedy(2 * v)}, "%s %s, but the fault ends after %s", what,
+				d(v), d(f.For))
 		}
 	}
 	out = append(out, f.validateDNS()...)

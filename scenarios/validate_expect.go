@@ -98,13 +98,18 @@ func checkDiagnosisLocation(at string, cluster selector.Cluster) error {
 		return err
 	}
 	if group := cluster.Nodes.InGroup(at); group != nil {
-		return &hintedError{at + " is a group, and a diagnosis names one node", "write " + metric.JoinWithOr(group.Names())}
+		return &hintedError{
+			at + " is a group, and a diagnosis names one node",
+			"write " + metric.JoinWithOr(group.Names()),
+		}
 	}
 	return newUnknownWordProblem(fmt.Sprintf("unknown location %q", at), at, known, "write "+metric.JoinWithOr(known))
 }
 
 // validateCheckName calls report if the expectation names a check that this scenario does not have.
-func (s *Scenario) validateCheckName(expectation expect.Expression, report func(word, msg, hint string, needs ...string)) {
+func (s *Scenario) validateCheckName(
+	expectation expect.Expression, report func(word, msg, hint string, needs ...string),
+) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {

@@ -227,7 +227,10 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	case f.For == 0 && (!k.IsInstantWith(f.Params) || every != 0) && mustEnd:
 		out = append(out, problem{
 			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
-			remedies: []remedy{longerDurationRemedy(10 * time.Second)}, dependsOn: []string{"for", joinPath(k.Name, "every")},
+			remedies: []remedy{longerDurationRemedy(10 * time.Second)}, dependsOn: []string{
+				"for",
+				joinPath(k.Name, "every"),
+			},
 		})
 	case f.length() == 0 && mustEnd && hasRestart:
 		out = append(out, problem{

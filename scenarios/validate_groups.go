@@ -60,7 +60,8 @@ func (t *Target) validateGroups() (out []problem) {
 					"groups: "+strings.Join(names, ", "))))
 			}
 		}
-		if cycle := t.findStartOrderCycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
+		if cycle := t.findStartOrderCycle([]string{g.Name}, map[string]bool{}); cycle != nil &&
+			slices.Min(cycle) == g.Name {
 			reject("after", "remove one dependency", "after forms a cycle: %s", strings.Join(cycle, " → "))
 		}
 	}
@@ -193,7 +194,8 @@ func (s *Scenario) validateEndpoints() []problem {
 		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterFieldPaths}}
 	}
 	places := program.PlannedNodeInfos(planned)
-	entry := slices.IndexFunc(places, func(p program.NodeInfo) bool { return p.Name == endpoints || p.Group == endpoints })
+	entry := slices.IndexFunc(places,
+		func(p program.NodeInfo) bool { return p.Name == endpoints || p.Group == endpoints })
 	if t.isRoutingKeyword(endpoints) {
 		entry = slices.IndexFunc(places, func(p program.NodeInfo) bool { return !p.Auxiliary })
 	} else if err := cluster.CheckNode(endpoints); err != nil {

@@ -27,7 +27,8 @@ func (t Target) nodesAndNames() (nodes []plan.Endpoint, names []string) {
 // such as "node or group".
 func newUnknownNameProblem(path, noun, name string, names []string) problem {
 	msg := fmt.Sprintf("there is no %s %q", noun, name)
-	return problemAt(path, newUnknownWordProblem(msg, name, names, "names: "+strings.Join(names, ", ")), clusterFieldPaths...)
+	return problemAt(path, newUnknownWordProblem(msg, name, names, "names: "+strings.Join(names, ", ")),
+		clusterFieldPaths...)
 }
 
 // validateResources checks target.resources, target.placement and the network's regions and delays.
@@ -121,8 +122,9 @@ func (s *Scenario) validateTopology() (out []problem) {
 			out = append(out, problem{path: path, msg: "set either between, or from and to", dependsOn: []string{path}})
 		case d.Jitter < 0 || d.Jitter > max(d.Delay, 0):
 			out = append(out, problem{
-				path: path + ".jitter", hint: "write " + formatDurationField("jitter", d.Delay), dependsOn: []string{path},
-				msg: fmt.Sprintf("%s is out of range (0s to the one-way delay)", quantity.Duration(d.Jitter)),
+				path: path + ".jitter", hint: "write " + formatDurationField("jitter", d.Delay),
+				dependsOn: []string{path},
+				msg:       fmt.Sprintf("%s is out of range (0s to the one-way delay)", quantity.Duration(d.Jitter)),
 			})
 		case len(out) == before && !applies[i]:
 			out = append(out, problem{

@@ -195,7 +195,8 @@ func (f *Fault) validatePartition(isolate, bridge string, cluster selector.Clust
 	case withClient:
 		minSides = 0
 	}
-	if out == nil && len(cluster.Nodes.Groups()) < 2 && cluster.Replicas()-selector.Parse(words).Least(cluster.Replicas()) < minSides {
+	if out == nil && len(cluster.Nodes.Groups()) < 2 &&
+		cluster.Replicas()-selector.Parse(words).Least(cluster.Replicas()) < minSides {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
 			shape, words, cluster.Replicas()), hint: "increase target.nodes", dependsOn: []string{"target.nodes"}})
 	}

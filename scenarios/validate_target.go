@@ -39,7 +39,8 @@ func (t *Target) validate() (out []problem) {
 			dependsOn: []string{"target.kind"},
 		})
 	}
-	return append(out, mistakesToProblems("target.downstream.", kind.CheckSettings(k.CacheSettings, t.Downstream, k.Name))...)
+	return append(out, mistakesToProblems("target.downstream.",
+		kind.CheckSettings(k.CacheSettings, t.Downstream, k.Name))...)
 }
 
 // validateProgram checks the fields that describe a user's program, and rejects them for a built-in target.

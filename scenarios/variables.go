@@ -30,7 +30,9 @@ func expandVariables(text string) (string, error) {
 
 // expandSelectedVariables is like [expandVariables], but replaces only the references for which wanted returns true. It
 // also returns the variables that it expanded.
-func expandSelectedVariables(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, err error) {
+func expandSelectedVariables(
+	text string, wanted func(reference string) bool,
+) (out string, used []yamldoc.Variable, err error) {
 	size := 0
 	out = variableReferenceRegexp().ReplaceAllStringFunc(text, func(whole string) string {
 		if !wanted(whole) || size > yamldoc.MaxBytes {

@@ -65,7 +65,10 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		return out
 	}
 	if w.Keys.Preload && !slices.Contains(workloadKind.Ops, string(history.Put)) {
-		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + workloadKind.Name + " has no preload"})
+		out = append(out, problem{
+			path: "workload.keys.preload",
+			msg:  "the workload " + workloadKind.Name + " has no preload",
+		})
 	}
 	if w.Kind == plan.HTTPKind {
 		return out // validateHTTPEndpoints checks that the target supports an HTTP load

@@ -68,12 +68,14 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 			}
 		}
 		if r.totalBalance() != total {
-			found.Add("wrong total", r.explainFunc("", "a read found a total of %d instead of %d", r.totalBalance(), total))
+			found.Add("wrong total", r.explainFunc("", "a read found a total of %d instead of %d",
+				r.totalBalance(), total))
 		}
 	}
 	check := anomaly.Check{
 		Name: "bank", Main: true, N: evidence, Unit: "reads",
-		PassedReason: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total, len(unread.ackedWrites)),
+		PassedReason: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total,
+			len(unread.ackedWrites)),
 	}
 	switch {
 	case !slices.ContainsFunc(reads, func(r BankOp) bool { return len(r.Accounts) > 0 }):

@@ -61,7 +61,8 @@ func Counter(ops []CounterOp) checker.Finding {
 	}
 	check := anomaly.Check{
 		Name: "counter", Main: true, N: reads, Unit: "reads",
-		PassedReason: fmt.Sprintf("%d reads within their bounds", reads), Missing: "no read followed an acknowledged add",
+		PassedReason: fmt.Sprintf("%d reads within their bounds",
+			reads), Missing: "no read followed an acknowledged add",
 	}
 	if reads > 0 {
 		check.UndecidedReason = undecided

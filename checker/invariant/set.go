@@ -114,7 +114,8 @@ func (c *setCheck) findUnexpectedElements(ops []SetOp) {
 				c.anomalies.Add("unexpected element",
 					op.explainFunc(op.Key, "a read found %s, whose add failed or was not sent", e))
 			} else if seen[e] > adds[e] {
-				c.anomalies.Add("duplicate element", op.explainFunc(op.Key, "a read found %s more often than it was added", e))
+				c.anomalies.Add("duplicate element",
+					op.explainFunc(op.Key, "a read found %s more often than it was added", e))
 			}
 		}
 	}

@@ -80,7 +80,8 @@ func (c *leaseChecker) buildFindings() []checker.Finding {
 	all := []checker.Finding{
 		c.exclusionCheck.finding(anomaly.Check{
 			Name: "exclusive", Main: true, Unit: "leases", Missing: missing,
-			PassedReason: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusionCheck.evidenceCount, c.numRenewals,
+			PassedReason: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)",
+				c.exclusionCheck.evidenceCount, c.numRenewals,
 				formatAttempts(c.numRaces, "races"), formatAttempts(c.numLateReleases, "late releases")),
 		}),
 		c.expiryCheck.finding(anomaly.Check{

@@ -190,7 +190,8 @@ func (c *leaseChecker) Add(op *history.Op) {
 			c.lastAcquireError = strings.Clone(op.Error)
 		}
 		if l.acquired {
-			k.observations = append(k.observations, lockObservation{OpRef: l.acquire, notBefore: op.Call, holder: l, isAcquire: true})
+			k.observations = append(k.observations,
+				lockObservation{OpRef: l.acquire, notBefore: op.Call, holder: l, isAcquire: true})
 		}
 	case Renew:
 		l.lastRequestEnd = max(l.lastRequestEnd, op.Return)
@@ -295,7 +296,8 @@ func (k *lockLog) firstObservationAfterEnd(l *lease) (gone *lockObservation) {
 	if l.firstObservation == nil {
 		return nil
 	}
-	next := sort.Search(len(k.observations), func(i int) bool { return k.observations[i].notBefore > l.firstObservation.Returned })
+	next := sort.Search(len(k.observations),
+		func(i int) bool { return k.observations[i].notBefore > l.firstObservation.Returned })
 	for i := next; i < len(k.observations); i++ {
 		s := &k.observations[i]
 		if gone != nil && s.notBefore > gone.Returned {
@@ -313,7 +315,10 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *lockObservation
 	if l.refused && l.firstObservation != nil {
 		c.exclusionCheck.Add("phantom holder", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s although its acquire was refused", l.name, k.key),
-				[]checker.Step{l.acquire.Step(l.acquire.Returned, "acquire of %s refused", l.name), l.firstObservation.conflictStep()}
+				[]checker.Step{
+					l.acquire.Step(l.acquire.Returned, "acquire of %s refused", l.name),
+					l.firstObservation.conflictStep(),
+				}
 		})
 	}
 	if !l.acquired {
@@ -346,7 +351,8 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *lockObservation
 		return
 	}
 	if c.mayHaveDeposedLeader() && ended >= l.acquire.Sent+ttl {
-		c.exclusionCheck.markUnmonitored(fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal", l.name,
+		c.exclusionCheck.markUnmonitored(fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal",
+			l.name,
 			k.key, quantity.TimeOffset(ended)))
 		return
 	}
@@ -381,8 +387,12 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 	}
 	reportRevival := func(end checker.Step) {
 		c.expiryCheck.Add("lease came back", func() (string, []checker.Step) {
-			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key, quantity.TimeOffset(seen.Sent),
-				quantity.TimeOffset(end.At)), []checker.Step{l.firstObservation.conflictStep(), end, seen.conflictStep()}
+			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key,
+				quantity.TimeOffset(seen.Sent),
+				quantity.TimeOffset(end.At)), []checker.Step{
+				l.firstObservation.conflictStep(), end,
+				seen.conflictStep(),
+			}
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.
@@ -450,7 +460,8 @@ func (l *lease) expired() bool {
 // checkFencingTokens checks that an acquire gets a higher fencing token than all acquires that returned before it was
 // sent.
 func (c *leaseChecker) checkFencingTokens(k *lockLog) {
-	bySent := slices.DeleteFunc(slices.Clone(k.leases), func(l *lease) bool { return !l.acquired || l.fencingToken < 0 })
+	bySent := slices.DeleteFunc(slices.Clone(k.leases),
+		func(l *lease) bool { return !l.acquired || l.fencingToken < 0 })
 	byReturn := slices.SortedFunc(slices.Values(bySent), func(a, b *lease) int {
 		return cmp.Compare(a.acquire.Returned, b.acquire.Returned)
 	})

@@ -106,9 +106,12 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 			s.inspect(2100, 2100, "")
 		}},
 		{"early expiry is allowed during a clock fault", "", fault("clock.offset", 500, 600), func(s *leaseHistory) { s.inspect(1000, 1000, "") }},
-		{"early expiry is not allowed during a process kill", "lease ended early", fault("process.kill", 500, 600), func(s *leaseHistory) {
-			s.inspect(1000, 1000, "")
-		}},
+		{
+			"early expiry is not allowed during a process kill", "lease ended early", fault("process.kill", 500, 600),
+			func(s *leaseHistory) {
+				s.inspect(1000, 1000, "")
+			},
+		},
 		{"refused acquire holds the lock", "phantom holder", nil, func(s *leaseHistory) {
 			checktest.AppendOp(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
 			s.inspect(3100, 3100, "b")
@@ -128,9 +131,12 @@ func TestLeaseCheckerDetectsExclusionExpiryTokenAndRefusalViolations(t *testing.
 			s.inspect(10, 9000, "a")
 			s.inspect(9100, 9100, "")
 		}},
-		{"history ends too soon after a partition", "undecided", fault("net.partition", 1000, 8000), func(s *leaseHistory) {
-			s.inspect(10, 9000, "a")
-		}},
+		{
+			"history ends too soon after a partition", "undecided", fault("net.partition", 1000, 8000),
+			func(s *leaseHistory) {
+				s.inspect(10, 9000, "a")
+			},
+		},
 		{"period without replies delays the expiry", "", nil, func(s *leaseHistory) {
 			s.inspect(10, 1000, "a")
 			s.inspect(5000, 7000, "a")
@@ -232,5 +238,6 @@ func TestGeneratedLeaseHistoriesFailOnlyIfLeasesEndTooEarlyOrTooLate(t *testing.
 }
 
 func BenchmarkLeaseCheck(b *testing.B) {
-	checktest.Benchmark(b, simulateLockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000), newMonitoredChecker, 1_000_000)
+	checktest.Benchmark(b, simulateLockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000),
+		newMonitoredChecker, 1_000_000)
 }

@@ -61,7 +61,10 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 		}
 		c.availabilityCheck.evidenceCount++
 		c.availabilityCheck.Add("free lock refused", func() (string, []checker.Step) {
-			return text, []checker.Step{k.freeLockStep(a.Sent), a.Step(a.Returned, "acquire of %s refused", a.lease.name)}
+			return text, []checker.Step{
+				k.freeLockStep(a.Sent),
+				a.Step(a.Returned, "acquire of %s refused", a.lease.name),
+			}
 		})
 	}
 	// Each single failure may be justified, but a lock that is never granted again must not pass.

@@ -26,7 +26,8 @@ func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testi
 	} {
 		var lock lockLog
 		for _, at := range tt.sentAt {
-			lock.observations = append(lock.observations, lockObservation{OpRef: anomaly.OpRef{Sent: at, Returned: at + 5}, notBefore: at})
+			lock.observations = append(lock.observations,
+				lockObservation{OpRef: anomaly.OpRef{Sent: at, Returned: at + 5}, notBefore: at})
 		}
 		if got := lock.noLeaseFitsAround(refusal, leaseLength); got != tt.want {
 			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)

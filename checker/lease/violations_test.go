@@ -464,7 +464,8 @@ func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 			s.acquire(3000, "b", 6)
 		}, nil},
 		{"grant lacks a TTL", nil, func(s *leaseHistory) {
-			checktest.AppendOp(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{Acquired: true})
+			checktest.AppendOp(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"},
+				Acquisition{Acquired: true})
 		}, []string{`unknown: acquire (op 2) needs a positive "ttl_ms" in its request or reply`}},
 		{"more problems follow the first", nil, func(s *leaseHistory) {
 			addForeignOp(s)

@@ -39,12 +39,14 @@ func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		t.checkLoss(c.queues[key], c.usesAcks)
 	}
 	passed := fmt.Sprintf("%d confirmed messages delivered, %d redeliveries and %d more after a nack or a disconnect; "+
-		"%d messages waited for the drain", t.numConfirmed, t.numRedeliveries, t.numRedeliveriesAfterNack, t.numDeliveredByDrain)
+		"%d messages waited for the drain", t.numConfirmed, t.numRedeliveries, t.numRedeliveriesAfterNack,
+		t.numDeliveredByDrain)
 	passed = strings.NewReplacer(" 1 redeliveries", " 1 redelivery", " 1 messages", " 1 message").Replace(passed)
 	return []checker.Finding{
 		t.lostMessages.Finding(anomaly.Check{
 			Name: "complete", Main: true, N: t.numConfirmed, Unit: "confirmed messages", PassedReason: passed,
-			UndecidedReason: t.undecidedReason, Missing: "no enqueue was confirmed" + anomaly.LastErrorSuffix(c.lastEnqueueError),
+			UndecidedReason: t.undecidedReason, Missing: "no enqueue was confirmed" +
+				anomaly.LastErrorSuffix(c.lastEnqueueError),
 		}),
 		t.phantomMessages.Finding(anomaly.Check{
 			Name: "authentic", N: t.numDeliveries, Unit: "deliveries",

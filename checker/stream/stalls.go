@@ -34,7 +34,10 @@ func (s *streamLog) findCursor(client int, final bool) *readerCursor {
 func (s *streamLog) addBatch(op *history.Op, b fetchedBatch) {
 	cur := s.findCursor(b.client, b.isFinalRead)
 	if cur == nil {
-		cur = &readerCursor{client: b.client, isFinalRead: b.isFinalRead, startOffset: b.requestedOffset, nextOffset: b.requestedOffset, lastAdvance: b.OpRef}
+		cur = &readerCursor{
+			client: b.client, isFinalRead: b.isFinalRead, startOffset: b.requestedOffset,
+			nextOffset: b.requestedOffset, lastAdvance: b.OpRef,
+		}
 		s.cursors = append(s.cursors, cur)
 	}
 	cur.lastRequest = anomaly.NewLatestRequest(op)
@@ -74,7 +77,8 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 		}
 		since := cur.lastAdvance.Returned
 		text := fmt.Sprintf("%s of %s (client %d) stopped at offset %d, and its requests made no progress for %v "+
-			"from %s on%s", reader, s.key, cur.client, cur.nextOffset, cur.lastRequest.Length(since), quantity.TimeOffset(since),
+			"from %s on%s", reader, s.key, cur.client, cur.nextOffset, cur.lastRequest.Length(since),
+			quantity.TimeOffset(since),
 			anomaly.LastErrorSuffix(cur.lastRequest.Error))
 		number, marked := s.markerByClient[cur.client]
 		marker := byValueID[number]

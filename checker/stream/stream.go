@@ -156,7 +156,8 @@ func (c *streamChecker) Add(op *history.Op) {
 			s.deliveries = append(s.deliveries, d)
 		}
 		if !valid && c.malformedReason == "" {
-			c.malformedReason = anomaly.DescribeBadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
+			c.malformedReason = anomaly.DescribeBadReply(op,
+				`"messages", a list of {"offset": INTEGER, "value": STRING}`)
 		}
 		b.end = len(s.deliveries)
 		s.addBatch(op, b)
@@ -230,7 +231,8 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 	}
 	return []checker.Finding{
 		c.lostMessages.Finding(complete),
-		c.duplicateMessages.Finding(ofDeliveries("unique", fmt.Sprintf("no duplicate in %d deliveries", c.numDeliveries))),
+		c.duplicateMessages.Finding(ofDeliveries("unique",
+			fmt.Sprintf("no duplicate in %d deliveries", c.numDeliveries))),
 		c.misorderedMessages.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
 		c.phantomMessages.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
 		c.stalledConsumers.Finding(anomaly.Check{
@@ -293,8 +295,9 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 				m.duplicated = true
 				c.duplicateMessages.Add("duplicate message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m,
-						m.deliveredOffset,
-						d.offset), m.conflictSteps(m.firstBatch.deliveryStep(m, m.deliveredOffset), b.deliveryStep(m, d.offset))
+							m.deliveredOffset,
+							d.offset), m.conflictSteps(m.firstBatch.deliveryStep(m, m.deliveredOffset),
+							b.deliveryStep(m, d.offset))
 				})
 			case m.deliveredOffset == d.offset && (m.lastBatch == b || d.offset < b.requestedOffset):
 				c.duplicateMessages.Add("duplicate delivery", func() (string, []checker.Step) {
@@ -306,7 +309,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 			if d.offset < b.requestedOffset || d.offset < previous.offset {
 				c.misorderedMessages.Add("reordered delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received offset %d after it had passed offset %d", s.key,
-						d.offset, max(b.requestedOffset-1, previous.offset)), []checker.Step{b.deliveryStep(m, d.offset)}
+						d.offset, max(b.requestedOffset-1,
+							previous.offset)), []checker.Step{b.deliveryStep(m, d.offset)}
 				})
 			}
 			m.lastBatch = b
@@ -449,7 +453,9 @@ func (s *streamLog) markBatch(b *fetchedBatch, byValueID map[int64]*publishedMes
 }
 
 // checkSkippedMessages finds the messages that a consumer skipped, except those already reported as lost.
-func (c *streamChecker) checkSkippedMessages(s *streamLog, byValueID map[int64]*publishedMessage, byOffset []*publishedMessage) {
+func (c *streamChecker) checkSkippedMessages(
+	s *streamLog, byValueID map[int64]*publishedMessage, byOffset []*publishedMessage,
+) {
 	for i := range s.batches {
 		b := &s.batches[i]
 		if b.isFinalRead {

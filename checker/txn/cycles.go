@@ -36,7 +36,8 @@ const acyclicComponent = math.MinInt32
 func (a *analysis) findCycles(ctx context.Context) error {
 	s := cycleSearch{analysis: a, component: make([]int32, 2*len(a.graph.head))}
 	follows := map[Level]edgeKind{
-		ReadUncommitted: writeWriteEdge, ReadCommitted: writeReadEdge, SnapshotIsolation: readWriteEdge, Serializable: readWriteEdge, StrictSerializable: realTimeEdge,
+		ReadUncommitted: writeWriteEdge, ReadCommitted: writeReadEdge, SnapshotIsolation: readWriteEdge,
+		Serializable: readWriteEdge, StrictSerializable: realTimeEdge,
 	}
 	for _, level := range slices.Backward(history.IsolationLevels) {
 		s.maxKind = follows[level]
@@ -185,7 +186,8 @@ func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 			if int(e.to) < len(s.txns) {
 				next.length++
 			}
-			if s.visitedInRound[to] != s.searchRound && s.component[to] == s.component[2*start] && int(next.length) <= limit {
+			if s.visitedInRound[to] != s.searchRound && s.component[to] == s.component[2*start] &&
+				int(next.length) <= limit {
 				s.visitedInRound[to] = s.searchRound
 				s.queue = appendGrow(s.queue, next)
 			}

@@ -69,7 +69,8 @@ func (d *payloadDecoder) unmarshal(op *checker.Operation) (problem string) {
 	}
 	var reply Reply
 	if err := op.Data.Decode(nil, &reply); err != nil || len(reply.Reads) != len(reads) {
-		return anomaly.DescribeBadReply(op, fmt.Sprintf(`"reads" with a list of integers for each of %d reads`, len(reads)))
+		return anomaly.DescribeBadReply(op, fmt.Sprintf(`"reads" with a list of integers for each of %d reads`,
+			len(reads)))
 	}
 	for i, step := range reads {
 		d.steps[step].List = reply.Reads[i]

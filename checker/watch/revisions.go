@@ -212,8 +212,9 @@ func (r *revisionChecker) finding() checker.Finding {
 		passed += fmt.Sprintf(", %d range reads", r.numRanges)
 	}
 	c := anomaly.Check{
-		Name: "revisions", Main: true, N: r.numWithRevision, Unit: "replies with a revision", PassedReason: passed + ")",
-		Missing: "no reply had a revision",
+		Name: "revisions", Main: true, N: r.numWithRevision, Unit: "replies with a revision",
+		PassedReason: passed + ")",
+		Missing:      "no reply had a revision",
 	}
 	if r.malformedErr != nil {
 		return anomaly.MalformedFinding(c.Name, r.malformedErr.Error())

@@ -57,7 +57,8 @@ func (c *watchChecker) checkStalls() {
 // firstUndelivered returns the first change up to the target revision that watch w had not passed when it ended, or
 // nil.
 func (c *watchChecker) firstUndelivered(w *openWatch) *keyChange {
-	for i := firstChangeIndex(c.changeLog, w.nextRevision); i < len(c.changeLog) && c.changeLog[i].Revision <= c.targetRevision; i++ {
+	for i := firstChangeIndex(c.changeLog, w.nextRevision); i < len(c.changeLog) &&
+		c.changeLog[i].Revision <= c.targetRevision; i++ {
 		if w.matchesKey(c.changeLog[i].Key) {
 			return &c.changeLog[i]
 		}
@@ -69,7 +70,8 @@ func (c *watchChecker) firstUndelivered(w *openWatch) *keyChange {
 func (c *watchChecker) checkSilence(w *openWatch) {
 	since := max(w.openedAt, w.advancedAt)
 	proven := c.markerWrite != nil && w.lastIdleRequest.ProvesStallSince(max(since, c.markerWrite.end))
-	suspect := c.markerWrite == nil && c.opt.AllCuts && w.lastIdleRequest.Sent-since >= suspiciousSilenceNs && w.wasReplaced &&
+	suspect := c.markerWrite == nil && c.opt.AllCuts && w.lastIdleRequest.Sent-since >= suspiciousSilenceNs &&
+		w.wasReplaced &&
 		(w.role == payload.RoleLive || w.role == payload.RoleSlow)
 	if w.hasAnomaly || (!proven && !suspect) {
 		return
@@ -85,7 +87,8 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 		c.explainedSilences = append(c.explainedSilences, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(),
 			text, cut.Fault))
 	case proven && c.opt.AllCuts:
-		c.reportAnomaly("stalled watch", w, text, w.lastAdvanceStep(), pending.write.conflictStep(), c.markerWrite.conflictStep(),
+		c.reportAnomaly("stalled watch", w, text, w.lastAdvanceStep(), pending.write.conflictStep(),
+			c.markerWrite.conflictStep(),
 			w.lastIdleRequest.Step(w.lastIdleRequest.Returned, "client %d still received no event", w.client))
 	default:
 		c.undecidedReason = cmp.Or(c.undecidedReason, w.name()+" "+text)
@@ -129,7 +132,8 @@ func (c *watchChecker) stalledBefore(w *openWatch, pending *keyChange, t int64) 
 func (c *watchChecker) checkReachedTarget(owner *watcher) {
 	failure := anomaly.LastErrorSuffix(owner.lastRequest.Error)
 	if len(owner.watches) == 0 {
-		c.undecidedReason = cmp.Or(c.undecidedReason, fmt.Sprintf("client %d could open no watch%s", owner.client, failure))
+		c.undecidedReason = cmp.Or(c.undecidedReason,
+			fmt.Sprintf("client %d could open no watch%s", owner.client, failure))
 		return
 	}
 	w := owner.watches[len(owner.watches)-1]
@@ -138,12 +142,14 @@ func (c *watchChecker) checkReachedTarget(owner *watcher) {
 		return
 	}
 	since := owner.lastProgressTime()
-	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.nextRevision-1,
+	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s",
+		w.nextRevision-1,
 		c.targetRevision, owner.lastRequest.Length(since), failure)
 	// A store that refuses the watch may only be short of connections. A store that accepts it must deliver the events.
 	switch waited := c.markerWrite != nil && owner.lastRequest.ProvesStallSince(max(since, c.markerWrite.end)); {
 	case waited && w.calledAt > c.markerWrite.end:
-		c.reportAnomaly("stalled watch", w, text, pending.write.conflictStep(), c.markerWrite.conflictStep(), w.stepBefore(0),
+		c.reportAnomaly("stalled watch", w, text, pending.write.conflictStep(), c.markerWrite.conflictStep(),
+			w.stepBefore(0),
 			owner.lastRequest.Step(owner.lastRequest.Returned, "client %d gave up", w.client))
 	case waited || (owner.role != payload.RolePast && owner.role != payload.RoleFuture):
 		c.undecidedReason = cmp.Or(c.undecidedReason, w.name()+" "+text)
@@ -163,7 +169,8 @@ func (wr *watcher) lastProgressTime() (at int64) {
 
 // lastAdvanceStep returns the step that describes the response after which the watch made no progress.
 func (w *openWatch) lastAdvanceStep() checker.Step {
-	return w.stepBefore(1 + slices.IndexFunc(w.responses, func(r pollResponse) bool { return r.returnedAt == w.advancedAt }))
+	return w.stepBefore(1 + slices.IndexFunc(w.responses,
+		func(r pollResponse) bool { return r.returnedAt == w.advancedAt }))
 }
 
 // caveats returns the remarks to append to the reason of a passed check.

@@ -280,8 +280,9 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	}
 	watch := c.watchAnomalies.Finding(anomaly.Check{
 		Name: "watch", Main: true, N: events, Unit: "events", UndecidedReason: c.undecidedReason,
-		PassedReason: fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches), c.caveats()),
-		Missing:      fmt.Sprintf("%d watches received no event", len(c.watches)),
+		PassedReason: fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches),
+			c.caveats()),
+		Missing: fmt.Sprintf("%d watches received no event", len(c.watches)),
 	})
 	return []checker.Finding{revisions, watch}, ctx.Err()
 }
@@ -332,8 +333,9 @@ func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
 			rest = rest[n:]
 		}
 		if r.progressRevision > 0 && r.progressRevision < w.nextRevision-1 {
-			c.reportAnomaly("progress went back", w, fmt.Sprintf("was notified of progress %d when it needed revision %d next",
-				r.progressRevision, w.nextRevision), w.stepBefore(i), w.responseStep(r))
+			c.reportAnomaly("progress went back", w,
+				fmt.Sprintf("was notified of progress %d when it needed revision %d next",
+					r.progressRevision, w.nextRevision), w.stepBefore(i), w.responseStep(r))
 			return
 		}
 		if r.progressRevision > 0 && !advancePast(i, r.progressRevision, nil) {
@@ -393,9 +395,11 @@ func (c *watchChecker) reportOldEvent(w *openWatch, i, n int) {
 	case e.Revision < w.startRevision:
 		c.reportAnomaly("event before the start", w, "received "+describeEvent(e), w.stepBefore(0), w.responseStep(r))
 	case first != r || slices.Contains(r.events[:n], e):
-		c.reportAnomaly("duplicate event", w, "received "+describeEvent(e)+" twice", w.responseStep(first), w.stepBefore(i), w.responseStep(r))
+		c.reportAnomaly("duplicate event", w, "received "+describeEvent(e)+" twice", w.responseStep(first),
+			w.stepBefore(i), w.responseStep(r))
 	default:
-		c.reportAnomaly("event out of order", w, fmt.Sprintf("received %s after revision %d", describeEvent(e), w.nextRevision-1),
+		c.reportAnomaly("event out of order", w, fmt.Sprintf("received %s after revision %d", describeEvent(e),
+			w.nextRevision-1),
 			w.stepBefore(i), w.responseStep(r))
 	}
 }
@@ -407,7 +411,8 @@ func (c *watchChecker) falseCompactionReason(r *pollResponse, needed int64) stri
 	case r.compactedRevision == 0:
 	case r.compactedRevision <= needed:
 		return fmt.Sprintf("it needed only revisions from %d on", needed)
-	case !c.opt.SoleCompactor, acknowledged && at <= r.returnedAt, len(c.unknownCompactionCalls) > 0 && c.unknownCompactionCalls[0] <= r.returnedAt:
+	case !c.opt.SoleCompactor, acknowledged && at <= r.returnedAt, len(c.unknownCompactionCalls) > 0 &&
+		c.unknownCompactionCalls[0] <= r.returnedAt:
 	default:
 		return "no client had requested that compaction"
 	}

@@ -48,7 +48,8 @@ func newComparetestCommand() *cobra.Command {
 	f.StringVar(&opt.Risk, "risk", "0.2%", "as for brownout compare")
 	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "as for brownout compare")
 	f.IntVar(&opt.wantedPairs, "times", 0, "number of pairs that the log should hold; missing ones are run")
-	f.StringVar(&opt.logFile, "log", "out/comparetest.jsonl", "file that keeps the pairs' metrics; their runs are deleted")
+	f.StringVar(&opt.logFile, "log", "out/comparetest.jsonl",
+		"file that keeps the pairs' metrics; their runs are deleted")
 	return cmd
 }
 
@@ -180,7 +181,8 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 	var found stats.Ratio
 	for _, answers := range all {
 		found.Add(slices.ContainsFunc(answers, func(a compare.Answer) bool {
-			return slices.Contains([]compare.Finding{compare.Increased, compare.Decreased, compare.GateFailed}, a.Finding)
+			return slices.Contains([]compare.Finding{compare.Increased, compare.Decreased, compare.GateFailed},
+				a.Finding)
 		}))
 	}
 	_, err := fmt.Fprintf(w, "  a difference was found in %s\n", found)

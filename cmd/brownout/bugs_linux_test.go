@@ -41,7 +41,8 @@ var plantedBugs = []struct {
 	{"stale-term-accepted", []string{"hang", "lost acknowledged write", "lost append", "diverging appends", "stale read"}},
 }
 
-// reportedFailureLabels returns the distinct names of the failures that a run reported, such as "stale read" or "crash".
+// reportedFailureLabels returns the distinct names of the failures that a run reported, such as "stale read" or
+// "crash".
 func reportedFailureLabels(res run.Result) (out []string) {
 	add := func(label string) {
 		if !slices.Contains(out, label) {
@@ -92,7 +93,8 @@ func TestPlantedBugsAreDetectedByTheirScenarios(t *testing.T) {
 				if res, _ := runBugScenario(t, bug.name, "--set", "target.config.bug=none"); res.Verdict == run.Pass {
 					passed++
 				} else {
-					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, reportedFailureLabels(res), res.Why)
+					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict,
+						reportedFailureLabels(res), res.Why)
 				}
 			}
 			fmt.Fprintf(table, "%s\tbug-%s\t%s\t%s\t%s\t%.1f s\t%d of %d\n", bug.name, bug.name,
@@ -118,8 +120,9 @@ func formatDetectionTime(res run.Result) string {
 func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
 	t.Helper()
 	began := time.Now()
-	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"},
-		args...)...)
+	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(),
+		append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"},
+			args...)...)
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)

@@ -44,8 +44,9 @@ Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did n
 	}
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
-	f.DurationVar(&opt.TimeLimit, "for", 0, "search time, not counting reproducing; spare time repeats the crash points at "+
-		"later calls (default: until each was tried once)")
+	f.DurationVar(&opt.TimeLimit, "for", 0,
+		"search time, not counting reproducing; spare time repeats the crash points at "+
+			"later calls (default: until each was tried once)")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the recording run and exit")
 	return cmd
@@ -104,7 +105,10 @@ func (s *faultSearch) operatorActions() (all []hunt.Fault, err error) {
 		return crashtest.DefaultMaintenanceActions(s.isValidTimeline), err
 	}
 	for i, a := range s.baseScenario.Timeline.Actions {
-		all = append(all, hunt.Fault{At: a.At, For: cmp.Or(a.For, plan.DefaultActionDuration), Kind: a.Kind, Params: params[i]})
+		all = append(all, hunt.Fault{
+			At: a.At, For: cmp.Or(a.For, plan.DefaultActionDuration), Kind: a.Kind,
+			Params: params[i],
+		})
 	}
 	slices.SortStableFunc(all, func(a, b hunt.Fault) int { return cmp.Compare(a.At, b.At) })
 	for i := range slices.Backward(all) {

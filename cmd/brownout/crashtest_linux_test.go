@@ -16,7 +16,8 @@ func TestCrashtestCommandRecordsFileOperationsAndInjectsOneCrash(t *testing.T) {
 	stdout, stderr, code := runBrownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",
 		"--set", "workload.load.rate=100/s", "-o", "json")
 	var got crashtest.Report
-	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 || len(got.Found)+len(got.FailedRecoveries) > 0 {
+	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 ||
+		len(got.Found)+len(got.FailedRecoveries) > 0 {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
 	syncs := map[crashtest.Phase]bool{}
@@ -24,7 +25,8 @@ func TestCrashtestCommandRecordsFileOperationsAndInjectsOneCrash(t *testing.T) {
 		syncs[k.Phase] = syncs[k.Phase] || k.Op == "fsync"
 	}
 	fired := got.PointsTested + got.Coverage.PointsUnverified // on a busy host, a fault may be injected but not verified
-	if !syncs[crashtest.PhaseLoad] || !syncs[crashtest.PhaseRecovery] || !syncs[crashtest.PhaseFirstStart] || fired != 1 {
+	if !syncs[crashtest.PhaseLoad] || !syncs[crashtest.PhaseRecovery] || !syncs[crashtest.PhaseFirstStart] ||
+		fired != 1 {
 		t.Errorf("phases with an fsync: %v; %d points fired; %s", syncs, fired, got.Coverage)
 	}
 }

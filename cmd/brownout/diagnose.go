@@ -124,7 +124,8 @@ the observation early and prints the diagnosis.`,
 	f.BoolVar(&opt.blackbox, "blackbox", false, "ignore the target's own metrics and traces")
 	f.BoolVar(&live, "live", false, "diagnose a running cluster continuously (root)")
 	f.BoolVar(&opt.once, "once", false, "with --live: exit after the first diagnosis")
-	f.DurationVar(&opt.duration, "for", 0, "observation time (default: 10s with --pid or --cgroup, no limit with --live)")
+	f.DurationVar(&opt.duration, "for", 0,
+		"observation time (default: 10s with --pid or --cgroup, no limit with --live)")
 	f.StringArrayVar(&pids, "pid", nil, "ids of running processes to diagnose, each with its threads and children")
 	f.StringArrayVar(&cgroups, "cgroup", nil, "cgroups to diagnose: paths, systemd units or container ids")
 	return cmd

@@ -39,7 +39,8 @@ func codeBlocks(t *testing.T, name, language string) (all []string) {
 
 var (
 	inlineCodePattern = regexp.MustCompile("`([^`]+)`")
-	// brownoutCallPattern captures the arguments of a brownout command, up to a comment, a description or a shell operator.
+	// brownoutCallPattern captures the arguments of a brownout command, up to a comment, a description or a shell
+	// operator.
 	brownoutCallPattern = regexp.MustCompile(`(?:^|[\s/])brownout ([a-z].*?)(?:$|  | [|>#/] |;|&&|\|\|)`)
 	scenarioNamePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 )

@@ -117,7 +117,8 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	if slower != 1 {
 		t.Errorf("%d summaries of writes while the disk was slow", slower)
 	}
-	out, stderr, code := runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "--during", "disk.delay", "--kind", "put")
+	out, stderr, code := runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "--during", "disk.delay",
+		"--kind", "put")
 	for _, words := range []string{
 		"2 of 3 nodes had the entry, which is a quorum", "fsync",
 		"during fault, f1 disk.delay",

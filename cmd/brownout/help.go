@@ -53,7 +53,8 @@ func addCommands(root *cobra.Command) {
 		newDiagnoseCommand(), newTraceCommand(), newExportCommand())
 	add("Experiment", newCompareCommand(), newWhatifCommand(), newSweepCommand(), newMergeCommand(), newHuntCommand(),
 		newCrashtestCommand())
-	add("Long-running cluster", newUpCommand(), newFaultCommand(), newEnterCommand(), newProbeCommand(), newPcapCommand(),
+	add("Long-running cluster", newUpCommand(), newFaultCommand(), newEnterCommand(), newProbeCommand(),
+		newPcapCommand(),
 		newDownCommand())
 	add("Host", newDoctorCommand(), newCalibrateCommand(), newTargetCommand(), newCleanCommand())
 	root.AddCommand(newSchemaCommand(), newManCommand(), newVersionCommand())

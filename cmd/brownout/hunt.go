@@ -46,7 +46,8 @@ Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the 
 	}
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
-	f.DurationVar(&opt.TimeLimit, "for", 30*time.Minute, "time limit of the search, not counting reproducing and shrinking")
+	f.DurationVar(&opt.TimeLimit, "for", 30*time.Minute,
+		"time limit of the search, not counting reproducing and shrinking")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
@@ -143,7 +144,10 @@ func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 		return run.Result{}, err
 	}
 	p.Search = r.Limits()
-	opt := runner.Options{Plan: p, Source: source, LocateError: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
+	opt := runner.Options{
+		Plan: p, Source: source, LocateError: scenarios.Locate, Dir: r.Dir,
+		ID: runner.NewID(p.Scenario),
+	}
 	opt.StopOnViolation = true
 	opt.MinimalTelemetry = !r.Again
 	opt.Trials = r.Trials

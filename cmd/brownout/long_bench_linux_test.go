@@ -59,8 +59,8 @@ func BenchmarkLongRun(b *testing.B) {
 	})
 }
 
-// recordLongRun runs longScenario for the given total length. It returns the working directory, the number of operations
-// and the peak memory in MB.
+// recordLongRun runs longScenario for the given total length. It returns the working directory, the number of
+// operations and the peak memory in MB.
 func recordLongRun(b *testing.B, length time.Duration) (dir string, ops int, peak float64) {
 	dir = b.TempDir()
 	scenario := fmt.Appendf(nil, longScenario, (length / 3).Round(time.Millisecond))

@@ -136,8 +136,8 @@ func (f resourceSet) addedSince(before resourceSet) []string {
 	return out
 }
 
-// awaitHostCleanup polls until the host has no resources beyond those in before. It returns the resources that remain after
-// waitTimeout.
+// awaitHostCleanup polls until the host has no resources beyond those in before. It returns the resources that remain
+// after waitTimeout.
 func awaitHostCleanup(t *testing.T, before resourceSet) []string {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)

@@ -266,7 +266,8 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep b
 	lines := newProgressPrinter(o, label)
 	var printed *run.Result
 	opt := runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation, KeepData: keep,
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation,
+		KeepData: keep,
 		NoStacks: l.noStacks,
 		Event:    lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
 		OnExecutionEnded: func() {

@@ -87,7 +87,8 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"did not take effect as requested.*( expected 30ms|undone by another program)",
 		},
 		{
-			"network: tc filters of a partition removed", "net.partition: {isolate: n3}", "", midFault, saboteur.removeFilters,
+			"network: tc filters of a partition removed", "net.partition: {isolate: n3}", "", midFault,
+			saboteur.removeFilters,
 			"did not take effect as requested.* probes arrived",
 		},
 		// The fault is reverted when it is nearly over, so the probes' measurements alone would not reveal the
@@ -102,7 +103,8 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"undone .*n1's CPU quota is now: no limit",
 		},
 		{
-			"cpu: freezer-based quota defeated by thawing the node", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
+			"cpu: freezer-based quota defeated by thawing the node",
+			"cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
 			"6s", midFault, saboteur.keepNodeThawed,
 			"undone .*n1 used|did not take effect as requested.*above the quota of 5%",
 		},
@@ -122,15 +124,18 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			return p.writeNodeCgroup("cpuset.cpus", string(bytes.TrimSpace(all)))
 		}, "undone .*n1 may run on CPUs"},
 		{
-			"disk: slow file system bypassed with a bind mount", "disk.delay: {on: n1, op: open, add: 20ms}", "5s", midFault, saboteur.bypassSlowfs,
+			"disk: slow file system bypassed with a bind mount", "disk.delay: {on: n1, op: open, add: 20ms}", "5s",
+			midFault, saboteur.bypassSlowfs,
 			"undone .*n1's data changed to ",
 		},
 		{
-			"disk: tmpfs mounted over the data directory", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified,
+			"disk: tmpfs mounted over the data directory", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s",
+			onceVerified,
 			func(p saboteur) error { return p.mountTmpfs("/data") }, "undone .*n1's data changed to tmpfs",
 		},
 		{
-			"disk: tmpfs mounted over the WAL before the fault", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", beforeFault,
+			"disk: tmpfs mounted over the WAL before the fault", "disk.delay: {on: n1, op: fsync, add: 5ms}", "",
+			beforeFault,
 			func(p saboteur) error { return p.mountTmpfs("/data/wal") },
 			"undone .*another mount: tmpfs .* at /data/wal",
 		},
@@ -153,7 +158,8 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"undone .*helper process [0-9]+ is stopped",
 		},
 		{
-			"allocation stalls: memory limit removed repeatedly", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", onceVerified,
+			"allocation stalls: memory limit removed repeatedly", "memory.stall: {on: n1, length: 200ms, every: 500ms}",
+			"5s", onceVerified,
 			saboteur.keepMemoryUnlimited,
 			"undone .*no allocation stall in",
 		},
@@ -163,7 +169,8 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"did not take effect as requested: n1: no full stop of at least half the requested 2s",
 		},
 		{
-			"gc: pauses prevented by hiding the admin socket", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", onceVerified,
+			"gc: pauses prevented by hiding the admin socket", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s",
+			onceVerified,
 			saboteur.hideAdminSocket,
 			"undone .*n1 did not pause for|did not take effect as requested.*no admin socket",
 		},
@@ -171,11 +178,14 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"gc: heap ballast released", "gc.storm: {on: n1, heap: 32MiB}", "5s", onceVerified,
 			func(p saboteur) error { return p.postAdmin("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline",
 		},
-		{"process: kill delayed by freezing the node", "process.kill: {on: n1}", "", beforeFault, func(p saboteur) error {
-			time.AfterFunc(4*time.Second, func() { _ = p.writeNodeCgroup("freezer.state", "THAWED") })
-			return p.writeNodeCgroup("freezer.state", "FROZEN")
-		}, "did not take effect as requested|could not be verified|was not verified as healed|no " +
-			"operation was in flight"},
+		{
+			"process: kill delayed by freezing the node", "process.kill: {on: n1}", "", beforeFault,
+			func(p saboteur) error {
+				time.AfterFunc(4*time.Second, func() { _ = p.writeNodeCgroup("freezer.state", "THAWED") })
+				return p.writeNodeCgroup("freezer.state", "FROZEN")
+			}, "did not take effect as requested|could not be verified|was not verified as healed|no " +
+				"operation was in flight",
+		},
 		{
 			"power: node restarted early by another program", "power.loss: {on: n1}", "4s", beforeFault,
 			func(p saboteur) error { return p.restartNodeAfterExit(func(int) error { return nil }) },
@@ -250,7 +260,8 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 			return p.pauseLinkEmulator(func() error { return p.floodUDP(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
 		{
-			"killed while two other nodes are partitioned", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
+			"killed while two other nodes are partitioned",
+			fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
 			"expect:\n", func(p saboteur) error {
 				return p.killByArg("_wire")
 			}, 0, "the testbed failed: the wire ended",

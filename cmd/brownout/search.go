@@ -52,7 +52,8 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.StringVar(&opt.Dir, "out", "", "output directory; an existing one is resumed (default "+cmd.Name()+"s/TIME)")
 	f.BoolVar(&opt.ContinueAfterFinding, "collect", false, "continue after a violation and report each distinct one")
-	f.DurationVar(&opt.ShrinkTimeout, "shrink", opt.ShrinkTimeout, "time limit for shrinking a plan; 0 disables shrinking")
+	f.DurationVar(&opt.ShrinkTimeout, "shrink", opt.ShrinkTimeout,
+		"time limit for shrinking a plan; 0 disables shrinking")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
@@ -118,17 +119,20 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 		return nil, &usageError{err}
 	}
 	live := newProgressPrinter(o, "")
-	s := &faultSearch{baseScenario: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
-		Options: opt.Options, Command: command, From: filepath.Dir(file),
-		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-		Like:     hunt.NewBaseCase(p, opt.recoverTimeout), NotChecked: hunt.DescribeUnchecked(p),
-		Files:  possibleRelativePaths(base),
-		Status: live.setStatus, Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
-		Log: func(after time.Duration, line string) {
-			live.clearStatus()
-			fmt.Fprintln(o.errOut, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.errOutWidth))
+	s := &faultSearch{
+		baseScenario: base, plan: p, source: source, hostSupports: func(string) bool { return true },
+		Lab: hunt.Lab{
+			Options: opt.Options, Command: command, From: filepath.Dir(file),
+			Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
+			Like:     hunt.NewBaseCase(p, opt.recoverTimeout), NotChecked: hunt.DescribeUnchecked(p),
+			Files:  possibleRelativePaths(base),
+			Status: live.setStatus, Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
+			Log: func(after time.Duration, line string) {
+				live.clearStatus()
+				fmt.Fprintln(o.errOut, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.errOutWidth))
+			},
 		},
-	}}
+	}
 	s.Testbed = searchTestbed{o, file, opt.overrides, &s.series}
 	// Hash the Docker Compose files too, so that a search cannot resume with different services.
 	if c := base.Target.Compose; c != nil {
@@ -258,8 +262,8 @@ func (s *faultSearch) execute(ctx context.Context, o *output, search func() (sea
 	return err
 }
 
-// checkOutputDir rejects an output directory that holds another command's results, or unrelated files that the search would
-// overwrite.
+// checkOutputDir rejects an output directory that holds another command's results, or unrelated files that the search
+// would overwrite.
 func (s *faultSearch) checkOutputDir() error {
 	entries, err := os.ReadDir(s.Dir)
 	has := func(names ...string) bool {

@@ -77,8 +77,8 @@ func announceInterrupt(sig os.Signal) {
 	fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
 }
 
-// awaitAbort returns at the first signal that arrives after duplicateSignalWindow. SIGHUP never counts, because it only means
-// that the terminal has closed.
+// awaitAbort returns at the first signal that arrives after duplicateSignalWindow. SIGHUP never counts, because it only
+// means that the terminal has closed.
 func awaitAbort(signals <-chan os.Signal) {
 	first := time.Now()
 	for sig := range signals {

@@ -118,7 +118,8 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
 		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
-		Status: live.showLoad, OnExecutionEnded: live.clearStatus, Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", err) },
+		Status: live.showLoad, OnExecutionEnded: live.clearStatus,
+		Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", err) },
 	})
 	if _, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
@@ -166,7 +167,8 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 	switch {
 	case len(r.Violations) > 0:
 		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
-		fmt.Fprintf(o.errOut, "brownout: the store violated a guarantee: brownout show %s\n", escape.SingleLine(first.Dir()))
+		fmt.Fprintf(o.errOut, "brownout: the store violated a guarantee: brownout show %s\n",
+			escape.SingleLine(first.Dir()))
 		return &silentError{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
 		fmt.Fprintf(o.errOut, "brownout: no valid trial for: %s\n", escape.SingleLine(strings.Join(r.Missing, "; ")))

@@ -81,7 +81,10 @@ func listTargets(o *output) error {
 	rows := []targetRow{}
 	for _, d := range target.Defs {
 		if r := d.Recipe; r != nil {
-			rows = append(rows, targetRow{r.Name, r.KnownVersions, append([]install.Program{}, install.ListBuilt(r.Name)...)})
+			rows = append(rows, targetRow{
+				r.Name, r.KnownVersions,
+				append([]install.Program{}, install.ListBuilt(r.Name)...),
+			})
 		}
 	}
 	if o.json {

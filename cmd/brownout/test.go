@@ -173,7 +173,8 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		}
 	}
 	runs := suite.Runner{
-		OutDir: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun, OnRunEnd: t.reportOutcome,
+		OutDir: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun,
+		OnRunEnd: t.reportOutcome,
 	}
 	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))

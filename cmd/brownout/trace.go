@@ -54,14 +54,16 @@ the time an operation was due until its response, so they add up to its latency.
 	}
 	f := cmd.Flags()
 	addClusterFlag(cmd, &opt.cluster)
-	f.StringVar(&opt.liveCommand, "live", "", `command to send to a running cluster and trace: "SET key1 value1" (root)`)
+	f.StringVar(&opt.liveCommand, "live", "",
+		`command to send to a running cluster and trace: "SET key1 value1" (root)`)
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text, json, perfetto or otlp")
 	f.StringVar(&opt.collectorURL, "to", "", "URL of an OpenTelemetry collector (OTLP/HTTP) to send the trace to")
 	f.Int64Var(&opt.selection.Op, "op", -1, "id of the operation to trace")
 	f.IntVar(&opt.selection.Slowest, "slowest", 0, "number of slowest operations to trace")
 	f.BoolVar(&opt.median, "median", false, "trace the operation with the median latency")
 	f.StringVar(&opt.selection.Kind, "kind", "", "operation kind to select: put, get, cas, append or delete")
-	f.StringVar(&opt.selection.Phase, "during", "", "phase or fault to select operations from: baseline, f1, disk.delay")
+	f.StringVar(&opt.selection.Phase, "during", "",
+		"phase or fault to select operations from: baseline, f1, disk.delay")
 	return cmd
 }
 

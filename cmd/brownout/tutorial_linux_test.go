@@ -95,8 +95,8 @@ func TestExclusiveTutorialCommandsGiveTheDocumentedResults(t *testing.T) {
 	checkTraceExports(t, dir, latest, begun, time.Now())
 }
 
-// runTutorialScenario executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that "brownout
-// check" reproduces the verdict.
+// runTutorialScenario executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that
+// "brownout check" reproduces the verdict.
 func runTutorialScenario(t *testing.T, dir string, args []string) (res run.Result) {
 	t.Helper()
 	for _, set := range []string{

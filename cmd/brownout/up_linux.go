@@ -38,11 +38,13 @@ func runUp(ctx context.Context, file string, opt upOptions) error {
 		return err
 	}
 	so := livecluster.StartOptions{
-		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.readyTimeout, Blind: !opt.collectTelemetry,
+		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.readyTimeout,
+		Blind:    !opt.collectTelemetry,
 		Progress: o.errOut,
 	}
 	if opt.foreground {
-		return reportStartFailure(livecluster.ServeForeground(ctx, so, func() { _ = printClusterInfo(ctx, o, so.Short) }),
+		return reportStartFailure(livecluster.ServeForeground(ctx, so,
+			func() { _ = printClusterInfo(ctx, o, so.Short) }),
 			dir)
 	}
 	if err := livecluster.StartServer(ctx, so); err != nil {
@@ -96,7 +98,10 @@ func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
 	ids, _ := livecluster.RunningClusterIDs() // if the list of sockets is unreadable, no cluster can be running
 	for _, id := range ids {
-		row := runRow{Run: id, Scenario: runningClusterStatus, Verdict: runningClusterStatus, Why: "belongs to another user"}
+		row := runRow{
+			Run: id, Scenario: runningClusterStatus, Verdict: runningClusterStatus,
+			Why: "belongs to another user",
+		}
 		if r, err := livecluster.Connect(id); err == nil {
 			if info, err := r.Info(ctx); err == nil {
 				row.Run = filepath.Base(info.Dir)

@@ -121,11 +121,13 @@ func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 		}
 	}
 	await("none", func(d run.Diagnosis) bool { return d.Answer == run.AnswerNoSlowdown })
-	if _, stderr, code := c.runBrownout(t, "fault", "add", "disk.delay", "on=leader", "op=fsync", "add=20ms"); code != 0 {
+	if _, stderr, code := c.runBrownout(t, "fault", "add", "disk.delay", "on=leader", "op=fsync",
+		"add=20ms"); code != 0 {
 		t.Errorf("fault add: exit %d %s", code, stderr)
 	}
 	await("disk on the leader", func(d run.Diagnosis) bool {
-		return d.Answer == run.AnswerSingleCause && d.Suspects[0].Culprit == run.CulpritDisk && d.Suspects[0].Role == "leader"
+		return d.Answer == run.AnswerSingleCause && d.Suspects[0].Culprit == run.CulpritDisk &&
+			d.Suspects[0].Role == "leader"
 	})
 	_ = cmd.Process.Signal(syscall.SIGINT)
 	if err := cmd.Wait(); err != nil {

@@ -78,8 +78,8 @@ func rewordFlagError(cmd *cobra.Command, args []string, err error) error {
 	return usageErrorWithHint("unknown flag: "+flag, help)
 }
 
-// suggestFlagCorrection returns a suggested replacement for an unknown flag and the arguments after it, or nil if it has no
-// suggestion.
+// suggestFlagCorrection returns a suggested replacement for an unknown flag and the arguments after it, or nil if it
+// has no suggestion.
 func suggestFlagCorrection(cmd *cobra.Command, arg string, after []string) []string {
 	name, value, attached := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	renamed := func(flag string) []string {

@@ -43,7 +43,8 @@ type liveView struct {
 // newLiveView returns the full-screen display for a run. It reads keys from the terminal in and draws on out.
 func newLiveView(p *plan.Plan, label string, lines *progressPrinter, in, out *os.File) *liveView {
 	v := &liveView{
-		model: tui.New(p, label), progress: lines, healRequests: make(chan struct{}, 1), holdRequests: make(chan struct{}, 1),
+		model: tui.New(p, label), progress: lines, healRequests: make(chan struct{},
+			1), holdRequests: make(chan struct{}, 1),
 		terminalRestored: make(chan struct{}),
 	}
 	v.program = tea.NewProgram(&teaModel{liveView: v},

@@ -102,9 +102,10 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 	live := newProgressPrinter(o, "")
 	outcome := runner.Run(ctx, runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: true, NoStacks: true,
-		LocateError: scenarios.Locate, Status: live.showLoad, OnExecutionEnded: func() { live.startBuffering(); live.stopBuffering() },
-		Warn:  func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
-		Event: func(e run.Event) { live.printEvent(whatif.ProgressEvent(w, e)) },
+		LocateError: scenarios.Locate, Status: live.showLoad,
+		OnExecutionEnded: func() { live.startBuffering(); live.stopBuffering() },
+		Warn:             func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
+		Event:            func(e run.Event) { live.printEvent(whatif.ProgressEvent(w, e)) },
 	})
 	if outcome.Result.Schema == "" {
 		return outcome.Err

@@ -11,8 +11,8 @@ import (
 // minColumnWidth is the minimum width of a wrapped column.
 const minColumnWidth = 20
 
-// columnGapPattern matches the text that precedes a column: two or more spaces, or a ten-character heading and the spaces
-// after it.
+// columnGapPattern matches the text that precedes a column: two or more spaces, or a ten-character heading and the
+// spaces after it.
 var columnGapPattern = regexp.MustCompile(`^[A-Z][a-z ]{9} +| {2,}`)
 
 // wrapRows wraps each row of a report under its last column. Commands stay on one line, so that they can be copied.

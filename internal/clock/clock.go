@@ -23,8 +23,8 @@ func NewWithZero(zero int64) Clock {
 // MonotonicNow reads CLOCK_MONOTONIC in ns.
 func MonotonicNow() int64 { _, raw := readClocks(); return raw }
 
-// Zero returns the raw CLOCK_MONOTONIC reading of the run's time zero. Another process can pass it to [NewWithZero] to get the
-// same clock.
+// Zero returns the raw CLOCK_MONOTONIC reading of the run's time zero. Another process can pass it to [NewWithZero] to
+// get the same clock.
 func (c Clock) Zero() int64 { return c.rawZero }
 
 // Now returns the time since the run's time zero. The result is negative before time zero.

@@ -61,7 +61,8 @@ func appendEscapedRune(b []byte, r rune) []byte {
 
 var lineEscaper = strings.NewReplacer("\n", `\n`, "\t", " ")
 
-// SingleLine escapes text that is printed as part of one line on a terminal, so that the text cannot start another line.
+// SingleLine escapes text that is printed as part of one line on a terminal, so that the text cannot start another
+// line.
 func SingleLine(s string) string { return lineEscaper.Replace(NonGraphic(s)) }
 
 var (

@@ -14,8 +14,8 @@ func Terminal(s string) string {
 	return string(g.append(nil, NonGraphic(s)))
 }
 
-// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHubMessage recognizes "::" at the start of a
-// line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
+// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHubMessage recognizes "::" at the
+// start of a line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
 type ciCommandEscaper struct {
 	pastLineStart     bool // the line has a non-blank character, so a later "::" is not a command
 	afterLeadingColon bool // the line so far consists of blanks and one colon
@@ -78,8 +78,8 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// RawWriter returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. Use it for brownout's own
-// colours, workflow commands and binary data. The caller must escape any other text that it writes.
+// RawWriter returns a writer that bypasses the escaping of w if w is a [Writer], and w otherwise. Use it for brownout's
+// own colours, workflow commands and binary data. The caller must escape any other text that it writes.
 func RawWriter(w io.Writer) io.Writer {
 	if e, ok := w.(*Writer); ok {
 		return rawWriter{e}

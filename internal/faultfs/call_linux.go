@@ -27,7 +27,10 @@ type syscallID struct {
 // it.
 func (h *fileHandle) newCall(ctx context.Context, op Op, bytes int) Call {
 	s := h.node.server
-	c := Call{Op: op, Name: string(op), File: s.pathOf(h.node), Bytes: bytes, Own: h.nodeOwned, exemptParts: h.exemptParts}
+	c := Call{
+		Op: op, Name: string(op), File: s.pathOf(h.node), Bytes: bytes, Own: h.nodeOwned,
+		exemptParts: h.exemptParts,
+	}
 	caller, ok := fuse.FromContext(ctx)
 	hasRule := s.engine.Load().HasRulesFor(op)
 	if !ok || caller.Pid == 0 || (!hasRule && s.opt.Watcher == nil) {

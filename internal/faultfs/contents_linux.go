@@ -151,7 +151,10 @@ func (j *journal) applyChange(c contentChange, f func() (int, error)) (int, erro
 	}
 	n, err := f()
 	if n > 0 {
-		u.lastWrite = &writeRecord{gen: g, off: c.off, end: c.off + int64(n), overwritten: before, sizeWithoutWrite: st.Size}
+		u.lastWrite = &writeRecord{
+			gen: g, off: c.off, end: c.off + int64(n), overwritten: before,
+			sizeWithoutWrite: st.Size,
+		}
 	}
 	return n, err
 }

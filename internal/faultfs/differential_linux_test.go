@@ -85,7 +85,8 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 		case *kernelFSFlag == "ext4" && m.dirSyncIndex > m.committedIndex && isLeft(m.history[m.dirSyncIndex]):
 			more++
 		default:
-			fail(m, "%s kept names that the default model takes back: %v", *kernelFSFlag, slices.Sorted(maps.Keys(left)))
+			fail(m, "%s kept names that the default model takes back: %v", *kernelFSFlag,
+				slices.Sorted(maps.Keys(left)))
 		}
 	}
 	t.Logf("%s left the same names as the default model %d times, later ones %d times, earlier ones %d times",
@@ -124,7 +125,8 @@ func readSurvivingFiles(t *testing.T, root string) map[string]survivingFile {
 }
 
 func (n treeSnapshot) matches(left map[string]survivingFile) bool {
-	return maps.EqualFunc(n, left, func(in *modelInode, o survivingFile) bool { return in.dir == o.dir && in.link == o.link })
+	return maps.EqualFunc(n, left,
+		func(in *modelInode, o survivingFile) bool { return in.dir == o.dir && in.link == o.link })
 }
 
 // checkPOSIXGuarantees returns an error unless the files left after a power loss include, at the path p and below it,

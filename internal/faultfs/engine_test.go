@@ -37,7 +37,8 @@ func TestRateLimitSpacesOperationsEvenly(t *testing.T) {
 		}
 		// An idle disk accumulates no credit for a later burst.
 		now := time.Hour
-		if first, second := e.Decide(tt.op, tt.bytes, now).QueuedUntil, e.Decide(tt.op, tt.bytes, now).QueuedUntil; first != 0 ||
+		if first, second := e.Decide(tt.op, tt.bytes, now).QueuedUntil, e.Decide(tt.op, tt.bytes,
+			now).QueuedUntil; first != 0 ||
 			(second != 0 && second != now+tt.want) {
 			t.Errorf("%s: after a rest %v, then %v", tt.name, first, second)
 		}

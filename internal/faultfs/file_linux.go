@@ -72,7 +72,10 @@ var (
 // newFileHandle returns a FUSE handle for f. The name of f must be its path below the root, because a file that is
 // being created is not yet in go-fuse's tree, which would otherwise give the path.
 func (n *fuseNode) newFileHandle(f *os.File) *fileHandle {
-	h := &fileHandle{LoopbackFile: fs.NewLoopbackFileFromOS(f), node: n, fd: int(f.Fd()), nodeOwned: isNodeFile(f.Name())}
+	h := &fileHandle{
+		LoopbackFile: fs.NewLoopbackFileFromOS(f), node: n, fd: int(f.Fd()),
+		nodeOwned: isNodeFile(f.Name()),
+	}
 	h.exemptParts = exemptVolumeParts(f.Name())
 	h.openedPath = f.Name()
 	n.mu.Lock()
@@ -126,7 +129,9 @@ func (h *fileHandle) Writev(ctx context.Context, data [][]byte, off int64) (uint
 	return h.write(ctx, off, bytes, func() (int, error) { return unix.Pwritev(h.fd, data, off) })
 }
 
-func (h *fileHandle) write(ctx context.Context, off int64, bytes int, f func() (int, error)) (n uint32, errno syscall.Errno) {
+func (h *fileHandle) write(
+	ctx context.Context, off int64, bytes int, f func() (int, error),
+) (n uint32, errno syscall.Errno) {
 	call := h.newCall(ctx, Write, bytes)
 	errno = h.node.server.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
 		if errno := h.node.server.reserveSpace(call, h.fd, off+int64(bytes)); errno != 0 {
@@ -183,11 +188,14 @@ func (h *fileHandle) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 
 // sync handles an fsync of this file or directory: it applies the fault rules, and updates the journal of unsynced
 // changes. f syncs the backing file.
-func (n *fuseNode) sync(ctx context.Context, nodeOwned bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
+func (n *fuseNode) sync(
+	ctx context.Context, nodeOwned bool, exempt Parts, dataOnly bool, f func() syscall.Errno,
+) syscall.Errno {
 	call := Call{Op: Fsync, Name: "fsync", File: n.server.pathOf(n), Own: nodeOwned, exemptParts: exempt}
 	return n.server.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
 		if j := n.server.journal; j != nil {
-			return 0, j.sync(n.ino(), nodeOwned, dataOnly, func(dirty bool) syscall.Errno { return n.server.syncOrSimulate(dirty, f) })
+			return 0, j.sync(n.ino(), nodeOwned, dataOnly,
+				func(dirty bool) syscall.Errno { return n.server.syncOrSimulate(dirty, f) })
 		}
 		return 0, n.server.syncOrSimulate(true, f)
 	})
@@ -259,8 +267,8 @@ func (d *dirHandle) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// Readdirent returns the next directory entry, but omits the [TrashDir] directory. It also omits the files of brownout's
-// probes for all users but root, because programs such as initdb require an empty directory.
+// Readdirent returns the next directory entry, but omits the [TrashDir] directory. It also omits the files of
+// brownout's probes for all users but root, because programs such as initdb require an empty directory.
 func (d *dirHandle) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
 	caller, _ := fuse.FromContext(ctx)
 	for {

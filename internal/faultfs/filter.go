@@ -21,10 +21,12 @@ type Filter struct {
 
 func (f Filter) matches(c Call) bool {
 	return (f.Name == "" || f.Name == c.Name || (f.Name == "open" && c.Name == "create")) &&
-		(f.File == "" || MatchGlob(f.File, pathForFilter(c.File)) || (c.To != "" && MatchGlob(f.File, pathForFilter(c.To))))
+		(f.File == "" || MatchGlob(f.File, pathForFilter(c.File)) ||
+			(c.To != "" && MatchGlob(f.File, pathForFilter(c.To))))
 }
 
-// MatchGlob reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the root.
+// MatchGlob reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the
+// root.
 func MatchGlob(glob, file string) bool {
 	if !strings.Contains(glob, "/") {
 		file = path.Base(file)
@@ -45,8 +47,8 @@ func ClassOf(name string) Op {
 	return Meta
 }
 
-// ProbeGlobMarker returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if its
-// name matched glob, so that the probe experiences a fault that is limited to such files.
+// ProbeGlobMarker returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if
+// its name matched glob, so that the probe experiences a fault that is limited to such files.
 func ProbeGlobMarker(glob string) string {
 	var name []byte
 	glob = path.Clean(glob)

@@ -82,7 +82,9 @@ func (s *Server) handleMetadataCall(
 }
 
 // performCall applies the fault rules to an operation, runs it on the backing files, and counts it.
-func (s *Server) performCall(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) (errno syscall.Errno) {
+func (s *Server) performCall(
+	ctx context.Context, call Call, f func(Decision) (int, syscall.Errno),
+) (errno syscall.Errno) {
 	op, c := call.Op, &s.opCounters[opIndex(call.Op)]
 	begin := time.Now()
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))
@@ -251,7 +253,8 @@ func (n *fuseNode) Tmpfile(
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	errno = n.server.handleMetadataCall(ctx, newPathCall("create", n.childPath("")), func() (int, syscall.Errno) {
 		var errno syscall.Errno
-		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, n.server.backingFlags(flags), mode, out); errno != 0 {
+		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, n.server.backingFlags(flags), mode,
+			out); errno != 0 {
 			return 0, errno
 		}
 		fd, _ := fh.(*fs.LoopbackFile).PassthroughFd()
@@ -502,7 +505,8 @@ func (n *fuseNode) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAt
 				defer unix.Close(fd)
 				from = procFD(fd)
 			}
-			_, err := j.applyChange(contentChange{ino: n.ino(), path: from, nodeOwned: own, off: int64(size), end: -1}, set)
+			_, err := j.applyChange(contentChange{ino: n.ino(), path: from, nodeOwned: own, off: int64(size), end: -1},
+				set)
 			return 0, errnoOf(err)
 		} else if j != nil && own {
 			j.recordAttrChange(n.ino())

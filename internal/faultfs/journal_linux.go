@@ -233,7 +233,8 @@ func (j *journal) expire() {
 		u.mu.Lock()
 		// A probe's bytes never become durable with time. The probe verifies the power loss with bytes that it never
 		// syncs, and they must be lost however long the fault takes to start.
-		for u.nodeOwned && len(u.generations) > 0 && now-u.generations[0].startTime >= dirtyPageExpiryAge+writeBackInterval {
+		for u.nodeOwned && len(u.generations) > 0 &&
+			now-u.generations[0].startTime >= dirtyPageExpiryAge+writeBackInterval {
 			j.dropGenerations(u, 1)
 		}
 		if len(u.generations) == 0 || (!u.nodeOwned && u.isUnlinked()) {

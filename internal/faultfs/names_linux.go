@@ -96,11 +96,15 @@ func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 	if err := unix.Fstatat(j.rootFD, from, &source, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	if err := unix.Fstatat(j.rootFD, to, &target, unix.AT_SYMLINK_NOFOLLOW); err != nil && !errors.Is(err, unix.ENOENT) {
+	if err := unix.Fstatat(j.rootFD, to, &target, unix.AT_SYMLINK_NOFOLLOW); err != nil &&
+		!errors.Is(err, unix.ENOENT) {
 		return err
 	}
 	o := &nameChange{
-		edits:      []entryEdit{newEntryEdit(dirs[0], from, source.Ino, 0), newEntryEdit(dirs[1], to, target.Ino, source.Ino)},
+		edits: []entryEdit{
+			newEntryEdit(dirs[0], from, source.Ino, 0),
+			newEntryEdit(dirs[1], to, target.Ino, source.Ino),
+		},
 		isExchange: flags&unix.RENAME_EXCHANGE != 0,
 		movesDir:   dirs[0] != dirs[1] && (isDir(&source) || isDir(&target)),
 	}
@@ -143,8 +147,8 @@ func (j *journal) assignTrashPath(o *nameChange, st *unix.Stat_t) {
 	o.trashBytes = st.Blocks * sectorSize
 }
 
-// moveToTrash moves a file or an empty directory to the [TrashDir] directory. Its inode number thus stays in use, and is
-// not reused while the journal refers to it.
+// moveToTrash moves a file or an empty directory to the [TrashDir] directory. Its inode number thus stays in use, and
+// is not reused while the journal refers to it.
 func (j *journal) moveToTrash(o *nameChange, name string, st *unix.Stat_t) error {
 	if isDir(st) {
 		d, err := os.Open(j.path(name))

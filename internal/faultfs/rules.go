@@ -305,7 +305,8 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 		e.errors = append(e.errors, x)
 	}
 	for _, c := range r.Corrupt {
-		e.corruptions = append(e.corruptions, &corruptState{c, seed.Stream(r.Seed, fmt.Sprint("slowfs corrupt ", c.ID))})
+		e.corruptions = append(e.corruptions,
+			&corruptState{c, seed.Stream(r.Seed, fmt.Sprint("slowfs corrupt ", c.ID))})
 	}
 	for _, f := range r.Full {
 		x := &freeSpaceState{Full: f}

@@ -12,9 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetProvisioning starts or ends provisioning, the phase in which a node is first set up. During it, bytes written through a
-// shell's redirection are durable at once. A start script writes a store's configuration that way, seconds before the
-// fault. On a real machine that file would be old, and losing it would blame the store for the script's missing fsync.
+// SetProvisioning starts or ends provisioning, the phase in which a node is first set up. During it, bytes written
+// through a shell's redirection are durable at once. A start script writes a store's configuration that way, seconds
+// before the fault. On a real machine that file would be old, and losing it would blame the store for the script's
+// missing fsync.
 func (s *Server) SetProvisioning(on bool) { s.provisioning.Store(on) }
 
 // isLayerProvisioning reports whether the path is in a container's writable layer while the node is being provisioned.

@@ -330,7 +330,8 @@ func (s *Server) Arm(k Keep) error {
 // kernel does not pass these calls on to a FUSE server, so the caller has to intercept them.
 // Dirty pages of shared mappings are still in the kernel, and are not covered.
 func (s *Server) Syncfs(tid int) syscall.Errno {
-	return s.handleMetadataCall(interruptedContext(&fuse.Caller{Pid: uint32(tid)}), newPathCall("fsync", "."), s.syncAll)
+	return s.handleMetadataCall(interruptedContext(&fuse.Caller{Pid: uint32(tid)}),
+		newPathCall("fsync", "."), s.syncAll)
 }
 
 // MakeDurable makes everything on the disk durable, whatever rules are active.
@@ -350,8 +351,8 @@ func (s *Server) syncAll() (int, syscall.Errno) {
 
 var errPowerLost = errors.New("slowfs has lost power")
 
-// LosePower simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations. If
-// torn is not negative, everything survives except each file's last write, of which that share survives. If names is
+// LosePower simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations.
+// If torn is not negative, everything survives except each file's last write, of which that share survives. If names is
 // set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size. LosePower also
 // unmounts the file system; a new mount shows what is left.
 func (s *Server) LosePower(torn float64, names, zeros bool) (loss Loss, err error) {

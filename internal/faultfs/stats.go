@@ -208,8 +208,8 @@ func (w *stopwatch) total(at time.Duration) time.Duration {
 	return w.sum + time.Duration(w.inProgress)*at
 }
 
-// StoreOpCounter counts the operations of the store under test, from which it produces an [Own]. It is safe for concurrent
-// use.
+// StoreOpCounter counts the operations of the store under test, from which it produces an [Own]. It is safe for
+// concurrent use.
 type StoreOpCounter struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
 
 // Begin counts the start of an operation, and whether the decision d delays or throttles it.

@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// PreciseSleepWindow is the length of the final part of a wait, which uses the kernel's timer because Go's timer wakes up to 1.7
-	// ms late (p99). It is short, since a goroutine in a system call keeps its P until the runtime takes it away.
+	// PreciseSleepWindow is the length of the final part of a wait, which uses the kernel's timer because Go's timer
+	// wakes up to 1.7 ms late (p99). It is short, since a goroutine in a system call keeps its P until the runtime
+	// takes it away.
 	PreciseSleepWindow = 2 * time.Millisecond
-	// busyWaitTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
-	// wakes 50 µs late at the median.
+	// busyWaitTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's
+	// timer wakes 50 µs late at the median.
 	busyWaitTime = 70 * time.Microsecond
 	// killPollInterval is how often a wait checks whether its interrupted caller has been killed.
 	killPollInterval = 5 * time.Millisecond
@@ -40,7 +41,8 @@ func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) sysc
 		}
 	}
 	if d.QueuedUntil > 0 {
-		if errno := w.waitUntil(s.epoch.Add(d.QueuedUntil), whileRule((*Engine).HasRateLimit)); errno != 0 || w.released {
+		if errno := w.waitUntil(s.epoch.Add(d.QueuedUntil), whileRule((*Engine).HasRateLimit)); errno != 0 ||
+			w.released {
 			return errno
 		}
 	}
@@ -104,7 +106,8 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 	return 0
 }
 
-// SleepPreciselyUntil sleeps until end with high precision, and blocks its thread meanwhile. end must be at most [PreciseSleepWindow] away.
+// SleepPreciselyUntil sleeps until end with high precision, and blocks its thread meanwhile. end must be at most
+// [PreciseSleepWindow] away.
 func SleepPreciselyUntil(end time.Time) {
 	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)

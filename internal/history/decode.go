@@ -17,9 +17,9 @@ func Decode(line []byte) (Op, error) {
 	return d.parse(string(line))
 }
 
-// DecodeEvidence parses one of the operations that a run's result lists as evidence of a consistency violation. In addition
-// to what [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected compare-and-swap without
-// the value that it found.
+// DecodeEvidence parses one of the operations that a run's result lists as evidence of a consistency violation. In
+// addition to what [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected
+// compare-and-swap without the value that it found.
 func DecodeEvidence(line []byte) (Op, error) {
 	d := lineDecoder{lenient: true}
 	return d.parse(string(line))

@@ -14,8 +14,8 @@ import (
 	"unicode/utf8"
 )
 
-// MaxLineBytes is the longest line that readers accept, in bytes. A longer line is an error, so that a damaged file cannot
-// exhaust the reader's memory.
+// MaxLineBytes is the longest line that readers accept, in bytes. A longer line is an error, so that a damaged file
+// cannot exhaust the reader's memory.
 const MaxLineBytes = 16 << 20
 
 var errLineTooLong = fmt.Errorf("longer than %d MiB", MaxLineBytes>>20)

@@ -100,9 +100,9 @@ const AuditIDBase = 200_000_000_000
 // PreloadIDBase is the ID of the first of the writes that fill the store before the run starts.
 const PreloadIDBase = 500_000_000_000
 
-// RetryIDStep is added to an operation's ID for each retry: the second retry of operation 17 is operation 2000000000017. Each
-// attempt has its own value, since an earlier attempt may still take effect. All attempts have the due time of the
-// first.
+// RetryIDStep is added to an operation's ID for each retry: the second retry of operation 17 is operation
+// 2000000000017. Each attempt has its own value, since an earlier attempt may still take effect. All attempts have the
+// due time of the first.
 const RetryIDStep = 1_000_000_000_000
 
 // A Request is an operation for a client to send.
@@ -123,8 +123,8 @@ type Reply struct {
 	Node    string
 	Err     error // set if Outcome is not OK
 
-	// If the request was refused and sent again, SendCount is the number of sends, and Refusal and RefusedAt are the first
-	// refusal and its time.
+	// If the request was refused and sent again, SendCount is the number of sends, and Refusal and RefusedAt are the
+	// first refusal and its time.
 	SendCount int
 	Refusal   error
 	RefusedAt time.Time

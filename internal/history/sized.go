@@ -14,8 +14,8 @@ const sizeMark = 's'
 // huge allocation.
 const maxPaddedSize = 16 << 20
 
-// WithSizeSuffix appends size to the token of a put or cas, so that v17 becomes v17s4096. It is for a value whose size differs
-// from the load's default. Other tokens are returned unchanged.
+// WithSizeSuffix appends size to the token of a put or cas, so that v17 becomes v17s4096. It is for a value whose size
+// differs from the load's default. Other tokens are returned unchanged.
 func WithSizeSuffix(kind Kind, token string, size int) string {
 	if (kind != Put && kind != CAS) || token == "" {
 		return token

@@ -31,8 +31,8 @@ type segment struct {
 }
 
 // ReadSpool decodes a spool (history.bin) of size bytes and yields its operations in call order. It reads the file
-// twice, and keeps in memory only the blocks that overlap in time. It yields [ErrTruncated] after all valid operations; any
-// other error ends the iteration at once.
+// twice, and keeps in memory only the blocks that overlap in time. It yields [ErrTruncated] after all valid operations;
+// any other error ends the iteration at once.
 func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
 		segments, err := scanSegments(r, size)

@@ -58,8 +58,8 @@ func (p Padding) PadForKind(kind Kind, token string) string {
 }
 
 // Strip strips the padding from a value that was read from the store, and returns its tokens. The value may be a base
-// value followed by appended elements. Strip is the inverse of [Padding.PadForKind]. A value that does not match its own
-// padding exactly is corrupt: it is returned whole, with a prefix if it could be mistaken for a token.
+// value followed by appended elements. Strip is the inverse of [Padding.PadForKind]. A value that does not match its
+// own padding exactly is corrupt: it is returned whole, with a prefix if it could be mistaken for a token.
 func (p Padding) Strip(raw string) string {
 	base := raw
 	rest := ""

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/target/kv"
 )
 
-// SendKVCommand sends one command to the built-in store kvserver, from the clients' network namespace. It returns the reply and
-// the name of the node that sent the reply.
+// SendKVCommand sends one command to the built-in store kvserver, from the clients' network namespace. It returns the
+// reply and the name of the node that sent the reply.
 func SendKVCommand(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
 	ns, err := os.Open(info.Client)
 	if err != nil {

@@ -63,7 +63,8 @@ func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFact
 	}
 	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFileName)}
 	cl.cluster = workload.Cluster{
-		Endpoints: entry.Endpoints, Shards: testbed.NumShards(c.Target()), Routing: entry.Routing, Options: entry.Options,
+		Endpoints: entry.Endpoints, Shards: testbed.NumShards(c.Target()), Routing: entry.Routing,
+		Options:  entry.Options,
 		Workload: cl.load.Kind, Settings: cl.load.Settings, Access: entry.Access,
 		LeaderOf: testbed.NewLeaderLookup(c), Nodes: func() []workload.Node { return testbed.WorkloadNodes(c) },
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {

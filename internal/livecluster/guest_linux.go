@@ -41,8 +41,8 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 	return func() { cancel(); l.Close(); serving.Wait() }, nil
 }
 
-// FindClusterToEnter returns the cluster in which "brownout enter" is to enter node. It prefers a long-running cluster that matches
-// id. Otherwise it selects a run in progress, and that run records that the node was entered.
+// FindClusterToEnter returns the cluster in which "brownout enter" is to enter node. It prefers a long-running cluster
+// that matches id. Otherwise it selects a run in progress, and that run records that the node was entered.
 func FindClusterToEnter(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
 	clusters, err := RunningClusterIDs()
 	if err != nil {

@@ -84,8 +84,8 @@ type Captured struct {
 
 const capturePollInterval = 5 * time.Millisecond
 
-// CapturePackets writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the difference
-// shows what the switch delays, drops or changes.
+// CapturePackets writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the
+// difference shows what the switch delays, drops or changes.
 func CapturePackets(ctx context.Context, info Info, a, b string, w io.Writer) (got Captured, err error) {
 	if a == b {
 		return got, fmt.Errorf("cannot capture between %s and itself: name two different nodes", a)

@@ -49,9 +49,9 @@ type trySession struct {
 	repeatCounts map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
 }
 
-// TryScenario implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly runs the
-// load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if TryScenario
-// returns an error.
+// TryScenario implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly
+// runs the load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if
+// TryScenario returns an error.
 func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResult, error) {
 	t := &trySession{StartOptions: o, startedAt: time.Now(), show: show, repeatCounts: map[[2]string]int{}}
 	cfg, err := testbed.ClusterConfig(o.Plan)
@@ -84,7 +84,10 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 	if err == nil {
 		return TryResult{OK: true, Steps: t.steps}, nil
 	}
-	tried := TryResult{Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps), Logs: map[string]string{}}
+	tried := TryResult{
+		Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps),
+		Logs: map[string]string{},
+	}
 	for _, n := range nodes {
 		if tail := n.LogTail(logTailLines); tail != "" {
 			tried.Logs[n.Name()] = tail
@@ -154,7 +157,10 @@ func (t *trySession) showProbeReplies(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		if answerer, ok := n.Target().(program.ProbeReporter); ok {
 			for _, a := range answerer.Answers(n.Name()) {
-				t.addStep(Step{Kind: a.Probe, Node: n.Name(), Request: a.Request, RawOutput: a.Response, Interpretation: a.Interpretation}, a.Err)
+				t.addStep(Step{
+					Kind: a.Probe, Node: n.Name(), Request: a.Request, RawOutput: a.Response,
+					Interpretation: a.Interpretation,
+				}, a.Err)
 			}
 		}
 	}
@@ -204,7 +210,10 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 func (t *trySession) stepOf(req history.Request) Step {
 	if h := t.Plan.Load.HTTP; h != nil {
 		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
-		return Step{Kind: StepRequest, Request: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
+		return Step{
+			Kind:    StepRequest,
+			Request: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req)),
+		}
 	}
 	words := strings.Fields(fmt.Sprintln(req.Kind, req.Key, req.Value, req.Data))
 	s := Step{Kind: StepWrite, Request: strings.Join(words, " ")}
@@ -235,7 +244,8 @@ func (t *trySession) sendWithRetries(
 			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
 		case want != "" && req.Kind == history.Get && rep.Found == nil:
 			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
-		case want != "" && req.Kind == history.Get && s.RawOutput != want && !endsWithAppendedElement(s.RawOutput, want):
+		case want != "" && req.Kind == history.Get && s.RawOutput != want &&
+			!endsWithAppendedElement(s.RawOutput, want):
 			err = fmt.Errorf("the value is not the written %q", want)
 		case !strings.Contains(s.RawOutput, want):
 			err = fmt.Errorf("the reply lacks %s", want)

@@ -43,8 +43,8 @@ func splitName(word string) []string {
 	return strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(".-_", r) })
 }
 
-// findSynonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part after
-// the dot. For example, "kill" matches "process.kill".
+// findSynonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part
+// after the dot. For example, "kill" matches "process.kill".
 func findSynonymMatches(word string, candidates []string) (out []string) {
 	names := []string{word, synonyms[word]}
 	if p := splitName(word); len(p) == 2 {
@@ -71,8 +71,8 @@ func areBothHalvesClose(word, candidate string) bool {
 	return !dotted || !both || (near(family, theirFamily) && near(name, theirName))
 }
 
-// Matches returns all candidates that match word or its synonyms. If there are none, it returns the result of [BestMatch], if
-// any.
+// Matches returns all candidates that match word or its synonyms. If there are none, it returns the result of
+// [BestMatch], if any.
 func Matches(word string, candidates []string) []string {
 	if all := slices.Compact(findSynonymMatches(word, candidates)); all != nil {
 		return all
@@ -83,8 +83,8 @@ func Matches(word string, candidates []string) []string {
 	return nil
 }
 
-// MultiWordMatches is like [Matches] for names that consist of several words. It prefers up to three candidates that contain all
-// words of name, such as slow-leader-disk for slow-disk.
+// MultiWordMatches is like [Matches] for names that consist of several words. It prefers up to three candidates that
+// contain all words of name, such as slow-leader-disk for slow-disk.
 func MultiWordMatches(name string, candidates []string) (out []string) {
 	words := splitName(name)
 	for _, c := range candidates {
@@ -102,10 +102,10 @@ func MultiWordMatches(name string, candidates []string) (out []string) {
 	return out[:min(len(out), 3)]
 }
 
-// BestMatch returns the first candidate that matches word or its synonyms, or else the candidate with the closest spelling.
-// It returns "" if no candidate is close. A candidate is close if at most about a third of the letters, and never all
-// of them, are inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance,
-// Damerau 1964).
+// BestMatch returns the first candidate that matches word or its synonyms, or else the candidate with the closest
+// spelling. It returns "" if no candidate is close. A candidate is close if at most about a third of the letters, and
+// never all of them, are inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein
+// distance, Damerau 1964).
 func BestMatch(word string, candidates []string) string {
 	if all := findSynonymMatches(word, candidates); all != nil {
 		return all[0]

@@ -62,14 +62,15 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return sampleWithThreads(ctx, telemetry.Sampler{Clock: in.clock}, in.subjects, threads, host, func(s run.Sample) error {
-			if s.Source == run.CgroupSource {
-				delete(s.Values, run.CgroupCPU) // the cgroup may hold other processes too
-			}
-			throttle.load.add(s)
-			in.Samples = append(in.Samples, s)
-			return nil
-		})
+		return sampleWithThreads(ctx, telemetry.Sampler{Clock: in.clock}, in.subjects, threads, host,
+			func(s run.Sample) error {
+				if s.Source == run.CgroupSource {
+					delete(s.Values, run.CgroupCPU) // the cgroup may hold other processes too
+				}
+				throttle.load.add(s)
+				in.Samples = append(in.Samples, s)
+				return nil
+			})
 	})
 	if in.tracer != nil {
 		g.Go(func() error {

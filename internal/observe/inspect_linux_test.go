@@ -34,7 +34,9 @@ func (c notifyingContext) Done() <-chan struct{} {
 
 // inspectAndDiagnose inspects processes for the given time and returns the diagnosis. It calls the halfway functions in
 // the middle of that time.
-func inspectAndDiagnose(t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func()) run.Diagnosis {
+func inspectAndDiagnose(
+	t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func(),
+) run.Diagnosis {
 	t.Helper()
 	processes, err := FindProcesses(pids, cgroups)
 	if err != nil {

@@ -57,8 +57,8 @@ func SampleTelemetry(
 	return sampleWithThreads(ctx, sampler, subjects, threads, host, emit, extra...)
 }
 
-// sampleWithThreads is like [SampleTelemetry], but uses the given tracepoint counters, which have one group for each subject.
-// threads may be nil.
+// sampleWithThreads is like [SampleTelemetry], but uses the given tracepoint counters, which have one group for each
+// subject. threads may be nil.
 func sampleWithThreads(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.ThreadTracer,
 	host *telemetry.HostMonitor, emit func(run.Sample) error, extra ...telemetry.Source,

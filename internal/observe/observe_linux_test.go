@@ -65,7 +65,8 @@ func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
 }
 
 func TestTelemetryIsSampledForProcessWithoutCgroup(t *testing.T) {
-	awaitCounterGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: newSinglePidLister(startBusyProcess(t))}, run.SchedSource,
+	awaitCounterGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: newSinglePidLister(startBusyProcess(t))},
+		run.SchedSource,
 		run.SchedRun)
 }
 
@@ -75,13 +76,14 @@ func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	defer cancel()
 	subjects := []Subject{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
-	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil, func(s run.StackSample) error {
-		if len(s.OnCPU) > 0 {
-			got = s
-			cancel()
-		}
-		return nil
-	})
+	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil,
+		func(s run.StackSample) error {
+			if len(s.OnCPU) > 0 {
+				got = s
+				cancel()
+			}
+			return nil
+		})
 	needs.Supported(t, err)
 	if got.Node != "busy" || len(got.OnCPU) == 0 {
 		t.Errorf("got %+v, want stacks of busy", got)

@@ -48,7 +48,8 @@ func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 		add(&Process{Name: leader.Comm + "[" + strconv.Itoa(st.TGID) + "]", memberPids: []int{st.TGID}})
 	}
 	for i, p := range all {
-		all[i].excludedPids = slices.DeleteFunc(slices.Clone(roots), func(pid int) bool { return pid == p.memberPids[0] })
+		all[i].excludedPids = slices.DeleteFunc(slices.Clone(roots),
+			func(pid int) bool { return pid == p.memberPids[0] })
 	}
 	for _, name := range cgroups {
 		p, err := findCgroup(name, roots)

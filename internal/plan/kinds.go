@@ -24,12 +24,13 @@ const (
 	Rates     Type = "rates"     // "0s 1Mbit/s" → name, string; see [ParseRates]
 	Ports     Type = "ports"     // "2888,3888" → name, string; see [ParsePorts]
 
-	// Limit is used only by fixes. Such a parameter takes the type of the limit that the fix raises; see [LimitParamOf].
+	// Limit is used only by fixes. Such a parameter takes the type of the limit that the fix raises; see
+	// [LimitParamOf].
 	Limit Type = "limit"
 )
 
-// WorseDirection is the direction in which a parameter's value makes a fault more severe. A [Profile] scales every parameter
-// that has such a direction.
+// WorseDirection is the direction in which a parameter's value makes a fault more severe. A [Profile] scales every
+// parameter that has such a direction.
 type WorseDirection string
 
 // These are the values of [WorseDirection].

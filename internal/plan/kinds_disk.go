@@ -41,8 +41,8 @@ var (
 	}
 )
 
-// FineSelectorParam returns the name of the parameter, such as "file", with which a disk fault selects calls more finely than by
-// their basic operation class. It returns "" if the fault has no such parameter.
+// FineSelectorParam returns the name of the parameter, such as "file", with which a disk fault selects calls more
+// finely than by their basic operation class. It returns "" if the fault has no such parameter.
 func FineSelectorParam(kind string, p Params) string {
 	switch {
 	case !strings.HasPrefix(kind, "disk.") || kind == DiskDamage:
@@ -193,7 +193,8 @@ var diskKinds = []Kind{
 			"unless it was fsynced; earlier writes survive whole",
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
-			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + nodeSilentNote,
+			"mounted again. All file names survive. A write that a later truncation cut into is not torn" +
+			nodeSilentNote,
 		Probe:        "a canary file in the node's data directory, read back afterwards" + nodeSilentProbeNote,
 		Met:          "the target has written data that it has not fsynced",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{

@@ -114,14 +114,18 @@ var netKinds = []Kind{
 			"; netem's queue is counted in full-size packets",
 		Probe:        "the dispersion of UDP packet trains",
 		SelectorForm: OnLinks, OneOf: []string{"limit", "trace"}, Params: []Param{
-			{Name: "limit", Type: BitRate, Min: "8kbit/s", Max: "10Gbit/s", Worse: LowerIsWorse, Doc: "bandwidth of the link"},
+			{
+				Name: "limit", Type: BitRate, Min: "8kbit/s", Max: "10Gbit/s", Worse: LowerIsWorse,
+				Doc: "bandwidth of the link",
+			},
 			{
 				Name: "trace", Type: Rates, Min: "8kbit/s", Max: "10Gbit/s",
 				Doc: "recorded bandwidth instead of limit, replayed in a loop; at 0, packets wait. @FILE reads rows " +
 					"of time and rate, or Mahimahi's format. The range and queue_time refer to its peak",
 			},
 			{
-				Name: "queue", DefaultUnless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B", Max: "64MiB",
+				Name: "queue", DefaultUnless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B",
+				Max: "64MiB",
 				Doc: "queue size; further packets are dropped",
 			},
 			{

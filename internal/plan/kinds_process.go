@@ -117,7 +117,10 @@ var processKinds = []Kind{
 				Name: "data", Type: Word, Default: "same", Words: []string{"same", "lost", "older"},
 				Doc: "data that the node finds when it starts. same: all of it; lost: none; older: an earlier copy, as from a restored backup",
 			},
-			{Name: "down", Type: Duration, Max: "10m", Worse: HigherIsWorse, Doc: "downtime of each node; default: none"},
+			{
+				Name: "down", Type: Duration, Max: "10m", Worse: HigherIsWorse,
+				Doc: "downtime of each node; default: none",
+			},
 			{Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m", Doc: "age of the copy with data: " +
 				"older; it is taken when the fault begins, and the first restart is this much later"},
 		},

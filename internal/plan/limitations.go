@@ -117,8 +117,8 @@ const MinFreezerPeriod = 4 * time.Millisecond
 // (MEMCG_MAX_HIGH_DELAY_JIFFIES in the kernel's mm/memcontrol.c). Only a fatal signal ends the sleep sooner.
 const MemoryHighSleep = 2 * time.Second
 
-// MemoryHighCanStallFor reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance of the
-// fault's probe.
+// MemoryHighCanStallFor reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance
+// of the fault's probe.
 func MemoryHighCanStallFor(length time.Duration) bool {
 	overshoot := (MemoryHighSleep - length%MemoryHighSleep) % MemoryHighSleep
 	return overshoot <= max(length*15/100, 20*time.Millisecond)
@@ -151,8 +151,8 @@ var freezerLimitations = []limitation{{
 	func(p Params) bool { return p.Has("process") },
 }}
 
-// FindUnsupportedParam returns the reason why a provider does not support a fault of the given kind with the parameters p, or nil if
-// the provider supports it.
+// FindUnsupportedParam returns the reason why a provider does not support a fault of the given kind with the parameters
+// p, or nil if the provider supports it.
 func FindUnsupportedParam(kind, provider string, p Params) *Refusal {
 	if name := FineSelectorParam(kind, p); name != "" && provider != "" && provider != "fuse" {
 		return &Refusal{name, "only slowfs can select files, a share of the calls, or this operation", useFuseRemedy}

@@ -39,7 +39,8 @@ func ParseRates(list string) (t RateTrace, err error) {
 		case len(t) == 0 && s.At != 0:
 			return nil, fmt.Errorf("the first step is at %s; write 0s", at)
 		case len(t) > 0 && s.At-t[len(t)-1].At < MinRateStepDuration:
-			return nil, fmt.Errorf("step %d: %s must be at least %s after the step before", len(t)+1, at, MinRateStepDuration)
+			return nil, fmt.Errorf("step %d: %s must be at least %s after the step before", len(t)+1, at,
+				MinRateStepDuration)
 		case len(t) == MaxTraceEntries:
 			return nil, fmt.Errorf("more than %d steps", MaxTraceEntries)
 		}

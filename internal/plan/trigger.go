@@ -15,7 +15,8 @@ type Trigger struct {
 
 	Op   string `json:"op,omitempty"`   // one of [FileOps]; "" for any
 	File string `json:"file,omitempty"` // glob for the file's name or, with a slash, its path in the data directory
-	// Previous is the operation that must precede the call on the same file, or [NoPreviousOp]. "" accepts any operation.
+	// Previous is the operation that must precede the call on the same file, or [NoPreviousOp]. "" accepts any
+	// operation.
 	Previous string `json:"previous,omitempty"`
 	// Hold states whether the fault is injected before the call takes effect ([HoldBefore], the default) or after
 	// ([HoldAfter]).

@@ -59,8 +59,8 @@ var unitsBySuffix = []struct {
 	measuredSizeUnits,
 }}
 
-// FormatParameter formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with the value
-// 20e6 becomes "add 20ms".
+// FormatParameter formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with
+// the value 20e6 becomes "add 20ms".
 func FormatParameter(name string, v any) string {
 	if list, ok := v.(string); ok && name == "trace" {
 		return name + " " + summarizeTrace(list)

@@ -36,8 +36,8 @@ func (e *UnitError) Error() string { return MessageWithChoices(e.Problem(), e.Ch
 // Problem returns the error's message without the choices.
 func (e *UnitError) Problem() string { return e.Number + " has no unit" }
 
-// MessageWithChoices returns a message that describes a problem and lists the values to write instead. There must be at least
-// one choice.
+// MessageWithChoices returns a message that describes a problem and lists the values to write instead. There must be at
+// least one choice.
 func MessageWithChoices(problem string, choices []string) string {
 	last := len(choices) - 1
 	if last == 0 {

@@ -17,8 +17,8 @@ const (
 	CauseFilesOutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
 )
 
-// OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only deviation
-// from the request was that the node restarted too late.
+// OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only
+// deviation from the request was that the node restarted too late.
 const OnlyRestartLateKey = "only_restart_late"
 
 // Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.
@@ -36,8 +36,8 @@ func (c Cause) Mark(values map[string]any) map[string]any {
 	return values
 }
 
-// MarkTooShort adds the cause [CauseTooShort] to a fault's measured values, and returns the resulting map. It also stores
-// needs, the fault duration that would give the probe enough samples, rounded up to whole seconds. If the values
+// MarkTooShort adds the cause [CauseTooShort] to a fault's measured values, and returns the resulting map. It also
+// stores needs, the fault duration that would give the probe enough samples, rounded up to whole seconds. If the values
 // already hold a longer duration, that duration is kept.
 func MarkTooShort(values map[string]any, needs time.Duration) map[string]any {
 	needs = max((needs + time.Second - 1).Truncate(time.Second), Fault{Measured: values}.NeedsFor())
@@ -52,8 +52,8 @@ func CauseOf(values map[string]any) Cause {
 	return Cause(c)
 }
 
-// NeedsFor returns how long a fault with the cause [CauseTooShort] would have to last for its probe to get enough samples.
-// It returns 0 if no such duration is recorded.
+// NeedsFor returns how long a fault with the cause [CauseTooShort] would have to last for its probe to get enough
+// samples. It returns 0 if no such duration is recorded.
 func (f Fault) NeedsFor() time.Duration {
 	switch v := f.Measured[requiredDurationKey].(type) {
 	case int64:

@@ -80,8 +80,9 @@ func statFileOrDir(root *os.Root, name string) (fs.FileInfo, error) {
 	return st, err
 }
 
-// CheckInsideDir returns an error if the [FS] of dir refuses name, for example because it is a link that leads out of dir. A
-// name that does not exist is no error. Call CheckInsideDir before using a path below dir as a directory of its own.
+// CheckInsideDir returns an error if the [FS] of dir refuses name, for example because it is a link that leads out of
+// dir. A name that does not exist is no error. Call CheckInsideDir before using a path below dir as a directory of its
+// own.
 func CheckInsideDir(dir, name string) error {
 	_, err := fs.Stat(FS(dir), filepath.ToSlash(name))
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
@@ -90,8 +91,8 @@ func CheckInsideDir(dir, name string) error {
 	return &fs.PathError{Op: "open", Path: filepath.Join(dir, name), Err: errors.Unwrap(err)}
 }
 
-// ListRunsInside returns the ids of the runs in dir, which is either a run store (see [StoreDir]) or a campaign's directory.
-// Unlike [List], it follows links to runs outside dir only if dir is a run store.
+// ListRunsInside returns the ids of the runs in dir, which is either a run store (see [StoreDir]) or a campaign's
+// directory. Unlike [List], it follows links to runs outside dir only if dir is a run store.
 func ListRunsInside(dir string) []string {
 	ids, _ := List(dir) // an unreadable directory counts as empty
 	if filepath.Base(dir) == StoreDir {

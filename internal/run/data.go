@@ -58,8 +58,8 @@ func Unpack[T any](e Event) (T, error) {
 	return v, nil
 }
 
-// validateEventData returns an error if an event's data does not decode as [Unpack] requires, or if the event has data although
-// its type has none.
+// validateEventData returns an error if an event's data does not decode as [Unpack] requires, or if the event has data
+// although its type has none.
 func validateEventData(e Event) error {
 	t, ok := eventDataTypes[e.Type]
 	switch {

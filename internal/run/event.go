@@ -28,8 +28,8 @@ const (
 	FaultHealVerified EventType = "fault.verified"
 	// FaultFailed records that injecting or healing Fault failed. Text is the error.
 	FaultFailed EventType = "fault.failed"
-	// FaultChanged records that the intensity of Fault changed, with a [FaultChangeData] in Data, or that the fault followed
-	// its role to other Nodes.
+	// FaultChanged records that the intensity of Fault changed, with a [FaultChangeData] in Data, or that the fault
+	// followed its role to other Nodes.
 	FaultChanged EventType = "fault.changed"
 	// FaultRemoved records that the user healed a fault early. It sets Fault, Kind and Nodes.
 	FaultRemoved EventType = "fault.removed"
@@ -66,8 +66,8 @@ const (
 	// StoreFailed records that the store did not start or did not recover. Text describes the failure, and Data is a
 	// [FailureData].
 	StoreFailed EventType = "store.failed"
-	// NodeStalled records that Node stalled, whether or not a fault caused the stall. Node is "" if the event applies to
-	// all nodes. Data is a [StallData].
+	// NodeStalled records that Node stalled, whether or not a fault caused the stall. Node is "" if the event applies
+	// to all nodes. Data is a [StallData].
 	NodeStalled EventType = "node.stood"
 	// FinalReads records that the written keys were read back after the load. Data is a [FinalReadsData].
 	FinalReads EventType = "final.reads"
@@ -90,9 +90,9 @@ const (
 	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
 )
 
-// LegacyUnsettledKind is a Kind of [TestbedFailed] event that only older runs have, in place of [StoreFailed]. It means that the
-// nodes did not become ready and catch up after the run. [ReadEvents] sets Node to the node that was furthest behind,
-// and Text to that node's state.
+// LegacyUnsettledKind is a Kind of [TestbedFailed] event that only older runs have, in place of [StoreFailed]. It means
+// that the nodes did not become ready and catch up after the run. [ReadEvents] sets Node to the node that was furthest
+// behind, and Text to that node's state.
 const LegacyUnsettledKind = "unsettled"
 
 // An Event is one line of events.jsonl.

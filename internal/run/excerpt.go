@@ -91,8 +91,8 @@ func FirstLine(text string) string {
 	return first
 }
 
-// WithError returns a copy of the event whose Text is the [ErrorSummary] of err, and whose Tail is the log or output that
-// err quotes.
+// WithError returns a copy of the event whose Text is the [ErrorSummary] of err, and whose Tail is the log or output
+// that err quotes.
 func (e Event) WithError(err error) Event {
 	e.Text = ErrorSummary(err)
 	e.Tail = QuotedLines(err, "")

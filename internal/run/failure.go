@@ -11,8 +11,8 @@ type FailureData struct {
 	RequestError string `json:"request_error,omitempty"`
 	// StillCatchingUp is set if every lagging replica was still applying entries when the wait ended.
 	StillCatchingUp bool `json:"advancing,omitempty"`
-	// MultipleLeadersSince is the time since which several nodes have claimed to be the leader, or 0 if it is unknown; see
-	// [CompetingLeaders].
+	// MultipleLeadersSince is the time since which several nodes have claimed to be the leader, or 0 if it is unknown;
+	// see [CompetingLeaders].
 	MultipleLeadersSince int64 `json:"contested_ns,omitempty"`
 
 	// The remaining fields measure interference that may explain the failure without a defect in the store. Each is a

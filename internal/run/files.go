@@ -156,9 +156,9 @@ type HostChange struct {
 	Error      string `json:"error,omitempty"`
 }
 
-// UnrevertedChanges describes each change to the host that cleanup.json, the run's journal of such changes, does not record as
-// reverted. If the run was killed, the listed changes may have been reverted since. A run without a journal changed
-// nothing.
+// UnrevertedChanges describes each change to the host that cleanup.json, the run's journal of such changes, does not
+// record as reverted. If the run was killed, the listed changes may have been reverted since. A run without a journal
+// changed nothing.
 func UnrevertedChanges(fsys fs.FS) []string {
 	residue := []string{}
 	for c, err := range readLines[HostChange](fsys, CleanupFile) {

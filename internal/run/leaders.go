@@ -9,8 +9,8 @@ import (
 // same group does too.
 const ClaimsLeadership = "claims to be the leader"
 
-// DescribeCompetingLeaders returns a sentence which states that the given nodes all claim to be the leader. There must be at least
-// two nodes.
+// DescribeCompetingLeaders returns a sentence which states that the given nodes all claim to be the leader. There must
+// be at least two nodes.
 func DescribeCompetingLeaders(nodes []string) string {
 	last := len(nodes) - 1
 	quantifier := "all"
@@ -20,8 +20,8 @@ func DescribeCompetingLeaders(nodes []string) string {
 	return fmt.Sprintf("%s and %s %s claim to be the leader", strings.Join(nodes[:last], ", "), nodes[last], quantifier)
 }
 
-// CompetingLeaders returns the failed nodes that claim to be the leader at the same time, or nil if the store failed in another
-// way.
+// CompetingLeaders returns the failed nodes that claim to be the leader at the same time, or nil if the store failed in
+// another way.
 func CompetingLeaders(failed []FailedNode) (nodes []string) {
 	for _, n := range failed {
 		if n.State == ClaimsLeadership {
@@ -34,8 +34,8 @@ func CompetingLeaders(failed []FailedNode) (nodes []string) {
 	return nodes
 }
 
-// ShardSuffix returns a suffix for messages that names the leader's shard or replica set, such as " of shard 1" or " of east".
-// It returns "" for a cluster with one replica set and one shard.
+// ShardSuffix returns a suffix for messages that names the leader's shard or replica set, such as " of shard 1" or " of
+// east". It returns "" for a cluster with one replica set and one shard.
 func (d LeaderData) ShardSuffix() string {
 	switch {
 	case d.Set != "":

@@ -63,10 +63,13 @@ const (
 // Reasons returns all reasons.
 func Reasons() []Reason {
 	return []Reason{
-		AllChecksPassed, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, ExpectationMissed, NotRecovered, NeverReady,
+		AllChecksPassed, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, ExpectationMissed,
+		NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostNoiseUnmeasured,
-		NodesWereStalled, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultOverlappedNoOps, FaultNotHealed,
-		FixNotSeen, ActionNotSeen, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData, ExpectationUnsupported,
+		NodesWereStalled, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultOverlappedNoOps,
+		FaultNotHealed,
+		FixNotSeen, ActionNotSeen, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData,
+		ExpectationUnsupported,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy,

@@ -27,9 +27,9 @@ type RequestSample struct {
 	IntervalNS int64  `json:"for_ns"` // length of the interval
 	Node       string `json:"node"`
 	// TracedNS is the part of the interval, in ns, in which the tracer accepted new requests and calls. An accepted
-	// request or call is followed to its end. TracedNS is the same for all nodes, and is shorter than the interval under
-	// heavy load. Counts are not scaled up: to get a rate, sum a count over several samples and divide by the sum of
-	// TracedNS.
+	// request or call is followed to its end. TracedNS is the same for all nodes, and is shorter than the interval
+	// under heavy load. Counts are not scaled up: to get a rate, sum a count over several samples and divide by the sum
+	// of TracedNS.
 	TracedNS int64 `json:"traced_ns"`
 	Lost     int64 `json:"lost,omitempty"` // number of requests that could not be traced to their end
 
@@ -59,8 +59,8 @@ type Endpoint struct {
 type RequestTotals struct {
 	Port   string   `json:"port"` // the server's port or socket path: "5432" or "unix:/path"
 	Caller Endpoint `json:"caller"`
-	// BucketLimitNS is the upper bound of the latency bucket, in ns. Each request took less than this bound and at least a
-	// quarter of it. The lowest bucket covers 0 to 250 µs. Unfinished requests are bucketed by their age.
+	// BucketLimitNS is the upper bound of the latency bucket, in ns. Each request took less than this bound and at
+	// least a quarter of it. The lowest bucket covers 0 to 250 µs. Unfinished requests are bucketed by their age.
 	BucketLimitNS int64 `json:"below_ns"`
 	// Stream marks connections that do not alternate between request and reply, as with multiplexing, replication and
 	// subscriptions. For such connections, only the times in [StateUnread] and [StateUnsent] are meaningful.
@@ -78,15 +78,15 @@ type RequestTotals struct {
 // A RequestState is the activity of a request, or of a thread that the request waits for.
 type RequestState string
 
-// States of a request. In the first three states, the request waits for a thread, and [RequestWait.WakerState] is the state
-// of that thread.
+// States of a request. In the first three states, the request waits for a thread, and [RequestWait.WakerState] is the
+// state of that thread.
 const (
 	// StateUnread means that the request is still in the accept queue or the socket's receive buffer.
 	// [RequestWait.WakerState] is the state of the thread that later reads the request.
 	StateUnread RequestState = "unread"
 	// StateQueued means that the request has been read, but no thread is known to work on it: an event loop has turned
-	// to other work, or the request was handed to another thread. [RequestWait.WakerState] is inferred from the thread that
-	// continues the request and from the threads that woke that thread, so it is less certain.
+	// to other work, or the request was handed to another thread. [RequestWait.WakerState] is inferred from the thread
+	// that continues the request and from the threads that woke that thread, so it is less certain.
 	StateQueued RequestState = "queued"
 	// StateBlocked means that the request's thread is asleep. [RequestWait.WakerState] is the state of the thread that
 	// wakes it, if the waking thread belongs to the same node.
@@ -133,8 +133,8 @@ const (
 type RequestWait struct {
 	State RequestState `json:"state"`
 	Why   string       `json:"why,omitempty"`
-	// WakerState is the state of the thread that the request ultimately waited for, found by following which thread woke
-	// which. It is never [StateUnread] or [StateQueued], and is empty if unknown.
+	// WakerState is the state of the thread that the request ultimately waited for, found by following which thread
+	// woke which. It is never [StateUnread] or [StateQueued], and is empty if unknown.
 	WakerState RequestState `json:"behind,omitempty"`
 	WakerWhy   string       `json:"behind_why,omitempty"`
 	// Syscall is the kind of system call in which the first thread of the wake-up chain was blocked: futex, lock (file
@@ -144,8 +144,8 @@ type RequestWait struct {
 	WakerName string   `json:"by,omitempty"`  // name of the waking thread, or of the child process
 }
 
-// Root returns the state of the thread that the request ultimately waited for: [RequestWait.WakerState] if it is known, and
-// the request's own state otherwise.
+// Root returns the state of the thread that the request ultimately waited for: [RequestWait.WakerState] if it is known,
+// and the request's own state otherwise.
 func (w RequestWait) Root() RequestState { return cmp.Or(w.WakerState, w.State) }
 
 // A RequestPart is the time that requests spent in one state.
@@ -165,8 +165,8 @@ type CallTotals struct {
 	Failed int64    `json:"failed,omitempty"` // the calls in Count whose connection was closed without a reply
 	// the part of the total time in which data waited in the caller's socket
 	UnsentNS int64 `json:"unsent_ns,omitempty"`
-	// MatchedAtCallee counts the TCP calls that were matched with a request at the callee. [CallTotals.NetworkNS] is the time that
-	// these calls spent outside the callee, excluding [CallTotals.UnsentNS].
+	// MatchedAtCallee counts the TCP calls that were matched with a request at the callee. [CallTotals.NetworkNS] is
+	// the time that these calls spent outside the callee, excluding [CallTotals.UnsentNS].
 	MatchedAtCallee int64 `json:"joined,omitempty"`
 	NetworkNS       int64 `json:"network_ns,omitempty"`
 	Connects        int64 `json:"connects,omitempty"` // number of TCP handshakes, which Count does not include

@@ -148,8 +148,8 @@ var lockFrames = []string{
 	"Monitor::lock", "Mutex::lock",
 }
 
-// onCPUPatternTiers and offCPUPatternTiers hold the patterns for on-CPU and off-CPU stacks in order of priority. [StackKind] uses the
-// first tier that has a match.
+// onCPUPatternTiers and offCPUPatternTiers hold the patterns for on-CPU and off-CPU stacks in order of priority.
+// [StackKind] uses the first tier that has a match.
 var onCPUPatternTiers = [][]stackPatterns{
 	{kernelFsyncPatterns, kernelMemoryPatterns}, // these take priority over the file system functions that they call
 	{

@@ -89,8 +89,8 @@ func resolveRunDir(store, id string) string {
 	return filepath.Join(store, to)
 }
 
-// NextSequenceNumber returns the sequence number for the run in dir. The number is one more than the highest number among the other
-// runs of the same scenario in dir's parent directory, or 1 if there are no such runs.
+// NextSequenceNumber returns the sequence number for the run in dir. The number is one more than the highest number
+// among the other runs of the same scenario in dir's parent directory, or 1 if there are no such runs.
 func NextSequenceNumber(dir, scenario string) int {
 	parent := filepath.Dir(dir)
 	n := 0
@@ -180,8 +180,8 @@ func Find(store, ref string) (string, error) {
 	return "", fmt.Errorf("run %q: %d runs match: %s", ref, len(matches), strings.Join(matches, ", "))
 }
 
-// findNthLatestRun returns the directory of the run that ref names, which is "latest" or "latest~N". ids must be ordered
-// oldest first.
+// findNthLatestRun returns the directory of the run that ref names, which is "latest" or "latest~N". ids must be
+// ordered oldest first.
 func findNthLatestRun(store string, ids []string, ref string) (string, error) {
 	back := 0
 	if n, ok := strings.CutPrefix(ref, latestLink+"~"); ok {

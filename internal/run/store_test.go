@@ -68,7 +68,8 @@ func TestFindResolvesRunReferenceToDirectory(t *testing.T) {
 	}
 }
 
-// TestRegisteredRunIsFoundUntilItsDirectoryIsRemoved checks that the store finds runs in other directories until those runs are removed.
+// TestRegisteredRunIsFoundUntilItsDirectoryIsRemoved checks that the store finds runs in other directories until those
+// runs are removed.
 func TestRegisteredRunIsFoundUntilItsDirectoryIsRemoved(t *testing.T) {
 	base := t.TempDir()
 	store, out := filepath.Join(base, StoreDir), filepath.Join(base, "out")

@@ -21,8 +21,8 @@ type LoadStartData struct {
 	ValueSize int `json:"value_bytes,omitempty"`
 	// Compression is the compression ratio of the padding in written values; 0 in older runs.
 	Compression float64 `json:"value_compression,omitempty"`
-	// ReadsBeforeOverwrite is set if, after a crash or a failover, the load reads each key before overwriting it, in order to detect
-	// lost writes.
+	// ReadsBeforeOverwrite is set if, after a crash or a failover, the load reads each key before overwriting it, in
+	// order to detect lost writes.
 	ReadsBeforeOverwrite bool `json:"audits,omitempty"`
 	// StaleReads is set if stale reads do not count as violations. The final reads then wait until their results
 	// converge.
@@ -178,8 +178,9 @@ type HostCPUInterval struct {
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
-	// ConfinedCPUUse is like [HostCPUInterval.Use], but covers only the CPU time to which the testbed is restricted, either by its
-	// CPU affinity or by a CPU quota that throttled it. It is nil if the testbed could use all CPUs, and in older runs.
+	// ConfinedCPUUse is like [HostCPUInterval.Use], but covers only the CPU time to which the testbed is restricted,
+	// either by its CPU affinity or by a CPU quota that throttled it. It is nil if the testbed could use all CPUs, and
+	// in older runs.
 	ConfinedCPUUse *CPUUse `json:"confined_cpu_use,omitempty"`
 
 	// Throttled is the fraction of the interval in which a CPU quota on brownout's own cgroup, or on an ancestor,

@@ -43,8 +43,8 @@ type FileOp struct {
 	Last       int64  `json:"last_ns"`
 
 	Again []int64 `json:"again_ns,omitempty"` // times of up to 16 later calls, at least 500 ms apart
-	// DurableVersions holds the version numbers of the disk's durable state before and after the first call; 0 if unknown.
-	// Between two starts of a node, power losses at the same version leave the same files on the disk.
+	// DurableVersions holds the version numbers of the disk's durable state before and after the first call; 0 if
+	// unknown. Between two starts of a node, power losses at the same version leave the same files on the disk.
 	DurableVersions [2]uint64 `json:"durable,omitzero"`
 }
 

@@ -142,8 +142,8 @@ func (r *Result) Upgrade() {
 	r.Durability.upgrade()
 }
 
-// inferReasonOfOldResult derives the reason of an older result that has no reason code. It recognizes only the reasons on
-// which advice depends, and returns "" for the others.
+// inferReasonOfOldResult derives the reason of an older result that has no reason code. It recognizes only the reasons
+// on which advice depends, and returns "" for the others.
 func inferReasonOfOldResult(r *Result) Reason {
 	switch {
 	case r.Verdict != Inconclusive:

@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestFastTelemetryReaderAgreesWithJSONDecoder compares [EachValue] with [Samples], both on lines that the fast path accepts and on
-// lines that need the slow path.
+// TestFastTelemetryReaderAgreesWithJSONDecoder compares [EachValue] with [Samples], both on lines that the fast path
+// accepts and on lines that need the slow path.
 func TestFastTelemetryReaderAgreesWithJSONDecoder(t *testing.T) {
 	for _, line := range []string{
 		`{"t_ns":1200000000,"node":"n1","source":"sched","values":{"run_ns":81000000,"wait_ns":4.5e-3}}`,

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/report/text"
 )
 
-// RedactedCommandLine quotes a command for use in a message. It hides the value of each PATH=VALUE argument that could hold a
-// secret, because the scenario may not have registered its secrets yet.
+// RedactedCommandLine quotes a command for use in a message. It hides the value of each PATH=VALUE argument that could
+// hold a secret, because the scenario may not have registered its secrets yet.
 func RedactedCommandLine(argv ...string) string {
 	var shown []string
 	for _, arg := range argv {

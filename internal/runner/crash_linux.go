@@ -34,8 +34,8 @@ var unfinishedRuns struct {
 var startCollectingCrashStacks = sync.OnceValue(crash.CollectStacks)
 
 // HandleCrashes installs a crash handler: if this process crashes later, its unfinished runs get inconclusive results
-// and it exits with the matching code. The handler takes over SIGABRT, so only main functions should call HandleCrashes.
-// Set GOTRACEBACK=crash to disable the handler and get a core dump.
+// and it exits with the matching code. The handler takes over SIGABRT, so only main functions should call
+// HandleCrashes. Set GOTRACEBACK=crash to disable the handler and get a core dump.
 func HandleCrashes() {
 	unfinishedRuns.Lock()
 	defer unfinishedRuns.Unlock()

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// SelfExePath is the path of the running binary. Helper processes are started from it, which works even if the file on disk
-// has been replaced.
+// SelfExePath is the path of the running binary. Helper processes are started from it, which works even if the file on
+// disk has been replaced.
 const SelfExePath = "/proc/self/exe"
 
 // RequireRoot returns an error unless this process runs as root.
@@ -27,8 +27,8 @@ func RequireRoot(what string) error {
 	}
 }
 
-// maxLeanRunDuration caps the run duration that the disk space check assumes for a run with [Options.MinimalTelemetry]. Such a run
-// is part of a search for bugs, and skips most of its timeline.
+// maxLeanRunDuration caps the run duration that the disk space check assumes for a run with [Options.MinimalTelemetry].
+// Such a run is part of a search for bugs, and skips most of its timeline.
 const maxLeanRunDuration = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
@@ -46,7 +46,8 @@ func (a *activeRun) execute(ctx context.Context) error {
 	o := session.Options{
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: SelfExePath, Argv: os.Args,
 		Pair: a.Pair, Watch: a.StopOnViolation, Event: a.Event, Sample: a.OnSample, Status: a.Status, Heal: a.Heal,
-		HoldPhase: a.ExtendPhase, Trials: a.Trials, NoStacks: a.NoStacks, Lean: a.MinimalTelemetry, Locate: a.LocateError,
+		HoldPhase: a.ExtendPhase, Trials: a.Trials, NoStacks: a.NoStacks, Lean: a.MinimalTelemetry,
+		Locate:  a.LocateError,
 		Reserve: &a.resultReserve, FileOps: a.RecordFileOps,
 	}
 	o.DisksFrom = a.disksFrom

@@ -41,7 +41,8 @@ type Options struct {
 	Source []byte // scenario text; stored with the run
 	Dir    string // run directory; must be empty or missing
 	ID     string // run id from NewID
-	// StoreDir is the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is. It may be "".
+	// StoreDir is the directory of runs in which "latest" and "brownout ls" find this run, wherever Dir is. It may be
+	// "".
 	StoreDir         string
 	StopOnViolation  bool // check consistency during the run, and stop at the first violation
 	KeepData         bool // keep the nodes' data even if the run passes
@@ -62,7 +63,8 @@ type Options struct {
 	Status   func(workload.Progress) // called with the load's progress, twice a second
 	// Each value received from Heal removes the active faults early, which makes the run inconclusive.
 	Heal <-chan struct{}
-	// A value received from ExtendPhase extends the current phase until the next value. That makes the run inconclusive.
+	// A value received from ExtendPhase extends the current phase until the next value. That makes the run
+	// inconclusive.
 	ExtendPhase <-chan struct{}
 	// OnExecutionEnded is called when execution has ended and before the run is judged, which may take minutes.
 	OnExecutionEnded func()
@@ -73,8 +75,9 @@ type Options struct {
 	// without a diagnosis, and no reports.
 	WillDiscard func(run.Result) bool
 
-	// KeepRunning reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the cluster is
-	// stopped. The run is judged before this function is called, and again at the end to detect leftover resources.
+	// KeepRunning reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the
+	// cluster is stopped. The run is judged before this function is called, and again at the end to detect leftover
+	// resources.
 	KeepRunning func(livecluster.Info) bool
 
 	// disksFrom is the directory of the saved disks to start from, and calibratedMaxRate is the maximum load rate that
@@ -169,7 +172,10 @@ func (a *activeRun) judgeAndCleanUp(ctx context.Context, runErr error) (int, err
 		if _, err := os.Stat(a.Dir); errors.Is(err, os.ErrNotExist) {
 			runErr = errors.New("the directory was removed during the run")
 		}
-		return 0, &NothingToJudgeError{a.Dir, cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run"))}
+		return 0, &NothingToJudgeError{
+			a.Dir,
+			cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run")),
+		}
 	}
 	if errors.Is(runErr, errors.ErrUnsupported) && !a.KeepData && hasEmptyHistory(a.Dir) {
 		_ = os.RemoveAll(a.Dir) // no run took place, so the directory holds nothing that the error does not say

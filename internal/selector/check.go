@@ -187,7 +187,8 @@ func (s Split) Check(in Cluster) error {
 	taken := minSelected(Split{Groups: s.Groups[:last]}.Words(), len(in.Nodes.Scope(Word{}).Replicas()))
 	sidecars := in.Nodes.Where(func(n Member) bool { return !n.Serves && !n.Job && !n.Shorthand })
 	if s.Groups[last].Is(Others) && taken >= replicas+len(sidecars) {
-		return errorf("split %q leaves no node for others in a cluster of %s", s.Text, quantity.Plural(replicas, "node"))
+		return errorf("split %q leaves no node for others in a cluster of %s", s.Text,
+			quantity.Plural(replicas, "node"))
 	}
 	seen := map[string]int{}
 	for i, g := range s.Groups {

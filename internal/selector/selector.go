@@ -226,8 +226,8 @@ func minSelected(words []Word, nodes int) int {
 // Least returns the minimum number of nodes that s selects in a cluster of the given size.
 func (s Selector) Least(nodes int) int { return minSelected(s.Words, nodes) }
 
-// ReplaceKeysWithShards replaces each "of key K" in the text of a selector or a [Split] with "of shard N", where N is the key's
-// shard. It keeps all other text.
+// ReplaceKeysWithShards replaces each "of key K" in the text of a selector or a [Split] with "of shard N", where N is
+// the key's shard. It keeps all other text.
 func ReplaceKeysWithShards(text string, shardOf func(key string) int) string {
 	groups := strings.Split(text, "|")
 	for i, g := range groups {

@@ -85,7 +85,10 @@ func (w *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
 // the load generator.
 func (s *session) forwardEvents() {
 	s.healTracker = newHealTracker(s.Plan)
-	w := &lossDetector{replicated: s.auditSpec.Replicated, hasLeader: s.hasLeader(), activeDisruptions: map[string]bool{}}
+	w := &lossDetector{
+		replicated: s.auditSpec.Replicated, hasLeader: s.hasLeader(),
+		activeDisruptions: map[string]bool{},
+	}
 	a, audits := s.load.(onlineChecker)
 	s.eventHook.Store(new(func(e run.Event) {
 		s.healTracker.onEvent(e)

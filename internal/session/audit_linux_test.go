@@ -60,8 +60,9 @@ func TestRecoveryPhaseStartsWhenLastFaultIsHealedAndKeepsItsLength(t *testing.T)
 			defer events.Close()
 			c, load := clock.NewWithZero(clock.MonotonicNow()), &endRecordingLoad{}
 			s := &session{
-				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewTimeline(c), healTracker: newHealTracker(p),
-				load: load, events: events,
+				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewTimeline(c),
+				healTracker: newHealTracker(p),
+				load:        load, events: events,
 			}
 			time.AfterFunc(time.Until(c.Time(planned+late)), func() {
 				s.healTracker.onEvent(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})

@@ -50,7 +50,10 @@ func (s *session) checkRecovery(ctx context.Context) error {
 	case s.replicasDifferUnderLoad(ctx):
 		return errStoppedAtViolation
 	case !recovered:
-		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotRecovered, Text: "applied: " + formatAppliedIndexes(last)})
+		s.events.Emit(run.Event{
+			T: int64(began), Type: run.NodesNotRecovered,
+			Text: "applied: " + formatAppliedIndexes(last),
+		})
 		return errNotRecovered
 	}
 	return nil

@@ -116,7 +116,8 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 	return nil
 }
 
-// lastLogLineSuffix returns a suffix for an error message that quotes the last line of a node's log, or "" if there is none.
+// lastLogLineSuffix returns a suffix for an error message that quotes the last line of a node's log, or "" if there is
+// none.
 func (s *session) lastLogLineSuffix(node string) string {
 	if n, ok := s.cluster.Node(node); ok {
 		if line := strings.TrimSpace(n.LogTail(1)); line != "" {
@@ -164,8 +165,8 @@ func (g *generatedLoad) calibrateRate(ctx context.Context) error {
 	return nil
 }
 
-// sendRoleChanges sends the node list to the load generator whenever a role, an address or the membership changes, until the
-// generator exits.
+// sendRoleChanges sends the node list to the load generator whenever a role, an address or the membership changes,
+// until the generator exits.
 func (g *generatedLoad) sendRoleChanges() {
 	s := g.s
 	tick := time.NewTicker(rolesPollInterval)

@@ -96,5 +96,6 @@ func (s *session) resumeTimeline(ctx context.Context, end time.Duration) (time.D
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.actualPlan)); err != nil || ctx.Err() != nil {
 		return longer, err // if ctx has ended, the load is ending too and needs no new end time
 	}
-	return longer, testbed.WrapStepError("load", s.load.EndAt(ctx, s.timeline.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
+	return longer, testbed.WrapStepError("load",
+		s.load.EndAt(ctx, s.timeline.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
 }

@@ -167,8 +167,8 @@ func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
 	}
 }
 
-// fetchReplicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each replica
-// set are at the same log index.
+// fetchReplicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each
+// replica set are at the same log index.
 func fetchReplicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
 	same = true
 	firstOf := map[string][]cluster.Digest{} // digests of the first node of each replica set

@@ -428,8 +428,10 @@ func (s *session) baselinePhase() plan.Phase {
 func (s *session) loadSpec() workload.Spec {
 	sp := workload.Spec{
 		ClockZero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
-		CheckOnline: s.Watch, Audit: s.auditSpec, Nodes: testbed.WorkloadNodes(s.cluster), AddressesMayChange: s.Plan.ChangesAddresses(),
-		Shards: testbed.NumShards(s.target), SpoolPath: s.path(run.SpoolFile), HistoryPath: s.path(run.HistoryFile),
+		CheckOnline: s.Watch, Audit: s.auditSpec, Nodes: testbed.WorkloadNodes(s.cluster),
+		AddressesMayChange: s.Plan.ChangesAddresses(),
+		Shards:             testbed.NumShards(s.target), SpoolPath: s.path(run.SpoolFile),
+		HistoryPath: s.path(run.HistoryFile),
 	}
 	entry := testbed.ResolveClientTarget(s.Plan, s.cluster)
 	sp.SkipSomeOps = s.Trials != nil && s.Trials.Hurry
@@ -466,7 +468,8 @@ func (s *session) runTimeline(ctx context.Context) error {
 	defer s.eventHook.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
-		Compression: s.Plan.Load.Compression, ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed, StaleReads: s.auditSpec.AwaitConvergence,
+		Compression: s.Plan.Load.Compression, ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed,
+		StaleReads:      s.auditSpec.AwaitConvergence,
 		ZeroMonotonicNS: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/undo"
 )
 
-// SavedDisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if the run cannot use
-// saved disks. A built-in target cannot, since it has no init step whose result could be saved.
+// SavedDisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if the run cannot
+// use saved disks. A built-in target cannot, since it has no init step whose result could be saved.
 func SavedDisksKey(o Options) string {
 	p := o.Plan
 	needs := faults.Needs(p.Faults)
@@ -39,9 +39,9 @@ func needsImageLayersOnDisk(o Options) bool {
 	return contained && (watched || slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles))
 }
 
-// SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same [SavedDisksKey]
-// can pass that directory as [Options.DisksFrom]. SaveDisks returns how long the first start took, and how long a start
-// from a copy of the disks took. See [cluster.SaveDisks].
+// SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same
+// [SavedDisksKey] can pass that directory as [Options.DisksFrom]. SaveDisks returns how long the first start took, and
+// how long a start from a copy of the disks took. See [cluster.SaveDisks].
 func SaveDisks(ctx context.Context, o Options) (firstStart, startFromCopy time.Duration, err error) {
 	s := &session{Options: o}
 	if s.config, err = testbed.ClusterConfig(o.Plan); err != nil {

@@ -80,7 +80,8 @@ func dialInsideNode(ctx context.Context, n *cluster.Node, port int) (conn net.Co
 }
 
 func (c *scraper) telemetrySource() telemetry.Source {
-	ticks := cmp.Or(c.config.Every, plan.DefaultScrapeInterval).Round(telemetry.DefaultInterval) / telemetry.DefaultInterval
+	ticks := cmp.Or(c.config.Every,
+		plan.DefaultScrapeInterval).Round(telemetry.DefaultInterval) / telemetry.DefaultInterval
 	return telemetry.Source{
 		Node: c.node.Name(), Name: run.PrometheusSource, MayBlock: true, ReadTimeout: scrapeTimeout,
 		SkipTicks: max(int(ticks)-1, 0), Read: c.read,

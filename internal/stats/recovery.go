@@ -17,16 +17,17 @@ const (
 	maxStepsPerPass = 80 // maximum number of window steps whose samples are read in one pass
 )
 
-// RecoveryDetectionTime is how long, in nanoseconds, the samples must continue after a recovery for [BaselineBand.Recovery] to detect
-// the recovery.
+// RecoveryDetectionTime is how long, in nanoseconds, the samples must continue after a recovery for
+// [BaselineBand.Recovery] to detect the recovery.
 const RecoveryDetectionTime = minStableTime + windowStep
 
-// notRecovered is the result of [BaselineBand.Recovery] if latency and throughput never return to normal for long enough.
+// notRecovered is the result of [BaselineBand.Recovery] if latency and throughput never return to normal for long
+// enough.
 const notRecovered = -1
 
-// A BaselineBand holds the limits of normal performance. They come from sliding time windows over the fault-free baseline: the
-// largest p50 and p99 latency of any window and the fewest completed operations, each with a tolerance. Windows are
-// compared with windows of the same length, so a low request rate widens the band.
+// A BaselineBand holds the limits of normal performance. They come from sliding time windows over the fault-free
+// baseline: the largest p50 and p99 latency of any window and the fewest completed operations, each with a tolerance.
+// Windows are compared with windows of the same length, so a low request rate widens the band.
 type BaselineBand struct {
 	p50, p99       int64
 	minCompletions float64
@@ -45,7 +46,10 @@ func NewBaselineBand(samples Samples, start, end int64) BaselineBand {
 			}
 		}
 		if h.N() > 0 {
-			b = BaselineBand{max(b.p50, h.Quantile(0.5)), max(b.p99, h.Quantile(0.99)), min(b.minCompletions, done), false}
+			b = BaselineBand{
+				max(b.p50, h.Quantile(0.5)), max(b.p99, h.Quantile(0.99)),
+				min(b.minCompletions, done), false,
+			}
 		}
 		return true
 	})

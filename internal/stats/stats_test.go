@@ -175,7 +175,8 @@ func TestRecoveryTimeEndsWhenPerformanceReturnsToBaseline(t *testing.T) {
 		{"a low request rate widens the tolerance", poissonSamples(rng, 8, 16*s, slowUntil(heal)), 16 * s, 0, 1500 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := NewBaselineBand(samplesFromSlice(tt.samples), 0, 6*s).Recovery(samplesFromSlice(tt.samples), heal, tt.end)
+			got := NewBaselineBand(samplesFromSlice(tt.samples), 0, 6*s).Recovery(samplesFromSlice(tt.samples),
+				heal, tt.end)
 			if got < tt.from || got > tt.to {
 				t.Errorf("Recovery = %v, want %v to %v", time.Duration(got), time.Duration(tt.from),
 					time.Duration(tt.to))
@@ -196,7 +197,8 @@ func TestRecoveryDoesNotDependOnSampleOrder(t *testing.T) {
 		})
 		want := NewBaselineBand(samplesFromSlice(all), 0, 6*s).Recovery(samplesFromSlice(all), 8*s, 14*s)
 		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if got := NewBaselineBand(samplesFromSlice(all), 0, 6*s).Recovery(samplesFromSlice(all), 8*s, 14*s); got != want {
+		if got := NewBaselineBand(samplesFromSlice(all), 0, 6*s).Recovery(samplesFromSlice(all), 8*s,
+			14*s); got != want {
 			t.Fatalf("Recovery of the shuffled samples = %v, want %v", got, want)
 		}
 	}

@@ -19,8 +19,8 @@ type Sample struct {
 // Samples yields, in any order, at least the samples that were due or done in [from, to).
 type Samples func(from, to int64) iter.Seq[Sample]
 
-// Limits within which [CheckSteadyState] considers a load stable. A bucket is one of the equal time intervals that it divides the
-// period into.
+// Limits within which [CheckSteadyState] considers a load stable. A bucket is one of the equal time intervals that it
+// divides the period into.
 const (
 	maxRateCV = 0.25 // limit on the coefficient of variation of completions per bucket, beyond counting noise
 	// Limit on the coefficient of variation of the buckets' median latencies. It is loose, because disk latency
@@ -30,9 +30,9 @@ const (
 	minBuckets  = 4
 )
 
-// CheckSteadyState reports whether the throughput and median latency of the load due in [start, end) neither vary nor drift. If
-// ok is false, why gives the measurement that exceeded its limit. Too few operations or too short an interval also
-// count as not steady.
+// CheckSteadyState reports whether the throughput and median latency of the load due in [start, end) neither vary nor
+// drift. If ok is false, why gives the measurement that exceeded its limit. Too few operations or too short an interval
+// also count as not steady.
 //
 // Variation is the coefficient of variation over windows (Georges, Buytaert and Eeckhout 2007), less the counting noise
 // of random arrivals. A trend test detects drift.
@@ -76,7 +76,8 @@ func CheckSteadyState(samples Samples, start, end int64) (ok bool, why string) {
 			cv*100, maxMedianCV*100)
 	}
 	if d := trendChange(medians); math.Abs(d) > maxDrift*meanOfMedians {
-		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/meanOfMedians*100, maxDrift*100)
+		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/meanOfMedians*100,
+			maxDrift*100)
 	}
 	if d := trendChange(counts); math.Abs(d) > maxDrift*mean+3*math.Sqrt(mean) {
 		return false, fmt.Sprintf("throughput drifts by %+.0f %% (limit %.0f %%)", d/mean*100, maxDrift*100)

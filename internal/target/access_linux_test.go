@@ -30,7 +30,8 @@ func TestExternalStoresAcceptCredentialsAndRefuseAnonymousClients(t *testing.T) 
 			needs.Supported(t, err)
 			validAccess := &access.Access{Auth: access.Login{User: "app", Password: `a "b" \$c`}, TLS: accesstest.TLS(t)}
 			groups[0].Access = validAccess
-			c := targettest.StartCluster(t, nil, cluster.Config{Groups: groups, Disk: cluster.DiskPlain, Ready: 2 * time.Minute})
+			c := targettest.StartCluster(t, nil,
+				cluster.Config{Groups: groups, Disk: cluster.DiskPlain, Ready: 2 * time.Minute})
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			to := targettest.ClientConfig(c)

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// GuaranteesForLoad returns the result of [Guarantees], extended with the isolation level that an SQL database documents
-// for the transactions of the load l.
+// GuaranteesForLoad returns the result of [Guarantees], extended with the isolation level that an SQL database
+// documents for the transactions of the load l.
 func GuaranteesForLoad(t plan.Target, l plan.Load) *run.Guarantees {
 	all := Guarantees(t)
 	for _, g := range t.NodeGroups() {

@@ -55,7 +55,8 @@ func PreviewCommands(t plan.Target, dir string) (out []NodeCommand) {
 	return out
 }
 
-// CheckInstalled returns an error if this host lacks the program of the target called name. The error includes the remedy.
+// CheckInstalled returns an error if this host lacks the program of the target called name. The error includes the
+// remedy.
 func CheckInstalled(name string) error {
 	if _, err := New(plan.Target{Kind: name, Nodes: 1}, "."); errors.Is(err, errors.ErrUnsupported) {
 		return err

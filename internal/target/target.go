@@ -62,7 +62,8 @@ var Defs = []Def{
 		RecoveryTimeout: 10 * time.Second, // a JVM takes seconds to start
 	},
 	{
-		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe, DurableConfig: nats.DurableConfig,
+		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe,
+		DurableConfig:   nats.DurableConfig,
 		RecoveryTimeout: 15 * time.Second, // followers wait 4 to 9 s before an election
 	},
 	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.LinesProtocol},

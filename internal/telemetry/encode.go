@@ -16,8 +16,8 @@ type jsonSampleEncoder struct {
 	values      []float64
 }
 
-// sortedMetrics returns the metric names of s in order, and their values. It reuses the previous sample's order if the names
-// are the same, as they usually are.
+// sortedMetrics returns the metric names of s in order, and their values. It reuses the previous sample's order if the
+// names are the same, as they usually are.
 func (e *jsonSampleEncoder) sortedMetrics(s run.Sample) ([]string, []float64) {
 	key := [2]string{s.Node, s.Source}
 	names := e.sortedNames[key]

@@ -12,8 +12,8 @@ const (
 	drainTimeout     = 100 * time.Millisecond // how long the callback may take to drain the queue at the end
 )
 
-// ForwardSamples returns a function, send, that passes samples to f without blocking. f runs in its own goroutine, one sample
-// at a time, and misses samples while its queue is full. Call end once after the last sample. It waits up to
+// ForwardSamples returns a function, send, that passes samples to f without blocking. f runs in its own goroutine, one
+// sample at a time, and misses samples while its queue is full. Call end once after the last sample. It waits up to
 // drainTimeout for f to drain the queue, and at most one call of f continues after it returns.
 func ForwardSamples(f func(run.Sample)) (send func(run.Sample), end func()) {
 	queue := make(chan run.Sample, maxQueuedSamples)

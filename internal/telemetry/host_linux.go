@@ -18,8 +18,8 @@ import (
 // A HostMonitor measures the machine's activity, and the part of it that other programs cause.
 type HostMonitor struct {
 	Probe *Probe // optional probe that measures the host's fsync latency and timer delays
-	// TestbedCPUTime optionally returns brownout's own CPU time, without that of the nodes. If it is set, the results of
-	// [HostMonitor.MeasureIntervals] include a [run.CPUUse].
+	// TestbedCPUTime optionally returns brownout's own CPU time, without that of the nodes. If it is set, the results
+	// of [HostMonitor.MeasureIntervals] include a [run.CPUUse].
 	TestbedCPUTime func() time.Duration
 	// TestbedCPUs are the CPUs to which brownout itself is pinned. It is nil if brownout shares all CPUs with the
 	// nodes.
@@ -43,7 +43,8 @@ type hostReading struct {
 	at          time.Time
 }
 
-// NewHostMonitor starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
+// NewHostMonitor starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see
+// [CPUTime].
 func NewHostMonitor(own func() time.Duration) (*HostMonitor, error) {
 	h := &HostMonitor{ownCPUTime: own, quotas: cgroup.AncestorQuotas()}
 	r, _, err := h.read()
@@ -87,8 +88,9 @@ func (h *HostMonitor) Source() Source {
 		v := map[string]float64{
 			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()),
 			run.HostIOWait: float64(st.CPU.IOWait),
-			run.HostSteal:  float64(st.CPU.Steal), run.HostOwnCPUTime: float64(r.ownCPU), run.CPUPressureSome: float64(r.cpuPressure),
-			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked),
+			run.HostSteal:  float64(st.CPU.Steal), run.HostOwnCPUTime: float64(r.ownCPU),
+			run.CPUPressureSome: float64(r.cpuPressure),
+			run.HostRunning:     float64(st.Running), run.HostBlocked: float64(st.Blocked),
 			run.HostCPUs:       float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
 		}
@@ -183,14 +185,16 @@ func (r hostReading) confinedCPUUseSince(first hostReading, pinned []int) *run.C
 
 func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(part)/float64(whole))) }
 
-// minNoiseInterval is the shortest interval at which [HostMonitor.MeasureIntervals] samples the host. The kernel counts CPU time in ticks
-// of 10 ms, so shorter intervals would be imprecise.
+// minNoiseInterval is the shortest interval at which [HostMonitor.MeasureIntervals] samples the host. The kernel counts
+// CPU time in ticks of 10 ms, so shorter intervals would be imprecise.
 const minNoiseInterval = 500 * time.Millisecond
 
-// MeasureIntervals measures the activity of other programs in consecutive short intervals until ctx ends, and returns one result
-// for each interval. total is the expected duration. The intervals grow with it, so that there are at most a few
-// hundred.
-func (h *HostMonitor) MeasureIntervals(ctx context.Context, c clock.Clock, total time.Duration) (parts []run.HostCPUInterval, err error) {
+// MeasureIntervals measures the activity of other programs in consecutive short intervals until ctx ends, and returns
+// one result for each interval. total is the expected duration. The intervals grow with it, so that there are at most a
+// few hundred.
+func (h *HostMonitor) MeasureIntervals(
+	ctx context.Context, c clock.Clock, total time.Duration,
+) (parts []run.HostCPUInterval, err error) {
 	tick := beat.New(max(minNoiseInterval, total/500), 0)
 	defer tick.Stop()
 	last, _, err := h.read()
@@ -253,9 +257,9 @@ func CPUTime(pids ...int) time.Duration {
 	return sum
 }
 
-// MeasureNoise measures the host for the duration d: CPU pressure, the CPU share of other programs, and fsync latency in dir.
-// The optional function own returns the CPU time that does not count as other programs'. Without it, only this process
-// is excluded.
+// MeasureNoise measures the host for the duration d: CPU pressure, the CPU share of other programs, and fsync latency
+// in dir. The optional function own returns the CPU time that does not count as other programs'. Without it, only this
+// process is excluded.
 func MeasureNoise(ctx context.Context, dir string, d time.Duration, own ...func() time.Duration) (run.Noise, error) {
 	ownCPUTime := func() time.Duration { return CPUTime(0) }
 	if len(own) > 0 {

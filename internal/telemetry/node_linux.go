@@ -37,8 +37,8 @@ type Node struct {
 	SampleInterval time.Duration          // sampling interval of the [Sampler]; the default is [DefaultInterval]
 }
 
-// DiskMetricsFunc reads the disk metrics of a node that runs on slowfs. disk builds slowfs's own metrics when it is called,
-// and device holds the fsync latency that the node saw.
+// DiskMetricsFunc reads the disk metrics of a node that runs on slowfs. disk builds slowfs's own metrics when it is
+// called, and device holds the fsync latency that the node saw.
 type DiskMetricsFunc func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
 // ticksToSkip returns the [Source.SkipTicks] that samples a source at the given interval.

@@ -29,8 +29,8 @@ func StartProbe(ctx context.Context, dir string) *Probe {
 	return p
 }
 
-// MeasureDiskStalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending fsync counts
-// with its duration so far.
+// MeasureDiskStalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending
+// fsync counts with its duration so far.
 func (p *Probe) MeasureDiskStalls(ctx context.Context) (DiskStalls, error) {
 	if p.startErr != nil {
 		return DiskStalls{}, p.startErr

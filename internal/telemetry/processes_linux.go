@@ -81,7 +81,8 @@ func (p *processPoller) source(node string) Source {
 	}}
 	s.SkipTicks = p.roundTicks - 1
 	if p.traced.Threads != nil {
-		s.ExtraSources = append(s.ExtraSources, ExtraSource{run.KernelSource, func() map[string]float64 { return p.kernel }})
+		s.ExtraSources = append(s.ExtraSources,
+			ExtraSource{run.KernelSource, func() map[string]float64 { return p.kernel }})
 	}
 	return s
 }
@@ -167,7 +168,8 @@ func (p *processPoller) readCounters() (err error) {
 	p.sched = map[string]float64{
 		run.SchedRun: float64(p.totalSched.Run), run.SchedWait: float64(p.totalSched.Wait),
 		run.SchedSlices: float64(p.totalSched.Slices), run.SchedStopped: float64(stopped),
-		run.SchedBusiestRun: float64(p.busiestThreadSched.Run), run.SchedBusiestWait: float64(p.busiestThreadSched.Wait),
+		run.SchedBusiestRun:  float64(p.busiestThreadSched.Run),
+		run.SchedBusiestWait: float64(p.busiestThreadSched.Wait),
 	}
 	if p.sawGCThread {
 		p.sched[run.SchedGC] = float64(p.gcTime)
@@ -196,7 +198,10 @@ func (p *processPoller) listThreads() error {
 			t := known[tid]
 			if t == nil || t.pid != pid {
 				at := "/proc/" + strconv.Itoa(pid) + "/task/" + strconv.Itoa(tid) + "/"
-				t = &thread{pid: pid, tid: tid, procDir: at, schedstatPath: at + "schedstat", syscallPath: at + "syscall"}
+				t = &thread{
+					pid: pid, tid: tid, procDir: at, schedstatPath: at + "schedstat",
+					syscallPath: at + "syscall",
+				}
 			}
 			p.threads = append(p.threads, t)
 		}
@@ -290,11 +295,12 @@ func (p *processPoller) isGCThread(t *thread) bool {
 	if t.name == nil {
 		t.name, _ = proc.ReadFile(t.procDir + "comm")
 	}
-	return slices.ContainsFunc(gcThreadPrefixes, func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
+	return slices.ContainsFunc(gcThreadPrefixes,
+		func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
 }
 
-// pollIntervalTicks returns the number of ticks between polls of the thread. Idle threads are polled less often, because
-// programs keep threads that they seldom need.
+// pollIntervalTicks returns the number of ticks between polls of the thread. Idle threads are polled less often,
+// because programs keep threads that they seldom need.
 func (t *thread) pollIntervalTicks() int {
 	switch {
 	case t.idlePolls >= longIdleAfterPolls:
@@ -395,8 +401,8 @@ func (p *processPoller) metricForFD(t *thread, descriptor string) string {
 	return ""
 }
 
-// readProcFile returns the contents of a small file in /proc, or nothing if the read fails. The result is valid until the next
-// read.
+// readProcFile returns the contents of a small file in /proc, or nothing if the read fails. The result is valid until
+// the next read.
 func (p *processPoller) readProcFile(path string) []byte {
 	b, _ := p.files.Read(path)
 	return b

@@ -21,10 +21,12 @@ func readThrottling(quotas []cgroup.AncestorQuota) (out []quotaReading) {
 	return out
 }
 
-// mostThrottledQuota returns the quota that throttled longest between two readings of the same quotas, and for how long.
+// mostThrottledQuota returns the quota that throttled longest between two readings of the same quotas, and for how
+// long.
 func mostThrottledQuota(before, now []quotaReading) (quota string, longest time.Duration) {
 	for i, t := range now {
-		if d := min(t.throttledSumOverCPUs-before[i].throttledSumOverCPUs, t.throttledPeriodsTime-before[i].throttledPeriodsTime); d > longest {
+		if d := min(t.throttledSumOverCPUs-before[i].throttledSumOverCPUs,
+			t.throttledPeriodsTime-before[i].throttledPeriodsTime); d > longest {
 			quota = t.quota.String()
 			longest = d
 		}

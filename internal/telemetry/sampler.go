@@ -36,8 +36,8 @@ type Source struct {
 	ExtraSources []ExtraSource
 }
 
-// A ExtraSource is an additional source whose metrics come from another source's read. Its function is called after each
-// successful read, and may return nil.
+// A ExtraSource is an additional source whose metrics come from another source's read. Its function is called after
+// each successful read, and may return nil.
 type ExtraSource struct {
 	Name    string // source name, such as [run.SchedSource]
 	Metrics func() map[string]float64
@@ -59,8 +59,8 @@ type Sampler struct {
 	Clock    clock.Clock
 	Interval time.Duration // sampling interval; the default is [DefaultInterval]
 
-	// NewTicker creates a ticker that fires at the offset phase after each multiple of the given period. The default is a
-	// [time.Ticker], which ignores phase.
+	// NewTicker creates a ticker that fires at the offset phase after each multiple of the given period. The default is
+	// a [time.Ticker], which ignores phase.
 	NewTicker func(every, phase time.Duration) (c <-chan time.Time, stop func())
 }
 

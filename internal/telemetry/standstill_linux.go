@@ -53,10 +53,15 @@ type watchedNode struct {
 // WatchStalls watches nodes until ctx ends, and reports each interval in which a node was stopped, frozen, throttled,
 // unreachable or down. An empty node name means that the watcher itself stalled. It reads only the kernel's state, and
 // does not determine the cause.
-func WatchStalls(ctx context.Context, c clock.Clock, nodes []NodeToWatch, report func(node string, d run.StallData)) error {
+func WatchStalls(
+	ctx context.Context, c clock.Clock, nodes []NodeToWatch, report func(node string, d run.StallData),
+) error {
 	all := make([]*watchedNode, len(nodes))
 	for i, n := range nodes {
-		all[i] = &watchedNode{NodeToWatch: n, files: proc.NewReader(), pidsStale: true, contextSwitches: map[int]uint64{}}
+		all[i] = &watchedNode{
+			NodeToWatch: n, files: proc.NewReader(), pidsStale: true,
+			contextSwitches: map[int]uint64{},
+		}
 		defer all[i].files.Close()
 		all[i].initialRoutes = all[i].countRoutes()
 		all[i].throttledTime, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
@@ -68,7 +73,10 @@ func WatchStalls(ctx context.Context, c clock.Clock, nodes []NodeToWatch, report
 	for round := 0; ; round++ {
 		now := c.Now()
 		if now-last > interval+maxPollLateness {
-			report("", run.StallData{TimeRange: run.TimeRange{Start: int64(last), End: int64(now)}, Kind: run.SupervisorStalled})
+			report("", run.StallData{
+				TimeRange: run.TimeRange{Start: int64(last), End: int64(now)},
+				Kind:      run.SupervisorStalled,
+			})
 		}
 		// A state change happened at some time between two polls, so assume the midpoint.
 		midpoint := now - min(now-last, interval)/2
@@ -110,7 +118,10 @@ func (n *watchedNode) recordState(kind run.StallKind, at time.Duration, report f
 		return
 	}
 	if n.stallKind != "" {
-		report(n.Name, run.StallData{TimeRange: run.TimeRange{Start: int64(n.stallStart), End: int64(at)}, Kind: n.stallKind})
+		report(n.Name, run.StallData{
+			TimeRange: run.TimeRange{Start: int64(n.stallStart), End: int64(at)},
+			Kind:      n.stallKind,
+		})
 	}
 	n.stallKind = kind
 	n.stallStart = at

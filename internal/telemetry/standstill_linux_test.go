@@ -49,7 +49,8 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 	reports := make(chan run.StallData, 100)
 	watched := make(chan error, 1)
 	go func() {
-		watched <- WatchStalls(ctx, clock.NewWithZero(clock.MonotonicNow()), []NodeToWatch{{Name: "n1", Group: g, PID: cmd.Process.Pid}},
+		watched <- WatchStalls(ctx, clock.NewWithZero(clock.MonotonicNow()),
+			[]NodeToWatch{{Name: "n1", Group: g, PID: cmd.Process.Pid}},
 			func(node string, d run.StallData) {
 				if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
 					reports <- d

@@ -17,8 +17,8 @@ import (
 // maxFsyncsPerMeasurement bounds the number of fsyncs in one measurement, on disks where they are very fast.
 const maxFsyncsPerMeasurement = 300
 
-// measureMedianFsync returns the median latency of fsyncs on a temporary file in dir. It spreads the fsyncs over d, so that the
-// probe itself adds little noise.
+// measureMedianFsync returns the median latency of fsyncs on a temporary file in dir. It spreads the fsyncs over d, so
+// that the probe itself adds little noise.
 func measureMedianFsync(ctx context.Context, dir string, d time.Duration) (time.Duration, error) {
 	watch, stop := context.WithTimeout(ctx, d)
 	defer stop()
@@ -38,8 +38,8 @@ func measureMedianFsync(ctx context.Context, dir string, d time.Duration) (time.
 	return time.Duration(all.latencies.Quantile(0.5)), nil
 }
 
-// An fsync counts as a disk stall if it takes much longer than usual: more than stallLatencyFactor times the usual latency,
-// with that threshold clamped between minStallThreshold and maxStallThreshold.
+// An fsync counts as a disk stall if it takes much longer than usual: more than stallLatencyFactor times the usual
+// latency, with that threshold clamped between minStallThreshold and maxStallThreshold.
 const (
 	minStallThreshold  = 20 * time.Millisecond
 	maxStallThreshold  = 200 * time.Millisecond

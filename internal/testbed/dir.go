@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// MakeRunDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once the
-// run's nodes have stopped, call [owner.ChownOutputDir] to give the files to the user who ran sudo.
+// MakeRunDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once
+// the run's nodes have stopped, call [owner.ChownOutputDir] to give the files to the user who ran sudo.
 func MakeRunDir(dir string, t plan.Target) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {

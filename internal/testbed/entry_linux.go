@@ -12,7 +12,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// An ClientTarget describes the endpoints to which the clients of a load connect, and the protocol and login that they use.
+// An ClientTarget describes the endpoints to which the clients of a load connect, and the protocol and login that they
+// use.
 type ClientTarget struct {
 	Endpoints []workload.Endpoint
 	Replicas  bool   // set if the endpoints are those of all replicas, so that roles such as leader apply to them
@@ -23,14 +24,14 @@ type ClientTarget struct {
 
 	// Proxied is set if the endpoints are proxies, which hold no data.
 	Proxied bool
-	// DirectRoute is the direct route to the replicas behind the proxies. It is nil unless the replicas form one replica set
-	// and speak the same protocol as the proxies.
+	// DirectRoute is the direct route to the replicas behind the proxies. It is nil unless the replicas form one
+	// replica set and speak the same protocol as the proxies.
 	DirectRoute *workload.Route
 }
 
-// ResolveClientTarget resolves the scenario's workload.endpoints to the endpoints that clients use. A group's name selects the
-// group's nodes, with [plan.RouteAny] routing, and the name of a node that is not a replica selects that node. Clients
-// speak HTTP for an HTTP load, and otherwise the protocol of the first node.
+// ResolveClientTarget resolves the scenario's workload.endpoints to the endpoints that clients use. A group's name
+// selects the group's nodes, with [plan.RouteAny] routing, and the name of a node that is not a replica selects that
+// node. Clients speak HTTP for an HTTP load, and otherwise the protocol of the first node.
 func ResolveClientTarget(p *plan.Plan, c *cluster.Cluster) ClientTarget {
 	e := ClientTarget{Routing: p.Load.Endpoints}
 	n, ok := c.Node(e.Routing)
@@ -69,7 +70,10 @@ func ResolveClientTarget(p *plan.Plan, c *cluster.Cluster) ClientTarget {
 	e.Proxied = !nodes[0].Serves()
 	if e.Proxied && len(replicas) > 0 && len(p.Target.Layout().Sets()) == 1 {
 		if protocol, options := ClientProtocol(p.Target.Kind, replicas[0].Target()); protocol == e.Protocol {
-			e.DirectRoute = &workload.Route{Endpoints: EndpointsOf(replicas), Options: options, Access: replicas[0].Access()}
+			e.DirectRoute = &workload.Route{
+				Endpoints: EndpointsOf(replicas), Options: options,
+				Access: replicas[0].Access(),
+			}
 		}
 	}
 	if h := p.Load.HTTP; h != nil {

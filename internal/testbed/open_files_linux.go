@@ -32,7 +32,10 @@ type openFileDemand struct {
 
 func newOpenFileDemand(p *plan.Plan) openFileDemand {
 	host, _ := proc.ReadHost() // ignore the error: without /proc, the run cannot start anyway
-	d := openFileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), hasFaults: len(p.Faults) > 0}
+	d := openFileDemand{
+		clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU),
+		hasFaults: len(p.Faults) > 0,
+	}
 	if p.Load.Tool == nil {
 		d.clients = p.Load.Clients
 	}

@@ -102,7 +102,8 @@ func (l shardPositions) record(s cluster.Status) {
 	if !hasPosition(s) {
 		return
 	}
-	hasEpochs := len(l.entriesByEpoch) > 0 || (len(l.applied) == 0 && s.Term > 0 && s.Applied>>zooKeeperEpochShift == s.Term)
+	hasEpochs := len(l.entriesByEpoch) > 0 ||
+		(len(l.applied) == 0 && s.Term > 0 && s.Applied>>zooKeeperEpochShift == s.Term)
 	l.applied[s.Node] = s.Applied
 	if epoch := s.Applied >> zooKeeperEpochShift; hasEpochs {
 		l.entriesByEpoch[epoch] = max(l.entriesByEpoch[epoch], s.Applied-epoch<<zooKeeperEpochShift)

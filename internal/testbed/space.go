@@ -118,8 +118,13 @@ type SpaceGuard struct {
 
 // StartSpaceGuard starts a [SpaceGuard] for the run directory dir. segment is the size in bytes of the largest single
 // allocation that a node makes. The returned context is cancelled with [ErrDiskFull] when the disk is full.
-func StartSpaceGuard(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
-	g := &SpaceGuard{dir: dir, segmentBytes: segment, emit: emit, preallocatedEnd: map[string]int64{}, lastOK: time.Now()}
+func StartSpaceGuard(
+	ctx context.Context, dir string, segment int64, emit func(run.Event),
+) (context.Context, *SpaceGuard) {
+	g := &SpaceGuard{
+		dir: dir, segmentBytes: segment, emit: emit, preallocatedEnd: map[string]int64{},
+		lastOK: time.Now(),
+	}
 	ctx, g.cancel = context.WithCancelCause(ctx)
 	var watching context.Context
 	watching, g.stop = context.WithCancel(ctx)
@@ -164,7 +169,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 			plan.FormatRoughSize(float64(free)))
 		defer g.cancel(ErrDiskFull)
 	case low && !g.isLow:
-		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.FormatRoughSize(float64(free)))
+		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free",
+			plan.FormatRoughSize(float64(free)))
 	default:
 		g.isLow = low
 		g.lastOK = time.Now()

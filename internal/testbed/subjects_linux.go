@@ -12,8 +12,8 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// MonitoredSubjects describes what package observe is to monitor in a cluster: first the clients' network namespace, then each
-// node.
+// MonitoredSubjects describes what package observe is to monitor in a cluster: first the clients' network namespace,
+// then each node.
 func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
 	groups := GroupsByNode(c.Boxes())
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
@@ -46,8 +46,8 @@ func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
 	return all
 }
 
-// GroupsByNode maps each node's name to the name of its group, for use in samples and events. It returns nil if there is only
-// one group.
+// GroupsByNode maps each node's name to the name of its group, for use in samples and events. It returns nil if there
+// is only one group.
 func GroupsByNode(all []*cluster.Node) map[string]string {
 	if len(all) == 0 || len(all[0].Members(all[0].GroupName())) == len(all) {
 		return nil
@@ -77,7 +77,8 @@ func diskMetrics(st faultfs.Stats) map[string]float64 {
 	for op, o := range st.Ops {
 		for name, x := range map[string]float64{
 			run.DiskCount: float64(o.N), run.DiskBytes: float64(o.Bytes), run.DiskErrors: float64(o.Errors),
-			run.DiskBackingFSTime: float64(o.Backing), run.DiskDelay: float64(o.Delay), run.DiskDelayed: float64(o.Delayed),
+			run.DiskBackingFSTime: float64(o.Backing), run.DiskDelay: float64(o.Delay),
+			run.DiskDelayed:  float64(o.Delayed),
 			run.DiskOwnCount: float64(o.Own.N), run.DiskOwnErrors: float64(o.Own.Failed),
 		} {
 			v[run.MetricName(name, string(op))] = x

@@ -15,7 +15,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// ClusterConfig returns the part of a cluster's configuration that the plan determines, with a target for each node group.
+// ClusterConfig returns the part of a cluster's configuration that the plan determines, with a target for each node
+// group.
 func ClusterConfig(p *plan.Plan) (cluster.Config, error) {
 	groups, err := systems.NewGroups(p.Target, scenarioDir(p.File))
 	systems.PrepareWorkload(groups, p.Load.Kind)
@@ -113,8 +114,8 @@ type leaderSource interface {
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
 
-// NewLeaderLookup returns a function that looks up the leader on behalf of clients. It is nil if the clients can ask in their
-// own protocol, or if the target has no leader.
+// NewLeaderLookup returns a function that looks up the leader on behalf of clients. It is nil if the clients can ask in
+// their own protocol, or if the target has no leader.
 func NewLeaderLookup(c *cluster.Cluster) workload.LeaderOf {
 	source, ok := c.Target().(leaderSource)
 	if !ok || !source.HasRoles() {
@@ -138,8 +139,8 @@ func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	return all
 }
 
-// WorkloadNodes describes the store's members and the other nodes, such as proxies, for use by clients. The roles are those
-// that were last observed.
+// WorkloadNodes describes the store's members and the other nodes, such as proxies, for use by clients. The roles are
+// those that were last observed.
 func WorkloadNodes(c *cluster.Cluster) (all []workload.Node) {
 	leaders := c.Leaders()
 	for _, n := range c.Boxes() {

@@ -19,7 +19,8 @@ type TargetError struct{ Err error }
 func (e *TargetError) Error() string { return e.Err.Error() }
 func (e *TargetError) Unwrap() error { return e.Err }
 
-// WrapStepError prefixes err with the name of the step that failed. It returns nil if err is nil or a context cancellation.
+// WrapStepError prefixes err with the name of the step that failed. It returns nil if err is nil or a context
+// cancellation.
 func WrapStepError(step string, err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return nil

@@ -20,8 +20,8 @@ import (
 // hostsFileName is the name of the hosts file that resolves node names for commands in the clients' namespace.
 const hostsFileName = "hosts"
 
-// UserCommands prepares the user's own commands in a plan: the external load tool and the check commands. They run in the
-// clients' network namespace of a cluster.
+// UserCommands prepares the user's own commands in a plan: the external load tool and the check commands. They run in
+// the clients' network namespace of a cluster.
 type UserCommands struct {
 	Plan    *plan.Plan
 	Cluster *cluster.Cluster

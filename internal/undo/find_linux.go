@@ -23,9 +23,9 @@ var nativeEndian = binary.NativeEndian
 // helperSubcommands are the first arguments with which brownout starts its helper processes.
 var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up", "_command"}
 
-// FindLeftovers returns the resources that dead runs have left on the host, in the order in which they must be reverted. It
-// needs no journal: it looks for orphaned helper processes, and for cgroups, KindAppArmor namespaces, mounts, devices and
-// links with brownout's names. Resources of live runs are included only if all is true.
+// FindLeftovers returns the resources that dead runs have left on the host, in the order in which they must be
+// reverted. It needs no journal: it looks for orphaned helper processes, and for cgroups, KindAppArmor namespaces,
+// mounts, devices and links with brownout's names. Resources of live runs are included only if all is true.
 //
 // Mounts, loop devices and links do not identify their run, and no run creates them in the host's namespaces on
 // purpose: they are reported only while no run is alive.
@@ -101,7 +101,8 @@ func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	}
 	loops, _ := filepath.Glob("/sys/block/loop*")
 	for _, l := range loops {
-		if file, err := loopBackingFile(filepath.Base(l)); err == nil && strings.HasPrefix(filepath.Base(file), NamePrefix) {
+		if file, err := loopBackingFile(filepath.Base(l)); err == nil &&
+			strings.HasPrefix(filepath.Base(file), NamePrefix) {
 			found = append(found, Record{Kind: KindLoopDevice, Name: "/dev/" + filepath.Base(l)})
 		}
 	}
@@ -117,8 +118,8 @@ func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	return found, nil
 }
 
-// RemoveLeftovers reverts the leftover resources that [FindLeftovers] returns, and continues after failures. It returns their records with
-// the final state of each.
+// RemoveLeftovers reverts the leftover resources that [FindLeftovers] returns, and continues after failures. It returns
+// their records with the final state of each.
 func RemoveLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	found, err := FindLeftovers(ctx, all)
 	errs := []error{err}

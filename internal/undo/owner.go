@@ -7,12 +7,12 @@ import (
 	"sync"
 )
 
-// RunEnvVar is the environment variable that holds the name of the run's [Owner] in every helper process, so that orphaned
-// helpers can be identified.
+// RunEnvVar is the environment variable that holds the name of the run's [Owner] in every helper process, so that
+// orphaned helpers can be identified.
 const RunEnvVar = "BROWNOUT_RUN"
 
-// NamePrefix begins the name of every host resource that brownout creates where other programs also create them, such as
-// cgroups and network links.
+// NamePrefix begins the name of every host resource that brownout creates where other programs also create them, such
+// as cgroups and network links.
 const NamePrefix = "bo-"
 
 // An Owner is the process that executes a run. Its string form names the run's cgroups, so the name alone shows whether

@@ -257,9 +257,11 @@ func mountAndRevert(dir string) error {
 		return err
 	}
 	found, err := FindLeftovers(context.Background(), true)
-	fmt.Println("found", slices.ContainsFunc(found, func(r Record) bool { return r.Kind == KindMount && r.Name == ours }),
+	fmt.Println("found", slices.ContainsFunc(found,
+		func(r Record) bool { return r.Kind == KindMount && r.Name == ours }),
 		slices.ContainsFunc(found, func(r Record) bool { return r.Name == others }), err)
-	fmt.Println("revert", Revert(Record{Kind: KindMount, Name: ours}), Revert(Record{Kind: KindMount, Name: others}) != nil)
+	fmt.Println("revert", Revert(Record{Kind: KindMount, Name: ours}),
+		Revert(Record{Kind: KindMount, Name: others}) != nil)
 	left, err := mount.ListMountPoints(dir)
 	fmt.Println("left", len(left), err)
 	return nil

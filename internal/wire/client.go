@@ -101,8 +101,8 @@ func (c *Client) Close() error {
 	return c.conn.Close()
 }
 
-// roundTrip sends one request and waits for its reply. Canceling ctx only ends the wait: a request that has been sent is still
-// executed, and its reply is read before the next request is sent.
+// roundTrip sends one request and waits for its reply. Canceling ctx only ends the wait: a request that has been sent
+// is still executed, and its reply is read before the next request is sent.
 func (c *Client) roundTrip(ctx context.Context, q request) (reply, error) {
 	if err := context.Cause(ctx); err != nil {
 		return reply{}, fmt.Errorf("%s: %w", q.Op, err)

@@ -248,7 +248,8 @@ func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arriva
 		// such bursts too.
 		const maxBurst = 100 * time.Microsecond
 		if known && (perPacket ||
-			(p.impairment.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.impairment.RateBitsPerSec) > maxBurst)) {
+			(p.impairment.RateBitsPerSec > 0 &&
+				transmitTime(segmentedSize(b), p.impairment.RateBitsPerSec) > maxBurst)) {
 			splitGSOPacket(b, s, e.scratch, func(seg []byte) {
 				c := e.Alloc(len(seg))
 				copy(c, seg)

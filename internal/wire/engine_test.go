@@ -11,7 +11,8 @@ import (
 
 const ms = time.Millisecond
 
-// newNumberedFrame returns an IPv4 frame of size bytes, not counting the virtio-net header, that carries the given number.
+// newNumberedFrame returns an IPv4 frame of size bytes, not counting the virtio-net header, that carries the given
+// number.
 func newNumberedFrame(e *Engine, size, number int) []byte {
 	b := e.Alloc(virtioHeaderLen + size)
 	clear(b)

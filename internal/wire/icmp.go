@@ -2,9 +2,9 @@ package wire
 
 import "encoding/binary"
 
-// buildICMPTooBig builds in buf the ICMP reply with which a router rejects the frame b on a link with the given MTU (RFC
-// 1191, RFC 4443 section 3.2). The caller must set the MAC addresses. It returns nil if the router would fragment the
-// packet instead.
+// buildICMPTooBig builds in buf the ICMP reply with which a router rejects the frame b on a link with the given MTU
+// (RFC 1191, RFC 4443 section 3.2). The caller must set the MAC addresses. It returns nil if the router would fragment
+// the packet instead.
 func buildICMPTooBig(buf, b []byte, mtu int) []byte {
 	const (
 		ipOffset     = virtioHeaderLen + etherHeaderLen

@@ -143,7 +143,8 @@ func newForwardingLoop(seed uint64) (*forwardingLoop, error) {
 		requests: make(chan request, 1), replies: make(chan reply, 1),
 		scratch:    make([]byte, maxFrameSize),
 		stats:      Stats{Still: make([]Still, 0, maxStalls)},
-		writeBatch: make([]Frame, 0, maxBatchFrames), mergeBuf: make([]byte, 0, maxFrameSize), maxWriteBatchLen: maxBatchFrames,
+		writeBatch: make([]Frame, 0, maxBatchFrames), mergeBuf: make([]byte, 0,
+			maxFrameSize), maxWriteBatchLen: maxBatchFrames,
 		lateness: hdrhistogram.New(from, to, digits), transitTimes: hdrhistogram.New(from, to, digits),
 	}
 	l.start = l.clock.Now()

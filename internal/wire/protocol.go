@@ -57,8 +57,8 @@ type Stats struct {
 	Strays      uint64 `json:"strays"`
 	WriteErrors uint64 `json:"write_errors"`
 	Held        int    `json:"held"` // number of frames that are queued in the link emulator
-	// Still lists the stalls of [MinStallDuration] or longer, by the host's monotonic clock. When the list is full, a new
-	// stall extends the last entry.
+	// Still lists the stalls of [MinStallDuration] or longer, by the host's monotonic clock. When the list is full, a
+	// new stall extends the last entry.
 	Still []Still `json:"still,omitempty"`
 	// Overruns counts the frames that the link emulator was too slow to read. The parent process sets this field.
 	Overruns uint64 `json:"overruns"`

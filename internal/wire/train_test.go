@@ -101,7 +101,8 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 		e := newTestEngine(Impairment{Delay: ms})
 		pushDatagrams(e, false, 2500, 1000, nil)
 		pushDatagrams(e, false, 2500, 1000, nil)
-		if a, b := len(e.PopBatch(nil, time.Hour, maxBatchFrames)), len(e.PopBatch(nil, time.Hour, maxBatchFrames)); a != 3 ||
+		if a, b := len(e.PopBatch(nil, time.Hour, maxBatchFrames)), len(e.PopBatch(nil, time.Hour,
+			maxBatchFrames)); a != 3 ||
 			b != 3 {
 			t.Errorf("trains of %d and %d, want 3 and 3", a, b)
 		}
@@ -112,7 +113,8 @@ func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
 			pushDatagrams(e, false, 50_000, 1000, nil)
 		}
 		run := e.PopBatch(nil, time.Hour, 1000)
-		if got := len(mergeDatagrams(make([]byte, 0, maxFrameSize), run)) - virtioHeaderLen - etherHeaderLen; len(run) < 50 || got > 65535 {
+		if got := len(mergeDatagrams(make([]byte, 0, maxFrameSize),
+			run)) - virtioHeaderLen - etherHeaderLen; len(run) < 50 || got > 65535 {
 			t.Errorf("%d frames make an IP packet of %d bytes", len(run), got)
 		}
 	})

@@ -17,17 +17,18 @@ import (
 // first write after a crash or a failover. Without that read, the write would hide the loss of the key's earlier value.
 type AuditSpec struct {
 	Replicated bool `json:"replicated,omitempty"` // the store can fail over
-	// ReadBeforeEveryWrite makes the load read the key before each write, once a [AuditNotice] has reported a possible loss. It is
-	// meant for stores whose failovers cannot be observed.
+	// ReadBeforeEveryWrite makes the load read the key before each write, once a [AuditNotice] has reported a possible
+	// loss. It is meant for stores whose failovers cannot be observed.
 	ReadBeforeEveryWrite bool `json:"every_write,omitempty"`
 	// StaleReads is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
 	StaleReads bool `json:"lagging,omitempty"`
-	// AwaitConvergence makes the final reads retry until they return the latest value. It requires [AuditSpec.StaleReads].
+	// AwaitConvergence makes the final reads retry until they return the latest value. It requires
+	// [AuditSpec.StaleReads].
 	AwaitConvergence bool `json:"converge,omitempty"`
 }
 
-// A AuditNotice is a message from the supervisor to the load generator about the state of the store. The load generator uses
-// it to decide when keys must be read before their next write.
+// A AuditNotice is a message from the supervisor to the load generator about the state of the store. The load generator
+// uses it to decide when keys must be read before their next write.
 type AuditNotice struct {
 	Loss bool `json:"loss"` // the store may have lost writes just now
 	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.

@@ -73,12 +73,15 @@ func (s *crashingStore) runAfter(d time.Duration, f func()) {
 }
 
 // runAuditedLoad runs the load l for 4 s, with the events that script schedules, and returns the history.
-func runAuditedLoad(t *testing.T, l plan.Load, a AuditSpec, script func(*crashingStore, *lossAudit)) (ops []history.Op) {
+func runAuditedLoad(
+	t *testing.T, l plan.Load, a AuditSpec, script func(*crashingStore, *lossAudit),
+) (ops []history.Op) {
 	t.Helper()
 	var spool bytes.Buffer
 	s := &crashingStore{values: map[string]*string{}, leader: "n1"}
 	spec := Spec{
-		ClockZero: clock.MonotonicNow() + int64(time.Hour), Load: l, Seed: 1, Rate: l.Rate, End: 4 * time.Second, Audit: a,
+		ClockZero: clock.MonotonicNow() + int64(time.Hour), Load: l, Seed: 1, Rate: l.Rate,
+		End: 4 * time.Second, Audit: a,
 		Endpoints: []Endpoint{{Node: "n1"}, {Node: "n2"}},
 	}
 	p, err := newPool(t.Context(), spec, s, history.NewRecorder(&spool))
@@ -138,17 +141,23 @@ func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 				s.runAfter(crash, func() { s.leader = "n2" })
 			},
 		},
-		{name: "failover that neither clients nor supervisor can observe", spec: AuditSpec{ReadBeforeEveryWrite: true}, script: func(_ *crashingStore, a *lossAudit) {
-			a.handleNotice(AuditNotice{Loss: true})
-		}},
-		{name: "stale reads", spec: AuditSpec{StaleReads: true, AwaitConvergence: true}, script: func(s *crashingStore, a *lossAudit) {
-			restart(300*time.Millisecond)(s, a)
-			// Reads are stale during the restart and during the final reads.
-			for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
-				s.runAfter(from, func() { s.staleCopy = maps.Clone(s.values) })
-				s.runAfter(from+1500*time.Millisecond, func() { s.staleCopy = nil })
-			}
-		}},
+		{
+			name: "failover that neither clients nor supervisor can observe", spec: AuditSpec{ReadBeforeEveryWrite: true},
+			script: func(_ *crashingStore, a *lossAudit) {
+				a.handleNotice(AuditNotice{Loss: true})
+			},
+		},
+		{
+			name: "stale reads", spec: AuditSpec{StaleReads: true, AwaitConvergence: true},
+			script: func(s *crashingStore, a *lossAudit) {
+				restart(300*time.Millisecond)(s, a)
+				// Reads are stale during the restart and during the final reads.
+				for _, from := range []time.Duration{crash / 2, 3 * time.Second} {
+					s.runAfter(from, func() { s.staleCopy = maps.Clone(s.values) })
+					s.runAfter(from+1500*time.Millisecond, func() { s.staleCopy = nil })
+				}
+			},
+		},
 	} {
 		for lost := range 2 {
 			synctest.Test(t, func(t *testing.T) {
@@ -222,10 +231,11 @@ func TestReadBeforeWriteDoesNotUseUpTheWriteTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := writeOnlyLoad
 		l.Closed = true
-		for _, op := range runAuditedLoad(t, l, AuditSpec{ReadBeforeEveryWrite: true}, func(s *crashingStore, a *lossAudit) {
-			s.extraLatency = l.Timeout * 2 / 3
-			a.handleNotice(AuditNotice{Loss: true})
-		}) {
+		for _, op := range runAuditedLoad(t, l, AuditSpec{ReadBeforeEveryWrite: true},
+			func(s *crashingStore, a *lossAudit) {
+				s.extraLatency = l.Timeout * 2 / 3
+				a.handleNotice(AuditNotice{Loss: true})
+			}) {
 			if op.Outcome != history.OK {
 				t.Errorf("%s %s: %s", op.Kind, op.Key, op.Error)
 			}

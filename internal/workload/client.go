@@ -30,8 +30,8 @@ type Client interface {
 	Close() error
 }
 
-// A DirectProvider is a client that can offer the [Direct] interface, because its typical operation is one request and one
-// reply on a socket.
+// A DirectProvider is a client that can offer the [Direct] interface, because its typical operation is one request and
+// one reply on a socket.
 type DirectProvider interface {
 	// Direct returns nil if the client's protocol or routing does not allow direct use of its socket.
 	Direct() Direct
@@ -123,8 +123,8 @@ type Dialer interface {
 // Dialers returns the dialer of a client protocol, or an error if there is none.
 type Dialers func(protocol string) (Dialer, error)
 
-// CostlyDialer is implemented by a [Dialer] whose clients are so expensive that their number must be limited, for example
-// because each client is a separate process.
+// CostlyDialer is implemented by a [Dialer] whose clients are so expensive that their number must be limited, for
+// example because each client is a separate process.
 type CostlyDialer interface {
 	// MostClients returns the maximum number of extra clients beyond those of the load, or 0 if there is no limit.
 	MostClients() int

@@ -137,7 +137,8 @@ func (d *dispatcher) nextShard() int {
 	next := -1
 	for i := 0; i < len(d.shards) && d.queuedOps > 0; i++ {
 		s := &d.shards[i]
-		if len(s.queue) > 0 && s.busyClients < d.maxPerShard && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
+		if len(s.queue) > 0 && s.busyClients < d.maxPerShard &&
+			(next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
 			next = i
 		}
 	}

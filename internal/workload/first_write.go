@@ -19,9 +19,9 @@ const firstWriteSearchRows = 10_000
 type FirstWrite struct {
 	// Refusal is the most frequent error if no write was acknowledged and read back in time.
 	Refusal *Refusal `json:"refusal,omitempty"`
-	// VisibleAtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy. If it
-	// is false, the proxy may rename keys or use other credentials, and a read from the replicas would look like a
-	// loss.
+	// VisibleAtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy.
+	// If it is false, the proxy may rename keys or use other credentials, and a read from the replicas would look like
+	// a loss.
 	VisibleAtReplicas bool `json:"at_replicas,omitempty"`
 }
 

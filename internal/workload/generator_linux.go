@@ -267,7 +267,8 @@ func logTail(path string) string {
 // PID returns the process's pid.
 func (g *Generator) PID() int { return g.pid }
 
-// ClientProgramsCPUTime returns the CPU time that the load generator's child processes, the client programs, have used so far.
+// ClientProgramsCPUTime returns the CPU time that the load generator's child processes, the client programs, have used
+// so far.
 func (g *Generator) ClientProgramsCPUTime() time.Duration { return g.programs.CPUTime(g.pid) }
 
 // Dial creates the load's clients and waits until they are ready, so that their start-up does not count as latency.
@@ -423,7 +424,9 @@ type FinalReadResult struct {
 }
 
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
-func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, timeout time.Duration) (FinalReadResult, error) {
+func (g *Generator) ReadBack(
+	ctx context.Context, s Spec, keys []string, timeout time.Duration,
+) (FinalReadResult, error) {
 	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout +
 		5*time.Second
 	replyTimeout += extraDrainTime(s.Load) +

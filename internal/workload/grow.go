@@ -10,8 +10,8 @@ import (
 // the program took to start.
 const startPauseFactor = 3
 
-// poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with [Spec.SkipSomeOps],
-// where latency is not measured.
+// poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with
+// [Spec.SkipSomeOps], where latency is not measured.
 func (s Spec) poolLimit() int {
 	if s.Load.Closed || s.SkipSomeOps {
 		return s.Load.Clients

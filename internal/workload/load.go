@@ -369,9 +369,9 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 	}
 }
 
-// shouldSkip reports whether a load with [Spec.SkipSomeOps] leaves out an operation. Such a load skips all new operations
-// while any operation is queued, so an outage builds no backlog. While the store keeps up, the load sends only every
-// fourth get, since each key is read before its first write after a crash anyway.
+// shouldSkip reports whether a load with [Spec.SkipSomeOps] leaves out an operation. Such a load skips all new
+// operations while any operation is queued, so an outage builds no backlog. While the store keeps up, the load sends
+// only every fourth get, since each key is read before its first write after a crash anyway.
 func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
 	// afterBacklog is how long all gets are sent after a backlog, to observe writes that apply late or twice.
 	const afterBacklog = 500 * time.Millisecond

@@ -49,8 +49,8 @@ type LoadUpdate struct {
 	Keys      *KeyProgress `json:"keys,omitempty"`
 }
 
-// A LatencyMeter counts successful operations and records latencies, for live progress reports. It keeps the data of the
-// current and the previous half second.
+// A LatencyMeter counts successful operations and records latencies, for live progress reports. It keeps the data of
+// the current and the previous half second.
 type LatencyMeter struct {
 	mu      sync.Mutex
 	current latencyWindow

@@ -44,8 +44,10 @@ func TestRetryBudgetBoundsTheRetries(t *testing.T) {
 		}}
 		rep, _ := runLoad(t, s, l, time.Second)
 		pool := rep.Pool
-		if pool.Retries != rep.Offered/10 || rep.Sent != rep.Offered+pool.Retries || pool.RetriesDenied < rep.Offered*9/10 {
-			t.Errorf("%d operations: %d sent, %d retries, %d denied", rep.Offered, rep.Sent, pool.Retries, pool.RetriesDenied)
+		if pool.Retries != rep.Offered/10 || rep.Sent != rep.Offered+pool.Retries ||
+			pool.RetriesDenied < rep.Offered*9/10 {
+			t.Errorf("%d operations: %d sent, %d retries, %d denied", rep.Offered, rep.Sent, pool.Retries,
+				pool.RetriesDenied)
 		}
 	})
 }
@@ -77,7 +79,8 @@ func TestDispatcherRecordsHowLongAllClientsWereBusy(t *testing.T) {
 		u := &d.usage
 		u.advance(2 * start)
 		during := int64(start+end) / 2 / u.IntervalNS
-		if u.AllBusyNS != int64(end-start) || u.Queued[during] != 3 || u.Busy[during] != 2 || len(u.Busy) > maxUsageSteps {
+		if u.AllBusyNS != int64(end-start) || u.Queued[during] != 3 || u.Busy[during] != 2 ||
+			len(u.Busy) > maxUsageSteps {
 			t.Errorf("full for %v, want %v; %d steps", time.Duration(u.AllBusyNS), end-start, len(u.Busy))
 		}
 		if share := u.AllBusyFraction(int64(start), int64(2*start)); share < 0.49 || share > 0.51 || u.Busy[0] != 0 {

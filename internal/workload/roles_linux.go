@@ -16,8 +16,8 @@ type leaderReply struct {
 	Error  string `json:"error,omitempty"`
 }
 
-// SetLeaderLookup makes the supervisor query nodes for the leader on behalf of the clients; see [Cluster.LeaderOf]. It must
-// be called before the clients are created. If leaderOf is nil, the clients find the leader themselves.
+// SetLeaderLookup makes the supervisor query nodes for the leader on behalf of the clients; see [Cluster.LeaderOf]. It
+// must be called before the clients are created. If leaderOf is nil, the clients find the leader themselves.
 func (g *Generator) SetLeaderLookup(leaderOf LeaderOf) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -107,8 +107,8 @@ type keySpace struct {
 	zipf, hot float64
 }
 
-// NewStream returns the stream of operations for the load l and the seed. It panics if [ValidateLoad] rejects l. The changes
-// in l.Entries apply only if l needs no calibration or has been calibrated.
+// NewStream returns the stream of operations for the load l and the seed. It panics if [ValidateLoad] rejects l. The
+// changes in l.Entries apply only if l needs no calibration or has been calibrated.
 func NewStream(l plan.Load, runSeed uint64) *Stream {
 	if err := ValidateLoad(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))

@@ -59,8 +59,9 @@ func TestEmptySetPassesOnlyADecidedCheckWithEvidence(t *testing.T) {
 	} {
 		var s Set
 		got := s.Finding(Check{
-			Name: "complete", Main: true, N: tt.n, Unit: "reads", PassedReason: "all kept", UndecidedReason: tt.undecided,
-			Missing: "no write",
+			Name: "complete", Main: true, N: tt.n, Unit: "reads", PassedReason: "all kept",
+			UndecidedReason: tt.undecided,
+			Missing:         "no write",
 		})
 		tt.want.Name = "complete"
 		tt.want.Main = true

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A OpRef identifies an operation. It holds the few fields that a checker keeps in order to mention the operation later.
+// A OpRef identifies an operation. It holds the few fields that a checker keeps in order to mention the operation
+// later.
 type OpRef struct {
 	ID, Sent, Returned int64
 	Node               unique.Handle[string]
@@ -31,8 +32,8 @@ func DescribeBadReply(op *history.Op, want string) string {
 		cmp.Or(payload.Raw(op.Data).Field("reply"), "no data"))
 }
 
-// LastErrorSuffix formats an operation's error text as a suffix for a message about missing evidence. It returns "" if the
-// text is empty.
+// LastErrorSuffix formats an operation's error text as a suffix for a message about missing evidence. It returns "" if
+// the text is empty.
 func LastErrorSuffix(text string) string {
 	if text == "" {
 		return ""

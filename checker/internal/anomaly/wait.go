@@ -19,9 +19,9 @@ func NewLatestRequest(op *history.Op) LatestRequest {
 	return LatestRequest{NewOpRef(op), strings.Clone(op.Error)}
 }
 
-// ProvesStallSince reports whether this request, which made no progress, proves that the store has stalled since the given time.
-// It uses the request's call time, so a client that stopped sending requests proves no stall. A request that failed
-// because of the client itself proves no stall either.
+// ProvesStallSince reports whether this request, which made no progress, proves that the store has stalled since the
+// given time. It uses the request's call time, so a client that stopped sending requests proves no stall. A request
+// that failed because of the client itself proves no stall either.
 func (w LatestRequest) ProvesStallSince(since int64) bool {
 	return w.Sent-since >= int64(payload.StallTimeout) && history.ClientFailureOf(w.Error) == history.NoClientFailure
 }

@@ -28,8 +28,8 @@ func AppendOp[S ~[]history.Op](
 	return &(*s)[len(*s)-1]
 }
 
-// RunChecker runs checker c on a history. It returns the findings and a summary, which lists the label of each violation and
-// "undecided" for each inconclusive check.
+// RunChecker runs checker c on a history. It returns the findings and a summary, which lists the label of each
+// violation and "undecided" for each inconclusive check.
 func RunChecker(t testing.TB, s []history.Op, c checker.Checker) (report []checker.Finding, summary string) {
 	t.Helper()
 	defer c.Close()

@@ -41,8 +41,8 @@ func StartCounts(nodes []*cluster.Node) []int {
 	return out
 }
 
-// PostWithRetry posts a request to a node's admin socket, and retries while the node is still starting. It returns nil for a
-// node that is down, because such a node gets the request when it starts; see [StartNode].
+// PostWithRetry posts a request to a node's admin socket, and retries while the node is still starting. It returns nil
+// for a node that is down, because such a node gets the request when it starts; see [StartNode].
 func PostWithRetry(ctx context.Context, b *fault.Bench, node, path string, request any) error {
 	n, err := b.Node(node)
 	if err != nil {

@@ -126,8 +126,8 @@ type Sample struct {
 // ReadsPerSample is the number of times that [ReadOffset] reads a clock.
 const ReadsPerSample = 15
 
-// ReadOffset reads a remote clock several times, and returns its offset from the local clock. It uses the reading with the
-// shortest round trip.
+// ReadOffset reads a remote clock several times, and returns its offset from the local clock. It uses the reading with
+// the shortest round trip.
 func ReadOffset(ctx context.Context, local func() int64, remote func(context.Context) (int64, error)) (Sample, error) {
 	var best Sample
 	for i := range ReadsPerSample {
@@ -264,7 +264,8 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if !fault.WithinTolerance(mono.Off, 0, 0, mono.Err+OffsetTolerance) && !m.b.offsets.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()]) {
+		if !fault.WithinTolerance(mono.Off, 0, 0, mono.Err+OffsetTolerance) &&
+			!m.b.offsets.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()]) {
 			return fault.AnswerNo(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
 				fault.FormatDuration(mono.Off))
 		}

@@ -34,7 +34,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "clock.offset", Meter: newOffsetMeter,
 		Providers: []fault.ProviderSpec[Bench]{
-			fault.ProviderFromFuncs("timens", (*Bench).probeTimeNamespaces, (*Bench).injectOffset, fault.CheckByParsing(parseOffset)),
+			fault.ProviderFromFuncs("timens", (*Bench).probeTimeNamespaces, (*Bench).injectOffset,
+				fault.CheckByParsing(parseOffset)),
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  500 * time.Millisecond,

@@ -55,8 +55,8 @@ func ValidateSkew(s wallclock.Skew) error {
 	return nil
 }
 
-// ReadWallClockOffset returns the offset of the wall clock that a node's processes see. If none of the processes runs, it waits
-// until one does or ctx ends.
+// ReadWallClockOffset returns the offset of the wall clock that a node's processes see. If none of the processes runs,
+// it waits until one does or ctx ends.
 func (b *Bench) ReadWallClockOffset(ctx context.Context, n *cluster.Node) (s Sample, err error) {
 	for {
 		all, err := n.ReadWallClock(ctx)

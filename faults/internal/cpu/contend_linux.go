@@ -316,7 +316,8 @@ func (f *contendInjection) Undone(context.Context, fault.Dose) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range f.burners {
-		if why := cmp.Or(b.process.Monitor.InactiveReason(), f.settings.DescribeExternalChange(b.group, "cpu", "cpuset")); why != "" {
+		if why := cmp.Or(b.process.Monitor.InactiveReason(),
+			f.settings.DescribeExternalChange(b.group, "cpu", "cpuset")); why != "" {
 			return why
 		}
 	}

@@ -259,7 +259,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			}
 			m.lostPercent = append(m.lostPercent, taken)
 			// Subtract the run's baseline usage outside its nodes, which does not come from the burners.
-			burnerUsage := percentOf(sample.competitorUsage, sample.wallTime) - m.baselineNonNodePercent[len(m.burnerPercent)]
+			burnerUsage := percentOf(sample.competitorUsage,
+				sample.wallTime) - m.baselineNonNodePercent[len(m.burnerPercent)]
 			m.burnerPercent = append(m.burnerPercent, burnerUsage/float64(cpus))
 			m.probeSamples = append(m.probeSamples, sample)
 			m.startCounters = append(m.startCounters, before)
@@ -309,8 +310,9 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			off = min(off, 0)
 		}
 		if math.Abs(off) > tol {
-			deviations = append(deviations, fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
-				n.Name(), taken, requested, tol))
+			deviations = append(deviations,
+				fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
+					n.Name(), taken, requested, tol))
 		} else if !m.byWeight && math.Abs(m.burnerPercent[i]-requested) > tol {
 			deviations = append(deviations, fmt.Sprintf("%s: other processes on the host took the CPU time: "+
 				"the burners used %.1f%% of a CPU", n.Name(), m.burnerPercent[i]))
@@ -355,11 +357,13 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 		got := sample.percent + sample.stealPercent
 		values.Values["percent"] = fault.Round1(got)
 		if minPercent := min(m.baselinePercent, 100, cmp.Or(100*n.Limits().CPUs, 100)) * 0.9; got < minPercent {
-			return fault.AnswerNo(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
+			return fault.AnswerNo(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)",
+				n.Name(), got,
 				m.baselinePercent)
 		}
 		cpus, err := AllowedCPUs(n)
-		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.HasOtherFaults(n.Name(), m.otherPinCounts[n.Name()]) {
+		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) &&
+			!m.b.pins.HasOtherFaults(n.Name(), m.otherPinCounts[n.Name()]) {
 			return fault.AnswerNo(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}

@@ -160,13 +160,15 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 				seen = append(seen, c)
 				n += times
 				if !slices.Contains(want, c) {
-					deviations = append(deviations, fmt.Sprintf("%s: threads ran on CPU %d in %d samples", node.Name(), c, times))
+					deviations = append(deviations,
+						fmt.Sprintf("%s: threads ran on CPU %d in %d samples", node.Name(), c, times))
 				}
 			}
 		}
 		if maxPercent := 100*float64(len(want)) + 5; l.percent > maxPercent {
-			deviations = append(deviations, fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
-				l.percent, len(want)))
+			deviations = append(deviations,
+				fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
+					l.percent, len(want)))
 		}
 		// On a busy host, the scheduler may keep all threads on the requested CPUs without any pin.
 		if why := m.unpinnedReason(node, want); why != "" {

@@ -243,7 +243,8 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 		got += best / float64(len(m.nodes))
 		switch own := 100 * n.Limits().CPUs; {
 		case !m.isBaselineLimit && own > 0 && own <= requested:
-			found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
+			found.NoEffect(run.CauseLimitNotReached,
+				"%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
 				n.Name(), requested, own)
 		case busy && math.Abs(best-requested) <= tol:
 		case s.percent > requested+tol:
@@ -399,7 +400,8 @@ func (m *quotaMeter) checkFreezerQuota(n *cluster.Node, own quota) string {
 		share := 100 * float64(used-w.usageAtStart) / float64(took)
 		why := ""
 		if share > own.percent+2*quotaTolerance(own.percent) {
-			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.FormatDuration(took),
+			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share,
+				fault.FormatDuration(took),
 				own.percent)
 		}
 		w = usageWindow{from: now, usageAtStart: used, violation: why}
@@ -463,7 +465,8 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 			minPercent = got
 		}
 		if got < wanted {
-			return fault.AnswerNo(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g%% of a CPU (requested %.4g%%)",
+			return fault.AnswerNo(map[string]any{"percent": fault.Round1(got)},
+				"%s gets %.4g%% of a CPU (requested %.4g%%)",
 				n.Name(), got, own.percent)
 		}
 	}

@@ -253,9 +253,9 @@ func readStealTime(cpus []int) (sum time.Duration) {
 	return sum
 }
 
-// BusyThreadsFor returns the smallest number of busy threads that together demand more than percent of a CPU on a shared
-// host. More threads would reduce accuracy: each thread overruns the quota by up to a timer tick per period, which the
-// kernel subtracts from later periods.
+// BusyThreadsFor returns the smallest number of busy threads that together demand more than percent of a CPU on a
+// shared host. More threads would reduce accuracy: each thread overruns the quota by up to a timer tick per period,
+// which the kernel subtracts from later periods.
 func BusyThreadsFor(percent float64) int {
 	return min(int(percent/60)+1, NumUsableCPUs())
 }

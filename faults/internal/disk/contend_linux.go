@@ -251,7 +251,8 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		"before_fsync_p50_ns": int64(base), "n": len(all),
 	}}
 	why := fmt.Sprintf("%.4g writes/s (requested %.4g) of %.0f KiB; fsync p50 %s (baseline %s), p99 %s, n=%d", rate,
-		m.writesPerSecond, m.blockBytes/1024, fault.FormatDuration(stats.Quantile(all, 0.5)), fault.FormatDuration(base),
+		m.writesPerSecond, m.blockBytes/1024, fault.FormatDuration(stats.Quantile(all, 0.5)),
+		fault.FormatDuration(base),
 		fault.FormatDuration(stats.Quantile(all, 0.99)), len(all))
 	switch {
 	case pids == 0:
@@ -261,7 +262,8 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendToleranceFraction)}, nil
 	case len(all) < minDelaySamples:
 		var found fault.Findings
-		found.TooFewSamples(fault.EstimateSamplingTime(m.measuredTime, float64(len(all)), minDelaySamples), "too few fsyncs")
+		found.TooFewSamples(fault.EstimateSamplingTime(m.measuredTime, float64(len(all)), minDelaySamples),
+			"too few fsyncs")
 		return found.Answer(values.Values, why)
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil

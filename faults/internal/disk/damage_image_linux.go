@@ -117,7 +117,8 @@ func chooseEdits(now, older fileSnapshot, d fault.Dose, rng *rand.Rand) (edits [
 	switch {
 	case len(names) > 0:
 	case len(now) > 0 && d.String("how") == "stale":
-		return nil, fault.ErrorWithRemedy("raise age or the load", "no block of a file that matches %s changed within the age",
+		return nil, fault.ErrorWithRemedy("raise age or the load",
+			"no block of a file that matches %s changed within the age",
 			d.String("file"))
 	default:
 		return nil, fmt.Errorf("no file with data matches %s", d.String("file"))

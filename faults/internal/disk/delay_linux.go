@@ -123,7 +123,8 @@ func (m *delayMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	p10 := slices.Min(addedP10s)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
-		opName(m.op), fault.FormatSigned(p50), m.describeRequest(), fault.FormatSigned(p10), fault.FormatSigned(p99), len(all),
+		opName(m.op), fault.FormatSigned(p50), m.describeRequest(), fault.FormatSigned(p10),
+		fault.FormatSigned(p99), len(all),
 		fault.FormatDuration(slices.Max(m.baselineP50))))
 }
 
@@ -170,12 +171,13 @@ func (m *delayMeter) isConclusiveAlone(i int, took time.Duration) bool {
 		added <= (1+delayToleranceFraction)*float64(maxDelay)
 }
 
-// judgeLatencies compares the latencies of prober i with the requested delay. inFlight is how long its current operation has
-// been running.
+// judgeLatencies compares the latencies of prober i with the requested delay. inFlight is how long its current
+// operation has been running.
 func (m *delayMeter) judgeLatencies(found *fault.Findings, i int, took []time.Duration, inFlight time.Duration) {
 	p := m.probers[i]
 	n := len(took)
-	got, tol := stats.Quantile(took, comparedQuantile)-m.baselineP10[i], m.tolerance(i)+m.samplingError(comparedQuantile, n)
+	got, tol := stats.Quantile(took, comparedQuantile)-m.baselineP10[i], m.tolerance(i)+
+		m.samplingError(comparedQuantile, n)
 	switch {
 	case n == 0 && inFlight > 2*m.delay.Quantile(1)+time.Second:
 		found.Mismatch("%s: the probe's %s has been blocked for %s, and none completed", p.node, opName(p.op),
@@ -226,8 +228,10 @@ func (m *delayMeter) judgeDistribution(i int, took []time.Duration) (deviations 
 			tol += 2 * fault.DoubleWakeupJitter(m.wakeupLatencies)(q)
 		}
 		if (got - want).Abs() > tol {
-			deviations = append(deviations, fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
-				m.probers[i].node, 100*q, fault.FormatDuration(got), fault.FormatDuration(want), fault.FormatDuration(tol), len(took)))
+			deviations = append(deviations,
+				fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
+					m.probers[i].node, 100*q, fault.FormatDuration(got), fault.FormatDuration(want),
+					fault.FormatDuration(tol), len(took)))
 		}
 	}
 	var sum, want time.Duration
@@ -238,8 +242,9 @@ func (m *delayMeter) judgeDistribution(i int, took []time.Duration) (deviations 
 		want += m.delay.Quantile((float64(q) + 0.5) / 10)
 	}
 	if mean := sum / time.Duration(len(took)); mean < want/10/2 {
-		deviations = append(deviations, fmt.Sprintf("%s: mean added latency is %s, less than half of the requested %s (n=%d)",
-			m.probers[i].node, fault.FormatDuration(mean), fault.FormatDuration(want/10), len(took)))
+		deviations = append(deviations,
+			fmt.Sprintf("%s: mean added latency is %s, less than half of the requested %s (n=%d)",
+				m.probers[i].node, fault.FormatDuration(mean), fault.FormatDuration(want/10), len(took)))
 	}
 	return deviations
 }
@@ -261,7 +266,8 @@ func (m *delayMeter) describeRequest() string {
 		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.FormatDuration(m.delayP10),
 			fault.FormatDuration(m.delay.Quantile(0.5)))
 	case m.delay.Jitter > 0:
-		return fmt.Sprintf("+%s ± %s %s", fault.FormatDuration(m.delay.Add), fault.FormatDuration(m.delay.Jitter), m.delay.Dist)
+		return fmt.Sprintf("+%s ± %s %s", fault.FormatDuration(m.delay.Add), fault.FormatDuration(m.delay.Jitter),
+			m.delay.Dist)
 	}
 	return fault.FormatSigned(m.delayP10)
 }
@@ -283,11 +289,13 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 				opName(p.op), fault.FormatDuration(inFlight))
 		}
 		if got > maxLatency {
-			return fault.AnswerNo(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node, opName(p.op),
+			return fault.AnswerNo(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node,
+				opName(p.op),
 				fault.FormatDuration(got), len(took), fault.FormatDuration(maxLatency))
 		}
 		if i == len(m.probers)-1 {
-			return fault.AnswerYes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", opName(p.op), fault.FormatDuration(got),
+			return fault.AnswerYes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", opName(p.op),
+				fault.FormatDuration(got),
 				len(took), fault.FormatDuration(m.baselineP10[i]))
 		}
 	}

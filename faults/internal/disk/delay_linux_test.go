@@ -90,7 +90,8 @@ func TestPartlyReplayedTraceOfDiskDelaysIsVerified(t *testing.T) {
 	}
 	for took, want := range map[time.Duration]bool{4 * ms: true, 80 * ms: true, 2 * ms: false, 0: false} {
 		var found fault.Findings
-		if m.forReplayedPrefix(0, times(took, 100)).judgeLatencies(&found, 0, times(took, 100), 0); found.IsEmpty() != want {
+		if m.forReplayedPrefix(0, times(took, 100)).judgeLatencies(&found, 0, times(took, 100),
+			0); found.IsEmpty() != want {
 			t.Errorf("100 operations of %s: %+v", took, found)
 		}
 	}

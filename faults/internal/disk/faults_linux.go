@@ -54,12 +54,16 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.delay")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.delay")).WithDisk(needsSeccomp),
-			fault.NewProviderSpec("dm-delay", newDeviceMapperProvider("dm-delay", blockDelayOf)).WithDisk(fault.DiskNeed{
+			fault.NewProviderSpec("dm-delay",
+				newDeviceMapperProvider("dm-delay", blockDelayOf)).WithDisk(fault.DiskNeed{
 				Disk:  cluster.DiskSlowFS,
 				Block: blockFileSystems["dm-delay"],
 			}),
 		},
-		Calibration: fault.Calibration[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.DurationDoses("add", 1, 2, 5, 20, 100)},
+		Calibration: fault.Calibration[Bench]{
+			Hold:  1500 * time.Millisecond,
+			Doses: fault.DurationDoses("add", 1, 2, 5, 20, 100),
+		},
 	},
 	{
 		Kind: "disk.hang", Meter: withDiskChecks("disk.hang", withPartialMeter(newHangMeter)),
@@ -78,7 +82,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.rate")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("io.max", newThrottleProvider("disk.rate", "io.max")).WithDisk(needsLoopDevice),
-			fault.NewProviderSpec("blkio.throttle", newThrottleProvider("disk.rate", "blkio.throttle")).WithDisk(needsLoopDevice),
+			fault.NewProviderSpec("blkio.throttle",
+				newThrottleProvider("disk.rate", "blkio.throttle")).WithDisk(needsLoopDevice),
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
@@ -90,7 +95,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.iops")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("io.max", newThrottleProvider("disk.iops", "io.max")).WithDisk(needsLoopDevice),
-			fault.NewProviderSpec("blkio.throttle", newThrottleProvider("disk.iops", "blkio.throttle")).WithDisk(needsLoopDevice),
+			fault.NewProviderSpec("blkio.throttle",
+				newThrottleProvider("disk.iops", "blkio.throttle")).WithDisk(needsLoopDevice),
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000),
@@ -102,7 +108,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.error")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.error")).WithDisk(needsSeccomp),
-			fault.NewProviderSpec("dm-flakey", newDeviceMapperProvider("dm-flakey", blockErrorOf)).WithDisk(fault.DiskNeed{
+			fault.NewProviderSpec("dm-flakey",
+				newDeviceMapperProvider("dm-flakey", blockErrorOf)).WithDisk(fault.DiskNeed{
 				Disk:  cluster.DiskSlowFS,
 				Block: blockFileSystems["dm-flakey"],
 			}),
@@ -120,8 +127,11 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", newPowerMeter),
-		Providers:   []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newPowerLossProvider(true)).WithDisk(needsSlowFS)},
-		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: tornWriteDoses(0, 25, 50, 75, 99), Print: printTornWriteRow},
+		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newPowerLossProvider(true)).WithDisk(needsSlowFS)},
+		Calibration: fault.Calibration[Bench]{
+			Hold: time.Second, Doses: tornWriteDoses(0, 25, 50, 75, 99),
+			Print: printTornWriteRow,
+		},
 	},
 	{
 		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", newBitFlipMeter),

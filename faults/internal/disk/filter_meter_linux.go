@@ -245,7 +245,8 @@ func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 		(hits == 0 && (n < rate.samplesForOneHit() || (running > 0 && lasted < 2*m.slowThreshold))):
 		found.TooFewSamples(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
 	case m.baselineSlowFraction > m.wantFraction/2:
-		found.TooFewSamples(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.baselineSlowFraction)
+		found.TooFewSamples(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay",
+			100*m.baselineSlowFraction)
 	case rate.describeMismatch(hits, n) != "":
 		found.Mismatch("%s", rate.describeMismatch(hits, n))
 	}
@@ -258,8 +259,10 @@ func (m *partialMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 	m.startTime = time.Now()
 	r, answer, err := m.probers.checkHealthy(ctx,
 		(&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
-	if hits, n, _, _ := m.countOps(); answer.Yes && float64(hits) > (m.baselineSlowFraction+m.wantFraction/2)*float64(n) {
-		return fault.AnswerNo(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.FormatDuration(m.slowThreshold))
+	if hits, n, _, _ := m.countOps(); answer.Yes &&
+		float64(hits) > (m.baselineSlowFraction+m.wantFraction/2)*float64(n) {
+		return fault.AnswerNo(r.Values, "%d of %d operations still took %s or longer", hits, n,
+			fault.FormatDuration(m.slowThreshold))
 	}
 	return r, answer, err
 }

@@ -283,7 +283,8 @@ func (m *limitMeterState) minHealedRate() float64 {
 func (m *limitMeterState) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{m.unit + "_per_s": rate}
 	if rate < m.minHealedRate() {
-		return fault.AnswerNo(values, "rate %s, expected at least %s", m.formatRate(rate), m.formatRate(m.minHealedRate()))
+		return fault.AnswerNo(values, "rate %s, expected at least %s", m.formatRate(rate),
+			m.formatRate(m.minHealedRate()))
 	}
 	return fault.AnswerYes(values, "rate %s (baseline %s)", m.formatRate(rate), m.formatRate(m.baseline))
 }
@@ -313,13 +314,14 @@ func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, f
 
 // Raised waits until the probes are faster than the old limit of the nodes' block devices allows.
 func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	return m.waitForRate(ctx, m.limit*(1+throttleToleranceFraction), func(p *diskProber, w fault.Spans) (float64, error) {
-		seen, _, err := p.resultsIn(w)
-		if rs := m.rates(seen); rs != nil {
-			return m.opSize * slices.Max(rs), err
-		}
-		return 0, err
-	})
+	return m.waitForRate(ctx, m.limit*(1+throttleToleranceFraction),
+		func(p *diskProber, w fault.Spans) (float64, error) {
+			seen, _, err := p.resultsIn(w)
+			if rs := m.rates(seen); rs != nil {
+				return m.opSize * slices.Max(rs), err
+			}
+			return 0, err
+		})
 }
 
 // waitForRate polls until the rate of every prober exceeds threshold, or ctx ends.

@@ -24,7 +24,9 @@ type deviceMapperProvider struct {
 	faultOf  func(fault.Dose) (cluster.BlockFault, error)
 }
 
-func newDeviceMapperProvider(provider string, faultOf func(fault.Dose) (cluster.BlockFault, error)) func(*Bench) fault.Provider {
+func newDeviceMapperProvider(
+	provider string, faultOf func(fault.Dose) (cluster.BlockFault, error),
+) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &deviceMapperProvider{b, provider, faultOf} }
 }
 

@@ -89,15 +89,18 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		minBlocked = min(minBlocked, inFlight)
 		switch {
 		case len(took) > 0:
-			deviations = append(deviations, fmt.Sprintf("%s: %s of the probe returned", p.node, formatOpCount(len(took), p.op)))
+			deviations = append(deviations,
+				fmt.Sprintf("%s: %s of the probe returned", p.node, formatOpCount(len(took), p.op)))
 		case inFlight < now.Sub(from)/2:
-			deviations = append(deviations, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, opName(p.op),
+			deviations = append(deviations, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node,
+				opName(p.op),
 				fault.FormatDuration(inFlight)))
 		}
 		controlOps, inFlight, err := m.controls[i].latencies(m.windows)
 		others += len(controlOps)
 		if err != nil || len(controlOps) == 0 {
-			deviations = append(deviations, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.controls[i].op,
+			deviations = append(deviations, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node,
+				m.controls[i].op,
 				fault.FormatDuration(inFlight), err))
 		}
 	}
@@ -222,8 +225,11 @@ func newDiskFullMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 
 func newBitFlipMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
-	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effectText: fmt.Sprintf("returned data with %s flipped",
-		quantity.Plural(flips, "bit"))}
+	m := &failureRateMeter{
+		wantFraction: d.Float("percent") / 100,
+		effectText: fmt.Sprintf("returned data with %s flipped",
+			quantity.Plural(flips, "bit")),
+	}
 	return m.addProbers(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
 			return unexpectedResult{err.Error()}
@@ -330,7 +336,8 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 				"%s: %d of %d operations affected, too few to distinguish from half the requested rate",
 				p.node, hit, len(seen))
 		} else if why := m.describeMismatch(hit, len(seen)); why != "" {
-			found.Mismatch("%s: %s (one operation has been running for %s)", p.node, why, fault.FormatDuration(inFlight))
+			found.Mismatch("%s: %s (one operation has been running for %s)", p.node, why,
+				fault.FormatDuration(inFlight))
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"n": n, "hits": hits, "others": unexpected}}

@@ -18,8 +18,8 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// These constants limit the work of [MeasureOverhead], which measures the overhead of disk fault injection while no fault is
-// active.
+// These constants limit the work of [MeasureOverhead], which measures the overhead of disk fault injection while no
+// fault is active.
 const (
 	maxOverheadRounds    = 60
 	overheadTimeout      = 400 * time.Millisecond
@@ -34,7 +34,8 @@ func MeasureOverhead(ctx context.Context, c *cluster.Cluster) (string, error) {
 	n := c.Nodes()[0]
 	if len(n.Trapped()) > 0 {
 		cost, err := seccomp.MeasureOverhead(overheadSyscallCount)
-		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.FormatDuration(cost), overheadSyscallCount), err
+		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.FormatDuration(cost),
+			overheadSyscallCount), err
 	}
 	if _, err := n.DiskStats(ctx); errors.Is(err, errors.ErrUnsupported) {
 		return "", nil
@@ -72,6 +73,7 @@ func MeasureOverhead(ctx context.Context, c *cluster.Cluster) (string, error) {
 	}
 	native := took[0][len(took[0])/2]
 	slowfs := took[1][len(took[1])/2]
-	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx", fault.FormatDuration(slowfs),
+	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx",
+		fault.FormatDuration(slowfs),
 		fault.FormatDuration(native), len(took[0]), float64(slowfs)/float64(native)), ctx.Err()
 }

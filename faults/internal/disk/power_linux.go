@@ -41,8 +41,8 @@ func newPowerLossProvider(torn bool) func(*Bench) fault.Provider {
 func newExt4ShutdownProvider(b *Bench) fault.Provider { return &powerLossProvider{b: b, ext4: true} }
 
 // Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk has not tracked
-// it from the start (see [JournalSettingsFor]), everything that is already on it counts as durable. For the other disks, Probe
-// ends the provisioning phase; see [cluster.Node.ArmDisk].
+// it from the start (see [JournalSettingsFor]), everything that is already on it counts as durable. For the other
+// disks, Probe ends the provisioning phase; see [cluster.Node.ArmDisk].
 func (f *powerLossProvider) Probe(ctx context.Context) error {
 	if f.ext4 {
 		return f.probeExt4()
@@ -88,8 +88,8 @@ func (f *powerLossProvider) Bound(d fault.Dose) error {
 // losesUnsyncedNames reports whether a fault with the parameters d discards file names whose directory was not synced.
 func losesUnsyncedNames(d fault.Dose) bool { return d.String("names") == "synced" }
 
-// JournalSettingsFor returns which unsynced changes slowfs must track for these faults, from the first start of the nodes. It
-// returns nil if none of the faults cuts the power.
+// JournalSettingsFor returns which unsynced changes slowfs must track for these faults, from the first start of the
+// nodes. It returns nil if none of the faults cuts the power.
 func JournalSettingsFor(fs []plan.Fault) (k *faultfs.Keep) {
 	for _, f := range fs {
 		if f.Kind == "disk.torn" || (f.Kind == "power.loss" && f.Provider != "ext4") {
@@ -271,7 +271,8 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 		i := 2 * int(count.(*atomic.Int64).Add(1))
 		return &canary{node: n, logPath: n.ProbeFile(i), blockPath: n.ProbeFile(i + 1)}
 	}
-	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.ProbeFilePrefix, os.Getpid(), tenant.UniqueIDs.Add(1)))
+	name := filepath.Join(n.Data(), fmt.Sprintf("%s-%d-%d", faultfs.ProbeFilePrefix, os.Getpid(),
+		tenant.UniqueIDs.Add(1)))
 	return &canary{node: n, logPath: name + "-log", blockPath: name + "-block"}
 }
 
@@ -627,7 +628,8 @@ func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 		case m.torn && !r.torn:
 			bad = append(bad, fmt.Sprintf("%s: the last write was not torn", name))
 		case m.torn && r.keptPrefixBytes != r.tearOffset:
-			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.keptPrefixBytes,
+			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name,
+				r.keptPrefixBytes,
 				r.tearOffset))
 		case !m.torn && r.unsyncedKeptBytes > 0 && !w.node.OwnDisk():
 			// On ext4, the kernel may write unsynced data back at any time, but slowfs does not.

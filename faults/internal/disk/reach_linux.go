@@ -13,8 +13,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// A ReachChecker finds data files that a disk fault cannot affect because they are outside the node's disk. The meter cannot
-// find them, since its probe proves only that the fault acts on that disk.
+// A ReachChecker finds data files that a disk fault cannot affect because they are outside the node's disk. The meter
+// cannot find them, since its probe proves only that the fault acts on that disk.
 type ReachChecker struct{ Bench *fault.Bench }
 
 // WatchReach is called once a fault is injected. Call the returned function after the heal: it lists the data files

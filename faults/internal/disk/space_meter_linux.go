@@ -53,7 +53,8 @@ func (m *spaceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	var found fault.Findings
 	switch {
 	case m.baselineFreeBytes <= m.requestedFreeBytes:
-		found.NoEffect(run.CauseLimitNotReached, "only %s were free before the fault", formatMegabytes(m.baselineFreeBytes))
+		found.NoEffect(run.CauseLimitNotReached, "only %s were free before the fault",
+			formatMegabytes(m.baselineFreeBytes))
 	case maxFree > m.requestedFreeBytes:
 		found.Mismatch("more space is free than requested")
 	}

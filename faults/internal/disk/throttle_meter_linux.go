@@ -165,7 +165,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(got),
 				m.formatRate(m.limit), 100*throttleToleranceFraction)
 		case got >= m.limit*(1-throttleToleranceFraction):
-		case math.Abs(all/m.limit-1) <= throttleToleranceFraction+throttleQueueDepth*m.opSize/(m.limit*m.busyDuration.Seconds()):
+		case math.Abs(all/m.limit-1) <= throttleToleranceFraction+
+			throttleQueueDepth*m.opSize/(m.limit*m.busyDuration.Seconds()):
 			// The tolerance is wider, because each concurrent operation may be counted in the next batch.
 			reported = all
 			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(all)))

@@ -90,7 +90,10 @@ func runThrottleProbe(
 	var wg sync.WaitGroup
 	errs := make([]error, throttleQueueDepth)
 	for i := range throttleQueueDepth {
-		p := &diskProber{node: "this", path: file, op: op, opBytes: size, burstOps: 1, skipSetup: true, useDirectIO: true}
+		p := &diskProber{
+			node: "this", path: file, op: op, opBytes: size, burstOps: 1, skipSetup: true,
+			useDirectIO: true,
+		}
 		if i > 0 {
 			p.path += "-" + strconv.Itoa(i)
 		}

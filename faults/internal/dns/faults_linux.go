@@ -38,7 +38,8 @@ func newBench(base *fault.Bench) *Bench {
 
 // Mechanisms is the table of DNS faults.
 var Mechanisms = fault.ToCommonBench(benchOf, []fault.Mechanism[Bench]{
-	newMechanism(plan.DNSDelay, fault.Calibration[Bench]{Hold: time.Second, Doses: fault.DurationDoses("add", 20, 50, 100, 200, 500)}),
+	newMechanism(plan.DNSDelay,
+		fault.Calibration[Bench]{Hold: time.Second, Doses: fault.DurationDoses("add", 20, 50, 100, 200, 500)}),
 	newMechanism(plan.DNSError, fault.Calibration[Bench]{
 		Hold: 2 * time.Second, Doses: fault.PercentDoses(30, 50, 70, 90, 100), Print: printPercentRow,
 	}),
@@ -52,7 +53,8 @@ func newMechanism(kind string, calibration fault.Calibration[Bench]) fault.Mecha
 		return b.inject(ctx, kind, site.Nodes, d)
 	}
 	return fault.Mechanism[Bench]{
-		Kind: kind, Calibration: calibration, Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("nameserver", nil, inject, nil)},
+		Kind: kind, Calibration: calibration,
+		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("nameserver", nil, inject, nil)},
 		Meter: func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 			return &dnsMeter{b: b, nodes: site.Nodes, rule: ruleOf(kind, d)}, nil
 		},

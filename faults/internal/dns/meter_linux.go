@@ -82,7 +82,8 @@ func (m *dnsMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"usual_ns": int64(m.nodeStates[0].baselineLatency)}}, err
 }
 
-// Fires records each node's DNS records and query counters just before the injection. It implements [fault.PreInjectionHook].
+// Fires records each node's DNS records and query counters just before the injection. It implements
+// [fault.PreInjectionHook].
 func (m *dnsMeter) Fires() {
 	for _, s := range m.nodeStates {
 		s.zone = s.server.Zone()
@@ -164,7 +165,8 @@ func (m *dnsMeter) sendQueries(ctx context.Context) error {
 	for ctx.Err() == nil {
 		count := 1
 		interval := singleQueryInterval
-		if m.queriesSent < 2*queriesPerBurst || (m.rule.Error != "" && m.queriesSent < 3*samplesNeededFor(m.rule.Share)) {
+		if m.queriesSent < 2*queriesPerBurst ||
+			(m.rule.Error != "" && m.queriesSent < 3*samplesNeededFor(m.rule.Share)) {
 			count = queriesPerBurst
 			interval = burstInterval
 		}

@@ -65,8 +65,8 @@ func NewBench(bed Bed, mechanisms []Mechanism[Bench]) *Bench {
 	return &Bench{Bed: bed, mechanisms: mechanisms}
 }
 
-// FamilyState returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not cached,
-// and the family's providers support only [Provider.Probe].
+// FamilyState returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not
+// cached, and the family's providers support only [Provider.Probe].
 func FamilyState[T any](b *Bench, create func(*Bench) *T) *T {
 	if b == nil {
 		return create(nil)
@@ -181,8 +181,8 @@ func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	return index, n.NetNS(), nil
 }
 
-// ApplyPerNode converts set, which applies a list of fault requests to a node, into an [ApplyFunc] that takes the node's
-// name.
+// ApplyPerNode converts set, which applies a list of fault requests to a node, into an [ApplyFunc] that takes the
+// node's name.
 func ApplyPerNode[V any](b *Bench, set func(context.Context, *cluster.Node, []V) error) ApplyFunc[string, V] {
 	return func(ctx context.Context, name string, requested []V) error {
 		n, err := b.Node(name)

@@ -144,8 +144,8 @@ func (r *Row) Compare(requested, measured float64, format func(float64) string) 
 	r.Requested, r.MeasuredP50, r.ErrorPct = format(requested), format(measured), RelativeErrorPct(measured, requested)
 }
 
-// NewRowPrinter returns a function that fills in a [Row] by comparing the requested parameter named param with the measured
-// value named value.
+// NewRowPrinter returns a function that fills in a [Row] by comparing the requested parameter named param with the
+// measured value named value.
 func NewRowPrinter(param, value string, format func(float64) string) func(r *Row, d, v Dose) {
 	return func(r *Row, d, v Dose) { r.Compare(d.Float(param), v.Float(value), format) }
 }
@@ -172,8 +172,8 @@ var (
 	PrintPercent  = NewRowPrinter("percent", "percent", UnitFormatter("%", 1))
 )
 
-// DurationDoses returns one set of fault parameters for each value in millis. In each set, the duration parameter called name
-// has that many milliseconds. A fault with a "length" is also set to repeat every 600 ms.
+// DurationDoses returns one set of fault parameters for each value in millis. In each set, the duration parameter
+// called name has that many milliseconds. A fault with a "length" is also set to repeat every 600 ms.
 func DurationDoses(name string, millis ...int64) (out []Dose) {
 	for _, ms := range millis {
 		d := Dose{name + "_ns": ms * int64(time.Millisecond)}

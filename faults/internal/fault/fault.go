@@ -52,7 +52,8 @@ type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
-// An Injection is an active fault. An injection that ends by itself, such as a single pause, also implements [FiniteInjection].
+// An Injection is an active fault. An injection that ends by itself, such as a single pause, also implements
+// [FiniteInjection].
 type Injection interface {
 	// Set changes the intensity of the active fault. It is called repeatedly for a fault whose intensity varies over
 	// time.
@@ -66,8 +67,8 @@ type Injection interface {
 // A FiniteInjection is an injection that ends by itself. The channel that Done returns is closed at that time.
 type FiniteInjection interface{ Done() <-chan struct{} }
 
-// An EndTimeReporter is an injection whose effect may be over long before it is healed, such as a single pause in a fault with a
-// longer "for".
+// An EndTimeReporter is an injection whose effect may be over long before it is healed, such as a single pause in a
+// fault with a longer "for".
 type EndTimeReporter interface {
 	// EndedAt returns when the fault's effect ended, or the zero time if the effect lasted until the heal. It is called
 	// after a Heal that succeeded.
@@ -92,8 +93,8 @@ type Meter interface {
 	Close() error
 }
 
-// A PreInjectionHook is a meter that is notified just before its fault is injected, by a call of Fires. The meter can then
-// refresh its baseline, which another fault may have made stale.
+// A PreInjectionHook is a meter that is notified just before its fault is injected, by a call of Fires. The meter can
+// then refresh its baseline, which another fault may have made stale.
 type PreInjectionHook interface{ Fires() }
 
 // An Answer is a meter's verdict. Yes is true if the meter confirmed the fault, or its heal, and Why describes the
@@ -113,8 +114,8 @@ type Candidate struct {
 	Provider
 }
 
-// CheckParamsSupported returns an [*Unsupported] if the provider does not support the parameters d, and nil otherwise; see
-// [plan.FindUnsupportedParam].
+// CheckParamsSupported returns an [*Unsupported] if the provider does not support the parameters d, and nil otherwise;
+// see [plan.FindUnsupportedParam].
 func CheckParamsSupported(kind, provider string, d Dose) error {
 	if r := plan.FindUnsupportedParam(kind, provider, d); r != nil {
 		return &Unsupported{What: kind + " by " + provider, Why: r.Why, Cure: r.Cure}

@@ -43,7 +43,8 @@ func (f *Findings) Unknown(c run.Cause, format string, args ...any) {
 	f.inconclusive.add(c, format, args)
 }
 
-// TooFewSamples records that the probe has too few samples. minDuration is how long the fault must last to yield enough.
+// TooFewSamples records that the probe has too few samples. minDuration is how long the fault must last to yield
+// enough.
 func (f *Findings) TooFewSamples(minDuration time.Duration, format string, args ...any) {
 	f.inconclusive.add(run.CauseTooShort, format, args)
 	f.minDuration = max(f.minDuration, minDuration)
@@ -55,7 +56,8 @@ func (f *Findings) IsEmpty() bool {
 }
 
 // Answer converts the findings into the results of [Meter.Measure], with the given values and summary. The answer is
-// yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an [*InconclusiveError].
+// yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an
+// [*InconclusiveError].
 func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
 	const maxMessages = 4 // a fault on many links can have one message per link
 	messages := slices.Concat(f.counterEvidence.messages, f.inconclusive.messages)
@@ -89,8 +91,8 @@ func AnswerNo(values map[string]any, format string, args ...any) (Reading, Answe
 	return Reading{Values: values}, Answer{Why: fmt.Sprintf(format, args...)}, nil
 }
 
-// AnswerFromDeviations returns the results of a meter, given a list of deviations from the requested fault. The answer is yes if the
-// list is empty; see [Findings.Answer].
+// AnswerFromDeviations returns the results of a meter, given a list of deviations from the requested fault. The answer
+// is yes if the list is empty; see [Findings.Answer].
 func AnswerFromDeviations(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
 	return (&Findings{counterEvidence: findingList{messages: deviations}}).Answer(values, summary)
 }
@@ -102,16 +104,16 @@ func AnswerUnknown(c run.Cause, values map[string]any, format string, args ...an
 	return f.Answer(values, "the measurement is inconclusive")
 }
 
-// AnswerTooShort returns the inconclusive results of a meter whose fault was too short to measure. minDuration is how long
-// the fault must last to be verified.
+// AnswerTooShort returns the inconclusive results of a meter whose fault was too short to measure. minDuration is how
+// long the fault must last to be verified.
 func AnswerTooShort(minDuration time.Duration, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
 	f.TooFewSamples(minDuration, format, args...)
 	return f.Answer(nil, "too short to measure")
 }
 
-// EstimateSamplingTime extrapolates how long a probe must run to collect want samples, given that it collected have samples in
-// the time elapsed. It adds 50 %, since sample rates vary.
+// EstimateSamplingTime extrapolates how long a probe must run to collect want samples, given that it collected have
+// samples in the time elapsed. It adds 50 %, since sample rates vary.
 func EstimateSamplingTime(elapsed time.Duration, have, want float64) time.Duration {
 	return time.Duration(1.5 * float64(max(elapsed, time.Second/2)) * max(want/max(have, 1), 1))
 }

@@ -8,8 +8,8 @@ import (
 
 type hurryContextKey struct{}
 
-// A HurrySettings holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its meters
-// verify the same facts as usual, but take as few samples as possible before and after a fault.
+// A HurrySettings holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its
+// meters verify the same facts as usual, but take as few samples as possible before and after a fault.
 type HurrySettings struct {
 	HealWithin   time.Duration         // the timeout for healing a fault; 0 selects the default
 	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// A RequestLedger combines concurrent faults on the same place. A place is identified by a key of type K, such as a node or a
-// link. The ledger stores each fault's request, a value of type V, and applies the combination of all requests. Healing
-// one fault therefore leaves the others active, and no state is ever read back from the kernel.
+// A RequestLedger combines concurrent faults on the same place. A place is identified by a key of type K, such as a
+// node or a link. The ledger stores each fault's request, a value of type V, and applies the combination of all
+// requests. Healing one fault therefore leaves the others active, and no state is ever read back from the kernel.
 //
 // mu guards the fields below it and is held during Apply. The changes of a place therefore reach the kernel in the
 // order of the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
@@ -120,7 +120,8 @@ func (l *RequestLedger[K, V]) Again(ctx context.Context, k K) error {
 	return l.applyAndRecord(ctx, k)
 }
 
-// ApplyCurrentState calls Apply with the current requests for each of the places, even for a place that has no requests.
+// ApplyCurrentState calls Apply with the current requests for each of the places, even for a place that has no
+// requests.
 func (l *RequestLedger[K, V]) ApplyCurrentState(ctx context.Context, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,9 +143,9 @@ func (l *RequestLedger[K, V]) NumFaults(k K) int {
 	return len(l.entries[k])
 }
 
-// HasOtherFaults reports whether the node or link k has other faults left after one fault was healed. That is the case if it has
-// at least one, but no more than countBefore, the number that it had before the healed fault was injected. A meter must
-// not expect such a node or link to be healthy.
+// HasOtherFaults reports whether the node or link k has other faults left after one fault was healed. That is the case
+// if it has at least one, but no more than countBefore, the number that it had before the healed fault was injected. A
+// meter must not expect such a node or link to be healthy.
 func (l *RequestLedger[K, V]) HasOtherFaults(k K, countBefore int) bool {
 	n := l.NumFaults(k)
 	return n > 0 && n <= countBefore
@@ -184,8 +185,8 @@ func (l *RequestLedger[K, V]) Timeline(k K) Timeline[V] {
 	return l.Past[k].clone()
 }
 
-// A ledgerInjection is the [Injection] of one fault in a [RequestLedger]. Every mechanism whose faults can be combined uses
-// it.
+// A ledgerInjection is the [Injection] of one fault in a [RequestLedger]. Every mechanism whose faults can be combined
+// uses it.
 type ledgerInjection[K comparable, V any] struct {
 	ledger    *RequestLedger[K, V]
 	id        int
@@ -195,7 +196,9 @@ type ledgerInjection[K comparable, V any] struct {
 
 // Inject converts d to a request with toRequest, and applies that request to the places. The returned Injection changes
 // and heals it.
-func (l *RequestLedger[K, V]) Inject(ctx context.Context, places []K, d Dose, toRequest func(Dose) (V, error)) (Injection, error) {
+func (l *RequestLedger[K, V]) Inject(
+	ctx context.Context, places []K, d Dose, toRequest func(Dose) (V, error),
+) (Injection, error) {
 	p := l.NewInjection(places, toRequest)
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err

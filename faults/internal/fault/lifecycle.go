@@ -51,15 +51,16 @@ type UndoDetector interface {
 	Undone(ctx context.Context, d Dose) string
 }
 
-// A RecurringMeter is the meter of a periodic fault. A single check after the heal is not enough for such a fault, because
-// the check may fall between two occurrences.
+// A RecurringMeter is the meter of a periodic fault. A single check after the heal is not enough for such a fault,
+// because the check may fall between two occurrences.
 type RecurringMeter interface {
 	// Relapse watches for one period of the fault, or until ctx ends. It returns a description if the healed fault
 	// recurred, and "" otherwise.
 	Relapse(ctx context.Context) string
 }
 
-// HealAfterError heals an injection that failed halfway, even if ctx has ended, and returns err joined with the heal's error.
+// HealAfterError heals an injection that failed halfway, even if ctx has ended, and returns err joined with the heal's
+// error.
 func HealAfterError(ctx context.Context, err error, inj Injection) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DefaultHealTimeout)
 	defer cancel()

@@ -39,15 +39,19 @@ func NewProviderSpec[B any](name string, create func(*B) Provider) ProviderSpec[
 // expression such as (*Bench).injectReset has this type.
 type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error)
 
-// ProviderFromFuncs returns the description of a stateless provider that consists of the given functions. If probe is nil, the
-// provider supports every host. If checkDose is nil, it accepts every intensity; see [BoundedProvider].
-func ProviderFromFuncs[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkDose DoseCheck) ProviderSpec[B] {
+// ProviderFromFuncs returns the description of a stateless provider that consists of the given functions. If probe is
+// nil, the provider supports every host. If checkDose is nil, it accepts every intensity; see [BoundedProvider].
+func ProviderFromFuncs[B any](
+	name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkDose DoseCheck,
+) ProviderSpec[B] {
 	return NewProviderSpec(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, checkDose} })
 }
 
-// CgroupProviders returns the descriptions of the two providers "cgroup2" and "cgroup1", which differ only in the cgroup
-// version that they pass to probe.
-func CgroupProviders[B any](probe func(b *B, version int) error, inject InjectFunc[B], checkDose DoseCheck) []ProviderSpec[B] {
+// CgroupProviders returns the descriptions of the two providers "cgroup2" and "cgroup1", which differ only in the
+// cgroup version that they pass to probe.
+func CgroupProviders[B any](
+	probe func(b *B, version int) error, inject InjectFunc[B], checkDose DoseCheck,
+) []ProviderSpec[B] {
 	return []ProviderSpec[B]{
 		ProviderFromFuncs("cgroup2", func(b *B, _ context.Context) error { return probe(b, 2) }, inject, checkDose),
 		ProviderFromFuncs("cgroup1", func(b *B, _ context.Context) error { return probe(b, 1) }, inject, checkDose),

@@ -60,8 +60,8 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// WithinTolerance reports whether got is close to want. The tolerance is either relative times want or the duration absolute,
-// whichever is larger.
+// WithinTolerance reports whether got is close to want. The tolerance is either relative times want or the duration
+// absolute, whichever is larger.
 func WithinTolerance(got, want time.Duration, relative float64, absolute time.Duration) bool {
 	return (got - want).Abs() <= Tolerance(want, relative, absolute)
 }
@@ -120,9 +120,9 @@ func FormatBitRate(bits float64) string {
 	return fmt.Sprintf("%.4g bit/s", bits)
 }
 
-// LongestStalls subtracts the typical wait from each of waits, and returns the results that are at least half of length,
-// longest first. It returns at most maxCount of them. maxCount is the number of stalls that were scheduled, so any
-// further stalls are host noise.
+// LongestStalls subtracts the typical wait from each of waits, and returns the results that are at least half of
+// length, longest first. It returns at most maxCount of them. maxCount is the number of stalls that were scheduled, so
+// any further stalls are host noise.
 func LongestStalls(waits []time.Duration, typical, length time.Duration, maxCount int) (out []time.Duration) {
 	for _, w := range waits {
 		if w-typical >= length/2 {
@@ -157,7 +157,8 @@ func (a *WatchPeriod) Since(now time.Time) time.Time {
 	return a.firstCall
 }
 
-// MaxPauseLateness is how late a periodic pause may start, since the goroutine that injects it has to be scheduled first.
+// MaxPauseLateness is how late a periodic pause may start, since the goroutine that injects it has to be scheduled
+// first.
 const MaxPauseLateness = time.Second
 
 // A Distribution is the quantile function of a delay.
@@ -169,8 +170,8 @@ func RandomParetoDuration(rng *rand.Rand, median time.Duration) time.Duration {
 	return time.Duration(float64(median) * min(math.Pow(2*u, -1/ParetoShape), ParetoMaxFactor))
 }
 
-// These are the parameters of the distribution of [RandomParetoDuration]. With shape 1.5, the mean is finite and the variance is
-// infinite, which is a common model of GC pauses.
+// These are the parameters of the distribution of [RandomParetoDuration]. With shape 1.5, the mean is finite and the
+// variance is infinite, which is a common model of GC pauses.
 const (
 	ParetoShape     = 1.5
 	ParetoMaxFactor = 20 // the maximum duration, as a multiple of the median

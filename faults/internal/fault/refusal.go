@@ -10,8 +10,8 @@ type refusal struct{ why, remedy string }
 
 func (r *refusal) Error() string { return r.why + "; " + r.remedy }
 
-// ErrorWithRemedy returns an error with the formatted message and a remedy, which is the change to the scenario that would avoid
-// the error.
+// ErrorWithRemedy returns an error with the formatted message and a remedy, which is the change to the scenario that
+// would avoid the error.
 func ErrorWithRemedy(remedy, format string, a ...any) error {
 	return &refusal{why: fmt.Sprintf(format, a...), remedy: remedy}
 }

@@ -6,7 +6,8 @@ import (
 	"brownout/cluster"
 )
 
-// RequireAdminPath returns a function for [Fix.Lacks] that checks whether a target serves the given path on its admin socket.
+// RequireAdminPath returns a function for [Fix.Lacks] that checks whether a target serves the given path on its admin
+// socket.
 func RequireAdminPath(path string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if !cluster.Serves(t, path) {
@@ -16,9 +17,9 @@ func RequireAdminPath(path string) func(cluster.Target) string {
 	}
 }
 
-// MissingCapability returns the capability that the targets of all nodes lack, as named by lacks, or "" if at least one node has
-// it. It is called before a fault's nodes are selected. If a selected node lacks the capability, the provider or the
-// meter reports that later.
+// MissingCapability returns the capability that the targets of all nodes lack, as named by lacks, or "" if at least one
+// node has it. It is called before a fault's nodes are selected. If a selected node lacks the capability, the provider
+// or the meter reports that later.
 func (b *Bench) MissingCapability(lacks func(cluster.Target) string) string {
 	if slices.ContainsFunc(b.Cluster.Boxes(), func(n *cluster.Node) bool { return lacks(n.Target()) == "" }) {
 		return ""

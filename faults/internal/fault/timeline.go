@@ -19,8 +19,8 @@ type Change[V any] struct {
 	Asked []V
 }
 
-// maxTimelineChanges is the number of changes that a timeline keeps. That covers a few minutes of a fault whose intensity
-// changes 40 times per second.
+// maxTimelineChanges is the number of changes that a timeline keeps. That covers a few minutes of a fault whose
+// intensity changes 40 times per second.
 const maxTimelineChanges = 1 << 13
 
 func (t *Timeline[V]) add(c Change[V]) {
@@ -72,11 +72,14 @@ func (t Timeline[V]) At(when time.Time) []V {
 	return nil
 }
 
-// MergeStretches merges the histories a and b of two fault mechanisms on the same node or link. It intersects their time
-// ranges, and combines the requests in each intersection.
+// MergeStretches merges the histories a and b of two fault mechanisms on the same node or link. It intersects their
+// time ranges, and combines the requests in each intersection.
 func MergeStretches[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	for len(a) > 0 && len(b) > 0 {
-		s := Stretch[V]{Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To), slices.Concat(a[0].Requests, b[0].Requests)}
+		s := Stretch[V]{
+			Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To),
+			slices.Concat(a[0].Requests, b[0].Requests),
+		}
 		if s.To.After(s.From) {
 			out = append(out, s)
 		}
@@ -89,8 +92,8 @@ func MergeStretches[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	return out
 }
 
-// LongestStretch returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all is
-// empty.
+// LongestStretch returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all
+// is empty.
 func LongestStretch[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {

@@ -2,7 +2,8 @@ package fault
 
 import "context"
 
-// An ArmedTrigger is a trigger that is installed on one node. It waits there for the event at which a fault is injected.
+// An ArmedTrigger is a trigger that is installed on one node. It waits there for the event at which a fault is
+// injected.
 type ArmedTrigger interface {
 	// Release disarms the trigger. If the trigger has blocked the node at the event, the node continues.
 	Release(ctx context.Context)
@@ -27,14 +28,14 @@ func WithTrigger(ctx context.Context) context.Context {
 // startup.
 func HasTrigger(ctx context.Context) bool { return ctx.Value(triggeredContextKey{}) != nil }
 
-// WithRelease returns the context for an injection that runs while a trigger blocks a node. [UnblockNode] calls release to
-// unblock the node. The function release must not block.
+// WithRelease returns the context for an injection that runs while a trigger blocks a node. [UnblockNode] calls release
+// to unblock the node. The function release must not block.
 func WithRelease(ctx context.Context, release func()) context.Context {
 	return context.WithValue(ctx, releaseContextKey{}, release)
 }
 
-// UnblockNode unblocks the node that a trigger has blocked, if there is one. A provider calls it as soon as its fault is
-// active, if the rest of its Inject method would otherwise wait for the blocked thread.
+// UnblockNode unblocks the node that a trigger has blocked, if there is one. A provider calls it as soon as its fault
+// is active, if the rest of its Inject method would otherwise wait for the blocked thread.
 func UnblockNode(ctx context.Context) {
 	if release, ok := ctx.Value(releaseContextKey{}).(func()); ok {
 		release()

@@ -88,8 +88,8 @@ func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	})
 }
 
-// alreadyVerified returns a [fault.VerifyFunc] that always reports success, for an action that was already verified while it
-// ran.
+// alreadyVerified returns a [fault.VerifyFunc] that always reports success, for an action that was already verified
+// while it ran.
 func alreadyVerified(values map[string]any, format string, a ...any) (fault.VerifyFunc, error) {
 	return func(context.Context) (fault.Reading, fault.Answer, error) {
 		return fault.AnswerYes(values, format, a...)

@@ -85,7 +85,8 @@ func verifySettings(
 	}
 	var settings []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		settings = append(settings, fmt.Sprintf("%s: %s", name, secret.MaskAndTruncate(fmt.Sprintf("%s", values[name]), 40)))
+		settings = append(settings,
+			fmt.Sprintf("%s: %s", name, secret.MaskAndTruncate(fmt.Sprintf("%s", values[name]), 40)))
 	}
 	return fault.AnswerYes(values, "all selected nodes report the new settings (%s)", strings.Join(settings, ", "))
 }
@@ -180,8 +181,10 @@ func verifyGCSettings(ctx context.Context, nodes []*cluster.Node, f plan.Fix) (f
 		if want.MemoryLimitBytes > 0 {
 			values["memory_bytes"] = have.MemoryLimitBytes
 		}
-		if (want.GOGC > 0 && have.GOGC != want.GOGC) || (want.MemoryLimitBytes > 0 && have.MemoryLimitBytes != want.MemoryLimitBytes) {
-			return fault.AnswerNo(values, "%s's runtime has GOGC %d and a memory limit of %d bytes", n.Name(), have.GOGC,
+		if (want.GOGC > 0 && have.GOGC != want.GOGC) ||
+			(want.MemoryLimitBytes > 0 && have.MemoryLimitBytes != want.MemoryLimitBytes) {
+			return fault.AnswerNo(values, "%s's runtime has GOGC %d and a memory limit of %d bytes",
+				n.Name(), have.GOGC,
 				have.MemoryLimitBytes)
 		}
 	}

@@ -175,8 +175,8 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 	return verifiedMembership(b, members, joinNames(nodes)+" left")
 }
 
-// verifiedMembership returns a [fault.VerifyFunc] that reports success, for a membership change that is already verified.
-// reported is the store's member list, or nil if a user's command did the verification.
+// verifiedMembership returns a [fault.VerifyFunc] that reports success, for a membership change that is already
+// verified. reported is the store's member list, or nil if a user's command did the verification.
 func verifiedMembership(b *fault.Bench, reported []string, what string) (fault.VerifyFunc, error) {
 	if reported == nil {
 		names := joinNames(b.Cluster.Nodes())

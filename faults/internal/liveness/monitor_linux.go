@@ -1,5 +1,5 @@
-// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [PingSignal] come
-// from the kernel, so they work for any program and send it no requests.
+// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [PingSignal]
+// come from the kernel, so they work for any program and send it no requests.
 package liveness
 
 import (
@@ -181,8 +181,8 @@ func (g *Monitors) Stop() {
 	g.NodeMonitors = nil
 }
 
-// FirstGapStart returns the start of the first gap in any node's signal that ended after since and lasted at least minGap. ok
-// is false if there is no such gap.
+// FirstGapStart returns the start of the first gap in any node's signal that ended after since and lasted at least
+// minGap. ok is false if there is no such gap.
 func (g *Monitors) FirstGapStart(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
 	for _, p := range g.NodeMonitors {
 		gaps, _, _ := p.State(since)
@@ -203,7 +203,8 @@ func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 		return ""
 	}
 	since := time.Now()
-	minGap := max(length-fault.Tolerance(length, ShortPauseToleranceFraction, MinShortPauseTolerance), 5*MinShortPauseTolerance)
+	minGap := max(length-fault.Tolerance(length, ShortPauseToleranceFraction, MinShortPauseTolerance),
+		5*MinShortPauseTolerance)
 	if !fault.Sleep(ctx, min(interval+length, fault.RecurrenceTimeout)) {
 		return ""
 	}
@@ -246,7 +247,8 @@ func (g *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.R
 	}
 	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
 	if worst > limit {
-		return fault.AnswerNo(values.Values, "%s %s for %s (tolerance %s)", node, g.Signal.AbsencePhrase, fault.FormatDuration(worst),
+		return fault.AnswerNo(values.Values, "%s %s for %s (tolerance %s)", node, g.Signal.AbsencePhrase,
+			fault.FormatDuration(worst),
 			fault.FormatDuration(limit))
 	}
 	return fault.AnswerYes(values.Values, "no %s above %s in %s", g.Signal.GapNoun, fault.FormatDuration(limit),

@@ -13,12 +13,13 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// ThreadSignal is the signal that some thread of a node can run user code. It reads each thread's scheduler state and each
-// process's CPU time, not the state of the cgroup freezer. It therefore distinguishes an idle program from a frozen
-// one, and a fully frozen program from one that has a single running process left.
+// ThreadSignal is the signal that some thread of a node can run user code. It reads each thread's scheduler state and
+// each process's CPU time, not the state of the cgroup freezer. It therefore distinguishes an idle program from a
+// frozen one, and a fully frozen program from one that has a single running process left.
 var ThreadSignal = Signal{AbsencePhrase: "was stopped", GapNoun: "full stop", watch: watchThreads}
 
-// NewThreadSignal returns a signal like [ThreadSignal] that watches only the processes that find returns for the given name.
+// NewThreadSignal returns a signal like [ThreadSignal] that watches only the processes that find returns for the given
+// name.
 func NewThreadSignal(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
 	watch := func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 		m.poll(ctx, (&threadWatcher{listPIDs: func() ([]int, error) { return find(n, name) }}).canRun)
@@ -64,8 +65,8 @@ func readThreadState(pid, tid int) threadState {
 	return threadAsleep
 }
 
-// CanDetectFreezer reports whether the kernel names the function in which a thread sleeps (its wait channel). [ThreadSignal]
-// needs that name to recognize the cgroup v2 freezer.
+// CanDetectFreezer reports whether the kernel names the function in which a thread sleeps (its wait channel).
+// [ThreadSignal] needs that name to recognize the cgroup v2 freezer.
 var CanDetectFreezer = sync.OnceValue(func() bool {
 	for range 100 { // retry, because all threads of this process may be runnable at one instant
 		tasks, _ := proc.Tasks(os.Getpid())
@@ -76,8 +77,8 @@ var CanDetectFreezer = sync.OnceValue(func() bool {
 	return false
 })
 
-// FindSuspendedProcess returns a process of a node that is stopped by a signal or by the cgroup v2 freezer. ok is false if there
-// is none.
+// FindSuspendedProcess returns a process of a node that is stopped by a signal or by the cgroup v2 freezer. ok is false
+// if there is none.
 func FindSuspendedProcess(n *cluster.Node) (pid int, ok bool) {
 	pids, _ := n.Pids()
 	for _, pid := range pids {
@@ -92,9 +93,9 @@ func FindSuspendedProcess(n *cluster.Node) (pid int, ok bool) {
 // signals.
 const maxCPUTimeWhileStopped = 2 * time.Millisecond
 
-// A threadWatcher takes the samples of the signal [ThreadSignal]. It reads the state of every thread only when the node's
-// state may have changed. One thread that is not stopped proves that the node runs, and a stopped node is still stopped
-// as long as it uses no CPU time.
+// A threadWatcher takes the samples of the signal [ThreadSignal]. It reads the state of every thread only when the
+// node's state may have changed. One thread that is not stopped proves that the node runs, and a stopped node is still
+// stopped as long as it uses no CPU time.
 type threadWatcher struct {
 	listPIDs func() ([]int, error) // returns the processes in the node's cgroup
 	// every process that listPIDs has returned and that still exists, even if it left the cgroup
@@ -164,7 +165,8 @@ func (w *threadWatcher) cpuTime() (sum time.Duration) {
 
 func watchAllocations(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	waits := func(t proc.Task) bool {
-		return t.State == 'D' && (strings.Contains(t.WaitChannel, "mem_cgroup") || strings.Contains(t.WaitChannel, "over_high"))
+		return t.State == 'D' &&
+			(strings.Contains(t.WaitChannel, "mem_cgroup") || strings.Contains(t.WaitChannel, "over_high"))
 	}
 	m.poll(ctx, func() bool {
 		pids, _ := n.Pids()

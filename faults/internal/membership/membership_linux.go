@@ -35,8 +35,8 @@ func (g *CgroupWatcher) Lost(nodes []*cluster.Node, controllers ...string) strin
 	return ""
 }
 
-// SettingsTracker remembers the values of cgroup files as they were first read, or as brownout last wrote them. Once another
-// program has changed a value, that change is always reported, even if it is reverted later.
+// SettingsTracker remembers the values of cgroup files as they were first read, or as brownout last wrote them. Once
+// another program has changed a value, that change is always reported, even if it is reverted later.
 type SettingsTracker struct {
 	snapshots      map[*cgroup.Group]settingsSnapshot
 	externalChange string
@@ -50,8 +50,8 @@ type settingsSnapshot struct {
 	ownWrites int
 }
 
-// DescribeExternalChange describes a change that another program made to the settings of the cgroup g or its ancestors. It returns ""
-// if there was none.
+// DescribeExternalChange describes a change that another program made to the settings of the cgroup g or its ancestors.
+// It returns "" if there was none.
 func (s *SettingsTracker) DescribeExternalChange(g *cgroup.Group, controllers ...string) string {
 	for ; g != nil && s.externalChange == ""; g = g.Parent() {
 		s.checkGroup(g, controllers)
@@ -78,8 +78,8 @@ func (s *SettingsTracker) checkGroup(g *cgroup.Group, controllers []string) {
 	}
 }
 
-// ProcessTracker holds the processes that were seen in the cgroups of nodes, keyed by pid. It is used to detect a process that
-// leaves its cgroup, and so escapes the cgroup's limits.
+// ProcessTracker holds the processes that were seen in the cgroups of nodes, keyed by pid. It is used to detect a
+// process that leaves its cgroup, and so escapes the cgroup's limits.
 type ProcessTracker map[int]trackedProcess
 
 // A trackedProcess is a process that was seen in a node's cgroup.

@@ -30,7 +30,8 @@ func newBench(base *fault.Bench) *Bench {
 var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.limit", Meter: newLimitMeter,
-		Providers: fault.CgroupProviders(newLimitProbe("memory.limit"), (*Bench).injectLimit, fault.CheckByParsing(limitRequestOf)),
+		Providers: fault.CgroupProviders(newLimitProbe("memory.limit"), (*Bench).injectLimit,
+			fault.CheckByParsing(limitRequestOf)),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Doses: sizeDoses("limit", 64, 96, 128, 192, 256),
 			Busy: StartPageCacheLoad, Print: printLimitRow,
@@ -38,7 +39,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "memory.pressure", Meter: newPressureMeter,
-		Providers: fault.CgroupProviders(newLimitProbe("memory.pressure"), (*Bench).injectPressure, fault.CheckByParsing(headroomRequestOf)),
+		Providers: fault.CgroupProviders(newLimitProbe("memory.pressure"), (*Bench).injectPressure,
+			fault.CheckByParsing(headroomRequestOf)),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96),
 			Print: printLimitRow,
@@ -47,8 +49,11 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "memory.oom", Meter: newOOMMeter,
 		Providers: fault.CgroupProviders(newLimitProbe("memory.oom"), (*Bench).injectOOM, nil),
-		Calibration: fault.Calibration[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
-			1000), Print: fault.PrintDowntime},
+		Calibration: fault.Calibration[Bench]{
+			Hold: 1500 * time.Millisecond,
+			Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
+				1000), Print: fault.PrintDowntime,
+		},
 	},
 	{
 		Kind: "memory.stall", Meter: newStallMeter,
@@ -57,7 +62,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("cgroup2", newStallProvider(2)),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 50, 100, 200, 300, 500), Busy: StartAllocationLoad,
+			Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 50, 100, 200, 300,
+				500), Busy: StartAllocationLoad,
 			Other: map[string]fault.Calibration[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
 				"cgroup2": {
 					Hold: 3 * memoryHighSleepTime,
@@ -90,7 +96,8 @@ func StartPageCacheLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop fu
 	if err != nil {
 		return func() {} // without this load, the meter reports that the limit was never reached
 	}
-	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{FileLoopBytes: size, FileLoopBytesPerSec: size}, nil, f)
+	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{FileLoopBytes: size, FileLoopBytesPerSec: size},
+		nil, f)
 	if err != nil || t.Begin() != nil {
 		f.Close()
 		return func() {}
@@ -104,8 +111,8 @@ func StartPageCacheLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop fu
 	}
 }
 
-// StartAllocationLoad makes a node allocate memory continuously until stop is called: a low GOMEMLIMIT makes its runtime
-// release memory and fault it in again.
+// StartAllocationLoad makes a node allocate memory continuously until stop is called: a low GOMEMLIMIT makes its
+// runtime release memory and fault it in again.
 func StartAllocationLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	d := fault.Dose{
 		"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20),

@@ -180,8 +180,8 @@ const (
 	stallOnsetTimeout = 10 * time.Millisecond
 )
 
-// setLimitNearUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the limit.
-// The usage may grow meanwhile, and cgroup v1 refuses a limit below it, so it retries with more slack.
+// setLimitNearUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the
+// limit. The usage may grow meanwhile, and cgroup v1 refuses a limit below it, so it retries with more slack.
 func setLimitNearUsage(ctx context.Context, g *cgroup.Group, floor int64) (limit int64, err error) {
 	for slack := int64(minSlackBytes); ; slack *= 2 {
 		m, err := g.Memory()
@@ -284,7 +284,10 @@ func (p *pressureInjection) startLoad(d fault.Dose) error {
 		}
 		p.files = append(p.files, file)
 		t, err := tenant.StartLoadProcess(p.b.Bench, n.Group(),
-			tenant.Load{FileLoopBytes: size, FileLoopWrites: true, FileLoopBytesPerSec: int64(d.Float("rate_bytes_per_s"))}, nil, file)
+			tenant.Load{
+				FileLoopBytes: size, FileLoopWrites: true,
+				FileLoopBytesPerSec: int64(d.Float("rate_bytes_per_s")),
+			}, nil, file)
 		if err != nil {
 			return err
 		}
@@ -444,7 +447,8 @@ func (b *Bench) exhaustMemory(
 		return died, err
 	}
 	// The helper allocates enough to displace all of the node's processes, because the first victim may be a child.
-	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{UnmappedBytes: unreclaimableBytes(m) + 2*limit, KeepOOMScore: true}, nil)
+	t, err := tenant.StartLoadProcess(b.Bench, n.Group(),
+		tenant.Load{UnmappedBytes: unreclaimableBytes(m) + 2*limit, KeepOOMScore: true}, nil)
 	if err != nil {
 		return died, err
 	}
@@ -504,13 +508,15 @@ func checkStallLength(version int, length time.Duration) error {
 	}
 	return fault.ErrorWithRemedy(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1",
 		fault.FormatDuration(memoryHighSleepTime)),
-		"length: %s: cgroup v2 can only stall in steps of %s", fault.FormatDuration(length), fault.FormatDuration(memoryHighSleepTime))
+		"length: %s: cgroup v2 can only stall in steps of %s", fault.FormatDuration(length),
+		fault.FormatDuration(memoryHighSleepTime))
 }
 
 func (f *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	validate := func(d fault.Dose) error { return checkStallLength(f.cgroupVersion, d.Duration("length")) }
 	l := &f.b.requests
-	hold := l.NewInjection(site.Nodes, func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
+	hold := l.NewInjection(site.Nodes,
+		func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
 	lengths := process.BenchOf(f.b.Bench).PauseLengthGenerator(site.Nodes)
 	if f.cgroupVersion == 2 {
 		fullLength := lengths
@@ -522,10 +528,12 @@ func (f *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 // Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,
 // since those are replaced. It checks nothing while a node is paused, since a pause also stops the load process.
 func (p *pressureInjection) Undone(context.Context, fault.Dose) string {
-	if slices.ContainsFunc(p.nodes, func(n *cluster.Node) bool { return process.BenchOf(p.b.Bench).IsPaused(n.Name()) }) {
+	if slices.ContainsFunc(p.nodes,
+		func(n *cluster.Node) bool { return process.BenchOf(p.b.Bench).IsPaused(n.Name()) }) {
 		return ""
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return tenant.FirstInactiveReason(slices.DeleteFunc(slices.Clone(p.loadProcesses), func(t *tenant.LoadProcess) bool { return !t.Alive() }))
+	return tenant.FirstInactiveReason(slices.DeleteFunc(slices.Clone(p.loadProcesses),
+		func(t *tenant.LoadProcess) bool { return !t.Alive() }))
 }

@@ -188,19 +188,22 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		values["bytes"] = peak
 		values["used_bytes"] = now.Usage
 		values["hits"] = int64(hits)
-		summaries = append(summaries, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
-			"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
-			float64(m.baseline[i].Usage)/(1<<20), hits))
+		summaries = append(summaries,
+			fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
+				"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
+				float64(m.baseline[i].Usage)/(1<<20), hits))
 		switch tol, own := limitTolerance(m.limit), n.Limits().MemoryBytes; {
 		case own > 0 && own <= m.limit:
-			found.NoEffect(run.CauseLimitNotReached, "%s: its own limit of %s is not higher", n.Name(), formatLimit(own))
+			found.NoEffect(run.CauseLimitNotReached, "%s: its own limit of %s is not higher", n.Name(),
+				formatLimit(own))
 		case peak > m.limit+tol || peak < m.limit-tol:
 			found.Mismatch("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
 		case hits == 0 && m.baseline[i].Usage <= m.limit:
 			found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", n.Name())
 		}
 		if now.OOMKills > m.baseline[i].OOMKills {
-			summaries = append(summaries, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
+			summaries = append(summaries,
+				fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
 		}
 	}
 	return found.Answer(values, strings.Join(summaries, "; "))
@@ -289,15 +292,18 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		values["bytes"] = int64(got)
 		values["n"] = int(m.headrooms[i].n)
 		values["oom_kills"] = int64(now.OOMKills - m.baseline[i].OOMKills)
-		summaries = append(summaries, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
-			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n,
-			rate, stalled))
+		summaries = append(summaries,
+			fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
+				"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n,
+				rate, stalled))
 		if rate < minPressureHitRate {
 			deviations = append(deviations, n.Name()+": too few limit hits for memory pressure")
 		}
-		if tol := max(headroomToleranceFraction*headroom, 2*minToleranceBytes); got > headroom+tol || got < headroom-tol {
-			deviations = append(deviations, fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
-				tol/(1<<20)))
+		if tol := max(headroomToleranceFraction*headroom, 2*minToleranceBytes); got > headroom+tol ||
+			got < headroom-tol {
+			deviations = append(deviations,
+				fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
+					tol/(1<<20)))
 		}
 	}
 	return fault.AnswerFromDeviations(values, strings.Join(summaries, "; "), deviations)
@@ -323,8 +329,10 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
 			continue // the node may keep reaching its own limit
 		}
-		if b.Hits != a.Hits || (limit != cgroup.NoMemoryLimit && !m.b.requests.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()])) {
-			return fault.AnswerNo(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
+		if b.Hits != a.Hits || (limit != cgroup.NoMemoryLimit &&
+			!m.b.requests.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()])) {
+			return fault.AnswerNo(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s",
+				n.Name(),
 				limit, b.Hits-a.Hits, fault.FormatDuration(b.when.Sub(a.when)))
 		}
 	}

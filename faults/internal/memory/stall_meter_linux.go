@@ -169,19 +169,22 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		values["ping_gap_max_ns"] = int64(longest)
 		values["hits"] = int64(now.Hits - m.baseline[i].Hits)
 		if !m.probes[i].process.Alive() {
-			summaries = append(summaries, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.FormatDuration(m.length)))
+			summaries = append(summaries, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(),
+				fault.FormatDuration(m.length)))
 			deviations = append(deviations, n.Name()+": the probe process exited")
 			continue
 		}
 		got := stats.Quantile(gaps, 0.5)
-		summaries = append(summaries, fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
-			"longest %s was %s", n.Name(), fault.FormatDuration(got), fault.FormatDuration(m.length), len(gaps),
-			m.Signal.GapNoun, fault.FormatDuration(longest)))
+		summaries = append(summaries,
+			fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
+				"longest %s was %s", n.Name(), fault.FormatDuration(got), fault.FormatDuration(m.length), len(gaps),
+				m.Signal.GapNoun, fault.FormatDuration(longest)))
 		early := fault.Tolerance(m.length, liveness.ShortPauseToleranceFraction, liveness.MinShortPauseTolerance)
 		late := fault.Tolerance(m.length, liveness.LongPauseToleranceFraction, liveness.MinLongPauseTolerance)
 		switch {
 		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
-			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.FormatDuration(early), fault.FormatDuration(late)))
+			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.FormatDuration(early),
+				fault.FormatDuration(late)))
 		case longest < m.length/4:
 			idle++
 			deviations = append(deviations, n.Name()+": the node never stalled, because it allocated no memory")
@@ -208,7 +211,8 @@ func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	for i, n := range m.Nodes {
 		if gaps := m.probes[i].stallsSince(from, 5*liveness.MinShortPauseTolerance); len(gaps) > 0 {
-			return fault.AnswerNo(r.Values, "%s: a process waited %s for memory", n.Name(), fault.FormatDuration(gaps[0]))
+			return fault.AnswerNo(r.Values, "%s: a process waited %s for memory", n.Name(),
+				fault.FormatDuration(gaps[0]))
 		}
 		if now, err := sampleMemory(n); err != nil || now.UnderOOM {
 			return fault.AnswerNo(r.Values, "%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)

@@ -24,7 +24,8 @@ func BenchOf(b *fault.Bench) *Bench {
 var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "neighbour.noisy", Meter: newNeighbourMeter,
-		Providers: fault.CgroupProviders((*Bench).probeCPUController, (*Bench).inject, fault.CheckByParsing(loadRequestOf)),
+		Providers: fault.CgroupProviders((*Bench).probeCPUController, (*Bench).inject,
+			fault.CheckByParsing(loadRequestOf)),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Print: printNoisyNeighbour,
 			Doses: []fault.Dose{

@@ -127,7 +127,8 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 		if err := n.cpuGroup.SetCPUQuota(w.cpuPercent, cpuQuotaPeriod); err != nil {
 			return err
 		}
-		t, err := tenant.StartLoadProcess(n.b.Bench, n.cpuGroup, tenant.Load{BusyThreads: cpu.BusyThreadsFor(w.cpuPercent)}, nil)
+		t, err := tenant.StartLoadProcess(n.b.Bench, n.cpuGroup,
+			tenant.Load{BusyThreads: cpu.BusyThreadsFor(w.cpuPercent)}, nil)
 		if err != nil {
 			return err
 		}
@@ -153,7 +154,10 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 			return err
 		}
 		if n.diskLoad, err = tenant.StartLoadProcess(n.b.Bench, n.ioGroup,
-			tenant.Load{FileLoopBytes: scratchFileBytes, FileLoopWrites: true, FileLoopSyncs: true, FileLoopBytesPerSec: w.diskBytesPerSec}, nil, n.scratchFile); err != nil {
+			tenant.Load{
+				FileLoopBytes: scratchFileBytes, FileLoopWrites: true, FileLoopSyncs: true,
+				FileLoopBytesPerSec: w.diskBytesPerSec,
+			}, nil, n.scratchFile); err != nil {
 			return err
 		}
 	}
@@ -163,7 +167,8 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 		}
 		for _, node := range n.nodes {
 			to := net.JoinHostPort(node.ReservedAddrs()[0].String(), strconv.Itoa(discardPort))
-			t, err := tenant.StartLoadProcess(n.b.Bench, n.ioGroup, tenant.Load{UDPAddr: to, UDPBitsPerSec: w.netBitsPerSec}, n.netNS)
+			t, err := tenant.StartLoadProcess(n.b.Bench, n.ioGroup,
+				tenant.Load{UDPAddr: to, UDPBitsPerSec: w.netBitsPerSec}, n.netNS)
 			if err != nil {
 				return err
 			}
@@ -329,7 +334,8 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	m.Signal = liveness.ThreadSignal
-	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.DefaultSampleInterval, 10*liveness.DefaultSampleInterval); err != nil {
+	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.DefaultSampleInterval,
+		10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	after, err := readRunQueueWaits(nodes)
@@ -435,14 +441,16 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			return
 		}
 		values[key] = fault.Round1(got)
-		summaries = append(summaries, fmt.Sprintf("%s %.4g%s (requested %.4g%s)", what, got/scale, unit, want/scale, unit))
+		summaries = append(summaries, fmt.Sprintf("%s %.4g%s (requested %.4g%s)", what, got/scale, unit,
+			want/scale, unit))
 		if tol := max(share*want, minTolerance); math.Abs(got-want) > tol {
 			deviations = append(deviations, fmt.Sprintf("%s: tolerance %.3g%s", what, tol/scale, unit))
 		}
 	}
 	compare("cpu", "percent", w.cpuPercent, 100*(last.cpuTime-m.startUsage.cpuTime).Seconds()/took, 0.1, 3, "%", 1)
 	compare("memory", "memory_bytes", float64(w.memoryBytes), float64(last.memoryBytes), 0.1, 4<<20, " MiB", 1<<20)
-	compare("disk", "bytes_per_s", float64(w.diskBytesPerSec), float64(last.diskBytes-m.startUsage.diskBytes)/took, 0.2, 1<<20,
+	compare("disk", "bytes_per_s", float64(w.diskBytesPerSec), float64(last.diskBytes-m.startUsage.diskBytes)/took, 0.2,
+		1<<20,
 		" MiB/s", 1<<20)
 	compare("net", "bits_per_s", float64(w.netBitsPerSec),
 		8*float64(last.netBytes-m.startUsage.netBytes)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)

@@ -71,7 +71,8 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
 		err = errors.New("this cluster does not support actions")
 	}
 	e := n.withOutcome(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, verify, err)
-	if by, _ := n.describeTriggerFiredSince(began, x.nodes); by != "" && e.Bit != run.EffectVerified && !cluster.Rejected(err) {
+	if by, _ := n.describeTriggerFiredSince(began, x.nodes); by != "" && e.Bit != run.EffectVerified &&
+		!cluster.Rejected(err) {
 		e.Bit = run.EffectVerified
 		e.Text = "interrupted as planned by " + by + "; " + e.Text
 	}

@@ -14,7 +14,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// registerFault creates the state of a fault and adds it to n.runs. The returned context ends when the fault is cancelled.
+// registerFault creates the state of a fault and adds it to n.runs. The returned context ends when the fault is
+// cancelled.
 func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	n.mu.Lock()
@@ -372,7 +373,8 @@ func restartsNodes(f plan.Fault) bool {
 // tooLateError returns the error for a fault that was ready only after its planned end, because selecting its nodes and
 // taking its baseline took too long.
 func tooLateError(late, length time.Duration) error {
-	return fmt.Errorf("%w: it was ready %s late, after its planned duration of %s", errNotApplied, fault.FormatDuration(late),
+	return fmt.Errorf("%w: it was ready %s late, after its planned duration of %s", errNotApplied,
+		fault.FormatDuration(late),
 		fault.FormatDuration(length))
 }
 
@@ -388,7 +390,8 @@ func checkTiming(length, startDelay, endDelay time.Duration) (why string, wrong 
 		return fmt.Sprintf("started %s late and was active for %s (requested %s)", fault.FormatDuration(startDelay),
 			fault.FormatDuration(lasted), fault.FormatDuration(length)), lasted < length/2 || endDelay > tolerance
 	case endDelay > tolerance:
-		return fmt.Sprintf("active for %s (requested %s): brownout could not heal it in time", fault.FormatDuration(lasted),
+		return fmt.Sprintf("active for %s (requested %s): brownout could not heal it in time",
+			fault.FormatDuration(lasted),
 			fault.FormatDuration(length)), true
 	}
 	return "", false

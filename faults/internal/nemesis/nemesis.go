@@ -150,7 +150,8 @@ func New(
 ) *Nemesis {
 	n := &Nemesis{
 		env: env, clock: c, timeline: clock.NewTimeline(c), seed: seed, onEvent: emit,
-		providerChoices: map[string]providerChoice{}, triggerProgress: map[string]*triggerProgress{}, probeResults: map[string]error{},
+		providerChoices: map[string]providerChoice{}, triggerProgress: map[string]*triggerProgress{},
+		probeResults:  map[string]error{},
 		activeChanged: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancel(ctx)

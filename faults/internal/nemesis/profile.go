@@ -56,7 +56,8 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 func (c *profiledInjection) followProfile(ctx context.Context, until time.Duration) {
 	defer close(c.done)
 	// A change that is due at the fault's very end is skipped, since the heal follows.
-	for until > 0 && (c.faultRun.hasNoPlannedEnd || c.faultRun.Start+until < c.faultRun.End) && c.nemesis.sleepUntil(ctx, c.faultRun.plannedTime(c.faultRun.Start+until)) {
+	for until > 0 && (c.faultRun.hasNoPlannedEnd || c.faultRun.Start+until < c.faultRun.End) &&
+		c.nemesis.sleepUntil(ctx, c.faultRun.plannedTime(c.faultRun.Start+until)) {
 		var severity float64
 		severity, until = c.faultRun.Profile.At(max(c.faultRun.timeline.Now()-c.faultRun.Start, until))
 		if err := c.setSeverity(ctx, severity); err != nil && ctx.Err() == nil {
@@ -145,7 +146,9 @@ const maxProfileLookahead = time.Minute
 // awaitPeakOrOff waits until the severity is at its peak or at 0; healthy is true if it is at 0. The returned context
 // ends just before the severity changes, so that a meter that samples at the end of its context does not see the next
 // severity.
-func (c *profiledInjection) awaitPeakOrOff(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
+func (c *profiledInjection) awaitPeakOrOff(
+	ctx context.Context,
+) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
 		c.mu.Lock()
 		severity := c.severity

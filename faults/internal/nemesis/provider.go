@@ -16,9 +16,9 @@ import (
 // takes a few milliseconds on a healthy host.
 const probeTimeout = 5 * time.Second
 
-// ChooseProvider returns the first candidate provider whose probe passes, and why each earlier candidate was rejected. If pin
-// is not "", only the provider of that name is considered. If no probe passes, the error is a [*fault.Unsupported] with
-// all reasons, unless every probe failed for an unknown cause.
+// ChooseProvider returns the first candidate provider whose probe passes, and why each earlier candidate was rejected.
+// If pin is not "", only the provider of that name is considered. If no probe passes, the error is a
+// [*fault.Unsupported] with all reasons, unless every probe failed for an unknown cause.
 func ChooseProvider(
 	ctx context.Context, kind, pin string, cands []fault.Candidate,
 ) (fault.Candidate, map[string]string, error) {
@@ -104,8 +104,8 @@ func joinRemedies(remedies []string) string {
 	return strings.Join(unique, ", or ")
 }
 
-// SurveyProviders probes all candidate providers of a kind of fault. It reports which provider would be chosen, and which others
-// also work.
+// SurveyProviders probes all candidate providers of a kind of fault. It reports which provider would be chosen, and
+// which others also work.
 func SurveyProviders(ctx context.Context, kind string, cands []fault.Candidate) fault.Row {
 	row := fault.Row{Kind: kind, Verdict: fault.RowUnavailable}
 	var refused []string

@@ -149,7 +149,9 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 }
 
 // runRound injects, measures and heals one round. before holds the earlier rounds.
-func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, before []roundResult) (r roundResult, err error) {
+func (n *Nemesis) runRound(
+	ctx context.Context, l *faultRun, a *placement, before []roundResult,
+) (r roundResult, err error) {
 	r = roundResult{injectedAt: n.clock.Now(), nodes: a.site.Names()}
 	r.effectSeenAt = r.injectedAt
 	n.setActive(l, a.site, true)
@@ -278,7 +280,8 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 	if intervals != nil {
 		obs.values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
 		obs.values["every_min_ns"], obs.values["every_max_ns"] = int64(slices.Min(intervals)), int64(slices.Max(intervals))
-		obs.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.FormatDuration(stats.Quantile(intervals, 0.5)),
+		obs.why += fmt.Sprintf(", measured interval %s (%s to %s)",
+			fault.FormatDuration(stats.Quantile(intervals, 0.5)),
 			fault.FormatDuration(slices.Min(intervals)), fault.FormatDuration(slices.Max(intervals)))
 	}
 	if lengths != nil {

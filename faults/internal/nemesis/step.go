@@ -29,8 +29,8 @@ func (s *Step) Err() error {
 }
 
 // StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed. If
-// trials.Hurry is set (see [fault.HurrySettings]), meters end their baselines as soon as they have enough samples, and a store
-// maintenance action is abandoned once the faults of the step have ended.
+// trials.Hurry is set (see [fault.HurrySettings]), meters end their baselines as soon as they have enough samples, and
+// a store maintenance action is abandoned once the faults of the step have ended.
 func (n *Nemesis) StartStep(
 	ctx context.Context, trials *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {

@@ -10,8 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A SuspendableFault is an active fault that the caller of [TakeOverActiveFaults] can suspend and resume. The nemesis still heals the first
-// injection and verifies the heal when the fault ends, so the caller must call [SuspendableFault.Release] before then.
+// A SuspendableFault is an active fault that the caller of [TakeOverActiveFaults] can suspend and resume. The nemesis
+// still heals the first injection and verifies the heal when the fault ends, so the caller must call
+// [SuspendableFault.Release] before then.
 type SuspendableFault struct {
 	plan.Fault
 	site     fault.Site
@@ -32,8 +33,8 @@ func TakeOverActiveFaults(ctx context.Context, n *Nemesis) (all []*SuspendableFa
 	return all
 }
 
-// BenchAndEmitter returns the shared fault environment of a nemesis that runs on a cluster, and the function that emits the
-// events of the nemesis.
+// BenchAndEmitter returns the shared fault environment of a nemesis that runs on a cluster, and the function that emits
+// the events of the nemesis.
 func BenchAndEmitter(n *Nemesis) (*fault.Bench, func(run.Event)) {
 	return n.env.(interface{ Base() *fault.Bench }).Base(), n.emit
 }

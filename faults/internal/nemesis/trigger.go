@@ -79,7 +79,9 @@ func (n *Nemesis) awaitArmed(ctx context.Context, due time.Duration) {
 	n.awaitTriggerState(ctx, due, func(g *triggerProgress) context.Context { return g.armed })
 }
 
-func (n *Nemesis) awaitTriggerState(ctx context.Context, due time.Duration, state func(*triggerProgress) context.Context) {
+func (n *Nemesis) awaitTriggerState(
+	ctx context.Context, due time.Duration, state func(*triggerProgress) context.Context,
+) {
 	n.mu.Lock()
 	gates := slices.Collect(maps.Values(n.triggerProgress))
 	n.mu.Unlock()
@@ -93,8 +95,8 @@ func (n *Nemesis) awaitTriggerState(ctx context.Context, due time.Duration, stat
 	}
 }
 
-// describeTriggerFiredSince describes a fault whose trigger has fired on one of the nodes since the given time, or returns "" if
-// there is none. crash reports whether that fault took the node down.
+// describeTriggerFiredSince describes a fault whose trigger has fired on one of the nodes since the given time, or
+// returns "" if there is none. crash reports whether that fault took the node down.
 func (n *Nemesis) describeTriggerFiredSince(since int64, nodes []string) (by string, crash bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -226,9 +228,9 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	n.injectUntilEnd(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
-// triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.HurrySettings] shares the host, so
-// there the timeout counts from when the trigger was armed, or from when the store recovered from the trigger's
-// prerequisite fault.
+// triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.HurrySettings] shares the
+// host, so there the timeout counts from when the trigger was armed, or from when the store recovered from the
+// trigger's prerequisite fault.
 func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc {
 	start := n.plannedTime(l.Start)
 	hurry, hurried := fault.HurryFromContext(ctx)
@@ -265,7 +267,8 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTimeFun
 	defer stop()
 	nodes, site := n.awaitSelection(waiting, l.Fault, func(_, _ []string) bool { return true })
 	if nodes == nil {
-		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s", fault.FormatDuration(l.When.Within))
+		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s",
+			fault.FormatDuration(l.When.Within))
 	}
 	for {
 		if a == nil || !slices.Equal(site, a.site.Names()) {

@@ -113,7 +113,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			obs.values = r.Values
 			obs.verified = run.EffectUnmeasured
 			obs.why = unsure.Why + note
-		case err != nil && !isUnsure && obs.verified == run.EffectVerified && time.Since(lastGoodReading) >= firstMeasureTime:
+		case err != nil && !isUnsure && obs.verified == run.EffectVerified &&
+			time.Since(lastGoodReading) >= firstMeasureTime:
 			// The fault may have been reverted since the last successful reading.
 			obs.verified = run.EffectUnmeasured
 			obs.why = fmt.Sprintf("not measured for its last %s: %v; before that: %s",
@@ -445,7 +446,8 @@ type measureTimeEstimator interface {
 // short is no evidence against the fault.
 func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) string {
 	timer, ok := n.env.(measureTimeEstimator)
-	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) || obs.verified == run.EffectVerified ||
+	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) ||
+		obs.verified == run.EffectVerified ||
 		len(n.interferingFaults(l, a.site)) > 0 {
 		return ""
 	}

@@ -56,7 +56,8 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 			}
 			revertedChecks++
 			if revertedChecks == revertConfirmations {
-				text := fmt.Sprintf("undone by another program %s after it began: %s", fault.FormatDuration(now-began), why)
+				text := fmt.Sprintf("undone by another program %s after it began: %s",
+					fault.FormatDuration(now-began), why)
 				message.Store(&text)
 				return
 			}

@@ -130,8 +130,11 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "net.mtu", Meter: withPacketFilter(newMTUMeter),
-		Providers:   []fault.ProviderSpec[Bench]{fault.NewProviderSpec("ebpf", newPartitionProvider)},
-		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: mtuCalibrationParams, Links: calibrationLinks, Print: printMTU},
+		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("ebpf", newPartitionProvider)},
+		Calibration: fault.Calibration[Bench]{
+			Hold: time.Second, Doses: mtuCalibrationParams, Links: calibrationLinks,
+			Print: printMTU,
+		},
 	},
 	{
 		Kind: "net.partition", Meter: withPacketFilter(newPartitionMeter),
@@ -159,8 +162,13 @@ var (
 		{"every": int64(10)},
 		{"first": int64(500)},
 	}
-	partitionCalibrationParams = []fault.Dose{{"shape": "one way"}, {"shape": "pair"}, {"shape": "node"}, {"shape": "all"}}
-	halfOpenCalibrationParams  = []fault.Dose{
+	partitionCalibrationParams = []fault.Dose{
+		{"shape": "one way"},
+		{"shape": "pair"},
+		{"shape": "node"},
+		{"shape": "all"},
+	}
+	halfOpenCalibrationParams = []fault.Dose{
 		{"new": "pass"},
 		{"new": "pass", "one_way": true},
 		{"new": "drop"},
@@ -208,8 +216,8 @@ func calibrationLinks(names []string, d fault.Dose) []fault.Link {
 
 const achievableProbeFraction = 0.85 // fraction of the requested probe rate that a host with two CPUs reliably reaches
 
-// packetSampling implements [fault.Calibration.Share] for faults that affect a percentage of the packets. It returns the
-// affected fraction, the factor for its standard error, and the probe rate.
+// packetSampling implements [fault.Calibration.Share] for faults that affect a percentage of the packets. It returns
+// the affected fraction, the factor for its standard error, and the probe rate.
 func packetSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 	return d.Float("percent") / 100, 1, idleBurstProbeRate * achievableProbeFraction
 }

@@ -187,7 +187,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		goodput += extra
 		expected += want
 		if extra < (1-floodTolerance)*want {
-			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.FormatBitRate(extra),
+			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name,
+				fault.FormatBitRate(extra),
 				fault.FormatBitRate(want)))
 		}
 	}
@@ -209,7 +210,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	why := fmt.Sprintf("flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), "+
 		"%d of %d probes lost%s",
 		fault.FormatBitRate(goodput), fault.FormatBitRate(limit*float64(len(m.links))), fault.FormatBitRate(capacity),
-		fault.FormatSigned(stats.Quantile(addedDelays, 0.5)), fault.FormatSigned(stats.Quantile(addedDelays, 0.99)), lost.k, lost.n,
+		fault.FormatSigned(stats.Quantile(addedDelays, 0.5)), fault.FormatSigned(stats.Quantile(addedDelays, 0.99)),
+		lost.k, lost.n,
 		m.tcp.summarize(values))
 	if ratePerFloodedLink < limit {
 		taken := 100 * goodput / (ratePerFloodedLink * float64(len(m.links)))

@@ -106,7 +106,8 @@ func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		dropped += gone
 		all += n
 		if n == 0 {
-			found.TooFewSamples(m.silenceTime()+time.Second, "%s: no probe connection was silent for long enough", m.links[i])
+			found.TooFewSamples(m.silenceTime()+time.Second, "%s: no probe connection was silent for long enough",
+				m.links[i])
 		} else if 2*gone <= n {
 			found.Mismatch("%s: %d of %d silent probe connections survived", m.links[i], n-gone, n)
 		}

@@ -315,7 +315,8 @@ func (m *linkMeter) noiseTolerance(i int) time.Duration {
 	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(uncertainty)
 }
 
-// judgeWithFindings is like [fault.AnswerFromDeviations], but also takes the findings that make the measurement inconclusive.
+// judgeWithFindings is like [fault.AnswerFromDeviations], but also takes the findings that make the measurement
+// inconclusive.
 func judgeWithFindings(
 	v map[string]any, why string, bad []string, findings *fault.Findings,
 ) (fault.Reading, fault.Answer, error) {
@@ -375,7 +376,8 @@ func fitsDistribution(
 			hi = want(1) + tol + host(q)
 		}
 		if x := fault.NearestRankQuantile(got, q); x < lo || x > hi {
-			return fmt.Sprintf("p%.0f %s, expected %s (%s to %s)", 100*q, fault.FormatDuration(x), fault.FormatDuration(want(q)),
+			return fmt.Sprintf("p%.0f %s, expected %s (%s to %s)", 100*q, fault.FormatDuration(x),
+				fault.FormatDuration(want(q)),
 				fault.FormatDuration(max(lo, 0)), fault.FormatDuration(hi)), false
 		}
 	}
@@ -513,7 +515,8 @@ func (m *linkMeter) checkControlDelays(bad *[]string) time.Duration {
 		extra := subtractDelay(probeDelays(m.faultFreeProbes(i, arrivalTimeout)), m.hostDelay(i)+healthy)
 		sum = append(sum, extra...)
 		if got := stats.Quantile(extra, 0.5); len(extra) >= minProbes && got > maxControlDelay+m.noiseTolerance(i) {
-			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l, fault.FormatDuration(got)))
+			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l,
+				fault.FormatDuration(got)))
 		}
 	}
 	return stats.Quantile(sum, 0.5)
@@ -649,12 +652,14 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline either", l))
 		case len(seen) < 3:
-			findings.TooFewSamples(fault.EstimateSamplingTime(m.measuredSpans.Length(), float64(len(seen)), minProbes)+timeout,
+			findings.TooFewSamples(fault.EstimateSamplingTime(m.measuredSpans.Length(), float64(len(seen)), minProbes)+
+				timeout,
 				"%s: only %d probes in %s", l, len(seen), fault.FormatDuration(max(m.measuredSpans.Length(), 0)))
 		}
 	}
 	values := map[string]any{
-		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.allFaultLinks), "passed": pass,
+		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.allFaultLinks),
+		"passed":   pass,
 		"passed_n": passN,
 	}
 	noun := "partitioned link"

@@ -174,7 +174,8 @@ func TestBandwidthProbesFitInTheQueueAndUseLittleOfTheLink(t *testing.T) {
 				t.Errorf("%s, queue %d: %+v", fault.FormatBitRate(limit), queue, s)
 			}
 			if bytes := s.count * frame; bytes > queue && s.count > minTrainPackets {
-				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.FormatBitRate(limit), bytes, queue)
+				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.FormatBitRate(limit),
+					bytes, queue)
 			}
 			if load := s.trainsPerSecond * float64(s.count*frame*8) / limit; load > maxTrainLoadSlowLink+1e-9 {
 				t.Errorf("%s, queue %d: trains take %.2f of the link", fault.FormatBitRate(limit), queue, load)

@@ -45,7 +45,9 @@ func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.
 
 // longestStablePeriod is like [Bench.longestStablePeriod], but only for the faults whose filters select the meter's
 // probes.
-func (m *linkMeter) longestStablePeriod(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
+func (m *linkMeter) longestStablePeriod(
+	l fault.Link, from, to time.Time,
+) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.LongestStretch(m.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Requests
 	}

@@ -89,7 +89,10 @@ func newRateMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	m.controlLinks = nil
 	m.impairmentOf = rateImpairment
 	d = paramsAtPeakRate(d)
-	r := &rateMeter{linkMeter: m, limitBitsPerSec: d.Float("limit_bits_per_s"), trains: make([][]packetTrain, len(m.links))}
+	r := &rateMeter{
+		linkMeter: m, limitBitsPerSec: d.Float("limit_bits_per_s"),
+		trains: make([][]packetTrain, len(m.links)),
+	}
 	r.trainShape = b.trainShapeFor(r.limitBitsPerSec, queueBytesOf(d), m.packet)
 	r.packet.Size = r.size + ipUDPHeadersLen
 	r.sendPeriodicTrain = r.sendTrain
@@ -338,20 +341,24 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 				l, fault.FormatBitRate(float64(other)))
 		case got.n < minTrains:
 			findings.TooFewSamples(max(m.timeForTrains(queueBytesOf(d)), 2*m.measuredSpans.Length()),
-				"%s: only %d probe trains arrived in %s", l, got.n, fault.FormatDuration(max(m.measuredSpans.Length(), 0)))
+				"%s: only %d probe trains arrived in %s", l, got.n,
+				fault.FormatDuration(max(m.measuredSpans.Length(), 0)))
 		case got.relError > maxRateError:
-			findings.TooFewSamples(fault.EstimateSamplingTime(m.measuredSpans.Length(), 1, math.Pow(got.relError/maxRateError, 2)),
+			findings.TooFewSamples(fault.EstimateSamplingTime(m.measuredSpans.Length(), 1,
+				math.Pow(got.relError/maxRateError, 2)),
 				"%s: packets are reordered, and %d probe trains are too few to measure the rate within %.0f%%",
 				l, got.n, 100*maxRateError)
 		case got.bitsPerSec > m.limitBitsPerSec*(1+got.relError) || got.bitsPerSec < m.limitBitsPerSec*(1-got.relError):
-			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g%%", l, fault.FormatBitRate(got.bitsPerSec), got.n,
+			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g%%", l,
+				fault.FormatBitRate(got.bitsPerSec), got.n,
 				100*got.relError))
 		}
 	}
 	values := map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "sd_bits_per_s": stats.Quantile(sds,
 		0.5), "n": n, "packets": m.count, "probe_bytes": bytes}
 	why := fmt.Sprintf("bandwidth %s (requested %s); %d probe trains of %d packets, sd %s, %d bytes sent%s",
-		fault.FormatBitRate(stats.Quantile(all, 0.5)), fault.FormatBitRate(m.limitBitsPerSec), n, m.count, fault.FormatBitRate(stats.Quantile(sds, 0.5)),
+		fault.FormatBitRate(stats.Quantile(all, 0.5)), fault.FormatBitRate(m.limitBitsPerSec), n, m.count,
+		fault.FormatBitRate(stats.Quantile(sds, 0.5)),
 		bytes, m.tcp.summarize(values))
 	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
@@ -393,11 +400,13 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		if got.bitsPerSec < need || got.n == 0 {
 			return fault.AnswerNo(map[string]any{"bits_per_s": got.bitsPerSec, "n": got.n},
-				"%s: bandwidth %s, expected at least %s (n=%d)", l, fault.FormatBitRate(got.bitsPerSec), fault.FormatBitRate(need), got.n)
+				"%s: bandwidth %s, expected at least %s (n=%d)", l, fault.FormatBitRate(got.bitsPerSec),
+				fault.FormatBitRate(need), got.n)
 		}
 	}
 	return fault.AnswerYes(map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "n": n},
-		"bandwidth %s (the limit was %s, n=%d)", fault.FormatBitRate(stats.Quantile(all, 0.5)), fault.FormatBitRate(m.limitBitsPerSec), n)
+		"bandwidth %s (the limit was %s, n=%d)", fault.FormatBitRate(stats.Quantile(all, 0.5)),
+		fault.FormatBitRate(m.limitBitsPerSec), n)
 }
 
 // Again resets the meter for the next fault on the same links.
@@ -421,14 +430,16 @@ func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fa
 				minRate = got.bitsPerSec
 			}
 			if got.n < minTrains || got.bitsPerSec <= m.limitBitsPerSec*(1+2*rateTolerance) {
-				slow = fmt.Sprintf("%s: bandwidth %s over %d probe trains (old limit %s)", l, fault.FormatBitRate(got.bitsPerSec),
+				slow = fmt.Sprintf("%s: bandwidth %s over %d probe trains (old limit %s)", l,
+					fault.FormatBitRate(got.bitsPerSec),
 					got.n, fault.FormatBitRate(m.limitBitsPerSec))
 			}
 		}
 		r := fault.Reading{Values: map[string]any{"bits_per_s": minRate, "n": n}}
 		switch {
 		case slow == "":
-			return fault.AnswerYes(r.Values, "bandwidth %s over %d probe trains (old limit %s)", fault.FormatBitRate(minRate), n,
+			return fault.AnswerYes(r.Values, "bandwidth %s over %d probe trains (old limit %s)",
+				fault.FormatBitRate(minRate), n,
 				fault.FormatBitRate(m.limitBitsPerSec))
 		case !more:
 			return r, fault.Answer{Why: slow}, nil

@@ -72,7 +72,9 @@ type loopInjection struct {
 	heal   func(context.Context) error
 }
 
-func startLoopInjection(ctx context.Context, heal func(context.Context) error, loop func(context.Context)) *loopInjection {
+func startLoopInjection(
+	ctx context.Context, heal func(context.Context) error, loop func(context.Context),
+) *loopInjection {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &loopInjection{cancel, make(chan struct{}), heal}
 	go func() {

@@ -85,7 +85,9 @@ func (s *stepReading) isOutsideTolerance() bool { return 2*s.outliers > len(s.ra
 
 // measureTraceSteps assigns the packet trains in probes to the steps of a bandwidth trace that began at fired. others
 // is the link's impairment without the trace.
-func measureTraceSteps(trace plan.RateTrace, fired time.Time, probes []probeRecord, others wire.Impairment) []*stepReading {
+func measureTraceSteps(
+	trace plan.RateTrace, fired time.Time, probes []probeRecord, others wire.Impairment,
+) []*stepReading {
 	steps := map[time.Duration]*stepReading{}
 	add := func(step plan.RateStep, bits float64, off bool) {
 		if steps[step.At] == nil {
@@ -108,7 +110,8 @@ func measureTraceSteps(trace plan.RateTrace, fired time.Time, probes []probeReco
 		departures := subtractDelay(probeDelays(train), others.Delay-sent) // when each packet left the queue, relative to fired
 		frame := int(train[0].size) + frameHeadersLen
 		bits, timed := arrivalRate(train, frame)
-		if step, end := trace.At(sent); step.BitsPerSec == 0 && sent >= step.At+traceStepTolerance && sent < end-traceStepTolerance {
+		if step, end := trace.At(sent); step.BitsPerSec == 0 && sent >= step.At+traceStepTolerance &&
+			sent < end-traceStepTolerance {
 			if len(departures) > 0 && slices.Min(departures) < end-traceStepTolerance {
 				add(step, bits, true)
 			} else {
@@ -168,7 +171,8 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 			found.Unknown(run.CauseOtherFault, "%s: jitter, reordering or a partition masks the rate", l)
 			continue
 		}
-		read := measureTraceSteps(t.trace, fired, t.rate.probes.completedIn(i, span, others.Delay+arrivalTimeout), others)
+		read := measureTraceSteps(t.trace, fired, t.rate.probes.completedIn(i, span, others.Delay+arrivalTimeout),
+			others)
 		var wrong []string
 		n := 0
 		for _, s := range read {

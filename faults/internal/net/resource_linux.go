@@ -69,5 +69,6 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	p99 := stats.Quantile(all, 0.99)
 	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
 		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.FormatDuration(p50),
-			fault.FormatDuration(healthy.Delay), fault.FormatDuration(p99), len(all), m.describeProbed(len(m.links), "link")))
+			fault.FormatDuration(healthy.Delay), fault.FormatDuration(p99), len(all),
+			m.describeProbed(len(m.links), "link")))
 }

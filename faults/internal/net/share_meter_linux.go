@@ -381,7 +381,8 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 	// Finding no affected probe proves nothing if far fewer probes than planned were sent.
 	planned := min(minExpectedHits, (with-without)*m.probeRate*links*to.Sub(from).Seconds()/4)
 	if due := float64(all.n) * (sum.withFault - sum.withoutFault); all.k == 0 && all.n > 0 && due < planned {
-		return fault.AnswerUnknown(run.CauseProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
+		return fault.AnswerUnknown(run.CauseProbeStarved, values.Values, "the fault would hit only %.1f of %d probes",
+			due,
 			all.n)
 	}
 	why := fmt.Sprintf("%d of %d probes %s", all.k, all.n, m.effect.adjective)
@@ -405,8 +406,8 @@ func NewReorderMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 	return newPacketEffectMeter(b, site, effectReordered, reorderImpairment, d)
 }
 
-// NewCorruptionMeter returns a meter that measures corruption as packet loss, and checks that checksum errors explain the
-// loss.
+// NewCorruptionMeter returns a meter that measures corruption as packet loss, and checks that checksum errors explain
+// the loss.
 func NewCorruptionMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newPacketEffectMeter(b, site, effectLost, corruptImpairment, d)
 	if err != nil {

@@ -201,7 +201,8 @@ func (p *prober) send(i, size, count int) uint32 {
 	p.sentBytes += int64(count * (size + frameHeadersLen))
 	now := time.Now()
 	for range count {
-		p.sent[i] = append(p.sent[i], probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano()), size: int32(size)})
+		p.sent[i] = append(p.sent[i],
+			probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano()), size: int32(size)})
 	}
 	p.mu.Unlock()
 	p.sockets[l.From].send(p.sockets[l.To], all, frames)

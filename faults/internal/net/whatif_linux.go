@@ -8,9 +8,11 @@ import (
 	"brownout/internal/wire"
 )
 
-// RemoveBaselineImpairment removes the scenario's fault-free delay and bandwidth limit from these links, until the returned injection is
-// healed. It also returns the sum of the removed delays.
-func (b *Bench) RemoveBaselineImpairment(ctx context.Context, links []fault.Link) (_ fault.Injection, removed time.Duration, err error) {
+// RemoveBaselineImpairment removes the scenario's fault-free delay and bandwidth limit from these links, until the
+// returned injection is healed. It also returns the sum of the removed delays.
+func (b *Bench) RemoveBaselineImpairment(
+	ctx context.Context, links []fault.Link,
+) (_ fault.Injection, removed time.Duration, err error) {
 	for _, l := range links {
 		removed += b.faultFreeImpairment(l).Delay
 	}

@@ -15,7 +15,8 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-// ChangeAddressIfRequested gives a node that is down a new IP address, if the fault's parameters d include "address: new".
+// ChangeAddressIfRequested gives a node that is down a new IP address, if the fault's parameters d include "address:
+// new".
 func (b *Bench) ChangeAddressIfRequested(ctx context.Context, node string, d fault.Dose) error {
 	n, err := b.Node(node)
 	if err != nil || !d.NewAddress() {

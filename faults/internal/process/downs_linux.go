@@ -19,9 +19,9 @@ const (
 	PowerCut = syscall.Signal(-1)
 )
 
-// DownNodes records which faults keep a node down. The node is started when the last of these faults is healed. Each node
-// is tracked and locked separately, so the nodes of one fault go down at the same time, and a node that is slow to exit
-// or to start does not delay other nodes.
+// DownNodes records which faults keep a node down. The node is started when the last of these faults is healed. Each
+// node is tracked and locked separately, so the nodes of one fault go down at the same time, and a node that is slow to
+// exit or to start does not delay other nodes.
 type DownNodes struct {
 	bench          *fault.Bench
 	requestsByNode sync.Map // maps a node's name to a *fault.RequestLedger of the signals that faults requested

@@ -54,19 +54,28 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			// The cgroup v1 freezer is the last choice, since a process that it has frozen ignores SIGKILL.
 			fault.NewProviderSpec("freezer1", PauseProviderFor("freezer1")),
 		},
-		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500)},
+		Calibration: fault.Calibration[Bench]{
+			Hold:  2 * time.Second,
+			Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500),
+		},
 	},
 	{
 		Kind: "process.kill", Meter: withNamedKillMeter(NewKillMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("signal", killProviderFor(syscall.SIGKILL))},
-		Calibration: fault.Calibration[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
-			1000), Print: fault.PrintDowntime},
+		Calibration: fault.Calibration[Bench]{
+			Hold: 1500 * time.Millisecond,
+			Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
+				1000), Print: fault.PrintDowntime,
+		},
 	},
 	{
 		Kind: "process.term", Meter: withNamedKillMeter(newTermMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("signal", killProviderFor(syscall.SIGTERM))},
-		Calibration: fault.Calibration[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
-			1000), Print: fault.PrintDowntime},
+		Calibration: fault.Calibration[Bench]{
+			Hold: 1500 * time.Millisecond,
+			Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
+				1000), Print: fault.PrintDowntime,
+		},
 	},
 	{
 		Kind: "process.restart", Meter: newRestartMeter,

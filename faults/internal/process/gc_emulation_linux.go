@@ -43,7 +43,8 @@ func (g *gcEmulation) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 	return g.pause.Inject(ctx, site, d)
 }
 
-// SetGCPauseEmulated records whether the gc.pause that is starting on the nodes is emulated, so that the meter can report it.
+// SetGCPauseEmulated records whether the gc.pause that is starting on the nodes is emulated, so that the meter can
+// report it.
 func (b *Bench) SetGCPauseEmulated(nodes []string, emulated bool) {
 	for _, n := range nodes {
 		b.gcPauseEmulated.Store(n, emulated)

@@ -77,8 +77,8 @@ func (f *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) 
 	return hold, nil
 }
 
-// RestartOnHeal wraps dead, an injection that keeps nodes down. The returned injection restarts the nodes when it is healed.
-// If after is positive, it restarts them by itself that long after the time died.
+// RestartOnHeal wraps dead, an injection that keeps nodes down. The returned injection restarts the nodes when it is
+// healed. If after is positive, it restarts them by itself that long after the time died.
 func (b *Bench) RestartOnHeal(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) fault.Injection {
@@ -102,7 +102,10 @@ type killInjection struct {
 func (b *Bench) newKillInjection(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) *killInjection {
-	k := &killInjection{bench: b, nodes: nodes, keepDown: dead, nodesStarted: make(chan struct{}), timerDone: make(chan struct{})}
+	k := &killInjection{
+		bench: b, nodes: nodes, keepDown: dead, nodesStarted: make(chan struct{}),
+		timerDone: make(chan struct{}),
+	}
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer close(k.timerDone)
@@ -173,8 +176,8 @@ func (r timedRestart) EndedAt() (last time.Time) {
 	return last
 }
 
-// WaitReadyAfterRestart waits until a restarted node is ready. It returns nil if another fault has taken the node down, since that
-// fault will restart it, or if the node is not a full member.
+// WaitReadyAfterRestart waits until a restarted node is ready. It returns nil if another fault has taken the node down,
+// since that fault will restart it, or if the node is not a full member.
 func (b *Bench) WaitReadyAfterRestart(ctx context.Context, n *cluster.Node) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

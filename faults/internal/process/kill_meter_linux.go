@@ -189,7 +189,8 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		early += m.downtimeWatchers[i].uncertainty()
 		if m.restartDelay > 0 && ((over && downtime < m.restartDelay-early) || downtime > m.restartDelay+late) {
 			problems = append(problems, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
-				m.Nodes[i].Name(), fault.FormatDuration(downtime), fault.FormatDuration(m.restartDelay), fault.FormatDuration(early),
+				m.Nodes[i].Name(), fault.FormatDuration(downtime), fault.FormatDuration(m.restartDelay),
+				fault.FormatDuration(early),
 				fault.FormatDuration(late)))
 			if downtime > m.restartDelay {
 				restartedLate++

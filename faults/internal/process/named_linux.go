@@ -52,7 +52,8 @@ func listProcesses(n *cluster.Node) (all []processInfo) {
 	pids, _ := n.Pids() // a node without a cgroup has no processes
 	for _, pid := range pids {
 		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if st, err := proc.ReadStat(pid); err == nil && !tenant.ThreadHasExited(st) && tenant.InNodePIDNamespace(n, pid) {
+		if st, err := proc.ReadStat(pid); err == nil && !tenant.ThreadHasExited(st) &&
+			tenant.InNodePIDNamespace(n, pid) {
 			all = append(all, processInfo{pid, st.Comm, strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")})
 		}
 	}

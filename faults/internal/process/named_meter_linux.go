@@ -91,7 +91,8 @@ func (m *namedKillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	if bad != nil {
 		return fault.AnswerNo(values, "%s", strings.Join(bad, "; "))
 	}
-	return fault.AnswerYes(values, "%s named %q exited; %d of %d others ran on", quantity.Plural(victims, "process"), m.name,
+	return fault.AnswerYes(values, "%s named %q exited; %d of %d others ran on",
+		quantity.Plural(victims, "process"), m.name,
 		m.survivors, len(slices.Concat(m.otherPids...)))
 }
 

@@ -231,10 +231,10 @@ type PauseLoop struct {
 	Dose fault.Dose
 }
 
-// StartPauseLoop starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when the
-// pause starts and returns when the pause ends. An error of the first pause is returned, and an error of a later pause
-// is left for the meter to detect. validate, if not nil, checks the parameters. lengths returns the length of the next
-// pause. end, if not nil, is called when the fault is healed.
+// StartPauseLoop starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when
+// the pause starts and returns when the pause ends. An error of the first pause is returned, and an error of a later
+// pause is left for the meter to detect. validate, if not nil, checks the parameters. lengths returns the length of the
+// next pause. end, if not nil, is called when the fault is healed.
 func StartPauseLoop(
 	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {
@@ -320,8 +320,8 @@ func (p singlePause) Done() <-chan struct{} { return p.done }
 // EndedAt returns when the pause ended.
 func (p singlePause) EndedAt() time.Time { return p.endedAt }
 
-// PauseLengthGenerator returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can
-// reproduce the lengths.
+// PauseLengthGenerator returns a generator of pause lengths. It depends only on the seed and the nodes, so that the
+// meter can reproduce the lengths.
 func (b *Bench) PauseLengthGenerator(nodes []string) func(fault.Dose) time.Duration {
 	rng := seed.Stream(b.Seed, "pauses/"+strings.Join(nodes, ","))
 	return func(d fault.Dose) time.Duration {

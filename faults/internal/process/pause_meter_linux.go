@@ -208,7 +208,9 @@ func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Dura
 
 // checkPauses returns why one node's pauses do not match the requested pauses, or "" if they do. observed are the
 // pauses that the meter measured, and reported are the pauses in the runtime's GC statistics.
-func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr error, silent, usual time.Duration) string {
+func (m *pauseMeter) checkPauses(
+	observed, reported []time.Duration, statsErr error, silent, usual time.Duration,
+) string {
 	if len(observed) == 0 {
 		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.GapNoun, fault.FormatDuration(m.length))
 		if silent >= m.length/2 {
@@ -250,7 +252,8 @@ func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr er
 		late := fault.Tolerance(want, liveness.LongPauseToleranceFraction, liveness.MinLongPauseTolerance)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("the runtime reports GC pauses of %s (requested %s); %s, n=%d, tolerance -%s +%s",
-				fault.FormatDuration(got), fault.FormatDuration(want), quantileName(q), len(reported), fault.FormatDuration(early),
+				fault.FormatDuration(got), fault.FormatDuration(want), quantileName(q), len(reported),
+				fault.FormatDuration(early),
 				fault.FormatDuration(late))
 		}
 	}
@@ -261,7 +264,8 @@ func (m *pauseMeter) checkPauses(observed, reported []time.Duration, statsErr er
 // samples is subtracted from each pause, which is too much if the pause began right after a sample. This matters only
 // on a busy host.
 func shortPauseTolerance(length, usual time.Duration) time.Duration {
-	return fault.Tolerance(length, liveness.ShortPauseToleranceFraction, liveness.MinShortPauseTolerance) + min(usual, length/4)
+	return fault.Tolerance(length, liveness.ShortPauseToleranceFraction, liveness.MinShortPauseTolerance) +
+		min(usual, length/4)
 }
 
 // checkShortPauses returns a reason if too many pauses were too short, which their median would hide. Noise never
@@ -283,7 +287,8 @@ func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual 
 	if m.nextLength != nil || known || few(n, len(observed)) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(observed), fault.FormatDuration(minLength),
+	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(observed),
+		fault.FormatDuration(minLength),
 		fault.FormatDuration(m.length))
 }
 
@@ -306,7 +311,8 @@ func quantileName(q float64) string {
 func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	r, a, err := m.CheckAlive(ctx, max(m.length/4, 5*liveness.MinShortPauseTolerance))
 	for _, n := range m.Nodes {
-		if pid, ok := liveness.FindSuspendedProcess(n); ok && a.Yes && !m.bench.IsPaused(n.Name()) && !m.bench.namedPauses.HasFault(n.Name()) {
+		if pid, ok := liveness.FindSuspendedProcess(n); ok && a.Yes && !m.bench.IsPaused(n.Name()) &&
+			!m.bench.namedPauses.HasFault(n.Name()) {
 			return fault.AnswerNo(r.Values, "%s: process %d is still stopped", n.Name(), pid)
 		}
 	}

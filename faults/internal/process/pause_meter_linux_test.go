@@ -74,7 +74,8 @@ func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
 		t.Errorf("longest %v, want up to %v", got, fault.ParetoMaxFactor*median)
 	}
 	if got, want := stats.Quantile(all,
-		0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.WithinTolerance(got, want, 0.06, 0) {
+		0.95), time.Duration(float64(median)*math.Pow(0.1, -1/fault.ParetoShape)); !fault.WithinTolerance(got,
+		want, 0.06, 0) {
 		t.Errorf("p95 %v, want %v", got, want)
 	}
 	d["dist"] = "constant"

@@ -151,7 +151,8 @@ func newCrashLoopMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, er
 const crashPollInterval = 5 * time.Millisecond
 
 func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval, 10*liveness.DefaultSampleInterval); err != nil {
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval,
+		10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {

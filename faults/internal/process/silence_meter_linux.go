@@ -14,8 +14,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// NewPowerCutMeter is like [NewKillMeter], but the meter also verifies that the nodes do not reply on the network while they
-// are down.
+// NewPowerCutMeter is like [NewKillMeter], but the meter also verifies that the nodes do not reply on the network while
+// they are down.
 func NewPowerCutMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := NewKillMeter(b, site, d)
 	if err == nil {

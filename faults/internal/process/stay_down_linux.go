@@ -16,9 +16,11 @@ type permanentKill struct {
 	nodes           []*cluster.Node
 }
 
-// KeepDownPermanently wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It returns an
-// error if no replica would be left.
-func (b *Bench) KeepDownPermanently(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
+// KeepDownPermanently wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It
+// returns an error if no replica would be left.
+func (b *Bench) KeepDownPermanently(
+	ctx context.Context, names []string, dead fault.Injection,
+) (fault.Injection, error) {
 	nodes, err := b.Nodes(names)
 	b.Downs.mu.Lock()
 	doomed := slices.Concat(b.Downs.neverRestarted, nodes)
@@ -56,5 +58,6 @@ func (m *KillMeter) VerifyStillDown() (fault.Reading, fault.Answer, error) {
 			return fault.Reading{}, fault.Answer{Why: n.Name() + " runs again"}, err
 		}
 	}
-	return fault.AnswerYes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s", strings.Join(m.nodeNames, ", "))
+	return fault.AnswerYes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s",
+		strings.Join(m.nodeNames, ", "))
 }

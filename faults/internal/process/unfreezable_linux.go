@@ -49,7 +49,8 @@ func (s *stuckThreadScanner) onlyStuckRemain(n *cluster.Node) bool {
 				s.foundRunning = true
 			case t.State == 'D' && t.WaitChannel != "__refrigerator":
 				// The check excludes __refrigerator, the kernel function in which the cgroup v1 freezer holds threads.
-				s.stuckThreads[t.TID] = fmt.Sprintf("thread %d (%s) of %s in uninterruptible sleep", t.TID, t.Name, n.Name())
+				s.stuckThreads[t.TID] = fmt.Sprintf("thread %d (%s) of %s in uninterruptible sleep", t.TID,
+					t.Name, n.Name())
 				if t.WaitChannel != "" {
 					s.stuckThreads[t.TID] += " in " + t.WaitChannel
 				}

@@ -308,12 +308,14 @@ func (c *codecNode) evaluate(now kvserver.Codec, values map[string]any) (why, ba
 	values["encode_ns"] = int64(encode)
 	values["decode_ns"] = int64(decode)
 	why = fmt.Sprintf("%d bytes per command in %s (baseline %d); n=%d in %d log entries; the target reports %s to "+
-		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.FormatDuration(encode), fault.FormatDuration(decode))
+		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.FormatDuration(encode),
+		fault.FormatDuration(decode))
 	switch {
 	case s.entries < minCodecEntries:
 		bad = fmt.Sprintf("only %d entries were appended to its log", s.entries)
 	case float64(s.requestedEntries) < minRequestedFraction*float64(s.entries):
-		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.requestedEntries, s.entries, want)
+		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.requestedEntries,
+			s.entries, want)
 	}
 	return why, bad
 }

@@ -93,7 +93,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "clock.skew", Meter: newSkewMeter,
 		Providers: append(agentSource("clock.skew", (*Bench).injectSkew, nil),
-			fault.ProviderFromFuncs("vdso", (*Bench).probeExternalSkew, (*Bench).injectExternalSkew, fault.CheckByParsing(externalSkewOf))),
+			fault.ProviderFromFuncs("vdso", (*Bench).probeExternalSkew, (*Bench).injectExternalSkew,
+				fault.CheckByParsing(externalSkewOf))),
 		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Print: printSkew,
 			Doses: append(fault.DurationDoses("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
@@ -105,13 +106,20 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "gc.pause", Meter: newGCPauseMeter,
-		Providers:   append(agentSource("gc.pause", (*Bench).injectGCPause, nil), fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider)),
-		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500)},
+		Providers: append(agentSource("gc.pause", (*Bench).injectGCPause, nil),
+			fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider)),
+		Calibration: fault.Calibration[Bench]{
+			Hold:  2 * time.Second,
+			Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500),
+		},
 	},
 	{
 		Kind: "gc.storm", Meter: newGCStormMeter,
-		Providers:   agentSource("gc.storm", (*Bench).injectGCStorm, fault.CheckByParsing(GCStormRequestOf)),
-		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: gcStormCalibrationParams(8, 16, 32, 64, 128), Print: printGCStorm},
+		Providers: agentSource("gc.storm", (*Bench).injectGCStorm, fault.CheckByParsing(GCStormRequestOf)),
+		Calibration: fault.Calibration[Bench]{
+			Hold:  2 * time.Second,
+			Doses: gcStormCalibrationParams(8, 16, 32, 64, 128), Print: printGCStorm,
+		},
 	},
 })
 

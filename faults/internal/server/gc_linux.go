@@ -15,8 +15,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// probeAdminSocket checks that the target has an admin socket that serves the endpoint for a kind of fault. Faults that only
-// the target itself can inject need that endpoint.
+// probeAdminSocket checks that the target has an admin socket that serves the endpoint for a kind of fault. Faults that
+// only the target itself can inject need that endpoint.
 func (b *Bench) probeAdminSocket(ctx context.Context, kind string) error {
 	if b.Bench == nil {
 		return nil

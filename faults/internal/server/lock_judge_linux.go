@@ -33,7 +33,8 @@ func newLockHoldMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 	if err != nil {
 		return nil, err
 	}
-	return newLockMeter(b, site, probeIntervals{15 * time.Millisecond, 15 * time.Millisecond}, holdEvaluator{r.Holds[0]})
+	return newLockMeter(b, site, probeIntervals{15 * time.Millisecond, 15 * time.Millisecond},
+		holdEvaluator{r.Holds[0]})
 }
 
 func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
@@ -114,7 +115,8 @@ func (j holdEvaluator) checkHealed(baseline, current lockSample) string {
 		return fmt.Sprintf("lock hold time is still %s above baseline", fault.FormatDuration(addedHold))
 	}
 	if addedLatency > limit {
-		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)", fault.FormatDuration(addedLatency),
+		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)",
+			fault.FormatDuration(addedLatency),
 			fault.FormatDuration(limit))
 	}
 	return ""
@@ -178,7 +180,8 @@ func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 	values["wait_ns"] = int64(applyWait)
 	values["read_max_ns"] = int64(stats.Quantile(current.reads, 1))
 	why = fmt.Sprintf("writes blocked for %s (requested %s); p50 estimated from %d writes in %d periods; the target "+
-		"reports an apply lock wait of %s per period", fault.FormatDuration(got), fault.FormatDuration(want), len(blocked), rounds,
+		"reports an apply lock wait of %s per period", fault.FormatDuration(got), fault.FormatDuration(want),
+		len(blocked), rounds,
 		fault.FormatDuration(applyWait))
 	lowTol := fault.Tolerance(want, convoyLowRelTolerance, convoyLowAbsTolerance)
 	highTol := fault.Tolerance(want, convoyHighRelTolerance, convoyHighAbsTolerance)

@@ -196,7 +196,8 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	why := strings.Join(whys, "; ")
 	if bad != nil && all[0].duration < minDuration {
 		var found fault.Findings
-		found.TooFewSamples(minDuration+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.FormatDuration(all[0].duration))
+		found.TooFewSamples(minDuration+time.Second, "%s in only %s", strings.Join(bad, "; "),
+			fault.FormatDuration(all[0].duration))
 		return found.Answer(values, why)
 	}
 	return fault.AnswerFromDeviations(values, why, bad)
@@ -237,7 +238,8 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 	}
 	if tooFew {
-		return fault.AnswerUnknown(run.CauseProbeStarved, values, "fewer than %d writes or reads completed", minLockRequests)
+		return fault.AnswerUnknown(run.CauseProbeStarved, values, "fewer than %d writes or reads completed",
+			minLockRequests)
 	}
 	return fault.AnswerYes(values, "request latency is back at baseline; mean lock hold time %s",
 		fault.FormatDuration(time.Duration(values["hold_ns"].(int64))))

@@ -300,7 +300,8 @@ func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		values["off_ns"] = int64(l.Off)
 		if tol := m.tolerance(i, l); !fault.WithinTolerance(l.Off, m.baseline[i].Off, 0, tol) {
-			return fault.AnswerNo(values, "%s: clock offset is still %s, tolerance %s", n.Name(), fault.FormatDuration(l.Off),
+			return fault.AnswerNo(values, "%s: clock offset is still %s, tolerance %s", n.Name(),
+				fault.FormatDuration(l.Off),
 				fault.FormatDuration(tol))
 		}
 	}

@@ -22,8 +22,8 @@ import (
 	"brownout/kvserver"
 )
 
-// GCStormRequestOf converts the parameters of gc.storm to a request for the target. It fails if the requested heap exceeds half
-// of the host's available memory.
+// GCStormRequestOf converts the parameters of gc.storm to a request for the target. It fails if the requested heap
+// exceeds half of the host's available memory.
 func GCStormRequestOf(d fault.Dose) (kvserver.StormRequest, error) {
 	req := kvserver.StormRequest{
 		HeapBytes: int64(d.Float("heap_bytes")), GOGC: int64(d.Float("gogc")),
@@ -125,7 +125,8 @@ func residentBytes(n *cluster.Node) (sum int64, err error) {
 
 func (m *gcStormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.Signal = liveness.PingSignal
-	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval, 10*liveness.DefaultSampleInterval); err != nil {
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval,
+		10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -272,7 +273,9 @@ func (m *gcStormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 // that is starved of CPU, a storm has few GC cycles and grows its heap slowly, so the absence of both proves nothing.
 // The storm is known to be over only if something that it changed has changed back: GOGC, or the heap that the GC
 // scanned during the storm.
-func describeStormRemains(request kvserver.StormRequest, before, during, from, now gcSample) (remains string, known bool) {
+func describeStormRemains(
+	request kvserver.StormRequest, before, during, from, now gcSample,
+) (remains string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
 		return fmt.Sprintf("still %d GC cycles in %s", now.cycles-from.cycles,

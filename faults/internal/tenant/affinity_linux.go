@@ -32,8 +32,8 @@ func SetAffinity(n *cluster.Node, cpus []int) error {
 	return nil
 }
 
-// UnexpectedAffinity finds a thread of a node that may run on CPUs outside want, and returns that thread's CPU list. It returns
-// "" if there is no such thread.
+// UnexpectedAffinity finds a thread of a node that may run on CPUs outside want, and returns that thread's CPU list. It
+// returns "" if there is no such thread.
 func UnexpectedAffinity(n *cluster.Node, want []int) string {
 	pids, _ := n.Pids() // an error means that the node has no process at the moment
 	for _, pid := range pids {
@@ -51,8 +51,8 @@ func UnexpectedAffinity(n *cluster.Node, want []int) string {
 	return ""
 }
 
-// InNodePIDNamespace reports whether a process is in a node's PID namespace. That is true of the node's own processes, but not of
-// probes, which only share the node's cgroup.
+// InNodePIDNamespace reports whether a process is in a node's PID namespace. That is true of the node's own processes,
+// but not of probes, which only share the node's cgroup.
 func InNodePIDNamespace(n *cluster.Node, pid int) bool {
 	nodeNS, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
 	processNS, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))

@@ -41,9 +41,9 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 	return f(g)
 }
 
-// RequireController returns the host's cgroups, and checks that the named controller belongs to the given cgroup version. If
-// it does not, the error is a [fault.Unsupported] that names the feature in the parameter what, and suggests the
-// provider in the parameter other.
+// RequireController returns the host's cgroups, and checks that the named controller belongs to the given cgroup
+// version. If it does not, the error is a [fault.Unsupported] that names the feature in the parameter what, and
+// suggests the provider in the parameter other.
 func RequireController(name string, version int, what, other string) (*cgroup.Host, error) {
 	h, err := cgroup.Discover()
 	if err != nil {
@@ -60,7 +60,8 @@ func RequireController(name string, version int, what, other string) (*cgroup.Ho
 // ProbeController checks that the named controller belongs to the given cgroup version, and then calls try with a
 // temporary empty cgroup.
 func ProbeController(b *fault.Bench, kind, name string, version int, try func(*cgroup.Group) error) error {
-	h, err := RequireController(name, version, fmt.Sprintf("%s by cgroup v%d", kind, version), fmt.Sprint("cgroup", 3-version))
+	h, err := RequireController(name, version, fmt.Sprintf("%s by cgroup v%d", kind, version),
+		fmt.Sprint("cgroup", 3-version))
 	if err != nil {
 		return err
 	}

@@ -55,14 +55,15 @@ func (a Load) args() []string {
 		"-churn", strconv.FormatInt(a.FileLoopBytes, 10), "-dirty=" + strconv.FormatBool(a.FileLoopWrites), "-sync=" +
 			strconv.FormatBool(a.FileLoopSyncs),
 		"-pace", strconv.FormatInt(a.FileLoopBytesPerSec, 10), "-fsyncs", strconv.FormatInt(a.FsyncsPerSec,
-			10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.ConcurrentFsyncs), "-udp", a.UDPAddr, "-bits",
+			10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.ConcurrentFsyncs), "-udp",
+		a.UDPAddr, "-bits",
 		strconv.FormatInt(a.UDPBitsPerSec, 10),
 		"-probe=" + strconv.FormatBool(a.ReportMemoryStalls), "-remain=" + strconv.FormatBool(a.KeepOOMScore),
 	}
 }
 
-// LoadProcessMain implements the internal command "brownout _tenant", which generates a [Load]. It starts when it reads a
-// line from stdin, and exits when stdin is closed or its parent dies. The file for disk load is inherited as file
+// LoadProcessMain implements the internal command "brownout _tenant", which generates a [Load]. It starts when it reads
+// a line from stdin, and exits when stdin is closed or its parent dies. The file for disk load is inherited as file
 // descriptor 3.
 func LoadProcessMain(args []string) int {
 	var load Load
@@ -188,8 +189,8 @@ func allocateUnmappedMemory(size int64) error {
 // fileLoopChunkSize is the size in bytes of each read or write of readOrWriteFileInLoop.
 const fileLoopChunkSize = 256 << 10
 
-// readOrWriteFileInLoop reads or writes the first [Load.FileLoopBytes] bytes of a file in an endless loop. It returns only on
-// an error.
+// readOrWriteFileInLoop reads or writes the first [Load.FileLoopBytes] bytes of a file in an endless loop. It returns
+// only on an error.
 func readOrWriteFileInLoop(f *os.File, load Load) error {
 	buf := make([]byte, fileLoopChunkSize)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // disable readahead
@@ -257,8 +258,8 @@ func sendDatagrams(to string, bitsPerSec int64) error {
 	}
 }
 
-// A MemoryStall is an allocation stall that a load process reports. From and To are its start and end, in nanoseconds of
-// CLOCK_MONOTONIC.
+// A MemoryStall is an allocation stall that a load process reports. From and To are its start and end, in nanoseconds
+// of CLOCK_MONOTONIC.
 type MemoryStall struct{ From, To int64 }
 
 const (
@@ -349,9 +350,11 @@ type LoadProcess struct {
 	Monitor ProcessMonitor
 }
 
-// StartLoadProcess starts a load process in a cgroup and, unless ns is nil, in a network namespace. The process idles until
-// [LoadProcess.Begin].
-func StartLoadProcess(b *fault.Bench, g *cgroup.Group, load Load, ns *os.File, files ...*os.File) (*LoadProcess, error) {
+// StartLoadProcess starts a load process in a cgroup and, unless ns is nil, in a network namespace. The process idles
+// until [LoadProcess.Begin].
+func StartLoadProcess(
+	b *fault.Bench, g *cgroup.Group, load Load, ns *os.File, files ...*os.File,
+) (*LoadProcess, error) {
 	return StartHelper(b, g, load.args(), ns, files...)
 }
 
@@ -421,8 +424,8 @@ func (t *LoadProcess) Begin() error {
 	return nil
 }
 
-// exitTimeout is how long [LoadProcess.End] waits for a killed process to exit. A frozen process does not exit until its
-// cgroup is deleted, which thaws it.
+// exitTimeout is how long [LoadProcess.End] waits for a killed process to exit. A frozen process does not exit until
+// its cgroup is deleted, which thaws it.
 const exitTimeout = 2 * time.Second
 
 // End kills the process and waits for its exit. After a timeout it stops waiting, and the process exits when its cgroup
@@ -508,8 +511,8 @@ func (s *loadGroups) Count() int {
 	return len(s.groups)
 }
 
-// UnrelatedCPUTime returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest cgroups, whose
-// number is earlierGroups, and in every later cgroup that competes for none of cpus.
+// UnrelatedCPUTime returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest
+// cgroups, whose number is earlierGroups, and in every later cgroup that competes for none of cpus.
 func (s *loadGroups) UnrelatedCPUTime(cpus []int, earlierGroups int) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -566,7 +569,8 @@ type ProcessMonitor struct {
 	initialCgroups string          // contents of /proc/PID/cgroup when monitoring began
 }
 
-// NewProcessMonitor starts to monitor a process, which must already be in its cgroup. done must be closed when it exits.
+// NewProcessMonitor starts to monitor a process, which must already be in its cgroup. done must be closed when it
+// exits.
 func NewProcessMonitor(pid int, done <-chan struct{}) ProcessMonitor {
 	cgroups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // the process may have exited already
 	return ProcessMonitor{pid, done, string(cgroups)}
@@ -595,7 +599,8 @@ func (h ProcessMonitor) InactiveReason() string {
 	return ""
 }
 
-// FirstInactiveReason returns the first reason that [ProcessMonitor.InactiveReason] gives for any of the load processes, or "".
+// FirstInactiveReason returns the first reason that [ProcessMonitor.InactiveReason] gives for any of the load
+// processes, or "".
 func FirstInactiveReason(ts []*LoadProcess) string {
 	for _, t := range ts {
 		if why := t.Monitor.InactiveReason(); why != "" {
@@ -605,8 +610,8 @@ func FirstInactiveReason(ts []*LoadProcess) string {
 	return ""
 }
 
-// writeAndFsyncAtRate writes and syncs [Load.FsyncsPerSec] blocks per second, or as many as the device allows. When it falls
-// more than a second behind, it skips the missed writes.
+// writeAndFsyncAtRate writes and syncs [Load.FsyncsPerSec] blocks per second, or as many as the device allows. When it
+// falls more than a second behind, it skips the missed writes.
 func writeAndFsyncAtRate(f *os.File, load Load) error {
 	var writeCount atomic.Int64
 	began := time.Now()

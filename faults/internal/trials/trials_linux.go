@@ -38,15 +38,16 @@ type timeSliceRunner struct {
 	suspendedAt []string // the nodes and links on which faults are suspended
 }
 
-// RunTimeSlices runs all time slices of a what-if experiment and reverts every change, even if ctx ends. A change that fails is
-// recorded in its slice's event. A change that cannot be reverted ends the experiment with an error.
+// RunTimeSlices runs all time slices of a what-if experiment and reverts every change, even if ctx ends. A change that
+// fails is recorded in its slice's event. A change that cannot be reverted ends the experiment with an error.
 func RunTimeSlices(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	b, emit := nemesis.BenchAndEmitter(n)
 	p := &timeSliceRunner{bench: b}
 	timeline := n.Line()
 	_ = b.Cluster.Switch().Prepare(ctx) // preparing now saves time in the first slice, which also reports any error
 	// The timers of the CPU slowdown also run in the baseline slices, so that their overhead cancels out.
-	if p.cpuSlowdown, p.cpuSlowdownErr = bpf.NewCPUSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.cpuSlowdownErr == nil {
+	if p.cpuSlowdown, p.cpuSlowdownErr = bpf.NewCPUSlowdown(nodeCPUs(b.Cluster),
+		plan.CPUSlowdown); p.cpuSlowdownErr == nil {
 		defer p.cpuSlowdown.Close()
 	}
 	defer func() {
@@ -77,7 +78,10 @@ func RunTimeSlices(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err
 		}
 		p.eventData.Index = i
 		p.eventData.StartNS = int64(began)
-		e := run.Event{T: int64(timeline.Now()), Type: run.SliceStarted, Nodes: p.suspendedAt, Data: run.Pack(p.eventData)}
+		e := run.Event{
+			T: int64(timeline.Now()), Type: run.SliceStarted, Nodes: p.suspendedAt,
+			Data: run.Pack(p.eventData),
+		}
 		if failed != nil {
 			e.Text = failed.Error()
 		}

@@ -23,7 +23,9 @@ type fileTrigger struct {
 	matchCount      int
 }
 
-func armFileTrigger(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string)) (_ fault.ArmedTrigger, err error) {
+func armFileTrigger(
+	ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func(string),
+) (_ fault.ArmedTrigger, err error) {
 	t := &fileTrigger{node: n, spec: want}
 	t.release, err = n.HoldFileOp(ctx, faultfs.Trigger{
 		Filter:   faultfs.Filter{Name: want.Op, File: want.File},

@@ -56,7 +56,9 @@ func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	return slices.Clone(ts.programsByNode[n.Name()])
 }
 
-func (ts *Triggers) armFunctionTrigger(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.ArmedTrigger, err error) {
+func (ts *Triggers) armFunctionTrigger(
+	n *cluster.Node, f plan.Fault, fire func(string),
+) (_ fault.ArmedTrigger, err error) {
 	t := &functionTrigger{node: n, spec: f.When, programs: ts.programsOf(n), faultPauses: f.Provider == "sigstop"}
 	var sites []uprobe.Site
 	for _, p := range t.programs {
@@ -81,7 +83,8 @@ func (ts *Triggers) armFunctionTrigger(n *cluster.Node, f plan.Fault, fire func(
 		return nil, &fault.NoEventError{Similar: t.functionNames, Why: fmt.Sprintf(
 			"%d functions have that name (at most %d); write more of it", len(sites), maxFunctions)}
 	}
-	t.trap, err = uprobe.StopAtNthHit(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.functionNames[site]) })
+	t.trap, err = uprobe.StopAtNthHit(n.InitPid(), sites, f.When.Nth,
+		func(site int) { fire("call of " + t.functionNames[site]) })
 	return t, err
 }
 

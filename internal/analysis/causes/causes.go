@@ -37,8 +37,8 @@ type Window struct {
 	Baseline []Span        // periods without a slowdown; empty if the run has none
 	Leader   string        // the leader at the start of the window, if known
 	Suspects []run.Suspect // the resources that package diagnose blames, strongest first
-	// TopSuspectWaitShare is the fraction of all measured waiting time that the first suspect accounts for. It supplements that
-	// suspect's Share, which excludes the time that requests queued behind the resource.
+	// TopSuspectWaitShare is the fraction of all measured waiting time that the first suspect accounts for. It
+	// supplements that suspect's Share, which excludes the time that requests queued behind the resource.
 	TopSuspectWaitShare float64
 }
 

@@ -187,11 +187,13 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 		{name: "lost capacity", simulation: simulation{service: slowServiceTime(1e7)}, blamed: "disk", want: "disk"},
 		{name: "lost capacity without a suspect", simulation: simulation{service: slowServiceTime(1e7), cpus: 1}},
 		{
-			name: "the load is always above the capacity", simulation: simulation{rate: always(2000), cpus: 1}, window: wholeRun,
+			name: "the load is always above the capacity", simulation: simulation{rate: always(2000), cpus: 1},
+			window: wholeRun,
 			blamed: "cpu", want: "overload", wantEvidence: "2000/s were offered and 1000/s served",
 		},
 		{
-			name: "a permanent backlog behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1}, window: wholeRun,
+			name: "a permanent backlog behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1},
+			window: wholeRun,
 			blamed: "disk", want: "disk",
 		},
 		{name: "a long outage", simulation: simulation{stalls: []Span{{secondsToNS(2), secondsToNS(9)}}, cpus: 1}, window: wholeRun},
@@ -252,7 +254,8 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			wantEvidence: "exited at 5.3s",
 			simulation: simulation{
 				stalls: []Span{{secondsToNS(4.1), secondsToNS(4.3)}},
-				events: append([]run.Event{leaderChangeEvent(4.3, "n2", 2)}, nodeDownEvents(Span{secondsToNS(5.3), secondsToNS(8)})...),
+				events: append([]run.Event{leaderChangeEvent(4.3, "n2", 2)},
+					nodeDownEvents(Span{secondsToNS(5.3), secondsToNS(8)})...),
 			},
 		},
 		{

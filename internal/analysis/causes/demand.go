@@ -67,7 +67,8 @@ func (q *windowAnalysis) detectRateIncrease() *run.Suspect {
 // because the clients retry.
 func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	l := q.load
-	if l.backlogSeconds < 0.75*l.seconds || q.events().closedLoop || q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) {
+	if l.backlogSeconds < 0.75*l.seconds || q.events().closedLoop ||
+		q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) {
 		return nil
 	}
 	offered := l.rate(l.offered)
@@ -190,7 +191,8 @@ func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 	}
 	for class := range ofKey {
 		a, b := ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
-		if ofKey[class].N() >= minSampleOps && ofOthers[class].N() >= minSampleOps/2 && (others == 0 || a-b > hot-others) {
+		if ofKey[class].N() >= minSampleOps && ofOthers[class].N() >= minSampleOps/2 &&
+			(others == 0 || a-b > hot-others) {
 			hot = a
 			others = b
 		}
@@ -238,7 +240,8 @@ func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
 func (q *windowAnalysis) detectLargeValues() *run.Suspect {
 	// changed is true if a resource became slower while the values stayed the same size.
 	changed := q.baselineLoad != nil && len(q.Suspects) > 0
-	if changed || q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) || q.topSuspectIsIn(0.5, []string{run.CulpritLocks}) {
+	if changed || q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) ||
+		q.topSuspectIsIn(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
 	size := float64(q.events().valueSize)

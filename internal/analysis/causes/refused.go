@@ -171,7 +171,8 @@ func (q *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence floa
 	if n := len(q.Baseline); q.baselineLoad != nil && q.countRefused(q.Baseline[n-1], minKind).share > r.share/2 {
 		return nil // the baseline had a similar share of refusals
 	}
-	s := q.newSuspect(run.CulpritRefused, confidence, max(r.share, q.latencyShareOf(q.impact.affectedBy([]Span{r.Span}))))
+	s := q.newSuspect(run.CulpritRefused, confidence,
+		max(r.share, q.latencyShareOf(q.impact.affectedBy([]Span{r.Span}))))
 	if node, _ := r.nodes.mostFrequent(); node != "" {
 		s.Node = node
 	}

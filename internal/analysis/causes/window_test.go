@@ -263,7 +263,8 @@ func TestNilEvidenceFindsNothing(t *testing.T) {
 	suspects := []run.Suspect{{Culprit: run.CulpritCPU}}
 	checkSuspects(t, "Explain", e.Explain(Window{Span: slowWindow, Suspects: suspects}), suspects)
 	offered, served := e.Rates(slowWindow)
-	if offered != 0 || served != 0 || e.HasBacklog(slowWindow) || e.RefusalPeriods() != nil || e.LeaderHandovers() != nil {
+	if offered != 0 || served != 0 || e.HasBacklog(slowWindow) || e.RefusalPeriods() != nil ||
+		e.LeaderHandovers() != nil {
 		t.Error("nil evidence has a load, refusals or handovers")
 	}
 }

@@ -126,7 +126,8 @@ func (q *windowAnalysis) detectDiskError() *run.Suspect {
 	}
 	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onsetPeriod().To}) {
 		if (crashed && a.node == q.Suspects[0].Node) || (!crashed && a.node == q.Leader) {
-			s := q.newSuspect(a.culprit, confidencePossible, q.latencyShareOfLoad(), a.name+" at "+quantity.TimeOffset(a.From), a.evidenceText)
+			s := q.newSuspect(a.culprit, confidencePossible, q.latencyShareOfLoad(),
+				a.name+" at "+quantity.TimeOffset(a.From), a.evidenceText)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
 			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
@@ -147,7 +148,8 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 		return nil
 	}
 	if last := &all[len(all)-1]; !last.ended {
-		if outage := q.clientOutageAround(last.From); outage.To >= q.To && q.countNodeStarts(last.node, Span{last.From, outage.To}) == 0 {
+		if outage := q.clientOutageAround(last.From); outage.To >= q.To &&
+			q.countNodeStarts(last.node, Span{last.From, outage.To}) == 0 {
 			last.To = outage.To // the node was still recovering when the load ended
 		}
 	}
@@ -170,7 +172,8 @@ func (q *windowAnalysis) detectRecovery() *run.Suspect {
 	}
 	// If another node ended the outage, clients waited for a failover.
 	failover := func(a storeActivity) bool { return a.node != main.node && outage.widen(second/4).contains(a.To) }
-	if next, _ := q.measureLoad(Span{outage.To, outage.To + second/4}).nodes.mostFrequent(); next != "" && next != main.node &&
+	if next, _ := q.measureLoad(Span{outage.To, outage.To + second/4}).nodes.mostFrequent(); next != "" &&
+		next != main.node &&
 		(outage.To < until || slices.ContainsFunc(q.events().leaderChanges, failover)) {
 		return nil
 	}
@@ -209,7 +212,8 @@ const maxShutdownTime = 2 * second
 // slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
 func (q *windowAnalysis) detectElection() *run.Suspect {
 	won := q.elections(Span{q.From, q.To + second/4})
-	if len(won) == 0 || q.topSuspectIsIn(0, outageCulprits) || q.topSuspectIsIn(0.3, externalCulprits, internalCulprits) {
+	if len(won) == 0 || q.topSuspectIsIn(0, outageCulprits) ||
+		q.topSuspectIsIn(0.3, externalCulprits, internalCulprits) {
 		return nil
 	}
 	var waits []Span
@@ -288,8 +292,8 @@ func (e *Evidence) anyNodeStalled(s Span) bool {
 	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
 }
 
-// LeaderHandovers returns the short periods in which writes waited for a new leader although no node was down. Such periods
-// are too short to show in a latency percentile over a longer time.
+// LeaderHandovers returns the short periods in which writes waited for a new leader although no node was down. Such
+// periods are too short to show in a latency percentile over a longer time.
 func (e *Evidence) LeaderHandovers() (spans []Span) {
 	if e == nil {
 		return nil

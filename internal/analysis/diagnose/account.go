@@ -61,7 +61,10 @@ const minRequestRate = 20e-9
 // readAccount measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s. leader
 // is the node that was the leader when s began.
 func (o *Observations) readAccount(s span, class int, leader string) *timeAccount {
-	a := &timeAccount{period: period{observed: o, span: s, requestClass: class, leader: leader}, nodes: map[string]*nodeAccount{}}
+	a := &timeAccount{
+		period: period{observed: o, span: s, requestClass: class, leader: leader},
+		nodes:  map[string]*nodeAccount{},
+	}
 	a.nodeNames = o.storeNodes()
 	a.readRequests()
 	a.meanLatency = a.latency
@@ -118,7 +121,9 @@ func (a *timeAccount) markStandbys(traffic map[string]float64, all float64) {
 // accountPerSecond returns an account whose waits are computed for each second of s and then combined with statistic.
 // Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
 // hide the few slow calls of a bad one.
-func (o *Observations) accountPerSecond(s span, class int, leader string, statistic func([]float64) float64) *timeAccount {
+func (o *Observations) accountPerSecond(
+	s span, class int, leader string, statistic func([]float64) float64,
+) *timeAccount {
 	a := o.readAccount(s, class, leader)
 	n := min(s.length()/minStatsWindow, 60)
 	if n < 3 {

@@ -45,7 +45,8 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return root
 	case root == run.OnCPU && s.requestRateRatio > 2*growthThreshold && !s.blockingWorkSlowed(w):
 		return run.Queued
-	case (root == run.OnDownstream || root == run.AsleepInProgram) && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
+	case (root == run.OnDownstream || root == run.AsleepInProgram) && s.blockingWorkUnchanged(w) &&
+		w.State == run.StateUnread:
 		return run.Queued
 	case w.State == run.StateUnread && w.WakerWhy == run.WhyClient:
 		return run.Queued // the worker is occupied by another connection
@@ -65,7 +66,8 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 		return root
 	case root == run.InDisk && (w.WakerWhy == run.WhySync || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
 		return root
-	case root == run.OnDownstream && (s.blockingWorkSlowed(w) || w.Why == run.WhyThread || w.WakerWhy == run.WhyRelayed):
+	case root == run.OnDownstream &&
+		(s.blockingWorkSlowed(w) || w.Why == run.WhyThread || w.WakerWhy == run.WhyRelayed):
 		return root
 	case root == run.OnLink && s.blockingWorkSlowed(w):
 		return root

@@ -96,7 +96,8 @@ func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 			part := fmt.Sprintf("%s: %s explains only %s", w.node, w.state, formatPercent(w.reportedNS/total))
 			b.Evidence = append(b.Evidence, part)
 		}
-		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", formatPercent(minShare), when)
+		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s",
+			formatPercent(minShare), when)
 		return b
 	}
 	s := suspects[0]
@@ -169,7 +170,10 @@ func (a *timeAccount) exportParts(waits []stateWait, unexplained, total float64)
 	waits = slices.DeleteFunc(waits, func(w stateWait) bool { return w.reportedNS <= total/1e4 })
 	slices.SortStableFunc(waits, func(a, b stateWait) int { return cmp.Compare(b.reportedNS, a.reportedNS) })
 	for _, w := range waits {
-		out = append(out, run.Part{State: w.state, Node: w.node, Peer: w.peer, NS: w.reportedNS, Share: w.reportedNS / total})
+		out = append(out, run.Part{
+			State: w.state, Node: w.node, Peer: w.peer, NS: w.reportedNS,
+			Share: w.reportedNS / total,
+		})
 	}
 	return out
 }

@@ -49,7 +49,10 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 // graphNode returns the call graph's entry for a node, with the latency that the node itself added.
 func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 	s, observed := r.now.servers[name]
-	n := run.CallNode{Name: name, Depth: depth, Observed: observed, Latency: s.now.meanLatency(), Before: s.before.meanLatency()}
+	n := run.CallNode{
+		Name: name, Depth: depth, Observed: observed, Latency: s.now.meanLatency(),
+		Before: s.before.meanLatency(),
+	}
 	for _, c := range r.costs {
 		if c.state != run.OnLink && cmp.Or(c.peer, c.node) == name && c.increase() > 0 {
 			n.Added += c.increase()
@@ -70,7 +73,8 @@ func (r *requestAnalysis) clientEdges(selects requestSelector) (out []run.CallEd
 		}
 		ends := newLinkEnds(name, clientEnd)
 		e := run.CallEdge{
-			From: clientEnd, To: name, PerS: 1e9 * now.count / n.tracedNS, Latency: now.meanLatency() + r.now.links[ends].rtt(),
+			From: clientEnd, To: name, PerS: 1e9 * now.count / n.tracedNS, Latency: now.meanLatency() +
+				r.now.links[ends].rtt(),
 		}
 		if r.before != nil {
 			e.Before = sumRequests(r.before.node(name).served, wanted).meanLatency() + r.before.links[ends].rtt()

@@ -96,7 +96,8 @@ func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects reques
 		if n := first[name].count; n > 0 {
 			path := []string{clientEnd, name}
 			d.visit(path, first[name], 1/d.requestCount)
-			d.addCost(path, run.OnLink, clientEnd, measuredWait{ns: t.links[newLinkEnds(name, clientEnd)].rtt() * n / d.requestCount})
+			d.addCost(path, run.OnLink, clientEnd,
+				measuredWait{ns: t.links[newLinkEnds(name, clientEnd)].rtt() * n / d.requestCount})
 		}
 	}
 	return d
@@ -230,7 +231,8 @@ func (d *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost) 
 		out = append(out, x)
 	}
 	slices.SortFunc(out, func(a, b siteCost) int {
-		return cmp.Or(cmp.Compare(b.increase(), a.increase()), cmp.Compare(a.state, b.state), cmp.Compare(a.node, b.node),
+		return cmp.Or(cmp.Compare(b.increase(), a.increase()), cmp.Compare(a.state, b.state),
+			cmp.Compare(a.node, b.node),
 			cmp.Compare(a.peer, b.peer))
 	})
 	return out
@@ -266,7 +268,8 @@ func (d *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects requestS
 			return
 		}
 		if share >= 0.01 {
-			slow := d.walkCallGraph(d.servers, func(n string, g run.RequestTotals) bool { return g.BucketLimitNS >= below && selects(n, g) })
+			slow := d.walkCallGraph(d.servers,
+				func(n string, g run.RequestTotals) bool { return g.BucketLimitNS >= below && selects(n, g) })
 			a.SlowParts = slow.exportParts(slow.latency, 1)
 			a.SlowFrom = float64(below) / 4
 			a.SlowShare = share

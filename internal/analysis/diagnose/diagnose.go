@@ -1,7 +1,7 @@
 // Package diagnose finds the bottleneck of a run and the cause of each slowdown, with the evidence.
 //
-// The diagnosis does not know which faults were injected. Through [OperatorView] it reads only what an operator could see
-// (telemetry, stacks, client latencies, trace records, logs), and never the plan or the scenario.
+// The diagnosis does not know which faults were injected. Through [OperatorView] it reads only what an operator could
+// see (telemetry, stacks, client latencies, trace records, logs), and never the plan or the scenario.
 //
 // If the kernel timed the requests, a [callGraphWalk] follows their time from the clients down the call graph.
 // Otherwise, and for causes that requests do not show, the diagnosis uses the nodes' metrics: see
@@ -103,7 +103,8 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 	}
 	found := groupIntoCandidates(episodes, severe, moderate)
 	for _, s := range slices.Concat(failing, importSpans(o.causes.LeaderHandovers())) {
-		if i := slices.IndexFunc(found, func(candidate *slowdownCandidate) bool { return candidate.overlap(s) > 0 }); i < 0 && s.length() > 0 {
+		if i := slices.IndexFunc(found,
+			func(candidate *slowdownCandidate) bool { return candidate.overlap(s) > 0 }); i < 0 && s.length() > 0 {
 			found = append(found, &slowdownCandidate{span: s, severe: true})
 		} else if i >= 0 && found[i].hasWeakEvidence() {
 			*found[i] = slowdownCandidate{span: s, severe: true}

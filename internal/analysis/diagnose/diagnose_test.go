@@ -270,8 +270,8 @@ func TestFaultOnAllNodesIsBlamedOnHostOnlyIfHostIsSlow(t *testing.T) {
 	}
 }
 
-// TestLeaderChangeNeitherCreatesNorHidesSlowdown checks that the extra work of a new leader neither counts as a slowdown nor
-// hides one.
+// TestLeaderChangeNeitherCreatesNorHidesSlowdown checks that the extra work of a new leader neither counts as a
+// slowdown nor hides one.
 func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 	const handover = faultStart - 2e9
 	for want, w := range map[string]syntheticRun{

@@ -156,7 +156,8 @@ func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 	base.latency, _ = quantile(typicalQuantile,
 		func(a *timeAccount) (float64, bool) { return a.latency, a.latency > 0 })
 	base.otherProcessCPUs, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.otherProcessCPUs, true })
-	base.hostFsyncLatency, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.hostFsyncLatency, a.hostFsyncLatency > 0 })
+	base.hostFsyncLatency, _ = quantile(0.5,
+		func(a *timeAccount) (float64, bool) { return a.hostFsyncLatency, a.hostFsyncLatency > 0 })
 	for _, name := range base.nodeNames {
 		n := &nodeAccount{readings: make([]meterReading, len(stateMeters))}
 		n.allowedCPUs, _ = quantile(1-typicalQuantile,
@@ -203,7 +204,8 @@ func (g *slowdownCandidate) hasWeakEvidence() bool {
 // two slowdowns.
 func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out []*slowdownCandidate) {
 	find := func(s span) int {
-		return slices.IndexFunc(out, func(g *slowdownCandidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
+		return slices.IndexFunc(out,
+			func(g *slowdownCandidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
 	}
 	for _, e := range episodes {
 		i := find(e.span)

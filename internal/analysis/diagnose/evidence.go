@@ -41,7 +41,10 @@ func confidenceOf(share float64) float64 {
 // explainFinding returns the report of one slowdown: the suspected causes, the causes that are ruled out, and a
 // summary.
 func (o *Observations) explainFinding(f *finding) run.SlowTime {
-	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}, Method: run.MethodNodeMetrics}
+	t := run.SlowTime{
+		Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{},
+		Method: run.MethodNodeMetrics,
+	}
 	named, total := f.mainWaits()
 	if f.severity() < 0 {
 		t.Answer = run.AnswerNoClientImpact
@@ -67,7 +70,8 @@ func (o *Observations) explainFinding(f *finding) run.SlowTime {
 // returns the suspects, with the explained ones replaced.
 func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
 	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
-	if waits, _, total := f.divideAddedLatency(); !f.usesTracedRequests() && len(waits) > 0 && waits[0].ns >= minShare*total {
+	if waits, _, total := f.divideAddedLatency(); !f.usesTracedRequests() && len(waits) > 0 &&
+		waits[0].ns >= minShare*total {
 		all := 0.0
 		for _, x := range waits {
 			all += x.ns

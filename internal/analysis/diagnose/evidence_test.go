@@ -29,17 +29,20 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 		{
 			"no cause",
 			sketch{before: 1e6, now: 9e6},
-			run.AnswerUnexplained, run.MethodNodeMetrics, "clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
+			run.AnswerUnexplained, run.MethodNodeMetrics,
+			"clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
 		},
 		{
 			"one cause",
 			sketch{before: 1e6, now: 9e6, waits: disk},
-			run.AnswerSingleCause, run.MethodNodeMetrics, "disk on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
+			run.AnswerSingleCause, run.MethodNodeMetrics,
+			"disk on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
 		},
 		{
 			"no baseline",
 			sketch{now: 9e6, waits: disk},
-			run.AnswerSingleCause, run.MethodNodeMetrics, "disk on n1 (leader): fsync latency 4ms; p50(put) 9ms, no baseline",
+			run.AnswerSingleCause, run.MethodNodeMetrics,
+			"disk on n1 (leader): fsync latency 4ms; p50(put) 9ms, no baseline",
 		},
 		{
 			"two causes",
@@ -56,7 +59,8 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 				before: 1e6, now: 1e6, noImpact: true, episodes: raisedAllAlong(run.InDisk, "n2"),
 				waits: slices.Concat(waitAt("n2", fsyncMeter, 4e6), waitAt("n1", lockMeter, 2e6)),
 			},
-			run.AnswerNoClientImpact, run.MethodNodeMetrics, "disk on n2 (follower), with no client impact: fsync latency 0s → 4ms",
+			run.AnswerNoClientImpact, run.MethodNodeMetrics,
+			"disk on n2 (follower), with no client impact: fsync latency 0s → 4ms",
 		},
 	} {
 		got := (&Observations{}).explainFinding(tt.finding.build())

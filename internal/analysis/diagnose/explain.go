@@ -296,7 +296,8 @@ func (o *Observations) fasterBaseline(baselines []span, s span) span {
 	after := nearestBaseline(baselines[i:], s)
 	class := o.dominantRequestClass(s)
 	if before.length() == 0 || (after.length() >= 2*minStatsWindow &&
-		(before.length() < 2*minStatsWindow || o.medianLatencies(after)[class] < 0.85*o.medianLatencies(before)[class])) {
+		(before.length() < 2*minStatsWindow ||
+			o.medianLatencies(after)[class] < 0.85*o.medianLatencies(before)[class])) {
 		return after
 	}
 	return before

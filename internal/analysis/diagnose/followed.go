@@ -96,8 +96,8 @@ func isResourceWait(w run.RequestWait) bool {
 	return w.State == run.StateUnread || w.State == run.StateDisk || w.State == run.StatePeer || w.Syscall == "lock"
 }
 
-// meanOpsInFlight returns the mean number of operations in flight: the total service time of the operations sent in s, divided
-// by the length of s.
+// meanOpsInFlight returns the mean number of operations in flight: the total service time of the operations sent in s,
+// divided by the length of s.
 func (o *Observations) meanOpsInFlight(s span) (n float64) {
 	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
 		if sent := op.due + op.latency() - int64(op.serviceTime()); s.from <= sent && sent < s.to {

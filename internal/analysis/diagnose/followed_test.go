@@ -88,7 +88,8 @@ func requestSamplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
 					sample.Served = append(sample.Served, g)
 				case f.caller:
 					sample.Calls = append(sample.Calls, run.CallTotals{
-						Peer: endpoint(f.node), Count: n, NS: g.NS + n*f.networkNS, MatchedAtCallee: n, NetworkNS: n * f.networkNS,
+						Peer: endpoint(f.node), Count: n, NS: g.NS + n*f.networkNS, MatchedAtCallee: n,
+						NetworkNS: n * f.networkNS,
 					})
 				}
 			}

@@ -45,8 +45,8 @@ func (o *Observations) dominantRequestClass(s span) int {
 	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
-// mostSlowedRequestClass returns the class of requests whose latency rose most in s compared with base. Writes pass through more
-// states than reads, so it prefers writes unless reads slowed down clearly more.
+// mostSlowedRequestClass returns the class of requests whose latency rose most in s compared with base. Writes pass
+// through more states than reads, so it prefers writes unless reads slowed down clearly more.
 func (o *Observations) mostSlowedRequestClass(s, base span) int {
 	now, n := o.meanLatencies(s)
 	before, _ := o.meanLatencies(base)

@@ -138,7 +138,10 @@ func (k linkEnds) otherEnd(node string) (string, bool) {
 }
 
 func delayReading(l linkStats, known bool) meterReading {
-	return meterReading{known: known, value: l.rtt(), wait: l.rtt(), utilization: l.queueDelay / (l.rtt() + significantWait)}
+	return meterReading{
+		known: known, value: l.rtt(), wait: l.rtt(),
+		utilization: l.queueDelay / (l.rtt() + significantWait),
+	}
 }
 
 // quorumLink returns a follower's link to the leader. For any other node, it sorts the node's links to its peers by
@@ -259,7 +262,10 @@ func (w nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) 
 // trip may be lost.
 func readPacketLoss(w nodePeriod) meterReading {
 	share, n := w.attributedLoss(func(l linkStats) (float64, float64) { return l.probesSent, l.probesLost })
-	return meterReading{known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout, utilization: min(0.5+2*share, 1)}
+	return meterReading{
+		known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout,
+		utilization: min(0.5+2*share, 1),
+	}
 }
 
 // readRetransmissions measures retransmissions on the store's own connections, which reveal loss that is too rare for
@@ -282,7 +288,10 @@ func readReconnects(w nodePeriod) meterReading {
 		return meterReading{}
 	}
 	stalled := opened.threadTime / max(conns, 1) * float64(sampleInterval)
-	return meterReading{known: true, sampled: true, value: 1e9 * opened.threadTime, utilization: 0.5, wait: stallWait(stalled)}
+	return meterReading{
+		known: true, sampled: true, value: 1e9 * opened.threadTime, utilization: 0.5,
+		wait: stallWait(stalled),
+	}
 }
 
 // readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before
@@ -321,5 +330,8 @@ func readOtherTraffic(w nodePeriod) meterReading {
 		}
 	}
 	load := foreign / (foreign + 10*own + 1e-3)
-	return meterReading{known: true, value: 1e9 * foreign, utilization: load, wait: w.workPerRequest(foreign * nsPerByte)}
+	return meterReading{
+		known: true, value: 1e9 * foreign, utilization: load,
+		wait: w.workPerRequest(foreign * nsPerByte),
+	}
 }

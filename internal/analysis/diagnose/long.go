@@ -40,7 +40,10 @@ type steppedDiagnosis struct {
 
 // diagnoseLongRun diagnoses a run in steps. load is the span in which the run's operations were scheduled.
 func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
-	s := &steppedDiagnosis{LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load, wholeRun: &Observations{fsys: fsys}}
+	s := &steppedDiagnosis{
+		LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load,
+		wholeRun: &Observations{fsys: fsys},
+	}
 	s.stackCache = map[stackKey]codeLocation{}
 	s.observed.start = load.from + warmUpTime
 	s.observed.end = load.from
@@ -144,7 +147,8 @@ func (s *steppedDiagnosis) readNextStep() {
 			break
 		}
 	}
-	for ; len(s.wholeRun.leaderEvents) > 0 && s.wholeRun.leaderEvents[0].T <= o.end; s.wholeRun.leaderEvents = s.wholeRun.leaderEvents[1:] {
+	for ; len(s.wholeRun.leaderEvents) > 0 &&
+		s.wholeRun.leaderEvents[0].T <= o.end; s.wholeRun.leaderEvents = s.wholeRun.leaderEvents[1:] {
 		o.leaderEvents = append(o.leaderEvents, s.wholeRun.leaderEvents[0])
 	}
 }

@@ -20,7 +20,8 @@ func pullFrom[T any](t *testing.T, values ...T) func() (T, bool) {
 // stepperOver returns a stepped diagnosis that has read all telemetry of r, and none of its operations.
 func stepperOver(t *testing.T, r scriptedRun) *steppedDiagnosis {
 	s := &steppedDiagnosis{
-		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()}, wholeRun: &Observations{},
+		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()},
+		wholeRun:        &Observations{},
 		nextStackSample: pullFrom[run.StackSample](t), nextRequestSample: pullFrom[run.RequestSample](t),
 		stackCache: map[stackKey]codeLocation{},
 	}

@@ -36,8 +36,9 @@ var stateMeters = []stateMeter{
 		read: func(w nodePeriod) meterReading { return w.readRecordedStalls(run.NodeDown) },
 	},
 	{
-		state: run.NotRunning, name: "stopped or frozen", unit: "share", explanation: "its processes were stopped externally",
-		read: readStopped,
+		state: run.NotRunning, name: "stopped or frozen", unit: "share",
+		explanation: "its processes were stopped externally",
+		read:        readStopped,
 	},
 	{
 		state: run.Throttled, name: "CPU throttled", unit: "share", explanation: "it exhausted its CPU quota",
@@ -63,7 +64,8 @@ var stateMeters = []stateMeter{
 		read: readGCCPU,
 	},
 	{
-		state: run.InDisk, name: "fsync latency", unit: "ns", explanation: "mean duration of one fsync call, without queueing",
+		state: run.InDisk, name: "fsync latency", unit: "ns",
+		explanation: "mean duration of one fsync call, without queueing",
 		read: func(w nodePeriod) meterReading {
 			return firstKnownReading(w.readTimedCalls("device.fsync"), w.readTimedCalls("kernel.fsync"),
 				w.readSampledThreads("threads.in_fsync").withWaitPerRequest(w))
@@ -75,18 +77,21 @@ var stateMeters = []stateMeter{
 	},
 	{
 		state: run.InDisk, name: "time in file writes", unit: "share", explanation: "long writes blocked it",
-		needsBaseline: true, mayMissState: true, read: func(w nodePeriod) meterReading { return w.readStall("kernel.file_write_ns") },
+		needsBaseline: true, mayMissState: true,
+		read: func(w nodePeriod) meterReading { return w.readStall("kernel.file_write_ns") },
 	},
 	{
-		state: run.InCodec, name: "codec time per log entry", unit: "ns", explanation: "entries were encoded and decoded",
-		read: readCodecCalls,
+		state: run.InCodec, name: "codec time per log entry", unit: "ns",
+		explanation: "entries were encoded and decoded",
+		read:        readCodecCalls,
 	},
 	{
 		state: run.InCodec, name: "CPU time in codec functions", unit: "share",
 		explanation: "encoding and decoding used the CPU", read: readCodecStacks,
 	},
 	{
-		state: run.OnDownstream, name: "cache write latency", unit: "ns", explanation: "it waited for its downstream dependency",
+		state: run.OnDownstream, name: "cache write latency", unit: "ns",
+		explanation:     "it waited for its downstream dependency",
 		mayBeSideEffect: true,
 		read: func(w nodePeriod) meterReading {
 			return firstKnownReading(w.readTimedCalls("runtime.downstream_wait"), readCacheLink(w))
@@ -102,12 +107,14 @@ var stateMeters = []stateMeter{
 		},
 	},
 	{
-		state: run.OnLocks, name: "threads blocked on locks", unit: "count", explanation: "its threads contended for a lock",
+		state: run.OnLocks, name: "threads blocked on locks", unit: "count",
+		explanation:  "its threads contended for a lock",
 		mayMissState: true, mayBeSideEffect: true,
 		read: func(w nodePeriod) meterReading { return w.readRate("kernel.lock_ns").withWaitPerRequest(w) },
 	},
 	{
-		state: run.OnLocks, name: "threads in lock functions", unit: "count", explanation: "its threads contended for a lock",
+		state: run.OnLocks, name: "threads in lock functions", unit: "count",
+		explanation:   "its threads contended for a lock",
 		needsBaseline: true, mayBeSideEffect: true,
 		read: func(w nodePeriod) meterReading {
 			if w.series("runtime.lock_apply_wait_ns") != nil {
@@ -140,20 +147,24 @@ var stateMeters = []stateMeter{
 	},
 	{
 		state: run.OnLink, name: "new connections to its peers", unit: "per_s",
-		explanation: "its connections were reset", needsBaseline: true, mayBeSideEffect: true, mayMissState: true, read: readReconnects,
+		explanation: "its connections were reset", needsBaseline: true, mayBeSideEffect: true, mayMissState: true,
+		read: readReconnects,
 	},
 	{
 		state: run.OnLink, name: "time without a connection to any peer", unit: "share",
-		explanation: "its connections ended while all processes ran", needsBaseline: true, mayBeSideEffect: true, mayMissState: true,
-		read: readDisconnected,
+		explanation: "its connections ended while all processes ran", needsBaseline: true, mayBeSideEffect: true,
+		mayMissState: true,
+		read:         readDisconnected,
 	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
-		explanation: "the store's packets competed with it", mayMissState: true, loadsHost: true, read: readOtherTraffic,
+		explanation: "the store's packets competed with it", mayMissState: true, loadsHost: true,
+		read: readOtherTraffic,
 	},
 	{
-		state: run.OnLink, name: "unreachable", unit: "share", explanation: "its link was down or its address was removed",
-		read: func(w nodePeriod) meterReading { return w.readRecordedStalls(run.NodeUnreachable) },
+		state: run.OnLink, name: "unreachable", unit: "share",
+		explanation: "its link was down or its address was removed",
+		read:        func(w nodePeriod) meterReading { return w.readRecordedStalls(run.NodeUnreachable) },
 	},
 	{
 		state: run.OnCPU, name: "CPU time per request", unit: "ns", explanation: "the process computed for that long",
@@ -174,7 +185,8 @@ func readStopped(w nodePeriod) meterReading {
 
 func readMemoryStalls(w nodePeriod) meterReading {
 	reclaim := largestWait(w.readStall("cgroup.memory_some_ns"), w.readStall("kernel.reclaim_ns"))
-	r := firstKnownReading(largestWait(reclaim, w.readStall("kernel.fault_ns")), w.readSampledThreads("threads.in_fault"))
+	r := firstKnownReading(largestWait(reclaim, w.readStall("kernel.fault_ns")),
+		w.readSampledThreads("threads.in_fault"))
 	if reclaim.known {
 		// page faults alone do not prove a memory shortage, because a slow disk also makes them long
 		r.utilization = reclaim.utilization
@@ -204,8 +216,12 @@ func readFileIO(w nodePeriod) meterReading {
 	}
 	calls := addReadings(addReadings(w.readRate("kernel.file_read_ns"), w.readRate("kernel.file_write_ns")),
 		w.readRate("kernel.file_other_ns"))
-	asleep := calls.threadTime * blocked.threadTime / max(calls.threadTime+w.readRate("kernel.fsync_ns").threadTime, blocked.threadTime, 1e-9)
-	return meterReading{known: true, value: asleep, threadTime: asleep, utilization: min(asleep, 1)}.withWaitPerRequest(w)
+	asleep := calls.threadTime * blocked.threadTime / max(calls.threadTime+w.readRate("kernel.fsync_ns").threadTime,
+		blocked.threadTime, 1e-9)
+	return meterReading{
+		known: true, value: asleep, threadTime: asleep,
+		utilization: min(asleep, 1),
+	}.withWaitPerRequest(w)
 }
 
 func readGCCPU(w nodePeriod) meterReading {
@@ -214,7 +230,8 @@ func readGCCPU(w nodePeriod) meterReading {
 }
 
 func readCodecCalls(w nodePeriod) meterReading {
-	return w.withCPUUtilization(addReadings(w.readTimedCalls("runtime.codec_encode"), w.readTimedCalls("runtime.codec_decode")))
+	return w.withCPUUtilization(addReadings(w.readTimedCalls("runtime.codec_encode"),
+		w.readTimedCalls("runtime.codec_decode")))
 }
 
 func readCodecStacks(w nodePeriod) meterReading {
@@ -275,7 +292,8 @@ func (w nodePeriod) withCPUUtilization(r meterReading) meterReading {
 	cpus, _ := w.series("sched.cpus").mean(w.from, w.to)
 	queue, foreign := w.runQueueWait()
 	own := queue.threadTime * (1 - foreign)
-	r.utilization = min(max(r.utilization, w.readRate("sched.busiest_run_ns").threadTime, used/max(cpus, 1), own/(1+own)), 1)
+	r.utilization = min(max(r.utilization, w.readRate("sched.busiest_run_ns").threadTime, used/max(cpus, 1),
+		own/(1+own)), 1)
 	return r
 }
 

@@ -106,7 +106,8 @@ func (o *Observations) latencies(ops []packedOp) [2][]int64 {
 	return times
 }
 
-// medianLatencies returns the median latency of reads and of writes in s. A median is NaN if there were too few operations.
+// medianLatencies returns the median latency of reads and of writes in s. A median is NaN if there were too few
+// operations.
 func (o *Observations) medianLatencies(s span) (p50 [2]float64) {
 	for c, v := range o.latencies(o.opsDue(s)) {
 		p50[c] = nthSmallest(v, len(v)/2)

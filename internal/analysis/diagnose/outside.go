@@ -19,7 +19,8 @@ func (o *Observations) externalDistortion(f *finding, suspects []run.Suspect) st
 		return ""
 	}
 	if f.outerThrottledShare > maxExternalShare {
-		return "an outer CPU quota throttled brownout for " + formatPercent(min(f.outerThrottledShare, 1)) + " of the time"
+		return "an outer CPU quota throttled brownout for " + formatPercent(min(f.outerThrottledShare, 1)) +
+			" of the time"
 	}
 	if o.table == nil {
 		return ""

@@ -32,8 +32,8 @@ type Process struct {
 	Exited      int64                    // time at which its last process exited; 0 if it is still running
 }
 
-// A TCPPath summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each time that the
-// sockets were polled.
+// A TCPPath summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each time that
+// the sockets were polled.
 type TCPPath struct {
 	Peer        string    // the name of another Process, or an address
 	Local       bool      // whether the far end is on this host and was measured too

@@ -90,7 +90,8 @@ func (in *Inspection) countUnanswered() (n int64) {
 	}
 	for _, open := range last {
 		for _, g := range open {
-			if !g.Stream && g.BucketLimitNS > 4*longPollTime && len(g.Parts) > 0 && g.Parts[0].State == run.StateBlocked {
+			if !g.Stream && g.BucketLimitNS > 4*longPollTime && len(g.Parts) > 0 &&
+				g.Parts[0].State == run.StateBlocked {
 				n += g.Count
 			}
 		}
@@ -102,8 +103,8 @@ func isFromUninspectedCaller(_ string, g run.RequestTotals) bool {
 	return g.Caller.Node == "" || g.Caller.Node == clientEnd
 }
 
-// links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a [TCPPath]
-// has none.
+// links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a
+// [TCPPath] has none.
 func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
 	out := map[linkEnds]linkStats{}
 	for _, p := range in.Processes {

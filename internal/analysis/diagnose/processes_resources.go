@@ -52,7 +52,10 @@ func (w *resourceCost) addEvidence(format string, a ...any) {
 func (u *processUsage) resourceCosts() []resourceCost {
 	var all []resourceCost
 	if u.observedNS >= float64(minInspectionTime) {
-		all = []resourceCost{u.throttlingCost(), u.cpuCost(), u.diskCost(), u.memoryCost(), u.networkCost(), u.pauseCost()}
+		all = []resourceCost{
+			u.throttlingCost(), u.cpuCost(), u.diskCost(), u.memoryCost(), u.networkCost(),
+			u.pauseCost(),
+		}
 		locks := u.lockCost()
 		// Blame locks only if nothing else exceeds its limit, because threads also queue for a lock whose holder waits
 		// for another resource.
@@ -92,14 +95,18 @@ func (u *processUsage) throttledShare() float64 {
 
 func (u *processUsage) throttlingCost() resourceCost {
 	v, share := u.values, u.throttledShare()
-	w := resourceCost{culprit: run.CulpritThrottling, delayNS: share * assumedStallLength, exceedsLimit: share >= stallShareLimit}
+	w := resourceCost{
+		culprit: run.CulpritThrottling, delayNS: share * assumedStallLength,
+		exceedsLimit: share >= stallShareLimit,
+	}
 	if share > 0 {
 		w.addEvidence("throttled %s of the time", formatPrecisePercent(share))
 	}
 	if u.Quota > 0 {
 		w.addEvidence("uses %s of a CPU with a quota of %s; throttled in %s of the periods",
 			formatPrecisePercent(v["sched.run_ns"]),
-			formatPrecisePercent(u.Quota/100), formatPrecisePercent(safeDiv(v["cgroup.throttled"], v["cgroup.periods"])))
+			formatPrecisePercent(u.Quota/100),
+			formatPrecisePercent(safeDiv(v["cgroup.throttled"], v["cgroup.periods"])))
 	}
 	return w
 }
@@ -148,7 +155,8 @@ func (u *processUsage) cpuCost() resourceCost {
 	if u.gcCPUs >= waitShareLimit && u.gcCPUs >= running/2 {
 		w.culprit = run.CulpritGC
 		w.exceedsLimit = true
-		w.evidence = slices.Insert(w.evidence, 0, "the garbage collector uses "+formatPrecisePercent(u.gcCPUs)+" of a CPU")
+		w.evidence = slices.Insert(w.evidence, 0,
+			"the garbage collector uses "+formatPrecisePercent(u.gcCPUs)+" of a CPU")
 	}
 	return w
 }
@@ -159,7 +167,8 @@ func (u *processUsage) formatCPUCompetitors(runnable float64) string {
 	for _, name := range slices.SortedFunc(maps.Keys(u.Neighbours), func(a, b string) int {
 		return cmp.Or(cmp.Compare(u.Neighbours[b], u.Neighbours[a]), cmp.Compare(a, b))
 	}) {
-		if share := safeDiv(float64(u.Neighbours[name]), runnable*u.observedNS); share >= waitShareLimit && len(names) < 3 {
+		if share := safeDiv(float64(u.Neighbours[name]), runnable*u.observedNS); share >= waitShareLimit &&
+			len(names) < 3 {
 			names = append(names, fmt.Sprintf("%s (%s of the wait)", name, formatPrecisePercent(min(share, 1))))
 		}
 	}
@@ -246,7 +255,10 @@ func (u *processUsage) memoryCost() resourceCost {
 func (u *processUsage) pauseCost() resourceCost {
 	v := u.values
 	share := max(safeDiv(v["sched.stopped"], v["io.processes"]), v["cgroup.frozen"])
-	w := resourceCost{culprit: run.CulpritPause, delayNS: share * u.observedNS / 2, exceedsLimit: share >= stallShareLimit}
+	w := resourceCost{
+		culprit: run.CulpritPause, delayNS: share * u.observedNS / 2,
+		exceedsLimit: share >= stallShareLimit,
+	}
 	if share > 0 {
 		w.addEvidence("stopped or frozen %s of the time", formatPrecisePercent(share))
 	}

@@ -19,8 +19,8 @@ const (
 	minBaselineLength = int64(5e9)  // the length of data that is needed before a diagnosis is possible
 )
 
-// LiveBuffer is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
-// would otherwise become the new baseline. To do so, it removes the middle of the slowdown and shifts older data
+// LiveBuffer is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown,
+// which would otherwise become the new baseline. To do so, it removes the middle of the slowdown and shifts older data
 // forward in time.
 type LiveBuffer struct {
 	observed         *Observations
@@ -198,7 +198,8 @@ func (r *LiveBuffer) removeInterval(from, to int64) {
 		}
 		op.due += length
 	}
-	r.observed.requests = slices.DeleteFunc(r.observed.requests, func(s run.RequestSample) bool { return s.T >= from && s.T < to })
+	r.observed.requests = slices.DeleteFunc(r.observed.requests,
+		func(s run.RequestSample) bool { return s.T >= from && s.T < to })
 	for i := range r.observed.requests {
 		if s := &r.observed.requests[i]; s.T < from {
 			s.T += length
@@ -218,8 +219,8 @@ func (r *LiveBuffer) removeInterval(from, to int64) {
 	r.observed.start += length
 }
 
-// removeInterval removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes the growth
-// in that interval.
+// removeInterval removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes
+// the growth in that interval.
 func (s *series) removeInterval(from, to int64) {
 	i, _ := slices.BinarySearch(s.times, from)
 	j, _ := slices.BinarySearch(s.times, to)

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The test adds data to a [LiveBuffer] one second at a time. The leader, n1, has a slow disk from second 12 to second 200,
-// which is much longer than the buffer holds.
+// The test adds data to a [LiveBuffer] one second at a time. The leader, n1, has a slow disk from second 12 to second
+// 200, which is much longer than the buffer holds.
 func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -46,7 +46,8 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 		if want := now >= 5*second; known != want {
 			t.Fatalf("%d s: known %t, want %t", now/second, known, want)
 		}
-		is := d.Answer == run.AnswerSingleCause && d.Suspects[0].Culprit == run.CulpritDisk && d.Suspects[0].Node == "n1"
+		is := d.Answer == run.AnswerSingleCause && d.Suspects[0].Culprit == run.CulpritDisk &&
+			d.Suspects[0].Node == "n1"
 		switch {
 		case !known || now < from:
 			if known && d.Answer != run.AnswerNoSlowdown {

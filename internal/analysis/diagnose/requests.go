@@ -61,7 +61,8 @@ func collectTraffic(samples []run.RequestSample, s span) *clusterTraffic {
 		n := t.nodes[sample.Node]
 		if n == nil {
 			n = &nodeTraffic{
-				streamMessages: map[string]float64{}, calls: map[run.Endpoint]run.CallTotals{}, cpuByThread: map[string]float64{},
+				streamMessages: map[string]float64{}, calls: map[run.Endpoint]run.CallTotals{},
+				cpuByThread: map[string]float64{},
 			}
 			t.nodes[sample.Node] = n
 		}

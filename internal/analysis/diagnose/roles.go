@@ -35,8 +35,8 @@ func (o *Observations) role(node string, s span) string {
 	return roleFollower
 }
 
-// isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or replica
-// sets.
+// isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or
+// replica sets.
 func (o *Observations) isOneOfSeveralLeaders(node string, s span) bool {
 	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
 	for _, e := range o.leaderEvents {

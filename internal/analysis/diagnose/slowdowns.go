@@ -61,12 +61,12 @@ func lowestSustainedLatency(means []float64) float64 {
 	return lowest
 }
 
-// typicalLatencyRadius is the number of scan windows on each side of a window that define its typical latency. The reference is
-// local because a host's speed drifts.
+// typicalLatencyRadius is the number of scan windows on each side of a window that define its typical latency. The
+// reference is local because a host's speed drifts.
 const typicalLatencyRadius = 80
 
-// extendWhileMildlySlow extends each span for as long as the following scan windows are mildly slow, and joins spans that
-// then overlap.
+// extendWhileMildlySlow extends each span for as long as the following scan windows are mildly slow, and joins spans
+// that then overlap.
 func (o *Observations) extendWhileMildlySlow(times []span, mild []bool) []span {
 	for k := range times {
 		for i := int((times[k].to - o.start) / scanStep); i < len(mild) && mild[i]; i++ {

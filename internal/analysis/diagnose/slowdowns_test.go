@@ -51,8 +51,8 @@ func TestSlowPeriodsAreFoundFromClientLatencyAlone(t *testing.T) {
 	}
 }
 
-// TestPeriodOfFailedWritesIsNeverUsedAsBaseline checks that a store that refuses all writes from 10 s on counts as slow for all
-// that time, even though that is most of the run.
+// TestPeriodOfFailedWritesIsNeverUsedAsBaseline checks that a store that refuses all writes from 10 s on counts as slow
+// for all that time, even though that is most of the run.
 func TestPeriodOfFailedWritesIsNeverUsedAsBaseline(t *testing.T) {
 	o := syntheticRun{}.observations()
 	for i := range o.ops {

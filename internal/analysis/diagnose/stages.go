@@ -99,8 +99,8 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 	}
 }
 
-// stageIncrease returns how much longer the stages of a state took than in base: the total, and the name and increase of
-// the stage that rose most. ok is false without trace records.
+// stageIncrease returns how much longer the stages of a state took than in base: the total, and the name and increase
+// of the stage that rose most. ok is false without trace records.
 func (a *timeAccount) stageIncrease(
 	state run.State, base *timeAccount,
 ) (sum float64, stage string, maxRise float64, ok bool) {
@@ -160,7 +160,8 @@ func (a *timeAccount) stageEvidence(w stateWait, base *timeAccount) []string {
 			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.StageLabel(stage))}
 	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait):
 		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
-			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.StageLabel(stage))}
+			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)),
+			trace.StageLabel(stage))}
 	case base == nil:
 		return nil
 	}

@@ -139,7 +139,8 @@ func TestMissingStagesAreReportedOnlyIfASlowdownNeedsThem(t *testing.T) {
 
 func TestStageCountsTowardTheFirstMatchingState(t *testing.T) {
 	for stage, want := range map[string]run.State{
-		"follower: fsync": run.InDisk, trace.StageGCPause: run.InGC, "apply": run.OnLocks, "apply queue": "", "wake": "",
+		"follower: fsync": run.InDisk, trace.StageGCPause: run.InGC, "apply": run.OnLocks,
+		"apply queue": "", "wake": "",
 	} {
 		assertAlike(t, stage, stateOfStage(stage), want)
 	}

@@ -29,8 +29,8 @@ var visibleEvents = []run.EventType{
 	run.MemberChanged, run.NodeOOM,
 }
 
-// OperatorView returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The
-// testbed's own metrics are dropped when samples are read.
+// OperatorView returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault
+// events. The testbed's own metrics are dropped when samples are read.
 func OperatorView(fsys fs.FS) fs.FS { return operatorFS{fsys} }
 
 type operatorFS struct{ fsys fs.FS }

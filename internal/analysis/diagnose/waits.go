@@ -90,7 +90,8 @@ func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]st
 		if !r.known || (m.needsBaseline && !before.known) {
 			continue
 		}
-		if m.state == run.OnLocks && m.mayMissState && base != nil && before.threadTime > 1 && !base.fitsInLatency(before.wait) {
+		if m.state == run.OnLocks && m.mayMissState && base != nil && before.threadTime > 1 &&
+			!base.fitsInLatency(before.wait) {
 			continue // the threads waited longer than the requests took, so they are idle and not contending
 		}
 		w := out[m.state]
@@ -190,7 +191,8 @@ func (a *timeAccount) mergeAtOrigin(all []stateWait, base *timeAccount) stateWai
 		origin.causedByHost = false
 		origin.cannotBeNoise = true
 	}
-	origin.cannotBeNoise = origin.cannotBeNoise || (slices.Contains(noiseFreeStates, origin.state) && !origin.mayBeSideEffect()) ||
+	origin.cannotBeNoise = origin.cannotBeNoise ||
+		(slices.Contains(noiseFreeStates, origin.state) && !origin.mayBeSideEffect()) ||
 		origin.isReclaim()
 	if origin.state == run.OnLink && a.leader != "" && origin.node != a.leader &&
 		a.nodes[origin.node].requestShare == 0 {
@@ -281,14 +283,17 @@ func mergeSideEffects(all []stateWait) (out []stateWait) {
 // Requests also queue for a free client, and that time is measured. It is added to a wait if the service time rose, if
 // the wait is on a link, or if the wait's resource is busy. Otherwise it is attributed to the load. The queue inside a
 // node is not measured. It can grow as 1/(1-utilization), and this estimate is used only to rank the waits.
-func (a *timeAccount) divideLatency(waits []stateWait, total float64, base *timeAccount) (out []stateWait, unexplained float64) {
+func (a *timeAccount) divideLatency(
+	waits []stateWait, total float64, base *timeAccount,
+) (out []stateWait, unexplained float64) {
 	base = cmp.Or(base, a.reference)
 	out = slices.Clone(waits)
 	queues := make([]float64, len(out))
 	var direct, measured, totalQueue float64
 	for i, w := range out {
 		clients := 1.0
-		if a.serviceTime > 0 && ((base != nil && a.serviceTime > 1.3*base.serviceTime) || w.state == run.OnLink || w.utilization > 0.6) {
+		if a.serviceTime > 0 && ((base != nil && a.serviceTime > 1.3*base.serviceTime) || w.state == run.OnLink ||
+			w.utilization > 0.6) {
 			clients = a.latency / a.serviceTime
 		}
 		out[i].reportedNS = w.ns * clients

@@ -17,7 +17,10 @@ import (
 const minOpsPerMeasurement = 20
 
 // samplePolicy sets how many operations a measurement needs before an expectation is judged by it.
-var samplePolicy = metric.SamplePolicy{MinLatencies: minOpsPerMeasurement, MinTailOps: 1, MinDueOps: minOpsPerMeasurement}
+var samplePolicy = metric.SamplePolicy{
+	MinLatencies: minOpsPerMeasurement, MinTailOps: 1,
+	MinDueOps: minOpsPerMeasurement,
+}
 
 // evalCondition evaluates a condition on a metric.
 func (e *evaluation) evalCondition() {

@@ -33,7 +33,8 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 		{"the cause anywhere", "diagnosis is disk", slowdown(run.AnswerSingleCause, nil, disk), named},
 		{
 			"the cause on a node with a role", "diagnosis is disk",
-			slowdown(run.AnswerSingleCause, nil, run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
+			slowdown(run.AnswerSingleCause, nil,
+				run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
 			passed("the diagnosis names disk@n1 (leader), confidence 1.00"),
 		},
 		{"another node", "diagnosis is disk@n1", slowdown(run.AnswerSingleCause, nil, disk), failed("diagnosis: slow")},

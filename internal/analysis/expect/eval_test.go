@@ -260,7 +260,8 @@ func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 		{"diagnosis matches by role", withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
 		{"diagnosis matches by node", withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
 		{
-			"diagnosis names another cause", withDiagnosis(1e9, run.AnswerSingleCause, run.Suspect{Culprit: "cpu", Node: "n2"}),
+			"diagnosis names another cause", withDiagnosis(1e9, run.AnswerSingleCause,
+				run.Suspect{Culprit: "cpu", Node: "n2"}),
 			"diagnosis is disk",
 			run.Fail, "diagnosis: it was cpu",
 		},
@@ -271,14 +272,16 @@ func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 			"no client impact",
 		},
 		{
-			"no slowdown but a cause is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.AnswerNoSlowdown }, "diagnosis is disk", run.Fail,
+			"no slowdown but a cause is expected", func(n *metric.Source) { n.Diagnosis.Answer = run.AnswerNoSlowdown },
+			"diagnosis is disk", run.Fail,
 			"no client impact",
 		},
 		{"slowdown without a known cause", withDiagnosis(1e9, run.AnswerUnexplained), "diagnosis is none", run.Fail, "diagnosis: it was"},
 		{"quorum hides a slow node and no cause is expected", withDiagnosis(1e9, run.AnswerNoClientImpact, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
 		{"quorum hides a slow node and that node is expected", withDiagnosis(1e9, run.AnswerNoClientImpact, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
 		{
-			"slowdown outside the expectation's period", withDiagnosis(60e9, run.AnswerSingleCause, run.Suspect{Culprit: "disk", Node: "n3"}),
+			"slowdown outside the expectation's period", withDiagnosis(60e9, run.AnswerSingleCause,
+				run.Suspect{Culprit: "disk", Node: "n3"}),
 			"diagnosis during f1 is none", run.Pass, "no client impact",
 		},
 	} {

@@ -39,9 +39,11 @@ func (p *parser) parseIsolationLevel() (Expression, error) {
 	case slices.Contains(history.IsolationLevels, history.Isolation(name)):
 		return Expression{Kind: NamedCheck, Name: name}, nil
 	case name == "repeatable read":
-		return Expression{}, p.InvalidWordsError(first, last, "repeatable read differs between databases: expect snapshot "+
-			"isolation for PostgreSQL's, read committed for MySQL's, or serializable for the formal definition")
+		return Expression{}, p.InvalidWordsError(first, last,
+			"repeatable read differs between databases: expect snapshot "+
+				"isolation for PostgreSQL's, read committed for MySQL's, or serializable for the formal definition")
 	}
-	return Expression{}, p.InvalidWordsError(first, last, "unknown isolation level: want read uncommitted, read committed, "+
-		"snapshot isolation, serializable or strict serializable")
+	return Expression{}, p.InvalidWordsError(first, last,
+		"unknown isolation level: want read uncommitted, read committed, "+
+			"snapshot isolation, serializable or strict serializable")
 }

@@ -31,7 +31,8 @@ func Parse(text string, ops ...string) (Expression, error) {
 	return s, nil
 }
 
-// ParseFromResult parses the expectation e of a finished run. It takes the names of the load's operations from the run's result.
+// ParseFromResult parses the expectation e of a finished run. It takes the names of the load's operations from the
+// run's result.
 func ParseFromResult(e run.Expectation, res run.Result) (Expression, error) {
 	var ops []string
 	for _, phase := range res.Phases {

@@ -5,9 +5,9 @@ import "brownout/internal/analysis/metric"
 // recoveryWindowNanos is how long a system must perform as in the baseline to count as recovered.
 const recoveryWindowNanos = int64(1e9)
 
-// MeasuredPeriods returns the time spans that an expectation's verdict depends on. own is the period that the expectation
-// measures, and reference is the phase that a relative limit refers to. Both are empty for a check of the history, and
-// for a period that the run does not have.
+// MeasuredPeriods returns the time spans that an expectation's verdict depends on. own is the period that the
+// expectation measures, and reference is the phase that a relative limit refers to. Both are empty for a check of the
+// history, and for a period that the run does not have.
 func MeasuredPeriods(s Expression, source metric.Source) (own, reference []metric.Span) {
 	if s.Kind != Comparison && s.Kind != Telemetry {
 		return nil, nil

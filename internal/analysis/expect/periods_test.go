@@ -46,7 +46,8 @@ func TestPeriodsAreTheTimesThatAnExpectationDependsOn(t *testing.T) {
 		}
 		source := newFakeSource()
 		tt.change(&source)
-		if own, reference := MeasuredPeriods(s, source); !slices.Equal(own, tt.own) || !slices.Equal(reference, tt.reference) {
+		if own, reference := MeasuredPeriods(s, source); !slices.Equal(own, tt.own) ||
+			!slices.Equal(reference, tt.reference) {
 			t.Errorf("%s: got %v and %v, want %v and %v", tt.name, own, reference, tt.own, tt.reference)
 		}
 	}

@@ -37,8 +37,8 @@ type DedicatedCheck struct {
 	Findings  func(context.Context) ([]checker.Finding, error)
 }
 
-// detectDedicatedCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
-// check. Otherwise it returns "".
+// detectDedicatedCheckModel returns the model that the first events of a history indicate, if that model has a
+// dedicated check. Otherwise it returns "".
 func detectDedicatedCheckModel(first []rawEvent) (m Model) {
 	readsMaps := false
 	onlyReads := true
@@ -176,7 +176,8 @@ func (c *opCollector) addRawEvent(r rawEvent) error {
 	op := c.pending[h.process]
 	switch {
 	case h.typ == "invoke" && op != nil:
-		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process, h.function, op.line)
+		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process,
+			h.function, op.line)
 	case h.typ == "invoke":
 		c.pending[h.process] = c.newOp(h, now)
 		return nil

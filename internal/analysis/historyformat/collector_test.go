@@ -100,7 +100,8 @@ func serialHistory(syntax string, n int) string {
 		valueFormat := map[string]string{"edn": "%s, :time %d, :index %d", "json": `%s,"time":%d,"index":%d`}[syntax]
 		for j, typ := range []string{"invoke", "ok"} {
 			value, _ := json.Marshal([]any{invoked, completed}[j])
-			fmt.Fprintln(&b, eventFormatters[syntax](i%10, typ, "txn", fmt.Sprintf(valueFormat, value, (2*i+j)*1e6, 2*i+j)))
+			fmt.Fprintln(&b, eventFormatters[syntax](i%10, typ, "txn",
+				fmt.Sprintf(valueFormat, value, (2*i+j)*1e6, 2*i+j)))
 		}
 	}
 	return b.String()

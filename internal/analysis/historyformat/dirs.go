@@ -46,7 +46,8 @@ func etcdClientDir(path string) string {
 	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdOperationsFile {
 		path = filepath.Dir(path)
 	}
-	if !strings.HasPrefix(filepath.Base(absolutePath(path)), "client-") || firstExistingFile(path, etcdOperationsFile) == "" {
+	if !strings.HasPrefix(filepath.Base(absolutePath(path)), "client-") ||
+		firstExistingFile(path, etcdOperationsFile) == "" {
 		return ""
 	}
 	return path

@@ -25,8 +25,8 @@ func newRawEventSeq(read func(yield func(rawEvent) bool) error) rawEventSeq {
 	}
 }
 
-// readEDNEvents yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list. The
-// scanner may be nil.
+// readEDNEvents yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list.
+// The scanner may be nil.
 func readEDNEvents(br *bufio.Reader, json bool, scanner *txnScanner) rawEventSeq {
 	r := &ednReader{br: br, line: 1, isJSON: json}
 	return newRawEventSeq(func(yield func(rawEvent) bool) error { return r.readEvents(scanner, yield) })

@@ -94,7 +94,8 @@ func (b *historyBuilder) addEvent(e *event) error {
 	i, open := b.openOps[e.process]
 	if e.typ == "invoke" {
 		if open {
-			return e.errorf("process %s invokes a %s while its operation of line %d is in flight", e.process, e.function,
+			return e.errorf("process %s invokes a %s while its operation of line %d is in flight",
+				e.process, e.function,
 				b.h.Lines[i])
 		}
 		e.op.Client = b.clientNumber(e.process)
@@ -111,7 +112,8 @@ func (b *historyBuilder) addEvent(e *event) error {
 	}
 	op := &b.h.Ops[i]
 	if b.openFunctions[e.process] != e.function {
-		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.process, e.function, b.h.Lines[i],
+		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.process, e.function,
+			b.h.Lines[i],
 			b.openFunctions[e.process])
 	}
 	delete(b.openOps, e.process)

@@ -1,9 +1,9 @@
 // Package historyformat reads operation histories that other tools recorded, such as Jepsen and etcd's robustness
 // tests.
 //
-// [FormatsHelp] documents each format, and the help of brownout check prints it. All readers process their input as a stream.
-// They reject input that they do not understand, with its line number, because guessing at a history could give any
-// verdict.
+// [FormatsHelp] documents each format, and the help of brownout check prints it. All readers process their input as a
+// stream. They reject input that they do not understand, with its line number, because guessing at a history could give
+// any verdict.
 package historyformat
 
 import (
@@ -58,14 +58,17 @@ const (
 	Queue         Model = "queue"
 )
 
-// IsBrownoutWorkload reports whether m uses the checks of one of brownout's workloads, and so needs a history in brownout's own
-// format.
+// IsBrownoutWorkload reports whether m uses the checks of one of brownout's workloads, and so needs a history in
+// brownout's own format.
 func (m Model) IsBrownoutWorkload() bool {
 	return m == Watch || m == Lease || m == MessageStream || m == Queue
 }
 
 // Models lists all supported models.
-var Models = []Model{KV, CASRegister, AppendList, Mutex, ListAppend, Bank, Set, Counter, Watch, Lease, MessageStream, Queue}
+var Models = []Model{
+	KV, CASRegister, AppendList, Mutex, ListAppend, Bank, Set, Counter, Watch, Lease,
+	MessageStream, Queue,
+}
 
 // FormatsHelp documents the formats and models; docs/automate/histories.md has an example of each format.
 const FormatsHelp = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
@@ -121,8 +124,8 @@ In format brownout a client needs a new number after an operation with an unknow
 type Options struct {
 	Format Format
 	Model  Model
-	// InitialValue is the register's initial value in the format's syntax, or "nil" for none. For model bank, it is the total
-	// of all accounts.
+	// InitialValue is the register's initial value in the format's syntax, or "nil" for none. For model bank, it is the
+	// total of all accounts.
 	InitialValue *string
 
 	Isolation             history.Isolation // the level at which list-append is checked; the default is serializable
@@ -190,8 +193,8 @@ func (h *History) terminology() Terminology { return Terminology{h.Format, h.Mod
 // [bytes.Reader] does.
 func Read(r io.Reader, opt Options) (History, error) { return ReadStreaming(r, opt, nil) }
 
-// ReadStreaming is like [Read], but if the history is in brownout's own format, it passes each operation to take instead of
-// collecting them in Ops, because there may be millions. take must not retain its argument.
+// ReadStreaming is like [Read], but if the history is in brownout's own format, it passes each operation to take
+// instead of collecting them in Ops, because there may be millions. take must not retain its argument.
 func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	br, size, err := decodeInput(r)
 	if err != nil {

@@ -82,8 +82,13 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			Options{},
 			EDN, linearizable,
 		},
-		{"edn: tagged jepsen.independent tuples", `{:process 1 :type :invoke :f :cas :value [7 [1 2]]} {:process 1 :type :fail :f :cas :value [7 [1 2]]}
-			{:process 2 :type :invoke :f :read :value #jepsen.independent.Tuple[7 nil]} {:process 2 :type :ok :f :read :value #jepsen.independent.Tuple[7 2]}`, Options{}, EDN, notLinearizable},
+		{
+			"edn: tagged jepsen.independent tuples",
+			`{:process 1 :type :invoke :f :cas :value [7 [1 2]]} {:process 1 :type :fail :f :cas :value [7 [1 2]]}
+			{:process 2 :type :invoke :f :read :value #jepsen.independent.Tuple[7 nil]} {:process 2 :type :ok :f :read :value #jepsen.independent.Tuple[7 2]}`,
+			Options{},
+			EDN, notLinearizable,
+		},
 		{
 			"edn: many keys, and no read",
 			`{:process 1 :type :invoke :f :write :value [7 0]} {:process 1 :type :ok :f :write :value [7 0]}
@@ -490,7 +495,8 @@ func TestReadHandlesEncodingsAndLineEndings(t *testing.T) {
 			}
 		}
 	}
-	_, err := Read(strings.NewReader(strings.ReplaceAll(jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1"), "\n", "\r")),
+	_, err := Read(strings.NewReader(strings.ReplaceAll(jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1"),
+		"\n", "\r")),
 		Options{})
 	if err == nil || !strings.Contains(err.Error(), `the lines end in \r alone`) {
 		t.Errorf("lines that end in \\r: %v", err)

@@ -39,7 +39,8 @@ func (r *ednReader) parseJSONAtom(w string) (any, error) {
 	return symbol(w), nil
 }
 
-// jsonEventToEDN converts a JSON event to the form of an EDN event, replacing strings with keywords where EDN uses keywords.
+// jsonEventToEDN converts a JSON event to the form of an EDN event, replacing strings with keywords where EDN uses
+// keywords.
 func jsonEventToEDN(v any) any {
 	object, ok := v.(ednMap)
 	if !ok {

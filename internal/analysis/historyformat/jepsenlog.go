@@ -24,8 +24,8 @@ import (
 // history.txt has only operations, with no prefix before the process. With --logging-json, each line is a JSON object
 // whose "message" holds the operation.
 
-// operationLoggers are the names of the loggers that print operations: jepsen.print since Jepsen 0.3.12, and jepsen.util before
-// that.
+// operationLoggers are the names of the loggers that print operations: jepsen.print since Jepsen 0.3.12, and
+// jepsen.util before that.
 var operationLoggers = []string{"jepsen.print", "jepsen.util"}
 
 // runCompleteMessage is the message that Jepsen logs after the last operation of a test.

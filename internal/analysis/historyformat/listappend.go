@@ -10,8 +10,8 @@ import (
 	"brownout/checker/txn"
 )
 
-// A listAppendChecker passes Jepsen's transactions to the transaction checker. The checker accepts only integer elements, so
-// other elements are encoded as integers below minLiteralElement.
+// A listAppendChecker passes Jepsen's transactions to the transaction checker. The checker accepts only integer
+// elements, so other elements are encoded as integers below minLiteralElement.
 type listAppendChecker struct {
 	*txn.Checker
 	// codes maps the EDN text of each encoded element to its integer, and texts lists those texts in the order of their
@@ -57,7 +57,8 @@ func (l *listAppendChecker) formatElement(n int64) string {
 	return l.texts[n-math.MinInt64]
 }
 
-// readSteps reads a value such as [[:append 5 1] [:r 5 [1]]]. An operation without a value, such as :init, has no steps.
+// readSteps reads a value such as [[:append 5 1] [:r 5 [1]]]. An operation without a value, such as :init, has no
+// steps.
 func (l *listAppendChecker) readSteps(h *clientEvent, value any) error {
 	const want = "want [:append key value] or [:r key list]"
 	steps, ok := value.([]any)

@@ -193,7 +193,8 @@ func (s *txnScanner) readName() []byte {
 	return s.text[from:end]
 }
 
-// readQuotedString reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for anything else.
+// readQuotedString reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for
+// anything else.
 func (s *txnScanner) readQuotedString() []byte {
 	if s.peek() != '"' {
 		return nil

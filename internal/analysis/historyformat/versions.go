@@ -41,8 +41,8 @@ type keyVersions struct {
 	assignedVersion map[int]int64    // by operation index: the version that a write with an unknown outcome may have created
 }
 
-// collectVersions records the versions and values that the responses reveal. It reports false if a response lacks its version
-// or if the key is deleted.
+// collectVersions records the versions and values that the responses reveal. It reports false if a response lacks its
+// version or if the key is deleted.
 func (v *keyVersions) collectVersions() bool {
 	for _, i := range v.opIndexes {
 		o := &v.b.h.Ops[i]

@@ -168,8 +168,8 @@ func unsupportedWorkloadError(line int, name, why string) error {
 	return &history.LineError{Line: line, Err: err}
 }
 
-// txnStepFunctions returns the function of each step of a transaction such as [[:append 5 1] [:r 5 nil]]. It returns nil if v is
-// not a transaction.
+// txnStepFunctions returns the function of each step of a transaction such as [[:append 5 1] [:r 5 nil]]. It returns
+// nil if v is not a transaction.
 func txnStepFunctions(v any) (functions []string) {
 	steps, _ := v.([]any)
 	for _, step := range steps {

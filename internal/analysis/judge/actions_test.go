@@ -36,7 +36,8 @@ func TestRunPassesOnlyIfPlannedActionTookEffect(t *testing.T) {
 		st.addEvent(tt.ended)
 		res := mustJudge(t, st.files(t))
 		passed := res.Expectations[len(res.Expectations)-1].Verdict == run.Pass
-		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) || passed != (tt.reason == run.AllChecksPassed) {
+		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) ||
+			passed != (tt.reason == run.AllChecksPassed) {
 			t.Errorf("%s: %s (%s), expectation passed: %v; want %s", tt.name, res.Reason, res.Why, passed, tt.reason)
 		}
 		if a := res.Actions[0]; a.Start != 6100*ms || a.Done != 6200*ms || a.End != 7100*ms || a.During.N == 0 {

@@ -216,7 +216,8 @@ func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 		st.plan.Expect[0].Text = tt.expect
 		st.setOutcomes(5*s, 7*s, history.Fail, 100*ms, "refused")
 		st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{{
-			TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4, Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
+			TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4,
+			Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
 		}}})
 		if res := mustJudge(t, st.files(t)); res.Verdict != tt.want {
 			t.Errorf("%+v: %s: %s", tt, res.Verdict, res.Why)

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/history"
 )
 
-// ForEachBackgroundOp calls visit for each operation of a run's watchers, lease holders and consumers, and for each latency
-// that the run's checker derives, such as delivery. visit must not retain the operation.
+// ForEachBackgroundOp calls visit for each operation of a run's watchers, lease holders and consumers, and for each
+// latency that the run's checker derives, such as delivery. visit must not retain the operation.
 func ForEachBackgroundOp(ctx context.Context, fsys fs.FS, visit func(*history.Op)) error {
 	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}}
 	err := rec.read()

@@ -21,7 +21,8 @@ func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T)
 		files := st.files(t)
 		files[run.HistoryFile].Data = []byte(file)
 		var got []history.Kind
-		if err := ForEachBackgroundOp(t.Context(), files, func(o *history.Op) { got = append(got, o.Kind) }); err != nil {
+		if err := ForEachBackgroundOp(t.Context(), files,
+			func(o *history.Op) { got = append(got, o.Kind) }); err != nil {
 			t.Fatal(err)
 		}
 		checkSame(t, text, got, []history.Kind{history.Watch, history.Poll, history.Delivery})

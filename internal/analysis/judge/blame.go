@@ -223,7 +223,8 @@ func hostExcuse(f *run.FailureData) finding {
 		why := fmt.Sprintf("%s for %.0f %% of that time (limit %.0f %%)", what, 100*min(share, 1), 100*limit)
 		return finding{kind, why}
 	}
-	cpu := ifAboveLimit(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU, maxOtherCPUShareInRecoveryWait)
+	cpu := ifAboveLimit(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU,
+		maxOtherCPUShareInRecoveryWait)
 	if f.CPUWait != nil {
 		cpu = ifAboveLimit(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxLostShareOfRecoveryWait)
 		if cpu.why != "" && f.ForeignCPU > maxOtherProgramsCPUShare {

@@ -46,8 +46,9 @@ func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
 	files := telemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
 	checkSame(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
 		&run.FailureData{
-			TimeRange: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3, CPUWait: new(0.25),
-			Nodes: []run.FailedNode{{Node: "n1", State: "is down"}},
+			TimeRange: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3,
+			CPUWait: new(0.25),
+			Nodes:   []run.FailedNode{{Node: "n1", State: "is down"}},
 		})
 }
 

@@ -70,7 +70,8 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		{"a restarted node is never ready", restarted, nil, 1, run.NotRecovered, "f1 process.kill"},
 		{"the node was never started again", killed, nil, 4, run.FaultNotHealed, "but fault f1"},
 		{
-			"the fault was not healed", func(st *fakeRun) { st.event(run.FaultHealVerified).Healed = run.HealedNo }, nil, 4,
+			"the fault was not healed", func(st *fakeRun) { st.event(run.FaultHealVerified).Healed = run.HealedNo },
+			nil, 4,
 			run.FaultNotHealed, "",
 		},
 		{"a later fault was never injected", func(st *fakeRun) {
@@ -88,12 +89,14 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		},
 		{"interrupted", event(run.Event{T: 28 * s, Type: run.Interrupted}), nil, 4, run.WasInterrupted, ""},
 		{
-			"other programs starved the nodes of CPU", nil, func(d *data) { d.CPUWait, d.ForeignCPU = new(0.9), 0.9 }, 4,
+			"other programs starved the nodes of CPU", nil, func(d *data) { d.CPUWait, d.ForeignCPU = new(0.9), 0.9 },
+			4,
 			run.HostBusy, "n1 is not ready",
 		},
 		{"the nodes starved each other", nil, func(d *data) { d.CPUWait = new(0.9) }, 4, run.TestbedLate, ""},
 		{
-			"other programs were busy but the nodes did not wait for a CPU", nil, func(d *data) { d.ForeignCPU = 0.95 }, 1,
+			"other programs were busy but the nodes did not wait for a CPU", nil,
+			func(d *data) { d.ForeignCPU = 0.95 }, 1,
 			run.NotRecovered, "",
 		},
 		{"the hypervisor stole the CPUs", nil, func(d *data) { d.StolenCPU = 0.6 }, 4, run.HostBusy, "hypervisor"},
@@ -101,7 +104,8 @@ func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing
 		{"another program stopped a node", nil, func(d *data) { d.NodeStalled = 1 }, 4, run.NodesWereStalled, ""},
 		{"a replica stays behind", nil, func(d *data) { d.Stage = run.StageCatchUp }, 1, run.NotRecovered, ""},
 		{
-			"a replica is slow", nil, func(d *data) { d.Stage, d.StillCatchingUp = run.StageCatchUp, true }, 4, run.TooLittleData,
+			"a replica is slow", nil, func(d *data) { d.Stage, d.StillCatchingUp = run.StageCatchUp, true }, 4,
+			run.TooLittleData,
 			"catching up",
 		},
 		{"two nodes claim to lead", nil, func(d *data) {

@@ -36,7 +36,8 @@ func TestCrashesAreExitsAndFailoversDuringLoad(t *testing.T) {
 		{"an exit after the load", single, []run.Event{{Type: run.LoadEnded}, exit}, nil},
 		{"an exit after a wipe that failed", single, []run.Event{failedWipe, exit}, instant},
 	} {
-		checkSame(t, tt.name, crashesDuringLoad(CheckerInput{Plan: &plan.Plan{Target: tt.target}, Events: tt.events}), tt.want)
+		checkSame(t, tt.name, crashesDuringLoad(CheckerInput{Plan: &plan.Plan{Target: tt.target}, Events: tt.events}),
+			tt.want)
 	}
 }
 

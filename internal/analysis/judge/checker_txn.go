@@ -46,7 +46,10 @@ func (j *judgement) assessTxnViolation(g *run.Guarantees, c run.Check) run.Breac
 		const add = "to declare a level, add one such as target.guarantees: {isolation: serializable}"
 		return j.assessAgainstGuarantee(run.Claim{Promised: run.Undeclared, Text: add}, 0)
 	case txn.Implies(txn.Level(c.Strongest), txn.Level(g.Isolation)):
-		return j.assessAgainstGuarantee(run.Claim{Promised: run.PromisedNo, Text: fmt.Sprintf("%s, which held", g.Txn.Text)}, 0)
+		return j.assessAgainstGuarantee(run.Claim{
+			Promised: run.PromisedNo,
+			Text:     fmt.Sprintf("%s, which held", g.Txn.Text),
+		}, 0)
 	}
 	return j.assessAgainstGuarantee(*g.Txn, c.Violations[0].At)
 }

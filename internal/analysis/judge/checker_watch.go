@@ -89,7 +89,8 @@ func silentlyDisconnectedNode(start run.Event, site string) (node string, ok boo
 		return site, true
 	case "net.loss", "net.corrupt":
 		p := plan.Params(start.Requested)
-		if p.Has("percent") && p.Float("percent") < minDisconnectingLossPercent && !p.Has("burst") && !p.Has("profile") {
+		if p.Has("percent") && p.Float("percent") < minDisconnectingLossPercent && !p.Has("burst") &&
+			!p.Has("profile") {
 			return "", false
 		}
 	case "net.partition", "net.halfopen", "net.mtu":

@@ -26,7 +26,8 @@ func (c *clientCrashes) add(o *history.Op) {
 	if c.count == 1 || o.Return < c.firstAt {
 		c.firstAt = o.Return
 		c.firstKind = o.ClientFailure()
-		c.firstText = fmt.Sprintf("%s; the request was %s %s at %s", o.Error, o.Kind, o.Key, quantity.TimeOffset(o.Call))
+		c.firstText = fmt.Sprintf("%s; the request was %s %s at %s", o.Error, o.Kind, o.Key,
+			quantity.TimeOffset(o.Call))
 	}
 }
 

@@ -62,11 +62,13 @@ func (rec *record) findDisturbances() []disturbance {
 	}
 	out := rec.nodeStalls()
 	for _, s := range rec.testbed.load.Stalls {
-		out = append(out, newStallDisturbance(sourceLoadGenerator, s, "the load generator stalled "+durationAndStartText(s)))
+		out = append(out, newStallDisturbance(sourceLoadGenerator, s,
+			"the load generator stalled "+durationAndStartText(s)))
 	}
 	if w := rec.testbed.linkEmulator; w != nil {
 		for _, s := range w.Stalls {
-			out = append(out, newStallDisturbance(sourceLinkEmulator, s, "the link emulator stalled "+durationAndStartText(s)))
+			out = append(out, newStallDisturbance(sourceLinkEmulator, s,
+				"the link emulator stalled "+durationAndStartText(s)))
 		}
 	}
 	out = slices.Concat(out, rec.cpuDisturbances(), rec.quotaStalls())
@@ -141,7 +143,8 @@ func (rec *record) nodeStalls() (out []disturbance) {
 			continue // an unexpected exit is judged separately
 		}
 		families := map[run.StallKind][]string{
-			run.NodeStopped: stoppingFaultFamilies, run.NodeFrozen: stoppingFaultFamilies, run.NodeThrottled: throttlingFaultFamilies,
+			run.NodeStopped: stoppingFaultFamilies, run.NodeFrozen: stoppingFaultFamilies,
+			run.NodeThrottled:   throttlingFaultFamilies,
 			run.NodeUnreachable: partitioningFaultFamilies, run.SupervisorStalled: cpuHeavyFaultFamilies,
 		}[n.Kind]
 		if rec.isFaultActive(n.node, n.TimeRange, families) {
@@ -448,7 +451,8 @@ func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
 	// generator late.
 	if p.err == nil && e.Verdict == run.Fail {
 		own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
-		if n, ok := j.rec.measureQuotaThrottling(mergeSpans(own), heavyThrottlingShare); ok && isHarderIfSlow(p.Expression) {
+		if n, ok := j.rec.measureQuotaThrottling(mergeSpans(own), heavyThrottlingShare); ok &&
+			isHarderIfSlow(p.Expression) {
 			markHost(n)
 			markInconclusive(e, finding{run.HostBusy, n.why})
 			return true

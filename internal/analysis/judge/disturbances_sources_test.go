@@ -90,7 +90,8 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 	} {
 		var host run.HostData
 		for _, p := range tt.periods {
-			host.Parts = append(host.Parts, run.HostCPUInterval{TimeRange: run.TimeRange{Start: p.start, End: p.end}, ForeignCPU: 0.5})
+			host.Parts = append(host.Parts,
+				run.HostCPUInterval{TimeRange: run.TimeRange{Start: p.start, End: p.end}, ForeignCPU: 0.5})
 		}
 		rec := &record{testbed: testbedEvents{hostPhases: []hostPhaseData{{"fault", host}}}}
 		var got []float64

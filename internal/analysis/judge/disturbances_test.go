@@ -167,7 +167,8 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "other programs used 40 %"},
 		{
-			"other programs used the CPUs outside the expectation's period", "p99(put) during disk.delay < 20x baseline",
+			"other programs used the CPUs outside the expectation's period",
+			"p99(put) during disk.delay < 20x baseline",
 			func(st *fakeRun) {
 				share := 0.4
 				st.addHostData("recovery",
@@ -186,10 +187,13 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 				st.addHostData("fault", run.HostData{DiskStalls: []run.TimeRange{{Start: 6 * s, End: 6300 * ms}}})
 			}, run.Pass, "",
 		},
-		{"brownout stalled and could not monitor the nodes", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
-			st.removeFaultEffect()
-			st.stallNodes(run.SupervisorStalled, 6*s, 6300*ms, "")
-		}, run.Inconclusive, "but brownout itself stalled for 300ms at 6s"},
+		{
+			"brownout stalled and could not monitor the nodes", "p99(put) during disk.delay > 5x baseline",
+			func(st *fakeRun) {
+				st.removeFaultEffect()
+				st.stallNodes(run.SupervisorStalled, 6*s, 6300*ms, "")
+			}, run.Inconclusive, "but brownout itself stalled for 300ms at 6s",
+		},
 		{"the generator of a closed loop stalled", "throughput during disk.delay > 95% of baseline", func(st *fakeRun) {
 			st.plan.Load.Closed = true
 			st.removeFaultEffect()
@@ -203,10 +207,13 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 		},
 		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
 		{"response times include the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"service times exclude the wait for a client", "service p99(put) during disk.delay < 300ms", func(st *fakeRun) {
-			st.limitClients(4, 200*ms,
-				5*s, 8*s)
-		}, run.Inconclusive, "service times were measured at a lower concurrency than requested"},
+		{
+			"service times exclude the wait for a client", "service p99(put) during disk.delay < 300ms",
+			func(st *fakeRun) {
+				st.limitClients(4, 200*ms,
+					5*s, 8*s)
+			}, run.Inconclusive, "service times were measured at a lower concurrency than requested",
+		},
 		{"more clients would not have received replies either", "throughput during disk.delay < 20% of baseline", func(st *fakeRun) { st.limitClients(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -236,8 +243,9 @@ func TestResultReportsPhasesInWhichRequestsWaitedForFreeClient(t *testing.T) {
 	st.enableStallRecording()
 	st.limitClients(4, 200*ms, 5*s, 8*s)
 	got := mustJudge(t, st.files(t)).Load
-	if got.Verdict != loadWaitedForClients || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
-		"requests waited for one of the 4 clients") || strings.Contains(got.Why, "baseline") {
+	if got.Verdict != loadWaitedForClients ||
+		!strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
+			"requests waited for one of the 4 clients") || strings.Contains(got.Why, "baseline") {
 		t.Errorf("load = %s: %s", got.Verdict, got.Why)
 	}
 	if w := got.Waited; len(w) != 2 || w[0].Phase != "fault" || w[0].DuePerS != 50 || w[0].SentPerS > 21 ||
@@ -301,7 +309,8 @@ func TestExpectationIsInconclusiveIfUnsentOperationsCouldChangeVerdict(t *testin
 			if e.Verdict != tt.want || (e.Reason == run.LoadNotSent) != (tt.want == run.Inconclusive) {
 				t.Errorf("%s (%s): %s", e.Verdict, e.Reason, e.Why)
 			}
-			if res.Load.Verdict != loadWaitedForClients || len(res.Load.Waited) != 1 || res.Load.Waited[0].NeverSent == 0 {
+			if res.Load.Verdict != loadWaitedForClients || len(res.Load.Waited) != 1 ||
+				res.Load.Waited[0].NeverSent == 0 {
 				t.Errorf("load = %+v", res.Load)
 			}
 		})

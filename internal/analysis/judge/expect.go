@@ -93,7 +93,8 @@ func (j *judgement) adjustedForTelemetry(p expectation) *judgement {
 	rec := *j.rec
 	rec.correction = nil
 	uncorrected := &judgement{rec: &rec, res: j.res}
-	if passed := expect.Eval(p.Expression, uncorrected.metricSource()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
+	if passed := expect.Eval(p.Expression,
+		uncorrected.metricSource()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
 		return uncorrected
 	}
 	return j

@@ -117,14 +117,16 @@ func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
 	rec.events = []run.Event{
 		{T: 3 * s, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{StartNS: 2 * s})},
 		{
-			T: 4 * s, Type: run.FixMeasured, Fix: "fix1", Nodes: []string{"n2"}, Bit: run.EffectVerified, Text: "n1 leads",
+			T: 4 * s, Type: run.FixMeasured, Fix: "fix1", Nodes: []string{"n2"}, Bit: run.EffectVerified,
+			Text:     "n1 leads",
 			Measured: map[string]any{"term": 3},
 		},
 	}
 	checkSame(t, "fixes", rec.fixResults(nil), []run.Fix{
 		{
-			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"}, TookHold: run.EffectVerified,
-			Why: "n1 leads", Requested: map[string]any{}, Measured: map[string]any{"term": 3},
+			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"},
+			TookHold: run.EffectVerified,
+			Why:      "n1 leads", Requested: map[string]any{}, Measured: map[string]any{"term": 3},
 		},
 		{
 			ID: "fix2", Kind: "load.thin", At: 9 * s, Nodes: []string{}, TookHold: run.EffectUnmeasured,

@@ -91,7 +91,8 @@ func (j *judgement) assessStaleRead(g *run.Guarantees, at int64) run.Breach {
 // stale reads, the write is proven lost only if the final reads miss it after the nodes have caught up.
 func (j *judgement) assessMissingWrite(g *run.Guarantees, v run.Conflict) run.Breach {
 	writes := j.assessAgainstGuarantee(g.Durability, v.At)
-	if writes.Verdict != run.GuaranteeBroken || j.assessAgainstGuarantee(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
+	if writes.Verdict != run.GuaranteeBroken ||
+		j.assessAgainstGuarantee(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
 		return writes
 	}
 	final := slices.ContainsFunc(j.res.Durability.Lost, func(l run.LostWrite) bool { return l.Key == v.Key })
@@ -111,7 +112,10 @@ func (j *judgement) assessUnwrittenValue(g *run.Guarantees, at int64) run.Breach
 	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
 		return j.assessAgainstGuarantee(g.Consistency, at)
 	}
-	return j.assessAgainstGuarantee(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"},
+	return j.assessAgainstGuarantee(run.Claim{
+		Promised: run.PromisedYes,
+		Text:     "a read returns only values that were written",
+	},
 		at)
 }
 

@@ -14,7 +14,9 @@ import (
 
 // CheckHistory checks the consistency of a history file that does not belong to a run directory. The file may have any
 // supported format. If it is malformed, the error is a [*history.LineError].
-func CheckHistory(ctx context.Context, r io.Reader, format historyformat.Options, opt Options) (run.Consistency, error) {
+func CheckHistory(
+	ctx context.Context, r io.Reader, format historyformat.Options, opt Options,
+) (run.Consistency, error) {
 	kv := checker.NewKeyValue()
 	defer kv.Close()
 	file := newHistoryFile(kv, format.Model, opt.Assume)
@@ -87,8 +89,8 @@ func CheckHistory(ctx context.Context, r io.Reader, format historyformat.Options
 	return c, ctx.Err()
 }
 
-// ConsistencyVerdict returns the verdict for a result of [CheckHistory]. A history without a violation is inconclusive if it
-// has too few operations to show anything.
+// ConsistencyVerdict returns the verdict for a result of [CheckHistory]. A history without a violation is inconclusive
+// if it has too few operations to show anything.
 func ConsistencyVerdict(c run.Consistency) run.Verdict {
 	others := worstCheck(c.Checks).Verdict
 	switch {

@@ -45,7 +45,8 @@ func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *tes
 		{"a read of another key", "kv", put(1, 1) + line(2, "get", "k2", `"result":null`), Assumptions{}, run.Inconclusive},
 		{"a revision decreases", "kv", put(1, 2) + put(2, 1), Assumptions{}, run.Violation},
 	} {
-		c, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{}, Options{Assume: tt.assume})
+		c, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{},
+			Options{Assume: tt.assume})
 		if err != nil || c.Model != tt.model || ConsistencyVerdict(c) != tt.want {
 			t.Errorf("%s: %+v, error %v; want %s in model %s", tt.name, c, err, tt.want, tt.model)
 		}

@@ -50,7 +50,8 @@ func (f *txnHistoryFile) finish(h *historyformat.History) error {
 	case f.checker != nil:
 		h.Model = historyformat.ListAppend
 		h.DedicatedCheck = historyformat.NewTransactionCheck(f.checker)
-	case f.format.Isolation != "" && h.Model != historyformat.ListAppend && (f.numOps > 0 || len(h.Ops) > 0 || h.DedicatedCheck != nil):
+	case f.format.Isolation != "" && h.Model != historyformat.ListAppend &&
+		(f.numOps > 0 || len(h.Ops) > 0 || h.DedicatedCheck != nil):
 		return errors.New("--isolation applies only to list-append transactions, and this history has none: " +
 			"remove the flag")
 	}

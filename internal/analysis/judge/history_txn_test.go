@@ -32,7 +32,8 @@ func TestTransactionHistoryIsCheckedAtRequestedIsolationLevel(t *testing.T) {
 		{"a lost update under snapshot isolation", lostUpdate, txn.SnapshotIsolation, true},
 		{"a lost update under read committed", lostUpdate, txn.ReadCommitted, false},
 	} {
-		c, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{Isolation: tt.isolation}, Options{})
+		c, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{Isolation: tt.isolation},
+			Options{})
 		if err != nil || c.Model != string(historyformat.ListAppend) || c.Ops != 2 {
 			t.Fatalf("%s: %+v, error %v; want 2 list-append transactions", tt.name, c, err)
 		}
@@ -61,7 +62,8 @@ func TestTransactionsCannotBeMixedWithOtherOperations(t *testing.T) {
 		{"a put in model list-append", put(1), historyformat.ListAppend, mixed(1, "put")},
 		{"a query in model kv", query(1), historyformat.KV, mixed(1, "query")},
 	} {
-		_, err := CheckHistory(t.Context(), strings.NewReader(tt.file), historyformat.Options{Model: tt.model}, Options{})
+		_, err := CheckHistory(t.Context(), strings.NewReader(tt.file),
+			historyformat.Options{Model: tt.model}, Options{})
 		checkSame(t, tt.name, fmt.Sprint(err), tt.want)
 	}
 }

@@ -25,7 +25,8 @@ type requestTally struct {
 // keptFailing reports whether the request failed up to the end of the load, for longer than a restart explains, and
 // more often in a row than before the first fault.
 func (t *requestTally) keptFailing() bool {
-	return t.failureStreak >= minHangAttempts && t.failureStreak > t.maxStreakBeforeFault && t.streakEnd-t.streakStart >= int64(loadResumeTimeout)/2
+	return t.failureStreak >= minHangAttempts && t.failureStreak > t.maxStreakBeforeFault &&
+		t.streakEnd-t.streakStart >= int64(loadResumeTimeout)/2
 }
 
 // httpProgress judges the progress of an HTTP load. The verdict is stalled if any request never succeeded, or kept

@@ -14,7 +14,8 @@ const maxListedIgnoredKeys = 4
 // withIgnoredComposeKeys extends the finding for a failed start with a possible cause: the keys in the Docker Compose
 // file that brownout ignored. The keys of the failed services are listed first.
 func (rec *record) withIgnoredComposeKeys(found finding) finding {
-	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.reason) &&
+	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing},
+		found.reason) &&
 		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.StageStart) {
 		return found
 	}

@@ -41,7 +41,8 @@ func (rec *record) index() *recordIndex {
 		baselineBands: map[span]stats.BaselineBand{},
 		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
 		queuedSpans: sync.OnceValue(rec.findQueuedSpans), disturbances: sync.OnceValue(rec.findDisturbances),
-		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals), summaryIntervals: sync.OnceValue(rec.findSummaryIntervals),
+		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals),
+		summaryIntervals: sync.OnceValue(rec.findSummaryIntervals),
 	}
 	x.deadline = NewDeadline(rec.measuredOps, &rec.plan)
 	slices.SortStableFunc(x.sortedEvents, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })

@@ -155,8 +155,8 @@ func (rec *record) read() (err error) {
 	return nil
 }
 
-// CheckHistoryComplete returns an error if the history of the run in fsys is incomplete, that is, if the load generator counted more
-// operations than ops, the length of the history.
+// CheckHistoryComplete returns an error if the history of the run in fsys is incomplete, that is, if the load generator
+// counted more operations than ops, the length of the history.
 func CheckHistoryComplete(fsys fs.FS, ops int) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {

@@ -276,7 +276,8 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		{"a violation stands even if the testbed was starved", func(st *fakeRun) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
 		{"a missed expectation with a late load generator", func(st *fakeRun) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
 		{
-			"dropped operations mean a starved testbed", func(st *fakeRun) { st.event(run.LoadEnded).Data["dropped"] = 20 },
+			"dropped operations mean a starved testbed",
+			func(st *fakeRun) { st.event(run.LoadEnded).Data["dropped"] = 20 },
 			run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent",
 		},
 		{"a missed expectation on a noisy host", func(st *fakeRun) {
@@ -327,7 +328,8 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		{"met expectations on a host whose disk stalls", func(st *fakeRun) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{"met expectations on a host that is busy", func(st *fakeRun) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
 		{
-			"the link emulator delivered packets late", func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 },
+			"the link emulator delivered packets late",
+			func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 },
 			run.Inconclusive,
 			"testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)",
 		},
@@ -346,7 +348,8 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			missed(st)
 		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
 		{
-			"a crash on a node whose fault another program reverted", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n2") },
+			"a crash on a node whose fault another program reverted",
+			func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n2") },
 			run.Inconclusive, "n2 exited unexpectedly at 7s",
 		},
 		{"a crash on another node", func(st *fakeRun) { crashNodeAfterExternalRevert(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
@@ -721,7 +724,8 @@ func TestHistoryFileIsJudgedAsPassViolationOrInconclusive(t *testing.T) {
 			}
 		})
 	}
-	if _, err := CheckHistory(t.Context(), strings.NewReader(put+put), historyformat.Options{}, Options{}); err == nil ||
+	if _, err := CheckHistory(t.Context(), strings.NewReader(put+put), historyformat.Options{},
+		Options{}); err == nil ||
 		!strings.HasPrefix(err.Error(), "line 2: operation 1: ") {
 		t.Errorf("History of a number used twice = %v", err)
 	}

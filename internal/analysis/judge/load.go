@@ -119,7 +119,8 @@ func (rec *record) diskStallExcuse(p expectation) finding {
 	}
 	for _, h := range rec.testbed.hostPhases {
 		if f := valueOrZero(h.DiskStalled); f > maxDiskStalledShare &&
-			rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) && isHarderIfPhaseIsSlow(p.Expression, h.phase) {
+			rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) &&
+			isHarderIfPhaseIsSlow(p.Expression, h.phase) {
 			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
 				"%.0f %%): a probe fsync took %s",
 				f*100, phaseText(h.phase), maxDiskStalledShare*100, quantity.Time(valueOrZero(h.FsyncMax)))}

@@ -144,7 +144,8 @@ func (t *loadEntryTally) add(o *history.Op, stalls []run.TimeRange) {
 		return
 	}
 	offered := o.Due
-	i, _ := slices.BinarySearchFunc(stalls, o.Due, func(s run.TimeRange, at int64) int { return cmp.Compare(s.End, at) })
+	i, _ := slices.BinarySearchFunc(stalls, o.Due,
+		func(s run.TimeRange, at int64) int { return cmp.Compare(s.End, at) })
 	if i < len(stalls) && stalls[i].Start <= o.Due {
 		offered = min(stalls[i].End, o.Call)
 	}

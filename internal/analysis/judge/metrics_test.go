@@ -32,7 +32,8 @@ func TestMeanLatencyCoversOnlySelectedOperationsInPeriod(t *testing.T) {
 	} {
 		q := metric.Query{Metric: metric.Metric{Name: metric.Mean, Op: tt.kind, Service: tt.service}}
 		src := metric.Source{Latencies: rec.withUnsentMode(tt.never).latencies}
-		if m := q.MeasureOver(src, metric.SamplePolicy{}, []metric.Span{{End: 100}}, ""); m.Value != float64(tt.ns) || m.N != tt.n {
+		if m := q.MeasureOver(src, metric.SamplePolicy{}, []metric.Span{{End: 100}}, ""); m.Value != float64(tt.ns) ||
+			m.N != tt.n {
 			t.Errorf("%+v: mean %v of %d operations", tt, m.Value, m.N)
 		}
 	}

@@ -156,7 +156,8 @@ func (rec *record) busyHostExcuse() finding {
 		var n noiseMeasurement
 		if f := valueOrZero(h.ForeignCPU); f > busyOtherProgramsCPUShare && isJudgedPhase(h.phase) {
 			n = newNoiseMeasurement(otherProgramsCPUMetric, h.phase, span{}, f, busyOtherProgramsCPUShare)
-		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPUShare && rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
+		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPUShare &&
+			rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
 			n = newNoiseMeasurement(stolenCPUMetric, h.phase, span{}, f, busyStolenCPUShare)
 		} else {
 			continue

@@ -89,7 +89,9 @@ func (rec *record) findWriteAtLoadEnd(shard int, match func(*history.Op) bool) *
 
 // shardProgress judges the progress of one shard by its periods without acknowledged writes, both in the whole run and
 // in the fault-free periods. noWrite is the phrase that begins the messages, such as "no write to shard 1".
-func (rec *record) shardProgress(wholeRun writeGapTracker, faultFreeGaps []writeGapTracker, noWrite string) run.Progress {
+func (rec *record) shardProgress(
+	wholeRun writeGapTracker, faultFreeGaps []writeGapTracker, noWrite string,
+) run.Progress {
 	var longest, excused, drained run.Progress
 	for _, s := range faultFreeGaps {
 		p := s.longest

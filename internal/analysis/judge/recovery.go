@@ -59,7 +59,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if res.Recovery.Class == run.Unavailable {
 		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
 	}
-	if f := rec.testbed.storeFailure; f != nil && run.CompetingLeaders(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
+	if f := rec.testbed.storeFailure; f != nil && run.CompetingLeaders(f.Nodes) != nil &&
+		res.Recovery.Class == run.Recovered {
 		res.Recovery.Why += ", but " + run.DescribeCompetingLeaders(run.CompetingLeaders(f.Nodes))
 	}
 	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }

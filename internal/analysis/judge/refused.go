@@ -50,7 +50,8 @@ func (rec *record) refusedWritesWarning() string {
 			recent = recent | 1
 		}
 	}
-	recovered := writes >= minWritesForFailureRate && 2*bits.OnesCount(recent%(1<<minWritesForFailureRate)) <= minWritesForFailureRate
+	recovered := writes >= minWritesForFailureRate &&
+		2*bits.OnesCount(recent%(1<<minWritesForFailureRate)) <= minWritesForFailureRate
 	when := "of the run"
 	skip := 0
 	switch {

@@ -58,7 +58,8 @@ func (u cpuUsage) lostShare() float64 {
 // isStarved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused
 // is handled by the rules for a busy host instead.
 func (u cpuUsage) isStarved() bool {
-	return u.Idle < minIdleCPUShare && u.testbedAndStealShare() > maxTestbedCPUShare && u.testbedAndStealShare() >= u.otherPrograms
+	return u.Idle < minIdleCPUShare && u.testbedAndStealShare() > maxTestbedCPUShare &&
+		u.testbedAndStealShare() >= u.otherPrograms
 }
 
 // cpuUsages returns the CPU usage in each of the short intervals into which a phase is divided, or nil if the run did
@@ -225,7 +226,8 @@ func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMea
 			continue
 		}
 		// Widen the period, because a probe also measures before the fault and waits for its effect to end.
-		if n, ok := rec.findStarvationIn(span{f.Start - maxCPUBurstNanos, f.End + maxCPUBurstNanos}, "the operations around "+f.ID); ok {
+		if n, ok := rec.findStarvationIn(span{f.Start - maxCPUBurstNanos, f.End + maxCPUBurstNanos},
+			"the operations around "+f.ID); ok {
 			return n, true
 		}
 	}

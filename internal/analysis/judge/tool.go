@@ -237,7 +237,8 @@ func (j *judgement) assessTool() {
 	case first == rec.loadEnd() && rec.findOp(allTime, isAcknowledgedWrite) == nil:
 		j.toolProblem = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
 	case n > 0:
-		warn("the load tool exited with code %d at %s, before any fault%s", early[0].ExitCode, quantity.TimeOffset(early[0].at),
+		warn("the load tool exited with code %d at %s, before any fault%s", early[0].ExitCode,
+			quantity.TimeOffset(early[0].at),
 			outputTail(run.Lines(early[0].Output)))
 	}
 	if float64(t.Dropped) > maxCaptureDropShare*float64(t.Packets+t.Dropped) {
@@ -279,7 +280,8 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 		}
 		if overlapWith(mergeSpans(own), e.at, max(resumedAt, e.at+1)) > 0 {
 			return fmt.Sprintf("the load tool exited with code %d at %s and completed nothing until %s, "+
-				"which its output does not count as errors", e.ExitCode, quantity.TimeOffset(e.at), quantity.TimeOffset(resumedAt))
+				"which its output does not count as errors", e.ExitCode, quantity.TimeOffset(e.at),
+				quantity.TimeOffset(resumedAt))
 		}
 	}
 	return ""

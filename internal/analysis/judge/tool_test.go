@@ -78,12 +78,14 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 		{"restarts during a fault", newLoadToolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.AllChecksPassed, ""},
 		{
 			"an outage that the summaries omit",
-			newLoadToolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles,
+			newLoadToolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s),
+			run.NoPercentiles,
 			"exited with code 2",
 		},
 		{
 			"an outage in another period",
-			newLoadToolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.AllChecksPassed, "",
+			newLoadToolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s),
+			run.AllChecksPassed, "",
 		},
 		{"the tool never works", never, run.ToolBroken, "bad option"},
 		{"the tool fails without a fault", newLoadToolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},

@@ -165,7 +165,8 @@ func (j *judgement) findRunProblem() finding {
 	if e, ok := j.rec.lastEvent(run.FaultRemoved); ok {
 		return finding{
 			run.ChangedByHand,
-			fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.TimeOffset(e.T)),
+			fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind,
+				quantity.TimeOffset(e.T)),
 		}
 	}
 	if e, ok := j.rec.lastEvent(run.PhaseHeld); ok {
@@ -221,7 +222,8 @@ func (j *judgement) findNodeCrash() finding {
 	}
 	d, err := run.Unpack[run.ExitData](*e)
 	tampered := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool {
-		return run.CauseOf(f.Measured) == run.CauseRemovedExternally && slices.Contains(f.Nodes, e.Node) && f.Start <= e.T
+		return run.CauseOf(f.Measured) == run.CauseRemovedExternally && slices.Contains(f.Nodes, e.Node) &&
+			f.Start <= e.T
 	})
 	if err != nil || !d.Crashed() || tampered {
 		return finding{}

@@ -127,7 +127,8 @@ func (q Query) CheckRatio(phase string, s Scope) []Problem {
 	case phase == "fault" && q.Period == Phase(phase):
 		v.addProblem("", "this compares the fault phase with itself", "")
 	case phase == "fault" && len(s.Entries) == 0:
-		v.addProblem("", "this compares with the fault phase, but the timeline has no fault", "", entryScenarioFields...)
+		v.addProblem("", "this compares with the fault phase, but the timeline has no fault", "",
+			entryScenarioFields...)
 	}
 	return v.problems
 }
@@ -162,7 +163,8 @@ func (v *queryValidator) checkPeriod(q Query) {
 	name := q.EntryName()
 	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
 	if name != "" && !slices.ContainsFunc(v.Entries, named) {
-		v.addProblem(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryScenarioFields...)
+		v.addProblem(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name),
+			entryScenarioFields...)
 	}
 	switch phase := q.Period.Name; {
 	case q.Name == TimeToRecover:

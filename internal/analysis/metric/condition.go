@@ -43,7 +43,8 @@ func (p *Parser) ParseCondition() (c Condition, err error) {
 		return c, err
 	}
 	if c.Cmp == "=" && c.Limit.Form != Count && c.Limit.Form != Percent {
-		return c, p.InvalidWordsError(w, w, fmt.Sprintf("%s is never exactly %s; compare with < or >", c.Name, p.textFrom(from)))
+		return c, p.InvalidWordsError(w, w, fmt.Sprintf("%s is never exactly %s; compare with < or >", c.Name,
+			p.textFrom(from)))
 	}
 	return c, nil
 }
@@ -96,7 +97,8 @@ func (c Condition) Threshold() float64 {
 	return c.Limit.Value
 }
 
-// ComparisonHolds reports whether comparing observed with limit gives true. comparison is the operator: <, <=, >, >= or =.
+// ComparisonHolds reports whether comparing observed with limit gives true. comparison is the operator: <, <=, >, >= or
+// =.
 func ComparisonHolds(observed float64, comparison string, limit float64) bool {
 	switch comparison {
 	case "<":

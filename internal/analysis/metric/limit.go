@@ -228,7 +228,8 @@ func (p *Parser) parseSeriesLimit(s Series) (Limit, error) {
 			return l, nil
 		}
 	}
-	return Limit{}, p.InvalidWordsError(from, last, fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, s, example))
+	return Limit{}, p.InvalidWordsError(from, last, fmt.Sprintf("%q is not a valid limit for %s; expected %s", text,
+		s, example))
 }
 
 func parseNumber(text string) (float64, error) {

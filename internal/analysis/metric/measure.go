@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A SamplePolicy sets the minimum number of operations that a command requires for one measurement. With the zero value, a
-// single operation is enough.
+// A SamplePolicy sets the minimum number of operations that a command requires for one measurement. With the zero
+// value, a single operation is enough.
 type SamplePolicy struct {
 	MinLatencies int64   // minimum number of operations for a latency statistic
 	MinTailOps   float64 // minimum number of operations beyond a percentile, on whichever side has fewer
@@ -35,8 +35,8 @@ type Measurement struct {
 	TooFew  bool    `json:"too_few,omitempty"` // there is no value because N is too small
 	Queued  float64 `json:"queued,omitempty"`  // how much of an error count is due to a lack of free clients
 
-	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If [Measurement.IsLowerBound]
-	// is set, there is no upper bound.
+	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If
+	// [Measurement.IsLowerBound] is set, there is no upper bound.
 	Low          float64 `json:"low,omitempty"`
 	High         float64 `json:"high,omitempty"`
 	IsLowerBound bool    `json:"at_least,omitempty"`
@@ -92,14 +92,15 @@ func (q Query) Measure(src Source, policy SamplePolicy) Measurement {
 				"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
 		}
 	case TotalLength(spans) < src.SummaryInterval*19/10:
-		return newMeasurementWithoutValue(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
+		return newMeasurementWithoutValue(run.NoPercentiles,
+			"the load tool prints a summary every %s, too seldom for the %s %s",
 			quantity.Time(src.SummaryInterval), quantity.Time(TotalLength(spans)), periodText)
 	}
 	return q.MeasureOver(src, policy, spans, periodText)
 }
 
-// MeasureOver computes the statistic over spans instead of the query's period. periodText describes the spans in messages. It
-// does not apply to a query that counts from a heal; see [Query.CountsFromHeal].
+// MeasureOver computes the statistic over spans instead of the query's period. periodText describes the spans in
+// messages. It does not apply to a query that counts from a heal; see [Query.CountsFromHeal].
 func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
 	switch {
 	case TotalLength(spans) == 0:
@@ -118,7 +119,8 @@ func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []Span, period
 }
 
 func (m Metric) tooFewOpsMeasurement(n, need int64, periodText string) Measurement {
-	out := newMeasurementWithoutValue(run.TooLittleData, "only %s %s; %s needs %d", m.FormatOpCount(n), periodText, m.Name, need)
+	out := newMeasurementWithoutValue(run.TooLittleData, "only %s %s; %s needs %d", m.FormatOpCount(n), periodText,
+		m.Name, need)
 	out.N = n
 	out.TooFew = true
 	return out
@@ -141,7 +143,10 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []Span,
 	}
 	n := src.Completed(m.Ops(), spans)
 	rate := float64(n) / (float64(length) / 1e9)
-	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.ThreeDigits(rate), periodText, n)}
+	return Measurement{
+		Value: rate, N: n,
+		Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.ThreeDigits(rate), periodText, n),
+	}
 }
 
 // countOutcomes counts errors, unknown outcomes, fails, aborts or redeliveries.
@@ -151,7 +156,8 @@ func (m Metric) countOutcomes(src Source, policy SamplePolicy, spans []Span, per
 		return m.tooFewOpsMeasurement(c.All(), policy.MinOutcomes, periodText)
 	}
 	if c.All() == 0 {
-		return newMeasurementWithoutValue(run.TooLittleData, "no %soperation%s was due %s", opPrefix(m.Op), m.shardSuffix(), periodText)
+		return newMeasurementWithoutValue(run.TooLittleData, "no %soperation%s was due %s", opPrefix(m.Op),
+			m.shardSuffix(), periodText)
 	}
 	out := Measurement{N: c.All()}
 	var noun string
@@ -173,7 +179,8 @@ func (m Metric) countOutcomes(src Source, policy SamplePolicy, spans []Span, per
 		out.Queued = float64(c.Queued)
 		noun = "error"
 	}
-	out.Text = fmt.Sprintf("%s of %d operations%s %s", formatCount(out.Value, noun), c.All(), m.shardSuffix(), periodText)
+	out.Text = fmt.Sprintf("%s of %d operations%s %s", formatCount(out.Value, noun), c.All(),
+		m.shardSuffix(), periodText)
 	if m.Name == Errors && c.Late > 0 {
 		out.Text += fmt.Sprintf(" (%d answered after the timeout)", c.Late)
 	}
@@ -193,8 +200,9 @@ func (q Query) measureRecovery(src Source) Measurement {
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
 		left := max(0, whole.End-src.faultEnd(faults[i]))
 		if left < src.RecoveryConfirmTime {
-			out = newMeasurementWithoutValue(run.TooLittleData, "the run ended %s after the heal, and confirming a recovery takes %s: "+
-				"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryConfirmTime))
+			out = newMeasurementWithoutValue(run.TooLittleData,
+				"the run ended %s after the heal, and confirming a recovery takes %s: "+
+					"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryConfirmTime))
 		}
 		out.Value = float64(max(left-src.RecoveryConfirmTime, 0))
 		out.Low = out.Value
@@ -221,7 +229,8 @@ func (q Query) measureCatchUp(src Source) Measurement {
 	out := r.toMeasurement(1)
 	out.Text = fmt.Sprintf("%s on %s", FormatValue(r.Value, "ns"), r.Of)
 	if out.IsLowerBound {
-		out.Text = fmt.Sprintf("unknown: %s was still behind the leader %s after the heal", r.Of, FormatValue(r.Value, "ns"))
+		out.Text = fmt.Sprintf("unknown: %s was still behind the leader %s after the heal", r.Of,
+			FormatValue(r.Value, "ns"))
 	}
 	return out
 }

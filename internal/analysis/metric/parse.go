@@ -139,7 +139,8 @@ func (p *Parser) parseOfClauses(m *Metric, shardOnly bool) error {
 		case shardOnly:
 			return p.UnexpectedWordError(w, "a shard, as in of shard 1", "shard")
 		default:
-			return p.UnexpectedWordError(w, "service, response or a shard, as in of shard 1", "service", "response", "shard")
+			return p.UnexpectedWordError(w, "service, response or a shard, as in of shard 1", "service",
+				"response", "shard")
 		}
 	}
 	return nil
@@ -191,8 +192,8 @@ func faultAndActionKinds() []string {
 	return names
 }
 
-// ParsePeriod parses an optional period. follow lists the words that may come after it; the error for any other word names
-// them.
+// ParsePeriod parses an optional period. follow lists the words that may come after it; the error for any other word
+// names them.
 //
 //	period = "during" ( fault | phase ) | "in" phase.
 func (p *Parser) ParsePeriod(follow ...string) (Period, error) {

@@ -2,9 +2,9 @@
 //
 // A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation or sweep limit ([Condition]), a
 // regression gate ([Gate]) and a sweep's "until" field ([Precision]) each consist of a query and a suffix. Before a
-// run, [Query.Check] reports what the scenario cannot measure, and [Query.UnsuitableReason] reports what a command cannot use.
-// After the run, [Query.Measure] computes the value from a [Source], which package judge builds. This package uses no
-// files and no clock.
+// run, [Query.Check] reports what the scenario cannot measure, and [Query.UnsuitableReason] reports what a command
+// cannot use. After the run, [Query.Measure] computes the value from a [Source], which package judge builds. This
+// package uses no files and no clock.
 package metric
 
 import (
@@ -46,8 +46,8 @@ func (q Query) MetricText() string {
 // IsSeries reports whether the query is about telemetry.
 func (q Query) IsSeries() bool { return q.Series.Stat != "" }
 
-// CountsFromHeal reports whether the query is a duration that starts when a fault is healed. Such a query has no period and
-// no baseline value.
+// CountsFromHeal reports whether the query is a duration that starts when a fault is healed. Such a query has no period
+// and no baseline value.
 func (q Query) CountsFromHeal() bool {
 	return q.Name == TimeToRecover || q.Series.Stat == TimeToCatchUp
 }

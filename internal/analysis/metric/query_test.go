@@ -91,7 +91,8 @@ func TestQueryIsRejectedIfPlanOrCommandCannotMeasureIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := q.CheckUsable(tt.use, p); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
+		if err := q.CheckUsable(tt.use, p); (err == nil) != (tt.want == "") ||
+			!strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.text, err, tt.want)
 		}
 	}

@@ -127,8 +127,8 @@ func (p *Parser) Accept(words ...string) bool {
 	return false
 }
 
-// UnexpectedWordError returns the error for the unexpected word w. expected describes what would be valid there, and known lists the
-// candidates for a spelling suggestion.
+// UnexpectedWordError returns the error for the unexpected word w. expected describes what would be valid there, and
+// known lists the candidates for a spelling suggestion.
 func (p *Parser) UnexpectedWordError(w Word, expected string, known ...string) error {
 	e := &Error{Text: p.text, Start: w.start, Width: max(1, w.end-w.start)}
 	if w.Text == "" {

@@ -199,7 +199,8 @@ func (p *Parser) parseSeriesName(s *Series) error {
 	change := s.Stat == SeriesRate || s.Stat == Increase
 	switch builtin := findBuiltinSeries(w.Text); {
 	case w.Text == Fsync && (change || s.Stat == Last):
-		return p.InvalidWordsError(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
+		return p.InvalidWordsError(w, w,
+			"fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
 	case w.Text == Fsync:
 		s.Source = run.DeviceSource
 		s.Name = Fsync
@@ -207,8 +208,9 @@ func (p *Parser) parseSeriesName(s *Series) error {
 	case w.Text == SeriesRate:
 		return p.InvalidWordsError(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
 	case builtin == nil && p.lookupOpName(w.Text) != "":
-		return p.InvalidWordsError(w, w, fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
-			"percentile such as p50(%[2]s)", s.Stat, w.Text))
+		return p.InvalidWordsError(w, w,
+			fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
+				"percentile such as p50(%[2]s)", s.Stat, w.Text))
 	case len(builtin) > 1:
 		var names []string
 		for _, m := range builtin {
@@ -225,7 +227,8 @@ func (p *Parser) parseSeriesName(s *Series) error {
 		s.Unit = builtin[0].Unit
 		s.Counter = builtin[0].Kind == run.Counter
 		if s.Counter && needsGauge {
-			return p.InvalidWordsError(w, w, fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.Text))
+			return p.InvalidWordsError(w, w,
+				fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.Text))
 		}
 	default:
 		return p.parsePrometheusName(s, w)
@@ -241,7 +244,8 @@ func (p *Parser) parsePrometheusName(s *Series, w Word) error {
 	name, qualified := strings.CutPrefix(s.Text, run.PrometheusSource+".")
 	metric, _, ok := run.ParseSeries(name)
 	if !prometheusNamePattern().MatchString(metric) || (!qualified && !strings.ContainsAny(name, "_:{")) {
-		return p.UnexpectedWordError(w, "a telemetry series, such as fsync, lag or memory_bytes", append(SeriesNames(), "memory")...)
+		return p.UnexpectedWordError(w, "a telemetry series, such as fsync, lag or memory_bytes",
+			append(SeriesNames(), "memory")...)
 	}
 	if !ok {
 		return p.InvalidWordsError(w, w, `invalid labels; write them as {code="200",method!="GET"}`)
@@ -280,7 +284,10 @@ func (s Series) scaleAndUnit() (scale float64, unit string) {
 	case form == Percent:
 		return 100, "%"
 	default:
-		units := map[LimitForm]string{Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s", Number: "count"}
+		units := map[LimitForm]string{
+			Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s",
+			Number: "count",
+		}
 		return 1, units[form]
 	}
 }

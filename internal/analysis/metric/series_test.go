@@ -55,7 +55,8 @@ func TestNodesAndFaultOfASeriesAreParsedAndPrinted(t *testing.T) {
 		{"time_to_catch_up(net.loss)", "", "net.loss", "time_to_catch_up(net.loss)"},
 		{"time_to_catch_up(n3) after fault f2", "n3", "f2", "time_to_catch_up(n3) after f2"},
 	} {
-		if q := mustParse(t, tt.text); q.Series.Nodes != tt.nodes || q.EntryName() != tt.entry || q.String() != tt.printed {
+		if q := mustParse(t, tt.text); q.Series.Nodes != tt.nodes || q.EntryName() != tt.entry ||
+			q.String() != tt.printed {
 			t.Errorf("%s: %#v, printed as %s", tt.text, q, q)
 		}
 	}

@@ -34,7 +34,8 @@ type Source struct {
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []Span) int64
 
-	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time counts.
+	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time
+	// counts.
 	MeasurableTime func(spans []Span) int64
 
 	// LeaderChanges returns how often the leader of a shard changed within spans. If shard is "", it counts all shards.
@@ -48,11 +49,12 @@ type Source struct {
 
 	// Load describes the load. If its PerRequest field is false, only the mean latency and the counts are known.
 	Load plan.Source
-	// SummaryInterval is the time between a load tool's summaries if means and counts come from those summaries, or else 0.
+	// SummaryInterval is the time between a load tool's summaries if means and counts come from those summaries, or
+	// else 0.
 	SummaryInterval int64
 
-	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery within
-	// this time of the run's end is not detected.
+	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery
+	// within this time of the run's end is not detected.
 	RecoveryConfirmTime int64
 
 	Phases      []run.Phase // only name, start and end are used
@@ -79,7 +81,8 @@ func (c Counts) Errors() int64 { return c.Fail + c.Unknown + c.Late }
 // All returns the total number of operations.
 func (c Counts) All() int64 { return c.OK + c.Aborts + c.Fail + c.Unknown }
 
-// A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see [LoadEntriesAsFaults].
+// A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see
+// [LoadEntriesAsFaults].
 type Fault struct {
 	run.Fault
 	Name  string // the name that the scenario gives the entry; may be empty

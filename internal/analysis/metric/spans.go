@@ -21,8 +21,8 @@ func (q Query) Faults(src Source) (out []Fault) {
 	return out
 }
 
-// UnverifiedReason returns a reason if the query cannot be judged regardless of its value: a fault or fix that it depends on
-// was not injected, not verified or not healed. Otherwise why is "".
+// UnverifiedReason returns a reason if the query cannot be judged regardless of its value: a fault or fix that it
+// depends on was not injected, not verified or not healed. Otherwise why is "".
 func (q Query) UnverifiedReason(src Source) (r run.Reason, why string) {
 	faults := q.Faults(src)
 	if name := q.EntryName(); name != "" && len(faults) == 0 {

@@ -6,8 +6,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Purpose is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query, so
-// they have no such value.
+// A Purpose is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query,
+// so they have no such value.
 type Purpose int
 
 // Values of [Purpose].
@@ -18,8 +18,8 @@ const (
 	ForSharedCluster
 )
 
-// UnsuitableReason returns the reason why the query is not suitable for a use with the given load, including the remedy. It
-// returns "" if the query is suitable. Commands apply no further restrictions of their own.
+// UnsuitableReason returns the reason why the query is not suitable for a use with the given load, including the
+// remedy. It returns "" if the query is suitable. Commands apply no further restrictions of their own.
 func (q Query) UnsuitableReason(use Purpose, load plan.Load) string {
 	otherPhase := q.Period.Place == InPhase && q.Period.Name != "baseline"
 	switch {

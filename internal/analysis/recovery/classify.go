@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A RunInfo holds the facts about a run that [TrafficCounter.Classify] needs in addition to the operations. Times are in ns since
-// the run's time zero.
+// A RunInfo holds the facts about a run that [TrafficCounter.Classify] needs in addition to the operations. Times are
+// in ns since the run's time zero.
 type RunInfo struct {
 	Baseline [2]int64 // start and end of the baseline phase
 	Start    int64    // when the last fault or load spike (the trigger) ended
@@ -69,8 +69,9 @@ func (m *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	c := classifier{RunInfo: r, counter: m, baselineRates: baseline.rates(), observed: m.window(r.Start, r.End)}
 	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
 	c.result = run.Recovery{
-		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.goodput, Amplification: now.attemptsPerRequest(),
-		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.ClosedLoop &&
+		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.goodput,
+		Amplification: now.attemptsPerRequest(),
+		Backlog:       int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.ClosedLoop &&
 			now.queued > now.due/2,
 	}
 	switch since, recovered := c.findRecovery(); {
@@ -80,7 +81,8 @@ func (m *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	case c.wasBaselineOverloaded(baseline):
 		c.setClass(run.Overloaded,
 			"the baseline already did not keep up with the load: goodput %s of %s offered, backlog %.0f",
-			formatPerSecond(c.baselineRates.goodput), formatPerSecond(c.baselineRates.due), baseline.last(1).rates().backlog)
+			formatPerSecond(c.baselineRates.goodput), formatPerSecond(c.baselineRates.due),
+			baseline.last(1).rates().backlog)
 	case len(c.observed.bins) < binsPerSecond:
 		c.setClass(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery")
 	case recovered:
@@ -295,7 +297,8 @@ func (c *classifier) extrapolateRecovery(down binWindow) (left time.Duration, tr
 	if all.ok >= all.due {
 		minFall = 0 // Any fall counts if the store serves more requests than arrive.
 	}
-	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.baselineRates.backlog, minFall, minShareOfDeclinePerHalf); ok &&
+	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.baselineRates.backlog, minFall,
+		minShareOfDeclinePerHalf); ok &&
 		!c.ClosedLoop {
 		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, formatPerSecond(perS))
 	}
@@ -305,7 +308,8 @@ func (c *classifier) extrapolateRecovery(down binWindow) (left time.Duration, tr
 		}
 		return 1 - r.goodput/max(r.due, 1e-9)*c.baselineRates.due/c.baselineRates.goodput
 	}
-	if perS, ok := fallRate(missing(ra), missing(rb), missing(rc), 1-minHealthyGoodputShare, 0.1, minShareOfDeclinePerHalf); ok {
+	if perS, ok := fallRate(missing(ra), missing(rb), missing(rc), 1-minHealthyGoodputShare, 0.1,
+		minShareOfDeclinePerHalf); ok {
 		return left, fmt.Sprintf("goodput rises by %s %% of the load each second", quantity.ThreeDigits(100*perS))
 	}
 	if c.Queue == nil {

@@ -295,7 +295,8 @@ func lostCapacity(goodput, amplification float64) run.Recovery {
 }
 
 func lostCapacityWhy(now, before float64) string {
-	return " and does not improve; lost capacity sustains the overload: the store completes " + quantity.ThreeDigits(now) +
+	return " and does not improve; lost capacity sustains the overload: the store completes " +
+		quantity.ThreeDigits(now) +
 		"/s, and completed " + quantity.ThreeDigits(before) + "/s in the baseline"
 }
 

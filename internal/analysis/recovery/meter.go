@@ -34,15 +34,16 @@ type binCounts struct {
 	unanswered int32 // timed-out attempts with an unknown outcome, which no node refused
 }
 
-// A TrafficCounter counts a run's operations in time bins of 100 ms, so that the recovery can be classified from the counts.
+// A TrafficCounter counts a run's operations in time bins of 100 ms, so that the recovery can be classified from the
+// counts.
 type TrafficCounter struct {
 	timeout int64
 	maxBins int
 	bins    []binCounts
 }
 
-// NewTrafficCounter returns an empty [TrafficCounter] for operations with the given timeout. Anything that happens after the time end is
-// ignored.
+// NewTrafficCounter returns an empty [TrafficCounter] for operations with the given timeout. Anything that happens
+// after the time end is ignored.
 func NewTrafficCounter(timeout time.Duration, end int64) *TrafficCounter {
 	// This limit bounds the memory that a corrupt run with a wrong end time can take.
 	const maxRunLength = int64(366 * 24 * time.Hour)

@@ -37,8 +37,8 @@ type Path struct {
 // the node was stalled, that delay is attributed to the stall.
 type NodeStage struct{ Stage, Node string }
 
-// QuorumCompletions describes how often a node completed the quorum in one time span. A node completes the quorum if its
-// acknowledgement, or its own log write as the leader, is the last event that a commit waited for.
+// QuorumCompletions describes how often a node completed the quorum in one time span. A node completes the quorum if
+// its acknowledgement, or its own log write as the leader, is the last event that a commit waited for.
 type QuorumCompletions struct {
 	Share  float64 // fraction of the committed entries whose quorum the node completed, 0..1
 	Waited float64 // median time that the rest of the quorum waited for the node, in ns
@@ -95,7 +95,10 @@ func (n *Records) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (m
 		}
 		for op := range table.During(s.Start, s.End) {
 			if s.contains(op.Due) && isSummarized(op) {
-				samples[summaryGroup{ClassOf(op.Kind), i}].add(sampleCandidate{op: history.Op{ID: op.ID}, rank: sampleRank(op)})
+				samples[summaryGroup{ClassOf(op.Kind), i}].add(sampleCandidate{
+					op:   history.Op{ID: op.ID},
+					rank: sampleRank(op),
+				})
 			}
 		}
 	}
@@ -144,8 +147,8 @@ func (n *Records) meanCriticalPath(ops []int) Path {
 	return out
 }
 
-// toStep returns the [NodeStage] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
-// if any.
+// toStep returns the [NodeStage] under which a [Path] counts the stage. follower is the node of the preceding follower
+// stages, if any.
 func (st Stage) toStep(s *RequestTrace, follower string) NodeStage {
 	p := NodeStage{st.genericName(s), st.Node}
 	switch p.Stage {

@@ -17,8 +17,8 @@ const (
 	maxRecordSkew = int64(2e9) // how far out of time order a node may write its records, in ns
 )
 
-// ForEachRequest calls visit with the trace of every successful operation that a node recorded. It reads each file once, and its
-// memory does not grow with the run. The error is [ErrNoRecords] if the run has no trace records.
+// ForEachRequest calls visit with the trace of every successful operation that a node recorded. It reads each file
+// once, and its memory does not grow with the run. The error is [ErrNoRecords] if the run has no trace records.
 func ForEachRequest(fsys fs.FS, visit func(*RequestTrace) error) error {
 	n, zero, err := openRun(fsys)
 	if err != nil {

@@ -165,8 +165,8 @@ func loadStartData(events []run.Event) (d run.LoadStartData, err error) {
 	return d, nil
 }
 
-// paddedValueSize returns the size to which the workload padded values. The events of older runs lack the size, so it falls
-// back to the plan. It reads nothing else from the plan, because users of this package must not know the injected
+// paddedValueSize returns the size to which the workload padded values. The events of older runs lack the size, so it
+// falls back to the plan. It reads nothing else from the plan, because users of this package must not know the injected
 // faults.
 func paddedValueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 	if load.ValueSize > 0 {

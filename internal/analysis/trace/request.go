@@ -36,8 +36,8 @@ type RequestTrace struct {
 	Op    history.Op `json:"-"`
 	Node  string     `json:"node"`            // node that responded
 	Shard int        `json:"shard,omitempty"` // shard whose Raft log has the entry
-	// RecordedAsSlow is true if the node recorded the request only because it was slow, so that it is not part of the random
-	// sample.
+	// RecordedAsSlow is true if the node recorded the request only because it was slow, so that it is not part of the
+	// random sample.
 	RecordedAsSlow       bool          `json:"kept_as_slow,omitempty"`
 	Index                uint64        `json:"index,omitempty"`
 	Term                 uint64        `json:"term,omitempty"`   // Raft term of the entry; 0 if unknown
@@ -67,7 +67,10 @@ func (n *Records) TraceOf(op *history.Op) *RequestTrace {
 	if r == nil {
 		return nil
 	}
-	s := &RequestTrace{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, RecordedAsSlow: r.Code&stagefile.Slow != 0}
+	s := &RequestTrace{
+		Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B,
+		RecordedAsSlow: r.Code&stagefile.Slow != 0,
+	}
 	t := &pathBuilder{records: n, cursor: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
 	t.extendTo("waits in the client", "client", op.Call)
 	t.extendTo("network to "+s.Node, "client", r.T[stagefile.Received])

@@ -12,8 +12,8 @@ import (
 )
 
 // A run may have millions of operations, so only a few are examined: a random sample of the reads and writes in each
-// phase, and the operations that a [Selector] selects. The history is read once to choose them, and the nodes' records are
-// read twice to find the matching ones, so memory does not grow with the run.
+// phase, and the operations that a [Selector] selects. The history is read once to choose them, and the nodes' records
+// are read twice to find the matching ones, so memory does not grow with the run.
 
 // Sample sizes, in operations. summarySampleTotal is divided among all classes and phases, each of which gets at least
 // minSampleSize. pickSampleSize is the initial sample for a [Selector].
@@ -97,7 +97,11 @@ type sampleSet struct {
 // pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is true, it also keeps a
 // sample of the reads and writes in each phase.
 func (n *Records) sampleOps(fsys fs.FS, pick Selector, maxPicked int, overview bool) error {
-	n.selection = sampleSet{map[summaryGroup]*opSample{}, newOpSample(maxPicked), newOpSample(initialPickCount(Selector{Slowest: 1}))}
+	n.selection = sampleSet{
+		map[summaryGroup]*opSample{},
+		newOpSample(maxPicked),
+		newOpSample(initialPickCount(Selector{Slowest: 1})),
+	}
 	n.setPeriods(math.MaxInt64)
 	size := max(minSampleSize, summarySampleTotal/max(1, 2*len(n.summaryRows)))
 	last := int64(0)

@@ -251,7 +251,8 @@ var stageOrder = []string{
 	"commit", "apply queue", "decode commands", "wake", "lock wait", "read", "apply", "downstream queue", "downstream",
 	"answer queue", "encode and send", "network to the client",
 	StageRunQueueWait, StageThrottled, StageStopped, StageGCPause, StageGoSchedulerWait,
-	"follower: " + StageRunQueueWait, "follower: " + StageThrottled, "follower: " + StageStopped, "follower: " + StageGCPause,
+	"follower: " + StageRunQueueWait, "follower: " + StageThrottled, "follower: " + StageStopped, "follower: " +
+		StageGCPause,
 	"follower: " + StageGoSchedulerWait,
 }
 
@@ -316,8 +317,8 @@ func (n *Records) Select(p Selector) []*RequestTrace {
 	return out
 }
 
-// RandomSample returns the traces of an unbiased random sample of the operations, slowest first. [Read] must have been called
-// with a [Selector] that sets neither Op nor Slowest.
+// RandomSample returns the traces of an unbiased random sample of the operations, slowest first. [Read] must have been
+// called with a [Selector] that sets neither Op nor Slowest.
 func (n *Records) RandomSample() []*RequestTrace {
 	ops := n.tracedOps(Selector{Op: -1})
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })

@@ -14,12 +14,13 @@ import (
 var stageLabelReplacer = strings.NewReplacer(
 	"waits in the client", "client queue", "hand over", "dispatch", "raft takes it", "raft queue",
 	"to the senders", "replication queue", "answer queue", "response queue", "answer", "acknowledge", "wake", "wake-up",
-	"network there", "network out", StageNotRecorded, "not recorded", StageRunQueueWait, "run-queue wait", StageThrottled, "CPU throttled",
+	"network there", "network out", StageNotRecorded, "not recorded", StageRunQueueWait, "run-queue wait",
+	StageThrottled, "CPU throttled",
 	StageGCPause, "GC pause", StageGoSchedulerWait, "Go scheduler wait",
 )
 
-// StageLabel returns the name under which a stage is shown in text output. JSON, OTLP, Perfetto and exported tables use the
-// unchanged name.
+// StageLabel returns the name under which a stage is shown in text output. JSON, OTLP, Perfetto and exported tables use
+// the unchanged name.
 func StageLabel(stage string) string { return stageLabelReplacer.Replace(stage) }
 
 // barWidth is the width of a waterfall's bars, in characters.
@@ -229,7 +230,8 @@ func drawWaterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	for _, s := range stages {
 		begin := min(int(float64(s.Start-from)*scale), barWidth-1)
 		length := max(int(float64(s.End-from)*scale+0.5)-begin, 1)
-		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, StageLabel(s.Name), quantity.Time(s.Length()),
+		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, StageLabel(s.Name),
+			quantity.Time(s.Length()),
 			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ",
 				max(barWidth-begin-length, 0)))
 	}

@@ -134,7 +134,8 @@ func TestTraceOfWriteListsAllStages(t *testing.T) {
 	if got := formatStages(s.Stages); got != want {
 		t.Errorf("stages\n%s\nwant\n%s", got, want)
 	}
-	if s.QuorumSize != 2 || s.CommitTime != 600_000 || len(s.Replications) != 2 || !s.Replications[0].InQuorum || s.Replications[1].InQuorum ||
+	if s.QuorumSize != 2 || s.CommitTime != 600_000 || len(s.Replications) != 2 || !s.Replications[0].InQuorum ||
+		s.Replications[1].InQuorum ||
 		s.Replications[1].Node != "n3" {
 		t.Errorf("quorum %d, commit %d, copies %+v", s.QuorumSize, s.CommitTime, s.Replications)
 	}
@@ -309,7 +310,8 @@ func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
 			if err := n.Text(&b, s); err != nil {
 				t.Fatal(err)
 			}
-			if p, err := json.Marshal(NewPerfetto([]*RequestTrace{s})); err != nil || tracetest.CheckSliceNesting(p) != nil {
+			if p, err := json.Marshal(NewPerfetto([]*RequestTrace{s})); err != nil ||
+				tracetest.CheckSliceNesting(p) != nil {
 				t.Fatal(err, tracetest.CheckSliceNesting(p))
 			}
 			o, err := json.Marshal(NewOTLP("r", time.Unix(1, 0), []*RequestTrace{s}))
@@ -430,7 +432,8 @@ func TestReadFailsWithoutTraceRecords(t *testing.T) {
 		"load never started": {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"run.ended"}`)}},
 		"no trace records":   {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":5}}`)}},
 	} {
-		if _, err := Read(files, Selector{Op: -1}, true); err == nil || !strings.Contains(err.Error(), ErrNoRecords.Error()) {
+		if _, err := Read(files, Selector{Op: -1}, true); err == nil ||
+			!strings.Contains(err.Error(), ErrNoRecords.Error()) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A InterimAnalysis is an interim analysis, at which an experiment may stop early. It holds the number of pairs of runs after
-// which the analysis is due, and the probability of a false answer that the analysis may use.
+// A InterimAnalysis is an interim analysis, at which an experiment may stop early. It holds the number of pairs of runs
+// after which the analysis is due, and the probability of a false answer that the analysis may use.
 type InterimAnalysis struct {
 	Pairs int     `json:"pairs"`
 	Risk  float64 `json:"risk"`
@@ -20,9 +20,10 @@ type InterimAnalysis struct {
 // quantiles are very large.
 const minInterimPairs = 4
 
-// PlanInterimAnalyses plans the interim analyses of an experiment in advance, since stopping at an arbitrary point inflates false
-// positives. Analyses are due at the maximum number of pairs, at half of it, at a quarter, and so on. The last analysis
-// gets half of risk and the others share the rest, so that the total error rate is at most risk (Bonferroni).
+// PlanInterimAnalyses plans the interim analyses of an experiment in advance, since stopping at an arbitrary point
+// inflates false positives. Analyses are due at the maximum number of pairs, at half of it, at a quarter, and so on.
+// The last analysis gets half of risk and the others share the rest, so that the total error rate is at most risk
+// (Bonferroni).
 func PlanInterimAnalyses(pairs int, risk float64) []InterimAnalysis {
 	looks := []InterimAnalysis{{pairs, risk}}
 	for n := (pairs + 1) / 2; n >= minInterimPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
@@ -41,8 +42,9 @@ func PlanInterimAnalyses(pairs int, risk float64) []InterimAnalysis {
 // may have a gate, which is a limit on the metric's change.
 type Finding string
 
-// Values of [Finding]. A question with a gate is [GatePassed] or [GateFailed]. A question without a gate is [Increased], [Decreased] or
-// [Equivalent], which describes target b relative to target a. Any question can be [Inconclusive].
+// Values of [Finding]. A question with a gate is [GatePassed] or [GateFailed]. A question without a gate is
+// [Increased], [Decreased] or [Equivalent], which describes target b relative to target a. Any question can be
+// [Inconclusive].
 const (
 	Increased    Finding = "more"
 	Decreased    Finding = "less"
@@ -67,8 +69,8 @@ type Answer struct {
 	// estimated number of further pairs needed, if the finding is [Inconclusive]
 	ExtraPairsNeeded int    `json:"more_pairs,omitempty"`
 	Why              string `json:"why,omitempty"` // why some pairs of runs had no usable value
-	// InconclusiveReason is the reason why the finding is [Inconclusive] regardless of the confidence interval, such as failed
-	// operations.
+	// InconclusiveReason is the reason why the finding is [Inconclusive] regardless of the confidence interval, such as
+	// failed operations.
 	InconclusiveReason string `json:"withheld,omitempty"`
 
 	Unit Unit `json:"unit,omitempty"`

@@ -88,8 +88,8 @@ func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
 // minOpShare is the fraction of the load that an operation kind needs for its latency to be compared by default.
 const minOpShare = 0.2
 
-// DefaultQuestions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that it
-// only reports.
+// DefaultQuestions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that
+// it only reports.
 func DefaultQuestions(p *plan.Plan) (primary, details []metric.Gate) {
 	for _, phase := range p.Phases {
 		if phase.Name == "warmup" {
@@ -131,15 +131,16 @@ func (e *Experiment) SetMaxPairs(pairs int) {
 	e.InterimAnalyses = PlanInterimAnalyses(pairs, e.Risk/float64(len(e.questions)))
 }
 
-// AnalyzeIfDue runs an interim analysis if one is due, and reports whether the experiment is done. It does not change the
-// findings that earlier analyses decided.
+// AnalyzeIfDue runs an interim analysis if one is due, and reports whether the experiment is done. It does not change
+// the findings that earlier analyses decided.
 func (e *Experiment) AnalyzeIfDue() (done bool) {
 	n := slices.IndexFunc(e.InterimAnalyses, func(l InterimAnalysis) bool { return l.Pairs == len(e.Pairs) })
 	if n < 0 {
 		return false
 	}
 	e.updateAnswers(e.InterimAnalyses[n].Risk)
-	return n == len(e.InterimAnalyses)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Inconclusive })
+	return n == len(e.InterimAnalyses)-1 ||
+		!slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Inconclusive })
 }
 
 // End computes the final answers and the verdict, even if the experiment stopped before its last planned analysis.
@@ -147,7 +148,8 @@ func (e *Experiment) End() {
 	if len(e.InterimAnalyses) == 0 {
 		e.SetMaxPairs(max(1, len(e.Pairs)))
 	}
-	if last := e.InterimAnalyses[len(e.InterimAnalyses)-1]; (len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear)) ||
+	if last := e.InterimAnalyses[len(e.InterimAnalyses)-1]; (len(e.Pairs) < last.Pairs &&
+		slices.ContainsFunc(e.Answers, isUnclear)) ||
 		e.Answers == nil {
 		e.updateAnswers(last.Risk)
 	}

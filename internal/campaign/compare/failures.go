@@ -134,8 +134,8 @@ func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
 	return ""
 }
 
-// withholdUnreliableAnswers changes answers to [Inconclusive] if errors make them unreliable. That applies to an answer that
-// a lack of clients may explain, and to an answer that rates b as good as a although b has more errors or most
+// withholdUnreliableAnswers changes answers to [Inconclusive] if errors make them unreliable. That applies to an answer
+// that a lack of clients may explain, and to an answer that rates b as good as a although b has more errors or most
 // operations failed.
 func (e *Experiment) withholdUnreliableAnswers() {
 	bFails := e.describeHigherErrorRate("b")
@@ -156,7 +156,8 @@ func (e *Experiment) withholdUnreliableAnswers() {
 	}
 }
 
-// markInconclusive changes the finding to [Inconclusive], whatever the confidence interval shows, and records the reason.
+// markInconclusive changes the finding to [Inconclusive], whatever the confidence interval shows, and records the
+// reason.
 func (a *Answer) markInconclusive(why string) {
 	a.Finding = Inconclusive
 	a.InconclusiveReason = why
@@ -206,7 +207,8 @@ func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return
 	}
-	up := out.Finding == Increased || (out.Finding == GateFailed && q.Cmp == "<") || (out.Finding == GatePassed && q.Cmp == ">")
+	up := out.Finding == Increased || (out.Finding == GateFailed && q.Cmp == "<") ||
+		(out.Finding == GatePassed && q.Cmp == ">")
 	bWorse := up != (q.Metric.Name == "throughput")
 	decided := out.Finding != Equivalent && out.Finding != Inconclusive
 	switch {

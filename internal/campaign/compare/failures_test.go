@@ -66,7 +66,8 @@ func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 				ops = append(ops, history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
 			}
 		}
-		out.Measurements = measureOps(t, plan.Load{Timeout: time.Second}, 2e9, ops, slices.Concat(e.questions, e.details))
+		out.Measurements = measureOps(t, plan.Load{Timeout: time.Second}, 2e9, ops,
+			slices.Concat(e.questions, e.details))
 		return out
 	}
 	for done := false; !done; done = e.AnalyzeIfDue() {

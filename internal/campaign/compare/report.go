@@ -107,7 +107,8 @@ func (a Answer) tableRow(result string) row {
 		change = a.formatChange()
 	}
 	r := row{Cells: []string{
-		a.Question, a.metricFormat().formatSummary(a.SummaryA, a.Pairs), a.metricFormat().formatSummary(a.SummaryB, a.Pairs),
+		a.Question, a.metricFormat().formatSummary(a.SummaryA, a.Pairs), a.metricFormat().formatSummary(a.SummaryB,
+			a.Pairs),
 		change, a.formatInterval(), strconv.Itoa(a.Pairs), result,
 	}}
 	switch {
@@ -201,7 +202,8 @@ func (t RunComparison) Report() *Report {
 			r.notes = append(r.notes, side+": unavailable: "+m)
 		}
 		if f.Verdict != run.Pass {
-			r.ciCases = append(r.ciCases, ciCase{name: "run " + side, text: verdict, verdict: run.NotChecked, warn: true})
+			r.ciCases = append(r.ciCases,
+				ciCase{name: "run " + side, text: verdict, verdict: run.NotChecked, warn: true})
 		}
 	}
 	if a, b := t.A.Result.Scenario, t.B.Result.Scenario; a != b {

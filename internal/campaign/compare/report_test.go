@@ -166,7 +166,8 @@ func TestJUnitAndGitHubReportsShowResultsAndEscapeInput(t *testing.T) {
 			}
 			before := int64(maxStepSummaryBytes - summary.Len() + 1)
 			summary.Reset()
-			if r.StepSummary(&summary, before); summary.Len() == 0 || before+int64(summary.Len()) > maxStepSummaryBytes {
+			if r.StepSummary(&summary, before); summary.Len() == 0 ||
+				before+int64(summary.Len()) > maxStepSummaryBytes {
 				t.Errorf("%d bytes were added to a step summary of %d", summary.Len(), before)
 			}
 		})

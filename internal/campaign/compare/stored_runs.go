@@ -65,8 +65,8 @@ type Row struct {
 	A     *float64 `json:"a"` // A and B are the values in the two runs. Each is nil if its run has no value.
 	B     *float64 `json:"b"`
 	Ratio *float64 `json:"ratio,omitempty"` // b divided by a
-	// NoiseFactor is the run-to-run variation. Two runs of the same target differ by less than this factor in two of three
-	// cases.
+	// NoiseFactor is the run-to-run variation. Two runs of the same target differ by less than this factor in two of
+	// three cases.
 	NoiseFactor float64 `json:"usual"`
 }
 

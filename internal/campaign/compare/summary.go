@@ -25,8 +25,8 @@ const (
 	// EventsPerSecond is the unit of the rate of a telemetry series. Unlike throughput, a higher rate need not be
 	// better.
 	EventsPerSecond Unit = "events_per_s"
-	// SeriesPercent is the unit of a percentage from a telemetry series. Its changes are ratios, whereas those of Percent are
-	// differences.
+	// SeriesPercent is the unit of a percentage from a telemetry series. Its changes are ratios, whereas those of
+	// Percent are differences.
 	SeriesPercent Unit = "%"
 )
 
@@ -239,7 +239,8 @@ func (a Answer) Text(margin float64) string {
 	if a.Low == nil || a.InconclusiveReason != "" {
 		return a.resultText(margin)
 	}
-	return fmt.Sprintf("%s (%s, %s CI %s)", a.resultText(margin), a.formatChange(), formatConfidence(a.Risk), a.formatInterval())
+	return fmt.Sprintf("%s (%s, %s CI %s)", a.resultText(margin), a.formatChange(), formatConfidence(a.Risk),
+		a.formatInterval())
 }
 
 // restoreSummaries computes the summaries of an experiment that was stored by a version of brownout that did not write

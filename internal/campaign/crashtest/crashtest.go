@@ -21,8 +21,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A Tester runs a crashtest. Without a time limit ([hunt.Options.TimeLimit]), it ends when it has tried every crash point
-// once.
+// A Tester runs a crashtest. Without a time limit ([hunt.Options.TimeLimit]), it ends when it has tried every crash
+// point once.
 type Tester struct {
 	hunt.Lab
 	Seed    uint64
@@ -50,7 +50,10 @@ func (t *Tester) UseVariants(supports func(hunt.Fault) bool, strictNames bool) b
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
 	t.variants = slices.DeleteFunc(slices.Clone(faultVariants), func(v faultVariant) bool {
-		k := &Kind{Key: Key{PhaseLoad, "write", "log", plan.NoPreviousOp}, Nodes: replicas[:1], Calls: 1, Wait: minTriggerWait}
+		k := &Kind{
+			Key: Key{PhaseLoad, "write", "log", plan.NoPreviousOp}, Nodes: replicas[:1], Calls: 1,
+			Wait: minTriggerWait,
+		}
 		f := crashPoint{k, v}.newSlot(t.Seed).entries[0]
 		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.UsesStrictModel()) || !supports(f)
 	})
@@ -96,7 +99,8 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool
 			s.add(c)
 			tested = tested || c.attempts() > 0
 			if c.Passed > 0 && s.count().Passed == 1 {
-				t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events), diskVersionsAt(b.faultIDs[i], o.Events, ops))
+				t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events),
+					diskVersionsAt(b.faultIDs[i], o.Events, ops))
 			}
 		}
 	}
@@ -109,7 +113,9 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool
 
 // recordFailure marks the crash point of the slot with index blamed as failed. The crash points before it will be tried
 // again, because their damage may show only in the final reads and checks, which need a working store.
-func (t *Tester) recordFailure(b batch, counts []AttemptCounts, blamed int, r hunt.Round, o hunt.RunResult) (bool, error) {
+func (t *Tester) recordFailure(
+	b batch, counts []AttemptCounts, blamed int, r hunt.Round, o hunt.RunResult,
+) (bool, error) {
 	pointName := atUntriggeredPowerLoss
 	for i, c := range counts {
 		switch s := b.slots[i]; {
@@ -189,7 +195,8 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCa
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := crashPoint{k, v}
-		reachable := k.Phase != PhaseFirstStart || (k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
+		reachable := k.Phase != PhaseFirstStart ||
+			(k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
 		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k.Key) && t.Campaign.Shard.Has(p.shardHash()) {
 			p.add(AttemptCounts{})
 		}

@@ -177,8 +177,10 @@ func TestParallelRunsTryEachCrashPointOnceAndEndSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one := new(fakeTestbed).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		three := (&fakeTestbed{jobs: 3}).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
-		if three.Coverage != fullCoverage || three.PointsTested != fullCoverage.PointsTried || three.SearchTime >= one.SearchTime {
-			t.Errorf("%d tested in %d ns, against %d ns: %s", three.PointsTested, three.SearchTime, one.SearchTime, three.Coverage)
+		if three.Coverage != fullCoverage || three.PointsTested != fullCoverage.PointsTried ||
+			three.SearchTime >= one.SearchTime {
+			t.Errorf("%d tested in %d ns, against %d ns: %s", three.PointsTested, three.SearchTime, one.SearchTime,
+				three.Coverage)
 		}
 		m := fakeTestbed{jobs: 3, losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Found) != 1 || r.Found[0].Failed != 3 {
@@ -273,7 +275,8 @@ func TestFailureWritesScenarioWithOnlyTheFailedCrashPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
-		if len(r.Found) != 1 || r.Found[0].CrashPoint != "disk.torn after at write wal, in load" || r.Found[0].Failed != 3 {
+		if len(r.Found) != 1 || r.Found[0].CrashPoint != "disk.torn after at write wal, in load" ||
+			r.Found[0].Failed != 3 {
 			t.Fatalf("%+v", r.Found)
 		}
 		file, err := os.ReadFile(r.Found[0].File)

@@ -49,7 +49,10 @@ func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fau
 // failed after a power loss at a fixed time, the nodes sync their files first. Otherwise the same failure would end
 // every run before its crash points.
 func (t *Tester) initialCrashSlots() []slot {
-	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.RecoveryTime, minSyncTime), Params: `on: all, command: "sync"`}
+	sync := hunt.Fault{
+		Kind: plan.Exec, For: max(t.Report.RecoveryTime, minSyncTime),
+		Params: `on: all, command: "sync"`,
+	}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
 	withoutTrigger := func(f hunt.Finding) bool {
 		return f.CrashPoint == atRecordingRun || f.CrashPoint == atUntriggeredPowerLoss

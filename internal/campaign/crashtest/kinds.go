@@ -54,9 +54,9 @@ type Kind struct {
 	// whether only nodes other than replicas perform the operation; its faults then target Nodes
 	NonReplica bool `json:"non_replica,omitempty"`
 
-	// RecordedStart and [Kind.DiskVersions] are copied from the [run.FileOp] of the recording run. They hold which start of
-	// the node performed the operation, and the versions of the disk's durable data before and after the call. They are
-	// set only for the recovery of a single-node cluster.
+	// RecordedStart and [Kind.DiskVersions] are copied from the [run.FileOp] of the recording run. They hold which
+	// start of the node performed the operation, and the versions of the disk's durable data before and after the call.
+	// They are set only for the recovery of a single-node cluster.
 	RecordedStart int       `json:"recorded_start,omitempty"`
 	DiskVersions  [2]uint64 `json:"durable,omitzero"`
 }

@@ -79,7 +79,10 @@ var faultVariants = []faultVariant{
 		name: "disk.error", kind: "disk.error", hold: plan.HoldBefore,
 		params: "percent: 100%", appliesTo: anyOp, appliesAtStart: isMutation,
 	},
-	{name: defaultPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, appliesAtStart: isFsync},
+	{
+		name: defaultPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation,
+		appliesAtStart: isFsync,
+	},
 	{
 		name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: isVisibleAfterKill,
 		appliesAtStart: isVisibleAfterKill,

@@ -30,7 +30,8 @@ func TestCrashPointsAtFrequentOperationsComeBeforeRareOnes(t *testing.T) {
 		return &Kind{Key: Key{PhaseLoad, "write", file, "none"}, Wait: wait, Points: map[string]AttemptCounts{killAfter: {}, defaultPowerLossAfter: {}}}
 	}
 	var got []string
-	for _, p := range prioritizedPoints([]*Kind{kind("archive", maxTriggerWait), kind("log", minTriggerWait)}, faultVariants) {
+	for _, p := range prioritizedPoints([]*Kind{kind("archive", maxTriggerWait), kind("log", minTriggerWait)},
+		faultVariants) {
 		got = append(got, p.kind.File)
 	}
 	if want := []string{"log", "log", "archive", "archive"}; !slices.Equal(got, want) {

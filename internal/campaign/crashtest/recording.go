@@ -22,8 +22,8 @@ const (
 
 var maintenanceActions = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
 
-// DefaultMaintenanceActions returns the default actions: a snapshot, a compaction and a defragmentation on all nodes. It omits each
-// action for which valid returns false.
+// DefaultMaintenanceActions returns the default actions: a snapshot, a compaction and a defragmentation on all nodes.
+// It omits each action for which valid returns false.
 func DefaultMaintenanceActions(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
 	for _, kind := range maintenanceActions {
 		a := hunt.Fault{At: hunt.LatestEnd(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}

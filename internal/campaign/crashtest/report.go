@@ -113,7 +113,8 @@ const maxListedItems = 10
 func (r Report) WriteText(w io.Writer) {
 	line := hunt.NewPrinter(w)
 	line("Tested", "%s on %s in %s (%d per hour)",
-		quantity.Plural(r.PointsTested, "crash point"), quantity.Plural(r.Runs, "cluster"), hunt.FormatSeconds(r.SearchTime), r.PointsPerHour)
+		quantity.Plural(r.PointsTested, "crash point"), quantity.Plural(r.Runs, "cluster"),
+		hunt.FormatSeconds(r.SearchTime), r.PointsPerHour)
 	line("Coverage", "%s", r.Coverage)
 	for _, phase := range phases {
 		kinds := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
@@ -171,7 +172,8 @@ func (c Coverage) String() string {
 	if c.Points == 0 {
 		return kinds + ", no crash points"
 	}
-	text := fmt.Sprintf("%d of %s, %d of %s", c.KindsTried, kinds, c.PointsTried, quantity.Plural(c.Points, "crash point"))
+	text := fmt.Sprintf("%d of %s, %d of %s", c.KindsTried, kinds, c.PointsTried,
+		quantity.Plural(c.Points, "crash point"))
 	if c.KindsNeverFired > 0 {
 		text += "; " + quantity.Plural(c.KindsNeverFired, "kind") + " never fired"
 	}

@@ -89,7 +89,8 @@ func diskVersionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key]
 		return nil
 	}
 	fired := events[i]
-	start := 1 + slices.IndexFunc(lifetimesOf(events)[fired.Node], func(l processLifetime) bool { return fired.T <= l.end })
+	start := 1 + slices.IndexFunc(lifetimesOf(events)[fired.Node],
+		func(l processLifetime) bool { return fired.T <= l.end })
 	versions := map[Key][2]uint64{}
 	for _, op := range ops {
 		if op.Node == fired.Node && op.Start == start {

@@ -56,7 +56,8 @@ func (c Case) expectations() []string {
 }
 
 const (
-	// MinRecoveryTimeout is the minimum recovery timeout. It is the shortest outage that a run's verdict counts as a hang.
+	// MinRecoveryTimeout is the minimum recovery timeout. It is the shortest outage that a run's verdict counts as a
+	// hang.
 	MinRecoveryTimeout = 5 * time.Second
 	// nodeCheckTime is the time allowed for checking the nodes, between their recovery and the next plan.
 	nodeCheckTime = 1500 * time.Millisecond

@@ -20,7 +20,8 @@ type Failure struct {
 	Cases []Case `json:"cases"` // candidate reproductions, the smallest first and the whole run last
 	Seed  uint64 `json:"seed"`  // seed of the failed run
 
-	// NotRecovered is set if the store did not recover. The failure is then reported as a [FailedRecovery], and not as a [Finding].
+	// NotRecovered is set if the store did not recover. The failure is then reported as a [FailedRecovery], and not as
+	// a [Finding].
 	NotRecovered bool `json:"stuck,omitempty"`
 	// HostMayBeCause is set if a busy host may be the cause. The run then counts as inconclusive, unless the failure
 	// reproduces.

@@ -17,8 +17,8 @@ type CoverageTally struct {
 	PlansWithEqualReplicas int      // number of plans after which all replicas were found equal
 	InjectedPlans          Coverage // number of plans whose main fault was injected, by coverage cell
 	PlansReachingState     Coverage // number of injected plans in which the targeted cluster state occurred, by coverage cell
-	// UnverifiedPlans is the number of injected plans whose main fault was not verified, by coverage cell. Such plans never
-	// count as having reached their cluster state.
+	// UnverifiedPlans is the number of injected plans whose main fault was not verified, by coverage cell. Such plans
+	// never count as having reached their cluster state.
 	UnverifiedPlans   Coverage
 	VerifiedFaults    map[string]int    // number of verified faults, by kind
 	UnverifiedReasons map[string]string // for each kind of fault, the reason why one such fault was not verified
@@ -46,7 +46,8 @@ type StateCoverage struct {
 // NewCoverageTally returns a [CoverageTally] without any coverage.
 func NewCoverageTally() *CoverageTally {
 	t := &CoverageTally{
-		InjectedPlans: Coverage{}, PlansReachingState: Coverage{}, UnverifiedPlans: Coverage{}, VerifiedFaults: map[string]int{},
+		InjectedPlans: Coverage{}, PlansReachingState: Coverage{}, UnverifiedPlans: Coverage{},
+		VerifiedFaults:    map[string]int{},
 		UnverifiedReasons: map[string]string{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{},
 	}
 	for _, m := range clusterStates {
@@ -55,11 +56,12 @@ func NewCoverageTally() *CoverageTally {
 	return t
 }
 
-// UncoveredCells returns the coverage cells that are not covered. A cell is covered if a plan reached its cluster state. If that
-// state cannot be observed, a plan with a verified main fault is enough.
+// UncoveredCells returns the coverage cells that are not covered. A cell is covered if a plan reached its cluster
+// state. If that state cannot be observed, a plan with a verified main fault is enough.
 func (t *CoverageTally) UncoveredCells(cells []Cell) []Cell {
 	return slices.DeleteFunc(slices.Clone(cells), func(c Cell) bool {
-		known := slices.ContainsFunc(t.ClusterStates, func(m StateCoverage) bool { return m.ClusterState == c.ClusterState && m.Observable })
+		known := slices.ContainsFunc(t.ClusterStates,
+			func(m StateCoverage) bool { return m.ClusterState == c.ClusterState && m.Observable })
 		return t.PlansReachingState[c] > 0 || (t.InjectedPlans[c] > t.UnverifiedPlans[c] && !known)
 	})
 }
@@ -126,9 +128,9 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	return nil
 }
 
-// IsFaultVerified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is enough
-// that the fault hit a call on one node. A crash whose downtime was only longer than requested counts too, since a
-// search does not cover the length of downtimes.
+// IsFaultVerified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is
+// enough that the fault hit a call on one node. A crash whose downtime was only longer than requested counts too, since
+// a search does not cover the length of downtimes.
 func IsFaultVerified(e run.Event) bool {
 	hits, _ := e.Measured["node_hits"].(float64)
 	return e.Type == run.FaultMeasured && (e.Bit == run.EffectVerified || e.Measured[run.OnlyRestartLateKey] == true ||

@@ -126,7 +126,8 @@ func (d *Generator) replicaCells() (out []Cell) {
 // other node groups and for added templates are added to the requested number.
 func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
-	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(unreachableStates, c.ClusterState) })
+	cells := slices.DeleteFunc(d.replicaCells(),
+		func(c Cell) bool { return slices.Contains(unreachableStates, c.ClusterState) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
 		weights[i] = cellWeight(played[c])
@@ -187,8 +188,8 @@ func (d sampler) weightedIndex(weights []float64) int {
 	return len(weights) - 1
 }
 
-// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that cannot
-// occur with those settings.
+// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that
+// cannot occur with those settings.
 func SettingsForRun(kind string, run int) (out []Setting, unreachableStates []string) {
 	d, _ := target.Lookup(kind)
 	if d.Variants == nil {
@@ -219,7 +220,10 @@ func (d *Generator) randomPlan(r sampler, c Cell) Plan {
 	at := time.Duration(0)
 	if m.kind != "" {
 		victim := r.pickNode(d.replicas)
-		setup := Fault{For: r.randomDuration(m.minLength, m.maxLength), Kind: m.kind, Params: r.fillPlaceholders(m.params, victim)}
+		setup := Fault{
+			For: r.randomDuration(m.minLength, m.maxLength), Kind: m.kind,
+			Params: r.fillPlaceholders(m.params, victim),
+		}
 		p.Faults = append(p.Faults, setup)
 		if m.sameNode && (c.Role == roleFollower || c.Role == roleOneNode) {
 			target = victim

@@ -25,7 +25,8 @@ func TestPlanGenerationIsDeterministic(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewGenerator(8, NumberedLayout(3), supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
+		"seed": NewGenerator(8, NumberedLayout(3), supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10,
+			Coverage{}),
 		"coverage": d.Draw(2, 10, played),
 	} {
 		if cmp.Equal(first, other) {

@@ -203,8 +203,9 @@ func TestPlansOfParallelRunsDoNotDependOnHostLoad(t *testing.T) {
 func newTestHunter(testbed Testbed, dir string) *Hunter {
 	return &Hunter{Generator: NewGenerator(1, NumberedLayout(3), supportsAll), Lab: Lab{
 		Options: Options{Dir: dir, TimeLimit: 10 * time.Minute, ShrinkTimeout: 10 * time.Minute, Tries: 3, Jobs: 1},
-		Command: "hunt", Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(3)},
-		Log: func(time.Duration, string) {},
+		Command: "hunt", Testbed: testbed,
+		Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(3)},
+		Log:  func(time.Duration, string) {},
 	}}
 }
 
@@ -249,7 +250,8 @@ func TestFailedRecoveryIsReproducedWithAllFaultsOfItsPlan(t *testing.T) {
 	kill := Fault{Kind: "process.kill"}
 	terminate := Fault{At: time.Second, Kind: "process.stop"}
 	s := NewSession(Case{}, []Plan{{Faults: []Fault{kill, terminate}}, {Faults: []Fault{kill}}})
-	if err := h.recordRun(s, Round{}, RunResult{Outcome: Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
+	if err := h.recordRun(s, Round{},
+		RunResult{Outcome: Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := h.Report.Pending[0].Cases[0].Faults; len(got) != 2 {

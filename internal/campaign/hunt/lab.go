@@ -58,8 +58,8 @@ type Lab struct {
 	Testbed  Testbed
 	Like     Case   // base case with the nodes, load, rate and recovery timeout of all runs
 	From     string // the scenario's directory, against which its relative paths are resolved
-	// SkipDetailedShrinking shortens the analysis of a finding. It skips shrinking if the reproduction has only a few faults and
-	// actions, and it skips measuring the failure rate for each prefix of the faults.
+	// SkipDetailedShrinking shortens the analysis of a finding. It skips shrinking if the reproduction has only a few
+	// faults and actions, and it skips measuring the failure rate for each prefix of the faults.
 	SkipDetailedShrinking bool
 	Log                   func(after time.Duration, line string)
 	Status                func(line string) // redraws the progress line, or erases it; may be nil
@@ -82,8 +82,8 @@ type Lab struct {
 	draining            *atomic.Bool       // when set, no run may begin another plan or crash point
 }
 
-// MaxInconclusiveRuns is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
-// inconclusive too.
+// MaxInconclusiveRuns is the number of consecutive inconclusive runs that ends a search, since the next run would
+// probably be inconclusive too.
 const MaxInconclusiveRuns = 3
 
 var errInconclusiveRuns = fmt.Errorf("%d consecutive runs were inconclusive", MaxInconclusiveRuns)

@@ -144,7 +144,8 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 	case down >= 0:
 		o.Stuck = true
 		o.At = events[down].T
-		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.TimeOffset(o.At))
+		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node,
+			quantity.TimeOffset(o.At))
 	case !slices.ContainsFunc(events, isStoreFailure): // The store served requests again, but too late.
 		o.Stuck = true
 		o.At = lastNodeStartTime(events, res.Progress)

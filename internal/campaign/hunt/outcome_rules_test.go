@@ -57,7 +57,8 @@ func TestOutcomeIsKnownOnlyWithAVerdict(t *testing.T) {
 		{Outcome{Broken: Uptime}, true, false},
 	} {
 		if tt.o.HasVerdict() != tt.known || tt.o.FailedToRecover() != tt.unrecovered {
-			t.Errorf("%+v: known = %t and unrecovered = %t, want %t and %t", tt.o, tt.o.HasVerdict(), tt.o.FailedToRecover(),
+			t.Errorf("%+v: known = %t and unrecovered = %t, want %t and %t", tt.o, tt.o.HasVerdict(),
+				tt.o.FailedToRecover(),
 				tt.known, tt.unrecovered)
 		}
 	}

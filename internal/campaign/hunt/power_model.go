@@ -17,8 +17,8 @@ const (
 // A ModelCheck is the result of repeating a finding with the default power-loss model, which keeps the file names that
 // common file systems keep. The finding was made with the strict model, which keeps only synced names.
 type ModelCheck struct {
-	// RequiredModel is "synced" if only the strict model shows the finding, "ordered" if the default model shows it too, and
-	// "unknown" if the runs are not enough to decide.
+	// RequiredModel is "synced" if only the strict model shows the finding, "ordered" if the default model shows it
+	// too, and "unknown" if the runs are not enough to decide.
 	RequiredModel string       `json:"needs"`
 	StrictRuns    FailureCount `json:"synced"`
 	DefaultRuns   FailureCount `json:"ordered"`
@@ -32,7 +32,8 @@ type FailureCount struct {
 
 func (m *ModelCheck) String() string {
 	counts := fmt.Sprintf("failed in %d of %d runs with %s, in %d of %d with %s",
-		m.StrictRuns.Failed, m.StrictRuns.Tries, strictModelParam, m.DefaultRuns.Failed, m.DefaultRuns.Tries, defaultModelParam)
+		m.StrictRuns.Failed, m.StrictRuns.Tries, strictModelParam, m.DefaultRuns.Failed, m.DefaultRuns.Tries,
+		defaultModelParam)
 	switch m.RequiredModel {
 	case "synced":
 		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts +

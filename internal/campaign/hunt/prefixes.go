@@ -10,9 +10,11 @@ type PrefixFailureRate struct {
 // Ratio returns the number of failed runs out of all runs with this prefix of the faults.
 func (s PrefixFailureRate) Ratio() FailureRate { return FailureRate{Hits: s.Failed, N: s.Tries} }
 
-// MeasurePrefixFailureRates measures the failure rate of each prefix of a case's faults. whole is the known rate of the complete case,
-// which becomes the last element. After an error, it also returns the rates measured so far.
-func MeasurePrefixFailureRates(c Case, whole FailureRate, tries int, fails FailFunc) (steps []PrefixFailureRate, err error) {
+// MeasurePrefixFailureRates measures the failure rate of each prefix of a case's faults. whole is the known rate of the
+// complete case, which becomes the last element. After an error, it also returns the rates measured so far.
+func MeasurePrefixFailureRates(
+	c Case, whole FailureRate, tries int, fails FailFunc,
+) (steps []PrefixFailureRate, err error) {
 	faults := c.faultsByStart()
 	last := ""
 	for n, f := range faults {

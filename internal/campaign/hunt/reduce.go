@@ -24,7 +24,8 @@ const (
 	// findingSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
 	// operations.
 	findingSeed = 1
-	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.SkipDetailedShrinking] is set.
+	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.SkipDetailedShrinking]
+	// is set.
 	maxUnshrunkEntries = 3
 )
 
@@ -84,10 +85,12 @@ func (r *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 		err = r.shrink(ctx)
 	}
 	if err == nil {
-		r.finding.Model, err = retryWithDefaultModel(r.smallest, r.rate, r.newFailFunc(ctx, r.finding, r.parallelRuns(), &r.tries))
+		r.finding.Model, err = retryWithDefaultModel(r.smallest, r.rate,
+			r.newFailFunc(ctx, r.finding, r.parallelRuns(), &r.tries))
 	}
 	if err == nil && r.ShrinkTimeout > 0 && len(r.smallest.Faults) > 0 && !r.SkipDetailedShrinking {
-		r.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(r.smallest, r.rate, r.Tries, r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), r.Tries), &r.tries))
+		r.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(r.smallest, r.rate, r.Tries,
+			r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), r.Tries), &r.tries))
 	}
 	return err
 }
@@ -103,7 +106,8 @@ func (r *shrinker) shrink(ctx context.Context) (err error) {
 	if !r.SkipDetailedShrinking || (len(r.smallest.Faults) > maxUnshrunkEntries && !r.smallest.startsWithWipe()) {
 		r.Logf("reproduced in %s; shrinking", r.rate)
 		var all []Case
-		all, err = Shrink(r.smallest, NewSequentialFailFunc(r.rate, r.newFailFunc(shrinkCtx, r.finding, r.parallelRuns(), &r.tries)))
+		all, err = Shrink(r.smallest,
+			NewSequentialFailFunc(r.rate, r.newFailFunc(shrinkCtx, r.finding, r.parallelRuns(), &r.tries)))
 		cutShort = errors.Is(err, errShrinkTimeout)
 		r.smallest = all[len(all)-1]
 		r.rate = FailureRate{}

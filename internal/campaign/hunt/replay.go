@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TruncateAt returns the session without the plans and faults that start after until, and records the leader at the start
-// of each plan.
+// TruncateAt returns the session without the plans and faults that start after until, and records the leader at the
+// start of each plan.
 func (s Session) TruncateAt(events []run.Event, until int64) Session {
 	s.Plans = slices.Clone(s.PlansStartedBy(until))
 	s.leaders = make([]string, len(s.Plans))

@@ -214,7 +214,8 @@ func FormatSeconds(ns int64) string { return quantity.Duration(time.Duration(ns)
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := NewPrinter(w)
-	line("Tested", "%s on %s in %s (%.0f per hour)", quantity.Plural(r.Plans, "plan"), quantity.Plural(r.Runs, "cluster"),
+	line("Tested", "%s on %s in %s (%.0f per hour)", quantity.Plural(r.Plans, "plan"),
+		quantity.Plural(r.Runs, "cluster"),
 		FormatSeconds(r.SearchTime), float64(r.Plans)/time.Duration(r.SearchTime).Hours())
 	if r.PlansWithEqualReplicas > 0 {
 		line("", "replicas were compared after %d of them", r.PlansWithEqualReplicas)
@@ -225,13 +226,16 @@ func (r Report) WriteText(w io.Writer) {
 		case m.Plans == 0:
 			line("", "%-17s not run", displayStateName(m.ClusterState))
 		case !m.Observable:
-			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.ClusterState), quantity.Plural(m.Plans, "plan"))
+			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.ClusterState),
+				quantity.Plural(m.Plans, "plan"))
 		default:
-			line("", "%-17s reached by %d of %s", displayStateName(m.ClusterState), m.Met, quantity.Plural(m.Plans, "plan"))
+			line("", "%-17s reached by %d of %s", displayStateName(m.ClusterState), m.Met,
+				quantity.Plural(m.Plans, "plan"))
 		}
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
-		line(HeadingForLine(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified, r.Actions[kind].Run)
+		line(HeadingForLine(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified,
+			r.Actions[kind].Run)
 	}
 	if t := r.Triggers; t.Armed > 0 {
 		line("Triggers", "%d of %d fired", t.Fired, t.Armed)

@@ -63,7 +63,8 @@ func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	for _, e := range entries {
 		dir := filepath.Join(l.Dir, e.Name())
 		_, err := os.Stat(filepath.Join(dir, run.ResultFile))
-		listed := slices.ContainsFunc(all.InconclusiveRuns, func(u InconclusiveRun) bool { return filepath.Base(u.Run) == e.Name() })
+		listed := slices.ContainsFunc(all.InconclusiveRuns,
+			func(u InconclusiveRun) bool { return filepath.Base(u.Run) == e.Name() })
 		i := slices.IndexFunc(all.Started, func(s StartedRun) bool { return s.Run == e.Name() })
 		if !runDirPattern.MatchString(e.Name()) || listed || (i < 0 && !errors.Is(err, fs.ErrNotExist)) {
 			continue
@@ -151,7 +152,8 @@ func (t *CoverageTally) addReport(r Report) {
 	}
 	maps.Copy(t.UnverifiedReasons, r.Unverified)
 	for _, m := range r.ClusterStates {
-		if i := slices.IndexFunc(t.ClusterStates, func(o StateCoverage) bool { return o.ClusterState == m.ClusterState }); i >= 0 {
+		if i := slices.IndexFunc(t.ClusterStates,
+			func(o StateCoverage) bool { return o.ClusterState == m.ClusterState }); i >= 0 {
 			sum := &t.ClusterStates[i]
 			sum.Plans += m.Plans
 			sum.Met += m.Met
@@ -176,7 +178,8 @@ func (t *CoverageTally) writeTo(r *Report, cells []Cell) {
 	r.ClusterStates, r.Cells, r.Uncovered, r.Covered = t.ClusterStates, len(cells), t.UncoveredCells(cells), nil
 	for _, c := range cells {
 		if t.InjectedPlans[c] > 0 {
-			r.Covered = append(r.Covered, CellCount{c, t.InjectedPlans[c], t.PlansReachingState[c], t.UnverifiedPlans[c]})
+			r.Covered = append(r.Covered,
+				CellCount{c, t.InjectedPlans[c], t.PlansReachingState[c], t.UnverifiedPlans[c]})
 		}
 	}
 }

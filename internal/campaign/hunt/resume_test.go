@@ -39,7 +39,8 @@ func TestResumedHuntAddsPlansWithoutReusingSeeds(t *testing.T) {
 				t.Fatal(err)
 			}
 			second, err := h.Run(t.Context())
-			if err != nil || second.Plans <= first.Plans || second.SearchTime <= first.SearchTime || second.Runs != len(seeds) ||
+			if err != nil || second.Plans <= first.Plans || second.SearchTime <= first.SearchTime ||
+				second.Runs != len(seeds) ||
 				len(slices.Compact(slices.Sorted(slices.Values(seeds)))) != len(seeds) {
 				t.Errorf("old %v: %v; %d plans, then %d; seeds %v", old, err, first.Plans, second.Plans, seeds)
 			}
@@ -161,7 +162,8 @@ func TestResumedHuntReproducesPendingFailure(t *testing.T) {
 		}
 		h := newTestHunter(testbed, dir)
 		h.Report, _, _ = Read(dir)
-		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.UnconfirmedOrPending()) > 0 || r.Runs != 1 {
+		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.UnconfirmedOrPending()) > 0 ||
+			r.Runs != 1 {
 			t.Errorf("%v after %d runs: %+v", err, r.Runs, r.Findings)
 		}
 	})

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// NewBaseCase returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery is
-// the recovery timeout, or 0 for the target's default.
+// NewBaseCase returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery
+// is the recovery timeout, or 0 for the target's default.
 func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 	c := Case{
 		Nodes:   p.Target.Layout(),
@@ -32,8 +32,8 @@ func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 	return c
 }
 
-// DescribeUnchecked returns a note on the violations that a search cannot find with the plan's load. It returns "" if the load
-// records a history that can be checked.
+// DescribeUnchecked returns a note on the violations that a search cannot find with the plan's load. It returns "" if
+// the load records a history that can be checked.
 func DescribeUnchecked(p *plan.Plan) string {
 	const text = "consistency was not checked, because this load records no keys or values; "
 	switch {

@@ -49,7 +49,8 @@ func TestShortHuntOfMultiServiceTargetEndsWithPowerLoss(t *testing.T) {
 	h.Like = NewBaseCase(&plan.Plan{Target: serviceTarget}, 0)
 	s := h.generateSession(0, 40*time.Second, Coverage{})
 	last := s.Plans[len(s.Plans)-1]
-	if len(s.Plans) < 2 || last.Cell != allNodesPowerLossCell || last.Faults[0].UsesStrictModel() || s.minLength() > 40*time.Second {
+	if len(s.Plans) < 2 || last.Cell != allNodesPowerLossCell || last.Faults[0].UsesStrictModel() ||
+		s.minLength() > 40*time.Second {
 		t.Errorf("%v: %v", s.Length(), s.Faults)
 	}
 }

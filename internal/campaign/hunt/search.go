@@ -13,7 +13,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Search is a hunt or a crashtest. [Lab.RunSearch] calls its methods, and [Job.RecordResult], from a single goroutine.
+// A Search is a hunt or a crashtest. [Lab.RunSearch] calls its methods, and [Job.RecordResult], from a single
+// goroutine.
 type Search interface {
 	// Next returns the next run to start, or nil if none is available yet. running is the number of runs in progress.
 	Next(running int) *Job
@@ -52,8 +53,8 @@ func (l *Lab) parallelRuns() int { return cmp.Or(l.Jobs, defaultJobs) }
 // capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
 func (l *Lab) capClusters(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
 
-// CanStartTrial reports whether a run may begin another plan or crash point of the given length. It is safe for concurrent
-// use.
+// CanStartTrial reports whether a run may begin another plan or crash point of the given length. It is safe for
+// concurrent use.
 func (l *Lab) CanStartTrial(length time.Duration) bool {
 	return !l.draining.Load() && (l.TimeLimit == 0 || l.Left() > length)
 }
@@ -78,8 +79,8 @@ type endedJob struct {
 	interrupted bool // whether the run's context was cancelled
 }
 
-// RunSearch runs at most limit jobs at a time, until the search has none left or has a finding. If [Options.Jobs] is 0, it
-// adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
+// RunSearch runs at most limit jobs at a time, until the search has none left or has a finding. If [Options.Jobs] is 0,
+// it adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
 func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
 	if err := l.judgeUnfinishedRuns(ctx, all); err != nil {
@@ -112,7 +113,8 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 			}
 		}
 		l.draining.Store(d.stopErr != nil || l.mustPauseToReproduce(all))
-		if d.running < limit && (d.running == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.running+1))) && d.startNextJob(ctx) {
+		if d.running < limit && (d.running == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.running+1))) &&
+			d.startNextJob(ctx) {
 			waited = false
 			continue
 		}

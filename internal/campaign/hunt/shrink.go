@@ -48,7 +48,8 @@ func MeasureFailureRate(c Case, tries int, fails FailFunc) (r FailureRate, err e
 }
 
 const (
-	// rejectRateFactor is the factor by which a smaller case's failure rate must drop for [NewSequentialFailFunc] to reject the case.
+	// rejectRateFactor is the factor by which a smaller case's failure rate must drop for [NewSequentialFailFunc] to
+	// reject the case.
 	rejectRateFactor = 4
 	// decisionErrorRate is the probability that [NewSequentialFailFunc] wrongly accepts, or wrongly rejects, a case.
 	decisionErrorRate = 0.1
@@ -56,8 +57,8 @@ const (
 	maxTriesPerStep = 30
 )
 
-// NewSequentialFailFunc returns a function that reports whether a smaller case still fails about as often as rate. It uses Wald's
-// sequential probability ratio test of rate against a quarter of rate.
+// NewSequentialFailFunc returns a function that reports whether a smaller case still fails about as often as rate. It
+// uses Wald's sequential probability ratio test of rate against a quarter of rate.
 func NewSequentialFailFunc(rate FailureRate, fails FailFunc) FailFunc {
 	// Keep the rate away from 0 and 1, which a few tries cannot establish.
 	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1)
@@ -177,8 +178,9 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	return steps, failed
 }
 
-// ConfirmShrunkCase measures the failure rate of the last and smallest of the cases that shrinking accepted. If that case never
-// fails, an earlier step was wrongly accepted, so the function retries at half the index, down to the first case.
+// ConfirmShrunkCase measures the failure rate of the last and smallest of the cases that shrinking accepted. If that
+// case never fails, an earlier step was wrongly accepted, so the function retries at half the index, down to the first
+// case.
 func ConfirmShrunkCase(cases []Case, tries int, fails FailFunc) (c Case, r FailureRate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]
@@ -195,7 +197,8 @@ func FindingHeaderComment(command, kind string, r FailureRate, curve []PrefixFai
 		text = fmt.Sprintf("Found by brownout %s: %s\n\nThe failure rate was not measured.", command, kind)
 	}
 	for _, s := range curve[:max(0, len(curve)-1)] {
-		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.LastFaultKind, "no fault"), s.Failed, s.Tries)
+		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.LastFaultKind, "no fault"),
+			s.Failed, s.Tries)
 	}
 	return text
 }

@@ -64,7 +64,8 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 }
 
 func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
-	s := NewSession(Case{Nodes: NumberedLayout(3)}, NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 6, Coverage{}))
+	s := NewSession(Case{Nodes: NumberedLayout(3)},
+		NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 6, Coverage{}))
 	left, errTimeout := 4, errors.New("time is over")
 	all, err := Shrink(s.Case, func(Case) (bool, error) {
 		if left--; left < 0 {

@@ -81,7 +81,8 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 	}
 	if r.IntN(3) == 0 {
 		change(func(f *Fault) {
-			f.When = fmt.Sprint(cmp.Or(onParamPattern.FindString(f.Params), "on: all"), ", ", ops[r.IntN(len(ops))].params(),
+			f.When = fmt.Sprint(cmp.Or(onParamPattern.FindString(f.Params), "on: all"), ", ",
+				ops[r.IntN(len(ops))].params(),
 				r.fillPlaceholders(", hold: {before|after}", ""))
 			f.Wait = triggerWait
 		})

@@ -27,7 +27,8 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 			for _, simpler := range faultSimplifications {
 				main = simpler(main)
 			}
-			main.Params = opParamPattern.ReplaceAllString(main.Params, opParamPattern.FindString(p.Faults[p.Main].Params))
+			main.Params = opParamPattern.ReplaceAllString(main.Params,
+				opParamPattern.FindString(p.Faults[p.Main].Params))
 			if plans[i].Faults[p.Main] = main; !slices.Equal(plans[i].Faults, p.Faults) {
 				t.Errorf("%v, want %v", plans[i].Faults, p.Faults)
 			}

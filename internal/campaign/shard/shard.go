@@ -51,8 +51,8 @@ var schedulerEnvVars = []struct {
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},
 }
 
-// FromFlagOrEnv returns the shard that text, such as "2/4", names. If text is empty, it reads the shard from the job scheduler's
-// environment variables.
+// FromFlagOrEnv returns the shard that text, such as "2/4", names. If text is empty, it reads the shard from the job
+// scheduler's environment variables.
 func FromFlagOrEnv(text string, env func(string) string) (Shard, error) {
 	if text != "" {
 		i, of, _ := strings.Cut(text, "/")

@@ -38,7 +38,8 @@ func TestRunnerRetriesOrStopsByExitCode(t *testing.T) {
 		{name: "a usage error stops the suite", codes: []int{2}, wantDirs: "a-1", wantNotStarted: 2, wantCode: 2},
 		{name: "an interrupt stops the suite", codes: []int{0, 130}, wantDirs: "a-1 b-1", wantNotStarted: 1, wantCode: 130},
 		{
-			name: "an expired time limit is inconclusive", runner: Runner{Retries: 1}, timedOut: true, codes: []int{130},
+			name: "an expired time limit is inconclusive", runner: Runner{Retries: 1}, timedOut: true,
+			codes:    []int{130},
 			wantDirs: "a-1", wantNotStarted: 2, wantCode: 4,
 		},
 	} {
@@ -60,7 +61,8 @@ func TestRunnerRetriesOrStopsByExitCode(t *testing.T) {
 			r.OnRunEnd = func(o text.Outcome) { dirs = append(dirs, filepath.Base(o.Dir)) }
 			done, notStarted := r.Run(ctx, plans)
 			code := ExitCode(done, notStarted)
-			if got := strings.Join(dirs, " "); got != tt.wantDirs || notStarted != tt.wantNotStarted || code != tt.wantCode {
+			if got := strings.Join(dirs, " "); got != tt.wantDirs || notStarted != tt.wantNotStarted ||
+				code != tt.wantCode {
 				t.Errorf("ran %s, %d not started, exit %d; want %s, %d, %d", got, notStarted, code, tt.wantDirs,
 					tt.wantNotStarted, tt.wantCode)
 			}

@@ -94,8 +94,8 @@ type LoadResult struct {
 	safe, unsafe int
 }
 
-// A Boundary is the highest load at which the store recovers from one triggering fault. [Boundary.HighestSafeLoad] is 0 if the
-// store recovered at no tested load, and [Boundary.LowestUnsafeLoad] is 0 if it recovered at all of them.
+// A Boundary is the highest load at which the store recovers from one triggering fault. [Boundary.HighestSafeLoad] is 0
+// if the store recovered at no tested load, and [Boundary.LowestUnsafeLoad] is 0 if it recovered at all of them.
 type Boundary struct {
 	Curve            string  `json:"curve,omitempty"`
 	Legend           string  `json:"-"` // readable form of Curve
@@ -110,8 +110,8 @@ type Boundary struct {
 	firstUnsafeIndex int // index in Cells of the lowest unsafe load
 }
 
-// A StabilityMap is a stability map: the highest load at which the store recovers, for each triggering fault of a sweep. Loads
-// are in the unit in which the sweep file gives them.
+// A StabilityMap is a stability map: the highest load at which the store recovers, for each triggering fault of a
+// sweep. Loads are in the unit in which the sweep file gives them.
 type StabilityMap struct {
 	HighestSafeLoad float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
 	Boundaries      []Boundary `json:"boundaries"`
@@ -122,7 +122,10 @@ type StabilityMap struct {
 func (d *Design) findBoundary(c Curve, trials []Trial) Boundary {
 	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []LoadResult{}}
 	for _, s := range d.sortedBySweptValue(c) {
-		cell := LoadResult{Setting: s, Load: d.sweptFormat.parseValue(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
+		cell := LoadResult{
+			Setting: s, Load: d.sweptFormat.parseValue(s.Levels[d.Dose]),
+			Classes: map[run.RecoveryClass]int{},
+		}
 		for _, v := range trials {
 			if v.Excluded != "" || !v.equal(s) {
 				continue
@@ -194,8 +197,10 @@ func (d *Design) nextBoundarySettings(c Curve, before []Trial) []Setting {
 	if b.HighestSafeLoad > 0 && b.LowestUnsafeLoad > targetLoadRatio*b.HighestSafeLoad {
 		// The midpoint may have no valid trial, so also try the thirds.
 		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} {
-			s, load := d.withSweptValue(b.Cells[0].Setting, b.HighestSafeLoad*math.Pow(b.LowestUnsafeLoad/b.HighestSafeLoad, part))
-			if pending := needingTrials(1, s); len(pending) > 0 && b.HighestSafeLoad < load && load < b.LowestUnsafeLoad {
+			s, load := d.withSweptValue(b.Cells[0].Setting,
+				b.HighestSafeLoad*math.Pow(b.LowestUnsafeLoad/b.HighestSafeLoad, part))
+			if pending := needingTrials(1, s); len(pending) > 0 && b.HighestSafeLoad < load &&
+				load < b.LowestUnsafeLoad {
 				return pending
 			}
 		}
@@ -226,7 +231,8 @@ func (d *Design) DescribeStabilityMap(m *StabilityMap) (out []string) {
 		case b.HighestSafeLoad == 0:
 			text = fmt.Sprintf("%s even at the lowest load, %s", b.UnsafeClass, d.FormatSweptValue(b.LowestUnsafeLoad))
 		default:
-			text = fmt.Sprintf("recovers up to %s, %s from %s", d.FormatSweptValue(b.HighestSafeLoad), b.UnsafeClass, d.FormatSweptValue(b.LowestUnsafeLoad))
+			text = fmt.Sprintf("recovers up to %s, %s from %s", d.FormatSweptValue(b.HighestSafeLoad), b.UnsafeClass,
+				d.FormatSweptValue(b.LowestUnsafeLoad))
 		}
 		text += fmt.Sprintf("; n=%d", b.Runs)
 		if b.ContradictingRuns > 0 {
@@ -245,7 +251,8 @@ func (d *Design) DescribeStabilityMap(m *StabilityMap) (out []string) {
 	case m.HighestSafeLoad == 0:
 		return append(out, "highest safe load: unknown; no tested load was safe for every trigger")
 	case !bounded:
-		return append(out, "highest safe load: at least "+d.FormatSweptValue(m.HighestSafeLoad)+"; list a higher load to find it")
+		return append(out, "highest safe load: at least "+d.FormatSweptValue(m.HighestSafeLoad)+
+			"; list a higher load to find it")
 	}
 	return append(out, "highest safe load: "+d.FormatSweptValue(m.HighestSafeLoad))
 }

@@ -46,7 +46,8 @@ func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
 	for from := range uint64(seeds) {
 		done := simulateMapSweep(t, d, from, 0.03, edges)
 		m := d.Results(done, "").StabilityMap
-		if runs += len(done); math.Abs(m.HighestSafeLoad/260-1) <= 0.1 && math.Abs(m.Boundaries[0].HighestSafeLoad/700-1) <= 0.1 {
+		if runs += len(done); math.Abs(m.HighestSafeLoad/260-1) <= 0.1 &&
+			math.Abs(m.Boundaries[0].HighestSafeLoad/700-1) <= 0.1 {
 			near++
 		}
 	}
@@ -63,7 +64,8 @@ func TestStabilityMapReportsWhenHighestSafeLoadIsOutsideTestedRange(t *testing.T
 		want string
 	}{{10, "metastable even at the lowest load"}, {5000, "highest safe load: at least 1600/s"}} {
 		done := simulateMapSweep(t, d, 1, 0, map[string]float64{"100ms": 5000, "1s": tt.edge})
-		if got := strings.Join(d.DescribeStabilityMap(d.Results(done, "").StabilityMap), "\n"); !strings.Contains(got, tt.want) {
+		if got := strings.Join(d.DescribeStabilityMap(d.Results(done, "").StabilityMap),
+			"\n"); !strings.Contains(got, tt.want) {
 			t.Errorf("boundary at %v:\n%s\nwant %q", tt.edge, got, tt.want)
 		}
 	}

@@ -131,7 +131,8 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 	fmt.Fprintf(&b, "%d settings and %d fault-free controls in each block; each runs %s times",
 		len(d.settings), len(d.controls), d.Repeats())
 	if d.TargetPrecision > 0 {
-		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric, quantity.Percent(d.TargetPrecision*100))
+		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric,
+			quantity.Percent(d.TargetPrecision*100))
 	}
 	fmt.Fprintf(&b, "\nan inconclusive run is retried, at most %d times per setting\n", s.Retries)
 	for _, l := range d.Limits {
@@ -151,7 +152,8 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 	return err
 }
 
-// An RemainingWork summarizes the remaining work of a sweep. It is the JSON form of the text that [Design.Describe] prints.
+// An RemainingWork summarizes the remaining work of a sweep. It is the JSON form of the text that [Design.Describe]
+// prints.
 type RemainingWork struct {
 	Name          string   `json:"name"`
 	Settings      int      `json:"settings"`

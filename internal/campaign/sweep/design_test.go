@@ -214,7 +214,8 @@ func TestInvalidSweepFileErrorsGivePosition(t *testing.T) {
 		{"unknown metric", varyThreeDelays + "until: pp(put) ±5%\n", ":13:8  "},
 		{"until without a precision", varyThreeDelays + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
 		{
-			"recovery time on a shared cluster", varyThreeDelays + "limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
+			"recovery time on a shared cluster", varyThreeDelays +
+				"limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
 			":13:10  trials on one cluster",
 		},
 		{"search without a limit", varyThreeDelays + "search: true\n", "search needs a numeric field and at least one limit"},

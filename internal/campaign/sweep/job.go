@@ -330,12 +330,13 @@ func whyUnverified(f run.Fault) string {
 // maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
 const maxForeignCPU = 0.3
 
-// checkHostLoad sets [Trial.ForeignCPU] of v to the highest CPU share of other processes in the baseline and fault phases.
-// It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
+// checkHostLoad sets [Trial.ForeignCPU] of v to the highest CPU share of other processes in the baseline and fault
+// phases. It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
 func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
 	when := ""
 	for _, p := range v.Phases {
-		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU && (p.Name == "baseline" || p.Name == "fault") {
+		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU &&
+			(p.Name == "baseline" || p.Name == "fault") {
 			v.ForeignCPU = share
 			when = p.Name
 		}

@@ -88,8 +88,8 @@ func RunDirs(dir string) (runs []string, err error) {
 	return runs, nil
 }
 
-// CheckHostsComparable returns an error if trials from several hosts cannot be merged. hostSummary describes the hosts' baselines, and
-// is empty for a single host.
+// CheckHostsComparable returns an error if trials from several hosts cannot be merged. hostSummary describes the hosts'
+// baselines, and is empty for a single host.
 func (d *Design) CheckHostsComparable(trials []Trial) (hostSummary string, err error) {
 	if d.Metric.Relative && d.Metric.CountsFromHeal() {
 		return "", fmt.Errorf("%s has no value in the baseline; remove --relative", d.Metric.Query)

@@ -67,8 +67,8 @@ func (m SettingResult) Failures() string {
 	return quantity.ThreeDigits(m.FailedPercent) + " % errors"
 }
 
-// A CurveThreshold is the threshold of one limit on one curve: the swept value at which the limit's condition starts or stops
-// holding.
+// A CurveThreshold is the threshold of one limit on one curve: the swept value at which the limit's condition starts or
+// stops holding.
 type CurveThreshold struct {
 	Curve  string `json:"curve,omitempty"`
 	Legend string `json:"-"` // readable form of Curve
@@ -80,7 +80,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
 		Unit: d.Metric.Unit(), StabilityMap: d.stabilityMap(trials), Notes: d.incompleteValueNotes(trials),
-		LeftOut: []ExclusionCount{}, Violations: []string{}, Missing: []string{}, Settings: []SettingResult{}, Zones: []CurveThreshold{},
+		LeftOut: []ExclusionCount{}, Violations: []string{}, Missing: []string{}, Settings: []SettingResult{},
+		Zones: []CurveThreshold{},
 	}
 	if d.Dose >= 0 {
 		r.SweptField = d.Sweep.Factors[d.Dose].Path
@@ -96,7 +97,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 		// Group the reasons that differ only in their numbers or in the details after the colon.
 		why, _, _ := strings.Cut(v.Excluded, ": ")
-		i := slices.IndexFunc(r.LeftOut, func(l ExclusionCount) bool { return withoutDigits(l.Why) == withoutDigits(why) })
+		i := slices.IndexFunc(r.LeftOut,
+			func(l ExclusionCount) bool { return withoutDigits(l.Why) == withoutDigits(why) })
 		if i < 0 {
 			r.LeftOut, i = append(r.LeftOut, ExclusionCount{Why: why}), len(r.LeftOut)
 		}
@@ -121,7 +123,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 		for _, l := range d.Limits {
 			if points := d.Points(c, l.Metric, trials); d.Dose >= 0 && len(points) > 0 {
-				r.Zones = append(r.Zones, CurveThreshold{d.Label(c.Setting), d.Legend(c.Setting), d.reportedThreshold(l, points)})
+				r.Zones = append(r.Zones,
+					CurveThreshold{d.Label(c.Setting), d.Legend(c.Setting), d.reportedThreshold(l, points)})
 			}
 		}
 	}
@@ -235,11 +238,13 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		more = append(more, export.ExtraColumn{Name: strings.Trim(name+"_"+sc.Unit, "_"), ZeroValue: (*float64)(nil)})
 		scales = append(scales, &sc)
 	}
-	more = append(more, export.ExtraColumn{Name: "control", ZeroValue: false}, export.ExtraColumn{Name: "way", ZeroValue: ""},
+	more = append(more, export.ExtraColumn{Name: "control", ZeroValue: false},
+		export.ExtraColumn{Name: "way", ZeroValue: ""},
 		export.ExtraColumn{Name: "block", ZeroValue: int64(0)}, export.ExtraColumn{Name: "try", ZeroValue: int64(0)},
 		export.ExtraColumn{Name: "foreign_cpu", ZeroValue: 0.0}, export.ExtraColumn{Name: "left_out", ZeroValue: ""},
 		export.ExtraColumn{Name: "machine", ZeroValue: ""})
-	more = append(more, export.ExtraColumn{Name: "run_dir", ZeroValue: ""}, export.ExtraColumn{Name: "trial", ZeroValue: ""})
+	more = append(more, export.ExtraColumn{Name: "run_dir", ZeroValue: ""},
+		export.ExtraColumn{Name: "trial", ZeroValue: ""})
 	var rows []export.RunWithExtraValues
 	for _, v := range trials {
 		m := export.RunWithExtraValues{Result: run.Result{Scenario: d.Sweep.Name}}
@@ -262,7 +267,8 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 				m.Values = append(m.Values, &value)
 			}
 		}
-		m.Values = append(m.Values, v.Control, v.RampDirection, int64(v.Block+1), int64(v.Attempt), v.ForeignCPU, v.Excluded, v.Host)
+		m.Values = append(m.Values, v.Control, v.RampDirection, int64(v.Block+1), int64(v.Attempt), v.ForeignCPU,
+			v.Excluded, v.Host)
 		m.Values = append(m.Values, v.Run, v.name())
 		rows = append(rows, m)
 	}

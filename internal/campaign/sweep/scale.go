@@ -42,7 +42,9 @@ func parseNumber(s string) (float64, error) {
 	return strconv.ParseFloat(s, 64)
 }
 
-func newNumberFormat[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) numberFormat {
+func newNumberFormat[T ~int64 | ~float64](
+	unit string, parse func(string) (T, error), print func(T) string,
+) numberFormat {
 	return numberFormat{
 		unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err },
 		func(v float64) string { return print(T(v)) },

@@ -126,7 +126,8 @@ func TestThresholdIsFoundOnlyWhereTheMetricCrossesTheLimit(t *testing.T) {
 			},
 		},
 		{
-			"a latency limit relative to the baseline", func(ms float64) float64 { return 1 + ms }, "p50(put) > 4x baseline",
+			"a latency limit relative to the baseline", func(ms float64) float64 { return 1 + ms },
+			"p50(put) > 4x baseline",
 			func(c Crossing) bool {
 				return c.Found && c.Dose > 2.7e6 && c.Dose < 3.3e6 && c.Low <= c.Dose && c.Dose <= c.High
 			},

@@ -93,7 +93,8 @@ func (d *Design) newLoadRampJob(next []Trial, version string) (Job, error) {
 		if i == 0 {
 			from = 0 // The warm-up runs at the first step's load.
 		}
-		j.Plan.Load.Thin = append(j.Plan.Load.Thin, plan.Thin{At: from, To: d.sweptFormat.parseValue(level) / d.maxSweptValue()})
+		j.Plan.Load.Thin = append(j.Plan.Load.Thin,
+			plan.Thin{At: from, To: d.sweptFormat.parseValue(level) / d.maxSweptValue()})
 		way := rampUp
 		if i >= len(levels) {
 			way = rampDown

@@ -24,7 +24,8 @@ type Crossing struct {
 
 	Outliers int `json:"outliers,omitempty"` // number of those trials excluded as outliers
 
-	// OnlyRangeKnown is set if only a range is known. Low and High are then adjacent tested values, and Dose is a guess.
+	// OnlyRangeKnown is set if only a range is known. Low and High are then adjacent tested values, and Dose is a
+	// guess.
 	OnlyRangeKnown bool `json:"between,omitempty"`
 
 	pointsWithOutliers []Point // points that had outliers
@@ -34,7 +35,8 @@ type Crossing struct {
 	linearRange float64 // see [fittedLine.linearRange]; set only if a line was fitted
 }
 
-// FindThreshold finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept value.
+// FindThreshold finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept
+// value.
 func FindThreshold(l Limit, points []Point) Crossing {
 	kept, suspect := withoutOutliers(l.Metric, points)
 	if !l.Metric.MayBeZero() {
@@ -82,7 +84,8 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	c := Crossing{Limit: l.Text}
 	at := l.splitIndex(points)
 	for i, p := range points {
-		if i > at && !l.isMetBy(p.Mid) && l.isOutsideInterval(p) && slices.ContainsFunc(points[at:i], l.isClearlyMetAt) {
+		if i > at && !l.isMetBy(p.Mid) && l.isOutsideInterval(p) &&
+			slices.ContainsFunc(points[at:i], l.isClearlyMetAt) {
 			c.NonMonotonicValues = append(c.NonMonotonicValues, p.Dose)
 		}
 	}

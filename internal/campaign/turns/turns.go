@@ -16,7 +16,10 @@ const (
 
 // slowSettlingKinds lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed
 // pages, a large heap, or a node that has to catch up.
-var slowSettlingKinds = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
+var slowSettlingKinds = []string{
+	"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.",
+	"process.kill",
+}
 
 // SettleTime returns how long the effects of a fault kind may last after it ends.
 func SettleTime(kind string) time.Duration {
@@ -28,7 +31,8 @@ func SettleTime(kind string) time.Duration {
 	return 2 * time.Second
 }
 
-// NextFaultStart returns the earliest time at which a fault may start, if faults of the given kinds end at the time end.
+// NextFaultStart returns the earliest time at which a fault may start, if faults of the given kinds end at the time
+// end.
 func NextFaultStart(end time.Duration, kinds ...string) time.Duration {
 	settle := time.Duration(0)
 	for _, k := range kinds {

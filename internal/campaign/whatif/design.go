@@ -187,7 +187,8 @@ func faultsToKeepActive(all []plan.Fault, during string) ([]plan.Fault, error) {
 			during, strings.Join(choices, ", "))
 	}
 	for _, f := range all {
-		if chosen != nil && hasConstantEffect(f) && 2*f.Start <= chosen.Start+chosen.End && chosen.Start+chosen.End < 2*f.End {
+		if chosen != nil && hasConstantEffect(f) && 2*f.Start <= chosen.Start+chosen.End &&
+			chosen.Start+chosen.End < 2*f.End {
 			held = append(held, f)
 		}
 	}

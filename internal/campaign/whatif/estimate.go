@@ -163,7 +163,8 @@ func (r *recordedRun) verifyCostRemoval(out *Resource, subject plan.Subject, t t
 	}
 	for _, e := range r.limitProbes {
 		device, _, _ := strings.Cut(e.Kind, ".")
-		if device == string(subject.Lift) && e.Bit != run.EffectVerified && haveCommonElement(e.Nodes, nodesAndLinks(subject)) {
+		if device == string(subject.Lift) && e.Bit != run.EffectVerified &&
+			haveCommonElement(e.Nodes, nodesAndLinks(subject)) {
 			return fmt.Errorf("the scenario's %s was not verified: %s", e.Kind, e.Text)
 		}
 	}

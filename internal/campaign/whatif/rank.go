@@ -197,7 +197,8 @@ func (r *recordedRun) rankResources(m rankingMetric) *Ranking {
 		all[i].Role = r.roleOf(all[i].Node, out.Leader)
 	}
 	slices.SortStableFunc(all, func(a, b Resource) int {
-		return cmp.Or(cmp.Compare(knownShareSortKey(b), knownShareSortKey(a)), cmp.Compare(b.unclampedShare, a.unclampedShare))
+		return cmp.Or(cmp.Compare(knownShareSortKey(b), knownShareSortKey(a)),
+			cmp.Compare(b.unclampedShare, a.unclampedShare))
 	})
 	for _, resource := range all {
 		if slices.ContainsFunc(all, resource.isExplainedBy) {

@@ -94,7 +94,8 @@ func (m latencyModel) cost(name string, subject plan.Subject, treatment plan.Tre
 		cost = 0.1
 	}
 	culprit, place, _ := strings.Cut(name, " ")
-	if treatment == plan.TreatmentBaseline || culprit != subject.Culprit || !slices.Contains(nodesAndLinks(subject), place) {
+	if treatment == plan.TreatmentBaseline || culprit != subject.Culprit ||
+		!slices.Contains(nodesAndLinks(subject), place) {
 		return cost
 	}
 	cost -= m.emulated[name]
@@ -134,16 +135,20 @@ func TestResourceWithLargestShareOfLatencyIsRankedFirst(t *testing.T) {
 		},
 		{"CPU", "", latencyModel{costs: map[string]float64{"cpu n1": 0.6}, latency: serial}, "cpu@n1", 0.6, "(leader)"},
 		{
-			"removing the link delay exposes the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}", latencyModel{
+			"removing the link delay exposes the next bottleneck", "network: {delays: [{between: all, delay: 5ms}]}",
+			latencyModel{
 				costs: links(5.1), emulated: links(5),
 				latency: func(c func(string) float64) float64 { return max(4.2, serial(c)) },
-			}, "network@all", 0.6, "halving the delay between nodes",
+			},
+			"network@all", 0.6, "halving the delay between nodes",
 		},
 		{
-			"a CPU that queues only when it is slowed down", "network: {delays: [{between: all, delay: 5ms}]}", latencyModel{
+			"a CPU that queues only when it is slowed down", "network: {delays: [{between: all, delay: 5ms}]}",
+			latencyModel{
 				costs: links(5.1), emulated: links(5),
 				latency: func(c func(string) float64) float64 { return serial(c) + 400*max(0, c("cpu n1")-0.11) },
-			}, "network@all", 0.97, "halving the delay between nodes",
+			},
+			"network@all", 0.97, "halving the delay between nodes",
 		},
 		{
 			"the share is unknown if the added delay has no effect", "",

@@ -105,8 +105,8 @@ func PrintPlan(out io.Writer, p *plan.Plan) error {
 	return table.Flush()
 }
 
-// ProgressEvent converts the event that starts a round of the experiment into a progress note. It returns any other event
-// unchanged.
+// ProgressEvent converts the event that starts a round of the experiment into a progress note. It returns any other
+// event unchanged.
 func ProgressEvent(w *plan.WhatIf, e run.Event) run.Event {
 	d, err := run.Unpack[run.SliceData](e)
 	if perRound := len(w.Slices()) / w.Rounds; err == nil && d.Index%perRound == 0 && d.Index/perRound < w.Rounds {

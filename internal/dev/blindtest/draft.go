@@ -98,7 +98,8 @@ func (s *scenarioDraft) toYAML() []byte {
 	if s.network != "" {
 		line("network: %s", s.network)
 	}
-	line("workload:\n  keys: {count: %d, dist: %s, preload: %t}", s.keyCount, cmp.Or(s.keyDistribution, "uniform"), s.preload)
+	line("workload:\n  keys: {count: %d, dist: %s, preload: %t}", s.keyCount,
+		cmp.Or(s.keyDistribution, "uniform"), s.preload)
 	line("  value: %dB\n  mix: {get: %d%%, put: %d%%}", s.valueBytes, s.readPercent, 100-s.readPercent)
 	line("  load: {rate: %d/s, clients: %d}\n  timeout: 2s", s.rate, s.clients)
 	line("timeline:\n  warmup: %v\n  baseline: %v\n  recovery: %v", s.warmup, s.baseline, s.recovery)

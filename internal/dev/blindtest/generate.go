@@ -78,7 +78,8 @@ func newScenarioDraft(r *rand.Rand, name string) *scenarioDraft {
 	d := paramSource{Rand: r}
 	s := &scenarioDraft{
 		name: "blindtest", target: name, seed: r.Uint64() >> 12, nodes: 3, config: map[string]string{},
-		keyCount: 100 + r.IntN(900), keyDistribution: d.pick("uniform", "zipf"), valueBytes: int(64 * math.Pow(64, r.Float64())),
+		keyCount: 100 + r.IntN(900), keyDistribution: d.pick("uniform",
+			"zipf"), valueBytes: int(64 * math.Pow(64, r.Float64())),
 		readPercent: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64, warmup: 2 * time.Second,
 	}
 	switch name {
@@ -177,7 +178,10 @@ func canPair(w faultTemplate) bool {
 // generateFault returns the YAML for a random fault's kind, place and parameters. It prefers the leader, because a
 // quorum masks most faults of one follower.
 func generateFault(r *rand.Rand, s *scenarioDraft, w faultTemplate) string {
-	d := paramSource{r, minSeverity + (1-minSeverity)*r.Float64(), float64((100-s.readPercent)*s.rate*(s.valueBytes+200)) / 100}
+	d := paramSource{
+		r, minSeverity + (1-minSeverity)*r.Float64(),
+		float64((100-s.readPercent)*s.rate*(s.valueBytes+200)) / 100,
+	}
 	role := d.pick("leader", "leader", "leader", "follower")
 	k, _ := plan.LookupKind(w.kind)
 	var place string

@@ -166,8 +166,8 @@ func phaseStart(phases []plan.Phase, name string) int64 {
 }
 
 // injectedFaults returns the faults that were active, sorted by start time, and the reasons for excluding some from
-// scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [InjectedFault] without a
-// culprit.
+// scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [InjectedFault]
+// without a culprit.
 func injectedFaults(p *plan.Plan, events []run.Event) (out []InjectedFault, excluded []string) {
 	leader := leaderLookup(events)
 	for _, f := range p.Faults {

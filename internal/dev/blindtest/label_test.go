@@ -49,7 +49,8 @@ func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
 		}, ""},
 		{"equally slow during the whole run", func(int64, history.Kind) float64 { return 20 }, ""},
 	} {
-		calm := faultFreeIntervals([]InjectedFault{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos, 60*secondNanos)
+		calm := faultFreeIntervals([]InjectedFault{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos,
+			60*secondNanos)
 		got := newClientStats(generateOps(tt.slower), calm).measureImpact(40*secondNanos, 45*secondNanos)
 		if !got.Measured || got.Felt != (tt.want != "") || (tt.want != "" && got.What != tt.want) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
@@ -81,7 +82,8 @@ func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 		return 1 + 9*float64(btoi(due >= 40*secondNanos && due < 45*secondNanos))
 	}
 	truths := []InjectedFault{{Culprit: "disk", Start: 40 * secondNanos, End: 45 * secondNanos}, {Culprit: "cpu", Start: 42 * secondNanos, End: 47 * secondNanos}}
-	cases := groupIntoCases("", truths, newClientStats(generateOps(slower), faultFreeIntervals(truths, 4*secondNanos, 60*secondNanos)))
+	cases := groupIntoCases("", truths,
+		newClientStats(generateOps(slower), faultFreeIntervals(truths, 4*secondNanos, 60*secondNanos)))
 	if len(cases) != 1 || !cases[0].Impact.Felt || !cases[0].Faults[0].Impact.Felt || cases[0].Faults[1].Impact.Felt ||
 		!cases[0].Faults[1].Impact.Measured {
 		t.Errorf("%+v; want one case in which only the first fault is felt", cases)

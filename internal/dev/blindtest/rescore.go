@@ -16,15 +16,16 @@ import (
 // traces.
 type DiagnoseFunc func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
 
-// These files in a run's directory hold the diagnoses, which are written before the plan is read. [FullDiagnosisFile] holds the
-// diagnosis with all signals. [BlackBoxDiagnosisFile] holds the diagnosis without the store's own metrics and traces.
+// These files in a run's directory hold the diagnoses, which are written before the plan is read. [FullDiagnosisFile]
+// holds the diagnosis with all signals. [BlackBoxDiagnosisFile] holds the diagnosis without the store's own metrics and
+// traces.
 const (
 	FullDiagnosisFile     = "diagnosis.json"
 	BlackBoxDiagnosisFile = "diagnosis-blackbox.json"
 )
 
-// DiagnoseAndScore diagnoses recorded runs, and prints the scores of the diagnoses. With a nil diagnose it prints only the faults
-// and the score of the comparison method, BARO.
+// DiagnoseAndScore diagnoses recorded runs, and prints the scores of the diagnoses. With a nil diagnose it prints only
+// the faults and the score of the comparison method, BARO.
 func DiagnoseAndScore(out io.Writer, dirs []string, diagnose DiagnoseFunc) error {
 	var allSignals, blackBox, baro Score
 	var all []GroundTruth

@@ -51,8 +51,8 @@ type Score struct {
 	ByConfidence map[float64]stats.Ratio // accuracy of the first suspect, by its stated confidence
 }
 
-// A Accuracy counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause, and
-// Node those that also name the right node.
+// A Accuracy counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause,
+// and Node those that also name the right node.
 type Accuracy struct{ Culprit, Node stats.Ratio }
 
 // Add scores one run.
@@ -105,7 +105,8 @@ func (s *Score) addCause(l GroundTruth, d run.Diagnosis) {
 	s.countByConfidence(a, ok)
 	s.ConfidentlyWrong.Add(!ok && a.label != c.After && a.isCertain())
 	if !ok {
-		s.recordWrongAnswer(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
+		s.recordWrongAnswer(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target,
+			c.Impact), a)
 	}
 }
 

@@ -73,43 +73,55 @@ func TestDiagnosesAreScoredAgainstTheInjectedFaults(t *testing.T) {
 			"wrong node but correct cause", one, newDiagnosis(20, 25, run.AnswerSingleCause, newSuspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.SingleFaults.Culprit }, 1, 1,
 		},
-		{"correct cause only as the second suspect", one, newDiagnosis(20, 25, run.AnswerSingleCause, newSuspect("cpu", "n1"),
-			newSuspect("disk", "n1")), func(s *Score) stats.Ratio { return s.SingleFaults.Culprit }, 0, 1},
 		{
-			"fault with client impact reported as having none", one, newDiagnosis(20, 25, run.AnswerNoClientImpact, newSuspect("disk", "n1")),
+			"correct cause only as the second suspect", one,
+			newDiagnosis(20, 25, run.AnswerSingleCause, newSuspect("cpu", "n1"),
+				newSuspect("disk", "n1")), func(s *Score) stats.Ratio { return s.SingleFaults.Culprit }, 0, 1,
+		},
+		{
+			"fault with client impact reported as having none", one, newDiagnosis(20, 25, run.AnswerNoClientImpact,
+				newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.SingleFaults.Node }, 0, 1,
 		},
 		{"no slowdown diagnosed", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.SingleFaults.Node }, 0, 1},
 		{
-			"slowdown diagnosed at the wrong time", one, newDiagnosis(30, 35, run.AnswerSingleCause, newSuspect("disk", "n1")),
+			"slowdown diagnosed at the wrong time", one, newDiagnosis(30, 35, run.AnswerSingleCause,
+				newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.SingleFaults.Node }, 0, 1,
 		},
 		{
-			"fault without client impact reported as such", noImpact, newDiagnosis(20, 25, run.AnswerNoClientImpact, newSuspect("cpu", "n2")),
+			"fault without client impact reported as such", noImpact, newDiagnosis(20, 25, run.AnswerNoClientImpact,
+				newSuspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.NoImpactRecognized }, 1, 1,
 		},
 		{
-			"fault without client impact blamed for a slowdown", noImpact, newDiagnosis(20, 25, run.AnswerSingleCause, newSuspect("cpu", "n2")),
+			"fault without client impact blamed for a slowdown", noImpact, newDiagnosis(20, 25, run.AnswerSingleCause,
+				newSuspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.NoImpactRecognized }, 0, 1,
 		},
 		{
-			"both overlapping faults found", pair, newDiagnosis(20, 27, run.AnswerSeveralCauses, newSuspect("cpu", "n2"), newSuspect("disk", "n1")),
+			"both overlapping faults found", pair, newDiagnosis(20, 27, run.AnswerSeveralCauses,
+				newSuspect("cpu", "n2"), newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.PairsFound }, 1, 1,
 		},
 		{
-			"only one of two overlapping faults found", pair, newDiagnosis(20, 27, run.AnswerSingleCause, newSuspect("disk", "n1")),
+			"only one of two overlapping faults found", pair, newDiagnosis(20, 27, run.AnswerSingleCause,
+				newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.PairsFound }, 0, 1,
 		},
 		{
-			"pair is not scored if one fault has no impact", half, newDiagnosis(20, 27, run.AnswerSingleCause, newSuspect("disk", "n1")),
+			"pair is not scored if one fault has no impact", half, newDiagnosis(20, 27, run.AnswerSingleCause,
+				newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.PairsFound }, 0, 0,
 		},
 		{
-			"cause named in a fault-free interval", clean, newDiagnosis(11, 12, run.AnswerSingleCause, newSuspect("disk", "n1")),
+			"cause named in a fault-free interval", clean, newDiagnosis(11, 12, run.AnswerSingleCause,
+				newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.FalsePositives }, 1, 1,
 		},
 		{
-			"fault without impact reported in a fault-free interval", clean, newDiagnosis(11, 12, run.AnswerNoClientImpact, newSuspect("disk", "n1")),
+			"fault without impact reported in a fault-free interval", clean, newDiagnosis(11, 12,
+				run.AnswerNoClientImpact, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.FalsePositives }, 1, 1,
 		},
 		{
@@ -124,11 +136,13 @@ func TestDiagnosesAreScoredAgainstTheInjectedFaults(t *testing.T) {
 		{"node down and then log replay are both named", replay, newDiagnosis(5, 8, run.AnswerSeveralCauses, newSuspect("down", "n1"), newSuspect("recovery", "n1")), causes, 1, 1},
 		{"node down is named but log replay is missed", replay, newDiagnosis(5, 8, run.AnswerSingleCause, newSuspect("down", "n1")), causes, 0, 1},
 		{
-			"earlier slowdown that spills into a fault-free interval", clean, newDiagnosis(5, 10.5, run.AnswerSingleCause, newSuspect("disk", "n1")),
+			"earlier slowdown that spills into a fault-free interval", clean, newDiagnosis(5, 10.5,
+				run.AnswerSingleCause, newSuspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.FalsePositives }, 0, 1,
 		},
 		{
-			"fault-free interval with client impact is not a false positive", disturbed, newDiagnosis(11, 12, run.AnswerSingleCause, newSuspect("cpu", "n1")),
+			"fault-free interval with client impact is not a false positive", disturbed, newDiagnosis(11, 12,
+				run.AnswerSingleCause, newSuspect("cpu", "n1")),
 			func(s *Score) stats.Ratio { return s.FalsePositives }, 0, 0,
 		},
 	} {
@@ -150,7 +164,8 @@ func TestDiagnosesAreScoredAgainstTheInjectedFaults(t *testing.T) {
 	s = Score{}
 	s.Add(one, newDiagnosis(20, 25, run.AnswerSingleCause, newSuspect("disk", "n1")))
 	s.Add(one, newDiagnosis(20, 25, run.AnswerSingleCause, newSuspect("gc", "n1")))
-	if len(s.OnsetErrors) != 1 || math.Abs(s.OnsetErrors[0]-0.3) > 1e-9 || s.Matrix["disk"]["gc"] != 1 || len(s.WrongAnswers) != 1 ||
+	if len(s.OnsetErrors) != 1 || math.Abs(s.OnsetErrors[0]-0.3) > 1e-9 || s.Matrix["disk"]["gc"] != 1 ||
+		len(s.WrongAnswers) != 1 ||
 		!strings.Contains(s.WrongAnswers[0], "gc@n1") {
 		t.Errorf("onsets %v, matrix %v, wrong %q", s.OnsetErrors, s.Matrix, s.WrongAnswers)
 	}

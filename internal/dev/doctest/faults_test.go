@@ -49,11 +49,12 @@ func faultLink(name string) string {
 	return "[" + name + "](#" + strings.ReplaceAll(name, ".", "") + ")"
 }
 
-// formatFaultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links to
-// that fault.
+// formatFaultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links
+// to that fault.
 func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 	if k.SelectorForm == plan.OnPartition {
-		list = ListItem("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
+		list = ListItem("split",
+			"groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
 	}
 	shared := map[string][]string{}
 	for _, p := range k.Params {

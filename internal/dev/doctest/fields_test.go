@@ -121,5 +121,6 @@ func TestGeneratedDocsDescribeEveryScenarioField(t *testing.T) {
 		sections += "\n## " + name + "\n\n" + formatFieldList(section.fields(), name, "", seen)
 		top[name] = schema{Description: section.Description}
 	}
-	CheckGenerated(t, docsDir+"reference/scenario.md", "fields", "## Top level\n\n"+formatFieldList(top, "", "", seen)+sections)
+	CheckGenerated(t, docsDir+"reference/scenario.md", "fields",
+		"## Top level\n\n"+formatFieldList(top, "", "", seen)+sections)
 }

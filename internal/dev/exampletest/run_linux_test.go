@@ -45,7 +45,8 @@ func TestExamples(t *testing.T) {
 			continue
 		}
 		for _, e := range examples {
-			i := slices.IndexFunc(builds, func(b installation) bool { return b.source == source && b.software == e.software })
+			i := slices.IndexFunc(builds,
+				func(b installation) bool { return b.source == source && b.software == e.software })
 			if i < 0 && (source == builtFromSource || e.software == kvserver) {
 				continue // this source is not expected to provide this software
 			}

@@ -55,7 +55,8 @@ func ProgramVersion(name, minVersion string) Need {
 	return need
 }
 
-// CheckMinVersion returns an error that matches [errors.ErrUnsupported] if a program's version is older than minVersion.
+// CheckMinVersion returns an error that matches [errors.ErrUnsupported] if a program's version is older than
+// minVersion.
 func CheckMinVersion(program, version, minVersion string) error {
 	if slices.Compare(versionNumbers(version), versionNumbers(minVersion)) < 0 {
 		return fmt.Errorf("%w: %s is version %s, and the test needs %s or later",

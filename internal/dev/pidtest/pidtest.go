@@ -28,8 +28,8 @@ type Score struct {
 	// Faulty counts the cases with a known cause of slowness. Correct counts those of them in which the diagnosis named
 	// the correct cause and node.
 	Faulty, Correct int
-	// Healthy counts the cases without a cause of slowness. FalsePositives counts those of them in which the diagnosis still
-	// reported a problem.
+	// Healthy counts the cases without a cause of slowness. FalsePositives counts those of them in which the diagnosis
+	// still reported a problem.
 	Healthy, FalsePositives int
 	Unverified              int // cases not scored, because the fault had no verified effect
 }

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestCIScriptsSkipWithoutQEMUUnlessRootIsRequired runs .ci/vmtest and .ci/container on a PATH without QEMU, podman or apt.
-// They must report a skip, and fail if BROWNOUT_REQUIRE is set to root.
+// TestCIScriptsSkipWithoutQEMUUnlessRootIsRequired runs .ci/vmtest and .ci/container on a PATH without QEMU, podman or
+// apt. They must report a skip, and fail if BROWNOUT_REQUIRE is set to root.
 func TestCIScriptsSkipWithoutQEMUUnlessRootIsRequired(t *testing.T) {
 	needs.Host(t, needs.Program("bash"))
 	bin := t.TempDir()

@@ -29,8 +29,8 @@ var (
 	passwordWordPattern = lazyRegexp(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
 	keyWordPattern      = lazyRegexp(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
 		`authorization|credentials?|bearer)$`)
-	// indirectValuePattern matches a value that does not hold the secret itself: a variable, a placeholder, a path, or a
-	// masked value.
+	// indirectValuePattern matches a value that does not hold the secret itself: a variable, a placeholder, a path, or
+	// a masked value.
 	indirectValuePattern = lazyRegexp(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
 	quantityValuePattern = lazyRegexp(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
 )
@@ -48,7 +48,8 @@ func classifyName(name string) (named, password bool) {
 		return true, true
 	}
 	lower := strings.ToLower(name)
-	if !slices.ContainsFunc(secretNameHints, func(h string) bool { return strings.Contains(lower, h) }) || name == "PWD" {
+	if !slices.ContainsFunc(secretNameHints, func(h string) bool { return strings.Contains(lower, h) }) ||
+		name == "PWD" {
 		return false, false
 	}
 	lower = strings.ToLower(camelCasePattern().ReplaceAllString(name, "$1 $2"))
@@ -59,7 +60,8 @@ func classifyName(name string) (named, password bool) {
 		return false, false
 	}
 	password = slices.ContainsFunc(words, passwordWordPattern().MatchString)
-	return password || words[len(words)-1] == "cookie" || slices.ContainsFunc(words, keyWordPattern().MatchString), password
+	return password || words[len(words)-1] == "cookie" ||
+		slices.ContainsFunc(words, keyWordPattern().MatchString), password
 }
 
 // IsSecretValue reports whether value is a secret when it is assigned to name.

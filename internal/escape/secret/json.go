@@ -18,8 +18,8 @@ var (
 	identifierFields = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )
 
-// IsProgramInputField reports whether the field at a path in a scenario or plan is passed to a user's program, and so may declare
-// secrets.
+// IsProgramInputField reports whether the field at a path in a scenario or plan is passed to a user's program, and so
+// may declare secrets.
 func IsProgramInputField(path []string) bool { return containsAnyKey(path, inputFields) }
 
 // IsLoginField reports whether path leads to the password or the token in target.auth.
@@ -37,7 +37,8 @@ func containsAnyKey(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
-// AddFromPlanJSON adds to s the secrets that are declared in a JSON plan, in the fields for which [IsProgramInputField] is true.
+// AddFromPlanJSON adds to s the secrets that are declared in a JSON plan, in the fields for which [IsProgramInputField]
+// is true.
 func (s *Set) AddFromPlanJSON(doc []byte) {
 	rewriteStrings(doc, func(path []string, f Field) string {
 		if IsProgramInputField(path) {

@@ -81,8 +81,8 @@ func Mask(text string) string {
 	return Replace(text, registeredSet().findInFreeText(Field{Text: text}), maskSpan)
 }
 
-// MaskAndTruncate masks free text and returns its first n characters. Masking must come first: truncated text may end in a part of
-// a secret, which later masking would not recognize.
+// MaskAndTruncate masks free text and returns its first n characters. Masking must come first: truncated text may end
+// in a part of a secret, which later masking would not recognize.
 func MaskAndTruncate(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) }
 
 // MaskOutput masks text that may be structured, such as JSON. A secret that could also be one of brownout's own words
@@ -100,8 +100,8 @@ func MaskSource(line string) string {
 	})
 }
 
-// MatchMaskedToo extends a regular expression that contains a secret, so that it also matches a log in which the secret is
-// masked.
+// MatchMaskedToo extends a regular expression that contains a secret, so that it also matches a log in which the secret
+// is masked.
 func MatchMaskedToo(expr string) string {
 	spans := registeredSet().Find(Field{Text: expr}, true)
 	for _, v := range registeredSet().values {
@@ -137,8 +137,8 @@ func Environ() (env []string) {
 	return env
 }
 
-// InheritFromEnviron registers the secrets that the parent process passed in the variables from [Environ]. It then unsets those
-// variables, so that child processes do not see them.
+// InheritFromEnviron registers the secrets that the parent process passed in the variables from [Environ]. It then
+// unsets those variables, so that child processes do not see them.
 func InheritFromEnviron() {
 	var s Set
 	for _, variable := range os.Environ() {

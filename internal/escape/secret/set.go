@@ -125,7 +125,8 @@ func (s *Set) Add(name, text string) {
 	s.values = append(s.values, secretValue{name: name, forms: encodedForms(text), scope: chooseMaskScope(text)})
 }
 
-// AddFromField adds the secrets that a field declares, and any secrets from brownout's environment that the field contains.
+// AddFromField adds the secrets that a field declares, and any secrets from brownout's environment that the field
+// contains.
 func (s *Set) AddFromField(f Field) {
 	for _, span := range f.declaredSecrets() {
 		s.Add(span.Name, f.Text[span.Start:span.End])

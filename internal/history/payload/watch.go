@@ -53,9 +53,9 @@ func (a Answer) Data() history.Data { return Encode(a) }
 // A Role is the way in which a client of the watch workload uses its watch.
 type Role string
 
-// These are the roles of watchers. A RoleLive watcher follows the latest revision, and a RoleResuming watcher periodically
-// resumes on the next node. RolePast and RoleFuture watchers start before and after the current revision. A RoleSlow watcher falls
-// behind and then catches up.
+// These are the roles of watchers. A RoleLive watcher follows the latest revision, and a RoleResuming watcher
+// periodically resumes on the next node. RolePast and RoleFuture watchers start before and after the current revision.
+// A RoleSlow watcher falls behind and then catches up.
 const (
 	RoleLive     Role = "live"
 	RoleResuming Role = "resuming"

@@ -116,8 +116,8 @@ func decodeUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// pingReplyPattern matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place of
-// "time", which Windows translates.
+// pingReplyPattern matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place
+// of "time", which Windows translates.
 var pingReplyPattern = regexp.MustCompile(
 	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
 		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)

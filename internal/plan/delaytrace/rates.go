@@ -106,11 +106,13 @@ func isRateUnit(text string) bool {
 }
 
 func isRateColumn(name string) bool {
-	return rateUnitPattern.MatchString(name) || slices.ContainsFunc(splitIntoWords(name), rateColumnWordPattern.MatchString)
+	return rateUnitPattern.MatchString(name) ||
+		slices.ContainsFunc(splitIntoWords(name), rateColumnWordPattern.MatchString)
 }
 
 func isTimeColumn(name string) bool {
-	return !isRateColumn(name) && (timeUnitOfColumn(name) != 0 || slices.ContainsFunc(splitIntoWords(name), timeColumnWordPattern.MatchString))
+	return !isRateColumn(name) &&
+		(timeUnitOfColumn(name) != 0 || slices.ContainsFunc(splitIntoWords(name), timeColumnWordPattern.MatchString))
 }
 
 func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ *Error) {
@@ -155,8 +157,8 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 	return trace, fmt.Sprintf("column %.40s%s", name, assumed), nil
 }
 
-// averageIntoSteps merges rows until each step lasts at least [plan.MinRateStepDuration]. A step has the time-weighted mean
-// rate of its rows.
+// averageIntoSteps merges rows until each step lasts at least [plan.MinRateStepDuration]. A step has the time-weighted
+// mean rate of its rows.
 func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	n := len(times)
 	end := plan.MinRateStepDuration
@@ -210,7 +212,8 @@ func (t table) parseTimeColumn(column int, o Options) (times []time.Duration, as
 	unit := timeUnitOfColumn(t.header.cellAt(column))
 	if m := numberWithUnitPattern.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
 		whole, _, _ := strings.Cut(m[1], mark)
-		if spreadsheetDatePattern.MatchString(cells[0].text) && spreadsheetDatePattern.MatchString(m[1]) && whole != m[1] {
+		if spreadsheetDatePattern.MatchString(cells[0].text) && spreadsheetDatePattern.MatchString(m[1]) &&
+			whole != m[1] {
 			return nil, "", &Error{
 				Line: cells[0].line, Msg: fmt.Sprintf("%.40q may be seconds or a spreadsheet's date", cells[0].text),
 				Hint: "name the column time (s), or format its dates as 2024-05-17 12:00:03",

@@ -23,7 +23,9 @@ type RunWithExtraValues struct {
 }
 
 // WriteRunsWithExtraColumns writes the runs table with the extra columns before its usual columns.
-func WriteRunsWithExtraColumns(folder string, format Format, extra []ExtraColumn, runs []RunWithExtraValues) (WrittenFile, error) {
+func WriteRunsWithExtraColumns(
+	folder string, format Format, extra []ExtraColumn, runs []RunWithExtraValues,
+) (WrittenFile, error) {
 	if format != Parquet && format != CSV {
 		return WrittenFile{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)
 	}

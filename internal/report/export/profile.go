@@ -92,10 +92,12 @@ func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 	p := pprofBuilder{strings: map[string]uint64{}, functions: map[string]uint64{}}
 	p.stringIndex("") // The string table must start with the empty string.
 	for _, name := range []string{"cpu", "off_cpu"} {
-		p.add(profileSampleType, protoMessage{}.withVarint(1, p.stringIndex(name)).withVarint(2, p.stringIndex("nanoseconds")))
+		p.add(profileSampleType, protoMessage{}.withVarint(1, p.stringIndex(name)).withVarint(2,
+			p.stringIndex("nanoseconds")))
 	}
 	// Mark the mapping as symbolized (has_functions), so that pprof does not look for a binary.
-	p.add(profileMapping, protoMessage{}.withVarint(1, 1).withVarint(5, p.stringIndex(r.Result.Target.Kind)).withVarint(7, 1))
+	p.add(profileMapping, protoMessage{}.withVarint(1, 1).withVarint(5,
+		p.stringIndex(r.Result.Target.Kind)).withVarint(7, 1))
 	for _, k := range keys {
 		var sample protoMessage
 		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
@@ -109,7 +111,8 @@ func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 		sample = sample.withVarint(2, on).withVarint(2, off)
 		kind := run.StackKind(k.frames, k.state == onCPU)
 		for _, label := range [][2]string{{"node", k.node}, {"phase", k.phase}, {"kind", kind}} {
-			sample = sample.withBytes(3, protoMessage{}.withVarint(1, p.stringIndex(label[0])).withVarint(2, p.stringIndex(label[1])))
+			sample = sample.withBytes(3, protoMessage{}.withVarint(1, p.stringIndex(label[0])).withVarint(2,
+				p.stringIndex(label[1])))
 		}
 		p.add(profileSample, sample)
 	}
@@ -150,7 +153,8 @@ func (p *pprofBuilder) locationID(name string) uint64 {
 		id := uint64(len(p.functions) + 1)
 		p.functions[name] = id
 		p.add(profileFunction, protoMessage{}.withVarint(1, id).withVarint(2, p.stringIndex(name)))
-		p.add(profileLocation, protoMessage{}.withVarint(1, id).withVarint(2, 1).withBytes(4, protoMessage{}.withVarint(1, id)))
+		p.add(profileLocation, protoMessage{}.withVarint(1, id).withVarint(2, 1).withBytes(4,
+			protoMessage{}.withVarint(1, id)))
 	}
 	return p.functions[name]
 }

@@ -101,7 +101,8 @@ func latencyBreakdowns(accounts []run.Account, phases []run.Phase) (out []latenc
 			continue
 		}
 		t := latencyBreakdown{
-			Title: fmt.Sprintf("%s, %s to %s", windowName(a, phases), text.FormatRunTime(a.Start), text.FormatRunTime(a.End)),
+			Title: fmt.Sprintf("%s, %s to %s", windowName(a, phases), text.FormatRunTime(a.Start),
+				text.FormatRunTime(a.End)),
 			Note: fmt.Sprintf("%s took %s on average; %.0f/s offered, %.0f/s served", a.Of,
 				quantity.Time(int64(a.Latency)), a.Offered, a.Served),
 		}

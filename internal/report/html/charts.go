@@ -156,11 +156,17 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	done := func(c *opCounts) int64 { return c.completed }
 	rate := Chart{ID: "throughput", Unit: "per_s", XAxis: "time", X: x, Lines: []Line{
 		{Text: "successful", Colour: totalColour, Values: t.ratePerSecond("all", done)},
-		{Text: "requested", Colour: slate, Dash: 1, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.due })},
+		{
+			Text: "requested", Colour: slate, Dash: 1,
+			Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.due }),
+		},
 	}}
 	errors := Chart{ID: "errors", Unit: "per_s", XAxis: "time", X: x, Top: 1, Lines: []Line{
 		{Text: "failed", Colour: brown, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.fail })},
-		{Text: "unknown outcome", Colour: purple, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.unknown })},
+		{
+			Text: "unknown outcome", Colour: purple,
+			Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.unknown }),
+		},
 		{Text: "late", Colour: slate, Values: t.ratePerSecond("all", func(c *opCounts) int64 { return c.late })},
 	}}
 	if r.Load.Tool != nil {

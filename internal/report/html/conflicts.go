@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A ViolationDiagram holds the diagram of one consistency violation, and the path of the violation's own page if the run has
-// one.
+// A ViolationDiagram holds the diagram of one consistency violation, and the path of the violation's own page if the
+// run has one.
 type ViolationDiagram struct {
 	text.Diagram
 	Page string

@@ -29,7 +29,10 @@ func entryLists(res run.Result) (out []factList) {
 	for _, e := range entries {
 		when := fmt.Sprintf("at %s for %s", quantity.TimeOffset(e.Start), quantity.Time(e.End-e.Start))
 		load.Facts = append(load.Facts,
-			ListItem{verdictMark(e.Verified), e.Label() + ": " + e.Requested, joinClauses(when, text.DescribeOfferedLoad(e))})
+			ListItem{
+				verdictMark(e.Verified), e.Label() + ": " + e.Requested,
+				joinClauses(when, text.DescribeOfferedLoad(e)),
+			})
 	}
 	load.Omitted = omitted
 	listedActions, omitted := keepMostImportant(res.Actions, func(a run.Action) int64 {

@@ -158,7 +158,8 @@ func newEventRow(e run.Event) eventRow {
 		}
 	case run.NodeStalled:
 		if d, err := run.Unpack[run.StallData](e); err == nil {
-			detail = fmt.Sprintf("%s for %s from %s", d.Kind, quantity.Time(d.End-d.Start), quantity.TimeOffset(d.Start))
+			detail = fmt.Sprintf("%s for %s from %s", d.Kind, quantity.Time(d.End-d.Start),
+				quantity.TimeOffset(d.Start))
 		}
 	case run.NodeExited:
 		if isUnexpectedExit(e) {
@@ -168,7 +169,8 @@ func newEventRow(e run.Event) eventRow {
 	}
 	return eventRow{
 		Time: formatRunTime(e.T), At: fmt.Sprint(seconds(e.T)), t: e.T, rank: kind.rank,
-		What: truncateText(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: truncateText(detail, maxEventBytes),
+		What: truncateText(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: truncateText(detail,
+			maxEventBytes),
 		Class: []string{"error", "milestone", "info", ""}[kind.rank],
 	}
 }

@@ -109,7 +109,8 @@ func fixFacts(r run.Result) (out []ListItem) {
 			when = "at " + quantity.TimeOffset(f.Done)
 		}
 		if f.Regained != nil {
-			when += fmt.Sprintf("; recovered %s %% of the regression (%s)", quantity.ThreeDigits(100**f.Regained), f.Lost)
+			when += fmt.Sprintf("; recovered %s %% of the regression (%s)",
+				quantity.ThreeDigits(100**f.Regained), f.Lost)
 		}
 		name := strings.TrimSpace(f.ID + " " + f.Kind + " " + describeLocation(f.Nodes))
 		out = append(out, ListItem{verdictMark(f.TookHold), name, joinClauses(when, f.Why)})

@@ -42,7 +42,8 @@ type Frame struct {
 	Depth int     `json:"depth"`
 	Time  Numbers `json:"time"` // thread-seconds per second, for each period
 
-	// DifferingPeriods lists the indices of the periods in which Time differs significantly from its value in the first period.
+	// DifferingPeriods lists the indices of the periods in which Time differs significantly from its value in the first
+	// period.
 	DifferingPeriods []int `json:"differs,omitempty"`
 }
 
@@ -185,7 +186,10 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 		p := profiles[node]
 		sampled := p.sampledNS[:len(periods)]
 		out.graphs = append(out.graphs,
-			FlameGraph{node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS), p.onCPU.sampleCounts(len(periods), onCPUSampleNS)},
+			FlameGraph{
+				node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS),
+				p.onCPU.sampleCounts(len(periods), onCPUSampleNS),
+			},
 			FlameGraph{
 				node, false, p.offCPU.widestFrames(sampled, offCPUSampleNS),
 				p.offCPU.sampleCounts(len(periods), offCPUSampleNS),
@@ -235,7 +239,10 @@ func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame)
 		minWidth = widths[len(widths)-maxFrames]
 	}
 	walk(t, "all", 0, minWidth, func(f *callTree, name string, depth int) {
-		frame := Frame{Name: escape.SingleLine(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
+		frame := Frame{
+			Name:  escape.SingleLine(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")),
+			Depth: depth,
+		}
 		for i, ns := range sampled {
 			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))
 			if ratesDiffer(f.time[0]/sample, sampled[0], f.time[i]/sample, ns) {

@@ -243,7 +243,8 @@ func describeClientImpact(impacts []run.Felt) string {
 	}
 	for _, f := range impacts {
 		if f.What == "throughput" && f.Now > 0 && f.Before/f.Now > minFactor {
-			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.ThreeDigits(f.Before), quantity.ThreeDigits(f.Now))
+			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.ThreeDigits(f.Before),
+				quantity.ThreeDigits(f.Now))
 		}
 	}
 	return ""

@@ -167,7 +167,10 @@ func overlayCharts(all []*alignedRun, before int64) []Chart {
 				done[k] = math.NaN()
 			}
 		}
-		for k, values := range []Numbers{t.latencies(latencyCurve{"p50", "all"}), t.latencies(latencyCurve{"p99", "all"}), done} {
+		for k, values := range []Numbers{
+			t.latencies(latencyCurve{"p50", "all"}),
+			t.latencies(latencyCurve{"p99", "all"}), done,
+		} {
 			for len(values) < len(x) {
 				values = append(values, math.NaN())
 			}

@@ -195,7 +195,8 @@ func (t *nodeMetrics) signalRows() (rows []MetricRow, charts []Chart, quiet, unk
 			id := fmt.Sprintf("node-%s-%s", s.id, node)
 			row.Cells = append(row.Cells, ChartCell{id, node})
 			lines := []Line{{Text: s.title, Colour: totalColour, Values: values}}
-			rowCharts = append(rowCharts, Chart{ID: id, Unit: s.unit, XAxis: "time", HideLegend: true, X: x, Lines: lines})
+			rowCharts = append(rowCharts,
+				Chart{ID: id, Unit: s.unit, XAxis: "time", HideLegend: true, X: x, Lines: lines})
 		}
 		measured[s.title] = known
 		switch {

@@ -24,7 +24,10 @@ type stageCategory struct {
 var stageCategories = []stageCategory{
 	{
 		"stalled", "the process was stopped or waited for a CPU",
-		[]string{trace.StageRunQueueWait, trace.StageThrottled, trace.StageStopped, trace.StageGCPause, trace.StageGoSchedulerWait},
+		[]string{
+			trace.StageRunQueueWait, trace.StageThrottled, trace.StageStopped, trace.StageGCPause,
+			trace.StageGoSchedulerWait,
+		},
 	},
 	{"client queue", "the request was due, and no client was free", []string{"waits in the client"}},
 	{

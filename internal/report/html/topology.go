@@ -248,7 +248,8 @@ func (d *topologyDiagram) arrangeInRing() {
 			sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(len(d.Boxes)))
 			b := &d.Boxes[i]
 			b.X, b.Y = math.Round(-radius*cos), math.Round(-radius*sin)
-			crowded = crowded || slices.ContainsFunc(d.Boxes[:i], func(o nodeBox) bool { return b.overlaps(o.labelBox, 4) })
+			crowded = crowded || slices.ContainsFunc(d.Boxes[:i],
+				func(o nodeBox) bool { return b.overlaps(o.labelBox, 4) })
 		}
 	}
 	left := 0.0

@@ -26,7 +26,8 @@ func TestPageShowsLogAndNoChartsWhenNodeFailedToStart(t *testing.T) {
 	const exited = `{"t_ns":-1,"type":"node.exited","node":"n1","text":"exit code 1\nstarting\nno such file",` +
 		`"data":{"code":1,"expected":false}}` + "\n"
 	stored := run.Result{
-		Schema: run.ResultSchema, Verdict: run.Fail, Reason: run.NodeEnded, Diagnosis: run.Diagnosis{Answer: run.AnswerNoSlowdown},
+		Schema: run.ResultSchema, Verdict: run.Fail, Reason: run.NodeEnded,
+		Diagnosis:   run.Diagnosis{Answer: run.AnswerNoSlowdown},
 		Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"},
 		Load: run.Load{Verdict: "ok"}, Host: run.Noise{Noise: "quiet"},
 	}

@@ -102,5 +102,6 @@ func waitLabel(w run.RequestWait) string {
 	if w.WakerState == "" {
 		return name(w.State, w.Why)
 	}
-	return fmt.Sprintf("%s while %s is %s", name(w.State, ""), cmp.Or(w.WakerName, "a thread"), name(w.WakerState, w.WakerWhy))
+	return fmt.Sprintf("%s while %s is %s", name(w.State, ""), cmp.Or(w.WakerName, "a thread"),
+		name(w.WakerState, w.WakerWhy))
 }

@@ -28,7 +28,8 @@ type Narrator struct {
 
 const lineWidth = 80
 
-// StartNarration prints the introduction of the lesson l, and returns a [Narrator] that comments on the run of the scenario p.
+// StartNarration prints the introduction of the lesson l, and returns a [Narrator] that comments on the run of the
+// scenario p.
 func StartNarration(w io.Writer, l Lesson, p Demo) *Narrator {
 	s := &Narrator{w: w, play: p}
 	s.printSection(strings.ToUpper(l.Title), l.Mechanism)

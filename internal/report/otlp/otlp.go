@@ -16,8 +16,8 @@ import (
 	"brownout/internal/analysis/trace"
 )
 
-// TracesPerBatch is the number of request traces to send in one HTTP request, which makes a body of about 3 MB. By default a
-// collector rejects bodies above 20 MiB.
+// TracesPerBatch is the number of request traces to send in one HTTP request, which makes a body of about 3 MB. By
+// default a collector rejects bodies above 20 MiB.
 const TracesPerBatch = 500
 
 // Write writes batches of traces as one JSON document.

@@ -24,7 +24,8 @@ func TestSendReportsRejectedSpans(t *testing.T) {
 	parts := slices.Values([]trace.OTLP{doc, doc})
 	var file bytes.Buffer
 	var whole trace.OTLP
-	if err := errors.Join(Write(&file, parts), json.Unmarshal(file.Bytes(), &whole)); err != nil || whole.NumSpans() != 4 {
+	if err := errors.Join(Write(&file, parts), json.Unmarshal(file.Bytes(), &whole)); err != nil ||
+		whole.NumSpans() != 4 {
 		t.Errorf("%d spans in the file, %v", whole.NumSpans(), err)
 	}
 	for _, tt := range []struct {

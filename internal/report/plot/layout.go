@@ -122,7 +122,8 @@ func (l *layout) placeTicks() float64 {
 		free := math.Inf(-1)
 		for _, v := range l.x.ticks() {
 			half := textWidth(formatTick(v)) / 2
-			if at := l.x.position(v); at-half >= free && at+half <= l.width && (!l.IntegerTicksX || v == math.Trunc(v)) {
+			if at := l.x.position(v); at-half >= free && at+half <= l.width &&
+				(!l.IntegerTicksX || v == math.Trunc(v)) {
 				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels,
 					[]string{formatTick(v)}), at+half+4
 			}
@@ -213,7 +214,8 @@ func (l *layout) draw(surface canvas) {
 		}
 	}
 	for i, line := range l.Lines {
-		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, palette[i%len(palette)]), l.Categories == nil || line.JoinPoints)
+		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, palette[i%len(palette)]), l.Categories == nil ||
+			line.JoinPoints)
 	}
 	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, strokeStyle{colour: "#57606a", width: 1})
 	write((left+right)/2, l.xLabelY, l.xLabel, anchorMiddle, false)

@@ -15,8 +15,8 @@ type Chart struct {
 	Lines  []Line
 	Zones  []Zone
 	Limits []float64 // y values at which dashed horizontal lines are drawn
-	// Categories holds the categories of a non-numeric x axis. The points are then at x = 1, 2, ..., and by default no line
-	// joins them.
+	// Categories holds the categories of a non-numeric x axis. The points are then at x = 1, 2, ..., and by default no
+	// line joins them.
 	Categories                   []string
 	IntegerTicksX, IntegerTicksY bool    // whether the x or y axis gets ticks only at whole numbers
 	Width                        float64 // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
@@ -58,8 +58,8 @@ func (m Mark) draw(surface canvas, x, y float64, colour string) {
 // A Point is a value with a confidence interval for Y, from Low to High. Both are 0 if there is no interval.
 type Point struct{ X, Y, Low, High float64 }
 
-// A Zone is a shaded area to the right of the threshold X, or to its left if [Zone.ShadeLeft] is set. Low and High are the
-// lower and upper bound of the threshold.
+// A Zone is a shaded area to the right of the threshold X, or to its left if [Zone.ShadeLeft] is set. Low and High are
+// the lower and upper bound of the threshold.
 type Zone struct {
 	X, Low, High   float64
 	Text           string

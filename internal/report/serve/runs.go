@@ -88,8 +88,12 @@ func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 			return nil
 		} else if err != nil {
 			to, _ := r.root.Readlink(name) // If Readlink fails, the message only lacks the link's target.
-			return &html.Summary{Run: name, Verdict: html.VerdictLinkedOutside, Headline: fmt.Sprintf("This is a link to %s, "+
-				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
+			return &html.Summary{
+				Run: name, Verdict: html.VerdictLinkedOutside,
+				Headline: fmt.Sprintf("This is a link to %s, "+
+					"outside this directory. Run brownout serve on the directory that contains it.",
+					to), Lacks: []string{},
+			}
 		}
 	}
 	var files [2]fileState

@@ -47,8 +47,8 @@ func DescribeActionOutcome(a run.Action) string {
 	return "not verified: " + a.Why
 }
 
-// DescribeActionImpact compares the latency during an action with the baseline's, and counts the errors. It returns "" if no
-// operation ran during the action.
+// DescribeActionImpact compares the latency during an action with the baseline's, and counts the errors. It returns ""
+// if no operation ran during the action.
 func DescribeActionImpact(a run.Action) string {
 	if a.During == nil || (a.During.N == 0 && a.Errors == 0) {
 		return ""
@@ -69,7 +69,8 @@ func printActionsMarkdown(b *printer, r run.Result) {
 	}
 	b.WriteString("\n## Actions\n\n| action | outcome | client impact |\n|---|---|---|\n")
 	for _, a := range r.Actions {
-		b.printf("| %s %s | %s %s | %s |\n", a.ID, DescribeAction(a), VerdictSymbol(string(a.Verified)), DescribeActionOutcome(a),
+		b.printf("| %s %s | %s %s | %s |\n", a.ID, DescribeAction(a), VerdictSymbol(string(a.Verified)),
+			DescribeActionOutcome(a),
 			DescribeActionImpact(a))
 	}
 }

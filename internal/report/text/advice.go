@@ -56,8 +56,8 @@ var adviceByReason = map[run.Reason]string{
 	run.ExpectationUnsupported: "check it with the version of brownout that recorded it",
 }
 
-// NextStepAdvice returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns "" for a
-// pass.
+// NextStepAdvice returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns
+// "" for a pass.
 func NextStepAdvice(r run.Result) string {
 	reproduce := fmt.Sprintf("--seed %d", r.Seed)
 	switch r.Verdict {

@@ -60,7 +60,8 @@ func TestAdviceForUnverifiedFaultDependsOnWhatWasMeasured(t *testing.T) {
 		}
 		r.Faults = []run.Fault{f}
 		if tt.overlapping {
-			r.Faults = append(r.Faults, run.Fault{ID: "f2", Nodes: []string{"n2>n1"}, Bit: run.EffectVerified, End: f.End})
+			r.Faults = append(r.Faults,
+				run.Fault{ID: "f2", Nodes: []string{"n2>n1"}, Bit: run.EffectVerified, End: f.End})
 		}
 		if got := NextStepAdvice(r); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)

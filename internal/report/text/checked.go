@@ -33,7 +33,8 @@ const notCheckedLabel = "not checked"
 
 // EffectLabel returns the label that states whether a probe verified that a fault or a fix took effect.
 func EffectLabel(b run.Bit) string {
-	return cmp.Or(map[run.Bit]string{run.EffectVerified: "verified", run.EffectAbsent: "not verified"}[b], "not measured")
+	return cmp.Or(map[run.Bit]string{run.EffectVerified: "verified", run.EffectAbsent: "not verified"}[b],
+		"not measured")
 }
 
 // HealLabel returns the label that states whether a probe verified that a fault's effect was gone after the fault was
@@ -50,9 +51,9 @@ func HasOperations(r run.Result) bool {
 	})
 }
 
-// MarkSkippedChecks returns a copy of r in which each check that had no data has the verdict [run.NotChecked]. Stored results can
-// have "ok" or "unknown" for such checks. Every output format passes a result through this function before rendering
-// it.
+// MarkSkippedChecks returns a copy of r in which each check that had no data has the verdict [run.NotChecked]. Stored
+// results can have "ok" or "unknown" for such checks. Every output format passes a result through this function before
+// rendering it.
 func MarkSkippedChecks(r run.Result) run.Result {
 	const noOps = "no operation was sent"
 	markUnchecked := func(verdict, why *string, stored string, empty bool, defaultWhy string) {
@@ -83,8 +84,8 @@ func MarkSkippedChecks(r run.Result) run.Result {
 	return r
 }
 
-// markHistoryIfUnchecked is like [MarkSkippedChecks] for the consistency result alone. An "ok" verdict has a reason (Why) only if
-// the history proves nothing, so such a verdict becomes [run.NotChecked].
+// markHistoryIfUnchecked is like [MarkSkippedChecks] for the consistency result alone. An "ok" verdict has a reason
+// (Why) only if the history proves nothing, so such a verdict becomes [run.NotChecked].
 func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
 		c.Verdict = run.NotChecked
@@ -93,8 +94,8 @@ func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	return c
 }
 
-// SkippedChecksNote returns a note that names which of the linearizability and durability checks a run skipped, or "" if it
-// skipped neither.
+// SkippedChecksNote returns a note that names which of the linearizability and durability checks a run skipped, or ""
+// if it skipped neither.
 func SkippedChecksNote(r run.Result) string {
 	r = MarkSkippedChecks(r)
 	var names []string

@@ -21,8 +21,8 @@ func AllViolations(r run.Result) []run.Conflict {
 	return all
 }
 
-// DescribeViolation summarizes a consistency violation in one sentence. The full proof, with exact times, is in the checker's
-// explanation.
+// DescribeViolation summarizes a consistency violation in one sentence. The full proof, with exact times, is in the
+// checker's explanation.
 func DescribeViolation(v run.Conflict) string {
 	if s := describeStaleRead(v); s != "" {
 		return s
@@ -82,12 +82,13 @@ func DescribeLostWriteCount(d run.Durability) string {
 	if d.Unlisted > 0 {
 		on = "at least " + on
 	}
-	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, quantity.Plural(d.Acknowledged, "acknowledged write"),
+	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted,
+		quantity.Plural(d.Acknowledged, "acknowledged write"),
 		on)
 }
 
-// DescribeLostWriteGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.
-// The numbers add up to the total of lost writes.
+// DescribeLostWriteGroups returns a phrase for each group of lost writes: their number, the node that acknowledged
+// them, and when. The numbers add up to the total of lost writes.
 func DescribeLostWriteGroups(d run.Durability) (groups []string) {
 	all := len(d.Lost) + d.Unlisted
 	rest := all

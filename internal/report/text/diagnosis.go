@@ -31,7 +31,8 @@ func SummarizeDiagnosis(d run.Diagnosis) string {
 	return text
 }
 
-// BottleneckLines returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no bottleneck.
+// BottleneckLines returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no
+// bottleneck.
 func BottleneckLines(d run.Diagnosis) []string {
 	if d.Bottleneck == nil || d.Answer == run.NotChecked {
 		return nil

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// FormatRunTime formats ns, a time in nanoseconds since the start of the run, as seconds. It prints three significant digits, or
-// tenths of a second from 100 s on.
+// FormatRunTime formats ns, a time in nanoseconds since the start of the run, as seconds. It prints three significant
+// digits, or tenths of a second from 100 s on.
 func FormatRunTime(ns int64) string { return formatSeconds(math.Round(float64(ns)/1e6) / 1e3) }
 
 func formatSeconds(s float64) string {

@@ -23,7 +23,8 @@ func printFixes(b *printer, r run.Result) {
 	}
 }
 
-// DescribeFix returns one line that describes a mitigation (a fix) and how much of the fault's client impact it removed.
+// DescribeFix returns one line that describes a mitigation (a fix) and how much of the fault's client impact it
+// removed.
 func DescribeFix(r run.Result, f run.Fix) string {
 	what := f.Kind
 	for _, fault := range r.Faults {

@@ -22,8 +22,8 @@ import (
 // it may not be the one that failed.
 func WriteJUnit(w io.Writer, _ fs.FS, r run.Result) error { return ci.WriteSuite(w, newJUnitSuite(r)) }
 
-// junitClassName returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
-// one directory have different names.
+// junitClassName returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario
+// in one directory have different names.
 func junitClassName(scenario string, number int) string {
 	scenario = escape.SingleLine(scenario)
 	if number > 1 {
@@ -85,7 +85,8 @@ func newJUnitSuite(r run.Result) ci.Suite {
 			message = "not injected. " + f.Why
 		}
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
-			fmt.Sprintf("requested %s\nmeasured %s", formatParamsOrNothing(f.Requested), formatParamsOrNothing(f.Measured)))
+			fmt.Sprintf("requested %s\nmeasured %s", formatParamsOrNothing(f.Requested),
+				formatParamsOrNothing(f.Measured)))
 	}
 	for _, x := range r.Resources {
 		add("resource: "+ResourceName(x), passIfVerified(x.Verified), "resource", x.Why, "")
@@ -95,7 +96,8 @@ func newJUnitSuite(r run.Result) ci.Suite {
 			"requested "+e.Requested+"\nmeasured "+DescribeOfferedLoad(e))
 	}
 	for _, a := range r.Actions {
-		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", DescribeActionOutcome(a), DescribeAction(a))
+		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", DescribeActionOutcome(a),
+			DescribeAction(a))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))
 	var end int64

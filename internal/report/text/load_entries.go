@@ -43,9 +43,11 @@ func printLoadEntries(b *printer, r run.Result) {
 			b.printf("  %s  not started\n      requested %s; %s\n", e.Label(), e.Requested, e.Why)
 			return
 		}
-		b.printf("  %s %s for %s: %s\n", e.Label(), formatWithAtPrefix(e.Start), FormatDuration(e.End-e.Start), e.Requested)
+		b.printf("  %s %s for %s: %s\n", e.Label(), formatWithAtPrefix(e.Start), FormatDuration(e.End-e.Start),
+			e.Requested)
 		b.printf("      %s  recovery time: %s\n",
-			b.withVerdictSymbol(string(e.Verified), EffectLabel(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery},
+			b.withVerdictSymbol(string(e.Verified), EffectLabel(e.Verified)),
+			formatRecoveryTime(run.Fault{Recovery: e.Recovery},
 				r.Phases))
 		b.printf("      %s\n", DescribeOfferedLoad(e))
 	})

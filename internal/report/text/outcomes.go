@@ -166,8 +166,8 @@ func writeCombinedSummary(w io.Writer, all []Outcome, maxBytes int) error {
 	return err
 }
 
-// WriteCombinedReports writes one junit.xml and one summary.md into a directory of runs. They cover the given runs and the earlier
-// runs in that directory.
+// WriteCombinedReports writes one junit.xml and one summary.md into a directory of runs. They cover the given runs and
+// the earlier runs in that directory.
 func WriteCombinedReports(folder string, all []Outcome) error {
 	known := map[string]bool{}
 	for _, o := range all {
@@ -185,12 +185,16 @@ func WriteCombinedReports(folder string, all []Outcome) error {
 		}
 		if r, err := run.ReadResult(run.FS(dir)); err == nil {
 			earlier = append(earlier,
-				Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, ExitCode: r.ExitCode, Result: r})
+				Outcome{
+					Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir,
+					ExitCode: r.ExitCode, Result: r,
+				})
 		}
 	}
 	all = append(earlier, all...)
 	var junit, page bytes.Buffer
-	if err := errors.Join(WriteCombinedJUnit(&junit, all), writeCombinedSummary(&page, all, maxSummaryBytes)); err != nil {
+	if err := errors.Join(WriteCombinedJUnit(&junit, all),
+		writeCombinedSummary(&page, all, maxSummaryBytes)); err != nil {
 		return err
 	}
 	return errors.Join(

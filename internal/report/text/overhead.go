@@ -46,6 +46,7 @@ func describeScrape(s *plan.Scrape) string {
 	if s == nil {
 		return ""
 	}
-	return joinNonEmpty(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.DefaultScrapeInterval)),
+	return joinNonEmpty(", ",
+		"metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.DefaultScrapeInterval)),
 		withLabel("keep ", strings.Join(s.Keep, " ")))
 }

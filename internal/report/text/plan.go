@@ -21,7 +21,8 @@ type NodeCommand struct {
 	Init []string // command that runs before Argv if the node's disk is empty
 }
 
-// PrintPlan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the expectations.
+// PrintPlan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the
+// expectations.
 func (t Terminal) PrintPlan(w io.Writer, p *plan.Plan, commands []NodeCommand) error {
 	b := t.newPrinter()
 	b.printField("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
@@ -81,7 +82,8 @@ func (t Terminal) PrintPlan(w io.Writer, p *plan.Plan, commands []NodeCommand) e
 
 func printPlanCluster(b *printer, p *plan.Plan) {
 	t := p.Target
-	b.printField("Cluster", "%s of %s%s", quantity.Plural(t.Nodes, "node"), t.Kind, withLabel("; ", formatSettings(t.Config)))
+	b.printField("Cluster", "%s of %s%s", quantity.Plural(t.Nodes, "node"), t.Kind,
+		withLabel("; ", formatSettings(t.Config)))
 	printPlanGroups(b, t)
 	if t.Downstream != nil {
 		b.printField("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))
@@ -170,7 +172,8 @@ func describePlanLoad(l plan.Load) []string {
 		joinNonEmpty(", ", withLabel("workload ", l.Kind), formatSettings(l.Settings), rate, clients,
 			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
-			strings.Join(mix, ", "), quantity.Plural(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
+			strings.Join(mix, ", "), quantity.Plural(l.Keys, "key"), l.Dist+preloaded,
+			quantity.Size(int64(l.ValueSize))),
 	}, describeHTTPRequests(l.HTTP)...)
 }
 

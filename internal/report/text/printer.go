@@ -48,7 +48,8 @@ func (p *printer) printField(label, format string, args ...any) {
 	p.WriteString(line + "\n")
 }
 
-// printVerbatimField writes a field without wrapping it, so that a user can copy it. It writes nothing if text is empty.
+// printVerbatimField writes a field without wrapping it, so that a user can copy it. It writes nothing if text is
+// empty.
 func (p *printer) printVerbatimField(label, text string) {
 	if text != "" {
 		p.printf("%-*s%s\n", labelWidth, label, text)

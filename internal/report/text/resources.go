@@ -42,7 +42,8 @@ func printResources(b *printer, r run.Result) {
 func mergeVerifiedResources(all []run.Resource) (out []run.Resource) {
 	for _, x := range all {
 		i := slices.IndexFunc(out, func(o run.Resource) bool {
-			return o.Verified == run.EffectVerified && o.Name == x.Name && FormatParams(o.Requested) == FormatParams(x.Requested)
+			return o.Verified == run.EffectVerified && o.Name == x.Name &&
+				FormatParams(o.Requested) == FormatParams(x.Requested)
 		})
 		if i < 0 || x.Verified != run.EffectVerified {
 			out = append(out, x)

@@ -190,7 +190,8 @@ func (s *shortReport) printExplanation() {
 	}
 	s.printClippedField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityVerifiedOnOneLine, 2))
 	if st := r.Stopped; st != nil {
-		s.printClippedField("Run", "stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
+		s.printClippedField("Run",
+			"stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
 			unlimitedRows)
 	}
 	s.printClippedField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)

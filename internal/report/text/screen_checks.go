@@ -96,7 +96,8 @@ func (s *shortReport) printRows(title string, rows []verdictRow) {
 		}
 		maxRows := s.rowLimit(densityOneLineEach, 3)
 		if nameWidth < available/3 { // a long value wraps within its column
-			s.printLine(s.verdictBullet(r.verdict)+escapedText(fmt.Sprintf("%-*s  ", nameWidth, s.escape(name))), r.value, maxRows)
+			s.printLine(s.verdictBullet(r.verdict)+escapedText(fmt.Sprintf("%-*s  ", nameWidth, s.escape(name))),
+				r.value, maxRows)
 		} else {
 			s.printItem(r.verdict, fmt.Sprintf("%-*s  %s", max(min(nameWidth, left), 0), name, r.value), maxRows)
 		}
@@ -127,8 +128,8 @@ func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
 	return row
 }
 
-// ExpectationReason returns the reason why an expectation was not met, without the parts that are already printed with the
-// verdict, a fault or a violation.
+// ExpectationReason returns the reason why an expectation was not met, without the parts that are already printed with
+// the verdict, a fault or a violation.
 func ExpectationReason(e run.Expectation, r run.Result) string {
 	why := e.Finding()
 	if !strings.Contains(r.Why, e.Caveat) {

@@ -104,8 +104,8 @@ func (s *shortReport) printLatencyNotes() {
 	}
 }
 
-// formatP99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or else
-// in the baseline. It returns "" for a key-value load, or if there is only one request.
+// formatP99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or
+// else in the baseline. It returns "" for a key-value load, or if there is only one request.
 func formatP99ByRequest(r run.Result) (line string) {
 	for _, p := range r.Phases {
 		var each []string

@@ -104,7 +104,8 @@ func newFaultEntry(f run.Fault) timelineEntry {
 		e.notes = []string{f.Explanation()}
 		return e
 	}
-	e.timing = joinNonEmpty(" ", "at", FormatRunTime(f.Start), FormatPlannedStart(f), "for", FormatDuration(f.End-f.Start))
+	e.timing = joinNonEmpty(" ", "at", FormatRunTime(f.Start), FormatPlannedStart(f), "for",
+		FormatDuration(f.End-f.Start))
 	switch {
 	case f.Bit != run.EffectVerified:
 		e.timing += ": " + EffectLabel(f.Bit)
@@ -151,8 +152,8 @@ func faultLocation(f run.Fault) string {
 	return "on " + f.Selector + " (" + nodes + ")"
 }
 
-// FormatPlannedStart returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns "" if the
-// scenario specifies none.
+// FormatPlannedStart returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns ""
+// if the scenario specifies none.
 func FormatPlannedStart(f run.Fault) string {
 	if f.At == nil {
 		return ""
@@ -162,8 +163,8 @@ func FormatPlannedStart(f run.Fault) string {
 
 func formatBaselineOffset(d time.Duration) string { return "(baseline + " + quantity.Duration(d) + ")" }
 
-// NonDefaultParams returns the parameters of a fault that differ from their defaults. It always keeps the parameter "op" of a
-// disk fault.
+// NonDefaultParams returns the parameters of a fault that differ from their defaults. It always keeps the parameter
+// "op" of a disk fault.
 func NonDefaultParams(kind string, params map[string]any) map[string]any {
 	chosen := maps.Clone(params)
 	k, _ := plan.LookupKind(kind)

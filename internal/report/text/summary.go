@@ -19,7 +19,8 @@ const maxSummaryBytes = 900 << 10
 func WriteMarkdownSummary(w io.Writer, _ fs.FS, r run.Result) error {
 	r = MarkSkippedChecks(r)
 	b := newMarkdownPrinter()
-	b.printf("# %s %s: %s\n\n%s\n\n", VerdictSymbol(string(r.Verdict)), strings.ToUpper(string(r.Verdict)), r.Scenario, r.Why)
+	b.printf("# %s %s: %s\n\n%s\n\n", VerdictSymbol(string(r.Verdict)), strings.ToUpper(string(r.Verdict)),
+		r.Scenario, r.Why)
 	for _, note := range VerdictNotes(r) {
 		b.printf("> **%s**\n\n", note)
 	}
@@ -126,7 +127,8 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",
-			formatParamsOrNothing(f.Measured), VerdictSymbol(string(f.Bit)), f.Bit, VerdictSymbol(string(f.Healed)), f.Healed,
+			formatParamsOrNothing(f.Measured), VerdictSymbol(string(f.Bit)), f.Bit,
+			VerdictSymbol(string(f.Healed)), f.Healed,
 			formatRecoveryTime(f, phases))
 	}
 }
@@ -155,7 +157,8 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 				fails += fmt.Sprintf(" (and %d aborted)", o.Aborts)
 			}
 			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %s | %d | %d |\n", p.Name, row.name, o.Rate,
-				FormatDuration(q.P50), FormatDuration(q.P90), FormatDuration(q.P99), FormatDuration(q.P999), FormatDuration(q.Max),
+				FormatDuration(q.P50), FormatDuration(q.P90), FormatDuration(q.P99), FormatDuration(q.P999),
+				FormatDuration(q.Max),
 				q.N, fails, o.Unknown, o.Late)
 		}
 	}

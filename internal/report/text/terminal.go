@@ -138,8 +138,8 @@ func (t Terminal) PrintConclusion(w io.Writer, verdict, subject string, code int
 	return b.writeWrapped(w)
 }
 
-// PrintOverallVerdict prints a line for each of several runs, then their overall verdict with the reason of the worst run.
-// missing is the number of runs that were not started; code is the command's exit code.
+// PrintOverallVerdict prints a line for each of several runs, then their overall verdict with the reason of the worst
+// run. missing is the number of runs that were not started; code is the command's exit code.
 func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code int) error {
 	b := t.newPrinter()
 	b.WriteString("\nRuns\n")

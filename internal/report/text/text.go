@@ -125,7 +125,8 @@ func printHistory(b *printer, r run.Result) {
 		b.printf("  %s  %s\n", b.formatCheck("durable", d.Verdict), describeDurability(d))
 	}
 	if len(d.Lost) > 0 {
-		b.printf("      %s\n", joinNonEmpty(": ", DescribeLostWriteCount(d), strings.Join(DescribeLostWriteGroups(d), "; ")))
+		b.printf("      %s\n", joinNonEmpty(": ", DescribeLostWriteCount(d),
+			strings.Join(DescribeLostWriteGroups(d), "; ")))
 	}
 	for i, l := range d.Lost {
 		if i == maxListedViolations {
@@ -175,7 +176,8 @@ func otherChecks(r run.Result) []checkResult {
 	return all
 }
 
-// formatCheckDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the reason.
+// formatCheckDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the
+// reason.
 func formatCheckDetails(verdict, numbers, why string) string {
 	switch {
 	case verdict == run.NotChecked:
@@ -204,7 +206,8 @@ func printConsistency(b *printer, c run.Consistency) {
 	b.printf("  %s  %s\n", b.formatCheck("linearizable", c.Verdict), formatCheckDetails(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
 		b.printf("      %s, %s, %d with unknown outcome (%.2g %%)\n",
-			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
+			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown,
+			n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
 		b.printf("      ignored: %s of nil; they constrain nothing in Knossos' histories, and "+
@@ -305,17 +308,20 @@ func printFaults(b *printer, r run.Result) {
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
-			joinNonEmpty(" ", formatWithAtPrefix(f.Start), FormatPlannedStart(f)), FormatDuration(f.End-f.Start), withLabel(": ",
+			joinNonEmpty(" ", formatWithAtPrefix(f.Start), FormatPlannedStart(f)), FormatDuration(f.End-f.Start),
+			withLabel(": ",
 				FormatParams(f.Requested)))
 		b.printf("      %s  %s  latency recovery time: %s\n",
-			b.withVerdictSymbol(string(f.Bit), EffectLabel(f.Bit)), b.withVerdictSymbol(string(f.Healed), HealLabel(f.Healed)),
+			b.withVerdictSymbol(string(f.Bit), EffectLabel(f.Bit)), b.withVerdictSymbol(string(f.Healed),
+				HealLabel(f.Healed)),
 			formatRecoveryTime(f, r.Phases))
 		if f.Restart > 0 {
 			b.printf("      time to restart: %s from the start of the process until it was ready\n",
 				FormatDuration(f.Restart))
 		}
 		if t := f.Trigger; t != nil {
-			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node, FormatDuration(t.At-t.Armed), t.Event)
+			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node,
+				FormatDuration(t.At-t.Armed), t.Event)
 		}
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
@@ -432,7 +438,8 @@ func printPhases(b *printer, r run.Result) {
 // printClientErrors prints the most frequent client errors.
 func printClientErrors(b *printer, all []run.ClientError) {
 	for _, e := range all {
-		b.printf("  client error, %s: %s (%s)\n", quantity.Plural(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
+		b.printf("  client error, %s: %s (%s)\n", quantity.Plural(int(e.Count), "time"),
+			shorten(e.Text, 200), e.Outcome)
 	}
 }
 
@@ -478,7 +485,8 @@ func describeHost(h run.Noise) string {
 		words += fmt.Sprintf(", %.0f %% CPU steal", h.StolenCPU*100)
 	}
 	if h.DiskStalled > 0 {
-		words += fmt.Sprintf(", disk stalled %.1f %% of the time (up to %s)", h.DiskStalled*100, FormatDuration(h.FsyncMax))
+		words += fmt.Sprintf(", disk stalled %.1f %% of the time (up to %s)", h.DiskStalled*100,
+			FormatDuration(h.FsyncMax))
 	}
 	return words
 }

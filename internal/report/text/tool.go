@@ -10,14 +10,14 @@ import (
 	"brownout/internal/run"
 )
 
-// HasOnlyMeanLatencies reports whether a run's operations were derived from an external load tool's periodic summaries, which
-// have only mean latencies.
+// HasOnlyMeanLatencies reports whether a run's operations were derived from an external load tool's periodic summaries,
+// which have only mean latencies.
 func HasOnlyMeanLatencies(r run.Result) bool {
 	return r.Load.Tool != nil && r.Load.Tool.Source == run.FromIntervals
 }
 
-// DescribeLoadTool describes the run of an external load tool: its command, its restarts and the number of its packets that
-// brownout failed to capture.
+// DescribeLoadTool describes the run of an external load tool: its command, its restarts and the number of its packets
+// that brownout failed to capture.
 func DescribeLoadTool(t run.Tool) string {
 	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
 	if t.Restarts > 0 {

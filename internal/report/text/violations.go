@@ -22,15 +22,15 @@ import (
 // maxDrawnConflicts is the maximum number of consistency violations for which diagrams are written.
 const maxDrawnConflicts = 10
 
-// WriteViolationDiagrams writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
-// N.svg (their timeline, with nodes and active faults) and N.html (a page with its diagram). It removes the files of
-// an earlier call and leaves other files alone.
+// WriteViolationDiagrams writes three files into dir for each of a history's first conflicts: N.json (the conflicting
+// operations), N.svg (their timeline, with nodes and active faults) and N.html (a page with its diagram). It removes
+// the files of an earlier call and leaves other files alone.
 func WriteViolationDiagrams(dir string, c run.Consistency, faults []run.Fault) error {
 	return writeViolations(dir, run.Result{Consistency: c, Faults: faults})
 }
 
-// writeViolations is like [WriteViolationDiagrams] for all [AllViolations] of a result. Conflicts from a workload's checks get no
-// N.svg.
+// writeViolations is like [WriteViolationDiagrams] for all [AllViolations] of a result. Conflicts from a workload's
+// checks get no N.svg.
 func writeViolations(dir string, r run.Result) error {
 	c := r.Consistency
 	all := AllViolations(r)

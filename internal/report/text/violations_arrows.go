@@ -74,8 +74,8 @@ func realTimeOrderPairs(ops []hist.Op) (out [][2]int) {
 	return out
 }
 
-// readsFromPairs returns the index pair (write, read) for each operation that read a value. The write is the latest one that
-// could have written that value or, for appends, its last element.
+// readsFromPairs returns the index pair (write, read) for each operation that read a value. The write is the latest one
+// that could have written that value or, for appends, its last element.
 func readsFromPairs(ops []hist.Op) (out [][2]int) {
 	for b := range ops {
 		found := ops[b].Result

@@ -33,7 +33,8 @@ func EventLine(e run.Event) string {
 	case run.ToolFailed, run.StepFailed:
 		return "! " + e.Text
 	case run.FaultFired:
-		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider, FormatParams(e.Requested))
+		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider,
+			FormatParams(e.Requested))
 	case run.FaultMeasured:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.EffectLabel(e.Bit), e.Text)
 	case run.FaultChanged:

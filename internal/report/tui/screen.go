@@ -407,7 +407,8 @@ func (m *Model) drawLabelledChart(s *canvas, lines []string, name, value, baseli
 		r := s.newRow()
 		switch {
 		case i == 0:
-			r.addCell(faintStyle, " "+name, 6).addCell(boldStyle, value, 10).addCell(plainStyle, baselineRatio, s.gutterWidth-17).add(plainStyle, " ")
+			r.addCell(faintStyle, " "+name, 6).addCell(boldStyle, value, 10).addCell(plainStyle, baselineRatio,
+				s.gutterWidth-17).add(plainStyle, " ")
 		case i == 1 && baselineRatio != "":
 			r.addCell(faintStyle, "      of baseline", s.gutterWidth)
 		default:
@@ -557,7 +558,8 @@ func (m *Model) keyHints(s *canvas) *row {
 	if m.heldPhase != "" {
 		holdLabel = " resume  "
 	}
-	return s.newRow().add(boldStyle, " q").add(plainStyle, " quit  ").add(boldStyle, "h").add(heal, " heal now  ").add(boldStyle,
+	return s.newRow().add(boldStyle, " q").add(plainStyle, " quit  ").add(boldStyle, "h").add(heal,
+		" heal now  ").add(boldStyle,
 		"space").add(hold, holdLabel).add(boldStyle, "?").add(plainStyle, " help")
 }
 

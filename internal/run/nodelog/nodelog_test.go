@@ -38,7 +38,8 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 			"ERROR no snapshot",
 		},
 		{
-			"PostgreSQL session FATAL is not a crash", "FATAL:  the database system is starting up\nPANIC:  no checkpoint\n",
+			"PostgreSQL session FATAL is not a crash",
+			"FATAL:  the database system is starting up\nPANIC:  no checkpoint\n",
 			"", false, "PANIC:  no checkpoint",
 		},
 		{"routine connection error is the only line", "error: connection refused\n", "", true, "error: connection refused"},

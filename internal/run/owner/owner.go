@@ -2,8 +2,8 @@
 // no ownership.
 //
 // A file or directory changes its owner when it is created, so existing files keep their owners. A directory in which
-// nodes write is registered with [RegisterOutputDir] while it is empty. After the nodes have stopped, [ChownOutputDir] changes the owner
-// of all its contents.
+// nodes write is registered with [RegisterOutputDir] while it is empty. After the nodes have stopped, [ChownOutputDir]
+// changes the owner of all its contents.
 package owner
 
 import (
@@ -27,8 +27,8 @@ func lookupSudoUser() (user, bool) {
 	return user{int(uid), int(gid)}, valid && os.Geteuid() == 0
 }
 
-// ChownToSudoUser makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors, because
-// some file systems have no owners.
+// ChownToSudoUser makes the user who ran sudo the owner of a file that the caller has just created. It ignores errors,
+// because some file systems have no owners.
 func ChownToSudoUser(f *os.File) {
 	if u, ok := lookupSudoUser(); ok {
 		_ = f.Chown(u.uid, u.gid)

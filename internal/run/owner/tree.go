@@ -11,13 +11,13 @@ import (
 	"syscall"
 )
 
-// adoptedDirs maps the absolute path of each directory passed to [RegisterOutputDir] to its open *os.Root. [ChownOutputDir] works on the
-// open directory, even if the path has since been made to refer to another directory. The code that removes an entry
-// must close the entry's root.
+// adoptedDirs maps the absolute path of each directory passed to [RegisterOutputDir] to its open *os.Root.
+// [ChownOutputDir] works on the open directory, even if the path has since been made to refer to another directory. The
+// code that removes an entry must close the entry's root.
 var adoptedDirs sync.Map
 
-// RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later transfers its ownership to
-// the user who ran sudo.
+// RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later transfers
+// its ownership to the user who ran sudo.
 func RegisterOutputDir(dir string) error {
 	if _, ok := lookupSudoUser(); !ok {
 		return nil
@@ -44,9 +44,10 @@ func PendingOutputDirs() (dirs []string) {
 	return dirs
 }
 
-// ChownOutputDir makes the user who ran sudo the owner of the contents of dir, if dir was passed to [RegisterOutputDir]. Call it after the
-// nodes have stopped. It clears setuid and setgid bits, and lets the user read and delete everything. It follows no
-// symbolic link, and skips devices, other file systems, and files that also have a hard link outside dir.
+// ChownOutputDir makes the user who ran sudo the owner of the contents of dir, if dir was passed to
+// [RegisterOutputDir]. Call it after the nodes have stopped. It clears setuid and setgid bits, and lets the user read
+// and delete everything. It follows no symbolic link, and skips devices, other file systems, and files that also have a
+// hard link outside dir.
 func ChownOutputDir(dir string) error {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in Adopt
 	openRoot, ok := adoptedDirs.LoadAndDelete(path)

@@ -15,8 +15,8 @@ var (
 	targetPrefixPattern = regexp.MustCompile(`^\w+: `)
 )
 
-// CheckMetricNames fails the test unless values, which holds all metrics of one source, has exactly the names that [run.Metrics]
-// lists for that source. Target-specific metrics may be absent.
+// CheckMetricNames fails the test unless values, which holds all metrics of one source, has exactly the names that
+// [run.Metrics] lists for that source. Target-specific metrics may be absent.
 func CheckMetricNames(t testing.TB, source string, values map[string]float64) {
 	t.Helper()
 	written := map[string]bool{run.ReadingsFailed: true} // the sampler writes this metric for every source

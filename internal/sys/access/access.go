@@ -92,5 +92,8 @@ func (a *Access) LoginRefused(addr, serverReply string) error {
 
 // NewForbiddenError returns the error for a server that accepts the login but denies a request.
 func NewForbiddenError(addr, serverReply string) error {
-	return &RefusedError{addr + " denied a request (" + serverReply + ")", "set target.auth to a user with that permission"}
+	return &RefusedError{
+		addr + " denied a request (" + serverReply + ")",
+		"set target.auth to a user with that permission",
+	}
 }

@@ -56,8 +56,8 @@ func (t *TLS) parsePEM() (field string, err error) {
 	return "", nil
 }
 
-// verifyServerChain checks the certificate chain that the server at addr presented. If the chain is not valid, it returns a
-// [RefusedError] with a remedy.
+// verifyServerChain checks the certificate chain that the server at addr presented. If the chain is not valid, it
+// returns a [RefusedError] with a remedy.
 func (t *TLS) verifyServerChain(addr string, chain []*x509.Certificate) error {
 	options := x509.VerifyOptions{Roots: t.roots, DNSName: t.ServerName, Intermediates: x509.NewCertPool()}
 	for _, c := range chain[1:] {
@@ -202,8 +202,8 @@ func (c *tlsConn) Write(p []byte) (int, error) {
 // Close closes the socket without sending close_notify, which would block if a fault has filled the send buffer.
 func (c *tlsConn) Close() error { return c.NetConn().Close() }
 
-// convertAlertToRefusal converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [ConnRefusalError]. It
-// returns other errors unchanged.
+// convertAlertToRefusal converts a TLS alert that refuses the handshake to a [RefusedError] and records it for
+// [ConnRefusalError]. It returns other errors unchanged.
 func (c *tlsConn) convertAlertToRefusal(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "remote error" || c.receivedData.Load() {
@@ -228,8 +228,8 @@ func (c *tlsConn) convertAlertToRefusal(err error) error {
 	return &e
 }
 
-// ConnRefusalError returns the [RefusedError] that occurred while reading from conn, or nil. It is for use with libraries that
-// flatten errors to text.
+// ConnRefusalError returns the [RefusedError] that occurred while reading from conn, or nil. It is for use with
+// libraries that flatten errors to text.
 func ConnRefusalError(conn net.Conn) error {
 	if c, ok := conn.(*tlsConn); ok && c.refusal.Load() != nil {
 		return c.refusal.Load()

@@ -6,9 +6,9 @@
 // which delays frames). The "out program" runs on the frames that the link emulator writes to its TAP, and sends each
 // frame to its destination port. Both programs update counters.
 //
-// A frame's pair of ports is read from its MAC addresses; see [PortMAC]. Broadcast and multicast frames have no pair and
-// are dropped, so that a partition is complete. Address resolution does not need such frames, because every node has
-// permanent neighbour entries for all other nodes.
+// A frame's pair of ports is read from its MAC addresses; see [PortMAC]. Broadcast and multicast frames have no pair
+// and are dropped, so that a partition is complete. Address resolution does not need such frames, because every node
+// has permanent neighbour entries for all other nodes.
 //
 // The programs are attached to the device's clsact hook by netlink, not as TCX links. Attaching a TCX link waits for an
 // RCU grace period under the lock that all of the system's network configuration shares (8 to 16 ms per port, compared

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// NumFilterSlots is the maximum number of packet filters for one directed pair of ports. Each filter occupies a [FilterSlot]. A set of
-// slots is represented as a bit mask, with bit i for slot i.
+// NumFilterSlots is the maximum number of packet filters for one directed pair of ports. Each filter occupies a
+// [FilterSlot]. A set of slots is represented as a bit mask, with bit i for slot i.
 const NumFilterSlots = 8
 
 // A FilterSlot is a packet filter and its action. The zero value is a free slot.
@@ -168,8 +168,8 @@ const (
 // jumpLabel returns a named jump target. It clobbers R0.
 func jumpLabel(name string) asm.Instruction { return asm.Mov.Imm(asm.R0, 0).WithSymbol(name) }
 
-// parseHeadersCode returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and TTL
-// on the stack. Fragments after the first have no ports. The code jumps to notIP for a non-IP frame.
+// parseHeadersCode returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and
+// TTL on the stack. Fragments after the first have no ports. The code jumps to notIP for a non-IP frame.
 func parseHeadersCode(notIP string) asm.Instructions {
 	const ip = 14
 	return asm.Instructions{

@@ -17,8 +17,8 @@ import (
 // packets.
 type Flow struct{ Src, Dst netip.AddrPort }
 
-// FlowBlocker holds an eBPF program that drops the packets of selected TCP connections at the ports of a switch, before the
-// programs of [Steering] see them. It is safe for concurrent use.
+// FlowBlocker holds an eBPF program that drops the packets of selected TCP connections at the ports of a switch, before
+// the programs of [Steering] see them. It is safe for concurrent use.
 type FlowBlocker struct {
 	blockedFlows *ebpf.Map // maps each blocked flow to the number of its packets that were dropped
 	prog         *ebpf.Program
@@ -92,8 +92,8 @@ func (f *FlowBlocker) Heal(flow Flow) error {
 	return nil
 }
 
-// DroppedPackets returns the number of packets dropped since [FlowBlocker.Cut] blocked a flow. ok is false if the flow is not
-// blocked.
+// DroppedPackets returns the number of packets dropped since [FlowBlocker.Cut] blocked a flow. ok is false if the flow
+// is not blocked.
 func (f *FlowBlocker) DroppedPackets(flow Flow) (n uint64, ok bool) {
 	err := f.blockedFlows.Lookup(flowKey(flow), &n)
 	return n, err == nil

@@ -27,8 +27,8 @@ type CPUSlowdown struct {
 	timerFDs      []int
 }
 
-// NewCPUSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from 0
-// to 1.
+// NewCPUSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from
+// 0 to 1.
 func NewCPUSlowdown(cpus []int, fraction float64) (_ *CPUSlowdown, err error) {
 	s := &CPUSlowdown{}
 	defer func() {

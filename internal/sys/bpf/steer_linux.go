@@ -20,8 +20,8 @@ import (
 // number 0 means multicast as a destination, and the userspace link emulator in the map of ports.
 const MaxPorts = 63
 
-// PortMAC returns the locally administered PortMAC address of port i. It consists of 0x02, the letters "bo", two zero bytes and
-// i+1.
+// PortMAC returns the locally administered PortMAC address of port i. It consists of 0x02, the letters "bo", two zero
+// bytes and i+1.
 func PortMAC(i int) net.HardwareAddr { return net.HardwareAddr{0x02, 'b', 'o', 0, 0, byte(i + 1)} }
 
 // A Rule is the action for the frames of one directed pair of ports.
@@ -34,8 +34,8 @@ const (
 	Wire             // redirect to the link emulator's TAP
 )
 
-// RedirectTo returns the rule that sends a pair's frames out of a device in the switch's namespace. index must be greater than
-// 2.
+// RedirectTo returns the rule that sends a pair's frames out of a device in the switch's namespace. index must be
+// greater than 2.
 func RedirectTo(index int) Rule { return Rule(index) }
 
 // Counters holds the packet counts of a directed pair of ports, as a network without offloads would carry the packets:
@@ -173,8 +173,8 @@ func (s *Steering) AttachLinkEmulator(c *link.Conn, index int) error {
 	return nil
 }
 
-// AttachForwarder attaches an ingress program to the device with the given index. The program forwards each frame to its
-// destination port, so that frames redirected by [RedirectTo] are delivered.
+// AttachForwarder attaches an ingress program to the device with the given index. The program forwards each frame to
+// its destination port, so that frames redirected by [RedirectTo] are delivered.
 func (s *Steering) AttachForwarder(c *link.Conn, index int) error {
 	return attachIngressProgram(c, index, s.forwardProg, "bo_out")
 }
@@ -214,8 +214,8 @@ func (s *Steering) readCounters(key uint32) (c Counters, err error) {
 	return c, nil
 }
 
-// mapLookupCode returns code that looks up the key at FP-4 in m and leaves a pointer to the value in R0. The code jumps to
-// missing if there is no entry.
+// mapLookupCode returns code that looks up the key at FP-4 in m and leaves a pointer to the value in R0. The code jumps
+// to missing if there is no entry.
 func mapLookupCode(m *ebpf.Map, missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMapPtr(asm.R1, m.FD()),
@@ -231,8 +231,8 @@ func addToCounter(off int16, src asm.Register) asm.Instruction {
 	return asm.AddAtomic.Mem(asm.R8, src, asm.DWord, off)
 }
 
-// lookupPairCode returns code that puts the rule of the frame's pair into R9, a pointer to the pair's counters into R8, the
-// frame's packet count into R7 and the destination port number at FP-8. It saves the context in R6.
+// lookupPairCode returns code that puts the rule of the frame's pair into R9, a pointer to the pair's counters into R8,
+// the frame's packet count into R7 and the destination port number at FP-8. It saves the context in R6.
 func (s *Steering) lookupPairCode() asm.Instructions {
 	return concatCode(
 		asm.Instructions{
@@ -326,8 +326,8 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 	)
 }
 
-// forwardCode returns the instructions of the program that sends a delayed frame to its destination port, unless the rule
-// for the frame's pair of ports is Drop.
+// forwardCode returns the instructions of the program that sends a delayed frame to its destination port, unless the
+// rule for the frame's pair of ports is Drop.
 func (s *Steering) forwardCode(redirect asm.BuiltinFunc) asm.Instructions {
 	return concatCode(
 		s.lookupPairCode(),
@@ -341,8 +341,8 @@ func (s *Steering) forwardCode(redirect asm.BuiltinFunc) asm.Instructions {
 	)
 }
 
-// redirectOrDropCode returns code that redirects the frame to the device whose index R0 points to, or drops it if the index
-// is 0. The label "drop" counts the drop in the counters at R8; the label "shot" drops without counting.
+// redirectOrDropCode returns code that redirects the frame to the device whose index R0 points to, or drops it if the
+// index is 0. The label "drop" counts the drop in the counters at R8; the label "shot" drops without counting.
 func redirectOrDropCode(redirect asm.BuiltinFunc) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R1, asm.R0, 0, asm.Word),

@@ -40,7 +40,8 @@ func TestLoadWithoutPrivilegesReturnsUnsupportedError(t *testing.T) {
 	}
 }
 
-// TestSteeringProgramsPassOrDropFramesAndCountThem runs both programs on test frames, without attaching them to a device.
+// TestSteeringProgramsPassOrDropFramesAndCountThem runs both programs on test frames, without attaching them to a
+// device.
 func TestSteeringProgramsPassOrDropFramesAndCountThem(t *testing.T) {
 	needs.Host(t, needs.Root)
 	s, err := Load()

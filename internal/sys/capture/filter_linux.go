@@ -8,8 +8,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// SetFilter truncates frames to length bytes, and drops the outgoing frames of sockets that have one of the marks. It also
-// drops UDP probes over IPv4, which it recognizes by their TTL because a mark does not leave its namespace.
+// SetFilter truncates frames to length bytes, and drops the outgoing frames of sockets that have one of the marks. It
+// also drops UDP probes over IPv4, which it recognizes by their TTL because a mark does not leave its namespace.
 func (s *Socket) SetFilter(length uint32, marks ...uint32) error {
 	const ancillary, packetType, mark = 0xfffff000, 4, 20 // SKF_AD_OFF, SKF_AD_PKTTYPE, SKF_AD_MARK
 	const load, equal = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K

@@ -171,9 +171,9 @@ func hasStandardLayout(h *hierarchy) bool {
 	return true
 }
 
-// containerdSubsystems returns the controllers that containerd/cgroups should use. By default (cgroup1.Default), the library
-// would use every controller that it finds below the first cgroup mount, whichever that is, and create parent groups in
-// all of them.
+// containerdSubsystems returns the controllers that containerd/cgroups should use. By default (cgroup1.Default), the
+// library would use every controller that it finds below the first cgroup mount, whichever that is, and create parent
+// groups in all of them.
 func (g *Group) containerdSubsystems() ([]cgroup1.Subsystem, error) {
 	var ss []cgroup1.Subsystem
 	for _, d := range g.dirs {
@@ -577,8 +577,8 @@ func (g *Group) Delete(ctx context.Context) error {
 	}
 }
 
-// restoreContainerCgroup moves a container's processes back from [ContainerLeaf] to the container's top cgroup, if g was the
-// last top-level group.
+// restoreContainerCgroup moves a container's processes back from [ContainerLeaf] to the container's top cgroup, if g
+// was the last top-level group.
 func (g *Group) restoreContainerCgroup() error {
 	if !g.isTopLevel() {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A ExistingCgroup is an existing cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the cgroup's
-// processes.
+// A ExistingCgroup is an existing cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the
+// cgroup's processes.
 type ExistingCgroup struct {
 	Path  string // the cgroup's path, as /proc/PID/cgroup shows it
 	group Group
@@ -100,9 +100,9 @@ type Limits struct {
 	Memory int64   // bytes; 0 means no limit
 }
 
-// OpenProcessCgroups returns a reader for the cgroups of a process, and their limits. The cgroups' paths may differ between
-// hierarchies. For the CPU controller, the reader uses the ancestor with the lowest quota, because that ancestor counts
-// the throttling. The reader is nil if the process is only in root cgroups.
+// OpenProcessCgroups returns a reader for the cgroups of a process, and their limits. The cgroups' paths may differ
+// between hierarchies. For the CPU controller, the reader uses the ancestor with the lowest quota, because that
+// ancestor counts the throttling. The reader is nil if the process is only in root cgroups.
 func (h *Host) OpenProcessCgroups(pid int) (r *Reader, limits Limits, err error) {
 	b, err := proc.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	if err != nil {

@@ -142,8 +142,8 @@ func (g *Group) IOAccount() (IOAccount, error) {
 	}, nil
 }
 
-// ParseIOCounter returns one counter of a device from the text of an [IOAccount] file, or 0 if the device is not listed.
-// v1Label is the counter's name on v1 (Read or Write), and v2Key is its name on v2 (rios, wbytes, ...).
+// ParseIOCounter returns one counter of a device from the text of an [IOAccount] file, or 0 if the device is not
+// listed. v1Label is the counter's name on v1 (Read or Write), and v2Key is its name on v2 (rios, wbytes, ...).
 func ParseIOCounter(text string, dev uint64, v1Label, v2Key string) (int64, error) {
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)

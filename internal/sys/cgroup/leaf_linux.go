@@ -20,8 +20,8 @@ import (
 // ContainerLeaf is the name of the cgroup that holds a container's own processes while brownout runs are active.
 //
 // On v2, only the host's root cgroup may both hold processes and delegate controllers. A container's processes are in
-// its top cgroup, where brownout creates its groups. The processes therefore move to ContainerLeaf before the first run's group
-// is created, and move back after the last run's group is deleted.
+// its top cgroup, where brownout creates its groups. The processes therefore move to ContainerLeaf before the first
+// run's group is created, and move back after the last run's group is deleted.
 const ContainerLeaf = Prefix + "init"
 
 // ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [ContainerLeaf].
@@ -30,8 +30,8 @@ const ownContainerRemedy = "run brownout on the host, or in a container with its
 // moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.
 const moveTimeout = 2 * time.Second
 
-// errControllersInUse means that the container's processes must stay in [ContainerLeaf], because other cgroups still use the
-// delegated controllers. That is harmless.
+// errControllersInUse means that the container's processes must stay in [ContainerLeaf], because other cgroups still
+// use the delegated controllers. That is harmless.
 var errControllersInUse = errors.New("sibling cgroups that brownout did not create use controllers")
 
 // lockTop takes an exclusive file lock on the top cgroup of the v2 hierarchy, until unlock is called. top is nil if no
@@ -60,8 +60,8 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 	return top, func() { f.Close() }, nil
 }
 
-// delegateControllers moves the processes of the top cgroup to [ContainerLeaf], and enables the controllers for its children.
-// The caller must hold the lock of lockTop.
+// delegateControllers moves the processes of the top cgroup to [ContainerLeaf], and enables the controllers for its
+// children. The caller must hold the lock of lockTop.
 //
 // A process that is exiting cannot be moved and is not listed in cgroup.procs, but the kernel still counts it and
 // returns EBUSY. delegateControllers retries until such a process is gone.
@@ -84,8 +84,8 @@ func (h *hierarchy) delegateControllers() error {
 	}
 }
 
-// moveToLeaf moves the processes of the top cgroup to [ContainerLeaf], so that the top cgroup can delegate controllers. The
-// caller must hold the lock of lockTop.
+// moveToLeaf moves the processes of the top cgroup to [ContainerLeaf], so that the top cgroup can delegate controllers.
+// The caller must hold the lock of lockTop.
 func (h *hierarchy) moveToLeaf() error {
 	if ps, err := listMemberPIDs(h.dir); err != nil || len(ps) == 0 {
 		return err
@@ -218,9 +218,9 @@ func listMemberPIDs(dir string) ([]int, error) {
 	return ps, nil
 }
 
-// Restore moves a container's processes back from [ContainerLeaf], as deleting the last run's group does. It is needed when a
-// run was killed before it created its group. It returns [os.ErrNotExist] if there is no leaf, and does nothing while a
-// run's group exists.
+// Restore moves a container's processes back from [ContainerLeaf], as deleting the last run's group does. It is needed
+// when a run was killed before it created its group. It returns [os.ErrNotExist] if there is no leaf, and does nothing
+// while a run's group exists.
 func (h *Host) Restore() error {
 	top, unlock, err := h.lockTop()
 	if err != nil {

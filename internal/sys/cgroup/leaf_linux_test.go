@@ -20,8 +20,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestCgroupsCanBeCreatedInsideAContainer checks that a container's processes move to [ContainerLeaf] while brownout's groups exist, and move back
-// afterwards. It re-executes the test binary as the first process of a container.
+// TestCgroupsCanBeCreatedInsideAContainer checks that a container's processes move to [ContainerLeaf] while brownout's
+// groups exist, and move back afterwards. It re-executes the test binary as the first process of a container.
 func TestCgroupsCanBeCreatedInsideAContainer(t *testing.T) {
 	if os.Getenv(inContainerEnv) != "" {
 		runContainerChecks(t)
@@ -40,7 +40,8 @@ func TestCgroupsCanBeCreatedInsideAContainer(t *testing.T) {
 		return ""
 	}})
 	dir := filepath.Join(v2.dir, uniqueGroupName(t))
-	cmd, err := cgrouptest.Container(t.Context(), dir, "/proc/self/exe", "-test.run=^TestCgroupsCanBeCreatedInsideAContainer$", "-test.v")
+	cmd, err := cgrouptest.Container(t.Context(), dir, "/proc/self/exe",
+		"-test.run=^TestCgroupsCanBeCreatedInsideAContainer$", "-test.v")
 	if err != nil {
 		t.Fatal(err)
 	}

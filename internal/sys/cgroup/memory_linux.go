@@ -71,9 +71,9 @@ func (g *Group) Memory() (Memory, error) {
 	return m, err
 }
 
-// SetMemoryLimit limits the group's memory to the given number of bytes and keeps the group from swapping. [NoMemoryLimit]
-// removes the limit. If the kernel cannot reclaim enough memory, v1 returns EBUSY and v2 kills processes. The limit
-// never exceeds that of the [Baseline].
+// SetMemoryLimit limits the group's memory to the given number of bytes and keeps the group from swapping.
+// [NoMemoryLimit] removes the limit. If the kernel cannot reclaim enough memory, v1 returns EBUSY and v2 kills
+// processes. The limit never exceeds that of the [Baseline].
 func (g *Group) SetMemoryLimit(bytes int64) error {
 	defer g.beginChange()()
 	if g.baseMemory > 0 && (bytes == NoMemoryLimit || bytes > g.baseMemory) {
@@ -183,8 +183,8 @@ func (g *Group) SetOOMPause(on bool) error {
 	return nil
 }
 
-// SetMemoryHigh throttles the group's processes when their memory usage exceeds the given number of bytes. [NoMemoryLimit]
-// removes the threshold. It requires cgroup v2.
+// SetMemoryHigh throttles the group's processes when their memory usage exceeds the given number of bytes.
+// [NoMemoryLimit] removes the threshold. It requires cgroup v2.
 func (g *Group) SetMemoryHigh(bytes int64) error {
 	defer g.beginChange()()
 	dir, version, err := g.memoryDir()

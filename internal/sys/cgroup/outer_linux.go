@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// An AncestorQuota is a CPU quota that applies to brownout itself, such as that of a container or a CI job. It is set on
-// this process's cgroup or on an ancestor.
+// An AncestorQuota is a CPU quota that applies to brownout itself, such as that of a container or a CI job. It is set
+// on this process's cgroup or on an ancestor.
 type AncestorQuota struct {
 	Dir   string
 	Quota Quota

@@ -196,8 +196,8 @@ func validateGroupName(name string) error {
 	return nil
 }
 
-// parseFlatKeyed parses a flat keyed file, such as cpu.stat, cgroup.events or memory.events. It ignores lines that do not
-// start with a key and a number.
+// parseFlatKeyed parses a flat keyed file, such as cpu.stat, cgroup.events or memory.events. It ignores lines that do
+// not start with a key and a number.
 func parseFlatKeyed(b []byte) map[string]uint64 {
 	kv := map[string]uint64{}
 	for line := range strings.Lines(string(b)) {

@@ -13,9 +13,9 @@ const (
 	MaxPeriod = time.Second
 	MinQuota  = time.Millisecond // smallest CPU time per period
 
-	// MinEvenThrottlingQuota is the smallest quota per period that throttles evenly: one CFS bandwidth slice. With a smaller quota,
-	// a task overruns by up to a timer tick. The kernel then throttles it for several periods, so its stalls are far
-	// longer than the period.
+	// MinEvenThrottlingQuota is the smallest quota per period that throttles evenly: one CFS bandwidth slice. With a
+	// smaller quota, a task overruns by up to a timer tick. The kernel then throttles it for several periods, so its
+	// stalls are far longer than the period.
 	MinEvenThrottlingQuota = 5 * time.Millisecond
 
 	DefaultPeriod = 100 * time.Millisecond // the kernel's default period

@@ -38,8 +38,8 @@ type reexecArgs struct {
 
 var currentReexecArgs atomic.Pointer[reexecArgs]
 
-// ReexecOnCrash makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with code if
-// that fails. A later call replaces these settings. Calls must not be concurrent.
+// ReexecOnCrash makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with
+// code if that fails. A later call replaces these settings. Calls must not be concurrent.
 func ReexecOnCrash(code int, args, env []string) error {
 	s := &reexecArgs{path: unsafe.StringData("/proc/self/exe\x00"), exitCode: uintptr(code)}
 	var err error
@@ -121,8 +121,8 @@ func isCollecting() bool {
 	return name == "/memfd:"+stackFileName+" (deleted)"
 }
 
-// ReportToParent sends this process's crash stack trace to its parent, if the parent has called [CollectStacks]. This process's own
-// children do not inherit the file.
+// ReportToParent sends this process's crash stack trace to its parent, if the parent has called [CollectStacks]. This
+// process's own children do not inherit the file.
 func ReportToParent() {
 	if isCollecting() {
 		f := os.NewFile(uintptr(stackFD), stackFileName)
@@ -131,8 +131,8 @@ func ReportToParent() {
 	}
 }
 
-// Stacks returns the stack traces that were recorded since [CollectStacks]. It also works after [ReexecOnCrash] has re-executed the
-// program.
+// Stacks returns the stack traces that were recorded since [CollectStacks]. It also works after [ReexecOnCrash] has
+// re-executed the program.
 func Stacks() string {
 	if !isCollecting() {
 		return ""

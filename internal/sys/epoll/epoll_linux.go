@@ -112,8 +112,8 @@ func (p *Poller) Wait(d time.Duration) ([]Event, error) {
 	return p.events, nil
 }
 
-// WaitYielding waits for events for at most d. Unlike [Poller.Wait], it always parks the goroutine, so that other goroutines
-// can run.
+// WaitYielding waits for events for at most d. Unlike [Poller.Wait], it always parks the goroutine, so that other
+// goroutines can run.
 func (p *Poller) WaitYielding(d time.Duration) ([]Event, error) {
 	p.events = p.events[:0]
 	var errno syscall.Errno

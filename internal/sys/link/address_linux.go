@@ -20,8 +20,8 @@ func (c *Conn) RemoveAddress(index int, p netip.Prefix) error {
 	return nil
 }
 
-// AddRouteFromUnlistedAddress is like [Conn.AddHostRoute], but uses from as the IPv4 source address. It makes from a local address by
-// adding a local route, so that from does not appear among the device's addresses.
+// AddRouteFromUnlistedAddress is like [Conn.AddHostRoute], but uses from as the IPv4 source address. It makes from a
+// local address by adding a local route, so that from does not appear among the device's addresses.
 func (c *Conn) AddRouteFromUnlistedAddress(index int, from, to netip.Addr, congestion string) error {
 	out := &netlink.Route{
 		LinkIndex: index, Dst: netlink.NewIPNet(to.AsSlice()), Src: from.AsSlice(), Scope: netlink.SCOPE_LINK,

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IngressFilterNames returns the names of a device's ingress filters, in the order in which they run. For a filter that is not an
-// eBPF program, it returns the filter's kind.
+// IngressFilterNames returns the names of a device's ingress filters, in the order in which they run. For a filter that
+// is not an eBPF program, it returns the filter's kind.
 func (c *Conn) IngressFilterNames(index int) (names []string, err error) {
 	all, err := c.handle.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
 		netlink.HANDLE_MIN_INGRESS)

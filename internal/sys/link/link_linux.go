@@ -68,8 +68,8 @@ func (c *Conn) AddVeth(v Veth) error {
 	return nil
 }
 
-// AddLocalVethPair creates a veth pair with both ends in this namespace, and brings both up without addresses. It returns the
-// index of the end named peerName.
+// AddLocalVethPair creates a veth pair with both ends in this namespace, and brings both up without addresses. It
+// returns the index of the end named peerName.
 func (c *Conn) AddLocalVethPair(name string, index, mtu int, peerName string) (int, error) {
 	l := netlink.NewVeth(newLinkAttrs(name, index, mtu))
 	l.PeerName = peerName
@@ -97,8 +97,8 @@ func (c *Conn) MaxGSOSegments(index int) (int, error) {
 	return int(l.Attrs().GSOMaxSegs), nil
 }
 
-// SetMaxGSOSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself, even on
-// existing connections.
+// SetMaxGSOSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself,
+// even on existing connections.
 func (c *Conn) SetMaxGSOSegments(index, maxSegments int) error {
 	if err := c.handle.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}},
 		maxSegments); err != nil {
@@ -141,8 +141,9 @@ func (c *Conn) SetUp(index int) error {
 	return nil
 }
 
-// WaitUntilRunning waits until a device that was brought up can forward frames. A device drops frames for a moment after its
-// peer comes up, because the kernel activates it from a work queue, and a bridge port starts forwarding even later.
+// WaitUntilRunning waits until a device that was brought up can forward frames. A device drops frames for a moment
+// after its peer comes up, because the kernel activates it from a work queue, and a bridge port starts forwarding even
+// later.
 func (c *Conn) WaitUntilRunning(ctx context.Context, index int) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -163,7 +164,8 @@ func (c *Conn) WaitUntilRunning(ctx context.Context, index int) error {
 	}
 }
 
-// WaitForLocalRoute waits until the local route for ip exists. For an IPv6 address, the kernel adds that route asynchronously.
+// WaitForLocalRoute waits until the local route for ip exists. For an IPv6 address, the kernel adds that route
+// asynchronously.
 func (c *Conn) WaitForLocalRoute(ctx context.Context, ip netip.Addr) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -180,8 +182,8 @@ func (c *Conn) WaitForLocalRoute(ctx context.Context, ip netip.Addr) error {
 	}
 }
 
-// SetMTUAndQueueLength sets a device's MTU and the length of its transmit queue in packets. A queue of 0 leaves the length
-// unchanged.
+// SetMTUAndQueueLength sets a device's MTU and the length of its transmit queue in packets. A queue of 0 leaves the
+// length unchanged.
 func (c *Conn) SetMTUAndQueueLength(index, mtu, queue int) error {
 	l := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
 	if err := c.handle.LinkSetMTU(l, mtu); err != nil {
@@ -195,8 +197,8 @@ func (c *Conn) SetMTUAndQueueLength(index, mtu, queue int) error {
 	return nil
 }
 
-// DisableLinkLocal stops the kernel from generating a link-local IPv6 address for a device, and thus from sending router
-// solicitations and multicast reports. Call it before Up. It does nothing on a kernel without IPv6.
+// DisableLinkLocal stops the kernel from generating a link-local IPv6 address for a device, and thus from sending
+// router solicitations and multicast reports. Call it before Up. It does nothing on a kernel without IPv6.
 func (c *Conn) DisableLinkLocal(index int) error {
 	const none = 1 // IN6_ADDR_GEN_MODE_NONE
 	err := c.handle.LinkSetIP6AddrGenMode(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, none)
@@ -284,15 +286,18 @@ func (c *Conn) Program(index, fd int, name string) error {
 
 // ReplaceIngressProgram atomically replaces the program that [Conn.Program] attached.
 func (c *Conn) ReplaceIngressProgram(index, fd int, name string) error {
-	f := &netlink.BpfFilter{FilterAttrs: ingressAttrs(index, defaultFilterPriority), Fd: fd, Name: name, DirectAction: true}
+	f := &netlink.BpfFilter{
+		FilterAttrs: ingressAttrs(index, defaultFilterPriority), Fd: fd, Name: name,
+		DirectAction: true,
+	}
 	if err := c.handle.FilterReplace(f); err != nil {
 		return fmt.Errorf("replace %s at ingress of link %d: %w", name, index, err)
 	}
 	return nil
 }
 
-// AttachFirstIngressProgram attaches a second ingress program, which runs before that of [Conn.Program] until [Conn.DetachFirstIngressProgram] is
-// called. The program must return TC_ACT_UNSPEC to pass a frame on.
+// AttachFirstIngressProgram attaches a second ingress program, which runs before that of [Conn.Program] until
+// [Conn.DetachFirstIngressProgram] is called. The program must return TC_ACT_UNSPEC to pass a frame on.
 func (c *Conn) AttachFirstIngressProgram(index, fd int, name string) error {
 	return c.attachIngressProgram(index, fd, name, firstFilterPriority)
 }
@@ -324,8 +329,8 @@ func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 	}
 }
 
-// SetRouteCongestionControl sets the TCP congestion control algorithm on the route to a device's subnet. The host allows only a
-// few algorithms as a namespace's default, but allows any algorithm on a route.
+// SetRouteCongestionControl sets the TCP congestion control algorithm on the route to a device's subnet. The host
+// allows only a few algorithms as a namespace's default, but allows any algorithm on a route.
 func (c *Conn) SetRouteCongestionControl(index int, p netip.Prefix, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{
@@ -347,7 +352,8 @@ func (c *Conn) SetRouteCongestionControl(index int, p netip.Prefix, congestion s
 	return nil
 }
 
-// SetLocalCongestionControl is like [Conn.SetRouteCongestionControl], but for connections from a namespace to one of its own addresses.
+// SetLocalCongestionControl is like [Conn.SetRouteCongestionControl], but for connections from a namespace to one of
+// its own addresses.
 func (c *Conn) SetLocalCongestionControl(index int, a netip.Addr, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())},

@@ -118,7 +118,8 @@ func TestSysctlAffectsOnlyItsNamespace(t *testing.T) {
 	if after, _ := os.ReadFile(path); string(inside) != "33\n" || string(after) != string(before) {
 		t.Errorf("inside %q, on the host %q; want 33 and %q", inside, after, before)
 	}
-	if cc, err := SetDefaultCongestionControl(ns, "no-such", "cubic", "reno"); err != nil || !strings.Contains("cubic reno", cc) {
+	if cc, err := SetDefaultCongestionControl(ns, "no-such", "cubic", "reno"); err != nil ||
+		!strings.Contains("cubic reno", cc) {
 		t.Errorf("congestion control = %q, %v", cc, err)
 	}
 }

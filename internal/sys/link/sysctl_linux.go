@@ -12,7 +12,8 @@ import (
 // A SysctlSetting is a sysctl of a network namespace: a path below /proc/sys/net and its value.
 type SysctlSetting struct{ Path, Value string }
 
-// SetSysctls applies settings in ns, in order, and stops at the first error. ns must be a namespace that brownout created.
+// SetSysctls applies settings in ns, in order, and stops at the first error. ns must be a namespace that brownout
+// created.
 func SetSysctls(ns *os.File, settings ...SysctlSetting) error {
 	return netns.Do(ns, func() error {
 		for _, s := range settings {
@@ -24,8 +25,9 @@ func SetSysctls(ns *os.File, settings ...SysctlSetting) error {
 	})
 }
 
-// SetDefaultCongestionControl sets the default congestion control of ns to the first of names that ns may use, and returns that name. A
-// namespace may only choose from the host's net.ipv4.tcp_allowed_congestion_control, which can lack cubic.
+// SetDefaultCongestionControl sets the default congestion control of ns to the first of names that ns may use, and
+// returns that name. A namespace may only choose from the host's net.ipv4.tcp_allowed_congestion_control, which can
+// lack cubic.
 func SetDefaultCongestionControl(ns *os.File, names ...string) (chosen string, err error) {
 	const path = "/proc/sys/net/ipv4/tcp_congestion_control"
 	err = netns.Do(ns, func() error {
@@ -40,8 +42,8 @@ func SetDefaultCongestionControl(ns *os.File, names ...string) (chosen string, e
 	return chosen, err
 }
 
-// CheckCongestionControl returns an error unless the kernel has loaded the named TCP congestion control algorithm. The check
-// is needed because a route accepts any name, and connections then silently use the default.
+// CheckCongestionControl returns an error unless the kernel has loaded the named TCP congestion control algorithm. The
+// check is needed because a route accepts any name, and connections then silently use the default.
 func CheckCongestionControl(ns *os.File, name string) error {
 	return netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/sys/net/ipv4/tcp_available_congestion_control")

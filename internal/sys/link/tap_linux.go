@@ -14,10 +14,10 @@ import (
 
 const tunPath = "/dev/net/tun"
 
-// CreateTap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte virtio-net
-// header in native byte order. As that header indicates, the kernel may deliver unfinished checksums and whole TCP
-// super-packets (and UDP ones, since Linux 6.2). The device lives as long as ns. Frames sent to it are dropped while it
-// has no reader.
+// CreateTap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte
+// virtio-net header in native byte order. As that header indicates, the kernel may deliver unfinished checksums and
+// whole TCP super-packets (and UDP ones, since Linux 6.2). The device lives as long as ns. Frames sent to it are
+// dropped while it has no reader.
 //
 // The error matches [errors.ErrUnsupported] if the host has no TUN driver.
 func CreateTap(ns *os.File, name string) (*os.File, error) {

@@ -78,9 +78,9 @@ func Namespaces() []string {
 	return names
 }
 
-// SetExecNamespace makes the calling thread's children execute their programs unconfined, in an AppArmor namespace. Their
-// descendants stay in that namespace. The setting cannot be cleared, so SetExecNamespace locks the goroutine to its thread
-// permanently.
+// SetExecNamespace makes the calling thread's children execute their programs unconfined, in an AppArmor namespace.
+// Their descendants stay in that namespace. The setting cannot be cleared, so SetExecNamespace locks the goroutine to
+// its thread permanently.
 func SetExecNamespace(namespace string) error {
 	runtime.LockOSThread()
 	if err := os.WriteFile(attributePath("exec"), []byte("exec :"+namespace+":unconfined"), 0); err != nil {

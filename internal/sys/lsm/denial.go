@@ -62,8 +62,8 @@ func parseDenial(record string) (d Denial, ok bool) {
 	return d, true
 }
 
-// decodeAuditString returns the string in a field of an audit record. The kernel quotes it, or writes it in hexadecimal if it
-// contains a space or a special character.
+// decodeAuditString returns the string in a field of an audit record. The kernel quotes it, or writes it in hexadecimal
+// if it contains a space or a special character.
 func decodeAuditString(value string) string {
 	if b, err := hex.DecodeString(value); err == nil {
 		return string(b)

@@ -69,8 +69,8 @@ func Attach(tree *os.File, at string) error {
 		unix.MoveMount(int(tree.Fd()), "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH))
 }
 
-// RemountReadOnly remounts one mount as read-only. It preserves the nosuid, nodev and noexec flags, which a process in a user
-// namespace may not clear.
+// RemountReadOnly remounts one mount as read-only. It preserves the nosuid, nodev and noexec flags, which a process in
+// a user namespace may not clear.
 func RemountReadOnly(at string) error {
 	var st unix.Statfs_t
 	err := unix.Statfs(at, &st)

@@ -93,9 +93,9 @@ var knownDevices = []deviceNode{
 	{"fuse", 10, 229, 0o600},
 }
 
-// CreateDevices creates the named device nodes (null, zero, full, random, urandom, tty, fuse) in a directory on a file system
-// without nodev. In a container that may not create device nodes, it bind-mounts them from /dev instead; the error
-// matches [os.ErrNotExist] if /dev lacks one.
+// CreateDevices creates the named device nodes (null, zero, full, random, urandom, tty, fuse) in a directory on a file
+// system without nodev. In a container that may not create device nodes, it bind-mounts them from /dev instead; the
+// error matches [os.ErrNotExist] if /dev lacks one.
 func CreateDevices(dir string, names ...string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(knownDevices, func(d deviceNode) bool { return d.name == name })
@@ -127,8 +127,8 @@ func bindDevice(from, to string) error {
 	return Bind(from, to)
 }
 
-// BindSubpath bind-mounts from/path read-only at root/path. If the source is a symbolic link (such as /bin to usr/bin), BindSubpath
-// recreates the link instead. It does nothing if the source does not exist.
+// BindSubpath bind-mounts from/path read-only at root/path. If the source is a symbolic link (such as /bin to usr/bin),
+// BindSubpath recreates the link instead. It does nothing if the source does not exist.
 func BindSubpath(from, root, path string) error {
 	source := filepath.Join(from, path)
 	to := filepath.Join(root, path)
@@ -152,8 +152,8 @@ func BindSubpath(from, root, path string) error {
 	return createAndBindReadOnly(source, to, st)
 }
 
-// BindHostPath bind-mounts a host file or directory read-only below root, at the same path, following links. A path that is
-// already visible there is left alone.
+// BindHostPath bind-mounts a host file or directory read-only below root, at the same path, following links. A path
+// that is already visible there is left alone.
 func BindHostPath(root, path string) error {
 	to := filepath.Join(root, path)
 	if _, err := os.Lstat(to); err == nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// recordTTLSeconds is the lifetime of all records, in seconds. A longer one would hide short faults from caching resolvers.
+// recordTTLSeconds is the lifetime of all records, in seconds. A longer one would hide short faults from caching
+// resolvers.
 const recordTTLSeconds = 1
 
 // A Host is a line of a hosts(5) file. Reverse lookups return its first name.

@@ -13,7 +13,8 @@ func Is(err error) bool {
 		strings.Contains(err.Error(), syscall.EDQUOT.Error()))
 }
 
-// IsUnderPath reports whether err was caused by a full disk or an exhausted quota, and mentions a path that begins with prefix.
+// IsUnderPath reports whether err was caused by a full disk or an exhausted quota, and mentions a path that begins with
+// prefix.
 func IsUnderPath(err error, prefix string) bool {
 	return Is(err) && strings.Contains(err.Error(), prefix)
 }

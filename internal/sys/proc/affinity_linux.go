@@ -42,8 +42,8 @@ func SetAffinity(tid int, cpus []int) error {
 	return os.NewSyscallError("sched_setaffinity", unix.SchedSetaffinity(tid, &set))
 }
 
-// PinToCPUs restricts all threads of a process to the given CPUs, including threads that start meanwhile. It returns nil if
-// the process has exited.
+// PinToCPUs restricts all threads of a process to the given CPUs, including threads that start meanwhile. It returns
+// nil if the process has exited.
 func PinToCPUs(pid int, cpus []int) error {
 	done := map[int]bool{}
 	for foundNew := true; foundNew; {

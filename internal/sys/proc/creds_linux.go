@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DropPrivileges permanently removes this thread's privileges, so that a program that it executes has none and can gain none. It
-// clears the supplementary groups and all five capability sets, sets gid and uid, and sets no_new_privs. With uid 0,
-// the thread stays root but has no capabilities.
+// DropPrivileges permanently removes this thread's privileges, so that a program that it executes has none and can gain
+// none. It clears the supplementary groups and all five capability sets, sets gid and uid, and sets no_new_privs. With
+// uid 0, the thread stays root but has no capabilities.
 //
 // The same goroutine must call [syscall.Exec] next: it stays locked to the thread, and the other, still privileged
-// threads end with the exec. DropPrivileges uses raw system calls, since Go's setuid changes all threads but not their bounding
-// sets.
+// threads end with the exec. DropPrivileges uses raw system calls, since Go's setuid changes all threads but not their
+// bounding sets.
 //
 // warnings lists the steps that the host refused, such as dropping the bounding set without CAP_SETPCAP. An error means
 // that the user or group did not change.
@@ -65,8 +65,8 @@ func DropPrivileges(uid, gid int) (warnings []error, err error) {
 	return warnings, nil
 }
 
-// DropBoundingCapabilities removes all capabilities except those in keep from the calling thread's bounding set, so that its
-// children cannot gain them from a file or a change of user.
+// DropBoundingCapabilities removes all capabilities except those in keep from the calling thread's bounding set, so
+// that its children cannot gain them from a file or a change of user.
 func DropBoundingCapabilities(keep ...uintptr) error {
 	for c := uintptr(0); c < 64; c++ {
 		if slices.Contains(keep, c) {

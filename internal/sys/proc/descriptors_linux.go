@@ -22,8 +22,8 @@ func FileLimit() int {
 // MaxCachedFiles returns how many files all [Reader]s together may keep open, given the limit of open files.
 func MaxCachedFiles(limit int) int { return limit / fileCacheDivisor }
 
-// FileLimitFor returns an open file limit that allows for the given number of files, in addition to the [MaxCachedFiles]
-// that the [Reader]s keep open.
+// FileLimitFor returns an open file limit that allows for the given number of files, in addition to the
+// [MaxCachedFiles] that the [Reader]s keep open.
 func FileLimitFor(files int) int { return files + (files+fileCacheDivisor-2)/(fileCacheDivisor-1) }
 
 // tryReserveCachedFile increments numCachedFiles and returns true, unless the [Reader]s already keep the maximum number

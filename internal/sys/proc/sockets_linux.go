@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SocketInodes returns the inode numbers of the sockets that the given processes have open. It ignores processes that have
-// exited.
+// SocketInodes returns the inode numbers of the sockets that the given processes have open. It ignores processes that
+// have exited.
 func SocketInodes(pids []int) (map[uint32]bool, error) {
 	inodes := map[uint32]bool{}
 	for _, pid := range pids {

@@ -11,15 +11,16 @@ import (
 // DefaultTimerSlack is Linux's default timer slack: the time by which a thread's sleep may overrun.
 const DefaultTimerSlack = 50 * time.Microsecond
 
-// ResetTimerSlack resets the calling thread's timer slack to the default. A new process inherits the slack of the thread
-// that starts it, and some of brownout's threads change their slack. A slack of 5 ms triples the latency of a program
-// under test.
+// ResetTimerSlack resets the calling thread's timer slack to the default. A new process inherits the slack of the
+// thread that starts it, and some of brownout's threads change their slack. A slack of 5 ms triples the latency of a
+// program under test.
 func ResetTimerSlack() {
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(DefaultTimerSlack), 0, 0, 0)
 }
 
-// RunOnDisposableThread runs f on a thread that exits afterwards, so that permanent changes to the thread (cgroups, a time
-// namespace for children) affect nothing else. That thread is never the main thread, and has the default timer slack.
+// RunOnDisposableThread runs f on a thread that exits afterwards, so that permanent changes to the thread (cgroups, a
+// time namespace for children) affect nothing else. That thread is never the main thread, and has the default timer
+// slack.
 func RunOnDisposableThread(f func()) {
 	done := make(chan struct{})
 	go func() {

@@ -27,9 +27,9 @@ type Netem struct {
 	Seed        uint64 // random seed, since Linux 6.7; older kernels ignore it
 }
 
-// GilbertElliott holds the probabilities of the Gilbert-Elliott model of bursty packet loss. ToBad and ToGood are the probabilities
-// of moving to the bad and to the good state. LossBad and LossGood are the probabilities of losing a packet in each
-// state. NB: the kernel expects 1-LossBad, which it calls "h".
+// GilbertElliott holds the probabilities of the Gilbert-Elliott model of bursty packet loss. ToBad and ToGood are the
+// probabilities of moving to the bad and to the good state. LossBad and LossGood are the probabilities of losing a
+// packet in each state. NB: the kernel expects 1-LossBad, which it calls "h".
 type GilbertElliott struct{ ToBad, ToGood, LossBad, LossGood float64 }
 
 // MaxDistributionPoints is the maximum number of points in a distribution table.
@@ -135,7 +135,8 @@ func (n Netem) encodeTable() (time.Duration, []byte, error) {
 		}
 	}
 	if len(points) > MaxDistributionPoints {
-		return 0, nil, fmt.Errorf("netem: table has %d points; the kernel accepts %d", len(points), MaxDistributionPoints)
+		return 0, nil, fmt.Errorf("netem: table has %d points; the kernel accepts %d", len(points),
+			MaxDistributionPoints)
 	}
 	maxAbs := 0.0
 	for _, p := range points {
@@ -236,8 +237,10 @@ func (n Netem) firstDifference(got Netem) string {
 	if n.BurstLoss == nil {
 		check("loss", near(got.Loss, n.Loss) && got.BurstLoss == nil, n.Loss, got.Loss)
 	} else {
-		check("burst loss", got.BurstLoss != nil && near(got.BurstLoss.ToBad, n.BurstLoss.ToBad) && near(got.BurstLoss.ToGood, n.BurstLoss.ToGood) &&
-			near(got.BurstLoss.LossBad, n.BurstLoss.LossBad) && near(got.BurstLoss.LossGood, n.BurstLoss.LossGood), n.BurstLoss, got.BurstLoss)
+		check("burst loss", got.BurstLoss != nil && near(got.BurstLoss.ToBad, n.BurstLoss.ToBad) &&
+			near(got.BurstLoss.ToGood, n.BurstLoss.ToGood) &&
+			near(got.BurstLoss.LossBad, n.BurstLoss.LossBad) && near(got.BurstLoss.LossGood, n.BurstLoss.LossGood),
+			n.BurstLoss, got.BurstLoss)
 	}
 	return bad
 }

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetRealTimePriority gives all current and future threads of this process a SCHED_FIFO priority (1 to 99). If a thread runs for
-// longer than limit without sleeping (RLIMIT_RTTIME), the kernel sends SIGXCPU repeatedly, or kills the process if kill
-// is set.
+// SetRealTimePriority gives all current and future threads of this process a SCHED_FIFO priority (1 to 99). If a thread
+// runs for longer than limit without sleeping (RLIMIT_RTTIME), the kernel sends SIGXCPU repeatedly, or kills the
+// process if kill is set.
 //
 // All threads need the priority: on a busy host, a real-time thread stalled for up to 140 ms while it waited for a
 // runtime thread of normal priority.

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MeasureOverhead returns the latency that interception adds to a system call that is continued immediately. It compares the
-// medians of n fdatasync calls on a memfd, with and without a filter.
+// MeasureOverhead returns the latency that interception adds to a system call that is continued immediately. It
+// compares the medians of n fdatasync calls on a memfd, with and without a filter.
 func MeasureOverhead(n int) (cost time.Duration, err error) {
 	onDisposableThread(func() { cost, err = measureCostOnThisThread(max(n, 1)) })
 	return cost, err

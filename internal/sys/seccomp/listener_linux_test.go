@@ -66,35 +66,36 @@ func TestListenerContinuesOrFailsInterceptedCalls(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")
 	var where []string
-	runWithFilter(t, slices.Concat(SyncCalls, syscallNumbers(Opens), syscallNumbers(Renames)), func(l *Listener, c Call) {
-		at, err := c.FilePath()
-		if err != nil {
-			t.Errorf("call %d: %v", c.Number, err)
-		}
-		where = append(where, at)
-		if slices.Contains(SyncCalls, c.Number) {
-			l.Fail(c.ID, syscall.EIO)
-			return
-		}
-		l.Continue(c.ID)
-	}, func() {
-		fd, err := unix.Open(path, unix.O_CREAT|unix.O_RDWR, 0o600)
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		if err := unix.Fdatasync(fd); !errors.Is(err, syscall.EIO) {
-			t.Errorf("fdatasync = %v, want EIO", err)
-		}
-		if _, err := unix.Pwrite(fd, []byte("x"), 0); err != nil {
-			t.Error("what is not trapped:", err)
-		}
-		dirfd, err := unix.Open(dir, unix.O_DIRECTORY, 0)
-		if err := errors.Join(err, unix.Renameat(dirfd, "f", dirfd, "g"), unix.Close(dirfd),
-			unix.Close(fd)); err != nil {
-			t.Error(err)
-		}
-	})
+	runWithFilter(t, slices.Concat(SyncCalls, syscallNumbers(Opens), syscallNumbers(Renames)),
+		func(l *Listener, c Call) {
+			at, err := c.FilePath()
+			if err != nil {
+				t.Errorf("call %d: %v", c.Number, err)
+			}
+			where = append(where, at)
+			if slices.Contains(SyncCalls, c.Number) {
+				l.Fail(c.ID, syscall.EIO)
+				return
+			}
+			l.Continue(c.ID)
+		}, func() {
+			fd, err := unix.Open(path, unix.O_CREAT|unix.O_RDWR, 0o600)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			if err := unix.Fdatasync(fd); !errors.Is(err, syscall.EIO) {
+				t.Errorf("fdatasync = %v, want EIO", err)
+			}
+			if _, err := unix.Pwrite(fd, []byte("x"), 0); err != nil {
+				t.Error("what is not trapped:", err)
+			}
+			dirfd, err := unix.Open(dir, unix.O_DIRECTORY, 0)
+			if err := errors.Join(err, unix.Renameat(dirfd, "f", dirfd, "g"), unix.Close(dirfd),
+				unix.Close(fd)); err != nil {
+				t.Error(err)
+			}
+		})
 	if want := []string{path, path, dir, path}; !slices.Equal(where, want) {
 		t.Errorf("calls about %q, want %q", where, want)
 	}

@@ -20,7 +20,8 @@ var (
 	ReadCalls  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
 )
 
-// SyncfsCalls lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.FilePath] does not apply to it.
+// SyncfsCalls lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.FilePath] does not apply
+// to it.
 var SyncfsCalls = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
 
 // FilePath returns the path of the file that the call operates on, as the calling thread sees it, or a name such as

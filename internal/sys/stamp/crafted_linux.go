@@ -26,8 +26,8 @@ type Flow struct {
 // so no namespace accepts the flow's packets.
 func (f Flow) address() uint32 { return 240<<24 | uint32(f.ID) }
 
-// A RawSocket is a packet socket that exchanges hand-built TCP or UDP packets with arbitrary ports, addressed by MAC. The
-// IP stacks at both ends discard the packets, so they neither need a free port nor reach the program that owns the
+// A RawSocket is a packet socket that exchanges hand-built TCP or UDP packets with arbitrary ports, addressed by MAC.
+// The IP stacks at both ends discard the packets, so they neither need a free port nor reach the program that owns the
 // port. It is safe for concurrent use.
 type RawSocket struct {
 	Corrupted           atomic.Int64 // packets received with a wrong checksum
@@ -41,8 +41,8 @@ type RawSocket struct {
 
 const etherHeaderLen, ipHeaderLen, udpHeaderLen, tcpHeaderLen = 14, 20, 8, 20
 
-// TCPExtraHeaderBytes is how many bytes longer a TCP header is than a UDP header. A crafted TCP packet omits that many bytes from
-// the end of its datagram, so that it is as large as the UDP packet would be.
+// TCPExtraHeaderBytes is how many bytes longer a TCP header is than a UDP header. A crafted TCP packet omits that many
+// bytes from the end of its datagram, so that it is as large as the UDP packet would be.
 const TCPExtraHeaderBytes = tcpHeaderLen - udpHeaderLen
 
 // OpenRawSocket opens a socket on a device inside ns. buffer is the size of its send and receive buffers in bytes.

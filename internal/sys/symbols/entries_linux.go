@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// ProgramCache finds the executables and libraries that processes have mapped, and reads each file once. The zero value is
-// ready for use. It is not safe for concurrent use.
+// ProgramCache finds the executables and libraries that processes have mapped, and reads each file once. The zero value
+// is ready for use. It is not safe for concurrent use.
 type ProgramCache struct {
 	byID map[string]*Program // programs by device and inode; the value is nil if the file cannot be read
 }
@@ -104,7 +104,8 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	for _, e := range p.functions.entries {
 		raw := p.functions.names[e.nameStart:e.nameEnd]
 		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
-		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGoFunctionStart(e.start) {
+		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) &&
+			!p.isGoFunctionStart(e.start) {
 			found = append(found, function{start: e.start, name: p.nameOf(e)})
 		}
 	}

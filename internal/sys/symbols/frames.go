@@ -82,8 +82,8 @@ func parseCIE(entry byteView) byteView {
 	return entry.sliceFrom(extra)
 }
 
-// ruleAt returns the frame rule at an address. The rule's register is 0 in the outermost frame, and if the rule needs an
-// unsupported instruction.
+// ruleAt returns the frame rule at an address. The rule's register is 0 in the outermost frame, and if the rule needs
+// an unsupported instruction.
 func (f frameTable) ruleAt(addr uint64) (r frameRule, found bool) {
 	i := sort.Search(len(f), func(i int) bool { return f[i].start > addr }) - 1
 	if i < 0 || addr >= f[i].end {

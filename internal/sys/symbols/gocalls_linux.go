@@ -52,14 +52,17 @@ func (t *goTable) functions() []goFunction {
 	wrapper := t.wrapperID()
 	all := make([]goFunction, t.numFuncs)
 	for i := range t.numFuncs {
-		all[i] = goFunction{function: t.function(i), probeAddr: t.addrAfterStackCheck(i), isWrapper: t.funcID(i) == wrapper}
+		all[i] = goFunction{
+			function: t.function(i), probeAddr: t.addrAfterStackCheck(i),
+			isWrapper: t.funcID(i) == wrapper,
+		}
 	}
 	return all
 }
 
-// addrAfterStackCheck returns the first address at which the ith function has a stack frame, or else its entry. A function
-// restarts from its entry after its stack has grown or its goroutine was preempted, but never after it has moved the
-// stack pointer.
+// addrAfterStackCheck returns the first address at which the ith function has a stack frame, or else its entry. A
+// function restarts from its entry after its stack has grown or its goroutine was preempted, but never after it has
+// moved the stack pointer.
 func (t *goTable) addrAfterStackCheck(i uint64) uint64 {
 	// pcspOffset is the offset of _func.pcsp. maxCheckBytes bounds the search, because an assembly function may first
 	// move the stack pointer anywhere in its body.
@@ -110,8 +113,8 @@ func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
 	return true
 }
 
-// goProbePoints returns probe addresses such that each call of a matching function executes exactly one of them, once. It
-// returns an error if a matching function is inlined where its calls cannot be counted.
+// goProbePoints returns probe addresses such that each call of a matching function executes exactly one of them, once.
+// It returns an error if a matching function is inlined where its calls cannot be counted.
 func goProbePoints(all []goFunction, matches func(string) bool) (out []function, err error) {
 	var wrappers []function
 	for _, fn := range all {

@@ -12,8 +12,8 @@ import (
 //go:noinline
 func somewhere() int { return 1 }
 
-// TestAddressInThisProgramResolvesToFunctionName looks up a function through /proc/PID/maps, as for any process, and then in
-// Go's own function table, which stripped programs have too.
+// TestAddressInThisProgramResolvesToFunctionName looks up a function through /proc/PID/maps, as for any process, and
+// then in Go's own function table, which stripped programs have too.
 func TestAddressInThisProgramResolvesToFunctionName(t *testing.T) {
 	const want = "brownout/internal/sys/symbols.somewhere"
 	addr := uint64(reflect.ValueOf(somewhere).Pointer())

@@ -65,8 +65,8 @@ func (p *Process) guessFramePointer(sp uint64, word func(uint64) uint64) uint64 
 	return 0
 }
 
-// frameRuleAt returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep frame
-// pointers.
+// frameRuleAt returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep
+// frame pointers.
 func (p *Process) frameRuleAt(addr uint64) (_ frameRule, found bool) {
 	m := p.mappingAt(addr)
 	if m == nil {

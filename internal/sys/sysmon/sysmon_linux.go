@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// relaxedTimerSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
-	// running for that much longer.
+	// relaxedTimerSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines
+	// from running for that much longer.
 	relaxedTimerSlack = 5 * time.Millisecond
-	// DozeTimerSlack is sysmon's timer slack while every caller of [Relax] has also called [Doze]. It lets sysmon sleep much
-	// longer than relaxedTimerSlack does.
+	// DozeTimerSlack is sysmon's timer slack while every caller of [Relax] has also called [Doze]. It lets sysmon sleep
+	// much longer than relaxedTimerSlack does.
 	DozeTimerSlack = 100 * time.Millisecond
 	// extraProcs is added to GOMAXPROCS to make up for the Ps that system calls hold for longer. With two extra Ps on
 	// two CPUs, a garbage collection took three times as long.
@@ -55,9 +55,9 @@ func Relax() (restore func()) {
 	return sync.OnceFunc(func() { addRelaxCalls(-1) })
 }
 
-// Doze raises sysmon's timer slack further, to [DozeTimerSlack], until wake is called. It takes effect only while every caller
-// of [Relax] has called Doze. A goroutine in a system call then keeps its P (a scheduler slot; see GOMAXPROCS) for that
-// long, so the caller must have spare Ps.
+// Doze raises sysmon's timer slack further, to [DozeTimerSlack], until wake is called. It takes effect only while every
+// caller of [Relax] has called Doze. A goroutine in a system call then keeps its P (a scheduler slot; see GOMAXPROCS)
+// for that long, so the caller must have spare Ps.
 func Doze() (wake func()) {
 	doze := func(delta int) {
 		mu.Lock()
@@ -82,8 +82,8 @@ func updateSlack() {
 	}
 }
 
-// addRelaxCalls adds delta to the number of active [Relax] calls. The first call relaxes sysmon, and the end of the last
-// one restores it.
+// addRelaxCalls adds delta to the number of active [Relax] calls. The first call relaxes sysmon, and the end of the
+// last one restores it.
 func addRelaxCalls(delta int) {
 	mu.Lock()
 	defer mu.Unlock()

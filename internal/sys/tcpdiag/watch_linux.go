@@ -16,10 +16,10 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A Watcher polls the TCP connections of one network namespace. Listing all connections walks the host's whole connection
-// table, which takes a millisecond, while looking up a known connection is immediate. A Watcher therefore looks up the
-// connections that it knows, and lists all connections only periodically, when their number changes, or when one
-// closes.
+// A Watcher polls the TCP connections of one network namespace. Listing all connections walks the host's whole
+// connection table, which takes a millisecond, while looking up a known connection is immediate. A Watcher therefore
+// looks up the connections that it knows, and lists all connections only periodically, when their number changes, or
+// when one closes.
 type Watcher struct {
 	socket            *Socket
 	sockstat          *os.File // the namespace's /proc/net/sockstat

@@ -2,7 +2,8 @@ package tracepoint
 
 import "brownout/internal/sys/syscalls"
 
-// A syscallClass is a class of system calls as the BPF programs number it. The values must match the CALL_ constants in c/task.h.
+// A syscallClass is a class of system calls as the BPF programs number it. The values must match the CALL_ constants in
+// c/task.h.
 type syscallClass uint8
 
 const (

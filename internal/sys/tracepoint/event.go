@@ -39,8 +39,8 @@ const (
 	Preempted                 // the thread was preempted; Data holds its name, as it does for Slept and Exited
 	// the thread went to sleep, waiting for Event.WaitKind; for a futex, Event.Arg is the futex's address
 	Slept
-	// Woken reports that the thread was woken from the wait in Event.WaitKind. If the waker is in the same group, Event.Other
-	// is its thread ID. Otherwise Event.Arg may hold the waker's process ID, and Event.Data its name.
+	// Woken reports that the thread was woken from the wait in Event.WaitKind. If the waker is in the same group,
+	// Event.Other is its thread ID. Otherwise Event.Arg may hold the waker's process ID, and Event.Data its name.
 	Woken
 	Forked // the thread was created; Event.Other is the ID of the thread that created it
 	Exited

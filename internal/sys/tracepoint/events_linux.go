@@ -19,8 +19,8 @@ const (
 	minResumeBudget = 2_400  // a pause lasts until the budget has grown to this many events
 )
 
-// EventTracer is a tracer that reports the scheduler and socket events of groups of processes. Only one goroutine may use
-// it.
+// EventTracer is a tracer that reports the scheduler and socket events of groups of processes. Only one goroutine may
+// use it.
 type EventTracer struct {
 	*attachedObject
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
@@ -70,12 +70,12 @@ func openEvents() (*EventTracer, error) {
 // Close detaches the programs.
 func (e *EventTracer) Close() error { return e.close() }
 
-// Add starts tracing a process, its threads and its future children as members of the given group. Like [ThreadTracer.Add],
-// it ignores a process that has exited or is already in a group.
+// Add starts tracing a process, its threads and its future children as members of the given group. Like
+// [ThreadTracer.Add], it ignores a process that has exited or is already in a group.
 func (e *EventTracer) Add(group, pid int) error { return addProcess(e.Maps["bo_tasks"], group, pid) }
 
-// DrainAndRefillBudget passes new events to f, as [EventTracer.Drain] does. It then refills the budget of events that the BPF programs may
-// emit, and resumes paused tracing if the budget is large enough. Call it several times a second.
+// DrainAndRefillBudget passes new events to f, as [EventTracer.Drain] does. It then refills the budget of events that
+// the BPF programs may emit, and resumes paused tracing if the budget is large enough. Call it several times a second.
 func (e *EventTracer) DrainAndRefillBudget(f func(*Event)) error {
 	e.Drain(f)
 	var spent, dropped uint64
@@ -107,8 +107,8 @@ func (e *EventTracer) DrainAndRefillBudget(f func(*Event)) error {
 	return e.Variables["tracing"].Set(uint64(1))
 }
 
-// Rest detaches the frequently run BPF programs while tracing is paused; [EventTracer.DrainAndRefillBudget] attaches them again. Even when
-// the programs report nothing, they slow down a busy server by a few percent.
+// Rest detaches the frequently run BPF programs while tracing is paused; [EventTracer.DrainAndRefillBudget] attaches
+// them again. Even when the programs report nothing, they slow down a busy server by a few percent.
 func (e *EventTracer) Rest(f func(*Event)) error {
 	if e.tracing || e.IsDetached() {
 		return nil

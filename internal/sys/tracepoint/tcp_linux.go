@@ -8,8 +8,8 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// An TCPEndpointStats holds the measurements of one end of a TCP connection since the last call of [TCPTracer.ReadAndReset]. A duration of 0 means
-// unknown.
+// An TCPEndpointStats holds the measurements of one end of a TCP connection since the last call of
+// [TCPTracer.ReadAndReset]. A duration of 0 means unknown.
 //
 // An RTT sample includes the time for which the other end delayed its ACK, so it is only an upper bound of the path's
 // RTT. There are two lower bounds: Overlap, and the RTT sample minus the other end's Hold.
@@ -27,8 +27,8 @@ type TCPEndpointStats struct {
 	Spurious uint64 // retransmissions that the other end reported as duplicates
 }
 
-// TCPTracer is a tracer that measures the round-trip times and retransmissions of the host's TCPTracer connections, in all network
-// namespaces.
+// TCPTracer is a tracer that measures the round-trip times and retransmissions of the host's TCPTracer connections, in
+// all network namespaces.
 type TCPTracer struct{ *attachedObject }
 
 // OpenTCP attaches the BPF program that measures TCP connections. Any error matches [errors.ErrUnsupported].
@@ -43,15 +43,15 @@ func OpenTCP() (*TCPTracer, error) {
 // Close detaches the program.
 func (t *TCPTracer) Close() error { return t.close() }
 
-// Rest detaches the BPF program until [TCPTracer.Resume] is called. After Resume, the totals of each socket are updated when
-// its next packet arrives.
+// Rest detaches the BPF program until [TCPTracer.Resume] is called. After Resume, the totals of each socket are updated
+// when its next packet arrives.
 func (t *TCPTracer) Rest() error { return t.detachPrograms("bo_tcp_probe") }
 
 // Resume attaches the program again after [TCPTracer.Rest].
 func (t *TCPTracer) Resume() error { return t.attachPrograms() }
 
-// ReadAndReset returns and resets the measurements of one end of a connection. ok is false if that end is not on this host, or
-// has received nothing.
+// ReadAndReset returns and resets the measurements of one end of a connection. ok is false if that end is not on this
+// host, or has received nothing.
 func (t *TCPTracer) ReadAndReset(local, remote netip.AddrPort) (e TCPEndpointStats, ok bool) {
 	var key [12]byte // key and v have the layouts of the map's key and value in c/ends.c
 	for i, addr := range []netip.Addr{remote.Addr(), local.Addr()} {

@@ -40,8 +40,8 @@ const (
 	NumWrites
 	NumFileCalls
 
-	// WaitBehindOwnGroup and the next three counters split the [RunnableTime] time of completed waits by the task that had the CPU
-	// meanwhile. WaitBehindOwnGroup is the time waiting behind a task of the same group.
+	// WaitBehindOwnGroup and the next three counters split the [RunnableTime] time of completed waits by the task that
+	// had the CPU meanwhile. WaitBehindOwnGroup is the time waiting behind a task of the same group.
 	WaitBehindOwnGroup
 	WaitBehindOtherGroups // time waiting for a CPU behind a task of another group
 	WaitBehindExternal    // time waiting for a CPU behind a task outside of all groups
@@ -140,8 +140,8 @@ func (t *ThreadTracer) Add(group, pid int) error {
 	return addProcess(t.Maps["bo_threads"], group+1, pid)
 }
 
-// Totals returns a group's counters. While the programs are detached, between [ThreadTracer.Rest] and [ThreadTracer.Resume], it
-// extrapolates the counters from their rates in the preceding period of measurement.
+// Totals returns a group's counters. While the programs are detached, between [ThreadTracer.Rest] and
+// [ThreadTracer.Resume], it extrapolates the counters from their rates in the preceding period of measurement.
 func (t *ThreadTracer) Totals(group int) Totals {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -179,8 +179,8 @@ func (t *ThreadTracer) readCounters(group int) (totals Totals) {
 	return totals
 }
 
-// Rest detaches the frequently run BPF programs. The same goroutine must call [ThreadTracer.Resume] before it calls Rest
-// again.
+// Rest detaches the frequently run BPF programs. The same goroutine must call [ThreadTracer.Resume] before it calls
+// Rest again.
 func (t *ThreadTracer) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -191,8 +191,8 @@ func (t *ThreadTracer) Rest() error {
 	return t.detachPrograms("bo_sys_enter", "bo_sys_exit", "bo_sched_wakeup", "bo_sched_switch")
 }
 
-// Resume attaches the programs again after [ThreadTracer.Rest]. As when counting first starts, a wait that is already in
-// progress is not counted.
+// Resume attaches the programs again after [ThreadTracer.Rest]. As when counting first starts, a wait that is already
+// in progress is not counted.
 func (t *ThreadTracer) Resume() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -224,8 +224,8 @@ func (t *ThreadTracer) AttachedFraction() float64 {
 	return 1 - float64(t.detachedNanos)/float64(monotonicNanos()-t.openedAt)
 }
 
-// WaitsBehindExternalTasks returns how long a group waited for a CPU behind the long time slices of tasks outside of all groups, by
-// task name. These times are part of [WaitBehindExternal].
+// WaitsBehindExternalTasks returns how long a group waited for a CPU behind the long time slices of tasks outside of
+// all groups, by task name. These times are part of [WaitBehindExternal].
 func (t *ThreadTracer) WaitsBehindExternalTasks(group int) map[string]time.Duration {
 	waits := map[string]time.Duration{}
 	var key struct {

@@ -74,7 +74,8 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := threads.Totals(0)
-		if got[NumSyncs] != 8 || got[NumWrites] != 7 || got[NumReads] < 8 || got[SyncTime] == 0 || got[LockWaitTime] != 0 {
+		if got[NumSyncs] != 8 || got[NumWrites] != 7 || got[NumReads] < 8 || got[SyncTime] == 0 ||
+			got[LockWaitTime] != 0 {
 			t.Errorf("%d syncs in %d ns, %d writes, %d reads, %d ns on locks; want 8 syncs and 7 writes",
 				got[NumSyncs], got[SyncTime], got[NumWrites], got[NumReads], got[LockWaitTime])
 		}
@@ -112,7 +113,8 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 				threads.WaitsBehindExternalTasks(2)["spinner"]+threads.WaitsBehindExternalTasks(3)["spinner"] > 10e6
 		})
 		got := threads.Totals(2)
-		if split := got[WaitBehindOtherGroups] + got[WaitBehindExternal] + got[WaitOnIdleCPU]; got[WaitBehindOwnGroup] > split/10 ||
+		if split := got[WaitBehindOtherGroups] + got[WaitBehindExternal] +
+			got[WaitOnIdleCPU]; got[WaitBehindOwnGroup] > split/10 ||
 			split > got[RunnableTime]+1e6 || got[ThrottledTime] != 0 {
 			t.Errorf("totals = %v", got)
 		}

@@ -58,9 +58,9 @@ func Probe() error {
 	return nil
 }
 
-// StopAtNthHit attaches a uprobe to each site and counts their executions together. The thread that makes the nth execution
-// gets SIGSTOP before it continues, and stopped is then called with the index of the site. init is the PID of a PID
-// namespace's init process. Only the other processes of that namespace are counted.
+// StopAtNthHit attaches a uprobe to each site and counts their executions together. The thread that makes the nth
+// execution gets SIGSTOP before it continues, and stopped is then called with the index of the site. init is the PID of
+// a PID namespace's init process. Only the other processes of that namespace are counted.
 func StopAtNthHit(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err error) {
 	t := &Trap{}
 	defer func() {

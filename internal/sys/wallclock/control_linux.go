@@ -26,8 +26,8 @@ type Request struct {
 	Restore bool
 }
 
-// CanRestoreVDSO reports whether the kernel's vDSO reads this host's clock without a system call. If it does not, the code
-// that the tracer injected has to stay in use after a skew ends, because the seccomp filter would stop each of the
+// CanRestoreVDSO reports whether the kernel's vDSO reads this host's clock without a system call. If it does not, the
+// code that the tracer injected has to stay in use after a skew ends, because the seccomp filter would stop each of the
 // vDSO's system calls.
 func CanRestoreVDSO() bool {
 	raw, _ := os.ReadFile("/sys/devices/system/clocksource/clocksource0/current_clocksource")

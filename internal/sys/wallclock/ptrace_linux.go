@@ -42,7 +42,8 @@ func (r *registers) arg(i int) *uint64 {
 // scratchAddr returns the address of six unused words on the stack, below the red zone.
 func (r *registers) scratchAddr() uint64 { return (r.sp - redZone - 6*8) &^ 15 }
 
-// rewoundToRepeatSyscall returns a copy of the registers that makes the thread repeat the system call that it is entering.
+// rewoundToRepeatSyscall returns a copy of the registers that makes the thread repeat the system call that it is
+// entering.
 func (r *registers) rewoundToRepeatSyscall() *registers {
 	again := *r
 	again.pc -= 2

@@ -16,8 +16,8 @@ type ptraceEvent struct {
 // syscallStopSignal is the signal of a stop at the entry or the exit of a system call.
 const syscallStopSignal = unix.SIGTRAP | 0x80
 
-// handleEvent processes an event and lets the thread continue. It ignores ptrace errors: a request fails only if the thread
-// was killed, and the thread's next event reports that.
+// handleEvent processes an event and lets the thread continue. It ignores ptrace errors: a request fails only if the
+// thread was killed, and the thread's next event reports that.
 func (t *tracer) handleEvent(e ptraceEvent) {
 	if !e.status.Stopped() {
 		delete(t.threads, e.tid)

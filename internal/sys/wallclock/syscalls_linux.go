@@ -96,8 +96,8 @@ func restartThroughFilter(tid int, r *registers) {
 	}
 }
 
-// convertSyscall applies the skew to a system call that the filter has stopped. It returns a function to run at the call's
-// exit, or nil.
+// convertSyscall applies the skew to a system call that the filter has stopped. It returns a function to run at the
+// call's exit, or nil.
 func (s Skew) convertSyscall(tid int, r *registers) func(*registers) {
 	switch r.syscallNr {
 	case unix.SYS_CLOCK_GETTIME:

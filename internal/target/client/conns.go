@@ -24,8 +24,8 @@ type Conns struct {
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Handshake performs the protocol's handshake on each new connection. It is nil if there is no handshake.
 	Handshake func(c *Conn) error
-	// ReadUnsolicited reads unsolicited messages on an idle connection and reports whether the connection is still usable. The
-	// field is nil if the servers send no such messages.
+	// ReadUnsolicited reads unsolicited messages on an idle connection and reports whether the connection is still
+	// usable. The field is nil if the servers send no such messages.
 	ReadUnsolicited func(c *Conn) bool
 
 	byAddr map[string]*Conn
@@ -110,8 +110,8 @@ func (cs *Conns) Drop(addr string) {
 	}
 }
 
-// RoundTrip sends a request to an address and calls read for the reply. On failure the connection is dropped unless [AwaitMessage]
-// timed out, and sent reports whether any part of the request may have arrived.
+// RoundTrip sends a request to an address and calls read for the reply. On failure the connection is dropped unless
+// [AwaitMessage] timed out, and sent reports whether any part of the request may have arrived.
 func (cs *Conns) RoundTrip(
 	ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error,
 ) (sent bool, err error) {
@@ -160,9 +160,9 @@ func (cs *Conns) RoundTrip(
 	return true, nil
 }
 
-// AwaitMessage waits for the first byte of a message. A read function passed to [Conns.RoundTrip] calls [AwaitMessage] if its protocol can
-// skip late replies. The connection then survives a timeout, which spares a slow node a new handshake from every
-// client.
+// AwaitMessage waits for the first byte of a message. A read function passed to [Conns.RoundTrip] calls [AwaitMessage]
+// if its protocol can skip late replies. The connection then survives a timeout, which spares a slow node a new
+// handshake from every client.
 func AwaitMessage(in *bufio.Reader) error {
 	_, err := in.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {

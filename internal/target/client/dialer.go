@@ -133,7 +133,8 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 	})
 }
 
-// MostClients implements [workload.CostlyDialer]. It returns the maximum number of clients that perform the final reads.
+// MostClients implements [workload.CostlyDialer]. It returns the maximum number of clients that perform the final
+// reads.
 func (d *Dialer) MostClients() int { return d.Most }
 
 // findNearest connects to every node and returns the index of the endpoint with the fastest TCP handshake.

@@ -97,8 +97,8 @@ func (s *fastSocket) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
 }
 
-// NewFastConn returns a connection whose reads and writes bypass the Go scheduler, if conn is plain TCP. One goroutine may
-// read while another writes.
+// NewFastConn returns a connection whose reads and writes bypass the Go scheduler, if conn is plain TCP. One goroutine
+// may read while another writes.
 func NewFastConn(conn net.Conn) net.Conn {
 	in, ok := newSocket(conn).(*fastSocket)
 	if !ok {

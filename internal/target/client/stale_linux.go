@@ -27,8 +27,8 @@ func isStale(conn net.Conn) bool {
 	return gone || err != nil
 }
 
-// IsRetransmitting reports whether the peer has not acknowledged data sent to it. The kernel of a slow or paused process
-// still acknowledges; a powered-off or partitioned host does not.
+// IsRetransmitting reports whether the peer has not acknowledged data sent to it. The kernel of a slow or paused
+// process still acknowledges; a powered-off or partitioned host does not.
 func IsRetransmitting(conn net.Conn) bool {
 	sc, ok := access.UnderlyingConn(conn).(syscall.Conn)
 	if !ok {

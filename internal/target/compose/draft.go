@@ -54,7 +54,8 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	// Without an HTTP entry point, only a built-in client can produce a real load, so prefer a store that has one.
 	if d.Front == nil {
 		i := slices.IndexFunc(sets, func(set []*service) bool {
-			return set[0].detectStore().hasKVClient() || set[0].detectStore().speaksSQL() || set[0].detectStore().protocol == "amqp"
+			return set[0].detectStore().hasKVClient() || set[0].detectStore().speaksSQL() ||
+				set[0].detectStore().protocol == "amqp"
 		})
 		if i > 0 {
 			sets = slices.Concat(sets[i:i+1], sets[:i], sets[i+1:])
@@ -91,7 +92,8 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 		p.addNote("To check the transactions of %s instead, write target.client: %s and workload: {kind: txn}.",
 			first.Name, first.detectStore().protocol)
 	} else if broker {
-		p.addNote("To check the queues of %s instead, write target.client: amqp and workload: {kind: queue}.", first.Name)
+		p.addNote("To check the queues of %s instead, write target.client: amqp and workload: {kind: queue}.",
+			first.Name)
 	}
 	if d.Client == "redis" && p.redisPassword(first) != "" {
 		p.addNote("Clients log in with the password of %s, which is read at each run.", first.Name)

@@ -48,7 +48,8 @@ func (p *project) newService(config types.ServiceConfig) *service {
 		p.addError(s.Name, "", "rename one", "services %s and %s both get the node name %s",
 			p.services[i].Name, s.Name, s.group)
 	} else if s.group != s.Name {
-		p.addWarning(s.Name, "", "both names resolve", "service %s is called %s in selectors and output", s.Name, s.group)
+		p.addWarning(s.Name, "", "both names resolve", "service %s is called %s in selectors and output",
+			s.Name, s.group)
 	}
 	return s
 }
@@ -102,7 +103,8 @@ func (p *project) mergeWithImage(s *service) {
 		StopSignal: cmp.Or(s.StopSignal, config.StopSignal),
 	}
 	if _, ok := parseSignal(s.container.StopSignal); !ok {
-		p.addError(s.Name, "stop_signal", "write SIGTERM", "service %s: unknown signal %q", s.Name, s.container.StopSignal)
+		p.addError(s.Name, "stop_signal", "write SIGTERM", "service %s: unknown signal %q", s.Name,
+			s.container.StopSignal)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.ExtraHosts)) {
 		for _, text := range s.ExtraHosts[name] {

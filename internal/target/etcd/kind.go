@@ -26,7 +26,10 @@ var Kind = kind.Kind{
 
 // Recipe builds etcd from its Go module.
 var Recipe = install.Recipe{
-	Name: "etcd", Program: "etcd", Package: "go.etcd.io/etcd/server/v3", KnownVersions: []string{"3.5.36", "3.6.17", "3.7.4"},
+	Name: "etcd", Program: "etcd", Package: "go.etcd.io/etcd/server/v3", KnownVersions: []string{
+		"3.5.36",
+		"3.6.17", "3.7.4",
+	},
 }
 
 const linearizable, serializable = "linearizable", "serializable"

@@ -54,7 +54,10 @@ type Server struct {
 
 // NewStatusServer returns a Server that only queries the status of a program that speaks etcd's protocol on port.
 func NewStatusServer(port int) *Server {
-	return &Server{port: port, conns: map[string]*conn{}, everStarted: map[string]bool{}, joinClusterFlags: map[string]string{}}
+	return &Server{
+		port: port, conns: map[string]*conn{}, everStarted: map[string]bool{},
+		joinClusterFlags: map[string]string{},
+	}
 }
 
 // Open is the target's [kind.Constructor].

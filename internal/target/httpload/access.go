@@ -26,8 +26,8 @@ func dialFuncFor(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	return to.Access.DialAny(to.Connect)
 }
 
-// Admit implements [client.AccessChecker]. It returns an [access.RefusedError] if the server refuses the credentials or the
-// TLS settings of a request. It sends a request with possible side effects only after the server has refused a HEAD
+// Admit implements [client.AccessChecker]. It returns an [access.RefusedError] if the server refuses the credentials or
+// the TLS settings of a request. It sends a request with possible side effects only after the server has refused a HEAD
 // request for the same path.
 //
 // Only this method treats a 401 as a refusal. During the load, a fault in the application's user store can cause a 401.

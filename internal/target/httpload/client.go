@@ -142,8 +142,8 @@ func (c *caller) readResponse(in io.Reader, req *http.Request) (*http.Response, 
 	}
 }
 
-// attemptForStatus converts a response status to an Attempt. It never returns [client.NotApplied], because the client would
-// then send the request again.
+// attemptForStatus converts a response status to an Attempt. It never returns [client.NotApplied], because the client
+// would then send the request again.
 func (c *caller) attemptForStatus(r plan.HTTPRequest, status int) client.Attempt {
 	if acceptsStatus(r, status) || (c.isProbe && status < http.StatusInternalServerError) {
 		data := history.Data(`{"status":` + strconv.Itoa(status) + "}")

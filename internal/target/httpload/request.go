@@ -91,8 +91,8 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 	return req, nil
 }
 
-// Check validates every field of a request except its name. In each returned [kind.SettingError], Setting names a field of
-// the request.
+// Check validates every field of a request except its name. In each returned [kind.SettingError], Setting names a field
+// of the request.
 func Check(r plan.HTTPRequest) (out []kind.SettingError) {
 	addMistake := func(field, hint, format string, a ...any) {
 		out = append(out, kind.SettingError{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})

@@ -34,12 +34,14 @@ type Kind struct {
 	// Actions lists the operator actions that the target implements, other than exec and a plain node.restart, which
 	// every target supports.
 	Actions []string
-	// WhyUnsupported explains why one of Actions does not work with config, which includes the defaults. It returns an empty
-	// msg if the action works. The field may be nil.
+	// WhyUnsupported explains why one of Actions does not work with config, which includes the defaults. It returns an
+	// empty msg if the action works. The field may be nil.
 	WhyUnsupported func(action string, config map[string]string, nodes int) (msg, hint string)
-	// NoRejoinReason explains why member.add cannot bring back a removed node. It is empty if a removed node can rejoin.
+	// NoRejoinReason explains why member.add cannot bring back a removed node. It is empty if a removed node can
+	// rejoin.
 	NoRejoinReason string
-	// FixedSettings lists the settings that a restart cannot change. A nil list means that a restart cannot change any setting.
+	// FixedSettings lists the settings that a restart cannot change. A nil list means that a restart cannot change any
+	// setting.
 	FixedSettings []string
 
 	// AuthForms lists the forms of target.auth that brownout can configure on the target's nodes. If the list is empty,
@@ -49,8 +51,8 @@ type Kind struct {
 	// Guarantees returns the guarantees that the store documents for config, which includes the defaults. It is nil if
 	// the scenario must declare the guarantees.
 	Guarantees func(config map[string]string, nodes int) run.Guarantees
-	// FailoverTime returns how long the store's own timeouts may delay its recovery. It is nil if no setting affects that
-	// delay.
+	// FailoverTime returns how long the store's own timeouts may delay its recovery. It is nil if no setting affects
+	// that delay.
 	FailoverTime func(config map[string]string) time.Duration
 }
 

@@ -95,7 +95,10 @@ func CheckSettings(known []Setting, config map[string]string, targetName string)
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		s, ok := findSetting(known, name)
 		if !ok {
-			out = append(out, SettingError{Setting: name, Msg: fmt.Sprintf("unknown setting %q of %s", name, targetName)})
+			out = append(out, SettingError{
+				Setting: name,
+				Msg:     fmt.Sprintf("unknown setting %q of %s", name, targetName),
+			})
 			continue
 		}
 		if _, err := s.Canonical(config[name]); err != nil {

@@ -22,9 +22,9 @@ type Answer struct {
 	Call, Return int64  // send and receive times in ns, on the host's monotonic clock
 }
 
-// SendCommand sends a command to the node that serves its key. words holds the command's name and arguments, and words[1] is
-// the key. The function first finds and connects to that node with a read-only command, so the timing is that of a
-// client that already knows the cluster.
+// SendCommand sends a command to the node that serves its key. words holds the command's name and arguments, and
+// words[1] is the key. The function first finds and connects to that node with a read-only command, so the timing is
+// that of a client that already knows the cluster.
 func SendCommand(
 	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string,
 ) (Answer, error) {

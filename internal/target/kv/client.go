@@ -35,8 +35,8 @@ const (
 	readsLocal  = "local"
 )
 
-// Leaders implements [client.LeaderQuerier]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. When
-// nodes serve reads locally, Leaders also sends CLUSTER INFO to rule out that case.
+// Leaders implements [client.LeaderQuerier]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS.
+// When nodes serve reads locally, Leaders also sends CLUSTER INFO to rule out that case.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")

@@ -258,7 +258,8 @@ func TestClientReportsErrorRepliesAsFailedOrUnknown(t *testing.T) {
 func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
 	s := newFakeKV(t)
 	s.close()
-	if rep := doWithTimeout(t, newClientFor(t, "leader", s), 100*time.Millisecond, putRequest); rep.Outcome != history.Fail {
+	if rep := doWithTimeout(t, newClientFor(t, "leader", s), 100*time.Millisecond,
+		putRequest); rep.Outcome != history.Fail {
 		t.Errorf("outcome %s (%v), want fail: nothing was sent", rep.Outcome, rep.Err)
 	}
 }

@@ -55,7 +55,10 @@ var settings = []kind.Setting{
 			"is paused; local: may be stale",
 	},
 	{
-		Name: "codec", Type: kind.Enum, Choices: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
+		Name: "codec", Type: kind.Enum, Choices: []string{
+			"binary", "protobuf", "json", "xml", "gob",
+			"msgpack", "avro",
+		},
 		Default: "binary", Doc: "codec for log entries, on disk and between nodes; every node can read all codecs",
 	},
 	{
@@ -246,9 +249,9 @@ func checkSettings(config map[string]string) (out []kind.SettingError) {
 	return out
 }
 
-// HuntVariants returns the --set overrides for one run of a hunt (a random search for bugs). Successive runs cycle through
-// the read modes, log stores, snapshot rates and timeouts. unreachable names the events, such as a snapshot install,
-// that cannot occur with those overrides.
+// HuntVariants returns the --set overrides for one run of a hunt (a random search for bugs). Successive runs cycle
+// through the read modes, log stores, snapshot rates and timeouts. unreachable names the events, such as a snapshot
+// install, that cannot occur with those overrides.
 func HuntVariants(run int) (out [][]string, unreachable []string) {
 	const set = "target.config."
 	out = [][]string{{set + "reads=" + []string{"readindex", "lease"}[run%2]}}

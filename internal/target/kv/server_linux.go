@@ -124,7 +124,10 @@ type peer struct {
 }
 
 func peerOf(n *cluster.Node) peer {
-	p := peer{name: n.Name(), host: n.Host(), addr: n.IP4(), joinsRunningCluster: !n.Founder(), dedicatedCPUs: n.OwnCPUs()}
+	p := peer{
+		name: n.Name(), host: n.Host(), addr: n.IP4(), joinsRunningCluster: !n.Founder(),
+		dedicatedCPUs: n.OwnCPUs(),
+	}
 	if cluster.HasIP6() {
 		p.ip6 = n.IP6()
 	}

@@ -60,12 +60,16 @@ type caller struct {
 
 func newCaller(to workload.Cluster) *caller {
 	inbox := "c" + strconv.FormatInt(clientCount.Add(1), 10)
-	c := &caller{conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints, hasDurableConsumer: map[string]bool{}}
+	c := &caller{
+		conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints,
+		hasDurableConsumer: map[string]bool{},
+	}
 	c.directReads = to.Options[settingReads] == readsFromAnyReplica && !to.Final
 	return c
 }
 
-// Leaders implements [client.LeaderQuerier]. It requests the stream info, which any node forwards to the bucket's leader.
+// Leaders implements [client.LeaderQuerier]. It requests the stream info, which any node forwards to the bucket's
+// leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	m, _, err := c.request(ctx, addr, deadline, apiStreamInfo, "", nil)
 	if err != nil {
@@ -218,7 +222,10 @@ func (c *caller) get(at callParams, key string, direct bool) (e entry, failed *c
 	switch err := json.Unmarshal(m.data, &answer); {
 	case err != nil:
 		c.Drop(at.addr)
-		return e, &client.Attempt{Result: client.OutcomeUnknown, Err: fmt.Errorf("%w to get: %w", history.ErrUnreadable, err)}
+		return e, &client.Attempt{
+			Result: client.OutcomeUnknown,
+			Err:    fmt.Errorf("%w to get: %w", history.ErrUnreadable, err),
+		}
 	case answer.Error != nil && answer.Error.ErrCode == codeNoMessage:
 		return e, nil
 	case answer.Error != nil:

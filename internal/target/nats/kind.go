@@ -33,7 +33,8 @@ func whyActionUnsupported(action string, _ map[string]string, nodes int) (msg, h
 
 // Recipe builds NATS from its Go module.
 var Recipe = install.Recipe{
-	Name: "nats", Program: "nats-server", Package: "github.com/nats-io/nats-server/v2", KnownVersions: []string{"2.15.3"},
+	Name: "nats", Program: "nats-server", Package: "github.com/nats-io/nats-server/v2",
+	KnownVersions: []string{"2.15.3"},
 }
 
 // DurableConfig holds the settings that make writes wait for fsync.

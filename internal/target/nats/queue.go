@@ -135,7 +135,10 @@ func (c *caller) acknowledge(at callParams, word string, ids []string) client.At
 	case err != nil:
 		return client.NoReplyAttempt(sent, err)
 	case m.status != 0: // The outcome is unknown, because the acks before the last one may have arrived.
-		return client.Attempt{Result: client.OutcomeUnknown, Err: fmt.Errorf("the consumer answered with status %d", m.status)}
+		return client.Attempt{
+			Result: client.OutcomeUnknown,
+			Err:    fmt.Errorf("the consumer answered with status %d", m.status),
+		}
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK}}
 }

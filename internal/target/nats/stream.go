@@ -98,7 +98,8 @@ func (c *caller) pullBatch(at callParams, f catalog.Fetch, batch *catalog.Batch)
 			case name != c.cursor.name:
 			case number != c.cursor.lastDeliverySeq+1:
 				// NATS may drop a message in transit, and only a gap in the delivery numbers reveals that.
-				consumerErr = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.lastDeliverySeq)
+				consumerErr = fmt.Errorf("delivery %d of the consumer follows delivery %d", number,
+					c.cursor.lastDeliverySeq)
 			default:
 				count++
 				c.cursor.lastDeliverySeq = number

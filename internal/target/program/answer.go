@@ -5,8 +5,8 @@ type ProbeReport struct {
 	Probe    string // "ready" or "leader"
 	Request  string // the request or command, with placeholders expanded
 	Response string // the response or output
-	// Interpretation is brownout's interpretation of the response, such as "ready" or "follower of n1". It is "" if Err is
-	// set.
+	// Interpretation is brownout's interpretation of the response, such as "ready" or "follower of n1". It is "" if Err
+	// is set.
 	Interpretation string
 	Err            error
 }

@@ -17,9 +17,9 @@ const (
 	maxInterpreterDepth = 5   // the longest chain of script interpreters, as in execve(2)
 )
 
-// InspectBinary returns the interpreter and shared libraries that a host program needs, or an error if a node cannot run the
-// program. The list is best effort: a program that the kernel can execute is accepted even if it cannot be read.
-// libraryPath holds the directories of the node's LD_LIBRARY_PATH.
+// InspectBinary returns the interpreter and shared libraries that a host program needs, or an error if a node cannot
+// run the program. The list is best effort: a program that the kernel can execute is accepted even if it cannot be
+// read. libraryPath holds the directories of the node's LD_LIBRARY_PATH.
 func InspectBinary(path string, libraryPath ...string) (needs []string, err error) {
 	return inspect(path, libraryPath, 0)
 }
@@ -42,7 +42,8 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	case st.Mode()&0o001 == 0:
 		return nil, notExecutableError(path)
 	case depth > maxInterpreterDepth:
-		return nil, fmt.Errorf("%s: scripts name each other as interpreters more than %d times", path, maxInterpreterDepth)
+		return nil, fmt.Errorf("%s: scripts name each other as interpreters more than %d times", path,
+			maxInterpreterDepth)
 	}
 	f, err := os.Open(path)
 	if err != nil {

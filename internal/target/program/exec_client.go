@@ -21,8 +21,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// LinesProtocol names the protocol of user-supplied client programs. A program reads one JSON request per line from standard
-// input, and writes one JSON reply per line to standard output, in the same order.
+// LinesProtocol names the protocol of user-supplied client programs. A program reads one JSON request per line from
+// standard input, and writes one JSON reply per line to standard output, in the same order.
 const LinesProtocol = "lines"
 
 // OutcomeAbort is the outcome by which a client program reports [history.ErrAborted].
@@ -279,7 +279,8 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 	}
 	// An unsolicited line would be taken for the next reply, and make the store look incorrect.
 	if l.pendingReplies == 0 && len(l.replies) > 0 {
-		err := fmt.Errorf("%s %q without a request", history.ClientBadReply, secret.MaskAndTruncate(string(<-l.replies), 100))
+		err := fmt.Errorf("%s %q without a request", history.ClientBadReply,
+			secret.MaskAndTruncate(string(<-l.replies), 100))
 		l.stop(0)
 		return client.Attempt{Result: client.Refused, Err: err}
 	}

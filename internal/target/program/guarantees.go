@@ -82,7 +82,8 @@ func Guarantees(declared map[string]string) run.Guarantees {
 	case "always":
 		g.Durability = kind.Promised(prefix + "keeps every acknowledged write")
 	case "unless_power_loss":
-		g.Durability = kind.Promised(prefix+"keeps acknowledged writes unless a node loses power", kind.PowerLossFaults...)
+		g.Durability = kind.Promised(prefix+"keeps acknowledged writes unless a node loses power",
+			kind.PowerLossFaults...)
 	case "none":
 		g.Durability = kind.NotPromised(prefix + "may lose acknowledged writes")
 	}

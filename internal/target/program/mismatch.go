@@ -29,7 +29,8 @@ func describeMismatch(probe string, q plan.Question, response []byte) string {
 	case !strings.Contains(text, "\n"):
 		return fmt.Sprintf("%s the answer %q", head, secret.MaskAndTruncate(text, 200))
 	}
-	return fmt.Sprintf("%s the answer, whose nearest line is %q", head, secret.MaskAndTruncate(nearestLine(text, q.Match), 200))
+	return fmt.Sprintf("%s the answer, whose nearest line is %q", head,
+		secret.MaskAndTruncate(nearestLine(text, q.Match), 200))
 }
 
 // describeUnrecognizedRole returns a message about a response to the leader probe that names no leader. It returns ""

@@ -272,8 +272,8 @@ func NodeInfos(n *cluster.Node) (all []NodeInfo) {
 	return all
 }
 
-// PlannedNodeInfos returns the placeholder values of the nodes that t describes, before any node exists. The ports of built-in
-// targets are 0.
+// PlannedNodeInfos returns the placeholder values of the nodes that t describes, before any node exists. The ports of
+// built-in targets are 0.
 func PlannedNodeInfos(t plan.Target) (all []NodeInfo) {
 	var groups []cluster.Group
 	ports := map[string]int{}
@@ -332,8 +332,8 @@ func configuredIP(peer, n *cluster.Node) netip.Addr {
 	return peer.FirstIP4()
 }
 
-// expandConfig is like [ExpandArgsForNode], for the command, environment and files that n starts with. It uses the original
-// addresses of the other nodes.
+// expandConfig is like [ExpandArgsForNode], for the command, environment and files that n starts with. It uses the
+// original addresses of the other nodes.
 func expandConfig(argv []string, n *cluster.Node) []string {
 	places := NodeInfos(n)
 	for i, o := range n.All() {
@@ -344,7 +344,8 @@ func expandConfig(argv []string, n *cluster.Node) []string {
 
 func expandText(text string, n *cluster.Node) string { return expandConfig([]string{text}, n)[0] }
 
-// BindNodePlaceholders makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node called name.
+// BindNodePlaceholders makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node
+// called name.
 func BindNodePlaceholders(text, name string) string {
 	for _, word := range scalarPlaceholders {
 		text = strings.ReplaceAll(text, "{node."+word+"}", "{"+name+"."+word+"}")

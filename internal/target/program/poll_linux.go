@@ -93,7 +93,8 @@ func (ps *prober) stateOf(n *cluster.Node, probe string) *probeState {
 		ps.states = map[probeKey]*probeState{}
 	}
 	ps.states[key] = &probeState{
-		node: n, process: process, firstProbedAt: time.Now(), logScan: logScan{offsets: [2]int64{process.stderr, process.stdout}},
+		node: n, process: process, firstProbedAt: time.Now(),
+		logScan: logScan{offsets: [2]int64{process.stderr, process.stdout}},
 	}
 	return ps.states[key]
 }

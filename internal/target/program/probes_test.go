@@ -11,11 +11,14 @@ import (
 )
 
 // clusterWithConnectionPool has a primary, two standbys and a connection pool.
-var clusterWithConnectionPool = PlannedNodeInfos(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
-	{Name: "primary", Count: 1, Serves: true},
-	{Name: "standby", Count: 2, Serves: true},
-	{Name: "pool", Count: 1, Program: &plan.Program{Port: 6432}},
-}})
+var clusterWithConnectionPool = PlannedNodeInfos(plan.Target{
+	Kind: "exec", Program: &plan.Program{Port: 5432},
+	Groups: []plan.Group{
+		{Name: "primary", Count: 1, Serves: true},
+		{Name: "standby", Count: 2, Serves: true},
+		{Name: "pool", Count: 1, Program: &plan.Program{Port: 6432}},
+	},
+})
 
 func TestPlaceholdersCanReferToNodeGroups(t *testing.T) {
 	for _, tt := range []struct {

@@ -149,7 +149,10 @@ func (t *Target) Protocol() (string, map[string]string) {
 		return t.clientProtocol, t.sql.Options()
 	}
 	if t.clientProtocol == amqp.Protocol {
-		return t.clientProtocol, map[string]string{client.OptionThirdParty: "true", amqp.OptionVirtualHost: t.spec.Database}
+		return t.clientProtocol, map[string]string{
+			client.OptionThirdParty: "true",
+			amqp.OptionVirtualHost:  t.spec.Database,
+		}
 	}
 	if t.clientProtocol != LinesProtocol {
 		return t.clientProtocol, map[string]string{client.OptionThirdParty: "true"}

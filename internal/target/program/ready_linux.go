@@ -166,7 +166,8 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 		s.nearestLine = nearestLine(s.nearestLine+"\n"+string(text), expr)
 	}
 	if s.nearestLine != "" {
-		return nil, fmt.Errorf("no line of its output matches ready.log %s (the nearest is %.200q)", expr, s.nearestLine)
+		return nil, fmt.Errorf("no line of its output matches ready.log %s (the nearest is %.200q)", expr,
+			s.nearestLine)
 	}
 	return nil, fmt.Errorf("no line of its output matches ready.log %s", expr)
 }

@@ -19,7 +19,9 @@ func (t *Target) Slots() plan.Slots { return t.redis.Slots() }
 func (t *Target) Shards() int { return max(len(t.Slots()), 1) }
 
 // redisStatus queries a server's role, or its roles in a Redis Cluster. It records the request and any error in a.
-func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *ProbeReport) (st cluster.Status, response []byte) {
+func (t *Target) redisStatus(
+	ctx context.Context, n *cluster.Node, a *ProbeReport,
+) (st cluster.Status, response []byte) {
 	a.Request = "ROLE"
 	st = cluster.Status{Node: n.Name(), Ready: true}
 	text, clustered, err := t.redis.Role(ctx, n, t.spec.Port)

@@ -38,7 +38,8 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	case q.HTTP != "":
 		a.Request, response, a.Err = t.httpProbe(ctx, n, q, false)
 	case q.Command != nil:
-		s := t.prober.run(ctx, n, leaderProbe, q, func(s probeResult) time.Duration { return t.leaderPollInterval(n, s) },
+		s := t.prober.run(ctx, n, leaderProbe, q,
+			func(s probeResult) time.Duration { return t.leaderPollInterval(n, s) },
 			func(probeResult) bool { return true })
 		a.Request = strings.Join(ExpandArgsForNode(q.Command, n), " ")
 		response = s.out

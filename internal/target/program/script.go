@@ -16,8 +16,8 @@ var shellArgv = []string{"/bin/sh", "-ec"}
 // shellWords are the keywords and built-ins that need a shell if a command starts with them.
 var shellWords = strings.Fields("! . : { case cd eval exec exit export for if set ulimit umask unset until while")
 
-// ScriptArgv returns the arguments that run text, which is in shell syntax. A text that consists only of words and quotes
-// is split into arguments instead, so that the node needs no shell.
+// ScriptArgv returns the arguments that run text, which is in shell syntax. A text that consists only of words and
+// quotes is split into arguments instead, so that the node needs no shell.
 func ScriptArgv(text string) ([]string, error) {
 	text = strings.TrimSpace(text)
 	if needsShell(text) {
@@ -70,7 +70,8 @@ func ReplacePaths(script, dir string, replace func(path string) string) string {
 			continue
 		}
 		path = replace(path)
-		if _, unclosed := SplitCommand(script[:m[3]]); unclosed == nil && strings.ContainsAny(path, " '\"$`\\|&;<>()*?[#") {
+		if _, unclosed := SplitCommand(script[:m[3]]); unclosed == nil &&
+			strings.ContainsAny(path, " '\"$`\\|&;<>()*?[#") {
 			path = "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 		}
 		out.WriteString(script[done:m[3]] + path)

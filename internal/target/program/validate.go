@@ -26,8 +26,8 @@ var clientHints = map[string]string{
 	"nats":       "use target.kind: nats, or name a client program",
 }
 
-// Check validates the program of nodes[self]. In each returned [kind.SettingError], Setting names a field of the scenario's
-// target section.
+// Check validates the program of nodes[self]. In each returned [kind.SettingError], Setting names a field of the
+// scenario's target section.
 func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError) {
 	addError := func(field, hint, format string, a ...any) {
 		out = append(out, kind.SettingError{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})

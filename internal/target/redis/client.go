@@ -74,7 +74,10 @@ type caller struct {
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
-	c := &caller{to: to, sentinelPort: to.Options[optSentinel], slotRanges: slotRangesFromOptions(to), movedSlots: map[int]string{}}
+	c := &caller{
+		to: to, sentinelPort: to.Options[optSentinel], slotRanges: slotRangesFromOptions(to),
+		movedSlots: map[int]string{},
+	}
 	c.consumerName = "c" + strconv.FormatInt(consumerCount.Add(1), 10)
 	c.conns = newAuthenticatedConns(to.Access, to.Connect)
 	c.sentinelConns.Connect = to.Access.Dial(to.Connect)
@@ -105,8 +108,8 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return c.conns.Open(ctx, addr, deadline)
 }
 
-// Spreads implements [client.ReplicaRouter]. It reports whether req is a read from a replica, or has a key whose slot has
-// moved.
+// Spreads implements [client.ReplicaRouter]. It reports whether req is a read from a replica, or has a key whose slot
+// has moved.
 func (c *caller) Spreads(req history.Request) bool {
 	return (c.replicaReads && req.Kind == history.Get) || c.movedSlotAddr(req.Key) != ""
 }
@@ -294,8 +297,8 @@ func (c *caller) findPrimary(ctx context.Context, addr string, deadline time.Tim
 	return to
 }
 
-// Leaders implements [client.LeaderQuerier]. A server counts as the primary only if the Sentinel on its node agrees, because a
-// former primary accepts writes until it learns that it was replaced.
+// Leaders implements [client.LeaderQuerier]. A server counts as the primary only if the Sentinel on its node agrees,
+// because a former primary accepts writes until it learns that it was replaced.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	if c.slotRanges != nil {
 		return c.clusterLeaders(ctx, addr, deadline)

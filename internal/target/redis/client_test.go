@@ -232,7 +232,8 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 	}
 	// The first write repeats its queries while a reply is slow, so their number varies.
 	if writes, queries := old.requestCount("SET"), sentinel.requestCount("SENTINEL"); writes != 0 || queries >= puts {
-		t.Errorf("the old primary got %d writes and the sentinel %d queries; want 0 and fewer than %d", writes, queries, puts)
+		t.Errorf("the old primary got %d writes and the sentinel %d queries; want 0 and fewer than %d", writes,
+			queries, puts)
 	}
 	// Use a new map, because the first client still reads the old map.
 	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"}

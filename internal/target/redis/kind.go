@@ -16,7 +16,8 @@ var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
 	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Redis"), FailoverTime: failoverTime,
-	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms, WhyUnsupported: whyActionUnsupported,
+	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms,
+	WhyUnsupported: whyActionUnsupported,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
@@ -24,7 +25,8 @@ var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas and Sentinel, or with shards a cluster",
 	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Valkey"), FailoverTime: failoverTime,
-	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms, WhyUnsupported: whyActionUnsupported,
+	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms,
+	WhyUnsupported: whyActionUnsupported,
 }
 
 var workloads = []string{catalog.Lease, catalog.Stream, catalog.Queue}

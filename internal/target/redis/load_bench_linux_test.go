@@ -80,8 +80,10 @@ func runLoadGenerator(b *testing.B, port string) (int64, error) {
 
 func runRedisBenchmark(b *testing.B, port string) (int64, error) {
 	const requestsPerCommand = 50_000
-	return 2 * requestsPerCommand, exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "-q",
-		"-t", "set,get", "-n", strconv.Itoa(requestsPerCommand), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValueSize),
+	return 2 * requestsPerCommand, exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1",
+		"-p", port, "-q",
+		"-t", "set,get", "-n", strconv.Itoa(requestsPerCommand), "-c", strconv.Itoa(benchClients), "-d",
+		strconv.Itoa(benchValueSize),
 		"-r", strconv.Itoa(benchKeys)).Run()
 }
 

@@ -86,8 +86,8 @@ func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialF
 	return err
 }
 
-// Admit implements [client.AccessChecker]. It tests whether the server accepts the client. With credentials it reads a key,
-// which also checks the user's permissions.
+// Admit implements [client.AccessChecker]. It tests whether the server accepts the client. With credentials it reads a
+// key, which also checks the user's permissions.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	request := resp.AppendCommand(nil, "PING")
 	if c.to.Access.HasLogin() && c.to.Workload == "" && key != "" {

@@ -34,7 +34,8 @@ func TestInfoReplyIsParsedIntoMetrics(t *testing.T) {
 	want := map[string]float64{
 		run.KVClients: 3, run.KVCommands: 70, run.KVFailures: 4, run.RedisMemory: 1000, run.RedisBlockedClients: 1,
 		run.RedisReplicas: 2, run.RedisFullResyncs: 2,
-		run.RedisFsyncWait: 0, run.RedisFsyncLate: 2, run.RedisAOFBytes: 900, run.RedisForkTime: 250_000, run.RedisOffset: 500,
+		run.RedisFsyncWait: 0, run.RedisFsyncLate: 2, run.RedisAOFBytes: 900, run.RedisForkTime: 250_000,
+		run.RedisOffset:          500,
 		run.RedisReplicaLagBytes: 20,
 	}
 	got := parseInfoMetrics(infoReply)

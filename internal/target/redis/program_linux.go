@@ -42,7 +42,8 @@ func (f serverVariant) findBinary() (path, version string, err error) {
 		return "", "", kind.NewMissingError("%s --version printed no version: %.80q", path, out)
 	}
 	if major, _ := strconv.Atoi(string(m[2])); major < f.minMajorVersion {
-		return "", "", kind.NewMissingError("%s is version %s; brownout needs %d or later", path, m[1], f.minMajorVersion)
+		return "", "", kind.NewMissingError("%s is version %s; brownout needs %d or later", path, m[1],
+			f.minMajorVersion)
 	}
 	return path, string(m[1]), nil
 }

@@ -46,7 +46,8 @@ func TestFindBinaryExplainsWhyServerIsUnusable(t *testing.T) {
 		{serverVariant{program: "false"}, "does not run on this host"},
 		{serverVariant{program: "true"}, "printed no version"},
 	} {
-		if _, _, err := tt.f.findBinary(); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
+		if _, _, err := tt.f.findBinary(); !errors.Is(err, errors.ErrUnsupported) ||
+			!strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.f.program, err, tt.want)
 		}
 	}

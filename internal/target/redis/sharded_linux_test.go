@@ -45,7 +45,8 @@ func TestExternalClientsFollowAMigratingSlot(t *testing.T) {
 		defer conns.Close()
 		var r resp.Reply
 		command := resp.AppendCommand(nil, "CLUSTER", "SETSLOT", strconv.Itoa(slots.Of("a")), state, sentinelID(other))
-		_, err := conns.RoundTrip(t.Context(), on.Addr(serverPort), time.Now().Add(time.Minute), command, resp.ReadInto(&r))
+		_, err := conns.RoundTrip(t.Context(), on.Addr(serverPort), time.Now().Add(time.Minute), command,
+			resp.ReadInto(&r))
 		if r.Text != "OK" {
 			t.Fatalf("SETSLOT %s: %v, %v", state, r, err)
 		}

@@ -11,8 +11,8 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// DefaultSlotRanges returns the slot ranges that redis-cli --cluster create assigns to the given number of primaries. It
-// rounds the boundaries in the same way as redis-cli.
+// DefaultSlotRanges returns the slot ranges that redis-cli --cluster create assigns to the given number of primaries.
+// It rounds the boundaries in the same way as redis-cli.
 func DefaultSlotRanges(primaries int) (s plan.Slots) {
 	var cursor float32
 	for range primaries {
@@ -22,8 +22,8 @@ func DefaultSlotRanges(primaries int) (s plan.Slots) {
 	return s
 }
 
-// PredictSlotRanges predicts the slot ranges of a cluster from its node count and the shell commands that form it. It returns nil
-// if the commands do not determine them. The run later compares the prediction with the real ranges.
+// PredictSlotRanges predicts the slot ranges of a cluster from its node count and the shell commands that form it. It
+// returns nil if the commands do not determine them. The run later compares the prediction with the real ranges.
 func PredictSlotRanges(commands string, nodes int) (s plan.Slots) {
 	if strings.Contains(commands, "--cluster create") {
 		replicas := 0

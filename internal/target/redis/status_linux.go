@@ -37,7 +37,8 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 // reports whether the value is set. A Sentinel sends its first ping after a second, but counts from its own start. With
 // a short timeout from the beginning, it would replace a healthy primary.
 func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details map[string]string) (bool, error) {
-	limit := strconv.FormatInt(kind.DurationSetting(t.Nodes.Started(n.Name(), t.Config), settingDownAfter).Milliseconds(), 10)
+	limit := strconv.FormatInt(kind.DurationSetting(t.Nodes.Started(n.Name(), t.Config),
+		settingDownAfter).Milliseconds(), 10)
 	if details["down-after-milliseconds"] == limit {
 		return true, nil
 	}

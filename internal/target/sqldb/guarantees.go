@@ -11,8 +11,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// DocumentedIsolation returns the isolation guarantee that a database documents for the SQL isolation level that the load
-// requests.
+// DocumentedIsolation returns the isolation guarantee that a database documents for the SQL isolation level that the
+// load requests.
 func DocumentedIsolation(protocol string, l plan.Load, replicas plan.Layout) (history.Isolation, run.Claim) {
 	requested := l.Settings[catalog.Isolation]
 	// A standby or a second writable node does not share the first node's locks and snapshots.

@@ -42,8 +42,8 @@ func Main(m *testing.M, protocol string, d workload.Dialer) {
 	os.Exit(m.Run())
 }
 
-// StartCluster starts three nodes of target, or cfg.Groups if that is set, and stops them when the test ends. The caller may set
-// other fields of cfg.
+// StartCluster starts three nodes of target, or cfg.Groups if that is set, and stops them when the test ends. The
+// caller may set other fields of cfg.
 func StartCluster(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
 	tb.Helper()
 	cfg.ID = fmt.Sprint("t", clock.MonotonicNow())
@@ -61,8 +61,8 @@ func StartCluster(tb testing.TB, target cluster.Target, cfg cluster.Config) *clu
 	return c
 }
 
-// ClientConfig returns the configuration with which a client in the test process reaches the leader. The cluster's target
-// must be a [cluster.Speaker].
+// ClientConfig returns the configuration with which a client in the test process reaches the leader. The cluster's
+// target must be a [cluster.Speaker].
 func ClientConfig(c *cluster.Cluster) (to workload.Cluster) {
 	to.Routing = "leader"
 	to.Access = c.Nodes()[0].Access()
@@ -89,7 +89,10 @@ func CheckFailover(t *testing.T, c *cluster.Cluster) {
 	must(t, err)
 	t.Cleanup(func() { _ = load.Finish(context.Background()) })
 	spec := workload.Spec{
-		Load:      plan.Load{Keys: len(keys), Dist: "uniform", ValueSize: 64, Rate: 100, Clients: 8, Endpoints: to.Routing},
+		Load: plan.Load{
+			Keys: len(keys), Dist: "uniform", ValueSize: 64, Rate: 100, Clients: 8,
+			Endpoints: to.Routing,
+		},
 		ClockZero: clock.MonotonicNow() + int64(50*time.Millisecond), End: 5 * time.Second, Endpoints: to.Endpoints,
 		Options:   to.Options,
 		SpoolPath: filepath.Join(dir, run.SpoolFile), HistoryPath: filepath.Join(dir, run.HistoryFile),

@@ -58,8 +58,8 @@ func asAccessRefusal(a *access.Access, addr string, err error) error {
 	return err
 }
 
-// Admit implements [client.AccessChecker]. It tests the client's credentials by reading key, unless the nodes cannot require
-// any.
+// Admit implements [client.AccessChecker]. It tests the client's credentials by reading key, unless the nodes cannot
+// require any.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if c.to.Access == nil && c.to.Options[optionCustomConfig] == "" {
 		return nil

@@ -109,8 +109,8 @@ func (c *caller) handshake(conn *client.Conn) error {
 	return logIn(c.to.Access, conn)
 }
 
-// Leaders implements [client.LeaderQuerier]. It returns addr if that node is the leader. A follower does not report which node
-// is the leader.
+// Leaders implements [client.LeaderQuerier]. It returns addr if that node is the leader. A follower does not report
+// which node is the leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	text, err := sendFourLetterCommand(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
 	if err != nil {
@@ -401,10 +401,11 @@ func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 func (o *operation) roundTrip(
 	ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error),
 ) (code replyCode, err error) {
-	wasSent, err := o.caller.conns.RoundTrip(o.ctx, o.addr, o.deadline, o.caller.sendBuf, func(in *bufio.Reader) (err error) {
-		code, err = read(in)
-		return err
-	})
+	wasSent, err := o.caller.conns.RoundTrip(o.ctx, o.addr, o.deadline, o.caller.sendBuf,
+		func(in *bufio.Reader) (err error) {
+			code, err = read(in)
+			return err
+		})
 	if err != nil {
 		o.result = client.NotApplied
 		o.broken = !errors.Is(err, errSessionExpired)

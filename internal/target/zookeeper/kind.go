@@ -17,9 +17,11 @@ import (
 // Kind describes the Apache ZooKeeper target.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
-	Settings: settings, Check: checkSettings, AdminPaths: adminPaths, Guarantees: guarantees, FailoverTime: failoverTime,
-	AuthForms: []string{kind.AuthUserPassword},
-	Actions:   []string{plan.MemberAdd, plan.MemberRemove}, FixedSettings: []string{"reads"}, Workloads: []string{catalog.Lease},
+	Settings: settings, Check: checkSettings, AdminPaths: adminPaths, Guarantees: guarantees,
+	FailoverTime: failoverTime,
+	AuthForms:    []string{kind.AuthUserPassword},
+	Actions:      []string{plan.MemberAdd, plan.MemberRemove}, FixedSettings: []string{"reads"},
+	Workloads: []string{catalog.Lease},
 }
 
 // adminPaths lists the paths that jvm/Garbage.java serves on each node's admin socket.

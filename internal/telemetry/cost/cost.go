@@ -34,9 +34,9 @@ var currentBurst struct {
 	unchargedAtStart time.Duration // value of [UnchargedCPU] when the burst began
 }
 
-// MeasureQuery calls f, which queries a node and waits for its response, and charges the CPU time to [Telemetry]. A query runs
-// on several goroutines, so no thread's CPU clock covers it. All periodic queries start on the same tick, so they are
-// measured together, as one burst, with the process's CPU clock.
+// MeasureQuery calls f, which queries a node and waits for its response, and charges the CPU time to [Telemetry]. A
+// query runs on several goroutines, so no thread's CPU clock covers it. All periodic queries start on the same tick, so
+// they are measured together, as one burst, with the process's CPU clock.
 func MeasureQuery(f func()) {
 	currentBurst.Lock()
 	if time.Since(currentBurst.start) > maxBurstDuration {

@@ -299,6 +299,8 @@ func (q *stateQuery) describeSpan(s *span) (run.RequestState, string) {
 
 // causeNames maps each cause of a wake-up to the reason that samples report for the wait.
 var causeNames = [...]string{
-	wokenByTimer: run.WhyTimer, wokenByThread: run.WhyThread, wokenByOtherRequest: run.WhyRequest, wokenWithoutReply: run.WhyNoReply,
-	wokenByConnect: run.WhyConnect, wokenByRelayedMessage: run.WhyRelayed, wokenByOwnClient: run.WhyClient, wokenByOtherClient: run.WhyMessage,
+	wokenByTimer: run.WhyTimer, wokenByThread: run.WhyThread, wokenByOtherRequest: run.WhyRequest,
+	wokenWithoutReply: run.WhyNoReply,
+	wokenByConnect:    run.WhyConnect, wokenByRelayedMessage: run.WhyRelayed, wokenByOwnClient: run.WhyClient,
+	wokenByOtherClient: run.WhyMessage,
 }

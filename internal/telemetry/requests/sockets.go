@@ -300,7 +300,8 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 			(s.unreadSince == 0 && known && (s.reader == nil || k.isTracing()))
 		r = &request{
 			exchange: exchange{socket: s, start: arrived, countsInSamples: counted},
-			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.ArrivedBeforeAccept != 0, overlapped: overlapped,
+			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.ArrivedBeforeAccept != 0,
+			overlapped: overlapped,
 		}
 		s.request = r
 		k.requests = append(k.requests, r)
@@ -330,7 +331,8 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
-	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentWhy == "" && k.now-r.end > minMessageGap) {
+	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentWhy == "" &&
+		k.now-r.end > minMessageGap) {
 		s.countOutOfOrder()
 		return
 	}
@@ -379,7 +381,8 @@ func (r *request) adoptCall(c *call) {
 
 func (k *Tracker) startCall(s *socket, t *thread) *call {
 	c := &call{exchange: exchange{socket: s, start: k.now, countsInSamples: k.isTracing()}, caller: t}
-	if r := t.currentRequest; r != nil && !r.addedToSample && (r.awaitsReply() || !t.isEventLoop) && len(r.calls) < maxHoldsOrCalls {
+	if r := t.currentRequest; r != nil && !r.addedToSample && (r.awaitsReply() || !t.isEventLoop) &&
+		len(r.calls) < maxHoldsOrCalls {
 		c.parent = r
 		r.calls = append(r.calls, c)
 	}

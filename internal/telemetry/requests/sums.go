@@ -253,7 +253,8 @@ func (k *Tracker) sumCPU(t *thread, end int64) {
 
 func (k *Tracker) buildSample(n *node, end int64) run.RequestSample {
 	s := run.RequestSample{
-		T: end - k.runZero, IntervalNS: end - k.lastFlush, Node: n.name, TracedNS: k.tracedTime(k.lastFlush, end), Lost: n.lostRequests,
+		T: end - k.runZero, IntervalNS: end - k.lastFlush, Node: n.name, TracedNS: k.tracedTime(k.lastFlush,
+			end), Lost: n.lostRequests,
 		Served: n.finished.condense(), Unfinished: n.unfinished.condense(), Calls: n.calls, CPU: n.cpuByThreadName,
 	}
 	if r := n.slowest.request; r != nil {

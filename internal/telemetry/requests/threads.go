@@ -141,7 +141,8 @@ func (s *span) waitsForSocket() bool {
 
 // mayBeIdle reports whether t may be waiting for new work in a span.
 func (t *thread) mayBeIdle(s *span) bool {
-	return (s.waitsForSocket() && s.cause != wokenWithoutReply) || (s.waitKind == tracepoint.InFutex && t.sharesRequests)
+	return (s.waitsForSocket() && s.cause != wokenWithoutReply) ||
+		(s.waitKind == tracepoint.InFutex && t.sharesRequests)
 }
 
 func (k *Tracker) findOrAddThread(e *tracepoint.Event) *thread {
@@ -176,7 +177,8 @@ func (k *Tracker) handleThreadEvent(e *tracepoint.Event) {
 	case tracepoint.Woken:
 		// A thread whose state is unknown has been asleep since tracing was last resumed.
 		if last := t.lastSpan(); last.state == threadUnknown && k.isTracing() {
-			t.spans = append(t.spans, span{from: max(last.from, k.lastTracingWindow().from), state: threadAsleep, waitKind: e.WaitKind})
+			t.spans = append(t.spans,
+				span{from: max(last.from, k.lastTracingWindow().from), state: threadAsleep, waitKind: e.WaitKind})
 		}
 		was := t.lastSpan().state
 		t.wokenOnCPU = was == threadRunning
@@ -228,7 +230,8 @@ func (k *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
 	t.sleepCount++
 	t.usesEpoll = t.usesEpoll || s.waitKind == tracepoint.InEpoll
 	t.lastReadSocket = nil
-	if r := t.currentRequest; r != nil && ((t.isEventLoop && t.mayBeIdle(&s)) || (!r.awaitsReply() && s.waitsForSocket())) {
+	if r := t.currentRequest; r != nil &&
+		((t.isEventLoop && t.mayBeIdle(&s)) || (!r.awaitsReply() && s.waitsForSocket())) {
 		t.releaseRequest(k.now)
 	}
 }
@@ -242,7 +245,10 @@ func (k *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
 	case e.Flags&tracepoint.WokenByTimer != 0:
 		return wakeup{cause: wokenByTimer}
 	case e.Data[0] != 0:
-		return wakeup{cause: wokenByThread, waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}}}
+		return wakeup{
+			cause: wokenByThread,
+			waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}},
+		}
 	case waker == nil || t.lastSpan().waitKind == tracepoint.InReceive:
 		return wakeup{}
 	}
@@ -251,7 +257,8 @@ func (k *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
 		(r == nil && !waker.isEventLoop && waker.lastServedSocket != nil && waker.lastServedSocket.missedEvents)
 	// A thread that only reads, and that wakes threads which are already working on a request, is relaying
 	// acknowledgements.
-	acknowledges := !waker.hasWritten && waker.sharesRequests && t.currentRequest != nil && t.currentRequest.awaitsReply()
+	acknowledges := !waker.hasWritten && waker.sharesRequests && t.currentRequest != nil &&
+		t.currentRequest.awaitsReply()
 	if s := waker.lastReadSocket; s != nil && (acknowledges || (!serves && (!s.accepted || !waker.isEventLoop))) {
 		return wakeup{cause: wokenByRelayedMessage, socket: s}
 	}

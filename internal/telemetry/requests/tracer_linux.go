@@ -136,7 +136,8 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	if !k.isTracing() {
 		t.lastPaused = time.Now()
 	}
-	if !k.isTracing() && len(k.sockets) > 0 && !t.events.IsDetached() && k.isTracingWindowShort(now) && !k.hasPendingExchange(now) {
+	if !k.isTracing() && len(k.sockets) > 0 && !t.events.IsDetached() && k.isTracingWindowShort(now) &&
+		!k.hasPendingExchange(now) {
 		if err := t.events.Rest(k.Add); err != nil {
 			return nil, err
 		}
@@ -160,8 +161,8 @@ func (t *Tracer) earlyReadTimer() <-chan time.Time {
 	return time.After(earlyReadDelay)
 }
 
-// IsServingRequest returns the result of [Tracker.IsServingRequest] after reading all pending events. Any goroutine may call it, even on a
-// nil Tracer.
+// IsServingRequest returns the result of [Tracker.IsServingRequest] after reading all pending events. Any goroutine may
+// call it, even on a nil Tracer.
 func (t *Tracer) IsServingRequest(tid int) (holds, known bool) {
 	if t == nil {
 		return false, false

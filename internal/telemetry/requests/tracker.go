@@ -19,7 +19,8 @@ import (
 const (
 	never = math.MaxInt64
 
-	// FlushDelay is how long after its end an interval can be turned into samples. By then, a reply is assumed to be complete.
+	// FlushDelay is how long after its end an interval can be turned into samples. By then, a reply is assumed to be
+	// complete.
 	FlushDelay = 100 * time.Millisecond
 	// minMessageGap is the minimum time between two messages. Reads or writes that are closer together count as parts
 	// of one message.
@@ -61,8 +62,9 @@ type timeRange struct{ from, to int64 }
 // Times in samples are relative to zero.
 func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) *Tracker {
 	k := &Tracker{
-		nodeNamesByAddr: names, runZero: zero, now: start, lastFlush: start, tracingWindows: []timeRange{{start, start}},
-		threads: map[uint32]*thread{}, sockets: map[uint64]*socket{}, socketsByAddr: map[connKey]*socket{},
+		nodeNamesByAddr: names, runZero: zero, now: start, lastFlush: start,
+		tracingWindows: []timeRange{{start, start}},
+		threads:        map[uint32]*thread{}, sockets: map[uint64]*socket{}, socketsByAddr: map[connKey]*socket{},
 	}
 	for _, name := range nodes {
 		k.nodes = append(k.nodes, &node{name: name, intervalSums: newIntervalSums()})
@@ -133,8 +135,8 @@ func (k *Tracker) hasPendingExchange(now int64) bool {
 	return false
 }
 
-// IsServingRequest reports whether a thread is working on an unanswered request. known is false if the thread is not being traced,
-// or if its process serves no requests or passes them between threads.
+// IsServingRequest reports whether a thread is working on an unanswered request. known is false if the thread is not
+// being traced, or if its process serves no requests or passes them between threads.
 func (k *Tracker) IsServingRequest(tid int) (holds, known bool) {
 	t := k.threads[uint32(tid)]
 	if t == nil || t.lastSpan().state == threadUnknown {

@@ -117,7 +117,8 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 			s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(50).receive(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked request blocked client 10.0.0.1": 50 * ms}},
 		{"a wait retried after a timeout is attributed to its last waker", func(s *eventScript) {
-			s.receive(1, 1).receive(2, 2).sleep(2, tp.InFutex).advanceMS(5).wakeByTimer(2).sleep(2, tp.InFutex).advanceMS(1)
+			s.receive(1, 1).receive(2, 2).sleep(2, tp.InFutex).advanceMS(5).wakeByTimer(2).sleep(2,
+				tp.InFutex).advanceMS(1)
 			s.wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"cpu": 6 * ms, "blocked request cpu": 6 * ms}},
 		{"the holder of a lock sleeps, and then its local client wakes it", func(s *eventScript) {
@@ -213,7 +214,8 @@ func FuzzTracker(f *testing.F) {
 		for ; len(b) >= 5; b = b[5:] {
 			e := tp.Event{
 				Kind: tp.Kind(1 + b[0]%uint8(tp.Resumed)), TID: uint32(1 + b[1]%3), Other: uint32(b[2] % 4),
-				WaitKind: tp.Wait(b[2]) % (tp.InStop + 1), Flags: tp.Flags(b[3]) &^ tp.Accepted, Arg: s.time - int64(b[3]),
+				WaitKind: tp.Wait(b[2]) % (tp.InStop + 1), Flags: tp.Flags(b[3]) &^ tp.Accepted,
+				Arg: s.time - int64(b[3]),
 			}
 			if e.Kind >= tp.DataArrived && e.Kind <= tp.SocketTraceEnded {
 				e.Socket = 8 + uint64(b[1]>>6)

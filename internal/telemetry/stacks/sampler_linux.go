@@ -49,8 +49,8 @@ const (
 // Recording every wait costs a tenth of a core at thousands of context switches per second. The kernel therefore
 // records only some waits, and the sampler periodically polls what each thread is waiting for.
 type Sampler struct {
-	// IsServingRequest reports whether a thread is serving a request, and whether that is known. The caller may replace it before
-	// Run.
+	// IsServingRequest reports whether a thread is serving a request, and whether that is known. The caller may replace
+	// it before Run.
 	IsServingRequest func(tid int) (holds, known bool)
 
 	perf              *perf.Sampler
@@ -89,8 +89,8 @@ type polledThread struct {
 	idlePolls             int  // consecutive polls that found the same idle wait; reset when perf samples the thread
 }
 
-// LoadSymbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
-// call it before measuring.
+// LoadSymbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more,
+// so call it before measuring.
 func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	f := symbols.NewSymbolizer()
 	for _, n := range nodes {
@@ -102,10 +102,13 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	return f
 }
 
-// Open starts recording stacks. names, which comes from [LoadSymbols], resolves addresses to function names. An error that
-// matches [errors.ErrUnsupported] describes what the host lacks.
+// Open starts recording stacks. names, which comes from [LoadSymbols], resolves addresses to function names. An error
+// that matches [errors.ErrUnsupported] describes what the host lacks.
 func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer) (*Sampler, error) {
-	p, err := perf.Open(perf.Options{Hz: sampleHz, SwitchSamplesPerSecond: offCPUSampleHz, MaxStackDepth: maxStackDepth, RingBufferBytes: ringBufferSize})
+	p, err := perf.Open(perf.Options{
+		Hz: sampleHz, SwitchSamplesPerSecond: offCPUSampleHz, MaxStackDepth: maxStackDepth,
+		RingBufferBytes: ringBufferSize,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -229,8 +232,8 @@ func (s *Sampler) listProcesses() {
 	}
 }
 
-// findOrAddThread returns the state of a thread of the process, and creates it if necessary. It returns nil if a new thread
-// has already exited.
+// findOrAddThread returns the state of a thread of the process, and creates it if necessary. It returns nil if a new
+// thread has already exited.
 func (p *process) findOrAddThread(pid, tid int) *polledThread {
 	t := p.threads[tid]
 	if t == nil {
@@ -289,7 +292,8 @@ func (s *Sampler) pollThreads(elapsed int64) {
 					w.futexMarker = classifyFutexWait(string(b))
 				}
 			}
-			w.idle = isIdleServerWait(fn) || (followed && !leafOnly && run.StackKind(w.kernelFrames, false) == run.StackNetwork)
+			w.idle = isIdleServerWait(fn) ||
+				(followed && !leafOnly && run.StackKind(w.kernelFrames, false) == run.StackNetwork)
 			t.waits[w] += elapsed
 			if leafOnly && w == t.lastWait && w.futexMarker != mutexFrame {
 				t.idlePolls = idlePolls + 1

@@ -16,7 +16,8 @@ import (
 	"brownout/internal/run"
 )
 
-// threadCPUTime returns the CPU time of this thread. On a busy host, wall time would be a poor measure of the work done.
+// threadCPUTime returns the CPU time of this thread. On a busy host, wall time would be a poor measure of the work
+// done.
 func threadCPUTime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)

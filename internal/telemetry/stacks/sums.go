@@ -168,7 +168,8 @@ func isLeafFunctionEnough(fn string) bool {
 	return isFutexWait(fn) || run.StackKind(fn, false) == run.StackIdle
 }
 
-// parseKernelStack parses /proc/PID/task/TID/stack, which has lines such as "[<0>] do_fsync+0x38/0x70", the innermost first.
+// parseKernelStack parses /proc/PID/task/TID/stack, which has lines such as "[<0>] do_fsync+0x38/0x70", the innermost
+// first.
 func parseKernelStack(s string) string {
 	var names []string
 	for line := range strings.Lines(s) {

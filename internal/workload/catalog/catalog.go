@@ -57,14 +57,14 @@ type Workload struct {
 	WrittenKeys func(req history.Request) []string
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
-	// FirstWrite returns the test write that is sent before the timeline starts, for a workload whose Final is nil. Each
-	// attempt has a different id. FirstWrite may be nil.
+	// FirstWrite returns the test write that is sent before the timeline starts, for a workload whose Final is nil.
+	// Each attempt has a different id. FirstWrite may be nil.
 	FirstWrite func(l plan.Load, id int64) history.Request
-	// ReadFirstWrite returns the request that reads back the write of First. It is nil if reading would remove the data, as
-	// in a queue.
+	// ReadFirstWrite returns the request that reads back the write of First. It is nil if reading would remove the
+	// data, as in a queue.
 	ReadFirstWrite func(write history.Request, reply history.Reply) history.Request
-	// MarkerWrite returns the request for the given attempt of the marker write. The marker is a last write after the final
-	// reads, and the Actors read until they receive it. MarkerWrite may be nil.
+	// MarkerWrite returns the request for the given attempt of the marker write. The marker is a last write after the
+	// final reads, and the Actors read until they receive it. MarkerWrite may be nil.
 	MarkerWrite func(l plan.Load, try int) history.Request
 	// Exchange sends a sequence of operations that depend on each other, such as a write and its read, on behalf of
 	// [Workload.Try]. It may be nil.
@@ -95,7 +95,8 @@ func ByName(name string) (Workload, error) {
 	return Workloads[i], nil
 }
 
-// ForLoad returns the workload of the load l. ForLoad an HTTP load, it adds the load's own request names to the operations.
+// ForLoad returns the workload of the load l. ForLoad an HTTP load, it adds the load's own request names to the
+// operations.
 func ForLoad(l plan.Load) (Workload, error) {
 	w, err := ByName(l.Kind)
 	if w.Name == plan.HTTPKind && l.HTTP != nil {

@@ -68,7 +68,8 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 	op := history.Op{ID: int64(s.now), Kind: req.Kind, Key: req.Key, Outcome: history.OK, Call: int64(s.now)}
 	s.now += 50 * time.Millisecond
 	op.Return = int64(s.now)
-	if from := max(catalog.FetchOf(req).From, 1); req.Kind == "watch" || (req.Kind == "consume" && from != s.nextOffset) {
+	if from := max(catalog.FetchOf(req).From, 1); req.Kind == "watch" ||
+		(req.Kind == "consume" && from != s.nextOffset) {
 		s.nextOffset = from
 		s.openedAt = s.now
 	}
@@ -78,7 +79,8 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 	}
 	var batch []map[string]any
 	silent := s.stalls && s.openedAt < time.Second && s.now > time.Second
-	for ; (req.Kind == "poll" || req.Kind == "consume") && !silent && s.nextOffset <= int64(len(s.writes)); s.nextOffset++ {
+	for ; (req.Kind == "poll" || req.Kind == "consume") && !silent &&
+		s.nextOffset <= int64(len(s.writes)); s.nextOffset++ {
 		w := s.writes[s.nextOffset-1]
 		if time.Duration(w.Return)+s.lag > s.now {
 			break

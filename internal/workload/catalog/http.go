@@ -7,8 +7,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// httpWorkload sends the HTTP requests that a scenario defines. [ForLoad] uses their names as the workload's operations,
-// and the client builds each HTTP request from an operation's kind, key and value.
+// httpWorkload sends the HTTP requests that a scenario defines. [ForLoad] uses their names as the workload's
+// operations, and the client builds each HTTP request from an operation's kind, key and value.
 var httpWorkload = Workload{
 	Name: plan.HTTPKind,
 	Rate: 100,

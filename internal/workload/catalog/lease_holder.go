@@ -130,8 +130,9 @@ func newLeaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
 		n := i / 2 % l.Keys
 		if locks[n] == nil {
 			locks[n] = &lockCoordinator{
-				key: "k" + strconv.Itoa(n), tickOffset: lockTick / 4 * time.Duration(n%4), briefLeasesLeft: briefLeasesInARow,
-				yieldNext: n%2 == 0,
+				key: "k" + strconv.Itoa(n), tickOffset: lockTick / 4 * time.Duration(n%4),
+				briefLeasesLeft: briefLeasesInARow,
+				yieldNext:       n%2 == 0,
 			}
 		}
 		name := fmt.Sprint("h", i)

@@ -9,9 +9,9 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A QueueLedger tracks the acknowledged messages that each queue has yet to deliver, so that the consumers can stop reading
-// after the load as soon as all messages have arrived. No verdict depends on it. The producers and consumers of a load
-// share one ledger; the zero value is empty.
+// A QueueLedger tracks the acknowledged messages that each queue has yet to deliver, so that the consumers can stop
+// reading after the load as soon as all messages have arrived. No verdict depends on it. The producers and consumers of
+// a load share one ledger; the zero value is empty.
 type QueueLedger struct {
 	mu     sync.Mutex // guards queues and the fields of its values
 	queues map[string]*queueState

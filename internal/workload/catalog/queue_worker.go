@@ -60,8 +60,9 @@ func newQueueActors(l plan.Load, runSeed uint64) (actors []Actor) {
 		all = slices.Compact(all)
 		actors = append(actors, func(ctx context.Context, s Session) {
 			w := &queueWorker{
-				Session: s, ledger: s.Ledger(), pull: dequeuePayload(l), timeout: l.Timeout, nackShare: settings.Fraction("nack"),
-				rng: seed.Stream(runSeed, "nack"+strconv.Itoa(i)),
+				Session: s, ledger: s.Ledger(), pull: dequeuePayload(l), timeout: l.Timeout,
+				nackShare: settings.Fraction("nack"),
+				rng:       seed.Stream(runSeed, "nack"+strconv.Itoa(i)),
 			}
 			w.crashAt = s.Now() + firstCrashDelay + time.Duration(i)*w.ackTimeout()
 			w.consume(ctx, live)

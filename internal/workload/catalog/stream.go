@@ -59,8 +59,8 @@ const (
 	maxMarkerAttempts = 20
 	markerRetryPause  = 250 * time.Millisecond
 	markerTimeout     = 6 * time.Second // after this time, a consumer no longer retries a failed [endMarker] publish
-	// shortStallTimeout replaces [payload.StallTimeout] as the time to wait for progress where a longer wait would prove
-	// nothing: if no end marker was published, or after an earlier stall.
+	// shortStallTimeout replaces [payload.StallTimeout] as the time to wait for progress where a longer wait would
+	// prove nothing: if no end marker was published, or after an earlier stall.
 	shortStallTimeout = 4 * time.Second
 )
 

@@ -108,7 +108,10 @@ func isMarker(value string) bool {
 }
 
 func newWatchActors(l plan.Load, runSeed uint64) (all []Actor) {
-	for _, r := range []payload.Role{payload.RoleLive, payload.RoleResuming, payload.RolePast, payload.RoleFuture, payload.RoleSlow} {
+	for _, r := range []payload.Role{
+		payload.RoleLive, payload.RoleResuming, payload.RolePast, payload.RoleFuture,
+		payload.RoleSlow,
+	} {
 		for range Settings(l.Settings).Count(watcherSettingName(r)) {
 			w := &watcher{
 				role: r, settings: l.Settings, timeout: l.Timeout, nodeIndex: len(all),
@@ -162,7 +165,10 @@ func (w *watcher) run(ctx context.Context, s Session) {
 		if !w.isDraining(ctx) && !compacted {
 			w.chooseStartRevision(ctx)
 		}
-		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.nextRevision, Watcher: string(w.role)}.Data()}
+		req := history.Request{
+			Kind: Watch, Key: watchPrefix,
+			Data: Query{From: w.nextRevision, Watcher: string(w.role)}.Data(),
+		}
 		op, _ := s.Do(ctx, req, w.timeout)
 		compacted = op.Outcome == history.OK && w.followWatch(ctx)
 		if !compacted {

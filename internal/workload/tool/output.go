@@ -21,8 +21,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// MeasurementNames returns the names of the fields that can be extracted from a line of the tool's output. A line with rate
-// or count summarizes an interval; any other line is one request.
+// MeasurementNames returns the names of the fields that can be extracted from a line of the tool's output. A line with
+// rate or count summarizes an interval; any other line is one request.
 func MeasurementNames() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",

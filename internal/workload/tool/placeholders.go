@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// PlaceholderValues holds the values of the placeholders, such as {leader} and {duration}, that only the commands of load tools
-// and checks can use.
+// PlaceholderValues holds the values of the placeholders, such as {leader} and {duration}, that only the commands of
+// load tools and checks can use.
 type PlaceholderValues struct {
 	Leader, LeaderIP string // the leader's name and address
 	Port             int

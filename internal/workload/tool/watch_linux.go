@@ -14,8 +14,8 @@ import (
 // watchTimeout is how long a request that [RecordTraffic] observes may stay unanswered.
 const watchTimeout = time.Second
 
-// RecordTraffic records the requests that any program in the namespace ns sends to the nodes on new TCP connections, until ctx
-// ends. The recorded times are on the same clock as the results of the function now.
+// RecordTraffic records the requests that any program in the namespace ns sends to the nodes on new TCP connections,
+// until ctx ends. The recorded times are on the same clock as the results of the function now.
 func RecordTraffic(
 	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
 ) error {

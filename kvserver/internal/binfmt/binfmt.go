@@ -15,7 +15,8 @@ func AppendBytes[T []byte | string](b []byte, s T) []byte {
 // ErrTruncated reports a truncated entry.
 var ErrTruncated = errors.New("entry is truncated")
 
-// A Reader consumes values from Rest. After the first truncated value, [Reader.Truncated] is set and all values are empty.
+// A Reader consumes values from Rest. After the first truncated value, [Reader.Truncated] is set and all values are
+// empty.
 type Reader struct {
 	Rest      []byte
 	Truncated bool

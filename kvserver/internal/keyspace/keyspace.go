@@ -37,8 +37,8 @@ type Snapshot interface {
 	Release() // must not be called while the map is being written
 }
 
-// NumPartitions is the number of partitions of a [PartitionedMap]. A snapshot shares the partitions with the map instead of copying
-// them. A write to a shared partition copies that partition first.
+// NumPartitions is the number of partitions of a [PartitionedMap]. A snapshot shares the partitions with the map
+// instead of copying them. A write to a shared partition copies that partition first.
 const NumPartitions = 256
 
 // A partition holds the keys of a [PartitionedMap] that hash to the same index.
@@ -47,8 +47,8 @@ type partition struct {
 	snapshotRefs int // number of unreleased snapshots that share this partition
 }
 
-// A PartitionedMap is a Map that is split into copy-on-write partitions. A reader must hold the locks of the partitions of
-// the keys that it reads (see Place).
+// A PartitionedMap is a Map that is split into copy-on-write partitions. A reader must hold the locks of the partitions
+// of the keys that it reads (see Place).
 type PartitionedMap struct {
 	seed       maphash.Seed
 	partitions [NumPartitions]*partition

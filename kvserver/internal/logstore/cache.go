@@ -24,8 +24,8 @@ type Cache struct {
 	lastSignaledBytes uint64      // the cumulative size when [Cache.SizeCheckCh] was last signaled
 }
 
-// NewCache returns a Cache that holds at most maxEntries entries and maxBytes bytes of store. It signals [Cache.SizeCheckCh]
-// each time the log has grown by an eighth of snapshotBytes.
+// NewCache returns a Cache that holds at most maxEntries entries and maxBytes bytes of store. It signals
+// [Cache.SizeCheckCh] each time the log has grown by an eighth of snapshotBytes.
 func NewCache(store raft.LogStore, maxEntries, maxBytes, snapshotBytes int) *Cache {
 	return &Cache{
 		LogStore: store, maxEntries: maxEntries, maxBytes: maxBytes,
@@ -110,7 +110,8 @@ func (c *Cache) GetLog(i uint64, l *raft.Log) error {
 		c.mu.RUnlock()
 		return nil
 	}
-	known := len(c.cumulativeBytes) > 0 && i >= c.firstSizedIndex && i < c.firstSizedIndex+uint64(len(c.cumulativeBytes))
+	known := len(c.cumulativeBytes) > 0 && i >= c.firstSizedIndex &&
+		i < c.firstSizedIndex+uint64(len(c.cumulativeBytes))
 	c.mu.RUnlock()
 	err := c.LogStore.GetLog(i, l)
 	if err == nil && !known {
@@ -139,7 +140,8 @@ func (c *Cache) DeleteRange(from, to uint64) error {
 	c.mu.Lock()
 	c.recentEntries = nil
 	c.cachedBytes = 0
-	if end := c.firstSizedIndex + uint64(len(c.cumulativeBytes)); from <= c.firstSizedIndex && c.firstSizedIndex <= to && to < end-1 {
+	if end := c.firstSizedIndex + uint64(len(c.cumulativeBytes)); from <= c.firstSizedIndex &&
+		c.firstSizedIndex <= to && to < end-1 {
 		n := to - c.firstSizedIndex + 1
 		c.firstSizedIndex = to + 1
 		c.baseBytes = c.cumulativeBytes[n-1]
@@ -172,5 +174,6 @@ func (c *Cache) CompactionIndex(bytes uint64) uint64 {
 	if n == 0 || c.cumulativeBytes[n-1]-c.baseBytes <= bytes {
 		return 0
 	}
-	return c.firstSizedIndex + uint64(sort.Search(n-1, func(i int) bool { return c.cumulativeBytes[n-1]-c.cumulativeBytes[i] <= bytes }))
+	return c.firstSizedIndex +
+		uint64(sort.Search(n-1, func(i int) bool { return c.cumulativeBytes[n-1]-c.cumulativeBytes[i] <= bytes }))
 }

@@ -15,7 +15,8 @@ func TestCrashDuringVoteNeverPairsNewTermWithOldCandidate(t *testing.T) {
 		mem := raft.NewInmemStore()
 		s := NewVoteStore(&crashingStableStore{mem, 2 + writes})
 		vote := func(term uint64, candidate string) error {
-			return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term), s.Set([]byte(keyLastVoteCandidate), []byte(candidate)))
+			return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term),
+				s.Set([]byte(keyLastVoteCandidate), []byte(candidate)))
 		}
 		if err := vote(2, "a"); err != nil {
 			t.Fatal(err)

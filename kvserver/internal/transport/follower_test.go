@@ -176,8 +176,8 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	eventually(t, "contact that the main loop knows of", func() bool { return n.raft.LastContact().After(before) })
 }
 
-// TestNodeRefusesVotesForLeaseDurationAfterRestart checks that a restarted node grants no vote while a leader may still hold
-// a lease from a heartbeat that the node accepted before the restart.
+// TestNodeRefusesVotesForLeaseDurationAfterRestart checks that a restarted node grants no vote while a leader may still
+// hold a lease from a heartbeat that the node accepted before the restart.
 func TestNodeRefusesVotesForLeaseDurationAfterRestart(t *testing.T) {
 	a, b, mem := newTestPeer(t, 0), newTestPeer(t, 0), raft.NewInmemStore()
 	const lease = 200 * time.Millisecond

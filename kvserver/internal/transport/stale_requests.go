@@ -55,8 +55,8 @@ func (l *Group) skipOutdatedSnapshot(
 	}, nil
 }
 
-// adoptStaleAppend implements the planted bug that [Config.AcceptStaleTerm] enables. If the bug is enabled and a is from an
-// earlier term, it raises a's term to the current one and returns true.
+// adoptStaleAppend implements the planted bug that [Config.AcceptStaleTerm] enables. If the bug is enabled and a is
+// from an earlier term, it raises a's term to the current one and returns true.
 func (l *Group) adoptStaleAppend(a *raft.AppendEntriesRequest) bool {
 	r := l.fastPath.raft.Load()
 	if !l.acceptStaleTerm || r == nil || a.Term >= r.CurrentTerm() {

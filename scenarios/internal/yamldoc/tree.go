@@ -138,7 +138,8 @@ func (n *Node) height() (h int) {
 	return h
 }
 
-// ShiftLines adds the given number of lines to the line numbers of n and of its keys. It does not change the nodes below n.
+// ShiftLines adds the given number of lines to the line numbers of n and of its keys. It does not change the nodes
+// below n.
 func (n *Node) ShiftLines(lines int) {
 	n.At.Line += lines
 	n.End.Line += lines

@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// CheckSliceNesting returns an error if two slices on a track of a Chrome trace overlap without one containing the other. Viewers
-// drop or move such slices.
+// CheckSliceNesting returns an error if two slices on a track of a Chrome trace overlap without one containing the
+// other. Viewers drop or move such slices.
 func CheckSliceNesting(file []byte) error {
 	var p struct {
 		Events []struct {
@@ -58,8 +58,8 @@ func CheckSliceNesting(file []byte) error {
 	return nil
 }
 
-// CheckSpanNesting returns an error if a span of an OTLP trace extends beyond its parent's time, or if its parent is missing. It
-// also returns the start times of the requests, which are the spans without a parent or link.
+// CheckSpanNesting returns an error if a span of an OTLP trace extends beyond its parent's time, or if its parent is
+// missing. It also returns the start times of the requests, which are the spans without a parent or link.
 func CheckSpanNesting(file []byte) (requests []int64, err error) {
 	type span struct {
 		ID     string `json:"spanId"`

@@ -79,7 +79,8 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		title += ", relative to " + d.Metric.Reference()
 	}
 	data := map[string]any{
-		"Results": results, "Metric": title, "Charts": charts, "Methods": methods, "Zones": DescribeThresholds(d, results),
+		"Results": results, "Metric": title, "Charts": charts, "Methods": methods, "Zones": DescribeThresholds(d,
+			results),
 		"Runs": trialRows(dir, d, trials),
 	}
 	if err := pageTemplate.Execute(&b, data); err != nil {
@@ -126,7 +127,8 @@ func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 			text += ", uncertain: the metric is too noisy near the threshold"
 		}
 		if len(z.NonMonotonicValues) > 0 {
-			text += fmt.Sprintf("; not monotonic: it no longer holds at %s", d.FormatSweptValue(z.NonMonotonicValues[0]))
+			text += fmt.Sprintf("; not monotonic: it no longer holds at %s",
+				d.FormatSweptValue(z.NonMonotonicValues[0]))
 		}
 		text += fmt.Sprintf("; n=%d", z.Runs)
 		if z.Outliers > 0 {
