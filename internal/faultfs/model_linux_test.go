@@ -74,7 +74,7 @@ func (m *referenceModel) log(format string, a ...any) {
 }
 func (m *referenceModel) current() treeSnapshot   { return m.history[len(m.history)-1] }
 func (m *referenceModel) absPath(p string) string { return path.Join(m.dir, p) }
-func parentDir(p string) string { return strings.TrimPrefix(path.Dir("/"+p), "/") }
+func parentDir(p string) string                   { return strings.TrimPrefix(path.Dir("/"+p), "/") }
 
 func isAtOrBelow(p, dir string) bool { return dir == "" || p == dir || strings.HasPrefix(p, dir+"/") }
 
