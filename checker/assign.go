@@ -72,23 +72,23 @@ func newReadWriteMatcher(p segment) (a *readWriteMatcher, applicable bool) {
 
 // decide tries ways of matching reads to writes until it has a verdict or stop returns true. After a stop, it can be
 // called again to continue. applicable is false, and the verdict is Unknown, if this method cannot decide the history.
-func (a *readWriteMatcher) decide(stop func() bool) (v Verdict, applicable bool) {
+func (wm *readWriteMatcher) decide(stop func() bool) (v Verdict, applicable bool) {
 	for {
-		ok, stopped := a.solver.solve(stop)
+		ok, stopped := wm.solver.solve(stop)
 		switch {
 		case stopped:
 			return Unknown, true
 		case !ok:
 			return Illegal, true
-		case a.solver.literalCount > maxClauseLiterals:
+		case wm.solver.literalCount > maxClauseLiterals:
 			return Unknown, false
 		}
-		k := a.withUniqueValues()
+		k := wm.withUniqueValues()
 		e := &blockEngine{ops: k.ops, collectAll: true}
-		r := e.decide(k, a.hasCASWithoutResult())
+		r := e.decide(k, wm.hasCASWithoutResult())
 		switch r.verdict {
 		case OK:
-			if a.hasCASWithoutResult() && !a.canLinearizeRejectedCAS(k.ops, r.linearization) {
+			if wm.hasCASWithoutResult() && !wm.canLinearizeRejectedCAS(k.ops, r.linearization) {
 				return Unknown, false
 			}
 			return OK, true
@@ -98,30 +98,31 @@ func (a *readWriteMatcher) decide(stop func() bool) (v Verdict, applicable bool)
 		var forbidden [][]int32
 		for _, contradiction := range e.contradictions {
 			forbidden = append(forbidden,
-				a.chosenAlternatives(contradiction, func(i int32) bool { return e.lacksPredecessor(i, contradiction) }))
+				wm.chosenAlternatives(contradiction,
+					func(i int32) bool { return e.lacksPredecessor(i, contradiction) }))
 		}
 		for _, c := range e.misplacedElementOps {
-			forbidden = append(forbidden, a.chosenAlternatives(c, nil))
+			forbidden = append(forbidden, wm.chosenAlternatives(c, nil))
 		}
 		// Forbid only after all combinations are collected, because forbid undoes the solver's current choices.
 		for _, f := range forbidden {
-			a.solver.forbid(f)
+			wm.solver.forbid(f)
 		}
 	}
 }
 
-func (a *readWriteMatcher) hasCASWithoutResult() bool {
-	return slices.ContainsFunc(a.segment.ops, func(o op) bool { return o.Blind })
+func (wm *readWriteMatcher) hasCASWithoutResult() bool {
+	return slices.ContainsFunc(wm.segment.ops, func(o op) bool { return o.Blind })
 }
 
 // buildQueries adds a query to the solver for each read, with the read's candidate writes as its alternatives.
 // applicable is false if there are too many alternatives, or if an append has an empty value.
-func (a *readWriteMatcher) buildQueries() (applicable bool) {
-	p := a.segment
+func (wm *readWriteMatcher) buildQueries() (applicable bool) {
+	p := wm.segment
 	appends := false
 	for i := range p.ops {
 		if o := &p.ops[i]; !o.Blind {
-			a.ops = append(a.ops, *o)
+			wm.ops = append(wm.ops, *o)
 			appends = appends || o.Kind == history.Append
 			if o.Kind == history.Append && *o.Value == "" {
 				return false
@@ -129,19 +130,19 @@ func (a *readWriteMatcher) buildQueries() (applicable bool) {
 		}
 	}
 	if p.initialState != nil {
-		a.ops = append(a.ops, op{&history.Op{Kind: history.Put, Value: p.initialState, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
+		wm.ops = append(wm.ops, op{&history.Op{Kind: history.Put, Value: p.initialState, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
 	}
-	a.uniqueValues = make([]*string, len(a.ops))
-	a.queryByOp = make([]int32, len(a.ops))
-	for i := range a.ops {
+	wm.uniqueValues = make([]*string, len(wm.ops))
+	wm.queryByOp = make([]int32, len(wm.ops))
+	for i := range wm.ops {
 		name := fmt.Sprintf("%07d", i)
-		a.uniqueValues[i] = &name
-		a.queryByOp[i] = -1
+		wm.uniqueValues[i] = &name
+		wm.queryByOp[i] = -1
 	}
-	index := newWriteIndex(a.ops, p.initialState == nil, appends)
+	index := newWriteIndex(wm.ops, p.initialState == nil, appends)
 	total := 0
-	for i := range a.ops {
-		o := &a.ops[i]
+	for i := range wm.ops {
+		o := &wm.ops[i]
 		found, needsQuery := o.Result, o.observesState()
 		if o.Kind == history.CAS && !o.completed() {
 			found = o.Expect
@@ -156,36 +157,36 @@ func (a *readWriteMatcher) buildQueries() (applicable bool) {
 			return false
 		}
 		if len(sequences) == 0 && o.completed() {
-			a.solver.forbid(nil) // forbidding nothing adds an empty clause: no write can have produced the value
+			wm.solver.forbid(nil) // forbidding nothing adds an empty clause: no write can have produced the value
 			return true
 		}
 		if len(sequences) == 0 {
 			continue // this cas has an unknown outcome, and cannot have taken effect
 		}
-		a.queryByOp[i] = int32(len(a.opByQuery))
-		a.opByQuery = append(a.opByQuery, int32(i))
-		a.candidateWrites = append(a.candidateWrites, sequences)
-		a.firstAlternative = append(a.firstAlternative, a.solver.addQuery(len(sequences)))
+		wm.queryByOp[i] = int32(len(wm.opByQuery))
+		wm.opByQuery = append(wm.opByQuery, int32(i))
+		wm.candidateWrites = append(wm.candidateWrites, sequences)
+		wm.firstAlternative = append(wm.firstAlternative, wm.solver.addQuery(len(sequences)))
 	}
 	return true
 }
 
 // withUniqueValues returns the history in which every write has a unique value, and every read has the value of the
 // writes that are currently chosen for it.
-func (a *readWriteMatcher) withUniqueValues() *keyHistory {
-	k := &keyHistory{ops: make([]op, len(a.ops))}
-	copies := make([]history.Op, len(a.ops))
+func (wm *readWriteMatcher) withUniqueValues() *keyHistory {
+	k := &keyHistory{ops: make([]op, len(wm.ops))}
+	copies := make([]history.Op, len(wm.ops))
 	unwritten := "?"
-	for i := range a.ops {
+	for i := range wm.ops {
 		o := &copies[i]
-		*o = *a.ops[i].Op
+		*o = *wm.ops[i].Op
 		matches := equalValues(o.Expect, o.Result)
 		if o.Value != nil || o.Kind == history.Delete {
-			o.Value = a.uniqueValues[i]
+			o.Value = wm.uniqueValues[i]
 		}
 		observedValue := &unwritten
-		if q := a.queryByOp[i]; q >= 0 {
-			observedValue = a.joinValues(a.candidateWrites[q][a.solver.chosenIndex(int(q))])
+		if q := wm.queryByOp[i]; q >= 0 {
+			observedValue = wm.joinValues(wm.candidateWrites[q][wm.solver.chosenIndex(int(q))])
 		}
 		switch {
 		case o.Kind != history.Get && o.Kind != history.CAS:
@@ -200,7 +201,7 @@ func (a *readWriteMatcher) withUniqueValues() *keyHistory {
 		case o.Kind == history.CAS:
 			o.Expect = observedValue
 		}
-		k.ops[i] = op{o, a.ops[i].ret}
+		k.ops[i] = op{o, wm.ops[i].ret}
 		if k.ops[i].mayWrite() {
 			k.numWrites++
 		}
@@ -210,16 +211,16 @@ func (a *readWriteMatcher) withUniqueValues() *keyHistory {
 }
 
 // joinValues concatenates the unique values of the given writes. It returns nil (absent) if there are none.
-func (a *readWriteMatcher) joinValues(writes []int32) *string {
+func (wm *readWriteMatcher) joinValues(writes []int32) *string {
 	switch len(writes) {
 	case 0:
 		return nil
 	case 1:
-		return a.uniqueValues[writes[0]]
+		return wm.uniqueValues[writes[0]]
 	}
 	var b strings.Builder
 	for _, i := range writes {
-		b.WriteString(*a.uniqueValues[i])
+		b.WriteString(*wm.uniqueValues[i])
 	}
 	v := b.String()
 	return &v
@@ -227,14 +228,14 @@ func (a *readWriteMatcher) joinValues(writes []int32) *string {
 
 // chosenAlternatives returns the solver's current choices for a set of operations that contradict each other. It skips
 // reads that have only one candidate write, and operations for which ignore returns true.
-func (a *readWriteMatcher) chosenAlternatives(contradiction map[int32]bool, ignore func(int32) bool) []int32 {
+func (wm *readWriteMatcher) chosenAlternatives(contradiction map[int32]bool, ignore func(int32) bool) []int32 {
 	var out []int32
 	for i := range contradiction {
-		q := a.queryByOp[i]
-		if q < 0 || len(a.candidateWrites[q]) == 1 || (ignore != nil && ignore(i)) {
+		q := wm.queryByOp[i]
+		if q < 0 || len(wm.candidateWrites[q]) == 1 || (ignore != nil && ignore(i)) {
 			continue
 		}
-		out = append(out, a.firstAlternative[q]+int32(a.solver.chosenIndex(int(q))))
+		out = append(out, wm.firstAlternative[q]+int32(wm.solver.chosenIndex(int(q))))
 	}
 	slices.Sort(out)
 	return out
@@ -307,31 +308,31 @@ func computeMinWriteReturns(ops []op) []int64 {
 
 // candidateSequences returns every sequence of writes that can have produced the value that operation i found, the most
 // likely first. complete is false if there are too many.
-func (f *writeIndex) candidateSequences(i int32, found *string) (sequences [][]int32, complete bool) {
-	reader := &f.ops[i]
+func (wi *writeIndex) candidateSequences(i int32, found *string) (sequences [][]int32, complete bool) {
+	reader := &wi.ops[i]
 	isCandidate := func(w int32) bool {
-		o := &f.ops[w]
-		return w != i && o.Call <= reader.ret && (f.hasAppends || o.ret >= f.minWriteReturn[i])
+		o := &wi.ops[w]
+		return w != i && o.Call <= reader.ret && (wi.hasAppends || o.ret >= wi.minWriteReturn[i])
 	}
 	if found == nil {
-		if f.startsAbsent && (f.hasAppends || f.minWriteReturn[i] == math.MinInt64) {
+		if wi.startsAbsent && (wi.hasAppends || wi.minWriteReturn[i] == math.MinInt64) {
 			sequences = append(sequences, nil)
 		}
-		for _, w := range f.deletes {
+		for _, w := range wi.deletes {
 			if isCandidate(w) {
 				sequences = append(sequences, []int32{w})
 			}
 		}
-		f.sortByLikelihood(reader, sequences)
+		wi.sortByLikelihood(reader, sequences)
 		return sequences, true
 	}
-	if !f.hasAppends {
-		for _, w := range f.overwritesByValue[*found] {
+	if !wi.hasAppends {
+		for _, w := range wi.overwritesByValue[*found] {
 			if isCandidate(w) {
 				sequences = append(sequences, []int32{w})
 			}
 		}
-		f.sortByLikelihood(reader, sequences)
+		wi.sortByLikelihood(reader, sequences)
 		return sequences, true
 	}
 	var grow func(writes []int32, rest string) bool
@@ -340,11 +341,11 @@ func (f *writeIndex) candidateSequences(i int32, found *string) (sequences [][]i
 			sequences = append(sequences, slices.Clone(writes))
 			return len(sequences) <= maxWriteSequencesPerRead
 		}
-		for _, n := range f.elementLengths {
+		for _, n := range wi.elementLengths {
 			if n > len(rest) {
 				continue
 			}
-			for _, w := range f.appendsByElement[rest[:n]] {
+			for _, w := range wi.appendsByElement[rest[:n]] {
 				if isCandidate(w) && !slices.Contains(writes, w) && !grow(append(writes, w), rest[n:]) {
 					return false
 				}
@@ -353,34 +354,34 @@ func (f *writeIndex) candidateSequences(i int32, found *string) (sequences [][]i
 		return true
 	}
 	for n := range len(*found) + 1 {
-		for _, w := range f.overwritesByValue[(*found)[:n]] {
+		for _, w := range wi.overwritesByValue[(*found)[:n]] {
 			if isCandidate(w) && !grow([]int32{w}, (*found)[n:]) {
 				return sequences, false
 			}
 		}
 	}
 	if *found != "" {
-		if f.startsAbsent && !grow(nil, *found) {
+		if wi.startsAbsent && !grow(nil, *found) {
 			return sequences, false
 		}
-		for _, w := range f.deletes {
+		for _, w := range wi.deletes {
 			if isCandidate(w) && !grow([]int32{w}, *found) {
 				return sequences, false
 			}
 		}
 	}
-	f.sortByLikelihood(reader, sequences)
+	wi.sortByLikelihood(reader, sequences)
 	return sequences, true
 }
 
 // sortByLikelihood sorts the candidate write sequences of a read by how long their value must have lasted for the read
 // to observe it. The shortest time comes first, because it constrains the other operations least.
-func (f *writeIndex) sortByLikelihood(reader *op, sequences [][]int32) {
+func (wi *writeIndex) sortByLikelihood(reader *op, sequences [][]int32) {
 	minLifetime := func(writes []int32) float64 {
 		if len(writes) == 0 {
 			return float64(reader.Call) - math.MinInt64
 		}
-		o := &f.ops[writes[len(writes)-1]]
+		o := &wi.ops[writes[len(writes)-1]]
 		return float64(max(o.Call, reader.Call)) - float64(min(o.ret, reader.ret))
 	}
 	if len(sequences) > 1 {
@@ -391,12 +392,12 @@ func (f *writeIndex) sortByLikelihood(reader *op, sequences [][]int32) {
 // canLinearizeRejectedCAS reports whether every rejected cas that returned no value overlaps a moment at which the
 // state differed from its expected value. The other operations take effect in the given order, each at the latest call
 // time up to that point.
-func (a *readWriteMatcher) canLinearizeRejectedCAS(ops []op, order []int32) bool {
+func (wm *readWriteMatcher) canLinearizeRejectedCAS(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64
 		state *string
 	}
-	p := a.segment
+	p := wm.segment
 	values := make([]*string, len(ops)) // the values as recorded, before they were replaced by unique values
 	n := 0
 	for i := range p.ops {

@@ -83,11 +83,11 @@ type packedOp struct {
 }
 
 // version returns the version that the operation wrote or, if it does not write, the version that it read.
-func (f *packedOp) version() int32 {
-	if f.mayWrite {
-		return f.writtenVersion
+func (o *packedOp) version() int32 {
+	if o.mayWrite {
+		return o.writtenVersion
 	}
-	return f.foundVersion
+	return o.foundVersion
 }
 
 // A blockEngine holds the state of the block algorithm for one key. Operations are identified by their index in ops,
@@ -716,7 +716,8 @@ func (e *blockEngine) buildLinearization(blocks []blockSpan) []int32 {
 				out = append(out, x.writer)
 			}
 			rs := readers[v]
-			slices.SortStableFunc(rs, func(a, b int32) int { return cmp.Compare(e.packedOps[a].call, e.packedOps[b].call) })
+			slices.SortStableFunc(rs,
+				func(a, b int32) int { return cmp.Compare(e.packedOps[a].call, e.packedOps[b].call) })
 			out = append(out, rs...)
 			if x.succ == 0 {
 				break

@@ -288,48 +288,48 @@ func newFastValidator(ops []history.Op) *fastValidator {
 	}
 }
 
-func (r *fastValidator) acceptAt(i int) bool { return r.accept(&r.ops[i]) }
+func (v *fastValidator) acceptAt(i int) bool { return v.accept(&v.ops[i]) }
 
 // accept processes the next operation. It returns false if the operation may break a rule.
-func (r *fastValidator) accept(o *history.Op) bool {
+func (v *fastValidator) accept(o *history.Op) bool {
 	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || isOtherWorkload(o) {
 		return false
 	}
 	at := o.ID / (64 * bitmapWordsPerPage)
 	word := o.ID / 64 % bitmapWordsPerPage
 	bit := uint64(1) << (o.ID % 64)
-	if r.currentPage == nil || at != r.pageNumber {
-		r.currentPage = r.seenIDs[at]
-		if r.currentPage == nil {
-			if 4*bitmapWordsPerPage*len(r.seenIDs) > 64*bitmapWordsPerPage+r.opCount {
+	if v.currentPage == nil || at != v.pageNumber {
+		v.currentPage = v.seenIDs[at]
+		if v.currentPage == nil {
+			if 4*bitmapWordsPerPage*len(v.seenIDs) > 64*bitmapWordsPerPage+v.opCount {
 				return false // the IDs are too sparse: the bitmap would be large for this many operations
 			}
-			r.currentPage = new([bitmapWordsPerPage]uint64)
-			r.seenIDs[at] = r.currentPage
+			v.currentPage = new([bitmapWordsPerPage]uint64)
+			v.seenIDs[at] = v.currentPage
 		}
-		r.pageNumber = at
+		v.pageNumber = at
 	}
-	if r.currentPage[word]&bit != 0 {
+	if v.currentPage[word]&bit != 0 {
 		return false
 	}
-	r.currentPage[word] |= bit
+	v.currentPage[word] |= bit
 	var last clientLastOp
 	if now := (clientLastOp{o.Return, true, o.Outcome == history.Unknown}); o.Client >= minSparseClient {
-		last = r.sparseLastOps[o.Client]
-		r.sparseLastOps[o.Client] = now
+		last = v.sparseLastOps[o.Client]
+		v.sparseLastOps[o.Client] = now
 	} else {
-		if o.Client >= len(r.lastOps) {
-			r.lastOps = append(r.lastOps, make([]clientLastOp, o.Client+1-len(r.lastOps))...)
+		if o.Client >= len(v.lastOps) {
+			v.lastOps = append(v.lastOps, make([]clientLastOp, o.Client+1-len(v.lastOps))...)
 		}
-		last = r.lastOps[o.Client]
-		r.lastOps[o.Client] = now
+		last = v.lastOps[o.Client]
+		v.lastOps[o.Client] = now
 	}
 	if last.exists {
 		if last.outcomeUnknown || o.Call < last.ret {
 			return false
 		}
 		if o.Call == last.ret {
-			r.backToBack.add(o.Client)
+			v.backToBack.add(o.Client)
 		}
 	}
 	return true
@@ -466,8 +466,8 @@ type resultBuilder struct {
 	undecidedKey, undecidedReason string // the undecided key that sorts first, and the reason why it is undecided
 }
 
-func (v *resultBuilder) add(key string, a *keyResult) {
-	res := &v.res
+func (r *resultBuilder) add(key string, a *keyResult) {
+	res := &r.res
 	res.Keys++
 	res.CPU += a.busyTime
 	if !a.withoutSearch {
@@ -486,21 +486,22 @@ func (v *resultBuilder) add(key string, a *keyResult) {
 				cmp.Compare(a.Key, b.Key))
 		})
 		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
-		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.maxConflicts)]
+		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), r.maxConflicts)]
 	case Unknown:
-		v.numUndecided++
-		if v.numUndecided == 1 || key < v.undecidedKey {
-			v.undecidedKey = key
-			v.undecidedReason = a.undecidedReason
+		r.numUndecided++
+		if r.numUndecided == 1 || key < r.undecidedKey {
+			r.undecidedKey = key
+			r.undecidedReason = a.undecidedReason
 		}
 	}
 }
 
-func (v *resultBuilder) result() Result {
-	res := v.res
-	if v.numUndecided > 0 {
+func (r *resultBuilder) result() Result {
+	res := r.res
+	if r.numUndecided > 0 {
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("%d of %d keys undecided; key %s: %s", v.numUndecided, res.Keys, v.undecidedKey, v.undecidedReason)
+		res.Why = fmt.Sprintf("%d of %d keys undecided; key %s: %s", r.numUndecided, res.Keys, r.undecidedKey,
+			r.undecidedReason)
 	}
 	if res.Illegal > 0 {
 		res.Verdict = Illegal
@@ -602,7 +603,8 @@ func checkKeyByTimes(k *keyHistory, limit *checkBudget) keyResult {
 	r := decideByBlocks(k, false)
 	if r.verdict == OK {
 		return keyResult{
-			verdict: OK, withoutSearch: true, uniqueValues: true, prunedWrites: r.droppedUnknownWrites, boundedWrites: r.appliedUnknownWrites, numSegments: 1,
+			verdict: OK, withoutSearch: true, uniqueValues: true, prunedWrites: r.droppedUnknownWrites,
+			boundedWrites: r.appliedUnknownWrites, numSegments: 1,
 			longestSegmentOps: len(k.ops),
 		}
 	}
@@ -612,7 +614,10 @@ func checkKeyByTimes(k *keyHistory, limit *checkBudget) keyResult {
 		if c, ok := limit.explainByRules(k, kept, values, r.verdict == Illegal); ok {
 			c.More += r.omittedContradictions
 			c.Core = buildConflictCore(c.Ops, kept, k.failedOps, values, limit)
-			return keyResult{verdict: Illegal, conflict: c, withoutSearch: true, numSegments: 1, longestSegmentOps: len(k.ops)}
+			return keyResult{
+				verdict: Illegal, conflict: c, withoutSearch: true, numSegments: 1,
+				longestSegmentOps: len(k.ops),
+			}
 		}
 	}
 	kept, values, pruned, bounded := pruneUnknownWrites(k.ops)
@@ -648,7 +653,8 @@ func checkKeyByTimes(k *keyHistory, limit *checkBudget) keyResult {
 			return a
 		case Unknown:
 			a.verdict = Unknown
-			a.undecidedReason = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), maxConcurrency(p.ops))
+			a.undecidedReason = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops),
+				maxConcurrency(p.ops))
 			if limit.exhausted() {
 				return a
 			}

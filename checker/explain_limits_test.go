@@ -195,9 +195,9 @@ func TestUnacknowledgedWriteIsNotDescribedAsAcknowledged(t *testing.T) {
 }
 
 // withStrayResult gives the last operation an unknown outcome, together with a result that it cannot have returned.
-func (s *testHistory) withStrayResult(v string) *testHistory {
-	s.asUnknown().ops[len(s.ops)-1].Result = &v
-	return s
+func (h *testHistory) withStrayResult(v string) *testHistory {
+	h.asUnknown().ops[len(h.ops)-1].Result = &v
+	return h
 }
 
 func TestRulesIgnoreTheResultOfAnOperationWithUnknownOutcome(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 func startingFrom(v string) *testHistory { return newTestHistory().put(v, -2, -1).byClient(-1, "") }
 
 // deleteToAbsent adds a delete that writes no tombstone.
-func (s *testHistory) deleteToAbsent(call, ret int64) *testHistory {
-	return s.add(history.Delete, call, ret, noValue)
+func (h *testHistory) deleteToAbsent(call, ret int64) *testHistory {
+	return h.add(history.Delete, call, ret, noValue)
 }
 
 // keyInCallOrder returns the only key of a history, with its operations sorted by call time.
@@ -49,9 +49,9 @@ func (f *conflictFinder) opWithID(id int64) *op {
 }
 
 // withTinyNames replaces the name of each operation in a message by its kind and its ID, such as get#3.
-func (s *testHistory) withTinyNames(text string) string {
-	for i := range s.ops {
-		if o := (&op{Op: &s.ops[i]}); o.Client >= 0 {
+func (h *testHistory) withTinyNames(text string) string {
+	for i := range h.ops {
+		if o := (&op{Op: &h.ops[i]}); o.Client >= 0 {
 			text = strings.ReplaceAll(text, messageFormatter{}.opName(o), fmt.Sprintf("%s#%d", o.Kind, o.ID))
 		}
 	}

@@ -15,30 +15,30 @@ import (
 // A testHistory builds a history for a test, with times in ms. By default, every operation has its own client.
 type testHistory struct{ ops []history.Op }
 
-func (s *testHistory) add(kind history.Kind, call, ret int64, set func(*history.Op)) *testHistory {
-	id := int64(len(s.ops) + 1)
+func (h *testHistory) add(kind history.Kind, call, ret int64, set func(*history.Op)) *testHistory {
+	id := int64(len(h.ops) + 1)
 	o := history.Op{ID: id, Client: int(id), Key: "k7", Kind: kind, Outcome: history.OK, Call: call * 1e6, Return: ret * 1e6, Node: fmt.Sprintf("n%d", id)}
 	set(&o)
-	s.ops = append(s.ops, o)
-	return s
+	h.ops = append(h.ops, o)
+	return h
 }
 
-func (s *testHistory) put(v string, call, ret int64) *testHistory {
-	return s.add(history.Put, call, ret, func(o *history.Op) { o.Value = &v })
+func (h *testHistory) put(v string, call, ret int64) *testHistory {
+	return h.add(history.Put, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
 // del adds a delete that writes the tombstone v.
-func (s *testHistory) del(v string, call, ret int64) *testHistory {
-	return s.add(history.Delete, call, ret, func(o *history.Op) { o.Value = &v })
+func (h *testHistory) del(v string, call, ret int64) *testHistory {
+	return h.add(history.Delete, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
-func (s *testHistory) append(v string, call, ret int64) *testHistory {
-	return s.add(history.Append, call, ret, func(o *history.Op) { o.Value = &v })
+func (h *testHistory) append(v string, call, ret int64) *testHistory {
+	return h.add(history.Append, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
 // get adds a read that found v. The value "-" stands for an absent key.
-func (s *testHistory) get(v string, call, ret int64) *testHistory {
-	return s.add(history.Get, call, ret, func(o *history.Op) { o.Result = parseOptionalValue(v) })
+func (h *testHistory) get(v string, call, ret int64) *testHistory {
+	return h.add(history.Get, call, ret, func(o *history.Op) { o.Result = parseOptionalValue(v) })
 }
 
 // noValue is the setter to pass to testHistory.add for an operation without a value.
@@ -52,42 +52,42 @@ func parseOptionalValue(v string) *string {
 	return &v
 }
 
-func (s *testHistory) cas(expect, v, found string, call, ret int64) *testHistory {
-	return s.add(history.CAS, call, ret, func(o *history.Op) {
+func (h *testHistory) cas(expect, v, found string, call, ret int64) *testHistory {
+	return h.add(history.CAS, call, ret, func(o *history.Op) {
 		o.Expect, o.Value, o.Result = parseOptionalValue(expect), &v, parseOptionalValue(found)
 		o.Swapped = expect == found
 	})
 }
 
 // rejectedCAS adds a cas that was rejected and did not return the value it found.
-func (s *testHistory) rejectedCAS(expect string, call, ret int64) *testHistory {
-	return s.add(history.CAS, call, ret, func(o *history.Op) {
+func (h *testHistory) rejectedCAS(expect string, call, ret int64) *testHistory {
+	return h.add(history.CAS, call, ret, func(o *history.Op) {
 		o.Expect, o.Value, o.Blind = parseOptionalValue(expect), parseOptionalValue("never"), true
 	})
 }
 
 // asUnknown gives the last operation an unknown outcome.
-func (s *testHistory) asUnknown() *testHistory {
-	o := &s.ops[len(s.ops)-1]
+func (h *testHistory) asUnknown() *testHistory {
+	o := &h.ops[len(h.ops)-1]
 	o.Outcome, o.Result, o.Swapped = history.Unknown, nil, false
-	return s
+	return h
 }
 
 // asFailed marks the last operation as having certainly failed.
-func (s *testHistory) asFailed() *testHistory {
-	s.asUnknown().ops[len(s.ops)-1].Outcome = history.Fail
-	return s
+func (h *testHistory) asFailed() *testHistory {
+	h.asUnknown().ops[len(h.ops)-1].Outcome = history.Fail
+	return h
 }
 
-func (s *testHistory) onNode(node string) *testHistory {
-	s.ops[len(s.ops)-1].Node = node
-	return s
+func (h *testHistory) onNode(node string) *testHistory {
+	h.ops[len(h.ops)-1].Node = node
+	return h
 }
 
 // inFinalPhase moves the last operation to the phase of the final reads.
-func (s *testHistory) inFinalPhase() *testHistory {
-	s.ops[len(s.ops)-1].Phase = "final"
-	return s
+func (h *testHistory) inFinalPhase() *testHistory {
+	h.ops[len(h.ops)-1].Phase = "final"
+	return h
 }
 
 func newTestHistory() *testHistory { return &testHistory{} }
@@ -100,7 +100,8 @@ var conflictCases = []struct {
 	text  string
 }{
 	{
-		"read of an overwritten value", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).get("b", 12, 13),
+		"read of an overwritten value", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).get("b", 12,
+			13),
 		"stale read",
 		[]int64{1, 2, 3},
 		`client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "a" at least 7ms after client 2's put (op 2, n2, 0.002000 to 0.003000 s) of "b" had been acknowledged`,
@@ -153,7 +154,8 @@ var conflictCases = []struct {
 		`found "b", the value of client 2's put`,
 	},
 	{
-		"read of the element of a failed append", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).asFailed().get("a,b,", 4, 5),
+		"read of the element of a failed append",
+		newTestHistory().append("a,", 0, 1).append("b,", 2, 3).asFailed().get("a,b,", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
 		`found "b,"`,
@@ -165,14 +167,16 @@ var conflictCases = []struct {
 		`found "b," twice`,
 	},
 	{
-		"an append that is missing", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5).get("a,c,", 6,
+		"an append that is missing", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4,
+			5).get("a,c,", 6,
 			7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "b,"`,
 	},
 	{
-		"two cas operations replace the same value", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 9).cas("a", "c", "a", 3, 8),
+		"two cas operations replace the same value", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 9).cas("a",
+			"c", "a", 3, 8),
 		"lost update",
 		[]int64{1, 2, 3},
 		`both took effect on the same version, "a" of operation 1`,
@@ -192,7 +196,8 @@ var conflictCases = []struct {
 		"both took effect on the same version",
 	},
 	{
-		"append is missing from one read but present in a later read", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).get("a,",
+		"append is missing from one read but present in a later read",
+		newTestHistory().append("a,", 0, 1).append("b,", 2, 3).get("a,",
 			4, 5).get("a,b,", 6, 7),
 		"stale read",
 		[]int64{2, 3},
@@ -206,7 +211,8 @@ var conflictCases = []struct {
 		`which lacks "a,"`,
 	},
 	{
-		"cas succeeds on a value that an earlier cas replaced", newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a",
+		"cas succeeds on a value that an earlier cas replaced", newTestHistory().put("a", 0, 1).cas("a", "b", "a",
+			2, 3).cas("a",
 			"c", "a", 4, 5),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
@@ -221,7 +227,8 @@ var conflictCases = []struct {
 	},
 	{
 		"old value on a node that may not have applied the delete yet",
-		newTestHistory().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c", 8,
+		newTestHistory().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c",
+			8,
 			9),
 		"stale read",
 		[]int64{1, 2, 3},
@@ -229,7 +236,8 @@ var conflictCases = []struct {
 	},
 	{
 		"old value on a node that had already returned the tombstone",
-		newTestHistory().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c", 7,
+		newTestHistory().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c",
+			7,
 			8).get("c", 9, 10),
 		"resurrected value",
 		nil,
@@ -255,33 +263,38 @@ var conflictCases = []struct {
 		o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 	}), "cas refused a match", []int64{2}, `did not swap although it found what it expected, "a"`},
 	{
-		"read of a value that a cas replaced", newTestHistory().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5,
+		"read of a value that a cas replaced", newTestHistory().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3,
+			4).get("b", 5,
 			6),
 		"stale read",
 		[]int64{1, 2, 3},
 		"directly replaced that version",
 	},
 	{
-		"value written twice is read after being overwritten", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6,
+		"value written twice is read after being overwritten",
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6,
 			7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged; the 2 operations that had written "a" by then all returned before that operation was called, the last, op 2, at 0.003000 s`,
 	},
 	{
-		"value written twice is read and the overwriting value never is", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
+		"value written twice is read and the overwriting value never is",
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
 		"lost acknowledged write",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"a value that was written again later", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).put("a", 6, 7),
+		"a value that was written again later", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).put("a",
+			6, 7),
 		"stale read",
 		[]int64{1, 2, 3},
 		`only op 1 had written "a" by then`,
 	},
 	{
-		"cas succeeds on an overwritten value that was written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a",
+		"cas succeeds on an overwritten value that was written twice",
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a",
 			"c", "a", 6, 7),
 		"lost update",
 		[]int64{2, 3, 4},
@@ -315,7 +328,8 @@ var conflictCases = []struct {
 		"only op 2 had deleted the key by then",
 	},
 	{
-		"an absent key after a write, deleted later", newTestHistory().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4,
+		"an absent key after a write, deleted later", newTestHistory().put("a", 0, 1).get("-", 2, 3).add(history.Delete,
+			4,
 			5, noValue),
 		"stale read",
 		[]int64{1, 2},
@@ -343,14 +357,16 @@ var conflictCases = []struct {
 		"which was reported as not swapped",
 	},
 	{
-		"two reads find appends to an absent key in different orders", newTestHistory().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10,
+		"two reads find appends to an absent key in different orders",
+		newTestHistory().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10,
 			11).get("+2+1", 12, 13),
 		"diverging appends",
 		[]int64{1, 2, 3, 4},
 		`both took effect on the same version, the absent key: client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "+1+2", but client 4's get (op 4, n4, 0.012000 to 0.013000 s) found "+2+1"`,
 	},
 	{
-		"append is read both before and after a put", newTestHistory().append("a", 28, 44).put("c", 31, 56).get("ca", 41,
+		"append is read both before and after a put",
+		newTestHistory().append("a", 28, 44).put("c", 31, 56).get("ca", 41,
 			54).get("a", 50, 57),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
@@ -364,7 +380,8 @@ var conflictCases = []struct {
 		`of "+2" ran once`,
 	},
 	{
-		"two cas operations replace a value that was written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4,
+		"two cas operations replace a value that was written twice",
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4,
 			6).cas("a", "b", "a", 4, 7),
 		"lost update",
 		[]int64{1, 2, 3, 4},
@@ -378,7 +395,8 @@ var conflictCases = []struct {
 		`client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "5,", which has "5," once, although it had been appended twice before, the last time by client 2's append`,
 	},
 	{
-		"element added twice is only ever read once", newTestHistory().append("5,", 0, 1).append("5,", 2, 3).get("5,", 6, 7),
+		"element added twice is only ever read once", newTestHistory().append("5,", 0, 1).append("5,", 2, 3).get("5,",
+			6, 7),
 		"lost append",
 		[]int64{1, 2, 3},
 		`had been appended twice before`,
@@ -397,7 +415,8 @@ var conflictCases = []struct {
 		`each found "a" and replaced it`,
 	},
 	{
-		"append is ordered before an earlier completed append", newTestHistory().append("a,", 0, 1).append("b,", 2, 3).get("b,a,", 4, 5),
+		"append is ordered before an earlier completed append", newTestHistory().append("a,", 0, 1).append("b,", 2,
+			3).get("b,a,", 4, 5),
 		"reordered appends",
 		[]int64{1, 2, 3},
 		`where "b," of client 2's append`,
@@ -413,7 +432,8 @@ var conflictCases = []struct {
 		"lost update", nil, `found "a", but the only possible value was "b"`,
 	},
 	{
-		"cas is rejected although the key held the expected value", newTestHistory().put("a", 0, 1).put("a", 2, 3).rejectedCAS("a", 4, 5),
+		"cas is rejected although the key held the expected value", newTestHistory().put("a", 0, 1).put("a", 2,
+			3).rejectedCAS("a", 4, 5),
 		"cas refused a match", nil, `was rejected, but the key must have held the expected value, "a"`,
 	},
 }
@@ -574,7 +594,8 @@ func TestCounterexamplesAreNotLinearizableByThemselves(t *testing.T) {
 				}
 			}
 			k := splitByKey(c.Core)[0]
-			if v, _ := searchLinearization(segment{ops: k.ops}, newCheckBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
+			if v, _ := searchLinearization(segment{ops: k.ops},
+				newCheckBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
 				t.Errorf("the core of %q is %s by itself: %+v", c.Text, v, c.Core)
 			}
 			var page strings.Builder
@@ -636,7 +657,8 @@ func TestCounterexamplesContainNoUnneededOperations(t *testing.T) {
 // The visualization must show each operation's kind, node, values and outcome, including failed operations and those
 // with an unknown outcome.
 func TestVisualizeLabelsEachOperation(t *testing.T) {
-	ops := newTestHistory().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).asUnknown().get("b", 7,
+	ops := newTestHistory().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).asUnknown().get("b",
+		7,
 		8).get("x", 7, 9).asUnknown().ops
 	ops[1].Node = ""
 	failed := ops[3]

@@ -23,11 +23,12 @@ type diagnosis struct{ label, text string }
 
 // diagnose looks for the operation that caused a violation. ops is the shortest illegal prefix of a history, and at is
 // the time at which the prefix ends.
-func (l *checkBudget) diagnose(init *string, ops []op, at int64) diagnosis {
+func (cb *checkBudget) diagnose(init *string, ops []op, at int64) diagnosis {
 	stop := time.Now().Add(300 * time.Millisecond)
 	for i := range ops {
-		if o := &ops[i]; o.completed() && o.Return == at && (o.observesState() || o.Blind) && l.explainTimeLeft.Load() > 0 {
-			if g, responsible := l.diagnoseOp(init, ops, i, stop); responsible {
+		if o := &ops[i]; o.completed() && o.Return == at && (o.observesState() || o.Blind) &&
+			cb.explainTimeLeft.Load() > 0 {
+			if g, responsible := cb.diagnoseOp(init, ops, i, stop); responsible {
 				return g
 			}
 		}
@@ -37,7 +38,7 @@ func (l *checkBudget) diagnose(init *string, ops []op, at int64) diagnosis {
 
 // diagnoseOp determines which values operation i could have found. responsible is false if the operation's actual
 // result was possible, or if the searches are inconclusive.
-func (l *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
+func (cb *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
 	suspect := &ops[i]
 	// read checks the history with the suspect operation replaced by a get that is called at time from and finds v.
 	read := func(v *string, from int64) Verdict {
@@ -51,7 +52,7 @@ func (l *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) 
 		o.Call = from
 		modified := slices.Clone(ops)
 		modified[i] = op{&o, o.Return}
-		answer, _, _ := decideSegment(segment{init, modified}, l, stop)
+		answer, _, _ := decideSegment(segment{init, modified}, cb, stop)
 		return answer
 	}
 	values := candidateValues(init, ops)
@@ -75,23 +76,23 @@ func (l *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) 
 	case len(possible) == 0: // another operation that returned at the same time is at fault, or there are appends
 		return g, false
 	case wasPossible && suspect.mayWrite(): // the cas could have found the value, but could not have replaced it
-		return l.diagnoseCompetingSwaps(suspect, ops), true
+		return cb.diagnoseCompetingSwaps(suspect, ops), true
 	case wasPossible:
 		return g, false
 	}
 	var names []string
 	for _, v := range possible {
-		names = append(names, l.formatFound(v))
+		names = append(names, cb.formatFound(v))
 	}
 	only := strings.Join(names, " or ")
 	if suspect.Blind {
 		return diagnosis{
 			"cas refused a match",
-			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.opName(suspect), only),
+			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", cb.opName(suspect), only),
 		}, true
 	}
-	g = diagnosis{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.opName(suspect),
-		l.formatFound(suspect.Result), only)}
+	g = diagnosis{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", cb.opName(suspect),
+		cb.formatFound(suspect.Result), only)}
 	switch {
 	case read(suspect.Result, math.MinInt64) != OK:
 	case suspect.mayWrite():
@@ -104,17 +105,17 @@ func (l *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) 
 
 // diagnoseCompetingSwaps explains a successful cas that can have found its value but cannot have replaced it, because
 // other cas operations found and replaced the same value.
-func (l *checkBudget) diagnoseCompetingSwaps(swap *op, ops []op) diagnosis {
+func (cb *checkBudget) diagnoseCompetingSwaps(swap *op, ops []op) diagnosis {
 	g := diagnosis{label: "lost update"}
 	names := []string{}
 	for i := range ops {
 		if o := &ops[i]; o.Kind == history.CAS && o.completed() && o.Swapped && equalValues(o.Result, swap.Result) {
-			names = append(names, l.opName(o))
+			names = append(names, cb.opName(o))
 		}
 	}
 	if n := len(names); n > 1 && n <= maxOpsPerSentence {
 		g.text = fmt.Sprintf("%s and %s each found %s and replaced it, but the key cannot have held it for all of them",
-			strings.Join(names[:n-1], ", "), names[n-1], l.formatFound(swap.Result))
+			strings.Join(names[:n-1], ", "), names[n-1], cb.formatFound(swap.Result))
 	}
 	return g
 }
@@ -143,7 +144,7 @@ const maxOpsPerSentence = 8
 
 // describeCounterexample returns a text that lists ops and states that no order of them explains their results. The
 // text of the diagnosis comes first, and replaces the list if there are more than maxOpsPerSentence operations.
-func (l *checkBudget) describeCounterexample(key string, init *string, g diagnosis, ops []op) string {
+func (cb *checkBudget) describeCounterexample(key string, init *string, g diagnosis, ops []op) string {
 	if key != "" {
 		key += ": "
 	}
@@ -155,7 +156,7 @@ func (l *checkBudget) describeCounterexample(key string, init *string, g diagnos
 	}
 	var lines []string
 	for i := range ops[:min(len(ops), maxOpsPerSentence)] {
-		lines = append(lines, l.describeOp(&ops[i]))
+		lines = append(lines, cb.describeOp(&ops[i]))
 	}
 	if more := len(ops) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
@@ -164,6 +165,6 @@ func (l *checkBudget) describeCounterexample(key string, init *string, g diagnos
 		key += g.text + ": "
 	}
 	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s",
-		l.formatFound(init),
+		cb.formatFound(init),
 		strings.Join(lines, "; "))
 }

@@ -7,9 +7,9 @@ import (
 )
 
 // inAuditPhase marks the last operation as a read that checks for lost writes after a crash.
-func (s *testHistory) inAuditPhase() *testHistory {
-	s.ops[len(s.ops)-1].Phase = history.Audit
-	return s
+func (h *testHistory) inAuditPhase() *testHistory {
+	h.ops[len(h.ops)-1].Phase = history.Audit
+	return h
 }
 
 func TestDurabilityCountsOnlyWritesThatWereReadBack(t *testing.T) {
@@ -72,7 +72,8 @@ func TestKeyValueVerdictsAccountForCrashesAndAllowedStaleReads(t *testing.T) {
 		k := NewKeyValue()
 		defer k.Close()
 		tt.set(k)
-		for _, o := range newTestHistory().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7, 8).inFinalPhase().ops {
+		for _, o := range newTestHistory().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7,
+			8).inFinalPhase().ops {
 			k.Add(&o)
 		}
 		f, err := k.Findings(t.Context(), Options{})

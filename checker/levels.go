@@ -109,12 +109,12 @@ func (all *levelAccumulator) add(ctx context.Context, ops []history.Op) {
 	}
 }
 
-func (l *readModeTotals) addStale(ns int64, tail int) {
-	l.Stale++
-	l.staleness = append(l.staleness, ns)
-	if len(l.staleness) > 2*tail {
-		slices.Sort(l.staleness)
-		l.staleness = slices.Delete(l.staleness, 0, len(l.staleness)-tail)
+func (t *readModeTotals) addStale(ns int64, tail int) {
+	t.Stale++
+	t.staleness = append(t.staleness, ns)
+	if len(t.staleness) > 2*tail {
+		slices.Sort(t.staleness)
+		t.staleness = slices.Delete(t.staleness, 0, len(t.staleness)-tail)
 	}
 }
 
@@ -257,22 +257,22 @@ func firstCalledAfter(versions []sessionVersion, n int, t int64) int {
 }
 
 // checkGuarantees checks the four session guarantees for operation o, which read version v in session s.
-func (l *readModeTotals) checkGuarantees(s *session, v *sessionVersion, o *op) {
+func (t *readModeTotals) checkGuarantees(s *session, v *sessionVersion, o *op) {
 	if s.lastWrite != nil {
-		l.ReadYourWrites.record(v.olderThan(s.lastWrite), o, &l.firstKeys[0])
+		t.ReadYourWrites.record(v.olderThan(s.lastWrite), o, &t.firstKeys[0])
 	}
 	if s.newestRead == nil {
 		return
 	}
-	l.MonotonicReads.record(v.olderThan(s.newestRead), o, &l.firstKeys[1])
+	t.MonotonicReads.record(v.olderThan(s.newestRead), o, &t.firstKeys[1])
 	if v == s.lastRead {
 		return
 	}
 	if n := s.newestByWriter[v.client]; n != nil && n != v {
-		l.MonotonicWrites.record(v.call < n.call, o, &l.firstKeys[2])
+		t.MonotonicWrites.record(v.call < n.call, o, &t.firstKeys[2])
 	}
 	if s.newestDependency != nil {
-		l.WritesFollowReads.record(s.dependencies[v] || v.olderThan(s.newestDependency), o, &l.firstKeys[3])
+		t.WritesFollowReads.record(s.dependencies[v] || v.olderThan(s.newestDependency), o, &t.firstKeys[3])
 	}
 }
 

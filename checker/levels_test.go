@@ -10,10 +10,10 @@ import (
 )
 
 // byClient sets the client and the node of the last operation.
-func (s *testHistory) byClient(client int, node string) *testHistory {
-	o := &s.ops[len(s.ops)-1]
+func (h *testHistory) byClient(client int, node string) *testHistory {
+	o := &h.ops[len(h.ops)-1]
 	o.Client, o.Node = client, node
-	return s
+	return h
 }
 
 func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
@@ -38,7 +38,8 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 		},
 		{
 			"concurrent writes may be in either order",
-			newTestHistory().put("a", 0, 5).byClient(1, "n").put("b", 0, 5).byClient(2, "n").get("a", 10, 11).byClient(3,
+			newTestHistory().put("a", 0, 5).byClient(1, "n").put("b", 0, 5).byClient(2, "n").get("a", 10,
+				11).byClient(3,
 				"n"),
 			Level{Reads: 1},
 		},
@@ -72,7 +73,8 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 		},
 		{
 			"one client's writes are read in reverse order with another write between",
-			newTestHistory().put("a1", 0, 1).byClient(1, "n").get("a1", 2, 3).byClient(9, "n").put("a2", 4, 5).byClient(1,
+			newTestHistory().put("a1", 0, 1).byClient(1, "n").get("a1", 2, 3).byClient(9, "n").put("a2", 4,
+				5).byClient(1,
 				"n").get("a2", 6, 7).byClient(9, "n").put("b", 8, 9).byClient(2, "n").get("b", 10, 11).byClient(9,
 				"n").get("a1", 12, 13).byClient(9, "n"),
 			Level{Reads: 4, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(3, 1, 7), MonotonicWrites: broken(2, 1, 7)},
@@ -98,7 +100,8 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 		},
 		{
 			"key is read as absent after an append",
-			newTestHistory().get("-", 0, 1).byClient(2, "n").append("a", 2, 3).byClient(1, "n").get("-", 10, 11).byClient(2,
+			newTestHistory().get("-", 0, 1).byClient(2, "n").append("a", 2, 3).byClient(1, "n").get("-", 10,
+				11).byClient(2,
 				"n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 1, MonotonicReads: held(1)},
 		},
@@ -134,7 +137,8 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 		},
 		{
 			"read called as the only newer write returns is not stale",
-			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").get("a", 4, 5).byClient(4, "n"),
+			newTestHistory().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").get("a", 4, 5).byClient(4,
+				"n"),
 			Level{Reads: 1},
 		},
 		{
@@ -145,7 +149,8 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 		},
 		{
 			"value is read before and after its write",
-			newTestHistory().get("a", 0, 1).byClient(2, "n").put("a", 4, 5).byClient(1, "n").get("a", 6, 7).byClient(2, "n"),
+			newTestHistory().get("a", 0, 1).byClient(2, "n").put("a", 4, 5).byClient(1, "n").get("a", 6, 7).byClient(2,
+				"n"),
 			Level{Reads: 2, MonotonicReads: held(1)},
 		},
 		{
@@ -204,7 +209,8 @@ func TestConsistencyLevelsDoNotDependOnInputOrder(t *testing.T) {
 	mode := func(*history.Op) string { return "all" }
 	violations := 0
 	for n := range scaledRounds(t, 500) {
-		ops, _ := generateHistory(rng, generatorConfig{ops: 30, clients: 4, keys: 2, maxDuration: 8, maxPause: 3, unknownRate: 0.1, withAppends: n%2 == 0, withDeletes: true}, staleRead)
+		ops, _ := generateHistory(rng,
+			generatorConfig{ops: 30, clients: 4, keys: 2, maxDuration: 8, maxPause: 3, unknownRate: 0.1, withAppends: n%2 == 0, withDeletes: true}, staleRead)
 		want := Levels(ops, mode)
 		rng.Shuffle(len(ops), func(i, j int) { ops[i], ops[j] = ops[j], ops[i] })
 		if got := Levels(ops, mode); !slices.Equal(got, want) {

@@ -75,51 +75,52 @@ type appendOnlyChecker struct {
 	isLinearized []bool
 }
 
-func (l *appendOnlyChecker) decide() Verdict {
-	l.isLinearized = make([]bool, len(l.ops))
+func (c *appendOnlyChecker) decide() Verdict {
+	c.isLinearized = make([]bool, len(c.ops))
 	reads := map[int][]int32{} // the reads, by the length of the value that they found; -1 if the key was absent
 	writers := map[string][]int32{}
-	for i := range l.ops {
-		o := &l.ops[i]
+	for i := range c.ops {
+		o := &c.ops[i]
 		if o.ret != timeNever {
-			l.pendingOps = append(l.pendingOps, int32(i))
+			c.pendingOps = append(c.pendingOps, int32(i))
 		}
 		switch {
 		case o.mayWrite():
 			writers[*o.Value] = append(writers[*o.Value], int32(i))
 		case o.Result == nil:
 			reads[-1] = append(reads[-1], int32(i))
-		case (*l.longestList)[:len(*o.Result)] != *o.Result:
+		case (*c.longestList)[:len(*o.Result)] != *o.Result:
 			return Illegal
 		default:
 			reads[len(*o.Result)] = append(reads[len(*o.Result)], int32(i))
 		}
 	}
-	byReturn := func(a, b int32) int { return cmp.Compare(l.ops[a].ret, l.ops[b].ret) }
-	slices.SortFunc(l.pendingOps, byReturn)
+	byReturn := func(a, b int32) int { return cmp.Compare(c.ops[a].ret, c.ops[b].ret) }
+	slices.SortFunc(c.pendingOps, byReturn)
 	for _, w := range writers {
 		slices.SortFunc(w, byReturn)
 	}
-	at := len(l.initialText)
+	at := len(c.initialText)
 	known := 0
-	if l.initialState == nil {
+	if c.initialState == nil {
 		at = -1
 	}
 	for n := 0; ; n++ {
 		for _, r := range reads[at] {
-			if !l.tryLinearizeNext(r) {
+			if !c.tryLinearizeNext(r) {
 				return Illegal
 			}
 			known++
 		}
-		if n == len(l.elements) {
+		if n == len(c.elements) {
 			break
 		}
-		next := slices.IndexFunc(writers[l.elements[n]], func(i int32) bool { return !l.isLinearized[i] && l.tryLinearizeNext(i) })
+		next := slices.IndexFunc(writers[c.elements[n]],
+			func(i int32) bool { return !c.isLinearized[i] && c.tryLinearizeNext(i) })
 		if next < 0 {
 			return Illegal
 		}
-		at = max(at, 0) + len(l.elements[n])
+		at = max(at, 0) + len(c.elements[n])
 	}
 	for _, r := range reads {
 		known -= len(r)
@@ -132,13 +133,13 @@ func (l *appendOnlyChecker) decide() Verdict {
 
 // tryLinearizeNext puts operation i next in the linearization, unless a pending operation returned before i was called.
 // It reports whether it did.
-func (l *appendOnlyChecker) tryLinearizeNext(i int32) bool {
-	for len(l.pendingOps) > 0 && l.isLinearized[l.pendingOps[0]] {
-		l.pendingOps = l.pendingOps[1:]
+func (c *appendOnlyChecker) tryLinearizeNext(i int32) bool {
+	for len(c.pendingOps) > 0 && c.isLinearized[c.pendingOps[0]] {
+		c.pendingOps = c.pendingOps[1:]
 	}
-	if len(l.pendingOps) > 0 && l.ops[l.pendingOps[0]].ret < l.ops[i].Call {
+	if len(c.pendingOps) > 0 && c.ops[c.pendingOps[0]].ret < c.ops[i].Call {
 		return false
 	}
-	l.isLinearized[i] = true
+	c.isLinearized[i] = true
 	return true
 }

@@ -29,7 +29,8 @@ func TestLockViolationMessagesNameTheLockHolders(t *testing.T) {
 				"(op 2, 0.000000000 to 0.001000 s) had acquired it, with no release since",
 		},
 		{
-			"two clients hold the lock before one releases it", begin().acquire(1, 1, 3).acquire(2, 2, 4).release(1, 5, 6),
+			"two clients hold the lock before one releases it", begin().acquire(1, 1, 3).acquire(2, 2, 4).release(1, 5,
+				6),
 			"lock held twice",
 			[]int64{2, 3},
 			"client 1's cas",
@@ -42,7 +43,8 @@ func TestLockViolationMessagesNameTheLockHolders(t *testing.T) {
 			"client 2's cas (op 4, 0.003000 to 0.008000 s) acquired the lock although it was held: client 1's cas",
 		},
 		{
-			"two acquisitions after a release with unknown outcome", begin().acquire(1, 0, 1).release(1, 2, 3).asUnknown().acquire(2, 4,
+			"two acquisitions after a release with unknown outcome",
+			begin().acquire(1, 0, 1).release(1, 2, 3).asUnknown().acquire(2, 4,
 				5).acquire(3, 6, 7),
 			"lock held twice",
 			[]int64{4, 5},
@@ -74,12 +76,12 @@ func TestLockViolationMessagesNameTheLockHolders(t *testing.T) {
 	}
 }
 
-func (s *testHistory) acquire(client int, call, ret int64) *testHistory {
-	return s.cas("free", "held", "free", call, ret).byClient(client, "")
+func (h *testHistory) acquire(client int, call, ret int64) *testHistory {
+	return h.cas("free", "held", "free", call, ret).byClient(client, "")
 }
 
-func (s *testHistory) release(client int, call, ret int64) *testHistory {
-	return s.cas("held", "free", "held", call, ret).byClient(client, "")
+func (h *testHistory) release(client int, call, ret int64) *testHistory {
+	return h.cas("held", "free", "held", call, ret).byClient(client, "")
 }
 
 func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {

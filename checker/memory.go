@@ -147,10 +147,10 @@ func (o Options) memoryLimit() memoryAllowance {
 	return searchMemoryAllowance(os.DirFS("/"))
 }
 
-func (r memoryAllowance) String() string {
-	s := fmt.Sprintf("limit %d MB", r.bytes>>20)
-	if r.limitedBy != "" {
-		s += ", half of " + r.limitedBy
+func (a memoryAllowance) String() string {
+	s := fmt.Sprintf("limit %d MB", a.bytes>>20)
+	if a.limitedBy != "" {
+		s += ", half of " + a.limitedBy
 	}
 	return s
 }

@@ -18,25 +18,25 @@ type messageFormatter struct {
 }
 
 // nameWithValue returns an operation's name together with the value that it found or wrote.
-func (t messageFormatter) nameWithValue(o *op) string {
+func (f messageFormatter) nameWithValue(o *op) string {
 	switch {
 	case o.observesState():
-		return t.opName(o) + ", which found " + t.formatFound(o.Result) + ","
+		return f.opName(o) + ", which found " + f.formatFound(o.Result) + ","
 	case o.isDeleteToAbsent():
-		return t.opName(o)
+		return f.opName(o)
 	}
-	return t.opName(o) + " of " + t.formatWritten(o.Value)
+	return f.opName(o) + " of " + f.formatWritten(o.Value)
 }
 
 // opName returns an operation's name, such as "client 3's get (op 23, n2, 1.204 to 1.206 s)".
-func (t messageFormatter) opName(o *op) string {
+func (f messageFormatter) opName(o *op) string {
 	if o.Client < 0 {
 		return "the initial state"
 	}
-	call := t.clock.historyTime(o.Call)
-	ret := t.clock.historyTime(o.Return)
+	call := f.clock.historyTime(o.Call)
+	ret := f.clock.historyTime(o.Return)
 	from, to := formatSeconds(call), formatSeconds(ret)+" s"
-	if t.timesAreLineNumbers {
+	if f.timesAreLineNumbers {
 		from, to = fmt.Sprintf("line %d", call), fmt.Sprint(ret)
 	}
 	if o.Outcome == history.Unknown {
@@ -47,12 +47,12 @@ func (t messageFormatter) opName(o *op) string {
 		node = ", " + o.Node
 	}
 	h := restoreSwap(*o.Op)
-	if t.shortNames {
+	if f.shortNames {
 		return fmt.Sprintf("%s %d (%s)", h.Kind, o.ID, strings.TrimPrefix(node+", "+from+"s", ", "))
 	}
 	name := fmt.Sprintf("client %d's %s", o.Client, h.Kind)
-	if t.names != nil {
-		name = t.names.Name(&h)
+	if f.names != nil {
+		name = f.names.Name(&h)
 	}
 	return fmt.Sprintf("%s (op %d%s, %s to %s)", name, o.ID, node, from, to)
 }
@@ -71,9 +71,9 @@ func (c Conflict) Brief() string {
 	return ""
 }
 
-func (t messageFormatter) formatTime(at int64) string {
-	at = t.clock.historyTime(at)
-	if t.timesAreLineNumbers {
+func (f messageFormatter) formatTime(at int64) string {
+	at = f.clock.historyTime(at)
+	if f.timesAreLineNumbers {
 		return fmt.Sprintf("line %d", at)
 	}
 	return formatSeconds(at) + " s"
@@ -89,27 +89,27 @@ func formatSeconds(ns int64) string {
 }
 
 // formatGap returns a phrase for the time between from and to, such as "at least 7ms after".
-func (t messageFormatter) formatGap(from, to int64) string {
-	ns := t.clock.historyTime(to) - t.clock.historyTime(from)
+func (f messageFormatter) formatGap(from, to int64) string {
+	ns := f.clock.historyTime(to) - f.clock.historyTime(from)
 	switch {
 	case ns == 0:
 		return "after"
-	case t.timesAreLineNumbers && ns == 1:
+	case f.timesAreLineNumbers && ns == 1:
 		return "at least 1 line after"
-	case t.timesAreLineNumbers:
+	case f.timesAreLineNumbers:
 		return fmt.Sprintf("at least %d lines after", ns)
 	}
 	return fmt.Sprintf("at least %s after", time.Duration(ns))
 }
 
 // formatWritten formats a written value, in the notation of the tool that recorded the history.
-func (t messageFormatter) formatWritten(v *string) string { return t.formatValue(v, false) }
+func (f messageFormatter) formatWritten(v *string) string { return f.formatValue(v, false) }
 
 // formatFound formats a key's whole value, in the notation of the tool that recorded the history.
-func (t messageFormatter) formatFound(v *string) string { return t.formatValue(v, true) }
+func (f messageFormatter) formatFound(v *string) string { return f.formatValue(v, true) }
 
-func (t messageFormatter) formatValue(v *string, whole bool) string {
-	if n, ok := t.names.(Values); ok {
+func (f messageFormatter) formatValue(v *string, whole bool) string {
+	if n, ok := f.names.(Values); ok {
 		if s := n.Value(v, whole); s != "" {
 			return abbreviate(s)
 		}
@@ -118,8 +118,8 @@ func (t messageFormatter) formatValue(v *string, whole bool) string {
 }
 
 // describeAbsent returns the name of a key's state before the first write.
-func (t messageFormatter) describeAbsent() string {
-	if s := t.formatFound(nil); s != quoteValue(nil) {
+func (f messageFormatter) describeAbsent() string {
+	if s := f.formatFound(nil); s != quoteValue(nil) {
 		return s
 	}
 	return "the absent key"

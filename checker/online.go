@@ -64,13 +64,13 @@ type onlineKey struct {
 func NewOnline() *Online { return &Online{keys: map[string]*onlineKey{}} }
 
 // Add checks the next operation. bad reports that the history is not linearizable, and text explains why.
-func (c *Online) Add(o *history.Op) (text string, bad bool) {
+func (online *Online) Add(o *history.Op) (text string, bad bool) {
 	if o.Outcome == history.Fail {
 		return "", false
 	}
-	k := c.keys[o.Key]
+	k := online.keys[o.Key]
 	if k == nil {
-		k = c.addKey(o.Key)
+		k = online.addKey(o.Key)
 	}
 	x := op{Op: o}
 	if x.isDeleteToAbsent() {
@@ -86,32 +86,32 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 		if x.completed() {
 			ret = o.Return
 		}
-		text, bad = c.recordVersion(k, o, lastValuePart(o.Value), ret)
+		text, bad = online.recordVersion(k, o, lastValuePart(o.Value), ret)
 	}
 	if x.observesState() && !(o.Result == nil && k.mayHaveBeenDeleted) && !bad {
-		text, bad = c.recordVersion(k, o, lastValuePart(o.Result), o.Return)
+		text, bad = online.recordVersion(k, o, lastValuePart(o.Result), o.Return)
 	}
 	return text, bad
 }
 
 // addKey starts to track a new key. It evicts the oldest key if there are more than maxOnlineKeys.
-func (c *Online) addKey(key string) *onlineKey {
+func (online *Online) addKey(key string) *onlineKey {
 	// If this key was evicted earlier, a forgotten delete may have left it absent.
 	k := &onlineKey{
 		spans:              map[string]*versionSpan{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}},
-		mayHaveBeenDeleted: c.hasEvictedKey,
+		mayHaveBeenDeleted: online.hasEvictedKey,
 	}
-	c.keys[key] = k
-	c.keyQueue = append(c.keyQueue, key)
-	if len(c.keyQueue) > maxOnlineKeys {
-		old := c.keys[c.keyQueue[0]]
+	online.keys[key] = k
+	online.keyQueue = append(online.keyQueue, key)
+	if len(online.keyQueue) > maxOnlineKeys {
+		old := online.keys[online.keyQueue[0]]
 		// spanQueue may still point to the evicted key, so release the key's memory.
 		old.spans = nil
 		old.buckets = nil
-		delete(c.keys, c.keyQueue[0])
-		c.keyQueue[0] = ""
-		c.keyQueue = c.keyQueue[1:]
-		c.hasEvictedKey = true
+		delete(online.keys, online.keyQueue[0])
+		online.keyQueue[0] = ""
+		online.keyQueue = online.keyQueue[1:]
+		online.hasEvictedKey = true
 	}
 	return k
 }
@@ -148,17 +148,17 @@ func lastValuePart(v *string) string {
 
 // recordVersion extends the time span of the version that token identifies, with o's call time and with ret, the time
 // by which the version existed. If the version then contradicts another version, it returns an explanation and true.
-func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
+func (online *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
 	span := k.spans[token]
 	if span == nil {
 		token = strings.Clone(token) // do not retain the long value that token may be a suffix of
 		span = &versionSpan{token: token, minReturn: timeNever, maxCall: math.MinInt64}
 		k.spans[token] = span
-		c.spanQueue = append(c.spanQueue, queuedSpan{k, token})
-		if len(c.spanQueue) > maxOnlineVersions {
-			delete(c.spanQueue[0].key.spans, c.spanQueue[0].token)
-			c.spanQueue[0] = queuedSpan{}
-			c.spanQueue = c.spanQueue[1:]
+		online.spanQueue = append(online.spanQueue, queuedSpan{k, token})
+		if len(online.spanQueue) > maxOnlineVersions {
+			delete(online.spanQueue[0].key.spans, online.spanQueue[0].token)
+			online.spanQueue[0] = queuedSpan{}
+			online.spanQueue = online.spanQueue[1:]
 		}
 	}
 	span.minReturn = min(span.minReturn, ret)
@@ -166,7 +166,7 @@ func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret in
 	if span.minReturn == timeNever {
 		return "", false
 	}
-	k.addToBucket(span, max(min(maxBucketsPerKey, maxTotalBuckets/len(c.keys)), minBucketsPerKey))
+	k.addToBucket(span, max(min(maxBucketsPerKey, maxTotalBuckets/len(online.keys)), minBucketsPerKey))
 	other := k.findContradiction(span)
 	if other == nil {
 		return "", false

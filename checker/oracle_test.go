@@ -145,8 +145,8 @@ func sortedKeyHistory(ops []history.Op) *keyHistory {
 }
 
 // unscaledOps returns the operations with their times as they were written, so that adjacent times differ by 1.
-func (s *testHistory) unscaledOps() []history.Op {
-	ops := slices.Clone(s.ops)
+func (h *testHistory) unscaledOps() []history.Op {
+	ops := slices.Clone(h.ops)
 	for i := range ops {
 		ops[i].Call /= 1e6
 		ops[i].Return /= 1e6
@@ -155,11 +155,11 @@ func (s *testHistory) unscaledOps() []history.Op {
 }
 
 // unscaledKey returns the key history of unscaledOps, in the order in which the operations were added.
-func (s *testHistory) unscaledKey() *keyHistory { return &splitByKey(s.unscaledOps())[0] }
+func (h *testHistory) unscaledKey() *keyHistory { return &splitByKey(h.unscaledOps())[0] }
 
 // deleteLeavingAbsent adds a delete that writes no tombstone.
-func (s *testHistory) deleteLeavingAbsent(call, ret int64) *testHistory {
-	return s.add(history.Delete, call, ret, noValue)
+func (h *testHistory) deleteLeavingAbsent(call, ret int64) *testHistory {
+	return h.add(history.Delete, call, ret, noValue)
 }
 
 func ascendingIDs(ops []op) []int64 {

@@ -180,7 +180,8 @@ func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyRe
 	for n := range maxFineClocks {
 		var runs []backToBackRun // the nth sequence of back-to-back operations at each timestamp
 		for i := range all {
-			if i >= n && all[i-n].timestamp == all[i].timestamp && (i == n || all[i-n-1].timestamp != all[i].timestamp) {
+			if i >= n && all[i-n].timestamp == all[i].timestamp &&
+				(i == n || all[i-n-1].timestamp != all[i].timestamp) {
 				runs = append(runs, all[i])
 			}
 		}
@@ -207,13 +208,13 @@ func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyRe
 
 // shortDeadline returns the deadline for an optional search: 200 ms from now, or the end of the budget if that is
 // earlier.
-func (l *checkBudget) shortDeadline() time.Time {
-	return earlierTime(time.Now().Add(200*time.Millisecond), l.deadline)
+func (cb *checkBudget) shortDeadline() time.Time {
+	return earlierTime(time.Now().Add(200*time.Millisecond), cb.deadline)
 }
 
 // violatesClientOrder reports whether subset, a part of a key's operations, is proven to have no linearization that
 // keeps the operations of each of the runs in order. The indexes in runs refer to the slice all.
-func (l *checkBudget) violatesClientOrder(all []op, runs []backToBackRun, subset []op) bool {
+func (cb *checkBudget) violatesClientOrder(all []op, runs []backToBackRun, subset []op) bool {
 	at := make(map[*history.Op]int32, len(subset))
 	k := keyHistory{ops: subset}
 	for i := range subset {
@@ -242,18 +243,18 @@ func (l *checkBudget) violatesClientOrder(all []op, runs []backToBackRun, subset
 	if linearizable, known := decideWithClientOrder(&k, pairs); known {
 		return !linearizable
 	}
-	return searchOrderedLinearization(subset, before, l, l.shortDeadline()) == Illegal
+	return searchOrderedLinearization(subset, before, cb, cb.shortDeadline()) == Illegal
 }
 
 // clientOrderConflict describes a violation in which operations with equal timestamps cannot be ordered so that every
 // client's own order is kept. It shrinks the counterexample for up to 500 ms.
-func (l *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Conflict {
-	stop := earlierTime(time.Now().Add(500*time.Millisecond), l.deadline)
-	illegal := func(subset []op) bool { return len(subset) > 0 && l.violatesClientOrder(k.ops, runs, subset) }
+func (cb *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Conflict {
+	stop := earlierTime(time.Now().Add(500*time.Millisecond), cb.deadline)
+	illegal := func(subset []op) bool { return len(subset) > 0 && cb.violatesClientOrder(k.ops, runs, subset) }
 	ops := slices.Clone(k.ops)
 	sortOps(ops)
 	ops = minimizeOps(ops, newValueIndex(ops), illegal,
-		func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
+		func() bool { return cb.ctx.Err() != nil || time.Now().After(stop) })
 	ops = ops[:min(len(ops), maxCounterexampleOps)]
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	for i := range ops {
@@ -263,7 +264,7 @@ func (l *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun) C
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = l.describeCounterexample(k.key, k.initialState(nil),
+	c.Text = cb.describeCounterexample(k.key, k.initialState(nil),
 		diagnosis{text: "some operations have equal timestamps, and they conflict if each client's order is kept"}, ops)
 	return c
 }

@@ -13,19 +13,19 @@ import (
 )
 
 // bySameClient gives the last operation to the client of the operation before it.
-func (s *testHistory) bySameClient() *testHistory {
-	return s.byClient(s.ops[len(s.ops)-2].Client, "")
+func (h *testHistory) bySameClient() *testHistory {
+	return h.byClient(h.ops[len(h.ops)-2].Client, "")
 }
 
 // repeatingZ adds two puts of "z", so that the values are not unique. They run from 10 to 13 ms.
-func (s *testHistory) repeatingZ() *testHistory { return s.put("z", 10, 11).put("z", 12, 13) }
+func (h *testHistory) repeatingZ() *testHistory { return h.put("z", 10, 11).put("z", 12, 13) }
 
 // paddedTo adds puts of unique values after 20 ms, until the history has n operations.
-func (s *testHistory) paddedTo(n int64) *testHistory {
-	for i := int64(len(s.ops)); i < n; i++ {
-		s.put(fmt.Sprint("p", i), 20+2*i, 21+2*i)
+func (h *testHistory) paddedTo(n int64) *testHistory {
+	for i := int64(len(h.ops)); i < n; i++ {
+		h.put(fmt.Sprint("p", i), 20+2*i, 21+2*i)
 	}
-	return s
+	return h
 }
 
 func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {

@@ -32,7 +32,10 @@ type checkBudget struct {
 
 func newCheckBudget(ctx context.Context, opt Options) *checkBudget {
 	l := &checkBudget{
-		messageFormatter: messageFormatter{timesAreLineNumbers: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx,
+		messageFormatter: messageFormatter{
+			timesAreLineNumbers: opt.Untimed, names: opt.Names,
+			isLock: opt.Lock,
+		}, ctx: ctx,
 		explainTimeLeft: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), baseHeapBytes: heapBytes(),
 		memoryLimit: sync.OnceValue(opt.memoryLimit),
 	}
@@ -40,26 +43,26 @@ func newCheckBudget(ctx context.Context, opt Options) *checkBudget {
 	return l
 }
 
-// withClock returns a budget that shares l's limits, for a key whose times have been converted to the ticks of clock c.
-func (l *checkBudget) withClock(c *fineClock) *checkBudget {
-	same := *l
+// withClock returns a budget that shares cb's limits, for a key whose times have been converted to the ticks of clock c.
+func (cb *checkBudget) withClock(c *fineClock) *checkBudget {
+	same := *cb
 	same.clock = c
 	return &same
 }
 
 // exhausted reports whether the context has ended or the deadline has passed.
-func (l *checkBudget) exhausted() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
+func (cb *checkBudget) exhausted() bool { return cb.ctx.Err() != nil || time.Now().After(cb.deadline) }
 
 // explainByRules looks for a conflict in a key with [findBestConflict], within both the deadline and the time that is
 // left for explanations. It reduces the time for explanations only if the key is known to be illegal, or turns out to
 // be.
-func (l *checkBudget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
+func (cb *checkBudget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
-	left := time.Duration(l.explainTimeLeft.Load())
-	c, found := findBestConflict(k, ops, w, l.messageFormatter,
-		func() bool { return l.exhausted() || time.Since(start) > left })
+	left := time.Duration(cb.explainTimeLeft.Load())
+	c, found := findBestConflict(k, ops, w, cb.messageFormatter,
+		func() bool { return cb.exhausted() || time.Since(start) > left })
 	if illegal || found {
-		l.explainTimeLeft.Add(-int64(time.Since(start)))
+		cb.explainTimeLeft.Add(-int64(time.Since(start)))
 	}
 	return c, found
 }
@@ -96,42 +99,42 @@ func newValueInterner() *valueInterner {
 	}
 }
 
-func (t *valueInterner) id(s *string) int32 {
+func (i *valueInterner) id(s *string) int32 {
 	if s == nil {
 		return 0
 	}
-	id, ok := t.ids[*s]
+	id, ok := i.ids[*s]
 	if !ok {
-		id = int32(len(t.values))
-		t.ids[*s] = id
-		t.values = append(t.values, *s)
-		t.boxedIDs = append(t.boxedIDs, id)
+		id = int32(len(i.values))
+		i.ids[*s] = id
+		i.values = append(i.values, *s)
+		i.boxedIDs = append(i.boxedIDs, id)
 	}
 	return id
 }
 
 // append returns the ID of the value that results from appending the value elem to the value state. An absent state
 // counts as empty.
-func (t *valueInterner) append(state, elem int32) int32 {
-	id, ok := t.appendCache[[2]int32{state, elem}]
+func (i *valueInterner) append(state, elem int32) int32 {
+	id, ok := i.appendCache[[2]int32{state, elem}]
 	if !ok {
-		s := t.values[state] + t.values[elem]
-		id = t.id(&s)
-		t.appendCache[[2]int32{state, elem}] = id
+		s := i.values[state] + i.values[elem]
+		id = i.id(&s)
+		i.appendCache[[2]int32{state, elem}] = id
 	}
 	return id
 }
 
 // apply is the sequential model of a key, whose state is an optional string. It reports whether operation s is valid in
 // state, and returns the next state.
-func (t *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
+func (i *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
 	switch s.kind {
 	case history.Get:
 		return state == s.found, state
 	case history.Put, history.Delete:
 		return true, s.value
 	case history.Append:
-		return true, t.append(state, s.value)
+		return true, i.append(state, s.value)
 	}
 	// For a cas, the state determines the effect, and the recorded result must agree with it.
 	match := state == s.expect
@@ -148,9 +151,9 @@ func (t *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
 	return !match && s.found == state, state
 }
 
-func (t *valueInterner) encodeOp(o *op) *modelOp {
+func (i *valueInterner) encodeOp(o *op) *modelOp {
 	return &modelOp{
-		kind: o.Kind, value: t.id(o.Value), expect: t.id(o.Expect), found: t.id(o.Result),
+		kind: o.Kind, value: i.id(o.Value), expect: i.id(o.Expect), found: i.id(o.Result),
 		swapped: o.Swapped, outcomeUnknown: !o.completed(), rejectedWithoutResult: o.Blind,
 	}
 }
@@ -174,35 +177,35 @@ const heapCheckThresholdBytes = 4 << 20
 
 // exceedsMemoryLimit reports whether the searches exceed their memory limit. The first time that they appear to, it
 // runs the garbage collector and measures again.
-func (w *searchMonitor) exceedsMemoryLimit() bool {
-	maxHeap := w.budget.baseHeapBytes + uint64(w.budget.memoryLimit().bytes)
+func (m *searchMonitor) exceedsMemoryLimit() bool {
+	maxHeap := m.budget.baseHeapBytes + uint64(m.budget.memoryLimit().bytes)
 	if heapBytes() <= maxHeap {
 		return false
 	}
-	if !w.ranGC {
-		w.ranGC = true
+	if !m.ranGC {
+		m.ranGC = true
 		runtime.GC()
 	}
 	return heapBytes() > maxHeap
 }
 
-func (w *searchMonitor) shouldStop() bool {
-	if w.stopReason != "" {
+func (m *searchMonitor) shouldStop() bool {
+	if m.stopReason != "" {
 		return true
 	}
-	w.steps++
-	if w.steps&0x3ff != 0 {
+	m.steps++
+	if m.steps&0x3ff != 0 {
 		return false
 	}
 	switch {
-	case w.budget.ctx.Err() != nil:
-		w.stopReason = "interrupted"
-	case time.Now().After(w.deadline):
-		w.stopReason = "time budget exceeded"
-	case w.cacheEntries*w.cacheEntryBytes > heapCheckThresholdBytes && w.exceedsMemoryLimit():
-		w.stopReason = fmt.Sprintf("out of memory (%v)", w.budget.memoryLimit())
+	case m.budget.ctx.Err() != nil:
+		m.stopReason = "interrupted"
+	case time.Now().After(m.deadline):
+		m.stopReason = "time budget exceeded"
+	case m.cacheEntries*m.cacheEntryBytes > heapCheckThresholdBytes && m.exceedsMemoryLimit():
+		m.stopReason = fmt.Sprintf("out of memory (%v)", m.budget.memoryLimit())
 	}
-	return w.stopReason != ""
+	return m.stopReason != ""
 }
 
 // searchLinearization decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also

@@ -7,15 +7,15 @@ import (
 )
 
 // onKeyNamed moves the last operation to another key.
-func (s *testHistory) onKeyNamed(key string) *testHistory {
-	s.ops[len(s.ops)-1].Key = key
-	return s
+func (h *testHistory) onKeyNamed(key string) *testHistory {
+	h.ops[len(h.ops)-1].Key = key
+	return h
 }
 
 // failedWith marks the last operation as failed with an error text.
-func (s *testHistory) failedWith(text string) *testHistory {
-	s.asFailed().ops[len(s.ops)-1].Error = text
-	return s
+func (h *testHistory) failedWith(text string) *testHistory {
+	h.asFailed().ops[len(h.ops)-1].Error = text
+	return h
 }
 
 func TestOnlyReadsThatCouldShowAViolationCountAsEvidence(t *testing.T) {

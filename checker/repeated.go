@@ -26,27 +26,27 @@ func stateAfter(o *op) *string {
 // latestOther has the latest call among the operations that left the key with a different value than latest did.
 type latestOps struct{ latest, latestOther *op }
 
-func (r *latestOps) add(o *op) {
+func (l *latestOps) add(o *op) {
 	switch {
-	case r.latest == nil:
-		r.latest = o
-	case equalValues(stateAfter(o), stateAfter(r.latest)):
-		if o.Call > r.latest.Call {
-			r.latest = o
+	case l.latest == nil:
+		l.latest = o
+	case equalValues(stateAfter(o), stateAfter(l.latest)):
+		if o.Call > l.latest.Call {
+			l.latest = o
 		}
-	case o.Call > r.latest.Call:
-		r.latest, r.latestOther = o, r.latest
-	case r.latestOther == nil || o.Call > r.latestOther.Call:
-		r.latestOther = o
+	case o.Call > l.latest.Call:
+		l.latest, l.latestOther = o, l.latest
+	case l.latestOther == nil || o.Call > l.latestOther.Call:
+		l.latestOther = o
 	}
 }
 
 // latestExcept returns the last-called operation that left a state other than v, or nil.
-func (r *latestOps) latestExcept(v *string) *op {
-	if r.latest != nil && equalValues(stateAfter(r.latest), v) {
-		return r.latestOther
+func (l *latestOps) latestExcept(v *string) *op {
+	if l.latest != nil && equalValues(stateAfter(l.latest), v) {
+		return l.latestOther
 	}
-	return r.latest
+	return l.latest
 }
 
 // A valueWriters lists the writes of one value. all is in call order, and lastReturned[i] is the write in all[:i+1]
@@ -122,11 +122,13 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 		if writers == nil || (len(writers.writes) < 2 && reader.Result != nil) || len(writers.writes) == 0 {
 			continue
 		}
-		n, _ := slices.BinarySearchFunc(writers.writes, reader.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
+		n, _ := slices.BinarySearchFunc(writers.writes, reader.Return+1,
+			func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
 		if n == 0 && reader.Result != nil {
 			if !f.omitIfFull() {
 				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s",
-					f.opName(reader), f.formatFound(reader.Result), f.opName(writers.writes[0])), writers.writes[0].Call, reader, writers.writes[0])
+					f.opName(reader), f.formatFound(reader.Result), f.opName(writers.writes[0])),
+					writers.writes[0].Call, reader, writers.writes[0])
 			}
 			continue
 		}
@@ -188,7 +190,8 @@ func (f *conflictFinder) reportOverwrittenValue(reader, lastWriter, b *op, n int
 		f.markMissedWrite(reader, b)
 	}
 	f.setOrderingConstraints(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
-		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, reader.ID,
+		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s",
+			b.ID, reader.ID,
 			f.formatTime(b.ret), f.formatTime(reader.Call)))
 }
 
@@ -223,7 +226,8 @@ func (f *conflictFinder) findMissingRepeatedAppends() {
 			has[v]++
 		}
 		for v, writers := range appends {
-			n, _ := slices.BinarySearchFunc(writers, reader.Call, func(o *op, t int64) int { return cmp.Compare(o.ret, t) })
+			n, _ := slices.BinarySearchFunc(writers, reader.Call,
+				func(o *op, t int64) int { return cmp.Compare(o.ret, t) })
 			if n <= has[v] || f.omitIfFull() {
 				continue
 			}
@@ -234,7 +238,8 @@ func (f *conflictFinder) findMissingRepeatedAppends() {
 				label = labelStale
 			}
 			f.addConflict(label, fmt.Sprintf("%s found %s, which has %s %s, although it had been appended %s before, the last time by %s",
-				f.opName(reader), f.formatFound(reader.Result), f.formatWritten(&v), formatCount(has[v]), formatCount(n),
+				f.opName(reader), f.formatFound(reader.Result), f.formatWritten(&v), formatCount(has[v]),
+				formatCount(n),
 				f.opName(writers[n-1])), reader.Return, append([]*op{reader}, writers[:n]...)...)
 		}
 	}

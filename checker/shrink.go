@@ -45,7 +45,7 @@ func shrinkCounterexample(k *keyHistory, p segment, l *checkBudget) (c Conflict,
 }
 
 // unshrunkConflict builds a conflict from the counterexample in r, without shrinking it.
-func (l *checkBudget) unshrunkConflict(k *keyHistory, r blockResult) Conflict {
+func (cb *checkBudget) unshrunkConflict(k *keyHistory, r blockResult) Conflict {
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	byID := map[int64]*history.Op{}
 	for i := range k.ops {
@@ -61,7 +61,7 @@ func (l *checkBudget) unshrunkConflict(k *keyHistory, r blockResult) Conflict {
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = l.describeCounterexample(k.key, k.initialState(nil), diagnosis{}, ops)
+	c.Text = cb.describeCounterexample(k.key, k.initialState(nil), diagnosis{}, ops)
 	return c
 }
 
@@ -77,16 +77,16 @@ func (k *keyHistory) initialState(init *string) *string {
 	return nil
 }
 
-func (t messageFormatter) describeOp(o *op) string {
+func (f messageFormatter) describeOp(o *op) string {
 	var b strings.Builder
-	b.WriteString(t.opName(o))
+	b.WriteString(f.opName(o))
 	if o.Kind == history.CAS {
-		fmt.Fprintf(&b, " %s→%s", t.formatWritten(o.Expect), t.formatWritten(o.Value))
+		fmt.Fprintf(&b, " %s→%s", f.formatWritten(o.Expect), f.formatWritten(o.Value))
 	} else if o.Value != nil {
-		fmt.Fprintf(&b, " %s", t.formatWritten(o.Value))
+		fmt.Fprintf(&b, " %s", f.formatWritten(o.Value))
 	}
 	if o.observesState() {
-		fmt.Fprintf(&b, " found %s", t.formatFound(o.Result))
+		fmt.Fprintf(&b, " found %s", f.formatFound(o.Result))
 	}
 	if o.completed() && o.Kind == history.CAS && !o.Swapped {
 		b.WriteString(", not swapped")
@@ -207,6 +207,6 @@ func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
 }
 
 // containsAnyPart reports whether value v may contain a part that is in removed.
-func (w *valueIndex) containsAnyPart(v *string, removed map[string]bool) bool {
-	return slices.ContainsFunc(w.parse(v).parts, func(part string) bool { return removed[part] })
+func (i *valueIndex) containsAnyPart(v *string, removed map[string]bool) bool {
+	return slices.ContainsFunc(i.parse(v).parts, func(part string) bool { return removed[part] })
 }

@@ -69,24 +69,24 @@ func newEngineValueIndex(e *blockEngine) *valueIndex {
 
 // wasWritten reports whether v was written as a whole value (if base is true) or as an appended element (if base is
 // false).
-func (w *valueIndex) wasWritten(v string, base bool) bool {
-	switch e := w.engine; {
+func (i *valueIndex) wasWritten(v string, base bool) bool {
+	switch e := i.engine; {
 	case e != nil:
 		id := e.table.version(&v)
 		return id != 0 && e.packedOps[e.versions[id].writer].isAppend != base
 	case base:
-		return w.baseValues[v]
+		return i.baseValues[v]
 	}
-	return w.appendedElements[v]
+	return i.appendedElements[v]
 }
 
 // allowingEmptyValue returns an index that parses values even though an empty value was written. That is only possible
-// for a key without appends. In all other cases it returns w.
-func (w *valueIndex) allowingEmptyValue() *valueIndex {
-	if !w.hasEmptyValue || len(w.appendedElements) > 0 {
-		return w
+// for a key without appends. In all other cases it returns i.
+func (i *valueIndex) allowingEmptyValue() *valueIndex {
+	if !i.hasEmptyValue || len(i.appendedElements) > 0 {
+		return i
 	}
-	clone := *w
+	clone := *i
 	clone.hasEmptyValue = false
 	clone.cache = map[string]parsedValue{}
 	return &clone
@@ -100,29 +100,29 @@ func addDistinctLen(lens []int, n int) []int {
 }
 
 // soleWriter returns the index of the write of value v, and whether there is exactly one such write.
-func (w *valueIndex) soleWriter(v string) (int, bool) {
-	if o := w.writers[v]; len(o) == 1 {
+func (i *valueIndex) soleWriter(v string) (int, bool) {
+	if o := i.writers[v]; len(o) == 1 {
 		return o[0], true
 	}
 	return 0, false
 }
 
 // parse splits a value into the written values that it consists of. The absent value has no parts.
-func (w *valueIndex) parse(v *string) parsedValue {
+func (i *valueIndex) parse(v *string) parsedValue {
 	if v == nil {
 		return parsedValue{parseCount: 1}
 	}
-	if w.hasEmptyValue {
+	if i.hasEmptyValue {
 		return parsedValue{parseCount: 2, parts: nil}
 	}
-	if w.engine != nil {
-		return w.parseText(*v)
+	if i.engine != nil {
+		return i.parseText(*v)
 	}
-	if p, ok := w.cache[*v]; ok {
+	if p, ok := i.cache[*v]; ok {
 		return p
 	}
-	p := w.parseText(*v)
-	w.cache[*v] = p
+	p := i.parseText(*v)
+	i.cache[*v] = p
 	return p
 }
 
@@ -132,9 +132,9 @@ type partRange struct {
 	isBaseValue bool
 }
 
-func (w *valueIndex) parseText(v string) parsedValue {
-	if len(w.elementLengths) == 0 {
-		if w.wasWritten(v, true) {
+func (i *valueIndex) parseText(v string) parsedValue {
+	if len(i.elementLengths) == 0 {
+		if i.wasWritten(v, true) {
 			return parsedValue{parseCount: 1, parts: []string{v}, hasBase: true}
 		}
 		return parsedValue{}
@@ -151,15 +151,15 @@ func (w *valueIndex) parseText(v string) parsedValue {
 			continue
 		}
 		if at == 0 {
-			for _, n := range w.baseValueLengths {
-				if n <= len(v) && w.wasWritten(v[:n], true) {
+			for _, n := range i.baseValueLengths {
+				if n <= len(v) && i.wasWritten(v[:n], true) {
 					edges = append(edges, partRange{0, n, true})
 					reach[n] = true
 				}
 			}
 		}
-		for _, n := range w.elementLengths {
-			if at+n <= len(v) && w.wasWritten(v[at:at+n], false) {
+		for _, n := range i.elementLengths {
+			if at+n <= len(v) && i.wasWritten(v[at:at+n], false) {
 				edges = append(edges, partRange{at, at + n, false})
 				reach[at+n] = true
 			}

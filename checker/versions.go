@@ -23,23 +23,23 @@ type keyVersion struct {
 	successorProof         map[*op]*op // for each successor, the read that proves that it follows; a cas needs no proof
 }
 
-func (b *keyVersion) add(o *op) {
-	if o.ret < b.minReturn || (b.minReturnOp == nil && b.minReturn != math.MinInt64) {
-		b.minReturn = o.ret
-		b.minReturnOp = o
+func (v *keyVersion) add(o *op) {
+	if o.ret < v.minReturn || (v.minReturnOp == nil && v.minReturn != math.MinInt64) {
+		v.minReturn = o.ret
+		v.minReturnOp = o
 	}
-	if o.Call > b.maxCall || b.maxCallOp == nil {
-		b.maxCall = o.Call
-		b.maxCallOp = o
+	if o.Call > v.maxCall || v.maxCallOp == nil {
+		v.maxCall = o.Call
+		v.maxCallOp = o
 	}
-	b.ops = append(b.ops, o)
+	v.ops = append(v.ops, o)
 }
 
 // firstCalledAfter returns the version's first operation that was called after t, ignoring except. It returns nil if
 // there is none.
-func (b *keyVersion) firstCalledAfter(t int64, except *op) *op {
+func (v *keyVersion) firstCalledAfter(t int64, except *op) *op {
 	var first *op
-	for _, o := range b.ops {
+	for _, o := range v.ops {
 		if o != except && o.Call > t && (first == nil || o.Call < first.Call) {
 			first = o
 		}

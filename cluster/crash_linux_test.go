@@ -157,18 +157,18 @@ func startSupervisor(t *testing.T, mode string) *supervisorProcess {
 }
 
 // expectLine fails the test unless the supervisor's next line of output is want.
-func (v *supervisorProcess) expectLine(t *testing.T, want string) {
+func (p *supervisorProcess) expectLine(t *testing.T, want string) {
 	t.Helper()
-	line, err := v.out.ReadString('\n')
+	line, err := p.out.ReadString('\n')
 	if err != nil || strings.TrimSpace(line) != want {
 		t.Fatalf("supervisor says %q (%v), want %q", line, err, want)
 	}
 }
 
 // kill sends SIGKILL to the supervisor's whole process group, as a shell or the timeout command does.
-func (v *supervisorProcess) kill() {
-	_ = syscall.Kill(-v.cmd.Process.Pid, syscall.SIGKILL)
-	_ = v.cmd.Wait()
+func (p *supervisorProcess) kill() {
+	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
+	_ = p.cmd.Wait()
 }
 
 // supervisorLeftovers lists the processes and cgroups on this host that belong to the supervisor with this PID.

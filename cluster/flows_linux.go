@@ -99,11 +99,11 @@ func (s *Switch) Flows() int {
 	return len(s.flows.portByFlow)
 }
 
-func (c *droppedFlows) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.prog != nil {
-		c.prog.Close()
-		c.prog = nil
+func (f *droppedFlows) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.prog != nil {
+		f.prog.Close()
+		f.prog = nil
 	}
 }

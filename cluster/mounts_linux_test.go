@@ -17,7 +17,7 @@ type targetWithMounts struct {
 	options Furniture
 }
 
-func (f targetWithMounts) Furniture() Furniture { return f.options }
+func (m targetWithMounts) Furniture() Furniture { return m.options }
 
 // The test checks that a host directory that the target requests appears at the same path in the node, and cannot be
 // written.

@@ -40,23 +40,23 @@ var errNetemAndEmulator = errors.New(
 const firstPairNetemIndex = 10_000
 
 // isActive reports whether netem impairs the traffic from one port of the pair to the other.
-func (e *netemState) isActive(pair [2]int) bool {
-	p := e.pairs[pair]
+func (s *netemState) isActive(pair [2]int) bool {
+	p := s.pairs[pair]
 	return p != nil && p.imp != wire.Impairment{}
 }
 
 // steeringRule returns the eBPF rule for a pair of ports that has no impairment other than netem's. The rule sends the
 // frames to the pair's netem device if that is active, and passes them otherwise.
-func (e *netemState) steeringRule(pair [2]int) bpf.Rule {
-	if e.isActive(pair) {
-		return bpf.RedirectTo(e.pairs[pair].index)
+func (s *netemState) steeringRule(pair [2]int) bpf.Rule {
+	if s.isActive(pair) {
+		return bpf.RedirectTo(s.pairs[pair].index)
 	}
 	return bpf.Pass
 }
 
-func (e *netemState) close() {
-	if e.conn != nil {
-		e.conn.Close()
+func (s *netemState) close() {
+	if s.conn != nil {
+		s.conn.Close()
 	}
 }
 

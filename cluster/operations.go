@@ -14,7 +14,7 @@ type Rejection struct {
 	Message string // the store's error message
 }
 
-func (e *Rejection) Error() string { return e.Message }
+func (r *Rejection) Error() string { return r.Message }
 
 // Rejected reports whether err is a [*Rejection].
 func Rejected(err error) bool {

@@ -81,35 +81,35 @@ func startCopying(out, in *os.File, w io.Writer) (d *outputPipe, err error) {
 	return d, nil
 }
 
-func (d *outputPipe) copyOnce(fd uintptr) (int, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	n, err := syscall.Read(int(fd), d.buf[:])
+func (p *outputPipe) copyOnce(fd uintptr) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n, err := syscall.Read(int(fd), p.buf[:])
 	if n > 0 {
-		_, _ = d.dst.Write(d.buf[:n]) // ignore the error: a full disk must not stop the program
+		_, _ = p.dst.Write(p.buf[:n]) // ignore the error: a full disk must not stop the program
 	}
 	return n, err
 }
 
 // flush returns once all data that was written before the call has been copied. It does nothing on a nil receiver.
-func (d *outputPipe) flush() {
-	if d == nil {
+func (p *outputPipe) flush() {
+	if p == nil {
 		return
 	}
 	const largestPipe = 1 << 20 // bounds the loop while another process keeps writing
 
-	_ = d.raw.Control(func(fd uintptr) { // fails only if the pipe is closed, after all data was copied
+	_ = p.raw.Control(func(fd uintptr) { // fails only if the pipe is closed, after all data was copied
 		for left := largestPipe; left > 0; {
-			n, _ := d.copyOnce(fd)
+			n, _ := p.copyOnce(fd)
 			if n <= 0 {
 				return
 			}
 			left -= n
 		}
 	})
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if w, ok := d.dst.(*secret.Writer); ok {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w, ok := p.dst.(*secret.Writer); ok {
 		_ = w.Flush() // ignore the error: a full disk must not stop the program
 	}
 }
@@ -134,21 +134,21 @@ type jobStream struct {
 	isStdout bool
 }
 
-func (w jobStream) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.isStdout {
-		w.stdout = append(w.stdout, p[:min(len(p), maxStdoutBytes-len(w.stdout))]...)
+func (s jobStream) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isStdout {
+		s.stdout = append(s.stdout, p[:min(len(p), maxStdoutBytes-len(s.stdout))]...)
 	}
-	w.tail = append(w.tail, p...)
-	w.tail = w.tail[max(0, len(w.tail)-maxTailBytes):]
+	s.tail = append(s.tail, p...)
+	s.tail = s.tail[max(0, len(s.tail)-maxTailBytes):]
 	return len(p), nil
 }
 
-func (c *jobOutput) result(code int) *ExecResult {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return &ExecResult{Code: code, Stdout: c.stdout, Tail: lastLines(secret.Mask(string(c.tail)), tailLines)}
+func (o *jobOutput) result(code int) *ExecResult {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return &ExecResult{Code: code, Stdout: o.stdout, Tail: lastLines(secret.Mask(string(o.tail)), tailLines)}
 }
 
 func lastLines(text string, n int) string {

@@ -75,10 +75,10 @@ func BenchmarkHealthyPair(b *testing.B) {
 // calls, because the Go poller or waking another CPU would cost more than the links being compared.
 type pingPong struct{ clientFD, serverFD int }
 
-func (r *testSwitch) newPingPong(tb testing.TB, i, j int) *pingPong {
+func (s *testSwitch) newPingPong(tb testing.TB, i, j int) *pingPong {
 	tb.Helper()
 	open := func(i, port int) (fd int) {
-		err := netns.Do(r.ns[i], func() (err error) {
+		err := netns.Do(s.ns[i], func() (err error) {
 			if fd, err = unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0); err != nil {
 				return err
 			}

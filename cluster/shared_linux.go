@@ -127,51 +127,51 @@ func (c *Cluster) moveSharedDirsToWriters() error {
 	}
 }
 
-// isSoleWriter reports whether u's node is the only one that writes to u's directory. One-shot jobs do not count as
+// isSoleWriter reports whether s's node is the only one that writes to s's directory. One-shot jobs do not count as
 // writers, nor do nodes that mount a parent directory, such as the whole project. The result is false for a directory
 // that is mounted where sockets usually are, because a socket would not work between the disk and its backing files.
-func (u sharedMount) isSoleWriter(all []sharedMount) bool {
-	if u.ReadOnly || u.node.group.Job || (!u.node.Serves() && u.Kind != MountBind && u.Subpath == "") {
+func (s sharedMount) isSoleWriter(all []sharedMount) bool {
+	if s.ReadOnly || s.node.group.Job || (!s.node.Serves() && s.Kind != MountBind && s.Subpath == "") {
 		return false
 	}
-	if st, err := os.Lstat(u.path); err == nil && !st.IsDir() {
+	if st, err := os.Lstat(s.path); err == nil && !st.IsDir() {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(o sharedMount) bool {
-		writes := !o.ReadOnly && o.node != u.node && !o.node.group.Job
-		return isWithin(o.path, u.path) && (writes || isWithin(o.Target, "/run", "/var/run", "/tmp"))
+		writes := !o.ReadOnly && o.node != s.node && !o.node.group.Job
+		return isWithin(o.path, s.path) && (writes || isWithin(o.Target, "/run", "/var/run", "/tmp"))
 	})
 }
 
-// moveToDisk moves u's directory to its node's disk, and redirects all mounts that include the directory.
-func (u sharedMount) moveToDisk(all []sharedMount) error {
-	own := *u.mountSpec
+// moveToDisk moves s's directory to its node's disk, and redirects all mounts that include the directory.
+func (s sharedMount) moveToDisk(all []sharedMount) error {
+	own := *s.mountSpec
 	at := "/data/" + filepath.Base(own.Host)
 	if own.Subpath != "" {
 		at += "-" + hashedName(own.Subpath)
-		spec := u.node.sandbox.container
+		spec := s.node.sandbox.container
 		dir, err := openSubpath(own.Host, own.Subpath, ContainerIDBase+spec.UID, ContainerIDBase+spec.GID)
 		if err != nil {
 			return err
 		}
 		dir.Close()
 	}
-	backingPath := u.node.dir + at
+	backingPath := s.node.dir + at
 	nested := map[*containerSpec][]Mount{}
 	for _, o := range all {
 		switch spec := o.node.sandbox.container; {
-		case isWithin(o.path, u.path):
-			o.Subpath = strings.TrimPrefix(strings.TrimPrefix(o.path, u.path), "/")
+		case isWithin(o.path, s.path):
+			o.Subpath = strings.TrimPrefix(strings.TrimPrefix(o.path, s.path), "/")
 			o.Host = backingPath
 			o.hasSoleWriter = false
-			if o.node == u.node {
+			if o.node == s.node {
 				o.Host = ""
 				o.From = at
 				// The source path is needed to copy a bind mount again onto an empty disk.
 				o.Source = filepath.Join(own.Source, own.Subpath)
 			}
-		case isWithin(u.path, o.path):
-			target := o.Target + strings.TrimPrefix(u.path, o.path)
+		case isWithin(s.path, o.path):
+			target := o.Target + strings.TrimPrefix(s.path, o.path)
 			hides := func(m mountSpec) bool { return len(m.Target) > len(o.Target) && isWithin(target, m.Target) }
 			if !slices.ContainsFunc(spec.Mounts, hides) {
 				nested[spec] = append(nested[spec], Mount{Kind: o.Kind, Target: target, ReadOnly: o.ReadOnly})
@@ -182,12 +182,12 @@ func (u sharedMount) moveToDisk(all []sharedMount) error {
 		for _, m := range mounts {
 			from := fmt.Sprintf("%s/nested-%d", containerDir, len(spec.Mounts))
 			made := mountSpec{Mount: m, From: from, Host: backingPath}
-			if spec == u.node.sandbox.container {
+			if spec == s.node.sandbox.container {
 				made = mountSpec{Mount: m, From: at}
 			}
 			spec.Mounts = append(spec.Mounts, made)
 		}
 		spec.sortMounts()
 	}
-	return os.Rename(u.path, backingPath)
+	return os.Rename(s.path, backingPath)
 }

@@ -176,11 +176,11 @@ func newByteEcho(tb testing.TB) func() {
 
 // sendPaced sends n timestamped datagrams of size bytes, gap apart. It returns the one-way latencies of those that
 // arrived, in order of arrival, measured with the kernel's receive timestamps.
-func (r *testSwitch) sendPaced(tb testing.TB, from, to, n, size int, gap time.Duration) []time.Duration {
+func (s *testSwitch) sendPaced(tb testing.TB, from, to, n, size int, gap time.Duration) []time.Duration {
 	tb.Helper()
-	in := r.listenUDP(tb, to, IP4(to), echoPort)
+	in := s.listenUDP(tb, to, IP4(to), echoPort)
 	defer in.Close()
-	out := r.listenUDP(tb, from, IP4(from), 0)
+	out := s.listenUDP(tb, from, IP4(from), 0)
 	defer out.Close()
 	raw, err := out.SyscallConn()
 	if err != nil {
@@ -359,8 +359,8 @@ func receiveUntilIdle(in *net.UDPConn, payload int) (first, last time.Time, n in
 }
 
 // flood sends datagrams of size bytes, gap apart, for the duration length.
-func (r *testSwitch) flood(tb testing.TB, from, to, size int, gap, length time.Duration) {
-	out := r.listenUDP(tb, from, IP4(from), 0)
+func (s *testSwitch) flood(tb testing.TB, from, to, size int, gap, length time.Duration) {
+	out := s.listenUDP(tb, from, IP4(from), 0)
 	buf := make([]byte, size)
 	start := time.Now()
 	for next := start; next.Sub(start) < length; next = next.Add(gap) {

@@ -67,23 +67,23 @@ func newTestSwitch(tb testing.TB, ports int) *testSwitch {
 }
 
 // addPort plugs a new namespace into port i.
-func (r *testSwitch) addPort(tb testing.TB, i int) Port {
+func (s *testSwitch) addPort(tb testing.TB, i int) Port {
 	tb.Helper()
 	ns, err := netns.New()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	r.ns = append(r.ns, ns)
-	p, err := r.Plug(tb.Context(), i, NodeName(i), ns)
+	s.ns = append(s.ns, ns)
+	p, err := s.Plug(tb.Context(), i, NodeName(i), ns)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	return p
 }
 
-func (r *testSwitch) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
+func (s *testSwitch) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
 	tb.Helper()
-	if err := r.Impair(tb.Context(), src, dst, imp); err != nil {
+	if err := s.Impair(tb.Context(), src, dst, imp); err != nil {
 		tb.Fatal(err)
 	}
 }
@@ -91,9 +91,9 @@ func (r *testSwitch) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
 const echoPort = 7007
 
 // listenUDP opens a UDP socket with kernel receive timestamps in the namespace of port i.
-func (r *testSwitch) listenUDP(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
+func (s *testSwitch) listenUDP(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
 	tb.Helper()
-	p, err := netns.ListenPacket(tb.Context(), r.ns[i], "udp", netip.AddrPortFrom(ip, uint16(port)).String(),
+	p, err := netns.ListenPacket(tb.Context(), s.ns[i], "udp", netip.AddrPortFrom(ip, uint16(port)).String(),
 		func(_, _ string, c syscall.RawConn) error {
 			return c.Control(func(fd uintptr) {
 				unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1)
@@ -108,9 +108,9 @@ func (r *testSwitch) listenUDP(tb testing.TB, i int, ip netip.Addr, port int) *n
 }
 
 // startEcho starts a UDP echo server at port i, over IPv4 and IPv6.
-func (r *testSwitch) startEcho(tb testing.TB, i int) {
+func (s *testSwitch) startEcho(tb testing.TB, i int) {
 	for _, ip := range []netip.Addr{IP4(i), IP6(i)} {
-		c := r.listenUDP(tb, i, ip, echoPort)
+		c := s.listenUDP(tb, i, ip, echoPort)
 		go func() {
 			b := make([]byte, 2048)
 			for {
@@ -300,18 +300,18 @@ func TestRemovingADelayDeliversQueuedFramesInOrder(t *testing.T) {
 
 // measureGoodput sends over TCP for the duration length, and returns the goodput in bit/s at the receiver. It ignores
 // the first quarter of that time.
-func (r *testSwitch) measureGoodput(
+func (s *testSwitch) measureGoodput(
 	tb testing.TB, from, to int, ip func(int) netip.Addr, length time.Duration,
 ) float64 {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), length+20*time.Second)
 	defer cancel()
-	l, err := netns.Listen(ctx, r.ns[to], "tcp", netip.AddrPortFrom(ip(to), 7008).String())
+	l, err := netns.Listen(ctx, s.ns[to], "tcp", netip.AddrPortFrom(ip(to), 7008).String())
 	if err != nil {
 		tb.Fatal(err)
 	}
 	defer l.Close()
-	c, err := netns.Dial(ctx, r.ns[from], "tcp", l.Addr().String())
+	c, err := netns.Dial(ctx, s.ns[from], "tcp", l.Addr().String())
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -375,7 +375,7 @@ func TestBandwidthLimitAppliesToUDPAndTCP(t *testing.T) {
 
 // sendBackToBack sends n datagrams without pauses. It returns the kernel's timestamps of the first and the last one
 // received, and the number received.
-func (r *testSwitch) sendBackToBack(
+func (s *testSwitch) sendBackToBack(
 	tb testing.TB, a, b *net.UDPConn, to, n, payload int,
 ) (first, last time.Time, got int) {
 	tb.Helper()
@@ -749,11 +749,11 @@ func TestLinkEmulatorRunsInRealTimeWithACPUTimeLimit(t *testing.T) {
 }
 
 // suspendWire sends the link emulator SIGSTOP and waits until it has stopped.
-func (r *testSwitch) suspendWire(tb testing.TB) {
+func (s *testSwitch) suspendWire(tb testing.TB) {
 	tb.Helper()
-	unix.Kill(r.wire.Pid(), unix.SIGSTOP)
+	unix.Kill(s.wire.Pid(), unix.SIGSTOP)
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.wire.Pid()))
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.wire.Pid()))
 		if err != nil || time.Since(start) > 5*time.Second {
 			tb.Fatalf("wire does not stop: %s, %v", stat, err)
 		}

@@ -31,19 +31,19 @@ type tapEchoThread struct {
 	done     chan struct{}
 }
 
-func (r *testSwitch) startTAPEchoThread(tb testing.TB) *tapEchoThread {
+func (s *testSwitch) startTAPEchoThread(tb testing.TB) *tapEchoThread {
 	tb.Helper()
-	tap, err := link.CreateTap(r.Switch.ns, wireName)
+	tap, err := link.CreateTap(s.Switch.ns, wireName)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	index, err := r.conn.Index(wireName)
+	index, err := s.conn.Index(wireName)
 	for _, step := range []func() error{
 		func() error { return err },
-		func() error { return r.conn.SetMTUAndQueueLength(index, r.cfg.MTU, tapQueueLength) },
-		func() error { return r.conn.DisableLinkLocal(index) },
-		func() error { return r.steering.AttachLinkEmulator(r.conn, index) },
-		func() error { return r.conn.SetUp(index) },
+		func() error { return s.conn.SetMTUAndQueueLength(index, s.cfg.MTU, tapQueueLength) },
+		func() error { return s.conn.DisableLinkLocal(index) },
+		func() error { return s.steering.AttachLinkEmulator(s.conn, index) },
+		func() error { return s.conn.SetUp(index) },
 	} {
 		if err := step(); err != nil {
 			tb.Fatal(err)
@@ -174,14 +174,14 @@ func BenchmarkWireFrames(b *testing.B) {
 }
 
 // dropIncoming drops all frames that arrive at port i's device.
-func (r *testSwitch) dropIncoming(tb testing.TB, i int) {
+func (s *testSwitch) dropIncoming(tb testing.TB, i int) {
 	tb.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "bo_sink", Type: ebpf.SchedCLS, Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, 2 /* TC_ACT_SHOT */), asm.Return()}})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	defer p.Close() // the device keeps a reference to the program
-	c, err := link.OpenIn(r.ns[i])
+	c, err := link.OpenIn(s.ns[i])
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -197,10 +197,10 @@ func (r *testSwitch) dropIncoming(tb testing.TB, i int) {
 
 // newBurstSender returns a function that sends the given number of GSO packets from port 0 to port 1. The receiving
 // socket is never read, so that the receiver's work is not counted as the link emulator's.
-func (r *testSwitch) newBurstSender(tb testing.TB, segment, sends int) func() {
-	in := r.listenUDP(tb, 1, IP4(1), echoPort)
+func (s *testSwitch) newBurstSender(tb testing.TB, segment, sends int) func() {
+	in := s.listenUDP(tb, 1, IP4(1), echoPort)
 	in.SetReadBuffer(4096)
-	out := r.listenUDP(tb, 0, IP4(0), 0)
+	out := s.listenUDP(tb, 0, IP4(0), 0)
 	raw, err := out.SyscallConn()
 	if err != nil {
 		tb.Fatal(err)
@@ -338,9 +338,9 @@ func BenchmarkShares(b *testing.B) {
 
 // sendNumbered sends n numbered datagrams in small bursts. For each, it returns how many copies arrived and the latency
 // of the first copy, measured with the kernel's receive timestamp.
-func (r *testSwitch) sendNumbered(tb testing.TB, from, to, n int) (copies []int, latency []time.Duration) {
+func (s *testSwitch) sendNumbered(tb testing.TB, from, to, n int) (copies []int, latency []time.Duration) {
 	tb.Helper()
-	in, out := r.listenUDP(tb, to, IP4(to), echoPort), r.listenUDP(tb, from, IP4(from), 0)
+	in, out := s.listenUDP(tb, to, IP4(to), echoPort), s.listenUDP(tb, from, IP4(from), 0)
 	defer in.Close()
 	defer out.Close()
 	raw, err := out.SyscallConn()

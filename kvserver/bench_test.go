@@ -71,7 +71,8 @@ func runLoad(
 	b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string,
 ) time.Duration {
 	lead := k.waitForLeaderProcess()
-	lines, err := kvload.Dial(min(n, conns), func() (net.Conn, error) { return net.Dial("tcp", k.configs[lead].Client) })
+	lines, err := kvload.Dial(min(n, conns),
+		func() (net.Conn, error) { return net.Dial("tcp", k.configs[lead].Client) })
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -106,9 +107,9 @@ func runLoad(
 }
 
 // cpuTimes returns the CPU time that each node has used, in /proc's resolution of 10 ms; 0 where there is no /proc.
-func (k *testCluster) cpuTimes() []time.Duration {
-	used := make([]time.Duration, len(k.procs))
-	for i, cmd := range k.procs {
+func (tc *testCluster) cpuTimes() []time.Duration {
+	used := make([]time.Duration, len(tc.procs))
+	for i, cmd := range tc.procs {
 		stat, err := os.ReadFile("/proc/" + strconv.Itoa(cmd.Process.Pid) + "/stat")
 		if err != nil {
 			continue

@@ -41,9 +41,11 @@ const noBug = "none" // the value of Config.Bug that explicitly selects no bug
 
 // Bugs lists the planted bugs.
 var Bugs = []string{
-	bugStaleFollowerRead, bugLeaseNeverExpires, bugDirtyRead, bugAckBeforeQuorum, bugAckBeforeFsync, bugDoubleApply, bugLostAppend,
+	bugStaleFollowerRead, bugLeaseNeverExpires, bugDirtyRead, bugAckBeforeQuorum, bugAckBeforeFsync, bugDoubleApply,
+	bugLostAppend,
 	bugCASIgnoresExpected,
-	bugDeleteResurrects, bugReorderedApply, bugSnapshotMissesWrites, bugUnsyncedSnapshotDir, bugHangAfterElection, bugVoteNotStored,
+	bugDeleteResurrects, bugReorderedApply, bugSnapshotMissesWrites, bugUnsyncedSnapshotDir, bugHangAfterElection,
+	bugVoteNotStored,
 	bugSnapshotOffByOne, bugStaleTermAccepted,
 }
 
@@ -84,14 +86,14 @@ func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte)
 }
 
 // servesReadsAsNonLeader reports whether a planted bug makes this node serve reads although it is not the leader.
-func (f *readConfirmer) servesReadsAsNonLeader() bool {
-	switch f.cfg.Bug {
+func (c *readConfirmer) servesReadsAsNonLeader() bool {
+	switch c.cfg.Bug {
 	case bugStaleFollowerRead:
 		return true
 	case bugDirtyRead:
-		return f.currentTerm() > 0 // this node has been the leader before
+		return c.currentTerm() > 0 // this node has been the leader before
 	case bugLeaseNeverExpires:
-		return f.currentTerm() == f.raft.CurrentTerm()
+		return c.currentTerm() == c.raft.CurrentTerm()
 	}
 	return false
 }
@@ -99,10 +101,10 @@ func (f *readConfirmer) servesReadsAsNonLeader() bool {
 // uncommittedSets holds the values of the SET commands submitted to a leader, committed or not, for bugDirtyRead.
 type uncommittedSets struct{ values sync.Map } // values maps each key to its latest value
 
-func (d *uncommittedSets) recordSets(ops []op) {
+func (s *uncommittedSets) recordSets(ops []op) {
 	for i := range ops {
 		if ops[i].kind == opSet {
-			d.values.Store(string(ops[i].args[0]), string(ops[i].args[1]))
+			s.values.Store(string(ops[i].args[0]), string(ops[i].args[1]))
 		}
 	}
 }

@@ -128,13 +128,13 @@ func TestExternalRedisClientLibrariesWorkAndSurviveFailover(t *testing.T) {
 }
 
 // waitForShardLeaders waits until each shard has a leader process that serves reads.
-func (k *testCluster) waitForShardLeaders(shards int) {
-	k.tb.Helper()
-	eventually(k.tb, "a leader of each shard", func() bool {
+func (tc *testCluster) waitForShardLeaders(shards int) {
+	tc.tb.Helper()
+	eventually(tc.tb, "a leader of each shard", func() bool {
 		led := map[int]bool{}
-		for i, cmd := range k.procs {
+		for i, cmd := range tc.procs {
 			var st Status
-			if cmd == nil || k.fetchStatus(i, &st) != nil {
+			if cmd == nil || tc.fetchStatus(i, &st) != nil {
 				continue
 			}
 			if st.Readable {

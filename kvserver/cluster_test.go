@@ -60,18 +60,18 @@ func startClusterWithStore(
 	return k.startAll(wrapTransport)
 }
 
-func (k *testCluster) startAll(wrapTransport func(string, peerTransport) peerTransport) *testCluster {
-	k.tb.Helper()
-	k.tb.Cleanup(func() {
-		for i := range k.nodes {
-			k.stop(i)
+func (tc *testCluster) startAll(wrapTransport func(string, peerTransport) peerTransport) *testCluster {
+	tc.tb.Helper()
+	tc.tb.Cleanup(func() {
+		for i := range tc.nodes {
+			tc.stop(i)
 		}
 	})
-	for i := range k.configs {
-		k.start(i, wrapTransport)
+	for i := range tc.configs {
+		tc.start(i, wrapTransport)
 	}
-	k.waitForLeader()
-	return k
+	tc.waitForLeader()
+	return tc
 }
 
 func newTestConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
@@ -99,15 +99,15 @@ func newTestConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
 	return conf
 }
 
-func (k *testCluster) start(i int, wrapTransport func(id string, l peerTransport) peerTransport) {
-	k.tb.Helper()
-	c, err := k.configs[i].withDefaults()
+func (tc *testCluster) start(i int, wrapTransport func(id string, l peerTransport) peerTransport) {
+	tc.tb.Helper()
+	c, err := tc.configs[i].withDefaults()
 	if err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
-	hooks := testHooks{wrapStore: k.wrapStore}
-	if k.disks != nil {
-		hooks.wrapStore = func(s raft.LogStore) raft.LogStore { return delayedLog{s, &k.disks[i]} }
+	hooks := testHooks{wrapStore: tc.wrapStore}
+	if tc.disks != nil {
+		hooks.wrapStore = func(s raft.LogStore) raft.LogStore { return delayedLog{s, &tc.disks[i]} }
 	}
 	if wrapTransport != nil {
 		hooks.wrapTransport = func(l peerTransport) peerTransport { return wrapTransport(c.ID, l) }
@@ -118,17 +118,17 @@ func (k *testCluster) start(i int, wrapTransport func(id string, l peerTransport
 	}
 	s, err := openServer(c, logTo, hooks)
 	if err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	n := &testNode{srv: s, stop: stop, done: make(chan error, 1)}
 	go func() { n.done <- s.run(ctx) }()
-	k.nodes[i] = n
+	tc.nodes[i] = n
 }
 
 // stop stops node i as SIGTERM would.
-func (k *testCluster) stop(i int) {
-	n := k.nodes[i]
+func (tc *testCluster) stop(i int) {
+	n := tc.nodes[i]
 	if n == nil {
 		return
 	}
@@ -136,25 +136,25 @@ func (k *testCluster) stop(i int) {
 	select {
 	case err := <-n.done:
 		if err != nil {
-			k.tb.Errorf("%s: %v", k.configs[i].ID, err)
+			tc.tb.Errorf("%s: %v", tc.configs[i].ID, err)
 		}
 	case <-time.After(testTimeout):
-		k.tb.Errorf("%s did not stop", k.configs[i].ID)
+		tc.tb.Errorf("%s did not stop", tc.configs[i].ID)
 	}
-	k.nodes[i] = nil
+	tc.nodes[i] = nil
 }
 
 // waitForLeader waits until a node that is not listed in except is the leader and can serve reads. It returns that
 // node's index.
-func (k *testCluster) waitForLeader(except ...int) int {
-	k.tb.Helper()
+func (tc *testCluster) waitForLeader(except ...int) int {
+	tc.tb.Helper()
 	skip := map[int]bool{}
 	for _, i := range except {
 		skip[i] = true
 	}
 	found := -1
-	eventually(k.tb, "a leader", func() bool {
-		for i, n := range k.nodes {
+	eventually(tc.tb, "a leader", func() bool {
+		for i, n := range tc.nodes {
 			if n != nil && !skip[i] && n.srv.status().Readable {
 				found = i
 			}
@@ -164,29 +164,31 @@ func (k *testCluster) waitForLeader(except ...int) int {
 	return found
 }
 
-func (k *testCluster) dial(i int) *testClient { return dialClient(k.tb, k.configs[i].Peers[i].Client) }
+func (tc *testCluster) dial(i int) *testClient {
+	return dialClient(tc.tb, tc.configs[i].Peers[i].Client)
+}
 
 // callAdmin calls the admin endpoint of node i.
-func (k *testCluster) callAdmin(i int, method, path, body string, out any) (status int) {
-	k.tb.Helper()
+func (tc *testCluster) callAdmin(i int, method, path, body string, out any) (status int) {
+	tc.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	resp, err := k.sendAdminRequest(ctx, i, method, path, body)
+	resp, err := tc.sendAdminRequest(ctx, i, method, path, body)
 	if err != nil {
-		k.tb.Fatalf("%s %s: %v", method, path, err)
+		tc.tb.Fatalf("%s %s: %v", method, path, err)
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(resp.Body).Decode(out); err != nil {
-		k.tb.Fatalf("%s %s: %v", method, path, err)
+		tc.tb.Fatalf("%s %s: %v", method, path, err)
 	}
 	return resp.StatusCode
 }
 
-func (k *testCluster) sendAdminRequest(ctx context.Context, i int, method, path, body string) (*http.Response, error) {
+func (tc *testCluster) sendAdminRequest(ctx context.Context, i int, method, path, body string) (*http.Response, error) {
 	cl := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", k.configs[i].Admin)
+			return new(net.Dialer).DialContext(ctx, "unix", tc.configs[i].Admin)
 		},
 	}}
 	req, err := http.NewRequestWithContext(ctx, method, "http://node"+path, strings.NewReader(body))

@@ -107,7 +107,7 @@ func newCommandExtras(paddingBytes, fields int) *commandExtras {
 	return x
 }
 
-func (x *commandExtras) isEmpty() bool { return x.size == 0 }
+func (e *commandExtras) isEmpty() bool { return e.size == 0 }
 
 // An entryEncoder is a codec together with the padding and unused fields that it adds to each command.
 type entryEncoder struct {
@@ -135,14 +135,14 @@ func newEntryEncoder(name string, paddingBytes, fields int) (*entryEncoder, erro
 }
 
 // sizeEstimate returns an upper bound of a command's size in an entry, not counting the codec's own overhead.
-func (c *entryEncoder) sizeEstimate(o *op) int { return o.size() + c.extras.size }
+func (e *entryEncoder) sizeEstimate(o *op) int { return o.size() + e.extras.size }
 
 // encode encodes ops as one entry; size is the initial capacity of the buffer.
-func (c *entryEncoder) encode(ops []op, size int) ([]byte, error) {
-	b := append(make([]byte, 0, size), c.codec.id)
-	b, err := c.codec.encode(b, ops, c.extras)
+func (e *entryEncoder) encode(ops []op, size int) ([]byte, error) {
+	b := append(make([]byte, 0, size), e.codec.id)
+	b, err := e.codec.encode(b, ops, e.extras)
 	if err != nil {
-		return nil, fmt.Errorf("encode entry as %s: %w", c.codec.name, err)
+		return nil, fmt.Errorf("encode entry as %s: %w", e.codec.name, err)
 	}
 	return b, nil
 }
@@ -213,14 +213,14 @@ type codecStats struct {
 	commands, bytes atomic.Uint64
 }
 
-func (m *codecStats) record(took time.Duration, commands, bytes int) {
-	m.latency.record(took)
-	m.commands.Add(uint64(commands))
-	m.bytes.Add(uint64(bytes))
+func (s *codecStats) record(took time.Duration, commands, bytes int) {
+	s.latency.record(took)
+	s.commands.Add(uint64(commands))
+	s.bytes.Add(uint64(bytes))
 }
 
-func (m *codecStats) summary() Coding {
-	return Coding{m.latency.summary(), m.commands.Load(), m.bytes.Load()}
+func (s *codecStats) summary() Coding {
+	return Coding{s.latency.summary(), s.commands.Load(), s.bytes.Load()}
 }
 
 func (s *codecState) summary() Codec {

@@ -39,28 +39,28 @@ type leaderHealthMonitor struct {
 	handOvers, stepDowns atomic.Uint64
 }
 
-func (d *leaderHealthMonitor) run(ctx context.Context) error {
+func (m *leaderHealthMonitor) run(ctx context.Context) error {
 	tick := time.NewTicker(leaderCheckInterval)
 	defer tick.Stop()
-	d.lastRoundAt = time.Now()
-	d.lastCPUTime = processCPUTime()
+	m.lastRoundAt = time.Now()
+	m.lastCPUTime = processCPUTime()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			d.runRound(ctx)
+			m.runRound(ctx)
 		}
 	}
 }
 
 // runRound checks the leader's health once. It steps down in the Raft groups whose log hangs. If no log hangs, it
 // checks whether this node is much slower than its followers.
-func (d *leaderHealthMonitor) runRound(ctx context.Context) {
-	d.trackSuccessors(ctx)
-	limit := time.Duration(d.srv.cfg.StepDownAfter)
+func (m *leaderHealthMonitor) runRound(ctx context.Context) {
+	m.trackSuccessors(ctx)
+	limit := time.Duration(m.srv.cfg.StepDownAfter)
 	var led, hung []*group
-	for _, g := range d.srv.groups {
+	for _, g := range m.srv.groups {
 		if _, ok := g.reads.leaderTerm(); !ok {
 			continue
 		}
@@ -70,55 +70,57 @@ func (d *leaderHealthMonitor) runRound(ctx context.Context) {
 		}
 	}
 	now := time.Now()
-	switch paused := now.Before(d.pausedUntil) || now.Before(d.srv.groups[0].trans.PausedUntil()); {
+	switch paused := now.Before(m.pausedUntil) || now.Before(m.srv.groups[0].trans.PausedUntil()); {
 	case len(hung) > 0:
-		d.stepDown(ctx, hung, limit)
-	case len(led) > 0 && d.srv.cfg.HandOver && !paused:
-		d.handOverIfSlow(ctx, led)
+		m.stepDown(ctx, hung, limit)
+	case len(led) > 0 && m.srv.cfg.HandOver && !paused:
+		m.handOverIfSlow(ctx, led)
 	default:
-		d.detector = slowLeaderDetector{}
+		m.detector = slowLeaderDetector{}
 	}
 }
 
 // pollFollowers returns the health reports of g's followers, and the size of g's quorum.
-func (d *leaderHealthMonitor) pollFollowers(ctx context.Context, g *group, probe transport.Probe) (reports []healthReport, quorum int) {
+func (m *leaderHealthMonitor) pollFollowers(
+	ctx context.Context, g *group, probe transport.Probe,
+) (reports []healthReport, quorum int) {
 	voters := g.voters()
 	quorum = len(voters)/2 + 1
-	return d.srv.healthPoller.poll(ctx, withoutPeer(voters, g.cfg.ID), quorum, probe), quorum
+	return m.srv.healthPoller.poll(ctx, withoutPeer(voters, g.cfg.ID), quorum, probe), quorum
 }
 
 // stepDown gives up the leadership of the groups whose log hangs, if a quorum of followers can still write. Otherwise
 // no other leader could commit either, and this leader can at least serve reads.
-func (d *leaderHealthMonitor) stepDown(ctx context.Context, hung []*group, limit time.Duration) {
-	reports, quorum := d.pollFollowers(ctx, hung[0], transport.ProbeDisk)
+func (m *leaderHealthMonitor) stepDown(ctx context.Context, hung []*group, limit time.Duration) {
+	reports, quorum := m.pollFollowers(ctx, hung[0], transport.ProbeDisk)
 	disk := func(p healthReport) time.Duration { return max(p.Probed, p.Appending) }
 	successors := rankSuccessors(reports, disk, func(p healthReport) bool { return disk(p) < limit/2 })
 	hung = slices.DeleteFunc(hung, func(g *group) bool { return g.store.meteredLog.currentAppendAge() <= limit })
 	if len(successors) >= quorum && len(hung) > 0 {
-		d.handOverGroups(ctx, hung, successors, &d.stepDowns, "defence: the log hangs, stepping down",
+		m.handOverGroups(ctx, hung, successors, &m.stepDowns, "defence: the log hangs, stepping down",
 			"for", hung[0].store.meteredLog.currentAppendAge().Round(time.Millisecond))
 	}
 }
 
 // handOverIfSlow passes one observation to the slowLeaderDetector. If the detector finds this node slow, the node hands
 // over the groups that it leads.
-func (d *leaderHealthMonitor) handOverIfSlow(ctx context.Context, led []*group) {
-	o := healthObservation{probe: d.detector.nextProbe(time.Now())}
-	o.followerReports, o.quorum = d.pollFollowers(ctx, led[0], o.probe)
+func (m *leaderHealthMonitor) handOverIfSlow(ctx context.Context, led []*group) {
+	o := healthObservation{probe: m.detector.nextProbe(time.Now())}
+	o.followerReports, o.quorum = m.pollFollowers(ctx, led[0], o.probe)
 	o.now = time.Now()
-	o.leaderHealth = d.srv.healthReporter.report(transport.NoProbe)
-	o.longestStall = d.stalls.takeLongest()
+	o.leaderHealth = m.srv.healthReporter.report(transport.NoProbe)
+	o.longestStall = m.stalls.takeLongest()
 	used := processCPUTime()
-	o.elapsed = o.now.Sub(d.lastRoundAt)
-	o.cpuPerSecond = perSecond(used-d.lastCPUTime, o.elapsed)
-	d.lastRoundAt = o.now
-	d.lastCPUTime = used
+	o.elapsed = o.now.Sub(m.lastRoundAt)
+	o.cpuPerSecond = perSecond(used-m.lastCPUTime, o.elapsed)
+	m.lastRoundAt = o.now
+	m.lastCPUTime = used
 
-	found, ok := d.detector.observe(o)
-	if !ok || (found.cause == "cpu" && !d.confirmCPUStarvation(ctx, &found)) {
+	found, ok := m.detector.observe(o)
+	if !ok || (found.cause == "cpu" && !m.confirmCPUStarvation(ctx, &found)) {
 		return
 	}
-	d.handOverGroups(ctx, led, found.successors, &d.handOvers, "defence: this leader is slow, handing over", "cause",
+	m.handOverGroups(ctx, led, found.successors, &m.handOvers, "defence: this leader is slow, handing over", "cause",
 		found.cause,
 		"own", found.leaderValue.Round(time.Microsecond), "followers", found.followerValue.Round(time.Microsecond))
 }
@@ -126,18 +128,18 @@ func (d *leaderHealthMonitor) handOverIfSlow(ctx context.Context, led []*group) 
 // confirmCPUStarvation reports whether the best follower gets much more CPU time than this node when both spin at the
 // same time. Normal load cannot show this: it does not reveal a follower's capacity, and a leader is always busier than
 // its followers.
-func (d *leaderHealthMonitor) confirmCPUStarvation(ctx context.Context, found *slowLeaderFinding) bool {
-	switch since := time.Since(d.nextCPUProbeAt); {
+func (m *leaderHealthMonitor) confirmCPUStarvation(ctx context.Context, found *slowLeaderFinding) bool {
+	switch since := time.Since(m.nextCPUProbeAt); {
 	case since < 0:
 		return false
 	case since > maxCPUProbeBackoff:
-		d.cpuProbeBackoff = 0
+		m.cpuProbeBackoff = 0
 	}
 	found.successors = found.successors[:1]
 	for range cpuProbeRounds {
 		own := make(chan time.Duration)
 		go func() { own <- probeCPU() }()
-		reports := d.srv.healthPoller.poll(ctx, []Peer{found.successors[0].Peer}, 1, transport.ProbeCPU)
+		reports := m.srv.healthPoller.poll(ctx, []Peer{found.successors[0].Peer}, 1, transport.ProbeCPU)
 		found.leaderValue = <-own
 		found.followerValue = 0
 		if len(reports) > 0 {
@@ -145,10 +147,11 @@ func (d *leaderHealthMonitor) confirmCPUStarvation(ctx context.Context, found *s
 		}
 		// the arguments are swapped because these are CPU times, where more is better
 		if !isMuchSlower(found.followerValue, found.leaderValue) {
-			d.cpuProbeBackoff = min(max(2*d.cpuProbeBackoff, minCPUProbeBackoff), maxCPUProbeBackoff)
-			d.nextCPUProbeAt = time.Now().Add(d.cpuProbeBackoff)
-			d.srv.log.Info("defence: this leader stalls, but its follower gets no more CPU time per second",
-				"own", found.leaderValue.Round(time.Millisecond), "follower", found.followerValue.Round(time.Millisecond))
+			m.cpuProbeBackoff = min(max(2*m.cpuProbeBackoff, minCPUProbeBackoff), maxCPUProbeBackoff)
+			m.nextCPUProbeAt = time.Now().Add(m.cpuProbeBackoff)
+			m.srv.log.Info("defence: this leader stalls, but its follower gets no more CPU time per second",
+				"own", found.leaderValue.Round(time.Millisecond), "follower",
+				found.followerValue.Round(time.Millisecond))
 			return false
 		}
 	}
@@ -157,7 +160,7 @@ func (d *leaderHealthMonitor) confirmCPUStarvation(ctx context.Context, found *s
 
 // handOverGroups suspends writes and transfers the leadership of each group to the first of successors that can win an
 // election. For each transfer it increments count and logs msg.
-func (d *leaderHealthMonitor) handOverGroups(ctx context.Context, groups []*group, successors []healthReport, count *atomic.Uint64, msg string,
+func (m *leaderHealthMonitor) handOverGroups(ctx context.Context, groups []*group, successors []healthReport, count *atomic.Uint64, msg string,
 	args ...any,
 ) {
 	terms := make([]uint64, len(groups))
@@ -172,15 +175,15 @@ func (d *leaderHealthMonitor) handOverGroups(ctx context.Context, groups []*grou
 		})
 	}
 	drains.Wait()
-	reports := d.awaitSuccessor(ctx, groups, successors[0].ID)
+	reports := m.awaitSuccessor(ctx, groups, successors[0].ID)
 	for i, g := range groups {
 		if successor, ok := firstElectableSuccessor(successors, reports, g); ok && g.isLeaderOfTerm(terms[i]) {
 			g.log.Warn(msg, append([]any{"to", successor.ID, "term", terms[i]}, args...)...)
 			g.resign(terms[i], successor)
 			count.Add(1)
-			d.srv.healthReporter.lastHandOverAt.Store(new(time.Now()))
-			d.detector = slowLeaderDetector{}
-			d.pausedUntil = time.Now().Add(time.Duration(g.cfg.HandOverPause))
+			m.srv.healthReporter.lastHandOverAt.Store(new(time.Now()))
+			m.detector = slowLeaderDetector{}
+			m.pausedUntil = time.Now().Add(time.Duration(g.cfg.HandOverPause))
 		}
 		if resumes[i] != nil {
 			resumes[i]()
@@ -190,9 +193,9 @@ func (d *leaderHealthMonitor) handOverGroups(ctx context.Context, groups []*grou
 
 // awaitSuccessor waits briefly until the preferred successor has the longest log in all groups, and returns the last
 // reports.
-func (d *leaderHealthMonitor) awaitSuccessor(ctx context.Context, groups []*group, successor string) []healthReport {
+func (m *leaderHealthMonitor) awaitSuccessor(ctx context.Context, groups []*group, successor string) []healthReport {
 	for end := time.Now().Add(leaderCheckInterval); ; <-time.After(minLogPollInterval) {
-		reports, quorum := d.pollFollowers(ctx, groups[0], transport.NoProbe)
+		reports, quorum := m.pollFollowers(ctx, groups[0], transport.NoProbe)
 		if len(reports) < quorum {
 			return nil
 		}
@@ -222,10 +225,10 @@ func hasLongestLog(id string, reports []healthReport, g *group) bool {
 
 // trackSuccessors asks the peers for the current leader of each group that this node has given up, so that redirects
 // stay correct. Raft cannot learn of the new leader while this node's disk hangs.
-func (d *leaderHealthMonitor) trackSuccessors(ctx context.Context) {
+func (m *leaderHealthMonitor) trackSuccessors(ctx context.Context) {
 	var reports []healthReport
 	asked := false
-	for _, g := range d.srv.groups {
+	for _, g := range m.srv.groups {
 		if g.successor.Load() == nil {
 			continue
 		}
@@ -234,7 +237,7 @@ func (d *leaderHealthMonitor) trackSuccessors(ctx context.Context) {
 			continue
 		}
 		if !asked {
-			reports = d.srv.healthPoller.poll(ctx, withoutPeer(g.voters(), g.cfg.ID), 1, transport.NoProbe)
+			reports = m.srv.healthPoller.poll(ctx, withoutPeer(g.voters(), g.cfg.ID), 1, transport.NoProbe)
 			asked = true
 		}
 		for _, p := range reports {

@@ -114,7 +114,7 @@ func newCacheWriter(c Config, read func([]op, []result), stats *downstreamStats)
 
 // enqueue queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
 // for the cache. It does not retain the slices that it is given.
-func (t *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stageTimes) {
+func (w *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stageTimes) {
 	d := cacheUpdate{appliedAt: time.Now(), times: at}
 	var gets []op
 	var notWaiting []int // indexes of the commands that need not wait for the cache
@@ -123,7 +123,7 @@ func (t *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stag
 		for _, k := range keys {
 			gets = append(gets, op{kind: opGet, args: [][]byte{k}})
 		}
-		if len(keys) == 0 || t.Mode == "async" {
+		if len(keys) == 0 || w.Mode == "async" {
 			notWaiting = append(notWaiting, i)
 			continue
 		}
@@ -142,7 +142,7 @@ func (t *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stag
 	// Send the keys' current values. It does no harm if they include later writes, from this entry or from another
 	// leader's.
 	values := make([]result, len(gets))
-	t.readLocal(gets, values)
+	w.readLocal(gets, values)
 	for i := range gets {
 		if key := gets[i].args[0]; values[i].code == resBulk {
 			d.commands = appendRequest(d.commands, []byte("SET"), key, []byte(values[i].text))
@@ -150,19 +150,19 @@ func (t *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stag
 			d.commands = appendRequest(d.commands, []byte("DEL"), key)
 		}
 	}
-	t.mu.Lock()
-	full := t.queuedCommands+d.commandCount > t.maxQueued && t.queuedCommands > 0
+	w.mu.Lock()
+	full := w.queuedCommands+d.commandCount > w.maxQueued && w.queuedCommands > 0
 	if !full {
-		t.queue = append(t.queue, d)
-		t.queuedCommands += d.commandCount
+		w.queue = append(w.queue, d)
+		w.queuedCommands += d.commandCount
 	}
-	t.mu.Unlock()
+	w.mu.Unlock()
 	if full {
-		t.stats.dropped.Add(uint64(d.commandCount))
-		t.finishUpdate(&d, errors.New("too many writes wait for it (max_queue)"))
+		w.stats.dropped.Add(uint64(d.commandCount))
+		w.finishUpdate(&d, errors.New("too many writes wait for it (max_queue)"))
 		return
 	}
-	trySignal(t.wake)
+	trySignal(w.wake)
 }
 
 // changedKeys returns the keys that a command has changed.
@@ -194,16 +194,16 @@ func appendRequest(b []byte, words ...[]byte) []byte {
 }
 
 // finishUpdate records the outcome of a cache update and answers the client commands that waited for it.
-func (t *cacheWriter) finishUpdate(d *cacheUpdate, err error) {
-	t.stats.wait.record(time.Since(d.appliedAt))
+func (w *cacheWriter) finishUpdate(d *cacheUpdate, err error) {
+	w.stats.wait.record(time.Since(d.appliedAt))
 	if err != nil {
-		t.stats.failed.Add(uint64(d.commandCount))
+		w.stats.failed.Add(uint64(d.commandCount))
 	} else {
-		t.stats.writes.Add(uint64(d.commandCount))
+		w.stats.writes.Add(uint64(d.commandCount))
 	}
 	for i, s := range d.waiters {
-		if err != nil && t.OnError == "fail" {
-			s.answerWithTimes(errorResult("UNKNOWN downstream "+t.Addr+": "+err.Error()), d.times)
+		if err != nil && w.OnError == "fail" {
+			s.answerWithTimes(errorResult("UNKNOWN downstream "+w.Addr+": "+err.Error()), d.times)
 		} else {
 			s.answerWithTimes(d.results[i], d.times)
 		}
@@ -211,46 +211,46 @@ func (t *cacheWriter) finishUpdate(d *cacheUpdate, err error) {
 }
 
 // run sends the queued updates to the cache until abort is called.
-func (t *cacheWriter) run() error {
-	defer t.disconnect()
+func (w *cacheWriter) run() error {
+	defer w.disconnect()
 	for {
 		select {
-		case <-t.ctx.Done():
+		case <-w.ctx.Done():
 			return nil
-		case <-t.wake:
+		case <-w.wake:
 		}
 		for {
-			ds := t.peekBatch()
+			ds := w.peekBatch()
 			if len(ds) == 0 {
 				break
 			}
-			begun := t.tracer.Now()
-			err := t.sendWithRetries(ds)
-			if t.ctx.Err() != nil {
+			begun := w.tracer.Now()
+			err := w.sendWithRetries(ds)
+			if w.ctx.Err() != nil {
 				return nil // abort answers the waiting commands
 			}
-			t.tracer.Note(&stages.Record{
-				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].times.index,
+			w.tracer.Note(&stages.Record{
+				Kind: stages.Through, Group: w.group, Peer: stages.NoPeer, A: ds[0].times.index,
 				B: ds[len(ds)-1].times.index,
-				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.tracer.Now()},
+				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: w.tracer.Now()},
 			})
 			// Dequeue before replying, so that a client that has its reply finds space in the queue for its next write.
-			t.dequeue(ds)
+			w.dequeue(ds)
 			for i := range ds {
-				t.finishUpdate(&ds[i], err)
+				w.finishUpdate(&ds[i], err)
 			}
 		}
 	}
 }
 
 // dequeue removes the updates that peekBatch returned from the head of the queue.
-func (t *cacheWriter) dequeue(ds []cacheUpdate) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (w *cacheWriter) dequeue(ds []cacheUpdate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for i := range ds {
-		t.queuedCommands -= ds[i].commandCount
+		w.queuedCommands -= ds[i].commandCount
 	}
-	t.queue = slices.Delete(t.queue, 0, len(ds))
+	w.queue = slices.Delete(w.queue, 0, len(ds))
 }
 
 // maxPipelineCommands is the maximum number of commands that are sent to the cache in one pipeline, unless a single
@@ -258,37 +258,37 @@ func (t *cacheWriter) dequeue(ds []cacheUpdate) {
 const maxPipelineCommands = 1 << 12
 
 // peekBatch returns the updates at the head of the queue without removing them.
-func (t *cacheWriter) peekBatch() (ds []cacheUpdate) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (w *cacheWriter) peekBatch() (ds []cacheUpdate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	n := 0
-	for i := range t.queue {
-		n += t.queue[i].commandCount
+	for i := range w.queue {
+		n += w.queue[i].commandCount
 		if n > maxPipelineCommands && i > 0 {
 			break
 		}
-		ds = append(ds, t.queue[i])
+		ds = append(ds, w.queue[i])
 	}
 	return ds
 }
 
-// sendWithRetries sends the updates to the cache, and retries up to t.Retries times with exponential backoff.
-func (t *cacheWriter) sendWithRetries(ds []cacheUpdate) error {
-	pause := time.Duration(t.Backoff)
+// sendWithRetries sends the updates to the cache, and retries up to w.Retries times with exponential backoff.
+func (w *cacheWriter) sendWithRetries(ds []cacheUpdate) error {
+	pause := time.Duration(w.Backoff)
 	for try := 0; ; try++ {
 		began := time.Now()
-		err := t.sendOnce(ds, began.Add(time.Duration(t.Timeout)))
-		t.stats.attemptLatency.record(time.Since(began))
+		err := w.sendOnce(ds, began.Add(time.Duration(w.Timeout)))
+		w.stats.attemptLatency.record(time.Since(began))
 		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // includes dial timeouts
-			t.stats.timedOut.Add(1)
+			w.stats.timedOut.Add(1)
 		}
-		if err == nil || try == t.Retries || t.ctx.Err() != nil {
+		if err == nil || try == w.Retries || w.ctx.Err() != nil {
 			return err
 		}
-		t.stats.retried.Add(1)
+		w.stats.retried.Add(1)
 		timer := time.NewTimer(pause)
 		select {
-		case <-t.ctx.Done():
+		case <-w.ctx.Done():
 		case <-timer.C:
 		}
 		timer.Stop()
@@ -297,22 +297,22 @@ func (t *cacheWriter) sendWithRetries(ds []cacheUpdate) error {
 }
 
 // sendOnce writes all commands and reads their replies. It closes the connection after an error.
-func (t *cacheWriter) sendOnce(ds []cacheUpdate, until time.Time) (err error) {
+func (w *cacheWriter) sendOnce(ds []cacheUpdate, until time.Time) (err error) {
 	defer func() {
 		if err != nil {
-			t.disconnect()
+			w.disconnect()
 		}
 	}()
-	if t.conn == nil {
+	if w.conn == nil {
 		dialer := net.Dialer{Deadline: until}
-		conn, err := dialer.DialContext(t.ctx, "tcp", t.Addr)
+		conn, err := dialer.DialContext(w.ctx, "tcp", w.Addr)
 		if err != nil {
 			return err
 		}
-		t.conn, t.in, t.stopCloseOnCancel = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx,
+		w.conn, w.in, w.stopCloseOnCancel = conn, bufio.NewReader(conn), context.AfterFunc(w.ctx,
 			func() { conn.Close() })
 	}
-	if err := t.conn.SetDeadline(until); err != nil {
+	if err := w.conn.SetDeadline(until); err != nil {
 		return err
 	}
 	n := 0
@@ -321,11 +321,11 @@ func (t *cacheWriter) sendOnce(ds []cacheUpdate, until time.Time) (err error) {
 		out = append(out, ds[i].commands)
 		n += ds[i].commandCount
 	}
-	if _, err := out.WriteTo(t.conn); err != nil {
+	if _, err := out.WriteTo(w.conn); err != nil {
 		return err
 	}
 	for range n {
-		line, err := t.in.ReadSlice('\n')
+		line, err := w.in.ReadSlice('\n')
 		if err != nil {
 			return err
 		}
@@ -336,43 +336,43 @@ func (t *cacheWriter) sendOnce(ds []cacheUpdate, until time.Time) (err error) {
 	return nil
 }
 
-func (t *cacheWriter) disconnect() {
-	if t.conn != nil {
-		t.stopCloseOnCancel()
-		t.conn.Close()
-		t.conn = nil
+func (w *cacheWriter) disconnect() {
+	if w.conn != nil {
+		w.stopCloseOnCancel()
+		w.conn.Close()
+		w.conn = nil
 	}
 }
 
 // failTimedOut answers the client commands that have waited too long with UNKNOWN. Their cache updates stay queued.
-func (t *cacheWriter) failTimedOut(now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	limit := now.Add(-t.replyTimeout)
-	for i := range t.queue {
-		for _, s := range t.queue[i].waiters {
+func (w *cacheWriter) failTimedOut(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	limit := now.Add(-w.replyTimeout)
+	for i := range w.queue {
+		for _, s := range w.queue[i].waiters {
 			if s.queuedAt.Before(limit) {
-				s.answer(errorResult("UNKNOWN downstream " + t.Addr + ": no answer within " + t.replyTimeout.String()))
+				s.answer(errorResult("UNKNOWN downstream " + w.Addr + ": no answer within " + w.replyTimeout.String()))
 			}
 		}
 	}
 }
 
 // abort stops the worker and answers all waiting client commands with UNKNOWN.
-func (t *cacheWriter) abort() {
-	t.cancel()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for i := range t.queue {
-		for _, s := range t.queue[i].waiters {
-			s.answer(errorResult("UNKNOWN server shut down before downstream " + t.Addr + " answered"))
+func (w *cacheWriter) abort() {
+	w.cancel()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i := range w.queue {
+		for _, s := range w.queue[i].waiters {
+			s.answer(errorResult("UNKNOWN server shut down before downstream " + w.Addr + " answered"))
 		}
 	}
 }
 
 // queueLength returns the number of cache commands that are queued or in flight.
-func (t *cacheWriter) queueLength() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.queuedCommands
+func (w *cacheWriter) queueLength() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.queuedCommands
 }

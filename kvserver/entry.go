@@ -124,12 +124,12 @@ func appendCommands(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	return b, nil
 }
 
-func (x *commandExtras) appendTo(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(len(x.fields)))
-	for _, f := range x.fields {
+func (e *commandExtras) appendTo(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(e.fields)))
+	for _, f := range e.fields {
 		b = binfmt.AppendBytes(binfmt.AppendBytes(b, f.Name), f.Value)
 	}
-	return binfmt.AppendBytes(b, x.padding)
+	return binfmt.AppendBytes(b, e.padding)
 }
 
 // skipExtras skips the bytes that commandExtras.appendTo has written.

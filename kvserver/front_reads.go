@@ -45,11 +45,11 @@ func (f *frontEnd) confirmReads(r *commandBatch) {
 }
 
 // refuseReads records the error reply to the batch's reads on a shard.
-func (r *commandBatch) refuseReads(shard int, why string, shards int) {
-	for len(r.refusals) < shards {
-		r.refusals = append(r.refusals, "")
+func (b *commandBatch) refuseReads(shard int, why string, shards int) {
+	for len(b.refusals) < shards {
+		b.refusals = append(b.refusals, "")
 	}
-	r.refusals[shard] = why
+	b.refusals[shard] = why
 }
 
 // executeReads computes the results of a batch of reads from the local state of their shards.

@@ -26,101 +26,101 @@ type faultyLink struct {
 // faultyLinks holds the faultyLink of each node, by node id.
 type faultyLinks map[string]*faultyLink
 
-func (g faultyLinks) wrap(id string, l peerTransport) peerTransport {
-	g[id] = &faultyLink{peerTransport: l, blockedPeers: map[raft.ServerID]bool{}}
-	return g[id]
+func (f faultyLinks) wrap(id string, l peerTransport) peerTransport {
+	f[id] = &faultyLink{peerTransport: l, blockedPeers: map[raft.ServerID]bool{}}
+	return f[id]
 }
 
 // isolate partitions node id from all others, in both directions.
-func (g faultyLinks) isolate(id string) {
-	for _, from := range sortedKeys(g) {
-		for _, to := range sortedKeys(g) {
+func (f faultyLinks) isolate(id string) {
+	for _, from := range sortedKeys(f) {
+		for _, to := range sortedKeys(f) {
 			if from != to && (from == id || to == id) {
-				g[from].setBlocked(raft.ServerID(to), true)
+				f[from].setBlocked(raft.ServerID(to), true)
 			}
 		}
 	}
 }
 
-func (g faultyLinks) heal() {
-	for from := range g {
-		for to := range g {
-			g[from].setBlocked(raft.ServerID(to), false)
+func (f faultyLinks) heal() {
+	for from := range f {
+		for to := range f {
+			f[from].setBlocked(raft.ServerID(to), false)
 		}
 	}
 }
 
-func (g *faultyLink) setBlocked(to raft.ServerID, cut bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.blockedPeers[to] = cut
+func (l *faultyLink) setBlocked(to raft.ServerID, cut bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.blockedPeers[to] = cut
 }
 
 // holdResponses delays the responses to all later messages until release is called.
-func (g *faultyLink) holdResponses() (release func()) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.releaseResponses = make(chan struct{})
+func (l *faultyLink) holdResponses() (release func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.releaseResponses = make(chan struct{})
 	return sync.OnceFunc(func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		close(g.releaseResponses)
-		g.releaseResponses = nil
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		close(l.releaseResponses)
+		l.releaseResponses = nil
 	})
 }
 
-func (g *faultyLink) heldCount() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.heldResponses
+func (l *faultyLink) heldCount() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.heldResponses
 }
 
 var errPartitioned = errors.New("cut")
 
 // forward calls send unless the peer is blocked, and delays the response while holdResponses is in effect.
-func (g *faultyLink) forward(to raft.ServerID, send func() error) error {
-	g.mu.Lock()
-	cut, hold := g.blockedPeers[to], g.releaseResponses
-	g.mu.Unlock()
+func (l *faultyLink) forward(to raft.ServerID, send func() error) error {
+	l.mu.Lock()
+	cut, hold := l.blockedPeers[to], l.releaseResponses
+	l.mu.Unlock()
 	if cut {
 		return errPartitioned
 	}
 	err := send()
 	if hold != nil {
-		g.mu.Lock()
-		g.heldResponses++
-		g.mu.Unlock()
+		l.mu.Lock()
+		l.heldResponses++
+		l.mu.Unlock()
 		<-hold
 	}
 	return err
 }
 
-func (g *faultyLink) AppendEntries(
+func (l *faultyLink) AppendEntries(
 	id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse,
 ) error {
-	return g.forward(id, func() error { return g.peerTransport.AppendEntries(id, a, q, r) })
+	return l.forward(id, func() error { return l.peerTransport.AppendEntries(id, a, q, r) })
 }
 
-func (g *faultyLink) RequestVote(
+func (l *faultyLink) RequestVote(
 	id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse,
 ) error {
-	return g.forward(id, func() error { return g.peerTransport.RequestVote(id, a, q, r) })
+	return l.forward(id, func() error { return l.peerTransport.RequestVote(id, a, q, r) })
 }
 
-func (g *faultyLink) RequestPreVote(
+func (l *faultyLink) RequestPreVote(
 	id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse,
 ) error {
-	return g.forward(id, func() error { return g.peerTransport.RequestPreVote(id, a, q, r) })
+	return l.forward(id, func() error { return l.peerTransport.RequestPreVote(id, a, q, r) })
 }
 
-func (g *faultyLink) InstallSnapshot(
+func (l *faultyLink) InstallSnapshot(
 	id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	return g.forward(id, func() error { return g.peerTransport.InstallSnapshot(id, a, q, r, data) })
+	return l.forward(id, func() error { return l.peerTransport.InstallSnapshot(id, a, q, r, data) })
 }
 
 // AppendEntriesPipeline refuses pipelining, so that Raft sends all entries through AppendEntries.
-func (g *faultyLink) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (l *faultyLink) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 

@@ -124,12 +124,12 @@ type stallSampler struct {
 
 const stallSampleInterval = 20 * time.Millisecond
 
-func (m *stallSampler) run(ctx context.Context) error {
+func (s *stallSampler) run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.sampleRequests:
+		case <-s.sampleRequests:
 		}
 		for range healthPollTimeout / stallSampleInterval {
 			due := time.Now().Add(stallSampleInterval)
@@ -138,13 +138,13 @@ func (m *stallSampler) run(ctx context.Context) error {
 				return nil
 			case <-time.After(stallSampleInterval):
 			}
-			m.longestStallNS.Store(max(m.longestStallNS.Load(), int64(time.Since(due))))
+			s.longestStallNS.Store(max(s.longestStallNS.Load(), int64(time.Since(due))))
 		}
 	}
 }
 
 // takeLongest returns the longest stall since the last call, and makes the sampler continue.
-func (m *stallSampler) takeLongest() time.Duration {
-	trySignal(m.sampleRequests)
-	return time.Duration(m.longestStallNS.Swap(0))
+func (s *stallSampler) takeLongest() time.Duration {
+	trySignal(s.sampleRequests)
+	return time.Duration(s.longestStallNS.Swap(0))
 }

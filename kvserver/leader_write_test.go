@@ -114,30 +114,30 @@ type blockingStore struct {
 	blockedWrites atomic.Int64
 }
 
-func (h *blockingStore) StoreLogs(logs []*raft.Log) error {
-	h.mu.Lock()
-	gate, err := h.gate, h.err
-	h.mu.Unlock()
+func (s *blockingStore) StoreLogs(logs []*raft.Log) error {
+	s.mu.Lock()
+	gate, err := s.gate, s.err
+	s.mu.Unlock()
 	if gate != nil {
-		h.blockedWrites.Add(1)
+		s.blockedWrites.Add(1)
 		<-gate
 		if err != nil {
 			return err
 		}
 	}
-	return h.LogStore.StoreLogs(logs)
+	return s.LogStore.StoreLogs(logs)
 }
 
 // block makes writes wait until release is called. They then fail with err, if it is not nil.
-func (h *blockingStore) block(err error) (release func()) {
+func (s *blockingStore) block(err error) (release func()) {
 	gate := make(chan struct{})
-	h.mu.Lock()
-	h.gate, h.err = gate, err
-	h.mu.Unlock()
+	s.mu.Lock()
+	s.gate, s.err = gate, err
+	s.mu.Unlock()
 	return sync.OnceFunc(func() {
-		h.mu.Lock()
-		h.gate = nil
-		h.mu.Unlock()
+		s.mu.Lock()
+		s.gate = nil
+		s.mu.Unlock()
 		close(gate)
 	})
 }

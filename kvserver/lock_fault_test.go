@@ -19,14 +19,14 @@ func minLatency(c *testClient, n int, words ...string) time.Duration {
 	return fastest
 }
 
-func (k *testCluster) setLockFault(r LockRequest) (status int, why string) {
-	k.tb.Helper()
+func (tc *testCluster) setLockFault(r LockRequest) (status int, why string) {
+	tc.tb.Helper()
 	body, err := json.Marshal(r)
 	if err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
 	var e struct{ Error string }
-	status = k.callAdmin(0, "POST", "/fault/lock", string(body), &e)
+	status = tc.callAdmin(0, "POST", "/fault/lock", string(body), &e)
 	return status, e.Error
 }
 

@@ -146,21 +146,21 @@ func (l *locks) end(t *criticalSection) {
 }
 
 // record records the wait and hold times of a critical section. The times of sampled reads are weighted.
-func (m *lockTimings) record(t *criticalSection, held time.Duration) {
+func (l *lockTimings) record(t *criticalSection, held time.Duration) {
 	waited := time.Duration(t.waitedNS)
 	if t.isWrite {
-		m.applyWait.record(waited)
-		m.applyHold.record(held)
+		l.applyWait.record(waited)
+		l.applyHold.record(held)
 		return
 	}
 	if t.sampleWeight > 0 {
-		m.readHold.add(held, int64(t.sampleWeight))
+		l.readHold.add(held, int64(t.sampleWeight))
 	}
 	switch {
 	case waited > 0: // every wait is recorded, whether or not the section is sampled
-		m.readWait.record(waited)
+		l.readWait.record(waited)
 	case t.sampleWeight > 0:
-		m.readWait.add(0, int64(t.sampleWeight))
+		l.readWait.add(0, int64(t.sampleWeight))
 	}
 }
 

@@ -15,18 +15,18 @@ import (
 )
 
 // changeMember sends a membership change to a shard's leader, and returns the status and the error's text.
-func (k *testCluster) changeMember(kind string, shard int, p Peer) (int, string) {
-	k.tb.Helper()
+func (tc *testCluster) changeMember(kind string, shard int, p Peer) (int, string) {
+	tc.tb.Helper()
 	body, _ := json.Marshal(MemberRequest{shard, p})
 	var e struct{ Error string }
-	return k.callAdmin(k.waitForLeaderOf(shard), "POST", "/members/"+kind, string(body), &e), e.Error
+	return tc.callAdmin(tc.waitForLeaderOf(shard), "POST", "/members/"+kind, string(body), &e), e.Error
 }
 
-func (k *testCluster) mustPost(i int, path, body string) {
-	k.tb.Helper()
+func (tc *testCluster) mustPost(i int, path, body string) {
+	tc.tb.Helper()
 	var e struct{ Error string }
-	if status := k.callAdmin(i, "POST", path, body, &e); status != 200 {
-		k.tb.Fatalf("POST %s %s: %d %s", path, body, status, e.Error)
+	if status := tc.callAdmin(i, "POST", path, body, &e); status != 200 {
+		tc.tb.Fatalf("POST %s %s: %d %s", path, body, status, e.Error)
 	}
 }
 

@@ -44,56 +44,56 @@ func startProcesses(tb testing.TB, n int, tune func(*Config)) *testCluster {
 	return k
 }
 
-func (k *testCluster) startProcess(i int) {
-	k.tb.Helper()
-	data, err := json.Marshal(k.configs[i])
+func (tc *testCluster) startProcess(i int) {
+	tc.tb.Helper()
+	data, err := json.Marshal(tc.configs[i])
 	if err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
-	path := k.configs[i].Dir + ".json"
+	path := tc.configs[i].Dir + ".json"
 	if err := os.WriteFile(path, data, 0o644); err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
-	stderr, err := os.OpenFile(filepath.Join(filepath.Dir(path), k.configs[i].ID+".err"),
+	stderr, err := os.OpenFile(filepath.Join(filepath.Dir(path), tc.configs[i].ID+".err"),
 		os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
 	defer stderr.Close()
 	self, err := os.Executable()
 	if err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
 	cmd := exec.Command(self)
 	cmd.Env = append(os.Environ(), "KVSERVER_TEST_NODE="+path)
 	cmd.Stderr = stderr
 	cmd.SysProcAttr = killWithParentAttr()
 	if err := cmd.Start(); err != nil {
-		k.tb.Fatal(err)
+		tc.tb.Fatal(err)
 	}
-	k.procs[i] = cmd
+	tc.procs[i] = cmd
 }
 
 // kill sends SIGKILL to the process of node i, and waits until it has exited.
-func (k *testCluster) kill(i int) {
-	if cmd := k.procs[i]; cmd != nil {
+func (tc *testCluster) kill(i int) {
+	if cmd := tc.procs[i]; cmd != nil {
 		cmd.Process.Kill()
 		cmd.Wait() // the error only reports the kill
-		k.procs[i] = nil
+		tc.procs[i] = nil
 	}
 }
 
 // waitForLeaderProcess waits until a node process is the leader and can serve reads, and returns its index.
-func (k *testCluster) waitForLeaderProcess() int {
-	k.tb.Helper()
+func (tc *testCluster) waitForLeaderProcess() int {
+	tc.tb.Helper()
 	found := -1
-	eventually(k.tb, "a leader", func() bool {
-		for i, cmd := range k.procs {
+	eventually(tc.tb, "a leader", func() bool {
+		for i, cmd := range tc.procs {
 			if cmd == nil {
 				continue
 			}
 			var st Status
-			if k.fetchStatus(i, &st) == nil && st.Readable {
+			if tc.fetchStatus(i, &st) == nil && st.Readable {
 				found = i
 			}
 		}
@@ -102,10 +102,10 @@ func (k *testCluster) waitForLeaderProcess() int {
 	return found
 }
 
-func (k *testCluster) fetchStatus(i int, st *Status) error {
+func (tc *testCluster) fetchStatus(i int, st *Status) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	resp, err := k.sendAdminRequest(ctx, i, "GET", "/status", "")
+	resp, err := tc.sendAdminRequest(ctx, i, "GET", "/status", "")
 	if err != nil {
 		return err
 	}

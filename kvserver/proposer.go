@@ -63,22 +63,22 @@ type pendingOp struct {
 }
 
 // answer sets the command's result, unless it already has one.
-func (s pendingOp) answer(r result) { s.answerWithTimes(r, stageTimes{}) }
+func (o pendingOp) answer(r result) { o.answerWithTimes(r, stageTimes{}) }
 
 // answerWithTimes is like answer, and also records the stage times of a command that was applied.
-func (s pendingOp) answerWithTimes(r result, at stageTimes) {
-	s.call.mu.Lock()
-	defer s.call.mu.Unlock()
-	if s.call.generation != s.generation || s.call.unansweredOps == 0 || s.call.results[s.opIndex].code != 0 {
+func (o pendingOp) answerWithTimes(r result, at stageTimes) {
+	o.call.mu.Lock()
+	defer o.call.mu.Unlock()
+	if o.call.generation != o.generation || o.call.unansweredOps == 0 || o.call.results[o.opIndex].code != 0 {
 		return
 	}
-	s.call.results[s.opIndex] = r
-	at.queued = s.call.times.queued
-	s.call.times = at
-	s.call.unansweredOps--
-	if s.call.unansweredOps == 0 {
-		s.call.finished.Store(true)
-		trySignal(s.call.notify)
+	o.call.results[o.opIndex] = r
+	at.queued = o.call.times.queued
+	o.call.times = at
+	o.call.unansweredOps--
+	if o.call.unansweredOps == 0 {
+		o.call.finished.Store(true)
+		trySignal(o.call.notify)
 	}
 }
 
@@ -315,7 +315,8 @@ func (p *proposer) failTimedOut(now time.Time) {
 	}
 	n := 0
 	for ; n < len(p.queue) && p.queue[n].queuedAt.Before(limit); n++ {
-		p.refuseQueuedWrite(p.queue[n], "UNAVAIL waited "+p.cfg.Timeout.String()+" behind other writes and was withdrawn")
+		p.refuseQueuedWrite(p.queue[n],
+			"UNAVAIL waited "+p.cfg.Timeout.String()+" behind other writes and was withdrawn")
 	}
 	p.queue = slices.Delete(p.queue, 0, n)
 	p.shed(now)

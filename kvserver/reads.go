@@ -123,92 +123,92 @@ func newReadConfirmer(c Config, r *raft.Raft, t peerTransport, redirect func() s
 // setVoters sets the nodes whose quorum confirms reads. It is called before the first read of a term, and before each
 // membership change takes effect. So the voters differ from Raft's by at most one change, and every quorum of them
 // intersects every quorum of Raft.
-func (f *readConfirmer) setVoters(voters []Peer) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	old := f.peers
-	f.peers = nil
-	f.peersNeeded = len(voters) / 2
-	for _, v := range withoutPeer(voters, f.cfg.ID) {
+func (c *readConfirmer) setVoters(voters []Peer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := c.peers
+	c.peers = nil
+	c.peersNeeded = len(voters) / 2
+	for _, v := range withoutPeer(voters, c.cfg.ID) {
 		if i := slices.IndexFunc(old, func(p *peerState) bool { return p.Peer == v }); i >= 0 {
-			f.peers, old = append(f.peers, old[i]), slices.Delete(old, i, i+1)
+			c.peers, old = append(c.peers, old[i]), slices.Delete(old, i, i+1)
 			continue
 		}
 		p := &peerState{Peer: v, wake: make(chan struct{}, 1), removed: make(chan struct{})}
-		f.peers = append(f.peers, p)
-		f.newPeers = append(f.newPeers, p)
+		c.peers = append(c.peers, p)
+		c.newPeers = append(c.newPeers, p)
 		trySignal(p.wake)
 	}
 	for _, p := range old {
 		close(p.removed)
 	}
-	trySignal(f.peersChanged)
-	f.releaseConfirmed()
+	trySignal(c.peersChanged)
+	c.releaseConfirmed()
 }
 
 // run starts a heartbeat goroutine for each voter, until ctx ends.
-func (f *readConfirmer) run(ctx context.Context) error {
+func (c *readConfirmer) run(ctx context.Context) error {
 	var heartbeatLoops sync.WaitGroup
 	defer heartbeatLoops.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-f.peersChanged:
+		case <-c.peersChanged:
 		}
-		f.mu.Lock()
-		for _, p := range f.newPeers {
-			heartbeatLoops.Go(func() { f.heartbeatLoop(ctx, p) })
+		c.mu.Lock()
+		for _, p := range c.newPeers {
+			heartbeatLoops.Go(func() { c.heartbeatLoop(ctx, p) })
 		}
-		f.newPeers = nil
-		f.mu.Unlock()
+		c.newPeers = nil
+		c.mu.Unlock()
 	}
 }
 
 // leaderTerm returns the current term, and whether this node is its leader.
-func (f *readConfirmer) leaderTerm() (term uint64, ok bool) {
-	before := f.raft.CurrentTerm()
-	leader := f.raft.State() == raft.Leader
-	return before, leader && f.raft.CurrentTerm() == before && f.resignedTerm.Load() != before
+func (c *readConfirmer) leaderTerm() (term uint64, ok bool) {
+	before := c.raft.CurrentTerm()
+	leader := c.raft.State() == raft.Leader
+	return before, leader && c.raft.CurrentTerm() == before && c.resignedTerm.Load() != before
 }
 
 // hasResigned reports whether this node has given up a leadership that Raft still reports.
-func (f *readConfirmer) hasResigned() bool {
-	return f.raft.State() == raft.Leader && f.resignedTerm.Load() == f.raft.CurrentTerm()
+func (c *readConfirmer) hasResigned() bool {
+	return c.raft.State() == raft.Leader && c.resignedTerm.Load() == c.raft.CurrentTerm()
 }
 
 // confirm starts the leadership check for the reads of s. If the reads may be served at once, it returns now = true. If
 // they are refused at once, it returns the error reply in refused. Otherwise it queues s, which later gets resOK when
 // the reads may be served from the local state, or an error.
-func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
-	term, ok := f.leaderTerm()
-	if !ok && f.servesReadsAsNonLeader() {
+func (c *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
+	term, ok := c.leaderTerm()
+	if !ok && c.servesReadsAsNonLeader() {
 		return true, ""
 	}
 	if !ok {
-		return false, f.redirectReply()
+		return false, c.redirectReply()
 	}
 	at := time.Now()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
 		return false, replyShuttingDown
 	}
-	f.advanceTerm(term)
-	if f.term != term {
+	c.advanceTerm(term)
+	if c.term != term {
 		return false, "UNAVAIL leadership is changing"
 	}
-	if f.barrierTerm == term && (f.peersNeeded == 0 || (f.cfg.Reads == "lease" && f.hasLease(f.clock.timeAt(at)))) {
+	if c.barrierTerm == term && (c.peersNeeded == 0 || (c.cfg.Reads == "lease" && c.hasLease(c.clock.timeAt(at)))) {
 		return true, ""
 	}
-	if len(f.waiting) >= f.cfg.MaxQueue {
+	if len(c.waiting) >= c.cfg.MaxQueue {
 		return false, "UNAVAIL too many reads are waiting (max_queue)"
 	}
-	f.lastSeq++
+	c.lastSeq++
 	s.queuedAt = at
-	f.waiting = append(f.waiting, s)
-	f.waitingSeqs = append(f.waitingSeqs, f.lastSeq)
-	for _, p := range f.peers {
+	c.waiting = append(c.waiting, s)
+	c.waitingSeqs = append(c.waitingSeqs, c.lastSeq)
+	for _, p := range c.peers {
 		trySignal(p.wake)
 	}
 	return false, ""
@@ -216,97 +216,97 @@ func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
 
 // advanceTerm moves to term if it is newer. It refuses the waiting reads and discards earlier confirmations. The caller
 // holds mu.
-func (f *readConfirmer) advanceTerm(term uint64) {
-	if term <= f.term {
+func (c *readConfirmer) advanceTerm(term uint64) {
+	if term <= c.term {
 		return
 	}
-	f.refuseWaiting("UNAVAIL leadership was lost before the read was confirmed")
-	f.term = term
-	for _, p := range f.peers {
+	c.refuseWaiting("UNAVAIL leadership was lost before the read was confirmed")
+	c.term = term
+	for _, p := range c.peers {
 		p.confirmedSeq = 0
 		p.lastAcceptedSentAt = time.Time{}
 	}
 }
 
 // hasLease reports whether a quorum has accepted a message sent less than Config.Lease before now.
-func (f *readConfirmer) hasLease(now time.Time) bool {
+func (c *readConfirmer) hasLease(now time.Time) bool {
 	n := 0
-	if f.cfg.Bug == bugLeaseNeverExpires {
+	if c.cfg.Bug == bugLeaseNeverExpires {
 		return true
 	}
-	if f.handedOverTerm != 0 && f.handedOverTerm == f.term {
+	if c.handedOverTerm != 0 && c.handedOverTerm == c.term {
 		return false
 	}
-	for _, p := range f.peers {
-		if now.Sub(p.lastAcceptedSentAt) < time.Duration(f.cfg.Lease) {
+	for _, p := range c.peers {
+		if now.Sub(p.lastAcceptedSentAt) < time.Duration(c.cfg.Lease) {
 			n++
 		}
 	}
-	return n >= f.peersNeeded
+	return n >= c.peersNeeded
 }
 
 // revokeLease stops this node from serving lease reads in term.
-func (f *readConfirmer) revokeLease(term uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.handedOverTerm = max(f.handedOverTerm, term)
+func (c *readConfirmer) revokeLease(term uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.handedOverTerm = max(c.handedOverTerm, term)
 }
 
 // refuseWaiting fails all waiting reads. The caller holds mu.
-func (f *readConfirmer) refuseWaiting(text string) {
-	for _, s := range f.waiting {
+func (c *readConfirmer) refuseWaiting(text string) {
+	for _, s := range c.waiting {
 		s.answer(errorResult(text))
 	}
-	f.removeOldest(len(f.waiting))
+	c.removeOldest(len(c.waiting))
 }
 
 // removeOldest removes the first n waiting reads.
-func (f *readConfirmer) removeOldest(n int) {
-	rest := copy(f.waiting, f.waiting[n:])
-	clear(f.waiting[rest:])
-	f.waiting = f.waiting[:rest]
-	f.waitingSeqs = f.waitingSeqs[:copy(f.waitingSeqs, f.waitingSeqs[n:])]
+func (c *readConfirmer) removeOldest(n int) {
+	rest := copy(c.waiting, c.waiting[n:])
+	clear(c.waiting[rest:])
+	c.waiting = c.waiting[:rest]
+	c.waitingSeqs = c.waitingSeqs[:copy(c.waitingSeqs, c.waitingSeqs[n:])]
 }
 
 // releaseConfirmed answers the reads that a quorum has confirmed. The caller holds mu.
-func (f *readConfirmer) releaseConfirmed() {
-	if f.barrierTerm != f.term || len(f.waiting) == 0 {
+func (c *readConfirmer) releaseConfirmed() {
+	if c.barrierTerm != c.term || len(c.waiting) == 0 {
 		return
 	}
-	upTo := f.lastSeq
-	if f.peersNeeded > 0 {
+	upTo := c.lastSeq
+	if c.peersNeeded > 0 {
 		var few [8]uint64
 		accepted := few[:0]
-		for _, p := range f.peers {
+		for _, p := range c.peers {
 			accepted = append(accepted, p.confirmedSeq)
 		}
 		slices.Sort(accepted)
-		upTo = accepted[len(accepted)-f.peersNeeded]
+		upTo = accepted[len(accepted)-c.peersNeeded]
 	}
 	now := time.Now()
 	n := 0
-	for n < len(f.waiting) && f.waitingSeqs[n] <= upTo {
-		f.waitLatency.record(now.Sub(f.waiting[n].queuedAt))
-		f.waiting[n].answer(okResult)
+	for n < len(c.waiting) && c.waitingSeqs[n] <= upTo {
+		c.waitLatency.record(now.Sub(c.waiting[n].queuedAt))
+		c.waiting[n].answer(okResult)
 		n++
 	}
-	f.confirmedReads.Add(uint64(n))
-	f.removeOldest(n)
+	c.confirmedReads.Add(uint64(n))
+	c.removeOldest(n)
 }
 
 // onAccepted records that a peer has accepted a message of term that was sent at the given time.
-func (f *readConfirmer) onAccepted(id raft.ServerID, term uint64, sent time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, p := range f.peers {
-		if p.ID == string(id) && term == f.term && sent.After(p.lastAcceptedSentAt) {
+func (c *readConfirmer) onAccepted(id raft.ServerID, term uint64, sent time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.peers {
+		if p.ID == string(id) && term == c.term && sent.After(p.lastAcceptedSentAt) {
 			p.lastAcceptedSentAt = sent
 		}
 	}
 }
 
 // heartbeatLoop confirms reads with one peer until ctx ends or the peer is removed.
-func (f *readConfirmer) heartbeatLoop(ctx context.Context, p *peerState) {
+func (c *readConfirmer) heartbeatLoop(ctx context.Context, p *peerState) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -315,7 +315,7 @@ func (f *readConfirmer) heartbeatLoop(ctx context.Context, p *peerState) {
 			return
 		case <-p.wake:
 		}
-		if f.sendHeartbeat(p) {
+		if c.sendHeartbeat(p) {
 			continue
 		}
 		// The peer is unreachable, but the others may form a quorum. Retry as long as reads are waiting.
@@ -324,104 +324,104 @@ func (f *readConfirmer) heartbeatLoop(ctx context.Context, p *peerState) {
 			return
 		case <-time.After(10 * time.Millisecond):
 		}
-		f.mu.Lock()
-		if len(f.waiting) > 0 {
+		c.mu.Lock()
+		if len(c.waiting) > 0 {
 			trySignal(p.wake)
 		}
-		f.mu.Unlock()
+		c.mu.Unlock()
 	}
 }
 
 // sendHeartbeat sends p one heartbeat for all reads that have arrived. It returns false if the heartbeat failed and
 // should be retried.
-func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
-	f.mu.Lock()
-	term := f.term
-	upTo := f.lastSeq
-	idle := len(f.waiting) == 0 || upTo == p.confirmedSeq
-	f.sentSeq = upTo
-	f.mu.Unlock()
+func (c *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
+	c.mu.Lock()
+	term := c.term
+	upTo := c.lastSeq
+	idle := len(c.waiting) == 0 || upTo == p.confirmedSeq
+	c.sentSeq = upTo
+	c.mu.Unlock()
 	if idle {
 		return true
 	}
 	// A heartbeat confirms only reads that arrived before it was sent (condition 2 in the comment of readConfirmer).
 	// The heartbeat counts as sent after this check of the term.
-	if now, ok := f.leaderTerm(); !ok || now != term {
-		f.onLeadershipLost(term)
+	if now, ok := c.leaderTerm(); !ok || now != term {
+		c.onLeadershipLost(term)
 		return true
 	}
-	req := raft.AppendEntriesRequest{RPCHeader: f.header, Term: term}
+	req := raft.AppendEntriesRequest{RPCHeader: c.header, Term: term}
 	var resp raft.AppendEntriesResponse
-	if err := f.trans.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), &req, &resp); err != nil {
+	if err := c.trans.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), &req, &resp); err != nil {
 		return false
 	}
-	f.heartbeatsSent.Add(1)
+	c.heartbeatsSent.Add(1)
 	if resp.Term > term {
-		f.onLeadershipLost(term)
+		c.onLeadershipLost(term)
 		return true
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if resp.Success && f.term == term {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if resp.Success && c.term == term {
 		p.confirmedSeq = max(p.confirmedSeq, upTo)
-		f.releaseConfirmed()
+		c.releaseConfirmed()
 	}
 	return resp.Success
 }
 
 // onLeadershipLost refuses the reads that wait for a confirmation in term.
-func (f *readConfirmer) onLeadershipLost(term uint64) {
-	text := f.redirectReply()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.term == term {
-		f.refuseWaiting(text)
+func (c *readConfirmer) onLeadershipLost(term uint64) {
+	text := c.redirectReply()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.term == term {
+		c.refuseWaiting(text)
 	}
 }
 
 // markBarrierApplied records that the barrier of term has been applied, which enables reads in that term.
-func (f *readConfirmer) markBarrierApplied(term uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.advanceTerm(term)
-	f.barrierTerm = max(f.barrierTerm, term)
-	f.releaseConfirmed()
+func (c *readConfirmer) markBarrierApplied(term uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.advanceTerm(term)
+	c.barrierTerm = max(c.barrierTerm, term)
+	c.releaseConfirmed()
 }
 
 // failTimedOut refuses reads that have waited too long. A read changes nothing, so its outcome is never unknown.
-func (f *readConfirmer) failTimedOut(now time.Time) {
-	limit := now.Add(-time.Duration(f.cfg.Timeout))
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (c *readConfirmer) failTimedOut(now time.Time) {
+	limit := now.Add(-time.Duration(c.cfg.Timeout))
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	n := 0
-	for n < len(f.waiting) && f.waiting[n].queuedAt.Before(limit) {
-		f.waiting[n].answer(errorResult("UNAVAIL leadership was not confirmed by a quorum within " +
-			f.cfg.Timeout.String()))
+	for n < len(c.waiting) && c.waiting[n].queuedAt.Before(limit) {
+		c.waiting[n].answer(errorResult("UNAVAIL leadership was not confirmed by a quorum within " +
+			c.cfg.Timeout.String()))
 		n++
 	}
-	f.removeOldest(n)
-	f.shed(now)
+	c.removeOldest(n)
+	c.shed(now)
 }
 
 const replyShuttingDown = "UNAVAIL server is shutting down"
 
 // shutdown refuses all waiting reads, and those that arrive later while the node is still the leader.
-func (f *readConfirmer) shutdown() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
-	f.refuseWaiting(replyShuttingDown)
+func (c *readConfirmer) shutdown() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	c.refuseWaiting(replyShuttingDown)
 }
 
-func (f *readConfirmer) currentTerm() uint64 {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.term
+func (c *readConfirmer) currentTerm() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.term
 }
 
 // canServeReads reports whether the barrier of term has been applied, which reads in that term require.
-func (f *readConfirmer) canServeReads(term uint64) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.barrierTerm == term
+func (c *readConfirmer) canServeReads(term uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.barrierTerm == term
 }

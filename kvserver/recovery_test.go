@@ -60,12 +60,12 @@ func TestKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
 
 // checkAcked checks that node i has every acknowledged write. It uses linearizable reads on the leader; on a follower
 // it waits until the node has caught up.
-func (k *testCluster) checkAcked(i int, acked map[string]string) {
-	k.tb.Helper()
-	c := k.dial(i)
+func (tc *testCluster) checkAcked(i int, acked map[string]string) {
+	tc.tb.Helper()
+	c := tc.dial(i)
 	for _, key := range sortedKeys(acked) {
 		got, want := "", fmt.Sprintf("%q", acked[key])
-		eventually(k.tb, "leader that answers, or follower that has caught up", func() bool { // on a busy host the leader may change again
+		eventually(tc.tb, "leader that answers, or follower that has caught up", func() bool { // on a busy host the leader may change again
 			if got = c.do("GET", key); isErrorReply(got, "UNAVAIL", "MOVED") {
 				c.mustReply("OK", "READONLY")
 				return false
@@ -73,20 +73,20 @@ func (k *testCluster) checkAcked(i int, acked map[string]string) {
 			return got == want || got != "(nil)"
 		})
 		if got != want {
-			k.tb.Fatalf("GET %s = %s, want %s", key, got, want)
+			tc.tb.Fatalf("GET %s = %s, want %s", key, got, want)
 		}
 	}
 }
 
 // writeUntilKilled writes from several clients, kills all nodes or only the leader after d, and returns the
 // acknowledged writes.
-func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) map[string]string {
-	lead := k.waitForLeaderProcess()
+func (tc *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) map[string]string {
+	lead := tc.waitForLeaderProcess()
 	acked := map[string]string{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for w := range 8 {
-		c := k.dial(lead)
+		c := tc.dial(lead)
 		wg.Go(func() {
 			for i := 0; ; i++ {
 				key, value := fmt.Sprintf("r%d-w%d-%d", round, w, i), fmt.Sprint(i)
@@ -104,9 +104,9 @@ func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) 
 		})
 	}
 	time.Sleep(d)
-	k.kill(lead)
-	for i := 1; i < len(k.procs) && !leader; i++ {
-		k.kill((lead + i) % len(k.procs))
+	tc.kill(lead)
+	for i := 1; i < len(tc.procs) && !leader; i++ {
+		tc.kill((lead + i) % len(tc.procs))
 	}
 	wg.Wait()
 	return acked

@@ -33,25 +33,25 @@ func (o *op) forEachKey(each func([]byte)) {
 const replyCrossSlot = "CROSSSLOT keys in request are not on the same shard"
 
 // route sets the command's shard, or rejects the command if its keys are on several shards.
-func (s *parsedCommand) route(shards int) {
+func (c *parsedCommand) route(shards int) {
 	switch {
-	case s.errReply != "" || s.op.kind == 0:
+	case c.errReply != "" || c.op.kind == 0:
 		return
-	case s.op.kind == opDBSize:
-		s.spec = &commandSpec{local: shardedDBSizeCommand}
-		s.op = op{}
+	case c.op.kind == opDBSize:
+		c.spec = &commandSpec{local: shardedDBSizeCommand}
+		c.op = op{}
 		return
 	}
 	at := -1
-	s.op.forEachKey(func(key []byte) {
+	c.op.forEachKey(func(key []byte) {
 		switch to := slots.ShardOf(key, shards); at {
 		case -1, to:
 			at = to
 		default:
-			s.errReply = replyCrossSlot
+			c.errReply = replyCrossSlot
 		}
 	})
-	s.shard = max(at, 0)
+	c.shard = max(at, 0)
 }
 
 // shardedDBSizeCommand answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the

@@ -102,11 +102,11 @@ type testHooks struct {
 	wrapStore     func(raft.LogStore) raft.LogStore // wraps the log store; may be nil
 }
 
-func (s testHooks) applyToTransport(l peerTransport) peerTransport {
-	if s.wrapTransport == nil {
+func (h testHooks) applyToTransport(l peerTransport) peerTransport {
+	if h.wrapTransport == nil {
 		return l
 	}
-	return s.wrapTransport(l)
+	return h.wrapTransport(l)
 }
 
 // openServer creates a server: it opens its listeners and storage and starts Raft. The caller then calls run.
@@ -196,7 +196,8 @@ func (s *server) listen() error {
 
 // run serves until ctx ends, then closes everything in order.
 func (s *server) run(ctx context.Context) error {
-	s.log.Info("serving", "clients", s.cfg.Client, "raft", s.cfg.Raft, "log", s.cfg.Log, "reads", s.cfg.Reads, "lock", s.cfg.Lock,
+	s.log.Info("serving", "clients", s.cfg.Client, "raft", s.cfg.Raft, "log", s.cfg.Log, "reads", s.cfg.Reads,
+		"lock", s.cfg.Lock,
 		"codec", s.cfg.Codec, "shards", s.cfg.Shards,
 		"after", time.Since(s.startedAt).Round(time.Microsecond))
 	g, ctx := errgroup.WithContext(ctx)

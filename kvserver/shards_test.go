@@ -58,10 +58,10 @@ func startShardedCluster(t *testing.T, nodes, shards int, tune func(*Config)) *t
 }
 
 // waitForLeaderOf waits until a node is the leader of a shard and can serve its reads, and returns that node's index.
-func (k *testCluster) waitForLeaderOf(shard int) (node int) {
-	k.tb.Helper()
-	eventually(k.tb, fmt.Sprint("leader of shard ", shard), func() bool {
-		for i, n := range k.nodes {
+func (tc *testCluster) waitForLeaderOf(shard int) (node int) {
+	tc.tb.Helper()
+	eventually(tc.tb, fmt.Sprint("leader of shard ", shard), func() bool {
+		for i, n := range tc.nodes {
 			if n != nil && n.srv.groups[shard].status().Readable {
 				node = i
 				return true

@@ -53,19 +53,19 @@ func (p *proposer) shed(now time.Time) {
 
 // shed refuses the reads that have waited longer than Config.MaxQueueWait and whose heartbeat has not been sent yet. A
 // read whose heartbeat is in flight waits for the network, not in a queue. The caller holds mu.
-func (f *readConfirmer) shed(now time.Time) {
-	limit := time.Duration(f.cfg.MaxQueueWait)
+func (c *readConfirmer) shed(now time.Time) {
+	limit := time.Duration(c.cfg.MaxQueueWait)
 	if limit == 0 {
 		return
 	}
-	from, _ := slices.BinarySearch(f.waitingSeqs, f.sentSeq+1)
+	from, _ := slices.BinarySearch(c.waitingSeqs, c.sentSeq+1)
 	to := from
-	for ; to < len(f.waiting) && now.Sub(f.waiting[to].queuedAt) > limit; to++ {
-		f.waiting[to].answer(errorResult(replyQueueWaitExceeded))
+	for ; to < len(c.waiting) && now.Sub(c.waiting[to].queuedAt) > limit; to++ {
+		c.waiting[to].answer(errorResult(replyQueueWaitExceeded))
 	}
-	f.shedCounts.overdue.Add(uint64(to - from))
-	f.waiting = slices.Delete(f.waiting, from, to)
-	f.waitingSeqs = slices.Delete(f.waitingSeqs, from, to)
+	c.shedCounts.overdue.Add(uint64(to - from))
+	c.waiting = slices.Delete(c.waiting, from, to)
+	c.waitingSeqs = slices.Delete(c.waitingSeqs, from, to)
 }
 
 // shedLogInterval is the minimum interval between two log lines about shed commands.

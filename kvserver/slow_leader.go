@@ -62,26 +62,26 @@ type appendLatencyTracker struct {
 }
 
 // updateAppendLatency returns a node's append latency, and whether the node has appended in this round.
-func (r *slowLeaderDetector) updateAppendLatency(node string, h transport.Health) (d time.Duration, active bool) {
-	if r.appendLatencies == nil {
-		r.appendLatencies = map[string]appendLatencyTracker{}
+func (s *slowLeaderDetector) updateAppendLatency(node string, h transport.Health) (d time.Duration, active bool) {
+	if s.appendLatencies == nil {
+		s.appendLatencies = map[string]appendLatencyTracker{}
 	}
-	m := r.appendLatencies[node]
+	m := s.appendLatencies[node]
 	active = h.Appends > m.lastHealth.Appends
 	if active {
 		m.mean = (h.AppendTime - m.lastHealth.AppendTime) / time.Duration(h.Appends-m.lastHealth.Appends)
 	}
 	m.lastHealth = h
-	r.appendLatencies[node] = m
+	s.appendLatencies[node] = m
 	return max(m.mean, h.Appending), active || h.Appending > 0
 }
 
 // nextProbe returns the probe that the followers should run in the next round.
-func (r *slowLeaderDetector) nextProbe(now time.Time) transport.Probe {
+func (s *slowLeaderDetector) nextProbe(now time.Time) transport.Probe {
 	switch {
-	case r.diskScore >= probeScore:
+	case s.diskScore >= probeScore:
 		return transport.ProbeDisk
-	case !r.nextLinkProbeAt.IsZero() && !now.Before(r.nextLinkProbeAt):
+	case !s.nextLinkProbeAt.IsZero() && !now.Before(s.nextLinkProbeAt):
 		return transport.ProbeLink
 	}
 	return transport.NoProbe
@@ -89,19 +89,19 @@ func (r *slowLeaderDetector) nextProbe(now time.Time) transport.Probe {
 
 // observe adds one round's observation, and reports whether the leader is slow. A finding with the cause "cpu" is only
 // a suspicion, which the caller must confirm with CPU probes.
-func (r *slowLeaderDetector) observe(o healthObservation) (found slowLeaderFinding, ok bool) {
-	ownDisk, active := r.updateAppendLatency("", o.leaderHealth)
+func (s *slowLeaderDetector) observe(o healthObservation) (found slowLeaderFinding, ok bool) {
+	ownDisk, active := s.updateAppendLatency("", o.leaderHealth)
 	disks := map[string]time.Duration{}
 	for _, p := range o.followerReports {
-		disks[p.ID], _ = r.updateAppendLatency(p.ID, p.Health)
+		disks[p.ID], _ = s.updateAppendLatency(p.ID, p.Health)
 		if o.probe == transport.ProbeDisk {
 			disks[p.ID] = max(disks[p.ID], p.Probed)
 		}
 	}
 	if len(o.followerReports) < o.quorum { // the followers could not form a quorum without this node
-		r.diskScore = 0
-		r.linkScore = 0
-		r.cpuScore = 0
+		s.diskScore = 0
+		s.linkScore = 0
+		s.cpuScore = 0
 		return found, false
 	}
 	diskOf := func(p healthReport) time.Duration { return disks[p.ID] }
@@ -111,7 +111,7 @@ func (r *slowLeaderDetector) observe(o healthObservation) (found slowLeaderFindi
 	}
 
 	if peers := nthSmallest(o.followerReports, o.quorum, diskOf); active {
-		if updateScore(&r.diskScore, 1, ownDisk, peers, o.longestStall) {
+		if updateScore(&s.diskScore, 1, ownDisk, peers, o.longestStall) {
 			return slowLeaderFinding{
 				"disk", ownDisk, peers,
 				successors(func(p healthReport) bool { return diskOf(p) <= peers }),
@@ -122,32 +122,32 @@ func (r *slowLeaderDetector) observe(o healthObservation) (found slowLeaderFindi
 	ownLink := quorumRTT(o.followerReports, o.quorum-1)
 	switch {
 	case ownLink < slowLeaderMargin:
-		r.linkScore = 0
-		r.nextLinkProbeAt = time.Time{}
+		s.linkScore = 0
+		s.nextLinkProbeAt = time.Time{}
 	case o.probe == transport.ProbeLink:
 		peers := nthSmallest(o.followerReports, 1, func(p healthReport) time.Duration { return p.Probed })
 		// a slow link makes rounds longer, so a long round counts up to three times
 		points := min(max(int(o.elapsed/leaderCheckInterval), 1), 3)
-		if updateScore(&r.linkScore, points, ownLink, peers, o.longestStall) {
+		if updateScore(&s.linkScore, points, ownLink, peers, o.longestStall) {
 			found = slowLeaderFinding{
 				"link", ownLink, peers,
 				successors(func(p healthReport) bool { return isMuchSlower(ownLink, p.Probed) }),
 			}
 			return found, len(found.successors) > 0
 		}
-		if r.linkScore == 0 && !isMuchSlower(ownLink, peers) {
-			r.nextLinkProbeAt = o.now.Add(linkProbeRetryInterval)
+		if s.linkScore == 0 && !isMuchSlower(ownLink, peers) {
+			s.nextLinkProbeAt = o.now.Add(linkProbeRetryInterval)
 		}
-	case r.nextLinkProbeAt.IsZero():
-		r.nextLinkProbeAt = o.now
+	case s.nextLinkProbeAt.IsZero():
+		s.nextLinkProbeAt = o.now
 	}
 
 	if o.longestStall < minCPUStarvationStall || float64(o.cpuPerSecond)*slowLeaderFactor > float64(time.Second) {
-		r.cpuScore = max(r.cpuScore-1, 0)
+		s.cpuScore = max(s.cpuScore-1, 0)
 	} else {
-		r.cpuScore++
-		if r.cpuScore >= probeScore {
-			r.cpuScore = 0
+		s.cpuScore++
+		if s.cpuScore >= probeScore {
+			s.cpuScore = 0
 			found = slowLeaderFinding{cause: "cpu", successors: successors(func(healthReport) bool { return true })}
 		}
 	}

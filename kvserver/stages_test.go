@@ -219,8 +219,8 @@ func medianWithConfidenceInterval(x []float64) (low, mid, high float64) {
 }
 
 // dialLeader opens n connections to the leader.
-func (k *testCluster) dialLeader(b *testing.B, n int) []net.Conn {
-	addr := k.configs[k.waitForLeaderProcess()].Client
+func (tc *testCluster) dialLeader(b *testing.B, n int) []net.Conn {
+	addr := tc.configs[tc.waitForLeaderProcess()].Client
 	conns, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })
 	if err != nil {
 		b.Fatal(err)

@@ -33,7 +33,9 @@ const (
 // poll requests a health report from each peer, and returns the reports in the order of their arrival. It returns early
 // once the needed number of peers have replied, or can no longer do so. It skips a peer that has too many unanswered
 // requests.
-func (s *healthPoller) poll(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []healthReport) {
+func (hp *healthPoller) poll(
+	ctx context.Context, peers []Peer, need int, probe transport.Probe,
+) (reports []healthReport) {
 	type answer struct {
 		healthReport
 		err error
@@ -41,14 +43,14 @@ func (s *healthPoller) poll(ctx context.Context, peers []Peer, need int, probe t
 	answers := make(chan answer, len(peers))
 	pending := 0
 	for _, p := range peers {
-		if !s.tryBeginRequest(p) {
+		if !hp.tryBeginRequest(p) {
 			continue
 		}
 		pending++
 		go func() { // this goroutine ends at the latest when the RPC times out
-			defer s.endRequest(p)
+			defer hp.endRequest(p)
 			start := time.Now()
-			h, err := s.link.Health(raft.ServerAddress(p.Raft), probe)
+			h, err := hp.link.Health(raft.ServerAddress(p.Raft), probe)
 			answers <- answer{healthReport{p, h, max(time.Since(start)-h.Took, 0)}, err}
 		}()
 	}
@@ -73,18 +75,18 @@ func (s *healthPoller) poll(ctx context.Context, peers []Peer, need int, probe t
 }
 
 // tryBeginRequest counts a request to p. It returns false if p already has too many unanswered requests.
-func (s *healthPoller) tryBeginRequest(p Peer) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.unansweredByAddr[p.Raft] == maxUnansweredPerPeer {
+func (hp *healthPoller) tryBeginRequest(p Peer) bool {
+	hp.mu.Lock()
+	defer hp.mu.Unlock()
+	if hp.unansweredByAddr[p.Raft] == maxUnansweredPerPeer {
 		return false
 	}
-	s.unansweredByAddr[p.Raft]++
+	hp.unansweredByAddr[p.Raft]++
 	return true
 }
 
-func (s *healthPoller) endRequest(p Peer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unansweredByAddr[p.Raft]--
+func (hp *healthPoller) endRequest(p Peer) {
+	hp.mu.Lock()
+	defer hp.mu.Unlock()
+	hp.unansweredByAddr[p.Raft]--
 }

@@ -241,19 +241,19 @@ func lastFieldName(path string) string {
 }
 
 // parse parses text and stores the value.
-func (l *scalarSpec) parse(text string) error {
-	if l.normalize != nil {
-		text = l.normalize(text)
+func (s *scalarSpec) parse(text string) error {
+	if s.normalize != nil {
+		text = s.normalize(text)
 	}
-	if word, ok := matchEnum(text, l.enum); ok {
+	if word, ok := matchEnum(text, s.enum); ok {
 		text = word
-	} else if len(l.enum) > 0 {
-		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", text, strings.Join(l.enum, ", ")),
-			text, l.enum, "")
+	} else if len(s.enum) > 0 {
+		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", text, strings.Join(s.enum, ", ")),
+			text, s.enum, "")
 	}
-	err := l.set(text)
+	err := s.set(text)
 	if e, ok := errors.AsType[*quantity.UnitError](err); ok {
-		typical, _ := quantity.ParseDuration(l.example)
+		typical, _ := quantity.ParseDuration(s.example)
 		e.AdjustChoicesForTypical(typical)
 	}
 	return err

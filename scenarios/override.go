@@ -95,28 +95,28 @@ var dottedIndexRegexp = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(timeline\.(?:faults|load|actions|fixes)|expect|checks)\.([0-9]+)\b`)
 })
 
-// setInTree parses a YAML value and stores it in the tree at the site t. The new nodes get the source position of the
+// setInTree parses a YAML value and stores it in the tree at the site s. The new nodes get the source position of the
 // node that they replace or are added to.
-func (t overrideSite) setInTree(yaml string) error {
+func (s overrideSite) setInTree(yaml string) error {
 	n, err := yamldoc.Parse(yaml)
 	if err != nil {
 		return err
 	}
-	for _, key := range slices.Backward(t.missingFields) {
+	for _, key := range slices.Backward(s.missingFields) {
 		n = &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{{Key: key, Value: n}}}
 	}
 	n.EachNode(func(n *yamldoc.Node) {
-		n.At = t.node.At
+		n.At = s.node.At
 		n.Raw = ""
 		n.FlowStyle = false
 		for i := range n.Keys {
-			n.Keys[i].At = t.node.At
+			n.Keys[i].At = s.node.At
 		}
 	})
-	if len(t.missingFields) == 0 {
-		*t.node = *n
+	if len(s.missingFields) == 0 {
+		*s.node = *n
 	} else {
-		t.node.Keys = append(t.node.Keys, n.Keys...)
+		s.node.Keys = append(s.node.Keys, n.Keys...)
 	}
 	return nil
 }

@@ -29,7 +29,8 @@ const (
 	// delayWithJitterPattern matches a duration with an optional jitter, such as 5ms ± 1ms.
 	delayWithJitterPattern = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
 	sizePattern            = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
-	bitRatePattern         = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecondPattern + `)?|b(ytes?)?` + perSecondPattern +
+	bitRatePattern         = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecondPattern + `)?|b(ytes?)?` +
+		perSecondPattern +
 		`)\s*$|` + zeroPattern
 	byteRatePattern  = bitRatePattern
 	percentPattern   = `^` + percentValuePattern + `$|` + zeroPattern
@@ -42,9 +43,10 @@ const (
 	// on the fault.
 	anyUnitPattern         = `^` + numberPattern + `\D*$`
 	cpuListPattern         = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
-	keyDistributionPattern = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` + percentValuePattern + `)?)$`
-	repeatsPattern         = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
-	variablePattern        = `\$\{`
+	keyDistributionPattern = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` +
+		percentValuePattern + `)?)$`
+	repeatsPattern  = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
+	variablePattern = `\$\{`
 )
 
 // sharedPatternNames maps each regular expression that many fields use to its key in the JSON schema's $defs.
@@ -106,13 +108,19 @@ func schemaOf(s *spec, inheritable bool) jsonObject {
 		forms = append(forms, s.mappingSchema(inheritable))
 	}
 	if s.specForKey != nil {
-		forms = append(forms, jsonObject{"type": "object", "additionalProperties": schemaOf(s.specForKey(""), inheritable)})
+		forms = append(forms, jsonObject{
+			"type":                 "object",
+			"additionalProperties": schemaOf(s.specForKey(""), inheritable),
+		})
 	}
 	for _, other := range s.extraSchemaForms {
 		forms = append(forms, schemaOf(other, false))
 	}
 	if s.itemSpec != nil {
-		forms = append(forms, jsonObject{"type": "array", "items": schemaOf(s.itemSpec(0), false), "maxItems": s.maxItems})
+		forms = append(forms, jsonObject{
+			"type": "array", "items": schemaOf(s.itemSpec(0), false),
+			"maxItems": s.maxItems,
+		})
 	}
 	out := forms[0].(jsonObject)
 	switch {
@@ -162,25 +170,25 @@ func (s *spec) mappingSchema(inheritable bool) jsonObject {
 }
 
 // schemaAlternatives returns one JSON schema for each way in which the scalar may be written.
-func (l *scalarSpec) schemaAlternatives() (out []any) {
+func (s *scalarSpec) schemaAlternatives() (out []any) {
 	switch {
-	case len(l.enum) > 0:
-		out = l.enumSchemaAlternatives()
-	case l.isNumber:
-		number := jsonObject{"type": "number", "minimum": l.minValue, "maximum": l.maxValue}
-		if v, err := strconv.ParseInt(l.example, 10, 64); err == nil {
+	case len(s.enum) > 0:
+		out = s.enumSchemaAlternatives()
+	case s.isNumber:
+		number := jsonObject{"type": "number", "minimum": s.minValue, "maximum": s.maxValue}
+		if v, err := strconv.ParseInt(s.example, 10, 64); err == nil {
 			number["examples"] = []int64{v}
 		}
-		out = []any{number, patternSchema(cmp.Or(l.pattern, countPattern), l.example)}
-	case l.pattern == "":
-		out = []any{jsonObject{"type": []string{"string", "number", "boolean"}, "examples": []string{l.example}}}
+		out = []any{number, patternSchema(cmp.Or(s.pattern, countPattern), s.example)}
+	case s.pattern == "":
+		out = []any{jsonObject{"type": []string{"string", "number", "boolean"}, "examples": []string{s.example}}}
 	default:
-		out = []any{patternSchema(l.pattern, l.example)}
-		if strings.HasSuffix(l.pattern, zeroPattern) || l.pattern == delayWithJitterPattern {
+		out = []any{patternSchema(s.pattern, s.example)}
+		if strings.HasSuffix(s.pattern, zeroPattern) || s.pattern == delayWithJitterPattern {
 			out = append(out, jsonObject{"type": "number", "minimum": 0, "maximum": 0})
 		}
 	}
-	if l.separators != nil {
+	if s.separators != nil {
 		out = append(out, jsonObject{"type": "array", "minItems": 1})
 	}
 	return append(out, jsonObject{"$ref": "#/$defs/variable"})
@@ -188,21 +196,24 @@ func (l *scalarSpec) schemaAlternatives() (out []any) {
 
 // enumSchemaAlternatives returns the JSON schemas of an enumeration. One schema lists the allowed values, for
 // completion in an editor, and the other schemas accept alternative spellings of these values.
-func (l *scalarSpec) enumSchemaAlternatives() []any {
-	out := []any{jsonObject{"type": "string", "enum": l.enum}}
-	if l.isBool {
+func (s *scalarSpec) enumSchemaAlternatives() []any {
+	out := []any{jsonObject{"type": "string", "enum": s.enum}}
+	if s.isBool {
 		out = nil
 	}
 	var spellings []string
-	for _, w := range slices.Concat(l.enum, boolSpellings[0], boolSpellings[1]) {
-		if _, ok := matchEnum(w, l.enum); ok {
+	for _, w := range slices.Concat(s.enum, boolSpellings[0], boolSpellings[1]) {
+		if _, ok := matchEnum(w, s.enum); ok {
 			spellings = append(spellings, regexp.QuoteMeta(strings.ToLower(w)))
 		}
 	}
-	if len(spellings) > len(l.enum) {
+	if len(spellings) > len(s.enum) {
 		out = append(out, jsonObject{"type": "boolean"})
 	}
-	return append(out, jsonObject{"type": "string", "pattern": makeCaseInsensitive("^(" + strings.Join(spellings, "|") + ")$")})
+	return append(out, jsonObject{
+		"type":    "string",
+		"pattern": makeCaseInsensitive("^(" + strings.Join(spellings, "|") + ")$"),
+	})
 }
 
 // patternSchema returns the schema of a string that matches pattern.

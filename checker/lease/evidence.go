@@ -36,7 +36,7 @@ func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
 
 // firstExclusionEvidence returns the time of a reply that could have shown that lease l ended early. That is the reply
 // to a renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
-func (k *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
+func (ll *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
 	}
@@ -47,7 +47,7 @@ func (k *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 	if l.firstDeniedRenewal != nil && l.firstDeniedRenewal.Returned <= until {
 		return l.firstDeniedRenewal.Returned, true
 	}
-	for _, s := range k.observations[k.observationIndexFrom(l.acquire.Returned):] {
+	for _, s := range ll.observations[ll.observationIndexFrom(l.acquire.Returned):] {
 		if s.notBefore > until {
 			break
 		}
@@ -55,8 +55,8 @@ func (k *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 			return s.Returned, true
 		}
 	}
-	from := sort.Search(len(k.attempts), func(i int) bool { return k.attempts[i].Sent >= l.acquire.Sent })
-	for _, a := range k.attempts[from:] {
+	from := sort.Search(len(ll.attempts), func(i int) bool { return ll.attempts[i].Sent >= l.acquire.Sent })
+	for _, a := range ll.attempts[from:] {
 		if a.Sent > until {
 			break
 		}
@@ -68,8 +68,8 @@ func (k *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 }
 
 // observationIndexFrom returns the index of the first observation of the lock whose notBefore is t or later.
-func (k *lockLog) observationIndexFrom(t int64) int {
-	return sort.Search(len(k.observations), func(i int) bool { return k.observations[i].notBefore >= t })
+func (ll *lockLog) observationIndexFrom(t int64) int {
+	return sort.Search(len(ll.observations), func(i int) bool { return ll.observations[i].notBefore >= t })
 }
 
 func (c *leaseChecker) buildFindings() []checker.Finding {

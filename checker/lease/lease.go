@@ -133,13 +133,13 @@ func New(opt Options) checker.Checker {
 	return &leaseChecker{opt: opt, locks: map[string]*lockLog{}}
 }
 
-func (k *lockLog) getOrCreateLease(name string) *lease {
-	if k.leasesByName == nil {
-		k.leasesByName = map[string]*lease{}
+func (ll *lockLog) getOrCreateLease(name string) *lease {
+	if ll.leasesByName == nil {
+		ll.leasesByName = map[string]*lease{}
 	}
-	l := anomaly.GetOrCreate(k.leasesByName, name)
+	l := anomaly.GetOrCreate(ll.leasesByName, name)
 	if l.name == "" {
-		l.name, k.leases = strings.Clone(name), append(k.leases, l)
+		l.name, ll.leases = strings.Clone(name), append(ll.leases, l)
 	}
 	return l
 }
@@ -267,19 +267,19 @@ func (c *leaseChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	return c.buildFindings(), nil
 }
 
-func (k *lockLog) sortAndLinkObservations() {
-	k.sortAttempts()
-	slices.SortStableFunc(k.leases, func(a, b *lease) int { return cmp.Compare(a.acquire.Sent, b.acquire.Sent) })
-	for i := range k.observations {
-		s := &k.observations[i]
+func (ll *lockLog) sortAndLinkObservations() {
+	ll.sortAttempts()
+	slices.SortStableFunc(ll.leases, func(a, b *lease) int { return cmp.Compare(a.acquire.Sent, b.acquire.Sent) })
+	for i := range ll.observations {
+		s := &ll.observations[i]
 		if l := s.holder; s.isAcquire && s.Returned < s.Sent+l.ttl-clockTolerance(l.ttl) &&
 			(l.firstRelease == nil || l.firstRelease.Sent > s.Returned) {
 			s.notBefore = s.Returned // the lease still has to hold the lock when the reply arrives
 		}
 	}
-	slices.SortFunc(k.observations, func(a, b lockObservation) int { return cmp.Compare(a.notBefore, b.notBefore) })
-	for i := range k.observations {
-		s := &k.observations[i]
+	slices.SortFunc(ll.observations, func(a, b lockObservation) int { return cmp.Compare(a.notBefore, b.notBefore) })
+	for i := range ll.observations {
+		s := &ll.observations[i]
 		if l := s.holder; l != nil {
 			if l.firstObservation == nil || s.Returned < l.firstObservation.Returned {
 				l.firstObservation = s
@@ -292,14 +292,14 @@ func (k *lockLog) sortAndLinkObservations() {
 }
 
 // firstObservationAfterEnd returns the earliest observation that proves that lease l had lost its lock, or nil.
-func (k *lockLog) firstObservationAfterEnd(l *lease) (gone *lockObservation) {
+func (ll *lockLog) firstObservationAfterEnd(l *lease) (gone *lockObservation) {
 	if l.firstObservation == nil {
 		return nil
 	}
-	next := sort.Search(len(k.observations),
-		func(i int) bool { return k.observations[i].notBefore > l.firstObservation.Returned })
-	for i := next; i < len(k.observations); i++ {
-		s := &k.observations[i]
+	next := sort.Search(len(ll.observations),
+		func(i int) bool { return ll.observations[i].notBefore > l.firstObservation.Returned })
+	for i := next; i < len(ll.observations); i++ {
+		s := &ll.observations[i]
 		if gone != nil && s.notBefore > gone.Returned {
 			break
 		}
@@ -499,12 +499,12 @@ func (l *lease) grantStep() checker.Step {
 	return l.acquire.Step(l.acquire.Returned, "%s", text)
 }
 
-func (s *lockObservation) conflictStep() checker.Step {
+func (o *lockObservation) conflictStep() checker.Step {
 	switch {
-	case s.isAcquire:
-		return s.holder.grantStep()
-	case s.holder == nil:
-		return s.Step(s.Returned, "inspect found the lock free")
+	case o.isAcquire:
+		return o.holder.grantStep()
+	case o.holder == nil:
+		return o.Step(o.Returned, "inspect found the lock free")
 	}
-	return s.Step(s.Returned, "inspect found %s", s.holder.name)
+	return o.Step(o.Returned, "inspect found %s", o.holder.name)
 }

@@ -18,36 +18,36 @@ type leaseHistory []history.Op
 
 // acquire adds a successful acquire with a TTL of 2 s, which the store declares may expire up to 500 ms late. Every
 // operation of a leaseHistory takes 1 ms.
-func (s *leaseHistory) acquire(at int64, name string, token int64) *history.Op {
-	return checktest.AppendOp(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
+func (h *leaseHistory) acquire(at int64, name string, token int64) *history.Op {
+	return checktest.AppendOp(h, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
 		Acquisition{Acquired: true, Token: token, TTLMS: 2000, SlackMS: 500})
 }
 
-func (s *leaseHistory) renew(at int64, name string, held bool) *history.Op {
-	return checktest.AppendOp(s, Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{Held: held})
+func (h *leaseHistory) renew(at int64, name string, held bool) *history.Op {
+	return checktest.AppendOp(h, Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{Held: held})
 }
 
-func (s *leaseHistory) release(at int64, name string, outcome history.Outcome) *history.Op {
-	return checktest.AppendOp(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
+func (h *leaseHistory) release(at int64, name string, outcome history.Outcome) *history.Op {
+	return checktest.AppendOp(h, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
 }
 
 // addRefusalsAfterRelease releases lease "a", and adds acquires that are refused while inspects find the lock free.
-func (s *leaseHistory) addRefusalsAfterRelease(times ...int64) {
-	s.release(100, "a", history.OK)
-	s.inspect(150, 3000, "")
+func (h *leaseHistory) addRefusalsAfterRelease(times ...int64) {
+	h.release(100, "a", history.OK)
+	h.inspect(150, 3000, "")
 	for i, at := range times {
-		checktest.AppendOp(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: fmt.Sprint("r", i)}, Acquisition{})
+		checktest.AppendOp(h, Acquire, at, at+1, history.OK, LeaseRequest{Holder: fmt.Sprint("r", i)}, Acquisition{})
 	}
 }
 
 // inspect adds an inspect every 100 ms in [from, to]. Each finds the named holder, or a free lock if name is "".
-func (s *leaseHistory) inspect(from, to int64, name string) (last *history.Op) {
+func (h *leaseHistory) inspect(from, to int64, name string) (last *history.Op) {
 	var found Inspection
 	if name != "" {
 		found.Holder = &name
 	}
 	for at := from; at <= to; at += 100 {
-		last = checktest.AppendOp(s, Inspect, at, at+1, history.OK, nil, found)
+		last = checktest.AppendOp(h, Inspect, at, at+1, history.OK, nil, found)
 	}
 	return last
 }

@@ -19,12 +19,12 @@ type acquireAttempt struct {
 	raced            bool // set if another acquire of the lock was in flight at the same time
 }
 
-func (k *lockLog) sortAttempts() {
-	slices.SortStableFunc(k.attempts, func(a, b acquireAttempt) int { return cmp.Compare(a.Sent, b.Sent) })
+func (ll *lockLog) sortAttempts() {
+	slices.SortStableFunc(ll.attempts, func(a, b acquireAttempt) int { return cmp.Compare(a.Sent, b.Sent) })
 	busyUntil := int64(math.MinInt64)
-	for i := range k.attempts {
-		a := &k.attempts[i]
-		a.raced = a.Sent <= busyUntil || (i+1 < len(k.attempts) && k.attempts[i+1].Sent <= a.Returned)
+	for i := range ll.attempts {
+		a := &ll.attempts[i]
+		a.raced = a.Sent <= busyUntil || (i+1 < len(ll.attempts) && ll.attempts[i+1].Sent <= a.Returned)
 		busyUntil = max(busyUntil, a.Returned)
 	}
 }
@@ -109,25 +109,25 @@ func (c *leaseChecker) possiblyHeldPeriods(k *lockLog) (held timeSpans, unknownF
 
 // noLeaseFitsAround reports whether the observations of the lock before and after op are so close together that no
 // lease of the given length fits between them.
-func (k *lockLog) noLeaseFitsAround(op anomaly.OpRef, length int64) bool {
-	before := k.observationBefore(op.Sent)
-	next := k.observationIndexFrom(op.Returned)
-	return before != nil && next < len(k.observations) && k.observations[next].Returned-before.Sent < length
+func (ll *lockLog) noLeaseFitsAround(op anomaly.OpRef, length int64) bool {
+	before := ll.observationBefore(op.Sent)
+	next := ll.observationIndexFrom(op.Returned)
+	return before != nil && next < len(ll.observations) && ll.observations[next].Returned-before.Sent < length
 }
 
 // observationBefore returns the last observation of the lock that had returned by time t, or nil.
-func (k *lockLog) observationBefore(t int64) *lockObservation {
-	for i := k.observationIndexFrom(t) - 1; i >= 0; i-- {
-		if k.observations[i].Returned <= t {
-			return &k.observations[i]
+func (ll *lockLog) observationBefore(t int64) *lockObservation {
+	for i := ll.observationIndexFrom(t) - 1; i >= 0; i-- {
+		if ll.observations[i].Returned <= t {
+			return &ll.observations[i]
 		}
 	}
 	return nil
 }
 
 // freeLockStep returns the step that shows that the lock was free at time t. The lock must have been observed before t.
-func (k *lockLog) freeLockStep(t int64) checker.Step {
-	s := k.observationBefore(t)
+func (ll *lockLog) freeLockStep(t int64) checker.Step {
+	s := ll.observationBefore(t)
 	if l := s.holder; l != nil && l.ackedRelease != nil {
 		return l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name)
 	}

@@ -112,9 +112,9 @@ func TestLockMayBeHeldFromAnAcquireUntilItsEndIsCertain(t *testing.T) {
 }
 
 // inspectOtherLock adds an inspect of another lock every 100 ms in [from, to], so that the store does not seem stalled.
-func (s *leaseHistory) inspectOtherLock(from, to int64) {
+func (h *leaseHistory) inspectOtherLock(from, to int64) {
 	for at := from; at <= to; at += 100 {
-		s.findFree(at).Key = "other"
+		h.findFree(at).Key = "other"
 	}
 }
 

@@ -76,32 +76,32 @@ func clockFaultDuring(from, to int64) *Options {
 }
 
 // acquireWithReply adds an acquire that requests a TTL of 2 s and gets the given reply.
-func (s *leaseHistory) acquireWithReply(at int64, name string, reply any) *history.Op {
-	return checktest.AppendOp(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 2000}, reply)
+func (h *leaseHistory) acquireWithReply(at int64, name string, reply any) *history.Op {
+	return checktest.AppendOp(h, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 2000}, reply)
 }
 
 // refuse adds an acquire that the store refuses.
-func (s *leaseHistory) refuse(at int64, name string) *history.Op {
-	return s.acquireWithReply(at, name, Acquisition{})
+func (h *leaseHistory) refuse(at int64, name string) *history.Op {
+	return h.acquireWithReply(at, name, Acquisition{})
 }
 
 // failAcquire adds an acquire that ends with the error "no quorum".
-func (s *leaseHistory) failAcquire(at int64, name string, outcome history.Outcome) {
-	op := s.acquireWithReply(at, name, nil)
+func (h *leaseHistory) failAcquire(at int64, name string, outcome history.Outcome) {
+	op := h.acquireWithReply(at, name, nil)
 	op.Outcome = outcome
 	op.Error = "no quorum"
 }
 
 // findFree adds an inspect that finds the lock free.
-func (s *leaseHistory) findFree(at int64) *history.Op { return s.inspect(at, at, "") }
+func (h *leaseHistory) findFree(at int64) *history.Op { return h.inspect(at, at, "") }
 
 // findHolder adds an inspect that finds the named holder.
-func (s *leaseHistory) findHolder(at int64, name string) *history.Op { return s.inspect(at, at, name) }
+func (h *leaseHistory) findHolder(at int64, name string) *history.Op { return h.inspect(at, at, name) }
 
 // removeSlack replaces the history with an acquire of "a" from a store that declares no slack.
-func (s *leaseHistory) removeSlack() {
-	*s = nil
-	s.acquireWithReply(0, "a", Acquisition{Acquired: true, Token: 5})
+func (h *leaseHistory) removeSlack() {
+	*h = nil
+	h.acquireWithReply(0, "a", Acquisition{Acquired: true, Token: 5})
 }
 
 func TestLeaseMustLastForItsTTL(t *testing.T) {

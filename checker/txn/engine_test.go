@@ -58,44 +58,44 @@ func simulateHistory(level Level, seed uint64, n, clients, keys int) []Transacti
 	return e.history
 }
 
-func (e *simulatedDatabase) beginTransaction(id int64) *runningTransaction {
-	s := &runningTransaction{Transaction: Transaction{ID: id, Call: e.now}, snapshotTime: e.now}
-	for i := range 1 + e.random.Int64N(4) {
-		slot := &e.activeLists[e.random.IntN(len(e.activeLists))]
+func (d *simulatedDatabase) beginTransaction(id int64) *runningTransaction {
+	s := &runningTransaction{Transaction: Transaction{ID: id, Call: d.now}, snapshotTime: d.now}
+	for i := range 1 + d.random.Int64N(4) {
+		slot := &d.activeLists[d.random.IntN(len(d.activeLists))]
 		if *slot == nil || len((*slot).values) >= 32 {
-			*slot = &simulatedList{name: "k" + strconv.Itoa(len(e.lists))}
-			e.lists = append(e.lists, *slot)
+			*slot = &simulatedList{name: "k" + strconv.Itoa(len(d.lists))}
+			d.lists = append(d.lists, *slot)
 		}
-		step := Step{Key: (*slot).name, Append: e.random.IntN(2) == 0}
+		step := Step{Key: (*slot).name, Append: d.random.IntN(2) == 0}
 		if step.Append {
 			step.Value = 4*id + i
 		}
 		s.lists = append(s.lists, *slot)
 		s.Steps = append(s.Steps, step)
 	}
-	if e.level == Serializable && !s.hasAppend() {
+	if d.level == Serializable && !s.hasAppend() {
 		s.snapshotTime -= 50
 	}
 	return s
 }
 
-func (s *runningTransaction) hasAppend() bool {
-	return slices.ContainsFunc(s.Steps, func(s Step) bool { return s.Append })
+func (r *runningTransaction) hasAppend() bool {
+	return slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Append })
 }
 
 // advance executes a step or the commit, and reports whether the transaction has ended.
-func (e *simulatedDatabase) advance(s *runningTransaction) bool {
+func (d *simulatedDatabase) advance(s *runningTransaction) bool {
 	changed := func(l *simulatedList) bool {
 		return len(l.commitTimes) > 0 && l.commitTimes[len(l.commitTimes)-1] >= s.snapshotTime
 	}
 	if s.nextStep == len(s.Steps) {
-		e.endTransaction(s, !Implies(e.level, Serializable) || !s.hasAppend() || !slices.ContainsFunc(s.lists, changed))
+		d.endTransaction(s, !Implies(d.level, Serializable) || !s.hasAppend() || !slices.ContainsFunc(s.lists, changed))
 		return true
 	}
 	step := &s.Steps[s.nextStep]
 	l := s.lists[s.nextStep]
 	s.nextStep++
-	snapshots := Implies(e.level, SnapshotIsolation)
+	snapshots := Implies(d.level, SnapshotIsolation)
 	switch {
 	case !step.Append:
 		n := len(l.values)
@@ -103,11 +103,11 @@ func (e *simulatedDatabase) advance(s *runningTransaction) bool {
 			n, _ = slices.BinarySearch(l.commitTimes, s.snapshotTime)
 		}
 		step.List = l.values[:n:n]
-		if l.lockHolder == s || e.level == ReadUncommitted {
+		if l.lockHolder == s || d.level == ReadUncommitted {
 			step.List = append(step.List, l.uncommitted...)
 		}
 	case l.lockHolder != nil && l.lockHolder != s, snapshots && changed(l):
-		e.endTransaction(s, false)
+		d.endTransaction(s, false)
 		return true
 	default:
 		l.lockHolder = s
@@ -116,21 +116,21 @@ func (e *simulatedDatabase) advance(s *runningTransaction) bool {
 	return false
 }
 
-func (e *simulatedDatabase) endTransaction(s *runningTransaction, commit bool) {
+func (d *simulatedDatabase) endTransaction(s *runningTransaction, commit bool) {
 	for _, l := range s.lists {
 		if l.lockHolder != s {
 			continue
 		}
 		if commit {
 			l.values = append(l.values, l.uncommitted...)
-			l.commitTimes = append(l.commitTimes, slices.Repeat([]int64{e.now}, len(l.uncommitted))...)
+			l.commitTimes = append(l.commitTimes, slices.Repeat([]int64{d.now}, len(l.uncommitted))...)
 		}
 		l.lockHolder = nil
 		l.uncommitted = nil
 	}
-	s.Return = e.now
+	s.Return = d.now
 	switch {
-	case e.random.IntN(20) == 0: // the client timed out long before the transaction ended
+	case d.random.IntN(20) == 0: // the client timed out long before the transaction ended
 		s.Outcome = checker.OutcomeUnknown
 		s.Return = s.Call
 	case commit:
@@ -138,5 +138,5 @@ func (e *simulatedDatabase) endTransaction(s *runningTransaction, commit bool) {
 	default:
 		s.Outcome = checker.OutcomeFail
 	}
-	e.history = append(e.history, s.Transaction)
+	d.history = append(d.history, s.Transaction)
 }

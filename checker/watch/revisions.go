@@ -225,15 +225,15 @@ func (r *revisionChecker) finding() checker.Finding {
 	return r.anomalies.Finding(c)
 }
 
-func (c *operation) conflictStep() checker.Step {
-	text := strings.Join(strings.Fields(fmt.Sprint(c.kind, " ", c.key, " ", c.value)), " ")
+func (o *operation) conflictStep() checker.Step {
+	text := strings.Join(strings.Fields(fmt.Sprint(o.kind, " ", o.key, " ", o.value)), " ")
 	switch {
-	case c.outcome != history.OK:
-		text += fmt.Sprintf(" on %s: outcome %s", c.node, c.outcome)
-	case c.revision > 0:
-		text += fmt.Sprintf(" on %s: revision %d", c.node, c.revision)
+	case o.outcome != history.OK:
+		text += fmt.Sprintf(" on %s: outcome %s", o.node, o.outcome)
+	case o.revision > 0:
+		text += fmt.Sprintf(" on %s: revision %d", o.node, o.revision)
 	}
-	return checker.Step{Op: c.id, At: c.end, Text: text}
+	return checker.Step{Op: o.id, At: o.end, Text: text}
 }
 
 // A returnTimeHeap is a min-heap of operations, ordered by return time.

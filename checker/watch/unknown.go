@@ -40,14 +40,14 @@ func (c *watchChecker) addObservations(read *operation, op *history.Op, a Answer
 	c.observations = appendDoubling(c.observations, keyObservation{e, read})
 }
 
-func (s keyObservation) conflictStep() checker.Step {
-	step := s.read.conflictStep()
-	step.Text += fmt.Sprintf(", %s = %.40s", s.Key, cmp.Or(s.Value, "absent"))
+func (o keyObservation) conflictStep() checker.Step {
+	step := o.read.conflictStep()
+	step.Text += fmt.Sprintf(", %s = %.40s", o.Key, cmp.Or(o.Value, "absent"))
 	return step
 }
 
 // hasUnknownRevision reports whether the operation may have taken effect but has no known revision.
-func (c *operation) hasUnknownRevision() bool { return c.revision == 0 && c.outcome != history.Fail }
+func (o *operation) hasUnknownRevision() bool { return o.revision == 0 && o.outcome != history.Fail }
 
 // A revisionRange is the half-open range of revisions [from, to).
 type revisionRange struct{ from, to int64 }
@@ -127,7 +127,8 @@ func (c *watchChecker) mayHaveCoalesced(w *openWatch, ch *keyChange, revision, a
 		revision = max(revision, w.lastEventRevision)
 	}
 	gaps := c.revisionGaps.rangesAbove(revision)
-	return len(gaps) > 0 && gaps[0].from < ch.nextRevision && c.changeLog[firstChangeIndex(c.changeLog, gaps[0].from)-1].write.start <= at
+	return len(gaps) > 0 && gaps[0].from < ch.nextRevision &&
+		c.changeLog[firstChangeIndex(c.changeLog, gaps[0].from)-1].write.start <= at
 }
 
 // checkRevisionGaps reports the revisions that only a write with an unknown outcome explains, and that a watch passed
@@ -150,7 +151,8 @@ func (c *watchChecker) checkRevisionGaps() {
 		}
 		revision := max(gaps[0].from, w.startRevision)
 		i := slices.IndexFunc(w.responses, func(r pollResponse) bool {
-			return r.progressRevision >= revision || (len(r.events) > 0 && r.events[len(r.events)-1].Revision > revision)
+			return r.progressRevision >= revision ||
+				(len(r.events) > 0 && r.events[len(r.events)-1].Revision > revision)
 		})
 		if i >= 0 && watchesAll[w.prefix] {
 			text := fmt.Sprintf("never received revision %d; revisions are consecutive, so a write with an unknown "+
@@ -187,7 +189,8 @@ func (c *watchChecker) checkObservedWrites() {
 		// A coalescing watch must still deliver a key's last change. If a later write with an unknown revision exists,
 		// its event is missing instead. But a write in the log that timed out may have been applied after the read, so
 		// such a write disables this rule.
-		last := s.read.inFinalPhase && !slices.ContainsFunc(byKey[s.Key], func(ch *keyChange) bool { return ch.Revision > low })
+		last := s.read.inFinalPhase &&
+			!slices.ContainsFunc(byKey[s.Key], func(ch *keyChange) bool { return ch.Revision > low })
 		if c.watchedRevisions(s.Key, last).containsAllBetween(low, high) {
 			c.watchAnomalies.Add("missing event", func() (string, []checker.Step) {
 				return fmt.Sprintf("no watch received a %s of %s between revisions %d and %d, but a read shows that "+

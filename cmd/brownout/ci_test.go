@@ -47,29 +47,29 @@ func newFakeCIJob(t *testing.T, code int) fakeCIJob {
 }
 
 // run runs a script and returns its exit code.
-func (r fakeCIJob) run(script string, env ...string) int {
-	cmd := exec.CommandContext(r.t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
-	cmd.Dir = r.dir
-	cmd.Env = append(os.Environ(), append(env, "PATH="+r.dir+":"+os.Getenv("PATH"), "GITHUB_OUTPUT=outputs")...)
+func (c fakeCIJob) run(script string, env ...string) int {
+	cmd := exec.CommandContext(c.t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
+	cmd.Dir = c.dir
+	cmd.Env = append(os.Environ(), append(env, "PATH="+c.dir+":"+os.Getenv("PATH"), "GITHUB_OUTPUT=outputs")...)
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState == nil {
-		r.t.Fatalf("%v\n%s", err, out)
+		c.t.Fatalf("%v\n%s", err, out)
 	}
 	return cmd.ProcessState.ExitCode()
 }
 
-func (r fakeCIJob) readFile(name string) string {
-	b, err := os.ReadFile(filepath.Join(r.dir, name))
+func (c fakeCIJob) readFile(name string) string {
+	b, err := os.ReadFile(filepath.Join(c.dir, name))
 	if err != nil {
-		r.t.Error(err)
+		c.t.Error(err)
 	}
 	return string(b)
 }
 
 // checkBrownoutCalls fails the test if the job used a command or flag that brownout does not have.
-func (r fakeCIJob) checkBrownoutCalls() {
-	for call := range strings.Lines(r.readFile("calls")) {
+func (c fakeCIJob) checkBrownoutCalls() {
+	for call := range strings.Lines(c.readFile("calls")) {
 		if err := checkCommandExists(strings.Fields(call)); err != nil {
-			r.t.Errorf("brownout %s: %v", call, err)
+			c.t.Errorf("brownout %s: %v", call, err)
 		}
 	}
 }

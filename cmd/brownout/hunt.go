@@ -128,14 +128,14 @@ type searchTestbed struct {
 }
 
 // Source returns the text of the scenario for c, with the additional overrides in more.
-func (b searchTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
-	_, source, err := scenarios.Load(b.scenarioFile, append(c.Set(b.overrides), more...))
+func (t searchTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
+	_, source, err := scenarios.Load(t.scenarioFile, append(c.Set(t.overrides), more...))
 	return source, err
 }
 
 // Run executes one run of the search and returns its result.
-func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
-	sc, source, err := scenarios.Load(b.scenarioFile, append(r.Set(b.overrides), fmt.Sprint("seed=", r.Seed)))
+func (t searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
+	sc, source, err := scenarios.Load(t.scenarioFile, append(r.Set(t.overrides), fmt.Sprint("seed=", r.Seed)))
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -153,7 +153,7 @@ func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 	opt.Trials = r.Trials
 	opt.RecordFileOps = r.FileOps
 	opt.WillDiscard = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }
-	live := newProgressPrinter(b.o, r.Label)
+	live := newProgressPrinter(t.o, r.Label)
 	if r.Label != "" && r.Again {
 		opt.Status = live.showLoad
 		opt.OnExecutionEnded = live.clearStatus
@@ -162,14 +162,14 @@ func (b searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
 		if !r.Again { // a run that reproduces a failure would print the same warning again
-			fmt.Fprintln(b.o.errOut, "brownout:", run.FirstLine(run.ErrorSummary(err)))
+			fmt.Fprintln(t.o.errOut, "brownout:", run.FirstLine(run.ErrorSummary(err)))
 		}
 	}
 	var done text.Outcome
 	if r.Again {
 		done = runner.Run(ctx, opt)
 	} else {
-		done = b.series.Run(ctx, opt)
+		done = t.series.Run(ctx, opt)
 	}
 	_, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err)
 	switch res := done.Result; {

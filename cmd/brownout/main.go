@@ -79,7 +79,7 @@ func (u *usageError) Unwrap() error { return u.err }
 // A verdictError carries a verdict other than pass, which determines the exit code.
 type verdictError struct{ verdict run.Verdict }
 
-func (j *verdictError) Error() string { return string(j.verdict) }
+func (e *verdictError) Error() string { return string(e.verdict) }
 
 // A silentError carries an exit code whose reason has already been printed.
 type silentError struct{ code int }

@@ -100,11 +100,11 @@ type trackingWriter struct {
 	hasWritten atomic.Bool
 }
 
-func (c *trackingWriter) Write(b []byte) (int, error) {
-	c.hasWritten.Store(true)
-	n, err := c.w.Write(b)
-	if err != nil && c.err == nil {
-		c.err = err
+func (t *trackingWriter) Write(b []byte) (int, error) {
+	t.hasWritten.Store(true)
+	n, err := t.w.Write(b)
+	if err != nil && t.err == nil {
+		t.err = err
 	}
 	return n, err
 }

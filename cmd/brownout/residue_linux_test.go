@@ -124,10 +124,10 @@ func listHostResources(t *testing.T) resourceSet {
 	return f
 }
 
-// addedSince returns the resources that are in f but not in before.
-func (f resourceSet) addedSince(before resourceSet) []string {
+// addedSince returns the resources that are in s but not in before.
+func (s resourceSet) addedSince(before resourceSet) []string {
 	var out []string
-	for k := range f {
+	for k := range s {
 		if !before[k] {
 			out = append(out, k)
 		}

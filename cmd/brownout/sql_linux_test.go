@@ -26,22 +26,22 @@ type sqlTestCase struct {
 	want          run.Verdict
 }
 
-func (r sqlTestCase) test(t *testing.T) {
-	needs.Host(t, append(r.needs, needs.Root)...)
-	file, err := filepath.Abs("../../docs/examples/" + r.example + ".yaml")
+func (s sqlTestCase) test(t *testing.T) {
+	needs.Host(t, append(s.needs, needs.Root)...)
+	file, err := filepath.Abs("../../docs/examples/" + s.example + ".yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, _ := runForResult(t, file, r.overrides...)
-	if r.want == run.Pass {
+	res, _ := runForResult(t, file, s.overrides...)
+	if s.want == run.Pass {
 		expectPass(t, res)
 	}
 	for _, c := range res.Checks {
-		if c.Name == r.checkName && c.Verdict == r.want {
+		if c.Name == s.checkName && c.Verdict == s.want {
 			return
 		}
 	}
-	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", r.want, r.checkName, res.Verdict,
+	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", s.want, s.checkName, res.Verdict,
 		res.Why, res.Checks)
 }
 

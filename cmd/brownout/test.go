@@ -299,13 +299,13 @@ type suiteReporter struct {
 }
 
 // beginRun returns the options for a run that is about to start.
-func (t *suiteReporter) beginRun(job suite.Job) runner.Options {
-	l := t.scenarios[job.Index]
-	opt := newRunnerOptions(t.o, l, job.Dir, job.ID, l.plan.Scenario, false)
-	t.o.term.Details = t.opt.verbose
-	if !t.opt.verbose {
+func (r *suiteReporter) beginRun(job suite.Job) runner.Options {
+	l := r.scenarios[job.Index]
+	opt := newRunnerOptions(r.o, l, job.Dir, job.ID, l.plan.Scenario, false)
+	r.o.term.Details = r.opt.verbose
+	if !r.opt.verbose {
 		opt.Event = nil
-		if !t.o.json {
+		if !r.o.json {
 			opt.OnResult = nil
 		}
 	}
@@ -313,10 +313,10 @@ func (t *suiteReporter) beginRun(job suite.Job) runner.Options {
 }
 
 // reportOutcome prints the outcome of a run that has ended.
-func (t *suiteReporter) reportOutcome(outcome text.Outcome) {
-	fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
-	if t.opt.github && !outcome.Again {
-		_ = text.WriteGitHubAnnotations(t.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
+func (r *suiteReporter) reportOutcome(outcome text.Outcome) {
+	fmt.Fprint(r.out, formatOutcome(outcome, r.nameWidth))
+	if r.opt.github && !outcome.Again {
+		_ = text.WriteGitHubAnnotations(r.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
 	}
 }
 
@@ -359,7 +359,7 @@ func formatOutcome(o text.Outcome, width int) string {
 
 // conclude prints the totals, writes the combined reports, and returns an error
 // with the exit code.
-func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Duration) error {
+func (r *suiteReporter) conclude(done []text.Outcome, missing int, took time.Duration) error {
 	err := overallError(done, missing)
 	code := 0
 	if s, ok := errors.AsType[*silentError](err); ok {
@@ -369,29 +369,29 @@ func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
 	}
-	if t.shard.Count > 1 {
-		text += fmt.Sprintf("; only shard %s", t.shard)
+	if r.shard.Count > 1 {
+		text += fmt.Sprintf("; only shard %s", r.shard)
 	}
-	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
+	fmt.Fprintf(r.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
 	// the command must not exit with 0 if a report is missing, even if all runs passed
-	if reportErr := t.writeReports(done); reportErr != nil {
-		fmt.Fprintln(t.o.errOut, "brownout: write the combined reports:", reportErr)
+	if reportErr := r.writeReports(done); reportErr != nil {
+		fmt.Fprintln(r.o.errOut, "brownout: write the combined reports:", reportErr)
 		return cmp.Or(err, error(&silentError{exitUsage}))
 	}
 	return err
 }
 
 // writeReports writes the requested combined reports of all runs.
-func (t *suiteReporter) writeReports(done []text.Outcome) error {
-	errs := []error{t.saveErr}
-	if t.opt.outDir != "" {
-		errs = append(errs, text.WriteCombinedReports(t.opt.outDir, done))
+func (r *suiteReporter) writeReports(done []text.Outcome) error {
+	errs := []error{r.saveErr}
+	if r.opt.outDir != "" {
+		errs = append(errs, text.WriteCombinedReports(r.opt.outDir, done))
 	}
-	if t.opt.junit != "" {
-		errs = append(errs, writeFile(t.opt.junit, os.O_TRUNC,
+	if r.opt.junit != "" {
+		errs = append(errs, writeFile(r.opt.junit, os.O_TRUNC,
 			func(w io.Writer, _ int64) error { return text.WriteCombinedJUnit(w, done) }))
 	}
-	if page := os.Getenv("GITHUB_STEP_SUMMARY"); t.opt.github && page != "" {
+	if page := os.Getenv("GITHUB_STEP_SUMMARY"); r.opt.github && page != "" {
 		errs = append(errs, writeFile(page, os.O_APPEND,
 			func(w io.Writer, before int64) error { return text.WriteGitHubStepSummary(w, done, before) }))
 	}

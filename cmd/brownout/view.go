@@ -121,28 +121,28 @@ func scheduleNextFrame() tea.Cmd {
 	return tea.Tick(frameInterval, func(time.Time) tea.Msg { return frameMsg{} })
 }
 
-func (w *teaModel) Init() tea.Cmd { return scheduleNextFrame() }
+func (m *teaModel) Init() tea.Cmd { return scheduleNextFrame() }
 
-func (w *teaModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+func (m *teaModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case frameMsg:
-		return w, scheduleNextFrame()
+		return m, scheduleNextFrame()
 	case tea.WindowSizeMsg:
-		w.width, w.height = msg.Width, msg.Height
+		m.width, m.height = msg.Width, msg.Height
 	case tea.KeyPressMsg:
 		switch msg.String() {
 		case "q", "ctrl+c":
-			w.quitRequested = true
-			return w, tea.Quit
+			m.quitRequested = true
+			return m, tea.Quit
 		case "h":
-			sendIfNotPending(w.healRequests)
+			sendIfNotPending(m.healRequests)
 		case "space", "p":
-			sendIfNotPending(w.holdRequests)
+			sendIfNotPending(m.holdRequests)
 		case "?":
-			w.showHelp = !w.showHelp
+			m.showHelp = !m.showHelp
 		}
 	}
-	return w, nil
+	return m, nil
 }
 
 func sendIfNotPending(to chan<- struct{}) {
@@ -152,12 +152,12 @@ func sendIfNotPending(to chan<- struct{}) {
 	}
 }
 
-func (w *teaModel) View() tea.View {
+func (m *teaModel) View() tea.View {
 	text := ""
-	if w.showHelp {
-		text = tui.RenderHelp(w.width, w.height)
+	if m.showHelp {
+		text = tui.RenderHelp(m.width, m.height)
 	} else {
-		text = w.model.Render(w.width, w.height, time.Now())
+		text = m.model.Render(m.width, m.height, time.Now())
 	}
 	v := tea.NewView(text)
 	v.AltScreen = true

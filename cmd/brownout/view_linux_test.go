@@ -62,22 +62,22 @@ func newTerminalUser(master *os.File) *terminalUser {
 	return s
 }
 
-func (s *terminalUser) text() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.output.String()
+func (u *terminalUser) text() string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.output.String()
 }
 
 // awaitText waits until text appears in the output after byte offset from. It returns the length of the output so far.
-func (s *terminalUser) awaitText(t *testing.T, from int, text string) int {
+func (u *terminalUser) awaitText(t *testing.T, from int, text string) int {
 	t.Helper()
 	for timeout := time.After(waitTimeout); ; {
-		all := s.text()
+		all := u.text()
 		if strings.Contains(ansi.Strip(all[from:]), text) {
 			return len(all)
 		}
 		select {
-		case <-s.outputChanged:
+		case <-u.outputChanged:
 		case <-timeout:
 			t.Fatalf("%q did not come; the terminal got %q", text, all[from:])
 		}

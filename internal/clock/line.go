@@ -149,10 +149,10 @@ type dueContext struct {
 	due  func() time.Duration
 }
 
-func (t *dueContext) Deadline() (time.Time, bool) {
-	first, ok := t.Context.Deadline()
-	if due := t.due(); due < Never/2 {
-		if at := t.line.clock.Time(due); !ok || at.Before(first) {
+func (c *dueContext) Deadline() (time.Time, bool) {
+	first, ok := c.Context.Deadline()
+	if due := c.due(); due < Never/2 {
+		if at := c.line.clock.Time(due); !ok || at.Before(first) {
 			return at, true
 		}
 	}

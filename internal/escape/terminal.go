@@ -24,26 +24,26 @@ type ciCommandEscaper struct {
 
 // append appends s to b. It escapes the character that would complete a command's prefix, so it never has to buffer
 // text.
-func (g *ciCommandEscaper) append(b []byte, s string) []byte {
+func (e *ciCommandEscaper) append(b []byte, s string) []byte {
 	for _, r := range s {
-		if (r == ':' && g.afterLeadingColon) || (r == '[' && g.hashCount == 2) {
+		if (r == ':' && e.afterLeadingColon) || (r == '[' && e.hashCount == 2) {
 			b = appendEscapedRune(b, r)
 		} else {
 			b = utf8.AppendRune(b, r)
 		}
 		switch {
 		case r == '\n':
-			*g = ciCommandEscaper{}
+			*e = ciCommandEscaper{}
 			continue
 		case unicode.IsMark(r): // the CI runner's string comparison may ignore combining marks
 			continue
 		case r == '#':
-			g.hashCount = min(g.hashCount+1, 2)
-		case g.hashCount < 2 || !unicode.IsLetter(r):
-			g.hashCount = 0
+			e.hashCount = min(e.hashCount+1, 2)
+		case e.hashCount < 2 || !unicode.IsLetter(r):
+			e.hashCount = 0
 		}
-		g.afterLeadingColon = r == ':' && !g.pastLineStart
-		g.pastLineStart = g.pastLineStart || !unicode.IsSpace(r)
+		e.afterLeadingColon = r == ':' && !e.pastLineStart
+		e.pastLineStart = e.pastLineStart || !unicode.IsSpace(r)
 	}
 	return b
 }

@@ -45,14 +45,14 @@ type beforeImage struct {
 }
 
 // restore writes the saved bytes back to the file fd, or recreates the hole.
-func (m beforeImage) restore(fd int) error {
-	if m.data != nil {
-		return writeFull(fd, m.data, m.off)
+func (i beforeImage) restore(fd int) error {
+	if i.data != nil {
+		return writeFull(fd, i.data, i.off)
 	}
-	if unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, m.off, m.end-m.off) == nil {
+	if unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, i.off, i.end-i.off) == nil {
 		return nil
 	}
-	return writeFull(fd, make([]byte, m.end-m.off), m.off)
+	return writeFull(fd, make([]byte, i.end-i.off), i.off)
 }
 
 // maxDenseImageSize is the size in bytes of the largest file range that readImage copies without looking for holes.
@@ -244,43 +244,43 @@ func (j *journal) countTearableFiles() (n int) {
 }
 
 // currentGeneration returns the generation that a new change belongs to, and starts a generation if necessary.
-func (u *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
-	n := len(u.generations)
+func (d *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
+	n := len(d.generations)
 	// The changes to a probe's file never become durable with time, so only an fsync ends their generation.
-	if n == 0 || u.generations[n-1].sealed || (u.nodeOwned && now-u.generations[n-1].startTime >= writeBackInterval) {
-		u.generations = append(u.generations, &generation{startTime: now, sizeBefore: size})
+	if n == 0 || d.generations[n-1].sealed || (d.nodeOwned && now-d.generations[n-1].startTime >= writeBackInterval) {
+		d.generations = append(d.generations, &generation{startTime: now, sizeBefore: size})
 	}
-	return u.generations[len(u.generations)-1]
+	return d.generations[len(d.generations)-1]
 }
 
 // sealGenerations closes the file's generations to further changes when an fsync begins. It returns the newest
 // generation, or nil if the file is durable. allocated reports whether any generation changed the file's size or
 // blocks.
-func (u *dirtyFile) sealGenerations() (newest *generation, allocated bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, g := range u.generations {
+func (d *dirtyFile) sealGenerations() (newest *generation, allocated bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, g := range d.generations {
 		g.sealed, newest, allocated = true, g, allocated || g.allocChanged
 	}
 	return newest, allocated
 }
 
 // isUnlinked reports whether the file has no name left, not even in the [TrashDir] directory.
-func (u *dirtyFile) isUnlinked() bool {
+func (d *dirtyFile) isUnlinked() bool {
 	var st unix.Stat_t
-	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0
+	return unix.Fstat(d.fd, &st) == nil && st.Nlink == 0
 }
 
 // applyResize calls f to truncate the file or allocate space in it, and updates the record of the last write. Such a
 // change survives a torn write. The last write can therefore still be torn only if f leaves its bytes alone, and
 // tearing it must not shrink the file below the new size.
-func (u *dirtyFile) applyResize(c contentChange, f func() (int, error)) (int, error) {
+func (d *dirtyFile) applyResize(c contentChange, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t
-	switch w := u.lastWrite; {
+	switch w := d.lastWrite; {
 	case w == nil || err != nil:
-	case c.off < w.end && c.end > w.off, unix.Fstat(u.fd, &st) != nil, st.Size < w.end:
-		u.lastWrite = nil
+	case c.off < w.end && c.end > w.off, unix.Fstat(d.fd, &st) != nil, st.Size < w.end:
+		d.lastWrite = nil
 	default:
 		w.sizeWithoutWrite = st.Size
 	}
@@ -288,29 +288,29 @@ func (u *dirtyFile) applyResize(c contentChange, f func() (int, error)) (int, er
 }
 
 // undoAll rolls back all generations and returns the number of bytes lost.
-func (u *dirtyFile) undoAll() (lost int64, err error) {
+func (d *dirtyFile) undoAll() (lost int64, err error) {
 	var st unix.Stat_t
-	if err := unix.Fstat(u.fd, &st); err != nil {
+	if err := unix.Fstat(d.fd, &st); err != nil {
 		return 0, err
 	}
-	for _, g := range slices.Backward(u.generations) {
-		if err := unix.Ftruncate(u.fd, g.sizeBefore); err != nil {
+	for _, g := range slices.Backward(d.generations) {
+		if err := unix.Ftruncate(d.fd, g.sizeBefore); err != nil {
 			return lost, err
 		}
 		for _, m := range g.beforeImages {
-			if err := m.restore(u.fd); err != nil {
+			if err := m.restore(d.fd); err != nil {
 				return lost, err
 			}
 			lost += m.end - m.off
 		}
 	}
-	return lost + max(st.Size-u.generations[0].sizeBefore, 0), nil
+	return lost + max(st.Size-d.generations[0].sizeBefore, 0), nil
 }
 
 // tearLastWrite rolls back the end of the last write, and returns the number of bytes lost. The given share of the
 // write survives, rounded down to a sector boundary.
-func (u *dirtyFile) tearLastWrite(share float64) (lost int64, err error) {
-	w := u.lastWrite
+func (d *dirtyFile) tearLastWrite(share float64) (lost int64, err error) {
+	w := d.lastWrite
 	cut := max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, w.off)
 	size := w.sizeWithoutWrite
 	if cut > w.off {
@@ -318,7 +318,7 @@ func (u *dirtyFile) tearLastWrite(share float64) (lost int64, err error) {
 	}
 	old := make([]byte, w.end-w.off) // bytes past the file's former end stay zero
 	copy(old, w.overwritten)
-	return w.end - cut, errors.Join(writeFull(u.fd, old[cut-w.off:], cut), unix.Ftruncate(u.fd, size))
+	return w.end - cut, errors.Join(writeFull(d.fd, old[cut-w.off:], cut), unix.Ftruncate(d.fd, size))
 }
 
 // saveBeforeImages copies those parts of the file range from off to end that the generation has not saved yet. It

@@ -124,8 +124,8 @@ func readSurvivingFiles(t *testing.T, root string) map[string]survivingFile {
 	return all
 }
 
-func (n treeSnapshot) matches(left map[string]survivingFile) bool {
-	return maps.EqualFunc(n, left,
+func (s treeSnapshot) matches(left map[string]survivingFile) bool {
+	return maps.EqualFunc(s, left,
 		func(in *modelInode, o survivingFile) bool { return in.dir == o.dir && in.link == o.link })
 }
 

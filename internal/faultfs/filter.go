@@ -112,12 +112,12 @@ func newScopedEngine(s Scoped, runSeed uint64, before []*scopedEngine) (_ *scope
 }
 
 // decide adds the effects of the scoped rules on a call to d, if the filter selects the call.
-func (x *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
-	if !x.Filter.matches(call) || !x.engine.HasRulesFor(call.Op) || (x.Share > 0 && (call.Part || !x.sampleShare())) {
+func (e *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
+	if !e.Filter.matches(call) || !e.engine.HasRulesFor(call.Op) || (e.Share > 0 && (call.Part || !e.sampleShare())) {
 		return
 	}
-	own := x.engine.decide(call, now)
-	d.hasScopedLimit = d.hasScopedLimit || x.engine.HasRateLimit(call.Op)
+	own := e.engine.decide(call, now)
+	d.hasScopedLimit = d.hasScopedLimit || e.engine.HasRateLimit(call.Op)
 	d.Hang = d.Hang || own.Hang
 	d.Throttled = d.Throttled || own.Throttled
 	d.QueuedUntil = max(d.QueuedUntil, own.QueuedUntil)
@@ -126,11 +126,11 @@ func (x *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
 	d.FlipBits = append(d.FlipBits, own.FlipBits...)
 }
 
-// sampleShare returns true with the probability x.Share.
-func (x *scopedEngine) sampleShare() bool {
-	x.engine.mu.Lock()
-	defer x.engine.mu.Unlock()
-	return randomUnitFloat(x.rng) < x.Share
+// sampleShare returns true with the probability e.Share.
+func (e *scopedEngine) sampleShare() bool {
+	e.engine.mu.Lock()
+	defer e.engine.mu.Unlock()
+	return randomUnitFloat(e.rng) < e.Share
 }
 
 // anyEngineFor reports whether test is true for e, or for the engine of any [Scoped] rules that select the call.

@@ -21,9 +21,9 @@ type threadIOReader struct {
 
 // completedCalls returns a thread's counts of completed reads and writes, as text. ok is false on a kernel without
 // CONFIG_TASK_IO_ACCOUNTING, where each FUSE request then counts as a separate system call.
-func (c *threadIOReader) completedCalls(tid uint32) (done string, ok bool) {
-	if f := c.takeFile(tid); f != nil {
-		if done, ok := c.read(tid, f); ok { // the read fails if the ID has been reused by another thread
+func (i *threadIOReader) completedCalls(tid uint32) (done string, ok bool) {
+	if f := i.takeFile(tid); f != nil {
+		if done, ok := i.read(tid, f); ok { // the read fails if the ID has been reused by another thread
 			return done, true
 		}
 	}
@@ -32,19 +32,19 @@ func (c *threadIOReader) completedCalls(tid uint32) (done string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	return c.read(tid, f)
+	return i.read(tid, f)
 }
 
-func (c *threadIOReader) takeFile(tid uint32) *os.File {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	f := c.files[tid]
-	delete(c.files, tid)
+func (i *threadIOReader) takeFile(tid uint32) *os.File {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	f := i.files[tid]
+	delete(i.files, tid)
 	return f
 }
 
 // read reads the counts from a thread's file. It keeps the file open for the next read, or closes it on failure.
-func (c *threadIOReader) read(tid uint32, f *os.File) (done string, ok bool) {
+func (i *threadIOReader) read(tid uint32, f *os.File) (done string, ok bool) {
 	var text [256]byte
 	_, _ = unix.Pread(int(f.Fd()), text[:], 0) // on error text stays empty, which is handled below
 	from, to := bytes.Index(text[:], []byte("syscr:")), bytes.Index(text[:], []byte("read_bytes:"))
@@ -52,23 +52,23 @@ func (c *threadIOReader) read(tid uint32, f *os.File) (done string, ok bool) {
 		f.Close()
 		return "", false
 	}
-	c.storeFile(tid, f)
+	i.storeFile(tid, f)
 	return string(text[from:to]), true
 }
 
-func (c *threadIOReader) storeFile(tid uint32, f *os.File) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.files == nil || len(c.files) == maxOpenIOFiles {
-		for _, old := range c.files {
+func (i *threadIOReader) storeFile(tid uint32, f *os.File) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.files == nil || len(i.files) == maxOpenIOFiles {
+		for _, old := range i.files {
 			old.Close()
 		}
-		c.files = map[uint32]*os.File{}
+		i.files = map[uint32]*os.File{}
 	}
-	if duplicate := c.files[tid]; duplicate != nil { // a concurrent request opened the file too
+	if duplicate := i.files[tid]; duplicate != nil { // a concurrent request opened the file too
 		duplicate.Close()
 	}
-	c.files[tid] = f
+	i.files[tid] = f
 }
 
 // threadIO reads the I/O accounting of calling threads for all mounts of this process.

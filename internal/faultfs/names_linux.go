@@ -261,26 +261,26 @@ const (
 )
 
 // addFor adds the prerequisites of the change o to the set.
-func (n prerequisites) addFor(o *nameChange) {
+func (p prerequisites) addFor(o *nameChange) {
 	for _, e := range o.edits {
-		n[e.dirEntry] = true
-		n[dirEntry{e.dir, keyMkdir}] = true
-		n[dirEntry{e.oldIno, keyInodeNames}], n[dirEntry{e.newIno, keyInodeNames}] = true, true
+		p[e.dirEntry] = true
+		p[dirEntry{e.dir, keyMkdir}] = true
+		p[dirEntry{e.oldIno, keyInodeNames}], p[dirEntry{e.newIno, keyInodeNames}] = true, true
 	}
-	delete(n, dirEntry{0, keyInodeNames})
+	delete(p, dirEntry{0, keyInodeNames})
 	if o.trashPath != "" {
-		n[dirEntry{o.edits[len(o.edits)-1].oldIno, keyDirContents}] = true
+		p[dirEntry{o.edits[len(o.edits)-1].oldIno, keyDirContents}] = true
 	}
 	if o.movesDir {
-		n[dirEntry{0, keyDirMoves}] = true
+		p[dirEntry{0, keyDirMoves}] = true
 	}
 }
 
 // includes reports whether the change o is one of the prerequisites.
-func (n prerequisites) includes(o *nameChange) bool {
-	return (o.movesDir && n[dirEntry{0, keyDirMoves}]) || slices.ContainsFunc(o.edits, func(e entryEdit) bool {
-		return n[e.dirEntry] || n[dirEntry{e.dir, keyDirContents}] || (o.isMkdir && n[dirEntry{e.newIno, keyMkdir}]) ||
-			n[dirEntry{e.oldIno, keyInodeNames}] || n[dirEntry{e.newIno, keyInodeNames}]
+func (p prerequisites) includes(o *nameChange) bool {
+	return (o.movesDir && p[dirEntry{0, keyDirMoves}]) || slices.ContainsFunc(o.edits, func(e entryEdit) bool {
+		return p[e.dirEntry] || p[dirEntry{e.dir, keyDirContents}] || (o.isMkdir && p[dirEntry{e.newIno, keyMkdir}]) ||
+			p[dirEntry{e.oldIno, keyInodeNames}] || p[dirEntry{e.newIno, keyInodeNames}]
 	})
 }
 

@@ -396,18 +396,18 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	return d
 }
 
-func (x *delayState) nextDelay() time.Duration {
-	if x.Trace == nil && x.rng == nil {
-		return x.Add
+func (s *delayState) nextDelay() time.Duration {
+	if s.Trace == nil && s.rng == nil {
+		return s.Add
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.Trace != nil {
-		d := x.Trace[x.traceIndex%len(x.Trace)]
-		x.traceIndex++
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.Trace != nil {
+		d := s.Trace[s.traceIndex%len(s.Trace)]
+		s.traceIndex++
 		return d
 	}
-	return clampDelay(float64(x.Add) + sampleJitter(x.Dist, x.rng)*float64(x.Jitter))
+	return clampDelay(float64(s.Add) + sampleJitter(s.Dist, s.rng)*float64(s.Jitter))
 }
 
 // applySharedRules adds to d the effects of limits, errors and corruptions, whose state several classes can share.

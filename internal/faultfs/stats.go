@@ -192,20 +192,20 @@ type stopwatch struct {
 	sum        time.Duration // durations of the finished operations, minus the start times of those in progress
 }
 
-func (w *stopwatch) begin(at time.Duration) { w.adjust(1, -at) }
-func (w *stopwatch) end(at time.Duration)   { w.adjust(-1, at) }
+func (s *stopwatch) begin(at time.Duration) { s.adjust(1, -at) }
+func (s *stopwatch) end(at time.Duration)   { s.adjust(-1, at) }
 
-func (w *stopwatch) adjust(countDelta int64, sumDelta time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.inProgress += countDelta
-	w.sum += sumDelta
+func (s *stopwatch) adjust(countDelta int64, sumDelta time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inProgress += countDelta
+	s.sum += sumDelta
 }
 
-func (w *stopwatch) total(at time.Duration) time.Duration {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.sum + time.Duration(w.inProgress)*at
+func (s *stopwatch) total(at time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sum + time.Duration(s.inProgress)*at
 }
 
 // StoreOpCounter counts the operations of the store under test, from which it produces an [Own]. It is safe for

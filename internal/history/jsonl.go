@@ -171,28 +171,28 @@ func (p LinePositions) Line(i int) int {
 // has finished.
 type opCollector struct{ chunks [][]Op }
 
-func (p *opCollector) add(op *Op) {
+func (c *opCollector) add(op *Op) {
 	const maxChunkLen = 1 << 13
-	n := len(p.chunks) - 1
-	if n < 0 || len(p.chunks[n]) == cap(p.chunks[n]) {
+	n := len(c.chunks) - 1
+	if n < 0 || len(c.chunks[n]) == cap(c.chunks[n]) {
 		n++
-		p.chunks = append(p.chunks, make([]Op, 0, min(16<<(2*n), maxChunkLen)))
+		c.chunks = append(c.chunks, make([]Op, 0, min(16<<(2*n), maxChunkLen)))
 	}
-	p.chunks[n] = append(p.chunks[n], *op)
+	c.chunks[n] = append(c.chunks[n], *op)
 }
 
-func (p *opCollector) ops() []Op {
-	if len(p.chunks) == 1 {
-		return p.chunks[0]
+func (c *opCollector) ops() []Op {
+	if len(c.chunks) == 1 {
+		return c.chunks[0]
 	}
 	n := 0
-	for _, l := range p.chunks {
+	for _, l := range c.chunks {
 		n += len(l)
 	}
 	all := make([]Op, 0, n)
-	for i, l := range p.chunks {
+	for i, l := range c.chunks {
 		all = append(all, l...)
-		p.chunks[i] = nil
+		c.chunks[i] = nil
 	}
 	return all
 }

@@ -52,12 +52,12 @@ func (s *Store) Add(op *Op) {
 	s.n++
 }
 
-func (t *keyPartitioner) add(to *spillBuffer, op *Op, position int) {
-	if t.parts == nil {
-		t.seed = maphash.MakeSeed()
-		t.parts = make([]*Part, partsPerPartitioner)
+func (k *keyPartitioner) add(to *spillBuffer, op *Op, position int) {
+	if k.parts == nil {
+		k.seed = maphash.MakeSeed()
+		k.parts = make([]*Part, partsPerPartitioner)
 	}
-	slot := &t.parts[maphash.String(t.seed, op.Key)%partsPerPartitioner]
+	slot := &k.parts[maphash.String(k.seed, op.Key)%partsPerPartitioner]
 	if *slot == nil {
 		*slot = &Part{spill: to, key: strings.Clone(op.Key), latestCall: op.Call}
 	}
@@ -71,10 +71,10 @@ func (t *keyPartitioner) add(to *spillBuffer, op *Op, position int) {
 	p.tail = p.delta.appendRecord(binary.AppendUvarint(p.tail, uint64(position-p.lastPosition)), op)
 	// Copy the strings that the delta state retains, because op's strings may point into a buffer that is reused.
 	if p.delta.node != was.node {
-		p.delta.node = t.pool.intern(op.Node)
+		p.delta.node = k.pool.intern(op.Node)
 	}
 	if p.delta.phase != was.phase {
-		p.delta.phase = t.pool.intern(op.Phase)
+		p.delta.phase = k.pool.intern(op.Phase)
 	}
 	if p.delta.err != was.err {
 		p.delta.err = strings.Clone(op.Error)

@@ -18,48 +18,48 @@ const (
 	maxSlotBatch       = 256 // the maximum number of strings that pointerTo allocates at once
 )
 
-// intern returns a shared copy of s, or s itself if t.borrow is set. It is for fields with few distinct values.
-func (t *stringPool) intern(s string) string {
-	if t.borrow || s == "" {
+// intern returns a shared copy of s, or s itself if sp.borrow is set. It is for fields with few distinct values.
+func (sp *stringPool) intern(s string) string {
+	if sp.borrow || s == "" {
 		return s
 	}
-	if own, ok := t.interned[s]; ok {
+	if own, ok := sp.interned[s]; ok {
 		return own
 	}
 	own := strings.Clone(s)
-	if t.interned == nil {
-		t.interned = map[string]string{}
+	if sp.interned == nil {
+		sp.interned = map[string]string{}
 	}
-	if len(t.interned) < maxInternedStrings {
-		t.interned[own] = own
+	if len(sp.interned) < maxInternedStrings {
+		sp.interned[own] = own
 	}
 	return own
 }
 
 // copy returns a copy of b as a string. Short strings share one allocation.
-func (t *stringPool) copy(b []byte) string {
+func (sp *stringPool) copy(b []byte) string {
 	const maxShortLen, maxArenaSize = 64, 4 << 10
 	if len(b) > maxShortLen {
 		return string(b)
 	}
-	if t.arena.Cap()-t.arena.Len() < len(b) {
-		grow := min(2*t.arena.Cap()+len(b), maxArenaSize)
-		t.arena = strings.Builder{} // strings returned earlier keep the old buffer alive
-		t.arena.Grow(grow)
+	if sp.arena.Cap()-sp.arena.Len() < len(b) {
+		grow := min(2*sp.arena.Cap()+len(b), maxArenaSize)
+		sp.arena = strings.Builder{} // strings returned earlier keep the old buffer alive
+		sp.arena.Grow(grow)
 	}
-	start := t.arena.Len()
-	t.arena.Write(b)
-	return t.arena.String()[start:]
+	start := sp.arena.Len()
+	sp.arena.Write(b)
+	return sp.arena.String()[start:]
 }
 
 // pointerTo returns a pointer to a copy of s.
-func (t *stringPool) pointerTo(s string) *string {
-	if len(t.freeSlots) == 0 {
-		t.slotBatchSize = min(2*t.slotBatchSize+2, maxSlotBatch)
-		t.freeSlots = make([]string, t.slotBatchSize)
+func (sp *stringPool) pointerTo(s string) *string {
+	if len(sp.freeSlots) == 0 {
+		sp.slotBatchSize = min(2*sp.slotBatchSize+2, maxSlotBatch)
+		sp.freeSlots = make([]string, sp.slotBatchSize)
 	}
-	p := &t.freeSlots[0]
-	t.freeSlots = t.freeSlots[1:]
+	p := &sp.freeSlots[0]
+	sp.freeSlots = sp.freeSlots[1:]
 	*p = s
 	return p
 }

@@ -19,8 +19,8 @@ const runSocketPrefix = "@bo-run-"
 
 // Admit makes the cluster of a run in progress available to "brownout enter", until stop is called. It serves no other
 // kind of request, and sends no requests to the nodes. entered is called with each node that a user enters.
-func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop func(), err error) {
-	l, err := net.Listen("unix", runSocketPrefix+h.ID)
+func (s *Server) Admit(ctx context.Context, entered func(node string)) (stop func(), err error) {
+	l, err := net.Listen("unix", runSocketPrefix+s.ID)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
@@ -28,11 +28,11 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 		if req.Verb != "enter" {
 			return reply{}, fmt.Errorf("a run in progress does not accept the request %q", req.Verb)
 		}
-		info := h.describe(nil)
+		info := s.describe(nil)
 		if _, err := info.findNode(req.ID); err == nil || req.ID == cluster.ClientName {
 			entered(req.ID)
 		}
-		return reply{Info: &info}, h.writeHosts()
+		return reply{Info: &info}, s.writeHosts()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup

@@ -52,8 +52,8 @@ type Now struct {
 // An unsupportedError is an error from the server that matches [errors.ErrUnsupported].
 type unsupportedError string
 
-func (c unsupportedError) Error() string        { return string(c) }
-func (c unsupportedError) Is(target error) bool { return target == errors.ErrUnsupported }
+func (e unsupportedError) Error() string        { return string(e) }
+func (e unsupportedError) Is(target error) bool { return target == errors.ErrUnsupported }
 
 // Info describes a running cluster.
 type Info struct {

@@ -47,30 +47,30 @@ const (
 )
 
 // isIdle reports whether a passive prober has seen no request for idleTimeout.
-func (w *latencyProber) isIdle() bool {
-	return w.passive && w.clock.Now()-time.Duration(w.lastRequestEndNanos.Load()) > idleTimeout
+func (p *latencyProber) isIdle() bool {
+	return p.passive && p.clock.Now()-time.Duration(p.lastRequestEndNanos.Load()) > idleTimeout
 }
 
 // run records requests until ctx ends.
-func (w *latencyProber) run(ctx context.Context, record func(history.Op)) error {
-	if w.passive {
-		nodes := testbed.NodesByAddr(w.cluster)
+func (p *latencyProber) run(ctx context.Context, record func(history.Op)) error {
+	if p.passive {
+		nodes := testbed.NodesByAddr(p.cluster)
 		// A load tool can send more requests than the diagnosis can keep, so only every nth request is recorded.
 		second := int64(0)
 		seen := 0
 		nth := 1
-		return tool.RecordTraffic(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
+		return tool.RecordTraffic(ctx, p.cluster.ClientNetNS(), nodes, p.clock.Now, func(op history.Op) {
 			if now := op.Return / int64(time.Second); now > second {
 				second, seen, nth = now, 0, 1+seen/maxRecordedRequestsPerSecond
 			}
 			seen++
 			if seen%nth == 0 {
-				w.lastRequestEndNanos.Store(op.Return)
+				p.lastRequestEndNanos.Store(op.Return)
 				record(op)
 			}
 		})
 	}
-	clients, err := newClientFactory(w.plan, w.cluster, w.dir)
+	clients, err := newClientFactory(p.plan, p.cluster, p.dir)
 	if err != nil {
 		return err
 	}
@@ -84,9 +84,9 @@ func (w *latencyProber) run(ctx context.Context, record func(history.Op)) error 
 		all = append(all, c)
 	}
 	var senders sync.WaitGroup
-	began := w.clock.Now()
+	began := p.clock.Now()
 	for i, c := range all {
-		senders.Go(func() { w.sendProbes(ctx, clients, c, i, began, record) })
+		senders.Go(func() { p.sendProbes(ctx, clients, c, i, began, record) })
 	}
 	senders.Wait()
 	return nil
@@ -94,7 +94,7 @@ func (w *latencyProber) run(ctx context.Context, record func(history.Op)) error 
 
 // sendProbes sends one client's share of the probe requests. Each request is due at a fixed time, however long the
 // other requests take, and its latency is measured from that time.
-func (w *latencyProber) sendProbes(
+func (p *latencyProber) sendProbes(
 	ctx context.Context, factory *clientFactory, c workload.Client, client int, began time.Duration, emit func(history.Op),
 ) {
 	kinds := catalog.ProbeKinds(factory.load)
@@ -103,11 +103,11 @@ func (w *latencyProber) sendProbes(
 	for n := client; ; n += numProbeClients {
 		due := began + time.Duration(n)*probeInterval
 		// After a stall, skip the overdue requests instead of sending them in a burst.
-		if late := w.clock.Now() - due; late > probeRequestTimeout {
+		if late := p.clock.Now() - due; late > probeRequestTimeout {
 			n += int(late/probeInterval) / numProbeClients * numProbeClients
 			due = began + time.Duration(n)*probeInterval
 		}
-		timer.Reset(time.Until(w.clock.Time(due)))
+		timer.Reset(time.Until(p.clock.Time(due)))
 		select {
 		case <-ctx.Done():
 			return
@@ -116,12 +116,12 @@ func (w *latencyProber) sendProbes(
 		key := probeKey(factory.load, n/len(kinds))
 		req := factory.workload.Probe(n, kinds[n%len(kinds)], key)
 		bounded, cancel := context.WithTimeout(ctx, probeRequestTimeout)
-		call := w.clock.Now()
+		call := p.clock.Now()
 		rep := c.Do(bounded, req)
 		cancel()
 		op := history.Op{
 			Client: client, Kind: req.Kind, Key: req.Key, Outcome: rep.Outcome,
-			Due: int64(due), Call: int64(call), Return: int64(w.clock.Now()),
+			Due: int64(due), Call: int64(call), Return: int64(p.clock.Now()),
 		}
 		// An aborted transaction counts as a successful response, as it does in a [history.Table].
 		if errors.Is(rep.Err, history.ErrAborted) {

@@ -37,36 +37,36 @@ type Server struct {
 
 // Listen opens the socket through which other commands find the cluster. Their requests wait until [Server.Serve] is
 // called.
-func (h *Server) Listen() (net.Listener, error) {
-	if err := h.writeHosts(); err != nil {
+func (s *Server) Listen() (net.Listener, error) {
+	if err := s.writeHosts(); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("unix", clusterSocketPrefix+h.ID)
+	l, err := net.Listen("unix", clusterSocketPrefix+s.ID)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
 	return l, nil
 }
 
-func (h *Server) writeHosts() error {
-	return testbed.WriteHosts(filepath.Join(h.Dir, hostsFileName), h.Cluster)
+func (s *Server) writeHosts() error {
+	return testbed.WriteHosts(filepath.Join(s.Dir, hostsFileName), s.Cluster)
 }
 
 // Serve serves requests until ctx ends or the cluster is stopped.
-func (h *Server) Serve(ctx context.Context, l net.Listener) error {
-	ctx, h.stop = context.WithCancel(ctx)
-	defer h.stop()
+func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	ctx, s.stop = context.WithCancel(ctx)
+	defer s.stop()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return testbed.WrapStepError("watch roles", h.Cluster.Watch(ctx)) })
-	if h.watcher != nil {
-		g.Go(func() error { h.watcher.Run(ctx); return nil })
+	g.Go(func() error { return testbed.WrapStepError("watch roles", s.Cluster.Watch(ctx)) })
+	if s.watcher != nil {
+		g.Go(func() error { s.watcher.Run(ctx); return nil })
 	}
 	g.Go(func() error {
 		<-ctx.Done()
-		h.Nemesis.Close(context.WithoutCancel(ctx))
+		s.Nemesis.Close(context.WithoutCancel(ctx))
 		return l.Close()
 	})
-	g.Go(func() error { return acceptRequests(ctx, l, h.handle) })
+	g.Go(func() error { return acceptRequests(ctx, l, s.handle) })
 	return g.Wait()
 }
 
@@ -113,60 +113,60 @@ func serveConn(ctx context.Context, conn net.Conn, do requestHandler) {
 	_ = json.NewEncoder(conn).Encode(rep) // fails only if the caller has disconnected
 }
 
-func (h *Server) handle(ctx context.Context, req request) (reply, error) {
+func (s *Server) handle(ctx context.Context, req request) (reply, error) {
 	switch req.Verb {
 	case "info":
-		info := h.Info(ctx)
+		info := s.Info(ctx)
 		return reply{Info: &info}, nil
 	case "add":
 		if req.Fault == nil {
 			return reply{}, errors.New("add: no fault given")
 		}
-		id, err := h.Nemesis.Add(ctx, *req.Fault)
+		id, err := s.Nemesis.Add(ctx, *req.Fault)
 		return reply{ID: id}, err
 	case "list":
-		return reply{Faults: h.activeFaults()}, nil
+		return reply{Faults: s.activeFaults()}, nil
 	case "remove":
-		return reply{}, h.Nemesis.Remove(ctx, req.ID)
+		return reply{}, s.Nemesis.Remove(ctx, req.ID)
 	case "diagnose":
-		if h.watcher == nil {
+		if s.watcher == nil {
 			return reply{}, errors.New("this cluster is not monitored: it was started with --measure=false, " +
 				"or kept after a run (use brownout diagnose RUN)")
 		}
-		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
-		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.prober.isIdle(), Diagnosis: d}
-		now.Passive = h.prober.passive
+		d, known, err := s.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
+		now := &Now{Up: s.watcher.Clock.Now(), Known: known && !s.prober.isIdle(), Diagnosis: d}
+		now.Passive = s.prober.passive
 		return reply{Now: now}, err
 	case "down":
-		h.stop()
+		s.stop()
 		return reply{}, nil
 	}
 	return reply{}, fmt.Errorf("unknown request %q", req.Verb)
 }
 
 // Info describes the cluster and the current roles of its nodes.
-func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.Statuses(ctx)) }
+func (s *Server) Info(ctx context.Context) Info { return s.describe(s.Cluster.Statuses(ctx)) }
 
 // describe returns the cluster's Info, with the nodes' roles taken from statuses, which may be empty.
-func (h *Server) describe(statuses []cluster.Status) Info {
+func (s *Server) describe(statuses []cluster.Status) Info {
 	info := Info{
-		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFileName),
-		Client: clientNetNS(h.Cluster),
+		ID: s.ID, PID: os.Getpid(), Dir: s.Dir, Target: s.Kind, Hosts: filepath.Join(s.Dir, hostsFileName),
+		Client: clientNetNS(s.Cluster),
 	}
 	status := map[string]cluster.Status{}
-	groups := testbed.GroupsByNode(h.Cluster.Boxes())
+	groups := testbed.GroupsByNode(s.Cluster.Boxes())
 	info.Shards = cluster.Shards(statuses)
 	for _, st := range statuses {
 		status[st.Node] = st
 	}
-	for _, n := range h.Cluster.Boxes() {
+	for _, n := range s.Cluster.Boxes() {
 		st := status[n.Name()]
 		node := NodeInfo{
 			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(n.Target(), n),
 			SwitchPort: n.Index(),
 			Group:      groups[n.Name()], Init: n.InitPid(), Role: st.Role, Term: st.Term,
 		}
-		if n == h.Cluster.Nodes()[0].Cache() {
+		if n == s.Cluster.Nodes()[0].Cache() {
 			info.Cache = &node // the cache has its own field and is not listed in Nodes
 			continue
 		}
@@ -207,9 +207,9 @@ func peerUID(conn net.Conn) (uint32, error) {
 	return cred.Uid, nil
 }
 
-func (h *Server) activeFaults() []FaultState {
+func (s *Server) activeFaults() []FaultState {
 	out := []FaultState{}
-	for _, st := range h.Nemesis.List() {
+	for _, st := range s.Nemesis.List() {
 		out = append(out, FaultState{
 			ID: st.ID, Kind: st.Kind, Nodes: st.Nodes, Provider: st.Provider,
 			Requested: st.Requested, Measured: st.Measured, Bit: string(st.Bit), Why: st.Why,

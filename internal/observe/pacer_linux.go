@@ -53,45 +53,45 @@ func newTracingThrottle(threads *tracepoint.ThreadTracer, tcp *tracepoint.TCPTra
 
 // wait blocks until the sockets should be read again, and returns with the BPF programs attached. segments is the total
 // number of TCP segments so far.
-func (p *tracingThrottle) wait(ctx context.Context, segments float64) error {
-	if p.threads == nil || p.tcp == nil {
+func (t *tracingThrottle) wait(ctx context.Context, segments float64) error {
+	if t.threads == nil || t.tcp == nil {
 		sleepCtx(ctx, socketPollInterval)
 		return nil
 	}
-	traffic := (segments - p.lastSegments) / time.Since(p.lastWait).Seconds()
-	p.lastSegments = segments
-	p.lastWait = time.Now()
-	if p.updateTotals() {
-		p.lastStall = time.Now()
+	traffic := (segments - t.lastSegments) / time.Since(t.lastWait).Seconds()
+	t.lastSegments = segments
+	t.lastWait = time.Now()
+	if t.updateTotals() {
+		t.lastStall = time.Now()
 	}
-	if time.Since(p.lastStall) < stayAttachedAfterStall || !p.load.isSaturated(traffic) {
+	if time.Since(t.lastStall) < stayAttachedAfterStall || !t.load.isSaturated(traffic) {
 		sleepCtx(ctx, socketPollInterval)
 		return nil
 	}
-	if err := errors.Join(p.threads.Rest(), p.tcp.Rest()); err != nil {
+	if err := errors.Join(t.threads.Rest(), t.tcp.Rest()); err != nil {
 		return err
 	}
-	p.detached.Store(true)
+	t.detached.Store(true)
 	// Resume resets the data that the BPF programs write. The first step is therefore unconditional, which gives
 	// programs that are still running time to return.
 	sleepCtx(ctx, detachedStep)
-	for i := 1; i < maxDetachedSteps && p.load.isSaturated(traffic); i++ {
+	for i := 1; i < maxDetachedSteps && t.load.isSaturated(traffic); i++ {
 		sleepCtx(ctx, detachedStep)
 	}
-	p.detached.Store(false)
-	if err := errors.Join(p.threads.Resume(), p.tcp.Resume()); err != nil {
+	t.detached.Store(false)
+	if err := errors.Join(t.threads.Resume(), t.tcp.Resume()); err != nil {
 		return err
 	}
-	p.updateTotals()
+	t.updateTotals()
 	sleepCtx(ctx, attachedDuration)
 	return nil
 }
 
 // pidLister returns a function that lists the PIDs of a Process. The function does not walk /proc while the BPF
 // programs are detached. The BPF programs follow forks by themselves.
-func (p *tracingThrottle) pidLister(process *Process) func() ([]int, error) {
+func (t *tracingThrottle) pidLister(process *Process) func() ([]int, error) {
 	return func() ([]int, error) {
-		if p.detached.Load() {
+		if t.detached.Load() {
 			return process.cachedPids(), nil
 		}
 		return process.listPids()
@@ -100,12 +100,12 @@ func (p *tracingThrottle) pidLister(process *Process) func() ([]int, error) {
 
 // updateTotals reads the thread counters, and reports whether any inspected process has stalled since the previous
 // reading.
-func (p *tracingThrottle) updateTotals() (stalled bool) {
-	for i, was := range p.totals {
-		p.totals[i] = p.threads.Totals(i)
-		stalled = stalled || indicatesStall(was, p.totals[i], time.Since(p.totalsReadAt))
+func (t *tracingThrottle) updateTotals() (stalled bool) {
+	for i, was := range t.totals {
+		t.totals[i] = t.threads.Totals(i)
+		stalled = stalled || indicatesStall(was, t.totals[i], time.Since(t.totalsReadAt))
 	}
-	p.totalsReadAt = time.Now()
+	t.totalsReadAt = time.Now()
 	return stalled
 }
 
@@ -126,12 +126,12 @@ func indicatesStall(was, now tracepoint.Totals, length time.Duration) bool {
 
 // describeCoverageGap returns an entry for the diagnosis' list of missing measurements if the BPF programs were ever
 // detached.
-func (p *tracingThrottle) describeCoverageGap() []string {
-	if p.threads == nil || p.threads.AttachedFraction() == 1 {
+func (t *tracingThrottle) describeCoverageGap() []string {
+	if t.threads == nil || t.threads.AttachedFraction() == 1 {
 		return nil
 	}
 	return []string{fmt.Sprintf("thread and TCP meters for %.0f %% of the time, to keep a busy server's throughput. "+
-		"Their figures are scaled, and can miss a rare stall", 100*(1-p.threads.AttachedFraction()))}
+		"Their figures are scaled, and can miss a rare stall", 100*(1-t.threads.AttachedFraction()))}
 }
 
 func sleepCtx(ctx context.Context, d time.Duration) {

@@ -162,26 +162,26 @@ func addEndDelta(sum *tracepoint.TCPEndpointStats, now, was tracepoint.TCPEndpoi
 	}
 }
 
-func (b *pathReading) addTo(path *diagnose.TCPPath) {
-	path.Segments += float64(b.near.Segments + b.far.Segments)
-	path.Lost += float64(b.near.Retrans+b.far.Retrans) - float64(b.near.Spurious+b.far.Spurious)
-	path.Local = path.Local || b.far.Hold > 0
-	path.Unsent = append(path.Unsent, b.unsentBytes)
-	if lower, upper := b.rttBounds(); upper > 0 {
+func (r *pathReading) addTo(path *diagnose.TCPPath) {
+	path.Segments += float64(r.near.Segments + r.far.Segments)
+	path.Lost += float64(r.near.Retrans+r.far.Retrans) - float64(r.near.Spurious+r.far.Spurious)
+	path.Local = path.Local || r.far.Hold > 0
+	path.Unsent = append(path.Unsent, r.unsentBytes)
+	if lower, upper := r.rttBounds(); upper > 0 {
 		path.Least = append(path.Least, float64(lower))
 		path.Most = append(path.Most, float64(upper))
 	}
 }
 
 // rttBounds returns a lower and an upper bound of the path's RTT. Both are 0 if no data was acknowledged.
-func (b *pathReading) rttBounds() (lower, upper time.Duration) {
-	upper = minNonZero(b.near.RTT, b.far.RTT)
-	lower = max(b.minRTT, b.near.Overlap, b.far.Overlap)
-	if b.far.Hold > 0 {
-		lower = max(lower, b.near.RTT-b.far.Hold)
+func (r *pathReading) rttBounds() (lower, upper time.Duration) {
+	upper = minNonZero(r.near.RTT, r.far.RTT)
+	lower = max(r.minRTT, r.near.Overlap, r.far.Overlap)
+	if r.far.Hold > 0 {
+		lower = max(lower, r.near.RTT-r.far.Hold)
 	}
-	if b.near.Hold > 0 {
-		lower = max(lower, b.far.RTT-b.near.Hold)
+	if r.near.Hold > 0 {
+		lower = max(lower, r.far.RTT-r.near.Hold)
 	}
 	return min(lower, upper), upper
 }

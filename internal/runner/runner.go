@@ -92,10 +92,10 @@ type NothingToJudgeError struct {
 	Err error
 }
 
-func (u *NothingToJudgeError) Error() string {
-	return fmt.Sprintf("inconclusive: nothing to judge in %s: %v", u.Dir, u.Err)
+func (e *NothingToJudgeError) Error() string {
+	return fmt.Sprintf("inconclusive: nothing to judge in %s: %v", e.Dir, e.Err)
 }
-func (u *NothingToJudgeError) Unwrap() error { return u.Err }
+func (e *NothingToJudgeError) Unwrap() error { return e.Err }
 
 // Run runs a plan, judges it and returns an outcome, which always has an exit code. The nodes' data are removed if the
 // run passes. Outcome.Err explains a missing verdict. For an interrupted run it is ctx's cause, and the outcome also

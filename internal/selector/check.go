@@ -18,7 +18,7 @@ type Cluster struct {
 }
 
 // Replicas returns the number of replicas that the cluster starts with.
-func (in Cluster) Replicas() int { return len(in.Nodes.Replicas()) }
+func (c Cluster) Replicas() int { return len(c.Nodes.Replicas()) }
 
 var groupNamePattern = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
@@ -116,12 +116,12 @@ func (w Word) check(in Cluster, known []string) error {
 
 // unknownTermError returns the error for an unrecognized selector term. Its hint suggests only terms that are valid in
 // this cluster.
-func (in Cluster) unknownTermError(w Word, known []string) error {
+func (c Cluster) unknownTermError(w Word, known []string) error {
 	terms := slices.DeleteFunc(slices.Clone(known), func(term string) bool {
-		return parseWord(term).check(in, known) != nil
+		return parseWord(term).check(c, known) != nil
 	})
-	names := in.Nodes.Names()
-	for _, label := range in.Nodes.groupAndSetNames() {
+	names := c.Nodes.Names()
+	for _, label := range c.Nodes.groupAndSetNames() {
 		if !slices.Contains(names, label) {
 			terms = append(terms, label)
 		}
@@ -129,7 +129,7 @@ func (in Cluster) unknownTermError(w Word, known []string) error {
 	similar := nearest.Suggest(w.Text, slices.Concat(terms, names))
 	hint := similar.Hint()
 	if hint == "" {
-		hint = fmt.Sprintf("want %s or one of %s", in.Nodes.Hint(), strings.Join(terms, ", "))
+		hint = fmt.Sprintf("want %s or one of %s", c.Nodes.Hint(), strings.Join(terms, ", "))
 	}
 	return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint, similar}
 }
@@ -152,26 +152,26 @@ func minClusterSize(name string) int {
 }
 
 // CheckNode returns an error if name is a numbered node name, such as n9, and the cluster has no such node.
-func (in Cluster) CheckNode(name string) error {
-	if _, numbered := NodeNumber(name); !numbered || in.Nodes.Named(name) != nil {
+func (c Cluster) CheckNode(name string) error {
+	if _, numbered := NodeNumber(name); !numbered || c.Nodes.Named(name) != nil {
 		return nil
 	}
-	numbered := in.Nodes.Where(Member.isNumbered)
+	numbered := c.Nodes.Where(Member.isNumbered)
 	if numbered == nil {
-		return errorf("there is no %s: the nodes have names", name).withHint("use %s", in.Nodes.Hint())
+		return errorf("there is no %s: the nodes have names", name).withHint("use %s", c.Nodes.Hint())
 	}
 	return errorf("there is no %s: the cluster has %s", name, quantity.Plural(len(numbered), "node")).withHint("%s",
 		numbered.Hint())
 }
 
 // CheckShard returns an error if the cluster has no shard with this number.
-func (in Cluster) CheckShard(number string) error {
-	if i, err := strconv.Atoi(number); err == nil && i >= 0 && i < in.Shards {
+func (c Cluster) CheckShard(number string) error {
+	if i, err := strconv.Atoi(number); err == nil && i >= 0 && i < c.Shards {
 		return nil
 	}
-	err := errorf("there is no shard %s: the cluster has %s", number, quantity.Plural(in.Shards, "shard"))
-	if in.Shards > 1 {
-		return err.withHint("shard 0 to shard %d", in.Shards-1)
+	err := errorf("there is no shard %s: the cluster has %s", number, quantity.Plural(c.Shards, "shard"))
+	if c.Shards > 1 {
+		return err.withHint("shard 0 to shard %d", c.Shards-1)
 	}
 	return err.withHint("add shards with target.config.shards; for your own Redis Cluster, write target.shards")
 }

@@ -109,8 +109,8 @@ func (l Layout) Hint() string {
 	return strings.Join(append(names, named.Names()...), ", ")
 }
 
-func (n Member) isNumbered() bool {
-	_, ok := NodeNumber(n.Name)
+func (m Member) isNumbered() bool {
+	_, ok := NodeNumber(m.Name)
 	return ok
 }
 

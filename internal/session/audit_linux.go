@@ -53,32 +53,32 @@ type lossDetector struct {
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
 // notice.
-func (w *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
+func (d *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
 	var loss bool
-	silentFailover := w.replicated && !w.hasLeader // without leader events, assume that any fault causes a failover
+	silentFailover := d.replicated && !d.hasLeader // without leader events, assume that any fault causes a failover
 	switch e.Type {
 	case run.NodeExited:
-		w.activeDisruptions["node "+e.Node] = true
+		d.activeDisruptions["node "+e.Node] = true
 		loss = true
 	case run.NodeReady:
-		loss = w.replicated && w.activeDisruptions["node "+e.Node] // other replicas served the reads while this node was down
-		delete(w.activeDisruptions, "node "+e.Node)
+		loss = d.replicated && d.activeDisruptions["node "+e.Node] // other replicas served the reads while this node was down
+		delete(d.activeDisruptions, "node "+e.Node)
 	case run.LeaderChanged:
-		w.failedOver = true
-		loss = w.replicated && e.Node != ""
+		d.failedOver = true
+		loss = d.replicated && e.Node != ""
 	case run.FaultFired:
-		w.activeDisruptions[e.Fault] = true
+		d.activeDisruptions[e.Fault] = true
 		loss = silentFailover
 	case run.FaultHealed, run.FaultFailed:
-		delete(w.activeDisruptions, e.Fault)
-		loss = silentFailover || (w.replicated && w.failedOver) // a deposed leader discards its writes
+		delete(d.activeDisruptions, e.Fault)
+		loss = silentFailover || (d.replicated && d.failedOver) // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
 		loss = silentFailover
 	default:
 		return workload.AuditNotice{}, false
 	}
-	w.failedOver = w.failedOver && len(w.activeDisruptions) > 0
-	return workload.AuditNotice{Loss: loss, Faulty: len(w.activeDisruptions) > 0}, true
+	d.failedOver = d.failedOver && len(d.activeDisruptions) > 0
+	return workload.AuditNotice{Loss: loss, Faulty: len(d.activeDisruptions) > 0}, true
 }
 
 // forwardEvents passes all further events to the tracker of healed faults and, as notices of possible write loss, to

@@ -34,23 +34,23 @@ func (s *session) newOverheadTracker() *overheadTracker {
 
 // telemetrySource returns a telemetry source that samples, once a second, the CPU time used since the tracker was
 // created.
-func (m *overheadTracker) telemetrySource() telemetry.Source {
+func (t *overheadTracker) telemetrySource() telemetry.Source {
 	read := func(context.Context) (map[string]float64, error) {
-		return m.readCPUTimes().Sub(m.atStart).Values(), nil
+		return t.readCPUTimes().Sub(t.atStart).Values(), nil
 	}
 	return telemetry.Source{Node: "host", Name: run.OverheadSource, SkipTicks: 9, Read: read}
 }
 
 // finish records the CPU time used since the tracker was created.
-func (m *overheadTracker) finish() {
-	m.s.events.Emit(run.Event{Type: run.OverheadReport, Data: run.Pack(m.readCPUTimes().Sub(m.atStart))})
+func (t *overheadTracker) finish() {
+	t.s.events.Emit(run.Event{Type: run.OverheadReport, Data: run.Pack(t.readCPUTimes().Sub(t.atStart))})
 	numRunsUnderLoad.Add(-1)
 }
 
 // readCPUTimes returns the cumulative CPU times of the nodes and of brownout's components.
-func (m *overheadTracker) readCPUTimes() run.Overhead {
-	c := m.s.cluster
-	o := run.Overhead{For: int64(time.Since(m.startTime)), Parts: m.shareOfProcessCPU()}
+func (t *overheadTracker) readCPUTimes() run.Overhead {
+	c := t.s.cluster
+	o := run.Overhead{For: int64(time.Since(t.startTime)), Parts: t.shareOfProcessCPU()}
 	for _, n := range c.Boxes() {
 		// the usage is 0 without CPU accounting, in which case the result has no overhead ratio
 		used, _ := n.Group().CPUUsage()
@@ -68,32 +68,32 @@ func (m *overheadTracker) readCPUTimes() run.Overhead {
 	if pid := c.Switch().WirePID(); pid > 0 {
 		o.Parts.Wire = int64(telemetry.CPUTime(pid))
 	}
-	if m.s.load != nil {
-		p := m.s.load.Progress()
+	if t.s.load != nil {
+		p := t.s.load.Progress()
 		o.Parts.History = int64(p.HistoryCPU)
 		o.Parts.Checker = int64(p.CheckerCPU)
 	}
-	o.Parts.Load = int64(m.s.loadCPU()) - o.Parts.History - o.Parts.Checker
-	last := m.lastReading.Parts.All()
+	o.Parts.Load = int64(t.s.loadCPU()) - o.Parts.History - o.Parts.Checker
+	last := t.lastReading.Parts.All()
 	for i, p := range o.Parts.All() {
 		*p.CPU = max(*p.CPU, *last[i].CPU) // keep the last value for a process that has exited
 	}
-	m.lastReading = o
+	t.lastReading = o
 	return o
 }
 
 // shareOfProcessCPU returns this run's share of the CPU time of brownout's main process.
-func (m *overheadTracker) shareOfProcessCPU() run.OverheadParts {
+func (t *overheadTracker) shareOfProcessCPU() run.OverheadParts {
 	now := run.OverheadParts{
 		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),
 		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.UnchargedCPU()),
 	}
 	runs := numRunsUnderLoad.Load()
-	last := m.lastProcessCPU.All()
-	share := m.processCPUShare.All()
+	last := t.lastProcessCPU.All()
+	share := t.processCPUShare.All()
 	for i, p := range now.All() {
 		*share[i].CPU += (*p.CPU - *last[i].CPU) / runs
 	}
-	m.lastProcessCPU = now
-	return m.processCPUShare
+	t.lastProcessCPU = now
+	return t.processCPUShare
 }

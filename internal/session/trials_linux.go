@@ -46,77 +46,77 @@ func newTrialRunner(s *session) *trialRunner {
 }
 
 // run runs the trials, ends the load, and stores the plan with its actual times.
-func (p *trialRunner) run(ctx context.Context) error {
-	s := p.s
+func (r *trialRunner) run(ctx context.Context) error {
+	s := r.s
 	injecting, stop := context.WithCancel(ctx)
-	err := p.runTrials(injecting)
-	end := s.clock.Now() + max(p.leadTime, minRecoveryPhaseLength)
-	for len(p.actualPlan.Phases) < len(s.Plan.Phases) {
-		p.startNextPhase(s.clock.Now())
+	err := r.runTrials(injecting)
+	end := s.clock.Now() + max(r.leadTime, minRecoveryPhaseLength)
+	for len(r.actualPlan.Phases) < len(s.Plan.Phases) {
+		r.startNextPhase(s.clock.Now())
 	}
-	p.startNextPhase(end)
+	r.startNextPhase(end)
 	if err == nil {
 		_ = s.load.EndAt(ctx, end) // if the load has already ended, runLoad reports why
 	}
 	stop()
-	for _, step := range p.steps {
+	for _, step := range r.steps {
 		if failed := step.Err(); !isStoreError(failed) { // the verdict reports a node that did not recover
 			err = errors.Join(err, failed)
 		}
 	}
-	return errors.Join(err, testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p.actualPlan)))
+	return errors.Join(err, testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&r.actualPlan)))
 }
 
 // startNextPhase ends the current phase and starts the next one, if there is one.
-func (p *trialRunner) startNextPhase(at time.Duration) {
-	n := len(p.actualPlan.Phases)
+func (r *trialRunner) startNextPhase(at time.Duration) {
+	n := len(r.actualPlan.Phases)
 	if n > 0 {
-		last := &p.actualPlan.Phases[n-1]
+		last := &r.actualPlan.Phases[n-1]
 		at = max(at, last.Start+1)
 		last.End = at
 	}
-	if n < len(p.s.Plan.Phases) {
-		p.actualPlan.Phases = append(p.actualPlan.Phases, plan.Phase{Name: p.s.Plan.Phases[n].Name, Start: at})
+	if n < len(r.s.Plan.Phases) {
+		r.actualPlan.Phases = append(r.actualPlan.Phases, plan.Phase{Name: r.s.Plan.Phases[n].Name, Start: at})
 	}
-	p.phaseStarts <- at
+	r.phaseStarts <- at
 }
 
 // awaitPhase waits for the next phase to start, and returns its start time.
-func (p *trialRunner) awaitPhase(ctx context.Context) (start time.Duration) {
+func (r *trialRunner) awaitPhase(ctx context.Context) (start time.Duration) {
 	select {
-	case start = <-p.phaseStarts:
-		p.sleepUntil(ctx, start)
+	case start = <-r.phaseStarts:
+		r.sleepUntil(ctx, start)
 	case <-ctx.Done():
 	}
 	return start
 }
 
-func (p *trialRunner) sleepUntil(ctx context.Context, t time.Duration) bool {
-	return p.s.timeline.Wait(ctx, func() time.Duration { return t })
+func (r *trialRunner) sleepUntil(ctx context.Context, t time.Duration) bool {
+	return r.s.timeline.Wait(ctx, func() time.Duration { return t })
 }
 
 // runTrials starts each trial once the store has recovered from the previous one. It returns an error if the store does
 // not recover or its replicas differ.
-func (p *trialRunner) runTrials(ctx context.Context) error {
-	s := p.s
-	p.startNextPhase(0)
+func (r *trialRunner) runTrials(ctx context.Context) error {
+	s := r.s
+	r.startNextPhase(0)
 	first := s.Trials.Starts[0]
-	p.sleepUntil(ctx, 0)
+	r.sleepUntil(ctx, 0)
 	// The trials may take longer than planned, so remove the load's end time. The load accepts that only once it is
 	// running.
 	starting, started := context.WithTimeout(ctx, sandboxReplyTimeout)
 	s.pollUntil(starting, healthPollInterval, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
 	started()
-	p.sleepUntil(ctx, first-p.leadTime)
+	r.sleepUntil(ctx, first-r.leadTime)
 	if first > 0 { // wait for writes, so that a crash has data to lose
 		s.awaitServing(ctx)
-		p.startNextPhase(s.clock.Now() + p.leadTime)
+		r.startNextPhase(s.clock.Now() + r.leadTime)
 	}
 	for i := range s.Trials.Starts {
 		if ctx.Err() != nil || !s.Trials.Begin(i) {
 			continue
 		}
-		steps := p.startTrial(ctx, i)
+		steps := r.startTrial(ctx, i)
 		for _, step := range steps {
 			<-step.Ended
 		}
@@ -137,8 +137,8 @@ func (p *trialRunner) runTrials(ctx context.Context) error {
 
 // startTrial starts the steps of a trial in order, and returns once the last step has started. A step is a set of
 // faults and actions that keep their timing relative to each other.
-func (p *trialRunner) startTrial(ctx context.Context, trial int) (started []*faults.Step) {
-	s := p.s
+func (r *trialRunner) startTrial(ctx context.Context, trial int) (started []*faults.Step) {
+	s := r.s
 	s.markLogsNow()
 	for i, step := range s.Trials.Steps(s.Plan, trial) {
 		if i > 0 {
@@ -147,16 +147,16 @@ func (p *trialRunner) startTrial(ctx context.Context, trial int) (started []*fau
 				break
 			}
 		}
-		step = step.At(s.clock.Now() + p.leadTime)
+		step = step.At(s.clock.Now() + r.leadTime)
 		if i == 0 {
 			s.events.Emit(run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{
 				Trial: trial, Start: int64(step.Start),
 			})})
 		}
-		p.actualPlan.Faults = append(p.actualPlan.Faults, step.Faults...)
-		p.actualPlan.Actions = append(p.actualPlan.Actions, step.Actions...)
+		r.actualPlan.Faults = append(r.actualPlan.Faults, step.Faults...)
+		r.actualPlan.Actions = append(r.actualPlan.Actions, step.Actions...)
 		started = append(started, s.faultInjector.StartStep(ctx, s.Trials, step, s.awaitServing))
 	}
-	p.steps = slices.Concat(p.steps, started)
+	r.steps = slices.Concat(r.steps, started)
 	return started
 }

@@ -79,24 +79,24 @@ func MeasureHostLoad(ctx context.Context, dir string, d time.Duration) (HostLoad
 	return n, nil
 }
 
-func (n HostLoad) String() string {
+func (l HostLoad) String() string {
 	words := []string{
-		fmt.Sprintf("other programs use %.0f %% of %d CPUs", 100*n.ForeignCPU, n.CPUs),
-		fmt.Sprintf("%.0f %% steal time", 100*n.Steal),
+		fmt.Sprintf("other programs use %.0f %% of %d CPUs", 100*l.ForeignCPU, l.CPUs),
+		fmt.Sprintf("%.0f %% steal time", 100*l.Steal),
 	}
 	for _, p := range []struct {
 		what  string
 		share *float64
-	}{{"a CPU", n.CPUPressure}, {"I/O", n.IOPressure}, {"memory", n.MemoryPressure}} {
+	}{{"a CPU", l.CPUPressure}, {"I/O", l.IOPressure}, {"memory", l.MemoryPressure}} {
 		if p.share != nil {
 			words = append(words, fmt.Sprintf("tasks waited for %s %.0f %% of the time", p.what, 100**p.share))
 		}
 	}
-	if n.Load1 != nil {
-		words = append(words, fmt.Sprintf("load %.1f", *n.Load1))
+	if l.Load1 != nil {
+		words = append(words, fmt.Sprintf("load %.1f", *l.Load1))
 	}
 	return strings.Join(append(words,
-		fmt.Sprintf("fsync takes %v (p50)", time.Duration(n.FsyncP50).Round(time.Microsecond))), ", ")
+		fmt.Sprintf("fsync takes %v (p50)", time.Duration(l.FsyncP50).Round(time.Microsecond))), ", ")
 }
 
 // pressureTotals returns the total time in which some task has waited for each resource (PSI). It omits resources that

@@ -146,28 +146,28 @@ func startFsyncLoop(
 }
 
 // appendAndSync writes block at the given offset and syncs the file. It reports whether both succeeded.
-func (p *fsyncLoop) appendAndSync(f *os.File, block []byte, offset int64) bool {
+func (l *fsyncLoop) appendAndSync(f *os.File, block []byte, offset int64) bool {
 	if offset == 0 {
 		_ = f.Truncate(0) // if this fails, the probe overwrites the file instead
 	}
 	_, err := f.WriteAt(block, offset)
 	began := time.Now()
-	p.mu.Lock()
-	p.pendingSince = began
-	p.mu.Unlock()
+	l.mu.Lock()
+	l.pendingSince = began
+	l.mu.Unlock()
 	if err == nil {
 		err = fdatasync(f)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.pendingSince = time.Time{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pendingSince = time.Time{}
 	if err != nil {
-		p.err = fmt.Errorf("measure fsync: %w", err)
+		l.err = fmt.Errorf("measure fsync: %w", err)
 		return false
 	}
 	w := FsyncTiming{began, time.Since(began)}
-	p.longestFsync = max(p.longestFsync, w.Took)
-	for _, t := range p.tallies {
+	l.longestFsync = max(l.longestFsync, w.Took)
+	for _, t := range l.tallies {
 		t.add(w)
 	}
 	return true

@@ -45,29 +45,29 @@ type connFilter struct {
 
 // filter returns the connections that the processes hold. It scans their descriptors only when it meets a new
 // connection. If it lacks permission to read them, it returns all connections.
-func (o *connFilter) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
-	if o.listPids == nil {
+func (f *connFilter) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
+	if f.listPids == nil {
 		return conns, nil
 	}
-	if slices.ContainsFunc(conns, func(c tcpdiag.Conn) bool { _, known := o.isOwned[c.Inode]; return !known }) {
-		pids, err := o.listPids()
+	if slices.ContainsFunc(conns, func(c tcpdiag.Conn) bool { _, known := f.isOwned[c.Inode]; return !known }) {
+		pids, err := f.listPids()
 		if err != nil {
 			return nil, err
 		}
 		sockets, err := proc.SocketInodes(pids)
 		if errors.Is(err, fs.ErrPermission) {
-			o.listPids = nil
+			f.listPids = nil
 			return conns, nil
 		}
 		if err != nil {
 			return nil, err
 		}
-		o.isOwned = map[uint32]bool{0: false} // inode 0 marks a connection that has not been accepted yet
+		f.isOwned = map[uint32]bool{0: false} // inode 0 marks a connection that has not been accepted yet
 		for _, c := range conns {
-			o.isOwned[c.Inode] = sockets[c.Inode]
+			f.isOwned[c.Inode] = sockets[c.Inode]
 		}
 	}
-	return slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return !o.isOwned[c.Inode] }), nil
+	return slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return !f.isOwned[c.Inode] }), nil
 }
 
 // A tcpAggregator sums the statistics of connections into counters that keep growing when connections close.
@@ -164,23 +164,23 @@ func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {
 	return v
 }
 
-func (p *connGroup) add(c tcpdiag.Conn, was, now tcpTotals) {
-	p.opened += now.opened - was.opened
-	p.retrans += now.retrans - was.retrans
-	p.segments += now.segments - was.segments
-	p.sent += now.sent - was.sent
-	p.received += now.received - was.received
-	p.conns++
-	p.maxRTT = max(p.maxRTT, float64(c.RTT))
+func (g *connGroup) add(c tcpdiag.Conn, was, now tcpTotals) {
+	g.opened += now.opened - was.opened
+	g.retrans += now.retrans - was.retrans
+	g.segments += now.segments - was.segments
+	g.sent += now.sent - was.sent
+	g.received += now.received - was.received
+	g.conns++
+	g.maxRTT = max(g.maxRTT, float64(c.RTT))
 	if now.sent > was.sent { // the RTT of a connection that sent nothing is stale
-		p.lowRTT = minNonZero(p.lowRTT, float64(c.RTT))
+		g.lowRTT = minNonZero(g.lowRTT, float64(c.RTT))
 	}
-	p.minRTT = minNonZero(p.minRTT, float64(c.MinRTT))
-	p.unacked += float64(c.Unacked)
-	p.lost += float64(c.Lost)
-	p.notSent += float64(c.NotSent)
-	p.sendQueue += float64(c.SendQueue)
-	p.recvQueue += float64(c.RecvQueue)
+	g.minRTT = minNonZero(g.minRTT, float64(c.MinRTT))
+	g.unacked += float64(c.Unacked)
+	g.lost += float64(c.Lost)
+	g.notSent += float64(c.NotSent)
+	g.sendQueue += float64(c.SendQueue)
+	g.recvQueue += float64(c.RecvQueue)
 }
 
 // minNonZero returns the lower of two values, ignoring a 0, which means unknown.

@@ -95,31 +95,31 @@ func hasPosition(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 // that epoch.
 const zooKeeperEpochShift = 32
 
-func (l shardPositions) record(s cluster.Status) {
+func (p shardPositions) record(s cluster.Status) {
 	if s.Err == nil {
-		l.absent[s.Node] = s.Absent
+		p.absent[s.Node] = s.Absent
 	}
 	if !hasPosition(s) {
 		return
 	}
-	hasEpochs := len(l.entriesByEpoch) > 0 ||
-		(len(l.applied) == 0 && s.Term > 0 && s.Applied>>zooKeeperEpochShift == s.Term)
-	l.applied[s.Node] = s.Applied
+	hasEpochs := len(p.entriesByEpoch) > 0 ||
+		(len(p.applied) == 0 && s.Term > 0 && s.Applied>>zooKeeperEpochShift == s.Term)
+	p.applied[s.Node] = s.Applied
 	if epoch := s.Applied >> zooKeeperEpochShift; hasEpochs {
-		l.entriesByEpoch[epoch] = max(l.entriesByEpoch[epoch], s.Applied-epoch<<zooKeeperEpochShift)
+		p.entriesByEpoch[epoch] = max(p.entriesByEpoch[epoch], s.Applied-epoch<<zooKeeperEpochShift)
 	}
 }
 
 // position returns the number of entries that a node has applied. ZooKeeper's index is an epoch and a counter that
 // restarts with each epoch.
-func (l shardPositions) position(node string) float64 {
-	applied := l.applied[node]
+func (p shardPositions) position(node string) float64 {
+	applied := p.applied[node]
 	epoch := applied >> zooKeeperEpochShift
-	if _, ok := l.entriesByEpoch[epoch]; !ok {
+	if _, ok := p.entriesByEpoch[epoch]; !ok {
 		return float64(applied)
 	}
 	applied -= epoch << zooKeeperEpochShift
-	for earlier, entries := range l.entriesByEpoch {
+	for earlier, entries := range p.entriesByEpoch {
 		if earlier < epoch {
 			applied += entries
 		}

@@ -68,26 +68,26 @@ func CheckCommandsExist(p *plan.Plan) error {
 }
 
 // newShell writes the hosts file and returns the environment in which the commands run.
-func (s *UserCommands) newShell() (tool.Shell, error) {
+func (u *UserCommands) newShell() (tool.Shell, error) {
 	sh := tool.Shell{
-		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), HostsFile: filepath.Join(s.Dir, hostsFileName),
-		NetNS: s.Cluster.ClientNetNS(),
+		Exe: u.Exe, Run: u.Run, Dir: scenarioDir(u.Plan.File), HostsFile: filepath.Join(u.Dir, hostsFileName),
+		NetNS: u.Cluster.ClientNetNS(),
 	}
-	return sh, WriteHosts(sh.HostsFile, s.Cluster)
+	return sh, WriteHosts(sh.HostsFile, u.Cluster)
 }
 
 // Values returns the values of the command placeholders. {leader} is the latest known leader, or else the first serving
 // node. left is the remaining time of the load.
-func (s *UserCommands) Values(remaining time.Duration) tool.PlaceholderValues {
-	if leaders := s.Cluster.Leaders(); len(leaders) > 0 {
-		if n, ok := s.Cluster.Node(leaders[0]); ok {
-			s.lastLeader = n
+func (u *UserCommands) Values(remaining time.Duration) tool.PlaceholderValues {
+	if leaders := u.Cluster.Leaders(); len(leaders) > 0 {
+		if n, ok := u.Cluster.Node(leaders[0]); ok {
+			u.lastLeader = n
 		}
 	}
-	if s.lastLeader == nil {
-		s.lastLeader = s.Cluster.Nodes()[0]
+	if u.lastLeader == nil {
+		u.lastLeader = u.Cluster.Nodes()[0]
 	}
-	n := s.lastLeader
+	n := u.lastLeader
 	v := tool.PlaceholderValues{Leader: n.Name(), LeaderIP: n.IP4().String(), Left: remaining}
 	if server, ok := n.Target().(cluster.Server); ok {
 		v.Port = server.ClientPort()
@@ -96,9 +96,9 @@ func (s *UserCommands) Values(remaining time.Duration) tool.PlaceholderValues {
 }
 
 // command returns a command for the clients' namespace, with its placeholders replaced.
-func (s *UserCommands) command(argv []string, env map[string]string, remaining time.Duration) tool.Command {
-	v := s.Values(remaining)
-	places := program.NodeInfos(s.Cluster.Nodes()[0])
+func (u *UserCommands) command(argv []string, env map[string]string, remaining time.Duration) tool.Command {
+	v := u.Values(remaining)
+	places := program.NodeInfos(u.Cluster.Nodes()[0])
 	expand := func(text string) string {
 		text, _ = program.Expand(v.Expand(text), -1, places) // cannot fail: the text was validated with the scenario
 		return text
@@ -125,24 +125,24 @@ func checkCommandEnv(p *plan.Plan, c plan.Check) map[string]string {
 }
 
 // Check runs one of the scenario's check commands in the clients' namespace; see [tool.Shell.Exec].
-func (s *UserCommands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
-	sh, err := s.newShell()
+func (u *UserCommands) Check(ctx context.Context, c plan.Check) (code int, tail string, err error) {
+	sh, err := u.newShell()
 	if err != nil {
 		return 0, "", err
 	}
-	return sh.Exec(ctx, s.command(c.Command, checkCommandEnv(s.Plan, c), 0))
+	return sh.Exec(ctx, u.command(c.Command, checkCommandEnv(u.Plan, c), 0))
 }
 
 // ToolOptions returns the options of the plan's load tool. The caller must set Emit.
-func (s *UserCommands) ToolOptions() (tool.Options, error) {
-	sh, err := s.newShell()
-	t := s.Plan.Load.Tool
+func (u *UserCommands) ToolOptions() (tool.Options, error) {
+	sh, err := u.newShell()
+	t := u.Plan.Load.Tool
 	o := tool.Options{
-		Load: s.Plan.Load, Dir: s.Dir, Shell: sh, Nodes: NodesByAddr(s.Cluster),
-		Command: func(left time.Duration) tool.Command { return s.command(t.Command, t.Env, left) },
+		Load: u.Plan.Load, Dir: u.Dir, Shell: sh, Nodes: NodesByAddr(u.Cluster),
+		Command: func(left time.Duration) tool.Command { return u.command(t.Command, t.Env, left) },
 	}
-	if n := len(s.Plan.Phases); n > 0 {
-		o.TimelineLength = s.Plan.Phases[n-1].End
+	if n := len(u.Plan.Phases); n > 0 {
+		o.TimelineLength = u.Plan.Phases[n-1].End
 	}
 	return o, err
 }

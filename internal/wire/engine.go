@@ -110,8 +110,8 @@ func (e *Engine) stage(src, dst, stage int) *linkStage {
 }
 
 // holdsFrame reports whether f is waiting in this stage.
-func (p *linkStage) holdsFrame(f *Frame) bool {
-	return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage
+func (s *linkStage) holdsFrame(f *Frame) bool {
+	return f.Src == s.src && f.Dst == s.dst && f.stage == s.stage
 }
 
 // Set changes the impairment of a directed pair of ports for frames that arrive from now on. Frames in flight keep
@@ -337,49 +337,49 @@ func transmitTime(size, bitsPerSec int64) time.Duration {
 }
 
 // dropsNextPacket advances all loss models by one packet, and reports whether any of them drops that packet.
-func (p *linkStage) dropsNextPacket() bool {
+func (s *linkStage) dropsNextPacket() bool {
 	lost := false
-	if p.initialLosses < p.impairment.LossFirst {
-		p.initialLosses++
+	if s.initialLosses < s.impairment.LossFirst {
+		s.initialLosses++
 		lost = true
 	}
-	if p.impairment.LossEvery > 0 {
-		p.packetsSinceLoss++
-		if p.packetsSinceLoss >= p.impairment.LossEvery {
-			p.packetsSinceLoss = 0
+	if s.impairment.LossEvery > 0 {
+		s.packetsSinceLoss++
+		if s.packetsSinceLoss >= s.impairment.LossEvery {
+			s.packetsSinceLoss = 0
 			lost = true
 		}
 	}
-	if g := p.impairment.GE; g != (GE{}) {
-		if p.inBadState {
-			p.inBadState = !p.trueWithProbability(g.ToGood)
+	if g := s.impairment.GE; g != (GE{}) {
+		if s.inBadState {
+			s.inBadState = !s.trueWithProbability(g.ToGood)
 		} else {
-			p.inBadState = p.trueWithProbability(g.ToBad)
+			s.inBadState = s.trueWithProbability(g.ToBad)
 		}
-		if p.inBadState {
-			lost = p.trueWithProbability(g.LossBad) || lost
+		if s.inBadState {
+			lost = s.trueWithProbability(g.LossBad) || lost
 		} else {
-			lost = p.trueWithProbability(g.LossGood) || lost
+			lost = s.trueWithProbability(g.LossGood) || lost
 		}
 	}
-	return p.trueWithProbability(p.impairment.Loss) || lost
+	return s.trueWithProbability(s.impairment.Loss) || lost
 }
 
 // nextDelay returns the delay of the next packet, including its jitter and its delay from the trace.
-func (p *linkStage) nextDelay() time.Duration {
-	imp := &p.impairment
+func (s *linkStage) nextDelay() time.Duration {
+	imp := &s.impairment
 	recorded := time.Duration(0)
-	if len(p.trace) > 0 {
-		recorded = p.trace[p.traceIndex%len(p.trace)]
-		p.traceIndex++
+	if len(s.trace) > 0 {
+		recorded = s.trace[s.traceIndex%len(s.trace)]
+		s.traceIndex++
 	}
 	if imp.Jitter == 0 {
 		return imp.Delay + recorded
 	}
-	z := math.Sqrt2 * math.Erfinv(2*p.randomFraction()-1)
+	z := math.Sqrt2 * math.Erfinv(2*s.randomFraction()-1)
 	if imp.Corr > 0 {
-		z = imp.Corr*p.lastNormalValue + math.Sqrt(1-imp.Corr*imp.Corr)*z
-		p.lastNormalValue = z
+		z = imp.Corr*s.lastNormalValue + math.Sqrt(1-imp.Corr*imp.Corr)*z
+		s.lastNormalValue = z
 	}
 	var spread float64
 	switch imp.Dist {
@@ -397,15 +397,15 @@ func (p *linkStage) nextDelay() time.Duration {
 
 // randomFraction returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2,
 // because Go does not guarantee that their values stay the same across releases.
-func (p *linkStage) randomFraction() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
+func (s *linkStage) randomFraction() float64 { return (float64(s.rng.Uint64()>>11) + 0.5) / (1 << 53) }
 
 // trueWithProbability returns true with the given probability. It consumes no random number if the probability is 0, so
 // that a disabled impairment does not change the random sequence of an enabled impairment.
-func (p *linkStage) trueWithProbability(probability float64) bool {
-	return probability > 0 && p.randomFraction() < probability
+func (s *linkStage) trueWithProbability(probability float64) bool {
+	return probability > 0 && s.randomFraction() < probability
 }
 
-func (p *linkStage) randomIntN(n int) int { return min(int(p.randomFraction()*float64(n)), n-1) }
+func (s *linkStage) randomIntN(n int) int { return min(int(s.randomFraction()*float64(n)), n-1) }
 
 // Next returns when the next frame is due.
 func (e *Engine) Next() (due time.Duration, ok bool) {
@@ -478,13 +478,13 @@ func (p *bufferPool) put(b []byte) {
 // A frameHeap is a min-heap of frames, ordered by due time and then by arrival order.
 type frameHeap []Frame
 
-func (q frameHeap) less(i, j int) bool {
-	return q[i].Due < q[j].Due || (q[i].Due == q[j].Due && q[i].seq < q[j].seq)
+func (h frameHeap) less(i, j int) bool {
+	return h[i].Due < h[j].Due || (h[i].Due == h[j].Due && h[i].seq < h[j].seq)
 }
 
-func (q *frameHeap) push(f Frame) {
-	*q = append(*q, f)
-	a := *q
+func (h *frameHeap) push(f Frame) {
+	*h = append(*h, f)
+	a := *h
 	for i := len(a) - 1; i > 0; {
 		up := (i - 1) / 2
 		if !a.less(i, up) {
@@ -495,51 +495,51 @@ func (q *frameHeap) push(f Frame) {
 	}
 }
 
-func (q *frameHeap) pop() Frame {
-	a := *q
+func (h *frameHeap) pop() Frame {
+	a := *h
 	top := a[0]
 	n := len(a) - 1
 	a[0] = a[n]
 	a[n] = Frame{}
-	*q = a[:n]
-	(*q).siftDown(0)
+	*h = a[:n]
+	(*h).siftDown(0)
 	return top
 }
 
-func (q frameHeap) siftDown(i int) {
+func (h frameHeap) siftDown(i int) {
 	for {
 		c := 2*i + 1
-		if c >= len(q) {
+		if c >= len(h) {
 			return
 		}
-		if r := c + 1; r < len(q) && q.less(r, c) {
+		if r := c + 1; r < len(h) && h.less(r, c) {
 			c = r
 		}
-		if !q.less(c, i) {
+		if !h.less(c, i) {
 			return
 		}
-		q[i], q[c] = q[c], q[i]
+		h[i], h[c] = h[c], h[i]
 		i = c
 	}
 }
 
-func (q frameHeap) init() {
-	for i := len(q)/2 - 1; i >= 0; i-- {
-		q.siftDown(i)
+func (h frameHeap) init() {
+	for i := len(h)/2 - 1; i >= 0; i-- {
+		h.siftDown(i)
 	}
 }
 
 // updateStage calls f for each frame that waits in stage p, and then restores the heap order. Frames that become due at
 // the same time keep their arrival order.
-func (q frameHeap) updateStage(p *linkStage, f func(*Frame)) {
+func (h frameHeap) updateStage(p *linkStage, f func(*Frame)) {
 	changed := false
-	for i := range q {
-		if p.holdsFrame(&q[i]) {
-			f(&q[i])
+	for i := range h {
+		if p.holdsFrame(&h[i]) {
+			f(&h[i])
 			changed = true
 		}
 	}
 	if changed {
-		q.init()
+		h.init()
 	}
 }

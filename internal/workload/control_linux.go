@@ -53,21 +53,21 @@ var sentinelCodes = []struct {
 }{{"preload", ErrPreload}, {"none_succeeded", ErrNoneSucceeded}, {"not_running", ErrNotRunning}}
 
 // setError stores err and its sentinel code in the reply.
-func (a *controlReply) setError(err error) {
-	a.Error = err.Error()
+func (r *controlReply) setError(err error) {
+	r.Error = err.Error()
 	for _, s := range sentinelCodes {
 		if errors.Is(err, s.err) {
-			a.Code = s.code
+			r.Code = s.code
 			return
 		}
 	}
 }
 
 // err returns the error of a failed reply. It matches the same sentinel as the original error.
-func (a *controlReply) err() error {
-	e := &remoteError{message: a.Error}
+func (r *controlReply) err() error {
+	e := &remoteError{message: r.Error}
 	for _, s := range sentinelCodes {
-		if s.code == a.Code {
+		if s.code == r.Code {
 			e.sentinel = s.err
 		}
 	}

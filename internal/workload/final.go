@@ -35,15 +35,15 @@ type keyBitmap []atomic.Uint64
 
 func newKeyBitmap(keys int) keyBitmap { return make(keyBitmap, (max(keys, 0)+63)/64) }
 
-func (w keyBitmap) add(key string) {
-	if i := keyNumber(key); i >= 0 && i/64 < len(w) {
-		w[i/64].Or(1 << (i % 64))
+func (b keyBitmap) add(key string) {
+	if i := keyNumber(key); i >= 0 && i/64 < len(b) {
+		b[i/64].Or(1 << (i % 64))
 	}
 }
 
-func (w keyBitmap) keys() (keys []string) {
-	for i := range w {
-		for word, bit := w[i].Load(), 0; bit < 64; bit++ {
+func (b keyBitmap) keys() (keys []string) {
+	for i := range b {
+		for word, bit := b[i].Load(), 0; bit < 64; bit++ {
 			if word&(1<<bit) != 0 {
 				keys = append(keys, keyName(64*i+bit))
 			}

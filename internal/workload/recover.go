@@ -163,11 +163,11 @@ type spoolIndex struct {
 
 // firstUnrecordedAttempt returns the index of the operation's first attempt that may have been sent but is not in the
 // spool. It returns math.MaxInt if the operation succeeded.
-func (k spoolIndex) firstUnrecordedAttempt(op int64) int {
-	if op/64 >= int64(len(k.attemptedOps)) || k.attemptedOps[op/64]&(1<<(op%64)) == 0 {
+func (i spoolIndex) firstUnrecordedAttempt(op int64) int {
+	if op/64 >= int64(len(i.attemptedOps)) || i.attemptedOps[op/64]&(1<<(op%64)) == 0 {
 		return 0
 	}
-	if try, failed := k.lastFailedAttempt[op]; failed {
+	if try, failed := i.lastFailedAttempt[op]; failed {
 		return try + 1
 	}
 	return math.MaxInt

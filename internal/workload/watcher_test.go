@@ -14,9 +14,9 @@ import (
 // A failingChecker reports a violation for every operation from the nth on.
 type failingChecker struct{ n int }
 
-func (s *failingChecker) Add(*history.Op) (string, bool) {
-	s.n--
-	return "because", s.n <= 0
+func (c *failingChecker) Add(*history.Op) (string, bool) {
+	c.n--
+	return "because", c.n <= 0
 }
 
 // The violation must be reported immediately, while another operation is still in flight.

@@ -116,28 +116,28 @@ func checkCommands(ctx context.Context, s store, prefix string) error {
 
 type goRedisClient struct{ redis.UniversalClient }
 
-func (s goRedisClient) set(ctx context.Context, key, value string) error {
-	return s.Set(ctx, key, value, 0).Err()
+func (c goRedisClient) set(ctx context.Context, key, value string) error {
+	return c.Set(ctx, key, value, 0).Err()
 }
 
-func (s goRedisClient) get(ctx context.Context, key string) (string, bool, error) {
-	v, err := s.Get(ctx, key).Result()
+func (c goRedisClient) get(ctx context.Context, key string) (string, bool, error) {
+	v, err := c.Get(ctx, key).Result()
 	if errors.Is(err, redis.Nil) {
 		return "", false, nil
 	}
 	return v, err == nil, err
 }
 
-func (s goRedisClient) appendTo(ctx context.Context, key, value string) (int64, error) {
-	return s.Append(ctx, key, value).Result()
+func (c goRedisClient) appendTo(ctx context.Context, key, value string) (int64, error) {
+	return c.Append(ctx, key, value).Result()
 }
 
-func (s goRedisClient) del(ctx context.Context, key string) (int64, error) {
-	return s.Del(ctx, key).Result()
+func (c goRedisClient) del(ctx context.Context, key string) (int64, error) {
+	return c.Del(ctx, key).Result()
 }
 
-func (s goRedisClient) pipeline(ctx context.Context, keys []string) error {
-	_, err := s.Pipelined(ctx, func(p redis.Pipeliner) error {
+func (c goRedisClient) pipeline(ctx context.Context, keys []string) error {
+	_, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for _, key := range keys {
 			p.Set(ctx, key, key, 0)
 		}
@@ -148,32 +148,32 @@ func (s goRedisClient) pipeline(ctx context.Context, keys []string) error {
 
 type rueidisClient struct{ rueidis.Client }
 
-func (s rueidisClient) set(ctx context.Context, key, value string) error {
-	return s.Do(ctx, s.B().Set().Key(key).Value(value).Build()).Error()
+func (c rueidisClient) set(ctx context.Context, key, value string) error {
+	return c.Do(ctx, c.B().Set().Key(key).Value(value).Build()).Error()
 }
 
-func (s rueidisClient) get(ctx context.Context, key string) (string, bool, error) {
-	v, err := s.Do(ctx, s.B().Get().Key(key).Build()).ToString()
+func (c rueidisClient) get(ctx context.Context, key string) (string, bool, error) {
+	v, err := c.Do(ctx, c.B().Get().Key(key).Build()).ToString()
 	if rueidis.IsRedisNil(err) {
 		return "", false, nil
 	}
 	return v, err == nil, err
 }
 
-func (s rueidisClient) appendTo(ctx context.Context, key, value string) (int64, error) {
-	return s.Do(ctx, s.B().Append().Key(key).Value(value).Build()).AsInt64()
+func (c rueidisClient) appendTo(ctx context.Context, key, value string) (int64, error) {
+	return c.Do(ctx, c.B().Append().Key(key).Value(value).Build()).AsInt64()
 }
 
-func (s rueidisClient) del(ctx context.Context, key string) (int64, error) {
-	return s.Do(ctx, s.B().Del().Key(key).Build()).AsInt64()
+func (c rueidisClient) del(ctx context.Context, key string) (int64, error) {
+	return c.Do(ctx, c.B().Del().Key(key).Build()).AsInt64()
 }
 
-func (s rueidisClient) pipeline(ctx context.Context, keys []string) error {
+func (c rueidisClient) pipeline(ctx context.Context, keys []string) error {
 	var all []rueidis.Completed
 	for _, key := range keys {
-		all = append(all, s.B().Set().Key(key).Value(key).Build())
+		all = append(all, c.B().Set().Key(key).Value(key).Build())
 	}
-	for _, r := range s.DoMulti(ctx, all...) {
+	for _, r := range c.DoMulti(ctx, all...) {
 		if err := r.Error(); err != nil {
 			return err
 		}

@@ -126,43 +126,43 @@ type connWorker struct {
 	err                       error
 }
 
-func (l *connWorker) run() {
+func (w *connWorker) run() {
 	var out []byte
-	sent := make([]time.Time, 0, 2*l.clients) // send times of the unanswered commands, oldest first
+	sent := make([]time.Time, 0, 2*w.clients) // send times of the unanswered commands, oldest first
 	in := make([]byte, 64<<10)
 	have := 0
 	send := func(now time.Time) bool {
-		i := l.nextCommand.Add(1) - 1
-		if (l.Count > 0 && i >= l.Count) || (l.Count == 0 && now.After(l.measureUntil)) {
+		i := w.nextCommand.Add(1) - 1
+		if (w.Count > 0 && i >= w.Count) || (w.Count == 0 && now.After(w.measureUntil)) {
 			return false
 		}
-		out = l.Command(out, i)
+		out = w.Command(out, i)
 		sent = append(sent, now)
 		return true
 	}
 	now := time.Now()
-	for range l.clients {
+	for range w.clients {
 		send(now)
 	}
 	for len(sent) > 0 {
 		if len(out) > 0 {
-			if _, l.err = l.conn.Write(out); l.err != nil {
+			if _, w.err = w.conn.Write(out); w.err != nil {
 				return
 			}
 			out = out[:0]
 		}
-		n, err := l.conn.Read(in[have:])
+		n, err := w.conn.Read(in[have:])
 		have += n
 		if n == 0 {
-			l.err = fmt.Errorf("read replies: %w", err)
+			w.err = fmt.Errorf("read replies: %w", err)
 			return
 		}
 		now := time.Now()
 		rest := in[:have]
 		done := 0
 		for len(rest) > 0 {
-			size, err := l.checkReply(rest)
-			l.err = err
+			size, err := w.checkReply(rest)
+			w.err = err
 			if err != nil {
 				return
 			}
@@ -170,8 +170,8 @@ func (l *connWorker) run() {
 				break
 			}
 			rest = rest[size:]
-			if l.Count > 0 || (!now.Before(l.measureFrom) && now.Before(l.measureUntil)) {
-				l.latencies = append(l.latencies, now.Sub(sent[done]))
+			if w.Count > 0 || (!now.Before(w.measureFrom) && now.Before(w.measureUntil)) {
+				w.latencies = append(w.latencies, now.Sub(sent[done]))
 			}
 			done++
 		}
@@ -184,14 +184,14 @@ func (l *connWorker) run() {
 }
 
 // checkReply checks the first reply in b and returns its size, or 0 if the reply is incomplete.
-func (l *connWorker) checkReply(b []byte) (int, error) {
+func (w *connWorker) checkReply(b []byte) (int, error) {
 	end := bytes.IndexByte(b, '\n')
 	if end < 0 {
 		return 0, nil
 	}
 	head := b[:max(0, end-1)]
-	if !bytes.HasPrefix(head, []byte(l.Want)) || (l.Want == "" && (len(head) == 0 || head[0] == '-')) {
-		return 0, fmt.Errorf("reply %q, want %q", head, l.Want)
+	if !bytes.HasPrefix(head, []byte(w.Want)) || (w.Want == "" && (len(head) == 0 || head[0] == '-')) {
+		return 0, fmt.Errorf("reply %q, want %q", head, w.Want)
 	}
 	size := end + 1
 	if len(head) > 0 && head[0] == '$' {

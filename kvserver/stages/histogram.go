@@ -12,9 +12,9 @@ type latencyHistogram struct {
 	buckets [64 * 8]uint32
 }
 
-func (d *latencyHistogram) add(ns int64) {
-	d.n++
-	d.buckets[bucketIndex(uint64(max(ns, 0)))]++
+func (h *latencyHistogram) add(ns int64) {
+	h.n++
+	h.buckets[bucketIndex(uint64(max(ns, 0)))]++
 }
 
 // bucketIndex returns the bucket of ns, which is determined by its highest set bit and the three bits below it.
@@ -38,18 +38,18 @@ func bucketLowerBound(i int) int64 {
 
 // takeSlowThreshold returns the latency at which the slowest 1% of requests begin, and resets the histogram. It returns
 // math.MaxInt64 if there were so few requests that all of them were recorded anyway.
-func (d *latencyHistogram) takeSlowThreshold() int64 {
+func (h *latencyHistogram) takeSlowThreshold() int64 {
 	from := int64(math.MaxInt64)
-	if d.n > requestsPerFlush {
-		left := d.n / 100
-		for i := len(d.buckets) - 1; i >= 0; i-- {
-			left -= int(d.buckets[i])
-			if left <= 0 && d.buckets[i] > 0 {
+	if h.n > requestsPerFlush {
+		left := h.n / 100
+		for i := len(h.buckets) - 1; i >= 0; i-- {
+			left -= int(h.buckets[i])
+			if left <= 0 && h.buckets[i] > 0 {
 				from = bucketLowerBound(i)
 				break
 			}
 		}
 	}
-	*d = latencyHistogram{}
+	*h = latencyHistogram{}
 	return from
 }

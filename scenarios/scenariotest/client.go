@@ -79,4 +79,4 @@ type notAppliedError struct {
 	aborted bool
 }
 
-func (r *notAppliedError) Unwrap() error { return r.error }
+func (e *notAppliedError) Unwrap() error { return e.error }

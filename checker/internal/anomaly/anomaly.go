@@ -16,10 +16,10 @@ type Set struct{ firstByLabel []checker.Conflict }
 
 // Add records an anomaly. explain returns the anomaly's text and steps, and is called only for the first anomaly with
 // each label.
-func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
-	for i := range a.firstByLabel {
-		if a.firstByLabel[i].Label == label {
-			a.firstByLabel[i].More++
+func (set *Set) Add(label string, explain func() (string, []checker.Step)) {
+	for i := range set.firstByLabel {
+		if set.firstByLabel[i].Label == label {
+			set.firstByLabel[i].More++
 			return
 		}
 	}
@@ -32,7 +32,7 @@ func (a *Set) Add(label string, explain func() (string, []checker.Step)) {
 			c.Ops = append(c.Ops, s.Op)
 		}
 	}
-	a.firstByLabel = append(a.firstByLabel, c)
+	set.firstByLabel = append(set.firstByLabel, c)
 }
 
 // A Check describes a guarantee, and the evidence that a history provided for it.
@@ -48,16 +48,16 @@ type Check struct {
 
 // Finding returns the result of check c. Its verdict is the first that applies: violated, undecided, not checked for
 // lack of evidence, or passed.
-func (a *Set) Finding(c Check) checker.Finding {
+func (set *Set) Finding(c Check) checker.Finding {
 	f := checker.Finding{
 		Name: c.Name, Main: c.Main, Verdict: checker.OK, Why: c.PassedReason,
 		Evidence: checker.Evidence{N: c.N, Unit: c.Unit},
 	}
 	switch {
-	case len(a.firstByLabel) > 0:
+	case len(set.firstByLabel) > 0:
 		f.Verdict = checker.Illegal
-		f.Why = a.firstByLabel[0].Label + ": " + a.firstByLabel[0].Summary()
-		f.Conflicts = a.firstByLabel[:min(len(a.firstByLabel), maxExplainedAnomalies)]
+		f.Why = set.firstByLabel[0].Label + ": " + set.firstByLabel[0].Summary()
+		f.Conflicts = set.firstByLabel[:min(len(set.firstByLabel), maxExplainedAnomalies)]
 	case c.UndecidedReason != "":
 		f.Verdict = checker.Unknown
 		f.Why = c.UndecidedReason

@@ -22,8 +22,8 @@ type OpRef struct {
 func NewOpRef(op *history.Op) OpRef { return OpRef{op.ID, op.Call, op.Return, unique.Make(op.Node)} }
 
 // Step describes the operation's part in a violation at the given time. The step's text starts with the node's name.
-func (c OpRef) Step(at int64, format string, a ...any) checker.Step {
-	return checker.Step{Op: c.ID, At: at, Text: cmp.Or(c.Node.Value(), "the store") + ": " + fmt.Sprintf(format, a...)}
+func (r OpRef) Step(at int64, format string, a ...any) checker.Step {
+	return checker.Step{Op: r.ID, At: at, Text: cmp.Or(r.Node.Value(), "the store") + ": " + fmt.Sprintf(format, a...)}
 }
 
 // DescribeBadReply returns a message about a reply that violates the client protocol. want describes the missing data.

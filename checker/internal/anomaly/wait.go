@@ -22,11 +22,11 @@ func NewLatestRequest(op *history.Op) LatestRequest {
 // ProvesStallSince reports whether this request, which made no progress, proves that the store has stalled since the
 // given time. It uses the request's call time, so a client that stopped sending requests proves no stall. A request
 // that failed because of the client itself proves no stall either.
-func (w LatestRequest) ProvesStallSince(since int64) bool {
-	return w.Sent-since >= int64(payload.StallTimeout) && history.ClientFailureOf(w.Error) == history.NoClientFailure
+func (r LatestRequest) ProvesStallSince(since int64) bool {
+	return r.Sent-since >= int64(payload.StallTimeout) && history.ClientFailureOf(r.Error) == history.NoClientFailure
 }
 
 // Length returns the time from since to the request's return, rounded for a message.
-func (w LatestRequest) Length(since int64) time.Duration {
-	return time.Duration(max(w.Returned-since, 0)).Round(100 * time.Millisecond)
+func (r LatestRequest) Length(since int64) time.Duration {
+	return time.Duration(max(r.Returned-since, 0)).Round(100 * time.Millisecond)
 }

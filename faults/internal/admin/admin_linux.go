@@ -48,7 +48,7 @@ func NewClient(n *cluster.Node) *Client {
 }
 
 // Call sends in as JSON and decodes the reply into out; either may be nil. A *string receives the raw reply.
-func (a *Client) Call(ctx context.Context, method, path string, in, out any) error {
+func (c *Client) Call(ctx context.Context, method, path string, in, out any) error {
 	var body io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)
@@ -61,7 +61,7 @@ func (a *Client) Call(ctx context.Context, method, path string, in, out any) err
 	if err != nil {
 		return err
 	}
-	resp, err := a.httpClient.Do(req)
+	resp, err := c.httpClient.Do(req)
 	if err != nil {
 		return err
 	}
@@ -99,9 +99,9 @@ type gcPause struct {
 
 // GCStats reads runtime.MemStats from the heap profile of net/http/pprof, so the numbers come from the Go runtime and
 // not from the target's own code.
-func (a *Client) GCStats(ctx context.Context) (GCStats, error) {
+func (c *Client) GCStats(ctx context.Context) (GCStats, error) {
 	var text string
-	if err := a.Call(ctx, http.MethodGet, "/debug/pprof/heap?debug=1", nil, &text); err != nil {
+	if err := c.Call(ctx, http.MethodGet, "/debug/pprof/heap?debug=1", nil, &text); err != nil {
 		return GCStats{}, err
 	}
 	return parseGCStats(text)
@@ -156,12 +156,12 @@ func parseInts(s string) ([]int64, error) {
 }
 
 // Since returns the GC pauses of at least minLength that happened after the earlier statistics before were read.
-func (a GCStats) Since(before GCStats, minLength time.Duration) (out []time.Duration) {
-	newCycles := a.Cycles - before.Cycles
+func (g GCStats) Since(before GCStats, minLength time.Duration) (out []time.Duration) {
+	newCycles := g.Cycles - before.Cycles
 	if newCycles < 0 { // the node has restarted, so all cycles are new
-		newCycles = a.Cycles
+		newCycles = g.Cycles
 	}
-	for i, p := range a.pauses {
+	for i, p := range g.pauses {
 		if int64(i) >= newCycles {
 			break
 		}

@@ -68,51 +68,51 @@ func stealSettingsOf(d fault.Dose) (burnerSettings, error) {
 }
 
 // quota returns the cgroup quota and period for busy loops that run on the given number of CPUs.
-func (w burnerSettings) quota(cpus int) (percent float64, period time.Duration) {
-	return w.percent * float64(cpus), time.Duration(float64(w.burst) * 100 / w.percent)
+func (s burnerSettings) quota(cpus int) (percent float64, period time.Duration) {
+	return s.percent * float64(cpus), time.Duration(float64(s.burst) * 100 / s.percent)
 }
 
-func (f *contendProvider) Probe(context.Context) error {
-	return tenant.ProbeController(f.b.Bench, f.kind, "cpu", f.cgroupVersion, func(g *cgroup.Group) error {
+func (p *contendProvider) Probe(context.Context) error {
+	return tenant.ProbeController(p.b.Bench, p.kind, "cpu", p.cgroupVersion, func(g *cgroup.Group) error {
 		return errors.Join(g.SetCPUShares(cgroup.MaxShares), g.SetCPUQuota(50, 20*time.Millisecond))
 	})
 }
 
-func (f *contendProvider) Bound(d fault.Dose) error {
-	_, err := f.b.assignCPUs(nil, d.String("cpus"))
+func (p *contendProvider) Bound(d fault.Dose) error {
+	_, err := p.b.assignCPUs(nil, d.String("cpus"))
 	return err
 }
 
 // Inject pins the nodes to CPUs and starts busy loops on the same CPUs, with one process for each list of CPUs.
-func (f *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
-	w, err := f.settingsOf(d)
+func (p *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+	w, err := p.settingsOf(d)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := f.b.Nodes(site.Nodes); err != nil {
+	if _, err := p.b.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
-	cpusByNode, err := f.b.assignCPUs(site.Nodes, d.String("cpus"))
+	cpusByNode, err := p.b.assignCPUs(site.Nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	inj := &contendInjection{provider: f, burners: map[string]*burnerProcess{}}
+	inj := &contendInjection{provider: p, burners: map[string]*burnerProcess{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, inj.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if inj.runWeight, err = f.b.runWeights.Inject(ctx, []string{""}, nil,
+	if inj.runWeight, err = p.b.runWeights.Inject(ctx, []string{""}, nil,
 		func(fault.Dose) (bool, error) { return true, nil }); err != nil {
 		return nil, err
 	}
 	for _, n := range site.Nodes {
 		if excludesSomeCPU(cpusByNode[n]) {
-			hold, err := f.b.pins.Inject(ctx, []string{n}, nil,
-				func(fault.Dose) (cpuPin, error) { return cpuPin{cpusByNode[n], pinMechanism(f.b.Cluster.Group())}, nil })
+			hold, err := p.b.pins.Inject(ctx, []string{n}, nil,
+				func(fault.Dose) (cpuPin, error) { return cpuPin{cpusByNode[n], pinMechanism(p.b.Cluster.Group())}, nil })
 			if err != nil {
 				return nil, err
 			}
@@ -121,7 +121,7 @@ func (f *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.D
 		if inj.burners[cpusByNode[n]] != nil {
 			continue
 		}
-		b, err := f.b.startBurners(cpusByNode[n], w)
+		b, err := p.b.startBurners(cpusByNode[n], w)
 		if err != nil {
 			return nil, err
 		}
@@ -187,11 +187,11 @@ const (
 )
 
 // waitUntilRunning waits until the busy loops use CPU time. On a busy host, a process may be slow to start.
-func (f *burnerProcess) waitUntilRunning() error {
-	from, err := f.group.CPUUsage()
+func (p *burnerProcess) waitUntilRunning() error {
+	from, err := p.group.CPUUsage()
 	for begun := time.Now(); err == nil; {
 		var now time.Duration
-		if now, err = f.group.CPUUsage(); err == nil && now-from >= minBurnerCPUTime {
+		if now, err = p.group.CPUUsage(); err == nil && now-from >= minBurnerCPUTime {
 			return nil
 		}
 		if time.Since(begun) > burnerStartTimeout {
@@ -203,29 +203,29 @@ func (f *burnerProcess) waitUntilRunning() error {
 }
 
 // applySettings changes the CPU weight and the quota of the process's cgroup.
-func (f *burnerProcess) applySettings(w burnerSettings) error {
-	f.settings = w
-	if err := f.group.SetCPUShares(w.shares); err != nil {
+func (p *burnerProcess) applySettings(w burnerSettings) error {
+	p.settings = w
+	if err := p.group.SetCPUShares(w.shares); err != nil {
 		return err
 	}
 	if w.percent == 0 {
 		return nil
 	}
-	percent, period := w.quota(f.cpuCount)
-	return f.group.SetCPUQuota(percent, period)
+	percent, period := w.quota(p.cpuCount)
+	return p.group.SetCPUQuota(percent, period)
 }
 
 // stop kills the process and deletes its cgroup. It clears the quota first, because a throttled process cannot exit
 // until its next period.
-func (f *burnerProcess) stop(ctx context.Context) error {
+func (p *burnerProcess) stop(ctx context.Context) error {
 	var err error
-	if f.settings.percent > 0 {
-		err = f.group.ClearCPUQuota()
+	if p.settings.percent > 0 {
+		err = p.group.ClearCPUQuota()
 	}
-	if f.process != nil {
-		f.process.End()
+	if p.process != nil {
+		p.process.End()
 	}
-	return errors.Join(err, tenant.LoadGroupsAt(f.b.Bench).Delete(ctx, f.group))
+	return errors.Join(err, tenant.LoadGroupsAt(p.b.Bench).Delete(ctx, p.group))
 }
 
 // A contendInjection is an active cpu.contend or cpu.steal fault. It holds the processes that run the busy loops
@@ -241,14 +241,14 @@ type contendInjection struct {
 }
 
 // Set changes the CPU weight and the quota of the busy loops. Their number and their CPUs cannot change.
-func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
-	w, err := f.provider.settingsOf(d)
+func (i *contendInjection) Set(_ context.Context, d fault.Dose) error {
+	w, err := i.provider.settingsOf(d)
 	if err != nil {
 		return err
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, b := range f.burners {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, b := range i.burners {
 		if w.threads != b.settings.threads && w.threads > 0 {
 			return fmt.Errorf("cannot change to %d burners: the number, %d, is fixed while the fault is active",
 				w.threads, b.settings.threads)
@@ -260,22 +260,22 @@ func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
 	return nil
 }
 
-func (f *contendInjection) Heal(ctx context.Context) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (i *contendInjection) Heal(ctx context.Context) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	var errs []error
-	for list, b := range f.burners {
+	for list, b := range i.burners {
 		if err := b.stop(ctx); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		delete(f.burners, list)
+		delete(i.burners, list)
 	}
-	for _, p := range f.pins {
+	for _, p := range i.pins {
 		errs = append(errs, p.Heal(ctx))
 	}
-	if f.runWeight != nil {
-		errs = append(errs, f.runWeight.Heal(ctx))
+	if i.runWeight != nil {
+		errs = append(errs, i.runWeight.Heal(ctx))
 	}
 	return errors.Join(errs...)
 }
@@ -312,12 +312,12 @@ func (b *Bench) applyRunWeight(_ context.Context, _ string, requested []bool) er
 
 // Undone returns a reason if a process with busy loops is not running, or if another program has changed its CPU weight
 // or quota.
-func (f *contendInjection) Undone(context.Context, fault.Dose) string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, b := range f.burners {
+func (i *contendInjection) Undone(context.Context, fault.Dose) string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, b := range i.burners {
 		if why := cmp.Or(b.process.Monitor.InactiveReason(),
-			f.settings.DescribeExternalChange(b.group, "cpu", "cpuset")); why != "" {
+			i.settings.DescribeExternalChange(b.group, "cpu", "cpuset")); why != "" {
 			return why
 		}
 	}

@@ -186,8 +186,8 @@ type nonNodeUsage struct {
 }
 
 // percentSince returns the CPU usage since an earlier sample, in percent of one CPU.
-func (s nonNodeUsage) percentSince(then nonNodeUsage) float64 {
-	return percentOf(s.used-then.used, s.when.Sub(then.when))
+func (u nonNodeUsage) percentSince(then nonNodeUsage) float64 {
+	return percentOf(u.used-then.used, u.when.Sub(then.when))
 }
 
 // sampleNonNodeUsage returns the current nonNodeCPUTime for each of the meter's nodes.

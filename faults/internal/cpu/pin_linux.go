@@ -63,44 +63,44 @@ func newPinProvider(mechanism string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &pinProvider{b, mechanism} }
 }
 
-func (f *pinProvider) Probe(context.Context) error {
+func (p *pinProvider) Probe(context.Context) error {
 	if n := NumUsableCPUs(); n < 2 {
 		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "use a host with at least two " +
 			"CPUs"}
 	}
-	if f.mechanism == "affinity" {
+	if p.mechanism == "affinity" {
 		return nil // a process that can start a node may also set the affinity of its threads
 	}
 	version := 2
 	other := "cgroup1"
-	if f.mechanism == other {
+	if p.mechanism == other {
 		version = 1
 		other = "cgroup2"
 	}
-	h, err := tenant.RequireController("cpuset", version, "cpu.pin by "+f.mechanism, other)
+	h, err := tenant.RequireController("cpuset", version, "cpu.pin by "+p.mechanism, other)
 	if err != nil {
 		return err
 	}
-	return tenant.WithProbeGroup(f.b.Bench, h, func(g *cgroup.Group) error {
+	return tenant.WithProbeGroup(p.b.Bench, h, func(g *cgroup.Group) error {
 		return errors.Join(g.SetCPUs(strconv.Itoa(tenant.UsableCPUs()[0])), g.ClearCPUs())
 	})
 }
 
-func (f *pinProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.pins.Inject(ctx, site.Nodes, d, f.pinOf)
+func (p *pinProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return p.b.pins.Inject(ctx, site.Nodes, d, p.pinOf)
 }
 
 // pinOf returns the pin that the fault parameters d request, or an error if the list of CPUs is invalid or excludes no
 // CPU.
-func (f *pinProvider) pinOf(d fault.Dose) (cpuPin, error) {
+func (p *pinProvider) pinOf(d fault.Dose) (cpuPin, error) {
 	cpus, err := parseUsableCPUs(d.String("cpus"))
 	if err == nil && !excludesSomeCPU(tenant.FormatCPUs(cpus)) {
 		err = fmt.Errorf("cpus %s: the list has all of the host's CPUs; leave at least one out", d.String("cpus"))
 	}
-	return cpuPin{tenant.FormatCPUs(cpus), f.mechanism}, err
+	return cpuPin{tenant.FormatCPUs(cpus), p.mechanism}, err
 }
 
-func (f *pinProvider) Bound(d fault.Dose) error { _, err := f.pinOf(d); return err }
+func (p *pinProvider) Bound(d fault.Dose) error { _, err := p.pinOf(d); return err }
 
 // A cpuPin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
 type cpuPin struct{ cpus, mechanism string }

@@ -284,31 +284,31 @@ type quotaEnforcer struct {
 	err   error
 }
 
-func (r *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
-	q, err := quotaOf(d, r.baselineUsage)
+func (qe *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
+	q, err := quotaOf(d, qe.baselineUsage)
 	if err != nil {
 		return err
 	}
-	if err := fault.CheckParamsSupported("cpu.quota", r.provider.freezer, d); err != nil {
+	if err := fault.CheckParamsSupported("cpu.quota", qe.provider.freezer, d); err != nil {
 		return err
 	}
-	for _, n := range r.nodes {
+	for _, n := range qe.nodes {
 		if _, err := q.forNode(n.Name()); err != nil {
 			return err
 		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.quota = q
+	qe.mu.Lock()
+	defer qe.mu.Unlock()
+	qe.quota = q
 	return nil
 }
 
-func (r *quotaEnforcer) Heal(context.Context) error {
-	r.cancel()
-	r.wg.Wait()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.err
+func (qe *quotaEnforcer) Heal(context.Context) error {
+	qe.cancel()
+	qe.wg.Wait()
+	qe.mu.Lock()
+	defer qe.mu.Unlock()
+	return qe.err
 }
 
 // minEnforcePollInterval is the shortest time between two reads of a node's CPU usage.
@@ -316,12 +316,12 @@ const minEnforcePollInterval = plan.MinFreezerPeriod / 4
 
 // enforce freezes a node whenever it has used its quota for the current period, until ctx ends. Any overrun is
 // subtracted from the next period's budget.
-func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
-	l := process.BenchOf(r.provider.b.Bench).Frozen[r.provider.freezer]
+func (qe *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
+	l := process.BenchOf(qe.provider.b.Bench).Frozen[qe.provider.freezer]
 	freeze := l.NewInjection([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
 	defer func() {
 		if err := freeze.Heal(context.WithoutCancel(ctx)); err != nil {
-			r.recordError(err)
+			qe.recordError(err)
 		}
 	}()
 	// The loop must wake up on time on a busy host, so it gets its own thread with a raised priority. The thread exits
@@ -333,9 +333,9 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 	begin := time.Now()
 	from, err := n.Group().CPUUsage()
 	for err == nil && ctx.Err() == nil {
-		r.mu.Lock()
-		q, _ := r.quota.forNode(n.Name()) // Set has validated the quota for this node
-		r.mu.Unlock()
+		qe.mu.Lock()
+		q, _ := qe.quota.forNode(n.Name()) // Set has validated the quota for this node
+		qe.mu.Unlock()
 		end := begin.Add(q.period)
 		budget := time.Duration(q.percent/100*float64(q.period)) - overrun
 		var used time.Duration
@@ -375,7 +375,7 @@ func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		r.recordError(fmt.Errorf("enforce the CPU quota of %s: %w", n.Name(), err))
+		qe.recordError(fmt.Errorf("enforce the CPU quota of %s: %w", n.Name(), err))
 	}
 }
 
@@ -389,8 +389,8 @@ func nanosleep(d time.Duration) {
 }
 
 // recordError records an error for Heal to return.
-func (r *quotaEnforcer) recordError(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.err = errors.Join(r.err, err)
+func (qe *quotaEnforcer) recordError(err error) {
+	qe.mu.Lock()
+	defer qe.mu.Unlock()
+	qe.err = errors.Join(qe.err, err)
 }

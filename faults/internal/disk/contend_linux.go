@@ -137,25 +137,25 @@ type writerRegistry struct {
 	pids map[string][]int
 }
 
-func (h *writerRegistry) add(node string, pid int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.pids == nil {
-		h.pids = map[string][]int{}
+func (r *writerRegistry) add(node string, pid int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pids == nil {
+		r.pids = map[string][]int{}
 	}
-	h.pids[node] = append(h.pids[node], pid)
+	r.pids[node] = append(r.pids[node], pid)
 }
 
-func (h *writerRegistry) remove(node string, pid int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.pids[node] = slices.DeleteFunc(h.pids[node], func(p int) bool { return p == pid })
+func (r *writerRegistry) remove(node string, pid int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pids[node] = slices.DeleteFunc(r.pids[node], func(p int) bool { return p == pid })
 }
 
-func (h *writerRegistry) pidsOf(node string) []int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return append([]int(nil), h.pids[node]...)
+func (r *writerRegistry) pidsOf(node string) []int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]int(nil), r.pids[node]...)
 }
 
 // A diskContendMeter verifies disk.contend. It reads how much the load processes wrote, and measures fsync latency on

@@ -166,10 +166,10 @@ type damageRecord struct{ older, before, after fileSnapshot }
 
 // verify describes each file that changed and counts the bits that differ. It returns an error unless the change is
 // what the fault parameters d request.
-func (g damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
-	for _, name := range slices.Sorted(maps.Keys(g.before)) {
-		was := g.before[name]
-		is := g.after[name]
+func (r damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
+	for _, name := range slices.Sorted(maps.Keys(r.before)) {
+		was := r.before[name]
+		is := r.after[name]
 		if is == nil {
 			return nil, 0, fmt.Errorf("%s is gone", name)
 		}
@@ -186,7 +186,7 @@ func (g damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, er
 				flipped += bits.OnesCount8(b ^ now[i])
 			}
 		}
-		switch how, old := d.String("how"), g.older[name]; {
+		switch how, old := d.String("how"), r.older[name]; {
 		case changed == nil && is.size == was.size:
 		case how == "truncate" && changed == nil && is.size < was.size:
 			changes = append(changes, fmt.Sprintf("%s cut from %d to %d bytes", name, was.size, is.size))

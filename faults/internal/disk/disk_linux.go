@@ -123,11 +123,11 @@ func newSlowfsProvider(kind string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &slowfsProvider{b, kind} }
 }
 
-func (f *slowfsProvider) Probe(ctx context.Context) error {
-	if err := faultfs.CheckSupport(); err != nil || f.b.Bench == nil {
+func (p *slowfsProvider) Probe(ctx context.Context) error {
+	if err := faultfs.CheckSupport(); err != nil || p.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Nodes() {
+	for _, n := range p.b.Cluster.Nodes() {
 		if _, err := n.DiskStats(ctx); err != nil { // this call fails if the node's data is not on slowfs
 			return err
 		}
@@ -135,10 +135,10 @@ func (f *slowfsProvider) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *slowfsProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (p *slowfsProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.UniqueIDs.Add(1))
-	return f.b.slowfsRules.Inject(ctx, site.Nodes, d,
-		func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
+	return p.b.slowfsRules.Inject(ctx, site.Nodes, d,
+		func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(p.kind, id, d) })
 }
 
 func (b *Bench) applySlowfsRules(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
@@ -160,14 +160,14 @@ func newSeccompProvider(kind string) func(*Bench) fault.Provider {
 
 // Probe checks that the host supports seccomp, and that the nodes were started with the filter, which cannot be added
 // later.
-func (f *seccompProvider) Probe(ctx context.Context) error {
-	if err := seccomp.Probe(); err != nil || f.b.Bench == nil {
+func (p *seccompProvider) Probe(ctx context.Context) error {
+	if err := seccomp.Probe(); err != nil || p.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Nodes() {
+	for _, n := range p.b.Cluster.Nodes() {
 		if len(n.Trapped()) == 0 {
 			return &fault.Unsupported{
-				What: f.kind + " by seccomp",
+				What: p.kind + " by seccomp",
 				Why:  "the nodes were started without the seccomp filter that intercepts their system calls",
 				Cure: "write provider: seccomp in the scenario; the filter is installed when the nodes start",
 			}
@@ -176,20 +176,20 @@ func (f *seccompProvider) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (p *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.UniqueIDs.Add(1))
-	return f.b.seccompRules.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) {
-		nodes, err := f.b.Nodes(site.Nodes)
+	return p.b.seccompRules.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) {
+		nodes, err := p.b.Nodes(site.Nodes)
 		if err != nil {
 			return faultfs.Rules{}, err
 		}
 		for _, n := range nodes {
 			if op := diskOp(d); !slices.Contains(n.Trapped(), op) && !slices.Contains(n.Trapped(), faultfs.All) {
-				return faultfs.Rules{}, fmt.Errorf("%s: the seccomp filter of %s intercepts %v, not %s", f.kind,
+				return faultfs.Rules{}, fmt.Errorf("%s: the seccomp filter of %s intercepts %v, not %s", p.kind,
 					n.Name(), n.Trapped(), op)
 			}
 		}
-		return rulesOfFault(f.kind, id, d)
+		return rulesOfFault(p.kind, id, d)
 	})
 }
 

@@ -30,21 +30,21 @@ func newDeviceMapperProvider(
 	return func(b *Bench) fault.Provider { return &deviceMapperProvider{b, provider, faultOf} }
 }
 
-func (f *deviceMapperProvider) Probe(context.Context) error {
-	if err := cluster.ProbeBlock(deviceMapperTargets[f.provider]); err != nil || f.b.Bench == nil {
+func (p *deviceMapperProvider) Probe(context.Context) error {
+	if err := cluster.ProbeBlock(deviceMapperTargets[p.provider]); err != nil || p.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Nodes() {
+	for _, n := range p.b.Cluster.Nodes() {
 		switch n.Block() {
-		case blockFileSystems[f.provider]:
+		case blockFileSystems[p.provider]:
 		case "":
 			return &fault.Unsupported{
-				What: f.provider, Why: "the nodes' data is on the host's file system, not on dedicated block devices",
+				What: p.provider, Why: "the nodes' data is on the host's file system, not on dedicated block devices",
 				Cure: "name the provider in a scenario: its nodes then get block devices",
 			}
 		default:
 			return &fault.Unsupported{
-				What: f.provider, Why: "the nodes' devices are set up with " + n.Block() + ", for another fault",
+				What: p.provider, Why: "the nodes' devices are set up with " + n.Block() + ", for another fault",
 				Cure: "use a separate scenario for each of " + blockProviderNames,
 			}
 		}
@@ -52,8 +52,8 @@ func (f *deviceMapperProvider) Probe(context.Context) error {
 	return nil
 }
 
-func (f *deviceMapperProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.blockFaults.Inject(ctx, site.Nodes, d, f.faultOf)
+func (p *deviceMapperProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return p.b.blockFaults.Inject(ctx, site.Nodes, d, p.faultOf)
 }
 
 // blockDelayOf returns the dm-delay settings for a disk.delay fault with the parameters d. dm-delay counts in whole

@@ -43,26 +43,26 @@ func newExt4ShutdownProvider(b *Bench) fault.Provider { return &powerLossProvide
 // Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk has not tracked
 // it from the start (see [JournalSettingsFor]), everything that is already on it counts as durable. For the other
 // disks, Probe ends the provisioning phase; see [cluster.Node.ArmDisk].
-func (f *powerLossProvider) Probe(ctx context.Context) error {
-	if f.ext4 {
-		return f.probeExt4()
+func (p *powerLossProvider) Probe(ctx context.Context) error {
+	if p.ext4 {
+		return p.probeExt4()
 	}
-	if err := faultfs.CheckSupport(); err != nil || f.b.Bench == nil {
+	if err := faultfs.CheckSupport(); err != nil || p.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Boxes() {
-		if err := n.ArmDisk(ctx, f.torn); err != nil {
+	for _, n := range p.b.Cluster.Boxes() {
+		if err := n.ArmDisk(ctx, p.torn); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *powerLossProvider) probeExt4() error {
-	if err := cluster.ProbeLoop(); err != nil || f.b.Bench == nil {
+func (p *powerLossProvider) probeExt4() error {
+	if err := cluster.ProbeLoop(); err != nil || p.b.Bench == nil {
 		return err
 	}
-	for _, n := range f.b.Cluster.Boxes() {
+	for _, n := range p.b.Cluster.Boxes() {
 		if !n.OwnDisk() {
 			return &fault.Unsupported{
 				What: "power.loss by ext4", Why: "the nodes have no dedicated file systems",
@@ -75,11 +75,11 @@ func (f *powerLossProvider) probeExt4() error {
 }
 
 // Bound rejects fault parameters that ask ext4 to lose data that ext4 keeps.
-func (f *powerLossProvider) Bound(d fault.Dose) error {
-	if f.ext4 && losesUnsyncedNames(d) {
+func (p *powerLossProvider) Bound(d fault.Dose) error {
+	if p.ext4 && losesUnsyncedNames(d) {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
 	}
-	if f.ext4 {
+	if p.ext4 {
 		return fault.CheckParamsSupported("power.loss", "ext4", d)
 	}
 	return nil
@@ -102,11 +102,11 @@ func JournalSettingsFor(fs []plan.Fault) (k *faultfs.Keep) {
 }
 
 // Prepare makes the disks track unsynced file names too, if the fault parameters d need that.
-func (f *powerLossProvider) Prepare(ctx context.Context, d fault.Dose) error {
-	if f.ext4 || !losesUnsyncedNames(d) {
+func (p *powerLossProvider) Prepare(ctx context.Context, d fault.Dose) error {
+	if p.ext4 || !losesUnsyncedNames(d) {
 		return nil
 	}
-	for _, n := range f.b.Cluster.Boxes() {
+	for _, n := range p.b.Cluster.Boxes() {
 		if err := n.KeepForLoss(ctx, faultfs.Keep{Names: true}); err != nil {
 			return err
 		}
@@ -115,23 +115,23 @@ func (f *powerLossProvider) Prepare(ctx context.Context, d fault.Dose) error {
 }
 
 // loseData applies the power loss to one node's disk.
-func (f *powerLossProvider) loseData(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
+func (p *powerLossProvider) loseData(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
 	var loss faultfs.Loss
 	switch {
-	case f.ext4:
+	case p.ext4:
 		return n.ShutdownDisk(ctx)
-	case zeroesTail(d) && f.torn:
+	case zeroesTail(d) && p.torn:
 		loss, err = n.LoseToZeros(ctx, d.Float("prefix")/100, false)
 	case zeroesTail(d):
 		loss, err = n.LoseToZeros(ctx, -1, losesUnsyncedNames(d))
-	case f.torn:
+	case p.torn:
 		loss, err = n.LoseDisk(ctx, d.Float("prefix")/100)
 	case losesUnsyncedNames(d):
 		loss, err = n.LoseNames(ctx)
 	default:
 		loss, err = n.LoseDisk(ctx, -1)
 	}
-	f.b.powerLosses.Store(n.Name(), loss)
+	p.b.powerLosses.Store(n.Name(), loss)
 	return err
 }
 
@@ -141,8 +141,8 @@ const midWriteTimeout = 500 * time.Millisecond
 
 // blockUntilMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable.
 // Otherwise the power would mostly fail between two writes, when there is no write to tear.
-func (f *powerLossProvider) blockUntilMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
-	hold, err := f.b.slowfsRules.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
+func (p *powerLossProvider) blockUntilMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
+	hold, err := p.b.slowfsRules.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{Hang: []faultfs.Op{faultfs.Fsync}}, nil
 	})
 	if err != nil {
@@ -152,7 +152,7 @@ func (f *powerLossProvider) blockUntilMidWrite(ctx context.Context, nodes []stri
 	defer cancel()
 	for _, name := range nodes {
 		for {
-			n, err := f.b.Node(name)
+			n, err := p.b.Node(name)
 			if err != nil {
 				return hold, err
 			}
@@ -165,9 +165,9 @@ func (f *powerLossProvider) blockUntilMidWrite(ctx context.Context, nodes []stri
 	return hold, nil
 }
 
-func (f *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
-	if f.torn && f.b.Played {
-		hold, err := f.blockUntilMidWrite(ctx, site.Nodes)
+func (p *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
+	if p.torn && p.b.Played {
+		hold, err := p.blockUntilMidWrite(ctx, site.Nodes)
 		if hold != nil {
 			defer func() { err = errors.Join(err, hold.Heal(context.WithoutCancel(ctx))) }()
 		}
@@ -176,28 +176,28 @@ func (f *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault
 		}
 	}
 	cut := func(fault.Dose) (syscall.Signal, error) { return process.PowerCut, nil }
-	dead, err := process.BenchOf(f.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, cut)
+	dead, err := process.BenchOf(p.b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{}, cut)
 	if err != nil {
 		return nil, err
 	}
 	died := time.Now()
 	for _, name := range site.Nodes {
-		n, err := f.b.Node(name)
+		n, err := p.b.Node(name)
 		if err == nil {
 			// ignore cancellation, so that the loss is never left half applied
-			err = f.loseData(context.WithoutCancel(ctx), n, d)
+			err = p.loseData(context.WithoutCancel(ctx), n, d)
 		}
 		if err == nil {
-			err = process.BenchOf(f.b.Bench).ChangeAddressIfRequested(ctx, name, d)
+			err = process.BenchOf(p.b.Bench).ChangeAddressIfRequested(ctx, name, d)
 		}
 		if err != nil {
 			return nil, fault.HealAfterError(ctx, err, dead)
 		}
 	}
 	if d.StaysDown() {
-		return process.BenchOf(f.b.Bench).KeepDownPermanently(ctx, site.Nodes, dead)
+		return process.BenchOf(p.b.Bench).KeepDownPermanently(ctx, site.Nodes, dead)
 	}
-	return process.BenchOf(f.b.Bench).RestartOnHeal(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
+	return process.BenchOf(p.b.Bench).RestartOnHeal(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
 // A powerMeter is a [process.KillMeter] that also writes canary files on the nodes' disks until the power fails. One
@@ -277,14 +277,14 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 }
 
 // record returns the contents of the i-th log record.
-func (w *canary) record(i int64) []byte {
+func (c *canary) record(i int64) []byte {
 	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecordBytes)
 	binary.BigEndian.PutUint64(b, uint64(i))
 	return b
 }
 
 // blockVersion returns the i-th contents of the block file. Every sector starts with i.
-func (w *canary) blockVersion(i int64) []byte {
+func (c *canary) blockVersion(i int64) []byte {
 	b := make([]byte, canaryBlockBytes)
 	for at := range b {
 		b[at] = byte(i) ^ byte(at/sectorBytes)
@@ -296,90 +296,90 @@ func (w *canary) blockVersion(i int64) []byte {
 }
 
 // start makes the canary durable and keeps writing to it.
-func (w *canary) start() error {
-	w.baseBlock = w.blockVersion(0)
-	mount := w.node.Remounts()
-	log, block, err := w.openFiles(make([]byte, cluster.ProbeFileBytes))
+func (c *canary) start() error {
+	c.baseBlock = c.blockVersion(0)
+	mount := c.node.Remounts()
+	log, block, err := c.openFiles(make([]byte, cluster.ProbeFileBytes))
 	if err != nil {
-		return fmt.Errorf("create a canary file on %s's disk: %w", w.node.Name(), err)
+		return fmt.Errorf("create a canary file on %s's disk: %w", c.node.Name(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	w.stop = cancel
-	w.done = make(chan struct{})
+	c.stop = cancel
+	c.done = make(chan struct{})
 	go func() {
-		defer close(w.done)
+		defer close(c.done)
 		for {
 			for err == nil && ctx.Err() == nil {
-				if err = w.write(log, block); err == nil {
+				if err = c.write(log, block); err == nil {
 					fault.Sleep(ctx, canaryWriteInterval)
 				}
 			}
-			if err == nil && w.node.Remounts() != mount { // the whole power loss happened between two writes
-				err = w.write(log, block)
+			if err == nil && c.node.Remounts() != mount { // the whole power loss happened between two writes
+				err = c.write(log, block)
 			}
 			log.Close()
 			block.Close()
 			// The writes have ended because the canary was stopped, the power has failed, or the disk has an error.
-			if err == nil || !w.resumeAfterLoss.Load() || w.node.Remounts() == mount {
-				w.mu.Lock()
-				w.writeErr = err
-				w.mu.Unlock()
+			if err == nil || !c.resumeAfterLoss.Load() || c.node.Remounts() == mount {
+				c.mu.Lock()
+				c.writeErr = err
+				c.mu.Unlock()
 				return
 			}
-			mount = waitForRemount(ctx, w.node.Remounts)
-			w.mu.Lock()
-			w.writtenRecords = w.syncedRecords
-			w.blockWrites = 0
-			w.mu.Unlock()
-			log, block, err = w.openFiles(nil)
+			mount = waitForRemount(ctx, c.node.Remounts)
+			c.mu.Lock()
+			c.writtenRecords = c.syncedRecords
+			c.blockWrites = 0
+			c.mu.Unlock()
+			log, block, err = c.openFiles(nil)
 		}
 	}()
 	return nil
 }
 
 // openFiles opens both files. It durably writes initialLog to the log, and the base contents to the block file.
-func (w *canary) openFiles(initialLog []byte) (log, block *os.File, err error) {
-	if err := w.writeTail(); err != nil {
+func (c *canary) openFiles(initialLog []byte) (log, block *os.File, err error) {
+	if err := c.writeTail(); err != nil {
 		return nil, nil, err
 	}
-	if log, err = overwriteDurably(w.logPath, initialLog, 0); err != nil {
+	if log, err = overwriteDurably(c.logPath, initialLog, 0); err != nil {
 		return nil, nil, err
 	}
-	if block, err = overwriteDurably(w.blockPath, w.baseBlock, 0); err != nil {
+	if block, err = overwriteDurably(c.blockPath, c.baseBlock, 0); err != nil {
 		return nil, nil, errors.Join(err, log.Close())
 	}
 	return log, block, nil
 }
 
 // write appends one fsynced record to the log, and then overwrites the block file without an fsync.
-func (w *canary) write(log, block *os.File) error {
-	w.mu.Lock()
-	i := w.writtenRecords
-	w.writtenRecords++
-	w.mu.Unlock()
-	if err := writeSynced(log, w.record(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
+func (c *canary) write(log, block *os.File) error {
+	c.mu.Lock()
+	i := c.writtenRecords
+	c.writtenRecords++
+	c.mu.Unlock()
+	if err := writeSynced(log, c.record(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
 		return err
 	}
-	w.mu.Lock()
-	w.blockWrites++
-	k := w.blockWrites
-	w.mu.Unlock()
-	if _, err := block.WriteAt(w.blockVersion(k), 0); err != nil {
+	c.mu.Lock()
+	c.blockWrites++
+	k := c.blockWrites
+	c.mu.Unlock()
+	if _, err := block.WriteAt(c.blockVersion(k), 0); err != nil {
 		return err
 	}
 	// Count the record as synced only after this write. An fsync that is in progress while ext4 shuts down may succeed
 	// without effect (seen with Linux 6.18), but no write succeeds after the shutdown.
-	w.mu.Lock()
-	w.syncedRecords++
-	w.mu.Unlock()
+	c.mu.Lock()
+	c.syncedRecords++
+	c.mu.Unlock()
 	return nil
 }
 
 // isAwaitingFirstWrite reports whether the canary has yet to write both synced and unsynced data.
-func (w *canary) isAwaitingFirstWrite() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.syncedRecords == 0 && w.writeErr == nil
+func (c *canary) isAwaitingFirstWrite() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.syncedRecords == 0 && c.writeErr == nil
 }
 
 // overwriteDurably opens a file and writes to it durably.
@@ -418,21 +418,21 @@ type canaryResult struct {
 
 // inspect reads the canary's files after a power loss. keptFraction is the fraction of a torn write that should
 // survive.
-func (w *canary) inspect(keptFraction float64) (r canaryResult, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	log, err := os.ReadFile(w.logPath)
+func (c *canary) inspect(keptFraction float64) (r canaryResult, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	log, err := os.ReadFile(c.logPath)
 	if err != nil {
 		return r, err
 	}
-	block, err := os.ReadFile(w.blockPath)
+	block, err := os.ReadFile(c.blockPath)
 	if err != nil {
 		return r, err
 	}
-	for i := max(w.writtenRecords-canaryRingRecords, 0); i < w.syncedRecords; i++ {
+	for i := max(c.writtenRecords-canaryRingRecords, 0); i < c.syncedRecords; i++ {
 		r.syncedRecords++
 		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have,
-			w.record(i)) {
+			c.record(i)) {
 			r.syncedLostBytes += canaryRecordBytes
 		}
 	}
@@ -441,18 +441,18 @@ func (w *canary) inspect(keptFraction float64) (r canaryResult, err error) {
 		return r, nil
 	}
 	for at := 0; at < canaryBlockBytes; at += sectorBytes {
-		if !bytes.Equal(block[at:at+sectorBytes], w.baseBlock[at:at+sectorBytes]) {
+		if !bytes.Equal(block[at:at+sectorBytes], c.baseBlock[at:at+sectorBytes]) {
 			r.unsyncedKeptBytes += sectorBytes
 		}
 	}
 	r.tearOffset = int64(keptFraction*canaryBlockBytes) / sectorBytes * sectorBytes
 	// The last block write may not have reached the disk at all, so also try the one before.
-	for _, k := range []int64{w.blockWrites, w.blockWrites - 1} {
+	for _, k := range []int64{c.blockWrites, c.blockWrites - 1} {
 		if k < 1 {
 			break
 		}
-		last := w.blockVersion(k)
-		before := w.blockVersion(k - 1)
+		last := c.blockVersion(k)
+		before := c.blockVersion(k - 1)
 		n := 0
 		for n < canaryBlockBytes && bytes.Equal(block[n:n+sectorBytes], last[n:n+sectorBytes]) {
 			n += sectorBytes

@@ -27,31 +27,31 @@ func newThrottleProvider(kind, provider string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &throttleProvider{b, kind, provider} }
 }
 
-func (f *throttleProvider) Probe(context.Context) error {
+func (p *throttleProvider) Probe(context.Context) error {
 	version := 2
 	other := "blkio.throttle"
-	if f.provider == other {
+	if p.provider == other {
 		version = 1
 		other = "io.max"
 	}
-	h, err := tenant.RequireController("io", version, f.kind+" by "+f.provider, other)
+	h, err := tenant.RequireController("io", version, p.kind+" by "+p.provider, other)
 	if err != nil {
 		return err
 	}
 	if err := cluster.ProbeLoop(); err != nil {
 		return err
 	}
-	if f.b.Bench != nil && f.b.Cluster != nil {
-		for _, n := range f.b.Cluster.Nodes() {
+	if p.b.Bench != nil && p.b.Cluster != nil {
+		for _, n := range p.b.Cluster.Nodes() {
 			if !n.OwnDisk() {
 				return &fault.Unsupported{
-					What: f.kind + " by " + f.provider, Why: "the nodes' data is not on dedicated block devices",
+					What: p.kind + " by " + p.provider, Why: "the nodes' data is not on dedicated block devices",
 					Cure: "name the provider in a scenario whose other faults do not need slowfs: its nodes then get block devices",
 				}
 			}
 		}
 	}
-	return tenant.WithProbeGroup(f.b.Bench, h, tryThrottle)
+	return tenant.WithProbeGroup(p.b.Bench, h, tryThrottle)
 }
 
 // tryThrottle checks that a cgroup can be throttled, on a temporary loop device.
@@ -77,23 +77,23 @@ func tryThrottle(g *cgroup.Group) (err error) {
 		g.SetIOLimit(st.Rdev, cgroup.IOLimit{}))
 }
 
-func (f *throttleProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.ioLimits.Inject(ctx, site.Nodes, d, f.limitOf)
+func (p *throttleProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return p.b.ioLimits.Inject(ctx, site.Nodes, d, p.limitOf)
 }
 
 // limitOf returns the I/O limit that the fault parameters d request. A device has one limit for reads and one for
 // writes, and none for other operations.
-func (f *throttleProvider) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
+func (p *throttleProvider) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	op, bytes, ops := diskOp(d), int64(d.Float("limit_bytes_per_s")), int64(d.Float("limit"))
-	if err := fault.CheckParamsSupported(f.kind, f.provider, d); err != nil {
+	if err := fault.CheckParamsSupported(p.kind, p.provider, d); err != nil {
 		return l, err
 	}
 	switch {
-	case f.kind == "disk.rate" && bytes < 4096:
+	case p.kind == "disk.rate" && bytes < 4096:
 		return l, fault.ErrorWithRemedy("use 4KiB/s or more", "limit of %d bytes/s is too low", bytes)
-	case f.kind == "disk.rate" && op == faultfs.Read:
+	case p.kind == "disk.rate" && op == faultfs.Read:
 		l.ReadBytes = bytes
-	case f.kind == "disk.rate":
+	case p.kind == "disk.rate":
 		l.WriteBytes = bytes
 	case op == faultfs.Read:
 		l.ReadOps = ops

@@ -35,33 +35,33 @@ type ioCounter struct {
 	countsSubmitted bool // whether the counter counts submitted I/O instead of completed I/O
 }
 
-func (a ioCounter) read() (int64, error) {
-	b, err := os.ReadFile(a.file)
+func (c ioCounter) read() (int64, error) {
+	b, err := os.ReadFile(c.file)
 	if err != nil {
 		return 0, err
 	}
 	word := "Read"
 	key := "rios"
 	switch {
-	case a.op == faultfs.Write && a.countsBytes:
+	case c.op == faultfs.Write && c.countsBytes:
 		word = "Write"
 		key = "wbytes"
-	case a.op == faultfs.Write:
+	case c.op == faultfs.Write:
 		word = "Write"
 		key = "wios"
-	case a.countsBytes:
+	case c.countsBytes:
 		key = "rbytes"
 	}
-	return cgroup.ParseIOCounter(string(b), a.dev, word, key)
+	return cgroup.ParseIOCounter(string(b), c.dev, word, key)
 }
 
 // readCompleted returns the cgroup's completed I/O just after a probe operation of size opSize has finished.
 // countAtSubmit is the value of the counter when that operation was submitted.
-func (a ioCounter) readCompleted(countAtSubmit, opSize int64) (int64, error) {
-	if a.countsSubmitted {
+func (c ioCounter) readCompleted(countAtSubmit, opSize int64) (int64, error) {
+	if c.countsSubmitted {
 		return countAtSubmit + opSize, nil
 	}
-	return a.read()
+	return c.read()
 }
 
 // runThrottleProbe reads or writes several files concurrently with direct I/O, in busy phases. It reports the result of

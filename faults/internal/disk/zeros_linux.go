@@ -21,12 +21,12 @@ const tailStartOffset = 64 << 10
 // fsync.
 func tailContent() []byte { return bytes.Repeat([]byte{0xa5}, tailStartOffset+canaryBlockBytes) }
 
-func (w *canary) writeTail() error {
-	if w.tailPath == "" {
+func (c *canary) writeTail() error {
+	if c.tailPath == "" {
 		return nil
 	}
-	_ = os.Remove(w.tailPath) // start afresh: an earlier power loss may have made the file's size durable
-	f, err := overwriteDurably(w.tailPath, tailContent()[:tailStartOffset], 0)
+	_ = os.Remove(c.tailPath) // start afresh: an earlier power loss may have made the file's size durable
+	f, err := overwriteDurably(c.tailPath, tailContent()[:tailStartOffset], 0)
 	if err != nil {
 		return err
 	}
@@ -36,13 +36,13 @@ func (w *canary) writeTail() error {
 
 // checkTail returns an error unless the appended part of the canary's third file consists of keptBytes bytes of the
 // written data, followed by zeros.
-func (w *canary) checkTail(keptBytes int64) error {
-	if w.tailPath == "" {
+func (c *canary) checkTail(keptBytes int64) error {
+	if c.tailPath == "" {
 		return nil
 	}
 	want := tailContent()
 	clear(want[tailStartOffset+keptBytes:])
-	got, err := os.ReadFile(w.tailPath)
+	got, err := os.ReadFile(c.tailPath)
 	if err != nil || bytes.Equal(got, want) {
 		return err
 	}

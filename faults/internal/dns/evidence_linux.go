@@ -62,35 +62,35 @@ type lookupResults struct {
 }
 
 // reportTooFew records that there are too few lookups to judge.
-func (e lookupResults) reportTooFew(have int, needs time.Duration) (map[string]any, string) {
-	if slices.ContainsFunc(e.lookups, func(l lookup) bool { return l.otherFailureProb == 1 }) {
-		e.Unknown(run.CauseOtherFault, "%s: another fault fails all queries", e.node)
+func (r lookupResults) reportTooFew(have int, needs time.Duration) (map[string]any, string) {
+	if slices.ContainsFunc(r.lookups, func(l lookup) bool { return l.otherFailureProb == 1 }) {
+		r.Unknown(run.CauseOtherFault, "%s: another fault fails all queries", r.node)
 	} else {
-		e.TooFewSamples(needs, "%s: only %d probe queries ended", e.node, have)
+		r.TooFewSamples(needs, "%s: only %d probe queries ended", r.node, have)
 	}
 	return map[string]any{"n": have}, ""
 }
 
 // latencies returns the latencies of the answered lookups, minus the baseline latency and the delays of other faults.
-func (e lookupResults) latencies() (all []time.Duration) {
-	for _, l := range e.lookups {
+func (r lookupResults) latencies() (all []time.Duration) {
+	for _, l := range r.lookups {
 		if l.reply != nil {
-			all = append(all, l.latency-l.otherDelay-e.baselineLatency)
+			all = append(all, l.latency-l.otherDelay-r.baselineLatency)
 		}
 	}
 	return all
 }
 
-func (e lookupResults) judgeDelay(want time.Duration) (map[string]any, string) {
-	all := e.latencies()
+func (r lookupResults) judgeDelay(want time.Duration) (map[string]any, string) {
+	all := r.latencies()
 	if len(all) < minLookups {
-		return e.reportTooFew(len(all), want+time.Second)
+		return r.reportTooFew(len(all), want+time.Second)
 	}
 	got := stats.Quantile(all, 0.5)
 	// A busy host only adds to a latency, so the fastest lookup decides whether the delay is too long.
 	tolerance := fault.Tolerance(want, delayToleranceFraction, minDelayTolerance)
 	if got < want-tolerance || slices.Min(all) > want+tolerance {
-		e.Mismatch("%s: %s, tolerance ±%s", e.node, fault.FormatSigned(got), fault.FormatDuration(tolerance))
+		r.Mismatch("%s: %s, tolerance ±%s", r.node, fault.FormatSigned(got), fault.FormatDuration(tolerance))
 	}
 	values := map[string]any{"n": len(all), "p50_ns": int64(got), "p99_ns": int64(stats.Quantile(all, 0.99))}
 	return values, fmt.Sprintf("DNS latency %s (requested %s)", fault.FormatSigned(got), fault.FormatSigned(want))
@@ -104,15 +104,15 @@ func samplesNeededFor(share float64) int {
 	return max(200, int(10/max(share, 0.01)))
 }
 
-func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, string) {
+func (r lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 	var n, failed int
 	var expected float64
-	for _, l := range e.lookups {
+	for _, l := range r.lookups {
 		if !l.nameExists && want.Error == nameserver.NXDomain {
-			e.NoEffect(run.CauseNoAffectedCall, "%s does not resolve without the fault either", l.name)
+			r.NoEffect(run.CauseNoAffectedCall, "%s does not resolve without the fault either", l.name)
 			return map[string]any{"n": 0}, ""
 		}
-		if l.otherFailureProb == 1 || e.now.Sub(l.sentAt) < l.otherDelay+replyTimeout {
+		if l.otherFailureProb == 1 || r.now.Sub(l.sentAt) < l.otherDelay+replyTimeout {
 			continue
 		}
 		n++
@@ -123,13 +123,13 @@ func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, stri
 	}
 	needed := samplesNeededFor(want.Share)
 	if n < needed {
-		return e.reportTooFew(n, time.Second+time.Duration(2*needed/queriesPerBurst)*burstInterval)
+		return r.reportTooFew(n, time.Second+time.Duration(2*needed/queriesPerBurst)*burstInterval)
 	}
 	got := float64(failed) / float64(n)
 	expected /= float64(n)
 	sigma := fault.ProportionStdErr(expected, n)
 	if failed == 0 || math.Abs(got-expected) > 4*sigma+0.05*expected {
-		e.Mismatch("%s: %d of %d probe queries failed, expected %.3g%%", e.node, failed, n, 100*expected)
+		r.Mismatch("%s: %d of %d probe queries failed, expected %.3g%%", r.node, failed, n, 100*expected)
 	}
 	values := map[string]any{
 		"n": n, "percent": fault.Round1(100 * got), "expected_percent": fault.Round1(100 * expected),
@@ -140,15 +140,15 @@ func (e lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, stri
 
 // judgeStaleness checks that lookups of names whose addresses have changed still return the old addresses. Fresh
 // answers before the first stale one do not count, because their record may have changed just before the injection.
-func (e lookupResults) judgeStaleness() (map[string]any, string) {
-	if len(e.lookups) == 0 {
-		e.NoEffect(run.CauseNoAffectedCall, "%s: no matching name got another address during the fault", e.node)
+func (r lookupResults) judgeStaleness() (map[string]any, string) {
+	if len(r.lookups) == 0 {
+		r.NoEffect(run.CauseNoAffectedCall, "%s: no matching name got another address during the fault", r.node)
 		return map[string]any{"n": 0}, ""
 	}
 	var answered, stale, freshAfterStale int
 	var summary string
 	wasStale := map[string]bool{}
-	for _, l := range e.lookups {
+	for _, l := range r.lookups {
 		if l.reply == nil || (l.failure() != "" && l.otherFailureProb > 0) {
 			continue
 		}
@@ -162,20 +162,20 @@ func (e lookupResults) judgeStaleness() (map[string]any, string) {
 		}
 	}
 	if answered < minLookups {
-		return e.reportTooFew(answered, time.Second)
+		return r.reportTooFew(answered, time.Second)
 	}
 	share := float64(stale) / float64(max(stale+freshAfterStale, 1))
 	if share < 0.95 {
-		e.Mismatch("%s: %d of %d answers had the current address", e.node, answered-stale, answered)
+		r.Mismatch("%s: %d of %d answers had the current address", r.node, answered-stale, answered)
 	}
 	return map[string]any{"n": answered, "percent": fault.Round1(100 * share)}, summary
 }
 
 // countUnaffected returns how many lookups were answered as if the rule did not exist, and how many were considered. It
 // ignores lookups that are pending or that another fault may have failed.
-func (e lookupResults) countUnaffected(rule nameserver.Rule) (good, n int) {
-	for _, l := range e.lookups {
-		pending := l.reply == nil && e.now.Sub(l.sentAt) < l.otherDelay+replyTimeout
+func (r lookupResults) countUnaffected(rule nameserver.Rule) (good, n int) {
+	for _, l := range r.lookups {
+		pending := l.reply == nil && r.now.Sub(l.sentAt) < l.otherDelay+replyTimeout
 		if pending || (l.otherFailureProb > 0 && l.failure() != "") {
 			continue
 		}

@@ -211,25 +211,25 @@ func (l *RequestLedger[K, V]) NewInjection(places []K, toRequest func(Dose) (V, 
 	return &ledgerInjection[K, V]{ledger: l, id: l.ID(), places: places, toRequest: toRequest}
 }
 
-func (p *ledgerInjection[K, V]) Set(ctx context.Context, d Dose) error {
-	v, err := p.toRequest(d)
+func (i *ledgerInjection[K, V]) Set(ctx context.Context, d Dose) error {
+	v, err := i.toRequest(d)
 	if err != nil {
 		return err
 	}
-	return p.ledger.set(ctx, p.id, p.places, v)
+	return i.ledger.set(ctx, i.id, i.places, v)
 }
 
-func (p *ledgerInjection[K, V]) Heal(ctx context.Context) error {
-	return p.ledger.remove(ctx, p.id, p.places)
+func (i *ledgerInjection[K, V]) Heal(ctx context.Context) error {
+	return i.ledger.remove(ctx, i.id, i.places)
 }
 
 // Pulse injects the fault once: it applies d, calls onStart, waits for the duration in the parameter "length" of d, and
 // heals the fault.
-func (p *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, onStart func()) error {
-	if err := p.Set(ctx, d); err != nil {
+func (i *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, onStart func()) error {
+	if err := i.Set(ctx, d); err != nil {
 		return err
 	}
 	onStart()
 	Sleep(ctx, d.Duration("length"))
-	return p.Heal(context.WithoutCancel(ctx))
+	return i.Heal(context.WithoutCancel(ctx))
 }

@@ -144,19 +144,19 @@ func ToCommonBench[B any](familyBench func(*Bench) *B, mechanisms []Mechanism[B]
 	return out
 }
 
-func (t Calibration[B]) toCommonBench(familyBench func(*Bench) *B) Calibration[Bench] {
+func (c Calibration[B]) toCommonBench(familyBench func(*Bench) *B) Calibration[Bench] {
 	common := Calibration[Bench]{
-		Doses: t.Doses, Hold: t.Hold, Share: t.Share, Links: t.Links, Leader: t.Leader,
-		Print: t.Print,
+		Doses: c.Doses, Hold: c.Hold, Share: c.Share, Links: c.Links, Leader: c.Leader,
+		Print: c.Print,
 	}
-	for name, other := range t.Other {
+	for name, other := range c.Other {
 		if common.Other == nil {
 			common.Other = map[string]Calibration[Bench]{}
 		}
 		common.Other[name] = other.toCommonBench(familyBench)
 	}
-	if t.Busy != nil {
-		common.Busy = func(ctx context.Context, b *Bench, n *cluster.Node) func() { return t.Busy(ctx, familyBench(b), n) }
+	if c.Busy != nil {
+		common.Busy = func(ctx context.Context, b *Bench, n *cluster.Node) func() { return c.Busy(ctx, familyBench(b), n) }
 	}
 	return common
 }

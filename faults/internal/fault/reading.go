@@ -149,12 +149,12 @@ func ProportionStdErr(p float64, n int) float64 { return math.Sqrt(p * (1 - p) /
 type WatchPeriod struct{ firstCall, lastCall time.Time }
 
 // Since records a call of Undone at the time now, and returns when the current unbroken series of calls began.
-func (a *WatchPeriod) Since(now time.Time) time.Time {
-	if now.Sub(a.lastCall) > MaxWatchGap { // a gap between the calls means that the fault was inactive
-		a.firstCall = now
+func (p *WatchPeriod) Since(now time.Time) time.Time {
+	if now.Sub(p.lastCall) > MaxWatchGap { // a gap between the calls means that the fault was inactive
+		p.firstCall = now
 	}
-	a.lastCall = now
-	return a.firstCall
+	p.lastCall = now
+	return p.firstCall
 }
 
 // MaxPauseLateness is how late a periodic pause may start, since the goroutine that injects it has to be scheduled

@@ -65,10 +65,10 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 }
 
 // Stop ends the probe and returns its wake-up latencies.
-func (s *wakeupProbe) Stop() []time.Duration {
-	close(s.stop)
-	s.wg.Wait()
-	return s.latencies
+func (p *wakeupProbe) Stop() []time.Duration {
+	close(p.stop)
+	p.wg.Wait()
+	return p.latencies
 }
 
 // WakeupJitter returns the distribution of wake-up latency in excess of its p10. The p10 is subtracted because every

@@ -60,18 +60,18 @@ const maxGaps = 1 << 14
 
 // poll calls isAlive repeatedly until ctx ends, and records the results. A sample that comes late, as on a busy host,
 // does not count as a gap.
-func (p *Monitor) poll(ctx context.Context, isAlive func() bool) {
+func (m *Monitor) poll(ctx context.Context, isAlive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
 		present := isAlive()
 		if present && absent { // use the end of the sample, so that the gap does not seem shorter than it was
-			p.record(time.Now(), 0, true)
+			m.record(time.Now(), 0, true)
 		} else if present {
-			p.record(began, 0, false)
+			m.record(began, 0, false)
 		}
 		absent = !present
 		// back off when sampling is slow, as with many threads
-		if !fault.Sleep(ctx, max(p.interval, min(time.Since(began), 4*p.interval))) {
+		if !fault.Sleep(ctx, max(m.interval, min(time.Since(began), 4*m.interval))) {
 			return
 		}
 	}
@@ -80,42 +80,42 @@ func (p *Monitor) poll(ctx context.Context, isAlive func() bool) {
 // record notes that the signal was seen at now. missed is true if the signal may have been absent since the previous
 // call. lag is how much earlier the node may have sent the signal. A gap after this signal counts from that earlier
 // time, so that reading a signal late, as on a busy host, does not shorten the gap.
-func (p *Monitor) record(now time.Time, lag time.Duration, missed bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch d := now.Sub(p.lastSeen); {
-	case p.lastSeen.IsZero():
+func (m *Monitor) record(now time.Time, lag time.Duration, missed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch d := now.Sub(m.lastSeen); {
+	case m.lastSeen.IsZero():
 		lag = 0 // the node may not have been ready for the first ping
-	case d < p.minGap:
-		p.normalGaps.Record(int64(d))
+	case d < m.minGap:
+		m.normalGaps.Record(int64(d))
 	case missed:
-		if len(p.gaps) == maxGaps {
-			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
+		if len(m.gaps) == maxGaps {
+			m.gaps = append(m.gaps[:0], m.gaps[maxGaps/2:]...)
 		}
-		p.gaps = append(p.gaps, gap{p.lastSeen.Add(-p.lastLag), now})
+		m.gaps = append(m.gaps, gap{m.lastSeen.Add(-m.lastLag), now})
 		lag = 0 // the lag is already part of this gap
 	}
-	p.lastSeen = now
-	p.lastLag = lag
+	m.lastSeen = now
+	m.lastLag = lag
 }
 
-// State returns the gaps of at least p.minGap that ended after since, the median time between two signals, and the time
+// State returns the gaps of at least m.minGap that ended after since, the median time between two signals, and the time
 // of the last signal.
-func (p *Monitor) State(since time.Time) (gaps []gap, typical time.Duration, last time.Time) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, g := range p.gaps {
+func (m *Monitor) State(since time.Time) (gaps []gap, typical time.Duration, last time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range m.gaps {
 		if g.To.After(since) {
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps, time.Duration(p.normalGaps.Quantile(0.5)), p.lastSeen
+	return gaps, time.Duration(m.normalGaps.Quantile(0.5)), m.lastSeen
 }
 
 // AwaitSignalAfter waits up to about 25 ms for the node's first liveness signal after a pause that finished at end.
-func (p *Monitor) AwaitSignalAfter(ctx context.Context, end time.Time) {
+func (m *Monitor) AwaitSignalAfter(ctx context.Context, end time.Time) {
 	for range 25 {
-		if _, _, last := p.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
+		if _, _, last := m.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}
@@ -133,39 +133,39 @@ const baselineDuration = 350 * time.Millisecond
 
 // Start begins to sample the named nodes at the given interval, and to record gaps of at least minGap. It returns once
 // it has measured the baseline.
-func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, interval, minGap time.Duration) error {
+func (m *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, interval, minGap time.Duration) error {
 	var err error
-	if g.Nodes, err = b.Nodes(names); err != nil {
+	if m.Nodes, err = b.Nodes(names); err != nil {
 		return err
 	}
-	for _, n := range g.Nodes {
+	for _, n := range m.Nodes {
 		watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		p := &Monitor{interval: interval, minGap: minGap, cancel: cancel, done: make(chan struct{})}
-		g.NodeMonitors = append(g.NodeMonitors, p)
+		m.NodeMonitors = append(m.NodeMonitors, p)
 		go func() {
 			defer close(p.done)
-			g.Signal.watch(watchCtx, b.Cluster, n, p)
+			m.Signal.watch(watchCtx, b.Cluster, n, p)
 		}()
 	}
-	if !fault.WaitForSamples(ctx, baselineDuration, func() bool { return g.allSeenSince(time.Time{}) }) {
+	if !fault.WaitForSamples(ctx, baselineDuration, func() bool { return m.allSeenSince(time.Time{}) }) {
 		return ctx.Err()
 	}
 	var errs []error
-	for i, p := range g.NodeMonitors {
+	for i, p := range m.NodeMonitors {
 		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.HasTrigger(ctx) {
 			// the node may be down while a trigger waits, so measure any gap from this moment
 			p.record(time.Now(), 0, false)
 		} else if last.IsZero() {
-			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.AbsencePhrase))
+			errs = append(errs, fmt.Errorf("%s %s before the fault", m.Nodes[i].Name(), m.Signal.AbsencePhrase))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // allSeenSince reports whether the signal of each running node was seen after since.
-func (g *Monitors) allSeenSince(since time.Time) bool {
-	for i, p := range g.NodeMonitors {
-		if _, _, last := p.State(since); !last.After(since) && g.Nodes[i].Running() {
+func (m *Monitors) allSeenSince(since time.Time) bool {
+	for i, p := range m.NodeMonitors {
+		if _, _, last := p.State(since); !last.After(since) && m.Nodes[i].Running() {
 			return false
 		}
 	}
@@ -173,18 +173,18 @@ func (g *Monitors) allSeenSince(since time.Time) bool {
 }
 
 // Stop ends the sampling.
-func (g *Monitors) Stop() {
-	for _, p := range g.NodeMonitors {
+func (m *Monitors) Stop() {
+	for _, p := range m.NodeMonitors {
 		p.cancel()
 		<-p.done
 	}
-	g.NodeMonitors = nil
+	m.NodeMonitors = nil
 }
 
 // FirstGapStart returns the start of the first gap in any node's signal that ended after since and lasted at least
 // minGap. ok is false if there is no such gap.
-func (g *Monitors) FirstGapStart(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
-	for _, p := range g.NodeMonitors {
+func (m *Monitors) FirstGapStart(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
+	for _, p := range m.NodeMonitors {
 		gaps, _, _ := p.State(since)
 		for _, x := range gaps {
 			if x.To.Sub(x.From) >= minGap && (!ok || x.From.Before(at)) {
@@ -198,7 +198,7 @@ func (g *Monitors) FirstGapStart(since time.Time, minGap time.Duration) (at time
 
 // Again checks that a healed periodic pause, of the given length and interval, does not recur. It waits for one period.
 // It returns a description of any gap of about that length, or "" if there is none.
-func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) string {
+func (m *Monitors) Again(ctx context.Context, length, interval time.Duration) string {
 	if interval <= 0 {
 		return ""
 	}
@@ -208,12 +208,12 @@ func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 	if !fault.Sleep(ctx, min(interval+length, fault.RecurrenceTimeout)) {
 		return ""
 	}
-	for i, p := range g.NodeMonitors {
+	for i, p := range m.NodeMonitors {
 		gaps, typical, last := p.State(since)
 		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
 		for _, x := range append(gaps, gap{last, time.Now()}) {
 			if d := x.To.Sub(x.From) - typical; d >= minGap {
-				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.AbsencePhrase,
+				return fmt.Sprintf("%s %s for %s, %s after the heal", m.Nodes[i].Name(), m.Signal.AbsencePhrase,
 					fault.FormatDuration(d), fault.FormatDuration(x.From.Sub(since)))
 			}
 		}
@@ -222,18 +222,18 @@ func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 }
 
 // CheckAlive checks that the liveness signal of every node is present, without a gap longer than limit.
-func (g *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
+func (m *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
-	fault.WaitForSamples(ctx, WatchTimeAfterHeal, func() bool { return g.allSeenSince(since) })
+	fault.WaitForSamples(ctx, WatchTimeAfterHeal, func() bool { return m.allSeenSince(since) })
 	now := time.Now()
 	var worst time.Duration
 	node := ""
-	for i, p := range g.NodeMonitors {
+	for i, p := range m.NodeMonitors {
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
 		if !last.After(since) { // no signal at all is a failure, even if limit is longer than the observation
 			return fault.AnswerNo(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
-				g.Nodes[i].Name(), g.Signal.AbsencePhrase, fault.FormatDuration(longest))
+				m.Nodes[i].Name(), m.Signal.AbsencePhrase, fault.FormatDuration(longest))
 		}
 		for _, x := range gaps {
 			if x.From.After(since) {
@@ -242,16 +242,16 @@ func (g *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.R
 		}
 		if longest > worst || node == "" {
 			worst = longest
-			node = g.Nodes[i].Name()
+			node = m.Nodes[i].Name()
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
 	if worst > limit {
-		return fault.AnswerNo(values.Values, "%s %s for %s (tolerance %s)", node, g.Signal.AbsencePhrase,
+		return fault.AnswerNo(values.Values, "%s %s for %s (tolerance %s)", node, m.Signal.AbsencePhrase,
 			fault.FormatDuration(worst),
 			fault.FormatDuration(limit))
 	}
-	return fault.AnswerYes(values.Values, "no %s above %s in %s", g.Signal.GapNoun, fault.FormatDuration(limit),
+	return fault.AnswerYes(values.Values, "no %s above %s in %s", m.Signal.GapNoun, fault.FormatDuration(limit),
 		fault.FormatDuration(now.Sub(since)))
 }
 

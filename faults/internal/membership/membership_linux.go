@@ -23,12 +23,12 @@ type CgroupWatcher struct {
 
 // Lost returns a reason if a process has left its node's cgroup, or if another program has changed the nodes' settings
 // in the given controllers. Otherwise it returns "".
-func (g *CgroupWatcher) Lost(nodes []*cluster.Node, controllers ...string) string {
-	if why := g.Members.DescribeEscape(nodes, controllers...); why != "" {
+func (w *CgroupWatcher) Lost(nodes []*cluster.Node, controllers ...string) string {
+	if why := w.Members.DescribeEscape(nodes, controllers...); why != "" {
 		return why
 	}
 	for _, n := range nodes {
-		if why := g.settings.DescribeExternalChange(n.Group(), controllers...); why != "" {
+		if why := w.settings.DescribeExternalChange(n.Group(), controllers...); why != "" {
 			return why
 		}
 	}
@@ -90,23 +90,23 @@ type trackedProcess struct {
 }
 
 // DescribeEscape describes a process or thread that has left its node's cgroup. It returns "" if there is none.
-func (m *ProcessTracker) DescribeEscape(nodes []*cluster.Node, controllers ...string) string {
-	if *m == nil {
-		*m = ProcessTracker{}
+func (t *ProcessTracker) DescribeEscape(nodes []*cluster.Node, controllers ...string) string {
+	if *t == nil {
+		*t = ProcessTracker{}
 	}
 	for _, n := range nodes {
 		pids, _ := n.Pids()
 		for _, pid := range pids {
-			if start, err := proc.StartTime(pid); err == nil && (*m)[pid].startTime != start {
-				(*m)[pid] = trackedProcess{n, start, map[string]bool{}}
+			if start, err := proc.StartTime(pid); err == nil && (*t)[pid].startTime != start {
+				(*t)[pid] = trackedProcess{n, start, map[string]bool{}}
 			}
 		}
 	}
-	for pid, known := range *m {
+	for pid, known := range *t {
 		current := readNodeCgroupLines(pid, known.node)
 		// A process that exits also leaves its cgroups, which is not an escape.
 		if st, err := proc.ReadStat(pid); err != nil || st.Start != known.startTime || tenant.ThreadHasExited(st) {
-			delete(*m, pid)
+			delete(*t, pid)
 			continue
 		}
 		for line := range known.cgroupLines {

@@ -486,9 +486,9 @@ func newStallProvider(version int) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &stallProvider{b, version} }
 }
 
-func (f *stallProvider) Probe(context.Context) error {
-	return f.b.probeMemoryController("memory.stall", f.cgroupVersion, func(g *cgroup.Group) error {
-		if f.cgroupVersion == 1 {
+func (p *stallProvider) Probe(context.Context) error {
+	return p.b.probeMemoryController("memory.stall", p.cgroupVersion, func(g *cgroup.Group) error {
+		if p.cgroupVersion == 1 {
 			return errors.Join(g.SetOOMPause(true), g.SetOOMPause(false))
 		}
 		return errors.Join(g.SetMemoryHigh(1<<20), g.SetMemoryHigh(cgroup.NoMemoryLimit))
@@ -512,13 +512,13 @@ func checkStallLength(version int, length time.Duration) error {
 		fault.FormatDuration(memoryHighSleepTime))
 }
 
-func (f *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	validate := func(d fault.Dose) error { return checkStallLength(f.cgroupVersion, d.Duration("length")) }
-	l := &f.b.requests
+func (p *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	validate := func(d fault.Dose) error { return checkStallLength(p.cgroupVersion, d.Duration("length")) }
+	l := &p.b.requests
 	hold := l.NewInjection(site.Nodes,
 		func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
-	lengths := process.BenchOf(f.b.Bench).PauseLengthGenerator(site.Nodes)
-	if f.cgroupVersion == 2 {
+	lengths := process.BenchOf(p.b.Bench).PauseLengthGenerator(site.Nodes)
+	if p.cgroupVersion == 2 {
 		fullLength := lengths
 		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - memoryHighLiftMargin }
 	}

@@ -20,13 +20,13 @@ type fixableEnv struct {
 	appliedFixes []string
 }
 
-func (o *fixableEnv) MissingFix(plan.Fix) error { return nil }
+func (e *fixableEnv) MissingFix(plan.Fix) error { return nil }
 
-func (o *fixableEnv) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.VerifyFunc, error) {
-	o.appliedFixes = append(o.appliedFixes, f.Kind+" "+strings.Join(nodes, " "))
-	o.setLeader("n2", 9)
+func (e *fixableEnv) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.VerifyFunc, error) {
+	e.appliedFixes = append(e.appliedFixes, f.Kind+" "+strings.Join(nodes, " "))
+	e.setLeader("n2", 9)
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
-		return fault.Reading{}, fault.Answer{Yes: o.Statuses(ctx)[1].Role == "leader"}, nil
+		return fault.Reading{}, fault.Answer{Yes: e.Statuses(ctx)[1].Role == "leader"}, nil
 	}, nil
 }
 
@@ -36,8 +36,8 @@ type raisableMeter struct {
 	raisedLimit fault.Dose
 }
 
-func (g *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	g.raisedLimit = d
+func (m *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	m.raisedLimit = d
 	return fault.AnswerYes(d, "more gets through")
 }
 

@@ -35,12 +35,12 @@ func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, c
 }
 
 // requestedParams returns the fault's parameters and its severity profile, as events and results report them.
-func (l *faultRun) requestedParams() fault.Dose {
-	if l.Profile == nil {
-		return l.Params
+func (r *faultRun) requestedParams() fault.Dose {
+	if r.Profile == nil {
+		return r.Params
 	}
-	d := l.Params.Clone()
-	d["profile"] = l.Profile.String()
+	d := r.Params.Clone()
+	d["profile"] = r.Profile.String()
 	return d
 }
 
@@ -120,9 +120,9 @@ type placement struct {
 	baselineFaults []activeFault
 }
 
-func (a *placement) close() {
-	if a != nil && a.meter != nil {
-		a.meter.Close() // a meter only observes, so an error from Close does not matter
+func (p *placement) close() {
+	if p != nil && p.meter != nil {
+		p.meter.Close() // a meter only observes, so an error from Close does not matter
 	}
 }
 
@@ -423,8 +423,8 @@ func (n *Nemesis) plannedTime(t time.Duration) dueTimeFunc {
 	return func() time.Duration { return n.timeline.At(t) }
 }
 
-func (l *faultRun) plannedTime(t time.Duration) dueTimeFunc {
-	return func() time.Duration { return l.timeline.At(t) }
+func (r *faultRun) plannedTime(t time.Duration) dueTimeFunc {
+	return func() time.Duration { return r.timeline.At(t) }
 }
 
 // selectDeadline returns the time until which a fault waits for a node to take the role that the fault selects.

@@ -151,18 +151,18 @@ func (n *Nemesis) inheritMeter(ctx context.Context, l *faultRun) *placement {
 }
 
 // passMeter offers the meter of a healed fault to its successor, and reports whether the successor accepted it.
-func (l *faultRun) passMeter(ctx context.Context, a *placement) bool {
-	if _, ok := meterResetFunc(a.meter); !ok || l.successor == nil {
+func (r *faultRun) passMeter(ctx context.Context, a *placement) bool {
+	if _, ok := meterResetFunc(a.meter); !ok || r.successor == nil {
 		return false
 	}
 	offered := *a
 	select {
-	case l.successor.handover.offer <- &offered:
-		if <-l.successor.handover.accepted {
+	case r.successor.handover.offer <- &offered:
+		if <-r.successor.handover.accepted {
 			a.meter = nil // the successor owns the meter and closes it
 			return true
 		}
-	case <-l.successor.done:
+	case <-r.successor.done:
 	case <-ctx.Done():
 	}
 	return false

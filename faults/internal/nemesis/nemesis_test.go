@@ -40,60 +40,60 @@ func newFakeEnv() *fakeEnv {
 	return &fakeEnv{statuses: fiveNodeStatuses(), activeCount: map[string]int{}}
 }
 
-func (s *fakeEnv) logf(format string, a ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.log = append(s.log, fmt.Sprintf(format, a...))
+func (e *fakeEnv) logf(format string, a ...any) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.log = append(e.log, fmt.Sprintf(format, a...))
 }
 
-func (s *fakeEnv) Statuses(context.Context) []cluster.Status {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.statuses)
+func (e *fakeEnv) Statuses(context.Context) []cluster.Status {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.statuses)
 }
 
-func (s *fakeEnv) setLeader(name string, term uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := range s.statuses {
-		s.statuses[i].Term, s.statuses[i].Role = term, "follower"
-		if s.statuses[i].Node == name {
-			s.statuses[i].Role = "leader"
+func (e *fakeEnv) setLeader(name string, term uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for i := range e.statuses {
+		e.statuses[i].Term, e.statuses[i].Role = term, "follower"
+		if e.statuses[i].Node == name {
+			e.statuses[i].Role = "leader"
 		}
 	}
 }
 
-func (s *fakeEnv) Candidates(string) []fault.Candidate {
-	return []fault.Candidate{{Name: "fake", Provider: s}}
+func (e *fakeEnv) Candidates(string) []fault.Candidate {
+	return []fault.Candidate{{Name: "fake", Provider: e}}
 }
 
-func (s *fakeEnv) Meter(kind string, site fault.Site, _ fault.Dose) (fault.Meter, error) {
-	if s.newMeter != nil {
-		return s.newMeter(kind), nil
+func (e *fakeEnv) Meter(kind string, site fault.Site, _ fault.Dose) (fault.Meter, error) {
+	if e.newMeter != nil {
+		return e.newMeter(kind), nil
 	}
-	return &fakeMeter{s, site}, nil
+	return &fakeMeter{e, site}, nil
 }
-func (s *fakeEnv) Probe(context.Context) error { return s.probeErr }
-func (s *fakeEnv) Bound(fault.Dose) error      { return s.boundErr }
+func (e *fakeEnv) Probe(context.Context) error { return e.probeErr }
+func (e *fakeEnv) Bound(fault.Dose) error      { return e.boundErr }
 
-func (s *fakeEnv) Inject(_ context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	s.mu.Lock()
-	refuse := s.injectErr
-	s.mu.Unlock()
+func (e *fakeEnv) Inject(_ context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	e.mu.Lock()
+	refuse := e.injectErr
+	e.mu.Unlock()
 	if refuse != nil {
 		return nil, refuse
 	}
 	name := strings.Join(site.Names(), " ")
-	s.logf("inject %s", name)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.activeCount[name]++
-	i := &fakeInjection{env: s, name: name}
-	if s.endsAfter > 0 {
-		return fakeFiniteInjection{i, s.endsAfter}, nil
+	e.logf("inject %s", name)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.activeCount[name]++
+	i := &fakeInjection{env: e, name: name}
+	if e.endsAfter > 0 {
+		return fakeFiniteInjection{i, e.endsAfter}, nil
 	}
-	if s.wrapInjection != nil {
-		return s.wrapInjection(i), nil
+	if e.wrapInjection != nil {
+		return e.wrapInjection(i), nil
 	}
 	return i, nil
 }
@@ -171,18 +171,18 @@ type eventRecorder struct {
 	events []run.Event
 }
 
-func (t *eventRecorder) emit(e run.Event) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.events = append(t.events, e)
+func (r *eventRecorder) emit(e run.Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.events = append(r.events, e)
 }
 
 // summaries returns one short line for each event of a fault, or of all faults if fault is "". Times are rounded to 10
 // ms.
-func (t *eventRecorder) summaries(fault string) (out []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, e := range t.events {
+func (r *eventRecorder) summaries(fault string) (out []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.events {
 		if fault != "" && e.Fault != fault {
 			continue
 		}
@@ -199,10 +199,10 @@ func (t *eventRecorder) summaries(fault string) (out []string) {
 	return out
 }
 
-func (t *eventRecorder) lastText(typ run.EventType) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, e := range slices.Backward(t.events) {
+func (r *eventRecorder) lastText(typ run.EventType) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range slices.Backward(r.events) {
 		if e.Type == typ {
 			return e.Text
 		}

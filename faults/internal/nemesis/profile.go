@@ -53,19 +53,19 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 
 // followProfile changes the severity at the times that the profile specifies. until is the time of the next change,
 // relative to the fault's start.
-func (c *profiledInjection) followProfile(ctx context.Context, until time.Duration) {
-	defer close(c.done)
+func (i *profiledInjection) followProfile(ctx context.Context, until time.Duration) {
+	defer close(i.done)
 	// A change that is due at the fault's very end is skipped, since the heal follows.
-	for until > 0 && (c.faultRun.hasNoPlannedEnd || c.faultRun.Start+until < c.faultRun.End) &&
-		c.nemesis.sleepUntil(ctx, c.faultRun.plannedTime(c.faultRun.Start+until)) {
+	for until > 0 && (i.faultRun.hasNoPlannedEnd || i.faultRun.Start+until < i.faultRun.End) &&
+		i.nemesis.sleepUntil(ctx, i.faultRun.plannedTime(i.faultRun.Start+until)) {
 		var severity float64
-		severity, until = c.faultRun.Profile.At(max(c.faultRun.timeline.Now()-c.faultRun.Start, until))
-		if err := c.setSeverity(ctx, severity); err != nil && ctx.Err() == nil {
-			c.mu.Lock()
-			c.err = err
-			c.mu.Unlock()
-			c.nemesis.emit(run.Event{
-				T: c.nemesis.now(), Type: run.FaultFailed, Fault: c.faultRun.ID, Kind: c.faultRun.Kind,
+		severity, until = i.faultRun.Profile.At(max(i.faultRun.timeline.Now()-i.faultRun.Start, until))
+		if err := i.setSeverity(ctx, severity); err != nil && ctx.Err() == nil {
+			i.mu.Lock()
+			i.err = err
+			i.mu.Unlock()
+			i.nemesis.emit(run.Event{
+				T: i.nemesis.now(), Type: run.FaultFailed, Fault: i.faultRun.ID, Kind: i.faultRun.Kind,
 				Text: fmt.Sprintf("its profile stopped: %v", err),
 			})
 			return
@@ -74,36 +74,36 @@ func (c *profiledInjection) followProfile(ctx context.Context, until time.Durati
 }
 
 // setSeverity injects, changes or heals the fault so that it has the given severity.
-func (c *profiledInjection) setSeverity(ctx context.Context, severity float64) (err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	at := c.nemesis.now()
+func (i *profiledInjection) setSeverity(ctx context.Context, severity float64) (err error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	at := i.nemesis.now()
 	switch {
-	case severity == c.severity:
+	case severity == i.severity:
 		return nil
 	case severity == 0:
-		err = c.inj.Heal(context.WithoutCancel(ctx))
+		err = i.inj.Heal(context.WithoutCancel(ctx))
 		if err == nil {
-			c.inj = nil
+			i.inj = nil
 		}
-	case c.inj == nil:
-		c.inj, err = c.faultRun.provider.Inject(ctx, c.site, c.kind.At(c.faultRun.Params, severity))
+	case i.inj == nil:
+		i.inj, err = i.faultRun.provider.Inject(ctx, i.site, i.kind.At(i.faultRun.Params, severity))
 		if err != nil {
-			c.inj = nil
+			i.inj = nil
 		}
 	default:
-		err = c.inj.Set(ctx, c.kind.At(c.faultRun.Params, severity))
+		err = i.inj.Set(ctx, i.kind.At(i.faultRun.Params, severity))
 	}
 	if err != nil {
 		return fmt.Errorf("severity %.0f%%: %w", severity*100, err)
 	}
-	if severity < c.severity { // record an increase at the time before it was applied, and a decrease at the time after
-		at = c.nemesis.now()
+	if severity < i.severity { // record an increase at the time before it was applied, and a decrease at the time after
+		at = i.nemesis.now()
 	}
-	c.severity = severity
-	close(c.severityChanged)
-	c.severityChanged = make(chan struct{})
-	c.nemesis.recordSeverityChange(c.faultRun, severity, at)
+	i.severity = severity
+	close(i.severityChanged)
+	i.severityChanged = make(chan struct{})
+	i.nemesis.recordSeverityChange(i.faultRun, severity, at)
 	return nil
 }
 
@@ -125,19 +125,19 @@ func (n *Nemesis) recordSeverityChange(l *faultRun, severity float64, at int64) 
 }
 
 // Set always returns an error, because only the profile may change the severity.
-func (c *profiledInjection) Set(context.Context, fault.Dose) error {
+func (i *profiledInjection) Set(context.Context, fault.Dose) error {
 	return fmt.Errorf("a fault with a profile cannot be changed")
 }
 
-func (c *profiledInjection) Heal(ctx context.Context) error {
-	c.stop()
-	<-c.done
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.inj == nil {
+func (i *profiledInjection) Heal(ctx context.Context) error {
+	i.stop()
+	<-i.done
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.inj == nil {
 		return nil
 	}
-	return c.inj.Heal(ctx)
+	return i.inj.Heal(ctx)
 }
 
 // maxProfileLookahead is how far ahead awaitPeakOrOff searches for the next change of the severity.
@@ -146,18 +146,18 @@ const maxProfileLookahead = time.Minute
 // awaitPeakOrOff waits until the severity is at its peak or at 0; healthy is true if it is at 0. The returned context
 // ends just before the severity changes, so that a meter that samples at the end of its context does not see the next
 // severity.
-func (c *profiledInjection) awaitPeakOrOff(
+func (i *profiledInjection) awaitPeakOrOff(
 	ctx context.Context,
 ) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
-		c.mu.Lock()
-		severity := c.severity
-		change := c.severityChanged
-		c.mu.Unlock()
-		at := max(c.faultRun.timeline.Now()-c.faultRun.Start, 0)
-		end := c.faultRun.Profile.Steady(at, at+maxProfileLookahead)
-		if (severity == c.faultRun.Profile.Peak() || severity == 0) && end-at > 2*healMargin {
-			ctx, cancel := c.faultRun.timeline.Until(ctx, c.faultRun.plannedTime(c.faultRun.Start+end-healMargin))
+		i.mu.Lock()
+		severity := i.severity
+		change := i.severityChanged
+		i.mu.Unlock()
+		at := max(i.faultRun.timeline.Now()-i.faultRun.Start, 0)
+		end := i.faultRun.Profile.Steady(at, at+maxProfileLookahead)
+		if (severity == i.faultRun.Profile.Peak() || severity == 0) && end-at > 2*healMargin {
+			ctx, cancel := i.faultRun.timeline.Until(ctx, i.faultRun.plannedTime(i.faultRun.Start+end-healMargin))
 			go func() {
 				select {
 				case <-change:
@@ -184,7 +184,7 @@ type offPeriodCounts struct {
 
 // checkPeriod uses the meter to find out whether the fault is inactive during one off period, and counts the result.
 // The period ends with ctx.
-func (t *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
+func (c *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
 	if !fault.Sleep(ctx, settleTime) {
 		return
 	}
@@ -192,23 +192,23 @@ func (t *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
 	switch {
 	case err != nil || ctx.Err() != nil: // the period was too short for an answer
 	case answer.Yes:
-		t.inactive++
+		c.inactive++
 	default:
-		t.stillActive++
-		t.lastActiveReason = answer.Why
+		c.stillActive++
+		c.lastActiveReason = answer.Why
 	}
 	<-ctx.Done()
 }
 
 // applyTo adds the counts to the observation's message. It marks the fault as not verified if the fault stayed active
 // in most off periods.
-func (t *offPeriodCounts) applyTo(obs *observation) {
+func (c *offPeriodCounts) applyTo(obs *observation) {
 	switch {
-	case t.stillActive > t.inactive && obs.verified == run.EffectVerified:
+	case c.stillActive > c.inactive && obs.verified == run.EffectVerified:
 		obs.verified = run.EffectAbsent
-		obs.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.stillActive,
-			t.stillActive+t.inactive, t.lastActiveReason)
-	case t.stillActive+t.inactive > 0:
-		obs.why += fmt.Sprintf("; inactive in %d of %d off periods", t.inactive, t.inactive+t.stillActive)
+		obs.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", c.stillActive,
+			c.stillActive+c.inactive, c.lastActiveReason)
+	case c.stillActive+c.inactive > 0:
+		obs.why += fmt.Sprintf("; inactive in %d of %d off periods", c.inactive, c.inactive+c.stillActive)
 	}
 }

@@ -196,12 +196,12 @@ type probeCachingProvider struct {
 	key     string
 }
 
-func (r probeCachingProvider) Probe(ctx context.Context) error {
-	err, ok := r.results[r.key]
+func (p probeCachingProvider) Probe(ctx context.Context) error {
+	err, ok := p.results[p.key]
 	if !ok {
-		err = r.Provider.Probe(ctx)
+		err = p.Provider.Probe(ctx)
 		if ctx.Err() == nil {
-			r.results[r.key] = err
+			p.results[p.key] = err
 		}
 	}
 	return err

@@ -41,13 +41,13 @@ func runsInRounds(f plan.Fault) bool {
 
 // periodTimes returns when the current pause of a periodic fault ends (now, if none is in progress), and when its next
 // period begins. A fault that follows its role to another node waits for the next period.
-func (l *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
-	every := l.Params.Duration("every")
+func (r *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
+	every := r.Params.Duration("every")
 	if every <= 0 {
 		return now, now
 	}
-	last := l.siteStart + max(now-l.siteStart, 0)/every*every
-	return max(last+l.Params.Duration("length"), now), last + every
+	last := r.siteStart + max(now-r.siteStart, 0)/every*every
+	return max(last+r.Params.Duration("length"), now), last + every
 }
 
 // paramsForOneRound returns the parameters for injecting a periodic fault once. A kind of fault that cannot occur just

@@ -84,13 +84,13 @@ func (n *Nemesis) StartStep(
 	return step
 }
 
-// awaitDependentTriggers waits until the triggered faults that come after l have taken their baselines and are armed.
+// awaitDependentTriggers waits until the triggered faults that come after r have taken their baselines and are armed.
 // It waits only if ctx carries a [fault.HurrySettings], because the plan then leaves no time for these baselines.
-func (l *faultRun) awaitDependentTriggers(ctx context.Context) {
+func (r *faultRun) awaitDependentTriggers(ctx context.Context) {
 	if !fault.IsHurried(ctx) {
 		return
 	}
-	for _, g := range l.dependentTriggers {
+	for _, g := range r.dependentTriggers {
 		select {
 		case <-g.armed.Done():
 		case <-ctx.Done():

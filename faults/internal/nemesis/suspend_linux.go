@@ -41,43 +41,43 @@ func BenchAndEmitter(n *Nemesis) (*fault.Bench, func(run.Event)) {
 
 // Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns the nodes and links on
 // which it healed the fault.
-func (h *SuspendableFault) Suspend(ctx context.Context, at fault.Site) (healed fault.Site, err error) {
+func (f *SuspendableFault) Suspend(ctx context.Context, at fault.Site) (healed fault.Site, err error) {
 	var rest fault.Site
 	everywhere := len(at.Nodes)+len(at.Links) == 0
-	healed.Nodes, rest.Nodes = partitionBy(h.site.Nodes, at.Nodes, everywhere)
-	healed.Links, rest.Links = partitionBy(h.site.Links, at.Links, everywhere)
+	healed.Nodes, rest.Nodes = partitionBy(f.site.Nodes, at.Nodes, everywhere)
+	healed.Links, rest.Links = partitionBy(f.site.Links, at.Links, everywhere)
 	if len(healed.Names()) == 0 {
 		return healed, nil
 	}
-	return healed, h.reinjectAt(ctx, rest)
+	return healed, f.reinjectAt(ctx, rest)
 }
 
 // Resume injects the fault again on all its nodes and links.
-func (h *SuspendableFault) Resume(ctx context.Context) error { return h.reinjectAt(ctx, h.site) }
+func (f *SuspendableFault) Resume(ctx context.Context) error { return f.reinjectAt(ctx, f.site) }
 
 // Release heals the fault.
-func (h *SuspendableFault) Release(ctx context.Context) error {
-	return h.reinjectAt(context.WithoutCancel(ctx), fault.Site{})
+func (f *SuspendableFault) Release(ctx context.Context) error {
+	return f.reinjectAt(context.WithoutCancel(ctx), fault.Site{})
 }
 
 // reinjectAt heals the current injection. Unless the site to is empty, it then injects the fault there.
-func (h *SuspendableFault) reinjectAt(ctx context.Context, to fault.Site) error {
-	if h.inj != nil {
+func (f *SuspendableFault) reinjectAt(ctx context.Context, to fault.Site) error {
+	if f.inj != nil {
 		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 		defer cancel()
-		if err := h.inj.Heal(healing); err != nil {
-			return fmt.Errorf("heal %s: %w", h.ID, err)
+		if err := f.inj.Heal(healing); err != nil {
+			return fmt.Errorf("heal %s: %w", f.ID, err)
 		}
-		h.inj = nil
+		f.inj = nil
 	}
 	if len(to.Names()) == 0 {
 		return nil
 	}
-	inj, err := h.provider.Inject(ctx, to, h.Params)
+	inj, err := f.provider.Inject(ctx, to, f.Params)
 	if err != nil {
-		return fmt.Errorf("inject %s again: %w", h.ID, err)
+		return fmt.Errorf("inject %s again: %w", f.ID, err)
 	}
-	h.inj = inj
+	f.inj = inj
 	return nil
 }
 

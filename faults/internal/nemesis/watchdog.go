@@ -74,10 +74,10 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 
 // Undone returns why the current injection is no longer in effect. It returns "" if the injection is in effect, cannot
 // detect that, or does not exist.
-func (c *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s, ok := c.inj.(fault.UndoDetector); ok {
+func (i *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if s, ok := i.inj.(fault.UndoDetector); ok {
 		return s.Undone(ctx, d)
 	}
 	return ""
@@ -103,9 +103,9 @@ func (n *Nemesis) checkRecurrence(
 }
 
 // peakParams returns the parameters at the profile's peak, and reports whether the severity is currently at that peak.
-func (c *profiledInjection) peakParams() (fault.Dose, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	peak := c.faultRun.Profile.Peak()
-	return c.kind.At(c.faultRun.Params, peak), c.severity == peak
+func (i *profiledInjection) peakParams() (fault.Dose, bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	peak := i.faultRun.Profile.Peak()
+	return i.kind.At(i.faultRun.Params, peak), i.severity == peak
 }

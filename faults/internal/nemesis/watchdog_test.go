@@ -107,8 +107,8 @@ type helperInjection struct {
 	exitAt time.Time
 }
 
-func (c helperInjection) Undone(context.Context, fault.Dose) string {
-	if time.Now().After(c.exitAt) {
+func (i helperInjection) Undone(context.Context, fault.Dose) string {
+	if time.Now().After(i.exitAt) {
 		return "its helpers have left"
 	}
 	return ""

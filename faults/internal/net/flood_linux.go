@@ -60,10 +60,10 @@ type floodInjection struct {
 }
 
 // start opens the sockets and starts the flood process.
-func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
+func (i *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 	limit := d.Float("limit_bits_per_s")
 	udp := d.Float("udp") / 100
-	p := floodConfig{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
+	p := floodConfig{Links: len(i.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
 	if limit <= 0 {
 		return fmt.Errorf("flood of %v bit/s: the rate must be above 0", limit)
 	}
@@ -77,8 +77,8 @@ func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 			f.Close()
 		}
 	}()
-	for _, l := range x.links {
-		some, err := x.openSockets(ctx, l, p.Flows, (limit-p.UDP)/float64(max(p.Flows, 1)))
+	for _, l := range i.links {
+		some, err := i.openSockets(ctx, l, p.Flows, (limit-p.UDP)/float64(max(p.Flows, 1)))
 		files = append(files, some...)
 		if err != nil {
 			return fmt.Errorf("open flood on %s: %w", l, err)
@@ -88,12 +88,12 @@ func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 	if err != nil {
 		return err
 	}
-	return x.startSender(ctx, string(plan), files)
+	return i.startSender(ctx, string(plan), files)
 }
 
 // openSockets opens the UDP flow and the TCP flows of one link. The kernel paces each TCP flow to flowRate bits per
 // second.
-func (x *floodInjection) openSockets(
+func (i *floodInjection) openSockets(
 	ctx context.Context, l fault.Link, flows int, flowRate float64,
 ) (files []*os.File, err error) {
 	keep := func(c interface{ File() (*os.File, error) }) error {
@@ -103,15 +103,15 @@ func (x *floodInjection) openSockets(
 		}
 		return err
 	}
-	_, near, err := x.bench.Endpoint(l.From)
+	_, near, err := i.bench.Endpoint(l.From)
 	if err != nil {
 		return nil, err
 	}
-	_, far, err := x.bench.Endpoint(l.To)
+	_, far, err := i.bench.Endpoint(l.To)
 	if err != nil {
 		return nil, err
 	}
-	ip := addrOf(x.bench, l.To)
+	ip := addrOf(i.bench, l.To)
 	in, err := netns.ListenPacket(ctx, far, "udp4", netip.AddrPortFrom(ip, 0).String(), nil)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (x *floodInjection) openSockets(
 	if err := errors.Join(keep(out.(*net.UDPConn)), keep(in.(*net.UDPConn))); err != nil {
 		return files, err
 	}
-	c, err := newTCPProbe(ctx, x.bench, l)
+	c, err := newTCPProbe(ctx, i.bench, l)
 	if err != nil {
 		return files, err
 	}
@@ -155,46 +155,46 @@ func (x *floodInjection) openSockets(
 }
 
 // startSender starts the flood process in its own cgroup, and then signals it to send.
-func (x *floodInjection) startSender(ctx context.Context, plan string, files []*os.File) error {
-	group, err := x.bench.Cluster.Group().Child(fmt.Sprintf("flood%d", x.bench.linkFaults.ID()))
+func (i *floodInjection) startSender(ctx context.Context, plan string, files []*os.File) error {
+	group, err := i.bench.Cluster.Group().Child(fmt.Sprintf("flood%d", i.bench.linkFaults.ID()))
 	if err != nil {
 		return err
 	}
-	sender, err := tenant.StartHelper(x.bench.Bench, group, []string{"_flood", plan}, nil, files...)
+	sender, err := tenant.StartHelper(i.bench.Bench, group, []string{"_flood", plan}, nil, files...)
 	if err != nil {
 		return errors.Join(err, group.Delete(context.WithoutCancel(ctx)))
 	}
-	x.mu.Lock()
-	x.sender = sender
-	x.group = group
-	x.mu.Unlock()
+	i.mu.Lock()
+	i.sender = sender
+	i.group = group
+	i.mu.Unlock()
 	if err := sender.Begin(); err != nil {
-		return fault.HealAfterError(ctx, err, x)
+		return fault.HealAfterError(ctx, err, i)
 	}
 	return nil
 }
 
 // Set replaces the flood with a new one, because the rate is fixed when the sockets are opened.
-func (x *floodInjection) Set(ctx context.Context, d fault.Dose) error {
-	if err := x.Heal(ctx); err != nil {
+func (i *floodInjection) Set(ctx context.Context, d fault.Dose) error {
+	if err := i.Heal(ctx); err != nil {
 		return err
 	}
-	return x.start(ctx, d)
+	return i.start(ctx, d)
 }
 
 // Heal ends the flood process and deletes its cgroup.
-func (x *floodInjection) Heal(ctx context.Context) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.sender == nil {
+func (i *floodInjection) Heal(ctx context.Context) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.sender == nil {
 		return nil
 	}
 	// Deleting the cgroup kills the process, even if it is frozen.
-	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := i.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("end flood: %w", err)
 	}
-	x.sender.End()
-	x.sender = nil
+	i.sender.End()
+	i.sender = nil
 	return nil
 }
 
@@ -273,11 +273,11 @@ func drain(c net.Conn, size int) {
 }
 
 // Undone returns a reason if the flood process is no longer running, and "" otherwise.
-func (x *floodInjection) Undone(context.Context, fault.Dose) string {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.sender == nil {
+func (i *floodInjection) Undone(context.Context, fault.Dose) string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.sender == nil {
 		return ""
 	}
-	return x.sender.Monitor.InactiveReason()
+	return i.sender.Monitor.InactiveReason()
 }

@@ -70,22 +70,22 @@ func (b *Bench) injectIdle(ctx context.Context, site fault.Site, d fault.Dose, r
 	return startLoopInjection(ctx, x.heal, x.run), nil
 }
 
-func (x *idleConnDropper) run(ctx context.Context) {
-	defer x.watcher.close()
-	idle := x.params.Duration("idle")
+func (d *idleConnDropper) run(ctx context.Context) {
+	defer d.watcher.close()
+	idle := d.params.Duration("idle")
 	table := idleTable{}
 	for elapsed := time.Duration(0); ; {
-		conns := x.watcher.linkConns()
+		conns := d.watcher.linkConns()
 		polled := time.Now()
 		for _, c := range conns {
-			hole, ok := x.blackholes[flowOf(c)]
+			hole, ok := d.blackholes[flowOf(c)]
 			// A new connection has reused the ports of a blackholed connection.
 			if ok && hole.socketCookie != c.Cookie && hole.Heal(ctx) == nil {
-				delete(x.blackholes, flowOf(c))
+				delete(d.blackholes, flowOf(c))
 			}
 		}
 		for _, c := range table.expire(conns, elapsed, idle) {
-			if x.drop(ctx, c) != nil {
+			if d.drop(ctx, c) != nil {
 				delete(table, c.Cookie) // either the connection has closed, or the meter will report that it survived
 			}
 		}
@@ -97,28 +97,28 @@ func (x *idleConnDropper) run(ctx context.Context) {
 	}
 }
 
-func (x *idleConnDropper) drop(ctx context.Context, c linkConn) error {
+func (d *idleConnDropper) drop(ctx context.Context, c linkConn) error {
 	l := c.link
-	if x.sendReset {
-		if err := x.watcher.diagSockets[l.From].Destroy(c.Conn); err != nil {
+	if d.sendReset {
+		if err := d.watcher.diagSockets[l.From].Destroy(c.Conn); err != nil {
 			return err
 		}
 	} else {
-		hole, err := x.bench.dropFlows(ctx, x.bench.flowDirections(l, flowOf(c), x.params))
+		hole, err := d.bench.dropFlows(ctx, d.bench.flowDirections(l, flowOf(c), d.params))
 		if err != nil {
 			return err
 		}
-		x.blackholes[flowOf(c)] = blackhole{hole, c.Cookie}
+		d.blackholes[flowOf(c)] = blackhole{hole, c.Cookie}
 	}
-	if _, counted := x.blackholes[cluster.Flow{Src: c.Remote, Dst: c.Local}]; !counted && isTargetConn(c) {
-		x.bench.connDrops.add(connDropKey{l, x.watcher.filter, x.params.Duration("idle")})
+	if _, counted := d.blackholes[cluster.Flow{Src: c.Remote, Dst: c.Local}]; !counted && isTargetConn(c) {
+		d.bench.connDrops.add(connDropKey{l, d.watcher.filter, d.params.Duration("idle")})
 	}
 	return nil
 }
 
-func (x *idleConnDropper) heal(ctx context.Context) error {
+func (d *idleConnDropper) heal(ctx context.Context) error {
 	var errs []error
-	for _, hole := range x.blackholes {
+	for _, hole := range d.blackholes {
 		errs = append(errs, hole.Heal(ctx))
 	}
 	return errors.Join(errs...)

@@ -67,26 +67,26 @@ func rateImpairment(d fault.Dose) (wire.Impairment, error) {
 	return imp, imp.Validate()
 }
 
-func (f *linkProvider) Probe(ctx context.Context) error {
-	if err := f.probe(ctx); err != nil {
+func (p *linkProvider) Probe(ctx context.Context) error {
+	if err := p.probe(ctx); err != nil {
 		return err
 	}
-	if f.bench.Bench != nil && f.needsEmulator {
-		return f.bench.Cluster.Switch().Prepare(ctx)
+	if p.bench.Bench != nil && p.needsEmulator {
+		return p.bench.Cluster.Switch().Prepare(ctx)
 	}
 	return nil
 }
 
-func (f *linkProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	inj, err := f.bench.linkFaults.Inject(ctx, site.Links, d, withFilter(f.impairment))
+func (p *linkProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	inj, err := p.bench.linkFaults.Inject(ctx, site.Links, d, withFilter(p.impairment))
 	if err == nil && d.Bool("icmp") {
-		inj = icmpMTUInjection{inj, f.bench, site.Links}
+		inj = icmpMTUInjection{inj, p.bench, site.Links}
 	}
 	return inj, err
 }
 
-func (f *linkProvider) Prepare(ctx context.Context, d fault.Dose) error {
-	return f.bench.prepareFilter(ctx, d)
+func (p *linkProvider) Prepare(ctx context.Context, d fault.Dose) error {
+	return p.bench.prepareFilter(ctx, d)
 }
 
 // applyImpairments applies impairments to a link, on top of its fault-free state, and reads the result back.
@@ -206,18 +206,18 @@ func netemProviderFor(impairment func(fault.Dose) (wire.Impairment, error)) func
 	return func(b *Bench) fault.Provider { return &netemProvider{b, impairment} }
 }
 
-func (f *netemProvider) Probe(ctx context.Context) error {
+func (p *netemProvider) Probe(ctx context.Context) error {
 	_, err := cluster.ProbeNetem(ctx)
 	return err
 }
 
-func (f *netemProvider) Prepare(ctx context.Context, d fault.Dose) error {
-	return f.bench.prepareFilter(ctx, d)
+func (p *netemProvider) Prepare(ctx context.Context, d fault.Dose) error {
+	return p.bench.prepareFilter(ctx, d)
 }
 
-func (f *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.bench.netemFaults.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
-		imp, err := withFilter(f.impairment)(d)
+func (p *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return p.bench.netemFaults.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
+		imp, err := withFilter(p.impairment)(d)
 		if err == nil {
 			err = cluster.Emulable(imp)
 		}

@@ -692,7 +692,7 @@ func countProbes(ps []probeRecord, match func(*probeRecord) bool) (s proportion)
 	return s
 }
 
-func (s proportion) fraction() float64 { return float64(s.k) / float64(max(s.n, 1)) }
+func (p proportion) fraction() float64 { return float64(p.k) / float64(max(p.n, 1)) }
 
 // reset discards the measurements of the previous fault, but keeps the baseline.
 func (m *linkMeter) reset() {

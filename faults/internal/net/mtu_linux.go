@@ -29,12 +29,12 @@ type icmpMTUInjection struct {
 }
 
 // Heal ends the fault and flushes the senders' cached IPv4 path MTU, which their kernels would keep for ten minutes.
-func (r icmpMTUInjection) Heal(ctx context.Context) error {
-	if err := r.Injection.Heal(ctx); err != nil {
+func (m icmpMTUInjection) Heal(ctx context.Context) error {
+	if err := m.Injection.Heal(ctx); err != nil {
 		return err
 	}
-	for _, l := range r.links {
-		_, ns, err := r.bench.Endpoint(l.From)
+	for _, l := range m.links {
+		_, ns, err := m.bench.Endpoint(l.From)
 		if err == nil {
 			err = link.SetSysctls(ns, link.SysctlSetting{Path: "ipv4/route/flush", Value: "1"})
 		}

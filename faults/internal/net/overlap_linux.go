@@ -21,7 +21,7 @@ type linkImpairments struct {
 }
 
 // partitionedByOthers reports whether another fault partitions the link.
-func (c linkImpairments) partitionedByOthers() bool { return c.others.Partition }
+func (i linkImpairments) partitionedByOthers() bool { return i.others.Partition }
 
 // impairmentHistory returns the impairments that faults requested on a link between from and to, as a list of periods
 // in which they did not change.

@@ -140,29 +140,29 @@ func (p *prober) awaitInFlight(ctx context.Context) {
 }
 
 // addProbeStats fills in the counts and the latency statistics from the probes ps.
-func (x *Path) addProbeStats(ps []probeRecord) {
+func (path *Path) addProbeStats(ps []probeRecord) {
 	var latest time.Duration
 	for _, p := range ps {
-		x.Sent++
+		path.Sent++
 		switch {
 		case p.lost():
-			x.Lost++
+			path.Lost++
 			continue
 		case p.arrivedWall < latest:
-			x.Overtaken++
+			path.Overtaken++
 		}
 		latest = max(latest, p.arrivedWall)
 		if p.copies > 1 {
-			x.Duplicated++
+			path.Duplicated++
 		}
 		if p.corrupted {
-			x.Damaged++
+			path.Damaged++
 		}
 	}
 	ds := probeDelays(ps)
 	at := func(q float64) int64 { return int64(stats.Quantile(ds, q)) }
-	x.Min, x.P50, x.P90, x.P99, x.Max = at(0), at(0.5), at(0.9), at(0.99), at(1)
-	x.Deviation = int64(fault.StdDev(ds))
+	path.Min, path.P50, path.P90, path.P99, path.Max = at(0), at(0.5), at(0.9), at(0.99), at(1)
+	path.Deviation = int64(fault.StdDev(ds))
 }
 
 // goodputDialTimeout is the timeout for connecting. The kernel retransmits a lost SYN after one second.
@@ -170,7 +170,7 @@ const goodputDialTimeout = 2500 * time.Millisecond
 
 // measureGoodput sends on one TCP connection for length, and counts the bytes that the other end reads. It skips the
 // first quarter of that time, because of slow start.
-func (x *Path) measureGoodput(ctx context.Context, at endpointResolver, l fault.Link, length time.Duration) error {
+func (path *Path) measureGoodput(ctx context.Context, at endpointResolver, l fault.Link, length time.Duration) error {
 	c, err := newTCPProbe(ctx, at, l)
 	if err != nil {
 		return err
@@ -213,15 +213,15 @@ func (x *Path) measureGoodput(ctx context.Context, at endpointResolver, l fault.
 	}
 	for _, conn := range w.conns() {
 		if conn.Local.String() == near.LocalAddr().String() {
-			x.Retrans = int(conn.Retrans)
-			x.RTT = int64(conn.RTT)
+			path.Retrans = int(conn.Retrans)
+			path.RTT = int64(conn.RTT)
 		}
 	}
 	took := last.Sub(first)
 	if took <= 0 {
 		return fmt.Errorf("connected, but almost no data arrived within %s", fault.FormatDuration(length))
 	}
-	x.Goodput = 8 * float64(bytes) / took.Seconds()
-	x.Measured = int64(took)
+	path.Goodput = 8 * float64(bytes) / took.Seconds()
+	path.Measured = int64(took)
 	return nil
 }

@@ -40,9 +40,9 @@ func newRateProvider(b *Bench) fault.Provider {
 	return rateProvider{emulatorProviderFor(rateImpairment)(b).(*linkProvider)}
 }
 
-func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (p rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if !d.Has("trace") {
-		return f.linkProvider.Inject(ctx, site, d)
+		return p.linkProvider.Inject(ctx, site, d)
 	}
 	began := time.Now()
 	trace, err := plan.ParseRates(d.String("trace"))
@@ -50,7 +50,7 @@ func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 		return nil, err
 	}
 	peak := paramsAtPeakRate(d)
-	limit, err := f.linkProvider.Inject(ctx, site, paramsAtRate(peak, trace[0].BitsPerSec))
+	limit, err := p.linkProvider.Inject(ctx, site, paramsAtRate(peak, trace[0].BitsPerSec))
 	if err != nil {
 		return nil, err
 	}

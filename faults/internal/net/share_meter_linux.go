@@ -506,9 +506,9 @@ type receiver struct {
 // belong to the UDP datagram.
 const corruptProbeSize = 512
 
-func (d *checksumCounter) takeBaseline(b *Bench, links []fault.Link) (err error) {
-	if d.receivers, err = b.receivers(links); err == nil {
-		d.baseline, err = d.count()
+func (c *checksumCounter) takeBaseline(b *Bench, links []fault.Link) (err error) {
+	if c.receivers, err = b.receivers(links); err == nil {
+		c.baseline, err = c.count()
 	}
 	return err
 }
@@ -527,10 +527,10 @@ func (b *Bench) receivers(links []fault.Link) (all []receiver, err error) {
 	return all, nil
 }
 
-func (d *checksumCounter) count() (sum int64, err error) {
-	for _, p := range d.receivers {
+func (c *checksumCounter) count() (sum int64, err error) {
+	for _, p := range c.receivers {
 		// The kernel does not verify the checksums of a craftedSocket's probes, so the socket counts the errors itself.
-		if s, ok := d.probes.sockets[p.name].(craftedSocket); ok {
+		if s, ok := c.probes.sockets[p.name].(craftedSocket); ok {
 			sum += s.Corrupted.Load()
 			continue
 		}
@@ -545,13 +545,13 @@ func (d *checksumCounter) count() (sum int64, err error) {
 
 // check appends a message to bad if the checksum errors since the baseline are fewer than half of the expected number
 // of corrupted probes.
-func (d *checksumCounter) check(expected float64, values map[string]any, bad *[]string) {
-	now, err := d.count()
+func (c *checksumCounter) check(expected float64, values map[string]any, bad *[]string) {
+	now, err := c.count()
 	if err != nil {
 		*bad = append(*bad, err.Error())
 		return
 	}
-	caught := now - d.baseline
+	caught := now - c.baseline
 	values["checksum_errors"] = caught
 	if float64(caught)*2 < expected {
 		*bad = append(*bad, fmt.Sprintf("expected %.0f corrupted probes, but counted only %d checksum errors", expected,

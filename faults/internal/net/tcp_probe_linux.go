@@ -78,23 +78,23 @@ func newTCPProbe(ctx context.Context, at endpointResolver, l fault.Link) (*tcpPr
 	return c, nil
 }
 
-func (c *tcpProbe) close() { c.listener.Close() }
+func (p *tcpProbe) close() { p.listener.Close() }
 
 // connect opens a connection and returns both ends of it.
-func (c *tcpProbe) connect(ctx context.Context) (near, far *net.TCPConn, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.dialTimeout)
+func (p *tcpProbe) connect(ctx context.Context) (near, far *net.TCPConn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.dialTimeout)
 	defer cancel()
-	conn, err := netns.DialProbeFrom(ctx, c.ns, c.port, c.listener.Addr().String())
+	conn, err := netns.DialProbeFrom(ctx, p.ns, p.port, p.listener.Addr().String())
 	if err != nil {
 		return nil, nil, err
 	}
 	near = conn.(*net.TCPConn)
-	if err := c.listener.(*net.TCPListener).SetDeadline(time.Now().Add(c.dialTimeout)); err != nil {
+	if err := p.listener.(*net.TCPListener).SetDeadline(time.Now().Add(p.dialTimeout)); err != nil {
 		near.Close()
 		return nil, nil, err
 	}
 	for { // skip the connections of earlier attempts that timed out
-		conn, err := c.listener.Accept()
+		conn, err := p.listener.Accept()
 		if err != nil {
 			near.Close()
 			return nil, nil, err
@@ -108,31 +108,31 @@ func (c *tcpProbe) connect(ctx context.Context) (near, far *net.TCPConn, err err
 
 // run keeps a connection open until ctx ends, and reconnects whenever it breaks. It calls ready after each successful
 // connect.
-func (c *tcpProbe) run(ctx context.Context, ready func()) {
+func (p *tcpProbe) run(ctx context.Context, ready func()) {
 	for ctx.Err() == nil {
-		near, far, err := c.connect(ctx)
+		near, far, err := p.connect(ctx)
 		if err != nil {
 			fault.Sleep(ctx, tcpProbeRedialDelay)
 			continue
 		}
-		c.mu.Lock()
-		c.connected = true
-		c.mu.Unlock()
+		p.mu.Lock()
+		p.connected = true
+		p.mu.Unlock()
 		ready()
-		e := c.echoLoop(ctx, near, far)
+		e := p.echoLoop(ctx, near, far)
 		near.Close()
 		far.Close()
-		c.mu.Lock()
-		c.connected = false
+		p.mu.Lock()
+		p.connected = false
 		if ctx.Err() == nil {
-			c.endings = append(c.endings, e)
+			p.endings = append(p.endings, e)
 		}
-		c.mu.Unlock()
+		p.mu.Unlock()
 	}
 }
 
 // echoLoop sends bytes and echoes them until either end gets an error or ctx ends.
-func (c *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEnding) {
+func (p *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEnding) {
 	defer context.AfterFunc(ctx, func() { near.SetDeadline(time.Unix(1, 0)); far.SetDeadline(time.Unix(1, 0)) })()
 	var once sync.Once
 	failed := make(chan struct{})
@@ -145,7 +145,7 @@ func (c *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 		for {
 			n, err := far.Read(buf)
 			if err == nil {
-				c.recordArrival(&c.deliveryTimes)
+				p.recordArrival(&p.deliveryTimes)
 				_, err = far.Write(buf[:n]) // a reset is reported only once, to the next Read or Write
 			}
 			if err != nil {
@@ -163,8 +163,8 @@ func (c *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 				e.nearErr = err
 				break
 			}
-			c.recordArrival(&c.echoTimes)
-			c.unansweredBytes.Store(0)
+			p.recordArrival(&p.echoTimes)
+			p.unansweredBytes.Store(0)
 		}
 		markFailed()
 		far.SetReadDeadline(time.Now().Add(otherEndTimeout))
@@ -172,7 +172,7 @@ func (c *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 	tick := time.NewTicker(tcpProbeSendInterval)
 	defer tick.Stop()
 	for {
-		c.unansweredBytes.Add(1)
+		p.unansweredBytes.Add(1)
 		_, _ = near.Write([]byte{1}) // the Read above reports any failure
 		select {
 		case <-tick.C:
@@ -187,9 +187,9 @@ func (c *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 }
 
 // recordArrival appends the current time to times, and drops the older half of a full list.
-func (c *tcpProbe) recordArrival(times *[]time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (p *tcpProbe) recordArrival(times *[]time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if len(*times) == maxTCPProbeTimestamps {
 		*times = append((*times)[:0], (*times)[maxTCPProbeTimestamps/2:]...)
 	}
@@ -197,10 +197,10 @@ func (c *tcpProbe) recordArrival(times *[]time.Time) {
 }
 
 // isIntact reports whether the probe's first connection is still up and still returns echoes.
-func (c *tcpProbe) isIntact() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.endings) == 0 && time.Duration(c.unansweredBytes.Load())*tcpProbeSendInterval < c.dialTimeout
+func (p *tcpProbe) isIntact() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.endings) == 0 && time.Duration(p.unansweredBytes.Load())*tcpProbeSendInterval < p.dialTimeout
 }
 
 // A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. Its retransmission
@@ -230,9 +230,9 @@ func (m *linkMeter) openQuietConn(ctx context.Context, l fault.Link) (*quietConn
 }
 
 // echo sends a byte in each direction.
-func (f *quietConn) echo() error {
+func (c *quietConn) echo() error {
 	buf := []byte{1}
-	for _, ends := range [][2]*net.TCPConn{{f.near, f.far}, {f.far, f.near}} {
+	for _, ends := range [][2]*net.TCPConn{{c.near, c.far}, {c.far, c.near}} {
 		ends[1].SetReadDeadline(time.Now().Add(time.Second))
 		if _, err := ends[0].Write(buf); err != nil {
 			return err
@@ -244,10 +244,10 @@ func (f *quietConn) echo() error {
 	return nil
 }
 
-func (f *quietConn) close() {
-	if f != nil {
-		f.near.Close()
-		f.far.Close()
+func (c *quietConn) close() {
+	if c != nil {
+		c.near.Close()
+		c.far.Close()
 	}
 }
 
@@ -259,7 +259,9 @@ type tcpProbeSet struct {
 }
 
 // startTCPProbes starts a tcpProbe on every link, and returns when all are connected.
-func startTCPProbes(ctx context.Context, at endpointResolver, links []fault.Link, port uint16) (_ *tcpProbeSet, err error) {
+func startTCPProbes(
+	ctx context.Context, at endpointResolver, links []fault.Link, port uint16,
+) (_ *tcpProbeSet, err error) {
 	f := &tcpProbeSet{}
 	runCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f.cancel = cancel
@@ -296,13 +298,13 @@ func startTCPProbes(ctx context.Context, at endpointResolver, links []fault.Link
 	return nil, ctx.Err()
 }
 
-func (f *tcpProbeSet) close() {
-	if f == nil {
+func (s *tcpProbeSet) close() {
+	if s == nil {
 		return
 	}
-	f.cancel()
-	f.wg.Wait()
-	for _, c := range f.probes {
+	s.cancel()
+	s.wg.Wait()
+	for _, c := range s.probes {
 		c.close()
 	}
 }

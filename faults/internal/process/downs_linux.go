@@ -32,33 +32,33 @@ type DownNodes struct {
 
 // Inject takes nodes down with the signal that the function value returns. It returns when the last of their processes
 // has exited. Healing the injection starts the nodes again.
-func (s *DownNodes) Inject(
+func (dn *DownNodes) Inject(
 	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
 ) (fault.Injection, error) {
-	if _, err := s.bench.Nodes(nodes); err != nil {
+	if _, err := dn.bench.Nodes(nodes); err != nil {
 		return nil, err
 	}
 	return injectOnEachNode(ctx, nodes, func(node string) (fault.Injection, error) {
-		return s.requestsFor(node).Inject(ctx, []string{node}, d, value)
+		return dn.requestsFor(node).Inject(ctx, []string{node}, d, value)
 	})
 }
 
 // IsKeptDown reports whether a fault keeps a node down. It waits for a kill or a start in progress.
-func (s *DownNodes) IsKeptDown(node string) bool { return s.requestsFor(node).HasFault(node) }
+func (dn *DownNodes) IsKeptDown(node string) bool { return dn.requestsFor(node).HasFault(node) }
 
 // injectSignal calls Inject for one node and a fixed signal.
-func (s *DownNodes) injectSignal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
-	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
+func (dn *DownNodes) injectSignal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
+	return dn.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
 }
 
-func (s *DownNodes) requestsFor(node string) *fault.RequestLedger[string, syscall.Signal] {
-	l, _ := s.requestsByNode.LoadOrStore(node, &fault.RequestLedger[string, syscall.Signal]{Apply: s.apply})
+func (dn *DownNodes) requestsFor(node string) *fault.RequestLedger[string, syscall.Signal] {
+	l, _ := dn.requestsByNode.LoadOrStore(node, &fault.RequestLedger[string, syscall.Signal]{Apply: dn.apply})
 	return l.(*fault.RequestLedger[string, syscall.Signal])
 }
 
 // apply kills a node with the most recently requested signal, or starts it again if no request is left.
-func (s *DownNodes) apply(ctx context.Context, node string, requested []syscall.Signal) error {
-	n, err := s.bench.Node(node)
+func (dn *DownNodes) apply(ctx context.Context, node string, requested []syscall.Signal) error {
+	n, err := dn.bench.Node(node)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *DownNodes) apply(ctx context.Context, node string, requested []syscall.
 		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
 			return n.PowerOn() // The kill failed, or the node need not run, so only restore its network.
 		}
-		return admin.StartNode(ctx, s.bench, n)
+		return admin.StartNode(ctx, dn.bench, n)
 	}
 	sig := requested[len(requested)-1]
 	switch sig {

@@ -22,31 +22,31 @@ func killProviderFor(sig syscall.Signal) func(*Bench) fault.Provider {
 }
 
 // Probe has nothing to check: a host that can start a node can kill it.
-func (f *killProvider) Probe(context.Context) error { return nil }
+func (p *killProvider) Probe(context.Context) error { return nil }
 
 // Inject signals all nodes at the same time and returns when the last one is down. The
 // downtime of each node counts from the exit of its own last process.
-func (f *killProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	if _, err := f.bench.Nodes(site.Nodes); err != nil {
+func (p *killProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	if _, err := p.bench.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
 	restart := d.Duration("restart")
 	all, err := injectOnEachNode(ctx, site.Nodes, func(node string) (fault.Injection, error) {
-		dead, err := f.takeDown(ctx, node, d)
+		dead, err := p.takeDown(ctx, node, d)
 		if err != nil || d.StaysDown() {
 			return dead, err
 		}
 		died := time.Now()
-		if err := f.bench.ChangeAddressIfRequested(ctx, node, d); err != nil {
+		if err := p.bench.ChangeAddressIfRequested(ctx, node, d); err != nil {
 			return nil, fault.HealAfterError(ctx, err, dead)
 		}
-		return f.bench.newKillInjection(ctx, []string{node}, dead, died, restart), nil
+		return p.bench.newKillInjection(ctx, []string{node}, dead, died, restart), nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	if d.StaysDown() {
-		return f.bench.KeepDownPermanently(ctx, site.Nodes, all)
+		return p.bench.KeepDownPermanently(ctx, site.Nodes, all)
 	}
 	return withRestart(all, restart), nil
 }
@@ -56,18 +56,18 @@ func gracePeriodOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace
 
 // takeDown signals a node and waits until it has no process. A graceful shutdown runs without holding the node's lock
 // in [DownNodes], because it may take long, and another fault may kill the node meanwhile.
-func (f *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
+func (p *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
-		return f.killNamed(ctx, node, d)
+		return p.killNamed(ctx, node, d)
 	}
-	if f.sig != syscall.SIGTERM {
-		return f.bench.Downs.injectSignal(ctx, node, f.sig)
+	if p.sig != syscall.SIGTERM {
+		return p.bench.Downs.injectSignal(ctx, node, p.sig)
 	}
-	n, err := f.bench.Node(node)
+	n, err := p.bench.Node(node)
 	if err != nil {
 		return nil, err
 	}
-	hold, err := f.bench.Downs.injectSignal(ctx, node, NoSignal)
+	hold, err := p.bench.Downs.injectSignal(ctx, node, NoSignal)
 	if err != nil {
 		return nil, err
 	}

@@ -24,12 +24,12 @@ type namedKill struct {
 }
 
 // killNamed signals the processes whose name the fault's parameters give, and returns when they have exited.
-func (f *killProvider) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
-	n, err := f.bench.Node(node)
+func (p *killProvider) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
+	n, err := p.bench.Node(node)
 	if err != nil {
 		return nil, err
 	}
-	k := &namedKill{bench: f.bench, node: n, name: d.String("process"), startCount: n.Lives()}
+	k := &namedKill{bench: p.bench, node: n, name: d.String("process"), startCount: n.Lives()}
 	victims, err := openPidfdsByName(n, k.name)
 	defer victims.close()
 	if err = cmp.Or(ctx.Err(), err); err != nil {
@@ -38,7 +38,7 @@ func (f *killProvider) killNamed(ctx context.Context, node string, d fault.Dose)
 	if k.release, err = n.KeepSurvivors(); err != nil {
 		return nil, err
 	}
-	if err = victims.signalAndWait(ctx, f.sig, gracePeriodOf(d)); err != nil {
+	if err = victims.signalAndWait(ctx, p.sig, gracePeriodOf(d)); err != nil {
 		err = victims.signalAndWait(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyTimeout)
 	}
 	if err != nil {

@@ -38,11 +38,11 @@ func PauseProviderFor(provider string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &pauseProvider{b, provider} }
 }
 
-func (f *pauseProvider) Probe(ctx context.Context) error {
-	if f.name == "sigstop" {
+func (p *pauseProvider) Probe(ctx context.Context) error {
+	if p.name == "sigstop" {
 		return probeSIGSTOP(ctx)
 	}
-	if f.name == "freezer2" && !liveness.CanDetectFreezer() {
+	if p.name == "freezer2" && !liveness.CanDetectFreezer() {
 		return &fault.Unsupported{
 			What: "process.pause by freezer2", Cure: "provider: sigstop",
 			Why: "the kernel does not report where a thread sleeps (/proc/PID/wchan), which verifies the freeze",
@@ -52,8 +52,8 @@ func (f *pauseProvider) Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return tenant.WithProbeGroup(f.bench.Bench, h, func(g *cgroup.Group) error {
-		fr, err := g.Freezer(freezerVersion(f.name))
+	return tenant.WithProbeGroup(p.bench.Bench, h, func(g *cgroup.Group) error {
+		fr, err := g.Freezer(freezerVersion(p.name))
 		if err != nil {
 			return err
 		}
@@ -95,13 +95,13 @@ func probeSIGSTOP(ctx context.Context) error {
 
 // Inject freezes the nodes at once and thaws them after the time in the parameter "length". If the parameter "every" is
 // set, a new pause starts at that interval.
-func (f *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (p *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
-		return f.bench.pauseNamed(ctx, site, d)
+		return p.bench.pauseNamed(ctx, site, d)
 	}
-	l := f.bench.Frozen[f.name]
+	l := p.bench.Frozen[p.name]
 	hold := l.NewInjection(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
-	return StartPauseLoop(ctx, d, nil, f.bench.PauseLengthGenerator(site.Nodes), hold.Heal, hold.Pulse)
+	return StartPauseLoop(ctx, d, nil, p.bench.PauseLengthGenerator(site.Nodes), hold.Heal, hold.Pulse)
 }
 
 // firstPauseProvider returns the first provider of process.pause that this host supports.

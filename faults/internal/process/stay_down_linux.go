@@ -42,13 +42,13 @@ func (permanentKill) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal marks the nodes as down for the rest of the run. A node that an action has removed or added meanwhile keeps that
 // membership.
-func (s permanentKill) Heal(ctx context.Context) error {
-	for _, n := range s.nodes {
+func (k permanentKill) Heal(ctx context.Context) error {
+	for _, n := range k.nodes {
 		if m := n.Membership(); m == cluster.Member || m == cluster.Leaving {
 			n.ChangeMembership(cluster.Down)
 		}
 	}
-	return s.Injection.Heal(ctx)
+	return k.Injection.Heal(ctx)
 }
 
 // VerifyStillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.

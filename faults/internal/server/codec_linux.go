@@ -237,10 +237,10 @@ func similarSize(a, b int) bool {
 	return a == b || max(a, b)-min(a, b) <= int(entrySizeTolerance*float64(max(a, b)))
 }
 
-func (l *codecStats) perCommand(bytes int) int { return bytes / max(l.commands, 1) }
+func (s *codecStats) perCommand(bytes int) int { return bytes / max(s.commands, 1) }
 
 // allUseRequestedEncoding reports whether all entries have the requested encoding.
-func (l *codecStats) allUseRequestedEncoding() bool { return l.requestedEntries == l.entries }
+func (s *codecStats) allUseRequestedEncoding() bool { return s.requestedEntries == s.entries }
 
 func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	readCtx, cancel := metricsContext(ctx)

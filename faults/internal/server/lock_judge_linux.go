@@ -37,7 +37,7 @@ func newLockHoldMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 		holdEvaluator{r.Holds[0]})
 }
 
-func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
+func (e holdEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
 	var whys, bads []string
 	for _, side := range []struct {
 		which, requests   string
@@ -47,11 +47,11 @@ func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]
 		{"apply", "write", baseline.writes, current.writes, baseline.locks.ApplyHold, current.locks.ApplyHold},
 		{"read", "read", baseline.reads, current.reads, baseline.locks.ReadHold, current.locks.ReadHold},
 	} {
-		if j.request.Which != side.which && j.request.Which != "both" {
+		if e.request.Which != side.which && e.request.Which != "both" {
 			continue
 		}
 		// Compare at the median of the delayed requests, which may be only a share of all requests.
-		q := 1 - j.request.Share/200
+		q := 1 - e.request.Share/200
 		addedLatency := stats.Quantile(side.current, q) - stats.Quantile(side.baseline, q)
 		addedHold := meanLatency(side.now) - meanLatency(side.before)
 		values["p50_ns"] = int64(addedLatency)
@@ -60,15 +60,15 @@ func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]
 		values["turns"] = side.now.Count
 		whys = append(whys, fmt.Sprintf("%s latency %s (p%g, n=%d), mean lock hold time %s (requested +%s, n=%d)",
 			side.requests, fault.FormatSigned(addedLatency), 100*q, len(side.current), fault.FormatSigned(addedHold),
-			fault.FormatDuration(time.Duration(float64(j.request.AddNS)*j.request.Share/100)), side.now.Count))
+			fault.FormatDuration(time.Duration(float64(e.request.AddNS)*e.request.Share/100)), side.now.Count))
 		busy := float64(side.now.SumNS) / float64(current.duration*time.Duration(max(current.locks.Shards, 1)))
 		saturated := current.duration > 0 && busy > saturationThreshold &&
-			addedLatency > maxWaitHoldTimes*time.Duration(j.request.AddNS)
+			addedLatency > maxWaitHoldTimes*time.Duration(e.request.AddNS)
 		if saturated {
 			whys = append(whys, fmt.Sprintf("the lock is saturated: it is held %.0f%% of the time, "+
 				"and requests queue for it", 100*min(busy, 1)))
 		}
-		if b := j.describeDeviation(addedLatency, addedHold, len(side.current), saturated); b != "" {
+		if b := e.describeDeviation(addedLatency, addedHold, len(side.current), saturated); b != "" {
 			bads = append(bads, side.requests+"s: "+b)
 		}
 	}
@@ -78,11 +78,11 @@ func (j holdEvaluator) evaluate(baseline, current lockSample, values map[string]
 // describeDeviation describes how the added latency and hold time of n requests deviate from the requested values, or
 // returns "". A saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the
 // length of the queue.
-func (j holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, n int, saturated bool) string {
-	add := time.Duration(j.request.AddNS)
+func (e holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, n int, saturated bool) string {
+	add := time.Duration(e.request.AddNS)
 	wait := fault.Tolerance(add, waitLowRelTolerance, waitLowAbsTolerance)
 	maxLatency := maxWaitHoldTimes*add + maxWaitSlack
-	want := time.Duration(float64(add) * j.request.Share / 100)
+	want := time.Duration(float64(add) * e.request.Share / 100)
 	lowTol := fault.Tolerance(want, holdLowRelTolerance, holdLowAbsTolerance)
 	highTol := fault.Tolerance(want, holdHighRelTolerance, holdHighAbsTolerance)
 	switch {
@@ -100,18 +100,18 @@ func (j holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, 
 }
 
 // cycleTime returns twice the added hold time, since a request may have to wait for the previous holder of the lock.
-func (j holdEvaluator) cycleTime() time.Duration { return 2 * time.Duration(j.request.AddNS) }
+func (e holdEvaluator) cycleTime() time.Duration { return 2 * time.Duration(e.request.AddNS) }
 
-func (j holdEvaluator) checkHealed(baseline, current lockSample) string {
-	add := time.Duration(j.request.AddNS)
+func (e holdEvaluator) checkHealed(baseline, current lockSample) string {
+	add := time.Duration(e.request.AddNS)
 	limit := max(add/2, 5*time.Millisecond)
 	addedHold := meanLatency(current.locks.ApplyHold) - meanLatency(baseline.locks.ApplyHold)
 	addedLatency := stats.Quantile(current.writes, 0.5) - stats.Quantile(baseline.writes, 0.5)
-	if j.request.Which != "apply" {
+	if e.request.Which != "apply" {
 		addedHold = max(addedHold, meanLatency(current.locks.ReadHold)-meanLatency(baseline.locks.ReadHold))
 		addedLatency = max(addedLatency, stats.Quantile(current.reads, 0.5)-stats.Quantile(baseline.reads, 0.5))
 	}
-	if want := time.Duration(float64(add) * j.request.Share / 100); addedHold > max(want/2, holdHighAbsTolerance/10) {
+	if want := time.Duration(float64(add) * e.request.Share / 100); addedHold > max(want/2, holdHighAbsTolerance/10) {
 		return fmt.Sprintf("lock hold time is still %s above baseline", fault.FormatDuration(addedHold))
 	}
 	if addedLatency > limit {
@@ -124,14 +124,14 @@ func (j holdEvaluator) checkHealed(baseline, current lockSample) string {
 
 // probeInterval returns the time between two probe writes. It is short enough that most long lock convoys get a write
 // in their first half.
-func (j convoyEvaluator) probeInterval() time.Duration {
-	return min(max(time.Duration(j.request.HoldNS*(1+j.request.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
+func (e convoyEvaluator) probeInterval() time.Duration {
+	return min(max(time.Duration(e.request.HoldNS*(1+e.request.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
 }
 
 // minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of the writes
 // that are expected to arrive in the first half of a lock convoy.
-func (j convoyEvaluator) minBlockedWrites(typical, want time.Duration, rounds int) int {
-	hitRate := min(1, float64(want/2)/float64(typical+j.probeInterval()))
+func (e convoyEvaluator) minBlockedWrites(typical, want time.Duration, rounds int) int {
+	hitRate := min(1, float64(want/2)/float64(typical+e.probeInterval()))
 	return max(1, int(hitRate*float64(rounds-1)/2))
 }
 
@@ -160,16 +160,16 @@ func newLockConvoyMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, e
 }
 
 // blockTime returns how long the tasks of one lock convoy together keep the node from applying writes.
-func (j convoyEvaluator) blockTime(l kvserver.Locks) time.Duration {
-	return time.Duration(j.request.HoldNS*(1+j.request.Contenders)) / time.Duration(max(l.Shards, 1))
+func (e convoyEvaluator) blockTime(l kvserver.Locks) time.Duration {
+	return time.Duration(e.request.HoldNS*(1+e.request.Contenders)) / time.Duration(max(l.Shards, 1))
 }
 
-func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
-	want := j.blockTime(current.locks)
-	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
+func (e convoyEvaluator) evaluate(baseline, current lockSample, values map[string]any) (why, bad string) {
+	want := e.blockTime(current.locks)
+	rounds := int(current.duration/time.Duration(e.request.PeriodNS)) + 1
 	typical := stats.Quantile(baseline.writes, 0.5)
 	blocked := fault.LongestStalls(current.writes, typical, want, rounds)
-	got := stats.Quantile(blocked, 0.5) + j.timeBeforeFirstWrite(typical, want)
+	got := stats.Quantile(blocked, 0.5) + e.timeBeforeFirstWrite(typical, want)
 	// applyWait is the total added wait for the apply lock, per period. It is at most the time for which the tasks hold
 	// the lock.
 	applyWait := time.Duration(current.locks.ApplyWait.SumNS-meanLatency(baseline.locks.ApplyWait).Nanoseconds()*current.locks.ApplyWait.Count) / time.Duration(rounds)
@@ -194,11 +194,11 @@ func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 	if shards := time.Duration(current.locks.Shards); shards > 1 {
 		// With several lock shards, a write may be blocked by the tasks in one shard after another, and wait until they
 		// have passed through all shards. Or the write may reach a shard just as the tasks leave it.
-		highTol += time.Duration(j.request.HoldNS) * (shards - 1) / shards
+		highTol += time.Duration(e.request.HoldNS) * (shards - 1) / shards
 		minApplyWait = want / 8
 	}
 	switch {
-	case len(blocked) < j.minBlockedWrites(typical, want, rounds):
+	case len(blocked) < e.minBlockedWrites(typical, want, rounds):
 		bad = fmt.Sprintf("only %d writes were blocked for at least half of %s in %d periods", len(blocked),
 			fault.FormatDuration(want), rounds)
 	case got < want-lowTol || got > want+highTol:
@@ -215,16 +215,16 @@ func (j convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 // timeBeforeFirstWrite estimates how much of a lock convoy has passed before a probe write arrives. That is half of the
 // time between two writes, since the convoy can begin at any moment between them. The result is capped, because a
 // convoy that is short compared with that time cannot be measured by its length.
-func (j convoyEvaluator) timeBeforeFirstWrite(typical, want time.Duration) time.Duration {
-	return min(typical+j.probeInterval(), want/2) / 2
+func (e convoyEvaluator) timeBeforeFirstWrite(typical, want time.Duration) time.Duration {
+	return min(typical+e.probeInterval(), want/2) / 2
 }
 
-func (j convoyEvaluator) cycleTime() time.Duration { return time.Duration(j.request.PeriodNS) }
+func (e convoyEvaluator) cycleTime() time.Duration { return time.Duration(e.request.PeriodNS) }
 
-func (j convoyEvaluator) checkHealed(baseline, current lockSample) string {
-	want := j.blockTime(current.locks)
+func (e convoyEvaluator) checkHealed(baseline, current lockSample) string {
+	want := e.blockTime(current.locks)
 	typical := stats.Quantile(baseline.writes, 0.5)
-	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
+	rounds := int(current.duration/time.Duration(e.request.PeriodNS)) + 1
 	blocked := fault.LongestStalls(current.writes, typical, want, rounds)
 	applyWait := time.Duration(current.locks.ApplyWait.SumNS) / time.Duration(rounds)
 	if applyWait > max(want/8, maxHealthyApplyWait) { // use the metrics, since the probe's few writes may all fall between convoys

@@ -254,18 +254,18 @@ func (p *lockProbe) dial(ctx context.Context, addr string) (*respConn, error) {
 	}, nil
 }
 
-func (l *respConn) Close() error {
-	l.stopCloseOnCancel()
-	return l.Conn.Close()
+func (c *respConn) Close() error {
+	c.stopCloseOnCancel()
+	return c.Conn.Close()
 }
 
 // call sends a command and returns the text of the reply. An error reply is returned as an error.
-func (l *respConn) call(args ...string) (string, error) {
-	l.out = kvload.Append(l.out[:0], args...)
-	if _, err := l.Write(l.out); err != nil {
+func (c *respConn) call(args ...string) (string, error) {
+	c.out = kvload.Append(c.out[:0], args...)
+	if _, err := c.Write(c.out); err != nil {
 		return "", err
 	}
-	head, err := l.in.ReadString('\n')
+	head, err := c.in.ReadString('\n')
 	if err != nil {
 		return "", err
 	}
@@ -283,7 +283,7 @@ func (l *respConn) call(args ...string) (string, error) {
 		return "", fmt.Errorf("unexpected reply %.20q", head)
 	}
 	text := make([]byte, n+2)
-	if _, err := io.ReadFull(l.in, text); err != nil {
+	if _, err := io.ReadFull(c.in, text); err != nil {
 		return "", err
 	}
 	return string(text[:n]), nil

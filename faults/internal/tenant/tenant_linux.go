@@ -48,17 +48,17 @@ type Load struct {
 	KeepOOMScore        bool   // if true, oom_score_adj is left alone; otherwise the OOM killer picks this process first
 }
 
-func (a Load) args() []string {
+func (l Load) args() []string {
 	return []string{
-		"_tenant", "-burn", strconv.Itoa(a.BusyThreads), "-hold", strconv.FormatInt(a.ResidentBytes,
-			10), "-grab", strconv.FormatInt(a.UnmappedBytes, 10),
-		"-churn", strconv.FormatInt(a.FileLoopBytes, 10), "-dirty=" + strconv.FormatBool(a.FileLoopWrites), "-sync=" +
-			strconv.FormatBool(a.FileLoopSyncs),
-		"-pace", strconv.FormatInt(a.FileLoopBytesPerSec, 10), "-fsyncs", strconv.FormatInt(a.FsyncsPerSec,
-			10), "-block", strconv.FormatInt(a.Block, 10), "-many", strconv.Itoa(a.ConcurrentFsyncs), "-udp",
-		a.UDPAddr, "-bits",
-		strconv.FormatInt(a.UDPBitsPerSec, 10),
-		"-probe=" + strconv.FormatBool(a.ReportMemoryStalls), "-remain=" + strconv.FormatBool(a.KeepOOMScore),
+		"_tenant", "-burn", strconv.Itoa(l.BusyThreads), "-hold", strconv.FormatInt(l.ResidentBytes,
+			10), "-grab", strconv.FormatInt(l.UnmappedBytes, 10),
+		"-churn", strconv.FormatInt(l.FileLoopBytes, 10), "-dirty=" + strconv.FormatBool(l.FileLoopWrites), "-sync=" +
+			strconv.FormatBool(l.FileLoopSyncs),
+		"-pace", strconv.FormatInt(l.FileLoopBytesPerSec, 10), "-fsyncs", strconv.FormatInt(l.FsyncsPerSec,
+			10), "-block", strconv.FormatInt(l.Block, 10), "-many", strconv.Itoa(l.ConcurrentFsyncs), "-udp",
+		l.UDPAddr, "-bits",
+		strconv.FormatInt(l.UDPBitsPerSec, 10),
+		"-probe=" + strconv.FormatBool(l.ReportMemoryStalls), "-remain=" + strconv.FormatBool(l.KeepOOMScore),
 	}
 }
 
@@ -414,11 +414,11 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 }
 
 // Pid returns the id of the process.
-func (t *LoadProcess) Pid() int { return t.cmd.Process.Pid }
+func (p *LoadProcess) Pid() int { return p.cmd.Process.Pid }
 
 // Begin signals the process to start generating its load.
-func (t *LoadProcess) Begin() error {
-	if _, err := t.stdin.Write([]byte("\n")); err != nil {
+func (p *LoadProcess) Begin() error {
+	if _, err := p.stdin.Write([]byte("\n")); err != nil {
 		return fmt.Errorf("signal helper process to start: %w", err)
 	}
 	return nil
@@ -430,20 +430,20 @@ const exitTimeout = 2 * time.Second
 
 // End kills the process and waits for its exit. After a timeout it stops waiting, and the process exits when its cgroup
 // is removed.
-func (t *LoadProcess) End() {
-	t.stdin.Close()
-	_ = t.cmd.Process.Kill() // the process may have exited already
+func (p *LoadProcess) End() {
+	p.stdin.Close()
+	_ = p.cmd.Process.Kill() // the process may have exited already
 	select {
-	case <-t.done:
+	case <-p.done:
 	case <-time.After(exitTimeout):
 	}
-	t.Stdout.Close()
+	p.Stdout.Close()
 }
 
 // Alive reports whether the process is running.
-func (t *LoadProcess) Alive() bool {
+func (p *LoadProcess) Alive() bool {
 	select {
-	case <-t.done:
+	case <-p.done:
 		return false
 	default:
 		return true
@@ -472,51 +472,51 @@ type loadGroup struct {
 
 // NewGroup creates a cgroup for a load process. cpuList names the CPUs that the load competes for, and is "" if the
 // load is not CPU load.
-func (s *loadGroups) NewGroup(b *fault.Bench, cpuList string) (*cgroup.Group, error) {
+func (l *loadGroups) NewGroup(b *fault.Bench, cpuList string) (*cgroup.Group, error) {
 	// The cgroup is removed together with the run's cgroup at the latest.
 	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(UniqueIDs.Add(1), 10))
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.groups = append(s.groups, &loadGroup{group: g, cpuList: cpuList})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.groups = append(l.groups, &loadGroup{group: g, cpuList: cpuList})
 	return g, nil
 }
 
 // Delete records the final CPU time of a load cgroup, kills the processes in it, and removes it.
-func (s *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
-	s.mu.Lock()
-	i := slices.IndexFunc(s.groups, func(t *loadGroup) bool { return t.group == g })
+func (l *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
+	l.mu.Lock()
+	i := slices.IndexFunc(l.groups, func(t *loadGroup) bool { return t.group == g })
 	if i >= 0 {
-		s.groups[i].finalCPUTime, _ = g.CPUUsage() // the load processes have exited, so this value is final
-		s.groups[i].group = nil
+		l.groups[i].finalCPUTime, _ = g.CPUUsage() // the load processes have exited, so this value is final
+		l.groups[i].group = nil
 	}
-	s.mu.Unlock()
+	l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 	defer cancel()
 	err := g.Delete(ctx)
 	if err != nil && i >= 0 { // the cgroup still exists
-		s.mu.Lock()
-		s.groups[i].group = g
-		s.mu.Unlock()
+		l.mu.Lock()
+		l.groups[i].group = g
+		l.mu.Unlock()
 	}
 	return err
 }
 
 // Count returns the number of load cgroups created so far, including deleted ones.
-func (s *loadGroups) Count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.groups)
+func (l *loadGroups) Count() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.groups)
 }
 
 // UnrelatedCPUTime returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest
 // cgroups, whose number is earlierGroups, and in every later cgroup that competes for none of cpus.
-func (s *loadGroups) UnrelatedCPUTime(cpus []int, earlierGroups int) (sum time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, t := range s.groups {
+func (l *loadGroups) UnrelatedCPUTime(cpus []int, earlierGroups int) (sum time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, t := range l.groups {
 		loadCPUs, err := ParseCPUs(t.cpuList)
 		if i >= earlierGroups && t.cpuList != "" &&
 			(err != nil || slices.ContainsFunc(loadCPUs, func(c int) bool { return slices.Contains(cpus, c) })) {
@@ -577,23 +577,23 @@ func NewProcessMonitor(pid int, done <-chan struct{}) ProcessMonitor {
 }
 
 // InactiveReason returns a reason if the helper has exited, is stopped or has left its cgroup, and "" otherwise.
-func (h ProcessMonitor) InactiveReason() string {
+func (m ProcessMonitor) InactiveReason() string {
 	select {
-	case <-h.done:
-		return fmt.Sprintf("helper process %d has exited", h.pid)
+	case <-m.done:
+		return fmt.Sprintf("helper process %d has exited", m.pid)
 	default:
 	}
-	if st, err := proc.ReadStat(h.pid); err == nil && (st.State == 'T' || st.State == 't') {
-		return fmt.Sprintf("helper process %d is stopped", h.pid)
+	if st, err := proc.ReadStat(m.pid); err == nil && (st.State == 'T' || st.State == 't') {
+		return fmt.Sprintf("helper process %d is stopped", m.pid)
 	}
-	tids, _ := proc.Threads(h.pid)
+	tids, _ := proc.Threads(m.pid)
 	for _, tid := range tids {
-		now, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/cgroup", h.pid, tid))
-		if err != nil || string(now) == h.initialCgroups {
+		now, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/cgroup", m.pid, tid))
+		if err != nil || string(now) == m.initialCgroups {
 			continue
 		}
 		if st, err := proc.ReadStat(tid); err == nil && !ThreadHasExited(st) {
-			return fmt.Sprintf("thread %d of helper process %d has left its cgroup", tid, h.pid)
+			return fmt.Sprintf("thread %d of helper process %d has left its cgroup", tid, m.pid)
 		}
 	}
 	return ""

@@ -92,19 +92,19 @@ func RunTimeSlices(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err
 
 // removeFaultsAndLimits suspends the faults of a resource, and removes the limits and delays that the scenario gives
 // it.
-func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subject) error {
+func (t *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subject) error {
 	at := siteOf(r)
 	var removed time.Duration
-	defer func() { p.eventData.RemovedDelayNS = int64(removed) / int64(max(len(at.Names()), 1)) }()
-	for _, h := range p.suspendableFaults {
+	defer func() { t.eventData.RemovedDelayNS = int64(removed) / int64(max(len(at.Names()), 1)) }()
+	for _, h := range t.suspendableFaults {
 		if !slices.Contains(r.Faults, h.ID) {
 			continue
 		}
 		suspended, err := h.Suspend(ctx, at)
 		if names := suspended.Names(); len(names) > 0 {
-			p.revertFuncs = append(p.revertFuncs, h.Resume)
-			p.suspendedAt = append(p.suspendedAt, names...)
-			p.eventData.Suspended = append(p.eventData.Suspended, h.ID)
+			t.revertFuncs = append(t.revertFuncs, h.Resume)
+			t.suspendedAt = append(t.suspendedAt, names...)
+			t.eventData.Suspended = append(t.eventData.Suspended, h.ID)
 			removed += time.Duration(len(names)) * requestedDelay(h.Fault)
 		}
 		if err != nil {
@@ -118,20 +118,20 @@ func (p *timeSliceRunner) removeFaultsAndLimits(ctx context.Context, r plan.Subj
 	case "":
 		return nil
 	case plan.DeviceCPU:
-		inj, err = cpu.BenchOf(p.bench).RemoveQuotas(ctx, at.Nodes)
+		inj, err = cpu.BenchOf(t.bench).RemoveQuotas(ctx, at.Nodes)
 	case plan.DeviceNetwork:
-		inj, delay, err = net.BenchOf(p.bench).RemoveBaselineImpairment(ctx, at.Links)
+		inj, delay, err = net.BenchOf(t.bench).RemoveBaselineImpairment(ctx, at.Links)
 	case plan.DeviceDisk:
-		inj, err = disk.BenchOf(p.bench).RemoveLimits(ctx, at.Nodes)
-		for _, n := range p.nodesOf(r) {
+		inj, err = disk.BenchOf(t.bench).RemoveLimits(ctx, at.Nodes)
+		for _, n := range t.nodesOf(r) {
 			delay += n.Resources().Latency
 		}
 	}
 	if err != nil {
 		return err
 	}
-	p.revertFuncs = append(p.revertFuncs, inj.Heal)
-	p.eventData.Suspended = append(p.eventData.Suspended, string(r.Lift))
+	t.revertFuncs = append(t.revertFuncs, inj.Heal)
+	t.eventData.Suspended = append(t.eventData.Suspended, string(r.Lift))
 	removed += delay
 	return nil
 }
@@ -146,25 +146,25 @@ func requestedDelay(f plan.Fault) time.Duration {
 }
 
 // slowDown adds latency to a disk or to network links, or slows down the nodes' CPUs.
-func (p *timeSliceRunner) slowDown(ctx context.Context, r plan.Subject) (err error) {
+func (t *timeSliceRunner) slowDown(ctx context.Context, r plan.Subject) (err error) {
 	var inj fault.Injection
 	var add time.Duration
 	switch r.Delay {
 	case plan.DeviceCPU:
-		if err = p.cpuSlowdownErr; err == nil {
-			inj, err = cpu.BenchOf(p.bench).ApplySlowdown(ctx, p.cpuSlowdown, r.Nodes)
+		if err = t.cpuSlowdownErr; err == nil {
+			inj, err = cpu.BenchOf(t.bench).ApplySlowdown(ctx, t.cpuSlowdown, r.Nodes)
 		}
 	case plan.DeviceNetwork:
 		add = addedLinkDelay
-		inj, err = net.BenchOf(p.bench).Delay(ctx, siteOf(r).Links, add)
+		inj, err = net.BenchOf(t.bench).Delay(ctx, siteOf(r).Links, add)
 	case plan.DeviceDisk:
-		if add, err = diskDelay(ctx, p.nodesOf(r)); err == nil {
-			inj, err = disk.BenchOf(p.bench).Delay(ctx, r.Nodes, add)
+		if add, err = diskDelay(ctx, t.nodesOf(r)); err == nil {
+			inj, err = disk.BenchOf(t.bench).Delay(ctx, r.Nodes, add)
 		}
 	}
 	if err == nil {
-		p.revertFuncs = append(p.revertFuncs, inj.Heal)
-		p.eventData.Added = int64(add)
+		t.revertFuncs = append(t.revertFuncs, inj.Heal)
+		t.eventData.Added = int64(add)
 	}
 	return err
 }
@@ -189,21 +189,21 @@ func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error
 }
 
 // revertChanges reverts all changes that were made since the last baseline slice.
-func (p *timeSliceRunner) revertChanges(ctx context.Context) (err error) {
-	for _, undo := range slices.Backward(p.revertFuncs) {
+func (t *timeSliceRunner) revertChanges(ctx context.Context) (err error) {
+	for _, undo := range slices.Backward(t.revertFuncs) {
 		err = errors.Join(err, undo(context.WithoutCancel(ctx)))
 	}
-	p.revertFuncs = nil
-	p.suspendedAt = nil
-	p.eventData = run.SliceData{}
+	t.revertFuncs = nil
+	t.suspendedAt = nil
+	t.eventData = run.SliceData{}
 	if err != nil {
 		return fmt.Errorf("restore the baseline: %w", err)
 	}
 	return nil
 }
 
-func (p *timeSliceRunner) nodesOf(r plan.Subject) []*cluster.Node {
-	return slices.DeleteFunc(slices.Clone(p.bench.Cluster.Boxes()), func(n *cluster.Node) bool {
+func (t *timeSliceRunner) nodesOf(r plan.Subject) []*cluster.Node {
+	return slices.DeleteFunc(slices.Clone(t.bench.Cluster.Boxes()), func(n *cluster.Node) bool {
 		return !slices.Contains(r.Nodes, n.Name())
 	})
 }

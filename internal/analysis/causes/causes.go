@@ -165,30 +165,30 @@ func nearestBaseline(baseline []Span, w Span) (out []Span) {
 // topSuspectIsIn reports whether the strongest of the slow resources that package diagnose suspects is in one of the
 // groups, and explains at least the given share of the slowdown. A suspect without a share counts as explaining all of
 // it.
-func (q *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool {
-	if len(q.Suspects) == 0 {
+func (w *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool {
+	if len(w.Suspects) == 0 {
 		return false
 	}
-	top := q.Suspects[0]
+	top := w.Suspects[0]
 	return slices.Contains(slices.Concat(groups...), top.Culprit) &&
-		(top.Share == nil || max(*top.Share, q.TopSuspectWaitShare) >= share)
+		(top.Share == nil || max(*top.Share, w.TopSuspectWaitShare) >= share)
 }
 
 // topSuspectIsOnOtherNode reports whether the strongest suspect explains at least half of the slowdown, and is a
 // resource that the given node does not use.
-func (q *windowAnalysis) topSuspectIsOnOtherNode(node string) bool {
-	return q.topSuspectIsIn(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
+func (w *windowAnalysis) topSuspectIsOnOtherNode(node string) bool {
+	return w.topSuspectIsIn(0.5, run.Culprits) && w.Suspects[0].Node != node && !w.Suspects[0].Shared
 }
 
 // newSuspect returns a suspect that spans the whole window, on the node that served the most requests in it.
-func (q *windowAnalysis) newSuspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
-	node, _ := q.load.nodes.mostFrequent()
+func (w *windowAnalysis) newSuspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
+	node, _ := w.load.nodes.mostFrequent()
 	if node == "" {
-		node = q.Leader
+		node = w.Leader
 	}
 	share = min(max(share, 0), 1)
 	return &run.Suspect{
-		Culprit: culprit, Node: node, Confidence: confidence, Onset: q.From, End: q.To, Share: &share,
+		Culprit: culprit, Node: node, Confidence: confidence, Onset: w.From, End: w.To, Share: &share,
 		Evidence: evidence,
 	}
 }

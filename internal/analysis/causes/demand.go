@@ -13,15 +13,15 @@ import (
 // latencyShareOfLoad returns the fraction of the window's latency that is explained if the load is the cause. With a
 // baseline, that is all latency above the baseline's. Without a baseline, it is the fraction spent waiting for a free
 // client, or the sum of the shares of the suspected resources if that is larger.
-func (q *windowAnalysis) latencyShareOfLoad() float64 {
-	if q.baselineLoad != nil {
-		return q.latencyShareOf(q.impact.total)
+func (w *windowAnalysis) latencyShareOfLoad() float64 {
+	if w.baselineLoad != nil {
+		return w.latencyShareOf(w.impact.total)
 	}
 	blamed := 0.0
-	for _, s := range q.Suspects {
+	for _, s := range w.Suspects {
 		blamed += *cmp.Or(s.Share, new(1.0))
 	}
-	queued := 1 - float64(maxOfReadAndWriteMedian(&q.load.service))/float64(max(maxOfReadAndWriteMedian(&q.load.latency), 1))
+	queued := 1 - float64(maxOfReadAndWriteMedian(&w.load.service))/float64(max(maxOfReadAndWriteMedian(&w.load.latency), 1))
 	return max(queued, blamed)
 }
 
@@ -32,66 +32,66 @@ func maxOfReadAndWriteMedian(h *[2]stats.Hist) int64 {
 
 // onsetPeriod returns the first part of the window, in which a change in the load that caused the slowdown is visible.
 // In the later part, the load may be back to normal while the queue drains.
-func (q *windowAnalysis) onsetPeriod() Span {
-	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
+func (w *windowAnalysis) onsetPeriod() Span {
+	return Span{w.From, w.From + min(w.length(), max(w.length()/2, second))}
 }
 
 // detectRateIncrease finds a request rate above any that the store served without a slowdown. If a store falls behind
 // at a rate that it served before, it has lost capacity, which is not overload.
-func (q *windowAnalysis) detectRateIncrease() *run.Suspect {
-	if q.baselineLoad == nil || q.events().closedLoop || q.topSuspectIsIn(0.3, outageCulprits) {
+func (w *windowAnalysis) detectRateIncrease() *run.Suspect {
+	if w.baselineLoad == nil || w.events().closedLoop || w.topSuspectIsIn(0.3, outageCulprits) {
 		return nil
 	}
-	before := q.baselineLoad.rate(q.baselineLoad.offered)
-	now := q.measureLoad(q.onsetPeriod())
+	before := w.baselineLoad.rate(w.baselineLoad.offered)
+	now := w.measureLoad(w.onsetPeriod())
 	rise := now.rate(now.offered) / before
-	if rise < 1.5 || now.peakRate < 1.15*q.baselineLoad.peakRate || now.offered < 5*minSampleOps {
+	if rise < 1.5 || now.peakRate < 1.15*w.baselineLoad.peakRate || now.offered < 5*minSampleOps {
 		return nil
 	}
-	if rise < 3 && !q.load.hasBacklog() && q.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+	if rise < 3 && !w.load.hasBacklog() && w.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritOverload, confidenceLikely, q.latencyShareOfLoad(), fmt.Sprintf(
+	s := w.newSuspect(run.CulpritOverload, confidenceLikely, w.latencyShareOfLoad(), fmt.Sprintf(
 		"offered load rose from %s to %s; %s were served",
 		formatPerSecond(before), formatPerSecond(now.peakRate), formatPerSecond(now.rate(now.served))))
-	q.addDroppedRequestsEvidence(s)
+	w.addDroppedRequestsEvidence(s)
 	if rise < 3 {
 		s.Confidence = confidencePossible
 	}
 	addSignal(s, "offered load", "per_s", before, now.peakRate, "requests that were due, at the peak")
-	return addSignal(s, "served load", "per_s", q.baselineLoad.rate(q.baselineLoad.served), now.rate(now.served),
+	return addSignal(s, "served load", "per_s", w.baselineLoad.rate(w.baselineLoad.served), now.rate(now.served),
 		"successful responses, by the time of the response")
 }
 
 // detectSaturation finds a store that works steadily and still falls behind, because the load was always too high or
 // because the clients retry.
-func (q *windowAnalysis) detectSaturation() *run.Suspect {
-	l := q.load
-	if l.backlogSeconds < 0.75*l.seconds || q.events().closedLoop ||
-		q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) {
+func (w *windowAnalysis) detectSaturation() *run.Suspect {
+	l := w.load
+	if l.backlogSeconds < 0.75*l.seconds || w.events().closedLoop ||
+		w.topSuspectIsIn(0.3, outageCulprits, externalCulprits) {
 		return nil
 	}
 	offered := l.rate(l.offered)
 	served := l.rate(l.served)
-	if q.baselineLoad != nil {
-		before := q.baselineLoad.rate(q.baselineLoad.offered + q.baselineLoad.retries)
+	if w.baselineLoad != nil {
+		before := w.baselineLoad.rate(w.baselineLoad.offered + w.baselineLoad.retries)
 		sent := l.rate(l.offered + l.retries)
-		if sent < 1.5*before || l.retries < l.offered/2 || q.topSuspectIsIn(0.5, deviceCulprits, internalCulprits) {
+		if sent < 1.5*before || l.retries < l.offered/2 || w.topSuspectIsIn(0.5, deviceCulprits, internalCulprits) {
 			return nil
 		}
-		s := q.newSuspect(run.CulpritOverload, confidencePossible, q.latencyShareOfLoad(), fmt.Sprintf(
+		s := w.newSuspect(run.CulpritOverload, confidencePossible, w.latencyShareOfLoad(), fmt.Sprintf(
 			"retries raised the load from %s to %s; %s were served",
 			formatPerSecond(before), formatPerSecond(sent), formatPerSecond(served)))
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
-	cpus, busy := q.metrics().nodesCPU(q.Span)
-	if q.topSuspectIsIn(0.5, internalCulprits) || (!busy && len(q.Suspects) > 0 && !q.isSuspectedDeviceFast()) {
+	cpus, busy := w.metrics().nodesCPU(w.Span)
+	if w.topSuspectIsIn(0.5, internalCulprits) || (!busy && len(w.Suspects) > 0 && !w.isSuspectedDeviceFast()) {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritOverload, confidencePossible, q.latencyShareOfLoad(),
+	s := w.newSuspect(run.CulpritOverload, confidencePossible, w.latencyShareOfLoad(),
 		fmt.Sprintf("%s were offered and %s served", formatPerSecond(offered), formatPerSecond(served)),
 		fmt.Sprintf("%.0f %% of the requests waited for a free client", 100*l.queued/l.offered))
-	q.addDroppedRequestsEvidence(s)
+	w.addDroppedRequestsEvidence(s)
 	if busy {
 		s.Confidence = confidenceLikely
 		s.Evidence = append(s.Evidence, "the nodes used "+quantity.ThreeDigits(cpus)+" CPUs")
@@ -101,21 +101,21 @@ func (q *windowAnalysis) detectSaturation() *run.Suspect {
 
 // addDroppedRequestsEvidence adds the number of requests that the load generator dropped to the evidence of s. Dropped
 // requests mean that the offered rate was higher than the history shows.
-func (q *windowAnalysis) addDroppedRequestsEvidence(s *run.Suspect) {
-	if n := q.events().dropped; n > 0 {
+func (w *windowAnalysis) addDroppedRequestsEvidence(s *run.Suspect) {
+	if n := w.events().dropped; n > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
 	}
 }
 
 // isSuspectedDeviceFast reports whether the strongest suspect is a disk or link whose own latency is a small part of
 // the store's service time. In that case requests queue in the store because there are too many of them.
-func (q *windowAnalysis) isSuspectedDeviceFast() bool {
-	if !q.topSuspectIsIn(0, deviceCulprits) || len(q.Suspects[0].Signals) == 0 {
+func (w *windowAnalysis) isSuspectedDeviceFast() bool {
+	if !w.topSuspectIsIn(0, deviceCulprits) || len(w.Suspects[0].Signals) == 0 {
 		return false
 	}
-	latency := q.Suspects[0].Signals[0]
+	latency := w.Suspects[0].Signals[0]
 	return latency.Unit == "ns" && latency.Now < slowDeviceLatencyNanos &&
-		5*latency.Now < float64(maxOfReadAndWriteMedian(&q.load.service))
+		5*latency.Now < float64(maxOfReadAndWriteMedian(&w.load.service))
 }
 
 // slowDeviceLatencyNanos is the latency, in ns, at or above which a disk or a link counts as slow under any load.
@@ -125,50 +125,50 @@ func formatPerSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
 
 // detectHotKey finds a key with a large share of the requests that is slower than the other keys, or whose share rose
 // with the slowdown.
-func (q *windowAnalysis) detectHotKey() *run.Suspect {
-	now := q.load
-	if q.baselineLoad != nil {
-		now = q.measureLoad(q.onsetPeriod())
+func (w *windowAnalysis) detectHotKey() *run.Suspect {
+	now := w.load
+	if w.baselineLoad != nil {
+		now = w.measureLoad(w.onsetPeriod())
 	}
 	key, count := now.keys.mostFrequent()
 	share := count / max(now.offered, 1)
 	before := 0.0
-	if count < minSampleOps || share < 0.15 || q.topSuspectIsIn(0.3, outageCulprits) {
+	if count < minSampleOps || share < 0.15 || w.topSuspectIsIn(0.3, outageCulprits) {
 		return nil
 	}
-	if q.baselineLoad != nil {
-		_, count := q.baselineLoad.keys.mostFrequent()
-		before = count / q.baselineLoad.offered
+	if w.baselineLoad != nil {
+		_, count := w.baselineLoad.keys.mostFrequent()
+		before = count / w.baselineLoad.offered
 		if share < before+0.15 || share < 1.5*before {
 			return nil
 		}
 	}
-	hot, others := q.serviceTimes(key)
+	hot, others := w.serviceTimes(key)
 	slower := others > 0 && hot >= 2*others
 	// rose is true if the key's share rose with the slowdown while the request rate did not.
-	rose := q.baselineLoad != nil && now.rate(now.offered) < 1.5*q.baselineLoad.rate(q.baselineLoad.offered)
+	rose := w.baselineLoad != nil && now.rate(now.offered) < 1.5*w.baselineLoad.rate(w.baselineLoad.offered)
 	confidence := confidenceLikely
 	switch {
 	case slower:
-	case rose && !q.topSuspectIsIn(0.5, externalCulprits, []string{run.CulpritNetwork}),
-		share > 0.5 && q.baselineLoad == nil && q.topSuspectIsIn(0.3, []string{run.CulpritLocks}) && others == 0:
+	case rose && !w.topSuspectIsIn(0.5, externalCulprits, []string{run.CulpritNetwork}),
+		share > 0.5 && w.baselineLoad == nil && w.topSuspectIsIn(0.3, []string{run.CulpritLocks}) && others == 0:
 		confidence = confidencePossible
 	default:
 		return nil
 	}
 	text := fmt.Sprintf("key %.60s had %.0f %% of the requests", key, 100*share)
-	if q.baselineLoad != nil {
+	if w.baselineLoad != nil {
 		text += fmt.Sprintf(" (the top key in the baseline: %.0f %%)", 100*before)
 	}
-	s := q.newSuspect(run.CulpritHotKey, confidence, q.latencyShareOfLoad(), text)
-	if slower && q.baselineLoad == nil {
+	s := w.newSuspect(run.CulpritHotKey, confidence, w.latencyShareOfLoad(), text)
+	if slower && w.baselineLoad == nil {
 		*s.Share = max(*s.Share, share*(1-float64(others)/float64(hot)))
 	}
 	if slower {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("its median service time was %s, that of other keys %s",
 			quantity.Time(hot), quantity.Time(others)))
 	}
-	if q.baselineLoad != nil {
+	if w.baselineLoad != nil {
 		addSignal(s, "share of the top key", "share", before, share, "requests for one key are served one at a time")
 	}
 	return s
@@ -177,10 +177,10 @@ func (q *windowAnalysis) detectHotKey() *run.Suspect {
 // serviceTimes returns the median service time, in ns, of the given key and of all other keys. It compares the reads or
 // the writes, whichever differ more. Service time excludes the wait for a free client, which affects all keys alike.
 // Both results are 0 if there are too few operations.
-func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
+func (w *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 	var ofKey, ofOthers [2]stats.Hist
-	for op := range q.table.During(q.From, q.To) {
-		if !q.contains(op.Due) || op.Outcome == history.Fail {
+	for op := range w.table.During(w.From, w.To) {
+		if !w.contains(op.Due) || op.Outcome == history.Fail {
 			continue
 		}
 		into := &ofOthers
@@ -209,59 +209,59 @@ const (
 // detectValueGrowth finds writes that became much larger with the slowdown. The history has no sizes, so it estimates
 // them from the bytes that the nodes received from clients. The nodes must also have written at least half as many
 // bytes, which rules out unrelated traffic.
-func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
-	if q.baselineLoad == nil || q.topSuspectIsIn(0.3, outageCulprits) {
+func (w *windowAnalysis) detectValueGrowth() *run.Suspect {
+	if w.baselineLoad == nil || w.topSuspectIsIn(0.3, outageCulprits) {
 		return nil
 	}
-	m := q.metrics()
-	onset := q.onsetPeriod()
-	now := q.measureLoad(onset)
+	m := w.metrics()
+	onset := w.onsetPeriod()
+	now := w.measureLoad(onset)
 	received := m.counterIncrease(clientBytesMetric, onset)
 	// Few writes are sent during a stall, and few are due while its queue drains. Divide by the larger count, so that
 	// neither case inflates the size.
 	size := received / max(now.writes, now.writesSent, 1)
-	before := m.counterIncrease(clientBytesMetric, q.Baseline...) / max(q.baselineLoad.writes, 1)
+	before := m.counterIncrease(clientBytesMetric, w.Baseline...) / max(w.baselineLoad.writes, 1)
 	if now.writes < minSampleOps/2 || size < notableValueBytes || size < 4*before ||
 		m.counterIncrease(writtenBytesMetric, onset) < received/2 {
 		return nil
 	}
 	// If the baseline had hardly any writes, only the ratio of reads to writes may have changed, so require larger
 	// values.
-	if q.baselineLoad.writes < minSampleOps/2 && size < largeValueBytes/2 {
+	if w.baselineLoad.writes < minSampleOps/2 && size < largeValueBytes/2 {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritLargeValues, confidenceLikely, q.latencyShareOfLoad(), fmt.Sprintf(
+	s := w.newSuspect(run.CulpritLargeValues, confidenceLikely, w.latencyShareOfLoad(), fmt.Sprintf(
 		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size),
 		formatBytes(received/onset.seconds())))
 	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
 }
 
 // detectLargeValues finds values that were large from the start, unless a fixed link delay explains the latency.
-func (q *windowAnalysis) detectLargeValues() *run.Suspect {
+func (w *windowAnalysis) detectLargeValues() *run.Suspect {
 	// changed is true if a resource became slower while the values stayed the same size.
-	changed := q.baselineLoad != nil && len(q.Suspects) > 0
-	if changed || q.topSuspectIsIn(0.3, outageCulprits, externalCulprits) ||
-		q.topSuspectIsIn(0.5, []string{run.CulpritLocks}) {
+	changed := w.baselineLoad != nil && len(w.Suspects) > 0
+	if changed || w.topSuspectIsIn(0.3, outageCulprits, externalCulprits) ||
+		w.topSuspectIsIn(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
-	size := float64(q.events().valueSize)
+	size := float64(w.events().valueSize)
 	// Estimate the value size for an external load tool, which does not report it.
-	if size == 0 && q.load.writes >= minSampleOps {
-		size = q.metrics().counterIncrease(clientBytesMetric, q.Span) / q.load.writes
+	if size == 0 && w.load.writes >= minSampleOps {
+		size = w.metrics().counterIncrease(clientBytesMetric, w.Span) / w.load.writes
 	}
 	if size < largeValueBytes {
 		return nil
 	}
-	fixed := 2 * q.metrics().linkDelay() / float64(max(maxOfReadAndWriteMedian(&q.load.latency), 1))
+	fixed := 2 * w.metrics().linkDelay() / float64(max(maxOfReadAndWriteMedian(&w.load.latency), 1))
 	if fixed > 0.25 {
 		return nil
 	}
-	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.latencyShareOfLoad(),
+	s := w.newSuspect(run.CulpritLargeValues, confidencePossible, w.latencyShareOfLoad(),
 		fmt.Sprintf("values had %s each, %s/s in all",
-			formatBytes(size), formatBytes(size*q.load.rate(q.load.offered))))
+			formatBytes(size), formatBytes(size*w.load.rate(w.load.offered))))
 	// Without a suspected resource, the time is spread over many resources. Only the link delay does not depend on the
 	// value size.
-	if len(q.Suspects) == 0 {
+	if len(w.Suspects) == 0 {
 		*s.Share = 1 - fixed
 	}
 	return s

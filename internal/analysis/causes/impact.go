@@ -26,31 +26,31 @@ type impactSum struct {
 	lastReturn  int64 // time of the latest response
 }
 
-func (h *impactSum) add(o impactSum) {
-	h.ops += o.ops
-	h.latency += o.latency
-	h.excessLatency += o.excessLatency
-	h.logSlowdown += o.logSlowdown
-	h.lastReturn = max(h.lastReturn, o.lastReturn)
+func (s *impactSum) add(o impactSum) {
+	s.ops += o.ops
+	s.latency += o.latency
+	s.excessLatency += o.excessLatency
+	s.logSlowdown += o.logSlowdown
+	s.lastReturn = max(s.lastReturn, o.lastReturn)
 }
 
 // minFailureLatency is the minimum latency that a failed operation counts as having had.
 const minFailureLatency = 100 * millisecond
 
-func (q *windowAnalysis) measureImpact() *clientImpact {
+func (w *windowAnalysis) measureImpact() *clientImpact {
 	const maxSteps = 20_000
-	m := &clientImpact{Span: q.Span, step: max(5*millisecond, q.length()/maxSteps)}
-	m.steps = make([]impactSum, q.length()/m.step+1)
+	m := &clientImpact{Span: w.Span, step: max(5*millisecond, w.length()/maxSteps)}
+	m.steps = make([]impactSum, w.length()/m.step+1)
 	var typicalLatency [2]float64
 	for class := range typicalLatency {
-		from := q.load
-		if q.baselineLoad != nil && q.baselineLoad.latency[class].N() > 0 {
-			from = q.baselineLoad
+		from := w.load
+		if w.baselineLoad != nil && w.baselineLoad.latency[class].N() > 0 {
+			from = w.baselineLoad
 		}
 		typicalLatency[class] = max(float64(from.latency[class].Quantile(0.5)), 1)
 	}
-	for op := range q.table.During(q.From, q.To) {
-		if !q.contains(op.Due) {
+	for op := range w.table.During(w.From, w.To) {
+		if !w.contains(op.Due) {
 			continue
 		}
 		latency, typical := float64(op.Return-op.Due), typicalLatency[readWriteIndex(op)]
@@ -58,7 +58,7 @@ func (q *windowAnalysis) measureImpact() *clientImpact {
 			latency = max(latency, float64(minFailureLatency))
 		}
 		h := impactSum{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
-		m.steps[(op.Due-q.From)/m.step].add(h)
+		m.steps[(op.Due-w.From)/m.step].add(h)
 		m.total.add(h)
 	}
 	return m
@@ -66,34 +66,34 @@ func (q *windowAnalysis) measureImpact() *clientImpact {
 
 // affectedBy returns the summed latencies of the operations that were due during the spans, or while the queue that
 // built up in a span drained. It excludes operations that were due long before a span began.
-func (m *clientImpact) affectedBy(spans []Span) (sum impactSum) {
-	counted := make([]bool, len(m.steps))
+func (c *clientImpact) affectedBy(spans []Span) (sum impactSum) {
+	counted := make([]bool, len(c.steps))
 	for _, s := range spans {
 		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
 		// and files to delete.
 		margin := min(max(s.length()/5, 20*millisecond), second/2)
-		from, to := m.indices(Span{s.From - margin, max(m.drainedAt(s.To), s.To+margin)})
+		from, to := c.indices(Span{s.From - margin, max(c.drainedAt(s.To), s.To+margin)})
 		for i := from; i < to; i++ {
 			if !counted[i] {
 				counted[i] = true
-				sum.add(m.steps[i])
+				sum.add(c.steps[i])
 			}
 		}
 	}
 	return sum
 }
 
-// indices returns the half-open range of indices into m.steps that s touches.
-func (m *clientImpact) indices(s Span) (from, to int64) {
-	if !s.touches(m.Span) {
+// indices returns the half-open range of indices into c.steps that s touches.
+func (c *clientImpact) indices(s Span) (from, to int64) {
+	if !s.touches(c.Span) {
 		return 0, 0
 	}
-	return max(s.From-m.From, 0) / m.step, (min(s.To, m.To)-m.From)/m.step + 1
+	return max(s.From-c.From, 0) / c.step, (min(s.To, c.To)-c.From)/c.step + 1
 }
 
-func (m *clientImpact) during(s Span) (sum impactSum) {
-	from, to := m.indices(s)
-	for _, h := range m.steps[from:to] {
+func (c *clientImpact) during(s Span) (sum impactSum) {
+	from, to := c.indices(s)
+	for _, h := range c.steps[from:to] {
 		sum.add(h)
 	}
 	return sum
@@ -102,12 +102,12 @@ func (m *clientImpact) during(s Span) (sum impactSum) {
 // drainedAt returns the time at which the queue that existed at t had drained. The queue lasts as long as new
 // operations are due before earlier operations finish, and their latency keeps falling. If latency stays high, it has
 // another cause.
-func (m *clientImpact) drainedAt(t int64) int64 {
+func (c *clientImpact) drainedAt(t int64) int64 {
 	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
-	queue := m.during(Span{t - stride, t})
+	queue := c.during(Span{t - stride, t})
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
-	for ; t < min(queue.lastReturn, m.To); t += stride {
-		next := m.during(Span{t, t + stride})
+	for ; t < min(queue.lastReturn, c.To); t += stride {
+		next := c.during(Span{t, t + stride})
 		limit -= minFall * float64(stride)
 		if next.latency > limit*next.ops {
 			break
@@ -119,18 +119,18 @@ func (m *clientImpact) drainedAt(t int64) int64 {
 
 // latencyShareOf returns the fraction of the window's added latency that the operations in h account for. If there is
 // no baseline, it returns their added latency as a fraction of the window's total latency.
-func (q *windowAnalysis) latencyShareOf(h impactSum) float64 {
-	if q.baselineLoad == nil {
-		return h.excessLatency / max(q.impact.total.latency, 1)
+func (w *windowAnalysis) latencyShareOf(h impactSum) float64 {
+	if w.baselineLoad == nil {
+		return h.excessLatency / max(w.impact.total.latency, 1)
 	}
-	return h.excessLatency / max(q.impact.total.excessLatency, 1)
+	return h.excessLatency / max(w.impact.total.excessLatency, 1)
 }
 
 // isSlowdownConfinedTo reports whether the slowdown is confined to the operations in h: they account for at least half
 // of the added latency, and the window's other operations were few or much faster.
-func (q *windowAnalysis) isSlowdownConfinedTo(h impactSum) bool {
-	all := q.impact.total
-	if q.latencyShareOf(h) < 0.5 || h.logSlowdown < 0.5*all.logSlowdown {
+func (w *windowAnalysis) isSlowdownConfinedTo(h impactSum) bool {
+	all := w.impact.total
+	if w.latencyShareOf(h) < 0.5 || h.logSlowdown < 0.5*all.logSlowdown {
 		return false
 	}
 	others := all.ops - h.ops
@@ -168,9 +168,9 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 
 // clientOutageAround returns the longest period near t in which no write succeeded. If the load has hardly any writes,
 // it considers the reads instead.
-func (q *windowAnalysis) clientOutageAround(t int64) Span {
-	if q.load.writes < 0.05*q.load.offered {
-		return q.outageAround(t, 0)
+func (w *windowAnalysis) clientOutageAround(t int64) Span {
+	if w.load.writes < 0.05*w.load.offered {
+		return w.outageAround(t, 0)
 	}
-	return q.outageAround(t, 1)
+	return w.outageAround(t, 1)
 }

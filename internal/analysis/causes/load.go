@@ -82,8 +82,8 @@ func readWriteIndex(op *history.Op) int {
 func (l *loadStats) rate(count float64) float64 { return count / l.seconds }
 
 // hasBacklog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
-func (f opCounts) hasBacklog() bool {
-	return f.offered >= minSampleOps && (f.served < 0.8*f.offered-minSampleOps/2 || f.queued > 0.6*f.offered)
+func (c opCounts) hasBacklog() bool {
+	return c.offered >= minSampleOps && (c.served < 0.8*c.offered-minSampleOps/2 || c.queued > 0.6*c.offered)
 }
 
 // Rates returns the operations per second that were due in a period, and those that succeeded in it.
@@ -107,28 +107,28 @@ type frequencyCounter struct{ counts map[string]*float64 }
 // maxFrequencyCounters is the number of distinct strings that a frequencyCounter tracks at once.
 const maxFrequencyCounters = 64
 
-func (t *frequencyCounter) add(text string) {
-	switch n := t.counts[text]; {
+func (c *frequencyCounter) add(text string) {
+	switch n := c.counts[text]; {
 	case text == "":
 	case n != nil:
 		*n++
-	case len(t.counts) < maxFrequencyCounters:
-		if t.counts == nil {
-			t.counts = map[string]*float64{}
+	case len(c.counts) < maxFrequencyCounters:
+		if c.counts == nil {
+			c.counts = map[string]*float64{}
 		}
-		t.counts[strings.Clone(text)] = new(1.0)
+		c.counts[strings.Clone(text)] = new(1.0)
 	default:
-		for other, n := range t.counts {
+		for other, n := range c.counts {
 			*n--
 			if *n == 0 {
-				delete(t.counts, other)
+				delete(c.counts, other)
 			}
 		}
 	}
 }
 
-func (t *frequencyCounter) mostFrequent() (text string, count float64) {
-	for other, n := range t.counts {
+func (c *frequencyCounter) mostFrequent() (text string, count float64) {
+	for other, n := range c.counts {
 		if *n > count || (*n == count && other < text) {
 			text = other
 			count = *n

@@ -143,43 +143,43 @@ func (e *Evidence) countRefused(s Span, minKind refusalKind) *refusalStats {
 
 // detectRefusalsAtLimit finds a store that rejects operations because of a limit. When clients retry those operations,
 // requests queue up, which looks like any other bottleneck.
-func (q *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
-	if q.topSuspectIsIn(0.5, outageCulprits) {
+func (w *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
+	if w.topSuspectIsIn(0.5, outageCulprits) {
 		return nil
 	}
-	return q.findRefusalSuspect(refusedByLimit, confidenceLikely)
+	return w.findRefusalSuspect(refusedByLimit, confidenceLikely)
 }
 
 // detectOtherRefusals finds error replies that no slow resource explains. A slow store also sheds load, so a suspected
 // resource takes precedence.
-func (q *windowAnalysis) detectOtherRefusals() *run.Suspect {
-	slow := q.baselineLoad != nil && q.load.latency[1].Quantile(0.5) > 2*q.baselineLoad.latency[1].Quantile(0.5)
-	if q.topSuspectIsIn(0.3, outageCulprits) ||
-		(slow && q.topSuspectIsIn(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
+func (w *windowAnalysis) detectOtherRefusals() *run.Suspect {
+	slow := w.baselineLoad != nil && w.load.latency[1].Quantile(0.5) > 2*w.baselineLoad.latency[1].Quantile(0.5)
+	if w.topSuspectIsIn(0.3, outageCulprits) ||
+		(slow && w.topSuspectIsIn(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
 		return nil
 	}
-	return q.findRefusalSuspect(refusedOther, confidencePossible)
+	return w.findRefusalSuspect(refusedOther, confidencePossible)
 }
 
 // findRefusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or
 // nil.
-func (q *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence float64) *run.Suspect {
-	r := q.countRefused(q.Span, minKind)
+func (w *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence float64) *run.Suspect {
+	r := w.countRefused(w.Span, minKind)
 	if r.count < minSampleOps || r.share < minRefusedShare {
 		return nil
 	}
-	if n := len(q.Baseline); q.baselineLoad != nil && q.countRefused(q.Baseline[n-1], minKind).share > r.share/2 {
+	if n := len(w.Baseline); w.baselineLoad != nil && w.countRefused(w.Baseline[n-1], minKind).share > r.share/2 {
 		return nil // the baseline had a similar share of refusals
 	}
-	s := q.newSuspect(run.CulpritRefused, confidence,
-		max(r.share, q.latencyShareOf(q.impact.affectedBy([]Span{r.Span}))))
+	s := w.newSuspect(run.CulpritRefused, confidence,
+		max(r.share, w.latencyShareOf(w.impact.affectedBy([]Span{r.Span}))))
 	if node, _ := r.nodes.mostFrequent(); node != "" {
 		s.Node = node
 	}
 	message, _ := r.messages.mostFrequent()
 	message, _, _ = strings.Cut(clientErrorPrefixPattern().ReplaceAllString(message, ""), "\n")
-	s.Onset = max(r.From, q.From)
-	s.End = min(r.To, q.To)
+	s.Onset = max(r.From, w.From)
+	s.End = min(r.To, w.To)
 	s.Evidence = []string{
 		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.className, message),
 		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.className),

@@ -30,47 +30,47 @@ func spansOf(all []storeActivity) (spans []Span) {
 // detectBackgroundWork finds background work to which the slowdown is confined: the work began before the slow requests
 // were due, and requests at other times in the window were not slow. Work that only coincides with a slowdown fails one
 // of these tests.
-func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
-	if q.topSuspectIsIn(0.3, outageCulprits, []string{run.CulpritDownstream}) {
+func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
+	if w.topSuspectIsIn(0.3, outageCulprits, []string{run.CulpritDownstream}) {
 		return nil
 	}
 	// Work that ran mostly outside the window, such as a checkpoint that is spread over a long time, is not the cause.
-	outsideWindow := func(a storeActivity) bool { return !a.touches(q.Span) || a.overlap(q.widen(second)) < a.length()/3 }
-	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), outsideWindow)
+	outsideWindow := func(a storeActivity) bool { return !a.touches(w.Span) || a.overlap(w.widen(second)) < a.length()/3 }
+	work := slices.DeleteFunc(w.activities(run.CulpritBackground, w.Span), outsideWindow)
 	timed := slices.DeleteFunc(slices.Clone(work), func(a storeActivity) bool { return a.lengthUnknown })
 	confidence := confidenceLikely
-	if !q.isSlowdownConfinedTo(q.impact.affectedBy(spansOf(timed))) {
+	if !w.isSlowdownConfinedTo(w.impact.affectedBy(spansOf(timed))) {
 		// Fall back to less precise evidence. Stack samples give the time of the work only to the second. For work with
 		// a single log line, the stall around that line is taken as its duration.
-		if q.topSuspectIsIn(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
+		if w.topSuspectIsIn(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
 			return nil
 		}
 		if len(work)-len(timed) <= minSampleOps {
 			for _, a := range work {
-				if a.lengthUnknown && q.countInBaseline(a) == 0 && !q.topSuspectIsOnOtherNode(a.node) {
-					a.Span = q.clientOutageAround(a.From)
+				if a.lengthUnknown && w.countInBaseline(a) == 0 && !w.topSuspectIsOnOtherNode(a.node) {
+					a.Span = w.clientOutageAround(a.From)
 					timed = append(timed, a)
 				}
 			}
 		}
-		timed = append(timed, slices.DeleteFunc(slices.Clone(q.stackActivities()), outsideWindow)...)
+		timed = append(timed, slices.DeleteFunc(slices.Clone(w.stackActivities()), outsideWindow)...)
 		confidence = confidencePossible
 	}
-	affected := q.impact.affectedBy(spansOf(timed))
-	if !q.isSlowdownConfinedTo(affected) {
+	affected := w.impact.affectedBy(spansOf(timed))
+	if !w.isSlowdownConfinedTo(affected) {
 		return nil
 	}
-	main := q.mostHarmfulActivity(timed)
-	if baselineRuns := q.countInBaseline(main); baselineRuns > 0 || q.topSuspectIsIn(0.5, externalCulprits) {
+	main := w.mostHarmfulActivity(timed)
+	if baselineRuns := w.countInBaseline(main); baselineRuns > 0 || w.topSuspectIsIn(0.5, externalCulprits) {
 		// A slow resource can prolong routine work until it covers the whole window. The resource is then the cause.
-		covers := affected.ops > 0.8*q.impact.total.ops
+		covers := affected.ops > 0.8*w.impact.total.ops
 		if covers && baselineRuns > 1 && len(timed) > 2 &&
-			q.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+			w.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 			return nil
 		}
 		confidence = confidencePossible
 	}
-	s := q.newActivitySuspect(main, confidence, affected)
+	s := w.newActivitySuspect(main, confidence, affected)
 	s.Evidence[0] = main.name + " " + s.Evidence[0]
 	if n := len(slices.DeleteFunc(timed, func(a storeActivity) bool { return a.node != main.node })); n > 1 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s ran %d background tasks in this period", main.node, n))
@@ -79,10 +79,10 @@ func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
 }
 
 // countInBaseline returns how often the same kind of work ran on the same node in the baseline.
-func (q *windowAnalysis) countInBaseline(a storeActivity) (n int) {
-	for _, b := range q.Baseline {
-		for _, other := range q.activities(a.culprit, b) {
-			if other.workKind == a.workKind && other.node == a.node && !other.touches(q.Span) {
+func (w *windowAnalysis) countInBaseline(a storeActivity) (n int) {
+	for _, b := range w.Baseline {
+		for _, other := range w.activities(a.culprit, b) {
+			if other.workKind == a.workKind && other.node == a.node && !other.touches(w.Span) {
 				n++
 			}
 		}
@@ -92,10 +92,10 @@ func (q *windowAnalysis) countInBaseline(a storeActivity) (n int) {
 
 // mostHarmfulActivity returns the activity that added the most latency. Replicas often do the same work at the same
 // time, so it favors the node that serves the clients.
-func (q *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity {
-	serving, _ := q.load.nodes.mostFrequent()
+func (w *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity {
+	serving, _ := w.load.nodes.mostFrequent()
 	harm := func(a storeActivity) float64 {
-		excess := q.impact.affectedBy([]Span{a.Span}).excessLatency
+		excess := w.impact.affectedBy([]Span{a.Span}).excessLatency
 		if a.node == serving {
 			return 3 * excess
 		}
@@ -106,27 +106,27 @@ func (q *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity 
 
 // newActivitySuspect returns the suspect for an activity. The first line of its evidence gives the activity's duration
 // and start.
-func (q *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
-	s := q.newSuspect(a.culprit, confidence, q.latencyShareOf(affected),
+func (w *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
+	s := w.newSuspect(a.culprit, confidence, w.latencyShareOf(affected),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.TimeOffset(a.From)),
 		a.evidenceText,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
 			affected.ops, quantity.Time(int64(affected.latency/max(affected.ops, 1)))))
 	s.Node = a.node
-	s.Onset = min(max(a.From, q.From), q.To)
+	s.Onset = min(max(a.From, w.From), w.To)
 	return s
 }
 
 // detectDiskError finds an I/O error that a node logged at the start of a slowdown. No metric counts failed file
 // operations, so the resource diagnosis sees only the crash or the election that follows.
-func (q *windowAnalysis) detectDiskError() *run.Suspect {
-	crashed := q.topSuspectIsIn(0, []string{run.CulpritDown})
-	if q.baselineLoad == nil || (!crashed && q.topSuspectIsIn(0.3, run.Culprits)) {
+func (w *windowAnalysis) detectDiskError() *run.Suspect {
+	crashed := w.topSuspectIsIn(0, []string{run.CulpritDown})
+	if w.baselineLoad == nil || (!crashed && w.topSuspectIsIn(0.3, run.Culprits)) {
 		return nil
 	}
-	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onsetPeriod().To}) {
-		if (crashed && a.node == q.Suspects[0].Node) || (!crashed && a.node == q.Leader) {
-			s := q.newSuspect(a.culprit, confidencePossible, q.latencyShareOfLoad(),
+	for _, a := range w.activities(run.CulpritDisk, Span{w.From - second, w.onsetPeriod().To}) {
+		if (crashed && a.node == w.Suspects[0].Node) || (!crashed && a.node == w.Leader) {
+			s := w.newSuspect(a.culprit, confidencePossible, w.latencyShareOfLoad(),
 				a.name+" at "+quantity.TimeOffset(a.From), a.evidenceText)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
@@ -142,46 +142,46 @@ const minRecoveryTime = 300 * millisecond
 
 // detectRecovery finds a node that kept clients waiting while it replayed its log or loaded a snapshot, for longer than
 // the node had been down.
-func (q *windowAnalysis) detectRecovery() *run.Suspect {
-	all := q.activities(run.CulpritRecovery, q.Span)
+func (w *windowAnalysis) detectRecovery() *run.Suspect {
+	all := w.activities(run.CulpritRecovery, w.Span)
 	if len(all) == 0 {
 		return nil
 	}
 	if last := &all[len(all)-1]; !last.ended {
-		if outage := q.clientOutageAround(last.From); outage.To >= q.To &&
-			q.countNodeStarts(last.node, Span{last.From, outage.To}) == 0 {
+		if outage := w.clientOutageAround(last.From); outage.To >= w.To &&
+			w.countNodeStarts(last.node, Span{last.From, outage.To}) == 0 {
 			last.To = outage.To // the node was still recovering when the load ended
 		}
 	}
 	main := slices.MaxFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.length(), b.length()) })
-	outage := q.clientOutageAround(main.From + main.length()/2)
+	outage := w.clientOutageAround(main.From + main.length()/2)
 	all = slices.DeleteFunc(all, func(a storeActivity) bool { return a.node != main.node || !a.touches(outage) })
 	var replay, down, until int64
 	for _, a := range all {
 		replay += Span{max(a.From, until), a.To}.overlap(outage)
 		until = max(until, a.To)
 	}
-	for _, s := range q.events().stalls {
+	for _, s := range w.events().stalls {
 		down = max(down, s.overlap(outage))
 	}
 	// If the node did not restart, it is a new leader that applies its log, and a slow disk or link is the better
 	// explanation. If it restarted several times, it is in a crash loop, which counts as downtime.
-	starts := q.countNodeStarts(main.node, outage.widen(second/4))
-	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || (starts == 0 && len(q.Suspects) > 0) {
+	starts := w.countNodeStarts(main.node, outage.widen(second/4))
+	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || (starts == 0 && len(w.Suspects) > 0) {
 		return nil
 	}
 	// If another node ended the outage, clients waited for a failover.
 	failover := func(a storeActivity) bool { return a.node != main.node && outage.widen(second/4).contains(a.To) }
-	if next, _ := q.measureLoad(Span{outage.To, outage.To + second/4}).nodes.mostFrequent(); next != "" &&
+	if next, _ := w.measureLoad(Span{outage.To, outage.To + second/4}).nodes.mostFrequent(); next != "" &&
 		next != main.node &&
-		(outage.To < until || slices.ContainsFunc(q.events().leaderChanges, failover)) {
+		(outage.To < until || slices.ContainsFunc(w.events().leaderChanges, failover)) {
 		return nil
 	}
-	affected := q.impact.affectedBy([]Span{outage})
-	if q.latencyShareOf(affected) < 0.5 {
+	affected := w.impact.affectedBy([]Span{outage})
+	if w.latencyShareOf(affected) < 0.5 {
 		return nil
 	}
-	s := q.newActivitySuspect(main, confidenceLikely, affected)
+	s := w.newActivitySuspect(main, confidenceLikely, affected)
 	*s.Share *= float64(replay) / float64(outage.length())
 	s.Evidence[0] = fmt.Sprintf("log replay and loading took %s of an outage of %s",
 		quantity.Time(replay), quantity.Time(outage.length()))
@@ -210,17 +210,17 @@ const maxShutdownTime = 2 * second
 
 // detectElection finds leader changes that clients waited for. An election that follows the leader's crash, stall or
 // slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
-func (q *windowAnalysis) detectElection() *run.Suspect {
-	won := q.elections(Span{q.From, q.To + second/4})
-	if len(won) == 0 || q.topSuspectIsIn(0, outageCulprits) ||
-		q.topSuspectIsIn(0.3, externalCulprits, internalCulprits) {
+func (w *windowAnalysis) detectElection() *run.Suspect {
+	won := w.elections(Span{w.From, w.To + second/4})
+	if len(won) == 0 || w.topSuspectIsIn(0, outageCulprits) ||
+		w.topSuspectIsIn(0.3, externalCulprits, internalCulprits) {
 		return nil
 	}
 	var waits []Span
 	var leaderless, longest int64
 	for _, a := range won[:min(len(won), maxElections)] {
-		wait := q.clientOutageAround(a.To)
-		if q.anyNodeStalled(wait) {
+		wait := w.clientOutageAround(a.To)
+		if w.anyNodeStalled(wait) {
 			return nil
 		}
 		if !slices.Contains(waits, wait) {
@@ -228,14 +228,14 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 		}
 	}
 	// unstable is true if the election timeouts appear to be too short for the cluster's normal delays.
-	unstable := q.baselineLoad == nil && len(won) >= 3
+	unstable := w.baselineLoad == nil && len(won) >= 3
 	// failed is true if the old leader failed instead of handing over its leadership.
 	failed := longest > maxHandoverTime && !unstable
-	if failed && q.topSuspectIsIn(0.1, deviceCulprits, []string{run.CulpritCPU}) {
+	if failed && w.topSuspectIsIn(0.1, deviceCulprits, []string{run.CulpritCPU}) {
 		return nil
 	}
-	affected := q.impact.affectedBy(waits)
-	if !q.isSlowdownConfinedTo(affected) {
+	affected := w.impact.affectedBy(waits)
+	if !w.isSlowdownConfinedTo(affected) {
 		return nil
 	}
 	first := won[0]
@@ -243,21 +243,21 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 	if len(won) > 1 {
 		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.TimeOffset(first.To))
 	}
-	s := q.newSuspect(run.CulpritElection, confidencePossible, q.latencyShareOf(affected),
+	s := w.newSuspect(run.CulpritElection, confidencePossible, w.latencyShareOf(affected),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
-	s.Node = cmp.Or(q.Leader, first.node)
-	s.Onset = max(waits[0].From, q.From)
+	s.Node = cmp.Or(w.Leader, first.node)
+	s.Onset = max(waits[0].From, w.From)
 	if first.evidenceText != "" {
 		s.Evidence = append(s.Evidence, first.evidenceText)
 	}
-	for _, a := range q.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
+	for _, a := range w.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
 		if failed && a.node == s.Node {
 			s.Culprit = a.culprit
 			s.Evidence = []string{a.name + ", and then an election", a.evidenceText, s.Evidence[0]}
 			break
 		}
 	}
-	for _, exit := range q.events().exits[s.Node] {
+	for _, exit := range w.events().exits[s.Node] {
 		if !failed && (Span{first.To, first.To + maxShutdownTime}).contains(exit) {
 			s.Culprit = run.CulpritDown
 			s.Evidence[1] = fmt.Sprintf("%s handed over, and exited at %s", s.Node, quantity.TimeOffset(exit))
@@ -268,20 +268,20 @@ func (q *windowAnalysis) detectElection() *run.Suspect {
 
 // suspectsWithFailoverEvidence returns the window's suspects. If the strongest suspect is a node's outage, it adds the
 // election that followed to that suspect's evidence.
-func (q *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
-	if !q.topSuspectIsIn(0, outageCulprits) {
-		return q.Suspects
+func (w *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
+	if !w.topSuspectIsIn(0, outageCulprits) {
+		return w.Suspects
 	}
-	for _, a := range q.elections(q.Span) {
-		if wait := q.clientOutageAround(a.To); a.node != q.Suspects[0].Node && q.anyNodeStalled(wait) {
-			out := slices.Clone(q.Suspects)
+	for _, a := range w.elections(w.Span) {
+		if wait := w.clientOutageAround(a.To); a.node != w.Suspects[0].Node && w.anyNodeStalled(wait) {
+			out := slices.Clone(w.Suspects)
 			out[0].Evidence = append(slices.Clip(out[0].Evidence), fmt.Sprintf(
 				"%s won the election at %s; no write succeeded for %s",
 				a.node, quantity.TimeOffset(a.To), quantity.Time(wait.length())))
 			return out
 		}
 	}
-	return q.Suspects
+	return w.Suspects
 }
 
 // maxElections bounds the number of elections that one call examines.

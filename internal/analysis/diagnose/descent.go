@@ -109,23 +109,23 @@ const maxHandOffShare = 0.2
 
 // visit adds the time that requests spent at the last node of path to the walk's costs. scale converts the total time
 // of those requests into time per client request.
-func (d *callGraphWalk) visit(path []string, requests requestTotals, scale float64) {
+func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale float64) {
 	node := path[len(path)-1]
 	for _, p := range requests.parts {
 		w := measuredWait{p.RequestWait, float64(p.NS) * scale, p.PID}
-		switch state := d.servers[node].stateOf(p.RequestWait); state {
+		switch state := gw.servers[node].stateOf(p.RequestWait); state {
 		case run.OnDownstream:
-			d.attributeCall(path, w)
+			gw.attributeCall(path, w)
 		case run.OnCPU:
 			coding := w
-			coding.ns *= d.codecShare[node]
+			coding.ns *= gw.codecShare[node]
 			w.ns -= coding.ns
-			d.addCost(path, run.InCodec, "", coding)
-			d.addCost(path, state, "", w)
+			gw.addCost(path, run.InCodec, "", coding)
+			gw.addCost(path, state, "", w)
 		case run.OnLink:
-			d.addCost(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
+			gw.addCost(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
 		default:
-			d.addCost(path, state, "", w)
+			gw.addCost(path, state, "", w)
 		}
 	}
 }
@@ -138,14 +138,14 @@ const (
 
 // attributeCall divides the time spent waiting for a peer between the link and the peer. The walk continues at the peer
 // if the peer's requests were traced.
-func (d *callGraphWalk) attributeCall(path []string, w measuredWait) {
+func (gw *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	node := path[len(path)-1]
 	peer := endpointName(w.Peer)
-	calls := d.node(node).calls[w.Peer]
-	callee := sumRequests(d.node(peer).served, func(g run.RequestTotals) bool {
+	calls := gw.node(node).calls[w.Peer]
+	callee := sumRequests(gw.node(peer).served, func(g run.RequestTotals) bool {
 		return g.Caller.Node == node && strings.HasSuffix(":"+w.Peer.Addr, ":"+g.Port)
 	})
-	peerLink := d.links[newLinkEnds(node, peer)]
+	peerLink := gw.links[newLinkEnds(node, peer)]
 	onLink := 0.0
 	switch why := rootWaitReason(w.RequestWait); {
 	case (why == run.WhyConnect || why == run.WhyNoReply) && peerLink.probesLost > 0:
@@ -157,30 +157,30 @@ func (d *callGraphWalk) attributeCall(path []string, w measuredWait) {
 		network := mean(calls.NetworkNS, calls.MatchedAtCallee)
 		onLink = safeDiv(network, network+callee.meanLatency())
 	case why == run.WhyRelayed || calls.Count == 0:
-		onLink = d.roundTripShare(node, w.RequestWait, peerLink)
+		onLink = gw.roundTripShare(node, w.RequestWait, peerLink)
 	default:
 		onLink = safeDiv(peerLink.rtt(), mean(calls.NS, calls.Count))
 	}
 	part := w
 	part.ns *= min(max(onLink, 0), 1)
-	d.addCost(path, run.OnLink, peer, part)
+	gw.addCost(path, run.OnLink, peer, part)
 	w.ns -= part.ns
 	if callee.ns == 0 && onLink > 0.4 {
-		d.addCost(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
+		gw.addCost(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
 		return
 	}
 	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
 	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallCostNS {
-		d.addCost(path, run.OnDownstream, peer, w)
+		gw.addCost(path, run.OnDownstream, peer, w)
 		return
 	}
-	d.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
+	gw.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
 }
 
 // roundTripShare returns the fraction of a wait that is explained by one network round trip per request.
-func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink linkStats) float64 {
+func (gw *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink linkStats) float64 {
 	var all, onLink float64
-	for _, g := range d.node(node).served {
+	for _, g := range gw.node(node).served {
 		for _, p := range g.Parts {
 			if p.Root() == run.StatePeer && p.Peer == w.Peer && (p.State == run.StatePeer || p.RequestWait == w) {
 				all += float64(p.NS)
@@ -192,19 +192,19 @@ func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink 
 }
 
 // addCost adds w to the time spent in the given state at the last node of path.
-func (d *callGraphWalk) addCost(path []string, state run.State, peer string, w measuredWait) {
+func (gw *callGraphWalk) addCost(path []string, state run.State, peer string, w measuredWait) {
 	if w.ns <= 0 {
 		return
 	}
 	at := costSite{state, path[len(path)-1], peer}
-	c := d.costs[at]
+	c := gw.costs[at]
 	if c == nil {
 		c = &siteCost{costSite: at, callPath: path}
-		d.costs[at] = c
+		gw.costs[at] = c
 	}
-	d.latency += w.ns
+	gw.latency += w.ns
 	c.ns += w.ns
-	all := d.servers[at.node].now
+	all := gw.servers[at.node].now
 	pooled := all.handedOff > maxHandOffShare*all.count
 	// A language runtime that has stopped all its threads looks the same as a sleeping thread that should read the
 	// request, so the state is only a guess.
@@ -221,8 +221,8 @@ func (d *callGraphWalk) addCost(path []string, state run.State, peer string, w m
 
 // costsComparedWith returns the time spent at each site, together with the time at the same site in base. The site with
 // the largest increase comes first. base may be nil.
-func (d *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost) {
-	for _, c := range d.costs {
+func (gw *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost) {
+	for _, c := range gw.costs {
 		x := *c
 		if base != nil && base.costs[c.costSite] != nil {
 			x.baselineNS = base.costs[c.costSite].ns
@@ -240,9 +240,9 @@ func (d *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost) 
 
 // exportParts divides latency among the walk's sites, in the report's format. The sites together get the fraction
 // covered of the latency, and the rest is reported as unexplained.
-func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
-	for _, c := range d.costsComparedWith(nil) {
-		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / d.latency})
+func (gw *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
+	for _, c := range gw.costsComparedWith(nil) {
+		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / gw.latency})
 	}
 	out = append(out, run.Part{State: run.Unexplained, Share: 1 - covered})
 	for i := range out {
@@ -254,21 +254,21 @@ func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
 
 // addSlowRequestBreakdown adds to a the time breakdown of the slowest requests: the highest latency buckets that
 // together hold at least 1 % of the requests. It adds nothing if those buckets hold more than half of the requests.
-func (d *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects requestSelector) {
+func (gw *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects requestSelector) {
 	counts := map[int64]float64{}
-	for name, n := range d.nodes {
+	for name, n := range gw.nodes {
 		for _, g := range n.served {
 			counts[g.BucketLimitNS] += float64(g.Count * int64(btoi(selects(name, g))))
 		}
 	}
 	share := 0.0
 	for _, below := range slices.Backward(slices.Sorted(maps.Keys(counts))) {
-		share += safeDiv(counts[below], d.requestCount)
+		share += safeDiv(counts[below], gw.requestCount)
 		if share > 0.5 {
 			return
 		}
 		if share >= 0.01 {
-			slow := d.walkCallGraph(d.servers,
+			slow := gw.walkCallGraph(gw.servers,
 				func(n string, g run.RequestTotals) bool { return g.BucketLimitNS >= below && selects(n, g) })
 			a.SlowParts = slow.exportParts(slow.latency, 1)
 			a.SlowFrom = float64(below) / 4

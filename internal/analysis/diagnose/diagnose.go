@@ -126,17 +126,17 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 	return out
 }
 
-// widen extends g over the slow periods that overlap no other candidate, and reports whether g grew. This is needed
-// because the wait that defined g can be a side effect of the real cause, and can end before the slowdown does.
-func (g *slowdownCandidate) widen(slow []span, all []*slowdownCandidate) bool {
-	was := g.span
+// widen extends c over the slow periods that overlap no other candidate, and reports whether c grew. This is needed
+// because the wait that defined c can be a side effect of the real cause, and can end before the slowdown does.
+func (c *slowdownCandidate) widen(slow []span, all []*slowdownCandidate) bool {
+	was := c.span
 	for _, s := range slow {
 		if was.overlap(s) > 0 &&
-			!slices.ContainsFunc(all, func(x *slowdownCandidate) bool { return x != g && x.overlap(s) > 0 }) {
-			g.span = span{min(g.from, s.from+scanStep), max(g.to, s.to-scanStep)}
+			!slices.ContainsFunc(all, func(x *slowdownCandidate) bool { return x != c && x.overlap(s) > 0 }) {
+			c.span = span{min(c.from, s.from+scanStep), max(c.to, s.to-scanStep)}
 		}
 	}
-	return g.span != was
+	return c.span != was
 }
 
 // explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own

@@ -45,22 +45,22 @@ var baselineRates = map[string]float64{
 
 var baselineGauges = map[string]float64{"tcp.client_recv_queue_bytes": 0, "sched.stopped": 0, "link.to_n1_ns": 5e4, "link.to_n2_ns": 5e4, "link.to_n3_ns": 5e4}
 
-func (w syntheticRun) observations() *Observations {
+func (sr syntheticRun) observations() *Observations {
 	rng := rand.New(rand.NewPCG(1, 2))
 	o := &Observations{nodes: map[string]nodeMetrics{}, end: runEnd}
 	var packer opPacker
 	for at := int64(0); at < runEnd; at += 2e6 {
 		op := history.Op{Kind: history.Get, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5 + int64(rng.ExpFloat64()*3e5)}
 		now := (at >= faultStart && at < faultEnd) ||
-			(w.secondFaultRates != nil && at >= faultEnd && at < faultEnd+secondFaultOffset)
+			(sr.secondFaultRates != nil && at >= faultEnd && at < faultEnd+secondFaultOffset)
 		if at%4e6 == 0 {
 			op.Kind = history.Put
 			op.Return += 1e6
 			if now {
-				op.Return += w.writeDelay
+				op.Return += sr.writeDelay
 			}
 		} else if now {
-			op.Return += w.readDelay
+			op.Return += sr.readDelay
 		}
 		o.ops = append(o.ops, packer.pack(&op))
 	}
@@ -73,10 +73,10 @@ func (w syntheticRun) observations() *Observations {
 			for at := int64(0); at <= runEnd; at += 1e8 {
 				s.add(at, total)
 				r := rate * (1 + 0.1*rng.Float64())
-				if v, ok := w.faultRates[node+" "+name]; ok && at >= faultStart && at < faultEnd {
+				if v, ok := sr.faultRates[node+" "+name]; ok && at >= faultStart && at < faultEnd {
 					r = v
 				}
-				if v, ok := w.secondFaultRates[node+" "+name]; ok && at >= faultStart+secondFaultOffset &&
+				if v, ok := sr.secondFaultRates[node+" "+name]; ok && at >= faultStart+secondFaultOffset &&
 					at < faultEnd+secondFaultOffset {
 					r = v
 				}
@@ -98,7 +98,7 @@ func (w syntheticRun) observations() *Observations {
 			s := &series{}
 			for at := int64(0); at <= runEnd; at += 1e8 {
 				v := usual * (1 + 0.1*rng.Float64())
-				if x, ok := w.faultGauges[node+" "+name]; ok && at >= faultStart && at < faultEnd {
+				if x, ok := sr.faultGauges[node+" "+name]; ok && at >= faultStart && at < faultEnd {
 					v = x
 				}
 				s.add(at, v)

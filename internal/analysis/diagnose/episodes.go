@@ -180,23 +180,23 @@ type slowdownCandidate struct {
 	severe   bool // whether the clients' mean latency alone shows a slowdown
 }
 
-func (g *slowdownCandidate) merge(other *slowdownCandidate) {
-	g.span = span{min(g.from, other.from), max(g.to, other.to)}
-	g.episodes = append(g.episodes, other.episodes...)
-	slices.SortStableFunc(g.episodes, func(a, b waitEpisode) int { return cmp.Compare(b.ns, a.ns) })
+func (c *slowdownCandidate) merge(other *slowdownCandidate) {
+	c.span = span{min(c.from, other.from), max(c.to, other.to)}
+	c.episodes = append(c.episodes, other.episodes...)
+	slices.SortStableFunc(c.episodes, func(a, b waitEpisode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
 // strongestWait returns the wait of the candidate's strongest episode, in ns, or 0 if it has no episode.
-func (g *slowdownCandidate) strongestWait() float64 {
-	if len(g.episodes) == 0 {
+func (c *slowdownCandidate) strongestWait() float64 {
+	if len(c.episodes) == 0 {
 		return 0
 	}
-	return g.episodes[0].ns
+	return c.episodes[0].ns
 }
 
-// hasWeakEvidence reports whether g has no episode, or is short and not severe.
-func (g *slowdownCandidate) hasWeakEvidence() bool {
-	return len(g.episodes) == 0 || (!g.severe && g.length() <= minSlowdownLength)
+// hasWeakEvidence reports whether c has no episode, or is short and not severe.
+func (c *slowdownCandidate) hasWeakEvidence() bool {
+	return len(c.episodes) == 0 || (!c.severe && c.length() <= minSlowdownLength)
 }
 
 // groupIntoCandidates combines overlapping episodes and periods of severely or moderately raised latency into candidate

@@ -65,33 +65,33 @@ type sketchedFinding struct {
 	noImpact     bool
 }
 
-func (k sketchedFinding) build() *finding {
-	period := secs(10, 10+cmp.Or(k.seconds, 4))
+func (s sketchedFinding) build() *finding {
+	period := secs(10, 10+cmp.Or(s.seconds, 4))
 	f := &finding{
-		slowdownCandidate: &slowdownCandidate{span: period, episodes: k.episodes, severe: k.severe},
-		now:               sketchAccount(k.now, k.waits...), failing: k.failing, impactFactor: 1,
-		impact: []run.Felt{{What: "p50(put)", Before: k.before, Now: k.now, Unit: "ns"}},
+		slowdownCandidate: &slowdownCandidate{span: period, episodes: s.episodes, severe: s.severe},
+		now:               sketchAccount(s.now, s.waits...), failing: s.failing, impactFactor: 1,
+		impact: []run.Felt{{What: "p50(put)", Before: s.before, Now: s.now, Unit: "ns"}},
 	}
 	f.now.otherProcessCPUs = 1 // without competing processes, a run-queue wait would be ignored
-	if k.confined != "" {
-		f.now.nodes[k.confined].allowedCPUs = 1
+	if s.confined != "" {
+		f.now.nodes[s.confined].allowedCPUs = 1
 	}
-	if k.before > 0 {
-		f.before = sketchAccount(k.before, k.usual...)
+	if s.before > 0 {
+		f.before = sketchAccount(s.before, s.usual...)
 		f.baselines = []span{secs(0, 9)}
 		f.followerWait = f.slowFollowerWait()
 	}
-	if !k.noImpact {
+	if !s.noImpact {
 		f.impactFactor = 2
 	}
-	if k.traced != "" {
+	if s.traced != "" {
 		walk := &callGraphWalk{clusterTraffic: &clusterTraffic{}}
 		cost := siteCost{
-			costSite: costSite{state: k.traced, node: "n1"}, ns: k.now - k.before,
+			costSite: costSite{state: s.traced, node: "n1"}, ns: s.now - s.before,
 			waits: []measuredWait{{}}, callPath: []string{clientEnd, "n1"},
 		}
 		f.requests = &requestAnalysis{
-			now: walk, before: walk, latency: [2]float64{k.now, k.before}, costs: []siteCost{cost},
+			now: walk, before: walk, latency: [2]float64{s.now, s.before}, costs: []siteCost{cost},
 		}
 	}
 	return f

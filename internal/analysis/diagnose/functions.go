@@ -16,7 +16,7 @@ type codeLocation struct {
 	function string // the function that an engineer would look up; "" if the stack has none
 }
 
-func (p codeLocation) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
+func (l codeLocation) onCPU() bool { return strings.HasPrefix(l.kind, "on.") }
 
 // kindsKeptInRequest are the kinds of off-CPU stack that keep their kind when the thread is handling a request. Other
 // kinds are relabelled "off.request".

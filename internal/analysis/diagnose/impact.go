@@ -199,20 +199,20 @@ func (o *Observations) metricsWithoutBaseline(s span) (out []run.Felt) {
 // typicalNear returns the metric's typical value around s: the median of the nearest baseline windows before s or after
 // it, whichever is worse. It ignores the window at index skip. Taking the worse side allows for drift in the host's
 // speed, which no culprit explains.
-func (n clientMetric) typicalNear(windowStats []clientStats, windows []span, s span, skip int) float64 {
+func (m clientMetric) typicalNear(windowStats []clientStats, windows []span, s span, skip int) float64 {
 	var before, after []float64
 	for i := len(windows) - 1; i >= 0 && len(before) < numNearbyWindows; i-- {
-		if x := n.value(windowStats[i]); i != skip && windows[i].to <= s.from && x > 0 {
+		if x := m.value(windowStats[i]); i != skip && windows[i].to <= s.from && x > 0 {
 			before = append(before, x)
 		}
 	}
 	for i := 0; i < len(windows) && len(after) < numNearbyWindows; i++ {
-		if x := n.value(windowStats[i]); i != skip && windows[i].to > s.from && x > 0 {
+		if x := m.value(windowStats[i]); i != skip && windows[i].to > s.from && x > 0 {
 			after = append(after, x)
 		}
 	}
 	a, b := stats.UpperQuantile(before, 0.5), stats.UpperQuantile(after, 0.5)
-	if len(before) == 0 || (len(after) > 0 && n.sign*b > n.sign*a) {
+	if len(before) == 0 || (len(after) > 0 && m.sign*b > m.sign*a) {
 		return b
 	}
 	return a

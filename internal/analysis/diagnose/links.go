@@ -130,11 +130,11 @@ func (p *period) wasDown(node string) bool {
 func isPeer(end string) bool { return end != clientEnd && end != cacheNode }
 
 // otherEnd returns the end of the link that is not node, and whether node is one of the link's ends.
-func (k linkEnds) otherEnd(node string) (string, bool) {
-	if k[0] == node {
-		return k[1], true
+func (e linkEnds) otherEnd(node string) (string, bool) {
+	if e[0] == node {
+		return e[1], true
 	}
-	return k[0], k[1] == node
+	return e[0], e[1] == node
 }
 
 func delayReading(l linkStats, known bool) meterReading {
@@ -146,14 +146,14 @@ func delayReading(l linkStats, known bool) meterReading {
 
 // quorumLink returns a follower's link to the leader. For any other node, it sorts the node's links to its peers by
 // cost and returns the link that completes a majority.
-func (w nodePeriod) quorumLink(cost func(linkStats) float64) (linkStats, bool) {
-	if w.leader != "" && w.node != w.leader {
-		l, ok := w.links[newLinkEnds(w.node, w.leader)]
+func (p nodePeriod) quorumLink(cost func(linkStats) float64) (linkStats, bool) {
+	if p.leader != "" && p.node != p.leader {
+		l, ok := p.links[newLinkEnds(p.node, p.leader)]
 		return l, ok
 	}
 	var all []linkStats
-	for k, l := range w.links {
-		if peer, ok := k.otherEnd(w.node); ok && isPeer(peer) {
+	for k, l := range p.links {
+		if peer, ok := k.otherEnd(p.node); ok && isPeer(peer) {
 			all = append(all, l)
 		}
 	}
@@ -238,10 +238,10 @@ const minRetransmitTimeout = 200e6
 
 // attributedLoss returns the fraction of packets lost on the node's links, and the number sent. A link has two ends, so
 // losses are attributed only to the node whose links lose the most. A tie goes to the leader.
-func (w nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) (share, packets float64) {
+func (p nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) (share, packets float64) {
 	sent := map[string]float64{}
 	lost := map[string]float64{}
-	for k, l := range w.links {
+	for k, l := range p.links {
 		all, missing := counts(l)
 		for _, end := range k {
 			if k[0] != cacheNode {
@@ -250,12 +250,12 @@ func (w nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) 
 			}
 		}
 	}
-	for _, n := range w.observed.storeNodes() {
-		if lost[n] > lost[w.node] || (lost[n] == lost[w.node] && n != w.node && n == w.leader) {
-			return 0, sent[w.node]
+	for _, n := range p.observed.storeNodes() {
+		if lost[n] > lost[p.node] || (lost[n] == lost[p.node] && n != p.node && n == p.leader) {
+			return 0, sent[p.node]
 		}
 	}
-	return lost[w.node] / max(sent[w.node], 1), sent[w.node]
+	return lost[p.node] / max(sent[p.node], 1), sent[p.node]
 }
 
 // readPacketLoss measures the loss of probe packets. The wait is doubled because either packet of a request's round

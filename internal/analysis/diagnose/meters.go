@@ -252,28 +252,28 @@ func readOtherCPU(w nodePeriod) meterReading {
 
 // cpuUsage returns the node's CPU usage. It prefers the cgroup's counter, which includes processes that exited between
 // two samples.
-func (w nodePeriod) cpuUsage() meterReading {
-	return firstKnownReading(w.readRate("cgroup.cpu_ns"), w.readRate("sched.run_ns"))
+func (p nodePeriod) cpuUsage() meterReading {
+	return firstKnownReading(p.readRate("cgroup.cpu_ns"), p.readRate("sched.run_ns"))
 }
 
 // runQueueWait returns the node's run-queue wait without throttled time, and the fraction of that wait spent behind
 // processes other than the nodes. Without tracepoints, the fraction is estimated as those processes' share of the
 // host's CPU time.
-func (w nodePeriod) runQueueWait() (r meterReading, foreign float64) {
-	r = w.readRate("kernel.runnable_ns")
+func (p nodePeriod) runQueueWait() (r meterReading, foreign float64) {
+	r = p.readRate("kernel.runnable_ns")
 	if r.known {
-		others := w.readRate("kernel.behind_others_ns").threadTime + w.readRate("kernel.behind_idle_ns").threadTime
-		own := w.readRate("kernel.behind_own_ns").threadTime + w.readRate("kernel.behind_nodes_ns").threadTime
+		others := p.readRate("kernel.behind_others_ns").threadTime + p.readRate("kernel.behind_idle_ns").threadTime
+		own := p.readRate("kernel.behind_own_ns").threadTime + p.readRate("kernel.behind_nodes_ns").threadTime
 		return r, others / max(others+own, 1e-9)
 	}
-	r = w.readRate("sched.wait_ns")
-	if w.readRate("cgroup.throttled_ns").threadTime > minStallShare {
+	r = p.readRate("sched.wait_ns")
+	if p.readRate("cgroup.throttled_ns").threadTime > minStallShare {
 		return meterReading{}, 0 // sched.wait_ns includes throttled time, so it is unusable while the node is throttled
 	}
-	if w.hostBusyCPUs <= 0 {
+	if p.hostBusyCPUs <= 0 {
 		return r, 1
 	}
-	return r, w.otherProcessCPUs / w.hostBusyCPUs
+	return r, p.otherProcessCPUs / p.hostBusyCPUs
 }
 
 func readRunQueueWait(w nodePeriod) meterReading {
@@ -287,12 +287,12 @@ func readRunQueueWait(w nodePeriod) meterReading {
 // withCPUUtilization returns r with its utilization raised to that of the CPU. The CPU utilization is the highest of
 // three values: that of the busiest thread, that of the node's CPUs, and the value implied by the run-queue wait behind
 // the store's own threads.
-func (w nodePeriod) withCPUUtilization(r meterReading) meterReading {
-	used := w.cpuUsage().threadTime
-	cpus, _ := w.series("sched.cpus").mean(w.from, w.to)
-	queue, foreign := w.runQueueWait()
+func (p nodePeriod) withCPUUtilization(r meterReading) meterReading {
+	used := p.cpuUsage().threadTime
+	cpus, _ := p.series("sched.cpus").mean(p.from, p.to)
+	queue, foreign := p.runQueueWait()
 	own := queue.threadTime * (1 - foreign)
-	r.utilization = min(max(r.utilization, w.readRate("sched.busiest_run_ns").threadTime, used/max(cpus, 1),
+	r.utilization = min(max(r.utilization, p.readRate("sched.busiest_run_ns").threadTime, used/max(cpus, 1),
 		own/(1+own)), 1)
 	return r
 }

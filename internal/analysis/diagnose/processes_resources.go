@@ -44,8 +44,8 @@ type resourceCost struct {
 	evidence            []string
 }
 
-func (w *resourceCost) addEvidence(format string, a ...any) {
-	w.evidence = append(w.evidence, fmt.Sprintf(format, a...))
+func (c *resourceCost) addEvidence(format string, a ...any) {
+	c.evidence = append(c.evidence, fmt.Sprintf(format, a...))
 }
 
 // resourceCosts returns the cost of every resource to the process.

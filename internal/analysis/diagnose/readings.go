@@ -26,23 +26,23 @@ type nodePeriod struct {
 }
 
 // series returns a metric of the node; nil if it has none, or if the target's own metrics are to be ignored.
-func (w nodePeriod) series(name string) *series {
-	if w.observed.blackbox && strings.HasPrefix(name, run.RuntimeSource+".") {
+func (p nodePeriod) series(name string) *series {
+	if p.observed.blackbox && strings.HasPrefix(name, run.RuntimeSource+".") {
 		return nil
 	}
-	return w.observed.nodes[w.node][name]
+	return p.observed.nodes[p.node][name]
 }
 
 // readRate reads the growth of a counter per ns. For a counter of time, the result is a fraction of the period.
-func (w nodePeriod) readRate(name string) meterReading {
-	busy, ok := w.series(name).rate(w.from, w.to)
+func (p nodePeriod) readRate(name string) meterReading {
+	busy, ok := p.series(name).rate(p.from, p.to)
 	return meterReading{known: ok, value: busy, threadTime: busy, utilization: min(busy, 1)}
 }
 
 // A state delays a request in one of three ways, which are modelled by workPerRequest, readTimedCalls and readStall.
 
 // workPerRequest divides busy time evenly among the requests. It models work that the requests themselves cause.
-func (w nodePeriod) workPerRequest(busy float64) float64 { return busy / w.requestRate }
+func (p nodePeriod) workPerRequest(busy float64) float64 { return busy / p.requestRate }
 
 func (r meterReading) withWaitPerRequest(w nodePeriod) meterReading {
 	r.wait = w.workPerRequest(r.threadTime)
@@ -52,23 +52,23 @@ func (r meterReading) withWaitPerRequest(w nodePeriod) meterReading {
 // readTimedCalls reads calls that are counted in the metrics name_ns and name_count. A request waits for one call if
 // there is a call for each request, or if a call starts within the request's latency, as with group commit. Rarer calls
 // are background work.
-func (w nodePeriod) readTimedCalls(name string) meterReading {
-	r := w.readRate(name + "_ns")
-	calls, ok := w.series(name+"_count").rate(w.from, w.to)
+func (p nodePeriod) readTimedCalls(name string) meterReading {
+	r := p.readRate(name + "_ns")
+	calls, ok := p.series(name+"_count").rate(p.from, p.to)
 	if !r.known || !ok {
 		return meterReading{}
 	}
-	calls = max(calls, 1/float64(w.length())) // assume at least one call, because a call that hangs is never counted
+	calls = max(calls, 1/float64(p.length())) // assume at least one call, because a call that hangs is never counted
 	r.value = r.threadTime / calls
-	r.wait = r.value * min(1, calls/w.classRequestRate+calls*max(w.serviceTime, r.value))
+	r.wait = r.value * min(1, calls/p.classRequestRate+calls*max(p.serviceTime, r.value))
 	return r
 }
 
 // readStall reads a counter of time in which the node serves no requests. On average, a request that arrives during a
 // stall waits for half of the stall.
-func (w nodePeriod) readStall(name string) meterReading {
-	r := w.readRate(name)
-	r.wait = r.utilization * w.series(name).typicalStallLength(w.from, w.to) / max(r.threadTime, 1) / 2
+func (p nodePeriod) readStall(name string) meterReading {
+	r := p.readRate(name)
+	r.wait = r.utilization * p.series(name).typicalStallLength(p.from, p.to) / max(r.threadTime, 1) / 2
 	return r
 }
 
@@ -80,13 +80,13 @@ func stallWait(busy float64) float64 { return min(busy, 1) * float64(sampleInter
 const sampleInterval = int64(100e6)
 
 // readRecordedStalls reads the stalls of the given kinds that the supervisor timed.
-func (w nodePeriod) readRecordedStalls(how ...run.StallKind) meterReading {
-	r := meterReading{known: w.observed.stalls != nil}
-	for _, d := range w.observed.stalls[w.node] {
+func (p nodePeriod) readRecordedStalls(how ...run.StallKind) meterReading {
+	r := meterReading{known: p.observed.stalls != nil}
+	for _, d := range p.observed.stalls[p.node] {
 		if slices.Contains(how, d.Kind) {
-			ns := float64(w.overlap(span{d.Start, d.End}))
-			r.threadTime += ns / float64(w.length())
-			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
+			ns := float64(p.overlap(span{d.Start, d.End}))
+			r.threadTime += ns / float64(p.length())
+			r.wait += ns / float64(p.length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
 		}
 	}
 	r.threadTime = min(r.threadTime, 1)
@@ -96,8 +96,8 @@ func (w nodePeriod) readRecordedStalls(how ...run.StallKind) meterReading {
 }
 
 // readSampledThreads reads a gauge that counts the threads in some state.
-func (w nodePeriod) readSampledThreads(name string) meterReading {
-	v := w.series(name).valuesIn(w.from, w.to)
+func (p nodePeriod) readSampledThreads(name string) meterReading {
+	v := p.series(name).valuesIn(p.from, p.to)
 	if len(v) == 0 {
 		return meterReading{}
 	}
@@ -105,8 +105,8 @@ func (w nodePeriod) readSampledThreads(name string) meterReading {
 }
 
 // readStacks reads the thread time in one kind of stack. Stacks are recorded once a second.
-func (w nodePeriod) readStacks(kind string, wait func(busy float64) float64) meterReading {
-	v := w.series(kind).valuesIn(w.from-scanWindow, w.to+scanWindow)
+func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) meterReading {
+	v := p.series(kind).valuesIn(p.from-scanWindow, p.to+scanWindow)
 	if len(v) == 0 {
 		return meterReading{}
 	}

@@ -39,21 +39,21 @@ func NewLiveBuffer() *LiveBuffer {
 }
 
 // Add adds new samples and operations, in any order. All times must be relative to the same zero.
-func (r *LiveBuffer) Add(samples []run.Sample, ops []history.Op) {
+func (l *LiveBuffer) Add(samples []run.Sample, ops []history.Op) {
 	for _, s := range samples {
 		for name, v := range s.Values {
 			id := run.Series{Node: s.Node, Source: s.Source, Name: name}
-			line, known := r.seriesCache[id]
+			line, known := l.seriesCache[id]
 			if !known {
-				line = r.observed.seriesOf(id)
-				r.seriesCache[id] = line
+				line = l.observed.seriesOf(id)
+				l.seriesCache[id] = line
 			}
 			if line != nil {
 				line.add(s.T, v)
 			}
 		}
 	}
-	o := r.observed
+	o := l.observed
 	var packer opPacker
 	for i := range ops {
 		o.ops = append(o.ops, packer.pack(&ops[i]))
@@ -68,24 +68,24 @@ func (r *LiveBuffer) Add(samples []run.Sample, ops []history.Op) {
 }
 
 // AddStacks adds stack samples of nodes that already have telemetry.
-func (r *LiveBuffer) AddStacks(stacks []run.StackSample) {
+func (l *LiveBuffer) AddStacks(stacks []run.StackSample) {
 	known := map[stackKey]codeLocation{}
 	for _, s := range stacks {
-		r.observed.addStacks(s, known)
+		l.observed.addStacks(s, known)
 	}
 }
 
 // RecordLeader records that node was the leader at the given time. An empty node is ignored.
-func (r *LiveBuffer) RecordLeader(node string, at int64) {
-	if n := len(r.observed.leaderEvents); node != "" && (n == 0 || r.observed.leaderEvents[n-1].Node != node) {
-		r.observed.leaderEvents = append(r.observed.leaderEvents, run.Event{T: at, Node: node})
+func (l *LiveBuffer) RecordLeader(node string, at int64) {
+	if n := len(l.observed.leaderEvents); node != "" && (n == 0 || l.observed.leaderEvents[n-1].Node != node) {
+		l.observed.leaderEvents = append(l.observed.leaderEvents, run.Event{T: at, Node: node})
 	}
 }
 
 // allSeries returns the series of all metrics and code locations.
-func (r *LiveBuffer) allSeries() []*series {
-	all := slices.Collect(maps.Values(r.observed.locations))
-	for _, node := range r.observed.nodes {
+func (l *LiveBuffer) allSeries() []*series {
+	all := slices.Collect(maps.Values(l.observed.locations))
+	for _, node := range l.observed.nodes {
 		all = slices.AppendSeq(all, maps.Values(node))
 	}
 	return all
@@ -93,39 +93,39 @@ func (r *LiveBuffer) allSeries() []*series {
 
 // Now diagnoses the slowdowns that are ongoing, and drops old data. ok is false until there is enough data for a
 // baseline.
-func (r *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
-	if r.observed.end-r.observed.start < minBaselineLength {
+func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
+	if l.observed.end-l.observed.start < minBaselineLength {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
-	o := r.observed.withoutCaches()
+	o := l.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := o.findSlowdowns()
 	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.to > slowdownEndGap })
 	d = o.report(ongoing, o.analyzeWithoutBaseline(span{o.end - minBaselineLength, o.end}))
 	for i := range d.Slow {
 		t := &d.Slow[i]
-		t.Start, t.End = r.originalTime(t.Start), r.originalTime(t.End)
+		t.Start, t.End = l.originalTime(t.Start), l.originalTime(t.End)
 		for k := range t.Suspects {
-			t.Suspects[k].Onset = r.originalTime(t.Suspects[k].Onset)
+			t.Suspects[k].Onset = l.originalTime(t.Suspects[k].Onset)
 		}
 	}
 	for i := range d.Suspects {
-		d.Suspects[i].Onset = r.originalTime(d.Suspects[i].Onset)
+		d.Suspects[i].Onset = l.originalTime(d.Suspects[i].Onset)
 	}
 	if b := d.Bottleneck; b != nil {
-		b.Start = r.originalTime(b.Start)
+		b.Start = l.originalTime(b.Start)
 	}
-	r.compact(all)
+	l.compact(all)
 	return d, true
 }
 
 // Summary returns the bottleneck and the time breakdown of all the data added so far. It needs neither operations nor a
 // baseline.
-func (r *LiveBuffer) Summary(opt Options) run.Diagnosis {
-	o := r.observed.withoutCaches()
+func (l *LiveBuffer) Summary(opt Options) run.Diagnosis {
+	o := l.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := span{math.MaxInt64, 0}
-	for _, s := range r.allSeries() {
+	for _, s := range l.allSeries() {
 		if len(s.times) > 0 {
 			all = span{min(all.from, s.times[0]), max(all.to, s.times[len(s.times)-1])}
 		}
@@ -134,8 +134,8 @@ func (r *LiveBuffer) Summary(opt Options) run.Diagnosis {
 }
 
 // originalTime converts a time in the buffer, which removeInterval may have shifted, back to the real time.
-func (r *LiveBuffer) originalTime(t int64) int64 {
-	for _, c := range r.removedIntervals {
+func (l *LiveBuffer) originalTime(t int64) int64 {
+	for _, c := range l.removedIntervals {
 		if t < c.at {
 			t -= c.length
 		}
@@ -144,8 +144,8 @@ func (r *LiveBuffer) originalTime(t int64) int64 {
 }
 
 // compact removes the middle of long slowdowns, and drops data that is too old.
-func (r *LiveBuffer) compact(slow []*finding) {
-	o := r.observed
+func (l *LiveBuffer) compact(slow []*finding) {
+	o := l.observed
 	baseline := o.end - o.start
 	for _, t := range slow {
 		baseline -= t.length()
@@ -158,65 +158,65 @@ func (r *LiveBuffer) compact(slow []*finding) {
 			keep = min(max(baseline/2, minKeptSlowdown), maxKeptSlowdown)
 		}
 		if from, to := max(t.from+keptOnsetLength, done), t.to-(keep-keptOnsetLength); to-from >= int64(1e9) {
-			r.removeInterval(from, to)
+			l.removeInterval(from, to)
 			done = to
 		}
 	}
 	if from := o.end - maxKeptBaseline - maxKeptSlowdown; from > o.start {
-		r.dropBefore(from)
+		l.dropBefore(from)
 	}
 }
 
 // dropBefore removes all data from before the given time.
-func (r *LiveBuffer) dropBefore(before int64) {
-	for _, s := range r.allSeries() {
+func (l *LiveBuffer) dropBefore(before int64) {
+	for _, s := range l.allSeries() {
 		i, _ := slices.BinarySearch(s.times, before)
 		s.times = slices.Delete(s.times, 0, i)
 		s.values = slices.Delete(s.values, 0, i)
 	}
-	maps.DeleteFunc(r.observed.locations, func(_ codeLocation, s *series) bool { return len(s.times) == 0 })
-	r.observed.ops = slices.DeleteFunc(r.observed.ops, func(op packedOp) bool { return op.due < before })
-	r.observed.requests = slices.DeleteFunc(r.observed.requests, func(s run.RequestSample) bool { return s.T < before })
-	for len(r.observed.leaderEvents) > 1 && r.observed.leaderEvents[1].T <= before {
-		r.observed.leaderEvents = r.observed.leaderEvents[1:]
+	maps.DeleteFunc(l.observed.locations, func(_ codeLocation, s *series) bool { return len(s.times) == 0 })
+	l.observed.ops = slices.DeleteFunc(l.observed.ops, func(op packedOp) bool { return op.due < before })
+	l.observed.requests = slices.DeleteFunc(l.observed.requests, func(s run.RequestSample) bool { return s.T < before })
+	for len(l.observed.leaderEvents) > 1 && l.observed.leaderEvents[1].T <= before {
+		l.observed.leaderEvents = l.observed.leaderEvents[1:]
 	}
-	r.removedIntervals = slices.DeleteFunc(r.removedIntervals, func(c removedInterval) bool { return c.at <= before })
-	r.observed.start = before
+	l.removedIntervals = slices.DeleteFunc(l.removedIntervals, func(c removedInterval) bool { return c.at <= before })
+	l.observed.start = before
 }
 
 // removeInterval removes the interval [from, to), and shifts all earlier data forward to close the gap.
-func (r *LiveBuffer) removeInterval(from, to int64) {
+func (l *LiveBuffer) removeInterval(from, to int64) {
 	length := to - from
-	for _, s := range r.allSeries() {
+	for _, s := range l.allSeries() {
 		s.removeInterval(from, to)
 	}
-	r.observed.ops = slices.DeleteFunc(r.observed.ops, func(op packedOp) bool { return op.due >= from && op.due < to })
-	for i := range r.observed.ops {
-		op := &r.observed.ops[i]
+	l.observed.ops = slices.DeleteFunc(l.observed.ops, func(op packedOp) bool { return op.due >= from && op.due < to })
+	for i := range l.observed.ops {
+		op := &l.observed.ops[i]
 		if op.due >= from {
 			break
 		}
 		op.due += length
 	}
-	r.observed.requests = slices.DeleteFunc(r.observed.requests,
+	l.observed.requests = slices.DeleteFunc(l.observed.requests,
 		func(s run.RequestSample) bool { return s.T >= from && s.T < to })
-	for i := range r.observed.requests {
-		if s := &r.observed.requests[i]; s.T < from {
+	for i := range l.observed.requests {
+		if s := &l.observed.requests[i]; s.T < from {
 			s.T += length
 		}
 	}
-	for i := range r.observed.leaderEvents {
-		if e := &r.observed.leaderEvents[i]; e.T < to {
+	for i := range l.observed.leaderEvents {
+		if e := &l.observed.leaderEvents[i]; e.T < to {
 			e.T = min(e.T+length, to)
 		}
 	}
-	for i := range r.removedIntervals {
-		if c := &r.removedIntervals[i]; c.at < to {
+	for i := range l.removedIntervals {
+		if c := &l.removedIntervals[i]; c.at < to {
 			c.at = min(c.at+length, to)
 		}
 	}
-	r.removedIntervals = append([]removedInterval{{to, length}}, r.removedIntervals...)
-	r.observed.start += length
+	l.removedIntervals = append([]removedInterval{{to, length}}, l.removedIntervals...)
+	l.observed.start += length
 }
 
 // removeInterval removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes

@@ -26,8 +26,8 @@ func (o *Observations) readRequestSamples(fsys fs.FS) iter.Seq[run.RequestSample
 }
 
 // AddRequests adds request samples.
-func (r *LiveBuffer) AddRequests(samples []run.RequestSample) {
-	r.observed.requests = append(r.observed.requests, samples...)
+func (l *LiveBuffer) AddRequests(samples []run.RequestSample) {
+	l.observed.requests = append(l.observed.requests, samples...)
 }
 
 // A clusterTraffic holds the traced requests and calls of all nodes in one span.

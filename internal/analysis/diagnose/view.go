@@ -36,14 +36,14 @@ func OperatorView(fsys fs.FS) fs.FS { return operatorFS{fsys} }
 type operatorFS struct{ fsys fs.FS }
 
 // Open opens a visible file, or a directory that contains one.
-func (v operatorFS) Open(name string) (fs.File, error) {
+func (o operatorFS) Open(name string) (fs.File, error) {
 	switch {
 	case name == run.EventsFile:
-		return v.openEvents()
+		return o.openEvents()
 	case !isVisible(name):
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
-	f, err := v.fsys.Open(name)
+	f, err := o.fsys.Open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +84,8 @@ func (d *filteredDir) ReadDir(n int) ([]fs.DirEntry, error) {
 
 // openEvents opens events.jsonl, filtered to the visible event types. Lines that cannot be parsed are kept, so that the
 // caller reports them.
-func (v operatorFS) openEvents() (fs.File, error) {
-	f, err := v.fsys.Open(run.EventsFile)
+func (o operatorFS) openEvents() (fs.File, error) {
+	f, err := o.fsys.Open(run.EventsFile)
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +120,11 @@ type filteredEventsFile struct {
 	modTime time.Time
 }
 
-func (m *filteredEventsFile) Close() error               { return nil }
-func (m *filteredEventsFile) Stat() (fs.FileInfo, error) { return m, nil }
-func (m *filteredEventsFile) Name() string               { return run.EventsFile }
-func (m *filteredEventsFile) Size() int64                { return m.size }
-func (m *filteredEventsFile) Mode() fs.FileMode          { return 0o444 }
-func (m *filteredEventsFile) ModTime() time.Time         { return m.modTime }
-func (m *filteredEventsFile) IsDir() bool                { return false }
-func (m *filteredEventsFile) Sys() any                   { return nil }
+func (f *filteredEventsFile) Close() error               { return nil }
+func (f *filteredEventsFile) Stat() (fs.FileInfo, error) { return f, nil }
+func (f *filteredEventsFile) Name() string               { return run.EventsFile }
+func (f *filteredEventsFile) Size() int64                { return f.size }
+func (f *filteredEventsFile) Mode() fs.FileMode          { return 0o444 }
+func (f *filteredEventsFile) ModTime() time.Time         { return f.modTime }
+func (f *filteredEventsFile) IsDir() bool                { return false }
+func (f *filteredEventsFile) Sys() any                   { return nil }

@@ -51,22 +51,22 @@ func (p *parser) parseNamedCheck() (Expression, error) {
 // CheckName returns the name of the check that the expectation refers to in the given workload, or "". Some workloads,
 // such as lease and stream, have no key-value registers. For those, an expectation of linearizability or durability
 // refers to the workload's most similar check.
-func (s Expression) CheckName(workload string) string {
+func (e Expression) CheckName(workload string) string {
 	switch {
-	case workload == "lease" && (s.Kind == Linearizable || s.Kind == Durable):
+	case workload == "lease" && (e.Kind == Linearizable || e.Kind == Durable):
 		return "exclusive"
-	case s.Kind == Linearizable && workload == "stream":
+	case e.Kind == Linearizable && workload == "stream":
 		return "ordered"
-	case s.Kind == Linearizable && workload == "txn":
+	case e.Kind == Linearizable && workload == "txn":
 		return "strict serializable"
-	case s.Kind == Linearizable:
+	case e.Kind == Linearizable:
 		return "linearizable"
-	case s.Kind == Durable && (workload == "stream" || workload == "queue"):
+	case e.Kind == Durable && (workload == "stream" || workload == "queue"):
 		return "complete"
-	case s.Kind == Durable:
+	case e.Kind == Durable:
 		return "durable"
 	}
-	return s.Name
+	return e.Name
 }
 
 // EvalCheck evaluates the expectation that the named check passes. The result is inconclusive if the check is missing

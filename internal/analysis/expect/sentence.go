@@ -40,29 +40,29 @@ type Expression struct {
 }
 
 // String formats the expectation in the syntax that [Parse] accepts.
-func (s Expression) String() string {
-	switch s.Kind {
+func (e Expression) String() string {
+	switch e.Kind {
 	case Comparison, Telemetry:
-		return s.Condition.String()
+		return e.Condition.String()
 	case NamedCheck:
-		return "check " + s.Name
+		return "check " + e.Name
 	case Recovery:
-		return s.text()
+		return e.text()
 	case Diagnosis:
 		at := ""
-		if s.At != "" {
-			at = "@" + s.At
+		if e.At != "" {
+			at = "@" + e.At
 		}
-		return strings.TrimSpace("diagnosis "+s.Period.String()) + " is " + s.Culprit + at
+		return strings.TrimSpace("diagnosis "+e.Period.String()) + " is " + e.Culprit + at
 	}
-	return string(s.Kind)
+	return string(e.Kind)
 }
 
 // NeedsFault reports whether the expectation can be evaluated only if faults were injected.
-func (s Expression) NeedsFault() bool {
-	switch s.Kind {
+func (e Expression) NeedsFault() bool {
+	switch e.Kind {
 	case Comparison, Diagnosis, Recovery, Telemetry:
-		return !s.Period.BeforeFaults()
+		return !e.Period.BeforeFaults()
 	}
 	return false
 }

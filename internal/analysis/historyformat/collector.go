@@ -83,8 +83,8 @@ type clientEvent struct {
 	steps         []txn.Step // the steps of a transaction; valid until the next event is read
 }
 
-func (h *clientEvent) errorf(format string, args ...any) error {
-	return &history.LineError{Line: h.line, Err: fmt.Errorf(format, args...)}
+func (e *clientEvent) errorf(format string, args ...any) error {
+	return &history.LineError{Line: e.line, Err: fmt.Errorf(format, args...)}
 }
 
 // A collectedOp is an invocation together with its outcome.

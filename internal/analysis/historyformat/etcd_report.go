@@ -133,19 +133,19 @@ type lineTracker struct {
 	newlineOffsets []int64
 }
 
-func (n *lineTracker) Read(b []byte) (int, error) {
-	got, err := n.r.Read(b)
+func (t *lineTracker) Read(b []byte) (int, error) {
+	got, err := t.r.Read(b)
 	for i, c := range b[:got] {
 		if c == '\n' {
-			n.newlineOffsets = append(n.newlineOffsets, n.bytesRead+int64(i))
+			t.newlineOffsets = append(t.newlineOffsets, t.bytesRead+int64(i))
 		}
 	}
-	n.bytesRead += int64(got)
+	t.bytesRead += int64(got)
 	return got, err
 }
 
-func (n *lineTracker) line(offset int64) int {
-	return 1 + sort.Search(len(n.newlineOffsets), func(i int) bool { return n.newlineOffsets[i] >= offset })
+func (t *lineTracker) line(offset int64) int {
+	return 1 + sort.Search(len(t.newlineOffsets), func(i int) bool { return t.newlineOffsets[i] >= offset })
 }
 
 // decodeEtcd reads the operations of a report.
@@ -263,7 +263,8 @@ func (o *etcdOp) validate() error {
 		}
 		for _, s := range o.steps() {
 			if s.Type != rangeStepType && s.Type != putStepType && s.Type != deleteStepType {
-				return fmt.Errorf("the Type is %q: want %s, %s or %s", s.Type, rangeStepType, putStepType, deleteStepType)
+				return fmt.Errorf("the Type is %q: want %s, %s or %s", s.Type, rangeStepType, putStepType,
+					deleteStepType)
 			}
 		}
 	case "leaseRevoke":

@@ -21,29 +21,29 @@ var jepsenFunctions = map[history.Kind]string{
 }
 
 // usesBrownoutNames reports whether operations have brownout's names and values are plain strings.
-func (w Terminology) usesBrownoutNames() bool {
-	return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog
+func (t Terminology) usesBrownoutNames() bool {
+	return t.Format != EDN && t.Format != JepsenJSON && t.Format != JepsenLog
 }
 
 // Client returns a client's name; a negative number stands for the initial state.
-func (w Terminology) Client(n int) string {
+func (t Terminology) Client(n int) string {
 	switch {
 	case n < 0:
 		return "initial state"
-	case w.usesBrownoutNames() && w.Format != KVLog:
+	case t.usesBrownoutNames() && t.Format != KVLog:
 		return fmt.Sprint("client ", n)
 	}
 	return fmt.Sprint("process ", n)
 }
 
 // Kind returns an operation's name.
-func (w Terminology) Kind(o *history.Op) string {
+func (t Terminology) Kind(o *history.Op) string {
 	switch {
-	case w.usesBrownoutNames():
+	case t.usesBrownoutNames():
 		return string(o.Kind)
-	case w.Model == Mutex && o.Expect != nil && *o.Expect == mutexFree:
+	case t.Model == Mutex && o.Expect != nil && *o.Expect == mutexFree:
 		return "acquire"
-	case w.Model == Mutex:
+	case t.Model == Mutex:
 		return "release"
 	}
 	return jepsenFunctions[o.Kind]
@@ -51,17 +51,17 @@ func (w Terminology) Kind(o *history.Op) string {
 
 // Value formats a written value or, if whole is true, the entire content of a key. It returns "" if brownout's default
 // formatting applies.
-func (w Terminology) Value(v *string, whole bool) string {
+func (t Terminology) Value(v *string, whole bool) string {
 	switch {
-	case w.usesBrownoutNames():
+	case t.usesBrownoutNames():
 		return ""
-	case w.Model == AppendList && whole && v == nil:
+	case t.Model == AppendList && whole && v == nil:
 		return "[]"
 	case v == nil:
 		return "nil"
-	case w.Model == AppendList && whole:
+	case t.Model == AppendList && whole:
 		return "[" + strings.TrimSuffix(*v, " ") + "]"
-	case w.Model == AppendList:
+	case t.Model == AppendList:
 		return strings.TrimSuffix(*v, " ")
 	}
 	return *v

@@ -15,14 +15,14 @@ import (
 
 // simulateStore replays the load against a correct store, with the given number of clients and a timeout of 1 s. The
 // function reply returns the time and the outcome of the store's reply to an operation.
-func (st *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, history.Outcome)) {
-	st.plan.Load.Clients = clients
-	st.plan.Load.Timeout = time.Second
+func (r *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, history.Outcome)) {
+	r.plan.Load.Clients = clients
+	r.plan.Load.Timeout = time.Second
 	free := make([]int64, clients)
 	state := map[string]*string{}
 	unsent := 0
-	for i := range st.ops {
-		o := &st.ops[i]
+	for i := range r.ops {
+		o := &r.ops[i]
 		o.Client = 1000 + i
 		if o.Phase != "" {
 			o.Due += s
@@ -53,7 +53,7 @@ func (st *fakeRun) simulateStore(clients int, reply func(o *history.Op) (int64, 
 			state[o.Key] = o.Value
 		}
 	}
-	st.event(run.LoadEnded).Data["unsent"] = unsent
+	r.event(run.LoadEnded).Data["unsent"] = unsent
 }
 
 // withLatencyDuringFault returns a function that modifies a run: it replays the load with four clients, and with the

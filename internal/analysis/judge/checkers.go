@@ -98,34 +98,34 @@ func newWatchAndKeysChecker(r CheckerInput) checker.Checker {
 	return k
 }
 
-func (k registerChecker) Add(op *history.Op) {
-	k.revisions.Add(op)
+func (c registerChecker) Add(op *history.Op) {
+	c.revisions.Add(op)
 	switch {
-	case !k.hasWatches, op.Kind == history.Get:
-		k.KeyValue.Add(op)
+	case !c.hasWatches, op.Kind == history.Get:
+		c.KeyValue.Add(op)
 	case op.Phase == history.Background, op.Phase == history.Final:
 		// Skip the watchers' operations and the final marker write, because no get reads their keys.
 	case op.Kind == history.Txn: // Treat the transaction as a put, because no get reads the other keys that it writes.
 		put := *op
 		put.Kind = history.Put
-		k.KeyValue.Add(&put)
+		c.KeyValue.Add(&put)
 	case op.Kind.KeyValue():
-		k.KeyValue.Add(op)
+		c.KeyValue.Add(op)
 	}
 }
 
-func (k registerChecker) Derived(yield func(*history.Op) bool) {
-	if d, ok := k.revisions.(checker.Deriver); ok {
+func (c registerChecker) Derived(yield func(*history.Op) bool) {
+	if d, ok := c.revisions.(checker.Deriver); ok {
 		d.Derived(yield)
 	}
 }
 
-func (k registerChecker) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
-	found, err := k.KeyValue.Findings(ctx, opt)
+func (c registerChecker) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
+	found, err := c.KeyValue.Findings(ctx, opt)
 	if err != nil {
 		return nil, err
 	}
-	more, err := k.revisions.Findings(ctx, opt)
+	more, err := c.revisions.Findings(ctx, opt)
 	return append(found, more...), err
 }
 

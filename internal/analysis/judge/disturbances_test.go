@@ -12,62 +12,62 @@ import (
 
 // enableStallRecording marks the run as having recorded the times of testbed stalls, and adds measurements of a quiet
 // host.
-func (st *fakeRun) enableStallRecording() {
-	st.event(run.LoadEnded).Data["still"] = []any{}
-	st.event(run.LoadEnded).Data["still_least_ns"] = 10 * ms
+func (r *fakeRun) enableStallRecording() {
+	r.event(run.LoadEnded).Data["still"] = []any{}
+	r.event(run.LoadEnded).Data["still_least_ns"] = 10 * ms
 	for _, phase := range []string{"baseline", "fault", "recovery"} {
-		st.addHostData(phase, run.HostData{ForeignCPU: new(0.04), StolenCPU: new(0.0)})
+		r.addHostData(phase, run.HostData{ForeignCPU: new(0.04), StolenCPU: new(0.0)})
 	}
 }
 
 // removeFaultEffect removes the latency that the fault adds, so that any slowness has another cause.
-func (st *fakeRun) removeFaultEffect() {
-	for i := range st.ops {
-		if o := &st.ops[i]; o.Due >= 5*s && o.Due < 8*s {
+func (r *fakeRun) removeFaultEffect() {
+	for i := range r.ops {
+		if o := &r.ops[i]; o.Due >= 5*s && o.Due < 8*s {
 			o.Return = o.Call + 2*ms
 		}
 	}
 }
 
 // delayReplies delays every operation that is due in [from, to), or in flight at from, until after to.
-func (st *fakeRun) delayReplies(from, to int64) {
-	for i := range st.ops {
-		if o := &st.ops[i]; o.Due < to && o.Return > from && o.Phase == "" {
+func (r *fakeRun) delayReplies(from, to int64) {
+	for i := range r.ops {
+		if o := &r.ops[i]; o.Due < to && o.Return > from && o.Phase == "" {
 			o.Return = to + o.Return - max(o.Call, from)
 			o.Client = 1000 + i // concurrent operations need distinct clients
 		}
 	}
 }
 
-func (st *fakeRun) stallLoadGenerator(from, to int64) {
-	st.delayReplies(from, to)
-	d := st.event(run.LoadEnded).Data
+func (r *fakeRun) stallLoadGenerator(from, to int64) {
+	r.delayReplies(from, to)
+	d := r.event(run.LoadEnded).Data
 	d["still"] = append(d["still"].([]any), run.Pack(run.TimeRange{Start: from, End: to}))
 }
 
-func (st *fakeRun) stallNodes(how run.StallKind, from, to int64, nodes ...string) {
-	st.delayReplies(from, to)
+func (r *fakeRun) stallNodes(how run.StallKind, from, to int64, nodes ...string) {
+	r.delayReplies(from, to)
 	for _, n := range nodes {
-		st.addEvent(run.Event{T: to, Type: run.NodeStalled, Node: n, Data: run.Pack(run.StallData{TimeRange: run.TimeRange{Start: from, End: to}, Kind: how})})
+		r.addEvent(run.Event{T: to, Type: run.NodeStalled, Node: n, Data: run.Pack(run.StallData{TimeRange: run.TimeRange{Start: from, End: to}, Kind: how})})
 	}
 }
 
-func (st *fakeRun) addHostData(phase string, d run.HostData) {
-	st.addEvent(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: run.Pack(d)})
+func (r *fakeRun) addHostData(phase string, d run.HostData) {
+	r.addEvent(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: run.Pack(d)})
 }
 
 // addForeignCPU records that other programs used a share of the host's CPU time in [from, to).
-func (st *fakeRun) addForeignCPU(from, to int64, share float64) {
-	st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: from, End: to}, ForeignCPU: share}}})
+func (r *fakeRun) addForeignCPU(from, to int64, share float64) {
+	r.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: from, End: to}, ForeignCPU: share}}})
 }
 
 // limitClients replays the load with a fixed number of clients, so that an operation is sent only when a client is
 // free. Operations that are due in [from, to) have the given latency.
-func (st *fakeRun) limitClients(clients int, latency, from, to int64) {
-	st.plan.Load.Clients = clients
+func (r *fakeRun) limitClients(clients int, latency, from, to int64) {
+	r.plan.Load.Clients = clients
 	free := make([]int64, clients)
-	for i := range st.ops {
-		o := &st.ops[i]
+	for i := range r.ops {
+		o := &r.ops[i]
 		if o.Phase != "" {
 			continue
 		}
@@ -256,31 +256,31 @@ func TestResultReportsPhasesInWhichRequestsWaitedForFreeClient(t *testing.T) {
 
 // dropEveryNth removes every nth operation that was due in [from, to) from the history, like a load generator whose
 // queue is full.
-func (st *fakeRun) dropEveryNth(n int, from, to int64) {
-	kept := st.ops[:0]
+func (r *fakeRun) dropEveryNth(n int, from, to int64) {
+	kept := r.ops[:0]
 	dropped := 0
-	for i, o := range st.ops {
+	for i, o := range r.ops {
 		if o.Phase == "" && o.Due >= from && o.Due < to && i%n == 0 {
 			dropped++
 			continue
 		}
 		kept = append(kept, o)
 	}
-	st.ops = kept
-	st.event(run.LoadEnded).Data["dropped"] = dropped
+	r.ops = kept
+	r.event(run.LoadEnded).Data["dropped"] = dropped
 }
 
 // markUnsent marks the operations that were due in [from, to) as still waiting for a client when the load ended.
-func (st *fakeRun) markUnsent(from, to int64) {
+func (r *fakeRun) markUnsent(from, to int64) {
 	n := 0
-	for i := range st.ops {
-		if o := &st.ops[i]; o.Phase == "" && o.Due >= from && o.Due < to {
+	for i := range r.ops {
+		if o := &r.ops[i]; o.Phase == "" && o.Due >= from && o.Due < to {
 			o.Call, o.Return, o.Outcome, o.Result, o.Swapped = 13*s, 13*s, history.Fail, nil, false
 			o.Error = "not sent: the load ended before a client was free"
 			n++
 		}
 	}
-	st.event(run.LoadEnded).Data["unsent"] = n
+	r.event(run.LoadEnded).Data["unsent"] = n
 }
 
 // An operation that was never sent could have had any latency and any outcome.

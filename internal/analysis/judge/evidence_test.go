@@ -11,10 +11,10 @@ import (
 	"brownout/kvserver/slots"
 )
 
-func (st *fakeRun) setExpectations(texts ...string) {
-	st.plan.Expect = nil
+func (r *fakeRun) setExpectations(texts ...string) {
+	r.plan.Expect = nil
 	for _, text := range texts {
-		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: text})
+		r.plan.Expect = append(r.plan.Expect, plan.Expectation{Text: text})
 	}
 }
 

@@ -106,23 +106,23 @@ func newHealthyRun() *fakeRun {
 	return st
 }
 
-func (st *fakeRun) event(t run.EventType) *run.Event {
-	for i := range st.events {
-		if st.events[i].Type == t {
-			return &st.events[i]
+func (r *fakeRun) event(t run.EventType) *run.Event {
+	for i := range r.events {
+		if r.events[i].Type == t {
+			return &r.events[i]
 		}
 	}
 	panic("no event " + t)
 }
 
-func (st *fakeRun) removeEvents(t run.EventType) {
-	st.events = slices.DeleteFunc(st.events, func(e run.Event) bool { return e.Type == t })
+func (r *fakeRun) removeEvents(t run.EventType) {
+	r.events = slices.DeleteFunc(r.events, func(e run.Event) bool { return e.Type == t })
 }
 
-func (st *fakeRun) addEvent(e run.Event) { st.events = append(st.events, e) }
+func (r *fakeRun) addEvent(e run.Event) { r.events = append(r.events, e) }
 
 // files encodes the run as the files of a run directory.
-func (st *fakeRun) files(t testing.TB) fstest.MapFS {
+func (r *fakeRun) files(t testing.TB) fstest.MapFS {
 	t.Helper()
 	doc := func(v any) *fstest.MapFile {
 		b, err := json.MarshalIndent(v, "", " ")
@@ -133,16 +133,16 @@ func (st *fakeRun) files(t testing.TB) fstest.MapFS {
 	}
 	var events, hist bytes.Buffer
 	enc := json.NewEncoder(&events)
-	for _, e := range st.events {
+	for _, e := range r.events {
 		if err := enc.Encode(e); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i := range st.ops {
-		hist.Write(append(history.AppendJSON(nil, &st.ops[i]), '\n'))
+	for i := range r.ops {
+		hist.Write(append(history.AppendJSON(nil, &r.ops[i]), '\n'))
 	}
 	return fstest.MapFS{
-		run.ManifestFile: doc(st.manifest), run.PlanFile: doc(st.plan),
+		run.ManifestFile: doc(r.manifest), run.PlanFile: doc(r.plan),
 		run.EventsFile: {Data: events.Bytes()}, run.HistoryFile: {Data: hist.Bytes()},
 	}
 }

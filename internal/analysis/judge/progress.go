@@ -184,37 +184,37 @@ type writeGapTracker struct {
 	firstAck           int64
 }
 
-func (s *writeGapTracker) recordCall(at int64) {
-	if s.current.Tried == 0 {
-		s.current.Start = at
+func (t *writeGapTracker) recordCall(at int64) {
+	if t.current.Tried == 0 {
+		t.current.Start = at
 	}
-	s.current.Tried++
-	s.anyAttempt = true
+	t.current.Tried++
+	t.anyAttempt = true
 }
 
-func (s *writeGapTracker) endGap(at int64) {
-	s.current.End = at
-	if s.current.Tried > 0 && at-s.current.Start > s.longest.End-s.longest.Start {
-		s.longest = s.current
+func (t *writeGapTracker) endGap(at int64) {
+	t.current.End = at
+	if t.current.Tried > 0 && at-t.current.Start > t.longest.End-t.longest.Start {
+		t.longest = t.current
 	}
-	s.current = run.Progress{}
+	t.current = run.Progress{}
 }
 
 // addCallsAndAcks updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a
 // call and an acknowledgement have the same time, the acknowledgement is processed first.
-func (s *writeGapTracker) addCallsAndAcks(calls, acks []int64) {
-	if len(acks) > 0 && !s.anyAck {
-		s.anyAck = true
-		s.firstAck = acks[0]
+func (t *writeGapTracker) addCallsAndAcks(calls, acks []int64) {
+	if len(acks) > 0 && !t.anyAck {
+		t.anyAck = true
+		t.firstAck = acks[0]
 	}
 	for _, ack := range acks {
 		for ; len(calls) > 0 && calls[0] < ack; calls = calls[1:] {
-			s.recordCall(calls[0])
+			t.recordCall(calls[0])
 		}
-		s.endGap(ack)
+		t.endGap(ack)
 	}
 	for _, at := range calls {
-		s.recordCall(at)
+		t.recordCall(at)
 	}
 }
 

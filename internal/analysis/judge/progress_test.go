@@ -14,9 +14,9 @@ func digestEvent(node string, applied float64, sum string) run.Event {
 }
 
 // timeOutWrites makes all writes that were called in [from, to) time out with an unknown outcome.
-func (st *fakeRun) timeOutWrites(from, to int64) {
-	for i := range st.ops {
-		if o := &st.ops[i]; o.Call >= from && o.Call < to && o.Kind != history.Get {
+func (r *fakeRun) timeOutWrites(from, to int64) {
+	for i := range r.ops {
+		if o := &r.ops[i]; o.Call >= from && o.Call < to && o.Kind != history.Get {
 			o.Outcome, o.Error, o.Return = history.Unknown, "timeout", o.Call+s
 			o.Client = 5000 + i
 		}
@@ -26,17 +26,17 @@ func (st *fakeRun) timeOutWrites(from, to int64) {
 func useThreeShards(st *fakeRun) { st.plan.Target.Config = map[string]string{"shards": "3"} }
 
 // timeOutShardWrites is like timeOutWrites for the writes to one of three shards.
-func (st *fakeRun) timeOutShardWrites(shard int, from, to int64) {
-	rest := st.ops
-	st.ops = nil
+func (r *fakeRun) timeOutShardWrites(shard int, from, to int64) {
+	rest := r.ops
+	r.ops = nil
 	for i := range rest {
 		if slots.ShardOf(rest[i].Key, 3) == shard {
-			st.ops = append(st.ops, rest[i])
+			r.ops = append(r.ops, rest[i])
 		}
 	}
-	st.timeOutWrites(from, to)
+	r.timeOutWrites(from, to)
 	silent := map[int64]history.Op{}
-	for _, o := range st.ops {
+	for _, o := range r.ops {
 		silent[o.ID] = o
 	}
 	for i := range rest {
@@ -44,7 +44,7 @@ func (st *fakeRun) timeOutShardWrites(shard int, from, to int64) {
 			rest[i] = o
 		}
 	}
-	st.ops = rest
+	r.ops = rest
 }
 
 func shardDigestEvent(node string, shard, applied float64, sum string) run.Event {
@@ -173,31 +173,31 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 }
 
 // setGeneratorStalls records stalls of the load generator. times holds pairs of start and end times.
-func (st *fakeRun) setGeneratorStalls(times ...int64) {
+func (r *fakeRun) setGeneratorStalls(times ...int64) {
 	var all []any
 	for i := 0; i < len(times); i += 2 {
 		all = append(all, map[string]any{"start_ns": times[i], "end_ns": times[i+1]})
 	}
-	st.event(run.LoadEnded).Data["still"] = all
+	r.event(run.LoadEnded).Data["still"] = all
 }
 
 // extendLoad extends the load until 16 s.
-func (st *fakeRun) extendLoad() {
-	st.event(run.LoadEnded).T = 16 * s
-	n := len(st.ops)
+func (r *fakeRun) extendLoad() {
+	r.event(run.LoadEnded).T = 16 * s
+	n := len(r.ops)
 	for i := range int64(180) {
-		o := st.ops[n-6]
+		o := r.ops[n-6]
 		v := "w" + string(rune('0'+i/100)) + string(rune('0'+i/10%10)) + string(rune('0'+i%10))
 		o.ID, o.Kind, o.Value, o.Result = 1000+i, history.Put, &v, nil
 		o.Client, o.Key = int(2000+i), "other"
 		o.Due = 12100*ms + i*20*ms
 		o.Call, o.Return = o.Due, o.Due+2*ms
-		st.ops = append(st.ops, o)
+		r.ops = append(r.ops, o)
 	}
 }
 
 // extendFault extends the fault until 11 s.
-func (st *fakeRun) extendFault() {
-	st.event(run.FaultHealed).T = 11 * s
-	st.event(run.FaultHealVerified).T = 11*s + 200*ms
+func (r *fakeRun) extendFault() {
+	r.event(run.FaultHealed).T = 11 * s
+	r.event(run.FaultHealVerified).T = 11*s + 200*ms
 }

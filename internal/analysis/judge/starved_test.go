@@ -11,26 +11,26 @@ import (
 )
 
 // addCPUUse records the given CPU use for [from, to), in intervals of half a second.
-func (st *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
+func (r *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
 	var parts []run.HostCPUInterval
 	for at := from; at < to; at += 500 * ms {
 		parts = append(parts, run.HostCPUInterval{TimeRange: run.TimeRange{Start: at, End: at + 500*ms}, Use: &use})
 	}
-	st.addHostData(phase, run.HostData{Parts: parts})
+	r.addHostData(phase, run.HostData{Parts: parts})
 }
 
 // setOutcomes sets the outcome, latency and error of the operations that are due in [from, to). It then updates the
 // reads so that they return only successful writes.
-func (st *fakeRun) setOutcomes(from, to int64, outcome history.Outcome, latency int64, why string) {
-	for i := range st.ops {
-		o := &st.ops[i]
+func (r *fakeRun) setOutcomes(from, to int64, outcome history.Outcome, latency int64, why string) {
+	for i := range r.ops {
+		o := &r.ops[i]
 		if o.Due >= from && o.Due < to && o.Phase == "" {
 			o.Outcome, o.Return, o.Error, o.Result, o.Client = outcome, o.Call+latency, why, nil, 1000+i
 		}
 	}
 	state := map[string]*string{}
-	for i := range st.ops {
-		if o := &st.ops[i]; o.Outcome == history.OK && o.Kind == history.Get {
+	for i := range r.ops {
+		if o := &r.ops[i]; o.Outcome == history.OK && o.Kind == history.Get {
 			o.Result = state[o.Key]
 		} else if o.Outcome == history.OK {
 			state[o.Key] = o.Value
@@ -104,10 +104,10 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 	}
 }
 
-func (st *fakeRun) removeFault() {
-	st.plan.Faults = nil
+func (r *fakeRun) removeFault() {
+	r.plan.Faults = nil
 	for _, t := range []run.EventType{run.FaultFired, run.FaultMeasured, run.FaultHealed, run.FaultHealVerified} {
-		st.removeEvents(t)
+		r.removeEvents(t)
 	}
 }
 

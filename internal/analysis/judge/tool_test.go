@@ -35,17 +35,17 @@ func newLoadToolRun(report run.Tool, expect ...string) *fakeRun {
 	return st
 }
 
-func (st *fakeRun) removeRequests(from, to int64) *fakeRun {
-	st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Due >= from && o.Due < to })
-	return st
+func (r *fakeRun) removeRequests(from, to int64) *fakeRun {
+	r.ops = slices.DeleteFunc(r.ops, func(o history.Op) bool { return o.Due >= from && o.Due < to })
+	return r
 }
 
-func (st *fakeRun) addToolExits(times ...int64) *fakeRun {
+func (r *fakeRun) addToolExits(times ...int64) *fakeRun {
 	data := run.Pack(run.ToolExitData{ExitCode: 2, Output: "no such table"})
 	for _, at := range times {
-		st.addEvent(run.Event{T: at, Type: run.ToolExited, Data: data})
+		r.addEvent(run.Event{T: at, Type: run.ToolExited, Data: data})
 	}
-	return st
+	return r
 }
 
 func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {

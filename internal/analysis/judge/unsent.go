@@ -138,6 +138,6 @@ func (rec *record) withUnsentMode(mode unsentMode) *record {
 	return &out
 }
 
-func (p expectation) countsErrors() bool {
-	return slices.Contains([]string{"errors", "fails", "unknown"}, p.Metric.Name)
+func (e expectation) countsErrors() bool {
+	return slices.Contains([]string{"errors", "fails", "unknown"}, e.Metric.Name)
 }

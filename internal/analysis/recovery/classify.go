@@ -64,9 +64,9 @@ type classifier struct {
 }
 
 // Classify classifies the service's behaviour from r.Start to r.End as recovered, draining, metastable and so on.
-func (m *TrafficCounter) Classify(r RunInfo) run.Recovery {
-	baseline := m.window(r.Baseline[0], r.Baseline[1])
-	c := classifier{RunInfo: r, counter: m, baselineRates: baseline.rates(), observed: m.window(r.Start, r.End)}
+func (tc *TrafficCounter) Classify(r RunInfo) run.Recovery {
+	baseline := tc.window(r.Baseline[0], r.Baseline[1])
+	c := classifier{RunInfo: r, counter: tc, baselineRates: baseline.rates(), observed: tc.window(r.Start, r.End)}
 	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
 	c.result = run.Recovery{
 		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.goodput,

@@ -67,25 +67,25 @@ type recoveryCase struct {
 }
 
 // meterAndRun returns the arguments of the case's classification.
-func (tt recoveryCase) meterAndRun() (*TrafficCounter, RunInfo) {
-	if tt.baseline == nil {
-		tt.baseline = seconds(4, healthyBin)
+func (c recoveryCase) meterAndRun() (*TrafficCounter, RunInfo) {
+	if c.baseline == nil {
+		c.baseline = seconds(4, healthyBin)
 	}
-	if tt.trigger == nil {
-		tt.trigger = seconds(3, refusing(0, 100))
+	if c.trigger == nil {
+		c.trigger = seconds(3, refusing(0, 100))
 	}
-	r := tt.facts
-	r.Baseline[1] = int64(len(tt.baseline)) * binWidthNanos
-	r.Start = r.Baseline[1] + int64(len(tt.trigger))*binWidthNanos
-	r.End = r.Start + int64(len(tt.observed))*binWidthNanos
+	r := c.facts
+	r.Baseline[1] = int64(len(c.baseline)) * binWidthNanos
+	r.Start = r.Baseline[1] + int64(len(c.trigger))*binWidthNanos
+	r.End = r.Start + int64(len(c.observed))*binWidthNanos
 	m := NewTrafficCounter(time.Second, r.End)
-	m.bins = slices.Concat(tt.baseline, tt.trigger, tt.observed)
+	m.bins = slices.Concat(c.baseline, c.trigger, c.observed)
 	return m, r
 }
 
 // classify classifies the case, and rounds away the floating-point errors of the result.
-func (tt recoveryCase) classify() run.Recovery {
-	m, r := tt.meterAndRun()
+func (c recoveryCase) classify() run.Recovery {
+	m, r := c.meterAndRun()
 	got := m.Classify(r)
 	for _, v := range []*float64{&got.OfferedPerS, &got.GoodputPerS, &got.Amplification} {
 		*v = math.Round(*v*1e6) / 1e6

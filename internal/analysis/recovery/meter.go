@@ -50,34 +50,34 @@ func NewTrafficCounter(timeout time.Duration, end int64) *TrafficCounter {
 	return &TrafficCounter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidthNanos) + 1}
 }
 
-// binAt returns the bin for time t, and grows m.bins as needed. For a time past the end, it returns a temporary bin
+// binAt returns the bin for time t, and grows tc.bins as needed. For a time past the end, it returns a temporary bin
 // that is not stored.
-func (m *TrafficCounter) binAt(t int64) *binCounts {
+func (tc *TrafficCounter) binAt(t int64) *binCounts {
 	i := int(max(t, 0) / binWidthNanos)
-	if i >= m.maxBins {
+	if i >= tc.maxBins {
 		return new(binCounts)
 	}
-	if i >= len(m.bins) {
-		m.bins = append(m.bins, make([]binCounts, i+1-len(m.bins))...)
+	if i >= len(tc.bins) {
+		tc.bins = append(tc.bins, make([]binCounts, i+1-len(tc.bins))...)
 	}
-	return &m.bins[i]
+	return &tc.bins[i]
 }
 
 // Add counts one attempt. The order of attempts does not matter.
-func (m *TrafficCounter) Add(o *history.Op) {
+func (tc *TrafficCounter) Add(o *history.Op) {
 	if o.Phase != "" {
 		return
 	}
 	ok := o.Outcome == history.OK
 	retry := o.ID >= history.RetryIDStep
-	due := m.binAt(o.Due)
+	due := tc.binAt(o.Due)
 	if !retry {
 		due.due++
 		if o.Call-o.Due >= queuedThresholdNanos {
 			due.queued++
 		}
 	}
-	switch late := m.timeout != 0 && o.Return-o.Due > m.timeout; {
+	switch late := tc.timeout != 0 && o.Return-o.Due > tc.timeout; {
 	case !ok || late:
 	case !o.Aborted():
 		due.succeededInTime++
@@ -85,19 +85,19 @@ func (m *TrafficCounter) Add(o *history.Op) {
 		due.aborted++
 	}
 	if !ok && o.Return <= o.Call { // the attempt was never sent
-		m.binAt(o.Return).returned++
+		tc.binAt(o.Return).returned++
 		return
 	}
-	sent := m.binAt(o.Call)
+	sent := tc.binAt(o.Call)
 	sent.sent++
 	if retry {
 		sent.retries++
 	}
-	ended := m.binAt(o.Return)
+	ended := tc.binAt(o.Return)
 	ended.returned++
 	if ok {
 		ended.ok++
-	} else if 2*(o.Return-o.Call) >= m.timeout {
+	} else if 2*(o.Return-o.Call) >= tc.timeout {
 		ended.timedOut++
 		if o.Outcome == history.Unknown {
 			ended.unanswered++
@@ -114,15 +114,15 @@ type binWindow struct {
 }
 
 // window returns the bins that lie wholly between start and end.
-func (m *TrafficCounter) window(start, end int64) binWindow {
-	from := min(int((max(start, 0)+binWidthNanos-1)/binWidthNanos), m.maxBins)
-	to := max(min(int(end/binWidthNanos), m.maxBins), from)
+func (tc *TrafficCounter) window(start, end int64) binWindow {
+	from := min(int((max(start, 0)+binWidthNanos-1)/binWidthNanos), tc.maxBins)
+	to := max(min(int(end/binWidthNanos), tc.maxBins), from)
 	if to > 0 {
-		m.binAt(int64(to-1) * binWidthNanos)
+		tc.binAt(int64(to-1) * binWidthNanos)
 	}
-	w := binWindow{first: from, bins: m.bins[from:to], backlog: make([]float64, 0, to-from)}
+	w := binWindow{first: from, bins: tc.bins[from:to], backlog: make([]float64, 0, to-from)}
 	backlog := 0
-	for i, c := range m.bins[:to] {
+	for i, c := range tc.bins[:to] {
 		backlog += int(c.due + c.retries - c.returned)
 		if i >= from {
 			w.backlog = append(w.backlog, float64(backlog))

@@ -122,17 +122,17 @@ func newRecordWindow(records recordSource) (f *recordWindow, stop func()) {
 
 // advance drops the records that ended before the host time from, and reads on until a record ends after the host time
 // to. Records of Raft terms are never dropped.
-func (f *recordWindow) advance(from, to int64) {
+func (w *recordWindow) advance(from, to int64) {
 	old := func(r recordWithHeader) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
-	f.records = slices.DeleteFunc(f.records, old)
-	for f.latestTime <= to {
-		r, ok := f.next()
+	w.records = slices.DeleteFunc(w.records, old)
+	for w.latestTime <= to {
+		r, ok := w.next()
 		if !ok {
 			return
 		}
-		f.latestTime = max(f.latestTime, slices.Max(r.T[:]))
+		w.latestTime = max(w.latestTime, slices.Max(r.T[:]))
 		if !old(r) {
-			f.records = append(f.records, r)
+			w.records = append(w.records, r)
 		}
 	}
 }

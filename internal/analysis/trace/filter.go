@@ -14,9 +14,9 @@ type callIntervals struct {
 }
 
 // covers reports whether some operation was in flight for the whole time from received to answered.
-func (s *callIntervals) covers(received, answered int64) bool {
-	i, _ := slices.BinarySearch(s.calls, received+1)
-	return i > 0 && s.returns[i-1] >= answered
+func (c *callIntervals) covers(received, answered int64) bool {
+	i, _ := slices.BinarySearch(c.calls, received+1)
+	return i > 0 && c.returns[i-1] >= answered
 }
 
 // requestHash returns the hash by which the nodes' request records identify op.

@@ -32,11 +32,11 @@ func ReadLive(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Re
 }
 
 // IsComplete reports whether the trace is complete: it has all stages, and an acknowledgement from every follower.
-func (s *RequestTrace) IsComplete() bool {
-	if s == nil || s.UnrecordedTime() > 0 {
+func (t *RequestTrace) IsComplete() bool {
+	if t == nil || t.UnrecordedTime() > 0 {
 		return false
 	}
-	for _, c := range s.Replications {
+	for _, c := range t.Replications {
 		if c.AckTime == 0 {
 			return false
 		}

@@ -30,15 +30,15 @@ func (l lane) bounds() (start, end int64) {
 
 // splitIntoLanes splits the stages of a request into non-overlapping sequences: first the critical path, then the
 // stages of the leader's log and of each follower that are not on the critical path. No stage is in two lanes.
-func (s *RequestTrace) splitIntoLanes() []lane {
-	out := []lane{{stages: s.Stages}}
+func (t *RequestTrace) splitIntoLanes() []lane {
+	out := []lane{{stages: t.Stages}}
 	addOffPathLane := func(name, node, prefix string, stages []Stage) {
 		l := lane{name: name, node: node}
 		for _, st := range stages {
 			st.Name = prefix + st.Name
 			// Match by end time only: on the critical path a stage starts later if the previous stage had not ended
 			// yet.
-			waitedFor := slices.ContainsFunc(s.Stages,
+			waitedFor := slices.ContainsFunc(t.Stages,
 				func(w Stage) bool { return w.Name == st.Name && w.Node == st.Node && w.End == st.End })
 			if !waitedFor && st.Length() > 0 {
 				l.stages = append(l.stages, st)
@@ -48,8 +48,8 @@ func (s *RequestTrace) splitIntoLanes() []lane {
 			out = append(out, l)
 		}
 	}
-	addOffPathLane("leader's log", s.Node, "leader's log: ", s.Log)
-	for _, c := range s.Replications {
+	addOffPathLane("leader's log", t.Node, "leader's log: ", t.Log)
+	for _, c := range t.Replications {
 		addOffPathLane("copy to "+c.Node, c.Node, "follower: ", c.Stages)
 	}
 	return out

@@ -51,8 +51,8 @@ type RequestTrace struct {
 }
 
 // UnrecordedTime returns the part of the latency that no record covers, in ns.
-func (s *RequestTrace) UnrecordedTime() (sum int64) {
-	for _, st := range s.Stages {
+func (t *RequestTrace) UnrecordedTime() (sum int64) {
+	for _, st := range t.Stages {
 		if st.Name == StageNotRecorded {
 			sum += st.Length()
 		}

@@ -286,7 +286,7 @@ func (st Stage) genericName(s *RequestTrace) string {
 	return st.Name
 }
 
-func (s *RequestTrace) latency() int64 { return opLatency(&s.Op) }
+func (t *RequestTrace) latency() int64 { return opLatency(&t.Op) }
 
 func opLatency(op *history.Op) int64 { return op.Return - op.Due }
 

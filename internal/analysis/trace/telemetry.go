@@ -75,21 +75,21 @@ func (n *Records) markThrottled() {
 type spanSet []Span
 
 // withSpan returns the set with s added. s must not start before any span in the set.
-func (p spanSet) withSpan(s Span) spanSet {
-	if k := len(p) - 1; k >= 0 && s.Start <= p[k].End {
-		p[k].End = max(p[k].End, s.End)
-		return p
+func (ss spanSet) withSpan(s Span) spanSet {
+	if k := len(ss) - 1; k >= 0 && s.Start <= ss[k].End {
+		ss[k].End = max(ss[k].End, s.End)
+		return ss
 	}
-	return append(p, s)
+	return append(ss, s)
 }
 
 // overlaps reports whether any span in the set intersects [from, to].
-func (p spanSet) overlaps(from, to int64) bool {
-	i, found := slices.BinarySearchFunc(p, from, func(s Span, t int64) int { return cmp.Compare(s.End, t) })
+func (ss spanSet) overlaps(from, to int64) bool {
+	i, found := slices.BinarySearchFunc(ss, from, func(s Span, t int64) int { return cmp.Compare(s.End, t) })
 	if found {
 		i++
 	}
-	return i < len(p) && p[i].Start <= to
+	return i < len(ss) && ss[i].Start <= to
 }
 
-func (p spanSet) contains(t int64) bool { return p.overlaps(t, t) }
+func (ss spanSet) contains(t int64) bool { return ss.overlaps(t, t) }

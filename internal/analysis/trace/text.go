@@ -151,11 +151,11 @@ func (n *Records) describeRequest(s *RequestTrace) (out []string) {
 }
 
 // termClause returns " in term N", or "" if the entry's term is unknown.
-func (s *RequestTrace) termClause() string {
-	if s.Term == 0 {
+func (t *RequestTrace) termClause() string {
+	if t.Term == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" in term %d", s.Term)
+	return fmt.Sprintf(" in term %d", t.Term)
 }
 
 // shardClause returns " of shard N", or "" if there is only one shard.

@@ -43,14 +43,14 @@ func encodeSettings(p plan.Plan) []byte {
 }
 
 // Text prints the outline.
-func (o Preview) Text(w io.Writer) error {
+func (p Preview) Text(w io.Writer) error {
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-10s %s\n", label, escape.SingleLine(text)) }
-	line("Compare", fmt.Sprintf("%s, %s of load for each pair of runs", o.Scenario, quantity.Duration(o.Load)))
-	line("a", cmp.Or(strings.Join(o.A, ", "), "the unchanged scenario"))
-	line("b", cmp.Or(strings.Join(o.B, ", "), "the unchanged scenario"))
+	line("Compare", fmt.Sprintf("%s, %s of load for each pair of runs", p.Scenario, quantity.Duration(p.Load)))
+	line("a", cmp.Or(strings.Join(p.A, ", "), "the unchanged scenario"))
+	line("b", cmp.Or(strings.Join(p.B, ", "), "the unchanged scenario"))
 	label := "Metrics"
-	for _, q := range o.Questions {
+	for _, q := range p.Questions {
 		line(label, q)
 		label = ""
 	}

@@ -186,12 +186,12 @@ func cssClassOf(v run.Verdict) string {
 const maxDifferences = 15
 
 // Report prepares the two runs for printing.
-func (t RunComparison) Report() *Report {
+func (c RunComparison) Report() *Report {
 	r := &Report{
-		name: t.A.Result.Scenario, runs: table{Title: "Runs", Columns: []string{"side", "run", "verdict"}},
+		name: c.A.Result.Scenario, runs: table{Title: "Runs", Columns: []string{"side", "run", "verdict"}},
 		why: "One pair cannot show significance; use brownout compare --a ... --b ... SCENARIO.",
 	}
-	for i, f := range []StoredRun{t.A, t.B} {
+	for i, f := range []StoredRun{c.A, c.B} {
 		side := string(rune('a' + i))
 		verdict := fmt.Sprintf("%s: %s", f.Verdict, f.Why)
 		r.sides[i] = f.Dir + "  " + verdict
@@ -206,29 +206,29 @@ func (t RunComparison) Report() *Report {
 				ciCase{name: "run " + side, text: verdict, verdict: run.NotChecked, warn: true})
 		}
 	}
-	if a, b := t.A.Result.Scenario, t.B.Result.Scenario; a != b {
+	if a, b := c.A.Result.Scenario, c.B.Result.Scenario; a != b {
 		r.name = a + " and " + b
 		r.notes = append(r.notes, "the runs have different scenarios, "+r.name+", which may explain the differences")
 	}
 	settings := table{Title: "Settings that differ", Columns: []string{"setting", "a", "b"}}
-	for _, d := range t.Differences[:min(len(t.Differences), maxDifferences)] {
+	for _, d := range c.Differences[:min(len(c.Differences), maxDifferences)] {
 		settings.Rows = append(settings.Rows, row{Cells: []string{d.Path, cmp.Or(d.A, "-"), cmp.Or(d.B, "-")}})
 	}
-	if more := len(t.Differences) - maxDifferences; more > 0 {
+	if more := len(c.Differences) - maxDifferences; more > 0 {
 		settings.Legend = fmt.Sprintf("%d more differ; -o json has all.", more)
 	}
 	source := "built-in estimates for a quiet host"
-	if t.Repeats > 0 {
-		source = fmt.Sprintf("%d repeated runs in the same directory", t.Repeats)
+	if c.Repeats > 0 {
+		source = fmt.Sprintf("%d repeated runs in the same directory", c.Repeats)
 	}
 	metrics := table{Title: "Metrics", Columns: []string{"metric", "a", "b", "b vs a", "noise", "n", "result"}}
 	metrics.Legend = "noise: the change between two runs of one target in two of three cases, from " + source +
 		".\n~: within that range. Neither result is a significance test."
-	for _, m := range t.Rows {
+	for _, m := range c.Rows {
 		if m.A == nil && m.B == nil {
 			continue
 		}
-		cells := t.metricCells(m)
+		cells := c.metricCells(m)
 		metrics.Rows = append(metrics.Rows, row{Cells: cells})
 		text := fmt.Sprintf("a %s, b %s, change %s; one pair cannot show significance", cells[1], cells[2], cells[3])
 		r.ciCases = append(r.ciCases, ciCase{name: cells[0], text: text, verdict: run.NotChecked})
@@ -238,11 +238,11 @@ func (t RunComparison) Report() *Report {
 }
 
 // metricCells returns the cells of one row of the table of metrics.
-func (t RunComparison) metricCells(m Row) []string {
+func (c RunComparison) metricCells(m Row) []string {
 	u := metricFormat{Unit: unitOf(metric.NewQuery(m.Name, m.Op, metric.Phase(m.Phase)))}
 	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}
 	values := [2]*float64{m.A, m.B}
-	for i, res := range []run.Result{t.A.Result, t.B.Result} {
+	for i, res := range []run.Result{c.A.Result, c.B.Result} {
 		ran := func(o run.Ops) float64 { return float64(o.OK) }
 		if values[i] == nil && u.Unit == Percent && phaseValue(res, m.Phase, m.Op, ran) != nil {
 			values[i] = new(float64) // A Row holds an error rate of 0 as nil.

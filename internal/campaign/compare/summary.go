@@ -50,7 +50,7 @@ type metricFormat struct {
 func (a Answer) metricFormat() metricFormat { return metricFormat{a.Unit, a.Absolute} }
 
 // usesDifferences reports whether changes are differences and not ratios.
-func (u metricFormat) usesDifferences() bool { return u.absolute || u.Unit == Percent }
+func (f metricFormat) usesDifferences() bool { return f.absolute || f.Unit == Percent }
 
 // A Summary describes one target's values over the usable pairs of runs. The change of an [Answer] is the change
 // between the means of its two summaries.
@@ -59,8 +59,8 @@ type Summary struct {
 	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in percentage points for error rates
 }
 
-func (u metricFormat) summarize(values []float64) *Summary {
-	if u.usesDifferences() {
+func (f metricFormat) summarize(values []float64) *Summary {
+	if f.usesDifferences() {
 		m := stats.NewMean(values)
 		return &Summary{m.Mean, m.SD}
 	}
@@ -108,23 +108,23 @@ func (u Unit) format(v float64) string {
 }
 
 // printedChange returns the change from a to b between their printed values, so that a reader can recompute it.
-func (u metricFormat) printedChange(a, b float64) float64 {
-	a, b = u.round(a), u.round(b)
-	if u.usesDifferences() {
+func (f metricFormat) printedChange(a, b float64) float64 {
+	a, b = f.round(a), f.round(b)
+	if f.usesDifferences() {
 		return b - a
 	}
 	return 100 * (b/a - 1)
 }
 
 // formatSigned formats a change with its sign.
-func (u metricFormat) formatSigned(v float64) string {
+func (f metricFormat) formatSigned(v float64) string {
 	layout := "%+.1f%%"
 	switch {
-	case u.absolute && v < 0:
-		return u.format(v)
-	case u.absolute:
-		return "+" + u.format(v)
-	case u.Unit == Percent:
+	case f.absolute && v < 0:
+		return f.format(v)
+	case f.absolute:
+		return "+" + f.format(v)
+	case f.Unit == Percent:
 		layout = "%+.2fpp"
 	case v >= 1000:
 		layout = "%+.0f%%"
@@ -136,26 +136,26 @@ func (u metricFormat) formatSigned(v float64) string {
 }
 
 // formatBound formats an end of a confidence interval, which can be very large with few pairs. nil means infinite.
-func (u metricFormat) formatBound(v *float64) string {
-	if v == nil || (*v > 9999 && !u.absolute) {
+func (f metricFormat) formatBound(v *float64) string {
+	if v == nil || (*v > 9999 && !f.absolute) {
 		return ">+9999%"
 	}
-	return u.formatSigned(*v)
+	return f.formatSigned(*v)
 }
 
 // formatSummary formats the mean and the standard deviation of n runs.
-func (u metricFormat) formatSummary(s *Summary, n int) string {
+func (f metricFormat) formatSummary(s *Summary, n int) string {
 	switch {
 	case s == nil:
 		return "-"
 	case n < 2:
-		return u.format(s.Mean)
-	case u.absolute:
-		return u.format(s.Mean) + " ± " + u.format(s.SD)
-	case u.Unit == Percent:
-		return fmt.Sprintf("%s ± %.2fpp", u.format(s.Mean), s.SD)
+		return f.format(s.Mean)
+	case f.absolute:
+		return f.format(s.Mean) + " ± " + f.format(s.SD)
+	case f.Unit == Percent:
+		return fmt.Sprintf("%s ± %.2fpp", f.format(s.Mean), s.SD)
 	}
-	return fmt.Sprintf("%s ± %.0f%%", u.format(s.Mean), s.SD)
+	return fmt.Sprintf("%s ± %.0f%%", f.format(s.Mean), s.SD)
 }
 
 // formatConfidence formats the confidence level that corresponds to risk, rounded down.

@@ -40,13 +40,13 @@ func (*fakeTestbed) Source(c hunt.Case, _ ...string) ([]byte, error) {
 	return []byte(strings.Replace(strings.Join(c.Set(nil), "\n"), "timeline=", "timeline: ", 1)), nil
 }
 
-func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
+func (ft *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 	began := time.Now()
 	recording := r.Trials != nil && !r.Trials.Hurry
-	m.mu.Lock()
-	m.timelines = append(m.timelines, fmt.Sprint(r.Faults))
-	m.mu.Unlock()
-	if m.blocksRun != nil && slices.ContainsFunc(r.Faults, m.blocksRun) {
+	ft.mu.Lock()
+	ft.timelines = append(ft.timelines, fmt.Sprint(r.Faults))
+	ft.mu.Unlock()
+	if ft.blocksRun != nil && slices.ContainsFunc(r.Faults, ft.blocksRun) {
 		<-ctx.Done()
 		return run.Result{}, nil
 	}
@@ -67,7 +67,7 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 	trial := 0
 	for i, f := range r.Faults {
 		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.EffectVerified}
-		e.Measured = m.measured
+		e.Measured = ft.measured
 		<-time.After(time.Duration(e.T) - time.Since(began))
 		if r.Trials != nil && trial < len(r.Trials.Starts) && e.T >= int64(r.Trials.Starts[trial]) {
 			if !r.Trials.Begin(trial) {
@@ -98,7 +98,7 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 			start++
 			ops = append(ops, op(start, "read", "wal", 5, e.T-50*ms, e.T-40*ms))
 		}
-		if m.losesWrite != nil && m.losesWrite(f) {
+		if ft.losesWrite != nil && ft.losesWrite(f) {
 			res = run.Result{Verdict: run.Violation, Reason: run.WriteLost, Why: "a write was lost"}
 			break
 		}
@@ -119,12 +119,12 @@ func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error)
 }
 
 // runCrashtest runs or resumes a crashtest in dir.
-func (m *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
+func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
-	c := &Tester{Seed: 1, Actions: m.actions, Lab: hunt.Lab{
-		Options: hunt.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(m.jobs, 1)},
+	c := &Tester{Seed: 1, Actions: ft.actions, Lab: hunt.Lab{
+		Options: hunt.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(ft.jobs, 1)},
 		Command: "crashtest", SkipDetailedShrinking: true,
-		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m,
+		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: ft,
 		Like: hunt.NewBaseCase(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
 		Log:  func(time.Duration, string) {},
 	}}

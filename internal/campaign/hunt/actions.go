@@ -49,8 +49,8 @@ func splitFaultsAndActions(all []Fault) (faults, actions []Fault) {
 }
 
 // timelineEntries returns the sequence as timeline entries that target node and start at the time at.
-func (o actionSequence) timelineEntries(r sampler, node string, at time.Duration) (out []Fault) {
-	for _, s := range o.steps {
+func (a actionSequence) timelineEntries(r sampler, node string, at time.Duration) (out []Fault) {
+	for _, s := range a.steps {
 		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fillPlaceholders(s.params, node)})
 		at += s.length
 	}

@@ -176,7 +176,7 @@ var placeholderPattern = regexp.MustCompile(`\{[^{}]+\}`)
 
 // fillPlaceholders replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value.
 // It leaves {for} unchanged.
-func (d sampler) fillPlaceholders(params, nodes string) string {
+func (s sampler) fillPlaceholders(params, nodes string) string {
 	return placeholderPattern.ReplaceAllStringFunc(params, func(b string) string {
 		if b == lengthPlaceholder {
 			return b
@@ -186,23 +186,23 @@ func (d sampler) fillPlaceholders(params, nodes string) string {
 			return nodes
 		}
 		if low, high, ok := strings.Cut(b, ".."); ok {
-			return d.randomInRange(low, high)
+			return s.randomInRange(low, high)
 		}
 		choices := strings.Split(b, "|")
-		return choices[d.IntN(len(choices))]
+		return choices[s.IntN(len(choices))]
 	})
 }
 
 // pickNode returns a random element of nodes.
-func (d sampler) pickNode(nodes []string) string { return nodes[d.IntN(len(nodes))] }
+func (s sampler) pickNode(nodes []string) string { return nodes[s.IntN(len(nodes))] }
 
 // randomInRange returns a random integer or duration between low and high, which are the two ends of a range
 // placeholder.
-func (d sampler) randomInRange(low, high string) string {
+func (s sampler) randomInRange(low, high string) string {
 	a, errA := strconv.Atoi(low)
 	b, errB := strconv.Atoi(high)
 	if errA == nil && errB == nil {
-		return strconv.Itoa(int(math.Round(d.logUniform(float64(a), float64(b)))))
+		return strconv.Itoa(int(math.Round(s.logUniform(float64(a), float64(b)))))
 	}
 	from, errA := quantity.ParseDuration(low)
 	to, errB := quantity.ParseDuration(high)
@@ -210,12 +210,12 @@ func (d sampler) randomInRange(low, high string) string {
 		// This is unreachable, because a test generates faults from every template.
 		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high))
 	}
-	return quantity.Duration(d.randomDuration(from, to))
+	return quantity.Duration(s.randomDuration(from, to))
 }
 
 // randomDuration returns a random duration between low and high, rounded to two significant digits for readability.
-func (d sampler) randomDuration(low, high time.Duration) time.Duration {
-	t := time.Duration(d.logUniform(float64(low), float64(high)))
+func (s sampler) randomDuration(low, high time.Duration) time.Duration {
+	t := time.Duration(s.logUniform(float64(low), float64(high)))
 	unit := time.Millisecond
 	for t/unit >= 100 {
 		unit *= 10
@@ -224,4 +224,4 @@ func (d sampler) randomDuration(low, high time.Duration) time.Duration {
 }
 
 // logUniform returns a random number between low and high, uniformly distributed on a logarithmic scale.
-func (d sampler) logUniform(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }
+func (s sampler) logUniform(low, high float64) float64 { return low * math.Pow(high/low, s.Float64()) }

@@ -173,12 +173,12 @@ func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...s
 func cellWeight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
 
 // weightedIndex returns a random index of weights, with a probability that is proportional to the weight.
-func (d sampler) weightedIndex(weights []float64) int {
+func (s sampler) weightedIndex(weights []float64) int {
 	sum := 0.0
 	for _, w := range weights {
 		sum += w
 	}
-	at := d.Float64() * sum
+	at := s.Float64() * sum
 	for i, w := range weights {
 		at -= w
 		if at < 0 {

@@ -30,7 +30,7 @@ func (fakeTestbed) Judge(_ context.Context, dir string) (res run.Result, err err
 
 const verdictFile = "verdict.json"
 
-func (m fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
+func (ft fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 	began := time.Now()
 	length := r.Length()
 	var events []run.Event
@@ -44,7 +44,7 @@ func (m fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 		events = append(events, run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: i, Start: int64(start)})})
 	}
 	<-time.After(length - time.Since(began))
-	res, last, err := m(r)
+	res, last, err := ft(r)
 	for _, f := range r.Faults {
 		events = append(events, run.Event{Type: run.FaultFired, T: int64(r.Before + f.At)})
 	}

@@ -8,7 +8,7 @@ type PrefixFailureRate struct {
 }
 
 // Ratio returns the number of failed runs out of all runs with this prefix of the faults.
-func (s PrefixFailureRate) Ratio() FailureRate { return FailureRate{Hits: s.Failed, N: s.Tries} }
+func (r PrefixFailureRate) Ratio() FailureRate { return FailureRate{Hits: r.Failed, N: r.Tries} }
 
 // MeasurePrefixFailureRates measures the failure rate of each prefix of a case's faults. whole is the known rate of the
 // complete case, which becomes the last element. After an error, it also returns the rates measured so far.

@@ -48,17 +48,17 @@ func (l *Lab) newShrinker(f *Finding) *shrinker {
 
 // reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
 // rounds until timeout has passed.
-func (r *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
-	fails := r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), triesPerCase), &r.tries)
+func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
+	fails := s.newFailFunc(ctx, s.finding, min(s.parallelRuns(), triesPerCase), &s.tries)
 	calls := 0
 	unjudged := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
-	r.smallest, r.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
-		if calls >= len(cases)*triesPerCase && calls%triesPerCase == 0 && time.Since(r.startedAt) >= timeout {
+	s.smallest, s.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
+		if calls >= len(cases)*triesPerCase && calls%triesPerCase == 0 && time.Since(s.startedAt) >= timeout {
 			return false, errShrinkTimeout
 		}
 		current := calls / triesPerCase
 		if calls%triesPerCase == 0 && calls > 0 {
-			r.Logf("not reproduced yet; trying candidate %d of %d, which takes %s",
+			s.Logf("not reproduced yet; trying candidate %d of %d, which takes %s",
 				current%len(cases)+1, len(cases), FormatSeconds(int64(c.Length())))
 		}
 		calls++
@@ -79,47 +79,47 @@ func (r *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 }
 
 // shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
-// fault, and stores the results in the finding. After an error, r.smallest is the smallest failing case so far.
-func (r *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
-	if r.ShrinkTimeout > 0 {
-		err = r.shrink(ctx)
+// fault, and stores the results in the finding. After an error, s.smallest is the smallest failing case so far.
+func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
+	if s.ShrinkTimeout > 0 {
+		err = s.shrink(ctx)
 	}
 	if err == nil {
-		r.finding.Model, err = retryWithDefaultModel(r.smallest, r.rate,
-			r.newFailFunc(ctx, r.finding, r.parallelRuns(), &r.tries))
+		s.finding.Model, err = retryWithDefaultModel(s.smallest, s.rate,
+			s.newFailFunc(ctx, s.finding, s.parallelRuns(), &s.tries))
 	}
-	if err == nil && r.ShrinkTimeout > 0 && len(r.smallest.Faults) > 0 && !r.SkipDetailedShrinking {
-		r.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(r.smallest, r.rate, r.Tries,
-			r.newFailFunc(ctx, r.finding, min(r.parallelRuns(), r.Tries), &r.tries))
+	if err == nil && s.ShrinkTimeout > 0 && len(s.smallest.Faults) > 0 && !s.SkipDetailedShrinking {
+		s.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(s.smallest, s.rate, s.Tries,
+			s.newFailFunc(ctx, s.finding, min(s.parallelRuns(), s.Tries), &s.tries))
 	}
 	return err
 }
 
-func (r *shrinker) shrink(ctx context.Context) (err error) {
-	shrinkCtx, cancel := context.WithDeadlineCause(ctx, r.startedAt.Add(r.ShrinkTimeout), errShrinkTimeout)
+func (s *shrinker) shrink(ctx context.Context) (err error) {
+	shrinkCtx, cancel := context.WithDeadlineCause(ctx, s.startedAt.Add(s.ShrinkTimeout), errShrinkTimeout)
 	defer cancel()
 	// The failure rate in the scenario file is measured without parallel runs.
-	failsAlone := r.newFailFunc(ctx, r.finding, 1, &r.tries)
+	failsAlone := s.newFailFunc(ctx, s.finding, 1, &s.tries)
 	cutShort := false
 	// A case that begins by emptying the disks is not shrunk, since a store cannot survive if only some nodes' disks
 	// are emptied.
-	if !r.SkipDetailedShrinking || (len(r.smallest.Faults) > maxUnshrunkEntries && !r.smallest.startsWithWipe()) {
-		r.Logf("reproduced in %s; shrinking", r.rate)
+	if !s.SkipDetailedShrinking || (len(s.smallest.Faults) > maxUnshrunkEntries && !s.smallest.startsWithWipe()) {
+		s.Logf("reproduced in %s; shrinking", s.rate)
 		var all []Case
-		all, err = Shrink(r.smallest,
-			NewSequentialFailFunc(r.rate, r.newFailFunc(shrinkCtx, r.finding, r.parallelRuns(), &r.tries)))
+		all, err = Shrink(s.smallest,
+			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.finding, s.parallelRuns(), &s.tries)))
 		cutShort = errors.Is(err, errShrinkTimeout)
-		r.smallest = all[len(all)-1]
-		r.rate = FailureRate{}
+		s.smallest = all[len(all)-1]
+		s.rate = FailureRate{}
 		if err == nil || cutShort {
-			r.smallest, r.rate, err = ConfirmShrunkCase(all, r.Tries, failsAlone)
+			s.smallest, s.rate, err = ConfirmShrunkCase(all, s.Tries, failsAlone)
 		}
-	} else if r.rate.N < r.Tries {
+	} else if s.rate.N < s.Tries {
 		var more FailureRate
-		more, err = MeasureFailureRate(r.smallest, r.Tries-r.rate.N, failsAlone)
-		r.rate = FailureRate{Hits: r.rate.Hits + more.Hits, N: r.rate.N + more.N}
+		more, err = MeasureFailureRate(s.smallest, s.Tries-s.rate.N, failsAlone)
+		s.rate = FailureRate{Hits: s.rate.Hits + more.Hits, N: s.rate.N + more.N}
 	}
-	faults, actions := splitFaultsAndActions(r.smallest.Faults)
+	faults, actions := splitFaultsAndActions(s.smallest.Faults)
 	left := "no faults"
 	if len(faults) > 0 {
 		left = quantity.Plural(len(faults), "fault")
@@ -127,9 +127,9 @@ func (r *shrinker) shrink(ctx context.Context) (err error) {
 	if len(actions) > 0 {
 		left += " and " + quantity.Plural(len(actions), "action")
 	}
-	r.finding.ShrinkSummary = fmt.Sprintf("shrunk to %s in %d attempts", left, r.tries)
+	s.finding.ShrinkSummary = fmt.Sprintf("shrunk to %s in %d attempts", left, s.tries)
 	if cutShort {
-		r.finding.ShrinkSummary += "; a longer --shrink may reduce it further"
+		s.finding.ShrinkSummary += "; a longer --shrink may reduce it further"
 	}
 	return err
 }
@@ -204,15 +204,15 @@ func (f *Finding) isReproducedBy(o Outcome) bool {
 }
 
 // writeScenario saves the case as the finding's scenario.
-func (r *shrinker) writeScenario(name string) (err error) {
-	f := r.finding
-	f.Failed = r.rate.Hits
-	f.Tries = r.rate.N
-	comment := FindingHeaderComment(r.Command, f.Kind, f.failureRate(), f.PrefixFailureRates)
+func (s *shrinker) writeScenario(name string) (err error) {
+	f := s.finding
+	f.Failed = s.rate.Hits
+	f.Tries = s.rate.N
+	comment := FindingHeaderComment(s.Command, f.Kind, f.failureRate(), f.PrefixFailureRates)
 	if f.Model != nil {
 		comment += "\nModel: " + f.Model.String() + "."
 	}
-	if f.File, err = r.Write(r.smallest, name, findingSeed, comment); err != nil {
+	if f.File, err = s.Write(s.smallest, name, findingSeed, comment); err != nil {
 		return err
 	}
 	if len(f.PrefixFailureRates) == 0 {

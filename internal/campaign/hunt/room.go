@@ -33,35 +33,35 @@ type capacityEstimator struct {
 	busySum, runsSum float64
 }
 
-func (r *capacityEstimator) addReading(u HostUsage, running int) {
-	r.readings++
-	weight := max(smoothingWeight, 1/float64(r.readings))
-	r.Idle += weight * (u.Idle - r.Idle)
-	r.Busy += weight * (u.Busy - r.Busy)
-	r.runs += weight * (float64(running) - r.runs)
-	r.MemoryShort = u.MemoryShort
-	r.busySum += u.Busy
-	r.runsSum += float64(running)
-	r.saturatedReadings++
+func (e *capacityEstimator) addReading(u HostUsage, running int) {
+	e.readings++
+	weight := max(smoothingWeight, 1/float64(e.readings))
+	e.Idle += weight * (u.Idle - e.Idle)
+	e.Busy += weight * (u.Busy - e.Busy)
+	e.runs += weight * (float64(running) - e.runs)
+	e.MemoryShort = u.MemoryShort
+	e.busySum += u.Busy
+	e.runsSum += float64(running)
+	e.saturatedReadings++
 	if u.Idle > minIdleShare*(u.Idle+u.Busy) {
-		r.saturatedReadings = 0
+		e.saturatedReadings = 0
 	}
 }
 
 // shouldShedRun reports whether the host has been saturated for so long that the runs slow each other down. It resets
 // the count of saturated readings when it returns true.
-func (r *capacityEstimator) shouldShedRun(runs int) bool {
-	if r.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(r.Busy))+1 {
+func (e *capacityEstimator) shouldShedRun(runs int) bool {
+	if e.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(e.Busy))+1 {
 		return false
 	}
-	r.saturatedReadings = 0
+	e.saturatedReadings = 0
 	return true
 }
 
 // hasCapacityFor reports whether some CPU time would stay idle with the given number of runs. Runs that have just
 // started count with their full estimated usage.
-func (r *capacityEstimator) hasCapacityFor(runs int) bool {
-	cpusPerRun := min(r.busySum/max(r.runsSum, 1), maxCPUsPerRun)
-	busy := max(r.Busy+cpusPerRun*(float64(runs)-r.runs), cpusPerRun*float64(runs))
-	return !r.MemoryShort && busy < (1-minIdleShare)*(r.Idle+r.Busy)
+func (e *capacityEstimator) hasCapacityFor(runs int) bool {
+	cpusPerRun := min(e.busySum/max(e.runsSum, 1), maxCPUsPerRun)
+	busy := max(e.Busy+cpusPerRun*(float64(runs)-e.runs), cpusPerRun*float64(runs))
+	return !e.MemoryShort && busy < (1-minIdleShare)*(e.Idle+e.Busy)
 }

@@ -60,33 +60,33 @@ type fakeStore struct {
 
 // runTrial fills in the simulated results of a trial. The noise depends only on the seed and the trial's name, not on
 // the order of trials.
-func (w fakeStore) runTrial(d *Design, v Trial) Trial {
-	r := seed.Stream(w.seed, v.name())
+func (s fakeStore) runTrial(d *Design, v Trial) Trial {
+	r := seed.Stream(s.seed, v.name())
 	put := func(times float64) run.Phase {
 		return run.Phase{Ops: map[string]run.Ops{"put": {Rate: 1000 / times, Response: run.Quantiles{P50: int64(1e6 * times), N: 100}}, "all": {Rate: 1000 / times}}}
 	}
 	times := 1.0
 	if !v.Control {
-		times = w.slowdown(v.Levels, v.Block)
+		times = s.slowdown(v.Levels, v.Block)
 	}
-	if w.stallRate > 0 && r.Float64() < w.stallRate {
+	if s.stallRate > 0 && r.Float64() < s.stallRate {
 		times *= []float64{0.75, 1.3, 1.6, 3}[r.IntN(4)]
 	}
-	b, f := put(math.Exp(w.noise*r.NormFloat64()/2)), put(times*math.Exp(w.noise*r.NormFloat64()/2))
+	b, f := put(math.Exp(s.noise*r.NormFloat64()/2)), put(times*math.Exp(s.noise*r.NormFloat64()/2))
 	b.Name, f.Name = "baseline", "fault"
 	v.Phases, v.Verdict, v.Run = []run.Phase{b, f}, run.Pass, v.name()
-	if w.isInvalid != nil && w.isInvalid(v) {
+	if s.isInvalid != nil && s.isInvalid(v) {
 		v.Excluded = "a busy host"
 	}
 	return v
 }
 
 // runSweep simulates all trials of a sweep and returns them.
-func (w fakeStore) runSweep(t testing.TB, d *Design) (done []Trial) {
+func (s fakeStore) runSweep(t testing.TB, d *Design) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
 		for _, v := range next {
-			done = append(done, w.runTrial(d, v))
+			done = append(done, s.runTrial(d, v))
 		}
 		if len(done) > 5000 {
 			t.Fatal("the sweep does not end")

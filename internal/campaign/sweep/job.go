@@ -93,25 +93,25 @@ func (d *Design) planJob(next []Trial, version string) (Job, error) {
 
 // name returns a name that identifies the trial within its sweep. Names sort by block, so roughly in the order of
 // execution.
-func (v Trial) name() string {
+func (t Trial) name() string {
 	word := strings.Map(func(r rune) rune {
 		if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '.' {
 			return r
 		}
 		return '-'
-	}, strings.Join(v.Levels, "-"))
-	if v.Control {
+	}, strings.Join(t.Levels, "-"))
+	if t.Control {
 		word = strings.Trim("control-"+strings.Trim(word, "-"), "-")
 	}
 	if len(word) > 80 {
 		word = word[:80]
 	}
-	if v.RampDirection != "" {
-		word += "-" + v.RampDirection
+	if t.RampDirection != "" {
+		word += "-" + t.RampDirection
 	}
-	name := fmt.Sprintf("block%03d-%s", v.Block+1, word)
-	if v.Attempt > 1 {
-		name += fmt.Sprintf("-try%d", v.Attempt)
+	name := fmt.Sprintf("block%03d-%s", t.Block+1, word)
+	if t.Attempt > 1 {
+		name += fmt.Sprintf("-try%d", t.Attempt)
 	}
 	return name
 }

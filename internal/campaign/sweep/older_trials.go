@@ -60,12 +60,12 @@ func (f Metric) valueFromPhase(v Trial, p run.Phase) (float64, bool) {
 }
 
 // latency returns the latency quantiles of an operation kind in a phase, and whether they are known.
-func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
-	o, charged := v.FailuresAsTimeouts[p.Name][kind]
+func (t Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
+	o, charged := t.FailuresAsTimeouts[p.Name][kind]
 	if !charged {
 		o = p.Ops[kind]
 	}
-	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && v.OfferedRates == nil && p.End > p.Start {
+	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && t.OfferedRates == nil && p.End > p.Start {
 		d := p.End - p.Start // Every client of a closed-loop load waited for the whole phase.
 		return run.Quantiles{P50: d, P90: d, P99: d, P999: d, Max: d}, true
 	}

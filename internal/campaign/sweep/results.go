@@ -52,19 +52,19 @@ type SettingResult struct {
 }
 
 // Interval formats the confidence interval and the number of trials.
-func (m SettingResult) Interval(unit string) string {
-	if m.N < 2 {
+func (r SettingResult) Interval(unit string) string {
+	if r.N < 2 {
 		return "(n=1)"
 	}
-	return fmt.Sprintf("(%s to %s, n=%d)", Format(m.Low, unit), Format(m.High, unit), m.N)
+	return fmt.Sprintf("(%s to %s, n=%d)", Format(r.Low, unit), Format(r.High, unit), r.N)
 }
 
 // Failures formats the error rate, or returns "" if it is 0.
-func (m SettingResult) Failures() string {
-	if m.FailedPercent == 0 {
+func (r SettingResult) Failures() string {
+	if r.FailedPercent == 0 {
 		return ""
 	}
-	return quantity.ThreeDigits(m.FailedPercent) + " % errors"
+	return quantity.ThreeDigits(r.FailedPercent) + " % errors"
 }
 
 // A CurveThreshold is the threshold of one limit on one curve: the swept value at which the limit's condition starts or

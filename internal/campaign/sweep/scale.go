@@ -85,13 +85,13 @@ func cacheParser(parse func(string) (float64, error)) func(string) (float64, err
 }
 
 // formatRounded formats v as a field value, rounded to three significant digits.
-func (s numberFormat) formatRounded(v float64) string {
+func (f numberFormat) formatRounded(v float64) string {
 	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
-	return s.print(short)
+	return f.print(short)
 }
 
 // parseValue parses a field value that [findNumberFormat] has accepted.
-func (s numberFormat) parseValue(level string) float64 {
-	v, _ := s.parse(level)
+func (f numberFormat) parseValue(level string) float64 {
+	v, _ := f.parse(level)
 	return v
 }

@@ -20,9 +20,9 @@ var slowdowns = map[string]func(ms float64) float64{
 const throughputLimits = "limits: [throughput(put) < 90% of baseline, throughput(put) < 50% of baseline]\n"
 
 // withCurve returns a copy of the fake store whose slowdown is the given function of the added delay in milliseconds.
-func (w fakeStore) withCurve(slowdown func(ms float64) float64, d *Design) fakeStore {
-	w.slowdown = func(levels []string, _ int) float64 { return slowdown(d.sweptFormat.parseValue(levels[0]) / 1e6) }
-	return w
+func (s fakeStore) withCurve(slowdown func(ms float64) float64, d *Design) fakeStore {
+	s.slowdown = func(levels []string, _ int) float64 { return slowdown(d.sweptFormat.parseValue(levels[0]) / 1e6) }
+	return s
 }
 
 func findCrossings(

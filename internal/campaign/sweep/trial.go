@@ -45,20 +45,20 @@ type Trial struct {
 }
 
 // Dir returns the run's directory, if the trial was read from disk.
-func (v Trial) Dir() string { return v.dir }
+func (t Trial) Dir() string { return t.dir }
 
-func (v Trial) phase(name string) (run.Phase, bool) {
-	i := slices.IndexFunc(v.Phases, func(p run.Phase) bool { return p.Name == name })
+func (t Trial) phase(name string) (run.Phase, bool) {
+	i := slices.IndexFunc(t.Phases, func(p run.Phase) bool { return p.Name == name })
 	if i < 0 {
 		return run.Phase{}, false
 	}
-	return v.Phases[i], true
+	return t.Phases[i], true
 }
 
 // ownSuspects filters the suspected causes that the diagnosis found in a run with several trials. It returns those that
 // belong to this trial, because more than half of their duration lies in its fault phase.
-func (v Trial) ownSuspects(all []run.Suspect) (own []run.Suspect) {
-	p, _ := v.phase("fault")
+func (t Trial) ownSuspects(all []run.Suspect) (own []run.Suspect) {
+	p, _ := t.phase("fault")
 	for _, s := range all {
 		if s.End > s.Onset && 2*(min(s.End, p.End)-max(s.Onset, p.Start)) > s.End-s.Onset {
 			own = append(own, s)

@@ -35,12 +35,12 @@ func (f Metric) errorsQuery() metric.Query {
 	return q
 }
 
-// measure evaluates the queries and stores the results in v.Values. src must contain only the trial's own faults.
-func (v *Trial) measure(src metric.Source, queries []metric.Query) {
-	src.Phases = v.Phases
-	v.Values = map[string]metric.Measurement{}
+// measure evaluates the queries and stores the results in t.Values. src must contain only the trial's own faults.
+func (t *Trial) measure(src metric.Source, queries []metric.Query) {
+	src.Phases = t.Phases
+	t.Values = map[string]metric.Measurement{}
 	for _, written := range queries {
-		q := v.resolvePeriod(written)
+		q := t.resolvePeriod(written)
 		m := q.Measure(src, metric.SamplePolicy{})
 		if spans, _ := q.Spans(src); m.Reason == run.TooLittleData && spans != nil && allClientsHung(src, spans) {
 			if q.IsLatency() {
@@ -49,16 +49,16 @@ func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 				m = metric.Measurement{}
 			}
 		}
-		v.Values[written.String()] = m
+		t.Values[written.String()] = m
 	}
 }
 
 // resolvePeriod returns q with its period replaced by the one that applies to this trial's phases.
-func (v *Trial) resolvePeriod(q metric.Query) metric.Query {
-	_, faulty := v.phase("fault")
-	_, recovers := v.phase("recovery")
+func (t *Trial) resolvePeriod(q metric.Query) metric.Query {
+	_, faulty := t.phase("fault")
+	_, recovers := t.phase("recovery")
 	switch {
-	case v.Control && q.Period.Place == metric.DuringFault:
+	case t.Control && q.Period.Place == metric.DuringFault:
 		return q.In("fault")
 	case q.Period.Name != "" || q.CountsFromHeal():
 	case q.Name == metric.LeaderChanges && recovers:

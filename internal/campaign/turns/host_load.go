@@ -28,19 +28,19 @@ func ReadExternalCPUUsage(events []run.Event) (out ExternalCPUUsage, err error) 
 }
 
 // Busy reports whether other processes used clearly more CPU from start to end than their median usage.
-func (o ExternalCPUUsage) Busy(start, end int64) bool {
+func (c ExternalCPUUsage) Busy(start, end int64) bool {
 	var all []float64
-	for _, p := range o {
+	for _, p := range c {
 		all = append(all, p.ForeignCPU)
 	}
-	return o.MeanShare(start, end) > stats.Median(all)+busyMargin
+	return c.MeanShare(start, end) > stats.Median(all)+busyMargin
 }
 
 // MeanShare returns the share of CPU time that other processes used in an interval, from 0 to 1.
-func (o ExternalCPUUsage) MeanShare(start, end int64) float64 {
+func (c ExternalCPUUsage) MeanShare(start, end int64) float64 {
 	sum := 0.0
 	n := 0
-	for _, p := range o {
+	for _, p := range c {
 		if p.Start < end && start < p.End {
 			sum += p.ForeignCPU
 			n++

@@ -194,9 +194,9 @@ const (
 
 // measure takes one sample of each system in one case. If the disk stalled or a system completed no operation, it takes
 // all samples again, up to maxAttempts times in total.
-func (m *benchRunner) measure(ctx context.Context, round int, p benchCase) error {
+func (r *benchRunner) measure(ctx context.Context, round int, p benchCase) error {
 	for attempt := 1; ; attempt++ {
-		samples, fsyncLatencies, err := m.measureOnce(ctx, round, p)
+		samples, fsyncLatencies, err := r.measureOnce(ctx, round, p)
 		if err != nil {
 			return err
 		}
@@ -205,16 +205,16 @@ func (m *benchRunner) measure(ctx context.Context, round int, p benchCase) error
 			disturbed = disturbed || s.Ops == 0
 		}
 		if disturbed && attempt < maxAttempts {
-			m.repeatedCount++
+			r.repeatedCount++
 			continue
 		}
 		if disturbed {
-			m.disturbedCount++
+			r.disturbedCount++
 		}
-		m.fsyncLatencies = append(m.fsyncLatencies, fsyncLatencies...)
+		r.fsyncLatencies = append(r.fsyncLatencies, fsyncLatencies...)
 		for _, i := range slices.Sorted(maps.Keys(samples)) {
 			s := samples[i]
-			m.samples[i] = append(m.samples[i], s)
+			r.samples[i] = append(r.samples[i], s)
 			fmt.Fprintf(os.Stderr, "round %d: %-50s %8.0f/s  p50 %v\n", round+1, i, s.PerSecond(),
 				s.Quantile(0.5).Round(time.Microsecond))
 		}
@@ -224,20 +224,20 @@ func (m *benchRunner) measure(ctx context.Context, round int, p benchCase) error
 
 // measureOnce loads each system in turn, and measures the fdatasync latency before and after each load. The order of
 // the systems rotates with the round.
-func (m *benchRunner) measureOnce(
+func (r *benchRunner) measureOnce(
 	ctx context.Context, round int, p benchCase,
 ) (samples map[string]sample, fsyncLatencies []time.Duration, err error) {
 	samples = map[string]sample{}
-	for i := range len(m.systems) + 1 {
-		f, err := fsyncP50(m.dir)
+	for i := range len(r.systems) + 1 {
+		f, err := fsyncP50(r.dir)
 		if err != nil {
 			return nil, nil, err
 		}
 		fsyncLatencies = append(fsyncLatencies, f)
-		if i == len(m.systems) {
+		if i == len(r.systems) {
 			break
 		}
-		s := m.systems[(i+round)%len(m.systems)]
+		s := r.systems[(i+round)%len(r.systems)]
 		if p.connPerClient && s.name() == "etcd" {
 			continue // etcd's client library multiplexes requests over shared connections
 		}
@@ -248,9 +248,9 @@ func (m *benchRunner) measureOnce(
 		if err != nil {
 			return nil, nil, err
 		}
-		all := m.ownCPU()
+		all := r.ownCPU()
 		own := cpuTimeOf(s)
-		res, err := s.runLoad(ctx, p, m.warmup, m.duration)
+		res, err := s.runLoad(ctx, p, r.warmup, r.duration)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s, %s by %d clients: %w", s.name(), p.name, p.clients, err)
 		}
@@ -260,10 +260,12 @@ func (m *benchRunner) measureOnce(
 			return nil, nil, err
 		}
 		spent := after.CPU.Sub(host.CPU)
-		m.externalCPUShares = append(m.externalCPUShares, max(0, (spent.Busy()-m.ownCPU()+all).Seconds()/spent.Total().Seconds()))
+		r.externalCPUShares = append(r.externalCPUShares,
+			max(0, (spent.Busy()-r.ownCPU()+all).Seconds()/spent.Total().Seconds()))
 		x := sample{Result: res}
 		if res.Ops > 0 {
-			x.cpuMicrosPerOp = own.Seconds() * 1e6 / float64(res.Ops) * m.duration.Seconds() / (m.warmup + m.duration).Seconds()
+			x.cpuMicrosPerOp = own.Seconds() * 1e6 / float64(res.Ops) * r.duration.Seconds() / (r.warmup +
+				r.duration).Seconds()
 		}
 		samples[p.sampleKey(s)] = x
 	}
@@ -271,8 +273,8 @@ func (m *benchRunner) measureOnce(
 }
 
 // ownCPU returns the CPU time that this process and all systems have used so far.
-func (m *benchRunner) ownCPU() (all time.Duration) {
-	for _, s := range m.systems {
+func (r *benchRunner) ownCPU() (all time.Duration) {
+	for _, s := range r.systems {
 		all += cpuTimeOf(s)
 	}
 	if st, err := proc.ReadStat(os.Getpid()); err == nil {
@@ -281,8 +283,8 @@ func (m *benchRunner) ownCPU() (all time.Duration) {
 	return all
 }
 
-func (p benchCase) sampleKey(s system) string {
-	return fmt.Sprint(p.name, "/", p.clients, "/", s.name())
+func (c benchCase) sampleKey(s system) string {
+	return fmt.Sprint(c.name, "/", c.clients, "/", s.name())
 }
 
 func cpuTimeOf(s system) (all time.Duration) {
@@ -295,10 +297,10 @@ func cpuTimeOf(s system) (all time.Duration) {
 }
 
 // report prints the table of results, and whether the goals were reached.
-func (m *benchRunner) report() error {
-	systems := m.systems
-	got := m.samples
-	fsyncLatencies := m.fsyncLatencies
+func (r *benchRunner) report() error {
+	systems := r.systems
+	got := r.samples
+	fsyncLatencies := r.fsyncLatencies
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "operation\tclients\tsystem\tper second\tp50 µs\tp99 µs\tserver CPU µs\tbrownout is\tp99 is\tgoal")
 	missed := 0
@@ -351,9 +353,9 @@ func (m *benchRunner) report() error {
 				goalStatus(median(x) <= 1.3, &missed))
 		}
 	}
-	if len(m.externalCPUShares) > 0 {
+	if len(r.externalCPUShares) > 0 {
 		fmt.Printf("others used %.0f %% of the CPUs (median; at most %.0f %%); %d points were measured again because the disk stalled, %d were kept although it did\n",
-			100*median(m.externalCPUShares), 100*slices.Max(m.externalCPUShares), m.repeatedCount, m.disturbedCount)
+			100*median(r.externalCPUShares), 100*slices.Max(r.externalCPUShares), r.repeatedCount, r.disturbedCount)
 	}
 	if missed > 0 {
 		return fmt.Errorf("%d goals were missed", missed)

@@ -58,13 +58,13 @@ func (s *series) valuesIn(start, end int64) []float64 {
 
 // Blame finds the metric whose peak in an interval rose most over the preceding baseline. It returns the cause of
 // slowness that the metric suggests, and the metric's node.
-func (r BARO) Blame(start, end int64) (culprit, node string) {
+func (baro BARO) Blame(start, end int64) (culprit, node string) {
 	highest := 0.0
-	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
+	for _, k := range slices.SortedFunc(maps.Keys(baro), func(a, b seriesKey) int {
 		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)
 	}) {
-		before := r[k].valuesIn(start-faultFreeIntervalNanos, start)
-		now := r[k].valuesIn(start, end)
+		before := baro[k].valuesIn(start-faultFreeIntervalNanos, start)
+		now := baro[k].valuesIn(start, end)
 		if len(before) < 4 || len(now) == 0 || k.node == "host" {
 			continue
 		}

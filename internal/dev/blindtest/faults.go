@@ -29,24 +29,24 @@ type paramSource struct {
 }
 
 // interpolate returns a value between mild and severe according to the severity, on a logarithmic scale.
-func (d paramSource) interpolate(mild, severe float64) float64 {
-	return mild * math.Pow(severe/mild, d.severity)
+func (s paramSource) interpolate(mild, severe float64) float64 {
+	return mild * math.Pow(severe/mild, s.severity)
 }
 
-func (d paramSource) interpolateInt(mild, severe float64) int {
-	return int(d.interpolate(mild, severe))
+func (s paramSource) interpolateInt(mild, severe float64) int {
+	return int(s.interpolate(mild, severe))
 }
 
 // millis is like interpolate for durations in milliseconds. It returns the duration in scenario syntax.
-func (d paramSource) millis(mild, severe float64) string {
-	return fmt.Sprintf("%dus", d.interpolateInt(mild*1000, severe*1000))
+func (s paramSource) millis(mild, severe float64) string {
+	return fmt.Sprintf("%dus", s.interpolateInt(mild*1000, severe*1000))
 }
 
-func (d paramSource) percent(mild, severe float64) string {
-	return fmt.Sprintf("%.1f%%", d.interpolate(mild, severe))
+func (s paramSource) percent(mild, severe float64) string {
+	return fmt.Sprintf("%.1f%%", s.interpolate(mild, severe))
 }
 
-func (d paramSource) pick(choices ...string) string { return choices[d.IntN(len(choices))] }
+func (s paramSource) pick(choices ...string) string { return choices[s.IntN(len(choices))] }
 
 // periodicParams returns a generator for the parameters of a repeating pause, whose length is from mild to severe
 // milliseconds.
@@ -158,7 +158,8 @@ var faultTemplates = []faultTemplate{
 	// Only kvserver has a real GC pause. Other targets are frozen instead.
 	{kind: "gc.pause", culprits: []string{run.CulpritGC}, params: periodicParams(3, 300)},
 	{kind: "gc.storm", culprits: []string{run.CulpritGC}, params: func(d paramSource) string {
-		return fmt.Sprintf("heap: %dMiB, gogc: %d, alloc: %dMiB/s", d.interpolateInt(4, 128), d.interpolateInt(100, 5), d.interpolateInt(8, 512))
+		return fmt.Sprintf("heap: %dMiB, gogc: %d, alloc: %dMiB/s", d.interpolateInt(4, 128), d.interpolateInt(100, 5),
+			d.interpolateInt(8, 512))
 	}},
 	{kind: "process.pause", culprits: []string{run.CulpritPause}, params: periodicParams(3, 400)},
 	{kind: "process.pause", culprits: downstreamCulprits, onlyOn: "cache", params: periodicParams(5, 400)},

@@ -128,10 +128,10 @@ func PrintFaultIntensities(out io.Writer, all []GroundTruth) {
 
 // Diagnosis returns BARO's answers in the form of a diagnosis. BARO is run only on the intervals that l lists, and
 // always names a culprit.
-func (r BARO) Diagnosis(l GroundTruth) run.Diagnosis {
+func (baro BARO) Diagnosis(l GroundTruth) run.Diagnosis {
 	var d run.Diagnosis
 	ask := func(start, end int64) {
-		culprit, node := r.Blame(start, end)
+		culprit, node := baro.Blame(start, end)
 		d.Slow = append(d.Slow, run.SlowTime{
 			Start: start, End: end, Answer: run.AnswerSingleCause,
 			Suspects: []run.Suspect{{Culprit: cmp.Or(culprit, answerOther), Node: node, Onset: start}},

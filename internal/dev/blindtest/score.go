@@ -237,13 +237,13 @@ func (c Case) String() string {
 	return strings.Join(b, "; and ")
 }
 
-func (t InjectedFault) acceptsCulprit(culprit string) bool {
-	return culprit == t.Culprit || slices.Contains(t.OtherCulprits, culprit)
+func (f InjectedFault) acceptsCulprit(culprit string) bool {
+	return culprit == f.Culprit || slices.Contains(f.OtherCulprits, culprit)
 }
 
 // matches reports whether a suspect names a correct culprit and node for this fault.
-func (t InjectedFault) matches(s run.Suspect) bool {
-	return t.acceptsCulprit(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
+func (f InjectedFault) matches(s run.Suspect) bool {
+	return f.acceptsCulprit(s.Culprit) && (f.Nodes == nil || slices.Contains(f.Nodes, s.Node))
 }
 
 // slowdownsOverlapping returns the diagnosed slowdowns that overlap an interval, with the largest overlap first.

@@ -39,6 +39,6 @@ func readInstallations(t *testing.T, file string) (builds []installation) {
 }
 
 // environ returns an environment in which brownout finds this installation's programs before any others.
-func (b installation) environ() []string {
-	return append(os.Environ(), "PATH="+b.dir+":/usr/sbin:/usr/bin:/sbin:/bin", "BROWNOUT_TARGETS="+b.dir)
+func (i installation) environ() []string {
+	return append(os.Environ(), "PATH="+i.dir+":/usr/sbin:/usr/bin:/sbin:/bin", "BROWNOUT_TARGETS="+i.dir)
 }

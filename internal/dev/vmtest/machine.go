@@ -54,7 +54,8 @@ func (m machine) qemuArgs() []string {
 		"-m", "2G,slots=1,maxmem=8G",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
 		"-kernel", m.kernel, "-append", strings.Join(kernelParameters, " "),
-		"-drive", "if=none,id=root,format=raw,snapshot=on,file=" + m.rootImage, "-device", "nvme,drive=root,serial=root",
+		"-drive", "if=none,id=root,format=raw,snapshot=on,file=" + m.rootImage, "-device",
+		"nvme,drive=root,serial=root",
 		"-object", "memory-backend-file,id=home,share=on,size=" + homeSize + ",mem-path=" + m.homeImage,
 		"-device", "nvdimm,memdev=home",
 		"-serial", "file:" + m.consoleLog, "-serial", "stdio",
@@ -89,7 +90,8 @@ func (m machine) run(ctx context.Context, out io.Writer) error {
 	case monitor.bytes == 0:
 		return fmt.Errorf("the machine never started (%v); its console:\n%s", err, lastLines(m.consoleLog))
 	case context.Cause(ctx) != nil && !ended:
-		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx), lastLines(m.consoleLog))
+		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx),
+			lastLines(m.consoleLog))
 	case !ended:
 		return fmt.Errorf("the machine died (%v); its console:\n%s", err, lastLines(m.consoleLog))
 	case len(failed) > 0:
@@ -108,9 +110,9 @@ type outputMonitor struct {
 	watchdog *time.Timer
 }
 
-func (l *outputMonitor) Write(b []byte) (int, error) {
-	l.bytes += len(b)
-	l.watchdog.Reset(silenceTimeout)
+func (m *outputMonitor) Write(b []byte) (int, error) {
+	m.bytes += len(b)
+	m.watchdog.Reset(silenceTimeout)
 	return len(b), nil
 }
 

@@ -63,40 +63,40 @@ func layOutCallGraph(g *run.CallGraph) *callDiagram {
 
 // placeBox adds a box to the diagram and, if descend is set, also the boxes of its callees. The branch that added the
 // most latency comes first.
-func (t *callDiagram) placeBox(box calleeBox, descend bool) {
-	t.Boxes = append(t.Boxes, box)
-	t.Width = max(t.Width, box.X+callBoxWidth+1)
-	edges := t.edgesFrom(box.Name)
+func (d *callDiagram) placeBox(box calleeBox, descend bool) {
+	d.Boxes = append(d.Boxes, box)
+	d.Width = max(d.Width, box.X+callBoxWidth+1)
+	edges := d.edgesFrom(box.Name)
 	if !descend || len(edges) == 0 {
-		t.Height += callRowHeight
+		d.Height += callRowHeight
 		return
 	}
 	slices.SortStableFunc(edges,
-		func(a, b run.CallEdge) int { return cmp.Compare(t.branchLatency(b), t.branchLatency(a)) })
+		func(a, b run.CallEdge) int { return cmp.Compare(d.branchLatency(b), d.branchLatency(a)) })
 	for _, e := range edges {
-		if t.Height >= maxCallRows*callRowHeight {
+		if d.Height >= maxCallRows*callRowHeight {
 			return
 		}
-		next := t.newBox(e.To, box.X+callColumnWidth)
+		next := d.newBox(e.To, box.X+callColumnWidth)
 		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBoxWidth, box.Y, callBendOffset,
 			next.Y, next.X)
 		next.Calls = callLabel(e)
-		next.LinkAdded = t.addedLatencyLabel("link", e.Added)
-		next.SlowLink = e.Added > highlightShare*t.totalAdded
-		t.placeBox(next, t.isTreeEdge(e))
+		next.LinkAdded = d.addedLatencyLabel("link", e.Added)
+		next.SlowLink = e.Added > highlightShare*d.totalAdded
+		d.placeBox(next, d.isTreeEdge(e))
 	}
 }
 
 // newBox returns a node's box, positioned in the next free row.
-func (t *callDiagram) newBox(name string, x int) calleeBox {
-	n := t.node(name)
-	box := calleeBox{X: x, Y: t.Height + callRowHeight/2, Name: name, Text: name}
+func (d *callDiagram) newBox(name string, x int) calleeBox {
+	n := d.node(name)
+	box := calleeBox{X: x, Y: d.Height + callRowHeight/2, Name: name, Text: name}
 	if letters := []rune(name); len(letters) > maxCallLabel {
 		box.Text = "…" + string(letters[len(letters)-maxCallLabel+1:])
 	}
-	box.Added = t.addedLatencyLabel(cmp.Or(stateStyles[n.State].label, string(n.State)), n.Added)
+	box.Added = d.addedLatencyLabel(cmp.Or(stateStyles[n.State].label, string(n.State)), n.Added)
 	switch {
-	case n.Added > highlightShare*t.totalAdded:
+	case n.Added > highlightShare*d.totalAdded:
 		box.Class = "faulty"
 	case !n.Observed:
 		box.Class = "client"
@@ -104,41 +104,41 @@ func (t *callDiagram) newBox(name string, x int) calleeBox {
 	return box
 }
 
-func (t *callDiagram) node(name string) run.CallNode {
-	if i := slices.IndexFunc(t.Nodes, func(n run.CallNode) bool { return n.Name == name }); i >= 0 {
-		return t.Nodes[i]
+func (d *callDiagram) node(name string) run.CallNode {
+	if i := slices.IndexFunc(d.Nodes, func(n run.CallNode) bool { return n.Name == name }); i >= 0 {
+		return d.Nodes[i]
 	}
 	return run.CallNode{}
 }
 
-func (t *callDiagram) edgesFrom(name string) []run.CallEdge {
-	return slices.DeleteFunc(slices.Clone(t.Edges), func(e run.CallEdge) bool { return e.From != name })
+func (d *callDiagram) edgesFrom(name string) []run.CallEdge {
+	return slices.DeleteFunc(slices.Clone(d.Edges), func(e run.CallEdge) bool { return e.From != name })
 }
 
 // isTreeEdge reports whether e is the first edge to its callee. These edges form a tree whose root is the box of the
 // clients.
-func (t *callDiagram) isTreeEdge(e run.CallEdge) bool {
-	first := slices.IndexFunc(t.Edges, func(x run.CallEdge) bool { return x.To == e.To })
-	return t.Edges[first] == e && e.To != t.Nodes[0].Name
+func (d *callDiagram) isTreeEdge(e run.CallEdge) bool {
+	first := slices.IndexFunc(d.Edges, func(x run.CallEdge) bool { return x.To == e.To })
+	return d.Edges[first] == e && e.To != d.Nodes[0].Name
 }
 
 // branchLatency returns the latency that an edge and everything below it added.
-func (t *callDiagram) branchLatency(e run.CallEdge) float64 {
-	sum := e.Added + t.node(e.To).Added
-	if t.isTreeEdge(e) {
-		for _, next := range t.edgesFrom(e.To) {
-			sum += t.branchLatency(next)
+func (d *callDiagram) branchLatency(e run.CallEdge) float64 {
+	sum := e.Added + d.node(e.To).Added
+	if d.isTreeEdge(e) {
+		for _, next := range d.edgesFrom(e.To) {
+			sum += d.branchLatency(next)
 		}
 	}
 	return sum
 }
 
 // addedLatencyLabel formats the latency that a node or link added. It returns "" if that latency is negligible.
-func (t *callDiagram) addedLatencyLabel(what string, ns float64) string {
+func (d *callDiagram) addedLatencyLabel(what string, ns float64) string {
 	switch {
-	case ns <= minVisibleShare*t.totalAdded:
+	case ns <= minVisibleShare*d.totalAdded:
 		return ""
-	case t.NoBaseline:
+	case d.NoBaseline:
 		return what + " " + quantity.Time(int64(ns))
 	}
 	return what + " +" + quantity.Time(int64(ns))

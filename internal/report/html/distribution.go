@@ -17,14 +17,14 @@ func newPhaseLatencies(phases []run.Phase) *phaseLatencies {
 	return &phaseLatencies{phases, make([]opCounts, 2*len(phases))}
 }
 
-func (s *phaseLatencies) add(op *history.Op) {
-	for i, p := range s.phases {
+func (l *phaseLatencies) add(op *history.Op) {
+	for i, p := range l.phases {
 		if op.Due < p.Start || op.Due >= p.End || op.Kind == history.IntervalMean {
 			continue
 		}
-		t := &s.counts[2*i]
+		t := &l.counts[2*i]
 		if !op.Kind.IsRead() {
-			t = &s.counts[2*i+1]
+			t = &l.counts[2*i+1]
 		}
 		t.record(max(op.Return-op.Due, 0))
 	}
@@ -36,12 +36,12 @@ const pointsPerPercentileNine = 20
 
 // charts returns a chart of latency by percentile for reads and one for writes, with a curve for each phase. A curve
 // ends at the phase's slowest operation, because higher percentiles are unknown.
-func (s *phaseLatencies) charts() (out []Chart) {
+func (l *phaseLatencies) charts() (out []Chart) {
 	for k, class := range []string{"reads", "writes"} {
 		c := Chart{ID: "spread-" + class, Unit: "ns", XAxis: "share", Log: true}
 		maxCount := int64(0)
-		for i := range s.phases {
-			maxCount = max(maxCount, s.counts[2*i+k].due)
+		for i := range l.phases {
+			maxCount = max(maxCount, l.counts[2*i+k].due)
 		}
 		if maxCount < 2 {
 			continue
@@ -50,8 +50,8 @@ func (s *phaseLatencies) charts() (out []Chart) {
 		for x := range last + 1 {
 			c.X = append(c.X, float64(x)/pointsPerPercentileNine)
 		}
-		for i, p := range s.phases {
-			t := &s.counts[2*i+k]
+		for i, p := range l.phases {
+			t := &l.counts[2*i+k]
 			if t.due == 0 || p.Name == "warmup" {
 				continue
 			}

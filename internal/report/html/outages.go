@@ -20,11 +20,11 @@ const (
 	maxTicks    = int64(1e8)   // capacity of a tickSet: about 11 days
 )
 
-func (s *outageDetector) add(op *history.Op) {
-	s.count++
-	s.dueTicks.set(op.Due)
+func (d *outageDetector) add(op *history.Op) {
+	d.count++
+	d.dueTicks.set(op.Due)
 	if op.Outcome == history.OK {
-		s.succeededTicks.set(op.Return)
+		d.succeededTicks.set(op.Return)
 	}
 }
 
@@ -34,19 +34,19 @@ type tickSet struct {
 	n    int // index of the last set bit, plus one
 }
 
-func (m *tickSet) set(ns int64) {
+func (s *tickSet) set(ns int64) {
 	i := max(ns, 0) / tickNS
 	if i >= maxTicks {
 		return
 	}
-	for int64(len(m.bits)) <= i/64 {
-		m.bits = append(m.bits, 0)
+	for int64(len(s.bits)) <= i/64 {
+		s.bits = append(s.bits, 0)
 	}
-	m.bits[i/64] |= 1 << (i % 64)
-	m.n = max(m.n, int(i)+1)
+	s.bits[i/64] |= 1 << (i % 64)
+	s.n = max(s.n, int(i)+1)
 }
 
-func (m *tickSet) has(i int) bool { return i < m.n && m.bits[i/64]&(1<<(i%64)) != 0 }
+func (s *tickSet) has(i int) bool { return i < s.n && s.bits[i/64]&(1<<(i%64)) != 0 }
 
 // An Outage is an interval in which no read, or no write, succeeded.
 type Outage struct {
@@ -56,30 +56,30 @@ type Outage struct {
 
 // outages returns the intervals in which operations were due but none succeeded, including one that lasts until the end
 // of the load. An outage must last at least minOutageNS, and ten times the mean interval between operations.
-func (s *outageDetector) outages() (out []Outage) {
-	if s.count == 0 {
+func (d *outageDetector) outages() (out []Outage) {
+	if d.count == 0 {
 		return nil
 	}
-	minLength := max(minOutageNS, 10*int64(s.dueTicks.n)*tickNS/s.count)
+	minLength := max(minOutageNS, 10*int64(d.dueTicks.n)*tickNS/d.count)
 	last := -1
 	anyDue := false
-	for i := range s.succeededTicks.n {
-		if s.succeededTicks.has(i) {
+	for i := range d.succeededTicks.n {
+		if d.succeededTicks.has(i) {
 			if start, end := int64(last+1)*tickNS, int64(i)*tickNS; last >= 0 && anyDue && end-start >= minLength {
 				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
-					s.opClass, quantity.Time(end-start), quantity.TimeOffset(start))})
+					d.opClass, quantity.Time(end-start), quantity.TimeOffset(start))})
 			}
 			last = i
 			anyDue = false
 		}
-		anyDue = anyDue || s.dueTicks.has(i)
+		anyDue = anyDue || d.dueTicks.has(i)
 	}
 	first := last + 1
-	for first < s.dueTicks.n && !s.dueTicks.has(first) {
+	for first < d.dueTicks.n && !d.dueTicks.has(first) {
 		first++
 	}
-	if start, end := int64(first)*tickNS, int64(s.dueTicks.n)*tickNS; end-start >= minLength {
-		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", s.opClass, quantity.TimeOffset(start))
+	if start, end := int64(first)*tickNS, int64(d.dueTicks.n)*tickNS; end-start >= minLength {
+		text := fmt.Sprintf("No %s succeeded from %s to the end of the load", d.opClass, quantity.TimeOffset(start))
 		out = append(out, Outage{start, end, text})
 	}
 	return out

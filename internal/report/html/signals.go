@@ -164,14 +164,14 @@ func matchesMetric(pattern, name string) bool {
 // signalRows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Some
 // signals get no row, and only their titles are returned: quiet lists the signals that stayed negligible, and unknown
 // lists those that were not measured for this target.
-func (t *nodeMetrics) signalRows() (rows []MetricRow, charts []Chart, quiet, unknown []string) {
+func (m *nodeMetrics) signalRows() (rows []MetricRow, charts []Chart, quiet, unknown []string) {
 	x := make(Numbers, 0, maxSignalSlices)
 	n := 0
-	for _, line := range t.series {
+	for _, line := range m.series {
 		n = len(line) - 1
 	}
 	for i := range n {
-		x = append(x, seconds(int64(i)*t.sliceWidth+t.sliceWidth/2))
+		x = append(x, seconds(int64(i)*m.sliceWidth+m.sliceWidth/2))
 	}
 	// measured is keyed by title. If two signals share a title, the first one with data is used.
 	measured := map[string]bool{}
@@ -184,8 +184,8 @@ func (t *nodeMetrics) signalRows() (rows []MetricRow, charts []Chart, quiet, unk
 		var rowCharts []Chart
 		top := 0.0
 		known := false
-		for _, node := range t.nodes {
-			values := t.signalValues(s, node, n)
+		for _, node := range m.nodes {
+			values := m.signalValues(s, node, n)
 			for _, v := range values {
 				if !math.IsNaN(v) {
 					top = max(top, v)
@@ -217,14 +217,14 @@ func (t *nodeMetrics) signalRows() (rows []MetricRow, charts []Chart, quiet, unk
 }
 
 // signalValues returns a signal's value on one node in each of n time slices, with NaN where there is no data.
-func (t *nodeMetrics) signalValues(s healthSignal, node string, n int) Numbers {
+func (m *nodeMetrics) signalValues(s healthSignal, node string, n int) Numbers {
 	out := make(Numbers, n)
 	for i := range out {
 		out[i] = math.NaN()
 	}
 	switch s.derivation {
 	case deriveMax:
-		for k, line := range t.series {
+		for k, line := range m.series {
 			if k.node != node || k.source != s.source || !matchesMetric(s.metric, k.name) {
 				continue
 			}
@@ -235,12 +235,12 @@ func (t *nodeMetrics) signalValues(s healthSignal, node string, n int) Numbers {
 			}
 		}
 	case deriveLag:
-		own := t.series[seriesKey{node, s.source, s.metric}]
+		own := m.series[seriesKey{node, s.source, s.metric}]
 		if own == nil {
 			return out
 		}
 		for i := range out {
-			for k, line := range t.series {
+			for k, line := range m.series {
 				if k.source == s.source && k.name == s.otherMetric && line[i].t > 0 && own[i].t > 0 &&
 					!(out[i] > line[i].v-own[i].v) {
 					out[i] = max(line[i].v-own[i].v, 0)
@@ -248,10 +248,10 @@ func (t *nodeMetrics) signalValues(s healthSignal, node string, n int) Numbers {
 			}
 		}
 	default:
-		deltas := counterDeltas(t.series[seriesKey{node, s.source, s.metric}], n)
+		deltas := counterDeltas(m.series[seriesKey{node, s.source, s.metric}], n)
 		var per []counterDelta
 		if s.derivation == deriveRatio {
-			per = counterDeltas(t.series[seriesKey{node, s.source, s.otherMetric}], n)
+			per = counterDeltas(m.series[seriesKey{node, s.source, s.otherMetric}], n)
 		}
 		for i, g := range deltas {
 			switch {

@@ -38,97 +38,97 @@ func StartNarration(w io.Writer, l Lesson, p Demo) *Narrator {
 }
 
 // printSection prints a headline and a wrapped paragraph.
-func (s *Narrator) printSection(head, text string) {
-	fmt.Fprintf(s.w, "\n%s\n%s", head, wrapText(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
+func (n *Narrator) printSection(head, text string) {
+	fmt.Fprintf(n.w, "\n%s\n%s", head, wrapText(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
 }
 
 // RecordLatency records the median latency of the last half second.
-func (s *Narrator) RecordLatency(p50 time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (n *Narrator) RecordLatency(p50 time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	if p50 > 0 {
-		s.medians = append(s.medians, p50)
+		n.medians = append(n.medians, p50)
 	}
 }
 
 // Event prints the commentary for an event of the run.
-func (s *Narrator) Event(e run.Event) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (n *Narrator) Event(e run.Event) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	switch e.Type {
 	case run.LeaderChanged:
-		s.leader = e.Node
+		n.leader = e.Node
 	case run.PhaseStarted:
-		s.enterPhase(e.Phase)
+		n.enterPhase(e.Phase)
 	case run.FaultFired:
-		if !s.faultDescribed {
-			s.faultDescribed = true
-			s.printPhaseLatency() // Report the baseline first, because a fault may fire just before its phase begins.
-			s.printSection("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Fault+" "+s.play.Effect)
+		if !n.faultDescribed {
+			n.faultDescribed = true
+			n.printPhaseLatency() // Report the baseline first, because a fault may fire just before its phase begins.
+			n.printSection("FAULT on "+strings.Join(e.Nodes, " and "), n.play.Fault+" "+n.play.Effect)
 		}
 	case run.FixMeasured:
 		if e.Bit != run.EffectVerified {
-			fmt.Fprint(s.w, wrapText("The fix was not verified: "+e.Text, lineWidth, "  "))
+			fmt.Fprint(n.w, wrapText("The fix was not verified: "+e.Text, lineWidth, "  "))
 		}
 	case run.ViolationFound, run.TestbedFailed, run.StoreFailed, run.Interrupted:
-		fmt.Fprint(s.w, wrapText("! "+e.Text, lineWidth, "  "))
+		fmt.Fprint(n.w, wrapText("! "+e.Text, lineWidth, "  "))
 	}
 }
 
 // printPhaseLatency prints the median latency of the phase that is ending, and clears its samples.
-func (s *Narrator) printPhaseLatency() {
-	medians := s.medians
-	s.medians = nil
-	if len(medians) == 0 || s.phase == "warmup" {
+func (n *Narrator) printPhaseLatency() {
+	medians := n.medians
+	n.medians = nil
+	if len(medians) == 0 || n.phase == "warmup" {
 		return
 	}
 	typical := time.Duration(stats.UpperQuantile(medians, 0.5))
 	compared := ""
-	switch times := float64(typical) / float64(max(s.baselineLatency, 1)); {
-	case s.phase == "baseline":
-		s.baselineLatency = typical
-	case s.baselineLatency > 0 && times < 1.3:
+	switch times := float64(typical) / float64(max(n.baselineLatency, 1)); {
+	case n.phase == "baseline":
+		n.baselineLatency = typical
+	case n.baselineLatency > 0 && times < 1.3:
 		compared = ", the same as the baseline"
-	case s.baselineLatency > 0:
+	case n.baselineLatency > 0:
 		compared = fmt.Sprintf(", %.1fx the baseline", times)
 	}
-	fmt.Fprintf(s.w, "  → Median latency is %s%s.\n", quantity.Time(int64(typical)), compared)
+	fmt.Fprintf(n.w, "  → Median latency is %s%s.\n", quantity.Time(int64(typical)), compared)
 }
 
 // enterPhase prints the latency of the current phase and announces the next one.
-func (s *Narrator) enterPhase(phase string) {
-	s.printPhaseLatency()
-	s.phase = phase
+func (n *Narrator) enterPhase(phase string) {
+	n.printPhaseLatency()
+	n.phase = phase
 	switch phase {
 	case "baseline":
-		s.printSection("BASELINE", "No fault is active yet. "+s.leader+" is the leader.")
+		n.printSection("BASELINE", "No fault is active yet. "+n.leader+" is the leader.")
 	case "fixed":
-		s.printSection("FIX", s.play.Fix)
+		n.printSection("FIX", n.play.Fix)
 	case "recovery":
-		fmt.Fprintln(s.w, "\nStopping the cluster and analysing the run …")
+		fmt.Fprintln(n.w, "\nStopping the cluster and analysing the run …")
 	}
 }
 
 // End prints the diagnosis, the client metrics and the verdict.
-func (s *Narrator) End(res run.Result) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.printSection("DIAGNOSIS",
+func (n *Narrator) End(res run.Result) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.printSection("DIAGNOSIS",
 		"The diagnosis uses only what an operator could see. It does not know the injected fault.")
 	for _, line := range diagnosisLines(res) {
-		fmt.Fprint(s.w, wrapText(line, lineWidth, "  "))
+		fmt.Fprint(n.w, wrapText(line, lineWidth, "  "))
 	}
-	fmt.Fprintf(s.w, "\nCLIENT METRICS\n%s\n", formatTable(clientMetrics(res)))
+	fmt.Fprintf(n.w, "\nCLIENT METRICS\n%s\n", formatTable(clientMetrics(res)))
 	if res.Verdict == run.Pass {
-		fmt.Fprintf(s.w, "Verdict    pass: all %d expectations met\n", len(res.Expectations))
+		fmt.Fprintf(n.w, "Verdict    pass: all %d expectations met\n", len(res.Expectations))
 		return
 	}
 	const indent = "           "
 	verdict := wrapText(fmt.Sprintf("%s: %s", res.Verdict, res.Why), lineWidth, indent)
-	fmt.Fprint(s.w, "Verdict    ", strings.TrimPrefix(verdict, indent))
+	fmt.Fprint(n.w, "Verdict    ", strings.TrimPrefix(verdict, indent))
 	for _, e := range res.Expectations {
 		if e.Verdict != run.Pass && !strings.Contains(res.Why, e.Text+": "+e.Why) {
-			fmt.Fprint(s.w, wrapText(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
+			fmt.Fprint(n.w, wrapText(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
 		}
 	}
 }

@@ -44,49 +44,49 @@ func parseColour(colour string) (r, g, b int) {
 	return r, g, b
 }
 
-func (f pdfCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
-	f.SetAlpha(opacity, "Normal")
-	f.SetFillColor(parseColour(fill))
-	f.Rect(x, y, width, height, "F")
-	f.SetAlpha(1, "Normal")
+func (c pdfCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
+	c.SetAlpha(opacity, "Normal")
+	c.SetFillColor(parseColour(fill))
+	c.Rect(x, y, width, height, "F")
+	c.SetAlpha(1, "Normal")
 }
 
-func (f pdfCanvas) line(points [][2]float64, s strokeStyle) {
-	f.SetDrawColor(parseColour(s.colour))
-	f.SetLineWidth(s.width)
+func (c pdfCanvas) line(points [][2]float64, s strokeStyle) {
+	c.SetDrawColor(parseColour(s.colour))
+	c.SetLineWidth(s.width)
 	if s.dashed {
-		f.SetDashPattern([]float64{5, 4}, 0)
-		defer f.SetDashPattern(nil, 0)
+		c.SetDashPattern([]float64{5, 4}, 0)
+		defer c.SetDashPattern(nil, 0)
 	}
-	f.MoveTo(points[0][0], points[0][1])
+	c.MoveTo(points[0][0], points[0][1])
 	for _, p := range points[1:] {
-		f.LineTo(p[0], p[1])
+		c.LineTo(p[0], p[1])
 	}
-	f.DrawPath("D")
+	c.DrawPath("D")
 }
 
-func (f pdfCanvas) dot(x, y float64, fill string) {
-	f.SetFillColor(parseColour(fill))
-	f.Circle(x, y, 3, "F")
+func (c pdfCanvas) dot(x, y float64, fill string) {
+	c.SetFillColor(parseColour(fill))
+	c.Circle(x, y, 3, "F")
 }
 
-func (f pdfCanvas) text(x, y float64, text string, s textStyle) {
+func (c pdfCanvas) text(x, y float64, text string, s textStyle) {
 	weight := ""
 	if s.bold {
 		weight = "B"
 	}
-	f.SetFont(pdfFontFamily, weight, s.size)
-	f.SetTextColor(parseColour(s.colour))
+	c.SetFont(pdfFontFamily, weight, s.size)
+	c.SetTextColor(parseColour(s.colour))
 	if s.rotated {
-		f.TransformBegin()
-		defer f.TransformEnd()
-		f.TransformRotate(90, x, y)
+		c.TransformBegin()
+		defer c.TransformEnd()
+		c.TransformRotate(90, x, y)
 	}
 	switch s.anchor {
 	case anchorMiddle:
-		x -= f.GetStringWidth(text) / 2
+		x -= c.GetStringWidth(text) / 2
 	case anchorEnd:
-		x -= f.GetStringWidth(text)
+		x -= c.GetStringWidth(text)
 	}
-	f.Text(x, y, text)
+	c.Text(x, y, text)
 }

@@ -20,31 +20,31 @@ func (c Chart) SVG() string {
 
 type svgCanvas struct{ strings.Builder }
 
-func (b *svgCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
-	fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" fill="%s" fill-opacity="%.2f"/>`+"\n", x, y,
+func (c *svgCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
+	fmt.Fprintf(c, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" fill="%s" fill-opacity="%.2f"/>`+"\n", x, y,
 		width, height, fill, opacity)
 }
 
-func (b *svgCanvas) line(points [][2]float64, s strokeStyle) {
-	b.WriteString(`<polyline points="`)
+func (c *svgCanvas) line(points [][2]float64, s strokeStyle) {
+	c.WriteString(`<polyline points="`)
 	for i, p := range points {
 		if i > 0 {
-			b.WriteString(" ")
+			c.WriteString(" ")
 		}
-		fmt.Fprintf(b, "%.1f,%.1f", p[0], p[1])
+		fmt.Fprintf(c, "%.1f,%.1f", p[0], p[1])
 	}
 	dashes := ""
 	if s.dashed {
 		dashes = ` stroke-dasharray="5 4"`
 	}
-	fmt.Fprintf(b, `" fill="none" stroke="%s" stroke-width="%.1f"%s/>`+"\n", s.colour, s.width, dashes)
+	fmt.Fprintf(c, `" fill="none" stroke="%s" stroke-width="%.1f"%s/>`+"\n", s.colour, s.width, dashes)
 }
 
-func (b *svgCanvas) dot(x, y float64, fill string) {
-	fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`+"\n", x, y, fill)
+func (c *svgCanvas) dot(x, y float64, fill string) {
+	fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`+"\n", x, y, fill)
 }
 
-func (b *svgCanvas) text(x, y float64, text string, s textStyle) {
+func (c *svgCanvas) text(x, y float64, text string, s textStyle) {
 	place := fmt.Sprintf(`x="%.1f" y="%.1f"`, x, y)
 	if s.rotated {
 		place = fmt.Sprintf(`transform="translate(%.1f %.1f) rotate(-90)"`, x, y)
@@ -52,6 +52,6 @@ func (b *svgCanvas) text(x, y float64, text string, s textStyle) {
 	if s.bold {
 		place += ` font-weight="bold"`
 	}
-	fmt.Fprintf(b, `<text %s font-size="%.0f" fill="%s" text-anchor="%s">%s</text>`+"\n",
+	fmt.Fprintf(c, `<text %s font-size="%.0f" fill="%s" text-anchor="%s">%s</text>`+"\n",
 		place, s.size, s.colour, s.anchor, escape.HTML(text))
 }

@@ -99,9 +99,9 @@ type canvas struct {
 	rows          []string
 }
 
-func (s *canvas) newRow() *row { return &row{remainingWidth: s.width} }
+func (c *canvas) newRow() *row { return &row{remainingWidth: c.width} }
 
-func (s *canvas) addRow(r *row) { s.rows = append(s.rows, r.b.String()) }
+func (c *canvas) addRow(r *row) { c.rows = append(c.rows, r.b.String()) }
 
 // Render renders the run in at most height lines of at most width columns.
 func (m *Model) Render(width, height int, now time.Time) string {
@@ -170,9 +170,9 @@ func (m *Model) drawFull(s *canvas) {
 	s.addRow(m.keyHints(s))
 }
 
-func (s *canvas) addBlankRowIf(wanted bool) {
+func (c *canvas) addBlankRowIf(wanted bool) {
 	if wanted {
-		s.addRow(s.newRow())
+		c.addRow(c.newRow())
 	}
 }
 
@@ -250,15 +250,15 @@ func (m *Model) status() string {
 }
 
 // formatElapsed formats the elapsed and the total time, as in "0:19 of 0:27".
-func (s *canvas) formatElapsed(total time.Duration) string {
+func (c *canvas) formatElapsed(total time.Duration) string {
 	print := func(d time.Duration) string {
 		return fmt.Sprintf("%d:%02d", int(d.Minutes()), int(d.Seconds())%60)
 	}
-	return print(s.now) + " of " + print(total)
+	return print(c.now) + " of " + print(total)
 }
 
 // plotWidth returns the number of columns to the right of the gutter that the timeline and the charts use.
-func (s *canvas) plotWidth() int { return s.width - s.gutterWidth - 1 }
+func (c *canvas) plotWidth() int { return c.width - c.gutterWidth - 1 }
 
 // columnAt returns the plot column that corresponds to time t.
 func (m *Model) columnAt(s *canvas, t time.Duration) int {

@@ -38,18 +38,18 @@ func newAlarm() alarm {
 	return c
 }
 
-func (c *timerfdAlarm) set(d time.Duration) {
+func (a *timerfdAlarm) set(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
 	// timerfd_settime cannot fail for a positive duration.
-	_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(c.fd), 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+	_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(a.fd), 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 }
 
-func (c *timerfdAlarm) wait() error { return c.conn.Read(c.readFunc) }
+func (a *timerfdAlarm) wait() error { return a.conn.Read(a.readFunc) }
 
 // readExpirations reads the timerfd without blocking, and reports whether the timer has expired.
-func (c *timerfdAlarm) readExpirations(fd uintptr) bool {
-	n, _, _ := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&c.expirations)), unsafe.Sizeof(c.expirations))
-	return n == unsafe.Sizeof(c.expirations)
+func (a *timerfdAlarm) readExpirations(fd uintptr) bool {
+	n, _, _ := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&a.expirations)), unsafe.Sizeof(a.expirations))
+	return n == unsafe.Sizeof(a.expirations)
 }
 
-func (c *timerfdAlarm) close() { c.file.Close() }
+func (a *timerfdAlarm) close() { a.file.Close() }

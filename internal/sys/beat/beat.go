@@ -137,6 +137,6 @@ type runtimeAlarm struct{ *time.Timer }
 
 func newRuntimeAlarm() alarm { return runtimeAlarm{time.NewTimer(time.Hour)} }
 
-func (t runtimeAlarm) set(d time.Duration) { t.Reset(d) }
-func (t runtimeAlarm) wait() error         { <-t.C; return nil }
-func (t runtimeAlarm) close()              { t.Stop() }
+func (a runtimeAlarm) set(d time.Duration) { a.Reset(d) }
+func (a runtimeAlarm) wait() error         { <-a.C; return nil }
+func (a runtimeAlarm) close()              { a.Stop() }

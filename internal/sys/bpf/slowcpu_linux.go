@@ -68,23 +68,23 @@ func NewCPUSlowdown(cpus []int, fraction float64) (_ *CPUSlowdown, err error) {
 }
 
 // Add slows down the cgroup with this id, which is the inode number of its directory in the v2 hierarchy.
-func (s *CPUSlowdown) Add(cgroup uint64) error { return s.slowedCgroups.Put(cgroup, uint32(1)) }
+func (c *CPUSlowdown) Add(cgroup uint64) error { return c.slowedCgroups.Put(cgroup, uint32(1)) }
 
 // Remove returns a cgroup to full speed.
-func (s *CPUSlowdown) Remove(cgroup uint64) error {
-	if err := s.slowedCgroups.Delete(cgroup); !errors.Is(err, ebpf.ErrKeyNotExist) {
+func (c *CPUSlowdown) Remove(cgroup uint64) error {
+	if err := c.slowedCgroups.Delete(cgroup); !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return err
 	}
 	return nil
 }
 
 // Close stops the timers.
-func (s *CPUSlowdown) Close() {
-	for _, fd := range s.timerFDs {
+func (c *CPUSlowdown) Close() {
+	for _, fd := range c.timerFDs {
 		unix.Close(fd)
 	}
-	s.timerFDs = nil
-	s.slowedCgroups.Close()
+	c.timerFDs = nil
+	c.slowedCgroups.Close()
 }
 
 // busyWaitCode returns the timer handler, which spins for the duration wait if the current task's cgroup is in groups.

@@ -20,7 +20,7 @@ type ExistingCgroup struct {
 }
 
 // Pids returns the processes of the cgroup and of those below it.
-func (f *ExistingCgroup) Pids() ([]int, error) { return f.group.Pids() }
+func (c *ExistingCgroup) Pids() ([]int, error) { return c.group.Pids() }
 
 // shortContainerIDLen is the length to which container runtimes abbreviate a container ID.
 const shortContainerIDLen = 12

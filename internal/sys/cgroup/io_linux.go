@@ -27,8 +27,8 @@ var (
 	ioMaxKeys     = [4]string{"rbps", "wbps", "riops", "wiops"}
 )
 
-func (l IOLimit) values() [4]int64 {
-	return [4]int64{l.ReadBytes, l.WriteBytes, l.ReadOps, l.WriteOps}
+func (i IOLimit) values() [4]int64 {
+	return [4]int64{i.ReadBytes, i.WriteBytes, i.ReadOps, i.WriteOps}
 }
 
 // SetIOLimit replaces the limits of a device ([unix.Stat_t].Rdev) and reads them back. The error matches

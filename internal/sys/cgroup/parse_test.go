@@ -120,10 +120,10 @@ type fakeCgroupFS struct {
 	v2Controllers string // contents of cgroup.controllers in the top cgroup of the v2 hierarchy
 }
 
-func (k fakeCgroupFS) version(dir string) int   { return k.versions[dir] }
-func (k fakeCgroupFS) writable(dir string) bool { return !k.readOnly[dir] }
-func (k fakeCgroupFS) controllers(string) ([]string, error) {
-	return strings.Fields(k.v2Controllers), nil
+func (f fakeCgroupFS) version(dir string) int   { return f.versions[dir] }
+func (f fakeCgroupFS) writable(dir string) bool { return !f.readOnly[dir] }
+func (f fakeCgroupFS) controllers(string) ([]string, error) {
+	return strings.Fields(f.v2Controllers), nil
 }
 
 func TestFindHierarchiesReturnsUsableCgroupMounts(t *testing.T) {

@@ -20,28 +20,28 @@ type DescendantCPUTracker struct {
 
 // CPUTime returns the CPU time that the descendants of root have used so far. It misses a process that starts and exits
 // between two scans.
-func (f *DescendantCPUTracker) CPUTime(root int) time.Duration {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if time.Since(f.lastScan) >= rescanInterval {
-		f.scanDescendants(root)
+func (c *DescendantCPUTracker) CPUTime(root int) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.lastScan) >= rescanInterval {
+		c.scanDescendants(root)
 	}
-	sum := f.exitedCPUTime
-	for pid, last := range f.cpuTimeByPID {
+	sum := c.exitedCPUTime
+	for pid, last := range c.cpuTimeByPID {
 		if used, err := CPUTime(pid); err == nil && used >= last {
-			f.cpuTimeByPID[pid] = used
-			sum += f.cpuTimeByPID[pid]
+			c.cpuTimeByPID[pid] = used
+			sum += c.cpuTimeByPID[pid]
 			continue
 		}
-		f.exitedCPUTime += last
+		c.exitedCPUTime += last
 		sum += last
-		delete(f.cpuTimeByPID, pid)
+		delete(c.cpuTimeByPID, pid)
 	}
 	return sum
 }
 
-func (f *DescendantCPUTracker) scanDescendants(root int) {
-	f.lastScan = time.Now()
+func (c *DescendantCPUTracker) scanDescendants(root int) {
+	c.lastScan = time.Now()
 	entries, _ := os.ReadDir("/proc") // on error, new descendants are not found and count as unrelated programs
 	children := map[int][]int{}
 	for _, e := range entries {
@@ -51,12 +51,12 @@ func (f *DescendantCPUTracker) scanDescendants(root int) {
 			}
 		}
 	}
-	if f.cpuTimeByPID == nil {
-		f.cpuTimeByPID = map[int]time.Duration{}
+	if c.cpuTimeByPID == nil {
+		c.cpuTimeByPID = map[int]time.Duration{}
 	}
 	for next := children[root]; len(next) > 0; next = next[1:] {
-		if _, known := f.cpuTimeByPID[next[0]]; !known {
-			f.cpuTimeByPID[next[0]] = 0
+		if _, known := c.cpuTimeByPID[next[0]]; !known {
+			c.cpuTimeByPID[next[0]] = 0
 		}
 		next = append(next, children[next[0]]...)
 		delete(children, next[0])

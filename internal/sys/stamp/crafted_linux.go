@@ -54,7 +54,7 @@ func OpenRawSocket(ns *os.File, device string, f Flow, buffer int) (*RawSocket, 
 	return c, nil
 }
 
-func (c *RawSocket) open(device string, buffer int) error {
+func (s *RawSocket) open(device string, buffer int) error {
 	dev, err := net.InterfaceByName(device)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (c *RawSocket) open(device string, buffer int) error {
 	}
 	flowFilter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: etherHeaderLen + 16},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: c.flow.address(), Jf: 1},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: s.flow.address(), Jf: 1},
 		{Code: unix.BPF_RET, K: maxDatagramSize},
 		{Code: unix.BPF_RET},
 	}
@@ -80,24 +80,24 @@ func (c *RawSocket) open(device string, buffer int) error {
 		unix.Close(fd)
 		return err
 	}
-	c.socket.fd = fd
-	c.mac = dev.HardwareAddr
+	s.socket.fd = fd
+	s.mac = dev.HardwareAddr
 	return nil
 }
 
 // Close closes the socket. It must not be in use.
-func (c *RawSocket) Close() error { return c.socket.Close() }
+func (s *RawSocket) Close() error { return s.socket.Close() }
 
 // Send sends datagrams back to back. Source and destination port swap with each call. A datagram that the kernel
 // rejects is lost.
-func (c *RawSocket) Send(to *RawSocket, datagrams [][]byte) {
-	sourceIndex := c.numSends.Add(1) % 2
+func (s *RawSocket) Send(to *RawSocket, datagrams [][]byte) {
+	sourceIndex := s.numSends.Add(1) % 2
 	frames := make([][]byte, len(datagrams))
 	for i, d := range datagrams {
-		frames[i] = slices.Concat(to.mac, c.mac, []byte{8, 0}, c.flow.buildPacket(sourceIndex, d))
+		frames[i] = slices.Concat(to.mac, s.mac, []byte{8, 0}, s.flow.buildPacket(sourceIndex, d))
 	}
 	for _, f := range frames {
-		_, _ = unix.Write(c.socket.fd, f)
+		_, _ = unix.Write(s.socket.fd, f)
 	}
 }
 
@@ -128,19 +128,19 @@ func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 }
 
 // Receive is like [Socket.Receive], but passes only packets with correct checksums to f.
-func (c *RawSocket) Receive(f func(datagram []byte, at time.Duration)) {
-	c.socket.Receive(func(frame []byte, at time.Duration) {
+func (s *RawSocket) Receive(f func(datagram []byte, at time.Duration)) {
+	s.socket.Receive(func(frame []byte, at time.Duration) {
 		switch p := frame[etherHeaderLen:]; {
 		case len(p) < ipHeaderLen+tcpHeaderLen || checksum(p[:ipHeaderLen], 0) != 0:
-			c.Corrupted.Add(1)
+			s.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_ICMP:
 			if p[ipHeaderLen] == 3 && p[ipHeaderLen+1] == 4 && checksum(p[ipHeaderLen:], 0) == 0 {
-				c.FragmentationNeeded.Add(1)
+				s.FragmentationNeeded.Add(1)
 			}
 		case len(frame) < maxDatagramSize && transportChecksum(p) != 0:
 			// The packet is corrupt. A frame of maxDatagramSize may have been truncated on receipt, so its checksum is
 			// not verified.
-			c.Corrupted.Add(1)
+			s.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_TCP:
 			f(p[ipHeaderLen+tcpHeaderLen:], at)
 		default:

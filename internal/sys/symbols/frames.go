@@ -34,15 +34,15 @@ const (
 	registerReturn = 16
 )
 
-func (m *byteView) readUint(size uint64) uint64 {
-	v := m.uint(0, size)
-	*m = m.sliceFrom(size)
+func (b *byteView) readUint(size uint64) uint64 {
+	v := b.uint(0, size)
+	*b = b.sliceFrom(size)
 	return v
 }
 
-func (m *byteView) readUvarint() uint64 {
-	v, n := bin.Uvarint(*m)
-	*m = m.sliceFrom(uint64(max(n, 1)))
+func (b *byteView) readUvarint() uint64 {
+	v, n := bin.Uvarint(*b)
+	*b = b.sliceFrom(uint64(max(n, 1)))
 	return v
 }
 

@@ -43,11 +43,11 @@ var goLayouts = map[uint64]goLayout{
 // be damaged.
 type byteView []byte
 
-func (m byteView) sliceFrom(at uint64) byteView { return m[min(at, uint64(len(m))):] }
+func (b byteView) sliceFrom(at uint64) byteView { return b[min(at, uint64(len(b))):] }
 
-func (m byteView) uint(at, size uint64) uint64 {
+func (b byteView) uint(at, size uint64) uint64 {
 	var word [8]byte
-	copy(word[:size], m.sliceFrom(at))
+	copy(word[:size], b.sliceFrom(at))
 	return bin.LittleEndian.Uint64(word[:])
 }
 

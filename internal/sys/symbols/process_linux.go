@@ -31,8 +31,8 @@ func NewSymbolizer() *Symbolizer {
 }
 
 // Preload reads the symbols of the files that a process has mapped, so that later lookups of its addresses are fast.
-func (f *Symbolizer) Preload(pid int) {
-	p := f.Process(pid)
+func (s *Symbolizer) Preload(pid int) {
+	p := s.Process(pid)
 	for i := range p.maps {
 		if m := &p.maps[i]; strings.HasPrefix(m.file, "/") && !strings.HasPrefix(m.file, "//anon") {
 			p.loadImage(m)
@@ -41,8 +41,8 @@ func (f *Symbolizer) Preload(pid int) {
 }
 
 // Kernel returns the name of the kernel function at an address.
-func (f *Symbolizer) Kernel(addr uint64) string {
-	if name := f.kernel.find(addr); name != "" {
+func (s *Symbolizer) Kernel(addr uint64) string {
+	if name := s.kernel.find(addr); name != "" {
 		return name
 	}
 	return "[kernel]"
@@ -65,8 +65,8 @@ const rereadInterval = time.Second
 
 // Process returns a [Process] that resolves the addresses of the process with the given pid, in the caller's PID
 // namespace.
-func (f *Symbolizer) Process(pid int) *Process {
-	p := &Process{finder: f, dir: "/proc/" + strconv.Itoa(pid)}
+func (s *Symbolizer) Process(pid int) *Process {
+	p := &Process{finder: s, dir: "/proc/" + strconv.Itoa(pid)}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
 	p.readMaps() // read now, since the process may exit before the first lookup
 	return p

@@ -74,8 +74,8 @@ type elfImage struct {
 
 // linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable
 // segment.
-func (b *elfImage) linkAddress(offset uint64) (uint64, bool) {
-	for _, p := range b.execSegments {
+func (i *elfImage) linkAddress(offset uint64) (uint64, bool) {
+	for _, p := range i.execSegments {
 		if offset >= p.Off && offset < p.Off+p.Filesz {
 			return offset - p.Off + p.Vaddr, true
 		}

@@ -84,33 +84,33 @@ func startTraced(t *testing.T, argv ...string) *tracedProgram {
 	}}
 }
 
-func (s *tracedProgram) do(req Request) []Reading {
-	req.Roots = []int{s.pid}
+func (p *tracedProgram) do(req Request) []Reading {
+	req.Roots = []int{p.pid}
 	req.Restore = true
-	all, err := s.tracer.Do(req)
+	all, err := p.tracer.Do(req)
 	if err != nil {
-		s.Fatal(err)
+		p.Fatal(err)
 	}
 	return all
 }
 
 // checkTime checks that the times that the program prints for the commands, and the tracer's own reading, match the
 // skew.
-func (s *tracedProgram) checkTime(skew Skew, commands string) {
-	s.Helper()
+func (p *tracedProgram) checkTime(skew Skew, commands string) {
+	p.Helper()
 	now := func() int64 { return time.Now().Add(skew.At(time.Now().UnixNano())).Unix() }
 	for command := range strings.FieldsSeq(commands) {
 		earliest := now() - 10 // allow for coarse clocks, which lag behind
-		if got := s.runCommand(command); got < earliest || got > now()+1 {
-			s.Errorf("%+v: %s = %d, want %d", skew, command, got, now())
+		if got := p.runCommand(command); got < earliest || got > now()+1 {
+			p.Errorf("%+v: %s = %d, want %d", skew, command, got, now())
 		}
 	}
 	var r Reading
 	for r.Host == 0 && r.Problem == "" {
-		r = s.do(Request{Read: true})[0]
+		r = p.do(Request{Read: true})[0]
 	}
 	if r.Problem != "" || (r.Offset-skew.At(r.Host)).Abs() > 11*r.Within+time.Millisecond {
-		s.Errorf("%+v: read %+v", skew, r)
+		p.Errorf("%+v: read %+v", skew, r)
 	}
 }
 

@@ -73,17 +73,17 @@ type nodeStatus struct {
 }
 
 // reportedLeader returns the address that the node named as the shard's leader, or "" if it named none.
-func (v *nodeStatus) reportedLeader(shard int) string {
-	if shard < len(v.leaders) {
-		return v.leaders[shard]
+func (s *nodeStatus) reportedLeader(shard int) string {
+	if shard < len(s.leaders) {
+		return s.leaders[shard]
 	}
 	return ""
 }
 
 // claimsLead reports whether the node claims to lead a shard. If the other nodes report roles, a node that reports no
 // role is assumed to be their leader.
-func (v *nodeStatus) claimsLead(shard int) bool {
-	return v.reportedLeader(shard) == v.Addr || errors.Is(v.err, ErrNoRoles)
+func (s *nodeStatus) claimsLead(shard int) bool {
+	return s.reportedLeader(shard) == s.Addr || errors.Is(s.err, ErrNoRoles)
 }
 
 func newLeaderDiscovery(to workload.Cluster, ask leaderQueryFunc) *leaderDiscovery {
@@ -105,7 +105,9 @@ func (d *leaderDiscovery) close() {
 
 // findLeader waits until a node claims to lead a shard, and returns its address. It returns [ErrNoRoles] if the store
 // has no leaders, so that any node can be used.
-func (d *leaderDiscovery) findLeader(ctx context.Context, deadline time.Time, shard int, failed suspectLeader) (string, error) {
+func (d *leaderDiscovery) findLeader(
+	ctx context.Context, deadline time.Time, shard int, failed suspectLeader,
+) (string, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	began := time.Now()

@@ -18,14 +18,14 @@ type membership struct {
 }
 
 // isMember reports whether the endpoint with the given index is a member.
-func (r *membership) isMember(endpoint int) bool {
-	return r.members == nil || slices.Contains(r.members, endpoint)
+func (m *membership) isMember(endpoint int) bool {
+	return m.members == nil || slices.Contains(m.members, endpoint)
 }
 
 // update refreshes the list of members and reports whether it has changed.
-func (r *membership) update(endpoints []workload.Endpoint) bool {
-	current := r.nodes()
-	if len(current) == 0 || (len(current) == len(r.lastNodes) && &current[0] == &r.lastNodes[0]) {
+func (m *membership) update(endpoints []workload.Endpoint) bool {
+	current := m.nodes()
+	if len(current) == 0 || (len(current) == len(m.lastNodes) && &current[0] == &m.lastNodes[0]) {
 		return false
 	}
 	var members []int
@@ -34,9 +34,9 @@ func (r *membership) update(endpoints []workload.Endpoint) bool {
 			members = append(members, i)
 		}
 	}
-	changed := !slices.Equal(members, r.members)
-	r.lastNodes = current
-	r.members = members
+	changed := !slices.Equal(members, m.members)
+	m.lastNodes = current
+	m.members = members
 	return changed
 }
 

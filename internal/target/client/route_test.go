@@ -81,24 +81,24 @@ type execCaller struct{ *store }
 
 func (execCaller) Close() error { return nil }
 
-func (p execCaller) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
-	if err := p.contact(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
+func (c execCaller) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
+	if err := c.contact(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
 		return Attempt{Result: OutcomeUnknown, Err: err, Broken: true}
 	} else if err != nil {
 		return Attempt{Result: NotApplied, Err: err}
 	}
-	if p.slow || (addr == p.partitionedLeader && req.Kind != history.Get) {
-		p.withLock(func() { p.hungOps++ })
+	if c.slow || (addr == c.partitionedLeader && req.Kind != history.Get) {
+		c.withLock(func() { c.hungOps++ })
 		<-ctx.Done()
 		return Attempt{Result: OutcomeUnknown, Err: ctx.Err(), Broken: true}
 	}
 	a.Reply.Outcome = history.OK
-	p.withLock(func() {
-		if addr == p.leader {
+	c.withLock(func() {
+		if addr == c.leader {
 			return
 		}
-		if p.followerOps++; req.Kind != history.Get {
-			a = Attempt{Result: Redirected, To: p.reportedLeader, Err: errors.New("read-only")}
+		if c.followerOps++; req.Kind != history.Get {
+			a = Attempt{Result: Redirected, To: c.reportedLeader, Err: errors.New("read-only")}
 		}
 	})
 	return a

@@ -52,79 +52,79 @@ func checkDotEnv(dir string) error {
 	return err
 }
 
-func (s *limitChecker) recordProblem(f sourceFile, n *yaml.Node, format string, a ...any) {
-	s.problem = cmp.Or(s.problem, &Problem{File: f.name, Line: n.Line, Col: n.Column, Msg: fmt.Sprintf(format, a...)})
+func (c *limitChecker) recordProblem(f sourceFile, n *yaml.Node, format string, a ...any) {
+	c.problem = cmp.Or(c.problem, &Problem{File: f.name, Line: n.Line, Col: n.Column, Msg: fmt.Sprintf(format, a...)})
 }
 
-func (s *limitChecker) addToTotals(f sourceFile, n *yaml.Node, values, bytes int) {
-	s.valueCount += values
-	s.byteCount += bytes
-	if s.valueCount > maxValues || s.byteCount > 2*maxFileBytes {
-		s.recordProblem(f, n, "with its aliases, port ranges and files, the project has more than %d values or %d bytes",
+func (c *limitChecker) addToTotals(f sourceFile, n *yaml.Node, values, bytes int) {
+	c.valueCount += values
+	c.byteCount += bytes
+	if c.valueCount > maxValues || c.byteCount > 2*maxFileBytes {
+		c.recordProblem(f, n, "with its aliases, port ranges and files, the project has more than %d values or %d bytes",
 			maxValues, 2*maxFileBytes)
 	}
 }
 
 // countValues counts the values at and below n. The limit on values also stops a cycle of aliases.
-func (s *limitChecker) countValues(f sourceFile, n *yaml.Node) {
+func (c *limitChecker) countValues(f sourceFile, n *yaml.Node) {
 	n = cmp.Or(n.Alias, n)
-	s.addToTotals(f, n, 1, len(n.Value))
+	c.addToTotals(f, n, 1, len(n.Value))
 	for _, below := range n.Content {
-		if s.problem == nil {
-			s.countValues(f, below)
+		if c.problem == nil {
+			c.countValues(f, below)
 		}
 	}
 }
 
 // checkFile checks a compose file whose paths are relative to dir.
-func (s *limitChecker) checkFile(f sourceFile, dir string) {
-	s.countValues(f, f.root)
-	if s.problem != nil {
+func (c *limitChecker) checkFile(f sourceFile, dir string) {
+	c.countValues(f, f.root)
+	if c.problem != nil {
 		return
 	}
 	for _, include := range itemsOf(f.root, "include") {
 		for _, n := range itemsOf(include, "env_file") {
-			s.readReferenced(f, n, dir)
+			c.readReferenced(f, n, dir)
 		}
 		home := ""
 		for _, n := range itemsOf(include, "project_directory") {
-			home = resolvePath(dir, s.interpolate(n))
+			home = resolvePath(dir, c.interpolate(n))
 		}
 		for _, n := range scalarOrItemsOf(include, "path") {
-			home = cmp.Or(home, filepath.Dir(resolvePath(dir, s.interpolate(n))))
+			home = cmp.Or(home, filepath.Dir(resolvePath(dir, c.interpolate(n))))
 			if err := checkDotEnv(home); err != nil {
-				s.recordProblem(f, n, "%v", err)
+				c.recordProblem(f, n, "%v", err)
 			}
-			s.checkReferenced(f, n, dir, home)
+			c.checkReferenced(f, n, dir, home)
 		}
 	}
 	for _, services := range itemsOf(f.root, "services") {
 		for i := 1; i < len(services.Content); i += 2 {
-			s.checkService(f, services.Content[i], dir)
+			c.checkService(f, services.Content[i], dir)
 		}
 	}
 }
 
 var portRangePattern = regexp.MustCompile(`(\d{1,5})-(\d{1,5})(/\w+)?$`)
 
-func (s *limitChecker) checkService(f sourceFile, service *yaml.Node, dir string) {
+func (c *limitChecker) checkService(f sourceFile, service *yaml.Node, dir string) {
 	for _, entry := range append(itemsOf(service, "env_file"), itemsOf(service, "label_file")...) {
 		for _, n := range scalarOrItemsOf(entry, "path") {
-			s.readReferenced(f, n, dir)
+			c.readReferenced(f, n, dir)
 		}
 	}
 	for _, n := range itemsOf(service, "ports") {
-		if m := portRangePattern.FindStringSubmatch(s.interpolate(n)); m != nil {
+		if m := portRangePattern.FindStringSubmatch(c.interpolate(n)); m != nil {
 			first, _ := strconv.Atoi(m[1]) // The pattern matches only digits, so Atoi cannot fail.
 			last, _ := strconv.Atoi(m[2])
-			s.addToTotals(f, n, valuesPerPort*max(last-first, 0), 0)
+			c.addToTotals(f, n, valuesPerPort*max(last-first, 0), 0)
 		}
 	}
 	for _, extends := range itemsOf(service, "extends") {
 		for _, n := range itemsOf(extends, "file") {
-			if name := resolvePath(dir, s.interpolate(n)); !s.extendedFiles[name] {
-				s.extendedFiles[name] = true
-				s.checkReferenced(f, n, dir, filepath.Dir(name))
+			if name := resolvePath(dir, c.interpolate(n)); !c.extendedFiles[name] {
+				c.extendedFiles[name] = true
+				c.checkReferenced(f, n, dir, filepath.Dir(name))
 			}
 		}
 	}
@@ -132,37 +132,37 @@ func (s *limitChecker) checkService(f sourceFile, service *yaml.Node, dir string
 
 // readReferenced returns the content of the file that n names. It ignores a missing file, which compose-go reports
 // later.
-func (s *limitChecker) readReferenced(f sourceFile, n *yaml.Node, dir string) []byte {
-	name := s.interpolate(n)
-	if s.problem != nil || name == "" || name == os.DevNull {
+func (c *limitChecker) readReferenced(f sourceFile, n *yaml.Node, dir string) []byte {
+	name := c.interpolate(n)
+	if c.problem != nil || name == "" || name == os.DevNull {
 		return nil
 	}
 	text, err := readFile(resolvePath(dir, name), maxFileBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
-		s.recordProblem(f, n, "%v", err)
+		c.recordProblem(f, n, "%v", err)
 	}
-	s.addToTotals(f, n, 0, len(text))
+	c.addToTotals(f, n, 0, len(text))
 	return text
 }
 
 // checkReferenced checks the compose file that n names, relative to dir. The paths inside that file are relative to
 // home.
-func (s *limitChecker) checkReferenced(f sourceFile, n *yaml.Node, dir, home string) {
-	s.fileCount++
-	if s.fileCount > maxFiles {
-		s.recordProblem(f, n, "include and extends form a cycle, or load more than %d files", maxFiles)
+func (c *limitChecker) checkReferenced(f sourceFile, n *yaml.Node, dir, home string) {
+	c.fileCount++
+	if c.fileCount > maxFiles {
+		c.recordProblem(f, n, "include and extends form a cycle, or load more than %d files", maxFiles)
 	}
 	var doc yaml.Node
-	if yaml.Unmarshal(s.readReferenced(f, n, dir), &doc) == nil && len(doc.Content) > 0 {
-		s.checkFile(sourceFile{resolvePath(dir, s.interpolate(n)), doc.Content[0]}, home)
+	if yaml.Unmarshal(c.readReferenced(f, n, dir), &doc) == nil && len(doc.Content) > 0 {
+		c.checkFile(sourceFile{resolvePath(dir, c.interpolate(n)), doc.Content[0]}, home)
 	}
 }
 
 // interpolate returns the value of a scalar with its variables substituted.
-func (s *limitChecker) interpolate(n *yaml.Node) string {
+func (c *limitChecker) interpolate(n *yaml.Node) string {
 	// compose-go reports substitution errors later.
 	text, _ := template.SubstituteWithOptions(n.Value, func(name string) (string, bool) {
-		value, ok := s.env[name]
+		value, ok := c.env[name]
 		return value, ok
 	}, template.WithoutLogging)
 	return text

@@ -32,16 +32,16 @@ func accessFlags(a *access.Access) (flags []string) {
 
 // enableAuth turns on authentication in an etcd that brownout started, if a password is configured and it is not on
 // yet. The configured user gets the root role.
-func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
+func (s *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	l := n.Access().Login()
-	if t.Path == "" || l.Password == "" || t.authEnabled.Load() {
+	if s.Path == "" || l.Password == "" || s.authEnabled.Load() {
 		return nil
 	}
-	if !t.authMu.TryLock() {
+	if !s.authMu.TryLock() {
 		return errors.New("authentication is being enabled")
 	}
-	defer t.authMu.Unlock()
-	c, err := t.conn(n)
+	defer s.authMu.Unlock()
+	c, err := s.conn(n)
 	if err != nil {
 		return err
 	}
@@ -63,18 +63,18 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	if err != nil {
 		return fmt.Errorf("enable authentication: %w", normalizeTimeout(err))
 	}
-	t.authEnabled.Store(true)
+	s.authEnabled.Store(true)
 	return nil
 }
 
 // explainError returns the authentication or TLS error that caused a query to fail, if there is one. Otherwise it
 // returns err, with a gRPC timeout converted by [normalizeTimeout].
-func (t *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err error) error {
+func (s *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err error) error {
 	if refused := c.accessRefusal(); refused != nil {
 		return refused
 	}
-	if t.Path == "" && !t.statusSeen.Load() && c.socket.Load() != nil && !access.IsRefused(err) {
-		return cmp.Or(n.Access().MissingTLS(ctx, inside.Dialer(n), n.Addr(t.port)), normalizeTimeout(err))
+	if s.Path == "" && !s.statusSeen.Load() && c.socket.Load() != nil && !access.IsRefused(err) {
+		return cmp.Or(n.Access().MissingTLS(ctx, inside.Dialer(n), n.Addr(s.port)), normalizeTimeout(err))
 	}
 	return normalizeTimeout(err)
 }

@@ -37,8 +37,8 @@ func asRejection(err error) error {
 
 // memberList asks n for the member list. It returns the connection to n, all members, and the member that has subject's
 // address, or nil if there is no such member.
-func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
-	c, err := t.conn(n)
+func (s *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
+	c, err := s.conn(n)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -59,13 +59,13 @@ func memberAt(all []*pb.Member, n *cluster.Node) *pb.Member {
 }
 
 // TransferLeader implements [cluster.Transferring].
-func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
+func (s *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
 	if to == nil {
 		if to, err = leader.Successor(ctx, shard); err != nil {
 			return err
 		}
 	}
-	c, _, m, err := t.memberList(ctx, leader, to)
+	c, _, m, err := s.memberList(ctx, leader, to)
 	if err == nil {
 		_, err = pb.NewMaintenanceClient(c.ClientConn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.GetID()})
 	}
@@ -74,8 +74,8 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 
 // AddMember implements [cluster.Reconfigurable]. The node joins as a learner, which does not count towards the quorum,
 // and is promoted once it has caught up.
-func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	c, all, m, err := t.memberList(ctx, via, n)
+func (s *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	c, all, m, err := s.memberList(ctx, via, n)
 	if err != nil {
 		return err
 	}
@@ -89,10 +89,10 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 		m = added.GetMember()
 	}
 	if !n.Running() {
-		t.waitUntilPeersListMember(ctx, n, m.GetID())
-		t.mu.Lock()
-		t.joinClusterFlags[n.Name()] = initialCluster(all, n)
-		t.mu.Unlock()
+		s.waitUntilPeersListMember(ctx, n, m.GetID())
+		s.mu.Lock()
+		s.joinClusterFlags[n.Name()] = initialCluster(all, n)
+		s.mu.Unlock()
 	}
 	if err := start(ctx); err != nil || !m.GetIsLearner() {
 		return err
@@ -114,8 +114,8 @@ func initialCluster(all []*pb.Member, n *cluster.Node) string {
 }
 
 // RemoveMember implements [cluster.Reconfigurable]. A removed etcd exits by itself.
-func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
-	c, _, m, err := t.memberList(ctx, via, n)
+func (s *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+	c, _, m, err := s.memberList(ctx, via, n)
 	if err != nil || m == nil {
 		return err
 	}
@@ -127,8 +127,8 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 }
 
 // MemberNames implements [cluster.Reconfigurable]. Learners are omitted.
-func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
-	_, all, _, err := t.memberList(ctx, n, n)
+func (s *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
+	_, all, _, err := s.memberList(ctx, n, n)
 	for _, p := range n.Replicas() {
 		if m := memberAt(all, p); m != nil && !m.GetIsLearner() {
 			names = append(names, p.Name())
@@ -138,8 +138,8 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []stri
 }
 
 // Maintain implements [cluster.Maintained]. A compaction discards all but the current revision, on every member.
-func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
-	c, err := t.conn(n)
+func (s *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
+	c, err := s.conn(n)
 	if err != nil {
 		return err
 	}
@@ -190,8 +190,8 @@ var maintenanceMetrics = map[cluster.Maintenance]struct{ name, series string }{
 }
 
 // Marker implements [cluster.Maintained]. It returns the value of a metric that changes when the operation op runs.
-func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
-	text, err := t.http.Get(ctx, n, httpURL(n.IP4(), clientPort)+"/metrics")
+func (s *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
+	text, err := s.http.Get(ctx, n, httpURL(n.IP4(), clientPort)+"/metrics")
 	if err != nil {
 		return cluster.Marker{}, err
 	}
@@ -206,12 +206,12 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 
 // InForce implements [cluster.Resettable]. It returns the node's active settings. The version comes from etcd, and the
 // flags are checked against the command line of the process.
-func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	st, _, err := t.queryStatus(ctx, n)
+func (s *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	st, _, err := s.queryStatus(ctx, n)
 	if err != nil {
 		return nil, err
 	}
-	config := t.Nodes.Started(n.Name(), t.Config)
+	config := s.Nodes.Started(n.Name(), s.Config)
 	config["version"] = st.GetVersion()
 	return config, n.RunsWith(settingsFlags(config)...)
 }

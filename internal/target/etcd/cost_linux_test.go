@@ -125,11 +125,11 @@ func median(x []float64) float64 {
 
 // runLoad runs 32 closed-loop clients. It returns their throughput in operations per second, and the nodes' CPU time
 // per operation in µs.
-func (d benchCluster) runLoad(b *testing.B, ctx context.Context, kinds []history.Kind) (rate, cost float64) {
+func (bc benchCluster) runLoad(b *testing.B, ctx context.Context, kinds []history.Kind) (rate, cost float64) {
 	b.Helper()
 	const clients, warm, measured = 32, 150 * time.Millisecond, 600 * time.Millisecond
 	var all atomic.Int64
-	before := d.cpuTime()
+	before := bc.cpuTime()
 	dialer := NewDialer()
 	var done atomic.Int64
 	var wg sync.WaitGroup
@@ -137,7 +137,7 @@ func (d benchCluster) runLoad(b *testing.B, ctx context.Context, kinds []history
 	end := from.Add(measured)
 	value := strings.Repeat("v", 256)
 	for i := range clients {
-		c, err := dialer.Dial(ctx, d.endpoints)
+		c, err := dialer.Dial(ctx, bc.endpoints)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -161,7 +161,7 @@ func (d benchCluster) runLoad(b *testing.B, ctx context.Context, kinds []history
 		})
 	}
 	wg.Wait()
-	return float64(done.Load()) / measured.Seconds(), float64((d.cpuTime() - before).Microseconds()) / float64(all.Load())
+	return float64(done.Load()) / measured.Seconds(), float64((bc.cpuTime() - before).Microseconds()) / float64(all.Load())
 }
 
 // startSandboxed starts a cluster in brownout's sandboxes, as a run does.

@@ -19,11 +19,11 @@ const memberReplaceTimeout = 3 * time.Second
 
 // recordStartAndDetectDataLoss reports whether n was started before and its data directory is gone. It also records
 // that n has been started.
-func (t *Server) recordStartAndDetectDataLoss(n *cluster.Node) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	before := t.everStarted[n.Name()]
-	t.everStarted[n.Name()] = true
+func (s *Server) recordStartAndDetectDataLoss(n *cluster.Node) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.everStarted[n.Name()]
+	s.everStarted[n.Name()] = true
 	if !before {
 		return false
 	}
@@ -34,7 +34,7 @@ func (t *Server) recordStartAndDetectDataLoss(n *cluster.Node) bool {
 // replaceMember removes a member that lost its data from the cluster and adds it again as a new member, as an operator
 // would. etcd refuses to restart the old member without its data, because that could violate Raft's guarantees. The
 // result is the new value for --initial-cluster.
-func (t *Server) replaceMember(n *cluster.Node) (members string, err error) {
+func (s *Server) replaceMember(n *cluster.Node) (members string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), memberReplaceTimeout)
 	defer cancel()
 	err = errors.New("the cluster has no other member")
@@ -42,7 +42,7 @@ func (t *Server) replaceMember(n *cluster.Node) (members string, err error) {
 		if p == n {
 			continue
 		}
-		if members, err = t.replaceMemberVia(ctx, p, n); err == nil {
+		if members, err = s.replaceMemberVia(ctx, p, n); err == nil {
 			return members, nil
 		}
 	}
@@ -50,8 +50,8 @@ func (t *Server) replaceMember(n *cluster.Node) (members string, err error) {
 }
 
 // replaceMemberVia replaces n's member by sending the requests to the node via.
-func (t *Server) replaceMemberVia(ctx context.Context, via, n *cluster.Node) (string, error) {
-	c, err := t.conn(via)
+func (s *Server) replaceMemberVia(ctx context.Context, via, n *cluster.Node) (string, error) {
+	c, err := s.conn(via)
 	if err != nil {
 		return "", err
 	}
@@ -72,18 +72,18 @@ func (t *Server) replaceMemberVia(ctx context.Context, via, n *cluster.Node) (st
 	if err != nil {
 		return "", err
 	}
-	t.waitUntilPeersListMember(ctx, n, added.GetMember().GetID())
+	s.waitUntilPeersListMember(ctx, n, added.GetMember().GetID())
 	return initialCluster(added.GetMembers(), n), nil
 }
 
 // waitUntilPeersListMember waits until every peer that responds lists the new member id. At startup, n gets its
 // identity from one of the peers, and a peer that is behind would give n the old member's identity.
-func (t *Server) waitUntilPeersListMember(ctx context.Context, n *cluster.Node, id uint64) {
+func (s *Server) waitUntilPeersListMember(ctx context.Context, n *cluster.Node, id uint64) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for _, p := range n.Peers() {
 		for p != n {
-			c, err := t.conn(p)
+			c, err := s.conn(p)
 			if err != nil {
 				break
 			}

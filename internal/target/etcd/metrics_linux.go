@@ -130,8 +130,8 @@ func parseMetrics(text []byte, v map[string]float64) error {
 }
 
 // Metrics implements [cluster.Metered]. It reads Raft's state on every call, and the other metrics once a second.
-func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
-	st, _, err := t.queryStatus(ctx, n)
+func (s *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
+	st, _, err := s.queryStatus(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -141,12 +141,12 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	set(run.KVRaftCommitIndex, float64(st.GetRaftIndex()))
 	set(run.KVRaftAppliedIndex, float64(st.GetRaftAppliedIndex()))
 	set(run.KVRaftRole, map[string]float64{"follower": 0, "candidate": 1, "leader": 2}[raftRoleOf(st)])
-	return v, t.metrics.scrapeIfDue(ctx, n, v)
+	return v, s.metrics.scrapeIfDue(ctx, n, v)
 }
 
 // Syncs implements [cluster.Syncing]. It returns the number and the total duration of the WAL's fsyncs, which writes
 // wait for.
-func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
+func (s *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 	n, ok = metrics[run.LogFsyncs]
 	return n, metrics[run.LogFsyncTime], ok
 }

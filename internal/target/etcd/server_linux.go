@@ -89,15 +89,15 @@ func isVersionTooOld(version string) bool {
 }
 
 // ClientPort implements [cluster.Server].
-func (t *Server) ClientPort() int { return t.port }
+func (s *Server) ClientPort() int { return s.port }
 
 // Protocol implements [cluster.Speaker].
-func (t *Server) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{optionReads: t.Config[optionReads], optionElection: t.Config[optionElection]}
+func (s *Server) Protocol() (name string, options map[string]string) {
+	return Kind.Name, map[string]string{optionReads: s.Config[optionReads], optionElection: s.Config[optionElection]}
 }
 
 // Ping implements [cluster.Pinger]. Go's HTTP server responds to "OPTIONS *" itself, without calling a handler.
-func (t *Server) Ping() cluster.Ping {
+func (s *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "OPTIONS * HTTP/1.1\r\nHost: etcd\r\n\r\n", Answers: []string{"HTTP/1.1 200"}}
 }
 
@@ -106,23 +106,23 @@ func peerURL(n *cluster.Node) string { return fmt.Sprintf("http://%s:%d", n.Host
 
 // Command implements [cluster.Target]. After the first start etcd ignores the initial-cluster flags, unless its data is
 // gone.
-func (t *Server) Command(n *cluster.Node) cluster.Command {
+func (s *Server) Command(n *cluster.Node) cluster.Command {
 	var all []string
 	for _, p := range n.Peers() {
 		all = append(all, p.Name()+"="+peerURL(p))
 	}
 	members := strings.Join(all, ",")
 	state := "new"
-	t.mu.Lock()
-	joins := t.joinClusterFlags[n.Name()]
-	delete(t.joinClusterFlags, n.Name())
-	t.mu.Unlock()
-	if lost := t.recordStartAndDetectDataLoss(n); joins != "" {
+	s.mu.Lock()
+	joins := s.joinClusterFlags[n.Name()]
+	delete(s.joinClusterFlags, n.Name())
+	s.mu.Unlock()
+	if lost := s.recordStartAndDetectDataLoss(n); joins != "" {
 		members = joins
 		state = "existing"
 	} else if lost && n.IsMember() {
 		// If the replacement fails, etcd starts anyway and reports that it was a member before.
-		if updated, err := t.replaceMember(n); err == nil {
+		if updated, err := s.replaceMember(n); err == nil {
 			members = updated
 			state = "existing"
 		}
@@ -130,7 +130,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	if !n.Founder() {
 		state = "existing"
 	}
-	path, config := t.Start(n)
+	path, config := s.Start(n)
 	clients := httpURL(n.IP4(), clientPort)
 	listen := clients
 	if cluster.HasIP6() {
@@ -150,7 +150,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		"--strict-reconfig-check=false",
 	}
 	return cluster.Command{
-		Argv: slices.Concat(argv, accessFlags(n.Access()), settingsFlags(config)), Env: t.GoEnv(n),
+		Argv: slices.Concat(argv, accessFlags(n.Access()), settingsFlags(config)), Env: s.GoEnv(n),
 		Files: kind.WithTLSFiles(n, map[string][]byte{}),
 	}
 }
@@ -173,10 +173,10 @@ func settingInMilliseconds(config map[string]string, name string) string {
 }
 
 // Status implements [cluster.Target]. etcd responds only after its cluster has had a leader.
-func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	st, leader, err := t.queryStatus(ctx, n)
+func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+	st, leader, err := s.queryStatus(ctx, n)
 	if err == nil && leader != "" {
-		err = t.enableAuth(ctx, n)
+		err = s.enableAuth(ctx, n)
 	}
 	if err != nil {
 		return cluster.Status{}, err
@@ -198,32 +198,32 @@ func raftRoleOf(st *pb.StatusResponse) string {
 }
 
 // queryStatus returns a node's status and the name of its leader, or "" if it has no leader.
-func (t *Server) queryStatus(ctx context.Context, n *cluster.Node) (st *pb.StatusResponse, leader string, err error) {
+func (s *Server) queryStatus(ctx context.Context, n *cluster.Node) (st *pb.StatusResponse, leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
-	c, err := t.conn(n)
+	c, err := s.conn(n)
 	if err != nil {
 		return nil, "", err
 	}
 	if st, err = pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{}); err != nil {
-		return nil, "", t.explainError(ctx, n, c, err)
+		return nil, "", s.explainError(ctx, n, c, err)
 	}
-	t.statusSeen.Store(true)
+	s.statusSeen.Store(true)
 	if st.GetLeader() == 0 {
 		return st, "", nil
 	}
-	t.mu.Lock()
-	leader = t.memberNames[st.GetLeader()]
-	t.mu.Unlock()
+	s.mu.Lock()
+	leader = s.memberNames[st.GetLeader()]
+	s.mu.Unlock()
 	if leader == "" {
 		names, err := memberNamesByID(ctx, c)
 		if err != nil {
 			return nil, "", normalizeTimeout(err)
 		}
-		t.mu.Lock()
-		t.memberNames = names
+		s.mu.Lock()
+		s.memberNames = names
 		leader = names[st.GetLeader()]
-		t.mu.Unlock()
+		s.mu.Unlock()
 	}
 	return st, leader, nil
 }
@@ -244,28 +244,28 @@ const handshakeTimeout = 100 * time.Millisecond
 const idleTimeout = 2 * time.Second
 
 // conn returns the cached connection to a node, which is dialed from inside the node's network namespace.
-func (t *Server) conn(n *cluster.Node) (*conn, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c := t.conns[n.Name()]; c != nil {
+func (s *Server) conn(n *cluster.Node) (*conn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.conns[n.Name()]; c != nil {
 		return c, nil
 	}
 	timeout := handshakeTimeout
 	if n.Access().HasTLS() {
 		timeout = inside.QueryTimeout
 	}
-	c, err := newConn(n.Addr(t.port), n.Access(), inside.Dialer(n), timeout, grpc.WithIdleTimeout(idleTimeout))
+	c, err := newConn(n.Addr(s.port), n.Access(), inside.Dialer(n), timeout, grpc.WithIdleTimeout(idleTimeout))
 	if err == nil {
-		t.conns[n.Name()] = c
+		s.conns[n.Name()] = c
 	}
 	return c, err
 }
 
 // Digests implements [cluster.Replicated]. It returns a hash of all keys and their history.
-func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
+func (s *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*inside.QueryTimeout)
 	defer cancel()
-	c, err := t.conn(n)
+	c, err := s.conn(n)
 	if err != nil {
 		return nil, err
 	}
@@ -273,10 +273,10 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	if err != nil {
 		return nil, normalizeTimeout(err)
 	}
-	t.mu.Lock()
-	t.maxCompactedRevision = max(t.maxCompactedRevision, h.GetCompactRevision())
-	behind := max(h.GetCompactRevision(), 0) < t.maxCompactedRevision
-	t.mu.Unlock()
+	s.mu.Lock()
+	s.maxCompactedRevision = max(s.maxCompactedRevision, h.GetCompactRevision())
+	behind := max(h.GetCompactRevision(), 0) < s.maxCompactedRevision
+	s.mu.Unlock()
 	if behind { // This node's hash covers more history than the other nodes' hashes, so they cannot be compared.
 		return nil, errors.New("the node has not applied the latest compaction")
 	}

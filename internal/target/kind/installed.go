@@ -30,61 +30,61 @@ type Installed struct {
 type installedProgram struct{ path, version string }
 
 // Prepare implements [cluster.Upgradable].
-func (t *Installed) Prepare(settings map[string]string) error {
-	if settings["version"] == "" || t.Find == nil {
+func (i *Installed) Prepare(settings map[string]string) error {
+	if settings["version"] == "" || i.Find == nil {
 		return nil
 	}
-	path, found, err := t.Find(settings["version"])
-	if t.programs == nil {
-		t.programs = map[string]installedProgram{}
+	path, found, err := i.Find(settings["version"])
+	if i.programs == nil {
+		i.programs = map[string]installedProgram{}
 	}
-	t.programs[settings["version"]] = installedProgram{path, found}
-	t.programs[found] = installedProgram{path, found}
+	i.programs[settings["version"]] = installedProgram{path, found}
+	i.programs[found] = installedProgram{path, found}
 	return err
 }
 
 // Reset implements [cluster.Resettable]. A version in settings must have been passed to Prepare, or be the target's
 // initial version.
-func (t *Installed) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
+func (i *Installed) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	settings = maps.Clone(settings)
-	if p, ok := t.programs[settings["version"]]; ok {
+	if p, ok := i.programs[settings["version"]]; ok {
 		settings["version"] = p.version
 	}
-	t.Nodes.Set(n.Name(), settings)
+	i.Nodes.Set(n.Name(), settings)
 	return settings, nil
 }
 
 // Start returns the program and the settings with which to start n, and records them as n's current settings.
-func (t *Installed) Start(n *cluster.Node) (path string, config map[string]string) {
-	config = t.Nodes.Start(n.Name(), t.Config)
-	if p, ok := t.programs[config["version"]]; ok && config["version"] != t.Config["version"] {
+func (i *Installed) Start(n *cluster.Node) (path string, config map[string]string) {
+	config = i.Nodes.Start(n.Name(), i.Config)
+	if p, ok := i.programs[config["version"]]; ok && config["version"] != i.Config["version"] {
 		return p.path, config
 	}
-	return t.Path, config
+	return i.Path, config
 }
 
 // Program implements [cluster.Installed].
-func (t *Installed) Program() (path, version string) { return t.Path, t.Version }
+func (i *Installed) Program() (path, version string) { return i.Path, i.Version }
 
 // Furniture implements [cluster.Furnished]. It returns the target's programs as paths to mount in the sandboxes,
 // because the programs may be outside the system directories.
-func (t *Installed) Furniture() cluster.Furniture {
-	show := []string{t.Path}
-	for _, p := range t.programs {
+func (i *Installed) Furniture() cluster.Furniture {
+	show := []string{i.Path}
+	for _, p := range i.programs {
 		show = append(show, p.path)
 	}
 	return cluster.Furniture{Show: slices.Compact(slices.Sorted(slices.Values(show)))}
 }
 
 // Settings implements [cluster.Configured].
-func (t *Installed) Settings() (config, downstream map[string]string, err error) {
-	return maps.Clone(t.Config), nil, nil
+func (i *Installed) Settings() (config, downstream map[string]string, err error) {
+	return maps.Clone(i.Config), nil, nil
 }
 
 // GoEnv returns the environment variables for a Go program on n. GOMAXPROCS is the "procs" setting, or else n's share
 // of the CPUs.
-func (t *Installed) GoEnv(n *cluster.Node) []string {
-	procs, _ := strconv.Atoi(t.Nodes.Started(n.Name(), t.Config)["procs"]) // the setting has already been validated
+func (i *Installed) GoEnv(n *cluster.Node) []string {
+	procs, _ := strconv.Atoi(i.Nodes.Started(n.Name(), i.Config)["procs"]) // the setting has already been validated
 	if nodes := len(n.Peers()); procs == 0 {
 		procs = cmp.Or(n.OwnCPUs(), (runtime.NumCPU()+nodes-1)/nodes)
 	}

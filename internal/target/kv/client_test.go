@@ -61,30 +61,30 @@ func newFakeKV(t *testing.T) *fakeKV {
 	return serveFakeKV(t, ln)
 }
 
-func (s *fakeKV) addr() string { return s.ln.Addr().String() }
+func (k *fakeKV) addr() string { return k.ln.Addr().String() }
 
-func (s *fakeKV) close() {
-	s.ln.Close()
-	s.closeConns()
-	s.wg.Wait()
+func (k *fakeKV) close() {
+	k.ln.Close()
+	k.closeConns()
+	k.wg.Wait()
 }
 
-func (s *fakeKV) closeConns() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, c := range s.conns {
+func (k *fakeKV) closeConns() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, c := range k.conns {
 		c.Close()
 	}
-	s.conns = nil
+	k.conns = nil
 }
 
-func (s *fakeKV) commands() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return append([]string(nil), s.receivedCommands...)
+func (k *fakeKV) commands() []string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return append([]string(nil), k.receivedCommands...)
 }
 
-func (s *fakeKV) serve(conn net.Conn) {
+func (k *fakeKV) serve(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for {
@@ -96,7 +96,7 @@ func (s *fakeKV) serve(conn net.Conn) {
 		for i, a := range r.List {
 			args[i] = a.Text
 		}
-		out := s.replyTo(args)
+		out := k.replyTo(args)
 		switch out {
 		case "":
 			return
@@ -116,31 +116,31 @@ func bulkReply(v string, exists bool) string {
 	return fmt.Sprintf("$%d\r\n%s\r\n", len(v), v)
 }
 
-func (s *fakeKV) replyTo(args []string) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.receivedCommands = append(s.receivedCommands, strings.Join(args, " "))
-	if s.intercept != nil {
-		if out, ok := s.intercept(args); ok {
+func (k *fakeKV) replyTo(args []string) string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.receivedCommands = append(k.receivedCommands, strings.Join(args, " "))
+	if k.intercept != nil {
+		if out, ok := k.intercept(args); ok {
 			return out
 		}
 	}
-	old, exists := s.values[args[1]]
+	old, exists := k.values[args[1]]
 	switch args[0] {
 	case "GET":
 		return bulkReply(old, exists)
 	case "SET":
-		s.values[args[1]] = args[2]
+		k.values[args[1]] = args[2]
 		return "+OK\r\n"
 	case "APPEND":
-		s.values[args[1]] = old + args[2]
+		k.values[args[1]] = old + args[2]
 		return ":" + strconv.Itoa(len(old)+len(args[2])) + "\r\n"
 	case "DEL":
-		delete(s.values, args[1])
+		delete(k.values, args[1])
 		return ":1\r\n"
 	case "CAS":
 		if exists && old == args[2] {
-			s.values[args[1]] = args[3]
+			k.values[args[1]] = args[3]
 			return "*2\r\n:1\r\n" + bulkReply(old, exists)
 		}
 		return "*2\r\n:0\r\n" + bulkReply(old, exists)

@@ -18,7 +18,7 @@ var _ interface {
 } = (*Server)(nil)
 
 // TransferLeader implements [cluster.Transferring].
-func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) error {
+func (server *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) error {
 	req := map[string]any{"shard": shard}
 	if to != nil {
 		req["to"] = to.Name()
@@ -27,18 +27,18 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 }
 
 // AddMember implements [cluster.Reconfigurable].
-func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(context.Context) error) error {
+func (server *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err
 	}
-	if err := retryUntilSuccess(ctx, func() error { _, err := t.Status(ctx, n); return err }); err != nil {
+	if err := retryUntilSuccess(ctx, func() error { _, err := server.Status(ctx, n); return err }); err != nil {
 		return fmt.Errorf("wait for %s to start: %w", n.Name(), err)
 	}
 	req := kvserver.MemberRequest{
 		Peer: peerOf(n).toRaftPeer(),
 	}
-	for req.Shard = range t.Shards() {
-		leader, err := t.waitForLeader(ctx, n, req.Shard)
+	for req.Shard = range server.Shards() {
+		leader, err := server.waitForLeader(ctx, n, req.Shard)
 		if err == nil {
 			err = adminPost(ctx, leader.Admin(), "/members/add", req)
 		}
@@ -51,13 +51,13 @@ func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(c
 
 // RemoveMember implements [cluster.Reconfigurable]. If the node is a leader, it first transfers leadership, which
 // spares the clients an election timeout.
-func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
+func (server *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 	req := kvserver.MemberRequest{Peer: kvserver.Peer{ID: n.Name()}}
-	for req.Shard = range t.Shards() {
-		leader, err := t.waitForLeader(ctx, n, req.Shard)
+	for req.Shard = range server.Shards() {
+		leader, err := server.waitForLeader(ctx, n, req.Shard)
 		if leader == n && len(n.Peers()) > 1 {
-			if err = t.TransferLeader(ctx, n, nil, req.Shard); err == nil {
-				leader, err = t.waitForLeader(ctx, n, req.Shard)
+			if err = server.TransferLeader(ctx, n, nil, req.Shard); err == nil {
+				leader, err = server.waitForLeader(ctx, n, req.Shard)
 			}
 		}
 		if err == nil {
@@ -71,11 +71,11 @@ func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 }
 
 // waitForLeader waits until one of n's peers leads a shard and serves reads, and returns that peer.
-func (t *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
+func (server *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
 	err = retryUntilSuccess(ctx, func() error {
 		var term uint64
 		for _, p := range n.Peers() {
-			st, err := t.status(ctx, p)
+			st, err := server.status(ctx, p)
 			g := st.GroupStatus
 			if shard < len(st.Shards) {
 				g = st.Shards[shard].GroupStatus
@@ -93,10 +93,10 @@ func (t *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) 
 	return leader, err
 }
 
-func (t *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Status, error) {
+func (server *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
-	return t.adminClient(n.Admin(), "status").Status(ctx)
+	return server.adminClient(n.Admin(), "status").Status(ctx)
 }
 
 // retryUntilSuccess calls try until it succeeds. If ctx ends first, poll returns the last error of try.
@@ -115,8 +115,8 @@ func retryUntilSuccess(ctx context.Context, try func() error) error {
 }
 
 // MemberNames implements [cluster.Reconfigurable].
-func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
-	st, err := t.status(ctx, n)
+func (server *Server) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
+	st, err := server.status(ctx, n)
 	for _, p := range st.Peers {
 		names = append(names, p.ID)
 	}
@@ -129,12 +129,12 @@ var maintenancePaths = map[cluster.Maintenance]string{
 }
 
 // Maintain implements [cluster.Maintained].
-func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
+func (server *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
 	return adminPost(ctx, n.Admin(), maintenancePaths[op], struct{}{})
 }
 
 // Marker implements [cluster.Maintained]. With several shards, a marker's value is the sum over all shards.
-func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
+func (server *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
 	var s kvserver.Storage
 	err := adminGet(ctx, n.Admin(), "/storage", &s)
 	return map[cluster.Maintenance]cluster.Marker{

@@ -74,15 +74,15 @@ func New(settings map[string]string) (*Server, error) {
 }
 
 // Through implements [cluster.Caching]. It makes the nodes write through to the cache, which is a single kvserver.
-func (t *Server) Through(settings map[string]string) error {
-	t.downstream = map[string]any{}
+func (server *Server) Through(settings map[string]string) error {
+	server.downstream = map[string]any{}
 	for name, value := range settings {
 		if name == "addr" {
 			return errors.New("target.downstream: addr: is set by brownout")
 		}
-		t.downstream[name] = jsonValue(value)
+		server.downstream[name] = jsonValue(value)
 	}
-	if err := t.validate(); err != nil {
+	if err := server.validate(); err != nil {
 		return fmt.Errorf("target.downstream: %w", err)
 	}
 	return nil
@@ -100,8 +100,8 @@ func jsonValue(value string) any {
 }
 
 // validate checks the settings with kvserver's own configuration parser.
-func (t *Server) validate() error {
-	config, err := t.exampleConfig()
+func (server *Server) validate() error {
+	config, err := server.exampleConfig()
 	if err == nil {
 		_, err = kvserver.ParseConfig(config)
 	}
@@ -109,8 +109,9 @@ func (t *Server) validate() error {
 }
 
 // exampleConfig returns the configuration of the node in a single-node cluster with a cache.
-func (t *Server) exampleConfig() ([]byte, error) {
-	return t.configJSON([]peer{{name: "n1", host: cluster.IP4(0).String(), addr: cluster.IP4(0)}}, 0, cluster.IP4(2))
+func (server *Server) exampleConfig() ([]byte, error) {
+	return server.configJSON([]peer{{name: "n1", host: cluster.IP4(0).String(), addr: cluster.IP4(0)}}, 0,
+		cluster.IP4(2))
 }
 
 // A peer holds the properties of a node that kvserver's configuration needs.
@@ -136,19 +137,19 @@ func peerOf(n *cluster.Node) peer {
 
 // peers returns the peer list for n's configuration. One of the cluster's initial members keeps the list of its first
 // start, as kvserver requires.
-func (t *Server) peers(n *cluster.Node) (peers []peer) {
+func (server *Server) peers(n *cluster.Node) (peers []peer) {
 	for _, p := range n.Peers() {
 		peers = append(peers, peerOf(p))
 	}
 	if !n.Founder() {
 		return peers
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.founderPeers[n.Name()] == nil {
-		t.founderPeers[n.Name()] = peers
+	server.mu.Lock()
+	defer server.mu.Unlock()
+	if server.founderPeers[n.Name()] == nil {
+		server.founderPeers[n.Name()] = peers
 	}
-	return t.founderPeers[n.Name()]
+	return server.founderPeers[n.Name()]
 }
 
 // toRaftPeer returns the peer's ID and the addresses at which the other nodes and the clients reach it.
@@ -170,15 +171,15 @@ func hostPort(a netip.Addr, port int) string { return netip.AddrPortFrom(a, uint
 
 // configJSON returns the configuration of peers[self]. cache is the address of the cache that the nodes write through
 // to.
-func (t *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, error) {
-	c := maps.Clone(t.config)
-	t.mu.Lock()
-	own := t.nodeOverrides[peers[self].name]
+func (server *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, error) {
+	c := maps.Clone(server.config)
+	server.mu.Lock()
+	own := server.nodeOverrides[peers[self].name]
 	if lock, ok := own["lock"]; ok && lock != "sharded" {
 		delete(c, "lock_shards") // lock_shards applied only to the previous lock mode.
 	}
 	maps.Copy(c, own)
-	t.mu.Unlock()
+	server.mu.Unlock()
 	all := make([]kvserver.Peer, len(peers))
 	for i, p := range peers {
 		all[i] = p.toRaftPeer()
@@ -189,7 +190,7 @@ func (t *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, e
 	c["peers"] = all
 	c["client"] = peers[self].listenAddrs()
 	c["raft"] = all[self].Raft
-	c["kick"] = self == 0 || t.Shards() > 1
+	c["kick"] = self == 0 || server.Shards() > 1
 	if procs, _ := c["procs"].(int64); procs == 0 && peers[self].dedicatedCPUs > 0 {
 		c["procs"] = peers[self].dedicatedCPUs
 	}
@@ -198,8 +199,8 @@ func (t *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, e
 	}
 	c["stages"] = kvStagesFile
 	c["dumps"] = kvNotesDir
-	if t.downstream != nil {
-		down := maps.Clone(t.downstream)
+	if server.downstream != nil {
+		down := maps.Clone(server.downstream)
 		down["addr"] = hostPort(cache, kvClientPort)
 		c["downstream"] = down
 	}
@@ -219,33 +220,33 @@ func cacheJSON(self peer) ([]byte, error) {
 }
 
 // ClientPort implements [cluster.Server].
-func (t *Server) ClientPort() int { return kvClientPort }
+func (server *Server) ClientPort() int { return kvClientPort }
 
 // Protocol implements [cluster.Speaker].
-func (t *Server) Protocol() (name string, options map[string]string) {
-	if t.config[optionReads] == readsLocal {
+func (server *Server) Protocol() (name string, options map[string]string) {
+	if server.config[optionReads] == readsLocal {
 		options = map[string]string{optionReads: readsLocal}
 	}
 	return Kind.Name, options
 }
 
 // Ping implements [cluster.Pinger]. An error reply counts as alive.
-func (t *Server) Ping() cluster.Ping {
+func (server *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "*1\r\n$4\r\nPING\r\n", Answers: []string{"+", "-"}}
 }
 
 // AdminPaths implements [cluster.Administered].
-func (t *Server) AdminPaths() []string { return adminPaths }
+func (server *Server) AdminPaths() []string { return adminPaths }
 
 // Shards implements [cluster.Sharded].
-func (t *Server) Shards() int {
-	shards, _ := t.config["shards"].(int64)
+func (server *Server) Shards() int {
+	shards, _ := server.config["shards"].(int64)
 	return max(1, int(shards))
 }
 
 // Command implements [cluster.Target].
-func (t *Server) Command(n *cluster.Node) cluster.Command {
-	peers := slices.Clone(t.peers(n))
+func (server *Server) Command(n *cluster.Node) cluster.Command {
+	peers := slices.Clone(server.peers(n))
 	self := slices.IndexFunc(peers, func(p peer) bool { return p.name == n.Name() })
 	current := peerOf(n) // The node must listen on its current addresses, which may have changed since its first start.
 	peers[self].addr = current.addr
@@ -257,9 +258,9 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		config, err = cacheJSON(peers[0])
 	case nil:
 		// There is no cache. If a downstream is configured, kvserver reports the invalid address.
-		config, err = t.configJSON(peers, self, netip.Addr{})
+		config, err = server.configJSON(peers, self, netip.Addr{})
 	default:
-		config, err = t.configJSON(peers, self, c.IP4())
+		config, err = server.configJSON(peers, self, c.IP4())
 	}
 	if err != nil {
 		// This cannot happen, because the settings were encoded before. If it does, kvserver fails on this text.
@@ -272,8 +273,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 }
 
 // Status implements [cluster.Target].
-func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	st, err := t.status(ctx, n)
+func (server *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+	st, err := server.status(ctx, n)
 	if err != nil {
 		return cluster.Status{}, err
 	}
@@ -293,14 +294,14 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 }
 
 // Metrics implements [cluster.Metered]. It returns the counters of the Go runtime and of kvserver.
-func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
-	return t.metrics(ctx, n.Admin())
+func (server *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
+	return server.metrics(ctx, n.Admin())
 }
 
-func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64, error) {
+func (server *Server) metrics(ctx context.Context, admin string) (map[string]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
-	m, err := t.adminClient(admin, "metrics").Metrics(ctx)
+	m, err := server.adminClient(admin, "metrics").Metrics(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -309,7 +310,7 @@ func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64,
 
 // Syncs implements [cluster.Syncing]. It returns the number and the total duration of the WAL's fsyncs, which writes
 // wait for.
-func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
+func (server *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 	n, ok = metrics[run.LogFsyncs]
 	return n, metrics[run.LogFsyncTime], ok
 }
@@ -318,13 +319,13 @@ func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 // connection, so that no request waits for the reply to another kind.
 type adminClientKey struct{ socket, requestKind string }
 
-func (t *Server) adminClient(socket, requestKind string) *kvserver.Asker {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	a, ok := t.adminClients[adminClientKey{socket, requestKind}]
+func (server *Server) adminClient(socket, requestKind string) *kvserver.Asker {
+	server.mu.Lock()
+	defer server.mu.Unlock()
+	a, ok := server.adminClients[adminClientKey{socket, requestKind}]
 	if !ok {
 		a = kvserver.NewAsker(socket)
-		t.adminClients[adminClientKey{socket, requestKind}] = a
+		server.adminClients[adminClientKey{socket, requestKind}] = a
 	}
 	return a
 }
@@ -413,7 +414,7 @@ func addRaftMetrics(v map[string]float64, group string, stats map[string]string)
 }
 
 // Digests implements [cluster.Replicated].
-func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
+func (server *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*inside.QueryTimeout)
 	defer cancel()
 	var st kvserver.StateHash

@@ -19,8 +19,8 @@ var managedFields = []string{
 }
 
 // Settings implements [cluster.Configured]. Per-node fields that the cluster sets, such as addresses, are omitted.
-func (t *Server) Settings() (config, downstream map[string]string, err error) {
-	b, err := t.exampleConfig()
+func (server *Server) Settings() (config, downstream map[string]string, err error) {
+	b, err := server.exampleConfig()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -38,21 +38,21 @@ func (t *Server) Settings() (config, downstream map[string]string, err error) {
 }
 
 // Reset implements [cluster.Resettable].
-func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
-	t.mu.Lock()
-	before := t.nodeOverrides[n.Name()]
+func (server *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
+	server.mu.Lock()
+	before := server.nodeOverrides[n.Name()]
 	overrides := map[string]any{}
 	maps.Copy(overrides, before)
 	for name, value := range settings {
 		overrides[name] = jsonValue(value)
 	}
-	t.nodeOverrides[n.Name()] = overrides
-	t.mu.Unlock()
-	wanted, err := t.nextStartSettings(n)
+	server.nodeOverrides[n.Name()] = overrides
+	server.mu.Unlock()
+	wanted, err := server.nextStartSettings(n)
 	if err != nil { // Restore the previous settings, so that the invalid ones do not break the next start.
-		t.mu.Lock()
-		t.nodeOverrides[n.Name()] = before
-		t.mu.Unlock()
+		server.mu.Lock()
+		server.nodeOverrides[n.Name()] = before
+		server.mu.Unlock()
 		return nil, fmt.Errorf("settings of %s: %w", n.Name(), err)
 	}
 	maps.DeleteFunc(wanted, func(name, _ string) bool { _, ok := settings[name]; return !ok })
@@ -60,8 +60,8 @@ func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]
 }
 
 // nextStartSettings returns the settings with which a node's program would start now.
-func (t *Server) nextStartSettings(n *cluster.Node) (map[string]string, error) {
-	full, err := kvserver.ParseConfig(t.Command(n).Files[kvConfigFile])
+func (server *Server) nextStartSettings(n *cluster.Node) (map[string]string, error) {
+	full, err := kvserver.ParseConfig(server.Command(n).Files[kvConfigFile])
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (t *Server) nextStartSettings(n *cluster.Node) (map[string]string, error) {
 }
 
 // InForce implements [cluster.Resettable]. It queries the node for its active settings.
-func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+func (server *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	var c kvserver.Config

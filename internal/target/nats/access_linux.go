@@ -40,11 +40,11 @@ func accessConfigLines(a *access.Access, conf string) (lines string) {
 }
 
 // accountOf returns the NATS account that owns the bucket. The "conf" setting may put the user into a separate account.
-func (t *Server) accountOf(ctx context.Context, n *cluster.Node) (string, error) {
-	if !n.Access().HasLogin() || !hasConfigBlock(t.Config[settingConf], "accounts") {
+func (s *Server) accountOf(ctx context.Context, n *cluster.Node) (string, error) {
+	if !n.Access().HasLogin() || !hasConfigBlock(s.Config[settingConf], "accounts") {
 		return defaultAccount, nil
 	}
-	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/jsz?streams=true")
+	body, err := s.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/jsz?streams=true")
 	if err != nil {
 		return "", err
 	}

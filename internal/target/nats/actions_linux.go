@@ -37,7 +37,7 @@ const adminTimeout = 2 * time.Second
 var adminConnCount atomic.Int64
 
 // AllowMemberChanges gives the servers a system account.
-func (t *Server) AllowMemberChanges() { t.systemAccount = true }
+func (s *Server) AllowMemberChanges() { s.systemAccount = true }
 
 // adminRequest sends an administrative request to n. If system is true, it logs in as the system account's user.
 func adminRequest(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
@@ -78,7 +78,7 @@ func responseError(answer message) error {
 }
 
 // TransferLeader implements [cluster.Transferring] for the bucket's leader. A preferred successor needs NATS 2.11.
-func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _ int) error {
+func (s *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _ int) error {
 	var body []byte
 	if to != nil {
 		body = fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, to.Name())
@@ -87,14 +87,14 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _
 }
 
 // AddMember implements [cluster.Reconfigurable]: the server starts, and the bucket gets one more replica.
-func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+func (s *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
 	// With too many replicas, NATS rejects the update below, so do not start the server.
 	if len(n.Peers()) <= maxReplicas {
 		if err := start(ctx); err != nil {
 			return err
 		}
 	}
-	err := adminRequest(ctx, via, false, apiUpdateStream, t.bucketCreator.streamConfig(len(n.Peers())))
+	err := adminRequest(ctx, via, false, apiUpdateStream, s.bucketCreator.streamConfig(len(n.Peers())))
 	// The other servers do not know the new server yet, so the error is temporary and not a rejection.
 	if cluster.Rejected(err) && n.Running() {
 		return errors.New(err.Error())
@@ -103,7 +103,7 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 }
 
 // RemoveMember implements [cluster.Reconfigurable]: the server leaves JetStream, and the bucket gets one replica less.
-func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+func (s *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if via == n {
 		via = slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n })[0]
 	}
@@ -112,7 +112,8 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if err != nil && !strings.Contains(err.Error(), "not a member") {
 		return err
 	}
-	if err := adminRequest(ctx, via, false, apiUpdateStream, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
+	if err := adminRequest(ctx, via, false, apiUpdateStream,
+		s.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
 		// Return a plain error and not a rejection, because the server has already been removed.
 		return errors.New(err.Error())
 	}
@@ -120,8 +121,8 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 }
 
 // MemberNames implements [cluster.Reconfigurable]. It returns the members of the bucket's Raft group.
-func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
-	g, err := t.queryRaftGroup(ctx, n)
+func (s *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
+	g, err := s.queryRaftGroup(ctx, n)
 	names := []string{n.Name()}
 	for _, p := range g.Peers {
 		if p.Name != n.Name() {
@@ -133,7 +134,7 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 
 // Maintain implements [cluster.Maintained] for snapshots. It reads a backup of the bucket through n, as nats stream
 // backup does, and discards it.
-func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
+func (s *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
 	c := newConn(fmt.Sprint(systemUser, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
 	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*adminTimeout)); err != nil {
@@ -164,7 +165,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 		switch {
 		case err != nil:
 		case f[1] == snapshotCompleteSubject:
-			t.completedSnapshots.Add(1)
+			s.completedSnapshots.Add(1)
 			return nil
 		case f[1] == inbox+".answer":
 			err = responseError(m)
@@ -182,14 +183,14 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 
 // Marker implements [cluster.Maintained]. It returns the number of "snapshot complete" advisories received from the
 // bucket's leader.
-func (t *Server) Marker(context.Context, *cluster.Node, cluster.Maintenance) (cluster.Marker, error) {
-	return cluster.Marker{Name: "snapshot_advisories", Value: t.completedSnapshots.Load()}, nil
+func (s *Server) Marker(context.Context, *cluster.Node, cluster.Maintenance) (cluster.Marker, error) {
+	return cluster.Marker{Name: "snapshot_advisories", Value: s.completedSnapshots.Load()}, nil
 }
 
 // InForce implements [cluster.Resettable]. It returns the node's active settings, with the version and sync interval
 // that the server reports.
-func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/varz")
+func (s *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	body, err := s.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/varz")
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +204,7 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 		} `json:"jetstream"`
 	}
 	err = json.Unmarshal(body, &v)
-	config := t.Nodes.Started(n.Name(), t.Config)
+	config := s.Nodes.Started(n.Name(), s.Config)
 	have := v.JetStream.Config
 	config[settingVersion] = v.Version
 	if wanted, _ := quantity.ParseDuration(config[settingSync]); have.Always {

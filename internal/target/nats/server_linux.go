@@ -62,35 +62,35 @@ func findBinary(version string) (path, found string, err error) {
 }
 
 // ServeWorkload configures the bucket's stream for a workload.
-func (t *Server) ServeWorkload(name string) { t.bucketCreator.workload = name }
+func (s *Server) ServeWorkload(name string) { s.bucketCreator.workload = name }
 
 // ClientPort implements [cluster.Server].
-func (t *Server) ClientPort() int { return clientPort }
+func (s *Server) ClientPort() int { return clientPort }
 
 // Protocol implements [cluster.Speaker].
-func (t *Server) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{settingReads: t.Config[settingReads]}
+func (s *Server) Protocol() (name string, options map[string]string) {
+	return Kind.Name, map[string]string{settingReads: s.Config[settingReads]}
 }
 
 // Ping implements [cluster.Pinger].
-func (t *Server) Ping() cluster.Ping {
+func (s *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "PING\r\n", Answers: []string{"PONG"}}
 }
 
 const configFile = "run/nats.conf"
 
 // Command implements [cluster.Target].
-func (t *Server) Command(n *cluster.Node) cluster.Command {
-	path, config := t.Start(n)
+func (s *Server) Command(n *cluster.Node) cluster.Command {
+	path, config := s.Start(n)
 	return cluster.Command{
 		Argv:  []string{path, "--config", "/" + configFile},
-		Env:   t.GoEnv(n),
-		Files: kind.WithTLSFiles(n, map[string][]byte{configFile: t.configFileContents(n, config)}),
+		Env:   s.GoEnv(n),
+		Files: kind.WithTLSFiles(n, map[string][]byte{configFile: s.configFileContents(n, config)}),
 	}
 }
 
 // configFileContents returns the contents of a node's configuration file.
-func (t *Server) configFileContents(n *cluster.Node, config map[string]string) []byte {
+func (s *Server) configFileContents(n *cluster.Node, config map[string]string) []byte {
 	anyAddr := "0.0.0.0"
 	if cluster.HasIP6() {
 		anyAddr = "::" // This address accepts IPv4 connections too.
@@ -112,7 +112,7 @@ func (t *Server) configFileContents(n *cluster.Node, config map[string]string) [
 		line("cluster {\n  name: brownout\n  listen: %s\n  routes: [%s]\n}", at(clusterPort),
 			strings.Join(routes, ", "))
 	}
-	if t.systemAccount {
+	if s.systemAccount {
 		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", systemUser)
 	}
 	line("%s%s", accessConfigLines(n.Access(), config[settingConf]), config[settingConf])

@@ -31,14 +31,14 @@ const defaultAccount = "$G"
 
 // Status implements [cluster.Target]. It returns the state of the bucket's Raft group, and creates the bucket if it is
 // missing.
-func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	if len(n.Peers()) == 1 { // A single server does not run Raft.
-		err := t.bucketCreator.create(ctx, n)
+		err := s.bucketCreator.create(ctx, n)
 		return cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleLeader, Leader: n.Name()}, err
 	}
-	g, err := t.queryRaftGroup(ctx, n)
+	g, err := s.queryRaftGroup(ctx, n)
 	if errors.Is(err, errNoBucket) && n.Membership() == cluster.Member {
-		err = errors.Join(err, t.bucketCreator.create(ctx, n))
+		err = errors.Join(err, s.bucketCreator.create(ctx, n))
 	}
 	if err != nil {
 		return cluster.Status{}, err
@@ -47,12 +47,12 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 }
 
 // queryRaftGroup returns a server's view of the bucket's Raft group.
-func (t *Server) queryRaftGroup(ctx context.Context, n *cluster.Node) (raftGroup, error) {
-	owner, err := t.accountOf(ctx, n)
+func (s *Server) queryRaftGroup(ctx context.Context, n *cluster.Node) (raftGroup, error) {
+	owner, err := s.accountOf(ctx, n)
 	if err != nil {
 		return raftGroup{}, err
 	}
-	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+owner)
+	body, err := s.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+owner)
 	if e, ok := errors.AsType[*inside.StatusError](err); ok && strings.Contains(e.Error(), "No Raft nodes") {
 		return raftGroup{}, errNoBucket // NATS 2.10 reports a missing group with this error.
 	} else if err != nil {
@@ -109,24 +109,24 @@ type bucketCreator struct {
 // have found each other.
 const bucketCreateInterval = 100 * time.Millisecond
 
-func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
-	if !m.mu.TryLock() {
+func (bc *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
+	if !bc.mu.TryLock() {
 		return errors.New("the bucket is being created")
 	}
-	defer m.mu.Unlock()
-	if m.created {
+	defer bc.mu.Unlock()
+	if bc.created {
 		return nil
 	}
-	if time.Now().Before(m.nextAttempt) {
+	if time.Now().Before(bc.nextAttempt) {
 		return errors.New("the bucket could not be created yet")
 	}
-	defer func() { m.nextAttempt = time.Now().Add(bucketCreateInterval) }()
+	defer func() { bc.nextAttempt = time.Now().Add(bucketCreateInterval) }()
 	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	c := newConn("make", n.Access(), inside.Dialer(n))
 	defer c.Close()
-	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreateStream, "", m.streamConfig(len(n.Peers())))
+	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreateStream, "", bc.streamConfig(len(n.Peers())))
 	if err != nil {
 		return fmt.Errorf("create the bucket: %w", err)
 	}
@@ -142,15 +142,15 @@ func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
 	if response.Error != nil {
 		return fmt.Errorf("create the bucket: %w", response.Error)
 	}
-	m.created = len(n.Peers()) == 1
+	bc.created = len(n.Peers()) == 1
 	return nil
 }
 
 // streamConfig returns the JSON configuration of the bucket's stream, modeled on that of the NATS client libraries.
-func (m *bucketCreator) streamConfig(replicas int) []byte {
+func (bc *bucketCreator) streamConfig(replicas int) []byte {
 	perSubject := 1
 	retention := "limits"
-	switch m.workload {
+	switch bc.workload {
 	case catalog.Queue:
 		retention = "workqueue"
 		perSubject = -1

@@ -43,11 +43,11 @@ func readELFObject(r io.ReaderAt) (*elfObject, error) {
 // A sectionlessReader reads an ELF file as if its header listed no sections.
 type sectionlessReader struct{ file io.ReaderAt }
 
-func (w sectionlessReader) ReadAt(b []byte, offset int64) (int, error) {
-	n, err := w.file.ReadAt(b, offset)
+func (r sectionlessReader) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := r.file.ReadAt(b, offset)
 	fields := [][2]int64{{40, 48}, {58, 64}} // the byte ranges of e_shoff, and of e_shentsize through e_shstrndx
 	var class [1]byte
-	if _, err := w.file.ReadAt(class[:], elf.EI_CLASS); err == nil && elf.Class(class[0]) == elf.ELFCLASS32 {
+	if _, err := r.file.ReadAt(class[:], elf.EI_CLASS); err == nil && elf.Class(class[0]) == elf.ELFCLASS32 {
 		fields = [][2]int64{{32, 36}, {46, 52}}
 	}
 	for _, field := range fields {

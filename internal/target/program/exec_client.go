@@ -103,19 +103,19 @@ type execClient struct {
 }
 
 // start starts the client program. Its standard error goes to the load generator's log.
-func (l *execClient) start() error {
-	cmd := exec.Command(l.argv[0], l.argv[1:]...)
+func (c *execClient) start() error {
+	cmd := exec.Command(c.argv[0], c.argv[1:]...)
 	var addrs []string
-	for _, n := range l.nodes() {
+	for _, n := range c.nodes() {
 		if n.Replica {
 			addrs = append(addrs, n.Addr)
 		}
 	}
-	nodes, _ := json.Marshal(l.nodes()) // These values cannot fail to encode.
+	nodes, _ := json.Marshal(c.nodes()) // These values cannot fail to encode.
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
-	l.stderr = &stderrTail{log: secret.NewWriter(os.Stderr)}
-	cmd.Stderr = l.stderr
+	c.stderr = &stderrTail{log: secret.NewWriter(os.Stderr)}
+	cmd.Stderr = c.stderr
 	killOnExit(cmd)
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -125,7 +125,7 @@ func (l *execClient) start() error {
 	if err != nil {
 		return err
 	}
-	if err := l.launch(cmd); err != nil {
+	if err := c.launch(cmd); err != nil {
 		return fmt.Errorf("%s: %w", history.ClientStartFailed, err)
 	}
 	dropRealtimePriority(cmd.Process.Pid)
@@ -138,31 +138,31 @@ func (l *execClient) start() error {
 			answers <- append([]byte(nil), scan.Bytes()...)
 		}
 	}()
-	l.cmd = cmd
-	l.stdin = in
-	l.replies = answers
-	l.pendingReplies = 0
-	l.warmupSent = false
+	c.cmd = cmd
+	c.stdin = in
+	c.replies = answers
+	c.pendingReplies = 0
+	c.warmupSent = false
 	return nil
 }
 
 // sendWarmup sends the warm-up request, unless this process has already received it.
-func (l *execClient) sendWarmup(addr string) {
-	if l.warmupSent {
+func (c *execClient) sendWarmup(addr string) {
+	if c.warmupSent {
 		return
 	}
-	l.warmupSent = true
-	l.pendingReplies = 1
-	l.lastReply = time.Now()
+	c.warmupSent = true
+	c.pendingReplies = 1
+	c.lastReply = time.Now()
 	// If the program has already exited, the attempt to read its reply reports the exit.
-	_ = l.send(request{
-		Op: history.Get, Key: warmupKey, Node: l.nodeName(addr), Addr: addr, TimeoutMS: warmupTimeout.Milliseconds(),
+	_ = c.send(request{
+		Op: history.Get, Key: warmupKey, Node: c.nodeName(addr), Addr: addr, TimeoutMS: warmupTimeout.Milliseconds(),
 	})
 }
 
 // nodeName returns the name of the node at addr, or "".
-func (l *execClient) nodeName(addr string) string {
-	for _, e := range l.endpoints {
+func (c *execClient) nodeName(addr string) string {
+	for _, e := range c.endpoints {
 		if e.Addr == addr {
 			return e.Node
 		}
@@ -178,18 +178,18 @@ const warmupKey = "brownout-hello"
 const warmupTimeout = 20 * time.Second
 
 // Start implements [client.Starter]. It waits for the program's reply to the warm-up request.
-func (l *execClient) Start(ctx context.Context, addr string) error {
-	l.sendWarmup(addr)
+func (c *execClient) Start(ctx context.Context, addr string) error {
+	c.sendWarmup(addr)
 	ctx, cancel := context.WithTimeout(ctx, warmupTimeout)
 	defer cancel()
 	select {
-	case line, ok := <-l.replies:
+	case line, ok := <-c.replies:
 		if !ok {
-			return fmt.Errorf("%w; its first request, in every workload, is a get of %s", l.exitError(), warmupKey)
+			return fmt.Errorf("%w; its first request, in every workload, is a get of %s", c.exitError(), warmupKey)
 		}
-		l.pendingReplies--
-		l.lastReply = time.Now()
-		_, err := l.parseReply(line, history.Request{Kind: history.Get})
+		c.pendingReplies--
+		c.lastReply = time.Now()
+		_, err := c.parseReply(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
 		return fmt.Errorf("the client program did not reply within %v: "+
@@ -197,10 +197,10 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 	}
 }
 
-func (l *execClient) send(q request) error {
-	q.Addr = l.currentAddr(q.Addr)
-	q.Nodes = l.nodes()
-	q.Isolation = l.isolation
+func (c *execClient) send(q request) error {
+	q.Addr = c.currentAddr(q.Addr)
+	q.Nodes = c.nodes()
+	q.Isolation = c.isolation
 	for _, n := range q.Nodes {
 		if n.Name == q.Node {
 			q.Role = n.Role
@@ -208,7 +208,7 @@ func (l *execClient) send(q request) error {
 	}
 	b, err := json.Marshal(q)
 	if err == nil {
-		_, err = l.stdin.Write(append(b, '\n'))
+		_, err = c.stdin.Write(append(b, '\n'))
 	}
 	return err
 }
@@ -217,8 +217,8 @@ func (l *execClient) send(q request) error {
 const maxReplyBytes = 8 << 20
 
 // Close implements [client.Caller].
-func (l *execClient) Close() error {
-	l.stop(0)
+func (c *execClient) Close() error {
+	c.stop(0)
 	return nil
 }
 
@@ -227,94 +227,94 @@ const exitGracePeriod = time.Second
 
 // stop closes the program's input and kills the program if it does not exit within grace. It returns the exit status
 // and the end of the program's standard error.
-func (l *execClient) stop(grace time.Duration) string {
-	if l.cmd == nil {
+func (c *execClient) stop(grace time.Duration) string {
+	if c.cmd == nil {
 		return ""
 	}
-	l.stdin.Close()
-	program := l.cmd.Process
+	c.stdin.Close()
+	program := c.cmd.Process
 	// Kill fails harmlessly if the program has already exited.
 	killTimer := time.AfterFunc(grace, func() { _ = program.Kill() })
-	for range l.replies {
+	for range c.replies {
 	}
-	err := l.cmd.Wait()
+	err := c.cmd.Wait()
 	killTimer.Stop()
-	l.cmd = nil
+	c.cmd = nil
 	text := "exit code 0"
 	if err != nil {
 		text = err.Error()
 	}
-	if last := l.stderr.String(); last != "" {
+	if last := c.stderr.String(); last != "" {
 		text += ": " + last
 	}
 	return text
 }
 
-func (l *execClient) exitError() error {
-	return fmt.Errorf("%s: %s", history.ClientExited, l.stop(exitGracePeriod))
+func (c *execClient) exitError() error {
+	return fmt.Errorf("%s: %s", history.ClientExited, c.stop(exitGracePeriod))
 }
 
 // Supports implements [client.ExtendedCaller]: the program receives every operation.
 func (*execClient) Supports(history.Kind) bool { return true }
 
 // Call implements [client.Caller].
-func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	if l.cmd == nil {
-		if err := l.start(); err != nil {
+func (c *execClient) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
+	if c.cmd == nil {
+		if err := c.start(); err != nil {
 			return client.Attempt{Result: client.Refused, Err: err}
 		}
 	}
-	l.sendWarmup(addr)
+	c.sendWarmup(addr)
 	q := request{
-		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: l.nodeName(addr),
+		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: c.nodeName(addr),
 		Addr:      addr,
 		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
-	if l.pendingReplies > 0 && time.Since(l.lastReply) > hangTimeout {
-		l.stop(0)
+	if c.pendingReplies > 0 && time.Since(c.lastReply) > hangTimeout {
+		c.stop(0)
 		return client.Attempt{
 			Result: client.NotApplied,
 			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientNoReply, hangTimeout), Broken: true,
 		}
 	}
 	// An unsolicited line would be taken for the next reply, and make the store look incorrect.
-	if l.pendingReplies == 0 && len(l.replies) > 0 {
+	if c.pendingReplies == 0 && len(c.replies) > 0 {
 		err := fmt.Errorf("%s %q without a request", history.ClientBadReply,
-			secret.MaskAndTruncate(string(<-l.replies), 100))
-		l.stop(0)
+			secret.MaskAndTruncate(string(<-c.replies), 100))
+		c.stop(0)
 		return client.Attempt{Result: client.Refused, Err: err}
 	}
-	if err := l.send(q); err != nil {
-		return client.Attempt{Result: client.OutcomeUnknown, Err: l.exitError()}
+	if err := c.send(q); err != nil {
+		return client.Attempt{Result: client.OutcomeUnknown, Err: c.exitError()}
 	}
-	return l.awaitReply(ctx, deadline, req)
+	return c.awaitReply(ctx, deadline, req)
 }
 
 // hangTimeout is how long a client program may stay silent with a request pending before it is restarted.
 const hangTimeout = 15 * time.Second
 
 // awaitReply waits for the reply to the latest request. It discards late replies to earlier requests.
-func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
+func (c *execClient) awaitReply(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
-	l.pendingReplies++
+	c.pendingReplies++
 	for {
 		select {
-		case line, ok := <-l.replies:
+		case line, ok := <-c.replies:
 			if !ok {
 				return client.Attempt{
 					Result: client.OutcomeUnknown,
-					Err:    l.exitError(),
+					Err:    c.exitError(),
 				}
 			}
-			l.pendingReplies--
-			l.lastReply = time.Now()
-			a, err := l.parseReply(line, req)
+			c.pendingReplies--
+			c.lastReply = time.Now()
+			a, err := c.parseReply(line, req)
 			if err != nil { // After a garbled line, replies can no longer be matched to requests.
-				l.stop(0)
+				c.stop(0)
 				return client.Attempt{Result: client.OutcomeUnknown, Err: err}
 			}
-			if l.pendingReplies > 0 {
+			if c.pendingReplies > 0 {
 				continue
 			}
 			return a
@@ -329,7 +329,7 @@ func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 }
 
 // parseReply converts a reply line to the result of an attempt.
-func (l *execClient) parseReply(line []byte, req history.Request) (client.Attempt, error) {
+func (c *execClient) parseReply(line []byte, req history.Request) (client.Attempt, error) {
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
 		return client.Attempt{}, fmt.Errorf("%s %q, which is not a JSON object of the protocol",
@@ -340,7 +340,7 @@ func (l *execClient) parseReply(line []byte, req history.Request) (client.Attemp
 		reason = fmt.Errorf("the client program reported %s without an error message", a.Outcome)
 	}
 	var rep history.Reply
-	for _, n := range l.nodes() {
+	for _, n := range c.nodes() {
 		if a.Node != "" && (a.Node == n.Name || a.Node == n.Addr) {
 			rep.Node = n.Name
 		}
@@ -360,8 +360,8 @@ func (l *execClient) parseReply(line []byte, req history.Request) (client.Attemp
 	case history.Unknown:
 		return client.Attempt{Result: client.OutcomeUnknown, Reply: rep, Err: reason}, nil
 	case history.Fail:
-		for _, e := range l.endpoints {
-			if e.Node == a.Leader || l.currentAddr(e.Addr) == a.Leader {
+		for _, e := range c.endpoints {
+			if e.Node == a.Leader || c.currentAddr(e.Addr) == a.Leader {
 				return client.Attempt{Result: client.Redirected, To: e.Addr, Reply: rep, Err: reason}, nil
 			}
 		}
@@ -378,21 +378,21 @@ type stderrTail struct {
 	log  *secret.Writer
 }
 
-func (l *stderrTail) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.tail = append(l.tail, b...)
-	l.tail = l.tail[max(len(l.tail)-4096, 0):]
-	return l.log.Write(b)
+func (t *stderrTail) Write(b []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.tail = append(t.tail, b...)
+	t.tail = t.tail[max(len(t.tail)-4096, 0):]
+	return t.log.Write(b)
 }
 
 // String returns the last line, and as many earlier lines as fit into an operation's error message. It omits earlier
 // lines that are indented, because those are the frames of a stack trace.
-func (l *stderrTail) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (t *stderrTail) String() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	const maxLen = 150
-	lines := strings.Split(strings.TrimSpace(string(l.tail)), "\n")
+	lines := strings.Split(strings.TrimSpace(string(t.tail)), "\n")
 	text := strings.TrimSpace(lines[len(lines)-1])
 	for _, line := range slices.Backward(lines[:len(lines)-1]) {
 		if line == "" || line[0] == ' ' || line[0] == '\t' {

@@ -19,10 +19,10 @@ const handoverTimeout = 1500 * time.Millisecond
 
 // sendAdminCommands sends administrative commands to a node. An error reply becomes a [*cluster.Rejection], unless the
 // server is only busy.
-func (t *Server) sendAdminCommands(
+func (s *Server) sendAdminCommands(
 	ctx context.Context, n *cluster.Node, port int, commands ...[]string,
 ) ([]resp.Reply, error) {
-	replies, err := t.probe.query(ctx, n, port, commands...)
+	replies, err := s.probe.query(ctx, n, port, commands...)
 	for _, r := range replies {
 		switch {
 		case err != nil || r.Kind != '-':
@@ -36,8 +36,8 @@ func (t *Server) sendAdminCommands(
 }
 
 // queryInfo returns the fields of a section of INFO.
-func (t *Server) queryInfo(ctx context.Context, n *cluster.Node, section string) (map[string]string, error) {
-	r, err := t.probe.query(ctx, n, serverPort, []string{"INFO", section})
+func (s *Server) queryInfo(ctx context.Context, n *cluster.Node, section string) (map[string]string, error) {
+	r, err := s.probe.query(ctx, n, serverPort, []string{"INFO", section})
 	fields := map[string]string{}
 	for line := range strings.Lines(r[0].Text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -49,19 +49,19 @@ func (t *Server) queryInfo(ctx context.Context, n *cluster.Node, section string)
 // TransferLeader implements [cluster.Transferring] with FAILOVER, which pauses writes until the replica has caught up.
 // Sentinel is not aware of that command. Each Sentinel is therefore sent a hello message with the new primary and a
 // higher epoch, which is how Sentinels announce their own failovers.
-func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
+func (s *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
 	if to == nil {
 		if to, err = leader.Successor(ctx, shard); err != nil {
 			return err
 		}
 	}
-	if t.Shards() > 1 {
-		return t.clusterFailover(ctx, to, shard)
+	if s.Shards() > 1 {
+		return s.clusterFailover(ctx, to, shard)
 	}
-	ip := t.announcedHost(to)
+	ip := s.announcedHost(to)
 	port := strconv.Itoa(serverPort)
 	epoch := leader.Status(ctx).Term + 1
-	_, err = t.sendAdminCommands(ctx, leader, serverPort,
+	_, err = s.sendAdminCommands(ctx, leader, serverPort,
 		[]string{"FAILOVER", "TO", ip, port, "TIMEOUT", strconv.FormatInt(handoverTimeout.Milliseconds(), 10)})
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	// The servers have started to swap roles, so the Sentinels must be updated even if ctx is cancelled.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*handoverTimeout)
 	defer cancel()
-	if err := t.awaitDemotion(ctx, leader); err != nil {
+	if err := s.awaitDemotion(ctx, leader); err != nil {
 		return err
 	}
 	for _, p := range leader.Peers() {
@@ -78,23 +78,23 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 			from = leader
 		}
 		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d",
-			t.announcedHost(from), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
+			s.announcedHost(from), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
 		// Errors are ignored: a node that does not respond gets the update from the other Sentinels.
-		_, _ = t.sendAdminCommands(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
+		_, _ = s.sendAdminCommands(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
 		if p != to {
-			_, _ = t.sendAdminCommands(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
+			_, _ = s.sendAdminCommands(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
 		}
-		_, _ = t.sendAdminCommands(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
+		_, _ = s.sendAdminCommands(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
 	}
 	return nil
 }
 
 // awaitDemotion waits until a FAILOVER on n has ended, and returns an error if n is still the primary.
-func (t *Server) awaitDemotion(ctx context.Context, n *cluster.Node) error {
+func (s *Server) awaitDemotion(ctx context.Context, n *cluster.Node) error {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for ; ctx.Err() == nil; <-tick.C {
-		switch f, _ := t.queryInfo(ctx, n, "replication"); {
+		switch f, _ := s.queryInfo(ctx, n, "replication"); {
 		case f["master_failover_state"] != "no-failover":
 		case f["role"] == "master":
 			return errors.New("FAILOVER was aborted: the replica did not catch up")
@@ -107,35 +107,35 @@ func (t *Server) awaitDemotion(ctx context.Context, n *cluster.Node) error {
 
 // AddMember implements [cluster.Reconfigurable]. The node starts as a replica of via, and its Sentinel introduces
 // itself to the others.
-func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	t.joinPrimary.Store(via)
+func (s *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+	s.joinPrimary.Store(via)
 	if err := start(ctx); err != nil {
 		return err
 	}
-	return t.updateSentinels(ctx, n.Peers(), false)
+	return s.updateSentinels(ctx, n.Peers(), false)
 }
 
 // RemoveMember implements [cluster.Reconfigurable] by following Sentinel's documentation. It stops the node, because
 // the node's Sentinel would make it a replica again, and then resets the other Sentinels.
-func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+func (s *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if via == n {
-		return cmp.Or(t.TransferLeader(ctx, n, nil, 0), errors.New("the node was still the primary"))
+		return cmp.Or(s.TransferLeader(ctx, n, nil, 0), errors.New("the node was still the primary"))
 	}
 	if err := n.Stop(ctx); err != nil {
 		return err
 	}
-	return t.updateSentinels(ctx, slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n }), true)
+	return s.updateSentinels(ctx, slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n }), true)
 }
 
 // updateSentinels sets each Sentinel's quorum to a majority of members. If reset is true, the Sentinels also forget all
 // other nodes and rediscover the running ones.
-func (t *Server) updateSentinels(ctx context.Context, members []*cluster.Node, reset bool) error {
+func (s *Server) updateSentinels(ctx context.Context, members []*cluster.Node, reset bool) error {
 	commands := [][]string{{"SENTINEL", "SET", groupName, "quorum", strconv.Itoa(len(members)/2 + 1)}}
 	if reset {
 		commands = append(commands, []string{"SENTINEL", "RESET", groupName})
 	}
 	for _, p := range members {
-		if _, failed := t.sendAdminCommands(ctx, p, sentinelPort, commands...); failed != nil &&
+		if _, failed := s.sendAdminCommands(ctx, p, sentinelPort, commands...); failed != nil &&
 			p.Membership() != cluster.Down {
 			return failed
 		}
@@ -145,8 +145,8 @@ func (t *Server) updateSentinels(ctx context.Context, members []*cluster.Node, r
 
 // MemberNames implements [cluster.Reconfigurable]. It returns n and the nodes whose Sentinels are known to n's
 // Sentinel.
-func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
-	r, err := t.sendAdminCommands(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
+func (s *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
+	r, err := s.sendAdminCommands(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
 	names := []string{n.Name()}
 	for _, one := range r[0].List {
 		names = append(names, nodeNameForHost(n.Replicas(), replyToMap(one)["ip"]))
@@ -174,15 +174,15 @@ var maintenanceOps = map[cluster.Maintenance]struct {
 }
 
 // Maintain implements [cluster.Maintained].
-func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
-	_, err := t.sendAdminCommands(ctx, n, serverPort, maintenanceOps[op].command)
+func (s *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
+	_, err := s.sendAdminCommands(ctx, n, serverPort, maintenanceOps[op].command)
 	return err
 }
 
 // Marker implements [cluster.Maintained]. It returns how often the operation op has run. Redis counts an operation when
 // it begins, so Marker returns an error if the operation is still running or has failed.
-func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
-	f, err := t.queryInfo(ctx, n, "persistence")
+func (s *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
+	f, err := s.queryInfo(ctx, n, "persistence")
 	if err != nil {
 		return cluster.Marker{}, err
 	}
@@ -196,9 +196,9 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 
 // InForce implements [cluster.Resettable]. It returns the node's active settings, and reads them back from the server
 // unless the "conf" setting may override them.
-func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	config := t.Nodes.Started(n.Name(), t.Config)
-	r, err := t.probe.query(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
+func (s *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
+	config := s.Nodes.Started(n.Name(), s.Config)
+	r, err := s.probe.query(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
 	if have := replyToMap(r[0]); config[settingConf] == "" {
 		config[settingFsync] = have["appendfsync"]
 		config[settingMinReplicas] = have["min-replicas-to-write"]

@@ -40,15 +40,15 @@ func initialNodesConf(n *cluster.Node, layout plan.Slots) []byte {
 }
 
 // Shards implements [cluster.Sharded].
-func (t *Server) Shards() int { return max(len(t.probe.Slots()), 1) }
+func (s *Server) Shards() int { return max(len(s.probe.Slots()), 1) }
 
 // clusterFailover promotes the node to, which must be a replica of the shard, to be the shard's primary. It uses
 // CLUSTER FAILOVER, which pauses the old primary's clients until the replica has all writes.
-func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard int) error {
+func (s *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard int) error {
 	if to.Status(ctx).Shard(shard).Absent {
 		return &cluster.Rejection{Message: fmt.Sprintf("%s is no replica of shard %d", to.Name(), shard)}
 	}
-	if _, err := t.sendAdminCommands(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
+	if _, err := s.sendAdminCommands(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
 		return err
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -61,15 +61,15 @@ func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard in
 }
 
 // Slots returns the cluster's slot ranges as they were when every slot first had an owner. It returns nil until then.
-func (a *Probe) Slots() plan.Slots {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.slotRanges
+func (p *Probe) Slots() plan.Slots {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.slotRanges
 }
 
 // ClusterStatus queries a node of a Redis Cluster. It also returns the reply to CLUSTER NODES.
-func (a *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (cluster.Status, string, error) {
-	r, err := a.query(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, []string{"ROLE"})
+func (p *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (cluster.Status, string, error) {
+	r, err := p.query(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, []string{"ROLE"})
 	nodes := r[0].Text
 	if i := slices.IndexFunc(r, func(r resp.Reply) bool { return r.Kind == '-' }); i >= 0 {
 		err = cmp.Or(err, errors.New(r[i].Text))
@@ -81,12 +81,12 @@ func (a *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (c
 	if err != nil {
 		return cluster.Status{}, nodes, err
 	}
-	a.mu.Lock()
-	if a.slotRanges == nil {
-		a.slotRanges = view.shardLayout()
+	p.mu.Lock()
+	if p.slotRanges == nil {
+		p.slotRanges = view.shardLayout()
 	}
-	layout := a.slotRanges
-	a.mu.Unlock()
+	layout := p.slotRanges
+	p.mu.Unlock()
 	if layout == nil {
 		return cluster.Status{}, nodes, errors.New("some slots of the Redis Cluster have no owner " +
 			"(target.setup can run redis-cli --cluster create)")

@@ -32,8 +32,8 @@ var infoMetrics = []infoMetric{
 }
 
 // Metrics implements [cluster.Metered].
-func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
-	r, err := t.probe.query(ctx, n, serverPort, []string{"INFO"})
+func (s *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
+	r, err := s.probe.query(ctx, n, serverPort, []string{"INFO"})
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type Probe struct {
 }
 
 // query sends pipelined commands to a port of a node and returns the replies.
-func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
+func (p *Probe) query(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
@@ -42,14 +42,14 @@ func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands .
 		into = append(into, &answers[i])
 	}
 	addr := n.Addr(port)
-	conns, replied := a.takeConn(n, port)
+	conns, replied := p.takeConn(n, port)
 	_, err := conns.RoundTrip(ctx, addr, deadline, request, resp.ReadInto(into...))
 	switch { // After an error the connection is already closed, so it is not kept.
 	case err == nil:
-		a.putIdle(addr, conns)
+		p.putIdle(addr, conns)
 	case answers[0].Kind == '-': // The server sent an error reply before the connection failed.
 		err = errors.New(answers[0].Text)
-	case !replied && (a.hasSentinels || n.Access() != nil):
+	case !replied && (p.hasSentinels || n.Access() != nil):
 		err = explainTLSMismatch(ctx, n.Access(), inside.Dialer(n), addr, err)
 	}
 	for _, r := range answers {
@@ -59,34 +59,34 @@ func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands .
 }
 
 // takeConn returns an idle or a new connection to a port of n. replied reports whether that address has ever replied.
-func (a *Probe) takeConn(n *cluster.Node, port int) (conns *client.Conns, replied bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	free, replied := a.idle[n.Addr(port)]
+func (p *Probe) takeConn(n *cluster.Node, port int) (conns *client.Conns, replied bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	free, replied := p.idle[n.Addr(port)]
 	switch {
 	case len(free) > 0:
-		a.idle[n.Addr(port)] = free[:len(free)-1]
+		p.idle[n.Addr(port)] = free[:len(free)-1]
 		return free[len(free)-1], true
-	case a.hasSentinels && port == sentinelPort:
+	case p.hasSentinels && port == sentinelPort:
 		return &client.Conns{Connect: n.Access().Dial(inside.Dialer(n))}, replied
 	}
 	return new(newAuthenticatedConns(n.Access(), inside.Dialer(n))), replied
 }
 
-func (a *Probe) putIdle(addr string, c *client.Conns) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.idle == nil {
-		a.idle = map[string][]*client.Conns{}
+func (p *Probe) putIdle(addr string, c *client.Conns) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.idle == nil {
+		p.idle = map[string][]*client.Conns{}
 	}
-	a.idle[addr] = append(a.idle[addr], c)
+	p.idle[addr] = append(p.idle[addr], c)
 }
 
 // closeIdle closes the idle connections to an address.
-func (a *Probe) closeIdle(addr string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, c := range a.idle[addr] {
+func (p *Probe) closeIdle(addr string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.idle[addr] {
 		c.Drop(addr)
 	}
 }
@@ -94,17 +94,17 @@ func (a *Probe) closeIdle(addr string) {
 // Role queries the role of any server that speaks the Redis protocol. role is "master", "replica of HOST", or "" if the
 // server reports no role to this user. If clustered is true, the node is part of a Redis Cluster; use
 // [Probe.ClusterStatus] instead.
-func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role string, clustered bool, err error) {
-	a.mu.Lock()
-	clustered, known := a.clustered[n.Name()]
-	a.mu.Unlock()
+func (p *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role string, clustered bool, err error) {
+	p.mu.Lock()
+	clustered, known := p.clustered[n.Name()]
+	p.mu.Unlock()
 	if clustered {
 		return "", true, nil
 	}
 	if !n.Access().HasTLS() { // Without TLS, reconnecting is cheap, and the server may allow only a few connections.
-		defer a.closeIdle(n.Addr(port))
+		defer p.closeIdle(n.Addr(port))
 	}
-	r, err := a.query(ctx, n, port, []string{"ROLE"})
+	r, err := p.query(ctx, n, port, []string{"ROLE"})
 	switch l := r[0].List; {
 	case r[0].Kind == '-':
 		return "", false, nil
@@ -118,15 +118,15 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	if known {
 		return role, false, nil
 	}
-	r, err = a.query(ctx, n, port, []string{"INFO", "cluster"})
+	r, err = p.query(ctx, n, port, []string{"INFO", "cluster"})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return "", false, err
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.clustered == nil {
-		a.clustered = map[string]bool{}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.clustered == nil {
+		p.clustered = map[string]bool{}
 	}
-	a.clustered[n.Name()] = strings.Contains(r[0].Text, "cluster_enabled:1")
-	return role, a.clustered[n.Name()], nil
+	p.clustered[n.Name()] = strings.Contains(r[0].Text, "cluster_enabled:1")
+	return role, p.clustered[n.Name()], nil
 }

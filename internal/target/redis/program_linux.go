@@ -26,10 +26,10 @@ var serverVariants = map[string]serverVariant{
 var versionPattern = regexp.MustCompile(`\bv=((\d+)\.\S+)`)
 
 // findBinary returns the program's path and version.
-func (f serverVariant) findBinary() (path, version string, err error) {
-	path, err = exec.LookPath(f.program)
+func (v serverVariant) findBinary() (path, version string, err error) {
+	path, err = exec.LookPath(v.program)
 	if err != nil {
-		return "", "", kind.NewMissingError("%s is not installed: %s", f.program, f.installCommand)
+		return "", "", kind.NewMissingError("%s is not installed: %s", v.program, v.installCommand)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -41,9 +41,9 @@ func (f serverVariant) findBinary() (path, version string, err error) {
 	if m == nil {
 		return "", "", kind.NewMissingError("%s --version printed no version: %.80q", path, out)
 	}
-	if major, _ := strconv.Atoi(string(m[2])); major < f.minMajorVersion {
+	if major, _ := strconv.Atoi(string(m[2])); major < v.minMajorVersion {
 		return "", "", kind.NewMissingError("%s is version %s; brownout needs %d or later", path, m[1],
-			f.minMajorVersion)
+			v.minMajorVersion)
 	}
 	return path, string(m[1]), nil
 }

@@ -48,15 +48,15 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 }
 
 // ClientPort implements [cluster.Server].
-func (t *Server) ClientPort() int { return serverPort }
+func (s *Server) ClientPort() int { return serverPort }
 
 // Protocol implements [cluster.Speaker].
-func (t *Server) Protocol() (name string, options map[string]string) {
+func (s *Server) Protocol() (name string, options map[string]string) {
 	options = map[string]string{
-		optWait: t.Config[settingWait], optWaitTimeout: t.Config[settingWaitTimeout], optReads: t.Config[settingReads],
+		optWait: s.Config[settingWait], optWaitTimeout: s.Config[settingWaitTimeout], optReads: s.Config[settingReads],
 	}
-	if t.Shards() > 1 {
-		options[OptionSlots] = t.probe.Slots().String()
+	if s.Shards() > 1 {
+		options[OptionSlots] = s.probe.Slots().String()
 	} else {
 		options[optSentinel] = strconv.Itoa(sentinelPort)
 	}
@@ -64,7 +64,7 @@ func (t *Server) Protocol() (name string, options map[string]string) {
 }
 
 // Ping implements [cluster.Pinger]. An error reply, such as LOADING, counts as alive.
-func (t *Server) Ping() cluster.Ping {
+func (s *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "*1\r\n$4\r\nPING\r\n", Answers: []string{"+", "-"}}
 }
 
@@ -74,26 +74,26 @@ func (t *Server) Ping() cluster.Ping {
 var startScript []byte
 
 // Command implements [cluster.Target].
-func (t *Server) Command(n *cluster.Node) cluster.Command {
-	path, config := t.Start(n)
+func (s *Server) Command(n *cluster.Node) cluster.Command {
+	path, config := s.Start(n)
 	primary := n.Peers()[0]
 	if !n.Founder() {
-		primary = cmp.Or(t.joinPrimary.Load(), primary)
+		primary = cmp.Or(s.joinPrimary.Load(), primary)
 	}
-	files := map[string][]byte{"run/start.sh": startScript, "run/settings.conf": t.settingsFile(n.Access(), config)}
-	if t.Shards() > 1 {
+	files := map[string][]byte{"run/start.sh": startScript, "run/settings.conf": s.settingsFile(n.Access(), config)}
+	if s.Shards() > 1 {
 		primary = n
-		files["run/first/nodes.conf"] = initialNodesConf(n, t.probe.Slots())
+		files["run/first/nodes.conf"] = initialNodesConf(n, s.probe.Slots())
 	} else {
-		files["run/first/sentinel.conf"] = t.initialSentinelConf(n, primary)
+		files["run/first/sentinel.conf"] = s.initialSentinelConf(n, primary)
 	}
-	files["run/first/server.conf"] = t.initialServerConf(n, primary)
+	files["run/first/server.conf"] = s.initialServerConf(n, primary)
 	return cluster.Command{Argv: []string{"/bin/sh", "/run/start.sh", path}, Files: kind.WithTLSFiles(n, files)}
 }
 
 // settingsFile returns the configuration generated from the scenario's settings. The server reads it at each start,
 // after the configuration file that it rewrites itself.
-func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte {
+func (s *Server) settingsFile(a *access.Access, config map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	line(listenDirectives(a, serverPort))
@@ -106,7 +106,7 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	line("repl-diskless-sync-delay 0") // Start a replica's sync at once, without waiting for more replicas.
 	line("min-replicas-to-write", config[settingMinReplicas])
 	line("min-replicas-max-lag", int(kind.DurationSetting(config, settingReplicaLag)/time.Second))
-	if t.Shards() > 1 {
+	if s.Shards() > 1 {
 		line("cluster-enabled yes")
 		line("cluster-node-timeout", kind.DurationSetting(config, settingDownAfter).Milliseconds())
 	}
@@ -117,18 +117,18 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	return b.Bytes()
 }
 
-func (t *Server) durationSetting(name string) time.Duration {
-	return kind.DurationSetting(t.Config, name)
+func (s *Server) durationSetting(name string) time.Duration {
+	return kind.DurationSetting(s.Config, name)
 }
 
 // initialServerConf returns the configuration file for a server's first start. Later the server rewrites the file with
 // the role that the Sentinels assign.
-func (t *Server) initialServerConf(n, primary *cluster.Node) []byte {
+func (s *Server) initialServerConf(n, primary *cluster.Node) []byte {
 	text := "# Rewritten by the server when Sentinel changes its role.\n"
 	if n != primary {
-		text += fmt.Sprintf("replicaof %s %d\n", t.announcedHost(primary), serverPort)
+		text += fmt.Sprintf("replicaof %s %d\n", s.announcedHost(primary), serverPort)
 	}
-	if t.Config[settingAnnounce] == announceHostname {
+	if s.Config[settingAnnounce] == announceHostname {
 		text += "replica-announce-ip " + n.Name() + "\n"
 	}
 	return []byte(text)
@@ -137,7 +137,7 @@ func (t *Server) initialServerConf(n, primary *cluster.Node) []byte {
 // initialSentinelConf returns the configuration file for a Sentinel's first start. It lists the other Sentinels and the
 // replicas. Otherwise discovering them would take ten seconds, during which no failover is possible.
 // down-after-milliseconds is set later; see [Server.setDownAfterOnce].
-func (t *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
+func (s *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	peers := n.Peers()
@@ -146,13 +146,13 @@ func (t *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
 	line("protected-mode no")
 	line("dir /tmp")
 	line("sentinel myid", sentinelID(n))
-	if t.Config[settingAnnounce] == announceHostname {
+	if s.Config[settingAnnounce] == announceHostname {
 		line("sentinel resolve-hostnames yes")
 		line("sentinel announce-hostnames yes")
 		line("sentinel announce-ip", n.Name())
 	}
-	line("sentinel monitor", groupName, t.announcedHost(primary), serverPort, len(peers)/2+1)
-	line("sentinel failover-timeout", groupName, t.durationSetting(settingFailoverTimeout).Milliseconds())
+	line("sentinel monitor", groupName, s.announcedHost(primary), serverPort, len(peers)/2+1)
+	line("sentinel failover-timeout", groupName, s.durationSetting(settingFailoverTimeout).Milliseconds())
 	line("sentinel parallel-syncs", groupName, len(peers))
 	if l := n.Access().Login(); n.Access().HasLogin() {
 		line("sentinel auth-user", groupName, quoteConfigArg(cmp.Or(l.User, "default")))
@@ -160,18 +160,18 @@ func (t *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
 	}
 	for _, p := range peers {
 		if p != primary {
-			line("sentinel known-replica", groupName, t.announcedHost(p), serverPort)
+			line("sentinel known-replica", groupName, s.announcedHost(p), serverPort)
 		}
 		if p != n {
-			line("sentinel known-sentinel", groupName, t.announcedHost(p), sentinelPort, sentinelID(p))
+			line("sentinel known-sentinel", groupName, s.announcedHost(p), sentinelPort, sentinelID(p))
 		}
 	}
 	return b.Bytes()
 }
 
 // announcedHost returns the host name or IP address by which other servers and Sentinels refer to n.
-func (t *Server) announcedHost(n *cluster.Node) string {
-	if t.Config[settingAnnounce] == announceHostname {
+func (s *Server) announcedHost(n *cluster.Node) string {
+	if s.Config[settingAnnounce] == announceHostname {
 		return n.Name()
 	}
 	return n.IP4().String()

@@ -12,23 +12,23 @@ import (
 )
 
 // Status implements [cluster.Target].
-func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	if t.Shards() > 1 {
-		st, _, err := t.probe.ClusterStatus(ctx, n, serverPort)
+func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+	if s.Shards() > 1 {
+		st, _, err := s.probe.ClusterStatus(ctx, n, serverPort)
 		return st, err
 	}
-	server, err := t.probe.query(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
+	server, err := s.probe.query(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
 	if err != nil {
 		return cluster.Status{}, err
 	}
-	sentinel, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName},
+	sentinel, err := s.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName},
 		[]string{"SENTINEL", "MASTER", groupName})
 	if err != nil {
 		return cluster.Status{}, fmt.Errorf("query Sentinel: %w", err)
 	}
 	st, err := statusFromReplies(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
-		st.Ready, err = t.setDownAfterOnce(ctx, n, replyToMap(sentinel[1]))
+		st.Ready, err = s.setDownAfterOnce(ctx, n, replyToMap(sentinel[1]))
 	}
 	return st, err
 }
@@ -36,8 +36,8 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 // setDownAfterOnce sets a Sentinel's down-after-milliseconds as soon as the primary has answered the Sentinel once, and
 // reports whether the value is set. A Sentinel sends its first ping after a second, but counts from its own start. With
 // a short timeout from the beginning, it would replace a healthy primary.
-func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details map[string]string) (bool, error) {
-	limit := strconv.FormatInt(kind.DurationSetting(t.Nodes.Started(n.Name(), t.Config),
+func (s *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details map[string]string) (bool, error) {
+	limit := strconv.FormatInt(kind.DurationSetting(s.Nodes.Started(n.Name(), s.Config),
 		settingDownAfter).Milliseconds(), 10)
 	if details["down-after-milliseconds"] == limit {
 		return true, nil
@@ -45,13 +45,13 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details 
 	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
 	unset := details["down-after-milliseconds"] == "30000" // 30000 is Sentinel's default.
 	if unset && len(n.Replicas()) == 1 &&
-		limit == strconv.FormatInt(t.durationSetting(settingDownAfter).Milliseconds(), 10) {
+		limit == strconv.FormatInt(s.durationSetting(settingDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}
 	if details["last-ping-sent"] != "0" { // The primary has not answered the Sentinel's ping yet.
 		return false, nil
 	}
-	r, err := t.probe.query(ctx, n, sentinelPort,
+	r, err := s.probe.query(ctx, n, sentinelPort,
 		[]string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
 	if err == nil && r[0].Kind == '-' {
 		err = errors.New(r[0].Text)

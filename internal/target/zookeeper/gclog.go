@@ -25,9 +25,9 @@ type gcLog struct {
 // A pauseTotal holds the number of pauses and their total duration in nanoseconds.
 type pauseTotal struct{ count, ns int64 }
 
-func (s *pauseTotal) add(ns int64) {
-	s.count++
-	s.ns += ns
+func (t *pauseTotal) add(ns int64) {
+	t.count++
+	t.ns += ns
 }
 
 // A pauseStats is a pauseTotal with a histogram of the pauses' lengths.

@@ -81,7 +81,7 @@ func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 }
 
 // readLog parses what was appended to the GC log since the last call.
-func (w *processMetrics) readLog(path string) error {
+func (m *processMetrics) readLog(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) { // The JVM has not created the log yet.
 		return nil
@@ -90,8 +90,8 @@ func (w *processMetrics) readLog(path string) error {
 		return err
 	}
 	defer f.Close()
-	n, err := io.Copy(&w.log, io.NewSectionReader(f, w.logOffset, 1<<62))
-	w.logOffset += n
+	n, err := io.Copy(&m.log, io.NewSectionReader(f, m.logOffset, 1<<62))
+	m.logOffset += n
 	return err
 }
 
@@ -154,10 +154,10 @@ func addGCMetrics(v map[string]float64, l *gcLog) {
 var gcThreadPattern = regexp.MustCompile(`^(GC Thread|G1 |Z[A-Z]|VM Thread)`)
 
 // gcCPUTime returns the CPU time of the garbage collector's threads, in nanoseconds.
-func (w *processMetrics) gcCPUTime(n *cluster.Node) (sum int64, ok bool) {
-	if time.Since(w.threadsListedAt) >= slowPollInterval {
-		w.gcThreads = w.gcThreads[:0]
-		w.threadsListedAt = time.Now()
+func (m *processMetrics) gcCPUTime(n *cluster.Node) (sum int64, ok bool) {
+	if time.Since(m.threadsListedAt) >= slowPollInterval {
+		m.gcThreads = m.gcThreads[:0]
+		m.threadsListedAt = time.Now()
 		pids, err := n.Pids()
 		if err != nil {
 			return 0, false
@@ -169,14 +169,14 @@ func (w *processMetrics) gcCPUTime(n *cluster.Node) (sum int64, ok bool) {
 			}
 			for _, task := range tasks {
 				if gcThreadPattern.MatchString(task.Name) {
-					w.pid = pid
-					w.gcThreads = append(w.gcThreads, task.TID)
+					m.pid = pid
+					m.gcThreads = append(m.gcThreads, task.TID)
 				}
 			}
 		}
 	}
-	for _, tid := range w.gcThreads {
-		b, err := os.ReadFile("/proc/" + strconv.Itoa(w.pid) + "/task/" + strconv.Itoa(tid) + "/schedstat")
+	for _, tid := range m.gcThreads {
+		b, err := os.ReadFile("/proc/" + strconv.Itoa(m.pid) + "/task/" + strconv.Itoa(tid) + "/schedstat")
 		if err != nil {
 			return 0, false
 		}
@@ -186,5 +186,5 @@ func (w *processMetrics) gcCPUTime(n *cluster.Node) (sum int64, ok bool) {
 		}
 		sum += int64(s.Run)
 	}
-	return sum, len(w.gcThreads) > 0
+	return sum, len(m.gcThreads) > 0
 }

@@ -26,8 +26,8 @@ var waitNames = [tracepoint.InStop + 1]string{
 
 // splitIntoSteps divides the time of a request between from and to into steps of one state each. The result is valid
 // until the next call.
-func (k *Tracker) splitIntoSteps(r *request, from, to int64) []step {
-	k.steps = k.steps[:0]
+func (tracker *Tracker) splitIntoSteps(r *request, from, to int64) []step {
+	tracker.steps = tracker.steps[:0]
 	for i := 0; from < to; i++ {
 		q := stateQuery{at: from, until: to}
 		var ns int64
@@ -39,13 +39,13 @@ func (k *Tracker) splitIntoSteps(r *request, from, to int64) []step {
 			q.at += ns * int64(i*618%1000) / 1000 // golden-ratio offsets avoid aliasing with a periodic loop
 			q.findState(r)
 		}
-		if n := len(k.steps); n == 0 || k.steps[n-1].RequestWait != q.RequestWait {
-			k.steps = append(k.steps, step{Start: from - k.runZero, RequestPart: q.RequestPart})
+		if n := len(tracker.steps); n == 0 || tracker.steps[n-1].RequestWait != q.RequestWait {
+			tracker.steps = append(tracker.steps, step{Start: from - tracker.runZero, RequestPart: q.RequestPart})
 		}
-		k.steps[len(k.steps)-1].NS += ns
+		tracker.steps[len(tracker.steps)-1].NS += ns
 		from += ns
 	}
-	return k.steps
+	return tracker.steps
 }
 
 // A stateQuery finds the state of a request at one moment, given by the field at. It also lowers the field until to a

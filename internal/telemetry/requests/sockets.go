@@ -94,10 +94,10 @@ type call struct {
 // maxHoldsOrCalls bounds the number of holds, and of calls, that are recorded for one request.
 const maxHoldsOrCalls = 1 << 13
 
-func (x *exchange) awaitsReply() bool { return x.end == 0 && !x.lost }
+func (e *exchange) awaitsReply() bool { return e.end == 0 && !e.lost }
 
 // recordWrite records whether a write left data in the send queue, and why.
-func (x *exchange) recordWrite(flags tracepoint.Flags, now int64) {
+func (e *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 	var why string
 	switch {
 	case flags&tracepoint.HeldByNagle != 0:
@@ -109,22 +109,22 @@ func (x *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 	case flags&tracepoint.HeldByCongestion != 0:
 		why = run.WhyCongestion
 	default:
-		x.markDrained(now)
+		e.markDrained(now)
 		return
 	}
-	if x.unsentWhy == "" {
-		x.unsent.from = now
+	if e.unsentWhy == "" {
+		e.unsent.from = now
 	}
-	x.unsent.to = never
-	if x.unsentWhy != run.WhyWindow { // keep WhyWindow, because a slow reader's window opens briefly after each read
-		x.unsentWhy = why
+	e.unsent.to = never
+	if e.unsentWhy != run.WhyWindow { // keep WhyWindow, because a slow reader's window opens briefly after each read
+		e.unsentWhy = why
 	}
 }
 
 // markDrained records that the send queue became empty at the given time.
-func (x *exchange) markDrained(at int64) {
-	if x.unsent.to == never {
-		x.unsent.to = max(at, x.unsent.from)
+func (e *exchange) markDrained(at int64) {
+	if e.unsent.to == never {
+		e.unsent.to = max(at, e.unsent.from)
 	}
 }
 
@@ -155,55 +155,55 @@ func (s *socket) latestExchange() *exchange {
 	return nil
 }
 
-func (k *Tracker) handleSocketEvent(e *tracepoint.Event) {
-	s := k.sockets[e.Socket]
+func (tracker *Tracker) handleSocketEvent(e *tracepoint.Event) {
+	s := tracker.sockets[e.Socket]
 	if s == nil {
 		s = &socket{accepted: e.Flags&tracepoint.Accepted != 0}
-		k.sockets[e.Socket] = s
+		tracker.sockets[e.Socket] = s
 	}
-	s.lastUsed = k.now
+	s.lastUsed = tracker.now
 	switch e.Kind {
 	case tracepoint.DataArrived:
-		s.unreadSince = k.now
-		s.arrivedWhileTracing = k.isTracing()
+		s.unreadSince = tracker.now
+		s.arrivedWhileTracing = tracker.isTracing()
 	case tracepoint.SendQueueDrained:
 		if x := s.latestExchange(); x != nil {
-			x.markDrained(min(e.Arg, k.now))
+			x.markDrained(min(e.Arg, tracker.now))
 		}
 	case tracepoint.Connected:
 		if c := s.call; c != nil && c.isConnect {
-			c.end = k.now
+			c.end = tracker.now
 		}
 	case tracepoint.Closed:
-		k.closeSocket(s)
+		tracker.closeSocket(s)
 	case tracepoint.SocketTraceEnded:
-		k.resetSocket(s)
+		tracker.resetSocket(s)
 	default:
-		k.handleSocketSyscall(k.identifySocket(s, e), k.findOrAddThread(e), e)
+		tracker.handleSocketSyscall(tracker.identifySocket(s, e), tracker.findOrAddThread(e), e)
 	}
 }
 
 // handleSocketSyscall handles a thread's system call on a socket.
-func (k *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
-	t.enterState(threadRunning, k.now) // the thread may have been running since before tracing began
+func (tracker *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
+	t.enterState(threadRunning, tracker.now) // the thread may have been running since before tracing began
 	switch e.Kind {
 	case tracepoint.Connecting:
-		k.startCall(s, t).isConnect = true
+		tracker.startCall(s, t).isConnect = true
 	case tracepoint.ReceivedNothing:
 		// A thread that keeps polling for more data is not working on a reply to the data that it has read.
 		if r := s.request; r != nil && t == r.reader && t.sleepCount > r.readerSleepCount && !t.isEventLoop {
 			s.countOutOfOrder()
 		}
 	case tracepoint.Received:
-		arrived := min(e.Arg, k.now)
-		known := arrived > k.lastDrop
+		arrived := min(e.Arg, tracker.now)
+		known := arrived > tracker.lastDrop
 		if !known {
-			arrived = k.now
+			arrived = tracker.now
 		}
 		if s.accepted {
-			k.readRequest(s, t, arrived, known, e)
+			tracker.readRequest(s, t, arrived, known, e)
 		} else {
-			k.readReply(s, t, arrived)
+			tracker.readReply(s, t, arrived)
 		}
 		s.unreadSince = 0
 		s.reader = t
@@ -215,20 +215,20 @@ func (k *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.Event)
 			s.unreadSince = 0 // the data was consumed by splice, which causes no event
 		}
 		if s.accepted {
-			k.writeReply(s, t, e.Flags)
+			tracker.writeReply(s, t, e.Flags)
 		} else {
-			k.writeCall(s, t, e.Flags)
+			tracker.writeCall(s, t, e.Flags)
 		}
 	}
 }
 
 // identifySocket fills in a socket's addresses and peer from an event, and returns the socket. If a UDP socket has
 // switched to another peer, it returns a new socket that replaces the old one.
-func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
+func (tracker *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 	if s.node != nil && e.LocalPort == s.key.local.Port() && (e.Protocol != tracepoint.OverUDP || e.RemotePort == 0) {
 		return s
 	}
-	s.node = k.nodes[e.Group]
+	s.node = tracker.nodes[e.Group]
 	s.protocol = e.Protocol
 	if e.Protocol == tracepoint.OverUnix {
 		s.port = "unix:" + string(e.Name())
@@ -240,15 +240,15 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 	}
 	local, remote := e.Ends()
 	if s.key.remote.IsValid() && s.key.remote != remote {
-		k.closeSocket(s)
-		s = &socket{node: s.node, protocol: s.protocol, lastUsed: k.now}
-		k.sockets[e.Socket] = s
+		tracker.closeSocket(s)
+		s = &socket{node: s.node, protocol: s.protocol, lastUsed: tracker.now}
+		tracker.sockets[e.Socket] = s
 	}
 	s.key = connKey{local: local, remote: remote}
 	if remote.Addr().IsLoopback() {
 		s.key.netns = e.NetNS
 	}
-	s.peer = run.Endpoint{Node: k.nodeNamesByAddr[remote.Addr()], Addr: remote.String()}
+	s.peer = run.Endpoint{Node: tracker.nodeNamesByAddr[remote.Addr()], Addr: remote.String()}
 	switch {
 	case e.Protocol == tracepoint.OverUDP:
 		s.peer.Addr = "udp:" + s.peer.Addr
@@ -257,8 +257,8 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 		s.port = strconv.Itoa(int(local.Port()))
 		s.peer.Addr = remote.Addr().String()
 	}
-	k.socketsByAddr[s.key] = s
-	if other := k.socketsByAddr[connKey{remote, local, s.key.netns}]; other != nil && other.otherEnd == nil {
+	tracker.socketsByAddr[s.key] = s
+	if other := tracker.socketsByAddr[connKey{remote, local, s.key.netns}]; other != nil && other.otherEnd == nil {
 		s.otherEnd = other
 		s.peer.Node = other.node.name
 		other.otherEnd = s
@@ -269,7 +269,7 @@ func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 
 // readRequest handles a read by thread t from the accepted socket s. It starts a new request or continues the current
 // one. arrived is when the data arrived, and known reports whether that time is reliable.
-func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e *tracepoint.Event) {
+func (tracker *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e *tracepoint.Event) {
 	switch {
 	case s.isStream() && s.otherEnd != nil && s.otherEnd.node != s.node:
 		t.recordSocketWakeup(wokenByRelayedMessage, s, arrived)
@@ -292,19 +292,19 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 	}
 	if r == nil || !r.awaitsReply() {
 		if r != nil {
-			r.markDrained(k.now)
+			r.markDrained(tracker.now)
 		}
 		s.countExchange()
 		// The kernel records the arrival of data on a new socket only while tracing is on.
 		counted := (s.arrivedWhileTracing && s.unreadSince != 0) ||
-			(s.unreadSince == 0 && known && (s.reader == nil || k.isTracing()))
+			(s.unreadSince == 0 && known && (s.reader == nil || tracker.isTracing()))
 		r = &request{
 			exchange: exchange{socket: s, start: arrived, countsInSamples: counted},
-			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.ArrivedBeforeAccept != 0,
+			reader:   t, firstRead: tracker.now, inAcceptQueue: e.Flags&tracepoint.ArrivedBeforeAccept != 0,
 			overlapped: overlapped,
 		}
 		s.request = r
-		k.requests = append(k.requests, r)
+		tracker.requests = append(tracker.requests, r)
 	}
 	const smallMessage = 512
 	if s.unreadSince != 0 && e.Other < smallMessage {
@@ -314,48 +314,48 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 			s.countOutOfOrder()
 		}
 	}
-	r.lastRead = k.now
+	r.lastRead = tracker.now
 	r.readerSleepCount = t.sleepCount
-	t.switchToRequest(r, k.now)
+	t.switchToRequest(r, tracker.now)
 }
 
 // writeReply handles a write by thread t to the accepted socket s, which is all or part of a reply.
-func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
+func (tracker *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	r := s.request
 	t.lastServedSocket = s
-	t.lastReply = k.now
+	t.lastReply = tracker.now
 	t.pendingCall = nil
 	if s.missedEvents {
-		r = k.inferStalledRequest(s, t)
+		r = tracker.inferStalledRequest(s, t)
 	}
 	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
 	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentWhy == "" &&
-		k.now-r.end > minMessageGap) {
+		tracker.now-r.end > minMessageGap) {
 		s.countOutOfOrder()
 		return
 	}
 	if t.lastReadSocket != nil && t.lastReadSocket.call != nil && r.awaitsReply() {
 		r.adoptCall(t.lastReadSocket.call)
 	}
-	t.switchToRequest(r, k.now)
+	t.switchToRequest(r, tracker.now)
 	r.handedOff = r.handedOff || t != r.reader
-	r.end = k.now
-	r.recordWrite(flags, k.now)
+	r.end = tracker.now
+	r.recordWrite(flags, tracker.now)
 }
 
 // inferStalledRequest creates a request for the reply that t is writing, if the real request began while tracing was
 // paused and has lasted long since. Otherwise it returns nil. This case matters because a stall that stops all clients
 // of a busy server nearly always begins while tracing is paused.
-func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
+func (tracker *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	s.missedEvents = false
-	from := k.lastTracingWindow().from
-	if !k.isTracing() || k.now-from < int64(FlushDelay) {
+	from := tracker.lastTracingWindow().from
+	if !tracker.isTracing() || tracker.now-from < int64(FlushDelay) {
 		return nil
 	}
 	s.request = &request{exchange: exchange{socket: s, start: from, countsInSamples: true}, reader: t, firstRead: from}
-	k.requests = append(k.requests, s.request)
+	tracker.requests = append(tracker.requests, s.request)
 	if t.currentRequest == nil && !t.isEventLoop {
 		t.switchToRequest(s.request, from)
 	}
@@ -379,8 +379,8 @@ func (r *request) adoptCall(c *call) {
 	r.calls = append(r.calls, c)
 }
 
-func (k *Tracker) startCall(s *socket, t *thread) *call {
-	c := &call{exchange: exchange{socket: s, start: k.now, countsInSamples: k.isTracing()}, caller: t}
+func (tracker *Tracker) startCall(s *socket, t *thread) *call {
+	c := &call{exchange: exchange{socket: s, start: tracker.now, countsInSamples: tracker.isTracing()}, caller: t}
 	if r := t.currentRequest; r != nil && !r.addedToSample && (r.awaitsReply() || !t.isEventLoop) &&
 		len(r.calls) < maxHoldsOrCalls {
 		c.parent = r
@@ -388,7 +388,7 @@ func (k *Tracker) startCall(s *socket, t *thread) *call {
 	}
 	s.call = c
 	t.pendingCall = c
-	k.calls = append(k.calls, c)
+	tracker.calls = append(tracker.calls, c)
 	return c
 }
 
@@ -403,37 +403,38 @@ func (t *thread) resumeParentRequest(c *call, now int64) {
 }
 
 // writeCall handles a write by thread t to the outgoing socket s. It starts a new call or continues the current one.
-func (k *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
+func (tracker *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
 	c := s.call
 	switch {
 	case c == nil:
 	case c.isConnect:
 		t.recordSocketWakeup(wokenByConnect, s, c.end)
 		if c.parent != nil && c.parent.awaitsReply() {
-			t.resumeParentRequest(c, k.now)
+			t.resumeParentRequest(c, tracker.now)
 		}
-	case c.awaitsReply() && k.now-c.lastWrite > minMessageGap && (c.parent == nil || c.parent != t.currentRequest) &&
+	case c.awaitsReply() && tracker.now-c.lastWrite > minMessageGap &&
+		(c.parent == nil || c.parent != t.currentRequest) &&
 		c.unsentWhy == "":
 		s.countOutOfOrder()
 		c.lost = true
 	}
 	if c == nil || c.isConnect || !c.awaitsReply() {
 		s.countExchange()
-		c = k.startCall(s, t)
+		c = tracker.startCall(s, t)
 	}
-	c.lastWrite = k.now
-	c.recordWrite(flags, k.now)
+	c.lastWrite = tracker.now
+	c.recordWrite(flags, tracker.now)
 }
 
 // readReply handles a read by thread t from the outgoing socket s, which is all or part of the reply to a call.
-func (k *Tracker) readReply(s *socket, t *thread, arrived int64) {
+func (tracker *Tracker) readReply(s *socket, t *thread, arrived int64) {
 	t.recordSocketWakeup(wokenByReply, s, arrived)
 	t.pendingCall = nil
 	c := s.call
 	if c == nil {
 		return
 	}
-	t.resumeParentRequest(c, k.now)
+	t.resumeParentRequest(c, tracker.now)
 	switch {
 	case c.isConnect: // the peer sent a greeting, which is not a reply
 	case c.end != 0 && s.unreadSince == 0: // the thread read more of a reply that had already arrived
@@ -448,21 +449,21 @@ func (k *Tracker) readReply(s *socket, t *thread, arrived int64) {
 	}
 }
 
-func (k *Tracker) closeSocket(s *socket) {
+func (tracker *Tracker) closeSocket(s *socket) {
 	s.closed = true
 	x := s.latestExchange()
 	if x == nil {
 		return
 	}
-	x.markDrained(k.now)
+	x.markDrained(tracker.now)
 	if x.awaitsReply() {
-		x.end = k.now
+		x.end = tracker.now
 		x.failed = s.accepted || s.unreadSince == 0
 	}
 }
 
 // resetSocket discards a socket's current exchange, because further events of the socket will be missed.
-func (k *Tracker) resetSocket(s *socket) {
+func (tracker *Tracker) resetSocket(s *socket) {
 	if x := s.latestExchange(); x != nil && (x.awaitsReply() || x.unsent.to == never) {
 		x.lost = true
 	}

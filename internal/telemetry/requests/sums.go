@@ -131,9 +131,9 @@ func (all requestGroups) condense() []run.RequestTotals {
 
 // sumRequests adds the requests up to the time end to their nodes' totals. It returns the start time of the oldest
 // request that is still unfinished.
-func (k *Tracker) sumRequests(end int64) (oldest int64) {
+func (tracker *Tracker) sumRequests(end int64) (oldest int64) {
 	oldest = end
-	k.requests = slices.DeleteFunc(k.requests, func(r *request) bool {
+	tracker.requests = slices.DeleteFunc(tracker.requests, func(r *request) bool {
 		switch {
 		case r.lost:
 			r.socket.node.lostRequests += boolToInt(r.countsInSamples)
@@ -141,18 +141,18 @@ func (k *Tracker) sumRequests(end int64) (oldest int64) {
 			if !r.socket.isStream() {
 				oldest = min(oldest, r.start)
 			}
-			k.sumUnfinishedRequest(r, end)
+			tracker.sumUnfinishedRequest(r, end)
 			return false
 		case r.countsInSamples:
-			k.sumFinishedRequest(r)
+			tracker.sumFinishedRequest(r)
 		}
 		r.addedToSample = true
 		return true
 	})
-	for _, s := range k.sockets {
+	for _, s := range tracker.sockets {
 		if s.accepted && s.protocol == tracepoint.OverTCP && !s.closed && s.unreadSince != 0 && s.reader != nil {
 			unread := exchange{socket: s, start: s.unreadSince, countsInSamples: s.arrivedWhileTracing}
-			k.sumUnfinishedRequest(&request{exchange: unread, reader: s.reader, firstRead: never}, end)
+			tracker.sumUnfinishedRequest(&request{exchange: unread, reader: s.reader, firstRead: never}, end)
 		}
 	}
 	return oldest
@@ -166,19 +166,19 @@ func (r *request) replyMayContinue(now int64) bool {
 }
 
 // sumUnfinishedRequest adds the time that an unfinished request spent in the current interval to its node's totals.
-func (k *Tracker) sumUnfinishedRequest(r *request, end int64) {
+func (tracker *Tracker) sumUnfinishedRequest(r *request, end int64) {
 	// Closing a Unix socket causes no event, so a request on such a socket may be gone unless a thread is working on
 	// it.
 	gone := r.socket.protocol == tracepoint.OverUnix && r.awaitsReply() && r.reader.currentRequest != r
 	if r.countsInSamples && r.start < end && r.finishTime() > end && !gone {
-		r.socket.node.unfinished.add(r, end-r.start, k.splitIntoSteps(r, max(r.start, k.lastFlush), end))
+		r.socket.node.unfinished.add(r, end-r.start, tracker.splitIntoSteps(r, max(r.start, tracker.lastFlush), end))
 	}
 }
 
 // sumFinishedRequest adds a finished request to its node's totals.
-func (k *Tracker) sumFinishedRequest(r *request) {
+func (tracker *Tracker) sumFinishedRequest(r *request) {
 	n := r.socket.node
-	steps := k.splitIntoSteps(r, r.start, r.finishTime())
+	steps := tracker.splitIntoSteps(r, r.start, r.finishTime())
 	n.finished.add(r, r.finishTime()-r.start, steps)
 	if r.socket.isStream() {
 		return
@@ -194,8 +194,8 @@ func (k *Tracker) sumFinishedRequest(r *request) {
 }
 
 // sumCalls adds the outgoing calls that finished by the time end to their nodes' totals.
-func (k *Tracker) sumCalls(end int64) {
-	k.calls = slices.DeleteFunc(k.calls, func(c *call) bool {
+func (tracker *Tracker) sumCalls(end int64) {
+	tracker.calls = slices.DeleteFunc(tracker.calls, func(c *call) bool {
 		if c.lost || !c.countsInSamples || (c.end == 0 && c.socket.call != c) {
 			return true
 		}
@@ -239,11 +239,11 @@ func (n *node) callTotalsFor(s *socket) *run.CallTotals {
 }
 
 // sumCPU adds the on-CPU time of t between the last flush and end, while tracing was on, to its node's totals.
-func (k *Tracker) sumCPU(t *thread, end int64) {
+func (tracker *Tracker) sumCPU(t *thread, end int64) {
 	var ns int64
-	for i := max(t.spanIndexAt(k.lastFlush), 0); i < len(t.spans); i++ {
+	for i := max(t.spanIndexAt(tracker.lastFlush), 0); i < len(t.spans); i++ {
 		if t.spans[i].state == threadRunning {
-			ns += k.tracedTime(max(t.spans[i].from, k.lastFlush), min(t.spanEnd(i), end))
+			ns += tracker.tracedTime(max(t.spans[i].from, tracker.lastFlush), min(t.spanEnd(i), end))
 		}
 	}
 	if ns > 0 {
@@ -251,30 +251,31 @@ func (k *Tracker) sumCPU(t *thread, end int64) {
 	}
 }
 
-func (k *Tracker) buildSample(n *node, end int64) run.RequestSample {
+func (tracker *Tracker) buildSample(n *node, end int64) run.RequestSample {
 	s := run.RequestSample{
-		T: end - k.runZero, IntervalNS: end - k.lastFlush, Node: n.name, TracedNS: k.tracedTime(k.lastFlush,
+		T: end - tracker.runZero, IntervalNS: end - tracker.lastFlush, Node: n.name,
+		TracedNS: tracker.tracedTime(tracker.lastFlush,
 			end), Lost: n.lostRequests,
 		Served: n.finished.condense(), Unfinished: n.unfinished.condense(), Calls: n.calls, CPU: n.cpuByThreadName,
 	}
 	if r := n.slowest.request; r != nil {
-		s.Slow = append(s.Slow, k.buildSlowRequest(r, maxCalleeDepth))
+		s.Slow = append(s.Slow, tracker.buildSlowRequest(r, maxCalleeDepth))
 	}
 	if r := n.mostCPU.request; r != n.slowest.request && n.mostCPU.value >= minMessageGap {
-		s.Slow = append(s.Slow, k.buildSlowRequest(r, maxCalleeDepth))
+		s.Slow = append(s.Slow, tracker.buildSlowRequest(r, maxCalleeDepth))
 	}
 	return s
 }
 
 // buildSlowRequest returns the timeline of a finished request and, recursively, of the requests that its longest calls
 // caused.
-func (k *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest {
+func (tracker *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest {
 	s := r.socket
 	slow := run.SlowRequest{
 		Node: s.node.name, Port: s.port, Caller: s.peer, PID: int(r.reader.pid), Command: r.reader.name,
-		Start: r.start - k.runZero, NS: r.finishTime() - r.start,
+		Start: r.start - tracker.runZero, NS: r.finishTime() - r.start,
 	}
-	slow.Steps = mergeSteps(k.splitIntoSteps(r, r.start, r.finishTime()), slow.NS)
+	slow.Steps = mergeSteps(tracker.splitIntoSteps(r, r.start, r.finishTime()), slow.NS)
 	if s.protocol == tracepoint.OverTCP {
 		slow.Caller.Addr = s.key.remote.String()
 	}
@@ -283,7 +284,7 @@ func (k *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest {
 	})
 	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(b.end-b.start, a.end-a.start) })
 	for _, c := range calls[:min(len(calls), maxCallees, depth)] {
-		slow.Callees = append(slow.Callees, k.buildSlowRequest(c.callee, depth-1))
+		slow.Callees = append(slow.Callees, tracker.buildSlowRequest(c.callee, depth-1))
 	}
 	slices.SortFunc(slow.Callees, func(a, b run.SlowRequest) int { return cmp.Compare(a.Start, b.Start) })
 	return slow

@@ -145,17 +145,17 @@ func (t *thread) mayBeIdle(s *span) bool {
 		(s.waitKind == tracepoint.InFutex && t.sharesRequests)
 }
 
-func (k *Tracker) findOrAddThread(e *tracepoint.Event) *thread {
-	t := k.threads[e.TID]
+func (tracker *Tracker) findOrAddThread(e *tracepoint.Event) *thread {
+	t := tracker.threads[e.TID]
 	if t == nil || t.exited || e.Kind == tracepoint.Forked {
-		t = &thread{node: k.nodes[e.Group], pid: e.PID, spans: []span{{}}}
-		k.threads[e.TID] = t
+		t = &thread{node: tracker.nodes[e.Group], pid: e.PID, spans: []span{{}}}
+		tracker.threads[e.TID] = t
 	}
 	return t
 }
 
-func (k *Tracker) handleThreadEvent(e *tracepoint.Event) {
-	t := k.findOrAddThread(e)
+func (tracker *Tracker) handleThreadEvent(e *tracepoint.Event) {
+	t := tracker.findOrAddThread(e)
 	if e.Kind == tracepoint.Slept || e.Kind == tracepoint.Preempted || e.Kind == tracepoint.Exited {
 		t.setName(e.Name())
 	}
@@ -169,34 +169,34 @@ func (k *Tracker) handleThreadEvent(e *tracepoint.Event) {
 			*last = span{from: last.from, state: threadRunnable}
 		}
 		t.wokenOnCPU = false
-		t.enterState(threadRunning, k.now)
+		t.enterState(threadRunning, tracker.now)
 	case tracepoint.Preempted:
-		t.enterState(ready, k.now)
+		t.enterState(ready, tracker.now)
 	case tracepoint.Slept:
-		k.handleSleep(t, e)
+		tracker.handleSleep(t, e)
 	case tracepoint.Woken:
 		// A thread whose state is unknown has been asleep since tracing was last resumed.
-		if last := t.lastSpan(); last.state == threadUnknown && k.isTracing() {
+		if last := t.lastSpan(); last.state == threadUnknown && tracker.isTracing() {
 			t.spans = append(t.spans,
-				span{from: max(last.from, k.lastTracingWindow().from), state: threadAsleep, waitKind: e.WaitKind})
+				span{from: max(last.from, tracker.lastTracingWindow().from), state: threadAsleep, waitKind: e.WaitKind})
 		}
 		was := t.lastSpan().state
 		t.wokenOnCPU = was == threadRunning
 		if was == threadAsleep {
-			t.endSleep(k.inferWakeup(t, e))
+			t.endSleep(tracker.inferWakeup(t, e))
 		}
 		if was == threadAsleep || was == threadUnknown {
-			t.enterState(ready, k.now)
+			t.enterState(ready, tracker.now)
 		}
 	case tracepoint.Forked:
-		t.parent = k.threads[e.Other]
-		t.forkTime = k.now
-		t.enterState(threadRunnable, k.now)
+		t.parent = tracker.threads[e.Other]
+		t.forkTime = tracker.now
+		t.enterState(threadRunnable, tracker.now)
 	case tracepoint.Exited:
 		t.exited = true
-		k.resetThread(t)
+		tracker.resetThread(t)
 	case tracepoint.ThreadTraceEnded:
-		k.resetThread(t)
+		tracker.resetThread(t)
 	}
 }
 
@@ -211,15 +211,15 @@ func (t *thread) setName(name []byte) {
 }
 
 // resetThread marks a thread's state as unknown, because it has exited or its further events will be missed.
-func (k *Tracker) resetThread(t *thread) {
-	t.enterState(threadUnknown, k.now)
-	t.releaseRequest(k.now)
+func (tracker *Tracker) resetThread(t *thread) {
+	t.enterState(threadUnknown, tracker.now)
+	t.releaseRequest(tracker.now)
 	t.lastReadSocket = nil
 	t.pendingCall = nil
 }
 
-func (k *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
-	s := span{from: k.now, state: threadAsleep, waitKind: e.WaitKind, futex: uint32(e.Arg)}
+func (tracker *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
+	s := span{from: tracker.now, state: threadAsleep, waitKind: e.WaitKind, futex: uint32(e.Arg)}
 	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.waitKind != tracepoint.InEpoll {
 		// The sleep counts as a wait for the call's reply, unless the thread may be an event loop that uses poll.
 		if !t.isEventLoop || t.sharesRequests || c.socket.protocol == tracepoint.OverUDP {
@@ -232,13 +232,13 @@ func (k *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
 	t.lastReadSocket = nil
 	if r := t.currentRequest; r != nil &&
 		((t.isEventLoop && t.mayBeIdle(&s)) || (!r.awaitsReply() && s.waitsForSocket())) {
-		t.releaseRequest(k.now)
+		t.releaseRequest(tracker.now)
 	}
 }
 
 // inferWakeup returns what woke t, as far as that is known before t reads a socket.
-func (k *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
-	waker := k.threads[e.Other]
+func (tracker *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
+	waker := tracker.threads[e.Other]
 	switch {
 	case t.lastSpan().cause == wokenWithoutReply:
 		return t.lastSpan().wakeup

@@ -73,60 +73,62 @@ func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) 
 }
 
 // Add processes the next event.
-func (k *Tracker) Add(e *tracepoint.Event) {
-	k.now = max(k.now, e.Time)
+func (tracker *Tracker) Add(e *tracepoint.Event) {
+	tracker.now = max(tracker.now, e.Time)
 	switch {
 	case e.Kind == tracepoint.Resumed:
-		k.markTracingPaused()
-		k.tracingWindows = append(k.tracingWindows, timeRange{k.now, never})
+		tracker.markTracingPaused()
+		tracker.tracingWindows = append(tracker.tracingWindows, timeRange{tracker.now, never})
 	case e.Kind == tracepoint.Paused:
-		k.markTracingPaused()
+		tracker.markTracingPaused()
 	case e.Kind == tracepoint.Dropped:
-		k.lastDrop = k.now
-		k.markTracingPaused()
-		for _, t := range k.threads {
-			k.resetThread(t)
+		tracker.lastDrop = tracker.now
+		tracker.markTracingPaused()
+		for _, t := range tracker.threads {
+			tracker.resetThread(t)
 		}
-		for _, s := range k.sockets {
-			k.resetSocket(s)
+		for _, s := range tracker.sockets {
+			tracker.resetSocket(s)
 		}
 	case e.Socket != 0:
-		k.handleSocketEvent(e)
+		tracker.handleSocketEvent(e)
 	default:
-		k.handleThreadEvent(e)
+		tracker.handleThreadEvent(e)
 	}
 }
 
-func (k *Tracker) lastTracingWindow() *timeRange { return &k.tracingWindows[len(k.tracingWindows)-1] }
-
-func (k *Tracker) markTracingPaused() {
-	w := k.lastTracingWindow()
-	w.to = min(w.to, k.now)
+func (tracker *Tracker) lastTracingWindow() *timeRange {
+	return &tracker.tracingWindows[len(tracker.tracingWindows)-1]
 }
 
-func (k *Tracker) isTracing() bool { return k.lastTracingWindow().to == never }
+func (tracker *Tracker) markTracingPaused() {
+	w := tracker.lastTracingWindow()
+	w.to = min(w.to, tracker.now)
+}
+
+func (tracker *Tracker) isTracing() bool { return tracker.lastTracingWindow().to == never }
 
 // tracedTime returns the time between from and to in which tracing was on.
-func (k *Tracker) tracedTime(from, to int64) (ns int64) {
-	for _, w := range k.tracingWindows {
+func (tracker *Tracker) tracedTime(from, to int64) (ns int64) {
+	for _, w := range tracker.tracingWindows {
 		ns += max(min(w.to, to)-max(w.from, from), 0)
 	}
 	return ns
 }
 
 // isTracingWindowShort reports whether the latest period of tracing has been so short that the nodes must be very busy.
-func (k *Tracker) isTracingWindowShort(now int64) bool {
-	w := k.lastTracingWindow()
+func (tracker *Tracker) isTracingWindowShort(now int64) bool {
+	w := tracker.lastTracingWindow()
 	return min(w.to, now)-w.from < int64(100*time.Millisecond)
 }
 
 // hasPendingExchange reports whether a recent request or call is unfinished, so that further events are needed.
-func (k *Tracker) hasPendingExchange(now int64) bool {
+func (tracker *Tracker) hasPendingExchange(now int64) bool {
 	open := func(x *exchange) bool {
 		unfinished := !x.lost && (x.end == 0 || x.unsent.to == never)
 		return unfinished && x.countsInSamples && !x.socket.isStream() && now-x.start < timelineRetention
 	}
-	for _, s := range k.sockets {
+	for _, s := range tracker.sockets {
 		unread := !s.closed && s.arrivedWhileTracing && s.unreadSince != 0 && now-s.unreadSince < timelineRetention
 		if x := s.latestExchange(); unread || (x != nil && open(x)) {
 			return true
@@ -137,8 +139,8 @@ func (k *Tracker) hasPendingExchange(now int64) bool {
 
 // IsServingRequest reports whether a thread is working on an unanswered request. known is false if the thread is not
 // being traced, or if its process serves no requests or passes them between threads.
-func (k *Tracker) IsServingRequest(tid int) (holds, known bool) {
-	t := k.threads[uint32(tid)]
+func (tracker *Tracker) IsServingRequest(tid int) (holds, known bool) {
+	t := tracker.threads[uint32(tid)]
 	if t == nil || t.lastSpan().state == threadUnknown {
 		return false, false
 	}
@@ -149,37 +151,37 @@ func (k *Tracker) IsServingRequest(tid int) (holds, known bool) {
 
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
 // [FlushDelay] after end.
-func (k *Tracker) Flush(end int64) []run.RequestSample {
-	k.sumCalls(end)
-	oldest := k.sumRequests(end)
-	for tid, t := range k.threads {
-		k.sumCPU(t, end)
+func (tracker *Tracker) Flush(end int64) []run.RequestSample {
+	tracker.sumCalls(end)
+	oldest := tracker.sumRequests(end)
+	for tid, t := range tracker.threads {
+		tracker.sumCPU(t, end)
 		t.trimSpans(oldest - timelineRetention)
 		if last := t.lastSpan(); last.state == threadUnknown && last.from <= end &&
 			(t.exited || end-last.from > idleRetention) {
-			delete(k.threads, tid)
-			k.removedThreads = append(k.removedThreads, t)
+			delete(tracker.threads, tid)
+			tracker.removedThreads = append(tracker.removedThreads, t)
 		}
 	}
-	k.removedThreads = slices.DeleteFunc(k.removedThreads,
+	tracker.removedThreads = slices.DeleteFunc(tracker.removedThreads,
 		func(t *thread) bool { return t.clearIfEnded(oldest - timelineRetention) })
-	maps.DeleteFunc(k.sockets, func(_ uint64, s *socket) bool {
+	maps.DeleteFunc(tracker.sockets, func(_ uint64, s *socket) bool {
 		s.closed = s.closed || end-s.lastUsed > idleRetention
 		if !s.closed || s.lastUsed > end {
 			return false
 		}
-		k.resetSocket(s)
+		tracker.resetSocket(s)
 		return true
 	})
-	maps.DeleteFunc(k.socketsByAddr, func(_ connKey, s *socket) bool { return s.closed && s.lastUsed <= end })
-	samples := make([]run.RequestSample, len(k.nodes))
-	for i, n := range k.nodes {
-		samples[i] = k.buildSample(n, end)
+	maps.DeleteFunc(tracker.socketsByAddr, func(_ connKey, s *socket) bool { return s.closed && s.lastUsed <= end })
+	samples := make([]run.RequestSample, len(tracker.nodes))
+	for i, n := range tracker.nodes {
+		samples[i] = tracker.buildSample(n, end)
 		n.intervalSums = newIntervalSums()
 	}
-	for len(k.tracingWindows) > 1 && k.tracingWindows[0].to <= end {
-		k.tracingWindows = k.tracingWindows[1:]
+	for len(tracker.tracingWindows) > 1 && tracker.tracingWindows[0].to <= end {
+		tracker.tracingWindows = tracker.tracingWindows[1:]
 	}
-	k.lastFlush = end
+	tracker.lastFlush = end
 	return samples
 }

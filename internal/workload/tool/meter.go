@@ -45,97 +45,97 @@ type requestRecorder struct {
 	lastError string
 }
 
-// add records a request from the given source. The caller must hold m.mu.
-func (m *requestRecorder) add(source run.Source, r request) {
+// add records a request from the given source. The caller must hold rr.mu.
+func (rr *requestRecorder) add(source run.Source, r request) {
 	if source == run.FromLink {
-		m.roundTrips++
-		m.roundTripTime += r.done - r.due
+		rr.roundTrips++
+		rr.roundTripTime += r.done - r.due
 	}
 	if r.outcome != history.OK {
-		m.lastError = r.err
+		rr.lastError = r.err
 	} else {
-		m.succeeded++
-		if m.succeeded == 1 {
-			m.firstCall = r.call
+		rr.succeeded++
+		if rr.succeeded == 1 {
+			rr.firstCall = r.call
 		}
 	}
-	if r.done < m.timelineStart || r.due >= m.timelineEnd {
+	if r.done < rr.timelineStart || r.due >= rr.timelineEnd {
 		return
 	}
-	if m.source == run.FromLink {
-		m.switchSource(source)
+	if rr.source == run.FromLink {
+		rr.switchSource(source)
 	}
-	r.supplementary = source == run.FromLink && m.source == run.FromIntervals
-	if (source != m.source && !r.supplementary) || m.err != nil {
+	r.supplementary = source == run.FromLink && rr.source == run.FromIntervals
+	if (source != rr.source && !r.supplementary) || rr.err != nil {
 		return
 	}
-	r.due -= m.timelineStart
-	r.call -= m.timelineStart
-	r.done -= m.timelineStart
-	m.spool.add(r)
+	r.due -= rr.timelineStart
+	r.call -= rr.timelineStart
+	r.done -= rr.timelineStart
+	rr.spool.add(r)
 	if r.supplementary {
 		return
 	}
-	m.liveMetrics.Add(r.outcome == history.OK, int64(r.done-r.due))
-	m.counts.Sent++
+	rr.liveMetrics.Add(r.outcome == history.OK, int64(r.done-r.due))
+	rr.counts.Sent++
 	switch r.outcome {
 	case history.OK:
-		m.counts.OK++
+		rr.counts.OK++
 	case history.Fail:
-		m.counts.Fail++
+		rr.counts.Fail++
 	default:
-		m.counts.Unknown++
+		rr.counts.Unknown++
 	}
 }
 
 // switchSource switches from the captured traffic to the tool's output. The round trips recorded so far are kept only
 // if the output consists of summaries.
-func (m *requestRecorder) switchSource(source run.Source) {
-	if source == m.source || m.err != nil {
+func (rr *requestRecorder) switchSource(source run.Source) {
+	if source == rr.source || rr.err != nil {
 		return
 	}
-	old := m.spool
+	old := rr.spool
 	defer old.file.Close()
-	m.source = source
-	m.counts = run.LoadData{}
-	if m.err = os.Remove(m.spoolPath); m.err != nil {
+	rr.source = source
+	rr.counts = run.LoadData{}
+	if rr.err = os.Remove(rr.spoolPath); rr.err != nil {
 		return
 	}
-	m.spool, m.err = createSpool(m.spoolPath)
-	if m.err == nil && source == run.FromIntervals {
-		m.err = old.copyAsSupplementary(m.spool)
+	rr.spool, rr.err = createSpool(rr.spoolPath)
+	if rr.err == nil && source == run.FromIntervals {
+		rr.err = old.copyAsSupplementary(rr.spool)
 	}
 }
 
 // addLine parses one line of output and records its requests.
-func (m *requestRecorder) addLine(p *outputParser, text []byte, at time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (rr *requestRecorder) addLine(p *outputParser, text []byte, at time.Duration) {
+	rr.mu.Lock()
+	defer rr.mu.Unlock()
 	// A summary that first appears after the end of the timeline covers the whole run, and is less informative than the
 	// captured traffic.
-	final := at >= m.timelineEnd && m.source == run.FromLink
-	if m.roundTrips > 0 {
-		m.meanRoundTrip = m.roundTripTime / time.Duration(m.roundTrips)
+	final := at >= rr.timelineEnd && rr.source == run.FromLink
+	if rr.roundTrips > 0 {
+		rr.meanRoundTrip = rr.roundTripTime / time.Duration(rr.roundTrips)
 	}
 	interval := p.parseLine(text, at, time.Now(), func(r request) {
 		switch {
 		case !r.fromSummary:
-			m.add(run.FromRequests, r)
+			rr.add(run.FromRequests, r)
 		case final:
 		case !r.noLatency:
-			m.add(run.FromIntervals, r)
-		case m.meanRoundTrip > 0:
-			m.usedLinkMean = true
-			r.due = r.done - m.meanRoundTrip
+			rr.add(run.FromIntervals, r)
+		case rr.meanRoundTrip > 0:
+			rr.usedLinkMean = true
+			r.due = r.done - rr.meanRoundTrip
 			r.call = r.due
-			m.add(run.FromIntervals, r)
+			rr.add(run.FromIntervals, r)
 		}
 	})
 	if interval > 0 {
-		m.intervals = append(m.intervals, interval)
-		m.lastSummaryAt = at
-		m.roundTrips = 0
-		m.roundTripTime = 0
+		rr.intervals = append(rr.intervals, interval)
+		rr.lastSummaryAt = at
+		rr.roundTrips = 0
+		rr.roundTripTime = 0
 	}
 }
 
@@ -145,15 +145,15 @@ const maxDroppedShare = 0.001
 
 // completeReport fills in the fields of t that describe the source of the measurements. t must already hold the packet
 // counts of the capture.
-func (m *requestRecorder) completeReport(t run.Tool) run.Tool {
-	t.Source = m.source
-	t.Interval = int64(m.medianInterval())
-	if m.source == run.FromIntervals {
+func (rr *requestRecorder) completeReport(t run.Tool) run.Tool {
+	t.Source = rr.source
+	t.Interval = int64(rr.medianInterval())
+	if rr.source == run.FromIntervals {
 		intact := !t.Multiplexed && float64(t.Dropped) <= maxDroppedShare*float64(t.Packets+t.Dropped)
-		t.LinkMean = m.usedLinkMean
-		t.LinkLatency = m.usedLinkMean || (m.meanRoundTrip > 0 && intact)
+		t.LinkMean = rr.usedLinkMean
+		t.LinkLatency = rr.usedLinkMean || (rr.meanRoundTrip > 0 && intact)
 	}
-	if m.source != run.FromLink && !t.LinkLatency { // no measurement depends on the capture
+	if rr.source != run.FromLink && !t.LinkLatency { // no measurement depends on the capture
 		t.Packets = 0
 		t.Dropped = 0
 		t.Multiplexed = false
@@ -162,17 +162,17 @@ func (m *requestRecorder) completeReport(t run.Tool) run.Tool {
 }
 
 // medianInterval returns the median length of the summaries' intervals, or 0.
-func (m *requestRecorder) medianInterval() time.Duration {
-	if m.source != run.FromIntervals {
+func (rr *requestRecorder) medianInterval() time.Duration {
+	if rr.source != run.FromIntervals {
 		return 0
 	}
-	slices.Sort(m.intervals)
-	return m.intervals[len(m.intervals)/2]
+	slices.Sort(rr.intervals)
+	return rr.intervals[len(rr.intervals)/2]
 }
 
-func (m *requestRecorder) flush() error {
-	if m.err == nil {
-		m.err = m.spool.rec.Flush()
+func (rr *requestRecorder) flush() error {
+	if rr.err == nil {
+		rr.err = rr.spool.rec.Flush()
 	}
-	return m.err
+	return rr.err
 }

@@ -136,11 +136,11 @@ type partitionedSnapshot struct {
 	keyCount   int
 }
 
-func (f *partitionedSnapshot) Size() int { return f.keyCount }
+func (p *partitionedSnapshot) Size() int { return p.keyCount }
 
-func (f *partitionedSnapshot) All() iter.Seq2[string, string] {
+func (p *partitionedSnapshot) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		for _, s := range f.partitions {
+		for _, s := range p.partitions {
 			for k, v := range s.values {
 				if !yield(k, v) {
 					return
@@ -150,8 +150,8 @@ func (f *partitionedSnapshot) All() iter.Seq2[string, string] {
 	}
 }
 
-func (f *partitionedSnapshot) Release() {
-	for _, s := range f.partitions {
+func (p *partitionedSnapshot) Release() {
+	for _, s := range p.partitions {
 		s.snapshotRefs--
 	}
 }

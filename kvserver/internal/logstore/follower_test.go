@@ -56,7 +56,9 @@ func rpcHeaderFrom(id string) raft.RPCHeader {
 }
 
 // sendAppendEntries sends the follower an AppendEntries request from leader id, with entries that follow index prev.
-func (f testFollower) sendAppendEntries(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
+func (f testFollower) sendAppendEntries(
+	id string, term, prev, prevTerm uint64, logs ...*raft.Log,
+) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: rpcHeaderFrom(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,
 		Entries: logs,
@@ -94,11 +96,11 @@ type failingBolt struct {
 	failing atomic.Bool
 }
 
-func (s *failingBolt) replace(from uint64, logs []*raft.Log) error {
-	if s.failing.Load() {
+func (b *failingBolt) replace(from uint64, logs []*raft.Log) error {
+	if b.failing.Load() {
 		return errInjectedIO
 	}
-	return s.boltLog.replace(from, logs)
+	return b.boltLog.replace(from, logs)
 }
 
 // TestFollowerRecoversFromDiskFailureWhileReplacingLogEntries makes the disk fail while a follower replaces the entries

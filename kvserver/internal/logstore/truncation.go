@@ -39,15 +39,15 @@ func newDeferredTruncation(store suffixReplacer) *deferredTruncation {
 // attachSnapshots makes the log consult snaps for the last index that a snapshot covers. It also empties the log if the
 // newest snapshot is ahead of it. That happens when a process is killed after receiving a snapshot from the leader and
 // before Raft has emptied the log. Such a log would reject the entries that follow the snapshot.
-func (c *deferredTruncation) attachSnapshots(snaps raft.SnapshotStore) error {
-	c.snapshotIndex = func() uint64 {
+func (t *deferredTruncation) attachSnapshots(snaps raft.SnapshotStore) error {
+	t.snapshotIndex = func() uint64 {
 		if all, err := snaps.List(); err == nil && len(all) > 0 {
 			return all[0].Index
 		}
 		return 0
 	}
-	last, err := c.LastIndex()
-	if err != nil || last == 0 || last >= c.snapshotIndex() {
+	last, err := t.LastIndex()
+	if err != nil || last == 0 || last >= t.snapshotIndex() {
 		return err
 	}
 	all, err := snaps.List()
@@ -58,78 +58,78 @@ func (c *deferredTruncation) attachSnapshots(snaps raft.SnapshotStore) error {
 	if err != nil {
 		return nil // Raft falls back to an older snapshot and needs the log
 	}
-	return errors.Join(state.Close(), c.suffixReplacer.DeleteRange(0, last))
+	return errors.Join(state.Close(), t.suffixReplacer.DeleteRange(0, last))
 }
 
 // StoreLogs implements [raft.LogStore].
-func (c *deferredTruncation) StoreLogs(logs []*raft.Log) error {
-	from := c.truncateFrom.Load()
+func (t *deferredTruncation) StoreLogs(logs []*raft.Log) error {
+	from := t.truncateFrom.Load()
 	if from == 0 || len(logs) == 0 {
-		return c.suffixReplacer.StoreLogs(logs)
+		return t.suffixReplacer.StoreLogs(logs)
 	}
-	defer c.truncateFrom.Store(0)
-	return c.replace(from, logs)
+	defer t.truncateFrom.Store(0)
+	return t.replace(from, logs)
 }
 
 // StoreLog implements [raft.LogStore].
-func (c *deferredTruncation) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
+func (t *deferredTruncation) StoreLog(l *raft.Log) error { return t.StoreLogs([]*raft.Log{l}) }
 
 // DeleteRange implements [raft.LogStore].
-func (c *deferredTruncation) DeleteRange(from, to uint64) error {
-	last, err := c.LastIndex()
+func (t *deferredTruncation) DeleteRange(from, to uint64) error {
+	last, err := t.LastIndex()
 	if err != nil || from > last {
 		return err
 	}
 	if to < last {
-		return c.suffixReplacer.DeleteRange(from, to)
+		return t.suffixReplacer.DeleteRange(from, to)
 	}
-	if covered := c.snapshotIndex(); from <= covered {
+	if covered := t.snapshotIndex(); from <= covered {
 		// Keep any entries after the snapshot, because Raft still assumes that they exist (raft@v1.8.0 raft.go:1966
 		// does not record their deletion).
-		return c.suffixReplacer.DeleteRange(from, min(to, covered))
+		return t.suffixReplacer.DeleteRange(from, min(to, covered))
 	}
-	c.truncateFrom.Store(from)
+	t.truncateFrom.Store(from)
 	return nil
 }
 
 // FirstIndex implements [raft.LogStore].
-func (c *deferredTruncation) FirstIndex() (uint64, error) {
-	first, err := c.suffixReplacer.FirstIndex()
-	if from := c.truncateFrom.Load(); from != 0 && from <= first {
+func (t *deferredTruncation) FirstIndex() (uint64, error) {
+	first, err := t.suffixReplacer.FirstIndex()
+	if from := t.truncateFrom.Load(); from != 0 && from <= first {
 		return 0, err
 	}
 	return first, err
 }
 
 // LastIndex implements [raft.LogStore].
-func (c *deferredTruncation) LastIndex() (uint64, error) {
-	from := c.truncateFrom.Load()
+func (t *deferredTruncation) LastIndex() (uint64, error) {
+	from := t.truncateFrom.Load()
 	if from == 0 {
-		return c.suffixReplacer.LastIndex()
+		return t.suffixReplacer.LastIndex()
 	}
-	if first, err := c.suffixReplacer.FirstIndex(); err != nil || from <= first {
+	if first, err := t.suffixReplacer.FirstIndex(); err != nil || from <= first {
 		return 0, err
 	}
 	return from - 1, nil
 }
 
 // GetLog implements [raft.LogStore].
-func (c *deferredTruncation) GetLog(i uint64, l *raft.Log) error {
-	if from := c.truncateFrom.Load(); from != 0 && i >= from {
+func (t *deferredTruncation) GetLog(i uint64, l *raft.Log) error {
+	if from := t.truncateFrom.Load(); from != 0 && i >= from {
 		return raft.ErrLogNotFound
 	}
-	return c.suffixReplacer.GetLog(i, l)
+	return t.suffixReplacer.GetLog(i, l)
 }
 
 // IsMonotonic implements [raft.MonotonicLogStore]. Returning true makes Raft empty the log when it installs a snapshot
 // from the leader. Otherwise an entry that contradicts the snapshot could remain, and all later entries would be
 // rejected (raft@v1.8.0 raft.go:1965).
-func (c *deferredTruncation) IsMonotonic() bool { return true }
+func (t *deferredTruncation) IsMonotonic() bool { return true }
 
 // Close implements [io.Closer].
-func (c *deferredTruncation) Close() error {
-	if from := c.truncateFrom.Load(); from != 0 {
-		_ = c.suffixReplacer.DeleteRange(from, math.MaxUint64) // on failure the entries reappear, which is harmless
+func (t *deferredTruncation) Close() error {
+	if from := t.truncateFrom.Load(); from != 0 {
+		_ = t.suffixReplacer.DeleteRange(from, math.MaxUint64) // on failure the entries reappear, which is harmless
 	}
-	return c.suffixReplacer.Close()
+	return t.suffixReplacer.Close()
 }

@@ -38,13 +38,13 @@ type handOverState struct {
 }
 
 // HandOver makes a peer start an election.
-func (l *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
-	return l.clientFor(addr, controlClient).call(l.shard, kindHandOver, req, &raft.TimeoutNowResponse{})
+func (g *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
+	return g.clientFor(addr, controlClient).call(g.shard, kindHandOver, req, &raft.TimeoutNowResponse{})
 }
 
 // Mute makes the transport stop sending this node's entries and heartbeats of term. It works even while Raft's main
 // loop is blocked on the disk.
-func (l *Group) Mute(term uint64) { l.handOver.mutedTerm.Store(term) }
+func (g *Group) Mute(term uint64) { g.handOver.mutedTerm.Store(term) }
 
 // PausedUntil returns the time before which this node should not hand over its leadership, as the last accepted
 // [HandOverRequest] requested. It returns the zero time if no pause was requested.
@@ -79,21 +79,21 @@ func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
 
 // acceptHandOver passes a handover to Raft's main loop, which replies on respond. It rejects a handover that is not
 // from the current term.
-func (l *Group) acceptHandOver(m *HandOverRequest, respond chan raft.RPCResponse) error {
-	h := &l.handOver
+func (g *Group) acceptHandOver(m *HandOverRequest, respond chan raft.RPCResponse) error {
+	h := &g.handOver
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if r := l.fastPath.raft.Load(); r == nil || r.CurrentTerm() != m.Term || h.highestLeaderTerm.Load() > m.Term {
+	if r := g.fastPath.raft.Load(); r == nil || r.CurrentTerm() != m.Term || h.highestLeaderTerm.Load() > m.Term {
 		return errStaleHandOver
 	}
 	h.acceptedTerm.Store(m.Term)
 	if m.Pause > 0 {
-		l.pausedUntil.Store(new(time.Now().Add(m.Pause)))
+		g.pausedUntil.Store(new(time.Now().Add(m.Pause)))
 	}
 	select {
-	case l.rpcCh <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: m.RPCHeader}, RespChan: respond}:
+	case g.rpcCh <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: m.RPCHeader}, RespChan: respond}:
 		return nil
-	case <-l.ctx.Done():
+	case <-g.ctx.Done():
 		return raft.ErrTransportShutdown
 	}
 }

@@ -38,12 +38,12 @@ func newHeartbeatFastPath(c Config) *heartbeatFastPath {
 }
 
 // Attach enables the fast path, which answers heartbeats outside r's main loop.
-func (l *Group) Attach(r *raft.Raft) { l.fastPath.raft.Store(r) }
+func (g *Group) Attach(r *raft.Raft) { g.fastPath.raft.Store(r) }
 
 // replyIfUnchanged returns the reply to a heartbeat that changes none of the node's state, and nil for any other
 // heartbeat.
-func (b *heartbeatFastPath) replyIfUnchanged(a *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
-	r := b.raft.Load()
+func (p *heartbeatFastPath) replyIfUnchanged(a *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
+	r := p.raft.Load()
 	if r == nil || r.State() != raft.Follower {
 		return nil
 	}
@@ -70,9 +70,9 @@ func CanStartLease(resp *raft.AppendEntriesResponse) bool {
 // withholdLease marks a successful reply of a node that is not a follower, so that the reply does not start a read
 // lease for the leader. After a handover, the Raft library's candidate accepts messages from a leader of its term and
 // still continues its election (raft@v1.8.0 raft.go:1480).
-func (l *Group) withholdLease(m any) {
+func (g *Group) withholdLease(m any) {
 	resp, ok := m.(*raft.AppendEntriesResponse)
-	if r := l.fastPath.raft.Load(); ok && resp.Success && r != nil && r.State() != raft.Follower {
+	if r := g.fastPath.raft.Load(); ok && resp.Success && r != nil && r.State() != raft.Follower {
 		resp.NoRetryBackoff = true
 	}
 }
@@ -101,19 +101,19 @@ func (in *inboundConn) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, re
 
 // forwardHeartbeat passes a heartbeat that the fast path accepted to the main loop, in the background. It does nothing
 // if another heartbeat is still waiting or was forwarded recently. The main loop's reply is discarded.
-func (l *Group) forwardHeartbeat(a *raft.AppendEntriesRequest) {
-	b := l.fastPath
+func (g *Group) forwardHeartbeat(a *raft.AppendEntriesRequest) {
+	b := g.fastPath
 	if last := b.lastForwarded.Load(); (last != nil && time.Since(*last) < b.forwardInterval) ||
 		!b.forwarding.CompareAndSwap(false, true) {
 		return
 	}
-	l.goIfOpen(func() {
+	g.goIfOpen(func() {
 		defer b.forwarding.Store(false)
 		select {
-		case l.rpcCh <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:
+		case g.rpcCh <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:
 			now := time.Now()
 			b.lastForwarded.Store(&now)
-		case <-l.ctx.Done():
+		case <-g.ctx.Done():
 		}
 	})
 }

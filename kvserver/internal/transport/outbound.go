@@ -40,17 +40,17 @@ type pendingCall struct {
 }
 
 // send sends a request. Unless it returns an error, x.done will be called.
-func (n *peerClient) send(group uint8, kind byte, req any, x *pendingCall) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	c := n.conn
+func (p *peerClient) send(group uint8, kind byte, req any, x *pendingCall) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c := p.conn
 	if c == nil {
 		return net.ErrClosed
 	}
-	n.lastID++
+	p.lastID++
 	x.sentAt = time.Now()
-	c.pending[n.lastID] = x
-	c.out = appendFrame(c.out, frame{id: n.lastID, group: group, kind: kind}, "", req)
+	c.pending[p.lastID] = x
+	c.out = appendFrame(c.out, frame{id: p.lastID, group: group, kind: kind}, "", req)
 	if c.writingBacklog {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (n *peerClient) send(group uint8, kind byte, req any, x *pendingCall) error
 	c.out = c.out[:copy(c.out, c.out[written:])]
 	if len(c.out) > 0 {
 		c.writingBacklog = true
-		n.mux.wg.Go(func() { n.writeBacklog(c) })
+		p.mux.wg.Go(func() { p.writeBacklog(c) })
 	}
 	c.releaseLargeBuffer()
 	return nil
@@ -76,70 +76,70 @@ func (c *outboundConn) releaseLargeBuffer() {
 }
 
 // writeBacklog writes c.out to the connection, blocking as needed, until c.out is empty.
-func (n *peerClient) writeBacklog(c *outboundConn) {
+func (p *peerClient) writeBacklog(c *outboundConn) {
 	for {
-		n.mu.Lock()
+		p.mu.Lock()
 		b := c.out
 		c.out = c.spareBuf[:0]
 		c.spareBuf = nil
 		if len(b) == 0 {
 			c.out = b
 			c.writingBacklog = false
-			n.mu.Unlock()
+			p.mu.Unlock()
 			return
 		}
-		n.mu.Unlock()
+		p.mu.Unlock()
 		if _, err := c.Write(b); err != nil {
 			c.Close()
 			return
 		}
 		if cap(b) <= 1<<20 {
-			n.mu.Lock()
+			p.mu.Lock()
 			c.spareBuf = b[:0]
-			n.mu.Unlock()
+			p.mu.Unlock()
 		}
 	}
 }
 
 // dial connects the client, unless it is already connected.
-func (n *peerClient) dial() error {
-	n.dialMu.Lock()
-	defer n.dialMu.Unlock()
-	n.mu.Lock()
-	connected := n.conn != nil
-	n.mu.Unlock()
+func (p *peerClient) dial() error {
+	p.dialMu.Lock()
+	defer p.dialMu.Unlock()
+	p.mu.Lock()
+	connected := p.conn != nil
+	p.mu.Unlock()
 	if connected {
 		return nil
 	}
-	conn, err := n.mux.dial(n.addr)
+	conn, err := p.mux.dial(p.addr)
 	if err != nil {
 		return err
 	}
 	c := &outboundConn{
 		Conn: conn, tryWrite: nonblockingWriter(conn), pending: map[uint32]*pendingCall{},
-		out: n.mux.handshake(),
+		out: p.mux.handshake(),
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if !n.mux.goIfOpen(func() { n.dropConn(c, n.readReplies(c)) }) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.mux.goIfOpen(func() { p.dropConn(c, p.readReplies(c)) }) {
 		return net.ErrClosed
 	}
-	n.conn = c
+	p.conn = c
 	return nil
 }
 
 // readReplies reads replies and completes their calls until the connection fails.
-func (n *peerClient) readReplies(c *outboundConn) error {
+func (p *peerClient) readReplies(c *outboundConn) error {
 	r := bufio.NewReader(c)
 	for {
 		f, err := readFrame(r)
 		if err != nil {
 			return err
 		}
-		n.mu.Lock()
+		p.mu.Lock()
 		x := c.pending[f.id]
 		delete(c.pending, f.id)
-		n.mu.Unlock()
+		p.mu.Unlock()
 		if x == nil || f.kind&replyBit == 0 {
 			return errMalformedMessage
 		}
@@ -157,16 +157,16 @@ func (n *peerClient) readReplies(c *outboundConn) error {
 }
 
 // dropConn closes c, removes it from the client and fails its pending calls with err.
-func (n *peerClient) dropConn(c *outboundConn, err error) {
-	n.mux.closeConn(c.Conn)
-	n.mu.Lock()
-	if n.conn == c {
-		n.conn = nil
+func (p *peerClient) dropConn(c *outboundConn, err error) {
+	p.mux.closeConn(c.Conn)
+	p.mu.Lock()
+	if p.conn == c {
+		p.conn = nil
 	}
 	pending := c.pending
 	c.pending = map[uint32]*pendingCall{}
-	n.mu.Unlock()
-	if n.mux.ctx.Err() != nil {
+	p.mu.Unlock()
+	if p.mux.ctx.Err() != nil {
 		err = net.ErrClosed
 	}
 	for _, x := range pending {
@@ -175,15 +175,15 @@ func (n *peerClient) dropConn(c *outboundConn, err error) {
 }
 
 // closeIfOverdue closes the connection if a request sent before limit still has no reply.
-func (n *peerClient) closeIfOverdue(limit time.Time) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.conn == nil {
+func (p *peerClient) closeIfOverdue(limit time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.conn == nil {
 		return
 	}
-	for _, x := range n.conn.pending {
+	for _, x := range p.conn.pending {
 		if x.sentAt.Before(limit) {
-			n.conn.Close()
+			p.conn.Close()
 			return
 		}
 	}
@@ -202,15 +202,15 @@ var roundTripPool = sync.Pool{New: func() any {
 }}
 
 // call sends a request and waits for its reply.
-func (n *peerClient) call(group uint8, kind byte, req, resp any) error {
+func (p *peerClient) call(group uint8, kind byte, req, resp any) error {
 	t := roundTripPool.Get().(*roundTrip)
 	defer roundTripPool.Put(t)
 	t.resp = resp
 	defer func() { t.resp = nil }()
-	if err := n.dial(); err != nil {
+	if err := p.dial(); err != nil {
 		return err
 	}
-	if err := n.send(group, kind, req, &t.pendingCall); err != nil {
+	if err := p.send(group, kind, req, &t.pendingCall); err != nil {
 		return err
 	}
 	return <-t.result

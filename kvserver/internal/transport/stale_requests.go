@@ -13,13 +13,13 @@ import (
 
 // normalizeAppend adjusts an AppendEntries request to avoid two defects of the library. It caps the commit index, and
 // removes the entries that this node has already applied.
-func (l *Group) normalizeAppend(a *raft.AppendEntriesRequest) {
+func (g *Group) normalizeAppend(a *raft.AppendEntriesRequest) {
 	// The library applies the leader's commit index to its whole log, including entries after those of the request,
 	// which another leader may have left (raft@v1.8.0 raft.go:1591). The paper (figure 2) stops at the last entry that
 	// is known to match.
 	a.LeaderCommitIndex = min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
 
-	r := l.fastPath.raft.Load()
+	r := g.fastPath.raft.Load()
 	if r == nil || a.PrevLogEntry == 0 {
 		return
 	}
@@ -39,10 +39,10 @@ func (l *Group) normalizeAppend(a *raft.AppendEntriesRequest) {
 // skipOutdatedSnapshot discards a snapshot that holds nothing new and returns a successful reply. For any other
 // snapshot it returns nil. The library would roll back to the old snapshot and delete the later entries, although a
 // leader may have counted this node as holding them (raft@v1.8.0 raft.go:1837).
-func (l *Group) skipOutdatedSnapshot(
+func (g *Group) skipOutdatedSnapshot(
 	m *raft.InstallSnapshotRequest, data io.Reader,
 ) (*raft.InstallSnapshotResponse, error) {
-	r := l.fastPath.raft.Load()
+	r := g.fastPath.raft.Load()
 	if r == nil || m.LastLogIndex > r.AppliedIndex() || m.Term < r.CurrentTerm() {
 		return nil, nil
 	}
@@ -57,9 +57,9 @@ func (l *Group) skipOutdatedSnapshot(
 
 // adoptStaleAppend implements the planted bug that [Config.AcceptStaleTerm] enables. If the bug is enabled and a is
 // from an earlier term, it raises a's term to the current one and returns true.
-func (l *Group) adoptStaleAppend(a *raft.AppendEntriesRequest) bool {
-	r := l.fastPath.raft.Load()
-	if !l.acceptStaleTerm || r == nil || a.Term >= r.CurrentTerm() {
+func (g *Group) adoptStaleAppend(a *raft.AppendEntriesRequest) bool {
+	r := g.fastPath.raft.Load()
+	if !g.acceptStaleTerm || r == nil || a.Term >= r.CurrentTerm() {
 		return false
 	}
 	a.Term = r.CurrentTerm()

@@ -54,7 +54,9 @@ func TestFollowerCatchesUpAfterAStalledDiskWrite(t *testing.T) {
 
 // followerCatchesUpAfterStall reports whether a follower catches up within timeout after one disk stall, while its
 // leader keeps writing.
-func followerCatchesUpAfterStall(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), timeout time.Duration) bool {
+func followerCatchesUpAfterStall(
+	t *testing.T, connect func() (raft.Transport, raft.ServerAddress), timeout time.Duration,
+) bool {
 	t.Helper()
 	var nodes [2]*raft.Raft
 	var logs [2]*blockingLogStore
@@ -111,30 +113,30 @@ type blockingLogStore struct {
 	blockedWrites atomic.Int64
 }
 
-func (h *blockingLogStore) StoreLogs(logs []*raft.Log) error {
-	h.mu.Lock()
-	gate, err := h.gate, h.err
-	h.mu.Unlock()
+func (s *blockingLogStore) StoreLogs(logs []*raft.Log) error {
+	s.mu.Lock()
+	gate, err := s.gate, s.err
+	s.mu.Unlock()
 	if gate != nil {
-		h.blockedWrites.Add(1)
+		s.blockedWrites.Add(1)
 		<-gate
 		if err != nil {
 			return err
 		}
 	}
-	return h.LogStore.StoreLogs(logs)
+	return s.LogStore.StoreLogs(logs)
 }
 
 // blockWrites blocks writes until release is called. The blocked writes then fail with err, unless err is nil.
-func (h *blockingLogStore) blockWrites(err error) (release func()) {
+func (s *blockingLogStore) blockWrites(err error) (release func()) {
 	gate := make(chan struct{})
-	h.mu.Lock()
-	h.gate, h.err = gate, err
-	h.mu.Unlock()
+	s.mu.Lock()
+	s.gate, s.err = gate, err
+	s.mu.Unlock()
 	return sync.OnceFunc(func() {
-		h.mu.Lock()
-		h.gate = nil
-		h.mu.Unlock()
+		s.mu.Lock()
+		s.gate = nil
+		s.mu.Unlock()
 		close(gate)
 	})
 }

@@ -232,25 +232,25 @@ func (l *Mux) clientFor(addr raft.ServerAddress, which int) *peerClient {
 }
 
 // Consumer implements [raft.Transport].
-func (l *Group) Consumer() <-chan raft.RPC { return l.rpcCh }
+func (g *Group) Consumer() <-chan raft.RPC { return g.rpcCh }
 
 // LocalAddr implements [raft.Transport].
-func (l *Group) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.addr) }
+func (g *Group) LocalAddr() raft.ServerAddress { return raft.ServerAddress(g.addr) }
 
 // EncodePeer implements [raft.Transport].
-func (l *Group) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }
+func (g *Group) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []byte { return []byte(addr) }
 
 // DecodePeer implements [raft.Transport].
-func (l *Group) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
+func (g *Group) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
 // SetHeartbeatHandler implements [raft.Transport]. The handler is not used: see heartbeatFastPath.
-func (l *Group) SetHeartbeatHandler(func(raft.RPC)) {}
+func (g *Group) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntries implements [raft.Transport].
-func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
+func (g *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) error {
-	if l.handOver.isMuted(req.Term) {
+	if g.handOver.isMuted(req.Term) {
 		return errLeadershipGivenUp
 	}
 	which := entriesClient
@@ -258,92 +258,92 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 		which = controlClient
 	}
 	if len(req.Entries) == 0 {
-		return l.clientFor(addr, which).call(l.shard, kindAppend, req, resp)
+		return g.clientFor(addr, which).call(g.shard, kindAppend, req, resp)
 	}
-	rec := l.newSendRecord(string(addr), req)
-	err := l.clientFor(addr, which).call(l.shard, kindAppend, req, resp)
+	rec := g.newSendRecord(string(addr), req)
+	err := g.clientFor(addr, which).call(g.shard, kindAppend, req, resp)
 	if err == nil {
 		// The method call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
-		rec.T[stages.SendAcked] = l.recorder.Now()
-		l.recorder.Note(&rec)
+		rec.T[stages.SendAcked] = g.recorder.Now()
+		g.recorder.Note(&rec)
 	}
 	return err
 }
 
 // newSendRecord starts the trace record for sending the entries of req to a peer.
-func (l *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stages.Record {
+func (g *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stages.Record {
 	return stages.Record{
-		Kind: stages.Send, Group: l.shard, Peer: l.memberIndex(raft.ServerAddress(addr)),
+		Kind: stages.Send, Group: g.shard, Peer: g.memberIndex(raft.ServerAddress(addr)),
 		A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
-		T: [9]int64{stages.SendBegun: l.recorder.Now()},
+		T: [9]int64{stages.SendBegun: g.recorder.Now()},
 	}
 }
 
 // AppendEntriesPipeline implements [raft.Transport].
-func (l *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	n := l.clientFor(addr, entriesClient)
+func (g *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
+	n := g.clientFor(addr, entriesClient)
 	if err := n.dial(); err != nil {
 		return nil, err
 	}
-	return newPipeline(l, n), nil
+	return newPipeline(g, n), nil
 }
 
 // SendAhead sends a leader's new entries to up-to-date followers before the leader has stored them.
-func (l *Group) SendAhead(logs []*raft.Log, commit uint64) {
-	l.pipelinesMu.Lock()
+func (g *Group) SendAhead(logs []*raft.Log, commit uint64) {
+	g.pipelinesMu.Lock()
 	var few [8]*pipeline
 	all := few[:0]
-	for p := range l.pipelines {
+	for p := range g.pipelines {
 		all = append(all, p)
 	}
-	l.pipelinesMu.Unlock()
+	g.pipelinesMu.Unlock()
 	for _, p := range all {
 		p.sendAhead(logs, commit)
 	}
 }
 
 // SentAhead returns how many messages SendAhead has sent, and how many of those Raft later asked to send.
-func (l *Group) SentAhead() (sent, claimed uint64) {
-	return l.numSentAhead.Load(), l.numSentAheadUsed.Load()
+func (g *Group) SentAhead() (sent, claimed uint64) {
+	return g.numSentAhead.Load(), g.numSentAheadUsed.Load()
 }
 
 // RequestVote implements [raft.Transport].
-func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest,
+func (g *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse,
 ) error {
-	if err := l.handOver.checkVote(req); err != nil {
+	if err := g.handOver.checkVote(req); err != nil {
 		return err
 	}
-	return l.clientFor(addr, controlClient).call(l.shard, kindVote, req, resp)
+	return g.clientFor(addr, controlClient).call(g.shard, kindVote, req, resp)
 }
 
 // RequestPreVote implements [raft.WithPreVote].
-func (l *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest,
+func (g *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse,
 ) error {
-	return l.clientFor(addr, controlClient).call(l.shard, kindPreVote, req, resp)
+	return g.clientFor(addr, controlClient).call(g.shard, kindPreVote, req, resp)
 }
 
 // TimeoutNow implements [raft.Transport].
-func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
+func (g *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse,
 ) error {
-	return l.clientFor(addr, controlClient).call(l.shard, kindTimeoutNow, req, resp)
+	return g.clientFor(addr, controlClient).call(g.shard, kindTimeoutNow, req, resp)
 }
 
 // InstallSnapshot implements [raft.Transport]. It uses a separate connection for each snapshot.
-func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest,
+func (g *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	conn, err := l.dial(string(hostPort(addr)))
+	conn, err := g.dial(string(hostPort(addr)))
 	if err != nil {
 		return err
 	}
-	defer l.closeConn(conn)
+	defer g.closeConn(conn)
 	const bytesPerTimeout = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
-	conn.SetDeadline(time.Now().Add(l.rpcTimeout * time.Duration(max(1, req.Size/bytesPerTimeout))))
-	if _, err := conn.Write(appendFrame(l.handshake(), frame{id: 1, group: l.shard, kind: kindSnapshot}, "",
+	conn.SetDeadline(time.Now().Add(g.rpcTimeout * time.Duration(max(1, req.Size/bytesPerTimeout))))
+	if _, err := conn.Write(appendFrame(g.handshake(), frame{id: 1, group: g.shard, kind: kindSnapshot}, "",
 		req)); err != nil {
 		return err
 	}

@@ -25,8 +25,8 @@ func newRestartVoteGuard(c Config) *restartVoteGuard {
 }
 
 // SetFirstStart sets whether the group runs on this node for the first time. Vote requests wait for this call.
-func (l *Group) SetFirstStart(fresh bool) {
-	if a := l.voteGuard; a != nil {
+func (g *Group) SetFirstStart(fresh bool) {
+	if a := g.voteGuard; a != nil {
 		if fresh {
 			a.refuseUntil = time.Time{}
 		}
@@ -36,14 +36,14 @@ func (l *Group) SetFirstStart(fresh bool) {
 
 // rejectVoteAfterRestart returns a rejection if m is a vote or pre-vote request and the node restarted less than one
 // lease ago. Otherwise it returns nil.
-func (l *Group) rejectVoteAfterRestart(m any) any {
-	a := l.voteGuard
+func (g *Group) rejectVoteAfterRestart(m any) any {
+	a := g.voteGuard
 	if a == nil {
 		return nil
 	}
 	select {
 	case <-a.firstStartKnown:
-	case <-l.ctx.Done():
+	case <-g.ctx.Done():
 	}
 	if time.Now().After(a.refuseUntil) {
 		return nil

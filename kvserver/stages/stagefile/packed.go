@@ -70,21 +70,21 @@ type varintReader struct {
 	truncated bool
 }
 
-func (u *varintReader) uvarint() (v uint64) {
-	for shift := 0; u.pos < len(u.buf); shift += 7 {
-		c := u.buf[u.pos]
-		u.pos++
+func (r *varintReader) uvarint() (v uint64) {
+	for shift := 0; r.pos < len(r.buf); shift += 7 {
+		c := r.buf[r.pos]
+		r.pos++
 		v |= uint64(c&0x7f) << (shift & 63)
 		if c < 0x80 {
 			return v
 		}
 	}
-	u.truncated = true
+	r.truncated = true
 	return 0
 }
 
-func (u *varintReader) varint() int64 {
-	v := u.uvarint()
+func (r *varintReader) varint() int64 {
+	v := r.uvarint()
 	return int64(v>>1) ^ -int64(v&1)
 }
 

@@ -48,15 +48,15 @@ func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
 }
 
 // applyLayer applies one layer and returns the digest of its uncompressed bytes.
-func (x *extractor) applyLayer(r io.Reader) (digest string, err error) {
+func (e *extractor) applyLayer(r io.Reader) (digest string, err error) {
 	plain, _, err := decompress(r)
 	if err != nil {
 		return "", err
 	}
 	defer plain.Close()
 	sum := sha256.New()
-	in := io.TeeReader(&budgetReader{r: plain, budget: x.readBudget}, sum)
-	x.inCurrentLayer = map[string]bool{}
+	in := io.TeeReader(&budgetReader{r: plain, budget: e.readBudget}, sum)
+	e.inCurrentLayer = map[string]bool{}
 	for files := tar.NewReader(in); ; {
 		h, err := files.Next()
 		if err == io.EOF {
@@ -65,11 +65,11 @@ func (x *extractor) applyLayer(r io.Reader) (digest string, err error) {
 		if err != nil {
 			return "", err
 		}
-		x.entryCount += 1 + len(h.Name)/256
-		if x.entryCount > maxEntries { // A long name counts as several entries, because it uses more memory.
+		e.entryCount += 1 + len(h.Name)/256
+		if e.entryCount > maxEntries { // A long name counts as several entries, because it uses more memory.
 			return "", fmt.Errorf("more than %d files", maxEntries)
 		}
-		if err := x.applyEntry(h, files); err != nil {
+		if err := e.applyEntry(h, files); err != nil {
 			return "", fmt.Errorf("%.200q: %w", h.Name, err)
 		}
 	}
@@ -79,11 +79,11 @@ func (x *extractor) applyLayer(r io.Reader) (digest string, err error) {
 	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), nil
 }
 
-func (x *extractor) applyEntry(h *tar.Header, content io.Reader) error {
+func (e *extractor) applyEntry(h *tar.Header, content io.Reader) error {
 	if h.Typeflag == tar.TypeXGlobalHeader {
 		return nil
 	}
-	name, err := x.resolveEntryPath(h.Name)
+	name, err := e.resolveEntryPath(h.Name)
 	if err != nil {
 		return err
 	}
@@ -94,66 +94,66 @@ func (x *extractor) applyEntry(h *tar.Header, content io.Reader) error {
 	}
 	if deleted, ok := strings.CutPrefix(base, whiteoutPrefix); ok {
 		if base == opaqueWhiteout {
-			return x.removeLowerChildren(dir)
+			return e.removeLowerChildren(dir)
 		}
 		if deleted == "" || deleted == "." || deleted == ".." {
 			return errors.New("invalid whiteout")
 		}
-		return x.removeLowerLayerFiles(path.Join(dir, deleted))
+		return e.removeLowerLayerFiles(path.Join(dir, deleted))
 	}
-	if err := x.createParents(dir); err != nil {
+	if err := e.createParents(dir); err != nil {
 		return err
 	}
-	x.inCurrentLayer[name] = true
-	old, err := x.root.Lstat(name)
+	e.inCurrentLayer[name] = true
+	old, err := e.root.Lstat(name)
 	if err == nil && old.IsDir() && h.Typeflag == tar.TypeDir {
-		return x.setAttributes(name, h)
+		return e.setAttributes(name, h)
 	}
 	if err == nil {
-		err = x.root.RemoveAll(name)
+		err = e.root.RemoveAll(name)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return x.create(name, h, content)
+	return e.create(name, h, content)
 }
 
 // create creates the entry h at a path that does not exist yet.
-func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err error) {
-	if err := x.writeBudget.spend(entryCostBytes); err != nil {
+func (e *extractor) create(name string, h *tar.Header, content io.Reader) (err error) {
+	if err := e.writeBudget.spend(entryCostBytes); err != nil {
 		return err
 	}
-	delete(x.skippedSpecialFiles, name)
+	delete(e.skippedSpecialFiles, name)
 	switch h.Typeflag {
 	case tar.TypeDir:
-		err = x.root.Mkdir(name, 0o700)
+		err = e.root.Mkdir(name, 0o700)
 	case tar.TypeReg, tar.TypeGNUSparse:
-		err = x.writeFile(name, h.Size, content)
+		err = e.writeFile(name, h.Size, content)
 	case tar.TypeSymlink:
 		// The link's target needs no check. It is only resolved within the root, here by resolveLinks and on a node by
 		// the kernel.
-		err = x.root.Symlink(h.Linkname, name)
+		err = e.root.Symlink(h.Linkname, name)
 	case tar.TypeLink:
-		to, err := x.resolveEntryPath(h.Linkname)
-		if err != nil || x.skippedSpecialFiles[to] {
+		to, err := e.resolveEntryPath(h.Linkname)
+		if err != nil || e.skippedSpecialFiles[to] {
 			return err
 		}
-		return x.root.Link(to, name)
+		return e.root.Link(to, name)
 	default:
-		x.skippedSpecialFiles[name] = true
+		e.skippedSpecialFiles[name] = true
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return x.setAttributes(name, h)
+	return e.setAttributes(name, h)
 }
 
-func (x *extractor) writeFile(name string, size int64, content io.Reader) error {
-	if err := x.writeBudget.spend(size); err != nil {
+func (e *extractor) writeFile(name string, size int64, content io.Reader) error {
+	if err := e.writeBudget.spend(size); err != nil {
 		return err
 	}
-	f, err := x.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := e.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -162,9 +162,9 @@ func (x *extractor) writeFile(name string, size int64, content io.Reader) error 
 }
 
 // setAttributes sets an entry's owner, mode and modification time. It clears the setuid and setgid bits of files.
-func (x *extractor) setAttributes(name string, h *tar.Header) error {
-	if x.setOwners {
-		if err := x.root.Lchown(name, x.idBase+mappedID(h.Uid), x.idBase+mappedID(h.Gid)); err != nil {
+func (e *extractor) setAttributes(name string, h *tar.Header) error {
+	if e.setOwners {
+		if err := e.root.Lchown(name, e.idBase+mappedID(h.Uid), e.idBase+mappedID(h.Gid)); err != nil {
 			return err
 		}
 	}
@@ -173,12 +173,12 @@ func (x *extractor) setAttributes(name string, h *tar.Header) error {
 	case tar.TypeSymlink:
 		return nil
 	case tar.TypeDir:
-		if !x.setOwners {
+		if !e.setOwners {
 			mode |= 0o700 // Only root can write into a read-only directory.
 		}
-		return x.root.Chmod(name, mode&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid))
+		return e.root.Chmod(name, mode&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid))
 	}
-	return errors.Join(x.root.Chtimes(name, h.ModTime, h.ModTime), x.root.Chmod(name, mode.Perm()))
+	return errors.Join(e.root.Chtimes(name, h.ModTime, h.ModTime), e.root.Chmod(name, mode.Perm()))
 }
 
 // mappedID returns id if a node can map it, and otherwise the ID of the user nobody.
@@ -190,50 +190,50 @@ func mappedID(id int) int {
 }
 
 // createParents creates the directories that a layer implies without listing them.
-func (x *extractor) createParents(dir string) error {
-	if st, err := x.root.Lstat(dir); err == nil && st.IsDir() {
-		for ; !x.inCurrentLayer[dir]; dir = path.Dir(dir) {
-			x.inCurrentLayer[dir] = true
+func (e *extractor) createParents(dir string) error {
+	if st, err := e.root.Lstat(dir); err == nil && st.IsDir() {
+		for ; !e.inCurrentLayer[dir]; dir = path.Dir(dir) {
+			e.inCurrentLayer[dir] = true
 		}
 		return nil
 	}
-	if err := x.createParents(path.Dir(dir)); err != nil {
+	if err := e.createParents(path.Dir(dir)); err != nil {
 		return err
 	}
-	x.inCurrentLayer[dir] = true
-	return x.create(dir, impliedDirHeader, nil)
+	e.inCurrentLayer[dir] = true
+	return e.create(dir, impliedDirHeader, nil)
 }
 
 // removeLowerLayerFiles removes the files that lower layers have at a path. It keeps the entries of the current layer,
 // regardless of their order in the layer.
-func (x *extractor) removeLowerLayerFiles(name string) error {
-	if x.inCurrentLayer[name] {
-		return x.removeLowerChildren(name)
+func (e *extractor) removeLowerLayerFiles(name string) error {
+	if e.inCurrentLayer[name] {
+		return e.removeLowerChildren(name)
 	}
-	if err := x.root.RemoveAll(name); !isNotExist(err) {
+	if err := e.root.RemoveAll(name); !isNotExist(err) {
 		return err
 	}
 	return nil
 }
 
-func (x *extractor) removeLowerChildren(dir string) error {
-	if st, err := x.root.Lstat(dir); err != nil || !st.IsDir() {
+func (e *extractor) removeLowerChildren(dir string) error {
+	if st, err := e.root.Lstat(dir); err != nil || !st.IsDir() {
 		return nil
 	}
-	f, err := x.root.Open(dir)
+	f, err := e.root.Open(dir)
 	if err != nil {
 		return err
 	}
 	children, err := f.Readdirnames(-1)
 	f.Close()
 	for _, c := range children {
-		err = errors.Join(err, x.removeLowerLayerFiles(path.Join(dir, c)))
+		err = errors.Join(err, e.removeLowerLayerFiles(path.Join(dir, c)))
 	}
 	return err
 }
 
 // resolveEntryPath returns the path of an entry, with the symbolic links among its parent directories resolved.
-func (x *extractor) resolveEntryPath(name string) (string, error) {
+func (e *extractor) resolveEntryPath(name string) (string, error) {
 	if len(name) > maxPathBytes {
 		return "", fmt.Errorf("the path has more than %d bytes", maxPathBytes)
 	}
@@ -241,7 +241,7 @@ func (x *extractor) resolveEntryPath(name string) (string, error) {
 	if name == ".." || strings.HasPrefix(name, "../") {
 		return "", errors.New("the path leaves the image's root")
 	}
-	dir, err := resolveLinks(x.root, path.Dir(name))
+	dir, err := resolveLinks(e.root, path.Dir(name))
 	return path.Join(dir, path.Base(name)), err
 }
 
