@@ -51,7 +51,7 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 		}
 		select {
 		case <-s.shutdownCh:
-			// this is safe, because after Shutdown the node grants no vote in the term that it failed to write
+			// Reporting success is safe: after Shutdown the node grants no vote in the term that it failed to write.
 			return nil
 		case <-time.After(repairRetryInterval):
 		}

@@ -100,7 +100,7 @@ func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 					t.Errorf("after %d operations and a kill, the log takes no entry", okOps)
 				}
 				disk.heal()
-				time.Sleep(repairRetryInterval) // there is no event to wait for when the next repair is allowed
+				time.Sleep(repairRetryInterval) // wait until the log may attempt another repair
 				if err != nil {
 					if err := tt.change(s); err != nil {
 						t.Errorf("after %d operations, and the disk well again: %v", okOps, err)

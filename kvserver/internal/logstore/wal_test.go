@@ -83,7 +83,7 @@ func TestWALRecoversFromFailedAppend(t *testing.T) {
 				if err := store.StoreLogs(makeLogs(tt.kept+1, tt.kept+3, 1)); err == nil {
 					t.Fatal("an append to a broken disk succeeded")
 				}
-				time.Sleep(repairRetryInterval) // there is no event to wait for when the next repair is allowed
+				time.Sleep(repairRetryInterval) // wait until the log may attempt another repair
 			}
 			disk.heal()
 			// Append different entries at the same indexes, as a new leader would.
