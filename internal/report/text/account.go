@@ -10,8 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// printLatencyBreakdown prints how the mean latency of the requests in accounts[0] divides into parts, such as disk and
-// network time. If there is a second element, it covers a reference period, and its times are printed for comparison.
+// printLatencyBreakdown prints how the mean latency of the requests in breakdowns[0] divides into parts, such as disk
+// and network time. If there is a second breakdown, it covers a reference period, and its times are printed for
+// comparison.
 func printLatencyBreakdown(b *printer, accounts []run.Account) {
 	a := accounts[0]
 	if len(a.Parts) == 0 {

@@ -92,7 +92,7 @@ const maxFaultDuration = 24 * time.Hour
 func adviseLongerFault(f run.Fault) string {
 	needs := f.NeedsFor()
 	lasted := time.Duration(f.End - f.Start)
-	if needs <= lasted { // the probe underestimated the duration that it needs
+	if needs <= lasted { // the fault lasted as long as its probe asked for, so that estimate was too low
 		needs = (2*lasted + time.Second).Truncate(time.Second)
 	}
 	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
@@ -136,7 +136,8 @@ func adviseUsingAffectedOperations(f run.Fault, t run.Target) string {
 
 // adviseReachingLimit returns advice on how to make the store reach the resource limit that fault f sets.
 func adviseReachingLimit(f run.Fault) string {
-	if f.Kind == "memory.limit" { // without page cache, few limits lie between having no effect and causing an OOM kill
+	// A memory limit usually either has no effect or causes an OOM kill, unless the store uses the page cache.
+	if f.Kind == "memory.limit" {
 		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
 			"or use memory.pressure, which needs no limit"
 	}

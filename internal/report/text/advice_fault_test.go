@@ -8,6 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
+// TestAdviceForUnverifiedFault checks that the advice depends on what the fault's probe measured.
 func TestAdviceForUnverifiedFaultDependsOnWhatWasMeasured(t *testing.T) {
 	type values = map[string]any
 	delay := values{"add_ns": 3e9}

@@ -6,7 +6,6 @@ import (
 	"brownout/internal/run"
 )
 
-// An inconclusive run gets the advice for its reason.
 func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	for r := range adviceByReason {
 		if next := NextStepAdvice(run.Result{Verdict: run.Inconclusive, Reason: r}); next != adviceByReason[r] {
@@ -15,8 +14,8 @@ func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	}
 }
 
-// Older results have no Reason field, only the message in Why. After they are converted to the current format, they
-// must get the same advice as new results.
+// TestOldResultFormatGetsAdvice covers results that have no Reason field, only the message in Why. After they are
+// converted to the current format, they must get the same advice as new results.
 func TestResultsWithoutReasonFieldGetAdvice(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result

@@ -84,8 +84,9 @@ func MarkSkippedChecks(r run.Result) run.Result {
 	return r
 }
 
-// markHistoryIfUnchecked is like [MarkSkippedChecks] for the consistency result alone. An "ok" verdict has a reason
-// (Why) only if the history proves nothing, so such a verdict becomes [run.NotChecked].
+// markHistoryIfUnchecked is like [MarkSkippedChecks] for the consistency result alone. It changes the verdict "ok" to
+// [run.NotChecked] if the history is empty or if Why is set. An "ok" verdict has a Why only if the history proves
+// nothing.
 func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
 		c.Verdict = run.NotChecked

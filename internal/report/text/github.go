@@ -65,8 +65,8 @@ func problemRemarks(o Outcome) (all []Remark) {
 	return all
 }
 
-// WriteGitHubAnnotations writes a run's remarks as WriteGitHubAnnotations Actions annotations on the scenario's lines:
-// errors for failed checks, warnings for inconclusive ones. root is the repository's directory.
+// WriteGitHubAnnotations writes a run's remarks as GitHub Actions annotations on the scenario's lines: errors for
+// failed checks, warnings for inconclusive ones. root is the repository's directory.
 func WriteGitHubAnnotations(w io.Writer, o Outcome, root string) error {
 	var annotations []ci.Annotation
 	for _, r := range Remarks(o) {
@@ -79,8 +79,8 @@ func WriteGitHubAnnotations(w io.Writer, o Outcome, root string) error {
 	return ci.WriteAnnotations(w, annotations)
 }
 
-// WriteGitHubStepSummary writes a WriteGitHubAnnotations Actions step summary of several runs. existingBytes is the
-// summary's current size, which matters because WriteGitHubAnnotations drops a summary that is too long.
+// WriteGitHubStepSummary writes a GitHub Actions step summary of several runs. existingBytes is the summary's current
+// size, which matters because GitHub drops a summary that is too long.
 func WriteGitHubStepSummary(w io.Writer, all []Outcome, existingBytes int64) error {
 	const minUsefulBytes = 1000 // less space than this cannot hold a useful summary
 	if available := maxSummaryBytes - existingBytes; available > minUsefulBytes {
@@ -89,8 +89,8 @@ func WriteGitHubStepSummary(w io.Writer, all []Outcome, existingBytes int64) err
 	return nil
 }
 
-// relativeToRoot returns a file's path relative to the directory root, which is the form that WriteGitHubAnnotations
-// expects. It returns file unchanged if the file is outside root.
+// relativeToRoot returns a file's path relative to the directory root, which is the form that GitHub expects. It
+// returns file unchanged if the file is outside root.
 func relativeToRoot(root, file string) string {
 	path, err := filepath.Abs(file)
 	if err != nil || root == "" {

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// WriteJUnit writes a result as WriteJUnit XML. It writes one test case for each expectation, for linearizability, for
+// WriteJUnit writes a result as JUnit XML. It writes one test case for each expectation, for linearizability, for
 // durability, for each fault's verification, and for the run as a whole.
 //
 // A missed expectation is a failure. An inconclusive expectation is an error. A history check that had no data is

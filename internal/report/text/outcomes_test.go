@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The names of JUnit test cases must be unique because CI systems keep only one of two test cases with the same class
-// and name.
+// TestJUnitCaseNamesAreUniqueAcrossRuns guards against lost results: CI systems keep only one of two test cases with
+// the same class and name.
 func TestJUnitCaseNamesAreUniqueAcrossRuns(t *testing.T) {
 	folder := t.TempDir()
 	var all []Outcome

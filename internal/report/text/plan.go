@@ -193,9 +193,9 @@ func describeHTTPRequests(h *plan.HTTPLoad) (lines []string) {
 	return append(lines, "consistency and durability are not checked")
 }
 
-// networkIsolationNote returns a note that lists the node groups to which a fault that isolates a node cuts the links,
-// or "" if no note is needed. It names groups instead of nodes, because a fault may select its node by role, and roles
-// are known only at run time.
+// networkIsolationNote returns a note for a fault that isolates a node, or "" if no note is needed. The note lists the
+// node groups from which the node is cut off. It names groups instead of nodes, because a fault may select its node by
+// role, and roles are known only at run time.
 func networkIsolationNote(f plan.Fault, t plan.Target) string {
 	if !f.Params.Has("isolate") || f.Params.Has("bridge") || f.Plane == "client" || len(t.Groups) < 2 {
 		return ""

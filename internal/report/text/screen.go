@@ -18,8 +18,8 @@ const (
 	maxLinesIfNotPassed = 40
 )
 
-// A density is a level of condensing a result so that it fits on one screen. Each level also applies the levels before
-// it. No level hides a warning, or a fault, action or check that did not pass.
+// A density is a level of compactness to which a result is shortened so that it fits on one screen. Each level includes
+// the shortenings of the lower levels. No level hides a warning, or a fault, action or check that did not pass.
 type density int
 
 const (
@@ -113,7 +113,7 @@ func (s *shortReport) printLine(prefix escapedText, text string, maxRows int) {
 	s.WriteString(Wrap(line, s.Width, indent) + "\n")
 }
 
-// rowLimit returns rows if the report is condensed less than level d, and 1 otherwise.
+// rowLimit returns how many rows an item may take: one if the report's density is d or higher, and rows otherwise.
 func (s *shortReport) rowLimit(d density, rows int) int {
 	if s.density >= d {
 		return oneRow
@@ -130,8 +130,8 @@ func (s *shortReport) verdictBullet(verdict string) escapedText {
 	return "  " + s.colourByVerdict(verdict, VerdictSymbol(verdict)) + " "
 }
 
-// printNote writes an indented note below an item. It skips the note at the highest level of condensing, or if the
-// verdict's reason already contains the note.
+// printNote writes an indented note below an item. It skips the note at densityEssentialsOnly, or if the verdict's
+// reason already contains the note.
 func (s *shortReport) printNote(text string) {
 	if text != "" && s.density < densityEssentialsOnly && !s.isInVerdictReason(text) {
 		s.printLine("      ", text, s.rowLimit(densityClippedNotes, 3))
@@ -236,8 +236,8 @@ func (s *shortReport) printVerdict() {
 	}
 }
 
-// roundCaveat rounds the numbers in why, the reason for an expectation's verdict, from the expectation's caveat onward.
-// The text before the caveat is unchanged, so that the user's limit keeps its digits.
+// roundCaveat rounds the measurements in why, the reason for an expectation's verdict. It rounds only from the text of
+// e.Caveat onward, because the text before it quotes the user's limit, which must keep its digits.
 func roundCaveat(why string, e run.Expectation) string {
 	if finding, rest, found := strings.Cut(why, e.Caveat); found && e.Caveat != "" {
 		return finding + RoundMeasurements(e.Caveat+rest)

@@ -78,7 +78,7 @@ func addLostWrites(r *run.Result) {
 	}
 }
 
-// The test tries every combination of the additions that make a result longer.
+// TestShortResultFitsOnOneScreen tries every combination of the additions that make a result longer.
 func TestShortResultFitsOnOneScreen(t *testing.T) {
 	long := strings.Repeat("many words ", 14)
 	additions := []func(*run.Result){
@@ -127,6 +127,7 @@ func TestShortResultFitsOnOneScreen(t *testing.T) {
 	}
 }
 
+// TestShortResultDoesNotRepeatItself counts how often each finding appears in the short form of a result.
 func TestShortResultPrintsEachFactOnce(t *testing.T) {
 	r := twoFaultResult()
 	addLostWrites(&r)
@@ -182,6 +183,8 @@ func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 	}
 }
 
+// TestRoundingLeavesUsersLimitUnchanged checks that the verdict's reason has rounded measurements, but quotes the limit
+// of an expectation with all its digits.
 func TestShortVerdictReasonRoundsMeasurementsButNotTheUsersLimit(t *testing.T) {
 	r := run.Result{
 		Verdict:      run.Inconclusive,
@@ -193,6 +196,7 @@ func TestShortVerdictReasonRoundsMeasurementsButNotTheUsersLimit(t *testing.T) {
 	}
 }
 
+// TestClusterDescriptionFormatting also checks that a shell is not named as the cluster's program.
 func TestClusterDescriptionNamesNodeCountAndProgramButNotShell(t *testing.T) {
 	for want, target := range map[string]run.Target{
 		"3 nodes":             {Kind: "exec", Nodes: 3, Program: "sh"},

@@ -32,7 +32,8 @@ func faultID(f run.Fault) string { return f.ID }
 
 // A timelineEntry is a fault, load change, action, mitigation or resource limit in the short form of a result.
 type timelineEntry struct {
-	id       string
+	id string
+	// verified is whether a probe verified that the entry took effect.
 	verified run.Bit
 	label    string
 	timing   string

@@ -15,7 +15,8 @@ import (
 // A Terminal prints results and plans as text. The zero value prints the short form without colour or wrapping.
 type Terminal struct {
 	Colour bool
-	// whether to print every phase and operation, the raw measurements and the health of brownout's own components
+	// Details selects the long form, with every phase and operation, the raw measurements and the health of brownout's
+	// own components.
 	Details bool
 	Width   int // columns at which lines wrap; 0 for no wrapping
 
@@ -130,7 +131,8 @@ func HistoryReason(c run.Consistency) string {
 	return cmp.Or(c.Why, c.Verdict)
 }
 
-// PrintConclusion prints the overall verdict of a command with its exit code, and the reason that decided it.
+// PrintConclusion prints the overall verdict of a command with its exit code, and the reason that decided it. subject
+// names what the verdict is about.
 func (t Terminal) PrintConclusion(w io.Writer, verdict, subject string, code int, reason string) error {
 	b := t.newPrinter()
 	b.printHeadline(verdict, subject, code, "")
@@ -166,7 +168,8 @@ func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code 
 	return t.PrintConclusion(w, verdict, subject, code, reason)
 }
 
-// printHeadline prints the first line of a verdict.
+// printHeadline prints the first line of a verdict. title names what the verdict is about, such as a scenario, and
+// details is optional text for the end of the line.
 func (p *printer) printHeadline(verdict, subject string, code int, about string) {
 	word := p.withANSIStyle("1", p.colourByVerdict(verdict, strings.ToUpper(verdict)))
 	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, withLabel("  ", about))

@@ -70,7 +70,8 @@ func TestConsistencyViolationIsWrittenAsJSONAndSVGAndHTML(t *testing.T) {
 	}
 }
 
-// For a history without timestamps, the timeline is labelled with line numbers and drawn to their scale.
+// TestDiagramOfHistoryWithoutTimestampsShowsLineNumbers checks that line numbers replace times, both as the labels and
+// as the scale of the timeline.
 func TestDiagramOfHistoryWithoutTimestampsShowsLineNumbers(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
@@ -87,8 +88,8 @@ func TestDiagramOfHistoryWithoutTimestampsShowsLineNumbers(t *testing.T) {
 	}
 }
 
-// Each row is named after its client. Arrows lead from an operation to those that were called after it returned, and
-// from a write to the operations that read its value.
+// TestViolationDiagramShowsClientsAndArrows checks that each row is named after its client. Arrows must lead from an
+// operation to those that were called after it returned, and from a write to the operations that read its value.
 func TestViolationDiagramNamesClientsAndDrawsOrderingArrows(t *testing.T) {
 	a, b := "a", "b"
 	core := []hist.Op{
