@@ -17,8 +17,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An ednEvent is one line of a history in Jepsen's EDN format: an operation's invocation or, if done is set, its
-// completion.
+// An ednEvent is one line of a history in Jepsen's EDN format: an operation's invocation or its completion.
 type ednEvent struct {
 	op   *history.Op
 	at   int64

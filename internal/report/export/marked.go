@@ -10,13 +10,13 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// A ExtraColumn is an extra column that [WriteRunsWithExtraColumns] adds to the runs table.
+// An ExtraColumn is a column that [WriteRunsWithExtraColumns] adds to the runs table.
 type ExtraColumn struct {
 	Name      string
 	ZeroValue any // the zero value of the column's type: string, int64, bool, or *float64 for a nullable number
 }
 
-// A RunWithExtraValues is a run's result together with a value for each extra [ExtraColumn].
+// A RunWithExtraValues is a run's result together with a value for each [ExtraColumn].
 type RunWithExtraValues struct {
 	Result run.Result
 	Values []any

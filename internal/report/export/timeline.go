@@ -31,7 +31,7 @@ func newActivityIndex(res *run.Result) activityIndex {
 		names = append(names, id)
 	}
 	for _, f := range res.Faults {
-		if f.Provider != "" { // A fault without a provider never fired.
+		if f.Provider != "" { // Provider, the injection mechanism, is set only if the fault was injected.
 			add(f.ID, f.Start, f.End)
 		}
 	}
