@@ -40,8 +40,10 @@ type Reader struct {
 	buf         []byte // the input that has been read and not yet discarded
 	start       int    // offset in buf of the command being parsed
 	nextBufSize int    // capacity of the next read buffer to be allocated
-	argSlots    [][]byte
-	pinned      bool
+	// argsBuf is the backing array of the argument lists that Next returns.
+	argSlots [][]byte
+	// pinned is set by Pin, and keeps Fill from reusing buf.
+	pinned bool
 
 	// The following fields describe the command being parsed. Their offsets are relative to start.
 	pos      int    // offset of the first unparsed byte
