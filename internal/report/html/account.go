@@ -150,11 +150,10 @@ func mergeSmallParts(all []run.Part) (rows []run.Part) {
 	return rows
 }
 
-// windowName returns the title of the time window that a covers. The diagnosis ignores phases and may compare a
-// slowdown with any faster period, so such a period outside the baseline phase is called "reference" instead of
-// "baseline".
+// windowName returns the title of the time window that a covers. The diagnosis may compare a slowdown with any faster
+// period. If that period lies outside the baseline phase, its title is "reference" instead of "baseline".
 func windowName(a run.Account, phases []run.Phase) string {
-	const slack = 1e8 // slack is the telemetry sampling interval, in ns.
+	const slack = 1e8 // the telemetry sampling interval, in ns
 	baselineContains := func(p run.Phase) bool { return p.Name == "baseline" && a.Start > p.Start-slack && a.End < p.End+slack }
 	switch {
 	case a.Window == run.WholeRun:

@@ -8,6 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
+// TestMessageDeliveriesAreChartedSeparately checks that their latency gets a line of its own, and is not included in
+// the totals.
 func TestMessageDeliveryLatencyIsChartedButExcludedFromTotals(t *testing.T) {
 	line := newTimeline()
 	line.background = backgroundKinds(run.Result{}, "watch")

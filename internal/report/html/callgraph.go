@@ -18,9 +18,10 @@ const (
 )
 
 const (
-	maxCallRows     = 16
-	maxCallLabel    = 23   // maximum number of characters in a box
-	highlightShare  = 0.25 // a node or link that added more than this share of the latency is highlighted
+	maxCallRows    = 16
+	maxCallLabel   = 23   // maximum number of characters in a box
+	highlightShare = 0.25 // a node or link that added more than this share of the latency is highlighted
+	// A node or link that added at most this share of the latency gets no latency label.
 	minVisibleShare = 0.01
 )
 
@@ -31,17 +32,22 @@ type callDiagram struct {
 	Width, Height int
 	Boxes         []calleeBox
 	Omitted       int // number of edges that are not drawn
-	totalAdded    float64
+	// totalAdded is the latency that all nodes and links added together, in ns.
+	totalAdded float64
 }
 
 // A calleeBox is a box of a [callDiagram], with the edge that leads to it.
 type calleeBox struct {
-	X, Y              int // midpoint of the box's left side
+	X, Y int // midpoint of the box's left side
+	// Name is the node's name, and Text is that name shortened to fit the box. Added is the label for the latency that
+	// the node added.
 	Name, Text, Added string
 	Class             string
 	Path              string // SVG path of the incoming edge; empty for the clients' box
-	Calls, LinkAdded  string
-	SlowLink          bool
+	// Calls and LinkAdded label the incoming edge: with its call rate and latency, and with the latency that the link
+	// added.
+	Calls, LinkAdded string
+	SlowLink         bool
 }
 
 // layOutCallGraph lays out a call graph. It returns nil if g is nil or has no edges.

@@ -11,6 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
+// TestChartsDrawExpectationThresholds checks the value and label of each threshold line, and the period over which it
+// is drawn.
 func TestExpectationThresholdsAreDrawnOverThePeriodsTheyApplyTo(t *testing.T) {
 	r := run.Result{
 		Phases: []run.Phase{
@@ -69,6 +71,8 @@ func TestChartNumbersMarshalWithFourSignificantDigits(t *testing.T) {
 	}
 }
 
+// TestOutageDetection checks that blocked writes are reported as an outage, and that the pauses between infrequent
+// operations are not.
 func TestOutageIsReportedForBlockedWritesButNotForSparseLoad(t *testing.T) {
 	s := outageDetector{opClass: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {

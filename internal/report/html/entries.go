@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A factList is a titled list on the page, such as that of the operator actions. Omitted counts the items that were
-// left out.
+// A titledList is a list on the page, such as that of the operator actions. Omitted counts the items that were left
+// out.
 type factList struct {
 	Title   string
 	Facts   []ListItem

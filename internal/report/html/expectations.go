@@ -33,8 +33,9 @@ type expectationView struct {
 // are in percent of the gauge's width.
 type gauge struct {
 	Value, Limit float64
-	AllowedFrom  float64
-	AllowedWide  float64
+	// AllowedFrom is the left edge of the allowed range, and AllowedWide is its width.
+	AllowedFrom float64
+	AllowedWide float64
 }
 
 // newGauge returns the gauge of an expectation, or nil if the expectation has no observed value or no limit.
@@ -68,7 +69,7 @@ func newGauge(e run.Expectation, res run.Result) *gauge {
 type faultView struct {
 	run.Fault
 	Dose  string // the requested and the measured intensity of the fault
-	Rest  string // the full text of the measurement, if the field above has only its first clause
+	Rest  string // the full text of the probe's measurement, if Dose has only its first clause
 	After string // a description of how long latency took to recover after the fault
 }
 

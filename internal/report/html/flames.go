@@ -254,7 +254,8 @@ func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame)
 	return out
 }
 
-// sampleCounts returns the number of stack samples in each period. sample is the time in ns that one sample stands for.
+// sampleCounts returns the number of stack samples in each period. nsPerSample is the thread time that one sample
+// stands for.
 func (t *callTree) sampleCounts(periods int, sample float64) (counts []int) {
 	for _, ns := range t.time[:periods] {
 		counts = append(counts, int(math.Round(ns/sample)))

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// culpritTexts holds a description of each cause of slowness that a diagnosis can name. %s stands for the node.
+// causeDescriptions holds a description of each cause of slowness that a diagnosis can name. %s stands for the node.
 var culpritTexts = map[string]string{
 	run.CulpritNetwork:       "network latency or packet loss on %s",
 	run.CulpritCPU:           "CPU contention on %s",
@@ -169,7 +169,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	case run.NotChecked:
 		return withFullStop(text.SummarizeDiagnosis(d))
 	case run.AnswerNoSlowdown:
-		if verdict == run.Violation { // That the clients were not slowed down is irrelevant to a violation.
+		if verdict == run.Violation { // For a violation, it is irrelevant that the clients were not slowed down.
 			return ""
 		}
 		if d.Bottleneck != nil { // The store may have been slow throughout the run.

@@ -204,7 +204,7 @@ func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 	for _, c := range all {
 		text := escape.NonGraphic(template.HTMLEscapeString(c.Text))
 		budget -= logRowOverheadBytes + len(text) + 4*strings.Count(text, "+")
-		if budget < 0 { // The cost above includes 4 extra bytes for each "+", which html/template escapes.
+		if budget < 0 { // Each "+" costs 4 extra bytes, because html/template escapes it.
 			break
 		}
 		out = append(out, c.logLine)

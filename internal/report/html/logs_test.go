@@ -61,6 +61,8 @@ func summarizeLogRows(rows []logRow) (out []string) {
 	return out
 }
 
+// TestNodeLogsAreMergedByTime also checks that the logs are listed node by node if the run's wall-clock start is
+// unknown.
 func TestNodeLogsAreMergedByTimeOnlyIfRunStartTimeIsKnown(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(timestampedLine(1e9, "a") + "\tframe\n" + timestampedLine(3e9, "d") +

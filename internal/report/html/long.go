@@ -10,9 +10,10 @@ import (
 
 // Limits that keep the page of a long run small and legible.
 const (
-	maxListed   = 40  // maximum entries in a list of faults, actions, slowdowns or outages
-	maxLabelled = 60  // the maximum number of time bands, or of marks, that get labels in a chart
-	maxBands    = 500 // determines how close unlabelled time bands must be to be merged
+	maxListed   = 40 // maximum entries in a list of faults, actions, slowdowns or outages
+	maxLabelled = 60 // the maximum number of time bands, or of marks, that get labels in a chart
+	// unlabelled time bands are merged if their gap is below a quarter of the chart's length / maxBands
+	maxBands = 500
 )
 
 // keepMostImportant returns the maxListed items of lowest rank in their original order, and the number of omitted
@@ -99,8 +100,9 @@ func dropExcessMarks(marks []Mark) []Mark {
 	return marks
 }
 
-// simplifyLimits replaces a limit that applies to more than maxLabelled periods with one line across all of them. If
-// the limits are recovery deadlines, it drops them instead.
+// simplifyLimits takes the threshold lines of one expectation, one for each period. If there are more than maxLabelled,
+// it replaces them with a single line that spans all periods. If the lines are recovery deadlines, it drops them
+// instead.
 func simplifyLimits(limits []metricLimit) []metricLimit {
 	if len(limits) <= maxLabelled {
 		return limits

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The page must stay small, and must still list the one repetition of the fault that was not verified.
+// TestPageStaysSmallWhenFaultRepeatsThousandsOfTimes also checks that the page still lists the only repetition of the
+// fault that was not verified.
 func TestPageStaysSmallWhenFaultRepeatsThousandsOfTimes(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	res, err := run.ReadResult(files)

@@ -47,7 +47,8 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 				moved := *op
 				moved.Due += shift
 				moved.Return += shift
-				// Skip operations that return later, because they would make the timeline widen its slices.
+				// Skip operations that return after the last time slice, because they would make the timeline widen its
+				// slices.
 				if moved.Due >= 0 && moved.Return/width < maxSlices {
 					a.timeline.add(&moved)
 				}
@@ -62,7 +63,8 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 		name := runLetter(i)
 		for _, f := range a.result.Faults {
 			b := Band{seconds(f.Start - a.origin), seconds(f.End - a.origin), faultLabel(f), f.ID}
-			// simplifyBands will drop the labels, so there is no need to merge them.
+			// With this many bands, simplifyBands will drop all labels, so the labels of equal faults need not be
+			// merged.
 			if f.End > f.Start && len(data.Faults) > maxLabelled {
 				data.Faults = append(data.Faults, b)
 			} else if f.End > f.Start {
@@ -91,7 +93,7 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 // addFault adds the band of a fault in the run named runName. If another run had the same fault at about the same time,
 // it adds runName to that band's label instead.
 func (c *Charts) addFault(b Band, runName string) {
-	const tolerance = 0.25 // tolerance is in seconds.
+	const tolerance = 0.25 // how far apart, in seconds, two runs' faults may start or end and still share a band
 	for i := range c.Faults {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
 		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < tolerance &&
@@ -114,6 +116,7 @@ func runLetter(i int) string { return string(rune('A' + i)) }
 // An alignedRun is a run whose times are counted from its first fault.
 type alignedRun struct {
 	*runData
+	// origin is the time at which the run is aligned, and end is the end of its last phase, both in ns.
 	origin, end int64
 	ops         int64
 	timeline    *timeline

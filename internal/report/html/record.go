@@ -34,9 +34,10 @@ type MissingContent struct {
 // missingVerdict describes the content that is missing from the page of a run without a result file.
 const missingVerdict = "the verdict and its reason; brownout check can compute them"
 
+// A missingContentList collects what is missing from a page.
 type gapList []MissingContent
 
-// add records that the content described by lacks is missing from the page because of err. It does nothing if err is
+// add records that content, a description of part of the page, is missing because of err. It does nothing if err is
 // nil.
 func (g *gapList) add(lacks string, err error) {
 	if err == nil {
@@ -188,7 +189,8 @@ func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
 			firstErr = err
 		}
 		if numRead > 0 {
-			break // The other file would repeat the operations that were already visited.
+			// Do not fall back to the other history file, which would repeat the operations that were already visited.
+			break
 		}
 	}
 	return firstErr
@@ -228,7 +230,7 @@ func (r *runData) leaderChangeMarks() (marks []Mark) {
 		}
 		d, err := run.Unpack[run.LeaderData](e)
 		if err != nil {
-			continue // Such damage was already reported when the events were read.
+			continue // readEvents has already reported events that cannot be decoded.
 		}
 		shard := 0
 		shardSuffix := ""

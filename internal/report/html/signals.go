@@ -90,17 +90,18 @@ type MetricRow struct {
 // A ChartCell is the placeholder for one node's chart in a [MetricRow].
 type ChartCell struct{ ID, Node string }
 
-// A metricSeries holds one reading of a node's metric for each time slice.
+// A metricSeries holds one sample of a node's metric for each time slice.
 type metricSeries []reading
 
+// A metricSample is the value v of a metric at the time t.
 type reading struct {
-	t int64 // time of the reading in ns; 0 if the slice has no reading
+	t int64 // time of the sample in ns; 0 if the time slice has no sample
 	v float64
 }
 
 type seriesKey struct{ node, source, name string }
 
-// nodeMetrics holds the series of all metrics from which signals are derived.
+// nodeMetrics holds the series of all telemetry metrics from which the healthSignals are derived.
 type nodeMetrics struct {
 	sliceWidth int64
 	series     map[seriesKey]metricSeries
@@ -141,7 +142,7 @@ func readNodeMetrics(fsys fs.FS, end int64) (*nodeMetrics, error) {
 }
 
 // sliceAggregation returns how a time slice aggregates a metric's samples: 1 for the last value and 2 for the highest.
-// It returns -1 if no signal uses the metric.
+// It returns -1 if no healthSignal uses the metric.
 func sliceAggregation(source, name string) int {
 	for _, s := range healthSignals {
 		if s.source == source && (matchesMetric(s.metric, name) || (s.otherMetric != "" && s.otherMetric == name)) {
@@ -261,7 +262,7 @@ func (m *nodeMetrics) signalValues(s healthSignal, node string, n int) Numbers {
 			case i < len(per) && per[i].increase > 0:
 				out[i] = g.increase / per[i].increase
 			case g.increase > 0:
-				out[i] = g.increase // A call is still in progress and not yet counted, so show its time so far.
+				out[i] = g.increase // No call has completed in this slice, so show the time of the call in progress.
 			}
 		}
 	}

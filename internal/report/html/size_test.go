@@ -67,7 +67,8 @@ func syntheticOp(i int64) history.Op {
 
 const numSyntheticOps = int64(1_000_000)
 
-// The run also has 25 nodes, with large logs that grow fivefold when escaped.
+// TestPageOfMillionOperationsStaysUnderOneMegabyte renders a run that also has 25 nodes, with large logs that grow
+// fivefold when escaped.
 func TestPageOfMillionOperationsStaysUnderOneMegabyte(t *testing.T) {
 	if testing.Short() {
 		t.Skip("renders megabytes of logs")

@@ -68,6 +68,8 @@ func TestWaterfallMergesShortStages(t *testing.T) {
 	}
 }
 
+// TestLatencyIsReportedPerFault checks that each injected fault gets the waterfall of a typical request and a row of
+// median latencies.
 func TestEachFaultGetsTypicalRequestTraceAndMedianLatency(t *testing.T) {
 	periods, _ := periodsOf(run.Result{Faults: []run.Fault{
 		{ID: "f1", Kind: "disk.delay", Nodes: []string{"n3"}, Start: 1e9, End: 2e9},

@@ -41,6 +41,7 @@ const (
 // run in advance: when there are too many slices, it merges adjacent pairs. Latencies are counted in histogram buckets,
 // so merging loses no precision.
 type timeline struct {
+	// width is the length of each time slice, in ns.
 	width  int64
 	slices []timeSlice
 	kinds  []history.Kind // the kinds of operation, in order of first appearance
@@ -55,6 +56,7 @@ type timeSlice [1 + maxKinds]opCounts
 
 // An opCounts counts the operations of one kind that were due in one time slice, and records their latencies.
 type opCounts struct {
+	// due counts the operations that were scheduled to be sent within the slice.
 	due                      int64
 	completed                int64 // operations that returned OK within the slice, whenever they were due
 	fail, unknown            int64

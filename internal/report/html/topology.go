@@ -50,7 +50,8 @@ type nodeBox struct {
 
 // A faultyLink is a link with faults in one or both directions.
 type faultyLink struct {
-	Path     string
+	Path string
+	// Both is true if the link has faults in both directions.
 	Both     bool
 	from, to int
 	ids      []string
@@ -119,7 +120,8 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 			moved[e.Fault] = append(moved[e.Fault], e.Nodes...)
 		}
 	}
-	// faults holds only the first repetition of each fault. entries holds every repetition, under the id of the first.
+	// faults holds only the first repetition of each fault. allRepetitions holds every repetition, under the id of the
+	// first.
 	var faults, entries []run.Fault
 	for _, f := range r.result.Faults {
 		if f.End <= f.Start {

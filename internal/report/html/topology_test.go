@@ -48,6 +48,7 @@ func TestTopologyDiagramShowsFaultyLinkDirectionsAndLeader(t *testing.T) {
 	}
 }
 
+// TestFaultLocationFormatting checks that a few nodes or links are listed by name, and that many are only counted.
 func TestFaultLocationNamesFewNodesOrLinksAndCountsMany(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":                        "",

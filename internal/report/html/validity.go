@@ -9,13 +9,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A ListItem is a list item: a status mark, a subject and details.
+// A ListItem is an item of a list on the page. Mark is a status symbol such as ✓, What is the item's name, and Text
+// holds the details.
 type ListItem struct {
 	Mark, What, Text string
 }
 
-// validityFacts returns the facts that show how reliable the run's measurements are, such as host noise and load
-// accuracy.
+// reliabilityItems returns the list items that show how reliable the run's measurements are, such as host noise and
+// load accuracy.
 func validityFacts(r run.Result) (out []ListItem) {
 	if h := r.Host; h.Noise == run.NotChecked {
 		out = append(out, ListItem{verdictMark(h.Noise), "host: not checked", h.Why})

@@ -20,10 +20,12 @@ import (
 // A pageView is the data that the page template renders.
 type pageView struct {
 	// Policy is the page's Content Security Policy.
-	Policy         string
+	Policy string
+	// Style and Program are the page's inline style and script elements.
 	Style, Program template.HTML
 	// Data is the chart data in the encoding of [encodeCharts].
 	Data string
+	// Gaps lists the content that is missing from the page because a file could not be read.
 	Gaps []MissingContent
 
 	run.Result
@@ -32,11 +34,13 @@ type pageView struct {
 	Headline string
 	Notes    []string
 	Cause    string
-	Next     string
+	// Next is advice on what to do after a run that did not pass.
+	Next string
+	// Expected holds the scenario's expectations with their results.
 	Expected []expectationView
 	// Met is the number of expectations that passed.
 	Met int
-	// Broken holds the faults that the page lists.
+	// Broken holds the injected faults that the page lists.
 	Broken []faultView
 
 	Charted  bool // whether the history has operations to draw
@@ -48,15 +52,18 @@ type pageView struct {
 	Outages    []Outage
 	Summarized bool     // whether only mean latencies are known
 	Spreads    []string // the ids of the latency distribution charts
-	Rows       []MetricRow
+	// Rows holds a row of charts for each node health metric.
+	Rows []MetricRow
 	// Quiet holds the titles of the node health metrics that stayed negligible on all nodes.
 	Quiet []string
 	// Unknown holds the titles of the node health metrics that were not measured for this target.
 	Unknown []string
 	// Stages holds the ids of the request stage charts.
-	Stages    []string
-	Legend    []stageCategory
-	Journeys  []Waterfall
+	Stages []string
+	Legend []stageCategory
+	// Journeys holds the waterfall of a typical request for each period, such as the baseline or a fault.
+	Journeys []Waterfall
+	// Requests holds the diagnosis's breakdowns of the mean request latency.
 	Requests  []latencyBreakdown
 	Calls     *callDiagram
 	Waterfall *Waterfall
@@ -65,8 +72,9 @@ type pageView struct {
 	// Trust holds the facts that show how reliable the measurements are.
 	Trust []ListItem
 	// Limits holds caveats on what the run cannot show.
-	Limits    []string
-	File      string // text of the scenario file
+	Limits []string
+	File   string // text of the scenario file
+	// Entries holds the lists of scheduled load changes, operator actions and fixes.
 	Entries   []factList
 	Recovered []string // lines that describe how the store recovered
 
@@ -178,7 +186,7 @@ func hasBaseline(t run.SlowTime) bool {
 	return len(t.Felt) == 0 || slices.ContainsFunc(t.Felt, func(f run.Felt) bool { return f.Before != 0 })
 }
 
-// formatSignal formats a value of the diagnosis with its unit.
+// formatMetricValue formats a metric value from the diagnosis with its unit.
 func formatSignal(v float64, unit string) string {
 	if unit == "share" {
 		return quantity.ThreeDigits(100*v) + " %"

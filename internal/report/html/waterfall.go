@@ -77,8 +77,8 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 			colour := stateStyles[requestStateStyles[s.State].colourOf].colour
 			rows = append(rows, row(depth+1, waitLabel(s.RequestWait), s.Start, s.NS, colour))
 		}
-		// Place a callee by its midpoint, because a nearby callee can receive the request before the caller begins to
-		// wait.
+		// Order each downstream request by its midpoint instead of its start, because a nearby node can receive the
+		// request before the caller begins to wait for it.
 		for len(callees) > 0 && (callees[0].Start+callees[0].NS/2 < s.Start+s.NS || i == len(r.Steps)-1) {
 			rows = append(rows, requestRows(callees[0], root, depth+2)...)
 			callees = callees[1:]
