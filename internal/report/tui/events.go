@@ -121,7 +121,7 @@ func BriefEventLine(e run.Event) string {
 	case run.RoleMoved, run.CheckRan:
 		return ""
 	case run.LeaderChanged:
-		if e.T <= 0 { // The note about the cluster's start already names the first leader.
+		if e.T <= 0 { // The first leader is already named in the line that reports the cluster's start.
 			return ""
 		}
 	case run.Note:

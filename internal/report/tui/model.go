@@ -24,8 +24,8 @@ type Model struct {
 	startTime        time.Time // wall-clock time of the run's time 0; the zero value until the load begins
 	phase            string
 	activity         string // status text shown before the first phase and after the last
-	changedManually  bool   // whether the user has changed the run by healing a fault or holding a phase
-	heldPhase        string // the phase that the user is holding; "" if none is held
+	changedManually  bool   // whether the user has changed the run by healing a fault or prolonging a phase
+	heldPhase        string // the phase that the user is keeping from ending; "" if there is none
 	violation        string // description of the consistency violation found; "" if there is none
 	faults           []*fault
 	nodes            []*node
@@ -192,7 +192,8 @@ func (f *fault) applyEvent(e run.Event) {
 	}
 }
 
-// extendHeldPhase extends the held phase until now, and postpones all later phases and faults accordingly.
+// extendHeldPhase moves the end of the phase that the user is prolonging to now, and postpones all later phases and
+// faults accordingly.
 func (m *Model) extendHeldPhase(now time.Duration) {
 	i := slices.IndexFunc(m.plan.Phases, func(p plan.Phase) bool { return p.Name == m.heldPhase })
 	if i < 0 || now <= m.plan.Phases[i].End {

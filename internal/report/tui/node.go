@@ -17,7 +17,7 @@ type node struct {
 	gcPauses, retransmits        counterRate
 	fsyncs                       meanLatency
 	memory                       float64
-	// the node's replication position, keyed by a metric name from positionMetrics
+	// position is the node's replication position, keyed by a metric name from positionMetrics.
 	position map[string]float64
 	delayTo  map[string]linkDelay
 	baseline map[string]float64 // values at the end of the baseline phase, keyed by column title
@@ -76,7 +76,8 @@ func (m *meanLatency) add(t int64, count, sum float64) {
 		m.count = count
 		m.sum = sum
 	case t-m.lastTime >= minRateWindow && sum > m.sum:
-		// If a call hangs, the count does not grow, and the result is the time that it has spent in this window.
+		// If a call hangs, the count does not grow. The mean is then the time that the call has spent since the last
+		// update.
 		m.ns = (sum - m.sum) / max(count-m.count, 1)
 		m.known = true
 		m.lastTime = t
