@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The test writes the parameters that ActionParams returns back into a timeline, and expects to get the same actions.
+// TestActionParamsRoundTripThroughYAML writes the parameters that ActionParams returns back into a timeline, and
+// expects to get the same actions.
 func TestActionParamsRoundTripThroughYAML(t *testing.T) {
 	s, source, err := Load(Hunted, []string{`timeline={baseline: 1s, actions: [{at: 0s, store.snapshot: {}}, ` +
 		`{at: 1s, node.restart: {on: n1, pause: 1s, config: {election: 2s}}}, ` +

@@ -190,8 +190,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		if err := s.scalar.parse(text); err != nil {
 			p := problemAt(path, err)
 			d.addError(path, n.At, n.Width(), p.msg, p.hint).suggestion = p.suggestion
-			// The allowed words are only shorthands for a mapping, so the user may have meant the value for one of the
-			// mapping's fields.
+			// Here a scalar is allowed only as a shorthand for a mapping. The user may therefore have meant this value
+			// for one of the mapping's fields.
 			if s.scalar.enum != nil {
 				d.offerShapeCorrections(n, s, path)
 			}
@@ -337,9 +337,9 @@ func isSplitNumber(e, next yamldoc.Entry) bool {
 		next.At == yamldoc.Position{Line: e.Value.At.Line, Col: e.Value.At.Col + len(e.Value.Raw) + 1}
 }
 
-// siblingWithField finds the right place for a key that is written one level too high in the mapping n. It returns the
-// name of the nested mapping of n that has a field called key. It returns "" if key is a field of s, or if no nested
-// mapping has such a field.
+// nestedMappingWithField finds the right place for a key that is written one level too high in the mapping n. It
+// returns the name of the nested mapping of n that has a field called key. It returns "" if key is a field of s, or if
+// no nested mapping has such a field.
 func (s *spec) siblingWithField(n *yamldoc.Node, key string) string {
 	if s.findField(key) != nil {
 		return ""

@@ -268,7 +268,8 @@ func rebaseCommand(n, command *yamldoc.Node, dir string, rebase func(string) str
 		}
 		n.Kind = yamldoc.List
 		for _, w := range words {
-			// The caller's forEachScalar visits the new items next, and thereby rebases each word.
+			// The caller's forEachScalar visits the new items next, and so rebases the path in each word of the
+			// command.
 			n.Items = append(n.Items, &yamldoc.Node{At: n.At, Text: w, Variables: n.Variables})
 		}
 		return

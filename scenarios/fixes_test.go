@@ -88,6 +88,7 @@ func TestInvalidMitigationsAreRejectedWithLineAndColumn(t *testing.T) {
 	}
 }
 
+// TestExpectationOnMissingFixIsRejected uses an expectation about the time after a fix, in a timeline without fixes.
 func TestExpectationAboutTimeAfterMitigationIsRejectedWithoutAMitigation(t *testing.T) {
 	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
 	if _, err := Parse([]byte(text), "x.yaml"); err == nil ||

@@ -94,8 +94,8 @@ func abbreviateValue(n *yamldoc.Node) string {
 	return cmp.Or(n.Raw, "...")
 }
 
-// correctionsIntoSiblings returns corrections that move the entry e of the mapping n one level down, into each nested
-// mapping of n that has a field of the same name.
+// correctionsIntoNestedMappings returns corrections that move the entry e of the mapping n one level down, into each
+// nested mapping of n that has a field of the same name.
 func (s *spec) correctionsIntoSiblings(n *yamldoc.Node, e yamldoc.Entry, from keyLocation) (out []correction) {
 	for _, f := range s.fields {
 		inner := f.spec.findField(e.Key)
@@ -124,7 +124,8 @@ func (d *decoder) correctionsIntoAncestors(from keyLocation) (out []correction) 
 			// The user wrote the key too deep. Do not also report it as missing from the enclosing mapping.
 			d.failedPaths = append(d.failedPaths, c.addAt.path())
 		}
-		// If the top level already has this key, such as name or version, the user did not mean the top-level field.
+		// Do not suggest moving the key to the top level of the file if the top level already has it, as with name or
+		// version.
 		if l.node.Entry(from.key) == nil || l.path != "" {
 			c.name = from.key + " in " + lastFieldName(l.path)
 			out = append(out, c)
@@ -228,7 +229,7 @@ func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	}
 	words := f.name + ": " + f.spec.scalar.example
 	hint := "write " + words
-	// No example of a memory limit suits every store and load, so qualify the hint.
+	// No single memory limit suits every store and load, so add a caveat to the example value.
 	if lastFieldName(path) == "memory.limit" {
 		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
 	}

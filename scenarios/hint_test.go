@@ -181,6 +181,8 @@ func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 	}
 }
 
+// TestUnitErrorsExplainHowToWriteTheUnit also checks that this advice is not replaced by a generic "the closest is"
+// hint.
 func TestErrorAboutAUnitKeepsItsOriginalAdvice(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"timeline: {warmup: 2M}":              "write 2m for minutes or a number of days",

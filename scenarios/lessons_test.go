@@ -9,8 +9,8 @@ import (
 	"brownout/internal/report/lessons"
 )
 
-// The test checks that each tutorial scenario of `brownout learn` has expectations for the baseline, the slowdown, the
-// diagnosis and the fix.
+// TestTutorialScenariosHaveRequiredExpectations checks that each tutorial scenario of `brownout learn` has expectations
+// for the baseline, the slowdown, the diagnosis and the fix.
 func TestTutorialScenariosExpectASlowdownItsDiagnosisAndItsFix(t *testing.T) {
 	all := ListLessons()
 	for _, e := range all {

@@ -10,7 +10,8 @@ import (
 	"brownout/faults"
 )
 
-// The test checks that the positions refer to the user's file, even if --set overrides add lines to the text.
+// TestLocateAddsLineAndColumnToUnsupportedFaultErrors checks that the positions refer to the user's file, even if --set
+// overrides add lines to the text.
 func TestLocateAddsLineAndColumnToUnsupportedFaultErrors(t *testing.T) {
 	const src = `version: 1
 name: big
@@ -65,6 +66,8 @@ timeline:
 	}
 }
 
+// TestLocateReportsLineInExtendingFile checks that the line number refers to the user's file, and not to the text that
+// results from merging it with its parent.
 func TestLocateReportsTheOriginalLineOfAFileThatExtendsAnother(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +

@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// TestAdvancedNetworkFaultValidation covers port filters, MTU sizes, idle times and bandwidth traces.
 func TestPortMTUIdleAndRateTraceParametersOfNetworkFaultsAreValidated(t *testing.T) {
 	for _, tt := range []struct{ fault, want string }{
 		{"for: 3s, net.partition: {from: n1, port: 2380}", "port:2380"},

@@ -447,8 +447,8 @@ func TestParseErrorsPointAtTheInvalidText(t *testing.T) {
 	}
 }
 
-// The test checks that a fault whose injection mechanism needs a loop device can be combined with other disk faults,
-// unless those faults need slowfs, brownout's FUSE file system.
+// TestLoopDeviceFaultsConflictWithFUSEFaults checks that a fault whose injection mechanism needs a loop device can be
+// combined with other disk faults, unless those faults need slowfs, brownout's FUSE file system.
 func TestFaultsThatNeedALoopDeviceAndFUSECannotBeCombined(t *testing.T) {
 	for _, tt := range []struct{ otherFault, err string }{
 		{"disk.delay: {on: n1, add: 5ms}", ""},
@@ -468,7 +468,7 @@ func TestFaultsThatNeedALoopDeviceAndFUSECannotBeCombined(t *testing.T) {
 	}
 }
 
-// The test checks which faults are accepted for each value of target.disk.
+// TestPlainDiskRejectsFUSEFaults checks which faults are accepted for each value of target.disk.
 func TestFaultsThatNeedFUSEAreRejectedOnTheHostFileSystem(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},

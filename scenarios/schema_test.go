@@ -44,8 +44,8 @@ func TestJSONSchemaAcceptsAllBuiltInScenarios(t *testing.T) {
 	}
 }
 
-// The test checks that the JSON schema rejects the invalidEdits that it can detect, such as unknown fields and missing
-// units. It need not reject errors that depend on the meaning of the values.
+// TestJSONSchemaRejectsUnknownFieldsAndMalformedValues applies the invalidEdits that a schema can detect, such as
+// unknown fields and missing units. The schema need not reject errors that depend on the meaning of the values.
 func TestJSONSchemaRejectsUnknownFieldsAndMalformedValues(t *testing.T) {
 	s := decodedSchema(t)
 	refused := 0

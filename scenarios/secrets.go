@@ -21,7 +21,8 @@ func forEachSecretCandidate(
 ) {
 	if n.Kind == yamldoc.Scalar {
 		if !isProgramInput(path) {
-			// Hide the name of one of brownout's own fields, such as "key", because it does not indicate a secret.
+			// The name of one of brownout's own fields, such as "key", does not indicate a secret, so do not pass it to
+			// package secret.
 			name = ""
 		}
 		login := secret.IsLoginField(strings.Split(path, "."))

@@ -11,6 +11,8 @@ import (
 	"brownout/internal/plan"
 )
 
+// TestRequestNamesAreNotMasked checks that the stored plan keeps the name of a request even if a password has the same
+// text.
 func TestSecretMaskingKeepsARequestNameThatEqualsAPassword(t *testing.T) {
 	const text = `version: 1
 name: shop

@@ -30,8 +30,8 @@ func smallScenarioWithField(t *testing.T, path, value string) string {
 	return doc.text
 }
 
-// The test checks that each alternative spelling of a value parses to the same scenario as the standard spelling, and
-// that the JSON schema accepts it.
+// TestAlternativeSpellingsParseIdentically checks that each alternative spelling of a value parses to the same scenario
+// as the standard spelling, and that the JSON schema accepts it.
 func TestAlternativeSpellingsOfAValueParseToTheSameScenario(t *testing.T) {
 	s := decodedSchema(t)
 	for _, tt := range [][3]string{
@@ -162,6 +162,8 @@ func TestCommandLineAcceptsAlternativeSpellingsOfValues(t *testing.T) {
 	}
 }
 
+// TestRaisedLimitAcceptsCPUUnits checks that a limit.raise fix accepts the same units as the cpu.quota fault whose
+// limit it raises.
 func TestRaisedCPULimitAcceptsTheSameUnitsAsTheQuotaFault(t *testing.T) {
 	src := strings.Replace(smallScenarioWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
 		"  fixes: [{at: 1s, limit.raise: {fault: F1, to: 2 CPUs}}]\n  recovery:", 1)

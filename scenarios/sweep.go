@@ -29,21 +29,22 @@ type Sweep struct {
 	// Listed holds the combinations of values that the file lists explicitly, each with one value for each factor. If
 	// it is nil, the sweep runs every combination.
 	Listed [][]string
-	// Until is the metric, and its precision, at which the sweep stops repeating runs, such as p50(put) ±5%.
+	// Until is a metric with a target precision, such as p50(put) ±5%. The sweep stops repeating runs when it has
+	// measured the metric that precisely.
 	Until   Words
 	Repeats Repeats
 	Retries int // how often an inconclusive run is retried
 	// Limits holds thresholds in the syntax of an [Expectation]. The sweep finds the fault intensity at which each
 	// threshold is crossed.
 	Limits []Words
-	Search bool // whether to search between the listed values for the point that crosses each threshold
+	Search bool // whether to search between the listed values for the value at which each of Limits is crossed
 	// Standing is true if several combinations of values run one after another on the same long-running cluster.
 	Standing bool
 	// Rest is the fault-free pause between two measurements on a long-running cluster. If it is 0, the pause depends on
 	// the fault kind.
 	Rest time.Duration
-	// Stairs is the duration of each step, if a single run steps up and down through all the listed request rates. It
-	// is 0 otherwise.
+	// Stairs is set if a single run raises and then lowers the request rate through all the listed values. It is the
+	// time spent at each rate.
 	Stairs time.Duration
 
 	file *document // the whole sweep file
@@ -172,8 +173,8 @@ func newSweep(file *document, src []byte, set []string, maxValidated int) (*Swee
 		secrets: file.findSecrets(), unmaskedValues: map[string]string{},
 	}
 	if _, masked := treeForStorage(file.root, "", s.secrets); masked {
-		// The stored source will be generated from the tree, so take the values from the tree too. The original and the
-		// stored sweep must spell each value in the same way.
+		// The file has secrets, so its stored copy will be generated from the YAML tree. Take the values from the tree
+		// too, so that the original and the stored sweep spell each value in the same way.
 		file.treeDiffersFromText = true
 	}
 	if errs := s.decode(); len(errs) > 0 {

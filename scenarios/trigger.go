@@ -22,12 +22,12 @@ const (
 	// defaultDowntime is how long a node stays down after a triggered crash that has neither a restart field nor a for
 	// field.
 	defaultDowntime = time.Second
-	// maxGlobBytes limits the length of a file pattern. The probe that verifies a fault must encode a name that matches
-	// the pattern in its own file's name.
+	// maxGlobBytes limits the length of a file pattern. The limit exists because the probe that verifies the fault
+	// creates a file whose name must contain an encoded match of the pattern.
 	maxGlobBytes = 100
 
-	// triggerMargin is added to the fault phase if a fault has a trigger. The end of that phase waits for pending
-	// triggers, and the margin keeps it apart from the end of the last timeline entry.
+	// triggerMargin is added to the fault phase if a fault has a trigger. The phase does not end until pending triggers
+	// have fired, and the margin keeps the phase's end from coinciding with the end of the last timeline entry.
 	triggerMargin = time.Millisecond
 )
 

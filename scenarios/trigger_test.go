@@ -8,6 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// TestTriggeredFaultsGetDefaults checks the default trigger timeout and node downtime of faults that wait for an event.
 func TestEventTriggeredFaultsResolveWithDefaultTimeoutAndDowntime(t *testing.T) {
 	for entry, want := range map[string]struct {
 		when          string

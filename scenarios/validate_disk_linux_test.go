@@ -9,8 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// The test compares the kind of disk that validation assumes for each injection mechanism with the kind that package
-// faults requests. Validation has its own lists because it must also work on systems other than Linux.
+// TestValidationAndFaultInjectionRequireTheSameDiskType compares the kind of disk that validation assumes for each
+// injection mechanism with the kind that package faults requests. Validation has its own lists because it must also
+// work on systems other than Linux.
 func TestValidationAndFaultInjectionRequireTheSameDiskType(t *testing.T) {
 	for _, k := range plan.Kinds {
 		for _, p := range k.Providers {

@@ -114,8 +114,8 @@ func (s *Scenario) validateCheckName(
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
-		// Without keys, check only the names of the user's own checks here. validateKeylessExpectations reports
-		// expectations about linearizability and durability.
+		// This load records no keys, so validate only the names of the user's own checks here.
+		// validateKeylessExpectations reports expectations about linearizability and durability.
 		known = expectation.Kind == expect.NamedCheck
 	}
 	for _, c := range s.checksWithDefaults() {

@@ -215,8 +215,8 @@ func (f *Fault) length() time.Duration {
 	return f.Params.Duration("restart")
 }
 
-// validateDuration checks the fault's for field against its parameters length, every and restart. If mustEnd is true,
-// it also rejects a fault that would never end.
+// validateDuration checks the fault's "for" field against its parameters "length", "every" and "restart". If mustEnd is
+// true, it also rejects a fault that would never end.
 func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	length := f.Params.Duration("length")
 	every := f.Params.Duration("every")

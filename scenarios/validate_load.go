@@ -37,7 +37,8 @@ func (s *Scenario) validateOverlappingLoad() []problem {
 		rate := quantity.Rate{PerS: s.Workload.Load.Rate, OfMax: s.Workload.Load.OfMax}
 		var active []int
 		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxPercentOfPeak }
-		// offenders lists the active entries, up to and including the entry after which the rate stays too high.
+		// offenders lists the overlapping entries that together raise the rate above its limit. It is reset if a later
+		// entry lowers the rate again.
 		var offenders []int
 		var reached quantity.Rate
 		for _, i := range order {
@@ -50,7 +51,7 @@ func (s *Scenario) validateOverlappingLoad() []problem {
 					offenders = active
 					reached = rate
 				}
-				// Stop at an extremely high rate, because a later entry could not replace it without a rounding error.
+				// Stop at an extremely high rate, because applying further entries to it would cause rounding errors.
 				if rate.PerS > maxRate*maxRate {
 					break
 				}

@@ -9,6 +9,8 @@ import (
 	"brownout/internal/workload"
 )
 
+// TestCombinedLoadChangesAreLimited checks the limits on the request rate of overlapping load entries, and on the
+// number of different Zipf exponents.
 func TestRateAndZipfLimitsApplyToAllLoadChangesTogether(t *testing.T) {
 	const burst = "{at: 0s, for: 2s, rate: 1000x},"
 	var exponents string
@@ -31,6 +33,8 @@ func TestRateAndZipfLimitsApplyToAllLoadChangesTogether(t *testing.T) {
 	}
 }
 
+// TestLowRatePlanHashesFewerOperations checks that the plan's hash covers the operations of the run, but fewer than the
+// usual maximum.
 func TestPlanWithAVeryLowRequestRateHashesFewerOperations(t *testing.T) {
 	s, err := Parse([]byte("version: 1\nname: a\nworkload: {load: {rate: 1/min}}\n"+
 		"timeline: {baseline: 1s, load: [{at: 0s, for: 10s, rate: 100/s}]}"), "a")

@@ -68,7 +68,7 @@ func (s *Scenario) validateWithRemedies() []problem {
 	return all
 }
 
-// tryRemedy returns the first edit in r that, when applied to fault i, leaves the scenario with only the problems in
+// tryRemedy applies each edit in r to fault i, and returns the first edit that leaves no problems except those in
 // known. If every edit causes a new problem, it tries to combine an edit with a remedy for that new problem, using at
 // most maxEdits edits. It returns "" if nothing works.
 func (s *Scenario) tryRemedy(i int, r remedy, known []problem, maxEdits int) string {

@@ -65,7 +65,7 @@ func (e editableFault) parseErrors(target string) Errors {
 	return errs
 }
 
-// The test checks that each alternative in the hint for a rejected fault makes the fault valid.
+// TestEachSuggestedCorrectionMakesAnInvalidFaultValid applies every alternative in the hint for a rejected fault.
 func TestEachSuggestedCorrectionMakesAnInvalidFaultValid(t *testing.T) {
 	kv, exec := "{kind: kvserver}", targetsOfEachKind()[slices.Index(target.Names(), "exec")]
 	for _, tt := range []struct{ target, kind, words string }{
@@ -129,8 +129,8 @@ func exampleFault(k plan.Kind) editableFault {
 	return e
 }
 
-// The test checks that the error for a fault that the target does not support suggests other faults, and that the
-// target supports each suggested fault.
+// TestUnsupportedFaultErrorSuggestsSupportedFaults checks that the error names other faults, and that the target
+// supports each of them.
 func TestAlternativesSuggestedForAnUnsupportedFaultAreSupported(t *testing.T) {
 	for _, target := range targetsOfEachKind() {
 		for _, k := range plan.Kinds {

@@ -188,7 +188,7 @@ func (f *Fault) validatePartition(isolate, bridge string, cluster selector.Clust
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
 	}
-	minSides := 1 // minSides is the number of sides of the partition that the unselected nodes must form.
+	minSides := 1 // how many nodes must remain unselected to form the other sides of the partition
 	switch {
 	case bridge != "":
 		minSides = 2
