@@ -76,8 +76,8 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if err := substituteRegisteredCommands(p.Target); err != nil {
 		t.Fatal(err)
 	}
-	// Require root. Unlike needs.Root itself, this copy of it does not skip the test under -short; the caller decides
-	// that.
+	// Require root. Use a copy of needs.Root that does not skip the test under -short, so that the caller decides what
+	// -short means.
 	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check})
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)
