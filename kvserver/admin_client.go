@@ -38,7 +38,7 @@ func (s *server) newAskHandler(serverCtx context.Context) http.HandlerFunc {
 		}
 		defer conn.Close()
 		defer context.AfterFunc(serverCtx, func() { conn.Close() })()
-		// the connection needs no deadline, because it is closed when the caller exits
+		// The connection needs no deadline, because it is closed when the polling process exits.
 		_ = conn.SetDeadline(time.Time{})
 		fmt.Fprintf(rw, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", askProtocol)
 		out := gob.NewEncoder(rw)

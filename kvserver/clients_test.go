@@ -160,8 +160,8 @@ func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 	}
 }
 
-// runLibraryThroughFailover runs the library's program in mode "cluster". It calls used when the program has run all
-// its commands once. After leaderElected is closed, it waits until the program has recovered.
+// runLibraryThroughFailover runs the library's program in mode "cluster". It calls onFirstPassDone when the program has
+// run all its commands once. After leaderElected is closed, it waits until the program has recovered.
 func runLibraryThroughFailover(
 	t *testing.T, l redisLibrary, addrs []string, used func(), leaderElected <-chan struct{},
 ) {

@@ -16,7 +16,8 @@ const (
 	leaderCheckInterval  = 100 * time.Millisecond // time between two checks of the leader's health
 	handOverDrainTimeout = 600 * time.Millisecond // how long a handover waits for the write in flight
 
-	// number of consecutive CPU probes in which a follower must get more CPU time than the leader
+	// cpuProbeRounds is the number of consecutive CPU probes in which a follower must get more CPU time than the
+	// leader.
 	cpuProbeRounds = 3
 	// These constants bound the backoff after CPU probes that found no better node.
 	minCPUProbeBackoff, maxCPUProbeBackoff = 5 * time.Second, 80 * time.Second
@@ -145,7 +146,8 @@ func (m *leaderHealthMonitor) confirmCPUStarvation(ctx context.Context, found *s
 		if len(reports) > 0 {
 			found.followerValue = reports[0].Probed
 		}
-		// the arguments are swapped because these are CPU times, where more is better
+		// The leader is slow if it gets less CPU time, so the arguments are in the opposite order from those for
+		// latencies.
 		if !isMuchSlower(found.followerValue, found.leaderValue) {
 			m.cpuProbeBackoff = min(max(2*m.cpuProbeBackoff, minCPUProbeBackoff), maxCPUProbeBackoff)
 			m.nextCPUProbeAt = time.Now().Add(m.cpuProbeBackoff)

@@ -70,15 +70,15 @@ func TestSlowLeaderTransfersLeadershipOfAllItsShards(t *testing.T) {
 
 func TestSlowLeaderDetectorFindsCauseAndPicksSuccessor(t *testing.T) {
 	const ms = time.Millisecond
-	// A node holds a follower's latencies. probe is the result of a disk probe, and link is the follower's own
-	// round-trip time to a quorum.
+	// A node holds the latencies that a follower reports. probe is the result of a disk probe, and link is the
+	// follower's own round-trip time to a quorum.
 	type node struct{ disk, probe, rtt, link, handedOver time.Duration }
 	fast, fine, stuck := node{disk: ms, probe: ms}, node{disk: 2 * ms}, node{disk: ms, probe: failedProbeLatency}
 	far, near, former := node{rtt: 20 * ms, link: 20 * ms}, node{rtt: 20 * ms, link: ms}, node{handedOver: time.Hour}
 	slow := node{disk: 50 * ms, probe: 50 * ms}
 	for name, tt := range map[string]struct {
 		disk, stall, cpu time.Duration // the leader's append latency, scheduling stall and CPU time per second
-		every            int           // the leader's disk is slow only in every nth round, for this n
+		every            int           // if set to n, the leader's disk is slow only in every nth round
 		followers        []node
 		cause, successor string
 	}{

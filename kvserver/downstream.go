@@ -130,7 +130,7 @@ func (w *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stag
 		d.waiters = append(d.waiters, batch[i])
 		d.results = append(d.results, res[i])
 	}
-	defer func() { // answer these commands last, because their memory may be reused once they have a reply
+	defer func() { // reply to the notWaiting commands last: a command's memory may be reused after its reply
 		for _, i := range notWaiting {
 			batch[i].answerWithTimes(res[i], at)
 		}
@@ -139,8 +139,8 @@ func (w *cacheWriter) enqueue(batch []pendingOp, ops []op, res []result, at stag
 	if d.commandCount == 0 {
 		return
 	}
-	// Send the keys' current values. It does no harm if they include later writes, from this entry or from another
-	// leader's.
+	// Send the keys' current values. A value may include a later write, from this log entry or from an entry of another
+	// leader, which does no harm.
 	values := make([]result, len(gets))
 	w.readLocal(gets, values)
 	for i := range gets {

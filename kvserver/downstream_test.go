@@ -201,7 +201,7 @@ func TestWritesAreAppliedWhileDownstreamCacheIsBlocked(t *testing.T) {
 	applied := make(chan struct{})
 	f := newFakeCache(t, func(n int) string {
 		if n == 0 {
-			<-applied // block only the first command; the others queue behind it
+			<-applied // block the cache's reply to its first command; later commands queue behind it
 		}
 		return ""
 	})

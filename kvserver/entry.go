@@ -54,6 +54,7 @@ const (
 	opExists // arguments: key...
 	opStrlen // argument: key
 	opDBSize // no arguments
+	// opKindLimit is one more than the highest valid kind.
 	opKindLimit
 )
 

@@ -109,10 +109,11 @@ type client struct {
 	in              *resp.Reader
 	allowStaleReads bool // set by READONLY: reads are served from the local state
 	inMulti         bool // the connection is between MULTI and EXEC
-	quit            bool
-	closed          bool         // the client has closed the connection
-	readerBatch     commandBatch // reused for the batches that the reader goroutine answers itself
-	cmds            []parsedCommand
+	// quit is set when the server must stop reading and close the connection, for example after QUIT.
+	quit        bool
+	closed      bool         // the client has closed the connection
+	readerBatch commandBatch // reused for the batches that the reader goroutine answers itself
+	cmds        []parsedCommand
 	// These trace timestamps record when the latest input was received, and when it was parsed.
 	receivedAt, parsedAt int64
 

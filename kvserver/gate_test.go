@@ -266,8 +266,8 @@ func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 	k.dial(k.waitForLeader()).mustReply(`"4"`, "GET", "k")
 }
 
-// TestTimedOutWriteIsUnknownIfProposedAndRefusedIfQueued keeps a leader from committing an entry until Config.Timeout
-// has passed.
+// TestTimedOutWriteReportsWhetherItMayApply keeps a leader from committing until Config.Timeout has passed. A write
+// that was already proposed must get UNKNOWN, and a write that was still queued must get UNAVAIL.
 func TestTimedOutWriteIsUnknownIfProposedAndRefusedIfQueued(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}

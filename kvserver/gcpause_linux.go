@@ -18,16 +18,17 @@ import (
 // collection, whose sweep termination must stop every P and so waits for the held one. The runtime reports the wait as
 // a GC pause (/sched/pauses/total/gc:seconds, GODEBUG=gctrace=1).
 func stopTheWorld(d time.Duration) (time.Duration, error) {
-	// Allow only one pause at a time. Also exclude changes of GOMAXPROCS: they stop the world too, which must not
-	// happen after the P is held and before the collection starts.
+	// Allow only one pause at a time. The lock also blocks changes of GOMAXPROCS. Such a change stops the world too,
+	// which must not happen between blocking the P (a scheduler processor) and starting the collection.
 	procsMu.Lock()
 	defer procsMu.Unlock()
-	if runtime.GOMAXPROCS(0) == 1 { // two Ps are needed: one to hold, and one to start the collection
+	if runtime.GOMAXPROCS(0) == 1 { // one scheduler processor (P) is blocked, and a second must start the collection
 		runtime.GOMAXPROCS(2)
 		defer runtime.GOMAXPROCS(1)
 	}
-	// A collection in progress would also wait for the held P, but in its concurrent phases, without stopping the
-	// world. So finish a collection first, which also leaves too little garbage for another to start by itself.
+	// Finish any garbage collection first. A collection in progress would wait for the blocked P in one of its
+	// concurrent phases, without stopping the world. Collecting now also leaves too little garbage to trigger another
+	// collection.
 	runtime.GC()
 	var held atomic.Bool
 	var until atomic.Int64 // end of the pause in ns of CLOCK_MONOTONIC; 0 until the collection starts

@@ -37,7 +37,7 @@ type group struct {
 	healthPoller  *healthPoller
 
 	successor atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
-	// a counter that picks the members in turn as redirect targets while this node is not a member
+	// nextRedirect is a counter that rotates client redirects among the members while this node is not a member.
 	nextRedirect     atomic.Uint64
 	memberChangeLock chan struct{} // a semaphore that is held during a membership change
 
@@ -187,7 +187,7 @@ func (g *group) sendAhead(r *raft.Raft, logs []*raft.Log) {
 	}
 }
 
-// run starts the group's goroutines in the errgroup all. They run until ctx ends. The proposer's goroutine is started
+// run starts the group's goroutines in the errgroup tasks. They run until ctx ends. The proposer's goroutine is started
 // outside the errgroup, because it may never end (see server.stop).
 func (g *group) run(ctx context.Context, tasks *errgroup.Group) {
 	tasks.Go(func() error { return g.reads.run(ctx) })
@@ -252,8 +252,8 @@ func (g *group) applyBarrier(ctx context.Context, term uint64) {
 	start := time.Now()
 	for g.isLeaderOfTerm(term) {
 		err := awaitFuture(ctx, g.raft.Barrier(0))
-		// This node led term both before and after the barrier, and it leads a term only once. So the barrier belongs
-		// to term.
+		// This node was the leader of the term both before and after the barrier, and a node cannot regain leadership
+		// within a term. So the barrier was committed in this term.
 		if err == nil && g.isLeaderOfTerm(term) {
 			g.reads.setVoters(g.voters()) // membership changes wait until markBarrierApplied is called
 			g.reads.markBarrierApplied(term)

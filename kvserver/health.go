@@ -92,7 +92,7 @@ func (h *healthReporter) probeLink() time.Duration {
 	return quorumRTT(h.srv.healthPoller.poll(ctx, withoutPeer(voters, h.srv.cfg.ID), need, transport.NoProbe), need)
 }
 
-// quorumRTT returns the round-trip time within which the given number of peers (need) have replied.
+// quorumRTT returns the lowest round-trip time within which numPeers of the peers have replied.
 func quorumRTT(reports []healthReport, need int) time.Duration {
 	return nthSmallest(reports, need, func(r healthReport) time.Duration { return r.rtt })
 }

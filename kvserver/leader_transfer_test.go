@@ -26,8 +26,8 @@ func (l stalledLink) AppendEntries(
 	return l.peerTransport.AppendEntries(id, addr, req, resp)
 }
 
-// servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader meanwhile, and has it
-// elected again. It reports whether that node then accepts writes.
+// servesAfterFailedTransfers repeatedly tries to transfer leadership to a peer that is down. Meanwhile it deposes the
+// leader and has it elected again. It reports whether that node then accepts writes.
 func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *group, Peer)) bool {
 	const timeout = Duration(200 * time.Millisecond)
 	g := faultyLinks{}
@@ -81,8 +81,9 @@ func TestAFailedTransferOfLeadershipDoesNotBlockLaterWrites(t *testing.T) {
 	}
 }
 
-// TestAFailedTransferByRaftLibraryLogsWhetherWritesResume logs whether the bug hashicorp/raft#696 reproduces. The
-// result is counted for docs/evidence/track-record.md and does not fail the test.
+// TestAFailedTransferReproducesRaftLibraryBug logs whether a failed leadership transfer by the Raft library blocks
+// later writes (hashicorp/raft#696). The result is counted for docs/evidence/track-record.md and does not fail the
+// test.
 func TestAFailedTransferByRaftLibraryLogsWhetherWritesResume(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")

@@ -111,8 +111,8 @@ type activeLockHold struct {
 	sectionCount atomic.Uint64
 }
 
-// shouldExtend counts a critical section and reports whether to extend it. The extended sections are Share percent of
-// the matching ones, evenly spread.
+// shouldExtend counts a critical section and reports whether the fault lengthens it. Of the sections that h.Which
+// selects, the fault lengthens h.Share percent, at even intervals.
 func (h *activeLockHold) shouldExtend(writes bool) bool {
 	if (h.Which == "apply" && !writes) || (h.Which == "read" && writes) {
 		return false
@@ -121,8 +121,8 @@ func (h *activeLockHold) shouldExtend(writes bool) bool {
 	return math.Floor(n*h.Share/100) > math.Floor((n-1)*h.Share/100)
 }
 
-// extendHold delays the caller as the active LockHold faults require, at most once per critical section. It is called
-// right after a lock is taken.
+// extendHold makes the caller hold its lock longer, by the time that the active LockHold faults add. It is called right
+// after a lock is taken, and delays each critical section at most once.
 func (f *lockFaults) extendHold(t *criticalSection) {
 	if t.firstLockTaken {
 		return
@@ -139,7 +139,8 @@ func (f *lockFaults) extendHold(t *criticalSection) {
 	}
 }
 
-// pass waits until the monotonic time end (in ns), or until ctx ends. It spins if busy is set, and otherwise sleeps.
+// spinOrSleepUntil waits until the monotonic time end (in ns), or until ctx ends. It spins if busy is set, and
+// otherwise sleeps.
 func pass(ctx context.Context, end int64, busy bool) {
 	const ctxCheckInterval = 20 * time.Millisecond // how often ctx is checked
 	for left := end - monotonicNS(); left > 0 && ctx.Err() == nil; left = end - monotonicNS() {

@@ -50,12 +50,14 @@ func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 	}
 }
 
-// releaseReadLock releases the lock that TryRLock took. It returns false, so that it can be used in a condition.
+// releaseReadLock releases the read lock of the first node's state machine. It always returns false, so that it can
+// follow a successful TryRLock in a condition.
 func releaseReadLock(k *testCluster) bool {
 	k.nodes[0].srv.groups[0].fsm.locks.rw.RUnlock()
 	return false
 }
 
+// TestLockWatchdogEnforcesItsLimits checks the limits on the number of dump files and on the number of tracked waiters.
 func TestLockWatchdogLimitsDumpsAndWaiters(t *testing.T) {
 	w := &lockWatchdog{dumpDir: t.TempDir()}
 	for range maxDumps + 3 {

@@ -69,8 +69,8 @@ func ReadEntry(entry []byte) (EntryForm, error) {
 	return EntryForm{c.name, len(ops), len(entry), ops}, err
 }
 
-// As returns the size in bytes that the entry would have with the given codec, bytes of padding (bloat) and number of
-// unused fields.
+// As returns the size in bytes that the entry would have if it were encoded with the given codec. bloat is the bytes of
+// padding, and fields the number of unused fields, to add to each command.
 func (e EntryForm) As(codec string, bloat, fields int) (int, error) {
 	c, err := newEntryEncoder(codec, bloat, fields)
 	if err != nil {

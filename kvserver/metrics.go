@@ -37,8 +37,9 @@ type Metrics struct {
 	PeerRPCs   uint64  `json:"peer_rpcs"` // heartbeats and unpipelined AppendEntries calls sent
 	PeerFailed uint64  `json:"peer_failed"`
 	PeerRTT    Latency `json:"peer_rtt"`
-	SentAhead  uint64  `json:"sent_ahead"`  // messages with entries sent before they were in the leader's own log
-	AheadAsked uint64  `json:"ahead_asked"` // those SentAhead messages whose responses Raft used
+	// messages with entries that the leader sent before writing them to its own log
+	SentAhead  uint64 `json:"sent_ahead"`
+	AheadAsked uint64 `json:"ahead_asked"` // how many of the SentAhead messages had their response used by Raft
 
 	Codec Codec `json:"codec"`
 	Locks Locks `json:"locks"`

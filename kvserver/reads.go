@@ -177,9 +177,9 @@ func (c *readConfirmer) hasResigned() bool {
 	return c.raft.State() == raft.Leader && c.resignedTerm.Load() == c.raft.CurrentTerm()
 }
 
-// confirm starts the leadership check for the reads of s. If the reads may be served at once, it returns now = true. If
-// they are refused at once, it returns the error reply in refused. Otherwise it queues s, which later gets resOK when
-// the reads may be served from the local state, or an error.
+// confirm starts the leadership check for the reads of s. If the reads may be served at once, serveNow is true. If they
+// are refused at once, errReply is the error reply. Otherwise confirm queues s. Its result is later set to resOK, once
+// the reads may be served from the local state, or to an error.
 func (c *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
 	term, ok := c.leaderTerm()
 	if !ok && c.servesReadsAsNonLeader() {

@@ -200,8 +200,8 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 	})
 	t.Run("one connection to a peer carries the messages of all shards", func(t *testing.T) {
 		l := k.nodes[0].srv.groups[0].trans.peerTransport.(*transport.Group)
-		// Each of the two peers has two connections in each direction. The node may also have two to itself, of which
-		// startElection needs one.
+		// Each of the two peers has two connections in each direction. The node may also count both ends of a
+		// connection to itself, which startElection opens.
 		if n := l.NumConns(); n > 2*2*2+2 {
 			t.Errorf("%d connections, want at most 10", n)
 		}

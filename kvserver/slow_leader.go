@@ -16,14 +16,15 @@ import (
 const (
 	slowLeaderFactor = 2.5                  // a slow leader is at least this many times slower than its followers
 	slowLeaderMargin = 5 * time.Millisecond // a slow leader is also slower by at least this much
-	// handOverScore is the score at which the leader counts as slow.
 
+	// handOverScore is the score at which the leader counts as slow and hands over its leadership.
 	handOverScore = 8
-	// From a disk score of probeScore on, the followers must also pass a disk probe. At a CPU score of probeScore, the
-	// CPU time of the leader and a follower is compared.
+	// probeScore is the score at which active probes begin. Once the disk score reaches it, the followers must also
+	// pass a disk probe. When the CPU score reaches it, the CPU time of the leader is compared with a follower's.
 	probeScore = 5
 
-	// a leader with such a stall and little CPU use may be starved of CPU
+	// minCPUStarvationStall is the shortest scheduling delay at which a leader that uses little CPU time is suspected
+	// of being starved of CPU.
 	minCPUStarvationStall  = 10 * time.Millisecond
 	linkProbeRetryInterval = time.Second // pause after a link probe that found no better node
 )
@@ -126,7 +127,7 @@ func (s *slowLeaderDetector) observe(o healthObservation) (found slowLeaderFindi
 		s.nextLinkProbeAt = time.Time{}
 	case o.probe == transport.ProbeLink:
 		peers := nthSmallest(o.followerReports, 1, func(p healthReport) time.Duration { return p.Probed })
-		// a slow link makes rounds longer, so a long round counts up to three times
+		// A slow link makes each round of health checks take longer, so a long round scores up to three points.
 		points := min(max(int(o.elapsed/leaderCheckInterval), 1), 3)
 		if updateScore(&s.linkScore, points, ownLink, peers, o.longestStall) {
 			found = slowLeaderFinding{

@@ -143,7 +143,7 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 // the median over pairs of fresh clusters, with its 95 % confidence interval. Detecting a 2 % difference takes about 20
 // pairs (-benchtime 24x).
 func BenchmarkNotes(b *testing.B) {
-	const sliceCommands = 10_000 // number of commands in one time slice
+	const sliceCommands = 10_000 // number of commands that a cluster runs before the other cluster's turn
 	value := strings.Repeat("v", benchValueBytes)
 	put := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
 	runSlice := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
@@ -174,7 +174,7 @@ func BenchmarkNotes(b *testing.B) {
 			conns[traced] = k[traced].dialLeader(b, benchConns)
 			runSlice(k[traced], conns[traced], sliceCommands)
 		}
-		// In this order, drift in the host's speed affects both clusters equally.
+		// Alternate between the clusters symmetrically, so that drift in the host's speed affects both equally.
 		for _, traced := range []int{0, 1, 1, 0, 0, 1, 1, 0} {
 			cpu, elapsed := runSlice(k[traced], conns[traced], sliceCommands)
 			used[traced] += cpu

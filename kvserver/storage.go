@@ -61,7 +61,8 @@ type meteredLog struct {
 	shouldRetry func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
 	tracer      *stages.Recorder
 	group       uint8 // the shard number, for trace records
-	// the last term that got a trace record; it needs no lock, because Raft stores from one goroutine
+	// lastTracedTerm is the last term that got a trace record. It needs no lock, because Raft appends from one
+	// goroutine.
 	lastTracedTerm             uint64
 	diskTimes                  logstore.DiskTimes
 	storeLatency, fsyncLatency histogram
