@@ -20,7 +20,7 @@ type Spec struct {
 	Conns   []net.Conn                       // connections; each pipelines the commands of its clients
 	Clients int                              // number of clients; at least one per connection
 	Command func(buf []byte, i int64) []byte // appends command i to buf
-	// required prefix of every reply, such as "+OK"; if empty, any reply but an error is accepted
+	// Want is the required prefix of every reply, such as "+OK". If it is empty, any reply but an error is accepted.
 	Want  string
 	Count int64         // number of commands to send; if 0, the load runs for Warm plus Time
 	Warm  time.Duration // warm-up time, which is not measured
