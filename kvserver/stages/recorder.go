@@ -126,8 +126,8 @@ func (r *Recorder) writeHeader() error {
 	return r.write(r.header)
 }
 
-// rotate renames the file to its [Old] name and starts a new file. The records of the previous old file are reported as
-// lost.
+// rotate renames the trace file to the name that [Old] returns, and starts a new file. The rename overwrites the file
+// from the previous rotation, whose records are reported as lost.
 func (r *Recorder) rotate() error {
 	lost := r.oldRecords
 	r.oldRecords = r.records

@@ -82,7 +82,7 @@ func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 	if kept, slow := ask(1e6, 3*requestsPerFlush); kept != requestsPerFlush || slow != 0 {
 		t.Errorf("%d kept, %d of them as slow", kept, slow)
 	}
-	// Together with the next line, this makes more than 1% of the requests (7 of about 600) take 20 ms or longer.
+	// These two calls make more than 1% of the requests (7 of about 600) take 20 ms or longer.
 	ask(50e6, 2)
 	ask(20e6, 5)
 	r.quota, r.slowQuota, r.slowThreshold = requestsPerFlush, requestsPerFlush, r.latencies.takeSlowThreshold()

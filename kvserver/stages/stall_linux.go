@@ -17,8 +17,9 @@ import (
 // These constants configure stall detection. A watcher thread wakes on a periodic timer. If it runs later than a normal
 // wakeup explains, any other sleeping thread of the process would have been delayed too.
 const (
-	// Each wakeup costs 0.1 ms of CPU time, because Go's runtime polls many times per millisecond while a goroutine is
-	// blocked in the kernel. The watcher therefore uses slowPollInterval until some wakeups have been late.
+	// The watcher thread polls at slowPollInterval until some of its wakeups have been late, and then at
+	// fastPollInterval. Each wakeup costs 0.1 ms of CPU time, because Go's runtime polls many times per millisecond
+	// while a goroutine is blocked in the kernel.
 	fastPollInterval = 4 * time.Millisecond // short enough to detect every stall of 5 ms
 	slowPollInterval = 20 * time.Millisecond
 	minStallNS       = int64(300 * time.Microsecond)
@@ -117,9 +118,9 @@ func (r *Recorder) watchStalls() error {
 	return nil
 }
 
-// classifyStall splits the delay between due and now into stall records (kind Still) by cause. noCPU is how long the
-// thread waited for a CPU. lastExpiry is when the timer last expired before the thread read it. used is the CPU time
-// that the process used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
+// classifyStall splits the delay between due and now into stall records (kind Still) by cause. runQueueWait is how long
+// the thread waited for a CPU. lastExpiry is when the timer last expired before the thread read it. cpuUsed is the CPU
+// time that the process used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
 func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
