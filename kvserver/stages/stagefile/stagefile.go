@@ -47,6 +47,7 @@ const (
 	Still
 	// A Term record states that the log entries from index A on belong to the Raft term B, until a later Term record.
 	Term
+	// kindLimit is one more than the highest valid kind.
 	kindLimit
 )
 
@@ -111,6 +112,7 @@ const (
 
 // These are the start and the end of a stall (a Still record), as indices of [Record.T].
 const (
+	// StillFrom is when the stall began, and StillUntil is when it ended.
 	StillFrom = iota
 	StillUntil
 )
