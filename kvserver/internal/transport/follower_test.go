@@ -105,8 +105,8 @@ func (s *slowStableStore) SetUint64(k []byte, v uint64) error {
 	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
 }
 
-// TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm sends heartbeats of an older term while a node persists a newer
-// term. It does so in two Raft groups of the same node.
+// TestStaleHeartbeatDoesNotLowerTerm sends heartbeats of an older term while a node persists a newer term. It does so
+// in two Raft groups of the same node.
 func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
 	const fsync = 4 * time.Millisecond
 	twoGroups := func(c *Config) { c.Groups = 2 }

@@ -40,7 +40,8 @@ type pipeline struct {
 	group           *Group
 	finishedFutures chan raft.AppendFuture
 
-	mu             sync.Mutex
+	mu sync.Mutex
+	// inflightDecreased is signaled when a request finishes or the pipeline fails.
 	slotFree       sync.Cond
 	err            error
 	inflight       int
@@ -49,7 +50,8 @@ type pipeline struct {
 	term           uint64 // term of the library's latest request; 0 before the first
 	lastSentIndex  uint64 // index of the last entry sent
 	lastSentTerm   uint64 // term of the last entry sent
-	// requests sent before the leader's own write, which the library has not yet asked to send
+	// sentAhead holds the requests that were sent before the leader's own disk write, and that the Raft library has not
+	// yet asked to send.
 	sentAhead []*appendFuture
 }
 

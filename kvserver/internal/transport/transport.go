@@ -57,7 +57,8 @@ type Group struct {
 	acceptStaleTerm bool              // enables the planted bug that accepts entries from an earlier term
 	handOver        handOverState
 
-	// These count the requests that SendAhead has sent, and those of them that Raft later asked to send.
+	// numSentAhead counts the requests that SendAhead has sent. numSentAheadUsed counts how many of them Raft later
+	// asked to send.
 	numSentAhead, numSentAheadUsed atomic.Uint64
 
 	pipelinesMu sync.Mutex
@@ -263,7 +264,7 @@ func (g *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	rec := g.newSendRecord(string(addr), req)
 	err := g.clientFor(addr, which).call(g.shard, kindAppend, req, resp)
 	if err == nil {
-		// The method call does not report when the request was written, so the write counts as network time.
+		// peerClient.call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
 		rec.T[stages.SendAcked] = g.recorder.Now()
 		g.recorder.Note(&rec)

@@ -278,7 +278,7 @@ func TestEntriesSentBeforeLeaderWriteAreNotSentAgain(t *testing.T) {
 	}
 	empty := ask(makeAppendRequest(2, 4, 1))
 	b.answerNextRequest(t, successReply, nil)
-	ready(empty) // this reply is delivered first, although the request sent ahead was answered earlier
+	ready(empty) // Raft gets replies in the order of its own calls, so the empty request's comes first
 	claimed := ask(makeAppendRequest(2, 4, 1, makeEntries(2, 5, 6)...))
 	ready(claimed)
 	// One request from Raft may cover two requests that were sent ahead.
@@ -307,7 +307,7 @@ func TestEntriesSentBeforeLeaderWriteAreNotSentAgain(t *testing.T) {
 	}
 	ready(longer)
 
-	// Raft also gets the rejection of a request that was sent ahead.
+	// If the follower rejects a request that was sent ahead, Raft gets that rejection.
 	a.SendAhead(makeEntries(2, 11), 6)
 	b.answerNextRequest(t, &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 3}, nil)
 	refused := ask(makeAppendRequest(2, 10, 2, makeEntries(2, 11)...))
@@ -316,7 +316,7 @@ func TestEntriesSentBeforeLeaderWriteAreNotSentAgain(t *testing.T) {
 		t.Errorf("answer %+v, want the follower's refusal", resp)
 	}
 
-	// Raft also gets the error if the connection closes.
+	// If the connection closes after a request was sent ahead, Raft gets an error.
 	a.SendAhead(makeEntries(2, 12), 6)
 	b.Close()
 	lost := ask(makeAppendRequest(2, 11, 2, makeEntries(2, 12)...))
