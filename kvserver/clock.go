@@ -75,8 +75,8 @@ func (c *wallClock) handleClockFault(_ context.Context, in json.RawMessage) (any
 		driftRate: req.Rate,
 	}
 	// When the drift rate changes, the clock keeps the drift accumulated so far.
-	if was := c.skew.Load(); was != nil && was.driftRate != 0 && req.Rate != 0 {
-		next.offset += was.offsetAt(now) - was.requestedOffset
+	if previous := c.skew.Load(); previous != nil && previous.driftRate != 0 && req.Rate != 0 {
+		next.offset += previous.offsetAt(now) - previous.requestedOffset
 	}
 	c.skew.Store(next)
 	return okReply, nil

@@ -282,7 +282,7 @@ func (f *frontEnd) submitWrites(cl *client, g *group, cmds []parsedCommand) {
 // firstBatch returns the length, class and shard of the batch of commands at the head of cmds. For reads on several
 // shards, shard is the shard of the first read.
 func firstBatch(cmds []parsedCommand, local bool) (n int, c batchClass, shard int) {
-	several := false // whether the batch has reads on several shards, in which case no write can join it
+	multiShard := false // whether the batch has reads on several shards, in which case no write can join it
 	for i := range cmds {
 		s := &cmds[i]
 		switch {
@@ -291,8 +291,8 @@ func firstBatch(cmds []parsedCommand, local bool) (n int, c batchClass, shard in
 			return max(n, 1), c, shard // a command that must run alone forms its own batch, of classLocal
 		case s.op.kind == 0:
 		case c == classRead && s.op.kind.isRead():
-			several = several || s.shard != shard
-		case several, c != classLocal && s.shard != shard:
+			multiShard = multiShard || s.shard != shard
+		case multiShard, c != classLocal && s.shard != shard:
 			return n, c, shard
 		case local && c != classLocal && (c == classRead) != s.op.kind.isRead():
 			return n, c, shard

@@ -68,8 +68,8 @@ func (g *gcStorm) start(req StormRequest) {
 	go func() {
 		defer close(g.done)
 		ballast := growBallast(ctx, req.HeapBytes)
-		if meanwhile := debug.SetGCPercent(int(req.GOGC)); meanwhile != gcOff {
-			debug.SetGCPercent(meanwhile) // keep a GOGC that an operator set while the ballast grew
+		if operatorGOGC := debug.SetGCPercent(int(req.GOGC)); operatorGOGC != gcOff {
+			debug.SetGCPercent(operatorGOGC) // keep a GOGC that an operator set while the ballast grew
 		}
 		makeGarbage(ctx, req.AllocPerS)
 		ballast.keepAlive()

@@ -93,8 +93,8 @@ func (h *healthReporter) probeLink() time.Duration {
 }
 
 // quorumRTT returns the lowest round-trip time within which numPeers of the peers have replied.
-func quorumRTT(reports []healthReport, need int) time.Duration {
-	return nthSmallest(reports, need, func(r healthReport) time.Duration { return r.rtt })
+func quorumRTT(reports []healthReport, numPeers int) time.Duration {
+	return nthSmallest(reports, numPeers, func(r healthReport) time.Duration { return r.rtt })
 }
 
 // probeCPU spins for cpuProbeDuration and returns the CPU time per second that the process got meanwhile, or 0 if that

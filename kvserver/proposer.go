@@ -128,7 +128,7 @@ func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
 
 // submit queues all of c.ops or none. If it returns "", the call will be answered. Otherwise nothing was queued, and
 // refused is the error reply.
-func (p *proposer) submit(c *call) (refused string) {
+func (p *proposer) submit(c *call) (errReply string) {
 	size := 0
 	for i := range c.ops {
 		size += c.ops[i].size()

@@ -35,7 +35,7 @@ func newReadCache(c Config, restarted bool) *readCache {
 }
 
 // lookUp returns how long a read of key that starts at now must wait, and its error reply, which is "" if it succeeds.
-func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, failed string) {
+func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, errReply string) {
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
 	if at, ok := rc.loadedAt[string(key)]; ok {

@@ -180,7 +180,7 @@ func (c *readConfirmer) hasResigned() bool {
 // confirm starts the leadership check for the reads of s. If the reads may be served at once, serveNow is true. If they
 // are refused at once, errReply is the error reply. Otherwise confirm queues s. Its result is later set to resOK, once
 // the reads may be served from the local state, or to an error.
-func (c *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
+func (c *readConfirmer) confirm(s pendingOp) (serveNow bool, errReply string) {
 	term, ok := c.leaderTerm()
 	if !ok && c.servesReadsAsNonLeader() {
 		return true, ""
@@ -346,7 +346,7 @@ func (c *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 	}
 	// A heartbeat confirms only reads that arrived before it was sent (condition 2 in the comment of readConfirmer).
 	// The heartbeat counts as sent after this check of the term.
-	if now, ok := c.leaderTerm(); !ok || now != term {
+	if currentTerm, ok := c.leaderTerm(); !ok || currentTerm != term {
 		c.onLeadershipLost(term)
 		return true
 	}
