@@ -15,14 +15,14 @@ import (
 	msgcodec "github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// An serializedEntry is a log entry as a plain struct, for the codecs that use reflection (JSON, gob, msgpack and Avro). Text
+// An entryForm is a log entry as a plain struct, for the codecs that use reflection (JSON, gob, msgpack and Avro). Text
 // formats encode bytes as base64.
-type serializedEntry struct {
-	Commands []serializedCommand_SKIP `json:"commands" codec:"commands" avro:"commands"`
+type entryForm struct {
+	Commands []commandForm `json:"commands" codec:"commands" avro:"commands"`
 }
 
-// A serializedCommand_SKIP is one command of an serializedEntry.
-type serializedCommand_SKIP struct {
+// A commandForm is one command of an entryForm.
+type commandForm struct {
 	Command string     `json:"command" codec:"command" avro:"command"`
 	Args    [][]byte   `json:"args" codec:"args" avro:"args"`
 	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // empty, or one element for a ONCE command
@@ -42,11 +42,11 @@ var opKindNames = [opKindLimit]string{
 	opSession: "session", opGet: "get", opMGet: "mget", opExists: "exists", opStrlen: "strlen", opDBSize: "dbsize",
 }
 
-func newEntryForm(ops []op, x *commandExtras) *serializedEntry {
-	f := &serializedEntry{Commands: make([]serializedCommand_SKIP, len(ops))}
+func newEntryForm(ops []op, x *commandExtras) *entryForm {
+	f := &entryForm{Commands: make([]commandForm, len(ops))}
 	for i := range ops {
 		c := &f.Commands[i]
-		*c = serializedCommand_SKIP{Command: opKindNames[ops[i].kind], Args: ops[i].args, Fields: x.fields, Padding: x.padding}
+		*c = commandForm{Command: opKindNames[ops[i].kind], Args: ops[i].args, Fields: x.fields, Padding: x.padding}
 		if ops[i].session != nil {
 			c.Once = []onceForm{{ops[i].session, int64(ops[i].seq)}}
 		}
@@ -55,7 +55,7 @@ func newEntryForm(ops []op, x *commandExtras) *serializedEntry {
 }
 
 // appendOps appends the entry's commands to ops.
-func (f *serializedEntry) appendOps(ops []op) ([]op, error) {
+func (f *entryForm) appendOps(ops []op) ([]op, error) {
 	for i := range f.Commands {
 		c := &f.Commands[i]
 		o := op{args: c.Args}
@@ -99,7 +99,7 @@ func encodeJSON(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 }
 
 func decodeJSON(b []byte, ops []op) ([]op, error) {
-	var f serializedEntry
+	var f entryForm
 	if err := json.Unmarshal(b, &f); err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func encodeGob(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 }
 
 func decodeGob(b []byte, ops []op) ([]op, error) {
-	var f serializedEntry
+	var f entryForm
 	r := bytes.NewReader(b)
 	if err := gob.NewDecoder(r).Decode(&f); err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func encodeMsgpack(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 }
 
 func decodeMsgpack(b []byte, ops []op) ([]op, error) {
-	var f serializedEntry
+	var f entryForm
 	d := msgcodec.NewDecoderBytes(b, msgpackHandle)
 	if err := d.Decode(&f); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 			err = fmt.Errorf("malformed: %v", p)
 		}
 	}()
-	var f serializedEntry
+	var f entryForm
 	r := avro.NewReader(nil, 0, avro.WithReaderConfig(avroAPIs[i].API)).Reset(b)
 	r.ReadVal(avroSchema, &f)
 	if r.Error != nil {
@@ -200,7 +200,7 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 	return f.appendOps(ops)
 }
 
-// xmlEntry is the equivalent of serializedEntry for XML, which cannot hold raw bytes.
+// xmlEntry is the equivalent of entryForm for XML, which cannot hold raw bytes.
 type xmlEntry struct {
 	XMLName  xml.Name     `xml:"entry"`
 	Commands []xmlCommand `xml:"command"`
