@@ -179,8 +179,8 @@ func (n *Nemesis) revokeHandle(l *faultRun) {
 	defer l.changeMu.Unlock()
 }
 
-// stopMeasuring ends the measurement of the active faults that match accepts, or of all active faults if match is nil,
-// and waits for their meters to return. If alsoWatchdog is set, it also stops checking whether another program reverts
+// stopMeasuring stops measuring each active fault for which match returns true, and waits for the meters to return. A
+// nil match selects all active faults. If alsoWatchdog is set, it also stops checking whether another program reverts
 // these faults.
 func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool, alsoWatchdog bool) {
 	n.mu.Lock()

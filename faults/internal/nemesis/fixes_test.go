@@ -41,6 +41,7 @@ func (m *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, 
 	return fault.AnswerYes(d, "more gets through")
 }
 
+// The fixes raise a limit, move the leader and heal a fault early.
 func TestFixesCanRaiseLimitMoveLeaderAndHealActiveFault(t *testing.T) {
 	synctest.Test(t, checkFixesOfAnActiveFault)
 }

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// registerFault creates the state of a fault and adds it to n.runs. The returned context ends when the fault is
+// registerFault creates the state of a fault and adds it to n.faultRuns. The returned context ends when the fault is
 // cancelled.
 func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -88,7 +88,8 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 	case !ok:
 		l.successor.handover.closeOffer()
 	case l.handover == nil:
-		// This is the first fault of a series that shares a meter. Reset the meter as the later faults will.
+		// This is the first of a series of faults that share a meter. Each later fault resets the meter before it
+		// starts, so do the same here.
 		resetMeter()
 	}
 	l.awaitDependentTriggers(ctx)
@@ -116,7 +117,8 @@ type placement struct {
 	roleHolders   []roleHolder
 	meter         fault.Meter // nil if the fault cannot be measured
 	noMeterReason string      // why meter is nil
-	// baselineFaults are the other faults that were active during the baseline and that affect the meter's readings.
+	// baselineFaults are the other faults that were active during the baseline and that affect the meter's
+	// measurements.
 	baselineFaults []activeFault
 }
 
@@ -251,7 +253,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	wrongDuration := false
 	if end, planned := activeCtx.Deadline(); planned && errors.Is(context.Cause(activeCtx), context.DeadlineExceeded) {
 		late := l.startDelay
-		if _, ok := inj.(fault.FiniteInjection); ok { // such a fault also ends late if it starts late, so its duration is right
+		// a fault that ends by itself lasts for its full duration even after a late start
+		if _, ok := inj.(fault.FiniteInjection); ok {
 			late = 0
 		} else if restartsNodes(l.Fault) || (l.Kind == "clock.offset" && late < l.End-l.Start) {
 			late -= l.injectDuration // the time of the shutdown or the restart counts as part of the fault

@@ -78,7 +78,8 @@ func baselineTimes(fs []plan.Fault) []time.Duration {
 	for i, f := range fs {
 		at := f.Start - baselineLeadTime
 		ended := sort.Search(len(fs), func(k int) bool { return fs[byEnd[k]].End > f.Start })
-		// moving the baseline before one fault may move it into an earlier fault
+		// Visit the ended faults latest first: once the baseline has moved ahead of one fault, it may overlap an
+		// earlier one.
 		for _, j := range slices.Backward(byEnd[:ended]) {
 			if g := &fs[j]; g.End <= at || f.When != nil {
 				break
@@ -91,8 +92,8 @@ func baselineTimes(fs []plan.Fault) []time.Duration {
 	return out
 }
 
-// mayAffectMeter reports whether the fault g might change the readings of the meter of f, judging by the unresolved
-// selectors of both faults.
+// mayAffectMeter reports whether the fault g might distort the measurement of the fault f. It compares the selectors of
+// both faults, because their nodes are not selected yet.
 func mayAffectMeter(f, g plan.Fault) bool {
 	if canSubtractOtherFaults(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
 		return false

@@ -15,6 +15,8 @@ import (
 	"brownout/internal/run"
 )
 
+// A fault that closely follows another either takes over that fault's meter, or takes its own baseline before that
+// fault begins.
 func TestBackToBackFaultsShareABaselineOrTakeItEarlier(t *testing.T) {
 	const ms = time.Millisecond
 	f := func(kind, on string, baseline, to, add time.Duration) plan.Fault {

@@ -107,7 +107,8 @@ type faultRun struct {
 	startDelay      time.Duration // time from the planned start until the first injection returned
 	siteStart       time.Duration // when the fault began on its current nodes or links; its periods count from then
 	cancel          context.CancelCauseFunc
-	result          *observation // the most significant measurement so far; owned by runFault's goroutine
+	// the measurement to report, chosen by [observation.outweighs]; owned by runFault's goroutine
+	result *observation
 	// true once a preliminary "verified" event was emitted; owned by the measuring goroutine
 	reportedEarly bool
 	injectionDone chan struct{} // closed once the fault is injected, or when it never will be
@@ -127,7 +128,7 @@ type faultRun struct {
 	injected     atomic.Bool
 	progress     *triggerProgress // progress of the fault's trigger; nil if the fault has no trigger
 	prerequisite *faultRun        // the fault that must be injected before this fault's trigger is armed, or nil
-	// progress of the triggered faults that have this fault as prerequisite and are due no later than it
+	// dependentTriggers tracks the triggered faults that wait for this fault and are planned to start no later than it.
 	dependentTriggers []*triggerProgress
 	triggerWatch      *triggerWatch // the armed trigger of the fault; nil until the trigger has fired
 
@@ -170,8 +171,8 @@ func (n *Nemesis) Start(c clock.Clock) {
 	}
 }
 
-// Line returns the time line that maps planned times to the clock. While a caller holds a phase open on the line, the
-// faults of that phase last longer.
+// Line returns the timeline that maps planned times to clock times. A caller can use it to prolong a phase of the run,
+// which also prolongs the faults of that phase.
 func (n *Nemesis) Line() *clock.Line { return n.timeline }
 
 func (n *Nemesis) emit(e run.Event) {
@@ -199,7 +200,7 @@ func (n *Nemesis) startFaults(ctx context.Context, fs []plan.Fault) (runs []*fau
 		faultRun.hasNoPlannedEnd = f.End <= f.Start
 		faultRun.baselineAt = baselines[i]
 		if f.When != nil && f.When.After != "" {
-			// id of the prerequisite in the same repetition
+			// In a repeated group of faults, the prerequisite's id has the same repetition suffix as this fault's id.
 			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID))
 			if j := slices.IndexFunc(fs[:i], func(g plan.Fault) bool { return g.ID == after }); j >= 0 {
 				faultRun.prerequisite = runs[j]

@@ -263,6 +263,7 @@ func TestFaultOnLeaderHitsTheNodeThatLeadsAtInjectionTime(t *testing.T) {
 	})
 }
 
+// A leader change is reported once. The fault moves to the new leader only if it has "follow: role".
 func TestLeaderChangeIsReportedOnceAndMovesTheFaultOnlyOnRequest(t *testing.T) {
 	for _, tt := range []struct {
 		follow string
@@ -610,6 +611,7 @@ func TestCheckTimingReportsFaultsThatStartOrEndLate(t *testing.T) {
 	}
 }
 
+// No node can be selected until the fault's planned end, so the fault must fail without being injected.
 func TestFaultReadyAfterItsPlannedEndIsNotInjected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
@@ -644,6 +646,7 @@ func (m *failingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 	return fault.AnswerNo(map[string]any{"n": m.samples}, "only so many probes")
 }
 
+// A fault that is too short for its meter is reported as unmeasured, with its line in the scenario.
 func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
@@ -675,6 +678,7 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 	}
 }
 
+// Prolonging a phase extends the faults that end with it, and postpones the faults that begin after it.
 func TestProlongingAPhaseExtendsItsFaultsAndPostponesLaterFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}

@@ -358,8 +358,8 @@ func highestTerm(st []cluster.Status) (term uint64) {
 	return term
 }
 
-// meterIsAffectedBy reports whether a fault of kind b at siteB changes the readings of the meter of a fault of kind a
-// at siteA. If so, a can be measured only while b is in the same state as during the baseline of a.
+// meterIsAffectedBy reports whether a fault of kind b at siteB affects the measurement of a fault of kind a at siteA.
+// If so, the measurement is valid only while the interfering fault is in the same state as during the baseline.
 func meterIsAffectedBy(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	family := func(kind string) string {
 		f, _, _ := strings.Cut(kind, ".")

@@ -172,6 +172,7 @@ func TestSameSeedSelectsSameRandomNode(t *testing.T) {
 	}
 }
 
+// A partition depends on node roles only if its "isolate" or "bridge" parameter names a role.
 func TestPartitionThatIsolatesOrBridgesByRoleTracksThatRole(t *testing.T) {
 	for name, tt := range map[string]struct {
 		params plan.Params
@@ -255,6 +256,7 @@ func TestDescribeRoleChangesIgnoresOtherShards(t *testing.T) {
 	}
 }
 
+// This test checks, for pairs of faults, whether the second affects the measurement of the first.
 func TestWhichFaultsInterfereWithMeasuringAnotherFault(t *testing.T) {
 	nodes := func(names ...string) fault.Site { return fault.Site{Nodes: names} }
 	links := func(from, to string) fault.Site { return fault.Site{Links: []fault.Link{{From: from, To: to}}} }
@@ -322,6 +324,8 @@ func TestNodeSelectorsAcceptNamesOfNodeGroups(t *testing.T) {
 	}
 }
 
+// Nodes that are not replicas, such as witnesses and spares, must also be cut off when a partition isolates a node or
+// splits the whole cluster.
 func TestNetworkFaultAgainstAllOtherNodesIncludesNonReplicaNodes(t *testing.T) {
 	st := []cluster.Status{
 		{Node: "n1", Group: "store"},

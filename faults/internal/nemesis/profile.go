@@ -97,7 +97,7 @@ func (i *profiledInjection) setSeverity(ctx context.Context, severity float64) (
 	if err != nil {
 		return fmt.Errorf("severity %.0f%%: %w", severity*100, err)
 	}
-	if severity < i.severity { // record an increase at the time before it was applied, and a decrease at the time after
+	if severity < i.severity { // timestamp a decrease after it was applied; an increase keeps the timestamp from before
 		at = i.nemesis.now()
 	}
 	i.severity = severity
@@ -143,9 +143,9 @@ func (i *profiledInjection) Heal(ctx context.Context) error {
 // maxProfileLookahead is how far ahead awaitPeakOrOff searches for the next change of the severity.
 const maxProfileLookahead = time.Minute
 
-// awaitPeakOrOff waits until the severity is at its peak or at 0; healthy is true if it is at 0. The returned context
-// ends just before the severity changes, so that a meter that samples at the end of its context does not see the next
-// severity.
+// awaitPeakOrOff waits until the severity is at its peak or at 0, and sets isOff in the latter case. The returned
+// context ends just before the severity changes, so that a meter that samples at the end of its context does not see
+// the next severity.
 func (i *profiledInjection) awaitPeakOrOff(
 	ctx context.Context,
 ) (_ context.Context, healthy bool, _ context.CancelFunc) {
@@ -190,7 +190,7 @@ func (c *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
 	}
 	_, answer, err := m.Healed(ctx)
 	switch {
-	case err != nil || ctx.Err() != nil: // the period was too short for an answer
+	case err != nil || ctx.Err() != nil: // the off period was too short for a verdict
 	case answer.Yes:
 		c.inactive++
 	default:

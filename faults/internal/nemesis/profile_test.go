@@ -19,6 +19,7 @@ func diskDelayWithProfile(p plan.Profile) plan.Fault {
 	}
 }
 
+// The severity must follow the profile, and the fault must be measured at its peak severity.
 func TestFaultSeverityFollowsItsScheduleAndIsMeasuredAtItsPeak(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -66,6 +67,7 @@ func (m neverHealedMeter) Healed(context.Context) (fault.Reading, fault.Answer, 
 	return fault.Reading{}, fault.Answer{Why: "slow as ever"}, nil
 }
 
+// A flapping fault must not be verified if it stays active while it should be off.
 func TestFlappingFaultActiveInOffPeriodsIsNotVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
@@ -88,6 +90,7 @@ func (m lateSamplingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	return fault.Reading{}, fault.Answer{Yes: m.faultIsActive(), Why: "looked last"}, nil
 }
 
+// A meter that samples at the very end of a measurement must still see the flapping fault switched on.
 func TestLateSampleOfFlappingFaultIsTakenBeforeItSwitchesOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()

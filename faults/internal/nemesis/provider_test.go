@@ -17,6 +17,7 @@ func (p probeOnlyProvider) Inject(context.Context, fault.Site, fault.Dose) (faul
 	return nil, errors.ErrUnsupported
 }
 
+// The first provider that works is chosen, unless the scenario requests a provider by name.
 func TestChoosePicksFirstWorkingOrRequestedFaultProvider(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
 	unknown := errors.New("probe timed out")

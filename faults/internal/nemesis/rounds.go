@@ -25,10 +25,11 @@ import (
 // placementTime is the time that is allowed for selecting a fault's nodes and taking a baseline there.
 const placementTime = 500 * time.Millisecond
 
-// runsInRounds reports whether a periodic fault is injected anew for each period, on freshly selected nodes. That needs
-// enough time between two rounds to select the nodes again. A fault with a profile never runs in rounds, since its
-// severity follows its own schedule. A fault that repeats too often for rounds stays on the same nodes until the role
-// moves; see [faultRun.periodTimes].
+// runsInRounds reports whether a periodic fault runs in rounds: it is injected separately in each period, on freshly
+// selected nodes. That needs enough time between two rounds to select the nodes. A fault that repeats too often for
+// that stays on the same nodes until the selected role moves; see [faultRun.periodTimes].
+//
+// A fault with a severity profile never runs in rounds, since the profile has its own schedule.
 func runsInRounds(f plan.Fault) bool {
 	kind, ok := plan.LookupKind(f.Kind)
 	busy := f.Params.Duration("length")
@@ -50,8 +51,8 @@ func (r *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
 	return max(last+r.Params.Duration("length"), now), last + every
 }
 
-// paramsForOneRound returns the parameters for injecting a periodic fault once. A kind of fault that cannot occur just
-// once keeps its interval, and is healed before it repeats.
+// paramsForOneRound returns the parameters for injecting a periodic fault once. It removes the repeat interval if the
+// kind of fault also works without one. Other kinds keep the interval, and are healed before they repeat.
 func paramsForOneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
 	if kind, _ := plan.LookupKind(f.Kind); kind.Instant {
@@ -72,7 +73,7 @@ type roundResult struct {
 	nodes        []string
 	result       *observation
 	cutShort     bool // true if the fault ended before this round did
-	unaffected   bool // true if the node did nothing during the round that the fault affects
+	unaffected   bool // true if, during the round, the node performed no operation that the fault affects
 }
 
 // An onsetMeter is a meter that knows when it first saw the effect of its fault.

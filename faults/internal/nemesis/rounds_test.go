@@ -112,6 +112,7 @@ func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 	}
 }
 
+// A periodic fault is verified only if its rounds took effect at the requested interval.
 func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) {
 	rounds := func(every time.Duration, bits string) (all []roundResult) {
 		for i, b := range bits {

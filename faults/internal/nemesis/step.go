@@ -28,9 +28,10 @@ func (s *Step) Err() error {
 	return s.err
 }
 
-// StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed. If
-// trials.Hurry is set (see [fault.HurrySettings]), meters end their baselines as soon as they have enough samples, and
-// a store maintenance action is abandoned once the faults of the step have ended.
+// StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed.
+//
+// If trials.Hurry is set, the step runs in fast mode; see [fault.HurrySettings]. Meters then end their baselines as
+// soon as they have enough samples, and a store maintenance action is abandoned once the step's faults have ended.
 func (n *Nemesis) StartStep(
 	ctx context.Context, trials *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {
@@ -84,8 +85,9 @@ func (n *Nemesis) StartStep(
 	return step
 }
 
-// awaitDependentTriggers waits until the triggered faults that come after r have taken their baselines and are armed.
-// It waits only if ctx carries a [fault.HurrySettings], because the plan then leaves no time for these baselines.
+// awaitDependentTriggers waits until the triggered faults that have r as their prerequisite have taken their baselines
+// and are armed. It waits only in fast mode (see [fault.HurrySettings]), in which the plan leaves no time for these
+// baselines.
 func (r *faultRun) awaitDependentTriggers(ctx context.Context) {
 	if !fault.IsHurried(ctx) {
 		return

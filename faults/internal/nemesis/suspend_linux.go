@@ -81,8 +81,8 @@ func (f *SuspendableFault) reinjectAt(ctx context.Context, to fault.Site) error 
 	return nil
 }
 
-// partitionBy splits all into the elements that are in some and those that are not. If everything is set, all elements
-// count as being in some.
+// partitionBy splits items into the elements that occur in selected and those that do not. If selectAll is set, every
+// element counts as selected.
 func partitionBy[T comparable](all, some []T, everything bool) (in, out []T) {
 	for _, x := range all {
 		if everything || slices.Contains(some, x) {

@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	maxHoldTime   = 10 * time.Second      // longest time for which a node is blocked at the event of a trigger
+	maxHoldTime   = 10 * time.Second      // longest time for which a trigger keeps a node blocked at its event
 	briefHoldTime = 20 * time.Millisecond // how long a node is blocked if the injection needs the node to run
 	killHoldTime  = time.Second           // extra time to block a node that the injection kills in the background
-	// crashPollInterval must be shorter than a node's brief downtime, after which an action would be sent to the node
-	// again.
+	// crashPollInterval is how often cancelOnCrash checks for a crash. It must be shorter than a node's downtime, or
+	// else a running action would be sent again to the restarted node.
 	crashPollInterval   = 10 * time.Millisecond
 	recoveryGracePeriod = time.Second // how long a node that already serves clients may still be recovering
 	maxSimilarEvents    = 8
@@ -74,7 +74,7 @@ func (n *Nemesis) AwaitTriggers(ctx context.Context) {
 	n.awaitTriggerState(ctx, clock.Never, func(g *triggerProgress) context.Context { return g.finished })
 }
 
-// awaitArmed waits until all triggers whose planned start is not after due are armed.
+// awaitArmed waits until every trigger is armed that is planned to start at or before the given time.
 func (n *Nemesis) awaitArmed(ctx context.Context, due time.Duration) {
 	n.awaitTriggerState(ctx, due, func(g *triggerProgress) context.Context { return g.armed })
 }
@@ -121,10 +121,10 @@ func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseF
 type triggerWatch struct {
 	nodes         []string
 	armedTriggers []fault.ArmedTrigger
-	releases      []func()         // releases[i] disarms armed[i]; safe to call repeatedly
+	releases      []func()         // releases[i] disarms armedTriggers[i]; safe to call repeatedly
 	firstEvent    chan run.Trigger // receives the first event on any node
 	hasFired      atomic.Bool      // set by the first event
-	holdTimedOut  atomic.Bool      // true if a node was released because it had been blocked for [maxHoldTime]
+	holdTimedOut  atomic.Bool      // true if a node was released because it had been blocked for [maxNodeBlockTime]
 }
 
 // release disarms the trigger on all nodes except the node named except, which may be "".
@@ -228,9 +228,12 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	n.injectUntilEnd(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
-// triggerDeadline returns when a trigger stops waiting for its event. A run with a [fault.HurrySettings] shares the
-// host, so there the timeout counts from when the trigger was armed, or from when the store recovered from the
-// trigger's prerequisite fault.
+// triggerDeadline returns when a trigger stops waiting for its event. Normally the timeout counts from the fault's
+// planned start.
+//
+// A run in fast mode (see [fault.HurrySettings]) shares the host and may be behind its plan. Its timeout counts from
+// when the trigger was armed or, if the trigger has a prerequisite fault, from when the store recovered from that
+// fault.
 func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc {
 	start := n.plannedTime(l.Start)
 	hurry, hurried := fault.HurryFromContext(ctx)
@@ -319,7 +322,8 @@ func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 	if l.prerequisite == nil {
 		return nil
 	}
-	l.progress.markArmed() // unblock the actions, since the prerequisite fault may wait for an action
+	// actions wait until triggers are armed, and the prerequisite fault may wait for an action; avoid that deadlock
+	l.progress.markArmed()
 	select {
 	case <-l.prerequisite.injectionDone:
 		if l.prerequisite.injected.Load() {
@@ -330,8 +334,9 @@ func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 	return fmt.Errorf("%s was not injected", l.prerequisite.ID)
 }
 
-// awaitSelection returns the nodes that a fault's trigger selects and the nodes or links that the fault itself selects,
-// as soon as neither list is empty and want accepts them. It returns nil, nil when ctx ends.
+// awaitSelection polls the cluster until it can resolve the selectors of a fault and of its trigger, and the function
+// accept returns true for the result. It returns the trigger's nodes and the fault's nodes or links, or nil, nil if ctx
+// ends first.
 func (n *Nemesis) awaitSelection(
 	ctx context.Context, f plan.Fault, want func(nodes, site []string) bool,
 ) (_, _ []string) {

@@ -17,7 +17,8 @@ import (
 
 // An observation is the result of measuring whether a fault took effect.
 type observation struct {
-	values   map[string]any
+	values map[string]any
+	// verified records whether the fault took effect, had no effect, or could not be measured.
 	verified run.Bit
 	why      string
 	endedAt  time.Duration // when the measurement ended
@@ -25,8 +26,8 @@ type observation struct {
 	reverted bool // true if another program reverted the fault
 }
 
-// outweighs reports whether s is more significant than o, for a fault that moved between nodes and was measured on
-// each. An observation that clearly found no effect is more significant. Otherwise the longer observation is.
+// outweighs reports whether s should be reported instead of o, when a fault moved between nodes and has one observation
+// for each. An observation that clearly found no effect takes precedence. Otherwise the longer observation does.
 func (s *observation) outweighs(o *observation) bool {
 	noEffect := func(l *observation) bool {
 		return l.verified == run.EffectAbsent && (l.reverted || l.duration >= firstMeasureTime)
@@ -68,11 +69,11 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		dose = c.kind.At(dose, l.Profile.Peak())
 	}
 	length := firstMeasureTime
-	var lastGoodReading time.Time // when the latest successful reading ended
+	var lastGoodReading time.Time // when the latest successful call of Measure ended
 	for {
 		if obs.verified != run.EffectVerified {
-			// Refresh the list of other faults, because a fault that was about to end when this fault began will not
-			// become active again.
+			// Refresh the list of interfering faults. It may include a fault that has ended since, and waiting for that
+			// fault to be active again would never end.
 			others = n.interferingFaults(l, a.site)
 			note = overlapNote(l.Kind, a.baselineFaults, others)
 		}
@@ -108,14 +109,14 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		switch {
 		case isUnsure && (obs.verified == run.EffectUnmeasured ||
 			(obs.verified == run.EffectAbsent && run.CauseOf(obs.values) != "")):
-			// An inconclusive reading replaces a negative result only if that result has a known cause. A negative
-			// result without a cause is evidence that the fault had no effect, and is kept.
+			// An inconclusive measurement replaces an earlier "no effect" result only if that result has a known cause.
+			// Without a known cause, the earlier result is evidence against the fault, and is kept.
 			obs.values = r.Values
 			obs.verified = run.EffectUnmeasured
 			obs.why = unsure.Why + note
 		case err != nil && !isUnsure && obs.verified == run.EffectVerified &&
 			time.Since(lastGoodReading) >= firstMeasureTime:
-			// The fault may have been reverted since the last successful reading.
+			// The fault may have been reverted since the last successful measurement.
 			obs.verified = run.EffectUnmeasured
 			obs.why = fmt.Sprintf("not measured for its last %s: %v; before that: %s",
 				fault.FormatDuration(time.Since(lastGoodReading)), err, obs.why)
@@ -147,8 +148,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 				Text: obs.why, Data: run.Pack(run.MeasureData{Final: new(false)}),
 			})
 		}
-		// Double the measurement time, unless the meter still waits for the fault to affect a node and should report
-		// the first effect promptly.
+		// Double the length of the next measurement. Keep it short while the fault has not yet affected a node, so that
+		// the first effect is reported promptly.
 		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() {
 			length *= 2
 		}
@@ -258,7 +259,7 @@ func nodesAt(site fault.Site) (nodes []string) {
 	return nodes
 }
 
-// interferingFaults returns the other active faults that affect the readings of the meter of l at site.
+// interferingFaults returns the other active faults that affect the measurement of the fault l at site.
 func (n *Nemesis) interferingFaults(l *faultRun, site fault.Site) []activeFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -294,8 +295,8 @@ func (n *Nemesis) contextWhileFaultsUnchanged(
 	return ctx, cancel
 }
 
-// awaitInterferingFaults waits until wanted accepts the faults that interfere with the meter of l at site, or until ctx
-// ends. It returns those faults.
+// awaitInterferingFaults waits until the function accept returns true for the list of faults that affect the
+// measurement of the fault l at site, or until ctx ends. It returns that list.
 func (n *Nemesis) awaitInterferingFaults(
 	ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool,
 ) []activeFault {
@@ -343,8 +344,10 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end 
 }
 
 // verifyHeal runs the meter until it finds the healed nodes or links healthy, or until a timeout. It first waits for
-// the end of other faults that affect the meter, except those that were already active during its baseline. If such a
-// fault begins or ends during a reading, that reading can show that the site is healthy, but not that it is unhealthy.
+// other faults that affect the meter to end, except those that were already active during its baseline.
+//
+// If an interfering fault begins or ends during a check, a healthy result of that check counts, but an unhealthy result
+// does not.
 func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	e := run.Event{Type: run.FaultHealVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
 	defer func() {
@@ -425,8 +428,8 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	}
 }
 
-// recordHealResult emits the result of a heal verification. It also stores the result for the earlier faults whose
-// meter l took over.
+// recordHealResult emits the result of verifying the heal of the fault l. It also stores the result in l, so that
+// earlier faults that passed their meter on to l can report it too.
 func (n *Nemesis) recordHealResult(l *faultRun, e run.Event) {
 	n.mu.Lock()
 	l.healEvent = e

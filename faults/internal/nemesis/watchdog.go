@@ -83,9 +83,8 @@ func (i *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 	return ""
 }
 
-// checkRecurrence lets the meter observe for one period whether a healed periodic fault recurs, and returns a
-// description of the recurrence or "". If the observation is cut short, for example because another fault begins or
-// ends, it returns before, which is the previous result.
+// checkRecurrence watches a healed periodic fault for one period. It returns a description if the fault recurs, and ""
+// otherwise. If the watch is cut short, for example because another fault begins or ends, it returns previousResult.
 func (n *Nemesis) checkRecurrence(
 	ctx context.Context, l *faultRun, a *placement, others []activeFault, before string,
 ) string {

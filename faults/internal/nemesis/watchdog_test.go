@@ -127,6 +127,7 @@ func (m *failsLaterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	return m.fakeMeter.Measure(ctx, d)
 }
 
+// A fault that was verified at first loses that verdict if its helper processes exit, or if its meter keeps failing.
 func TestFaultIsNotVerifiedIfItsProcessesExitOrMeasuringFails(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
