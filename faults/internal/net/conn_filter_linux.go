@@ -57,9 +57,9 @@ func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err err
 	return m, err
 }
 
-// connDropCounts counts the effects of faults on TCP connections. For a key with an idle time, it counts the dropped
-// connections of the system under test. For a key without an idle time, it counts how often all selected connections
-// were dropped together.
+// connDropCounts counts how often faults have dropped TCP connections. For a fault on idle connections, whose key has
+// an idle time, it counts each dropped connection of the system under test. Other faults drop all selected connections
+// at once, which counts as one drop.
 type connDropCounts struct {
 	mu     sync.Mutex
 	counts map[connDropKey]int

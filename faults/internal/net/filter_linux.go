@@ -104,8 +104,8 @@ func unlistedPort(filters []wire.Filter) uint16 {
 	return port
 }
 
-// chooseProbePacket returns a packet that matches the filter own and as few of the planned filters as possible. Port 0
-// stands for an ordinary UDP socket, which is preferred if own is empty.
+// chooseProbePacket returns a packet that matches the measured fault's filter, and as few of the planned filters as
+// possible. If the fault has no filter, it prefers a packet with port 0, which stands for an ordinary UDP socket.
 func chooseProbePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
 	var candidates []wire.Packet
 	if own == (wire.Filter{}) {

@@ -110,7 +110,7 @@ type controlProbe struct {
 func withPacketFilter(create meterConstructor) meterConstructor {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
-		f, _ := packetFilterOf(d) // create has already validated the filter
+		f, _ := packetFilterOf(d) // if the filter is invalid, the call above has returned an error
 		if err != nil || f == (wire.Filter{}) {
 			return inner, err
 		}

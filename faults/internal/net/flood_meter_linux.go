@@ -68,7 +68,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for i := range after {
 		m.baselineRates = append(m.baselineRates, (after[i]-bits[i])/time.Since(from).Seconds())
 	}
-	// Measure the capacity last, so that the probe packets for that do not count as baseline traffic.
+	// Measure the capacity last, so that the packets of that measurement do not count as baseline traffic.
 	for i, l := range m.links {
 		c, err := m.measureCapacity(ctx, i)
 		if err != nil {

@@ -69,7 +69,8 @@ func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 	}
 	addrs := func(name string) []netip.Addr {
 		if n, ok := b.Cluster.Node(name); ok {
-			return n.NextAddrs(3) // the pairs of all reserved addresses would not fit into the switch's table
+			// only the next few addresses, since flows for all reserved addresses would not fit into the switch's table
+			return n.NextAddrs(3)
 		}
 		return b.addrs(name)
 	}

@@ -103,8 +103,8 @@ func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, si
 	if !m.b.Idle {
 		m.probes.readInterval = sparseReadInterval
 	}
-	// Send on the links in rotation, to avoid bursts. A few links share each tick, since a wake-up costs more than a
-	// probe.
+	// Send on the links in rotation, to avoid bursts. Each tick serves a few links, since waking up for a tick takes
+	// more CPU time than sending a probe.
 	together := min(all, linksPerTick)
 	m.probes.start(perLink*float64(all)/float64(batch*together), func(n int) {
 		for i := range together {
@@ -354,9 +354,11 @@ func delayCorrelation(imp wire.Impairment) float64 {
 }
 
 // fitsDistribution compares measured delays with the distribution want, quantile by quantile, and describes the first
-// mismatch. A quantile may be off by 3.5 standard errors of its rank, which grow with the correlation corr of
-// consecutive delays. The larger of the tolerances relTol and absTol is added to that. host is the extra delay of a
-// busy host, and raises only the upper bound.
+// mismatch. The tolerance of each quantile is the sum of:
+//
+//   - 3.5 standard errors of its rank, which grow with corr, the correlation of consecutive delays;
+//   - the larger of relTol and absTol;
+//   - for the upper bound only, the quantile of host, the extra delay of a busy host.
 func fitsDistribution(
 	want fault.Distribution, got []time.Duration, corr float64, ordered bool, relTol float64, absTol time.Duration,
 	host fault.Distribution,
@@ -483,8 +485,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
 
-// noteIfAllMasked records an inconclusive finding if other faults partition all of the meter's links, and returns
-// findings.
+// noteIfAllMasked adds an inconclusive finding if other faults partition all of the meter's links and so hide its
+// fault. masked is the number of partitioned links. It returns its argument findings.
 func (m *linkMeter) noteIfAllMasked(findings *fault.Findings, masked int) *fault.Findings {
 	if masked == len(m.links) {
 		findings.Unknown(run.CauseOtherFault, "another fault partitions all of its links and masks it")

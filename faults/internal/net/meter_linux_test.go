@@ -115,6 +115,7 @@ func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
 	}
 }
 
+// The fraction of probes that countReordered counts must match the prediction of visibleReorderRate.
 func TestCountOfReorderedProbesMatchesThePredictedFraction(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, p := range []float64{0.05, 0.25, 0.8} {
@@ -165,6 +166,7 @@ func TestBandwidthIsComputedFromPacketArrivalTimesDespiteLoss(t *testing.T) {
 	}
 }
 
+// A train of probe packets must fit in the link's queue, and use only a small share of its bandwidth.
 func TestBandwidthProbesFitInTheQueueAndUseLittleOfTheLink(t *testing.T) {
 	for _, limit := range []float64{8e3, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10} {
 		for _, queue := range []int{3000, 256 << 10, 64 << 20} {

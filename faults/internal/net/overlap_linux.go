@@ -88,9 +88,9 @@ type impairmentPeriod struct {
 	faultFree  bool            // true if no fault was active
 }
 
-// impairmentPeriods returns the periods of constant impairment on probed link i between from and to. It leaves out the
-// time just before a change, because packets sent then may be affected by the change. It also leaves out the time after
-// a change in which packets queue behind the packets that an ended fault still delays.
+// impairmentPeriods returns the periods of constant impairment on probed link i between from and to. It leaves out some
+// time around each change of the impairment. Packets sent just before a change may still be in flight when it happens,
+// and packets sent just after it may queue behind packets that are still delayed.
 func (m *linkMeter) impairmentPeriods(i int, from, to time.Time) (out []impairmentPeriod) {
 	all := m.impairmentHistory(m.probes.links[i], fault.Earliest(m.startTime, from), to)
 	var held time.Duration
@@ -102,7 +102,7 @@ func (m *linkMeter) impairmentPeriods(i int, from, to time.Time) (out []impairme
 			end = end.Add(-slowest - inFlightMargin)
 		}
 		held = 0
-		if imp.Jitter > 0 || imp.Trace != "" { // with a constant delay, the held packets leave when the fault ends
+		if imp.Jitter > 0 || imp.Trace != "" { // packets with a constant delay are released as soon as the fault ends
 			held = slowest
 		}
 		start, end = fault.Latest(start, from), fault.Earliest(end, to)
@@ -127,8 +127,8 @@ func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []probeRecord 
 	return m.probes.sentIn(i, m.measuredSpans.Intersect(free), timeout)
 }
 
-// composeImpairments returns the combined impairment of a link without and with the fault own, given the requests of
-// all active faults. Both results include the link's fault-free impairment.
+// composeImpairments combines the requests of all active faults on a link. It returns the result both without and with
+// the impairment of the measured fault. Both results include the link's fault-free impairment.
 func (b *Bench) composeImpairments(
 	l fault.Link, requests []wire.Impairment, own wire.Impairment,
 ) (others, all wire.Impairment) {

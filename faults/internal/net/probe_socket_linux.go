@@ -63,8 +63,8 @@ func openProbeSocket(at endpointResolver, name string, flow stamp.Flow) (probeSo
 	return udpSocket{s}, s.MarkProbe()
 }
 
-// trainShapeFor calls the function trainShapeFor with the minimum and maximum size that probes like p can have on this
-// cluster.
+// trainShapeFor returns the shape of the packet trains for a link with a rate of limit bits per second and a queue of
+// queue bytes. It keeps the packet size within the range that probes like p can have on this cluster.
 func (b *Bench) trainShapeFor(limit float64, queue int, p wire.Packet) trainShape {
 	minSize := minProbeSize
 	if p.Port != 0 {

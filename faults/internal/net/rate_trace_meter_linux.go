@@ -22,7 +22,7 @@ import (
 // packets with the rate that the trace specifies when the train arrives. It tracks the position in the trace itself,
 // from the time of the injection.
 type rateTraceMeter struct {
-	fault.Meter // the same meter as the field rate; provides Baseline and Close
+	fault.Meter // provides Baseline and Close; it is the rateMeter in the next field
 	rate        *rateMeter
 	trace       plan.RateTrace
 	peakParams  fault.Dose
@@ -72,7 +72,8 @@ func (t *rateTraceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 	return t.rate.Healed(ctx)
 }
 
-// A stepReading holds the rates that packet trains measured during one step of a bandwidth trace on one link.
+// A traceStepRates holds the rates that trains of probe packets measured on one link, while one entry (step) of a
+// bandwidth trace applied.
 type stepReading struct {
 	plan.RateStep
 	rates    []float64
@@ -83,8 +84,8 @@ type stepReading struct {
 // ignored, because an interrupted sender spreads out the packets of a train.
 func (s *stepReading) isOutsideTolerance() bool { return 2*s.outliers > len(s.rates) }
 
-// measureTraceSteps assigns the packet trains in probes to the steps of a bandwidth trace that began at fired. others
-// is the link's impairment without the trace.
+// measureTraceSteps groups the rates of the packet trains in probes by the step of the bandwidth trace that applied to
+// them. The trace began at traceStart. others is the link's impairment without the trace.
 func measureTraceSteps(
 	trace plan.RateTrace, fired time.Time, probes []probeRecord, others wire.Impairment,
 ) []*stepReading {
@@ -107,7 +108,8 @@ func measureTraceSteps(
 		train := probes[:n]
 		probes = probes[n:]
 		sent := train[0].sentAt.Sub(fired)
-		departures := subtractDelay(probeDelays(train), others.Delay-sent) // when each packet left the queue, relative to fired
+		// when each packet left the queue, relative to traceStart
+		departures := subtractDelay(probeDelays(train), others.Delay-sent)
 		frame := int(train[0].size) + frameHeadersLen
 		bits, timed := arrivalRate(train, frame)
 		if step, end := trace.At(sent); step.BitsPerSec == 0 && sent >= step.At+traceStepTolerance &&
@@ -152,7 +154,7 @@ func (t *rateTraceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }
 
-// hadNonzeroRate reports whether the trace has a step with a rate above 0 that begins before the time by.
+// hadNonzeroRate reports whether the trace specifies a rate above 0 at any time within its first elapsed nanoseconds.
 func (t *rateTraceMeter) hadNonzeroRate(by time.Duration) bool {
 	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.BitsPerSec > 0 && s.At < by })
 }

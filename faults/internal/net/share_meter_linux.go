@@ -389,8 +389,8 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 	return values, fault.Answer{Yes: all.n > 0 && all.fraction() <= (sum.withFault+sum.withoutFault)/2, Why: why}, nil
 }
 
-// expectedRatesWithOthers returns the expected fractions of affected probes for n probes on link i, if the link's
-// impairment without the fault is others. It updates m.impairments[i].
+// expectedRatesWithOthers is like expectedRatesFor, but first sets the impairment that link i has apart from the
+// measured fault. It stores that impairment in m.impairments[i].
 func (m *packetEffectMeter) expectedRatesWithOthers(i, n int, others wire.Impairment) expectedRates {
 	m.impairments[i].others, m.impairments[i].combined = others, wire.Compose(others, m.ownImpairment)
 	return m.expectedRatesFor(i, n)
