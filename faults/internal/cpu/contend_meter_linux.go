@@ -30,8 +30,8 @@ const (
 // own busy loop in each node's cgroup and measures the CPU time that this loop loses. None of the loss may come from
 // throttling.
 //
-// With cpu.contend the other nodes compete by weight, too, so the meter compares the node's usage with that of the
-// run's cgroup without its nodes.
+// With cpu.contend, the other nodes take CPU time too. The meter therefore compares the node's usage with the burners'
+// usage, which it reads as the usage of the run's cgroup minus that of all nodes.
 type contendMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
@@ -386,8 +386,8 @@ const (
 	burnerUsageWindow = 250 * time.Millisecond
 )
 
-// Undone returns a reason if the nodes have left the CPUs of the fault's busy loops, if their weights have changed, or
-// if the run's CPU usage outside its nodes has fallen below a quarter of the requested percentage.
+// Undone returns a reason if the fault is no longer active: the nodes have left the CPUs of the busy loops, their CPU
+// weights have changed, or the busy loops use less than a quarter of the requested CPU time.
 func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	if why := m.confinement.Lost(m.nodes, "cpu", "cpuset"); why != "" {
 		return why

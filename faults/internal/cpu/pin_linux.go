@@ -117,7 +117,7 @@ func (b *Bench) applyPin(_ context.Context, n *cluster.Node, requested []cpuPin)
 	p := requested[len(requested)-1]
 	if p.mechanism != "affinity" {
 		if err := n.Group().SetCPUs(p.cpus); err != nil || n.OwnCPUs() == 0 {
-			return err // a node with CPUs of its own also needs a new affinity, or the old one would narrow the cpuset
+			return err // done, unless the node has dedicated CPUs: its old affinity would then narrow the new cpuset
 		}
 	}
 	cpus, err := tenant.ParseCPUs(p.cpus)

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// These constants include the tolerances of a CPU quota. The kernel lets a cgroup overrun its quota by up to a timer
+// The tolerances and the probe settings of a CPU quota. The kernel lets a cgroup overrun its quota by up to a timer
 // tick in each period.
 const (
 	// the absolute tolerance in percentage points; quotaTolerance combines it with the relative tolerance
@@ -20,9 +20,9 @@ const (
 	quotaToleranceFraction = 0.1
 	quotaProbeDuration     = 500 * time.Millisecond
 
-	// A node that is throttled in nearly all periods acts as a busy loop itself, so its usage can extend the
-	// measurement. That helps because half a second of probing covers only a few periods. Each period may overrun the
-	// quota, which the kernel then subtracts from the next period.
+	// A node counts as always busy if it is throttled in this fraction of at least minBusyPeriods periods. Its own CPU
+	// usage then extends the probe's measurement. That improves accuracy, because the probe covers only a few periods,
+	// each of which may overrun the quota at the expense of the next.
 	minBusyThrottledFraction = 0.9
 	minBusyPeriods           = 10
 )
@@ -285,8 +285,8 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 	return found.Answer(values.Values, why)
 }
 
-// Healed runs the busy loop again, which must not be throttled. On a busy host the loop may stay below the quota and so
-// avoid throttling. Therefore the quota must also be gone from the controller, or the loop must exceed it.
+// Healed checks that a busy loop is no longer throttled. That alone is not enough, because on a busy host the loop may
+// never reach the quota. So the quota must also be gone from the controller, or the loop must exceed it.
 func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	q, err := quotaOf(m.dose, m.b.lastBaselineUsage())
 	if err != nil {
@@ -315,7 +315,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		case why != "":
 			return fault.AnswerNo(values, "%s: %s", n.Name(), why)
 		case cpus > 0 && err == nil && m.usesKernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
-			// The node is back at its own limit, which may throttle the busy loop.
+			// Only the node's permanent CPU limit is left, and that limit may throttle the busy loop.
 		case sample.throttledPeriods > 0 && cpus == 0:
 			return fault.AnswerNo(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(),
 				sample.throttledPeriods,

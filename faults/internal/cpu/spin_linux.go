@@ -193,8 +193,8 @@ func measureWithBusyLoop(
 		return sample, err
 	}
 	begin.stolen = readStealTime(cpus)
-	// first and last are readings taken just after a period starts. The first two periods are skipped, because they
-	// compensate for earlier overruns.
+	// first and last are the counters just after the start of a quota period. The first two periods are skipped,
+	// because they compensate for earlier overruns.
 	var first, last reading
 	before := begin
 	for time.Since(begin.when) < length {
