@@ -21,8 +21,8 @@ type commandRunner struct {
 	err    error
 }
 
-// run runs the command on the node runOn. Placeholders such as {node.name} refer to the node subject. Later calls
-// return the first result.
+// run runs the command on the node runOn. Placeholders such as {node.name} refer to affectedNode. Later calls return
+// the first result.
 func (c *commandRunner) run(ctx context.Context, runOn, subject *cluster.Node) error {
 	if c.hasRun || c.Run == nil {
 		return c.err

@@ -80,9 +80,9 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	return alreadyVerified(map[string]any{"leader": names}, "%s is now the leader", names)
 }
 
-// transferLeadership retries until the node named by the parameter to leads all the shards, and returns the new
-// leaders. If to is nil, any leader other than from is accepted. It is not enough that from has stepped down, since it
-// may be elected again.
+// transferLeadership retries until newLeader leads all the shards, and returns the new leaders. If newLeader is nil,
+// any leader other than oldLeader is accepted. It is not enough that oldLeader has stepped down, since it may be
+// elected again.
 func transferLeadership(
 	ctx context.Context, b *fault.Bench, t cluster.Transferring, from, to *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {

@@ -31,9 +31,9 @@ func runMaintenance(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, 
 	return alreadyVerified(values, "%s", strings.Join(changes, ", "))
 }
 
-// runMaintenanceOnNode runs the operation on one node. It returns the node's marker, which is a value that the
-// operation must change, as it was before and after the operation. It starts over if the node restarts, since that may
-// change the marker too. It gives up on a node that has crashed.
+// runMaintenanceOnNode runs a maintenance operation on one node. It returns the node's marker from before and after the
+// operation. The marker is a value that the operation must change. A restart may change it too, so the function starts
+// over if the node restarts. It gives up on a node that has crashed.
 func runMaintenanceOnNode(
 	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
 ) (before, after cluster.Marker, err error) {

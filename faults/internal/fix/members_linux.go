@@ -27,7 +27,7 @@ func reconfigurerFor(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconf
 }
 
 // findCoordinator returns the node that a membership change is sent to. That is the leader or, in a store without
-// roles, a running member other than subject.
+// roles, any running member except the one that is added or removed.
 func findCoordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
 	st := subject.PeerStatuses(ctx)
 	if slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Role != "" }) {
@@ -56,7 +56,8 @@ func changeMembership(
 		return send(via)
 	})
 	if err != nil {
-		// A user's command may fail after its request has succeeded, so its failure proves nothing.
+		// A user's command may fail even though it changed the membership, so its failure does not prove that nothing
+		// changed.
 		return nil, sent == 0 || (sent == 1 && cluster.Rejected(err) && f.Commands == nil), err
 	}
 	if f.Commands != nil {
