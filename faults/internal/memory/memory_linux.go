@@ -352,9 +352,10 @@ func (p *pressureInjection) Heal(ctx context.Context) error {
 }
 
 const (
-	// minOOMLimitBytes is the lowest limit for an OOM kill. The kernel kills the process with the most resident memory,
-	// and oom_score_adj 1000 adds the limit to that amount. So with a limit above the resident set of the allocating
-	// helper process, the kernel selects the node.
+	// minOOMLimitBytes is the lowest memory limit that is used for an OOM kill. The kernel kills the process with the
+	// highest score, which is its resident memory, plus the limit if its oom_score_adj is 1000, as the node's is. The
+	// limit must therefore exceed the resident memory of the allocating helper process, or the kernel may kill the
+	// helper.
 	minOOMLimitBytes = 64 << 20
 	maxOOMAttempts   = 3 // each attempt doubles the memory limit
 	oomKillTimeout   = 5 * time.Second
@@ -446,7 +447,8 @@ func (b *Bench) exhaustMemory(
 	if err != nil {
 		return died, err
 	}
-	// The helper allocates enough to displace all of the node's processes, because the first victim may be a child.
+	// The OOM killer may pick a child process first, so the helper allocates enough to displace all of the node's
+	// processes.
 	t, err := tenant.StartLoadProcess(b.Bench, n.Group(),
 		tenant.Load{UnmappedBytes: unreclaimableBytes(m) + 2*limit, KeepOOMScore: true}, nil)
 	if err != nil {
