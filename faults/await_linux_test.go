@@ -14,7 +14,7 @@ import (
 // waitTimeout bounds a wait that would otherwise hang.
 const waitTimeout = time.Minute
 
-// A reading holds the results of one call of Meter.Measure, and the requested intensity that was passed to it.
+// A measureResult holds the results of one call of Meter.Measure, and the fault parameters that were passed to it.
 type reading struct {
 	faults.Reading
 	faults.Answer
@@ -22,19 +22,19 @@ type reading struct {
 	err  error
 }
 
-// isConclusive reports whether the meter had enough samples for an answer.
+// isConclusive reports whether the meter had enough samples for a verdict.
 func (r reading) isConclusive() bool { return r.err == nil }
 
 func (r reading) isVerified() bool { return r.err == nil && r.Yes }
 
-// tookEffect reports whether the fault was verified, or was measured as longer than requested. Tests accept the latter
-// for a fault that occurs only once, because more samples cannot correct such a measurement.
+// tookEffect reports whether the fault was verified, or lasted longer than requested. Tests accept an overlong fault if
+// it occurs only once, because the meter then has no further samples that could correct the result.
 func (r reading) tookEffect() bool {
 	return r.err == nil && (r.Yes || runtest.MeasuredAtLeastRequested(r.dose, r.Values))
 }
 
-// awaitReading calls m.Measure repeatedly, each time for twice as long, until accept returns true for the reading. The
-// first call lasts for window. The test fails if no reading is accepted within waitTimeout.
+// awaitMeasureResult calls m.Measure repeatedly, each time for twice as long, until accept returns true for the result.
+// The first call lasts for window. The test fails if no result is accepted within waitTimeout.
 func awaitReading(
 	t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(reading) bool,
 ) reading {

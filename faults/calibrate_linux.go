@@ -249,8 +249,8 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, shutdown
 	}, nil
 }
 
-// calibrateOnce injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects
-// the last node, unless the mechanism's calibration settings select the leader or links.
+// calibrateOnce injects one intensity of a fault, measures it for measureTime, and heals it. The fault affects the last
+// node, unless the mechanism's calibration settings select the leader or links.
 func calibrateOnce(
 	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration,
 ) (r fault.Row, err error) {
@@ -322,7 +322,7 @@ func findLeader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 	return nil, errors.New("no node is the leader")
 }
 
-// newCalibrationRow converts a meter's reading and answer to a row of the calibration table.
+// newCalibrationRow converts a meter's measured values and verdict to a row of the calibration table.
 func newCalibrationRow(
 	kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer,
 ) fault.Row {

@@ -177,8 +177,9 @@ func cpuCgroupProvider(t *testing.T) string {
 	return fmt.Sprintf("cgroup%d", c.Version)
 }
 
-// checkCPUShareTaken checks the share of a CPU that a meter attributes to its fault. Other processes can only lower
-// that share, while the CPU time of another fault, wrongly added or subtracted, would double or cancel it.
+// checkCPUShareTaken checks the share of a CPU that a meter attributes to its fault. The bounds are loose, since other
+// processes on the host can lower that share. They still catch a meter that wrongly adds or subtracts the CPU time of
+// another fault, which would double or cancel the share.
 func checkCPUShareTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
 	t.Helper()
 	r := awaitReading(t, m, dose, time.Second, reading.isConclusive)

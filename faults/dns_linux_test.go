@@ -125,6 +125,7 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 	}
 }
 
+// A node restarts with a new IP address. The meter must verify the change, and the node's old DNS record becomes stale.
 func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(c *cluster.Config) {

@@ -92,7 +92,8 @@ func subtestsOnSeparateLinks(
 	}, running.Wait
 }
 
-// The nodes listen on port 6379, so the probes of faults that filter on that port have to share it with them.
+// Each fault must be verified if it is injected, and not otherwise. The nodes listen on port 6379, so the probes of
+// faults that filter on that port have to share the port with the nodes.
 func TestNetworkFaultsWithTrafficFiltersAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)
@@ -136,6 +137,8 @@ func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
 	verifyTogether(t, bench, site, f)
 }
 
+// A fault must not be verified if its filter matches none of the target's traffic, or if it also affects traffic
+// outside its filter.
 func TestFaultWhoseFilterMatchesTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

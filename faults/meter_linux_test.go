@@ -190,6 +190,7 @@ func TestQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 	}
 }
 
+// This test also checks that Calibrate rejects an unknown family of faults.
 func TestCalibrateMeasuresClockOffsetAndRejectsUnknownFaults(t *testing.T) {
 	startCluster(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})

@@ -12,6 +12,7 @@ import (
 	"brownout/faults"
 )
 
+// The node uses less memory than the helper process that provokes the OOM kill. The kernel must still kill the node.
 func TestOOMFaultKillsTheNodeEvenIfItUsesLessMemoryThanTheHelperProcess(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "sleep 600 & sleep 600 & wait")

@@ -49,7 +49,7 @@ func stepTargetMain(dir string) int {
 
 //go:noinline
 func publishStep(name string) error {
-	var frame [64 << 10]byte // the first call grows the stack, and enters the function twice
+	var frame [64 << 10]byte // a large frame makes the first call grow the stack, so that it enters the function twice
 	return os.Rename(string(append(append(frame[:0], name...), ".tmp"...)), name+".snap")
 }
 
@@ -136,6 +136,8 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 	return events
 }
 
+// The faults kill the node one after another, each at an exact operation of the restarted process.
+//
 // This test is not parallel. The kernel inserts a uprobe into every process that runs this test binary, and fails if
 // another test has stalled the memory of one of them.
 func TestChainedTriggersKillTheRestartedProcessAtExactOperations(t *testing.T) {
@@ -163,6 +165,7 @@ func TestChainedTriggersKillTheRestartedProcessAtExactOperations(t *testing.T) {
 	checkTriggerExpired(t, events, "f4", "faults_test.publishStep")
 }
 
+// A file trigger that never fires must list the observed calls that resemble the awaited call.
 func TestFileTriggerThatTimesOutListsSimilarCalls(t *testing.T) {
 	t.Parallel()
 	c, _ := startStepCluster(t)
