@@ -23,7 +23,7 @@ type Subject struct {
 	// the intensity that replaces Dose while the fault is active; nil if the intensity cannot change
 	Changed faults.Dose
 	Nowhere faults.Site   // a nonexistent site, at which injection must fail
-	Hold    time.Duration // the time that the meter needs for one reading
+	Hold    time.Duration // how long the fault must be active for the meter to measure it once
 	Residue func() string // describes any state that the fault has left behind, or returns "" if there is none
 }
 
@@ -83,7 +83,8 @@ func Conform(t *testing.T, s Subject) {
 	checkNoResidue(t, s, "an interrupted Inject")
 }
 
-// newMeterWithBaseline returns a meter for a dose that has measured its baseline. It is closed when the test ends.
+// newMeterWithBaseline returns a meter for the fault parameters d, after measuring its baseline. The meter is closed
+// when the test ends.
 func newMeterWithBaseline(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Meter {
 	t.Helper()
 	m, err := s.Meter(s.Site, d)
@@ -103,7 +104,7 @@ func newMeterWithBaseline(ctx context.Context, t *testing.T, s Subject, d faults
 const verifyTimeout = 45 * time.Second
 
 // awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a real run does. A
-// crash yields only one sample, so it also counts as verified if its only flaw is a restart that the host delayed.
+// crash cannot be sampled again, so it also counts as verified if the only deviation is a late restart.
 func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, stage string) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyTimeout)
