@@ -42,8 +42,8 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 }
 
 // RequireController returns the host's cgroups, and checks that the named controller belongs to the given cgroup
-// version. If it does not, the error is a [fault.Unsupported] that names the feature in the parameter what, and
-// suggests the provider in the parameter other.
+// version. If it does not, the error is a [fault.Unsupported] for the given feature, which suggests otherProvider as
+// the remedy.
 func RequireController(name string, version int, what, other string) (*cgroup.Host, error) {
 	h, err := cgroup.Discover()
 	if err != nil {

@@ -511,8 +511,9 @@ func (l *loadGroups) Count() int {
 	return len(l.groups)
 }
 
-// UnrelatedCPUTime returns the total CPU time of the load that is unrelated to a fault. That load is in the oldest
-// cgroups, whose number is earlierGroups, and in every later cgroup that competes for none of cpus.
+// UnrelatedCPUTime returns the total CPU time of the load processes that are unrelated to a fault. It sums the first
+// earlierGroups cgroups, which predate the fault, and every later cgroup whose load competes for none of the given
+// CPUs.
 func (l *loadGroups) UnrelatedCPUTime(cpus []int, earlierGroups int) (sum time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
