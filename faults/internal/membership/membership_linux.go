@@ -42,7 +42,7 @@ type SettingsTracker struct {
 	externalChange string
 }
 
-// A settingsSnapshot is one reading of a cgroup's settings.
+// A settingsSnapshot holds a cgroup's settings at one time.
 type settingsSnapshot struct {
 	// files maps the name of each cgroup file to its contents.
 	files map[string]string
@@ -137,7 +137,8 @@ func findEscapedThread(pid int, n *cluster.Node, controller string) int {
 	tids, _ := proc.Threads(pid)
 	// this list is read after tids, so a thread that is missing from it has exited or left
 	inside, ok := n.Group().Threads(controller)
-	if !ok || !slices.Contains(inside, pid) { // the process that starts a node has only one thread in the cgroup
+	// skip the process that starts the node: only one of its threads is in the cgroup, not its main thread
+	if !ok || !slices.Contains(inside, pid) {
 		return 0
 	}
 	for _, tid := range tids {
