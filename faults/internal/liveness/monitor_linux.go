@@ -14,7 +14,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Signal is a way to observe that a node is alive.
+// A Signal is a sign that a node is alive, such as its replies to pings, together with the way to observe it.
 type Signal struct {
 	// the phrase that messages use for a node without the signal, such as "was stopped" in "n1 was stopped"
 	AbsencePhrase string
@@ -99,8 +99,8 @@ func (m *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 	m.lastLag = lag
 }
 
-// State returns the gaps of at least m.minGap that ended after since, the median time between two signals, and the time
-// of the last signal.
+// State returns the gaps of at least m.minGap that ended after since. It also returns the median time between two
+// observations that the node is alive, and the time of the latest such observation.
 func (m *Monitor) State(since time.Time) (gaps []gap, typical time.Duration, last time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,7 +128,7 @@ type Monitors struct {
 	NodeMonitors []*Monitor // one monitor for each of Nodes, in the same order
 }
 
-// baselineDuration is how long the typical time between two signals is measured before a fault.
+// baselineDuration is how long a node is watched before a fault, to learn how often it normally shows that it is alive.
 const baselineDuration = 350 * time.Millisecond
 
 // Start begins to sample the named nodes at the given interval, and to record gaps of at least minGap. It returns once
@@ -153,7 +153,8 @@ func (m *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 	var errs []error
 	for i, p := range m.NodeMonitors {
 		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.HasTrigger(ctx) {
-			// the node may be down while a trigger waits, so measure any gap from this moment
+			// A fault that waits for a trigger may find the node down. Count any gap from this moment instead of
+			// failing.
 			p.record(time.Now(), 0, false)
 		} else if last.IsZero() {
 			errs = append(errs, fmt.Errorf("%s %s before the fault", m.Nodes[i].Name(), m.Signal.AbsencePhrase))
@@ -255,9 +256,9 @@ func (m *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.R
 		fault.FormatDuration(now.Sub(since)))
 }
 
-// These constants include the tolerances of a pause's length. A pause may be too short or too long by a fraction of the
-// requested length or by a minimum duration, whichever is larger. The tolerance for a long pause is wider: on a busy
-// host, the thread that ends a pause has to be scheduled first, and the paused node has to catch up.
+// The tolerances of a pause's length, and the timing of the monitors. A pause may be too short or too long by a
+// fraction of the requested length or by a minimum duration, whichever is larger. The upper tolerance is wider: on a
+// busy host, the thread that ends a pause has to be scheduled first, and the paused node has to catch up.
 const (
 	ShortPauseToleranceFraction = 0.05
 	MinShortPauseTolerance      = 10 * time.Millisecond

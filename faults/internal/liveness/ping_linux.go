@@ -16,8 +16,8 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// PingSignal is the signal that a node replies to liveness requests; see [cluster.Pinger]. The requests are sent on one
-// connection from the clients' network namespace. This signal detects stalls inside a process, such as GC pauses, which
+// PingSignal considers a node alive while it replies to liveness requests; see [cluster.Pinger]. The requests are sent
+// on one connection from the clients' network namespace. They detect stalls inside a process, such as GC pauses, which
 // the kernel cannot distinguish from idle time.
 var PingSignal = Signal{AbsencePhrase: "answered no ping", GapNoun: "ping gap", watch: watchPings}
 

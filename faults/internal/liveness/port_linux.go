@@ -10,8 +10,8 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// PortSignal is the signal that a socket listens on a node's client port. It is read through sock_diag, without
-// connecting. For a program that has never opened that port, the signal is that the node has a process.
+// PortSignal considers a node alive while a socket listens on its client port. It checks that through sock_diag,
+// without connecting. A program that has never opened that port counts as alive while the node has a process.
 var PortSignal = Signal{AbsencePhrase: "was not serving", GapNoun: "outage", watch: watchPort}
 
 func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {

@@ -13,9 +13,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// ThreadSignal is the signal that some thread of a node can run user code. It reads each thread's scheduler state and
-// each process's CPU time, not the state of the cgroup freezer. It therefore distinguishes an idle program from a
-// frozen one, and a fully frozen program from one that has a single running process left.
+// ThreadSignal considers a node alive while any of its threads can run user code. It reads each thread's scheduler
+// state and each process's CPU time, not the state of the cgroup freezer. It therefore distinguishes an idle program
+// from a frozen one, and a fully frozen program from one that has a single running process left.
 var ThreadSignal = Signal{AbsencePhrase: "was stopped", GapNoun: "full stop", watch: watchThreads}
 
 // NewThreadSignal returns a signal like [ThreadSignal] that watches only the processes that find returns for the given
@@ -27,7 +27,7 @@ func NewThreadSignal(name string, find func(*cluster.Node, string) ([]int, error
 	return Signal{AbsencePhrase: "had " + name + " stopped", GapNoun: name + " stop", watch: watch}
 }
 
-// AllocationSignal is the signal that no thread of a node is waiting for the memory controller.
+// AllocationSignal considers a node alive while none of its threads is waiting for the memory controller.
 var AllocationSignal = Signal{AbsencePhrase: "waited for memory", GapNoun: "wait for memory", watch: watchAllocations}
 
 // isSuspended reports whether a thread is stopped by a signal, a debugger or the cgroup v2 freezer. That freezer leaves
