@@ -29,7 +29,7 @@ type lookup struct {
 	wantIPs          []netip.Addr  // the name's IPv4 addresses when the query was sent
 	otherDelay       time.Duration // the delay that other faults add to this query
 	otherFailureProb float64       // the probability that another fault makes this query fail
-	keptStale        bool          // whether another fault keeps the answer for this name stale
+	keptStale        bool          // whether another fault makes the server return this name's old addresses
 
 	sentAt  time.Time
 	latency time.Duration
@@ -138,8 +138,9 @@ func (r lookupResults) judgeFailures(want nameserver.Rule) (map[string]any, stri
 	return values, fmt.Sprintf("%s for %.3g%% of DNS queries (requested %.3g%%)", want.Error, 100*got, 100*want.Share)
 }
 
-// judgeStaleness checks that lookups of names whose addresses have changed still return the old addresses. Fresh
-// answers before the first stale one do not count, because their record may have changed just before the injection.
+// judgeStaleness checks that lookups of names whose addresses have changed still return the old addresses. It ignores
+// replies with current addresses until the first stale reply, because the record may have changed just before the
+// injection.
 func (r lookupResults) judgeStaleness() (map[string]any, string) {
 	if len(r.lookups) == 0 {
 		r.NoEffect(run.CauseNoAffectedCall, "%s: no matching name got another address during the fault", r.node)

@@ -70,7 +70,7 @@ func (m *dnsMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		m.nodeStates = append(m.nodeStates, s)
 	}
 	m.Fires()
-	ctx, cancel := context.WithTimeout(ctx, replyTimeout) // another fault may delay the answers for a long time
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout) // another fault may delay the DNS replies for a long time
 	defer cancel()
 	round, err := m.runHealthRound(ctx, 2*queriesPerBurst)
 	for _, s := range m.nodeStates {
@@ -303,7 +303,7 @@ func (m *dnsMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 		switch {
 		case n == 0:
 			e.reportTooFew(n, time.Second)
-		case good == 0 || (good < n && m.rule.Delay == 0): // one fast answer shows that a delay is gone
+		case good == 0 || (good < n && m.rule.Delay == 0): // one fast reply shows that a delay is gone
 			f.Mismatch("%s: %d of %d probe queries are still affected", s.node, n-good, n)
 		}
 	}
