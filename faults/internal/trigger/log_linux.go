@@ -22,7 +22,8 @@ const (
 	logPollInterval = 2 * time.Millisecond
 	maxLineBytes    = 64 << 10 // a longer line is split, and its rest counts as a new line
 	maxExcerptBytes = 200
-	logTailBytes    = 4 << 20 // size of the end of each log file that is searched for similar lines
+	// how many bytes at the end of each log file are searched for lines that resemble the awaited text
+	logTailBytes = 4 << 20
 )
 
 // A logTrigger follows a node's stdout and stderr. Unlike the other triggers, it does not block the node when it fires.
