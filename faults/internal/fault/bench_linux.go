@@ -31,8 +31,8 @@ type Bed struct {
 	// Baseline is the phase of the run in which a node's CPU usage is measured, for CPU quotas that are a percentage of
 	// that usage (the parameter of_demand). If Baseline is not set, the node's recent CPU usage is taken instead.
 	Baseline plan.Phase
-	// Expand replaces the placeholders in an action's command. on is the node that runs the command, and subject is the
-	// node that the action applies to. Expand may be nil.
+	// Expand replaces the placeholders in an action's command. Its arguments are the command, the node that runs the
+	// command, and the node that the action applies to. Expand may be nil.
 	Expand func(command []string, on, subject *cluster.Node) []string
 }
 
@@ -46,7 +46,7 @@ type Bench struct {
 	// holds the state of each fault family, keyed by the type of that state; see [FamilyState]
 	familyState sync.Map
 	Started     atomic.Pointer[clock.Line] // converts times in the run's plan to real times; set by [Bench.Start]
-	// the total time spent waiting for restarted nodes to become ready, in nanoseconds
+	// Ups is the total time, in nanoseconds, that [Bench.WaitReady] has waited for restarted nodes to become ready.
 	Ups atomic.Int64
 	// Played is true if the faults are part of a real run, and false during calibration. In a real run, a fault counts
 	// as verified only if it affected the nodes themselves, not just the meter's probes.
@@ -57,7 +57,7 @@ type Bench struct {
 	startHooks []func(context.Context, string) error // functions registered with [Bench.OnStart]
 }
 
-// NewBench returns a bench that injects the given mechanisms in the environment bed.
+// NewBench returns a [Bench] for injecting the given fault mechanisms into the cluster that config describes.
 func NewBench(bed Bed, mechanisms []Mechanism[Bench]) *Bench {
 	if bed.Exe == "" {
 		bed.Exe = "/proc/self/exe"
@@ -145,7 +145,7 @@ func (b *Bench) Node(name string) (*cluster.Node, error) {
 	return n, nil
 }
 
-// WaitReady waits until a started node is ready, and adds the time that it waited to b.Ups.
+// WaitReady waits until a started node is ready, and adds the waiting time to the total in b.Ups.
 func (b *Bench) WaitReady(ctx context.Context, n *cluster.Node) error {
 	begun := time.Now()
 	defer func() { b.Ups.Add(int64(time.Since(begun))) }()

@@ -75,10 +75,10 @@ type EndTimeReporter interface {
 	EndedAt() time.Time
 }
 
-// A Meter measures a fault independently of its provider. Each fault has its own meter, which takes readings before the
+// A Meter measures a fault independently of its provider. Each fault has its own meter, which measures before the
 // injection (its baseline), during the fault, and after the heal.
 type Meter interface {
-	// Baseline takes a reading before the injection. Later readings are compared with it.
+	// Baseline measures the state before the injection. Later measurements are compared with it.
 	Baseline(ctx context.Context) (Reading, error)
 
 	// Measure samples until ctx ends or it has enough samples. It reports whether the change from the baseline matches

@@ -38,7 +38,7 @@ func (f *Findings) NoEffect(c run.Cause, format string, args ...any) {
 	f.counterEvidence.add(c, format, args)
 }
 
-// Unknown records that the measurement is inconclusive, for a reason that would also apply to a longer fault.
+// Unknown records that the measurement is inconclusive, and that a longer fault would not have helped.
 func (f *Findings) Unknown(c run.Cause, format string, args ...any) {
 	f.inconclusive.add(c, format, args)
 }
@@ -55,9 +55,9 @@ func (f *Findings) IsEmpty() bool {
 	return f.counterEvidence.messages == nil && f.inconclusive.messages == nil
 }
 
-// Answer converts the findings into the results of [Meter.Measure], with the given values and summary. The answer is
-// yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an
-// [*InconclusiveError].
+// Answer converts the findings into the results of [Meter.Measure], with the given values and summary. The verdict is
+// yes if nothing was recorded, and no if there is evidence against the fault. If there is only a lack of evidence,
+// Answer returns an [*InconclusiveError].
 func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
 	const maxMessages = 4 // a fault on many links can have one message per link
 	messages := slices.Concat(f.counterEvidence.messages, f.inconclusive.messages)
@@ -91,7 +91,7 @@ func AnswerNo(values map[string]any, format string, args ...any) (Reading, Answe
 	return Reading{Values: values}, Answer{Why: fmt.Sprintf(format, args...)}, nil
 }
 
-// AnswerFromDeviations returns the results of a meter, given a list of deviations from the requested fault. The answer
+// AnswerFromDeviations returns the results of a meter, given a list of deviations from the requested fault. The verdict
 // is yes if the list is empty; see [Findings.Answer].
 func AnswerFromDeviations(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
 	return (&Findings{counterEvidence: findingList{messages: deviations}}).Answer(values, summary)

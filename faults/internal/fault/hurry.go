@@ -8,20 +8,20 @@ import (
 
 type hurryContextKey struct{}
 
-// A HurrySettings holds the settings of a hurried run. Such a run does not measure latency, so it can save time: its
+// A HurrySettings holds the settings of a run in fast mode. Fast mode saves time in runs that do not measure latency:
 // meters verify the same facts as usual, but take as few samples as possible before and after a fault.
 type HurrySettings struct {
 	HealWithin   time.Duration         // the timeout for healing a fault; 0 selects the default
 	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires
 }
 
-// WithHurry returns a context that carries h. Meters that get this context take as few samples as possible; see
-// [HurrySettings].
+// WithHurry returns a context that enables fast mode with the settings h. Meters that get this context take as few
+// samples as possible; see [HurrySettings].
 func WithHurry(ctx context.Context, h HurrySettings) context.Context {
 	return context.WithValue(ctx, hurryContextKey{}, h)
 }
 
-// HurryFromContext returns the settings that [WithHurry] stored in ctx. ok is false if the run is not hurried.
+// HurryFromContext returns the settings that [WithHurry] stored in ctx. ok is false if there are none.
 func HurryFromContext(ctx context.Context) (h HurrySettings, ok bool) {
 	h, ok = ctx.Value(hurryContextKey{}).(HurrySettings)
 	return h, ok
@@ -33,7 +33,7 @@ func HealTimeout(ctx context.Context) time.Duration {
 	return cmp.Or(h.HealWithin, DefaultHealTimeout)
 }
 
-// IsHurried reports whether ctx comes from [WithHurry], which asks meters to take as few samples as possible.
+// IsHurried reports whether ctx enables fast mode, in which meters take as few samples as possible; see [WithHurry].
 func IsHurried(ctx context.Context) bool { return ctx.Value(hurryContextKey{}) != nil }
 
 // WaitForSamples waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from

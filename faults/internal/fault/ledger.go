@@ -14,8 +14,8 @@ import (
 // mu guards the fields below it and is held during Apply. The changes of a place therefore reach the kernel in the
 // order of the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
 type RequestLedger[K comparable, V any] struct {
-	// Apply applies the combination of all requests for a place, which it gets oldest first. If there are no requests,
-	// it must remove the fault.
+	// Apply applies the combination of all requests for one node or link. It gets the requests oldest first. If there
+	// are none, it must remove the fault.
 	Apply ApplyFunc[K, V]
 
 	mu      sync.Mutex
@@ -143,9 +143,9 @@ func (l *RequestLedger[K, V]) NumFaults(k K) int {
 	return len(l.entries[k])
 }
 
-// HasOtherFaults reports whether the node or link k has other faults left after one fault was healed. That is the case
-// if it has at least one, but no more than countBefore, the number that it had before the healed fault was injected. A
-// meter must not expect such a node or link to be healthy.
+// HasOtherFaults reports whether a fault is gone from the node or link k while other faults remain there. A meter must
+// not expect k to be healthy in that case. countBefore is the number of faults that k had before the healed fault was
+// injected.
 func (l *RequestLedger[K, V]) HasOtherFaults(k K, countBefore int) bool {
 	n := l.NumFaults(k)
 	return n > 0 && n <= countBefore

@@ -19,7 +19,7 @@ const (
 	MaxWatchGap   = 3 * WatchInterval // a longer gap between two of those checks means that the fault was inactive
 )
 
-// A FinalError means that a meter cannot take further readings.
+// A FinalError means that a meter can take no further measurements, so the caller must not retry.
 type FinalError struct{ error }
 
 // NewFinalError wraps err in a [FinalError].

@@ -60,13 +60,13 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// WithinTolerance reports whether got is close to want. The tolerance is either relative times want or the duration
-// absolute, whichever is larger.
+// WithinTolerance reports whether got differs from want by at most the given fraction of want, or by at most
+// minTolerance.
 func WithinTolerance(got, want time.Duration, relative float64, absolute time.Duration) bool {
 	return (got - want).Abs() <= Tolerance(want, relative, absolute)
 }
 
-// Tolerance returns either relative times want or the duration absolute, whichever is larger.
+// Tolerance returns the given fraction of want, but at least minTolerance.
 func Tolerance(want time.Duration, relative float64, absolute time.Duration) time.Duration {
 	return max(time.Duration(relative*float64(want)), absolute)
 }

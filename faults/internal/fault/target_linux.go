@@ -17,9 +17,10 @@ func RequireAdminPath(path string) func(cluster.Target) string {
 	}
 }
 
-// MissingCapability returns the capability that the targets of all nodes lack, as named by lacks, or "" if at least one
-// node has it. It is called before a fault's nodes are selected. If a selected node lacks the capability, the provider
-// or the meter reports that later.
+// MissingCapability calls lacks, which returns the name of a capability that a target is missing, for the target of
+// each node. It returns that name if every node is missing the capability, and "" otherwise. It is called before a
+// fault's nodes are selected. If only some nodes are missing the capability, the provider or the meter reports that
+// later.
 func (b *Bench) MissingCapability(lacks func(cluster.Target) string) string {
 	if slices.ContainsFunc(b.Cluster.Boxes(), func(n *cluster.Node) bool { return lacks(n.Target()) == "" }) {
 		return ""
