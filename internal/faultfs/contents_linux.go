@@ -271,9 +271,9 @@ func (d *dirtyFile) isUnlinked() bool {
 	return unix.Fstat(d.fd, &st) == nil && st.Nlink == 0
 }
 
-// applyResize calls f to truncate the file or allocate space in it, and updates the record of the last write. Such a
-// change survives a torn write. The last write can therefore still be torn only if f leaves its bytes alone, and
-// tearing it must not shrink the file below the new size.
+// applyResize calls f to truncate the file or allocate space in it, and updates the record of the last write. A power
+// loss that tears the last write must keep the resize. So applyResize forgets that write if f changes its bytes, and
+// otherwise records the new size, below which a tear must not shrink the file.
 func (d *dirtyFile) applyResize(c contentChange, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t

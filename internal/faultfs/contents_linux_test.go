@@ -8,6 +8,7 @@ import (
 	"testing"
 )
 
+// The saved old contents must not include the file's holes.
 func TestUndoRestoresTruncatedSparseFileWithoutCopyingItsHoles(t *testing.T) {
 	const size = 8 * maxDenseImageSize
 	f := createFile(t, filepath.Join(t.TempDir(), "log"))

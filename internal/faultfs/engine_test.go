@@ -53,6 +53,7 @@ func TestLowestOfSeveralRateLimitsApplies(t *testing.T) {
 	}
 }
 
+// The rule must fail the requested fraction of fsyncs, and no writes.
 func TestFsyncErrorRuleFailsRequestedFractionOfFsyncsOnly(t *testing.T) {
 	const n = 20_000
 	e := mustNewEngine(t, Rules{Seed: 1, Error: []Error{{Op: Fsync, Errno: syscall.EIO, Share: 0.2}}}, nil)

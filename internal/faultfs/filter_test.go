@@ -93,6 +93,7 @@ func TestWatcherCountsFileCallsSeparatelyForEachNodeStart(t *testing.T) {
 	}
 }
 
+// A tally stores a limited number of call times, with a minimum gap between them.
 func TestRecordedCallTimesAreLimitedInNumberAndSpacedApart(t *testing.T) {
 	var tally Tally
 	for at := int64(0); at < 100*minRepeatGapNanos; at += minRepeatGapNanos / 5 {
@@ -115,6 +116,7 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 	})
 }
 
+// If the kernel splits a write into several requests, the trigger blocks all of them but fires only once.
 func TestTriggerBlocksAllRequestsOfASplitWriteButFiresOnce(t *testing.T) {
 	var w Watcher
 	fired, held := 0, 0

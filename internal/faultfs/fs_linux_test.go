@@ -72,11 +72,13 @@ type serverRequest struct {
 	Rules   *Rules
 	Unmount bool
 	// Arm starts recording unsynced changes.
-	Arm  bool
-	Lose bool // simulate a power loss, then mount and arm again
+	Arm bool
+	// Lose simulates a power loss, and then mounts the file system again and resumes recording unsynced changes.
+	Lose bool
 	// Torn is the share of each last write that survives Lose. If it is negative, no write is torn.
-	Torn    float64
-	Names   bool // selects the strict durability model for Arm and Lose
+	Torn float64
+	// Names selects the strict durability model, in which a power loss also discards names in unsynced directories.
+	Names   bool
 	Collect bool // run a garbage collection
 	Syncfs  bool
 	Wait    time.Duration // advances the journal's clock by this much
@@ -730,6 +732,7 @@ func TestKillingAProcessEndsItsDelayedFsync(t *testing.T) {
 	}
 }
 
+// Clearing the rules does not end a delay that is in progress. Only [Rules.Release] does.
 func TestDelayedFsyncContinuesAfterHealingUntilReleased(t *testing.T) {
 	m := newTestMount(t, "")
 	m.setDelay(Fsync, 30*time.Second)

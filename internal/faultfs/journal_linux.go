@@ -72,16 +72,16 @@ const (
 
 // A Loss summarises what a simulated power loss discarded.
 type Loss struct {
-	Files       int    `json:"files"` // number of files with unsynced bytes or size
-	Bytes       uint64 `json:"bytes"` // number of bytes rolled back or truncated
-	Names       int    `json:"names"` // number of name changes rolled back
-	Torn        int    `json:"torn"`  // number of files whose last write was torn
-	Own         int    `json:"own"`   // number of affected files and names of the store, without those of probes
-	WrittenBack uint64 `json:"written_back,omitempty"`
+	Files int    `json:"files"` // number of files with unsynced bytes or size
+	Bytes uint64 `json:"bytes"` // number of bytes rolled back or truncated
+	Names int    `json:"names"` // number of name changes rolled back
+	Torn  int    `json:"torn"`  // number of files whose last write was torn
+	Own   int    `json:"own"`   // number of affected files and names of the store, without those of probes
 	// WrittenBack is the number of bytes that were made durable early, to keep the journal within its size limits.
+	WrittenBack uint64 `json:"written_back,omitempty"`
 
-	// Default is the number of the store's files and names that the default durability model, which follows ext4 and
-	// xfs, rolls back.
+	// Default counts the store's files and names that would be lost under the default durability model, which follows
+	// ext4 and xfs.
 	Default int `json:"default,omitempty"`
 	// Unsynced lists the paths of the store's files that lost bytes.
 	Unsynced []string `json:"unsynced,omitempty"`
@@ -105,7 +105,8 @@ func newJournal(root int, k Keep) (*journal, error) {
 	return j, nil
 }
 
-// enableLossKinds makes the journal also record what the kinds of power loss in k need, from now on.
+// enableLossKinds makes the journal record, from now on, what it needs to simulate the kinds of power loss that k
+// selects: torn writes and lost names.
 func (j *journal) enableLossKinds(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -249,8 +249,9 @@ func (j *journal) applyDirSync(dir, seq uint64) {
 	}
 }
 
-// prerequisites is the set of earlier changes that durable changes depend on. A key is either a directory entry, which
-// stands for all changes of that entry, or an inode with one of the special names below, which no file can have.
+// prerequisites is a set of earlier name changes that must become durable because a durable change depends on them.
+// Each key stands for a group of changes. An ordinary directory entry stands for all changes of that entry. An inode
+// with one of the special names below, which no file can have, stands for the changes described there.
 type prerequisites map[dirEntry]bool
 
 const (
@@ -338,7 +339,7 @@ func (j *journal) undoNameChanges(series []*nameChange) error {
 	return nil
 }
 
-// openDirs opens the directories in which changes were made, wherever they are now.
+// openDirs opens each directory that the series of changes modified, even if the directory has been renamed since.
 func (j *journal) openDirs(series []*nameChange) (map[uint64]int, error) {
 	missing := map[uint64]bool{}
 	dirs := map[uint64]int{}

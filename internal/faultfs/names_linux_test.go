@@ -20,7 +20,8 @@ func TestDirectoryEntriesSurvivePowerLossByExt4OrPOSIXRules(t *testing.T) {
 	for i, tt := range []struct {
 		name string
 		do   func(d crashDir)
-		// The files that the default and the strict model must leave. Each case starts with a/old and b/.
+		// The files that must survive under the default and the strict durability model. Each case starts with a/old
+		// and b/.
 		ordered, synced []string
 	}{
 		{"new file is synced, but not its directory", func(d crashDir) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},

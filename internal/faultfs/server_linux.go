@@ -352,9 +352,11 @@ func (s *Server) syncAll() (int, syscall.Errno) {
 var errPowerLost = errors.New("slowfs has lost power")
 
 // LosePower simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations.
-// If torn is not negative, everything survives except each file's last write, of which that share survives. If names is
-// set, names in unsynced directories are lost. If zeros is set, files that have grown keep their size. LosePower also
-// unmounts the file system; a new mount shows what is left.
+// It also unmounts the file system; a new mount shows what is left. The arguments select the kind of loss:
+//
+//   - If tornShare is not negative, only each file's last write is damaged, and that share of it survives.
+//   - If loseNames is set, names in unsynced directories are lost.
+//   - If zeroFill is set, files that have grown keep their size, and the lost bytes read as zeros.
 func (s *Server) LosePower(torn float64, names, zeros bool) (loss Loss, err error) {
 	s.powerMu.Lock()
 	defer s.powerMu.Unlock()

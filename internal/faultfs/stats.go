@@ -40,12 +40,13 @@ type OpStats struct {
 	Backings   Histogram     `json:"backings,omitempty"`
 
 	Own Own `json:"own,omitzero"`
-	// total latency of the store's operations, including those in progress
+	// OwnTook is the total latency of the operations of the store under test, including those in progress.
 	OwnTook time.Duration `json:"own_took_ns,omitzero"`
 
-	OwnTooks Histogram `json:"own_tooks,omitempty"` // latencies of the store's completed operations; only for Fsync
+	// latency histogram of the store's completed operations; only for Fsync
+	OwnTooks Histogram `json:"own_tooks,omitempty"`
 
-	Total Own `json:"total,omitzero"` // Own plus the counts of earlier mounts, from [Options.PreviousStats]
+	Total Own `json:"total,omitzero"` // the counts in Own plus those of earlier mounts, from [Options.PreviousStats]
 }
 
 // Own counts the operations of one class that the store under test has made, which shows whether a fault affected the
@@ -53,7 +54,7 @@ type OpStats struct {
 type Own struct {
 	N    uint64 `json:"n"`
 	Held uint64 `json:"held,omitempty"` // operations that hung or were delayed
-	// operations throttled by a limit that the store had reached without the probes
+	// Bound counts the operations that a rate limit delayed, if the store reached that limit without the probes' I/O.
 	Bound   uint64 `json:"bound,omitempty"`
 	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
 	NoSpace uint64 `json:"no_space,omitempty"` // failed operations whose cause was a full disk
@@ -74,13 +75,13 @@ const ProbeFilePrefix = ".bo-probe"
 // A Histogram counts durations in ascending buckets, eight per power of two. Empty buckets are left out.
 type Histogram []Bucket
 
-// A Bucket counts the durations below Below that are in no earlier bucket.
+// A Bucket is one bucket of a [Histogram]. Below is its exclusive upper bound, and N is its number of durations.
 type Bucket struct {
 	Below time.Duration `json:"below_ns"`
 	N     uint64        `json:"n"`
 }
 
-// Sub returns the counts that were added since an earlier reading.
+// Sub returns the counts that were added since an earlier snapshot of the histogram.
 func (h Histogram) Sub(earlier Histogram) Histogram {
 	before := map[time.Duration]uint64{}
 	for _, b := range earlier {
@@ -208,8 +209,8 @@ func (s *stopwatch) total(at time.Duration) time.Duration {
 	return s.sum + time.Duration(s.inProgress)*at
 }
 
-// StoreOpCounter counts the operations of the store under test, from which it produces an [Own]. It is safe for
-// concurrent use.
+// StoreOpCounter counts the operations of the store under test. Its counters correspond to the fields of [Own]. It is
+// safe for concurrent use.
 type StoreOpCounter struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
 
 // Begin counts the start of an operation, and whether the decision d delays or throttles it.

@@ -25,8 +25,9 @@ const (
 	AllVolumeParts = Latency | IOPS | Bandwidth
 )
 
-// Suffix returns the name suffix for a probe's file whose operations are subject only to the [Volume] limits in p. A
-// probe's file without a suffix is subject to the latency, and uses none of the node's IOPS and bandwidth.
+// Suffix returns a suffix for the name of a probe's file. Only the [Volume] limits in p apply to a file with that
+// suffix. To a probe's file without any suffix, only the latency applies, so the probe uses none of the node's IOPS and
+// bandwidth.
 func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
 
 // isNodeFile reports whether a path below the root belongs to the store under test, not to one of brownout's probes.

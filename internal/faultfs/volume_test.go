@@ -5,6 +5,7 @@ import (
 	"time"
 )
 
+// The delays and limits of a fault apply in addition to the volume's own latency and IOPS limit.
 func TestFaultRulesAddToBaselineDiskLatencyAndIOPSLimit(t *testing.T) {
 	const ms = time.Millisecond
 	v := Volume{Latency: 2 * ms, IOPS: 100}

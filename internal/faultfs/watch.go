@@ -27,10 +27,10 @@ type Watcher struct {
 // A watchedFile holds a file's masked path, and the name of the last call on it since the node started.
 type watchedFile struct{ glob, previousCall string }
 
-// A Kind identifies a group of calls in a way that is the same in every run: its file names are globs, with * for
-// numbers and random words.
+// A Kind groups similar file system calls under a key that is the same in every run. To that end its file names are
+// globs, with * in place of numbers and random words.
 type Kind struct {
-	Start    int // which start of the node made the call, counted from 1
+	Start    int // how many times the node had been started when it made the call
 	Name     string
 	File, To string
 	Previous string // name of the previous call on the same file, or "none"
@@ -42,14 +42,15 @@ type Tally struct {
 	// Example is the real path of the file in the first call.
 	Example     string
 	Count       int64
-	First, Last int64   // times of the first and the last call, by [clock.MonotonicNow]
-	Again       []int64 // times of up to maxRepeats later calls, at least minRepeatGapNanos apart
-	// Durable holds the value of a counter before and after the first call. The counter changes whenever more of the
-	// store's changes would survive a power loss. It is 0 if unknown.
+	First, Last int64 // times of the first and the last call, by [clock.MonotonicNow]
+	// Again samples the times of the later calls: at most maxRepeatSamples, and at least minRepeatGapNanos apart.
+	Again []int64
+	// Durable holds the disk's durability version before and after the first call, or 0 if it is unknown. The version
+	// is a counter that increases whenever more of the store's changes would survive a power loss.
 	Durable [2]uint64
 }
 
-// These constants limit the length of [Tally.Again], and the spacing of its entries.
+// These constants limit how many times of repeated calls a [Tally] stores, and how close together they may be.
 const (
 	maxRepeats        = 16
 	minRepeatGapNanos = int64(500e6)
@@ -169,7 +170,8 @@ func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, firs
 	return selected, first
 }
 
-// setDurableVersions sets [Tally.Durable].
+// setDurableVersions records the disk's durability version before and after the first call of a tally; see
+// [Tally.Durable].
 func (w *Watcher) setDurableVersions(t *Tally, before, after uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
