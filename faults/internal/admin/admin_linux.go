@@ -155,7 +155,7 @@ func parseInts(s string) ([]int64, error) {
 	return out, nil
 }
 
-// Since returns the GC pauses of at least minLength that happened after the earlier statistics before were read.
+// Since returns the GC pauses of at least minLength that happened after an earlier snapshot of the statistics.
 func (g GCStats) Since(before GCStats, minLength time.Duration) (out []time.Duration) {
 	newCycles := g.Cycles - before.Cycles
 	if newCycles < 0 { // the node has restarted, so all cycles are new
