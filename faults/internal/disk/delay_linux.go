@@ -128,9 +128,9 @@ func (m *delayMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		fault.FormatDuration(slices.Max(m.baselineP50))))
 }
 
-// latenciesDuringFault returns the latencies of prober i's operations during the fault. With a long delay, an operation
-// may start just before the measurement, and there may be no time for another. That operation counts only if it shows
-// the delay; otherwise it may have started before the injection.
+// latenciesDuringFault returns the latencies of prober i's operations during the fault. An operation that began before
+// the measurement may have begun before the injection, so it counts only if it shows the delay. With a long delay, that
+// operation may be the only one that there is time for.
 func (m *delayMeter) latenciesDuringFault(i int, seen []probeResult) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
@@ -142,9 +142,9 @@ func (m *delayMeter) latenciesDuringFault(i int, seen []probeResult) (took []tim
 }
 
 // forReplayedPrefix returns the meter with which the latencies of prober i should be compared. A fault that replays a
-// trace of delays may end before its trace does, and the start of a trace may differ from the whole. If the latencies
-// match a prefix of the trace that has at least as many entries, the returned meter expects only that prefix. Otherwise
-// it is m.
+// trace of delays may end after only a prefix of the trace, whose distribution can differ from that of the whole trace.
+// If the latencies match such a prefix, the result is a copy of m that expects only the prefix. Otherwise the result is
+// m.
 func (m *delayMeter) forReplayedPrefix(i int, took []time.Duration) *delayMeter {
 	for n := len(m.delay.Trace); n >= max(len(took), minDelaySamples); n = n * 4 / 5 {
 		part := *m
@@ -201,12 +201,13 @@ func (m *delayMeter) judgeLatencies(found *fault.Findings, i int, took []time.Du
 	}
 }
 
-// tolerance returns how far prober i's added latency may be from the requested delay. It is the largest of:
-//   - a fraction of the delay;
-//   - the variation of the underlying disk, whose latency changes when the node writes less: half of its p10, or its
-//     median minus its p10, but at most half of the delay;
-//   - the host's lateness for two sleeps in a row, the file system's and the probe's, but at most a third of the delay,
-//     so that half of a delay never passes for the whole.
+// tolerance returns how far prober i's added latency may be from the requested delay. It is the largest of three terms:
+//
+//   - A fixed fraction of the delay.
+//   - The noise of the underlying disk, whose latency changes when the node writes less. This term is at most half of
+//     the delay.
+//   - The host's wake-up latency for two sleeps, one in the file system and one in the probe. This term is at most a
+//     third of the delay, so that half of the requested delay is never accepted.
 func (m *delayMeter) tolerance(i int) time.Duration {
 	diskNoise := max(minDelayTolerance, m.baselineP10[i]/2, m.baselineSpread[i])
 	delayP90 := m.delay.Quantile(0.9)
@@ -310,8 +311,8 @@ func maxHealedLatency(baseline, add time.Duration) time.Duration {
 
 func (m *delayMeter) Close() error { m.probers.close(); return nil }
 
-// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, and probes more
-// frequently than for one long fault.
+// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, and shortens the probe
+// interval to repeatedFaultProbeInterval.
 func (m *delayMeter) Again() {
 	m.windows = nil
 	m.wakeupLatencies = nil

@@ -14,7 +14,7 @@ import (
 // how much time it needs.
 func TestLongDiskDelayIsVerifiedFromFewSamples(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
-	type op struct{ begins, takes time.Duration } // begins is relative to the start of the measurement
+	type op struct{ begins, takes time.Duration } // startOffset is relative to the start of the measurement
 	for _, tt := range []struct {
 		name     string
 		add      time.Duration

@@ -125,9 +125,9 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 // UnmetYet reports whether the fault has not yet affected some node.
 func (m *impactMeter) UnmetYet() bool { return !m.allAffected }
 
-// countSince compares the counters with the earlier counters before. ops is the number of new operations of the classes
-// that the fault selects, and hits is how many of them the fault affected. If the node has its own block device, the
-// fault may act below slowfs, so every operation that reaches the device counts as affected.
+// countSince counts the operations since an earlier snapshot of the counters. ops is the number of new operations of
+// the classes that the fault selects, and hits is how many of them the fault affected. If the node has its own block
+// device, the fault may act below slowfs, so every operation that reaches the device counts as affected.
 func (now nodeOpCounts) countSince(before nodeOpCounts, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
 	for _, class := range faultfs.Ops {
 		if kind != "disk.full" && op != class && op != faultfs.All {
@@ -155,8 +155,8 @@ func (now nodeOpCounts) countSince(before nodeOpCounts, kind string, op faultfs.
 	return ops, hits
 }
 
-// classesSince returns the classes of operations that a node did since the earlier counters before were read. The
-// classes are spelled as values of the parameter "op".
+// classesSince returns the classes of operations that a node has performed since an earlier snapshot of the counters.
+// The classes are spelled as values of the parameter "op".
 func (now nodeOpCounts) classesSince(before nodeOpCounts) []string {
 	var out []string
 	for _, class := range faultfs.Ops {

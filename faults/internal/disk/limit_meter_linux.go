@@ -130,8 +130,9 @@ func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, in
 	return own, all, inFlight, err
 }
 
-// availableRate returns the q-quantile of the rate that node i's disk allows, from the probe's own rates. If the disk
-// has a permanent limit, which the probe shares with the node, it returns the median of their combined rates instead.
+// availableRate estimates the rate that node i's disk allows, as the q-quantile of the probe's rates. If the disk has a
+// permanent limit, the probe shares that limit with the node. The estimate is then the median of the combined rates of
+// probe and node.
 func (m *limitMeter) availableRate(i int, own, all []float64, q float64) float64 {
 	if r := m.nodes[i].Resources(); r.IOPS+r.Bandwidth > 0 && all != nil {
 		// use the median, because the counters are sometimes read late, which inflates single values
@@ -169,8 +170,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 		n += len(rs)
 		if len(rs) == 0 {
-			// A burst takes longer when it competes with the node's operations, and the first may have started too
-			// early to count.
+			// Ask for extra time: a burst takes longer when it competes with the node's operations, and the first burst
+			// may begin before the measurement and so not count.
 			found.TooFewSamples(max(3*m.burstDuration(p)+maxBurstPause, 2*m.windows.Length()),
 				"%s: no burst of %d operations completed (one has been running for %s)", p.node, p.burstOps,
 				fault.FormatDuration(inFlight))

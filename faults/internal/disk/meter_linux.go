@@ -350,9 +350,9 @@ func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	return found.Answer(values.Values, m.summary(share, n, m.probers[0].op))
 }
 
-// mayBeHalfRate reports whether a slow host left the probe too few operations to rule out half of the requested failure
-// rate. That is the case if the half rate is within the tolerance, and the number of affected operations, hits, is
-// nearer to it than to the full rate.
+// mayBeHalfRate reports whether the probe cannot rule out that the fault has only half of the requested failure rate.
+// That is the case if a slow host let the probe do far fewer operations than planned, and the measured rate, hits/n, is
+// clearly closer to half of the requested rate than to the full rate.
 func (m *failureRateMeter) mayBeHalfRate(hits, n int) bool {
 	got := float64(hits) / float64(n)
 	return 4*time.Duration(n)*m.interval < m.windows.Length() &&
@@ -391,7 +391,8 @@ func (m *failureRateMeter) describeMismatch(hits, n int) string {
 	return ""
 }
 
-// Healed waits for so many successful operations that the fault would have affected one of them.
+// Healed checks that operations succeed. It waits for enough operations that an active fault would almost certainly
+// have affected one of them.
 func (m *failureRateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
 		p.setInterval(m.interval)

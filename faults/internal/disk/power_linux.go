@@ -40,9 +40,9 @@ func newPowerLossProvider(torn bool) func(*Bench) fault.Provider {
 
 func newExt4ShutdownProvider(b *Bench) fault.Provider { return &powerLossProvider{b: b, ext4: true} }
 
-// Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk has not tracked
-// it from the start (see [JournalSettingsFor]), everything that is already on it counts as durable. For the other
-// disks, Probe ends the provisioning phase; see [cluster.Node.ArmDisk].
+// Probe checks that the host supports the fault, and makes each disk track its unsynced data. If a disk starts tracking
+// only now, all of its existing data counts as durable. If it has tracked from the start (see [JournalSettingsFor]),
+// Probe only ends the disk's provisioning phase; see [cluster.Node.ArmDisk].
 func (p *powerLossProvider) Probe(ctx context.Context) error {
 	if p.ext4 {
 		return p.probeExt4()
@@ -206,7 +206,8 @@ func (p *powerLossProvider) Inject(ctx context.Context, site fault.Site, d fault
 // version up to the offset of the tear, and the previous version after it.
 type powerMeter struct {
 	*process.KillMeter
-	torn           bool
+	torn bool
+	// prefixFraction is the fraction of a torn write that should survive.
 	prefixFraction float64
 	canaries       []*canary
 }
@@ -367,8 +368,8 @@ func (c *canary) write(log, block *os.File) error {
 	if _, err := block.WriteAt(c.blockVersion(k), 0); err != nil {
 		return err
 	}
-	// Count the record as synced only after this write. An fsync that is in progress while ext4 shuts down may succeed
-	// without effect (seen with Linux 6.18), but no write succeeds after the shutdown.
+	// Count the record as synced only now that a later write has succeeded. An fsync that is in progress while ext4
+	// shuts down may succeed without effect (seen with Linux 6.18), but no write succeeds after the shutdown.
 	c.mu.Lock()
 	c.syncedRecords++
 	c.mu.Unlock()
@@ -446,7 +447,8 @@ func (c *canary) inspect(keptFraction float64) (r canaryResult, err error) {
 		}
 	}
 	r.tearOffset = int64(keptFraction*canaryBlockBytes) / sectorBytes * sectorBytes
-	// The last block write may not have reached the disk at all, so also try the one before.
+	// The last write to the block may not have reached the disk at all, so also compare the block with the previous
+	// write.
 	for _, k := range []int64{c.blockWrites, c.blockWrites - 1} {
 		if k < 1 {
 			break
@@ -632,7 +634,8 @@ func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 				r.keptPrefixBytes,
 				r.tearOffset))
 		case !m.torn && r.unsyncedKeptBytes > 0 && !w.node.OwnDisk():
-			// On ext4, the kernel may write unsynced data back at any time, but slowfs does not.
+			// This is an error only on slowfs. On a node's own ext4 disk, the kernel may write unsynced data back at
+			// any time.
 			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKeptBytes))
 		}
 	}

@@ -11,7 +11,7 @@ func TestLikelyDataFilesExcludeTextLogsAndRuntimeFiles(t *testing.T) {
 	began := time.Unix(100, 0)
 	for _, tt := range []struct {
 		path, head string
-		// whether the file counts as data if the restarted node did not read it, and if the node did read it
+		// whether the file should count as data if the restarted node does not read it, and if the node reads it
 		unread, read bool
 	}{
 		{"/tmp/appendonly.aof", "*2", true, true},

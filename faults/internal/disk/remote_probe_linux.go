@@ -94,7 +94,8 @@ type remoteProbe struct {
 	name      string
 	pid       int
 	logOffset int64 // the number of bytes of the helper's log that have been read
-	// set only if the helper runs in the node's cgroup, where it alternates between direct I/O and rests
+	// set only if the helper runs in the node's cgroup, where it alternates between phases of direct I/O and idle
+	// phases
 	cgroupBench  *fault.Bench
 	counter      ioCounter // the I/O counter that a helper in the node's cgroup reports
 	busyDuration time.Duration

@@ -33,9 +33,9 @@ func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 	return all
 }
 
-// A volumeMeter verifies one permanent property of a node's disk: its latency, IOPS or bandwidth. It wraps the meter of
-// the corresponding fault. Since the property is always active, that meter takes its baseline on a file that is exempt
-// from all of them, and then measures on a file that is subject to this property only.
+// A volumeMeter verifies one permanent property of a node's disk: its latency, IOPS limit or bandwidth limit. It wraps
+// the meter of the corresponding fault. These properties are always active, so that meter takes its baseline on a file
+// that is exempt from all three. It then measures on a file to which only the verified property applies.
 type volumeMeter struct {
 	fault.Meter
 	node *cluster.Node

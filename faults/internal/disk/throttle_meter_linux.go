@@ -26,12 +26,12 @@ type throttleMeter struct {
 	confinement  membership.CgroupWatcher // used by Undone to detect changes to the cgroup
 }
 
-// These are the tolerance and the timing of the probe for cgroup I/O limits, which alternates between busy phases and
-// rests.
+// These are the tolerance and the timing of the probe for cgroup I/O limits, which alternates between busy and idle
+// phases.
 const (
 	throttleToleranceFraction = 0.08
 	minBusyDuration           = time.Second
-	restToBusyRatio           = 2 // a rest is this many times as long as a busy phase
+	restToBusyRatio           = 2 // an idle phase is this many times as long as a busy phase
 	minOpsPerBusyPhase        = 5 // a busy phase lasts for at least this many operations at the limit
 	// throttleQueueDepth is the number of concurrent operations of the probe. There are several, so that one is queued
 	// whenever the kernel allows the next.
@@ -154,8 +154,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			continue
 		}
 		slices.Sort(rs)
-		// Use the lower median. When a limit changes, the kernel immediately grants the budget that the probe left
-		// unused under the old limit while it rested.
+		// Use the lower median, because some rates are too high: when a limit changes, the kernel immediately grants
+		// the budget that the idle probe left unused under the old limit.
 		got := m.opSize * rs[(len(rs)-1)/2]
 		all := m.cgroupRate(p)
 		reported := got
@@ -167,7 +167,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		case got >= m.limit*(1-throttleToleranceFraction):
 		case math.Abs(all/m.limit-1) <= throttleToleranceFraction+
 			throttleQueueDepth*m.opSize/(m.limit*m.busyDuration.Seconds()):
-			// The tolerance is wider, because each concurrent operation may be counted in the next batch.
+			// The probe and the node together reached the limit. The tolerance is wider here, because each concurrent
+			// operation may be counted in the next batch.
 			reported = all
 			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(all)))
 		default:

@@ -19,11 +19,11 @@ import (
 // An ioSample is a cgroup's cumulative I/O on a device at one time, from the kernel's counters.
 type ioSample struct {
 	at time.Time
-	n  int64 // the count of operations or bytes, or [restMarker]
+	n  int64 // the count of operations or bytes, or [idlePhaseMarker]
 }
 
-// restMarker is stored instead of an I/O count when the probe starts a busy phase after a rest. During that rest, the
-// cgroup may have requested less than the limit.
+// idlePhaseMarker is stored instead of an I/O count when the probe resumes its I/O after an idle phase. While the probe
+// was idle, the cgroup may have requested less than the limit.
 const restMarker = -1
 
 // An ioCounter identifies one of a cgroup's I/O counters: its file, the device, the direction and the unit.
@@ -64,12 +64,13 @@ func (c ioCounter) readCompleted(countAtSubmit, opSize int64) (int64, error) {
 	return c.read()
 }
 
-// runThrottleProbe reads or writes several files concurrently with direct I/O, in busy phases. It reports the result of
-// each operation, and the cgroup's completed I/O at the start of each batch.
+// runThrottleProbe reads or writes several files concurrently with direct I/O, alternating between busy and idle
+// phases. It reports the result of each operation. It also reports the cgroup's completed I/O whenever the kernel
+// releases a batch of throttled operations.
 //
-// If the counter counts submitted I/O, the completed I/O is the counter's value when the probe's operation was
-// submitted, plus that operation. blk-throttle has one FIFO queue for each cgroup and direction, so all earlier
-// operations have completed and no later one has. I/O of the node that is still queued is therefore not counted.
+// Some kernel counters count submitted I/O, which includes I/O of the node that is still queued. The probe then reads
+// the counter when it submits an operation, and reports that value plus the operation once the operation completes.
+// This is exact, because blk-throttle has one FIFO queue for each cgroup and direction.
 func runThrottleProbe(
 	op faultfs.Op, file string, counter ioCounter, size int, busy, rest time.Duration, emit func(fileEvent),
 ) int {
