@@ -320,7 +320,7 @@ func (c *codecNode) evaluate(now kvserver.Codec, values map[string]any) (why, ba
 	return why, bad
 }
 
-// codingTimePerCommand returns the mean coding time per command between the readings was and now.
+// codingTimePerCommand returns the mean coding time per command between two snapshots of a node's counters.
 func codingTimePerCommand(now, was kvserver.Coding) time.Duration {
 	if now.Commands < was.Commands { // the node has restarted, which resets its counters
 		was = kvserver.Coding{}

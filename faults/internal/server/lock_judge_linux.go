@@ -128,8 +128,8 @@ func (e convoyEvaluator) probeInterval() time.Duration {
 	return min(max(time.Duration(e.request.HoldNS*(1+e.request.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
 }
 
-// minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of the writes
-// that are expected to arrive in the first half of a lock convoy.
+// minBlockedWrites returns how many probe writes the lock convoys must have blocked in the given number of periods. It
+// estimates how many writes arrive during the first half of a convoy, and requires half of that number.
 func (e convoyEvaluator) minBlockedWrites(typical, want time.Duration, rounds int) int {
 	hitRate := min(1, float64(want/2)/float64(typical+e.probeInterval()))
 	return max(1, int(hitRate*float64(rounds-1)/2))
@@ -142,7 +142,7 @@ const (
 	convoyHighRelTolerance = 0.4
 	convoyHighAbsTolerance = 20 * time.Millisecond
 	minLongConvoyTime      = 10 * time.Millisecond
-	// wait for the apply lock per period that is normal without a lock convoy
+	// the longest wait for the apply lock, per period, that is normal without a lock convoy
 	maxHealthyApplyWait = 200 * time.Microsecond
 )
 
@@ -192,8 +192,8 @@ func (e convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 		minApplyWait = want / 3
 	}
 	if shards := time.Duration(current.locks.Shards); shards > 1 {
-		// With several lock shards, a write may be blocked by the tasks in one shard after another, and wait until they
-		// have passed through all shards. Or the write may reach a shard just as the tasks leave it.
+		// With several lock shards, the wait of a write varies more. The write may follow the convoy's tasks through
+		// every shard, or may reach a shard just as they leave it. Widen the bounds in both directions.
 		highTol += time.Duration(e.request.HoldNS) * (shards - 1) / shards
 		minApplyWait = want / 8
 	}
@@ -212,9 +212,9 @@ func (e convoyEvaluator) evaluate(baseline, current lockSample, values map[strin
 	return why, bad
 }
 
-// timeBeforeFirstWrite estimates how much of a lock convoy has passed before a probe write arrives. That is half of the
-// time between two writes, since the convoy can begin at any moment between them. The result is capped, because a
-// convoy that is short compared with that time cannot be measured by its length.
+// timeBeforeFirstWrite estimates how long a lock convoy has been running when the first probe write arrives. On average
+// that is half of the time between two writes. The result is at most a quarter of the requested length, because writes
+// that are far apart cannot measure the length of a short convoy.
 func (e convoyEvaluator) timeBeforeFirstWrite(typical, want time.Duration) time.Duration {
 	return min(typical+e.probeInterval(), want/2) / 2
 }

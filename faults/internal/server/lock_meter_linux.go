@@ -42,8 +42,8 @@ type lockSample struct {
 	duration      time.Duration
 }
 
-// A lockEvaluator compares a sample with the node's baseline, during a lock fault and after its heal. Its methods
-// describe a deviation from the expected state in bad, which is "" if there is none.
+// A lockEvaluator compares a sample with the node's baseline, during a lock fault and after its heal. The result named
+// bad describes a deviation from the expected state, and is "" if there is none.
 type lockEvaluator interface {
 	evaluate(baseline, current lockSample, values map[string]any) (why, bad string)
 	checkHealed(baseline, current lockSample) (bad string)
@@ -56,7 +56,7 @@ const (
 	lockBaselineDuration  = 400 * time.Millisecond
 	lockHealCheckDuration = 300 * time.Millisecond
 	minLockRequests       = 5 // smallest number of reads, and of writes, that a sample needs
-	// number of cycle times (see lockEvaluator) after which a missing effect counts against the fault
+	// If no request slows down within this many times [lockEvaluator.cycleTime], that is evidence against the fault.
 	minLockCycles = 4
 )
 
@@ -253,8 +253,8 @@ func (m *lockMeter) Close() error {
 	return nil
 }
 
-// maxUnseenConvoys is how many periods of lock.convoy may pass without a blocked write, in addition to
-// [fault.MaxPauseLateness].
+// maxUnseenConvoys is how many periods of lock.convoy may pass without a blocked write before the fault counts as
+// reverted. [fault.MaxPauseLateness] is added to that time.
 const maxUnseenConvoys = 5
 
 // Undone returns a reason if a lock.convoy no longer blocks writes periodically, and "" otherwise.

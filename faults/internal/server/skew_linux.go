@@ -111,8 +111,8 @@ type skewMeter struct {
 	baseline     []clock.Sample
 	firstSamples []clock.Sample // the first samples since the fault became active
 	lastMeasured time.Time      // when the latest Measure ended
-	lastReading  fault.Reading  // the reading that the latest Measure returned
-	lastAnswer   fault.Answer   // the answer that the latest Measure returned
+	lastReading  fault.Reading  // the values that the latest Measure returned
+	lastAnswer   fault.Answer   // the verdict that the latest Measure returned
 }
 
 func newSkewMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {

@@ -148,8 +148,8 @@ const (
 	ballastAbsTolerance = 4 << 20
 	rssToleranceBytes   = 48 << 20 // bytes of memory that the runtime may not have released yet after a heal
 	minStormGCRate      = 1.0      // smallest number of GC cycles per second that counts as a storm
-	// minStormCPU is the fraction of a CPU that counts as a GC storm if the GC cycles are too long to reach
-	// minStormGCRate.
+	// minStormCPU is the CPU usage, as a fraction of one CPU, that also proves a GC storm. It is needed when GC cycles
+	// take too long to reach minStormGCRate.
 	minStormCPU = 0.25
 )
 
@@ -269,10 +269,10 @@ func (m *gcStormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 	return r, a, nil
 }
 
-// describeStormRemains describes what remains of a GC storm between the samples from and now, or returns "". On a host
-// that is starved of CPU, a storm has few GC cycles and grows its heap slowly, so the absence of both proves nothing.
-// The storm is known to be over only if something that it changed has changed back: GOGC, or the heap that the GC
-// scanned during the storm.
+// describeStormRemains describes the signs of a GC storm that remain between the samples from and now, or returns "".
+//
+// On a host that is starved of CPU, even an active storm has few GC cycles and little extra heap. An empty result is
+// therefore conclusive (known is true) only if GOGC or the scannable heap has changed back.
 func describeStormRemains(
 	request kvserver.StormRequest, before, during, from, now gcSample,
 ) (remains string, known bool) {
