@@ -30,8 +30,8 @@ type DownNodes struct {
 	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down permanently
 }
 
-// Inject takes nodes down with the signal that the function value returns. It returns when the last of their processes
-// has exited. Healing the injection starts the nodes again.
+// Inject takes nodes down with the signal that signalOf returns for d. It returns when the last of their processes has
+// exited. Healing the injection starts the nodes again.
 func (dn *DownNodes) Inject(
 	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
 ) (fault.Injection, error) {
@@ -67,7 +67,7 @@ func (dn *DownNodes) apply(ctx context.Context, node string, requested []syscall
 			return nil
 		}
 		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
-			return n.PowerOn() // The kill failed, or the node need not run, so only restore its network.
+			return n.PowerOn() // the node is already running or must not be started, so only restore its network
 		}
 		return admin.StartNode(ctx, dn.bench, n)
 	}

@@ -77,8 +77,8 @@ func (p *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) 
 	return hold, nil
 }
 
-// RestartOnHeal wraps dead, an injection that keeps nodes down. The returned injection restarts the nodes when it is
-// healed. If after is positive, it restarts them by itself that long after the time died.
+// RestartOnHeal wraps an injection that keeps nodes down. The returned injection restarts the nodes when it is healed.
+// If restartDelay is positive, it also restarts them by itself at killedAt plus restartDelay.
 func (b *Bench) RestartOnHeal(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) fault.Injection {
@@ -97,8 +97,8 @@ type killInjection struct {
 	readyAt      time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
 }
 
-// newKillInjection returns the injection for nodes that the injection dead keeps down. If after is positive, it starts
-// a timer that restarts the nodes that long after the time died.
+// newKillInjection wraps an injection that keeps nodes down. If restartDelay is positive, it starts a timer that
+// restarts the nodes at killedAt plus restartDelay.
 func (b *Bench) newKillInjection(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) *killInjection {
@@ -147,7 +147,7 @@ type timedRestart struct {
 	done chan struct{}
 }
 
-// withRestart wraps kills in a [fault.FiniteInjection] injection if they have a restart time.
+// withRestart makes kills a [fault.FiniteInjection], which ends by itself, if their nodes restart after a given time.
 func withRestart(kills perNodeInjections, after time.Duration) fault.Injection {
 	if after <= 0 {
 		return kills

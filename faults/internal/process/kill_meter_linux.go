@@ -183,7 +183,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			problems = append(problems, fmt.Sprintf("%s: another program restarted the node: "+
 				"its port was open %s after its exit", m.Nodes[i].Name(), fault.FormatDuration(downtime-silent)))
 		}
-		// A downtime that is still going on can be too long, but not too short.
+		// While a node is still down, its downtime can already be too long, but cannot yet be judged too short.
 		early := fault.Tolerance(m.restartDelay, downtimeEarlyFraction, minDowntimeEarlyTolerance)
 		late := fault.Tolerance(m.restartDelay, downtimeLateFraction, minDowntimeLateTolerance)
 		early += m.downtimeWatchers[i].uncertainty()

@@ -20,7 +20,9 @@ type namedKill struct {
 	node       *cluster.Node
 	name       string
 	startCount int // how often the node had been started before the kill
-	release    func()
+	// stopKeepingSurvivors ends the effect of [cluster.Node.KeepSurvivors], which lets the node's other processes
+	// outlive its main process.
+	release func()
 }
 
 // killNamed signals the processes whose name the fault's parameters give, and returns when they have exited.
@@ -72,7 +74,7 @@ func (k *namedKill) Heal(ctx context.Context) error {
 		if _, err := pidsByName(k.node, k.name); err == nil || k.node.Lives() != k.startCount {
 			return nil
 		}
-		// Do not release earlier, because the exit of the node's first process may not have been reported yet.
+		// Stop keeping the other processes only once the exit of the node's main process has been reported.
 		if k.node.Outlived() {
 			k.release()
 		}

@@ -24,7 +24,7 @@ type namedKillMeter struct {
 	otherPids   [][]int
 	startCounts []int
 
-	survivors int // the highest number of surviving processes in any reading
+	survivors int // the highest number of surviving processes in any measurement
 }
 
 // withNamedKillMeter wraps a meter constructor. The result returns a namedKillMeter if the fault selects processes by

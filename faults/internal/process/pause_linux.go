@@ -231,10 +231,13 @@ type PauseLoop struct {
 	Dose fault.Dose
 }
 
-// StartPauseLoop starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when
-// the pause starts and returns when the pause ends. An error of the first pause is returned, and an error of a later
-// pause is left for the meter to detect. validate, if not nil, checks the parameters. lengths returns the length of the
-// next pause. end, if not nil, is called when the fault is healed.
+// StartPauseLoop starts a fault of one pause or periodic pauses. It returns an error of the first pause, and leaves
+// errors of later pauses for the meter to detect. It takes these callbacks:
+//
+//   - validate, if not nil, checks the parameters.
+//   - nextLength returns the length of the next pause.
+//   - onHeal, if not nil, is called when the fault is healed.
+//   - pauseOnce performs one pause. It calls begun when the pause starts, and returns when the pause ends.
 func StartPauseLoop(
 	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {

@@ -15,9 +15,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// The tolerances of GC pauses, and the settings for reading the runtime's GC statistics. A GC pause that is measured
-// with pings may exceed its requested length by more than other pauses. The lengths that the runtime itself reports
-// have a tighter lower bound.
+// The tolerances of GC pauses, and the settings for reading the runtime's GC statistics. A GC pause is measured with
+// pings, so it may be longer than requested by more than other pauses may. The length that the runtime itself reports
+// is precise, so it may be only slightly shorter than requested.
 const (
 	gcLateTolerance          = 60 * time.Millisecond
 	gcStatsEarlyFraction     = 0.03

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
+// The meter must not count more gaps as pauses than were scheduled.
 func TestNoMorePausesAreCountedThanWereScheduled(t *testing.T) {
 	const s = time.Millisecond
 	gaps := []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}
@@ -31,6 +32,7 @@ func TestNoMorePausesAreCountedThanWereScheduled(t *testing.T) {
 	}
 }
 
+// Some pauses are too short, although the median length is right.
 func TestTooShortPausesAreDetectedDespiteACorrectMedian(t *testing.T) {
 	const s = time.Millisecond
 	whole, two := []time.Duration{300 * s, 300 * s, 300 * s}, []time.Duration{301 * s, 302 * s, 300 * s, 170 * s, 170 * s}
@@ -102,7 +104,8 @@ func TestRequiredCrashCountToleratesAFewMissedCrashes(t *testing.T) {
 		if got := minCrashes(tt.since, tt.every); got != tt.want {
 			t.Errorf("%v after the first, one each %v: at least %d, want %d", tt.since, tt.every, got, tt.want)
 		}
-		// A correct crash loop starts its schedule only after the last node was killed and has restarted.
+		// A correct crash loop may start its schedule up to one interval late, because it first waits for the last node
+		// to restart. It must still have enough crashes.
 		for up := time.Duration(0); up < tt.every; up += tt.every / 10 {
 			if crashCount := 1 + int(max(tt.since-up, 0)/tt.every); crashCount < minCrashes(tt.since, tt.every) {
 				t.Errorf("%v after the first, one each %v: %d are too few", tt.since, tt.every, crashCount)

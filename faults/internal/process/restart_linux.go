@@ -137,7 +137,7 @@ func (r *rollingRestart) Heal(ctx context.Context) error {
 	errs := []error{r.err, r.removeSnapshots()}
 	r.err = nil // report the error only once
 	for _, n := range r.nodes {
-		// skip the wait if no time is left, because a healthy node would then seem not ready
+		// If a restart has failed and no time is left, skip the wait, because even a healthy node would seem not ready.
 		if ctx.Err() == nil || errs[0] == nil {
 			errs = append(errs, r.bench.WaitReadyAfterRestart(ctx, n))
 		}
@@ -192,9 +192,9 @@ func emptyDir(dir string) error {
 	return errors.Join(errs...)
 }
 
-// copyTree makes the directory to a copy of the directory from. It copies directories, symlinks and regular files, with
-// their owners, modes and holes. It writes only the differences, and does not touch the trash directory of the slowfs
-// file system.
+// copyTree updates the directory dst to be a copy of the directory src. It copies directories, symlinks and regular
+// files, with their owners, modes and holes. It writes only the differences, and does not touch the trash directory of
+// the slowfs file system.
 func copyTree(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {

@@ -133,7 +133,7 @@ type crashLoopMeter struct {
 type crashRecord struct {
 	node        *cluster.Node
 	mainProcess *proc.Pidfd // the node's main process at the latest poll; nil if it had none
-	startCount  int         // how often the node had been started when main was last opened
+	startCount  int         // how often the node had been started when mainProcess was last opened
 	exits       int
 
 	firstExit, lastExit time.Time // when the first and the latest exit were seen
@@ -234,7 +234,7 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
-	var begun time.Time // the schedule of all nodes starts at the latest of their first crashes
+	var begun time.Time // when the crash schedule began, which is when the last node had its first crash
 	for _, c := range m.crashes {
 		if c.firstExit.After(begun) {
 			begun = c.firstExit
