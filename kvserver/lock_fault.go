@@ -139,8 +139,8 @@ func (f *lockFaults) extendHold(t *criticalSection) {
 	}
 }
 
-// spinOrSleepUntil waits until the monotonic time end (in ns), or until ctx ends. It spins if busy is set, and
-// otherwise sleeps.
+// pass lets time pass until the monotonic time end (in ns), or until ctx ends. It spins if busy is set, and otherwise
+// sleeps.
 func pass(ctx context.Context, end int64, busy bool) {
 	const ctxCheckInterval = 20 * time.Millisecond // how often ctx is checked
 	for left := end - monotonicNS(); left > 0 && ctx.Err() == nil; left = end - monotonicNS() {
