@@ -22,8 +22,8 @@ const (
 	// defaultDowntime is how long a node stays down after a triggered crash that has neither a restart field nor a for
 	// field.
 	defaultDowntime = time.Second
-	// maxGlobBytes limits the length of a file pattern. The limit exists because the probe that verifies the fault
-	// creates a file whose name must contain an encoded match of the pattern.
+	// maxGlobBytes limits the length of a file pattern. The probe that verifies a fault creates a file whose name
+	// contains the encoded pattern, so the pattern must fit in a file name.
 	maxGlobBytes = 100
 
 	// triggerMargin is added to the fault phase if a fault has a trigger. The phase does not end until pending triggers
