@@ -163,7 +163,7 @@ func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 // runLibraryThroughFailover runs the library's program in mode "cluster". It calls onFirstPassDone when the program has
 // run all its commands once. After leaderElected is closed, it waits until the program has recovered.
 func runLibraryThroughFailover(
-	t *testing.T, l redisLibrary, addrs []string, used func(), leaderElected <-chan struct{},
+	t *testing.T, l redisLibrary, addrs []string, onFirstPassDone func(), leaderElected <-chan struct{},
 ) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
@@ -173,13 +173,13 @@ func runLibraryThroughFailover(
 	in, err1 := cmd.StdinPipe()
 	out, err2 := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil || err1 != nil || err2 != nil {
-		used()
+		onFirstPassDone()
 		t.Errorf("%s: %v, %v, %v", l.name, err, err1, err2)
 		return
 	}
 	lines := bufio.NewScanner(out)
 	ok := lines.Scan() && lines.Text() == "used"
-	used()
+	onFirstPassDone()
 	var took time.Duration
 	if ok {
 		<-leaderElected

@@ -13,7 +13,7 @@ import (
 const (
 	timeSlicesPerCodec = 4 // time slices per codec
 	codecWarmup        = 100 * time.Millisecond
-	codecSliceLength   = 400 * time.Millisecond
+	codecTimeSlice     = 400 * time.Millisecond
 )
 
 // BenchmarkPutCodecs compares the throughput and latency of the codecs in alternating time slices of one run: 100
@@ -45,7 +45,7 @@ func comparePutsAcrossCodecs(b *testing.B, bloat, fields int) {
 				i = len(codecs) - 1 - i
 			}
 			before := clusters[i].cpuTimes()
-			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: 100, Warm: codecWarmup, Time: codecSliceLength, Command: command, Want: "+OK"})
+			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: 100, Warm: codecWarmup, Time: codecTimeSlice, Command: command, Want: "+OK"})
 			if err != nil {
 				b.Fatal(err)
 			}

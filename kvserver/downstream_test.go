@@ -143,7 +143,7 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }
 	never := func(int) string { return "…" }
-	late := func(int) string { time.Sleep(slow); return "" } // a cache that replies slowly
+	replySlowly := func(int) string { time.Sleep(slow); return "" } // a cache that replies slowly
 	second := func(n int) string {
 		if n == 0 {
 			return "-ERR not yet\r\n"
@@ -151,18 +151,18 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 		return ""
 	}
 	for _, tt := range []struct {
-		name       string
-		replyTo    func(int) string
-		d          Downstream
-		tune       func(*Config)
-		want       string // expected prefix of the reply to the client's write
-		minLatency time.Duration
-		retried    uint64
-		failed     uint64
-		late       uint64 // expected number of attempts that time out
+		name        string
+		replyTo     func(int) string
+		d           Downstream
+		tune        func(*Config)
+		want        string // expected prefix of the reply to the client's write
+		minLatency  time.Duration
+		retried     uint64
+		failed      uint64
+		replySlowly uint64 // expected number of attempts that time out
 	}{
-		{"slow", late, Downstream{Timeout: Duration(5 * time.Second)}, nil, "OK", slow, 0, 0, 0},
-		{"slow cache in async mode", late, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
+		{"slow", replySlowly, Downstream{Timeout: Duration(5 * time.Second)}, nil, "OK", slow, 0, 0, 0},
+		{"slow cache in async mode", replySlowly, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
 		{"cache returns an error", refuse, Downstream{}, nil, "(error) UNKNOWN downstream 127.0.0.1:", 0, 0, 1, 0},
 		{"cache returns an error that is ignored", refuse, Downstream{OnError: "ignore"}, nil, "OK", 0, 0, 1, 0},
 		{"cache returns an error on every retry", refuse, Downstream{Retries: 3, Backoff: Duration(5 * time.Millisecond)}, nil, "(error) UNKNOWN downstream", 35 * time.Millisecond, 3, 1, 0},
@@ -188,7 +188,7 @@ func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 			eventually(t, "end of the delivery", func() bool {
 				k.callAdmin(0, "GET", "/metrics", "", &m)
 				return m.Downstream.Failed == tt.failed && m.Downstream.Retried == tt.retried &&
-					m.Downstream.Late == tt.late
+					m.Downstream.Late == tt.replySlowly
 			})
 		})
 	}

@@ -50,10 +50,10 @@ func (f faultyLinks) heal() {
 	}
 }
 
-func (l *faultyLink) setBlocked(to raft.ServerID, cut bool) {
+func (l *faultyLink) setBlocked(to raft.ServerID, blocked bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.blockedPeers[to] = cut
+	l.blockedPeers[to] = blocked
 }
 
 // holdResponses delays the responses to all later messages until release is called.
@@ -205,9 +205,9 @@ func TestLeaderRefusesReadsDuringShutdown(t *testing.T) {
 	}
 }
 
-// TestCanceledProposerLeavesWritesQueued checks that a proposer whose context has ended takes no write from its queue,
+// TestProposerTakesNoWritesAfterCancellation checks that a proposer whose context has ended takes no write from its queue,
 // where the shutdown will refuse it.
-func TestCanceledProposerLeavesWritesQueued(t *testing.T) {
+func TestProposerTakesNoWritesAfterCancellation(t *testing.T) {
 	s := startCluster(t, 1, configureStableLeader, nil).nodes[0].srv
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -268,7 +268,7 @@ func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 
 // TestTimedOutWriteReportsWhetherItMayApply keeps a leader from committing until Config.Timeout has passed. A write
 // that was already proposed must get UNKNOWN, and a write that was still queued must get UNAVAIL.
-func TestTimedOutWriteIsUnknownIfProposedAndRefusedIfQueued(t *testing.T) {
+func TestTimedOutWriteReportsWhetherItMayApply(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}
 	k := startCluster(t, 3, configureStableLeader, g.wrap)

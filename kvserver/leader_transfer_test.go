@@ -84,7 +84,7 @@ func TestAFailedTransferOfLeadershipDoesNotBlockLaterWrites(t *testing.T) {
 // TestAFailedTransferReproducesRaftLibraryBug logs whether a failed leadership transfer by the Raft library blocks
 // later writes (hashicorp/raft#696). The result is counted for docs/evidence/track-record.md and does not fail the
 // test.
-func TestAFailedTransferByRaftLibraryLogsWhetherWritesResume(t *testing.T) {
+func TestAFailedTransferReproducesRaftLibraryBug(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")
 	}

@@ -83,7 +83,7 @@ func TestLockHoldFaultAddsRequestedLatency(t *testing.T) {
 
 // TestLockHoldFaultHonoursItsPercentage checks that the fault lengthens exactly the requested share of critical
 // sections.
-func TestLockHoldFaultExtendsRequestedPercentOfCriticalSections(t *testing.T) {
+func TestLockHoldFaultHonoursItsPercentage(t *testing.T) {
 	for _, share := range []float64{1, 10, 33, 50, 100} {
 		h := activeLockHold{LockHold: LockHold{Which: "read", Share: share}}
 		n := 0
@@ -101,9 +101,9 @@ func TestLockHoldFaultExtendsRequestedPercentOfCriticalSections(t *testing.T) {
 	}
 }
 
-// TestEveryReadIsTimedWhileLockHoldFaultIsActive checks that every critical section is timed while a hold fault is
+// TestLockMetricsIncludeEveryReadDuringLockFault checks that every critical section is timed while a hold fault is
 // active, so that a few requests are enough to show the fraction that is extended.
-func TestEveryReadIsTimedWhileLockHoldFaultIsActive(t *testing.T) {
+func TestLockMetricsIncludeEveryReadDuringLockFault(t *testing.T) {
 	const n, add = 10, 5 * time.Millisecond
 	l := newLocks(Config{Lock: lockModeRW})
 	l.faults.set(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: "read", Share: 50}}}, nil)

@@ -58,7 +58,7 @@ func releaseReadLock(k *testCluster) bool {
 }
 
 // TestLockWatchdogEnforcesItsLimits checks the limits on the number of dump files and on the number of tracked waiters.
-func TestLockWatchdogLimitsDumpsAndWaiters(t *testing.T) {
+func TestLockWatchdogEnforcesItsLimits(t *testing.T) {
 	w := &lockWatchdog{dumpDir: t.TempDir()}
 	for range maxDumps + 3 {
 		if err := w.dump("n1", time.Second); err != nil {

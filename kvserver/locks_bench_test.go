@@ -40,7 +40,7 @@ func BenchmarkLocks(b *testing.B) {
 const (
 	timeSlicesPerLockMode = 4 // time slices per mode
 	lockWarmup            = 100 * time.Millisecond
-	lockSliceLength       = 400 * time.Millisecond
+	lockTimeSlice         = 400 * time.Millisecond
 )
 
 func compareLocks(b *testing.B, load lockWorkload) {
@@ -67,7 +67,7 @@ func compareLocks(b *testing.B, load lockWorkload) {
 			if slice%2 == 1 { // reverse the order, so that drift in the host's speed affects all modes equally
 				i = len(lockModes) - 1 - i
 			}
-			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarmup, Time: lockSliceLength, Command: command})
+			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarmup, Time: lockTimeSlice, Command: command})
 			if err != nil {
 				b.Fatal(err)
 			}

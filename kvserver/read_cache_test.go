@@ -9,7 +9,7 @@ import (
 
 // TestReadCacheWarmUpUnderLoad checks that an empty cache fills at a low read rate. At a high rate its misses time out,
 // so it fills only if the queue wait is limited.
-func TestColdCacheWarmsUpOnlyIfMissesDoNotTimeOut(t *testing.T) {
+func TestReadCacheWarmUpUnderLoad(t *testing.T) {
 	const keys, ms = 500, Duration(time.Millisecond)
 	for name, tt := range map[string]struct {
 		perS         int

@@ -80,7 +80,7 @@ func (tc *testCluster) checkAcked(i int, acked map[string]string) {
 
 // writeUntilKilled writes from several clients, kills all nodes or only the leader after d, and returns the
 // acknowledged writes.
-func (tc *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) map[string]string {
+func (tc *testCluster) writeUntilKilled(round int, d time.Duration, leaderOnly bool) map[string]string {
 	lead := tc.waitForLeaderProcess()
 	acked := map[string]string{}
 	var mu sync.Mutex
@@ -105,7 +105,7 @@ func (tc *testCluster) writeUntilKilled(round int, d time.Duration, leader bool)
 	}
 	time.Sleep(d)
 	tc.kill(lead)
-	for i := 1; i < len(tc.procs) && !leader; i++ {
+	for i := 1; i < len(tc.procs) && !leaderOnly; i++ {
 		tc.kill((lead + i) % len(tc.procs))
 	}
 	wg.Wait()

@@ -81,7 +81,7 @@ func TestWritesDroppedByLoadSheddingAreNotApplied(t *testing.T) {
 
 // TestLoadSheddingRefusesOverdueReads also checks that a new read, and a read whose heartbeat is already in flight, are
 // not refused.
-func TestLoadSheddingRefusesOnlyOverdueReadsThatAreStillQueued(t *testing.T) {
+func TestLoadSheddingRefusesOverdueReads(t *testing.T) {
 	f := &readConfirmer{cfg: Config{MaxQueueWait: Duration(time.Second)}, sentSeq: 1}
 	now := time.Now()
 	var calls []*call

@@ -143,7 +143,7 @@ func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 // the median over pairs of fresh clusters, with its 95 % confidence interval. Detecting a 2 % difference takes about 20
 // pairs (-benchtime 24x).
 func BenchmarkNotes(b *testing.B) {
-	const sliceCommands = 10_000 // number of commands that a cluster runs before the other cluster's turn
+	const commandsPerTurn = 10_000 // number of commands that a cluster runs before the other cluster's turn
 	value := strings.Repeat("v", benchValueBytes)
 	put := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
 	runSlice := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
@@ -172,11 +172,11 @@ func BenchmarkNotes(b *testing.B) {
 				}
 			})
 			conns[traced] = k[traced].dialLeader(b, benchConns)
-			runSlice(k[traced], conns[traced], sliceCommands)
+			runSlice(k[traced], conns[traced], commandsPerTurn)
 		}
 		// Alternate between the clusters symmetrically, so that drift in the host's speed affects both equally.
 		for _, traced := range []int{0, 1, 1, 0, 0, 1, 1, 0} {
-			cpu, elapsed := runSlice(k[traced], conns[traced], sliceCommands)
+			cpu, elapsed := runSlice(k[traced], conns[traced], commandsPerTurn)
 			used[traced] += cpu
 			took[traced] += elapsed
 		}
