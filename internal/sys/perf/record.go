@@ -72,7 +72,7 @@ func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 			Stack: b[40 : 40+8*n],
 		}
 		if onCPUEvents[u64(b[8:])] {
-			// For this event, the period is a duration rather than an event count, so count the record as one sample.
+			// The period of an on-CPU sample is a duration rather than a count, so count the record as one sample.
 			r.Kind = Running
 			r.N = 1
 		}
