@@ -17,8 +17,8 @@ import (
 // of cluster ambiguous.
 const runSocketPrefix = "@bo-run-"
 
-// Admit makes the cluster of a run in progress available to "brownout enter", until stop is called. It serves no other
-// kind of request, and sends no requests to the nodes. entered is called with each node that a user enters.
+// Admit starts serving "brownout enter" requests for the cluster of a run in progress, until stop is called. It serves
+// no other kind of request, and sends no requests to the nodes. entered is called with each node that a user enters.
 func (s *Server) Admit(ctx context.Context, entered func(node string)) (stop func(), err error) {
 	l, err := net.Listen("unix", runSocketPrefix+s.ID)
 	if err != nil {
@@ -67,7 +67,8 @@ func FindClusterToEnter(ctx context.Context, id, node string) (info Info, inRun 
 	return *rep.Info, inRun, nil
 }
 
-// selectCluster returns the single long-running cluster that matches id or, if none matches, the single matching run.
+// selectCluster returns the long-running cluster that matches id. If none matches, it returns the matching run in
+// progress, and inRun is true. It fails unless there is exactly one match.
 func selectCluster(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
 	prefix := clusterSocketPrefix
 	hits := matchingIDs(clusters, id)

@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// A long-running cluster is preferred to a run in progress, and an ambiguous ID is an error.
 func TestSelectClusterPrefersLongRunningClustersAndRejectsAmbiguousIDs(t *testing.T) {
 	for _, tt := range []struct{ clusters, runs, id, want string }{
 		{"", "", "", "no run is in progress"},

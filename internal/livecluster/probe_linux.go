@@ -76,7 +76,7 @@ func ProbeLinks(ctx context.Context, info Info, a, b string, opt faults.PathOpti
 	return faults.ProbePath(ctx, places, a, b, opt)
 }
 
-// Captured counts the frames and bytes that a packet capture wrote, and the frames that it missed.
+// Captured holds the totals of a packet capture: the frames and bytes that it wrote, and the frames that it missed.
 type Captured struct {
 	Frames, Bytes int
 	Missed        uint64

@@ -40,9 +40,10 @@ type reply struct {
 
 // Now is the diagnosis of a running cluster at the present moment. Its times are relative to the cluster's start.
 type Now struct {
-	// Up is the time since the cluster's start.
-	Up        time.Duration `json:"up_ns"`
-	Known     bool          `json:"known"` // whether there is enough data to compare the present with a baseline
+	// Up is the cluster's uptime.
+	Up time.Duration `json:"up_ns"`
+	// Known is true if there is enough data to compare the cluster's current state with a baseline.
+	Known     bool          `json:"known"`
 	Diagnosis run.Diagnosis `json:"diagnosis"`
 	// Passive is true if brownout has no client for the target. Latency is then measured by observing the user's own
 	// requests on the clients' network link.
@@ -102,17 +103,18 @@ func (i Info) Pair(text string) (a, b string) {
 	return a, b
 }
 
-// A NoPlaceError reports that a running cluster has no node with the requested name.
+// A NoPlaceError is the error for a node name that does not exist in a running cluster.
 type NoPlaceError struct{ msg string }
 
 func (e *NoPlaceError) Error() string { return e.msg }
 
 // NodeInfo describes one node of a running cluster.
 type NodeInfo struct {
-	Name   string `json:"name"`
-	Group  string `json:"group,omitempty"` // name of the node's group; set only if the cluster has several groups
-	IP4    string `json:"ip4"`
-	IP6    string `json:"ip6"`
+	Name  string `json:"name"`
+	Group string `json:"group,omitempty"` // name of the node's group; set only if the cluster has several groups
+	IP4   string `json:"ip4"`
+	IP6   string `json:"ip6"`
+	// Client is the address at which the node accepts client connections.
 	Client string `json:"client_addr"`
 	Init   int    `json:"init_pid"`        // pid of the node's init process, which is in all of the node's namespaces
 	Role   string `json:"role"`            // the node's role in shard 0, such as leader or follower
@@ -124,13 +126,15 @@ type NodeInfo struct {
 
 // FaultState is an active fault of a running cluster.
 type FaultState struct {
-	ID        string         `json:"id"`
-	Kind      string         `json:"kind"`
-	Nodes     []string       `json:"nodes"`
+	ID    string   `json:"id"`
+	Kind  string   `json:"kind"`
+	Nodes []string `json:"nodes"`
+	// Provider names the mechanism that injects the fault.
 	Provider  string         `json:"provider"`
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured,omitempty"`
-	// Bit reports whether the fault was verified to have taken effect: "yes", "no" or "unmeasured". See [run.Bit].
+	// Bit is the result of verifying that the fault took effect: "yes", "no" or "unmeasured". See [run.Bit].
 	Bit string `json:"bit"`
+	// Why explains the value of Bit.
 	Why string `json:"why,omitempty"`
 }

@@ -29,9 +29,10 @@ type Server struct {
 	ID, Dir string
 	Kind    string // kind of the target, such as kvserver
 	Cluster *cluster.Cluster
+	// Nemesis injects and heals the cluster's faults.
 	Nemesis *faults.Nemesis
 	watcher *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
-	prober  *latencyProber   // measures the requests from which watcher diagnoses the cluster
+	prober  *latencyProber   // prober measures the request latency that watcher needs for its diagnosis.
 	stop    context.CancelFunc
 }
 

@@ -166,7 +166,8 @@ func (t *trySession) showProbeReplies(nodes []*cluster.Node) {
 	}
 }
 
-// showStatuses shows the roles of built-in targets, which have no probes to configure.
+// showStatuses shows the readiness and role of each node that runs a built-in target. For other targets,
+// showProbeReplies shows the replies to the scenario's probes instead.
 func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	for _, st := range c.AllStatuses(ctx) {
 		n, _ := c.Node(st.Node)
