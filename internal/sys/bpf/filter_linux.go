@@ -41,13 +41,15 @@ type Filters struct {
 	valuesByPair map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
 }
 
-// pairMasks is the BPF map value that describes the filters of one pair of ports. Above holds the size threshold of
-// each slot, in bytes. Every other field is a bit mask of slots: those that accept the named protocol, those that
-// accept any port, or those that have the named action.
+// pairMasks is the BPF map value that describes the filters of one pair of ports. Except for Above, each field is a bit
+// mask of filter slots.
 type pairMasks struct {
-	Above                    [NumFilterSlots]uint32
+	// Above holds each slot's size threshold in bytes. A slot matches only larger packets.
+	Above [NumFilterSlots]uint32
+	// The slots that accept TCP, UDP, other protocols, and any port.
 	TCP, UDP, Other, AnyPort uint32
-	Drop, Wire, Device       uint32
+	// The slots whose action is Drop, Wire or Device.
+	Drop, Wire, Device uint32
 }
 
 const (
@@ -157,8 +159,8 @@ func (f *Filters) MatchCounts(src, dst int) (packets [NumFilterSlots]uint64) {
 	return packets
 }
 
-// Stack offsets of the variables that the code of classifyCode uses. They lie below the variables of the code that
-// Steering.pairCode generates.
+// Stack offsets of the variables in the eBPF code that classifyCode generates. They do not overlap with the variables
+// of Steering.pairCode, which are higher on the stack.
 const (
 	savedPacketsOffset, savedCountersOffset, savedRuleOffset = -40, -48, -56
 	sourcePortOffset, destinationPortOffset, ttlOffset       = -60, -64, -68

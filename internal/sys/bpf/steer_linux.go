@@ -16,12 +16,13 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// MaxPorts is the maximum number of switch ports. MAC addresses and map keys encode port i as the number i+1. The
-// number 0 means multicast as a destination, and the userspace link emulator in the map of ports.
+// MaxPorts is the maximum number of switch ports. MAC addresses and map keys encode port i as the number i+1. That
+// leaves the number 0 free: as a frame's destination it stands for multicast, and in the map of ports it stands for the
+// userspace link emulator.
 const MaxPorts = 63
 
-// PortMAC returns the locally administered PortMAC address of port i. It consists of 0x02, the letters "bo", two zero
-// bytes and i+1.
+// PortMAC returns the locally administered MAC address of port i. It consists of 0x02, the letters "bo", two zero bytes
+// and i+1.
 func PortMAC(i int) net.HardwareAddr { return net.HardwareAddr{0x02, 'b', 'o', 0, 0, byte(i + 1)} }
 
 // A Rule is the action for the frames of one directed pair of ports.
@@ -45,7 +46,7 @@ type Counters struct {
 	Seen    uint64 // packets received at the source port
 	Bytes   uint64
 	Dropped uint64 // packets dropped at the port or on their return from the link emulator
-	Wired   uint64 // packets sent to the link emulator, or out of a device by a To rule
+	Wired   uint64 // packets sent to the link emulator, or to a device by a [RedirectTo] rule
 }
 
 const (
