@@ -14,7 +14,7 @@ func EncodeQuery(id uint16, name string) ([]byte, error) {
 	return m.Pack()
 }
 
-// A Reply is the answer to a [EncodeQuery].
+// A Reply is a DNS server's response to a query that [EncodeQuery] encoded.
 type Reply struct {
 	ID    uint16
 	Error string // the response code in lower case; "" for success

@@ -38,6 +38,7 @@ const (
 // A Match identifies a [Rule] by its kind and by the names to which it applies. It is the key of the per-rule counters
 // in [Counts].
 type Match struct {
+	// Kind is the kind of the fault that the rule implements.
 	Kind    string
 	Pattern string // a canonical name in which * stands for any text; "" for all names
 }
@@ -48,8 +49,8 @@ func (m Match) Covers(name string) bool {
 	return ok || m.Pattern == ""
 }
 
-// A Rule changes the replies to matching queries. If several rules match, their delays add up, and the first error or
-// frozen zone applies.
+// A Rule changes the replies to matching queries. If several rules match, their delays add up. Of their errors and
+// Frozen zones, only the first applies.
 type Rule struct {
 	Match
 	Delay  time.Duration
@@ -64,7 +65,7 @@ type Counts struct {
 	Names map[string]int
 	// Matched holds the number of queries that matched each rule.
 	Matched  map[Match]int
-	Affected map[Match]int // number of queries whose reply differed from that of a healthy server
+	Affected map[Match]int // Affected holds, for each rule, the number of replies that the rule changed.
 }
 
 // A Server answers the queries of one node, over UDP. It is safe for concurrent use.
