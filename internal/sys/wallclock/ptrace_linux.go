@@ -106,8 +106,8 @@ func threadPC(tid int) (pc uint64, running bool) {
 	return pc, err != nil
 }
 
-// readProcInt returns the number that follows the last label in a file of /proc/TID, or -1. It searches for the labels
-// in order, each at the start of a line.
+// readProcInt reads a number from a file in /proc/TID, and returns -1 on failure. It finds each of the labels in turn
+// at the start of a line, and parses the number after the last one.
 func readProcInt(tid int, file string, labels ...string) int {
 	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", tid, file))
 	text := "\n" + string(raw)

@@ -19,7 +19,7 @@ type Skew struct {
 	Since  int64         // the host's time at which the drift starts, in Unix nanoseconds
 }
 
-// None reports whether s leaves the clock unchanged.
+// None reports whether s is no skew at all, that is, whether its offset and rate are both 0.
 func (s Skew) None() bool { return s.Offset == 0 && s.Rate == 0 }
 
 // At returns the clock's offset at the given host time, which is in Unix nanoseconds.
@@ -46,6 +46,6 @@ type Reading struct {
 	Name    string
 	Host    int64         // the host's time, in Unix nanoseconds; 0 if the process did not run
 	Offset  time.Duration // how far the process's clock is ahead of Host
-	Within  time.Duration // uncertainty of Offset
+	Within  time.Duration // Within is the uncertainty of Offset.
 	Problem string        // the reason why the process's clock cannot be skewed; "" if it can
 }

@@ -78,8 +78,9 @@ var undoablePrologues = map[string]bool{
 	"\xf3\x0f\x1e\xfa": false, // endbr64
 }
 
-// rewindToEntry moves a thread back to the entry of a vDSO function if it stopped within the first bytes. Otherwise it
-// would continue in the middle of the jump that was written there while it was stopped.
+// rewindToEntry moves a thread back to the entry of a vDSO function, if the thread stopped within the function's first
+// bytes. The tracer has overwritten those bytes with a jump, so the thread would otherwise continue in the middle of an
+// instruction.
 func (t *tracer) rewindToEntry(th *tracedThread, r *registers) {
 	executed := t.vdso.executedPrologue(r.pc - th.process.vdsoAddr)
 	pushed, known := undoablePrologues[executed]
@@ -112,8 +113,8 @@ func (th *tracedThread) hasTracerWork() bool {
 	return th.savedRegs == nil && p.problem == "" && p.vdsoAddr != 0 && (p.readRequested || !p.hasFilter)
 }
 
-// onSyscallStop handles the entry and the exit of a system call. If the thread has work to do for the tracer, it does
-// that first and then repeats its own call.
+// onSyscallStop handles the entry and the exit of a system call. If the tracer needs the thread to install the filter
+// or to read its clock, the thread does that first and then repeats its original call.
 func (t *tracer) onSyscallStop(th *tracedThread, r *registers) {
 	atExit := th.onSyscallExit
 	th.onSyscallExit = nil

@@ -85,8 +85,8 @@ func wallClockDeadline(tid int, r *registers) (arg, words int, ok bool) {
 	return 0, 0, false
 }
 
-// restartThroughFilter makes an interrupted wait pass through the filter again, so that a step of the clock moves its
-// deadline.
+// restartThroughFilter makes the kernel restart an interrupted wait from its original arguments. The call then passes
+// through the seccomp filter again, and its deadline is converted with the new skew.
 func restartThroughFilter(tid int, r *registers) {
 	if r.result != restartFromKernel {
 		return
@@ -116,6 +116,8 @@ func (s Skew) convertSyscall(tid int, r *registers) func(*registers) {
 	return s.convertDeadline(tid, r)
 }
 
+// convertResult returns a function that adds the skew to the time that a system call has stored at addr. unit is the
+// unit of that time's fractional part.
 func (s Skew) convertResult(tid int, addr uint64, unit time.Duration) func(*registers) {
 	return func(r *registers) {
 		if value := peekWords(tid, addr, 2); r.result == 0 && value != nil {

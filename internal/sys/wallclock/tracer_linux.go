@@ -125,8 +125,8 @@ func interruptThreads(threads []*tracedThread) {
 	}
 }
 
-// stepOutOfPrologues lets the threads run for a moment if one has stopped in a prologue that rewindToEntry cannot undo.
-// It reports whether it did.
+// stepOutOfPrologues checks whether a thread has stopped inside a vDSO function's prologue that rewindToEntry cannot
+// undo. If so, it lets the threads run for a moment, so that the thread leaves the prologue, and returns true.
 func (t *tracer) stepOutOfPrologues(threads []*tracedThread) bool {
 	inUnknownPrologue := func(th *tracedThread) bool {
 		pc, _ := threadPC(th.tid)

@@ -132,6 +132,7 @@ func compileClocksProgram(t *testing.T, compiler string) string {
 	return program
 }
 
+// The skew must apply both to the times that the program reads and to the deadlines of its waits.
 func TestExternalSkewAppliesToClocksAndDeadlinesOfCProgram(t *testing.T) {
 	for _, compiler := range []string{"gcc", "gcc -static", "musl-gcc -static"} {
 		t.Run(compiler, func(t *testing.T) {
