@@ -258,9 +258,9 @@ func NewTLSUnsupportedError(addr string) error {
 // detectTLSTimeout is the timeout of [Access.MissingTLS]. A server without TLS may never answer a handshake.
 const detectTLSTimeout = 200 * time.Millisecond
 
-// MissingTLS returns [NewTLSRequiredError] if TLS is not configured and the server at addr presents a certificate, and
-// otherwise nil. Call it after the server has dropped a request, which is the only symptom that a client without TLS
-// sees.
+// MissingTLS checks whether the client should have used TLS. It returns the error of [NewTLSRequiredError] if TLS is
+// not configured but the server at addr presents a certificate, and nil otherwise. Call it after the server has dropped
+// a request, which is the only symptom that a client without TLS sees.
 func (a *Access) MissingTLS(ctx context.Context, base DialFunc, addr string) error {
 	if a.HasTLS() {
 		return nil

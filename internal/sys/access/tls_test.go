@@ -76,6 +76,7 @@ func TestTLSHandshakeErrorNamesTheConfigFieldToFix(t *testing.T) {
 	}
 }
 
+// Unlike DialAny, Dial must fail if the server does not use TLS.
 func TestDialAnyFallsBackToPlaintextButDialFails(t *testing.T) {
 	plain := startServer(t, nil)
 	a := &access.Access{TLS: accesstest.TLS(t)}
