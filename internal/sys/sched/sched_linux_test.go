@@ -30,9 +30,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// TestRealTimePrioritySignalsBusyThreadAndCanBeReverted checks that new threads inherit real-time priority, that a
-// thread that never sleeps causes SIGXCPU, and that [SetOwnNice] restores normal scheduling. It uses a child process,
-// because the priority applies to all threads.
+// The test checks that new threads inherit real-time priority, that a thread that never sleeps causes SIGXCPU, and that
+// [SetOwnNice] restores normal scheduling. It uses a child process, because the priority applies to all threads.
 func TestRealTimePrioritySignalsBusyThreadAndCanBeReverted(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe")
