@@ -21,7 +21,7 @@ import (
 )
 
 // crashedSubcommand is the subcommand with which this program is re-executed after it has crashed. It has three
-// arguments for each unfinished run: the values of Dir, ID and Store in the run's [Options].
+// arguments for each unfinished run: the values of Dir, ID and StoreDir in the run's [Options].
 const crashedSubcommand = "_crashed"
 
 // unfinishedRuns tracks the runs of this process that have no outcome yet.

@@ -21,9 +21,9 @@ import (
 	"brownout/kvserver"
 )
 
-// RunHelperProcess runs the helper process that argv names, such as a node's init process, and returns its exit code.
-// RunHelperProcess processes are this program executed again, so every program that starts runs must call
-// RunHelperProcess before parsing its command line. ok is false if argv names no helper.
+// RunHelperProcess runs the helper process that argv names, such as a node's init process, and returns its exit code. A
+// helper process is this program executed again, so every program that starts runs must call RunHelperProcess before
+// parsing its command line. ok is false if argv names no helper.
 func RunHelperProcess(argv []string) (code int, ok bool) {
 	if len(argv) < 2 {
 		return 0, false

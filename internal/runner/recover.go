@@ -76,7 +76,8 @@ func OpenRunFiles(dir string) (fsys fs.FS, done func(), err error) {
 	}
 	if indexOf(run.PhaseHeld) >= 0 { // the user extended a phase, so the load may have run past its planned end
 		s.End = clock.Never
-	} else if i := indexOf(run.LoadEnded); i >= 0 { // a fault that heals late extends the load
+	} else if i := indexOf(run.LoadEnded); i >= 0 {
+		// the load may have run longer than planned, because a fault healed late
 		s.End = max(s.End, time.Duration(events[i].T))
 	} else if indexOf(run.FaultFired) >= 0 {
 		s.End = clock.Never

@@ -51,7 +51,8 @@ type Options struct {
 	RecordFileOps    bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
 	Pair *session.Pair // links the two runs of an A/B comparison; nil for a single run
-	// Trials, if set, makes each part of the timeline start as soon as the store has recovered from the previous part.
+	// Trials, if set, replaces the plan's fixed schedule: each group of faults starts as soon as the store has
+	// recovered from the previous group.
 	Trials *plan.Trials
 
 	// Each of the following callbacks and channels may be nil.
@@ -63,8 +64,8 @@ type Options struct {
 	Status   func(workload.Progress) // called with the load's progress, twice a second
 	// Each value received from Heal removes the active faults early, which makes the run inconclusive.
 	Heal <-chan struct{}
-	// A value received from ExtendPhase extends the current phase until the next value. That makes the run
-	// inconclusive.
+	// ExtendPhase lets the user extend the current phase. The first value received keeps the phase from ending, and the
+	// next value lets it end. An extension makes the run inconclusive.
 	ExtendPhase <-chan struct{}
 	// OnExecutionEnded is called when execution has ended and before the run is judged, which may take minutes.
 	OnExecutionEnded func()
@@ -75,9 +76,9 @@ type Options struct {
 	// without a diagnosis, and no reports.
 	WillDiscard func(run.Result) bool
 
-	// KeepRunning reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the
-	// cluster is stopped. The run is judged before this function is called, and again at the end to detect leftover
-	// resources.
+	// KeepRunning is called for a run that did not pass, and reports whether to leave its nodes running. The nodes then
+	// run until ctx ends or the cluster is stopped. The run is judged before this function is called, and again at the
+	// end to detect leftover resources.
 	KeepRunning func(livecluster.Info) bool
 
 	// disksFrom is the directory of the saved disks to start from, and calibratedMaxRate is the maximum load rate that
@@ -86,7 +87,7 @@ type Options struct {
 	calibratedMaxRate float64
 }
 
-// An NothingToJudgeError reports a run that started but left nothing to judge.
+// A NothingToJudgeError reports a run that started but recorded nothing from which to compute a verdict.
 type NothingToJudgeError struct {
 	Dir string
 	Err error
@@ -97,9 +98,9 @@ func (e *NothingToJudgeError) Error() string {
 }
 func (e *NothingToJudgeError) Unwrap() error { return e.Err }
 
-// Run runs a plan, judges it and returns an outcome, which always has an exit code. The nodes' data are removed if the
-// run passes. Outcome.Err explains a missing verdict. For an interrupted run it is ctx's cause, and the outcome also
-// has a result. The caller sets Outcome.Number.
+// Run executes a plan, computes its verdict and returns an outcome, which always has an exit code. The nodes' data are
+// removed if the run passes. If there is no verdict, Outcome.Err explains why. If the run was interrupted, Outcome.Err
+// is ctx's cause, and the outcome also has a result. The caller sets Outcome.Number.
 func Run(ctx context.Context, o Options) text.Outcome {
 	a := &activeRun{Options: o}
 	defer a.resultReserve.Release()
@@ -208,8 +209,8 @@ func isRejectedBeforeStart(err error) bool {
 	return dir || target || errors.Is(err, errors.ErrUnsupported)
 }
 
-// judge judges the run from its files, writes the reports into the run directory and returns the exit code. If held is
-// true, the nodes are still running.
+// judge computes the run's verdict from its files, writes the reports into the run directory and returns the exit code.
+// nodesRunning is true if the cluster has not been stopped yet.
 func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
 	a.addToStore()
 	if a.helperCrashStacks != nil && a.helperCrashStacks() != "" {
@@ -242,7 +243,7 @@ func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
 	}
 	a.resultReserve.Release()
 	if held {
-		res.Cleanup.Residue = nil // the leftover resources are only those of the cluster that is still running
+		res.Cleanup.Residue = nil // the cluster is still running, so its resources are not leaks
 	}
 	code := res.ExitCode
 	a.result = res
@@ -273,8 +274,8 @@ func (a *activeRun) writeResults() error {
 	return nil
 }
 
-// judgeAndDecideToKeep judges a run whose nodes are still running, and reports whether to keep them running. If the run
-// did not pass, [Options.KeepRunning] decides that.
+// judgeAndDecideToKeep computes the verdict of a run whose nodes are still running, and reports whether to leave them
+// running. They stay only if the run did not pass and [Options.KeepRunning] returns true.
 func (a *activeRun) judgeAndDecideToKeep(ctx context.Context, info livecluster.Info) bool {
 	a.notifyEnded()
 	code, err := a.judge(ctx, true)
@@ -294,7 +295,7 @@ func (a *activeRun) addToStore() {
 	}
 	if inside := a.Dir == filepath.Join(a.StoreDir, a.ID); err != nil && inside {
 		a.warn(fmt.Errorf("mark latest: %w", err))
-	} // no warning for a run in another directory: the user may have chosen it because a.Store is read-only
+	} // no warning for a run outside StoreDir: the user may have put it there because StoreDir is read-only
 }
 
 // hasManifest reports whether dir holds the manifest of the run with the given id, which means that there is something

@@ -57,7 +57,8 @@ func TestRunIntoAnOccupiedDirectoryFailsAndLeavesItUnchanged(t *testing.T) {
 	}
 }
 
-// The test begins where a run's execution ends: with a recorded run directory and the error of the execution.
+// The test checks the exit code, the reports and the removal of the nodes' data, for each way in which a run can end.
+// It begins where a run's execution ends: with a recorded run directory and the error of the execution.
 func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 	stopped := errors.New("stopped")
 	unsupported := fmt.Errorf("no such device: %w", errors.ErrUnsupported)
@@ -138,7 +139,7 @@ func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 	}
 }
 
-// The test checks that a run is judged while its nodes are still running, and again after they have stopped.
+// The test checks that a run gets a verdict while its nodes are still running, and again after they have stopped.
 func TestRunIsJudgedBeforeAndAfterItsNodesAreKeptRunning(t *testing.T) {
 	for _, tt := range []struct {
 		record      string

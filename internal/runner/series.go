@@ -24,8 +24,8 @@ const (
 	// slowStartThreshold is the threshold for saving disks: a series saves them if a cluster took at least this long to
 	// become ready.
 	slowStartThreshold = 700 * time.Millisecond
-	// quickStartThreshold is the threshold for discarding saved disks. If a first start on plain disks takes less, the
-	// earlier start was slow only because of the host.
+	// quickStartThreshold is the threshold for discarding saved disks. If the cluster whose disks are saved starts
+	// faster than this, the earlier slow start was due to the host, and saved disks would not help.
 	quickStartThreshold = 300 * time.Millisecond
 	// Saved disks are used only if they shorten a start by minTimeSaved, or by a third of a first start if that is
 	// less.
@@ -152,7 +152,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 		return fmt.Errorf("try saved disks: %w", err)
 	}
 	if first >= quickStartThreshold && len(o.Plan.Target.Setup) == 0 {
-		// Use the longer time, because the starts of real runs also pay the overhead of slowfs.
+		// Compare against the real run's start if that was slower, since real runs also pay the overhead of slowfs.
 		first = max(first, saved.firstStartDuration)
 	}
 	times := fmt.Sprintf("%.1fs, against %.1fs for a first start", copied.Seconds(), first.Seconds())
