@@ -135,7 +135,7 @@ func (f *Freezer) setFrozen(ctx context.Context, frozen bool, stopWaiting func()
 // group frozen through its parent counts as frozen.
 func (f *Freezer) Frozen() (bool, error) { return f.FrozenBy(nil) }
 
-// FrozenBy is like [Freezer.Frozen], but reads through files, which keeps the file open for frequent polling.
+// FrozenBy is like [Freezer.Frozen], but uses the given [proc.Reader], which keeps the file open for frequent polling.
 func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	if f.Version == 2 {
 		b, err := files.Read(filepath.Join(filepath.Dir(f.controlFile), "cgroup.events"))
@@ -145,8 +145,8 @@ func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	return string(bytes.TrimSpace(b)) == "FROZEN", err
 }
 
-// FrozenBy reports whether the group is frozen by the v1 or the v2 freezer. It reads through files, which keeps the
-// files open for frequent polling. It fails if the state of neither freezer can be read.
+// FrozenBy reports whether the group is frozen by the v1 or the v2 freezer. It uses the given [proc.Reader], which
+// keeps the files open for frequent polling. It fails if the state of neither freezer can be read.
 func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	err = errors.ErrUnsupported
 	for _, f := range []Freezer{{2, g.v2Path() + "/cgroup.freeze", g}, {1, g.v1Path("freezer") + "/freezer.state", g}} {

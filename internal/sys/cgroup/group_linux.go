@@ -267,9 +267,9 @@ func inheritCPUs(d groupDir) error {
 	return nil
 }
 
-// createUnified creates the group in the v2 hierarchy and enables those of usedControllers that the hierarchy offers.
-// Hybrid hosts offer none of them, and cgroup2.NewManager would fail with ENOENT if any were requested. NewManager
-// therefore only creates the directory, and the controllers are chosen here.
+// createUnified creates the group in the v2 hierarchy, and enables each controller in usedControllers that the
+// hierarchy offers. cgroup2.NewManager is used only to create the directory: it would fail with ENOENT if it were asked
+// for controllers on a hybrid host, where v2 offers none of them.
 func (g *Group) createUnified(d groupDir) (err error) {
 	if g.v2Manager, err = cgroup2.NewManager(d.hierarchy.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
 		return enableError(d.hierarchy.dir, err)
@@ -443,8 +443,8 @@ func (g *Group) Pids() ([]int, error) {
 	return slices.Compact(all), nil
 }
 
-// PidsBy is like [Group.Pids], but reads through files, which keeps the file open for frequent polling. It reads only
-// one hierarchy, so the group must hold the same processes in all hierarchies.
+// PidsBy is like [Group.Pids], but uses the given [proc.Reader], which keeps the file open for frequent polling. It
+// reads only one hierarchy, so the group must hold the same processes in all hierarchies.
 func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 	dir := cmp.Or(g.v2Path(), g.dirs[0].path)
 	var st unix.Stat_t

@@ -202,8 +202,8 @@ func TestCreatedCgroupHasPredictedDirectoriesAndCanBeOpened(t *testing.T) {
 	}
 }
 
-// TestChildOfThreadThatJoinedCgroupStartsInThatCgroup moves a single thread into a cgroup and starts a process from it.
-// A node's init process does the same, so that its child is subject to the cgroup's limits while init itself is not.
+// The test moves a single thread into a cgroup and starts a process from it. A node's init process does the same, so
+// that its child is subject to the cgroup's limits while init itself is not.
 func TestChildOfThreadThatJoinedCgroupStartsInThatCgroup(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
@@ -298,8 +298,8 @@ func TestCPUQuotaThrottlesUntilCleared(t *testing.T) {
 	if held <= 0 || held > 2*quota { // no tight lower bound, since a busy host can lower the usage
 		t.Errorf("with the quota it got %.2f%%", held)
 	}
-	// The CPU time that other processes leave free varies, so use the kernel's throttle count to verify that the quota
-	// is gone. The current period may still end throttled.
+	// Verify that the quota is gone by the kernel's throttle count, since the CPU usage depends on the host's other
+	// load. Allow one more throttled period, which was in progress when the quota was cleared.
 	if end.Throttled > lifted.Throttled+1 {
 		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)",
 			end.Throttled-lifted.Throttled, again, held)

@@ -65,7 +65,7 @@ func discover(mountinfo, procCgroup string, k cgroupFS) (*Host, error) {
 	return h, nil
 }
 
-// realCgroupFS implements the kernel interface by querying the running kernel.
+// realCgroupFS implements cgroupFS by querying the running kernel.
 type realCgroupFS struct{}
 
 func (realCgroupFS) version(dir string) int {

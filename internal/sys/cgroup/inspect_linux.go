@@ -12,8 +12,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A ExistingCgroup is an existing cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the
-// cgroup's processes.
+// An ExistingCgroup is a cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the cgroup's
+// processes.
 type ExistingCgroup struct {
 	Path  string // the cgroup's path, as /proc/PID/cgroup shows it
 	group Group

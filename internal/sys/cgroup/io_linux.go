@@ -118,11 +118,11 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 	return IOLimit{v[0], v[1], v[2], v[3]}, nil
 }
 
-// An IOAccount names the files in which the kernel counts a group's block I/O.
+// An IOAccount holds the paths of a group's block I/O accounting files.
 type IOAccount struct {
 	Ops, Bytes string // paths of the files that count operations and bytes; the same file on v2
-	// Asked is true if the kernel counts requests when they are queued (v1), and false if it counts them only when they
-	// are dispatched (v2).
+	// Asked is true if the kernel counts a request as soon as it is submitted (v1), and false if it counts the request
+	// only when it is dispatched to the device (v2).
 	Asked bool
 }
 

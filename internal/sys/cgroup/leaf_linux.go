@@ -24,7 +24,7 @@ import (
 // run's group is created, and move back after the last run's group is deleted.
 const ContainerLeaf = Prefix + "init"
 
-// ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [ContainerLeaf].
+// ownContainerRemedy is the advice that errors give if brownout cannot move a container's processes to [ContainerLeaf].
 const ownContainerRemedy = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
 
 // moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.

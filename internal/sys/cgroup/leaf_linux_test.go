@@ -173,6 +173,7 @@ func runContainerChecks(t *testing.T) {
 	want("at the end", before)
 }
 
+// brownout may move the processes of a cgroup only if its own process is in that cgroup or below it.
 func TestProcessesAreNotMovedOutOfACgroupThatLacksThisProcess(t *testing.T) {
 	for _, tt := range []struct {
 		own, root string

@@ -8,6 +8,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
+// The test covers CPU shares, CPU burst and cpusets.
 func TestCPUSharesBurstAndCpusetAcceptOnlyValidValues(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	needs.Supported(t, g.SetCPUShares(MaxShares))

@@ -27,6 +27,7 @@ func AncestorQuotas() []AncestorQuota {
 	return outerQuotas(string(mountinfo), string(own))
 }
 
+// findAncestorQuotas implements [AncestorQuotas], given the contents of /proc/self/mountinfo and /proc/self/cgroup.
 func outerQuotas(mountinfo, procCgroup string) (out []AncestorQuota) {
 	mounts, _ := parseMounts(mountinfo) // ignore parse errors, which [Discover] reports
 	paths, _ := parseProcCgroup(procCgroup)

@@ -23,8 +23,9 @@ var settingFiles = map[string][]string{
 	},
 }
 
-// Settings returns the limits and weights of the given controllers, by file name, and the number of changes made
-// through this Group. If two calls return the same number but different values, another program changed them.
+// Settings returns the limits and weights of the given controllers, by file name. ownChanges counts the changes made
+// through this Group. If values differs between two calls while ownChanges does not, another program has changed the
+// settings.
 func (g *Group) Settings(controllers ...string) (values map[string]string, ownChanges int) {
 	g.changeMu.Lock()
 	defer g.changeMu.Unlock()
@@ -43,8 +44,8 @@ func (g *Group) Settings(controllers ...string) (values map[string]string, ownCh
 	return values, g.numChanges
 }
 
-// beginChange must be called before a setting is changed, and the function that it returns afterwards. It holds a lock
-// in between, so that [Group.Settings] never sees a partial change.
+// beginChange takes a lock for the change of a setting, so that [Group.Settings] never sees a partial change. Call
+// endChange when the change is complete.
 func (g *Group) beginChange() (endChange func()) {
 	g.changeMu.Lock()
 	return func() {

@@ -13,7 +13,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Stat is the cumulative usage of a group and its descendants. Counters that the host lacks are zero; see Has.
+// A Stat is the cumulative usage of a group and its descendants. Counters that the host does not provide are zero, and
+// the Has field shows which are valid.
 type Stat struct {
 	Usage, User, System time.Duration // CPU time; the kernel estimates User and System from ticks
 	Periods             uint64        // number of CPU quota periods in which a task ran
@@ -41,7 +42,7 @@ type Has struct{ CPU, Throttling, Memory, IO, Pressure bool }
 // every controller, which is too slow for ten samples per second of each node.
 func (g *Group) Stat() (Stat, error) { return g.StatBy(nil) }
 
-// StatBy is like [Group.Stat], but reads through files, which keeps the files open for frequent polling.
+// StatBy is like [Group.Stat], but uses the given [proc.Reader], which keeps the files open for frequent polling.
 func (g *Group) StatBy(files *proc.Reader) (Stat, error) {
 	var s Stat
 	if _, err := os.Lstat(g.dirs[0].path); err != nil {
@@ -105,7 +106,8 @@ func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 // CPUUsage reads only the group's CPU time, cheaply enough for hundreds of calls per second.
 func (g *Group) CPUUsage() (time.Duration, error) { return g.CPUUsageBy(nil) }
 
-// CPUUsageBy is like [Group.CPUUsage], but reads through files, which keeps the file open for frequent polling.
+// CPUUsageBy is like [Group.CPUUsage], but uses the given [proc.Reader], which keeps the file open for frequent
+// polling.
 func (g *Group) CPUUsageBy(files *proc.Reader) (time.Duration, error) {
 	if p := g.v1Path("cpuacct"); p != "" {
 		n, err := readIntWith(files, p+"/cpuacct.usage")
@@ -122,7 +124,8 @@ func (g *Group) CPUUsageBy(files *proc.Reader) (time.Duration, error) {
 // Throttling returns the group's total throttled time, summed over CPUs.
 func (g *Group) Throttling() (time.Duration, error) { return g.ThrottlingBy(nil) }
 
-// ThrottlingBy is like [Group.Throttling], but reads through files, which keeps the file open for frequent polling.
+// ThrottlingBy is like [Group.Throttling], but uses the given [proc.Reader], which keeps the file open for frequent
+// polling.
 func (g *Group) ThrottlingBy(files *proc.Reader) (time.Duration, error) {
 	if p := g.v1Path("cpu"); p != "" {
 		kv, err := readFlatFile(files, p+"/cpu.stat")
