@@ -6,7 +6,8 @@ import (
 	"syscall"
 )
 
-// fileCacheDivisor limits all [Reader]s together to an eighth of the process's open file limit.
+// fileCacheDivisor sizes the cache of open files: all [Reader]s together may use 1/fileCacheDivisor of the process's
+// open file limit.
 const fileCacheDivisor = 8
 
 // numCachedFiles counts the files that all [Reader]s keep open.

@@ -279,8 +279,8 @@ func (c CPU) Busy() time.Duration {
 // Total returns the time spent in all modes, including idle and steal time.
 func (c CPU) Total() time.Duration { return c.Busy() + c.Idle + c.IOWait + c.Steal }
 
-// StealFraction returns the steal time as a fraction (0..1) of the demanded CPU time, which is busy time plus steal
-// time. It takes the demand to be at least a fifth of the total time, because the kernel counts only whole ticks.
+// StealFraction returns steal time / (busy time + steal time), which is between 0 and 1. The denominator is at least a
+// fifth of the total time, because the kernel counts whole ticks and one stolen tick would dominate on an idle CPU.
 func (c CPU) StealFraction() float64 {
 	return float64(c.Steal) / float64(max(c.Busy()+c.Steal, c.Total()/5, 1))
 }
