@@ -314,8 +314,8 @@ func (c *Cluster) openJournal() (err error) {
 // [undo.RunEnvVar], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
-// Boxes returns all nodes that have a sandbox, in order. Unlike [Cluster.Nodes], it includes auxiliary nodes, such as
-// proxies, and replicas that are not members of the store.
+// Boxes returns every node of the cluster, in order; a "box" is a node's sandbox. Unlike [Cluster.Nodes], it includes
+// auxiliary nodes, such as proxies, and replicas that are not members of the store.
 func (c *Cluster) Boxes() []*Node { return c.allNodes }
 
 // Node returns the node called name, of any group.
@@ -328,7 +328,7 @@ func (c *Cluster) Node(name string) (*Node, bool) {
 	return nil, false
 }
 
-// Index returns the switch port of a node or of [ClientName].
+// Index returns the number of the switch port to which the named node, or [ClientName], is connected.
 func (c *Cluster) Index(name string) (int, bool) {
 	if name == ClientName {
 		return countNumberedNodes(c.cfg.Groups), true

@@ -484,6 +484,7 @@ func TestClusterShutdownRemovesNodesInFrozenCgroups(t *testing.T) {
 	}
 }
 
+// The test simulates a host without free user IDs. The node must then run as root, but without capabilities.
 func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoFreeUserIDs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)

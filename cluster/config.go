@@ -42,9 +42,12 @@ type Config struct {
 	// Block, if set, gives each node a block device with this file system, [BlockExt4] or [BlockBare]; see
 	// [Node.SetBlock]. slowfs may run on top of it.
 	Block string
-	Loop  bool // give each node an ext4 on a loop device, for [Node.ShutdownDisk]; Disk must be plain
-	// Keep selects the kinds of unsynced changes that slowfs tracks from the node's first start on, so that a power
-	// loss can drop what the node wrote during startup. If Keep is nil, tracking begins with [Node.KeepForLoss].
+	// Loop gives each node its own ext4 file system on a loop device, which [Node.ShutdownDisk] needs. Disk must then
+	// be [DiskPlain].
+	Loop bool
+	// Keep selects the kinds of unsynced changes that slowfs tracks from each node's first start, so that a power loss
+	// can also drop what the node wrote during startup. If Keep is nil, nothing is tracked until [Node.KeepForLoss] is
+	// called.
 	Keep *faultfs.Keep
 	// WatchFiles makes slowfs observe the nodes' file operations, which [Node.HoldFileOp] and [Node.FileOps] need. With
 	// Passthrough, slowfs would not see reads and writes.
@@ -58,16 +61,17 @@ type Config struct {
 	// Parallel is set if several clusters run at the same time. It gives all nodes of this cluster together the CPU
 	// weight of one process, so that the clusters do not starve the process that runs them.
 	Parallel bool
-	// LayersOnDisk lets disk faults reach a container's writable layer, by putting that layer on slowfs, except for
-	// programs and system directories. It also moves each shared volume that only one replica writes to that replica's
-	// disk. WatchFiles implies LayersOnDisk.
+	// LayersOnDisk makes disk faults apply to a container's writable layer. It puts that layer, except for programs and
+	// system directories, on slowfs. If only one replica writes to a shared volume, that volume also moves to the
+	// replica's disk. WatchFiles implies LayersOnDisk.
 	LayersOnDisk bool
 
 	Resources plan.ResourceMap // resource limits that apply from the nodes' start; a disk limit implies slowfs
-	// Place gives each node dedicated CPUs and moves this process to the remaining CPUs until [Cluster.Down], if the
-	// host has enough CPUs. See [Cluster.Placement].
+	// Place enables CPU pinning. If the host has enough CPUs, each node gets dedicated CPUs, and this process runs on
+	// the remaining CPUs until [Cluster.Down]. See [Cluster.Placement].
 	Place bool
-	// Unplaced, if it is not empty, overrides Place: the nodes share all CPUs, and the text is recorded as the reason.
+	// Unplaced is a reason for not pinning the nodes to CPUs. If it is not empty, Place is ignored, the nodes share all
+	// CPUs, and the reason is recorded.
 	Unplaced string
 
 	// Journal records every change to the host before it is made. If it is nil, [Up] creates one in Dir.
@@ -111,8 +115,8 @@ type Disk struct {
 	WatchFiles  bool
 }
 
-// Watched returns a copy of d that observes file operations: it sets WatchFiles, selects slowfs and turns Passthrough
-// off. It returns d unchanged if d uses a loop device, on which file operations cannot be observed.
+// Watched returns a copy of d that is configured to observe file operations: it sets WatchFiles, selects slowfs and
+// turns Passthrough off. It returns d unchanged if d uses a loop device, on which file operations cannot be observed.
 func (d Disk) Watched() Disk {
 	if !d.Loop {
 		d.Disk = DiskSlowFS
@@ -124,9 +128,12 @@ func (d Disk) Watched() Disk {
 
 // Values of [Config.Disk].
 const (
+	// DiskSlowFS is brownout's FUSE file system, which can inject disk faults.
 	DiskSlowFS = "slowfs"
-	DiskPlain  = "plain"
-	DiskAny    = "any"
+	// DiskPlain is an ordinary file system, without slowfs.
+	DiskPlain = "plain"
+	// DiskAny selects slowfs if the host supports it, and a plain disk otherwise.
+	DiskAny = "any"
 )
 
 // Values of [Config.Block].

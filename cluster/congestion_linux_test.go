@@ -10,8 +10,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// TestAllTCPConnectionsUseTheSwitchPortsCongestionControl checks both ends of connections between two ports and from a
-// port to itself.
+// The test checks both ends of connections between two ports and from a port to itself.
 func TestAllTCPConnectionsUseTheSwitchPortsCongestionControl(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	want := r.Ports()[0].Congestion

@@ -47,7 +47,7 @@ func instanceOf(t Target, k int) Instance {
 	return Instance{}
 }
 
-// A Mount is a file or directory that covers a path of a [Container].
+// A Mount is a file or directory that is mounted at a path inside a [Container].
 type Mount struct {
 	Kind     MountKind
 	Target   string // absolute path in the container

@@ -54,7 +54,7 @@ func (m mountSpec) isOnDisk() bool { return strings.HasPrefix(m.From, "/data/") 
 
 // checkContainerSupport returns an unsupported error unless this host can create a container's user namespace.
 func checkContainerSupport() error {
-	// The exec fails with ENOENT only if every step before it succeeded.
+	// Try to execute an empty path in a new user namespace. ENOENT means that everything before the exec succeeded.
 	_, err := syscall.ForkExec("", []string{""}, &syscall.ProcAttr{Sys: withUserNamespace(&syscall.SysProcAttr{})})
 	if errors.Is(err, syscall.ENOENT) {
 		return nil

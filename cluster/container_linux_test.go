@@ -92,6 +92,7 @@ func describeFiles(dir string) (text string) {
 	return text
 }
 
+// The test checks a container's mounts, user and limits, and that its files survive a restart.
 func TestContainerGetsItsMountsUserAndLimitsAndKeepsFilesAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	image, files := buildTestImage(t), t.TempDir()
@@ -202,6 +203,7 @@ func TestContainerGetsItsMountsUserAndLimitsAndKeepsFilesAcrossRestarts(t *testi
 	}
 }
 
+// The container's volume is on an ext4 on a loop device. A power loss must drop its unsynced data and keep the rest.
 func TestContainerVolumeOnALoopDeviceLosesOnlyUnsyncedDataAtPowerLoss(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
@@ -227,8 +229,8 @@ func TestContainerVolumeOnALoopDeviceLosesOnlyUnsyncedDataAtPowerLoss(t *testing
 	wantOutput(t, n, "cat /var/lib/db/seed /var/lib/db/kept", "seed kept")
 }
 
-// TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy relies on overlayfs refusing an upper directory on
-// overlayfs, and a lower directory that is already two overlays deep.
+// The writable layer falls back to an overlay in memory, and then to a copy of the image. The test relies on overlayfs
+// refusing an upper directory on overlayfs, and a lower directory that is already two overlays deep.
 func TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -310,6 +312,7 @@ func TestSymlinkResolutionStaysInsideTheRootDirectory(t *testing.T) {
 	}
 }
 
+// The copy of a bind mount must skip the contents of run directories, and must fail if the source is too large.
 func TestBindMountCopySkipsRunDirectoriesAndRejectsLargeTrees(t *testing.T) {
 	needs.Host(t, needs.Root)
 	from := t.TempDir()
@@ -329,6 +332,7 @@ func TestBindMountCopySkipsRunDirectoriesAndRejectsLargeTrees(t *testing.T) {
 	}
 }
 
+// The test covers both the container's writable layer and a shared volume.
 func TestPowerLossDropsUnsyncedDataInContainerLayerAndSharedVolume(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)

@@ -323,6 +323,7 @@ func TestClusterShutdownKillsAProcessBlockedOnAHungDisk(t *testing.T) {
 	}
 }
 
+// The test kills both the supervisor and its reaper, the process that would clean up after it.
 func TestExclusiveCleanupRemovesLeftoversIfTheCleanupProcessWasKilledToo(t *testing.T) {
 	needs.Host(t, needs.Root)
 	rounds := 10

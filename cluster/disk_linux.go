@@ -14,8 +14,8 @@ import (
 // errPlainDisk means that a node's disk does not support fault injection.
 var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
 
-// A diskServer manages the slowfs file system that a sandbox's init process serves at /data. On a plain disk, init
-// receives no requests to set fault rules, track unsynced changes or return statistics.
+// A diskServer manages the slowfs file system that a sandbox's init process serves at /data. If the node has a plain
+// disk instead, the supervisor never asks init to set fault rules, track unsynced changes or return statistics.
 type diskServer struct {
 	// server is nil if the node's disk is not slowfs. It is atomic because the handler of intercepted system calls also
 	// reads it.
@@ -109,7 +109,8 @@ func (d *diskServer) setRules(r *faultfs.Rules) error {
 	return err
 }
 
-// Slowable reports whether the node's data is on slowfs, which [Node.SetDisk] and [Node.DiskStats] need.
+// Slowable reports whether the node's data is on slowfs, the FUSE file system that injects disk faults. [Node.SetDisk]
+// and [Node.DiskStats] need slowfs.
 func (n *Node) Slowable() bool { return n.sandbox.cluster.cfg.Disk != DiskPlain }
 
 // SetDisk replaces the fault rules for new operations on the node's disk; the zero Rules heal it. It returns
@@ -126,7 +127,8 @@ func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
 	return n.diskStats(ctx, request{Verb: verbDiskStats})
 }
 
-// DiskCounts is [Node.DiskStats] without histograms: cheap enough to be read ten times a second.
+// DiskCounts is like [Node.DiskStats], but omits the histograms, which makes it cheap enough to call ten times a
+// second.
 func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
 	return n.diskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
 }
@@ -142,17 +144,17 @@ func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error
 	return *r.Stats, nil
 }
 
-// ArmDisk starts tracking the unsynced data that a power loss drops. If torn is true, a power loss may keep a part of a
-// write. No file may be open with passthrough.
+// ArmDisk prepares the node's disk for a simulated power loss, by starting to track unsynced data. If torn is true, a
+// power loss may keep a part of a write. ArmDisk must not be called while a file is open with FUSE passthrough.
 //
-// Call ArmDisk once the cluster is ready. It ends the provisioning phase that [Config.Keep] begins, during which files
-// written through a shell redirection are durable at once (see [faultfs.Server.SetProvisioning]).
+// Call ArmDisk once the cluster is ready. If [Config.Keep] is set, files that a shell redirection writes are durable at
+// once until ArmDisk is called; see [faultfs.Server.SetProvisioning].
 func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 	return n.KeepForLoss(ctx, faultfs.Keep{Torn: torn})
 }
 
-// KeepForLoss starts tracking the unsynced changes that a power loss drops, like [Node.ArmDisk]. k selects the kinds of
-// changes to track, which may include directory entries.
+// KeepForLoss is like [Node.ArmDisk], but k selects the kinds of unsynced changes that are tracked for a simulated
+// power loss. Those may include directory entries.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	if n.sandbox.cluster.cfg.Disk == DiskPlain {
 		return fmt.Errorf("arm disk of %s: %w", n.name, errPlainDisk)
@@ -175,13 +177,14 @@ func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error)
 	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, TornFraction: tornFraction(torn)})
 }
 
-// LoseNames is like [Node.LoseDisk], but also drops every directory entry whose directory was not synced.
+// LoseNames simulates a power loss like [Node.LoseDisk], and also drops every directory entry whose directory was not
+// synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
 	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, IncludeDirEntries: true})
 }
 
-// LoseToZeros is like [Node.LoseDisk], or like [Node.LoseNames] if names is true, except that a file that has grown
-// keeps its size. The lost part reads as zeros.
+// LoseToZeros simulates a power loss like [Node.LoseDisk], except that a file that has grown keeps its size, and the
+// lost data reads as zeros. If names is true, unsynced directory entries are dropped too, as in [Node.LoseNames].
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
 	return n.requestPowerLoss(ctx, request{
 		Verb: verbLosePower, TornFraction: tornFraction(torn),

@@ -18,6 +18,7 @@ import (
 	"brownout/internal/wire"
 )
 
+// The test also checks that a container can log by writing to /proc/1/fd, as in Docker.
 func TestContainersShareMountedFilesAndLogThroughProcess1(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)

@@ -21,8 +21,8 @@ func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
 	return n.exec(ctx, verbExecOutsideCgroup, argv)
 }
 
-// ProbeCPU returns the total CPU time of the finished commands that ran outside the node's cgroup, such as those of
-// [Node.Poll].
+// ProbeCPU returns the CPU time used by health checks and other one-off commands that ran outside the node's cgroup;
+// see [Node.Poll]. It counts only commands that have finished.
 func (n *Node) ProbeCPU() time.Duration { return time.Duration(n.sandbox.probeCPUNanos.Load()) }
 
 func cpuTimeOf(u syscall.Rusage) time.Duration { return time.Duration(u.Utime.Nano() + u.Stime.Nano()) }

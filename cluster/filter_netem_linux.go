@@ -83,8 +83,9 @@ func (s *Switch) configureFilterNetems(pair [2]int, slots filterSlots) (map[uint
 	all := slots.maskOf(bpf.Device)
 	for set := all; set != 0; set = (set - 1) & all {
 		class := set
-		// The filters in this set do not overlap, so a packet matches them all only if its source port matches one
-		// filter and its destination port another. Apply the first filter to such a packet.
+		// This combination of filters has no device of its own, because the filters do not overlap. A packet can still
+		// match them all, if its source port matches one filter and its destination port another. Apply only the first
+		// filter to that packet.
 		if _, ok := classes[set]; !ok {
 			class = set & -set
 		}

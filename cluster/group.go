@@ -169,7 +169,8 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 // All returns all nodes of n's cluster in order, including n and the nodes of other groups.
 func (n *Node) All() []*Node { return n.allNodes }
 
-// NewCache adds a cache to nodes made by [NewNode], as [Config.Cache] does, and returns it.
+// NewCache creates a cache node, as [Config.Cache] does, and adds it to the cluster of nodes that [NewNode] made. It
+// returns the cache node.
 func NewCache(dir string, nodes []*Node) *Node {
 	cache := NewNodes(dir, groupsFromShorthand(len(nodes), nil, true))[len(nodes)]
 	copy(cache.allNodes, nodes)

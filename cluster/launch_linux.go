@@ -207,8 +207,8 @@ func allowedLimit(resource int, limit [2]int64) *syscall.Rlimit {
 	return &syscall.Rlimit{Cur: min(uint64(limit[0]), hard), Max: hard}
 }
 
-// Entered returns the command line that runs argv the way the node's own programs run: in the node's container, if it
-// has one. The calling thread must be in the node's namespaces.
+// Entered wraps argv for "brownout enter". If the node has a container, the returned command line runs argv inside that
+// container; otherwise it is argv itself. The calling thread must be in the node's namespaces.
 func Entered(argv []string) []string {
 	if _, err := os.Stat(lastLaunchFile); err != nil {
 		return argv

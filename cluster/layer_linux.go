@@ -67,8 +67,8 @@ func (c *containerSpec) hiddenPaths() (paths []string) {
 	return paths
 }
 
-// splitRoot makes diskRoot the container's root directory, and adds a mount for each part of the image that stays in
-// the overlay.
+// splitRoot moves the container's root directory to the node's disk (diskRoot). It adds a mount for each part of the
+// image that is not copied there and so stays in the overlay.
 func (c *containerSpec) splitRoot() {
 	var mounts []mountSpec
 	root := filepath.Clean(c.Root)
@@ -88,7 +88,8 @@ func (c *containerSpec) splitRoot() {
 	c.RootOnDisk = true
 }
 
-// pathsToKeepInOverlay returns the programs and libraries below top, or top itself if it exceeds the limits for a copy.
+// pathsToKeepInOverlay returns the paths under the directory top that are not copied to the node's disk. Those are the
+// programs and libraries, or top as a whole if it is too large to copy.
 func pathsToKeepInOverlay(top string, hidden []string) (programs []string) {
 	var files, size int64
 	err := filepath.Walk(top, func(path string, st fs.FileInfo, err error) error {

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/selector"
 )
 
-// Leadership is the number of leaders that a replica set has in each shard.
+// Leadership specifies how many leaders each shard of a replica set has: none, one or many.
 type Leadership = selector.Leadership
 
 // Values of [Leadership]. The zero value means [OneLeader].
@@ -66,7 +66,8 @@ func layoutOf(st []Status) (nodes selector.Layout) {
 	return nodes
 }
 
-// In returns a suffix for messages, such as " in shard 1". It returns "" if the group has no name.
+// In returns a phrase that names the group at the end of a message, such as " in shard 1". It returns "" if the group
+// has no name.
 func (g ReplicaGroup) In() string {
 	if g.Name == "" {
 		return ""
@@ -94,8 +95,8 @@ func (g ReplicaGroup) Leaders() []string {
 	return nil
 }
 
-// Rivals returns the nodes that claim to be the leader, if several do in a group that should have only one. Otherwise
-// it returns nil.
+// Rivals returns the competing leaders: the nodes that claim leadership at the same time, in a group that should have
+// only one leader. It returns nil if there is no such conflict.
 func (g ReplicaGroup) Rivals() []string {
 	if claims := namesWhere(g.Statuses, claimsLeadership); len(claims) > 1 && !g.allowsManyLeaders() {
 		return claims

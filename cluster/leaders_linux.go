@@ -120,8 +120,8 @@ func (c *Cluster) ContestedSince(set string, shard int) time.Time {
 	return c.leaderStateOf(set, shard).contestedSince
 }
 
-// Watched returns the nodes' last observed statuses for each shard, in the same order as [Cluster.Leaders]. The caller
-// must not modify them.
+// Watched returns the nodes' most recently polled statuses for each shard, in the same order as [Cluster.Leaders]. The
+// caller must not modify them.
 func (c *Cluster) Watched() [][]Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -104,7 +104,7 @@ type sandboxView struct {
 	// Root holds the names of the entries in /, and Fds the targets of the open file descriptors.
 	Root          []string
 	Fds           []string
-	OwnedByOthers []string // the forbidden paths that the target was able to read
+	OwnedByOthers []string // the forbidden paths that the node's program was able to read
 	// Conf and Hosts are the contents of /run/node.conf and /etc/hosts.
 	Conf           string
 	Hosts          string

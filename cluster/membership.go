@@ -12,7 +12,9 @@ const (
 	Joining            // the node's addition was requested and is not yet verified
 	Leaving            // the node's removal was requested and is not yet verified
 	Removed            // the node was removed; it keeps its data, and its process may keep running
-	Down               // a fault left the node stopped, but the store still lists it; also used for auxiliary nodes
+	// Down means that a fault left the node stopped, but the store still lists it as a member. Nodes that are not
+	// replicas, such as proxies, can also be Down.
+	Down
 )
 
 func (m Membership) String() string {
@@ -35,8 +37,8 @@ func (n *Node) IsMember() bool {
 // isInStoreConfig reports whether the store's configuration lists the node.
 func (n *Node) isInStoreConfig() bool { return n.IsMember() || (n.Serves() && n.Membership() == Down) }
 
-// Founder reports whether the node is one of the store's initial members and still has its data from the first start. A
-// node that is not a founder must not bootstrap a cluster: it is a spare, or was wiped in order to be added again.
+// Founder reports whether the node is one of the store's initial members and still has its data from the first start.
+// Only such a node may bootstrap a cluster. Any other node is a spare, or was wiped in order to be added again.
 func (n *Node) Founder() bool { return !n.addedLater.Load() }
 
 // AllowExit sets whether the node's processes may exit on their own, for example after a removal or because the program

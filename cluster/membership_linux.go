@@ -31,7 +31,7 @@ func (n *Node) PeerStatuses(ctx context.Context) []Status {
 	return InSet(n.sandbox.cluster.Statuses(ctx), n.Set())
 }
 
-// RunsWith returns an error unless a process of the node has all these arguments on its command line.
+// RunsWith checks that one of the node's processes has all of args on its command line, and returns an error otherwise.
 func (n *Node) RunsWith(args ...string) error {
 	pids, err := n.Pids()
 	for _, pid := range pids {

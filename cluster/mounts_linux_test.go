@@ -43,6 +43,7 @@ func TestRequestedHostDirectoryIsMountedReadOnly(t *testing.T) {
 	}
 }
 
+// The node must see the image's files in place of the host's programs.
 func TestNodeWithAnImageSeesItsFilesInsteadOfTheHostsPrograms(t *testing.T) {
 	needs.Host(t, needs.Root)
 	image := t.TempDir()

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// makeSwitch creates the switch and the load generator's network namespace. It plugs that namespace into the first
-// switch port after those of the nodes n1, n2, ...
+// makeSwitch creates the switch and the load generator's network namespace. The numbered nodes (n1, n2, ...) get the
+// first switch ports, and makeSwitch plugs the new namespace into the next port.
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	c.sw, err = NewSwitch(ctx, SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,

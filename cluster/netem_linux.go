@@ -90,8 +90,8 @@ func (s *Switch) Emulate(ctx context.Context, src, dst int, imp wire.Impairment)
 	return context.Cause(ctx)
 }
 
-// Emulable returns nil if netem can apply imp as exactly as the link emulator does. Otherwise the error gives the
-// reason.
+// Emulable checks whether the kernel's netem can apply imp as exactly as the userspace link emulator does. If not, it
+// returns an error with the reason.
 func Emulable(imp wire.Impairment) error {
 	if err := imp.Validate(); err != nil {
 		return err

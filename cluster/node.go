@@ -44,8 +44,8 @@ type Node struct {
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
 func NodeName(i int) string { return plan.NodeName(i) }
 
-// NewNode returns the replica at index in a cluster of the given size, without a sandbox. It is for tests of targets;
-// see [NewNodes].
+// NewNode returns a Node without a sandbox, for use in tests of targets. It is the replica with the given index in a
+// cluster that has the given number of nodes. See [NewNodes].
 func NewNode(dir string, index, nodes int) *Node {
 	return NewNodes(dir, groupsFromShorthand(nodes, nil, false))[index]
 }

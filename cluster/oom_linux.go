@@ -18,8 +18,9 @@ type oomWatcher struct {
 	startOnce sync.Once
 
 	mu sync.Mutex // held until the OOM event is emitted, so that it precedes the exit event
-	// previous and last are the two latest readings of the cgroup's OOM counters. The kernel counts that the memory
-	// limit was hit before it counts the resulting kill, so a reading may fall between those two increments.
+	// last is the latest sample of the cgroup's OOM counters, and previous is the sample before that. Both are kept
+	// because the kernel counts a hit of the memory limit before it counts the resulting kill, so the two may appear in
+	// consecutive samples.
 	previous, last cgroup.OOM
 	// allowedProbeKills is the number of OOM kills to ignore because they hit brownout's own probe process; see
 	// [Node.AllowProbeKill].
@@ -76,7 +77,7 @@ func (n *Node) watchOOM() {
 // checkOOM emits an event if the kernel has killed a process of the running node since the last check.
 func (n *Node) checkOOM() { n.checkOOMWithReader(nil) }
 
-// checkOOMWithReader is like checkOOM, but reads the cgroup's counters with the reader files, which may be nil.
+// checkOOMWithReader is like checkOOM, but reads the cgroup's counters with the given [proc.Reader], which may be nil.
 func (n *Node) checkOOMWithReader(files *proc.Reader) {
 	b := &n.sandbox
 	b.oom.mu.Lock()

@@ -50,7 +50,8 @@ const (
 	Defragment Maintenance = "store.defragment"
 )
 
-// A Maintained target supports at least one kind of [Maintenance] operation, such as a snapshot or a compaction.
+// Maintained is implemented by targets that support at least one [Maintenance] operation, such as a snapshot or a
+// compaction.
 type Maintained interface {
 	// Maintain starts the operation on n. It may return before the operation has finished.
 	Maintain(ctx context.Context, n *Node, op Maintenance) error
@@ -64,14 +65,15 @@ type Marker struct {
 	Value uint64
 }
 
-// An Upgradable target can restart a node with another program; see [Resettable].
+// An Upgradable target can restart a node with a different executable, which the settings passed to [Resettable.Reset]
+// select.
 type Upgradable interface {
-	// Prepare is called before the sandboxes are built, with the settings of each planned restart. It finds the
-	// programs that they need, and adds them to the target's [Furniture].
+	// Prepare is called with the settings of each planned restart, before the sandboxes are built. It locates the
+	// executables that those settings name, and adds them to the target's sandbox options ([Furniture]).
 	Prepare(settings map[string]string) error
 }
 
-// An Overridable target runs a user-supplied command, which a restart can replace.
+// An Overridable target runs a user-supplied command, which can be replaced for a node before the node restarts.
 type Overridable interface {
 	// Override replaces n's environment variables and, unless command is nil, its command line, from its next start on.
 	Override(n *Node, command []string, env map[string]string) (undo func())

@@ -16,13 +16,15 @@ import (
 
 // An OutsideFile is a file that a node writes outside its disk, where no disk fault reaches it.
 type OutsideFile struct {
-	Path string    // path as the node sees it
-	Head string    // the first KiB of the file
-	Read time.Time // access time: when the file was last read or mapped after a change
+	Path string // path as the node sees it
+	Head string // the first KiB of the file
+	// Read is the file's access time, which shows when the file was read or mapped after its last change.
+	Read time.Time
 }
 
-// OutsideFiles returns the files outside the disk that the node changed while it was ready, or has mapped for writing.
-// It omits programs, the node's redirected output, and a container's tmpfs, which each start empties.
+// OutsideFiles returns the files outside the node's disk that the node has changed after its startup, or has mapped for
+// writing. It omits executables, the files that receive the node's stdout and stderr, and the files on a container's
+// tmpfs, which is emptied at each start.
 func (n *Node) OutsideFiles() (files []OutsideFile) {
 	if _, isExternal := n.sandboxOptions(); !isExternal {
 		return nil

@@ -150,6 +150,7 @@ func TestPoweredOffNodeSendsNoPackets(t *testing.T) {
 	}
 }
 
+// A probe can connect while the node is powered off. Its connection must be closed when the node is powered on.
 func TestProbeConnectionOpensDuringPowerLossAndIsClosedAtReboot(t *testing.T) {
 	c, n := startPlainNode(t)
 	needs.Supported(t, ProbeSwitch(t.Context()))

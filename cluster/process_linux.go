@@ -54,8 +54,8 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 		cause += " (its restart policy starts it again)"
 	}
 	if !b.cluster.isGoingDown() {
-		// An exit with a restart is expected during startup: services that start together crash until their
-		// dependencies are up.
+		// During startup, an exit that the restart policy will follow with a restart is expected: services that start
+		// together crash until their dependencies are up.
 		n.emitExit(t, cause, expect || t.hasCompleted() || (willRestart && (faulted || !b.clusterUp.Load())),
 			willRestart)
 	}
@@ -114,7 +114,7 @@ func (n *Node) Completed() bool {
 	return b.target == nil && b.lastExited != nil && b.lastExited.hasCompleted()
 }
 
-// Lives returns how many times the target has been started.
+// Lives returns the number of times that the node's program has been started.
 func (n *Node) Lives() int {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -150,8 +150,8 @@ func (n *Node) Start(ctx context.Context) error {
 		<-last.done
 	}
 	b.setStarting(true)
-	// Power on only after the start has been counted. The probe that verifies a power loss would take an earlier reply
-	// from the node as proof that the fault had no effect.
+	// Power on only after startCount has been incremented. If the node replied before that, the probe that verifies a
+	// power loss would conclude that the fault had no effect.
 	err := n.PowerOn()
 	if err == nil {
 		err = n.publishAddresses()

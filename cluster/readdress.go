@@ -13,9 +13,9 @@ const maxReservedAddresses = 16
 // for benchmarks (RFC 2544).
 func probeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)}) }
 
-// reserveAddresses gives each node the addresses that it may get later, in the subnets of its initial addresses. An
-// address thus identifies the same node for the whole run. The default addresses of the switch ports below ports are
-// not given out.
+// reserveAddresses reserves, for each node, the addresses that the node will get if its address changes. They are in
+// the same subnets as its initial addresses, and no two nodes ever share one. ports is the number of switch ports,
+// whose default addresses are never handed out.
 func reserveAddresses(nodes []*Node, ports int) {
 	taken := map[netip.Addr]bool{}
 	for i := range ports {

@@ -19,8 +19,8 @@ type MismatchError struct {
 
 func (e *MismatchError) Error() string { return e.Text }
 
-// A HintError explains why a node is not ready, and adds a hint that applies only if the node has finished starting.
-// The hint appears in the error of a wait that timed out, but not in the progress messages during the wait.
+// A HintError is the reason why a node is not ready, together with a hint for the user. The hint would mislead while
+// the node is still starting, so it is shown only when the wait times out, and not in progress messages.
 type HintError struct {
 	Err  error
 	Hint string
@@ -29,8 +29,8 @@ type HintError struct {
 func (e *HintError) Error() string { return e.Err.Error() + " (" + e.Hint + ")" }
 func (e *HintError) Unwrap() error { return e.Err }
 
-// A Prober is a target whose readiness can be checked separately from its role, which may depend on a setup step. Its
-// [Target.Status] may reuse the result of a successful readiness probe.
+// A Prober is a target with a readiness probe that is independent of the node's role, since a node may get its role
+// only after a setup step. Its [Target.Status] may reuse the result of a successful readiness probe.
 type Prober interface {
 	// Ready returns nil if n has just passed its readiness probe.
 	Ready(ctx context.Context, n *Node) error

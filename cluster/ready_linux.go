@@ -126,8 +126,8 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	return e
 }
 
-// watchPollInterval is the base time between two queries of a node's role. watchPollOffset shifts the queries, so that
-// they do not coincide with the sampling of the node's threads.
+// watchPollInterval is the time between two queries of a node's role in a small cluster. watchPollOffset delays the
+// queries, so that they do not coincide with the sampling of the node's threads.
 const (
 	watchPollInterval = 100 * time.Millisecond
 	watchPollOffset   = watchPollInterval / 2
@@ -173,7 +173,8 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
 			last[i] = c.nodes[i].withGroupInfo(st)
 			reports++
-			if reports >= len(c.nodes) { // wait for as many reports as there are nodes
+			// Record no leader until there have been enough reports for every node to have sent one.
+			if reports >= len(c.nodes) {
 				c.recordLeaders(last)
 				stable.Store(!c.isLeaderChangeLikely(last))
 			}

@@ -19,8 +19,8 @@ const (
 
 // RestartHooks connect the restart policies to the fault injector.
 type RestartHooks struct {
-	// Faulted reports whether a fault is active on a node. If so, an exit after which the policy restarts the node
-	// counts as expected.
+	// Faulted reports whether a fault is active on a node. If the node exits during a fault and its restart policy
+	// restarts it, the exit is recorded as expected.
 	Faulted func(node string) bool
 	// Restarted is called after a policy has started a node again.
 	Restarted func(ctx context.Context, node string)

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
+// A trigger must pause the mkdir of the node's program, and not the earlier mkdir of its init command.
 func TestFileOperationTriggerIgnoresInitCommandAndPausesTheMainProgram(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()

@@ -357,7 +357,8 @@ func (n *Node) InitPid() int { return n.sandbox.init.Process.Pid }
 // Root returns the host path of the sandbox's root directory. A [Container] has a different root below it.
 func (n *Node) Root() string { return fmt.Sprintf("/proc/%d/root", n.InitPid()) }
 
-// Data returns the host path of the node's disk, through the node's file system: disk faults apply to it.
+// Data returns the path by which the host can reach the node's /data directory. Disk faults apply to accesses through
+// this path.
 func (n *Node) Data() string { return n.Root() + "/data" }
 
 // Admin returns the host path of the Unix socket on which the node's program accepts admin requests; see

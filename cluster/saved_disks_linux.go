@@ -69,8 +69,9 @@ func withCluster(ctx context.Context, cfg Config, use func(*Cluster) error) (tim
 	return took, errors.Join(use(c), c.Down(context.WithoutCancel(ctx)))
 }
 
-// checkSavable returns an error if the node may change state outside its own files, so that a copy of its disk cannot
-// replace its first start. That applies to a job and to a node that writes to a shared mount.
+// checkSavable returns an error if the node's first start may change state outside its own files, since restoring a
+// copy of its disk would not reproduce that change. That is the case for one-shot jobs, and for nodes that write to a
+// shared mount.
 func (n *Node) checkSavable() error {
 	if n.group.Job {
 		return fmt.Errorf("the job %s would run twice", n.name)

@@ -8,6 +8,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
+// Saving must fail if the container keeps state outside its disk.
 func TestContainerStartsFromSavedDisksOnlyIfAllItsStateIsOnThem(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)

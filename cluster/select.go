@@ -9,7 +9,7 @@ import (
 	"brownout/internal/selector"
 )
 
-// SelectorWords lists the terms of a selector, for error messages and documentation.
+// SelectorWords lists the terms that a node selector may contain, for error messages and documentation.
 const SelectorWords = "n1 (or n1,n2), all, leader, follower, one follower, followers, all but leader (each with of shard 1), minority, majority, client, cache"
 
 // Select resolves a selector against the nodes' current statuses. It returns distinct names in the statuses' order.
@@ -54,7 +54,8 @@ func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, e
 	return slices.Compact(names), nil
 }
 
-// SplitShard splits the suffix "of shard N" from a selector term; the default is shard 0.
+// SplitShard splits a selector term such as "leader of shard 2" into its role and its shard. If the term names no
+// shard, SplitShard returns the term unchanged, shard 0 and false.
 func SplitShard(word string) (role string, shard int, given bool) {
 	if w := selector.Parse(word).Words[0]; w.Of != "" && w.Shard >= 0 {
 		return w.Name, w.Shard, true
@@ -74,7 +75,7 @@ func selectTerm(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	replicas := nodes.Replicas().Names()
 	scope := nodes.Scope(w).Names()
 	name := w.Name
-	// A term that refers to a key is invalid here, because the plan resolves such terms beforehand.
+	// A term that selects by key is invalid here, because the plan has already resolved all such terms.
 	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") {
 		name = ""
 	}

@@ -127,9 +127,11 @@ func (c *Cluster) moveSharedDirsToWriters() error {
 	}
 }
 
-// isSoleWriter reports whether s's node is the only one that writes to s's directory. One-shot jobs do not count as
-// writers, nor do nodes that mount a parent directory, such as the whole project. The result is false for a directory
-// that is mounted where sockets usually are, because a socket would not work between the disk and its backing files.
+// isSoleWriter reports whether s.node is the only node that writes to the directory that s mounts. One-shot jobs do not
+// count as writers, nor do nodes that mount a parent directory, such as the whole project.
+//
+// The result is false if any node mounts the directory under /run, /var/run or /tmp, where Unix sockets usually are.
+// After a move to the writer's disk, the other nodes would see only the backing files and could not use those sockets.
 func (s sharedMount) isSoleWriter(all []sharedMount) bool {
 	if s.ReadOnly || s.node.group.Job || (!s.node.Serves() && s.Kind != MountBind && s.Subpath == "") {
 		return false

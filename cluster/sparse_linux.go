@@ -18,8 +18,9 @@ const minHolePunchFileBytes = 1 << 20
 // with 64 MiB. The files' contents do not change. Errors are ignored, because they only leave the run directory larger
 // than necessary.
 //
-// If evict is set, it also frees unwritten space that was read. That starts a write-back, which a removal of the files
-// would have to wait for.
+// Unwritten ranges that are in the page cache look like data. If evict is set, punchHoles first evicts the cached
+// pages, so that those ranges are freed too. Eviction starts a write-back, which would delay a later removal of the
+// files.
 func punchHoles(data string, evict bool) {
 	// These deleted files were kept only so that a power loss could restore them.
 	_ = os.RemoveAll(filepath.Join(data, faultfs.TrashDir))

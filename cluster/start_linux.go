@@ -51,9 +51,9 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 	return nil
 }
 
-// hasReadinessDependents reports whether another group waits for the named group to be ready. Each node of the named
-// group is then checked for readiness from its own start on, because the schedule of a readiness probe counts from that
-// moment.
+// hasReadinessDependents reports whether another group waits for the named group to be ready. If so, the caller polls
+// each node of the named group as soon as the node has started, because a readiness probe's schedule begins at the
+// node's start.
 func (c *Cluster) hasReadinessDependents(group string) bool {
 	return slices.ContainsFunc(c.allNodes, func(n *Node) bool {
 		return !n.isSpare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// KeepSurvivors lets the node's other processes, the survivors, keep running if its first process exits, and records
-// that exit as expected. The node counts as running while any process is left.
+// KeepSurvivors lets the node's remaining processes (the survivors) keep running if its main process exits, and records
+// that exit as expected. The node counts as running while any of its processes is left.
 //
-// After the last release, a command that has exited is started again alongside the survivors, as with systemd's
-// KillMode=process. If it then exits within 10 s, or if the node is a container, the survivors are killed and the
-// command starts without them. A node without survivors stays down until [Node.Start].
+// Once every caller has called release, a main process that has exited is started again alongside the survivors, as
+// with systemd's KillMode=process. If the new process exits within 10 s, or if the node is a container, the survivors
+// are killed and the command starts without them. A node without survivors stays down until [Node.Start].
 func (n *Node) KeepSurvivors() (release func(), err error) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -28,8 +28,8 @@ func (n *Node) KeepSurvivors() (release func(), err error) {
 	}), nil
 }
 
-// Outlived reports whether the node's main process has exited while [Node.KeepSurvivors] lets its other processes run,
-// and has not been started again.
+// Outlived reports whether the node's main process has exited and has not been started again, while the node's other
+// processes keep running because of [Node.KeepSurvivors].
 func (n *Node) Outlived() bool {
 	b := &n.sandbox
 	b.mu.Lock()

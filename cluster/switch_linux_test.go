@@ -419,6 +419,7 @@ func readWithTimestamp(c *net.UDPConn, b []byte) (time.Time, error) {
 	return time.Time{}, errors.New("datagram has no time stamp")
 }
 
+// Links that go through the link emulator carry no traffic once it has exited.
 func TestLinkEmulatorExitBlocksImpairedLinksAndIsReported(t *testing.T) {
 	r := newTestSwitch(t, 4)
 	for i := range r.ns {
@@ -480,8 +481,8 @@ func TestSwitchRejectsImpairmentsWithInvalidPortsOrParameters(t *testing.T) {
 	}
 }
 
-// TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink kills a process that owns a switch, and checks that its
-// link emulator exits and the host's links are unchanged.
+// The test kills a process that owns a switch, and checks that its link emulator exits and the host's links are
+// unchanged.
 func TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
 		r := newTestSwitch(t, 2)
@@ -724,6 +725,7 @@ func TestSwitchDropsBroadcasts(t *testing.T) {
 	}
 }
 
+// The link emulator runs with real-time priority, so RLIMIT_RTTIME must limit how long it can run without sleeping.
 func TestLinkEmulatorRunsInRealTimeWithACPUTimeLimit(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	if err := r.Prepare(t.Context()); err != nil {
@@ -806,8 +808,8 @@ func TestLinkEmulatorSurvivesCancelledRequests(t *testing.T) {
 	}
 }
 
-// TestPartitionPreservesTheStateOfOtherImpairments adds a partition on top of a loss that counts packets, and removes
-// it again. The count must continue where it stopped.
+// The test configures a link to drop its first two packets, and partitions the link after the first. Once the partition
+// is healed, the link must drop exactly one more packet.
 func TestPartitionPreservesTheStateOfOtherImpairments(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	r.startEcho(t, 1)
@@ -868,7 +870,7 @@ func TestEveryLinkBetweenNineNodesCanHaveItsOwnDelay(t *testing.T) {
 				if len(got) != 1 {
 					t.Fatalf("%d to %d: no answer", src, dst)
 				}
-				// A busy host makes round trips longer, never shorter.
+				// The RTT has only a lower bound, because a busy host can make round trips longer.
 				after, _ := r.Counters(src, dst)
 				if got[0] < want || healthy != (after.Wired == before.Wired) {
 					t.Errorf("%d to %d: RTT %v, want %v; counters %+v, then %+v", src, dst, got, want, before, after)

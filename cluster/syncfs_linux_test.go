@@ -81,7 +81,8 @@ func TestWritesDuringStartupSurviveAPowerLossOnlyIfSynced(t *testing.T) {
 	}
 	for disk, ways := range map[string]writerTarget{
 		"slowfs": {"nothing", "syncfs elsewhere", "syncfs", "sync", "sync in a child", "mmap, syncfs", "SyncDisk"},
-		// The unsynced cases are omitted, because any sync on the host would make their data durable.
+		// On ext4, test only data that is synced. Unsynced data might survive by chance, since any sync on the host
+		// makes it durable.
 		"ext4": {"sync", "SyncDisk"},
 	} {
 		t.Run(disk, func(t *testing.T) {

@@ -39,11 +39,11 @@ type Status struct {
 	// describe shard 0.
 	Shards []ShardStatus
 	Err    error // why the query failed
-	// RoleOnly is true if the node reports only its role and need not name its leader. It counts as agreeing if any
-	// node claims to lead.
+	// RoleOnly is true if the node reports its own role but cannot name its leader. Such a node is assumed to follow
+	// whichever node claims to be the leader.
 	RoleOnly bool
-	// Unmatched describes the node's reply to the leader query if that reply was not understood, and is "" otherwise.
-	// After such a reply, the node counts as a follower.
+	// Unmatched is set if the node's reply to the leader query did not match the expected pattern, and then describes
+	// that reply. The node's role is then reported as follower.
 	Unmatched string
 	// Absent is true if the node holds no copy of the shard. The node then names the leader, but has no role and no
 	// applied index.
@@ -79,7 +79,7 @@ func (s Status) Shard(i int) Status {
 	return s
 }
 
-// Shard returns every node's status of shard i.
+// Shard returns, for each node in st, the node's status in shard i.
 func Shard(st []Status, i int) []Status {
 	out := make([]Status, len(st))
 	for n, s := range st {
@@ -106,8 +106,8 @@ type Target interface {
 	Status(ctx context.Context, n *Node) (Status, error)
 }
 
-// The following interfaces are optional capabilities of a [Target]. If a fault or a scenario field needs one that the
-// target lacks, it is rejected with an error that names the missing capability.
+// The following interfaces are optional capabilities of a [Target]. A fault or a scenario field that needs a capability
+// that the target lacks is rejected, with an error that names the capability.
 
 // A Server is a target that accepts client connections.
 type Server interface {
@@ -115,8 +115,8 @@ type Server interface {
 	ClientPort() int
 }
 
-// A Speaker is a [Server] that specifies its client protocol, because the protocol has options or its name differs from
-// the target's name.
+// A Speaker is a [Server] that names the protocol that its clients use. A target implements Speaker if that protocol
+// has options, or is not named after the target.
 type Speaker interface {
 	Server
 	// Protocol returns the name of the protocol's dialer and the options for its clients.
@@ -129,12 +129,15 @@ type Installed interface {
 	Program() (path, version string)
 }
 
-// A Furnished target configures its sandboxes, for example with extra mounts or a container image; see [Furniture].
+// Furnished is implemented by targets that customize the sandboxes of their nodes, for example with extra mounts or a
+// container image.
 type Furnished interface {
+	// Furniture returns the options for the sandboxes.
 	Furniture() Furniture
 }
 
-// Furniture holds a target's options for its sandboxes: mounts, a container, host names and resource limits.
+// Furniture is the set of sandbox options that a target requests for its nodes: mounts, a container, host names and
+// resource limits.
 type Furniture struct {
 	Show  []string // absolute paths of host files and directories to mount in the sandbox at the same path
 	Image string   // root directory that replaces the host's programs, libraries and /etc; optional
@@ -148,13 +151,14 @@ type Furniture struct {
 	Limits             Limits
 }
 
-// A Pinger is a [Server] with a liveness request, which probes use to verify faults that stop a node.
+// A Pinger is a [Server] that defines a liveness request. brownout sends that request to verify that a fault has made a
+// node unresponsive.
 type Pinger interface {
 	Server
 	Ping() Ping
 }
 
-// A Guarded target is a [Pinger] that answers only after a TLS handshake or a login.
+// Guarded is implemented by a [Pinger] that requires a TLS handshake or a login before it replies to pings.
 type Guarded interface {
 	// Admit performs the TLS handshake or the login on a new connection to n, so that the connection can carry pings.
 	// It closes conn on error.
@@ -163,13 +167,14 @@ type Guarded interface {
 
 // A Ping is a request that every running node answers at once, whatever its role.
 type Ping struct {
-	Port    int      // TCP port; 0 for the client port
-	Request string   // bytes to send, repeatedly on one connection
-	Answers []string // accepted prefixes of the reply line; nil accepts any HTTP response
+	Port    int    // TCP port; 0 for the client port
+	Request string // bytes to send, repeatedly on one connection
+	// Answers lists the prefixes that a valid reply line may have. If it is nil, any HTTP response is valid.
+	Answers []string
 }
 
-// An Administered target serves HTTP on the socket [Node.Admin], through which faults inside its process are injected
-// or verified.
+// An Administered target serves an HTTP admin API on the Unix socket [Node.Admin]. brownout uses that API to inject and
+// verify faults inside the target's process.
 type Administered interface {
 	// AdminPaths returns the endpoints that the target implements in the same way as kvserver, such as /fault/lock and
 	// /clock.
@@ -182,11 +187,11 @@ type Metered interface {
 	Metrics(ctx context.Context, n *Node) (map[string]float64, error)
 }
 
-// A Syncing target reports its own fsync latency.
+// Syncing is implemented by targets whose metrics include their own fsync latency.
 type Syncing interface {
 	Metered
-	// Syncs extracts the number of fsync calls and their total time in ns from metrics. ok is false if metrics lacks
-	// them.
+	// Syncs returns the number of fsync calls and their total duration in nanoseconds, given the result of Metrics. ok
+	// is false if metrics does not include those values.
 	Syncs(metrics map[string]float64) (n, ns float64, ok bool)
 }
 
@@ -200,16 +205,16 @@ type Configured interface {
 // A Resettable target can restart a single node with different settings.
 type Resettable interface {
 	Configured
-	// Reset overrides settings from n's next start on. It returns them in the form in which InForce will report them.
+	// Reset overrides the given settings for n, starting with n's next start. It returns the settings in the format
+	// that InForce reports, so that the two results can be compared.
 	Reset(n *Node, settings map[string]string) (map[string]string, error)
-	// InForce queries n for its active settings.
+	// InForce queries n for the settings that it is currently running with.
 	InForce(ctx context.Context, n *Node) (map[string]string, error)
 }
 
-// A Caching target can write through to the cluster's cache.
+// Caching is implemented by targets that can also send each write to the cluster's cache node; see [Config.Cache].
 type Caching interface {
-	// Through makes the target write through to the cache, with the given settings. It is called before the first
-	// start.
+	// Through enables write-through to the cache, with the given settings. It is called before the first node starts.
 	Through(settings map[string]string) error
 }
 
@@ -240,7 +245,7 @@ func ClientAddr(t Target, n *Node) string {
 	return n.Addr(s.ClientPort())
 }
 
-// Serves reports whether a target implements the HTTP endpoint path on its admin socket; see [Administered].
+// Serves reports whether the admin API of target t has an HTTP endpoint at path; see [Administered].
 func Serves(t Target, path string) bool {
 	a, ok := t.(Administered)
 	return ok && slices.Contains(a.AdminPaths(), path)

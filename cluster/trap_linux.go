@@ -83,8 +83,8 @@ func (t *syscallTrap) setRules(r faultfs.Rules) error {
 func (t *syscallTrap) install() error {
 	nrs := slices.Sorted(maps.Keys(t.opBySyscall))
 	l, err := seccomp.Install(nrs)
-	// A trap without classes only intercepts syncfs(2) and sync(2), which matters only for a power loss. Defer the
-	// error until the tracking of unsynced data is requested.
+	// If no classes were requested, the filter intercepts only syncfs(2) and sync(2), which matter only for a power
+	// loss. Report the error later, when the tracking of unsynced data is requested.
 	if err != nil && len(t.classes) == 0 {
 		t.installErr = err
 		return nil
@@ -188,8 +188,9 @@ func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error
 // Trapped returns the classes of file operations that seccomp intercepts; see [Config.Trap].
 func (n *Node) Trapped() []faultfs.Op { return n.sandbox.cluster.cfg.Trap }
 
-// StartBeside starts an extra program in the sandbox. The program runs as the target's user and with the same seccomp
-// filter, but outside the node's cgroup. StartBeside returns its PID inside the sandbox.
+// StartBeside starts a sidecar: an extra program that runs in the sandbox next to the node's own. The sidecar runs as
+// the target's user and with the same seccomp filter, but outside the node's cgroup. StartBeside returns its PID inside
+// the sandbox.
 func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error) {
 	r, err := n.sandbox.call(ctx, request{Verb: verbStartSidecar, Run: &cmd})
 	if err != nil {
@@ -198,7 +199,7 @@ func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error
 	return r.PID, nil
 }
 
-// KillBeside kills a program that [Node.StartBeside] started.
+// KillBeside kills a sidecar program that [Node.StartBeside] started.
 func (n *Node) KillBeside(ctx context.Context, pid int) error {
 	_, err := n.sandbox.call(ctx, request{Verb: verbKillSidecar, PID: pid})
 	return err

@@ -45,7 +45,7 @@ func StartWait(emit func(run.Event), what string) *Wait {
 	return w
 }
 
-// For replaces the description of what is being waited for.
+// For sets the description of the awaited condition, such as "n1 to be ready", for later progress messages.
 func (w *Wait) For(what string) { w.describeLazily(func() string { return what }) }
 
 // describeLazily is like [Wait.For], for a description that is costly to compute. describe is called only when a report

@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+// The hint of a HintError must appear only in the timeout error, and not in the progress message.
 func TestProgressMessageQuotesLastLogLineAndOmitsTheErrorHint(t *testing.T) {
 	n := &Node{name: "n1", dir: t.TempDir()}
 	c := &Cluster{allNodes: []*Node{n}, nodes: []*Node{n}}

@@ -38,10 +38,12 @@ func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
 // processes. The tracer starts on first use. It runs in the sandbox's PID namespace, so it can reach no other process
 // and dies with the sandbox.
 type nodeClock struct {
-	tracer          *wallclock.Tracer
-	pid             int
-	skewed          bool
-	restore         bool          // the Restore field of the latest wallclock.Request, reused for new processes
+	tracer *wallclock.Tracer
+	pid    int
+	skewed bool
+	// restore is the Restore field of the latest wallclock.Request. Requests for newly started processes use the same
+	// value.
+	restore         bool
 	lastRequestDone chan struct{} // closed when the tracer has completed the latest request
 }
 

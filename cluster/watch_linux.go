@@ -11,8 +11,9 @@ import (
 var errFilesNotWatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w",
 	errors.ErrUnsupported)
 
-// A heldCall is a file operation that has been paused by a trigger; see [Node.HoldFileOp].
+// A heldCall is a file operation that has been paused because it matched a trigger; see [Node.HoldFileOp].
 type heldCall struct {
+	// Trigger is the ID of the trigger that matched.
 	Trigger int          `json:"trigger"`
 	Call    faultfs.Call `json:"call"`
 }
