@@ -6,6 +6,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// The required free space must include one log segment for each shard of each node.
 func TestRequiredFreeSpaceIncludesOneLogSegmentPerShardAndNode(t *testing.T) {
 	for _, tt := range []struct {
 		nodes  int

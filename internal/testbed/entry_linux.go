@@ -12,7 +12,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// An ClientTarget describes the endpoints to which the clients of a load connect, and the protocol and login that they
+// A ClientTarget describes the endpoints to which the clients of a load connect, and the protocol and login that they
 // use.
 type ClientTarget struct {
 	Endpoints []workload.Endpoint

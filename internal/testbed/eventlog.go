@@ -37,7 +37,7 @@ type EventLog struct {
 	err      error
 }
 
-// NewEventLog creates the file. watch, which may be nil, receives each event.
+// NewEventLog creates an event log file at path. onEvent, which may be nil, is called with each event.
 func NewEventLog(path string, onEvent func(run.Event)) (*EventLog, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 	if err != nil {

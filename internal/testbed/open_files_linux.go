@@ -18,8 +18,8 @@ const (
 	faultFilesPerCluster = 32 // extra files for a cluster with faults, used by fault probes and the link emulator
 	faultFilesPerNode    = 16
 
-	// childProcessFiles is the number of open files of a node or of the load generator. Each of those also holds one
-	// connection per client, and childProcessFilesPerNode connections to each node.
+	// childProcessFiles is the base number of open files of a child process, which is a node or the load generator.
+	// Such a process also holds one connection per client, and childProcessFilesPerNode connections to each node.
 	childProcessFiles        = 64
 	childProcessFilesPerNode = 2
 )

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// The error must suggest a limit that is high enough.
 func TestTooLowOpenFileLimitIsRejectedWithASufficientLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name   string

@@ -9,9 +9,12 @@ import (
 	"brownout/internal/run"
 )
 
-// StepFailureEvent returns the event for an error that the scenario's own configuration caused: a refused login, a
-// failed init or setup command, a probe that cannot run or does not match, or a node other than a replica that is not
-// ready. ok is false for any other error.
+// StepFailureEvent returns the event for an error that is due to the scenario's configuration. ok is false unless err
+// is one of these:
+//   - a refused login
+//   - a failed init or setup command
+//   - a probe that cannot run, or whose reply does not match
+//   - an auxiliary node, such as a proxy, that is not ready
 func StepFailureEvent(t plan.Target, err error) (_ run.Event, ok bool) {
 	if e, ok := LoginRefusedEvent(err); ok {
 		return e, true

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// MonitoredSubjects describes what package observe is to monitor in a cluster: first the clients' network namespace,
-// then each node.
+// MonitoredSubjects returns the parts of a cluster for package observe to monitor: first the clients' network
+// namespace, then each node.
 func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
 	groups := GroupsByNode(c.Boxes())
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
@@ -72,6 +72,7 @@ func deviceMetrics(st faultfs.Stats) map[string]float64 {
 	return v
 }
 
+// diskMetrics converts slowfs's statistics to telemetry metrics for each kind of file operation.
 func diskMetrics(st faultfs.Stats) map[string]float64 {
 	v := map[string]float64{run.DiskWaiting: float64(st.Waiting)}
 	for op, o := range st.Ops {

@@ -19,6 +19,7 @@ func TestDiskMetricsMatchTheDeclaredMetricNames(t *testing.T) {
 	runtest.CheckMetricNames(t, run.DiskSource, diskMetrics(st))
 }
 
+// Events name their node's group only if the cluster has several groups.
 func TestEventsNameTheNodeGroupOnlyIfThereAreSeveralGroups(t *testing.T) {
 	store, proxy := cluster.Group{Name: "store", Count: 2, Serves: true}, cluster.Group{Name: "proxy", Count: 1}
 	for want, groups := range map[string][]cluster.Group{",,": {store}, "store,proxy,": {store, proxy}} {

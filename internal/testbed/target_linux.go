@@ -110,7 +110,7 @@ func NumShards(t cluster.Target) int {
 type leaderSource interface {
 	// HasRoles reports whether the store has a leader at all.
 	HasRoles() bool
-	// NewLeaderLookup returns the node that n considers the leader, or "" if there is none.
+	// LeaderOf returns the node that n considers the leader, or "" if there is none.
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
 

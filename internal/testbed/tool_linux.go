@@ -77,7 +77,7 @@ func (u *UserCommands) newShell() (tool.Shell, error) {
 }
 
 // Values returns the values of the command placeholders. {leader} is the latest known leader, or else the first serving
-// node. left is the remaining time of the load.
+// node. remaining is the time until the load ends.
 func (u *UserCommands) Values(remaining time.Duration) tool.PlaceholderValues {
 	if leaders := u.Cluster.Leaders(); len(leaders) > 0 {
 		if n, ok := u.Cluster.Node(leaders[0]); ok {
