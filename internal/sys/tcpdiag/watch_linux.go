@@ -33,8 +33,8 @@ type Watcher struct {
 }
 
 const (
-	// maxPollsPerListing forces a periodic listing, to catch changes that the socket counts do not show, such as one
-	// connection replacing another.
+	// maxPollsPerListing is the number of polls after which all connections are listed again. That catches changes that
+	// leave the socket counts the same, such as one connection replacing another.
 	maxPollsPerListing = 25
 	batchSize          = 64 // number of replies that fit into the smallest socket buffer
 	maxReplySize       = 1 << 10
@@ -79,7 +79,7 @@ func NewWatcher(ns *os.File) (w *Watcher, err error) {
 	return w, nil
 }
 
-// Close closes the Watch's files and socket, which releases its references to the network namespace.
+// Close closes the Watcher's files and socket, which releases its references to the network namespace.
 func (w *Watcher) Close() error {
 	var errs []error
 	for _, f := range []*os.File{w.sockstat, w.sockstat6, w.netDev} {
