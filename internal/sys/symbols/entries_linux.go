@@ -50,6 +50,7 @@ func (ps *ProgramCache) MappedBy(pid int) (out []*Program) {
 	return out
 }
 
+// withGoFunctions loads the Go functions of p, which may be nil, and returns p.
 func withGoFunctions(p *Program) *Program {
 	if p == nil {
 		return nil

@@ -64,8 +64,8 @@ func (t *goTable) functions() []goFunction {
 // function restarts from its entry after its stack has grown or its goroutine was preempted, but never after it has
 // moved the stack pointer.
 func (t *goTable) addrAfterStackCheck(i uint64) uint64 {
-	// pcspOffset is the offset of _func.pcsp. maxCheckBytes bounds the search, because an assembly function may first
-	// move the stack pointer anywhere in its body.
+	// pcspOffset is the offset of the pcsp field in runtime._func. maxCheckBytes limits the search to the start of the
+	// function, because an assembly function may first move the stack pointer anywhere in its body.
 	const pcspOffset, maxCheckBytes = 12, 96
 	for pc, size := range t.pcValues(t.funcInfo(i).uint(pcspOffset, 4)) {
 		if pc > maxCheckBytes || t.entry(i)+pc >= t.entry(i+1) {

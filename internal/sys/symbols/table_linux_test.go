@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+// somewhere is an arbitrary function whose address the tests resolve.
+//
 //go:noinline
 func somewhere() int { return 1 }
 
