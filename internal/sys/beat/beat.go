@@ -36,7 +36,8 @@ var (
 	sharedAlarm alarm // shared by all tickers; nil while the dispatchTicks goroutine is not running
 )
 
-// New returns a ticker that fires phase after each multiple of its period. Stop it when it is no longer needed.
+// New returns a ticker that fires at each multiple of period, delayed by phase. Stop the ticker when it is no longer
+// needed.
 func New(period, phase time.Duration) *Ticker {
 	if period <= 0 {
 		panic("beat: non-positive period")
@@ -79,8 +80,8 @@ func (t *Ticker) scheduleAfter(now time.Duration) {
 	t.nextTick = (now-t.phase+t.period)/t.period*t.period + t.phase
 }
 
-// Late returns the longest wake-up delay since the last call, whether or not the ticks were received. ok is false if
-// the ticker has not fired.
+// Late returns the longest time by which a tick fired late since the last call of Late. Ticks that nothing received
+// count too. ok is false if the ticker has not fired.
 func (t *Ticker) Late() (d time.Duration, ok bool) {
 	mu.Lock()
 	defer mu.Unlock()

@@ -55,6 +55,7 @@ func TestTickerDropsTicksForSlowReceiver(t *testing.T) {
 	}
 }
 
+// The test also checks that Late reports a delay only after the ticker has fired.
 func TestTickerHonorsPhaseAndReportsDelay(t *testing.T) {
 	k := New(20*time.Millisecond, 25*time.Millisecond)
 	defer k.Stop()
