@@ -7,8 +7,9 @@ import (
 	"brownout/internal/testbed"
 )
 
-// shouldRecheckAccess reports whether a refused login after the start of the load indicates a mistake in the scenario.
-// That does not hold for an HTTP load, where a fault in the application's user store can cause a 401.
+// shouldRecheckAccess reports whether to check the login again once the load has started, in order to detect a mistake
+// in the scenario. It is false for an HTTP load, where an injected fault in the application's user store can cause a
+// 401.
 func (s *session) shouldRecheckAccess() bool {
 	return (s.Plan.Target.Auth != nil || s.Plan.Target.TLS != nil) && s.Plan.Load.HTTP == nil
 }

@@ -75,9 +75,9 @@ func (s *session) runActions(ctx context.Context) error {
 	return err
 }
 
-// extensiblePhase returns the phase that can be extended to wait for late actions. That is the phase before the
-// recovery, or the recovery itself if extending the earlier phase would also extend a fault or a scheduled change of
-// the load.
+// extensiblePhase returns the phase to extend while operator actions are still running. That is normally the phase
+// before the recovery. If extending that phase would also extend a fault or a scheduled change of the load, it is the
+// recovery phase instead.
 func extensiblePhase(p *plan.Plan) (plan.Phase, bool) {
 	for _, phase := range p.Phases {
 		later := func(t time.Duration) bool { return t >= phase.End }

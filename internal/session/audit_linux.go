@@ -11,9 +11,9 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// newAuditSpec returns the settings for the load generator's audit. The audit reads each key before its first write
-// after a crash or a failover, because that write would otherwise hide a lost value. hasLeader is true if the nodes
-// report a leader.
+// newAuditSpec returns the settings with which the load generator looks for lost writes. After a crash or a failover,
+// the generator reads each key before it next writes that key, because the write would hide a lost value. hasLeader is
+// true if the nodes report a leader.
 func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSpec {
 	var linearizable, durable, expectsMetrics bool
 	for _, e := range p.Expect {
@@ -33,7 +33,8 @@ func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.Audi
 	}
 	stale := g.Consistency.Promised == run.PromisedNo
 	a.StaleReads = stale || (a.Replicated && (!hasLeader || g.Consistency.Promised != run.PromisedYes))
-	// For a built-in target, stale reads are reported unless the scenario expects only durability.
+	// If reads may be stale, the final reads can retry until they see the latest value. For a built-in target, they do
+	// so only if the scenario expects durability but not linearizability; otherwise the stale reads are reported.
 	a.AwaitConvergence = stale && !linearizable && (durable || p.Target.Program != nil)
 	return a
 }

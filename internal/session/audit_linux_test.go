@@ -47,6 +47,7 @@ func (l *endRecordingLoad) EndAt(_ context.Context, end time.Duration) error {
 	return nil
 }
 
+// The recovery phase must start when the last fault is healed, and keep its planned length.
 func TestRecoveryPhaseStartsWhenLastFaultIsHealedAndKeepsItsLength(t *testing.T) {
 	const planned, length = time.Minute, 4 * time.Second
 	for late, want := range map[time.Duration]time.Duration{healTolerance / 2: planned, 2 * length: planned + 2*length} {

@@ -23,9 +23,10 @@ const (
 var errNotRecovered = errors.New("the nodes had not recovered at a checkpoint")
 
 // checkRecovery waits until the store has recovered from a trial, which is one group of faults in a search. The store
-// has recovered if it serves the clients, and all replicas apply new writes and are equal. Otherwise checkRecovery
-// returns an error that ends the trials, since the faults of a further trial might repair the store or be blamed for
-// its failure.
+// has recovered if it serves the clients, and all replicas apply new writes and are equal.
+//
+// If the store does not recover, checkRecovery returns an error that ends the trials. The faults of a later trial might
+// otherwise repair the store by chance, or be blamed for its failure.
 func (s *session) checkRecovery(ctx context.Context) error {
 	began := s.clock.Now()
 	if s.cluster.Reconcile(ctx) != nil { // the membership is unknown, so a node may be down on purpose
@@ -85,9 +86,9 @@ func (s *session) pollUntil(ctx context.Context, interval time.Duration, cond fu
 	return false
 }
 
-// madeProgress reports whether all nodes are ready now, and have reached the highest index that any node of their
-// replica set had applied before. If writes is set, they must have passed that index. If the target reports no index,
-// being ready is enough.
+// madeProgress compares two snapshots of the nodes' statuses. It reports whether every node is ready now, and has
+// reached the highest applied index that its replica set had before. If writes is set, every node must have gone beyond
+// that index. If the target reports no index, being ready is enough.
 func madeProgress(before, now []cluster.Status, writes bool) bool {
 	highest := map[string]uint64{} // highest applied index, by replica set
 	for _, st := range before {

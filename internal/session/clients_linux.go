@@ -44,7 +44,8 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	g.OnKeyProgress(func(p workload.KeyProgress) {
 		s.emitNote("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Elapsed.Seconds())
 	})
-	// Without a leader, each of several replicas may hold only a part of the keys.
+	// Read directly from the replicas only if there is a leader or a single replica. Without a leader, each replica may
+	// hold only some of the keys.
 	s.readsReplicas = entry.DirectRoute != nil && (len(entry.DirectRoute.Endpoints) == 1 || s.hasLeader())
 	if entry.Replicas || s.readsReplicas {
 		g.SetLeaderLookup(testbed.NewLeaderLookup(s.cluster))

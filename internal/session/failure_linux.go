@@ -53,8 +53,8 @@ func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
 	}
 	defer endMeasurement(nil)
 	s.cluster, err = cluster.Up(ctx, cfg)
-	// Do not blame the store if the readiness probe has never matched, since the probe itself may be wrong. After the
-	// load, the probe is known to work.
+	// Do not blame the store if its replies have never matched the readiness probe, since the probe itself may be
+	// wrong. This doubt applies only to the first start: later, the probe is known to work.
 	if e, _ := errors.AsType[*cluster.NotReadyError](err); isStoreError(err) && !e.Unmatched && ctx.Err() == nil {
 		f := &storeFailure{run.FailureData{Stage: run.StageStart}}
 		if e.Node != "" {
@@ -166,8 +166,8 @@ type replicaID struct {
 	shard int
 }
 
-// An appliedIndexChange holds a replica's applied log index, and the time at which the replica last advanced or was
-// level with its leader.
+// An appliedIndexChange holds a replica's applied log index, and the last time at which that index advanced or equalled
+// the leader's.
 type appliedIndexChange struct {
 	appliedIndex uint64
 	changedAt    time.Time

@@ -41,7 +41,7 @@ type recoveryVerifier interface {
 	// were any.
 	closeStatefulClients(ctx context.Context) bool
 	// verify sends the final requests, such as a read of every written key. settled is true if the nodes are ready and
-	// have caught up. If they have, but the store serves no request, verify passes that failure to record.
+	// have caught up. If settled is true but the store serves no request, verify calls record with the failure.
 	verify(ctx context.Context, within time.Duration, settled bool, record func(*storeFailure)) error
 }
 

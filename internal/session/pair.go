@@ -24,10 +24,11 @@ const startDelay = 100 * time.Millisecond
 type Pair struct {
 	ready [2]chan struct{} // for each run, a channel that is closed when the run is ready or has given up
 
-	mu           sync.Mutex
-	arrived      [2]bool // whether each run is ready or has given up
-	aborted      bool    // whether one of the runs gave up before it was ready
-	startTimeNS  int64
+	mu          sync.Mutex
+	arrived     [2]bool // whether each run is ready or has given up
+	aborted     bool    // whether one of the runs gave up before it was ready
+	startTimeNS int64
+	// rate is the load's rate in operations per second that both runs use; see rendezvous.
 	rate         float64
 	cpuTimeFuncs [2]func() time.Duration
 }

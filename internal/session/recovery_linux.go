@@ -73,9 +73,9 @@ func shouldWaitForHeals(p *plan.Plan, phase plan.Phase) bool {
 		!slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.At+a.For > phase.Start })
 }
 
-// awaitPhase waits for the start of a phase, and returns the start time on the run's clock. The recovery phase starts
-// when the last fault has been healed, and keeps its planned length. plan.json is not rewritten for that delay; the
-// phase's event has the actual time.
+// awaitPhase waits for the start of a phase, and returns the start time on the run's clock. The recovery phase is
+// postponed until the last fault has been healed, and keeps its planned length. In that case, plan.json still shows the
+// planned start, and the phase's event has the actual start.
 func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Duration, error) {
 	if s.trials != nil {
 		return s.trials.awaitPhase(ctx), nil

@@ -43,7 +43,7 @@ type Options struct {
 	Argv   []string
 
 	Pair *Pair // state shared with the other run of a comparison; may be nil
-	// whether to stop the run at the first consistency violation that is found during the load
+	// Watch makes the run check consistency during the load, and stop at the first violation.
 	Watch bool
 	// Keep is called at the end of the run, and reports whether to leave the nodes running. It may be nil.
 	Keep  func(livecluster.Info) bool
@@ -66,28 +66,28 @@ type Options struct {
 	// empty disks.
 	DisksFrom string
 
-	// Calibrated is the store's maximum rate for this load in operations per second, as an earlier run measured it. It
-	// is 0 if there was no such run.
+	// Calibrated is the store's maximum rate for this load in operations per second, if an earlier run has measured it,
+	// and 0 otherwise.
 	Calibrated float64
 
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
 
-	// Lean reduces the measurements, for a run that measures no latency and needs no diagnosis. It implies NoStacks,
-	// and limits telemetry to the host. Faults are still verified, and the run still records whether the host starved
-	// the store.
+	// Lean turns off most telemetry, for a run that measures no latency and needs no diagnosis. It implies NoStacks,
+	// and only the host is monitored. Faults are still verified, and the run still records whether the host starved the
+	// store.
 	Lean bool
 
-	// FileOps makes the run record the kinds of file operation that the nodes perform in [run.FileOpsFile]. A run does
-	// the same if a file operation triggers one of its faults.
+	// FileOps makes the run write [run.FileOpsFile], which lists the kinds of file operation that the nodes perform.
+	// The file is also written if one of the run's faults is triggered by a file operation.
 	FileOps bool
 
-	// Each value received from HoldPhase extends the current phase until the next value arrives, and the run records
-	// that extension. HoldPhase may be nil.
+	// HoldPhase lets the user extend the current phase. The first value received keeps the phase from ending, and the
+	// next value lets it end. The run records each extension. HoldPhase may be nil.
 	HoldPhase <-chan struct{}
 
-	// Trials divides the timeline into parts, each of which starts once the store has recovered from the previous part.
-	// It may be nil.
+	// Trials, if not nil, replaces the plan's fixed schedule. Each group of faults (a trial) then starts as soon as the
+	// store has recovered from the previous group.
 	Trials *plan.Trials
 }
 
@@ -183,28 +183,29 @@ type session struct {
 	spaceGuard     *testbed.SpaceGuard
 	config         cluster.Config
 	// the store of the first node group that serves clients; the clients speak its protocol
-	target          cluster.Target
-	cluster         *cluster.Cluster
-	faultInjector   *faults.Nemesis
-	load            loadSource
-	clock           clock.Clock
-	timeline        *clock.Line         // maps the plan's times to clock times
-	actualPlan      *plan.Plan          // the plan with the actual lengths of its phases; see handleHoldRequests
-	diskProbe       *telemetry.Probe    // measures the latency of the host's disk during the load
-	symbols         *symbols.Symbolizer // resolves the symbols in the nodes' stack samples
-	tracer          *requests.Tracer    // nil if requests are not traced
-	rate            float64             // operations per second offered; 0 for a closed loop
-	maxRate         float64             // calibrated maximum rate in operations per second; 0 without calibration
-	earlyEndErr     error               // the failure of the store or the load that ended the run early, or nil
-	holdMu          sync.Mutex          // locked while the timeline is paused to extend a phase
-	lastDisturbance atomic.Int64        // raw clock time of the latest event that may have delayed a node's start
-	eventLogSealed  atomic.Bool         // set once the final event is written and the event log is sealed
+	target        cluster.Target
+	cluster       *cluster.Cluster
+	faultInjector *faults.Nemesis
+	load          loadSource
+	clock         clock.Clock
+	timeline      *clock.Line         // maps the plan's times to clock times
+	actualPlan    *plan.Plan          // the plan with the actual lengths of its phases; see handleHoldRequests
+	diskProbe     *telemetry.Probe    // measures the latency of the host's disk during the load
+	symbols       *symbols.Symbolizer // resolves the symbols in the nodes' stack samples
+	tracer        *requests.Tracer    // nil if requests are not traced
+	rate          float64             // operations per second offered; 0 for a closed loop
+	maxRate       float64             // calibrated maximum rate in operations per second; 0 without calibration
+	earlyEndErr   error               // the failure of the store or the load that ended the run early, or nil
+	holdMu        sync.Mutex          // locked while the timeline is paused to extend a phase
+	// lastDisturbance is the CLOCK_MONOTONIC time in ns of the latest event that may have delayed a node's start.
+	lastDisturbance atomic.Int64
+	eventLogSealed  atomic.Bool // set once the final event is written and the event log is sealed
 
 	readsReplicas bool // whether durability is checked directly at the replicas, bypassing the load's proxy
 
 	auditSpec   workload.AuditSpec
 	healTracker *healTracker
-	// runs the parts of the timeline that [Options.Trials] defines; nil without that option
+	// trials runs the groups of faults in [Options.Trials]. It is nil without that option.
 	trials    *trialRunner
 	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 

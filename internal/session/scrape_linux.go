@@ -40,7 +40,9 @@ type scraper struct {
 
 // newScrapers returns a scraper for each node that has a Prometheus endpoint.
 func (s *session) newScrapers() (all []*scraper) {
-	var required []string // names of the metrics that must be recorded; any word of an expectation may name one
+	// Metrics that an expectation names must be recorded. Treat every word of each expectation as a possible metric
+	// name.
+	var required []string
 	word := regexp.MustCompile(`[a-zA-Z_:][a-zA-Z0-9_:]*`)
 	for _, e := range s.Plan.Expect {
 		required = append(required, word.FindAllString(e.Text, -1)...)

@@ -21,13 +21,13 @@ import (
 const (
 	minRecoveryTimeout = 15 * time.Second // lower bound of [recoveryTimeout]
 	maxCountedOutage   = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
-	// multiple of the recovery timeout that replicas get to catch up while they still advance
+	// While replicas are still catching up, they get this many times the recovery timeout.
 	catchUpTimeoutFactor = 4
-	// minCountedStartTime applies to runs with [Options.Lean]. If a node has been starting for at least this long under
-	// load, that time counts toward the recovery timeout.
+	// minCountedStartTime applies only to runs with [Options.Lean]. If a node has already spent at least this long
+	// starting up during the load, that time is subtracted from the recovery timeout.
 	minCountedStartTime = 12 * time.Second
-	// minFinalWait is the minimum wait without load for a node that was already starting under load. The load that
-	// other programs put on the host is measured during that wait.
+	// minFinalWait is how long to wait at least, after the load has ended, for a node that is still starting up. The
+	// host's external load is measured during that wait.
 	minFinalWait = 3 * time.Second
 )
 
@@ -50,7 +50,8 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 	healthy := true
 	unknown := s.cluster.Reconcile(ctx)
 	record := func(f *storeFailure) {
-		if f != nil && unknown != nil { // brownout's own membership change may have cost the quorum
+		// Do not blame the store, because brownout's own unconfirmed membership change may have broken the quorum.
+		if f != nil && unknown != nil {
 			readTimeout = unhealthyReadTimeout
 			healthy = false
 			s.emitNote("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
@@ -89,8 +90,8 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// isReadyWithoutStatefulClients closes the connections of watchers, lease holders and consumers, which may have used up
-// the store's connection limit. It reports whether the nodes then become ready.
+// isReadyWithoutStatefulClients closes the long-lived connections of the load's watchers, lease holders and consumers,
+// because they may have used up the store's connection limit. It reports whether the nodes then become ready.
 func (s *session) isReadyWithoutStatefulClients(ctx context.Context, v recoveryVerifier) bool {
 	if !v.closeStatefulClients(ctx) {
 		return false
@@ -144,8 +145,8 @@ func (s *session) recordDisturbanceTime(e run.Event) {
 	}
 }
 
-// startTimeUnderLoad returns how long a node has been starting since the last event that may have delayed it. It
-// returns 0 if no node is starting, or if [Options.Lean] is not set.
+// startTimeUnderLoad returns how long a node has spent starting up, counted from the last event that may have delayed
+// its start. It returns 0 if no node is starting, or if [Options.Lean] is not set.
 func (s *session) startTimeUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
@@ -153,8 +154,9 @@ func (s *session) startTimeUnderLoad() time.Duration {
 	return time.Duration(clock.MonotonicNow() - s.lastDisturbance.Load())
 }
 
-// remainingWait returns how much of limit remains for a node that has already been starting for startingFor. ok is
-// false if startingFor is too short to count, since the load may have slowed the node.
+// remainingWait returns how much longer to wait for a node that has been starting up for the duration startingFor,
+// given a total timeout of limit. ok is false if startingFor is too short to be subtracted, since the load may have
+// slowed the node.
 func remainingWait(limit, startingFor time.Duration) (rest time.Duration, ok bool) {
 	return max(limit-startingFor, minFinalWait), startingFor >= minCountedStartTime
 }

@@ -10,10 +10,10 @@ import (
 )
 
 // needsSlowFSMetrics reports whether a run needs the disk metrics of the FUSE file system slowfs, although its store
-// times its own fsyncs.
+// measures its own fsync latency.
 //
-// kvserver's fsync times cover only its WAL, and include any stall of the process, so a CPU limit would look like a
-// slow disk. Either run of a comparison may need slowfs for that reason, so both use it.
+// kvserver's fsync latency covers only its WAL, and includes any stall of the process, so a CPU limit would look like a
+// slow disk. In a comparison, one run might need slowfs while the other does not, so both always use it.
 func (s *session) needsSlowFSMetrics() bool {
 	p := s.Plan
 	if p.Target.Kind != "kvserver" {

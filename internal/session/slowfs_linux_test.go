@@ -7,6 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// kvserver must run on slowfs whenever its own fsync metrics could mislead or do not cover what the run needs.
 func TestKVServerRunsOnFUSEWhenItsOwnFsyncMetricsAreInsufficient(t *testing.T) {
 	for _, tt := range []struct {
 		name, fault, log, expect string

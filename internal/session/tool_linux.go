@@ -50,8 +50,8 @@ func (t *toolLoad) Run(ctx context.Context) (workload.Report, error) {
 // toolReportDelay is how long an external load tool usually takes to include an operation in its progress reports.
 const toolReportDelay = time.Second
 
-// Health infers the store's health from the tool's total number of successful operations. That total does not show when
-// an operation was sent, so successes count only from toolReportDelay after the time since.
+// Health reports the store as healthy if the tool's total number of successful operations is growing. The tool reports
+// operations late, so Health ignores the successes that are reported before since+toolReportDelay.
 func (t *toolLoad) Health(_ context.Context, since, now time.Duration) workload.Health {
 	ok := t.Progress().OK
 	if since != t.healthSince || now < since+toolReportDelay {

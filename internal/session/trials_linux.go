@@ -26,7 +26,8 @@ const (
 // A trialRunner runs [Options.Trials] in place of the plan's timeline. A trial is a group of faults and actions that
 // starts as soon as the store has recovered from the previous group.
 type trialRunner struct {
-	s        *session
+	s *session
+	// leadTime is the pause before each trial, in which the probes measure their baselines; see probeLeadTime.
 	leadTime time.Duration
 	// the plan with the faults, actions and phases that have run so far, at their actual times
 	actualPlan  plan.Plan

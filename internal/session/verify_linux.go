@@ -88,7 +88,8 @@ func (g *generatedLoad) readBackAllKeys(
 			back.Missing = rest.Missing
 		}
 	case g.wasDisrupted() && back.Keys > 0 && len(writes) > 0:
-		// No recorded read follows, so this test write may use one of the load's keys without affecting the checks.
+		// This test write may use one of the load's keys: no recorded read follows it, so it cannot affect the
+		// consistency checks.
 		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageWrites,
 			g.workload.Probe(0, writes[0], catalog.FirstKey))
 		record(failed)
@@ -119,8 +120,9 @@ func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*s
 	return nil
 }
 
-// findStoppedOperations reads the log of operations in the file spool. It returns the kinds of operation that succeeded
-// earlier in the run and whose last attempt did not, each with the key of its last success.
+// findStoppedOperations finds the kinds of operation that have stopped working: they succeeded earlier in the run, but
+// their last attempt did not. It maps each kind to the key of its last successful operation. spool is the path of the
+// load's operation log.
 func findStoppedOperations(spool string) (map[history.Kind]string, error) {
 	f, err := os.Open(spool)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
+// A kind of operation has stopped working if it succeeded earlier and its last attempt did not.
 func TestOnlyRequestsThatSucceededAndThenFailedAreRetried(t *testing.T) {
 	spool, err := os.Create(filepath.Join(t.TempDir(), "spool"))
 	if err != nil {
