@@ -24,11 +24,11 @@ var nativeEndian = binary.NativeEndian
 var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up", "_command"}
 
 // FindLeftovers returns the resources that dead runs have left on the host, in the order in which they must be
-// reverted. It needs no journal: it looks for orphaned helper processes, and for cgroups, KindAppArmor namespaces,
-// mounts, devices and links with brownout's names. Resources of live runs are included only if all is true.
+// reverted. It needs no journal: it looks for orphaned helper processes, and for cgroups, AppArmor namespaces, mounts,
+// devices and links with brownout's names. Resources of live runs are included only if all is true.
 //
-// Mounts, loop devices and links do not identify their run, and no run creates them in the host's namespaces on
-// purpose: they are reported only while no run is alive.
+// The names of mounts, loop devices and links do not show which run they belong to, and no run creates them in the
+// host's namespaces on purpose. They are therefore reported only while no run is alive.
 func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	found := []Record{}
 	live := false

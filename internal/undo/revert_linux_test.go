@@ -151,6 +151,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 	}
 }
 
+// A helper process is recognized by its first argument together with its environment.
 func TestOrphanedHelperProcessesAreIdentifiedByArgumentsAndEnvironment(t *testing.T) {
 	needs.Host(t, needs.Root)
 	// This owner stands for a process that has exited, and whose pid now belongs to another process.
