@@ -6,6 +6,7 @@ import "brownout/internal/sys/syscalls"
 // c/task.h.
 type syscallClass uint8
 
+// Each constant corresponds to a [syscalls.Class]; see tracedClasses.
 const (
 	syncCall syscallClass = iota + 1
 	readCall

@@ -32,8 +32,8 @@ type Event struct {
 // A Kind is the type of an event.
 type Kind uint8
 
-// Kinds of events. Socket events have a thread and addresses only if they report a read, a write or the start of a
-// connect.
+// Kinds of events. A socket event identifies a thread and the socket's addresses only if it reports a read, a write or
+// the start of a connect.
 const (
 	Scheduled Kind = iota + 1 // the thread got a CPU
 	Preempted                 // the thread was preempted; Data holds its name, as it does for Slept and Exited
@@ -43,15 +43,20 @@ const (
 	// Event.Other is its thread ID. Otherwise Event.Arg may hold the waker's process ID, and Event.Data its name.
 	Woken
 	Forked // the thread was created; Event.Other is the ID of the thread that created it
+	// Exited reports that the thread exited.
 	Exited
 	ThreadTraceEnded // the thread's further events are not reported, because tracing is paused
 	Paused           // tracing paused because the event budget is used up
 
-	DataArrived     // data arrived on a socket that had no unread data
-	Received        // a thread read from the socket; Event.Other is the byte count, and Event.Arg the arrival time or 0
-	ReceivedNothing // a read found no data on an accepted socket whose last request is unanswered
+	DataArrived // data arrived on a socket that had no unread data
+	Received    // a thread read from the socket; Event.Other is the byte count, and Event.Arg the arrival time or 0
+	// ReceivedNothing reports that a server's read returned EAGAIN, on a connection whose last request has no response
+	// yet.
+	ReceivedNothing
+	// Wrote reports that a thread wrote to the socket.
 	Wrote
 	SendQueueDrained // the socket's send queue became empty; Event.Arg is the time
+	// Connecting, Connected and Closed report that a TCP socket has sent its SYN, is established, or was closed.
 	Connecting
 	Connected
 	Closed
@@ -66,6 +71,7 @@ type Wait uint8
 
 // Kinds of waits.
 const (
+	// Each comment says what the thread is waiting for or in.
 	InFutex Wait = iota + 1
 	InLock       // waiting for a file lock or a System V semaphore
 	InEpoll

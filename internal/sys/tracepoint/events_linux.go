@@ -15,12 +15,13 @@ import (
 // when it is used up. That bounds the cost of tracing, whatever the load and the number of CPUs.
 const (
 	eventsPerSecond = 10_000
-	maxEventBudget  = 16_000 // the largest budget; the ring buffer holds this many events and those that follow a pause
-	minResumeBudget = 2_400  // a pause lasts until the budget has grown to this many events
+	// maxEventBudget is the upper limit of the budget. The ring buffer has room for this many events, plus the few that
+	// are still emitted after tracing pauses.
+	maxEventBudget  = 16_000
+	minResumeBudget = 2_400 // a pause lasts until the budget has grown to this many events
 )
 
-// EventTracer is a tracer that reports the scheduler and socket events of groups of processes. Only one goroutine may
-// use it.
+// An EventTracer reports the scheduler and socket events of groups of processes. Only one goroutine may use it.
 type EventTracer struct {
 	*attachedObject
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is

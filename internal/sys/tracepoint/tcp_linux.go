@@ -8,7 +8,7 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// An TCPEndpointStats holds the measurements of one end of a TCP connection since the last call of
+// TCPEndpointStats holds the measurements of one end of a TCP connection since the last call of
 // [TCPTracer.ReadAndReset]. A duration of 0 means unknown.
 //
 // An RTT sample includes the time for which the other end delayed its ACK, so it is only an upper bound of the path's
@@ -27,8 +27,8 @@ type TCPEndpointStats struct {
 	Spurious uint64 // retransmissions that the other end reported as duplicates
 }
 
-// TCPTracer is a tracer that measures the round-trip times and retransmissions of the host's TCPTracer connections, in
-// all network namespaces.
+// A TCPTracer measures the round-trip times and retransmissions of the host's TCP connections, in all network
+// namespaces.
 type TCPTracer struct{ *attachedObject }
 
 // OpenTCP attaches the BPF program that measures TCP connections. Any error matches [errors.ErrUnsupported].

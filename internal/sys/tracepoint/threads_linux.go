@@ -40,11 +40,11 @@ const (
 	NumWrites
 	NumFileCalls
 
-	// WaitBehindOwnGroup and the next three counters split the [RunnableTime] time of completed waits by the task that
-	// had the CPU meanwhile. WaitBehindOwnGroup is the time waiting behind a task of the same group.
+	// WaitBehindOwnGroup and the next three counters break down [RunnableTime], for completed waits, by the task that
+	// was using the CPU during the wait. WaitBehindOwnGroup is the time waiting behind a task of the same group.
 	WaitBehindOwnGroup
 	WaitBehindOtherGroups // time waiting for a CPU behind a task of another group
-	WaitBehindExternal    // time waiting for a CPU behind a task outside of all groups
+	WaitBehindExternal    // time waiting for a CPU behind a task that belongs to no traced group
 	WaitOnIdleCPU         // time waiting for a CPU that was idle
 
 	numCounters
@@ -69,9 +69,11 @@ type ThreadTracer struct {
 
 // A groupState is the userspace state of one group's counters.
 type groupState struct {
-	waitTimes           [NumRuns]waitTimeCounter
-	totalsAtAttach      Totals // the totals at the time when the programs were last attached
-	countsWhileAttached Totals // the counts from the last attach until the programs were detached; set by Rest
+	waitTimes      [NumRuns]waitTimeCounter
+	totalsAtAttach Totals // the totals at the time when the programs were last attached
+	// countsWhileAttached is the increase of the totals in the latest period during which the programs were attached.
+	// Rest sets it.
+	countsWhileAttached Totals
 }
 
 // A waitTimeCounter is the userspace state of a time counter that grows while threads wait.
@@ -85,7 +87,9 @@ type waitTimeCounter struct {
 
 // These constants must match c/threads.c.
 const (
+	// waiterBits is the number of low bits of a wait time counter that count the waiting threads.
 	waiterBits = 16
+	// totalsSize is the size in bytes of one group's counters.
 	totalsSize = 32 * 8
 )
 
@@ -179,8 +183,8 @@ func (t *ThreadTracer) readCounters(group int) (totals Totals) {
 	return totals
 }
 
-// Rest detaches the frequently run BPF programs. The same goroutine must call [ThreadTracer.Resume] before it calls
-// Rest again.
+// Rest pauses tracing, by detaching the BPF programs that run most often. The same goroutine must call
+// [ThreadTracer.Resume] before it calls Rest again.
 func (t *ThreadTracer) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
