@@ -284,7 +284,7 @@ func (c *Conn) Program(index, fd int, name string) error {
 	return c.attachIngressProgram(index, fd, name, defaultFilterPriority)
 }
 
-// ReplaceIngressProgram atomically replaces the program that [Conn.Program] attached.
+// ReplaceIngressProgram atomically replaces the ingress eBPF program that [Conn.Program] attached.
 func (c *Conn) ReplaceIngressProgram(index, fd int, name string) error {
 	f := &netlink.BpfFilter{
 		FilterAttrs: ingressAttrs(index, defaultFilterPriority), Fd: fd, Name: name,
