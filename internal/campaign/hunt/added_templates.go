@@ -7,12 +7,12 @@ import (
 	"brownout/internal/seed"
 )
 
-// addedFaultSet is the value of [Report.FaultSet] for hunts that also generate faults from addedTemplates.
+// extraFaultSet is the value of [Report.FaultSet] for hunts that also generate faults from extraTemplates.
 const addedFaultSet = 1
 
-// addedTemplates is the second set of fault templates. They get separate plans and a separate random stream, so a seed
-// gives the same plans from [baseTemplates] with and without them. Their families must differ from those of
-// [baseTemplates]. A correct store survives each of these faults.
+// extraTemplates lists the faults that a hunt injects in addition to [baseTemplates]. They get their own fault plans
+// and their own random stream, so enabling them does not change the other plans of a seed. Their families must differ
+// from those of [baseTemplates]. A correct store survives each of these faults.
 var addedTemplates = []faultTemplate{
 	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", minFaultLength},
 	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
@@ -24,11 +24,11 @@ var addedTemplates = []faultTemplate{
 	{"zeros", "disk.torn", "on: {who}, prefix: {1..90}%, tail: zeros, restart: {for}", minFaultLength},
 }
 
-// addedPlansPerRun is the number of plans from addedTemplates in each run.
+// extraPlansPerRun is the number of fault plans in each run that are generated from extraTemplates.
 const addedPlansPerRun = 2
 
-// UseAddedFaults makes the generator use addedTemplates too, unless r is the report of a hunt that began without them.
-// It records the choice in r.
+// UseAddedFaults enables the faults in extraTemplates, and records that in the hunt's report r. It does nothing if r
+// belongs to a resumed hunt that began without those faults.
 func (d *Generator) UseAddedFaults(r *Report) {
 	if r.Runs == 0 {
 		r.FaultSet = addedFaultSet
@@ -43,8 +43,8 @@ func (d *Generator) UseAddedFaults(r *Report) {
 	})
 }
 
-// addedCells returns the coverage cells of the added templates: each fault family with each node role except roleAll,
-// in the steady state.
+// extraCells returns the combinations of fault family and node role that the extra fault templates can cover. They omit
+// roleAll, and use only the steady state of the cluster.
 func (d *Generator) addedCells() (out []Cell) {
 	for _, family := range familiesOf(d.addedTemplates) {
 		for _, role := range d.roles[:len(d.roles)-1] {
@@ -54,8 +54,8 @@ func (d *Generator) addedCells() (out []Cell) {
 	return out
 }
 
-// withAddedPlans inserts plans from addedTemplates before the last two plans. The store need not be available during
-// the inserted plans.
+// withExtraPlans inserts fault plans from extraTemplates before the last two plans. The store need not be available
+// during the inserted plans.
 func (d *Generator) withAddedPlans(r sampler, plans []Plan, played Coverage) []Plan {
 	cells := d.addedCells()
 	weights := make([]float64, len(cells))

@@ -43,8 +43,8 @@ const (
 // NumberedLayout returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
 func NumberedLayout(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
 
-// isResizable reports whether the override target.nodes can change the number of replicas, which holds for a target
-// without node groups.
+// isResizable reports whether the override target.nodes can change the number of replicas. That is possible only for a
+// target without node groups.
 func (c Case) isResizable() bool { return c.Nodes.Groups() == nil }
 
 // expectations returns the expectations of the case's run. A case that replaces the scenario's workload has none.
@@ -81,7 +81,7 @@ func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover
 // quietPeriod returns the length of the fault-free period after each plan.
 func (c Case) quietPeriod() time.Duration { return c.recoveryTimeout() + nodeCheckTime }
 
-// Limits returns the time limits within which the store must recover in a run of the case.
+// Limits returns the recovery timeout and the longest allowed stall for a run of the case.
 func (c Case) Limits() *plan.Search {
 	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*maxFaultLength + c.quietPeriod()}
 }
@@ -144,8 +144,8 @@ func (s Session) withStartedPlans(events []run.Event) Session {
 	return out
 }
 
-// Trials returns the schedule that divides a run of the case into trials, one for each start time. A trial is one plan
-// of a hunt or one crash point of a crashtest. No trial is skipped.
+// Trials returns the schedule that divides a run into trials, one for each of the given start times. A trial is one
+// fault plan of a hunt, or one crash point of a crashtest. The schedule skips no trial.
 func (c Case) Trials(starts []time.Duration) *plan.Trials {
 	return &plan.Trials{Starts: starts, Recover: c.recoveryTimeout(), Begin: func(int) bool { return true }}
 }
@@ -153,7 +153,8 @@ func (c Case) Trials(starts []time.Duration) *plan.Trials {
 // Length returns the duration of the load.
 func (c Case) Length() time.Duration { return c.Before + LatestEnd(c.Faults) + c.After }
 
-// Set returns the case as PATH=VALUE scenario overrides, merged with the user's own overrides.
+// Set returns the arguments for --set (PATH=VALUE scenario overrides) that produce the case, including the user's own
+// overrides.
 func (c Case) Set(userOverrides []string) []string {
 	var out []string
 	for _, s := range c.Settings {

@@ -23,8 +23,8 @@ type Failure struct {
 	// NotRecovered is set if the store did not recover. The failure is then reported as a [FailedRecovery], and not as
 	// a [Finding].
 	NotRecovered bool `json:"stuck,omitempty"`
-	// HostMayBeCause is set if a busy host may be the cause. The run then counts as inconclusive, unless the failure
-	// reproduces.
+	// HostMayBeCause is set if a busy host may have caused the failure. The run then counts as inconclusive, unless the
+	// failure reproduces.
 	HostMayBeCause bool `json:"excused,omitempty"`
 
 	seenAt time.Time
@@ -35,8 +35,9 @@ const (
 	noRecovery = "no recovery"
 	// maxReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
 	maxReproductionDelay = 5 * time.Minute
-	// maxDismissals is the number of failures with one symptom that may fail to reproduce. For further failures with
-	// that symptom, the search tries only the shorter half of the cases, for one round.
+	// maxDismissals is the number of failures with the same symptom that get a full attempt at reproduction without
+	// success. After that, a failure with this symptom gets a shorter attempt: one round of only the smaller half of
+	// its candidate cases.
 	maxDismissals = 3
 )
 
@@ -63,9 +64,10 @@ func (l *Lab) QueueFailure(all *Findings, f Failure) error {
 	return nil
 }
 
-// recordIfKnown reports whether a failure of the same kind as f is already confirmed. If so, and f is a failed
-// recovery, it also adds f to the report: as an inconclusive run if a busy host may be the cause, and otherwise as a
-// [FailedRecovery].
+// recordIfKnown reports whether a failure of the same kind as f is already confirmed, so that f need not be reproduced.
+//
+// A known failure to recover is still added to the report. It is added as an inconclusive run if a busy host may have
+// caused it, and otherwise as a [FailedRecovery].
 func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 	switch {
 	case !f.NotRecovered:
@@ -84,7 +86,7 @@ func (f Failure) toFailedRecovery() FailedRecovery {
 	return FailedRecovery{Run: f.Run, Why: f.Why, CrashPoint: f.CrashPoint, Survivable: true}
 }
 
-// symptomKey returns the key under which similar failures are counted in Lab.dismissalsBySymptom.
+// symptomKey returns the key that groups failures of the same kind at the same crash point in Lab.dismissalsBySymptom.
 func (f Failure) symptomKey() string {
 	if f.HostMayBeCause { // A busy host can cause a failure at any crash point, so all such failures share one key.
 		return "excused"

@@ -38,7 +38,7 @@ type TriggerCount struct {
 type StateCoverage struct {
 	ClusterState string `json:"moment"`
 	Plans        int    `json:"plans"`
-	// number of plans in which the state occurred
+	// Met is the number of those plans during which the cluster did reach the state.
 	Met        int  `json:"met"`
 	Observable bool `json:"known"` // whether the state can be observed; if not, no plan counts as having reached it
 }
@@ -128,9 +128,10 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	return nil
 }
 
-// IsFaultVerified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is
-// enough that the fault hit a call on one node. A crash whose downtime was only longer than requested counts too, since
-// a search does not cover the length of downtimes.
+// IsFaultVerified reports whether an event shows that a probe observed a fault's effect. It also accepts two partial
+// results:
+//   - a disk fault on all nodes that hit a system call on only some of them
+//   - a crash whose downtime was longer than requested, since a search does not test specific downtimes
 func IsFaultVerified(e run.Event) bool {
 	hits, _ := e.Measured["node_hits"].(float64)
 	return e.Type == run.FaultMeasured && (e.Bit == run.EffectVerified || e.Measured[run.OnlyRestartLateKey] == true ||

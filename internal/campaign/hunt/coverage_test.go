@@ -12,7 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// The run in this test ended during its third plan.
+// A plan counts as injected if its main fault fired, and as reaching its cluster state if that state occurred during
+// the plan. The run in this test ended during its third plan.
 func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// An earlyReproduction tries to reproduce a failure while the search continues. Wrong data and crashes are real
-// failures even on a busy host.
+// An earlyReproduction tries to reproduce a failure while the search's other runs continue. It is used for wrong data
+// and crashes, which a busy host cannot explain.
 type earlyReproduction struct {
 	*shrinker
 	done chan struct{}
@@ -15,8 +15,9 @@ type earlyReproduction struct {
 // earlyReproductionJobs returns the number of parallel runs that may reproduce a failure while the search continues.
 func (l *Lab) earlyReproductionJobs() int { return max(1, l.parallelRuns()/max(1, len(l.Like.Nodes))) }
 
-// reproduceEarly starts an early reproduction of the first pending failure that is not a liveness failure. The
-// reproduction runs each case except the last one once. reproduceEarly does nothing if one has already started.
+// reproduceEarly starts to reproduce the first pending failure that is not a liveness failure, in the background. It
+// runs each candidate case once, but omits the last case, which is the whole run. It does nothing if an early
+// reproduction has already started.
 func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 	i := slices.IndexFunc(all.Pending, func(f Failure) bool { return f.Property != Liveness })
 	if i < 0 || l.earlyRepro != nil || l.draining.Load() {

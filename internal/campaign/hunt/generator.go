@@ -1,9 +1,10 @@
 // Package hunt generates random fault plans and shrinks those that violate a guarantee.
 //
-//	Generator ─plans─► Session ─Testbed.Run─► Outcome ─► Tally, Report
-//	                                             └─violation─► Reproduce ─► Shrink ─► Confirm ─► Curve ─► scenario file
+// A [Generator] produces the plans, and a [Session] schedules several of them in one run. The caller's [Testbed]
+// executes the run, whose [Outcome] is added to the [CoverageTally] and the [Report]. A run with a violation is
+// reproduced ([Reproduce]), minimized ([Shrink]) and written as a scenario file.
 //
-// The plans depend only on the seed, the coverage so far and the outcomes. The caller passes the [Testbed].
+// The plans depend only on the seed, the coverage so far and the outcomes.
 package hunt
 
 import (
@@ -57,8 +58,8 @@ type Generator struct {
 	replicas               []string // names of the nodes in the first replica set, to which roles refer
 	otherGroups            []otherGroup
 	templates              []faultTemplate
-	addedTemplates         []faultTemplate // templates that UseAddedFaults and UseProcess have enabled
-	dnsAndAddressTemplates []faultTemplate // DNS and address templates that UseNames has enabled
+	addedTemplates         []faultTemplate // templates that UseAddedFaults and UseProcessFaults have enabled
+	dnsAndAddressTemplates []faultTemplate // DNS and address templates that UseDNSFaults has enabled
 	roles                  []string        // the roles that can be targeted; the last one is roleAll
 	clusterStates          []clusterState
 	actionSequences        []actionSequence // sequences that UseActions has enabled
@@ -120,10 +121,12 @@ func (d *Generator) replicaCells() (out []Cell) {
 	return out
 }
 
-// Draw generates the plans of a run. The result depends only on the seed, the run number and the coverage. Draw prefers
-// rarely covered cells and skips the cluster states in unreachableStates. The last two plans cut the power of all
-// nodes: acknowledged writes must survive the first, and a faulty recovery often shows only in the second. Plans for
-// other node groups and for added templates are added to the requested number.
+// Draw generates the random fault plans of a run. The result depends only on the seed, the run number and the coverage
+// so far. Draw prefers rarely covered cells and skips the cluster states in unreachableStates.
+//
+// The last two plans cut the power of all nodes: acknowledged writes must survive the first, and a faulty recovery
+// often shows only in the second. Plans for other node groups and from extraTemplates come on top of the requested
+// number of plans.
 func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.replicaCells(),
@@ -137,8 +140,8 @@ func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...s
 		i := r.weightedIndex(weights)
 		out = append(out, d.randomPlan(r, cells[i]))
 		weights[i] *= cellWeight(played[cells[i]]+1) / cellWeight(played[cells[i]])
-		// Each run has its own settings and should test every cluster state with them, so make this state less likely
-		// to be chosen again.
+		// Make this cluster state less likely to be chosen again. Each run configures the store differently, and should
+		// test every cluster state with its configuration.
 		for k, c := range cells {
 			if c.ClusterState == cells[i].ClusterState {
 				weights[k] *= cellWeight(1)

@@ -148,6 +148,7 @@ func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
 	}
 }
 
+// The candidates for reproducing a failure range from the load alone to all fault plans.
 func TestReproductionCandidatesRangeFromNoFaultsToAllPlans(t *testing.T) {
 	plans := NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)

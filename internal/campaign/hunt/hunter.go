@@ -51,8 +51,8 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, played Cove
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
 		if plans[last].Cell == allNodesPowerLossCell && like.keepsFinalPowerLoss() {
-			// Prefer the default power-loss model. With the strict model, a missing directory fsync would hide whether
-			// the data survive.
+			// Use the default power-loss model. The strict model would drop a file whose directory was not synced, and
+			// the run would then not test whether the file's data survive.
 			plans[last].Faults = withDefaultPowerLossModel(plans[last].Faults)
 			last--
 		}
@@ -67,9 +67,11 @@ func (s Session) minLength() time.Duration {
 	return s.Length() - time.Duration(len(s.Plans))*(s.quietPeriod()-time.Second)
 }
 
-// keepsFinalPowerLoss reports whether a run that is shortened to the time limit still ends with a power loss. Without
-// one, the run may not test durability at all. The result is false for built-in clients on nodes n1 to nN, so that a
-// seed's plans for those targets stay the same.
+// keepsFinalPowerLoss reports whether to keep a run's final power loss when plans are dropped to fit the time limit. A
+// run without a power loss may not test durability at all.
+//
+// It returns false for a built-in client on nodes named n1 to nN, so that a seed's plans for those targets stay the
+// same.
 func (c Case) keepsFinalPowerLoss() bool {
 	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }

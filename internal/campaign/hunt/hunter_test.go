@@ -56,6 +56,7 @@ func (ft fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 		os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644))
 }
 
+// Each simulated store must lead to the expected verdict, and leave the expected files in the hunt's directory.
 func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	busy := run.Result{Verdict: run.Inconclusive, Reason: run.HostBusy}
@@ -209,6 +210,7 @@ func newTestHunter(testbed Testbed, dir string) *Hunter {
 	}}
 }
 
+// A search that continues after findings must reproduce a violation while its other runs go on.
 func TestSearchThatContinuesAfterViolationsReproducesThemWithoutPausing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
@@ -245,6 +247,7 @@ func TestHuntConfirmsFailureAfterSeveralUnreproducedOnes(t *testing.T) {
 	})
 }
 
+// The reproduction must include the faults of the plan that came after the outage began.
 func TestFailedRecoveryIsReproducedWithAllFaultsOfItsPlan(t *testing.T) {
 	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
 	kill := Fault{Kind: "process.kill"}

@@ -29,13 +29,13 @@ type Testbed interface {
 	Judge(ctx context.Context, dir string) (run.Result, error)
 }
 
-// A Round is a request for one run of a search.
+// A Round holds the parameters for one run of a hunt or a crashtest.
 type Round struct {
 	Case
 	Seed    uint64
 	Dir     string
 	Label   string       // label of the run's progress line; "" hides the line
-	Again   bool         // whether the run tries to reproduce a failure
+	Again   bool         // whether the run is an attempt to reproduce an earlier failure
 	Trials  *plan.Trials // how the run is divided into plans or crash points; nil for an ordinary scenario run
 	FileOps bool         // whether to record the kinds of file operation
 }
@@ -56,7 +56,7 @@ type Lab struct {
 	Command  string // the search's command, "hunt" or "crashtest", as named in the scenario files that it writes
 	Campaign shard.Identity
 	Testbed  Testbed
-	Like     Case   // base case with the nodes, load, rate and recovery timeout of all runs
+	Like     Case   // base case from which all runs take their nodes, load, rate and recovery timeout
 	From     string // the scenario's directory, against which its relative paths are resolved
 	// SkipDetailedShrinking shortens the analysis of a finding. It skips shrinking if the reproduction has only a few
 	// faults and actions, and it skips measuring the failure rate for each prefix of the faults.
@@ -69,8 +69,8 @@ type Lab struct {
 	// plans of a search.
 	MaxClusters int
 
-	Files      []string // relative paths in the scenario that need not begin with ./
-	NotChecked string   // what the search cannot find with its load; see [Findings.NotChecked]
+	Files      []string // file names in the scenario that are relative paths even without a leading ./
+	NotChecked string   // note on the violations that the search cannot detect with its load; see [Findings.NotChecked]
 
 	startedAt       time.Time
 	pausedAt        time.Time     // when the search paused to reproduce a failure; zero while it is not paused
@@ -174,8 +174,8 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 	return path, nil
 }
 
-// Save writes a report into the output directory, so that a search that is killed can resume. If begun is false, Save
-// removes the report instead, because a report reserves the directory for its scenario.
+// Save writes a report into the output directory, so that a search that is killed can resume. If the search has not
+// begun, Save removes the report instead, so that another scenario can still use the directory.
 func (l *Lab) Save(file string, report any, begun bool) {
 	path := filepath.Join(l.Dir, file)
 	if !begun {

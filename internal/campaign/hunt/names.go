@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// Templates for DNS faults and address changes. Like addedTemplates, they get separate plans, but they apply only to
+// Templates for DNS faults and address changes. Like extraTemplates, they get their own fault plans. They apply only to
 // nodes that find each other by name.
 var (
 	dnsTemplates = []faultTemplate{

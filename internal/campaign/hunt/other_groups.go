@@ -42,9 +42,9 @@ func (d *Generator) otherGroupCells() (out []Cell) {
 	return out
 }
 
-// withOtherGroups inserts plans for the other groups before the last two plans. They use a separate random stream, so a
-// seed gives the replicas the same plans with and without other groups. The store need not be available during the
-// inserted plans.
+// withOtherGroups inserts fault plans for the node groups outside the first replica set, before the last two plans.
+// They use a separate random stream, so they do not change the plans that a seed gives the replicas. The store need not
+// be available during the inserted plans.
 func (d *Generator) withOtherGroups(r sampler, plans []Plan, played Coverage) (out []Plan) {
 	cells := d.otherGroupCells()
 	weights := make([]float64, len(cells))

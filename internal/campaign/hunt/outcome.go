@@ -23,9 +23,9 @@ const (
 
 // An Outcome is a search's classification of a run. The outcome is unknown if none of Kept, Broken and Stuck is set.
 type Outcome struct {
-	// whether the run upheld all guarantees
+	// Kept is set if the run upheld all guarantees.
 	Kept bool
-	// the property that the run violated, or ""
+	// Broken is the property that the run violated, or "" if it violated none.
 	Broken Property
 	Stuck  bool   // whether the store or a node did not recover
 	Kind   string // short name of the violation
@@ -34,7 +34,7 @@ type Outcome struct {
 
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
-	// Excused is set if the outcome is unknown because the store did not recover, but a busy host may be the cause.
+	// Excused is set if the store did not recover, but a busy host may be the cause. The outcome is then unknown.
 	Excused  bool
 	LostFrom int64 // when the first lost write was acknowledged, in ns of run time; 0 if no lost write is known
 
@@ -59,9 +59,11 @@ func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Findin
 // atEnd is the timestamp of a result that is known only once the run is over.
 const atEnd = math.MaxInt64
 
-// OutcomeOf converts a run's verdict into an outcome. Only a run that failed, or has a violation, counts as violating a
-// property or as not recovering. An inconclusive run counts as upholding all guarantees if its checks had enough
-// evidence, because the coverage already excludes faults that were not verified.
+// OutcomeOf converts a run's verdict into an outcome. [Outcome.Broken] and [Outcome.Stuck] are set only for the
+// verdicts Fail and Violation.
+//
+// An inconclusive run counts as upholding all guarantees if its checks had enough evidence. An unverified fault does
+// not matter here, because such a fault is already left out of the coverage.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.startsWithWipe() && !c.wasWipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
@@ -81,7 +83,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	default:
 		c.classifyRunWithoutFailure(&o, res, events)
 	}
-	// The run injected no further plan after this event.
+	// A run injects no further plan after its nodes have failed to recover.
 	if late := firstEventTime(events, run.NodesNotRecovered); late < o.At {
 		o.At = late
 		if o.Kept && o.EndedEarly == "" {
@@ -161,8 +163,8 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 	}
 }
 
-// classifyRunWithoutFailure decides whether a run that passed or was inconclusive counts as coverage, or is worth
-// repeating.
+// classifyRunWithoutFailure fills in the outcome of a run that passed or was inconclusive. It decides whether the run
+// upheld all guarantees, or whether it may have failed to recover because of a busy host.
 func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run.Event) {
 	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
 	switch oomKill := findMemoryPressureKill(events); {
@@ -281,8 +283,11 @@ func findPermanentExit(events []run.Event, quiet time.Duration) int {
 	return -1
 }
 
-// lastNodeStartTime returns when a node last started in the plan that a stall belongs to, or else when the stall began.
-// A stall begins just before the crash that causes it, so the stall's start time may fall in the previous plan.
+// lastNodeStartTime returns the time of the last node start during a stall, ignoring starts in later fault plans. It
+// returns the stall's start if no node started.
+//
+// The stall's own start does not identify the responsible plan: it precedes the crash that causes the stall, and may
+// fall in the previous plan.
 func lastNodeStartTime(events []run.Event, stall run.Progress) int64 {
 	at := stall.Start
 	for _, e := range events {

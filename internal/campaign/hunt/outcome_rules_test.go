@@ -64,6 +64,7 @@ func TestOutcomeIsKnownOnlyWithAVerdict(t *testing.T) {
 	}
 }
 
+// A violation takes its name and its time from the conflicts that the history or a check reports.
 func TestViolationIsNamedAndTimedByItsFirstEvidence(t *testing.T) {
 	passed := run.Check{Name: "sum", Verdict: run.Pass}
 	violated := run.Check{Name: "queue", Verdict: run.Violation, Why: "a message was lost"}
@@ -136,6 +137,7 @@ func TestViolationIsNamedAndTimedByItsFirstEvidence(t *testing.T) {
 	})
 }
 
+// A run with the verdict Fail must be classified as a crash, a liveness violation or a store that stays down.
 func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
 	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
 	unrecovered := failed(run.NotRecovered)
@@ -173,6 +175,7 @@ func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
 	})
 }
 
+// An inconclusive run counts as upholding all guarantees only if its checks had complete evidence.
 func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.T) {
 	stalled := func(reason run.Reason, http bool) run.Result {
 		res := cleanInconclusiveResult(reason)
@@ -206,6 +209,8 @@ func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.
 	}
 }
 
+// A failed recovery is attributed to a busy host only if a fault plan had begun, and the run was not interrupted and
+// had not run out of disk space or files.
 func TestFailedRecoveryIsExcusedOnlyInAnUndisturbedRunThatBeganAPlan(t *testing.T) {
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	failure := storeFailureAtStage(run.StageReady)
@@ -232,6 +237,7 @@ func TestFailedRecoveryIsExcusedOnlyInAnUndisturbedRunThatBeganAPlan(t *testing.
 	})
 }
 
+// The outcome must have the time of the first event after which the run injected no further plans.
 func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
 	const killedWhy = "n2 ran out of memory under memory.pressure and was killed at 3s"
 	killed := outOfMemoryExit(3 * second)
@@ -256,6 +262,7 @@ func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
 	})
 }
 
+// A case that must begin on empty disks has an unknown outcome if the disks were emptied after the load began.
 func TestRunHasNoOutcomeIfItsDisksWereEmptiedAfterTheLoadBegan(t *testing.T) {
 	c := Case{
 		Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(1),
@@ -273,6 +280,7 @@ func TestRunHasNoOutcomeIfItsDisksWereEmptiedAfterTheLoadBegan(t *testing.T) {
 	}
 }
 
+// The evidence that a run needs in order to pass depends on the kind of its load.
 func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
 	checks := func(verdicts ...run.Verdict) (res run.Result) {
 		for _, v := range verdicts {
@@ -314,6 +322,7 @@ func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
 	}
 }
 
+// An out-of-memory kill is blamed on a fault only if memory.pressure hit the same node at about the same time.
 func TestOnlyAnOOMKillNearMemoryPressureOnItsNodeIsBlamedOnTheFault(t *testing.T) {
 	const at = 20 * second
 	const planLength = int64(maxFaultLength + MinRecoveryTimeout + nodeCheckTime)
@@ -346,6 +355,7 @@ func TestOnlyAnOOMKillNearMemoryPressureOnItsNodeIsBlamedOnTheFault(t *testing.T
 	}
 }
 
+// A node counts as permanently down if it never became ready again, although the run lasted long enough.
 func TestExitIsPermanentIfTheNodeHadTimeButNeverBecameReady(t *testing.T) {
 	const quiet = 7 * time.Second
 	const deadline = 10*second + int64(maxFaultLength+quiet)
@@ -378,6 +388,7 @@ func TestExitIsPermanentIfTheNodeHadTimeButNeverBecameReady(t *testing.T) {
 	}
 }
 
+// A stall is dated by the last node start during it, ignoring starts in later fault plans.
 func TestStallIsTimedByTheLastNodeStartOfItsPlan(t *testing.T) {
 	stall := run.Progress{Start: 10 * second, End: 30 * second}
 	limit := stall.Start + int64(MinRecoveryTimeout)

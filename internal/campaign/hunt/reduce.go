@@ -19,13 +19,13 @@ import (
 const (
 	// triesPerCase is the number of runs that a candidate reproduction gets before the next candidate is tried.
 	triesPerCase = 3
-	// minReproduceTime is the time allowed for further rounds of reproduction if [Options.ShrinkTimeout] is shorter.
+	// minReproduceTime is the minimum time for reproducing a failure, even if [Options.ShrinkTimeout] is shorter.
 	minReproduceTime = time.Minute
 	// findingSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
 	// operations.
 	findingSeed = 1
-	// maxUnshrunkEntries is the largest number of faults and actions that is not shrunk if [Lab.SkipDetailedShrinking]
-	// is set.
+	// maxUnshrunkEntries is the number of faults and actions up to which [Lab.SkipDetailedShrinking] skips the
+	// shrinking of a case.
 	maxUnshrunkEntries = 3
 )
 
@@ -134,9 +134,11 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 	return err
 }
 
-// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as f, and that adds its runs to
-// tries. A case is nearly always tried several times in a row, so the function starts jobs runs at once and returns one
-// buffered result per call. It returns an error once ctx has ended.
+// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as f. The function adds its number
+// of runs to *tries, and returns an error once ctx has ended.
+//
+// A case is nearly always tried several times in a row. The function therefore starts several runs in parallel (as many
+// as jobs), buffers their results, and returns one result per call.
 func (l *Lab) newFailFunc(ctx context.Context, f *Finding, jobs int, tries *int) FailFunc {
 	var pendingCase []string // overrides of the case that the pending results belong to
 	var pending []bool

@@ -29,9 +29,11 @@ func (s Session) TruncateAt(events []run.Event, until int64) Session {
 // nodeParamPattern matches a fault parameter that may name a node.
 var nodeParamPattern = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 
-// lastPlans returns the case of the last n plans. A new cluster is likely to elect the same first leader as the
-// original cluster. lastPlans therefore swaps the name of that node with the name of the leader at the start of these
-// plans, so that a fault that names a node targets the same role as before.
+// lastPlans returns a case with only the session's last n plans.
+//
+// A new cluster is likely to elect the session's first leader again, but another node may have been the leader when
+// these plans began. lastPlans swaps the names of those two nodes, so that a fault on a named node hits the same role
+// as before.
 func (s Session) lastPlans(n int) Case {
 	from := max(0, len(s.Plans)-n)
 	c := NewSession(s.Case, s.Plans[from:]).Case

@@ -2,34 +2,34 @@ package hunt
 
 import "math"
 
-// HostUsage is the host's resource usage between two readings.
+// HostUsage is one sample of the host's resource usage, covering the time since the previous sample.
 type HostUsage struct {
 	Idle, Busy  float64 // average numbers of idle and busy CPUs
 	MemoryShort bool
 }
 
 const (
-	// smoothingWeight is the weight of a new reading in the moving averages. It averages over about two seconds,
-	// because a cluster is idle during an election and busy after it.
+	// smoothingWeight is the weight of a new sample in the moving averages. It averages over about two seconds, because
+	// a cluster is idle during an election and busy after it.
 	smoothingWeight = 0.06
 	// minIdleShare is the share of the CPUs that stays free for probes and triggers.
 	minIdleShare = 0.05
 	// maxCPUsPerRun caps the estimate of the CPUs that one run uses, since that estimate includes the host's other
 	// work.
 	maxCPUsPerRun = 0.6
-	// maxSaturatedReadings is the number of consecutive readings without idle CPU time after which one run must end.
+	// maxSaturatedSamples is the number of consecutive samples without idle CPU time after which one run must end.
 	maxSaturatedReadings = 30
 )
 
 // A capacityEstimator estimates whether the host has capacity for another run.
 type capacityEstimator struct {
-	HostUsage                 // moving average of the readings
+	HostUsage                 // moving average of the samples
 	runs              float64 // moving average of the number of runs in progress
 	readings          int
-	saturatedReadings int // number of consecutive readings without idle CPU time
+	saturatedReadings int // number of consecutive samples without idle CPU time
 
-	// Sums of the busy CPUs and of the runs in progress over all readings. The CPU usage per run is estimated from
-	// these sums, because new clusters are idle at first.
+	// Sums of the busy CPUs and of the runs in progress over all samples. The CPU usage per run is estimated from these
+	// sums, because new clusters are idle at first.
 	busySum, runsSum float64
 }
 
@@ -48,8 +48,8 @@ func (e *capacityEstimator) addReading(u HostUsage, running int) {
 	}
 }
 
-// shouldShedRun reports whether the host has been saturated for so long that the runs slow each other down. It resets
-// the count of saturated readings when it returns true.
+// shouldShedRun reports whether one run should end, because the host has been saturated for so long that the runs slow
+// each other down. It resets the count of saturated samples when it returns true.
 func (e *capacityEstimator) shouldShedRun(runs int) bool {
 	if e.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(e.Busy))+1 {
 		return false

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// File formats source, a scenario with the case's overrides, as a readable file that starts with comment.
+// File returns the contents of a readable scenario file that starts with comment. source is the scenario text with the
+// case's overrides applied.
 func (c Case) File(source []byte, comment string) []byte {
 	var out bytes.Buffer
 	for line := range strings.Lines(comment) {

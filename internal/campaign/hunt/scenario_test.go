@@ -24,6 +24,7 @@ var (
 	}}
 )
 
+// Nodes that are not replicas get fault plans of their own, and the replicas' plans stay the same.
 func TestNonReplicaNodesGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 	numbers := strings.NewReplacer("db-", "n")
 	var replicas []Plan
@@ -71,6 +72,7 @@ func TestScenarioOverridesOmitSettingsThatDoNotApplyToTheTarget(t *testing.T) {
 	}
 }
 
+// With an external load tool, the outcome depends on whether requests succeeded and on the scenario's checks.
 func TestRunWithExternalLoadToolIsClassifiedByRequestsAndChecks(t *testing.T) {
 	served := []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}
 	check := func(v run.Verdict) []run.Check { return []run.Check{{Name: "sum", Verdict: v}} }

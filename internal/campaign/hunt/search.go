@@ -68,7 +68,8 @@ type searchDriver struct {
 	untestedRuns int   // number of consecutive runs that tested nothing
 	stopErr      error // the error that ends the search after too many consecutive runs that tested nothing
 	lastLogged   time.Time
-	// shedRun is set while the host is overloaded. The next run with Trials.Hurry that finishes a trial then ends.
+	// shedRun is set when the host is overloaded. It makes one run end after its current plan or crash point. Only a
+	// run that skips waits ([plan.Trials.Hurry]) is ended in this way.
 	shedRun atomic.Bool
 }
 
@@ -200,7 +201,8 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	if tested {
 		d.untestedRuns = 0
 	}
-	// Allow for the runs in progress, because one disturbance of the host can affect all parallel runs.
+	// Raise the limit by the number of runs in progress, because one disturbance of the host can spoil all parallel
+	// runs.
 	if d.untestedRuns >= MaxInconclusiveRuns+d.running && d.stopErr == nil {
 		d.stopErr = NewInconclusiveRunsError(cmp.Or(e.result.Why, "it injected no fault"))
 	}
@@ -217,7 +219,7 @@ func (d *searchDriver) showProgress() {
 	case d.TimeLimit > 0:
 		line += fmt.Sprintf("; %s left", FormatSeconds(int64(d.Left())))
 	case done > 0.1:
-		// An earlier estimate would be poor, because the first runs only start clusters and record file operations.
+		// Estimate the remaining time only now, because the first runs only start clusters and record file operations.
 		line += fmt.Sprintf("; about %s left", FormatSeconds(int64(float64(d.SearchTime())*(1-done)/done)))
 	}
 	if time.Since(d.lastLogged) >= max(logInterval, time.Since(d.startedAt)/20) {

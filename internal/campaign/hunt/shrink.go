@@ -178,9 +178,9 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	return steps, failed
 }
 
-// ConfirmShrunkCase measures the failure rate of the last and smallest of the cases that shrinking accepted. If that
-// case never fails, an earlier step was wrongly accepted, so the function retries at half the index, down to the first
-// case.
+// ConfirmShrunkCase verifies that the result of shrinking still fails, and returns it with its failure rate. cases
+// holds the steps that shrinking accepted, smallest last. If the last case never fails, some step was accepted wrongly.
+// The function then tries the case at half the index, and so on down to the first case.
 func ConfirmShrunkCase(cases []Case, tries int, fails FailFunc) (c Case, r FailureRate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]
