@@ -101,7 +101,7 @@ type Boundary struct {
 	Legend           string  `json:"-"` // readable form of Curve
 	HighestSafeLoad  float64 `json:"highest_safe_load"`
 	LowestUnsafeLoad float64 `json:"lowest_unsafe_load"`
-	// the most frequent recovery class at the lowest unsafe load
+	// UnsafeClass is the most frequent recovery result, such as "metastable", at LowestUnsafeLoad.
 	UnsafeClass       run.RecoveryClass `json:"class_beyond,omitempty"`
 	Runs              int               `json:"runs"`
 	ContradictingRuns int               `json:"contradicting_runs"` // number of trials whose result contradicts the boundary
@@ -110,10 +110,11 @@ type Boundary struct {
 	firstUnsafeIndex int // index in Cells of the lowest unsafe load
 }
 
-// A StabilityMap is a stability map: the highest load at which the store recovers, for each triggering fault of a
-// sweep. Loads are in the unit in which the sweep file gives them.
+// A StabilityMap holds, for each fault of a sweep, the highest load at which the store recovers from that fault. Loads
+// are in the unit in which the sweep file gives them.
 type StabilityMap struct {
-	HighestSafeLoad float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
+	// highest load at which the store recovers from every fault; 0 if there is none
+	HighestSafeLoad float64    `json:"highest_safe_load"`
 	Boundaries      []Boundary `json:"boundaries"`
 }
 

@@ -10,8 +10,10 @@ import (
 // A Point summarizes a metric over the valid trials of one setting. It is one point of a plotted curve.
 type Point struct {
 	Setting
-	// the swept value, which is the value of the numeric field on the x axis; 0 if there is no such field
-	Dose      float64
+	// Dose is the point's x value: the value of the numeric field that the sweep varies, or 0 if there is no such
+	// field.
+	Dose float64
+	// N is the number of valid trials.
 	N         int
 	Mid       float64 // geometric mean of the trials' values, or their arithmetic mean if the metric may be 0
 	Low, High float64 // 95 % confidence interval of the mean, or the range of the values if the metric counts events

@@ -152,17 +152,18 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 	return err
 }
 
-// An RemainingWork summarizes the remaining work of a sweep. It is the JSON form of the text that [Design.Describe]
-// prints.
+// RemainingWork summarizes the trials that a sweep still has to run. It is the JSON form of the text that
+// [Design.Describe] prints.
 type RemainingWork struct {
-	Name          string   `json:"name"`
-	Settings      int      `json:"settings"`
-	Controls      int      `json:"controls"`
-	MinRuns       int      `json:"runs_least"`
-	MaxRuns       int      `json:"runs_most"`
-	TrialDuration int64    `json:"run_ns"` // estimated duration of a trial
-	Shard         Shard    `json:"shard,omitzero"`
-	NextBlock     []string `json:"next_block"`
+	Name          string `json:"name"`
+	Settings      int    `json:"settings"`
+	Controls      int    `json:"controls"`
+	MinRuns       int    `json:"runs_least"`
+	MaxRuns       int    `json:"runs_most"`
+	TrialDuration int64  `json:"run_ns"` // estimated duration of a trial
+	Shard         Shard  `json:"shard,omitzero"`
+	// NextBlock lists the settings that run next, in order, up to the end of the current repetition.
+	NextBlock []string `json:"next_block"`
 }
 
 // RemainingWork returns the work that remains after the trials in done.

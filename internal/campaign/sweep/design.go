@@ -16,9 +16,10 @@ import (
 // A Setting is one combination of values (levels) for the scenario fields that a sweep varies (its factors). A control
 // setting runs without faults, and has "" for the factors that are fields of faults.
 type Setting struct {
-	Levels        []string `json:"levels"`
-	Control       bool     `json:"control,omitempty"`
-	RampDirection string   `json:"way,omitempty"` // direction of the load ramp, "up" or "down", in a sweep with stairs
+	Levels  []string `json:"levels"`
+	Control bool     `json:"control,omitempty"`
+	// direction of the load ramp, "up" or "down", if the sweep file sets "stairs"
+	RampDirection string `json:"way,omitempty"`
 }
 
 func (s Setting) equal(o Setting) bool {
@@ -31,13 +32,13 @@ type Design struct {
 	Metric            Metric  // the main metric, which the sweep reports for each setting
 	TargetPrecision   float64 // target relative half-width of Metric's confidence interval; 0 for a fixed number of runs
 	Limits            []Limit
-	Dose              int // index of the swept factor, the numeric field on the x axis; -1 if there is none
+	Dose              int // index of the varied field that is numeric and goes on the x axis; -1 if there is none
 	Shard             Shard
 	FindsStabilityMap bool // whether the sweep searches for the load above which the store fails metastably
 
 	settings     []Setting
 	controls     []Setting
-	isFaultField []bool       // for each factor, whether its path is under one of disturbancePaths
+	isFaultField []bool       // for each varied field, whether its path is under one of disturbancePaths
 	sweptFormat  numberFormat // parses and formats the values of the swept factor
 
 	metricScopes   []metric.Scope // the operations, phases and faults that metrics can refer to in the settings' scenarios
@@ -217,8 +218,9 @@ func (d *Design) Next(done []Trial) []Trial {
 	}
 }
 
-// missingTrials returns the trials of a block that still have to run: one for each pending setting and for its control.
-// before holds the trials of earlier blocks, and done holds all finished trials.
+// missingTrials returns the trials that still have to run in a block (one repetition of the sweep): one for each
+// pending setting, and one for its fault-free control. before holds the trials of earlier blocks, and done holds all
+// finished trials.
 func (d *Design) missingTrials(block int, pending []Setting, before, done []Trial) (out []Trial) {
 	all := slices.Clone(pending)
 	for _, s := range pending {
@@ -246,8 +248,9 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 // A trialCounts counts the valid and invalid trials of one setting.
 type trialCounts struct {
 	valid, invalid int
-	blocks         []int       // indexes of the blocks in which the setting has a valid trial
-	tries          map[int]int // number of attempts by block
+	// indexes of the blocks (repetitions of the sweep) in which the setting has a valid trial
+	blocks []int
+	tries  map[int]int // number of attempts in each block, by block index
 }
 
 func countTrialsOf(s Setting, trials []Trial) trialCounts {

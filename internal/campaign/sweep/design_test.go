@@ -103,6 +103,7 @@ const varyThreeDelays = `vary:
   timeline.faults[0].disk.delay.add: [1ms, 10ms, 100ms]
 `
 
+// Each repetition must run every setting once, in an order of its own.
 func TestEachRepetitionRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"  target.nodes: [3, 5]\nrepeats: 4\n")
 	done := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
@@ -143,8 +144,8 @@ func TestSettingRepeatsUntilRequestedPrecision(t *testing.T) {
 	}
 }
 
-// TestIntervalsKeepTheirCoverageWithEarlyStopping measures how much coverage the confidence intervals lose because the
-// sweep evaluates its stopping rule after each block.
+// The 95 % confidence intervals must still contain the true value in most sweeps, although a sweep stops as soon as its
+// interval is narrow enough.
 func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms]\nuntil: p50(put) / baseline ±10%\nrepeats: 5 to 40\n")
 	const sweeps = 400

@@ -78,7 +78,7 @@ func (d *Design) parseUntil(ops []string) error {
 	d.Metric = newRelativeMetric(p.Query, p.Reference)
 	d.TargetPrecision = p.HalfWidthPercent / 100
 	if p.CountsFromHeal() || (p.Period == metric.Phase("fixed") && !d.loadedFromDisk) {
-		d.controls = nil // A fault-free control has no fault to heal and no fix, so it cannot have this metric.
+		d.controls = nil // A fault-free control has no fault to heal or to mitigate, so this metric has no value in it.
 	}
 	return d.checkMeasurable(w, p.Query, func(s metric.Scope) []metric.Problem {
 		return append(p.Check(s), p.CheckRatio(p.Reference, s)...)
@@ -93,7 +93,7 @@ func (d *Design) syntaxError(w scenarios.Words, err error, example string) error
 	return d.Sweep.Mistake(w, err.Error(), hint)
 }
 
-// checkMeasurable returns an error if a metric query would have a value in no trial.
+// checkMeasurable returns an error if no trial of the sweep could measure the query q.
 func (d *Design) checkMeasurable(w scenarios.Words, q metric.Query, check func(metric.Scope) []metric.Problem) error {
 	if d.loadedFromDisk {
 		return nil
@@ -107,7 +107,7 @@ func (d *Design) checkMeasurable(w scenarios.Words, q metric.Query, check func(m
 	return nil
 }
 
-// problemsIfUnmeasurable returns nil if check finds no problem in at least one setting. Otherwise it returns the
+// problemsIfUnmeasurable runs check on each setting. It returns nil if any setting has no problems, and otherwise the
 // problems of the first setting.
 func (d *Design) problemsIfUnmeasurable(check func(metric.Scope) []metric.Problem) []metric.Problem {
 	if slices.ContainsFunc(d.metricScopes, func(s metric.Scope) bool { return check(s) == nil }) {

@@ -26,7 +26,7 @@ type Job struct {
 	Source []byte
 	Trials []Trial
 
-	Busy bool // whether to keep trials despite CPU use by other processes
+	Busy bool // whether trials stay valid even if other processes keep the host busy
 
 	forStabilityMap  bool           // whether the run is part of a search for the load above which the store fails metastably
 	queries          []metric.Query // the queries whose values each trial stores
@@ -38,8 +38,8 @@ type Job struct {
 type timeSlice struct {
 	start, end int64
 	faults     []string // IDs of the trial's faults
-	// start and end of the trial's fault-free reference period; if zero, that period is the baselineLength before the
-	// trial
+	// baseline holds the start and the end of the fault-free period that the trial is compared with. If it is zero,
+	// that period has the length baselineLength and ends when the trial starts.
 	baseline       [2]int64
 	baselineLength int64
 }
@@ -348,7 +348,8 @@ func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
 		100*v.ForeignCPU, when, 100*maxForeignCPU)
 }
 
-// perTrialReasons are the reasons for an inconclusive run on a shared cluster that do not invalidate all of its trials.
+// perTrialReasons are the reasons for an inconclusive verdict that may concern only some trials of a run. The run's
+// other trials stay valid.
 var perTrialReasons = []run.Reason{
 	run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultOverlappedNoOps,
 	run.FaultNotHealed, run.FaultNotFired, run.BaselineUnstable, run.LoadNotSent,

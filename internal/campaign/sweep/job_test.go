@@ -31,8 +31,7 @@ func TestFaultFreeControlRunUsesSameDiskTypeAsFaultyRuns(t *testing.T) {
 	}
 }
 
-// TestListedSweepSettingsMayOverrideDifferentScenarioFields covers sweeps over several stores, where one store has
-// configuration fields that another lacks.
+// In a sweep over several stores, one store has configuration fields that another lacks.
 func TestListedSweepSettingsMayOverrideDifferentScenarioFields(t *testing.T) {
 	d := mustDesign(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {

@@ -38,6 +38,7 @@ func writeShard(t *testing.T, folder, name, more string, shard Shard, host strin
 	}
 }
 
+// Results from different hosts can be merged only for a metric that is relative to each host's baseline.
 func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
 	const absolute, relative = varyThreeDelays + "repeats: 4\nuntil: p50(put) ±50%\n", varyThreeDelays +
 		"repeats: 4\nuntil: p50(put) / baseline ±50%\n"
@@ -88,8 +89,7 @@ func TestMergeReportsMissingShards(t *testing.T) {
 	}
 }
 
-// TestMergeKeepsTheSweepWithMostShards checks that the number of shards decides which sweep is merged, not the order of
-// the directories.
+// If the directories belong to different sweeps, the sweep with the most shards is merged, whatever their order.
 func TestMergeKeepsTheSweepWithMostShards(t *testing.T) {
 	dir := t.TempDir()
 	writeShard(t, dir, "1", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)

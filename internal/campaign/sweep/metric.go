@@ -15,8 +15,8 @@ type Metric struct {
 	Percent         bool // whether a count of outcomes is given as a percentage of the operations
 }
 
-// newRelativeMetric returns the metric that divides a query by its value in a phase. If phase is "", the metric is the
-// query itself.
+// newRelativeMetric returns a metric whose value is that of q, divided by q's value in the named phase. If phase is "",
+// the value is not divided.
 func newRelativeMetric(q metric.Query, phase string) Metric {
 	return Metric{Query: q, Relative: phase != "", RelativeToFault: phase == "fault"}
 }
@@ -101,13 +101,14 @@ func (f Metric) phase(v Trial) (run.Phase, bool) {
 	return p, ok
 }
 
-// A Limit is a condition on a metric, such as "throughput < 90% of baseline". Its threshold is the swept value at which
-// the condition becomes true.
+// A Limit is a condition on a metric, such as "throughput < 90% of baseline". A sweep looks for its threshold: the
+// value of the varied field at which the condition becomes true.
 type Limit struct {
 	Text   string
 	Metric Metric
 	Value  float64
-	Cmp    string
+	// Cmp is the comparison operator, such as "<".
+	Cmp string
 
 	noise float64 // standard deviation of the logarithms of the curve that the limit is applied to; see [estimateNoise]
 }

@@ -16,34 +16,37 @@ import (
 
 // Results summarizes a sweep.
 type Results struct {
-	Schema       string           `json:"schema"`
-	Name         string           `json:"name"`
-	Dir          string           `json:"dir"`
-	Trials       int              `json:"visits"`
-	Counted      int              `json:"counted"`
-	LeftOut      []ExclusionCount `json:"left_out"`
-	Violations   []string         `json:"violations"` // runs in which the store violated a guarantee
-	Missing      []string         `json:"missing"`    // settings without a valid trial
-	Metric       string           `json:"figure"`
-	Unit         string           `json:"unit"`
-	SweptField   string           `json:"dose,omitempty"` // path of the swept field, the numeric field on the x axis
-	SweptUnit    string           `json:"dose_unit,omitempty"`
-	Settings     []SettingResult  `json:"settings"`
+	Schema string `json:"schema"`
+	Name   string `json:"name"`
+	Dir    string `json:"dir"`
+	Trials int    `json:"visits"`
+	// Counted is the number of valid trials. LeftOut counts the excluded trials by reason.
+	Counted    int              `json:"counted"`
+	LeftOut    []ExclusionCount `json:"left_out"`
+	Violations []string         `json:"violations"` // runs in which the store violated a guarantee
+	Missing    []string         `json:"missing"`    // settings without a valid trial
+	Metric     string           `json:"figure"`
+	Unit       string           `json:"unit"`
+	SweptField string           `json:"dose,omitempty"` // path of the swept field, the numeric field on the x axis
+	SweptUnit  string           `json:"dose_unit,omitempty"`
+	Settings   []SettingResult  `json:"settings"`
+	// Zones holds the threshold of each limit on each curve.
 	Zones        []CurveThreshold `json:"zones"`
 	StabilityMap *StabilityMap    `json:"stability,omitempty"`
 	Notes        []string         `json:"notes,omitempty"` // notes about values that are missing or known only as a bound
 }
 
-// ExclusionCount counts the trials that were excluded from the results for one kind of reason.
+// An ExclusionCount counts the trials that were excluded from the results for the same reason.
 type ExclusionCount struct {
-	Why string `json:"why"` // reason of the first such trial
+	Why string `json:"why"` // reason for excluding the first of these trials
 	N   int    `json:"n"`
 }
 
 // SettingResult is the result of the main metric at one setting.
 type SettingResult struct {
-	Setting       string  `json:"setting"`
-	Legend        string  `json:"-"` // readable form of Setting
+	Setting string `json:"setting"`
+	Legend  string `json:"-"` // readable form of Setting
+	// N is the number of valid trials.
 	N             int     `json:"n"`
 	Mean          float64 `json:"mean"`
 	Low           float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; 0 with fewer than two trials
@@ -134,8 +137,9 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 	return r
 }
 
-// Largest ratios between the two tested values around a threshold at which a line through them is trusted. A search
-// allows a larger ratio, because it has tested that the curve is straight there. It ends with a ratio of at most 1.66.
+// A threshold is interpolated only if the tested values on its two sides differ by at most this ratio. A sweep that
+// searches for the threshold allows a larger ratio than a fixed grid of values, because it has tested that the curve is
+// straight there. A finished search leaves a ratio of at most 1.66.
 const (
 	maxFitRatioInGrid   = 1.25
 	maxFitRatioInSearch = 1.7

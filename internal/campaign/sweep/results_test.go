@@ -36,6 +36,7 @@ func loadDiskDelayDesign(t *testing.T, rest string, allowed int) (*Design, error
 
 const varyDelayPrefix = "vary:\n  timeline.faults[0].disk.delay.add: "
 
+// If the tested values on the two sides of a threshold are far apart, only the range between them is reported.
 func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 	for _, tt := range []struct {
 		name, values string

@@ -10,7 +10,8 @@ const (
 	// If the two tested values around a threshold differ by more than this ratio, a value between them is tried.
 	maxBracketRatio       = 2.5
 	maxBracketRatioAtJump = 1.12 // used instead of maxBracketRatio where the metric jumps
-	targetPrecision       = 1.05 // A threshold is precise enough if its confidence interval extends by this ratio on each side.
+	// A threshold is precise enough if both ends of its confidence interval are within this ratio of it.
+	targetPrecision = 1.05
 )
 
 // nextSearchSettings returns the settings that a search has to run next.
@@ -90,8 +91,8 @@ func (l Limit) nextValueToTry(c Crossing) float64 {
 	return min(max(l.fitLine(c.bracket).root(), a*third), b/third)
 }
 
-// settingsAroundThreshold returns a setting on each side of a threshold, or none if the threshold is precise enough or
-// has used up its trials.
+// settingsAroundThreshold returns a setting on each side of a threshold. It returns none if the threshold is precise
+// enough, or if the maximum number of trials has run near it.
 func (d *Design) settingsAroundThreshold(c Crossing, points []Point) (out []Setting) {
 	flank := math.Sqrt(c.linearRange)
 	reuseRatio := math.Sqrt(flank) // An already tested value within this ratio of a wanted value is used in its place.

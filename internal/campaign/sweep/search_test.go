@@ -98,7 +98,8 @@ func TestSearchContinuesWhenOneValueIsAlwaysInconclusive(t *testing.T) {
 	}
 }
 
-// The metric at the lowest delay is so close to the limit that a few noisy trials can fall on the wrong side.
+// The metric at the lowest delay is so close to the limit that a few noisy trials can fall on the wrong side. The
+// search must run more trials at that delay.
 func TestSearchRepeatsLowestValueIfItsMetricIsNearTheLimit(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
 	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t,

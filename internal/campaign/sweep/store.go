@@ -30,15 +30,16 @@ const (
 // Schema is the format version of sweep.json and of visits.json.
 const Schema = "brownout.sweep/1"
 
-// A Shard is the part of a sweep that one host runs. It consists of whole blocks of trials (in a search, whole curves),
-// since only trials on one host are comparable.
+// A Shard is the part of a sweep that one host runs. Only trials on one host are comparable, so a shard consists of
+// whole repetitions of all settings or, in a search for a threshold, of whole curves.
 type Shard = shard.Shard
 
 // A State identifies the sweep that a directory belongs to.
 type State struct {
-	Schema  string   `json:"schema"`
-	Name    string   `json:"name"`
-	Hash    string   `json:"sweep_hash"` // hash of the file and its overrides
+	Schema string `json:"schema"`
+	Name   string `json:"name"`
+	Hash   string `json:"sweep_hash"` // hash of the file and its overrides
+	// Set holds the user's PATH=VALUE overrides from --set.
 	Set     []string `json:"set,omitempty"`
 	Version string   `json:"version"` // brownout's version
 	Shard   Shard    `json:"shard,omitzero"`

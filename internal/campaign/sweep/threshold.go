@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// A Crossing is a threshold: the swept value at which a limit's condition starts or stops holding.
+// A Crossing describes where a curve crosses a limit: the value of the varied field (the threshold) at which the
+// limit's condition starts or stops holding.
 type Crossing struct {
 	Limit              string `json:"limit"`
 	Found              bool   `json:"found"`
@@ -106,7 +107,8 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	maxDose := points[len(points)-1].Dose
 	line := l.fitLineNear(points, at)
 	low, high := line.rootInterval()
-	// The line is too flat for its noise, but points far from the limit still bound the threshold.
+	// The data are too noisy for the line's small slope. Bound the threshold by the points that are far from the limit
+	// instead.
 	if low < minDose || high > maxDose {
 		below, above := l.thresholdBounds(points, at)
 		low, high = max(low, below), min(high, above)
@@ -140,9 +142,11 @@ func (l Limit) thresholdBounds(points []Point, at int) (below, above float64) {
 // curvature, which a line through two points cannot show.
 const minIntervalRatio = 1.025
 
-// splitIndex returns the index of the first point above the threshold, or len(points) if the limit holds nowhere. Near
-// the limit, noise puts points on the wrong side, so it chooses the split that minimizes their weighted excess. The
-// split is no later than the first point that is clearly beyond the limit.
+// splitIndex returns the index of the first point above the threshold, or len(points) if the limit's condition holds at
+// no point.
+//
+// Near the limit, noise puts some points on the wrong side. splitIndex chooses the index that minimizes those points'
+// weighted distance from the limit. The index is never after the first point that is clearly beyond the limit.
 func (l Limit) splitIndex(points []Point) (at int) {
 	first := slices.IndexFunc(points, func(p Point) bool { return l.isMetBy(p.Mid) })
 	if first < 0 {
@@ -153,8 +157,8 @@ func (l Limit) splitIndex(points []Point) (at int) {
 		return first
 	}
 	at = first
-	// wrong is the weighted excess over the limit of the points on the wrong side of the split, relative to a split at
-	// the index first.
+	// wrong is the weighted distance from the limit of the points that a split puts on the wrong side. It is measured
+	// relative to a split at the first point that meets the limit.
 	wrong := 0.0
 	minWrong := 0.0
 	for i := first; i < end; i++ {

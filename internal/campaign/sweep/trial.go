@@ -35,9 +35,9 @@ type Trial struct {
 	// Values holds the measurements by query, such as "p95(put) in baseline".
 	Values map[string]metric.Measurement `json:"values,omitempty"`
 
-	// Only trials stored by older versions have [Trial.FailuresAsTimeouts] and Latencies. The former holds statistics,
-	// by phase and operation kind, that count failures as timeouts. Latencies holds the latency metrics that Phases
-	// lacks.
+	// FailuresAsTimeouts and Latencies are set only in trials that older versions stored. FailuresAsTimeouts holds
+	// statistics that count failed operations as timeouts, by phase and operation kind. Latencies holds the latency
+	// metrics that Phases lacks.
 	FailuresAsTimeouts map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
 	Latencies          map[string]float64            `json:"latencies_ns,omitempty"`
 

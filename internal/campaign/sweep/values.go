@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// queries returns the queries whose values each trial stores: the plotted metrics and their references. Their baseline
-// values are always included, for merge --relative.
+// queries returns the queries whose values each trial stores: the plotted metrics, and the values that relative metrics
+// are divided by. The baseline values are always included, for "brownout merge --relative".
 func (d *Design) queries() (all []metric.Query) {
 	add := func(q metric.Query) {
 		if !slices.Contains(all, q) {
