@@ -27,13 +27,15 @@ import (
 // Options holds the settings of a comparison, as given on the command line.
 type Options struct {
 	// PATH=VALUE overrides of the scenario: for both targets, for target a only, and for target b only
-	Set, A, B    []string
+	Set, A, B []string
+	// Gates holds the --gate conditions, each of which limits the change of one metric.
 	Gates        []string
-	Margin, Risk string // equivalence margin and allowed probability of a false answer, as percentages
+	Margin, Risk string // equivalence margin and allowed probability of a wrong conclusion, as percentages
 	Pairs        int    // maximum number of pairs of runs; 0 if a time limit determines the number
-	Slice        time.Duration
-	Seed         *uint64 // seed of the first pair of runs; nil to use the scenario's seed
-	Version      string  // brownout's version
+	// Slice is how long one target is under load before the load switches to the other.
+	Slice   time.Duration
+	Seed    *uint64 // seed of the first pair of runs; nil to use the scenario's seed
+	Version string  // brownout's version
 }
 
 // runnerOptions returns the run options of targets a and b for the pair with the given index. Both use the same seed.
