@@ -24,7 +24,7 @@ type Job struct {
 // A Runner executes plans in sequence.
 type Runner struct {
 	OutDir  string // output directory; "" for the default directory, run.StoreDir
-	Subdirs bool   // whether each run gets its own directory in Out
+	Subdirs bool   // whether each run gets its own directory in OutDir
 
 	Retries  int  // maximum number of retries of an inconclusive run
 	FailFast bool // whether to stop after the first failure or violation
@@ -92,7 +92,8 @@ func (r Runner) stopsSuite(code int) bool {
 	return false
 }
 
-// RunDir returns the directory of a single run. That is out, or the subdirectory id of [run.StoreDir] if out is empty.
+// RunDir returns the directory of a single run: out if it is set, and otherwise the directory named id in
+// [run.StoreDir].
 func RunDir(out, id string) string {
 	if out == "" {
 		return filepath.Join(run.StoreDir, id)
