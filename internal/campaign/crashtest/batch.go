@@ -34,8 +34,8 @@ func (s slot) changesMembership() bool {
 	})
 }
 
-// A batch is one run that executes several slots in sequence. After each slot, the run checks that the store has
-// recovered.
+// A batch is one run that tests several crash points in sequence, each in its own slot of the timeline. After each
+// slot, the run checks that the store has recovered.
 type batch struct {
 	hunt.Case
 	slots      []slot
@@ -83,8 +83,8 @@ func (b batch) withBaseline(d time.Duration) batch {
 	return b
 }
 
-// withShortBaseline returns the batch with its initial fault-free load shortened, for a run that waits only for its
-// first writes and measures no latency baseline.
+// withShortBaseline returns the batch with a shorter fault-free period at its start. It suits a run that needs only a
+// few writes before the first fault, and no baseline latency.
 func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, baselineTime/10)) }
 
 // withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
@@ -106,7 +106,8 @@ func (b batch) slotEnd(slot int) int64 {
 	return int64(b.slotStarts[slot+1])
 }
 
-// verifyingEvent returns the event that verifies the fault of a slot. The slot must have passed.
+// verifyingEvent returns the event that verifies the fault in the timeline slot with the given index. The slot's crash
+// point must have passed.
 func (b batch) verifyingEvent(slot int, events []run.Event) run.Event {
 	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && hunt.IsFaultVerified(e) })]
 }
@@ -122,8 +123,9 @@ func (b batch) slotOfNextCrash(t int64, events []run.Event) int {
 	return next - 1
 }
 
-// slotResults returns the result of each slot that had begun by the time until. blamed is the index of the last slot
-// that injected a fault, which a failure is attributed to. It is -1 if no slot injected a fault.
+// slotResults returns the result of each timeline slot (the test of one crash point) that had begun by the time until.
+// blamed is the index of the last slot that injected a fault, which a failure is attributed to. It is -1 if no slot
+// injected a fault.
 func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCounts, blamed int) {
 	blamed = -1
 	for i, id := range b.faultIDs {
@@ -154,9 +156,11 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCou
 	return counts, blamed
 }
 
-// opCauses returns, for each slot, its time span and the faults that caused the file operations in that span. The
-// recovery is recorded only for a slot without a trigger, or after a crash of a serving node. After a failed or hung
-// call, or a crash during a recovery, the list of faults needed to repeat an operation would grow without bound.
+// opCauses returns, for each timeline slot, its time span and the faults that caused the file operations in that span.
+//
+// Only some slots get [PhaseRecovery], which makes their file operations new crash points: slots without a trigger, and
+// crashes of a serving node. For the other slots, the list of faults needed to repeat an operation would grow without
+// bound.
 func (b batch) opCauses() (out []opCause) {
 	for i, s := range b.slots {
 		c := opCause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
@@ -168,8 +172,9 @@ func (b batch) opCauses() (out []opCause) {
 	return out
 }
 
-// withObservedTiming returns slot i with its final crash moved to the time at which the triggered fault ended in the
-// run. Otherwise an ordinary run would wait for the trigger's time limit, during which the store may repair its files.
+// withObservedTiming returns timeline slot i with its final crash moved to the time at which the triggered fault ended
+// in events. Otherwise an ordinary run would wait for the trigger's time limit before the crash, and the store could
+// repair its files meanwhile.
 func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	const margin = 100 * time.Millisecond
 	s := b.slots[i]

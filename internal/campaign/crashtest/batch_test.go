@@ -11,6 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
+// Some candidate must have the nodes down at the time when the disk error ended in the failed run.
 func TestReproductionCandidatesIncludeCrashAtTheEndOfADiskError(t *testing.T) {
 	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
 	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
@@ -55,6 +56,7 @@ func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
 	}
 }
 
+// A batch runs its slots in sequence. Faults get consecutive IDs, and operator actions get none.
 func TestBatchRunsItsSlotsInSequenceAndNumbersOnlyFaults(t *testing.T) {
 	const s = time.Second
 	afterAction := triggeredSlot("disk.error", PhaseAction)
@@ -84,6 +86,7 @@ func TestBatchRunsItsSlotsInSequenceAndNumbersOnlyFaults(t *testing.T) {
 	}
 }
 
+// A batch begins with fault-free load, unless its first slot empties the disks.
 func TestBatchHasABaselineUnlessItBeginsByEmptyingTheDisks(t *testing.T) {
 	crash := untriggeredSlot("power.loss")
 	for _, tt := range []struct {
@@ -103,6 +106,7 @@ func TestBatchHasABaselineUnlessItBeginsByEmptyingTheDisks(t *testing.T) {
 	}
 }
 
+// A longer baseline delays every slot, and does not modify the original batch.
 func TestLongerBaselineDelaysTheSlotsOfACopyOfTheBatch(t *testing.T) {
 	b := batchOfThree()
 	got := b.withBaseline(5 * time.Second)
@@ -115,6 +119,7 @@ func TestLongerBaselineDelaysTheSlotsOfACopyOfTheBatch(t *testing.T) {
 	}
 }
 
+// withStartedSlots must drop the slots that the run skipped, and give the others their actual start times.
 func TestStartedSlotsOmitSkippedOnesAndHaveTheirActualTimes(t *testing.T) {
 	b := batchOfThree()
 	got := b.withStartedSlots([]run.Event{
@@ -169,7 +174,7 @@ func TestSlotPassesOnlyIfItsOwnTriggeredFaultWasVerified(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		events []run.Event
-		want   AttemptCounts // of the second slot; the others have no result
+		want   AttemptCounts // counts of the second slot; the other slots have no result
 	}{
 		{"nothing happens", nil, AttemptCounts{}},
 		{"the trigger expires", []run.Event{event(run.TriggerExpired)}, AttemptCounts{TriggerExpired: 1}},
@@ -186,6 +191,7 @@ func TestSlotPassesOnlyIfItsOwnTriggeredFaultWasVerified(t *testing.T) {
 	}
 }
 
+// A failure is blamed on the last slot that injected a fault or began an action before the failure.
 func TestFailureIsBlamedOnTheLastSlotThatInjectedSomethingBeforeIt(t *testing.T) {
 	const secondSlot = 3000 * ms
 	fired := func(at int64) run.Event { return run.Event{T: at, Type: run.FaultFired} }
@@ -211,6 +217,7 @@ func TestFailureIsBlamedOnTheLastSlotThatInjectedSomethingBeforeIt(t *testing.T)
 	}
 }
 
+// The file operations of a recovery become new crash points only if the preceding crash can be repeated.
 func TestRecoveryIsRecordedOnlyAfterARepeatableCrash(t *testing.T) {
 	addsMember := triggeredSlot("power.loss", PhaseAction)
 	addsMember.entries = append(addsMember.entries, hunt.Fault{Kind: plan.MemberAdd})
@@ -230,6 +237,7 @@ func TestRecoveryIsRecordedOnlyAfterARepeatableCrash(t *testing.T) {
 	}
 }
 
+// In a reproduction, the final crash is moved to just before the time at which the triggered fault ended.
 func TestFinalCrashIsMovedToJustBeforeTheTriggeredFaultEnded(t *testing.T) {
 	planned := hunt.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}
 	// The slot starts at 1 s, and its fault ends 723 ms later.
@@ -260,6 +268,7 @@ func TestFinalCrashIsMovedToJustBeforeTheTriggeredFaultEnded(t *testing.T) {
 	}
 }
 
+// The candidates for reproducing a failure range from the load alone to the whole run.
 func TestReproductionCandidatesGrowFromTheLoadAloneToAllSlots(t *testing.T) {
 	a, b, c := untriggeredSlot("process.kill"), untriggeredSlot("disk.torn"), untriggeredSlot("disk.hang")
 	restart := slot{entries: []hunt.Fault{powerLoss}}

@@ -111,8 +111,9 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool
 	return tested || !t.CanStartTrial(0), os.RemoveAll(r.Dir)
 }
 
-// recordFailure marks the crash point of the slot with index blamed as failed. The crash points before it will be tried
-// again, because their damage may show only in the final reads and checks, which need a working store.
+// recordFailure marks a crash point as failed. blamed is the index of its slot in b. The earlier crash points of the
+// run will be tried again, because their damage may show only in the final reads and checks, which need a working
+// store.
 func (t *Tester) recordFailure(
 	b batch, counts []AttemptCounts, blamed int, r hunt.Round, o hunt.RunResult,
 ) (bool, error) {
@@ -144,8 +145,8 @@ func (t *Tester) Dismiss(name string) {
 	}
 }
 
-// newFailure returns the failure of a run, with its candidate reproductions. blamed is the index of the slot that the
-// failure is attributed to.
+// newFailure returns the failure of a run, with its candidate reproductions. blamed is the index in b.slots of the
+// crash point that the failure is attributed to.
 func (t *Tester) newFailure(b batch, blamed int, r hunt.Round, o hunt.RunResult) hunt.Failure {
 	f := hunt.Failure{
 		Finding: o.Finding(r.Dir, t.SearchTime(), t.Report.PointsTested), Seed: r.Seed,

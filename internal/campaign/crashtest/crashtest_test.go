@@ -205,6 +205,7 @@ func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing
 	})
 }
 
+// The nodes never come up on their emptied disks. The crashtest must cancel that run at its time limit.
 func TestHungStartOnEmptiedDisksIsCancelledAtTheTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.WipesDisk}
@@ -215,6 +216,7 @@ func TestHungStartOnEmptiedDisksIsCancelledAtTheTimeLimit(t *testing.T) {
 	})
 }
 
+// A crash point needs no run only if another crash point left the same disk contents.
 func TestCrashPointIsSkippedOnlyIfAnotherLeftTheSameDiskContents(t *testing.T) {
 	for _, tt := range []struct {
 		strictOnly, lost float64
@@ -234,6 +236,7 @@ func TestCrashPointIsSkippedOnlyIfAnotherLeftTheSameDiskContents(t *testing.T) {
 	}
 }
 
+// A resumed crashtest first tries the remaining crash points, and repeats points if it has time left.
 func TestResumedCrashtestTriesRemainingCrashPointsThenRepeatsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

@@ -41,13 +41,14 @@ func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 	return faults
 }
 
-// wipesDisks reports whether the slot empties the disk of a node.
+// wipesDisks reports whether one of the slot's faults empties the disk of a node.
 func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fault.WipesDisk) }
 
-// initialCrashSlots returns the slots that precede a run's crash points. They inject a power loss with the default
-// model, which makes the file names from the first start durable, as in an old installation. If the store has already
-// failed after a power loss at a fixed time, the nodes sync their files first. Otherwise the same failure would end
-// every run before its crash points.
+// initialCrashSlots returns the start of a run's timeline, before its crash points. It has a power loss with the
+// default model, which makes the file names from the first start durable, as in an old installation.
+//
+// If the store has already failed after such a power loss, the nodes sync their files first. Otherwise the same failure
+// would end every run before its crash points.
 func (t *Tester) initialCrashSlots() []slot {
 	sync := hunt.Fault{
 		Kind: plan.Exec, For: max(t.Report.RecoveryTime, minSyncTime),

@@ -54,14 +54,14 @@ type Kind struct {
 	// whether only nodes other than replicas perform the operation; its faults then target Nodes
 	NonReplica bool `json:"non_replica,omitempty"`
 
-	// RecordedStart and [Kind.DiskVersions] are copied from the [run.FileOp] of the recording run. They hold which
-	// start of the node performed the operation, and the versions of the disk's durable data before and after the call.
-	// They are set only for the recovery of a single-node cluster.
+	// RecordedStart is the number of the node's process start during which the recording run saw the operation.
+	// DiskVersions holds the versions of the disk's durable data before and after that call. Both are set only for the
+	// recovery of a single-node cluster.
 	RecordedStart int       `json:"recorded_start,omitempty"`
 	DiskVersions  [2]uint64 `json:"durable,omitzero"`
 }
 
-// A AttemptCounts holds the numbers of attempts at one crash point, by result.
+// AttemptCounts holds the numbers of attempts at one crash point, by result.
 type AttemptCounts struct {
 	Passed         int `json:"passed"`
 	Failed         int `json:"failed"`
@@ -146,7 +146,7 @@ type opCause struct {
 	setup    []hunt.Fault
 }
 
-// causeAt returns the cause that was active at a time.
+// causeAt returns the element of causes whose time span contains t.
 func causeAt(causes []opCause, t int64) (opCause, bool) {
 	i := slices.IndexFunc(causes, func(c opCause) bool { return c.from <= t && t < c.to })
 	if i < 0 {
@@ -155,13 +155,13 @@ func causeAt(causes []opCause, t int64) (opCause, bool) {
 	return causes[i], true
 }
 
-// triggerTimeout returns the time limit of a trigger for a file operation that c caused at the time callTime. It
-// doubles the observed delay, because later runs share the host.
+// triggerTimeout returns how long a trigger should wait for a file operation that was observed at callTime. It doubles
+// the observed delay since the start of c, because later runs share the host.
 func (c opCause) triggerTimeout(callTime int64) time.Duration {
 	return roundUpCoarsely(2*time.Duration(callTime-c.from) + minTriggerWait)
 }
 
-// hasRestartUntil reports whether any node started between the beginning of c's time span and the time t.
+// hasNodeStartedBy reports whether any node started between the beginning of c's time span and the time t.
 func (c opCause) hasRestartUntil(t int64, lifetimes map[string][]processLifetime) bool {
 	for _, own := range lifetimes {
 		if slices.ContainsFunc(own, func(l processLifetime) bool { return c.from <= l.start && l.start <= t }) {
@@ -202,7 +202,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 		}
 		l := lifetimes[op.Node][op.Start-1]
 		if op.Start == 1 {
-			l.ready = 0 // The first start counts as lasting until the load begins, at time 0.
+			l.ready = 0 // Treat the node's first start as lasting until the load begins, at time 0.
 		}
 		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.PreviousOp} }
 		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {

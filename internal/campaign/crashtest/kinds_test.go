@@ -9,6 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
+// A file operation from the first start that occurs again later is also attributed to an operator action or to the
+// load.
 func TestFileOperationThatRecursAfterStartupIsAttributedToActionOrLoad(t *testing.T) {
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}, {T: 5000 * ms, Type: run.LoadEnded}}
 	causes := []opCause{{PhaseAction, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
@@ -35,6 +37,7 @@ func TestFileOperationThatRecursAfterStartupIsAttributedToActionOrLoad(t *testin
 	}
 }
 
+// A file operation that occurs only once after a restart is attributed to the recovery.
 func TestSingleFileOperationAfterRestartIsAttributedToRecovery(t *testing.T) {
 	events := []run.Event{
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n1"},

@@ -19,7 +19,8 @@ import (
 type faultVariant struct {
 	name string
 	kind string
-	// plan.HoldBefore or plan.HoldAfter: whether the fault is injected before or after the call takes effect
+	// injectAt is plan.HoldBefore or plan.HoldAfter. It selects whether the fault is injected before or after the
+	// system call takes effect.
 	hold      string
 	params    string // the fault's parameters except "on"; a disk fault also gets the operation and the file
 	appliesTo func(Key) bool
@@ -158,8 +159,8 @@ func (p crashPoint) isWorthAttempting() bool {
 		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
 }
 
-// onlyVariantToRetry returns the name of the only fault variant that is retried as long as every trigger on this kind
-// of file operation has expired. It returns "" if all variants may be attempted.
+// onlyVariantToRetry limits the attempts on a file operation whose triggers have all expired. It returns the name of
+// the one fault variant that may still be tried, or "" if all variants may be tried.
 func (k *Kind) onlyVariantToRetry() string {
 	i := slices.IndexFunc(faultVariants, func(v faultVariant) bool { return k.Points[v.name].TriggerExpired > 0 })
 	if !k.neverFired() || i < 0 {
@@ -200,7 +201,8 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 	case PhaseAction:
 		last := entries[main-1]
 		f.At = last.At
-		// Repeat the action, because the operation may occur only if the files of an earlier action exist.
+		// The trigger has expired before, so run the action twice. The operation may occur only if an earlier action
+		// has left files.
 		if k.totalCount().TriggerExpired > 0 && slices.Contains(maintenanceActions, last.Kind) {
 			last.At += last.For
 			entries = append(entries, last)

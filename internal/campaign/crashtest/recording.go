@@ -90,7 +90,7 @@ func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.RunResult) (b
 		} else if e.Type != run.FaultFired {
 			continue
 		}
-		// A cause lasts until the next one begins, because a store may finish an action in the background.
+		// Extend the previous time span up to this event, because a store may finish an action in the background.
 		if n := len(causes); n > 0 {
 			causes[n-1].to = e.T
 		}

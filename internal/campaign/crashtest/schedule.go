@@ -156,11 +156,11 @@ func (t *Tester) candidatePoints() []crashPoint {
 	return append(first, others...)
 }
 
-// nextSlots returns the slots of the next run, which takes its share of the given crash points.
+// nextSlots chooses the next run's share of the given crash points, and returns a timeline slot for each.
 func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
 	others := slices.DeleteFunc(slices.Clone(points), crashPoint.inFirstStart)
-	// A crash point in the nodes' first start needs a new cluster, and has no write to lose. Such points are deferred
-	// until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
+	// A crash point in the nodes' first start needs a new cluster, and cannot lose an acknowledged write. Defer these
+	// points until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.InitTime+t.Report.RecoveryTime <= minTriggerWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points

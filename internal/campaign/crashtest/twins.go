@@ -13,8 +13,9 @@ import (
 //   - Crashes after the same call differ only in the unsynced changes that they drop. There may be none to drop.
 //   - Power losses at different calls of one recovery are equivalent if nothing became durable between those calls.
 
-// milderVariants maps a fault variant to the variants that drop less data. The inner value names the probe's count of
-// the changes in which the two variants differ. If that count is 0, both leave the same disk contents.
+// milderVariants maps a fault variant to the variants that drop less unsynced data. Each inner value is the name of a
+// probe measurement, which counts the changes that only the harsher variant drops. If that count is 0, both variants
+// leave the same disk contents.
 var milderVariants = map[string]map[string]string{
 	strictPowerLossAfter:  {defaultPowerLossAfter: "strict_only_n", killAfter: "node_lost_n"},
 	defaultPowerLossAfter: {killAfter: "node_lost_n"},
@@ -33,9 +34,9 @@ func (p crashPoint) predictedDisk() (diskState, bool) {
 	return p.diskStateAt(p.kind.RecordedStart, p.kind.DiskVersions)
 }
 
-// diskStateAt returns the disk state that the crash point leaves in the given start of the node. versions holds the
-// versions of the disk's durable data before and after the point's call. The boolean reports whether the state is
-// known.
+// diskStateAt returns the disk state that the crash point leaves, and whether that state is known. start is the number
+// of the node's process start during which the crash happens. versions holds the versions of the disk's durable data
+// before and after the interrupted call.
 func (p crashPoint) diskStateAt(start int, versions [2]uint64) (diskState, bool) {
 	d := diskState{start, versions[0], p.name == strictPowerLossAfter}
 	if p.hold == plan.HoldAfter {
@@ -59,8 +60,10 @@ func unattemptedPoints(kinds []*Kind, variants []faultVariant) (points []crashPo
 
 // findEquivalentPoints finds the crash points that may not need a run, because another point leaves the same disk
 // contents. waiting holds the points whose result may be copied from such an equivalent point. awaited holds the points
-// that a waiting point is known to be equivalent to. Among points with the same disk state, the latest is awaited,
-// because the node may have acknowledged more requests by then. The points of the [busiestFsync] never wait.
+// whose results they are known to need.
+//
+// Among points with the same disk state, the latest is the one to run, because the node may have acknowledged more
+// requests by then. The points of the [busiestFsync] are always run.
 func findEquivalentPoints(kinds []*Kind, variants []faultVariant) (waiting, awaited map[pointID]bool) {
 	waiting = map[pointID]bool{}
 	awaited = map[pointID]bool{}
@@ -100,9 +103,9 @@ func diskVersionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key]
 	return versions
 }
 
-// passEquivalentPoints marks as passed the crash points that leave the same disk contents as p, after p has passed for
-// the first time. The evidence comes from that attempt: the probe's reading, and the versions of the disk at the calls
-// up to the crash.
+// passEquivalentPoints marks as passed the crash points that leave the same disk contents as p. Call it after the first
+// attempt at p that passed. measurement is the probe's result in that attempt, and versions holds the disk's versions
+// at the calls up to the crash.
 func (t *Tester) passEquivalentPoints(p crashPoint, reading run.Event, versions map[Key][2]uint64) {
 	disk, known := p.diskStateAt(0, versions[p.kind.Key])
 	for _, other := range unattemptedPoints(t.Report.Kinds, t.variants) {

@@ -7,6 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
+// Power losses that leave identical disk contents need only one run.
 func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
 	c := &Tester{variants: faultVariants}
 	for i, durable := range [][2]uint64{{1, 1}, {1, 2}, {2, 2}, {}} {
