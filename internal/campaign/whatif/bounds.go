@@ -6,13 +6,13 @@ import (
 	"brownout/internal/run"
 )
 
-// An added delay can push a busy resource into queueing, so the response to the delay overstates what a faster resource
-// would gain. This file bounds such extrapolated shares with two direct measurements: CPU time, and the effect of
-// removing another resource's cost.
+// An added delay can push a busy resource into queueing, so the resulting slowdown overstates what a faster resource
+// would gain. This file caps a resource's estimated share of the latency with two direct measurements: CPU time, and
+// the effect of removing another resource's emulated delay or limit.
 
-// boundByCPUTime limits the share of latency that is attributed to a CPU. The limit is the time that its nodes ran
-// during a request: the request's own CPU time, and that of the other requests meanwhile. A closed loop's time per
-// operation already includes the other requests.
+// boundByCPUTime caps the share of latency that is attributed to a CPU. The cap is the CPU time that the nodes used
+// during a request, both for that request and for concurrent ones. For the throughput of a closed loop, the time per
+// operation already includes the concurrent requests.
 func (r *recordedRun) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, baseline float64) {
 	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.removedCosts()) > 0 || m.fractionOfLoad(&r.plan) == 0 {
 		return
@@ -30,8 +30,8 @@ func (r *recordedRun) boundByCPUTime(out *Resource, t trialSet, m rankingMetric,
 	out.lowerShareBound(maxShare, "the CPU time that it uses meanwhile")
 }
 
-// boundByRemovals limits each resource's share of the metric to the part that remains once the emulated cost of another
-// type of resource is removed.
+// boundByRemovals caps each resource's share of the metric. The cap is the part of the metric that remained when the
+// emulated delay or limit of another type of resource was removed.
 func boundByRemovals(all []Resource) {
 	for i := range all {
 		for _, other := range all {
@@ -49,7 +49,7 @@ type shareBound struct {
 	why      string
 }
 
-// lowerShareBound records an upper limit on the resource's share of the metric, unless it already has a lower limit.
+// capShare records an upper bound on the resource's share of the metric, unless it already has a tighter bound.
 func (r *Resource) lowerShareBound(maxShare float64, why string) {
 	if r.bound.why == "" || maxShare < r.bound.maxShare {
 		r.bound = shareBound{clampShare(maxShare), why}

@@ -12,9 +12,9 @@ import (
 // Counters are sampled every 200 ms, and the shortest slice must have two samples even if the ticks fall on its ends.
 const sampleGrace = 20 * time.Millisecond
 
-// resourceCost returns the cost of a resource in some time slices, in nanoseconds, as the telemetry measured it: the
-// latency of an fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is
-// false if there was nothing to measure.
+// resourceCost returns the time that a resource added to an operation in the given time slices, in nanoseconds, as the
+// telemetry measured it. That is the latency of an fsync, the one-way latency of a link, or the CPU time or throttled
+// time per request. ok is false if there was nothing to measure.
 func (r *recordedRun) resourceCost(subject plan.Subject, timeSlices []*recordedSlice) (ns float64, ok bool) {
 	var costs []float64
 	add := func(v float64, ok bool) {
@@ -46,7 +46,8 @@ func (r *recordedRun) linkLatency(from, to string, timeSlices []*recordedSlice) 
 	var all []float64
 	for _, s := range timeSlices {
 		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s.from, s.to) {
-			// A sample reports the probe of the previous tick, which may have been sent in the previous slice.
+			// A sample holds the latency of a probe packet that was sent one tick earlier. Skip it if that may have
+			// been in the previous time slice.
 			if p.t-int64(p.v) >= s.from+int64(settleTime)/2 {
 				all = append(all, p.v)
 			}

@@ -1,9 +1,10 @@
 // Package whatif ranks the resources of a store by their share of its latency, or of the time that limits its
 // throughput. [Design] turns a scenario's plan into an experiment, and [Analyze] reads the run directory afterwards.
 //
-// A trial changes one resource between two baseline slices. It first removes the cost that brownout emulates, if there
-// is any, and then adds a small delay. The first step is measured directly. The second gives a sensitivity, which is
-// multiplied by the cost that remains. Extrapolating from an added delay alone would be wrong for limits and quorums.
+// A resource's cost is the time that it adds to an operation, such as a disk's fsync latency. A trial changes one
+// resource between two fault-free time slices. It first removes the cost that brownout emulates, if there is any, and
+// measures the gain directly. It then adds a small delay, which gives a sensitivity that is multiplied by the remaining
+// cost. Extrapolating from an added delay alone would be wrong for limits and quorums.
 package whatif
 
 import (
@@ -30,9 +31,10 @@ type Options struct {
 const DefaultLength = 45 * time.Second
 
 const (
-	minRounds        = 4
-	minSlice         = 400 * time.Millisecond
-	maxDefaultLength = 64 * time.Second // caps the default slice so that minRounds rounds fit into this time
+	minRounds = 4
+	minSlice  = 400 * time.Millisecond
+	// The default length of a time slice is limited, so that minRounds rounds fit into this time.
+	maxDefaultLength = 64 * time.Second
 	minWarmup        = 2 * time.Second
 	probeBaseline    = time.Second // fault-free time before the faults start, which their probes need as a baseline
 	// leadIn is the time from the start of the faults to the first time slice. It is enough for two probe measurements.

@@ -45,6 +45,7 @@ func TestSeedDeterminesTheOrderInWhichResourcesAreMeasured(t *testing.T) {
 	}
 }
 
+// The experiment must measure the scenario's disks, CPUs, resource limits and network links.
 func TestExperimentCoversDisksCPUsLimitsAndLinksOfTheScenario(t *testing.T) {
 	for _, tt := range []struct{ name, scenario, want string }{
 		{"one node", "target: {nodes: 1}", "disk@n1 cpu@n1 network@client"},
@@ -62,7 +63,7 @@ func TestExperimentCoversDisksCPUsLimitsAndLinksOfTheScenario(t *testing.T) {
 			"disk@n1 cpu@n1 disk@n2 cpu@n2 disk@n3 cpu@n3 disk@all cpu@all network@all* network@a,b* network@client",
 		},
 	} {
-		var got []string // A * marks a resource whose emulated cost the experiment removes.
+		var got []string // A * marks a resource whose emulated delay or limit the experiment removes.
 		for _, r := range mustDesign(t, faultFreeTimeline+tt.scenario, Options{}).WhatIf.Resources {
 			got = append(got, r.Culprit+"@"+r.Node+strings.Repeat("*", min(len(r.Lift), 1)))
 		}

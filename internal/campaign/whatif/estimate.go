@@ -20,14 +20,19 @@ const (
 	// degrees of freedom that the variance of the baseline time slices contributes to each confidence interval
 	priorWeight = 4
 
-	// maxExtrapolation bounds one trial's extrapolated share, as a multiple of the time that remains after the removal.
-	// It is above 1 so that clamping does not bias noisy values around a share of 100 %.
+	// maxExtrapolation caps the share of the metric that one trial extrapolates from its added delay. It is a multiple
+	// of the time that remains without the emulated delay or limit. It is above 1 so that the cap does not bias noisy
+	// values around a share of 100 %.
 	maxExtrapolation = 1.25
 )
 
-// A trialSet holds the usable trials of one resource. A trial is a sequence of time slices: a baseline slice (before),
-// a slice with the resource's emulated cost removed (costRemoved), a slice with a delay added (delayed), and another
-// baseline slice (after). Element i of each list belongs to trial i. A list is empty if the resource has no such slice.
+// A trialSet holds the usable trials of one resource. A trial consists of four time slices:
+//   - before: a baseline
+//   - costRemoved: the resource runs without its emulated delay or limit
+//   - delayed: the resource has an added delay
+//   - after: another baseline
+//
+// Element i of each list belongs to trial i. A list is empty if the resource has no such slice.
 type trialSet struct {
 	before, costRemoved, delayed, after []*recordedSlice
 
@@ -107,8 +112,8 @@ func (r *recordedRun) estimateShare(out *Resource, subject plan.Subject, t trial
 	}
 	var shares, gains, remainders []float64
 	for i, base := range t.baselineValues {
-		// All three are fractions of the baseline: what remains after the removal, what the removal gained, and what is
-		// extrapolated from the delay.
+		// These three are fractions of the baseline value. remaining is left after removing the emulated delay or
+		// limit, gain is saved by that removal, and extrapolated is estimated from the added delay.
 		remaining := 1.0
 		gain := 0.0
 		extrapolated := 0.0
@@ -126,7 +131,7 @@ func (r *recordedRun) estimateShare(out *Resource, subject plan.Subject, t trial
 		gains = append(gains, gain)
 		remainders = append(remainders, remaining)
 	}
-	weight := scale // weight is the factor by which the noise of the undelayed slice enters the share.
+	weight := scale // the factor by which the noise of the slice without added delay affects the share
 	if credited {
 		weight++
 	}
@@ -185,8 +190,8 @@ func (r *recordedRun) verifyCostRemoval(out *Resource, subject plan.Subject, t t
 	return nil
 }
 
-// verifyDelay returns an error unless the added delay raised the resource's cost. scale is the cost without the delay,
-// as a multiple of the delay.
+// verifyDelay returns an error unless the added delay raised the resource's measured latency or CPU time. scale is that
+// measurement without the delay, as a multiple of the delay.
 func (r *recordedRun) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (scale float64, err error) {
 	var added, latencies []float64
 	for _, s := range t.delayed {

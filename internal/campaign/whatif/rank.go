@@ -31,7 +31,8 @@ type Ranking struct {
 	Leader   string  `json:"leader,omitempty"`
 
 	Resources []Resource `json:"resources"` // sorted by descending share of the metric, with unknown shares last
-	// Groups holds the groups of resources, such as all disks, whose share does not clearly exceed that of one member.
+	// Groups holds the groups of resources, such as all disks, that are not ranked because one member explains their
+	// share.
 	Groups []Resource `json:"groups,omitempty"`
 
 	LeaderChanges int      `json:"leader_changes"`
@@ -52,22 +53,24 @@ type Resource struct {
 	// fraction of the metric that the resource accounts for, from 0 to 1; nil if unknown
 	Share    *float64  `json:"share"`
 	Interval *Interval `json:"interval"` // 95 % confidence interval of Share
-	// the part of Share that was measured directly, by removing an emulated cost
+	// RemovedShare is the part of Share that was measured directly, by removing an emulated delay or limit.
 	RemovedShare *float64 `json:"removed_share,omitempty"`
-	// the resource's cost in the baseline slices, such as its fsync latency
+	// Cost is the time that the resource adds to an operation in the baseline, such as its fsync latency, in
+	// nanoseconds.
 	Cost     *int64   `json:"cost_ns,omitempty"`
 	Trials   int      `json:"trials"`
 	Why      string   `json:"why,omitempty"` // reason why the share is unknown
 	Evidence []string `json:"evidence,omitempty"`
 	Forecast string   `json:"forecast,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`
-	Command  string   `json:"command,omitempty"`
+	// Command is a command line that belongs to Remedy.
+	Command string `json:"command,omitempty"`
 
 	subject        plan.Subject
 	trials         trialSet
 	bound          shareBound
 	unclampedShare float64 // Share before it was limited to 0..1
-	// whether most of the share was measured by removing a limit or a fault, as opposed to a fixed delay
+	// causedByLimit is set if most of the share comes from a resource limit or a fault, and not from a fixed delay.
 	causedByLimit bool
 }
 
@@ -260,8 +263,8 @@ func (r Resource) isExplainedBy(member Resource) bool {
 	return r.Share != nil && (*r.Share <= *member.Share+minGroupGain || r.Interval.Low <= *member.Share)
 }
 
-// setNodeAndAdvice sets the resource's node if that depends on where a fault was injected. For a significant share it
-// also sets the forecast, the remedy and the command.
+// setNodeAndAdvice sets the resource's node to the one that its faults hit, if it has faults. If the resource's share
+// is significant, it also sets Forecast, Remedy and Command.
 func (r *Resource) setNodeAndAdvice(m rankingMetric) {
 	t := r.trials
 	if len(t.removedCosts()) > 0 && !r.subject.Aside {

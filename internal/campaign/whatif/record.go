@@ -151,8 +151,8 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 	return got.Value, int(got.N) >= m.requiredOps()
 }
 
-// latencies returns the latencies of the operations that start within spans. For service times, the start is the send
-// time, because under a backlog an operation was due in an earlier slice.
+// latencies returns the latencies of the operations that start within spans. For service times, an operation starts
+// when it is sent, because with a backlog it may have been due in an earlier time slice.
 func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, s := range spans {

@@ -20,8 +20,8 @@ var (
 	}
 )
 
-// standaloneResourceTypes maps the fault kinds and families that are ranked as resources of their own to their resource
-// types.
+// standaloneResourceTypes lists the fault kinds and families that are ranked as resources of their own, such as memory.
+// It maps each to the type of that resource.
 var standaloneResourceTypes = map[string]string{
 	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
 	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
