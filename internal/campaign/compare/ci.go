@@ -12,7 +12,7 @@ import (
 )
 
 // JUnit writes the report as JUnit XML, with one test case for each compared metric and one for the verdict. As in a
-// single run's report, a failed gate is a failure and an inconclusive answer is an error. In a comparison of two stored
+// single run's report, a failed gate is a failure and an inconclusive result is an error. In a comparison of two stored
 // runs, each metric is a skipped case.
 func (r *Report) JUnit(w io.Writer) error {
 	suite := ci.Suite{Name: "brownout.compare." + escape.SingleLine(r.name)}
@@ -22,7 +22,7 @@ func (r *Report) JUnit(w io.Writer) error {
 	return ci.WriteSuites(w, suite)
 }
 
-// GitHub writes GitHub Actions annotations: errors for failed gates and violations, warnings for inconclusive answers
+// GitHub writes GitHub Actions annotations: errors for failed gates and violations, warnings for inconclusive results
 // and for regressions without a gate.
 func (r *Report) GitHub(w io.Writer) error {
 	var annotations []ci.Annotation
@@ -85,8 +85,8 @@ func (r *Report) StepSummary(w io.Writer, currentSize int64) error {
 	return nil
 }
 
-// repeatsAnswer reports whether c, the test case of the overall verdict, only repeats the test case of one metric,
-// which has its own annotation.
+// duplicates reports whether c, the test case of the overall verdict, only repeats metricCase, the test case of one
+// metric. That metric already has its own annotation.
 func (c ciCase) repeatsAnswer(answer ciCase) bool {
 	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
 }

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// A InterimAnalysis is an interim analysis, at which an experiment may stop early. It holds the number of pairs of runs
-// after which the analysis is due, and the probability of a false answer that the analysis may use.
+// An InterimAnalysis is a planned evaluation of the results so far, after which an experiment may stop early. Pairs is
+// the number of pairs of runs after which it is due. Risk is its allowed probability of a wrong conclusion.
 type InterimAnalysis struct {
 	Pairs int     `json:"pairs"`
 	Risk  float64 `json:"risk"`
@@ -38,24 +38,23 @@ func PlanInterimAnalyses(pairs int, risk float64) []InterimAnalysis {
 	return looks
 }
 
-// A Finding is the conclusion about one question. A question is a metric that is compared between targets a and b. It
-// may have a gate, which is a limit on the metric's change.
+// A Finding is the conclusion about one metric that is compared between targets a and b. The metric may have a gate,
+// which is a limit on its change.
 type Finding string
 
-// Values of [Finding]. A question with a gate is [GatePassed] or [GateFailed]. A question without a gate is
-// [Increased], [Decreased] or [Equivalent], which describes target b relative to target a. Any question can be
-// [Inconclusive].
+// Values of [Finding]. A metric with a gate is [GatePassed] or [GateFailed]. A metric without a gate is [Increased],
+// [Decreased] or [Equivalent], which describes target b relative to target a. Any metric can be [Inconclusive].
 const (
 	Increased    Finding = "more"
 	Decreased    Finding = "less"
 	Equivalent   Finding = "same"    // a and b are equivalent within the margin
 	GatePassed   Finding = "kept"    // the gate passed
 	GateFailed   Finding = "broken"  // the gate failed
-	Inconclusive Finding = "unclear" // the measurements do not decide the question
+	Inconclusive Finding = "unclear" // the measurements support no conclusion
 )
 
-// An Answer is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent
-// of a, or in percentage points for error rates.
+// Answer is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent of
+// a, or in percentage points for error rates.
 type Answer struct {
 	Question string   `json:"question"`
 	Finding  Finding  `json:"finding"`
@@ -76,7 +75,7 @@ type Answer struct {
 	Unit Unit `json:"unit,omitempty"`
 	// whether changes and deviations are in Unit instead of percent
 	Absolute bool `json:"absolute,omitempty"`
-	// whether higher values are better, as the gate on a telemetry series implies
+	// HigherIsBetter is set for a telemetry series whose gate implies that higher values are better.
 	HigherIsBetter bool     `json:"higher_is_better,omitempty"`
 	SummaryA       *Summary `json:"a_summary,omitempty"` // SummaryA and SummaryB are nil if no pair of runs is usable.
 	SummaryB       *Summary `json:"b_summary,omitempty"`
@@ -85,8 +84,8 @@ type Answer struct {
 // maxExtraPairs is the upper limit of [Answer.ExtraPairsNeeded].
 const maxExtraPairs = 1000
 
-// answerQuestion compares the metric q between targets a and b, given their measurements in each pair of runs. margin
-// is the equivalence margin in percent, which applies to questions without a gate.
+// compareMetric compares the metric q between targets a and b, given their measurements in each pair of runs. margin is
+// the equivalence margin in percent, which applies to metrics without a gate.
 func answerQuestion(q metric.Gate, a, b []metric.Measurement, risk, margin float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stallCounts
@@ -145,8 +144,8 @@ func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercen
 	out.Low, out.High = percent(m.Mean-half), percent(m.Mean+half)
 	limit := scale.fromPercent(q.Limit)
 	if out.Absolute && q.Amount == "" {
-		// A value of 0 has no ratio, so test the difference between b and the value that the gate's percentage allows.
-		// If every value is 0, that difference is 0 too, and the change counts as 0 %.
+		// A change from 0 has no ratio. Test instead how far b is from the value that the gate's percentage allows. If
+		// every value is 0, the change counts as 0 %.
 		m = meanChange(as, bs, func(a, b float64) float64 { return b - a - math.Abs(a)*q.Limit/100 })
 		half = m.HalfWidth(m.N, 1-risk)
 		if slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v != 0 }) {

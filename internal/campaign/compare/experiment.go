@@ -25,7 +25,7 @@ type Experiment struct {
 	Scenario string   `json:"scenario"`
 	A        []string `json:"a"` // A and B hold the scenario overrides of targets a and b.
 	B        []string `json:"b"`
-	Risk     float64  `json:"risk"` // allowed probability of any false answer
+	Risk     float64  `json:"risk"` // allowed probability of any wrong conclusion
 	// equivalence margin: the largest change, in percent, that counts as no difference
 	Margin          float64           `json:"within_pct"`
 	InterimAnalyses []InterimAnalysis `json:"looks"` // interim analyses; the last one ends the experiment
@@ -35,7 +35,8 @@ type Experiment struct {
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
-	Why      string      `json:"why"`
+	// Why is the reason for the verdict.
+	Why string `json:"why"`
 
 	questions, details []metric.Gate
 	hasFaultPhase      bool // whether the plan has a fault phase
@@ -48,7 +49,7 @@ type Pair struct {
 	B     Arm    `json:"b"`
 }
 
-// An Arm is the run of one target within a [Pair].
+// Arm is the run of one of the two targets in a [Pair].
 type Arm struct {
 	Dir     string      `json:"dir"` // the run's directory, relative to the experiment's directory
 	Verdict run.Verdict `json:"verdict"`
@@ -60,7 +61,7 @@ type Arm struct {
 }
 
 // storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
-// not count, since the gates replace the scenario's expectations.
+// not count, since a comparison applies its --gate conditions instead of the scenario's expectations.
 func (a Arm) storeFailed() bool {
 	failures := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.Hang, run.NotRecovered, run.NeverReady}
 	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
@@ -88,8 +89,8 @@ func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
 // minOpShare is the fraction of the load that an operation kind needs for its latency to be compared by default.
 const minOpShare = 0.2
 
-// DefaultQuestions returns the metrics that a comparison of the plan decides by default, and the secondary metrics that
-// it only reports.
+// DefaultQuestions returns the primary metrics, which decide a comparison of the plan by default, and the secondary
+// metrics, which it only reports.
 func DefaultQuestions(p *plan.Plan) (primary, details []metric.Gate) {
 	for _, phase := range p.Phases {
 		if phase.Name == "warmup" {
@@ -143,7 +144,7 @@ func (e *Experiment) AnalyzeIfDue() (done bool) {
 		!slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Inconclusive })
 }
 
-// End computes the final answers and the verdict, even if the experiment stopped before its last planned analysis.
+// End computes the final results and the verdict, even if the experiment stopped before its last planned analysis.
 func (e *Experiment) End() {
 	if len(e.InterimAnalyses) == 0 {
 		e.SetMaxPairs(max(1, len(e.Pairs)))
@@ -160,7 +161,8 @@ func (e *Experiment) End() {
 
 func isUnclear(a Answer) bool { return a.Finding == Inconclusive }
 
-// updateAnswers evaluates each question that is still undecided. risk is the allowed probability of a false answer.
+// updateResults compares each primary metric that is still undecided. risk is the allowed probability of a wrong
+// conclusion.
 func (e *Experiment) updateAnswers(risk float64) {
 	if e.Answers == nil {
 		e.Answers = make([]Answer, len(e.questions))
@@ -195,8 +197,8 @@ func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	return a, b
 }
 
-// setVerdict sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks
-// the performance results.
+// setVerdict sets the verdict from the metrics' results and from the runs' verdicts. A violated guarantee in any run
+// outranks the performance results.
 func (e *Experiment) setVerdict() {
 	const noDifference = "no significant difference"
 	verdict := run.Pass

@@ -12,28 +12,27 @@ import (
 )
 
 // A target that refuses work or stalls must not look as good as one that does the work. The rules in this file only
-// change findings to [Inconclusive]. An inconclusive finding is never a false answer, so the rules do not add to the
-// experiment's error rate.
+// change findings to [Inconclusive], so they do not raise the probability of a wrong conclusion.
 
 // Thresholds on the share of operations that failed or have an unknown outcome, in percentage points.
 const (
 	// by how much one target's error rate may exceed the other's, unless a gate on errors allows more
 	errorTolerance  = 1
 	meanErrorMargin = 10 // A mean difference this far above the tolerance is significant, however much the pairs vary.
-	// A difference this far above the tolerance is significant even in a single pair. Above this error rate, a latency
-	// mostly measures failed operations.
+	// severeErrorRate has two uses. A difference this far above the tolerance is significant even in a single pair of
+	// runs. And above this error rate, a latency mostly measures failed operations.
 	severeErrorRate = 50
 )
 
-// errorRateQuestion returns the question about the error rate of an operation kind in a period.
+// errorRateMetric returns the metric for the error rate of an operation kind in a period.
 func errorRateQuestion(op string, during metric.Period) metric.Gate {
 	return metric.Gate{Query: metric.NewQuery(metric.Errors, cmp.Or(op, metric.AllOps), during)}
 }
 
 var wholeRun = metric.Phase("run")
 
-// extraErrorQuestions returns the error rates to measure in addition to those of each phase: for the operations and the
-// period of each question, and for each operation kind over the whole run.
+// extraErrorMetrics returns the error rates to measure in addition to those of each phase: one for the operations and
+// the period of each compared metric, and one for each operation kind over the whole run.
 func extraErrorQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	for _, q := range questions {
 		out = append(out, errorRateQuestion(q.Metric.Op, q.Period), errorRateQuestion("all", q.Period))
@@ -134,9 +133,9 @@ func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
 	return ""
 }
 
-// withholdUnreliableAnswers changes answers to [Inconclusive] if errors make them unreliable. That applies to an answer
-// that a lack of clients may explain, and to an answer that rates b as good as a although b has more errors or most
-// operations failed.
+// markUnreliableResults changes a metric's finding to [Inconclusive] if errors make it unreliable. That is the case if
+// too few clients may explain the finding. It is also the case if the finding rates b as good as a, although b has more
+// errors or most operations failed.
 func (e *Experiment) withholdUnreliableAnswers() {
 	bFails := e.describeHigherErrorRate("b")
 	for i, q := range e.questions {
@@ -201,8 +200,8 @@ func (s *stallCounts) recordPair(q metric.Gate, a, b metric.Measurement) (metric
 	return a, b
 }
 
-// withholdIfInconsistent marks an answer as inconclusive if a target stalled, unless the answer finds that target to be
-// the worse one.
+// markInconclusiveIfStalled marks a metric's result as inconclusive if a target stalled, unless the result already
+// rates that target as the worse one.
 func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return

@@ -14,12 +14,12 @@ import (
 	"brownout/internal/run"
 )
 
-// measurementPolicy sets how many operations a measurement needs. It requires ten operations above a percentile,
-// because with fewer, single operations determine the percentile. Every answer depends on the whole run's error rate,
-// so that rate is measured even if a fault was not verified.
+// measurementPolicy sets how many operations a measurement needs. A percentile needs ten operations above it, because
+// single operations would otherwise determine it. The whole run's error rate is measured even if a fault was not
+// verified, because every metric's result depends on that rate.
 var measurementPolicy = metric.SamplePolicy{MinLatencies: 20, MinTailOps: 10, MinOutcomes: 20, AllowUnverifiedRun: true}
 
-// MeasureRun returns the value of each question's metric in the finished run in fsys.
+// MeasureRun returns the value of each of the metrics in the finished run in fsys.
 func MeasureRun(fsys fs.FS, questions []metric.Gate) ([]metric.Measurement, error) {
 	res, err := run.ReadResult(fsys)
 	if err != nil {

@@ -14,9 +14,9 @@ import (
 	"brownout/internal/run"
 )
 
-// TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices issues one operation every 10 ms. Operations in the run's own
-// time slices take 1 ms. Operations in the first 50 ms of a slice, and in the other run's slices, take a second and
-// must not count.
+// The two targets take turns in time slices, and the test issues one operation every 10 ms. Operations in the run's own
+// slices take 1 ms. Operations in the first 50 ms of a slice, and in the other target's slices, take a second and must
+// not count.
 func TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op
@@ -60,6 +60,7 @@ func measureOps(t *testing.T, load plan.Load, end int64, ops []history.Op, gates
 	return all
 }
 
+// MeasureRun must return each metric's value in a recorded run, or explain why the run has none.
 func TestRecordedRunYieldsMetricValuesOrReasonsWhyTheyAreMissing(t *testing.T) {
 	var questions []metric.Gate
 	for _, gate := range []string{"p50(put) during f1 < +10%", "throughput in baseline > -5%", "p99(put) < +10%", "p50(put) during f2 < +10%", "errors < +1%"} {

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// An Preview describes a comparison before it runs.
+// A Preview describes a comparison before it runs.
 type Preview struct {
 	Scenario  string        `json:"scenario"`
 	A         []string      `json:"a"`
@@ -42,7 +42,7 @@ func encodeSettings(p plan.Plan) []byte {
 	return plan.Encode(&p)
 }
 
-// Text prints the outline.
+// Text prints the preview.
 func (p Preview) Text(w io.Writer) error {
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-10s %s\n", label, escape.SingleLine(text)) }

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-// withholdIfImprecise marks a gate's finding as inconclusive if values that are only known within bounds could reverse
-// it. Examples are two percentiles in one bucket of a histogram, and a recovery that outlasted its run.
+// markInconclusiveIfImprecise marks a gate's finding as inconclusive if it depends on values for which only bounds are
+// known. Examples are two percentiles in one bucket of a histogram, and a recovery that outlasted its run.
 func withholdIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float64, out *Answer) {
 	unbounded := func(m metric.Measurement) bool { return m.IsLowerBound }
 	if out.Finding == Inconclusive && out.InconclusiveReason == "" && q.CountsFromHeal() &&
@@ -18,8 +18,8 @@ func withholdIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float6
 	if out.Finding != GatePassed && out.Finding != GateFailed {
 		return
 	}
-	// The finding claims that one side is low enough. Test the worst case: that side at its upper bound, and the other
-	// at its lower bound.
+	// The finding claims that one target's value is low enough. Test the worst case: that target at its upper bound,
+	// and the other at its lower bound.
 	a, b = slices.Clone(a), slices.Clone(b)
 	lower, higher := a, b
 	side := "a"

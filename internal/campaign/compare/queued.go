@@ -6,8 +6,9 @@ import (
 	"brownout/internal/quantity"
 )
 
-// whyClientsBusy returns a reason to treat question i, an error rate, as inconclusive if operations that waited for a
-// free brownout client could change its answer. Otherwise it returns "".
+// whyClientsBusy checks whether a shortage of load clients makes the comparison of metric i, an error rate,
+// inconclusive. That is the case if the operations that failed while waiting for a free client could change the
+// finding. It returns the explanation, or "" if they could not.
 func (e *Experiment) whyClientsBusy(i int) string {
 	// queuedA and queuedB are the mean percentages of operations that failed only by waiting for a client. increase is
 	// the mean of b's error rate minus a's, in percentage points.

@@ -6,6 +6,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
+// An error rate is inconclusive if the operations that waited for a free client could change the finding.
 func TestErrorRateComparisonIsInconclusiveIfBusyClientsCouldChangeIt(t *testing.T) {
 	for _, tt := range []struct {
 		name     string

@@ -100,7 +100,7 @@ func (e *Experiment) Report(dir string) *Report {
 	return r
 }
 
-// tableRow returns the answer as a row of the report. result is the text of the last cell.
+// tableRow returns the metric's row in the report. result is the text of the last cell.
 func (a Answer) tableRow(result string) row {
 	change := "~"
 	if a.isSignificant() || a.SummaryA == nil {

@@ -174,7 +174,8 @@ func TestJUnitAndGitHubReportsShowResultsAndEscapeInput(t *testing.T) {
 	}
 }
 
-// The stored comparison includes an answer that an early interim analysis decided, and a target that stalled.
+// Older versions stored no summaries. The stored comparison includes a metric that an early interim analysis decided,
+// and a target that stalled.
 func TestReadRestoresSummariesOfOlderComparison(t *testing.T) {
 	e := compareStores(t, healthyStore,
 		func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {

@@ -16,8 +16,9 @@ import (
 
 // A StoredRun is a finished run, loaded for a comparison.
 type StoredRun struct {
-	Dir      string       `json:"dir"`
-	Verdict  run.Verdict  `json:"verdict"`
+	Dir     string      `json:"dir"`
+	Verdict run.Verdict `json:"verdict"`
+	// Why is the reason for the verdict.
 	Why      string       `json:"why"`
 	Missing  []string     `json:"missing,omitempty"` // a message for each file that is missing or damaged
 	Manifest run.Manifest `json:"-"`
@@ -39,7 +40,8 @@ func LoadRun(dir string, res run.Result) StoredRun {
 	return f
 }
 
-// A RunComparison shows two stored runs side by side. One pair cannot show significance.
+// A RunComparison shows two stored runs side by side. It has no verdict, because two single runs cannot show that a
+// difference is significant.
 type RunComparison struct {
 	A           StoredRun    `json:"a"`
 	B           StoredRun    `json:"b"`

@@ -52,8 +52,8 @@ func (a Answer) metricFormat() metricFormat { return metricFormat{a.Unit, a.Abso
 // usesDifferences reports whether changes are differences and not ratios.
 func (f metricFormat) usesDifferences() bool { return f.absolute || f.Unit == Percent }
 
-// A Summary describes one target's values over the usable pairs of runs. The change of an [Answer] is the change
-// between the means of its two summaries.
+// A Summary describes one target's values of a metric over the usable pairs of runs. [Answer.Change] is the change
+// between the means of the two targets' summaries.
 type Summary struct {
 	Mean float64 `json:"mean"`   // geometric mean; arithmetic mean for error rates
 	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in percentage points for error rates
@@ -107,7 +107,8 @@ func (u Unit) format(v float64) string {
 	return strconv.FormatFloat(v, 'f', decimals, 64) + name
 }
 
-// printedChange returns the change from a to b between their printed values, so that a reader can recompute it.
+// printedChange returns the change from a to b after rounding both as they are printed, so that a reader can recompute
+// it.
 func (f metricFormat) printedChange(a, b float64) float64 {
 	a, b = f.round(a), f.round(b)
 	if f.usesDifferences() {
@@ -200,7 +201,7 @@ func (a Answer) formatInterval() string {
 	return "[" + a.metricFormat().formatBound(a.Low) + ", " + a.metricFormat().formatBound(a.High) + "]"
 }
 
-// resultText returns the answer's conclusion in a few words. margin is the equivalence margin in percent.
+// resultText returns the finding in a few words. margin is the equivalence margin in percent.
 func (a Answer) resultText(margin float64) string {
 	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
@@ -217,7 +218,7 @@ func (a Answer) resultText(margin float64) string {
 	return strings.TrimPrefix(a.direction()+", "+text, ", ")
 }
 
-// whyInconclusive returns the explanation of an inconclusive answer.
+// whyInconclusive explains why the finding is inconclusive.
 func (a Answer) whyInconclusive() string {
 	switch {
 	case a.InconclusiveReason != "":
@@ -234,7 +235,7 @@ func (a Answer) whyInconclusive() string {
 	return fmt.Sprintf("needs about %d more pairs", a.ExtraPairsNeeded)
 }
 
-// Text returns the answer as a phrase. margin is the equivalence margin in percent.
+// Text returns the result as a phrase. margin is the equivalence margin in percent.
 func (a Answer) Text(margin float64) string {
 	if a.Low == nil || a.InconclusiveReason != "" {
 		return a.resultText(margin)
@@ -262,7 +263,8 @@ func (e *Experiment) restoreSummaries() {
 				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
 			}
 		}
-		// Find the number of pairs that the answer used, since an early interim analysis used only the first pairs.
+		// Find the number of pairs of runs on which the result is based, since an early interim analysis used only the
+		// first pairs.
 		for n := max(out.Pairs, 1); n <= len(a); n++ {
 			if again := answerQuestion(q, a[:n], b[:n], 0.05, e.Margin); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA
@@ -273,7 +275,7 @@ func (e *Experiment) restoreSummaries() {
 	}
 }
 
-// answerAt returns the answer that belongs to index i of [Arm.Measurements].
+// resultAt returns the result for the metric at index i of [Arm.Measurements].
 func (e *Experiment) answerAt(i int) *Answer {
 	if i < len(e.Answers) {
 		return &e.Answers[i]
