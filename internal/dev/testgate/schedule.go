@@ -21,8 +21,9 @@ const (
 // A goTestCall holds the arguments of one `go test`.
 type goTestCall []string
 
-// clusterPackages each run several clusters at once. They run apart from the other packages, whose tests their nodes
-// would starve of CPU time. The tests of brokenstore fit into the time in which cmd/brownout runs its sequential tests.
+// clusterPackages are the packages whose tests run several clusters at once. They run apart from the other packages,
+// because their nodes would starve other tests of CPU time. The two can run together: brokenstore's tests finish while
+// cmd/brownout runs its sequential tests.
 var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/brokenstore"}
 
 // probesPackage tests the probes that verify faults. Saturated CPUs distort the probes' measurements, so the whole
