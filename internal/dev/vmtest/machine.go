@@ -39,7 +39,7 @@ var kernelParameters = []string{
 		"ghash_clmulni_intel,crct10dif_pclmul,crc32_pclmul,evdev,button,serio_raw,qemu_fw_cfg,dax_pmem",
 	// This mount would keep the module fuse loaded.
 	"systemd.mask=sys-fs-fuse-connections.mount",
-	// The virtual clock races ahead while the machine waits for the system's disk, so nothing may time out.
+	// Disable timeouts, because the virtual clock races ahead while the machine waits for its system disk.
 	"tsc=nowatchdog no_timer_check nvme_core.io_timeout=86400 nvme_core.admin_timeout=86400",
 	"systemd.default_timeout_start_sec=infinity systemd.default_device_timeout_sec=infinity",
 	"systemd.service_watchdogs=0 udev.event_timeout=86400",

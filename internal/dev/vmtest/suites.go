@@ -85,7 +85,8 @@ func testScript(kernel string, suites []suite) string {
 	return script.String() + "sync; echo " + shellQuote(markAllDone) + "\n"
 }
 
-// userScript returns a shell script that runs text and then reports a failure, so that the summary prints the output.
+// userScript returns a shell script that runs the user's commands in text. The script always reports a failure, because
+// the test summary prints output only for failures.
 func userScript(kernel, text string) string {
 	return withMarkers("script@"+kernel, "sh -c "+shellQuote(text)+"; false") + "sync; echo " + shellQuote(markAllDone) + "\n"
 }
