@@ -9,17 +9,18 @@ import (
 
 // A Cause is the ground truth of a run that has one cause of slowness and injects no fault to degrade the store.
 type Cause struct {
-	Name    string `json:"name"`
+	Name string `json:"name"`
+	// Culprit is the type of cause that the diagnosis should name, such as disk or network.
 	Culprit string `json:"culprit"`
-	// After is a culprit that precedes the true one, as a stopped node precedes its recovery. The diagnosis may name it
-	// first.
+	// After is a type of cause that occurs before the true one, as a node is down before it recovers. The diagnosis may
+	// name it first.
 	After string `json:"after,omitempty"`
 	// SlowFromStart is true if the store is slow from the start. There is then no slowdown to explain, so the diagnosed
 	// bottleneck is scored instead.
 	SlowFromStart bool `json:"throughout,omitempty"`
 }
 
-// CauseFile is the file that holds a run's [Cause]. A diagnosis cannot read it.
+// CauseFile is the file that holds a run's [Cause]. It is hidden from the diagnosis.
 const CauseFile = "cause.json"
 
 // A causeSetup describes how to generate a scenario with one cause of slowness.

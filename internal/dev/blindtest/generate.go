@@ -24,13 +24,13 @@ type GeneratedRun struct {
 	Busy   float64 // constant CPU load to run outside the cluster, in CPUs; 0 for none
 }
 
-// Options configure which trials [Generate] generates.
+// Options configure which runs [Generate] generates.
 type Options struct {
 	Seed            uint64
 	Faults          int     // total number of cases with injected faults
 	MaxFaultsPerRun int     // maximum number of fault cases in one run
 	PairShare       float64 // share of the fault cases that have two faults at once
-	Causes          int     // number of runs with a cause other than a fault
+	Causes          int     // number of runs whose slowdown has a cause other than an injected fault
 	Targets         []string
 }
 

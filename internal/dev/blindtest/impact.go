@@ -152,9 +152,9 @@ func (c *clientStats) measureImpact(start, end int64) ClientImpact {
 	return e
 }
 
-// hasStall reports whether the mean latency of some second of an interval exceeded [stallFactor] times that of the
-// baseline's median second. Unlike measureImpact, it needs no other interval to compare with. It also ignores the
-// variation among baseline intervals, which a stall itself would inflate.
+// hasStall reports whether an interval has a second whose mean latency exceeds [stallFactor] times that of a typical
+// baseline second. Unlike measureImpact, it needs no neighbouring intervals. It also ignores the variation among
+// baseline intervals, which a stall itself would inflate.
 func (c *clientStats) hasStall(start, end int64) bool {
 	var baselineMeans []float64
 	for _, s := range c.baseline {

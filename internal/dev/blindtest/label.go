@@ -15,10 +15,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A InjectedFault is the ground truth about one injected fault, as recorded in the run's events.
+// An InjectedFault is the ground truth about one injected fault, as recorded in the run's events.
 type InjectedFault struct {
-	Fault         string
-	Kind          string
+	// Fault is the fault's ID, such as f1.
+	Fault string
+	Kind  string
+	// Culprit is the type of cause that the diagnosis should name, such as disk or network.
 	Culprit       string
 	OtherCulprits []string // other diagnoses that also count as correct
 	Role          string   // leader, follower or cache
@@ -46,10 +48,10 @@ type FaultFreeInterval struct {
 	Impact     ClientImpact // client impact in the interval, which no injected fault has caused
 }
 
-// An ClientImpact is the client impact in an interval.
+// A ClientImpact describes how much worse latency and throughput were in an interval than in the nearby baseline.
 type ClientImpact struct {
 	Measured bool // the interval was long enough to measure
-	// Felt is true if the interval had client impact.
+	// Felt is true if the degradation was large enough to count as client impact.
 	Felt   bool
 	What   string  // metric that changed most, if there was impact
 	Factor float64 // factor by which that metric was worse than in the nearby baseline
@@ -58,12 +60,13 @@ type ClientImpact struct {
 	Lost             map[string]float64 // added median latency of reads and writes, in ns
 }
 
-// GroundTruth are the ground truth of one run.
+// GroundTruth records what really happened in one run. The diagnosis is scored against it.
 type GroundTruth struct {
-	Dir          string
-	Target       string
-	Nodes        int
-	Cause        *CauseCase // set for a run with a cause other than a fault, if it had client impact
+	Dir    string
+	Target string
+	Nodes  int
+	// set if the run's slowdown has a cause other than an injected fault, and affected the clients
+	Cause        *CauseCase
 	Cases        []Case
 	FaultFree    []FaultFreeInterval
 	NoiseFactors map[string]float64 // variation of each metric over the fault-free intervals, as a factor
@@ -77,7 +80,8 @@ const (
 	recoveryMargin         = 2 * secondNanos     // how long a fault may still affect clients after it has healed
 	minImpactInterval      = 3 * secondNanos / 2 // shortest interval in which client impact can be measured
 	minImpactFactor        = 1.3                 // smallest factor of degradation that counts as client impact
-	minSigmas              = 3                   // standard deviations of the baseline that a change must also exceed
+	// number of baseline standard deviations that a change must exceed to count as client impact
+	minSigmas = 3
 	// factor of degradation that always counts as impact, however noisy the baseline is
 	maxNoiseFactor = 10
 	// a second whose mean latency is this many times the typical value counts as a stall
@@ -166,8 +170,8 @@ func phaseStart(phases []plan.Phase, name string) int64 {
 }
 
 // injectedFaults returns the faults that were active, sorted by start time, and the reasons for excluding some from
-// scoring. An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a [InjectedFault]
-// without a culprit.
+// scoring. An excluded fault has an empty Culprit. The downtime of a node that exited unexpectedly is returned in the
+// same way.
 func injectedFaults(p *plan.Plan, events []run.Event) (out []InjectedFault, excluded []string) {
 	leader := leaderLookup(events)
 	for _, f := range p.Faults {
@@ -188,7 +192,8 @@ func injectedFaults(p *plan.Plan, events []run.Event) (out []InjectedFault, excl
 				t.Start = e.T
 				t.Nodes = nodesToBlame(e.Nodes)
 				t.Role = roleOf(t.Nodes, leader(e.T))
-				if w.hostWide || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
+				// the diagnosis may blame a slow cache on the cache or on its caller
+				if w.hostWide || t.Role == "cache" {
 					t.Nodes = nil
 				}
 			case run.FaultMeasured:

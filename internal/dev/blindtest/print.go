@@ -126,8 +126,8 @@ func PrintFaultIntensities(out io.Writer, all []GroundTruth) {
 	}
 }
 
-// Diagnosis returns BARO's answers in the form of a diagnosis. BARO is run only on the intervals that l lists, and
-// always names a culprit.
+// Diagnosis returns the causes that BARO blames, in the form of a diagnosis. BARO is run only on the intervals that l
+// lists, and always names a cause.
 func (baro BARO) Diagnosis(l GroundTruth) run.Diagnosis {
 	var d run.Diagnosis
 	ask := func(start, end int64) {

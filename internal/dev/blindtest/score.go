@@ -10,7 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// These are the columns of the confusion matrix for the answers that name no cause of slowness.
+// These are the columns of the confusion matrix for diagnoses that name no cause of slowness.
 const (
 	answerOther   = "other" // BARO blamed a metric that suggests no known cause
 	answerNone    = string(run.AnswerNoSlowdown)
@@ -41,17 +41,18 @@ type Score struct {
 	PairsPartlyFound   stats.Ratio // share of overlapping fault pairs in which at least one fault was found
 	NoImpactRecognized stats.Ratio // share of faults without client impact that were reported as such
 	FalsePositives     stats.Ratio // share of fault-free intervals in which a slowdown was wrongly reported
-	BlamedWithoutFault stats.Ratio // share of fault-free intervals with client impact in which a suspect was named
-	OnsetErrors        []float64   // errors of the diagnosed start time in seconds, where cause and node are correct
-	ExplainedShares    []float64   // for each correct single suspect, the share of the slowdown attributed to it
-	// for each fault of a pair, the error of the share of the slowdown attributed to it
+	// share of fault-free intervals with client impact for which the diagnosis named a cause
+	BlamedWithoutFault stats.Ratio
+	OnsetErrors        []float64 // errors of the diagnosed start time in seconds, where cause and node are correct
+	ExplainedShares    []float64 // for each correct single suspect, the share of the slowdown attributed to it
+	// PairShareErrors holds, for each of two overlapping faults, the error of its diagnosed share of the slowdown.
 	PairShareErrors []float64
 	WrongAnswers    []string // a description of each wrong answer, with its evidence
 
 	ByConfidence map[float64]stats.Ratio // accuracy of the first suspect, by its stated confidence
 }
 
-// A Accuracy counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause,
+// An Accuracy counts correct diagnoses of faults with client impact. Culprit counts those with the right type of cause,
 // and Node those that also name the right node.
 type Accuracy struct{ Culprit, Node stats.Ratio }
 
@@ -196,8 +197,8 @@ func impactShares(faults []InjectedFault) []float64 {
 	return out
 }
 
-// countByConfidence counts an answer as right or wrong in the group for its stated confidence. It ignores answers that
-// name no cause or state no confidence.
+// countByConfidence counts a diagnosis as right or wrong in the group for its stated confidence. It ignores a diagnosis
+// that names no cause or states no confidence.
 func (s *Score) countByConfidence(a caseAnswer, right bool) {
 	if first := a.firstSuspect(); first.Culprit == a.label && first.Confidence > 0 {
 		level := s.ByConfidence[first.Confidence]
@@ -258,9 +259,9 @@ func slowdownsOverlapping(d run.Diagnosis, start, end int64) (out []run.SlowTime
 	return out
 }
 
-// A caseAnswer is the result of a diagnosis for one scored interval.
+// A caseDiagnosis is the result of a diagnosis for one scored interval.
 type caseAnswer struct {
-	label    string        // the first suspect's culprit, or "none", "hidden" or "unclear"
+	label    string        // the type of cause that the diagnosis ranked first, or "none", "hidden" or "unclear"
 	suspects []run.Suspect // the suspects of all slowdowns that overlap the case
 }
 
@@ -285,7 +286,7 @@ func answerFromSlowdowns(slow []run.SlowTime) caseAnswer {
 	return a
 }
 
-// isCertain reports whether the answer presents a cause as certain: with a confidence of at least 0.9, or without
+// isCertain reports whether the diagnosis presents a cause as certain: with a confidence of at least 0.9, or without
 // stating a confidence.
 func (a caseAnswer) isCertain() bool {
 	s := a.firstSuspect()
