@@ -11,8 +11,9 @@ import (
 // switchPackage exists only in the overlay of a build. Its source is [switchSource].
 const switchPackage = "internal/dev/mutants/mutantswitch"
 
-// switchSource selects the mutant whose id is in BROWNOUT_MUTANT. Instrumented code calls On only at a moment when the
-// mutant would change a value or skip a statement. On appends those ids to the file that BROWNOUT_REACHED names.
+// switchSource is the source of the package that activates the mutant whose id is in BROWNOUT_MUTANT. Instrumented code
+// calls its function On only when a mutant would change a value or skip a statement. On appends that mutant's id to the
+// file that BROWNOUT_REACHED names.
 const switchSource = `package mutantswitch
 
 import (
@@ -63,9 +64,11 @@ func (m mutant) wrapper(id int) (before, after string) {
 	return "if !" + on + " {", "}"
 }
 
-// instrument returns a file with the mutants built in, by their ids. Each is inactive unless the switch selects it.
+// instrument returns source with the given mutants built in. mutants is keyed by id. A mutant is inactive unless
+// BROWNOUT_MUTANT selects it.
 func instrument(source []byte, mutants map[int]mutant) []byte {
-	// Sorting these by their mutants' sizes nests the wrappers: smaller ones are inside larger ones.
+	// An edit inserts one end of the code that wraps a mutant. Sorting the edits by their mutants' sizes nests smaller
+	// wrappers inside larger ones.
 	type edit struct {
 		at, removed int // offset, and the number of bytes that text replaces
 		text        string

@@ -78,7 +78,8 @@ func main() {
 	}
 }
 
-// findMutants returns the mutants of the product code below paths. With since, they are only those of changed lines.
+// findMutants returns the mutants of the product code below paths. If since names a commit, it returns only the mutants
+// of lines that have changed since then.
 func findMutants(paths []string, since string) (all []mutant, err error) {
 	visit := func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -110,7 +111,7 @@ func findMutants(paths []string, since string) (all []mutant, err error) {
 	return slices.DeleteFunc(all, func(m mutant) bool { return !changed[sourceLine{m.file, m.line}] }), err
 }
 
-// draw returns a sample of n mutants in the order of the source, or all of them if n is 0.
+// sampleMutants returns n random mutants in source order, or all mutants if n is 0.
 func draw(all []mutant, n int, seed uint64) []mutant {
 	sample := slices.Clone(all)
 	if n > 0 && n < len(sample) {

@@ -13,12 +13,12 @@ type mutant struct {
 	file        string
 	line        int
 	original    string // source text
-	replacement string // the other condition; "" for a statement that is left out
+	replacement string // source text of the mutated condition; "" for a statement that is left out
 
 	change     change
 	start, end int // byte offsets of the expression or statement that the change applies to
 	operator   token.Token
-	operatorAt int // byte offset of operator; both are set only for [moveBoundary]
+	operatorAt int // byte offset of operator; operator and operatorAt are set only for [moveBoundary]
 }
 
 // A change is what a mutant does to an expression or a statement.
@@ -126,7 +126,8 @@ func isRemovable(s ast.Stmt) bool {
 	return false
 }
 
-// handlesErrors reports whether code mentions an error or a context. Such code passes failures on, and decides nothing.
+// handlesErrors reports whether code mentions an error or a context. Such code only propagates failures, and does not
+// decide a verdict.
 func handlesErrors(n ast.Node) bool {
 	for child := range ast.Preorder(n) {
 		if id, ok := child.(*ast.Ident); ok && (id.Name == "err" || id.Name == "ctx") {

@@ -20,24 +20,25 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A mutant can loop or allocate for ever. A test that exceeds these limits has killed it.
+// These limits stop a mutant that loops or allocates for ever. If a test exceeds them, the mutant counts as detected
+// (killed).
 const (
 	minTimeout    = 5 * time.Second
-	timeoutFactor = 5       // of the test's time without a mutant
-	maxMemoryKiB  = 8 << 20 // of address space
+	timeoutFactor = 5       // a test's timeout, as a multiple of its duration without a mutant
+	maxMemoryKiB  = 8 << 20 // limit on a test's address space
 )
 
 // A testCase is one top-level test in a test binary.
 type testCase struct {
 	binary, dir, name string
-	took              time.Duration // without a mutant
-	reaches           map[int]bool  // ids of the mutants that would change a value or skip a statement in it
+	took              time.Duration // duration of the test without a mutant
+	reaches           map[int]bool  // ids of the mutants that would change a value or skip a statement during the test
 }
 
 // A survivor is a mutant that no test noticed.
 type survivor struct {
 	mutant
-	reached bool // it changes a value or skips a statement in some test
+	reached bool // whether the mutant changes a value or skips a statement in some test
 }
 
 func (s survivor) String() string {
@@ -47,7 +48,7 @@ func (s survivor) String() string {
 	return s.mutant.String()
 }
 
-// test returns the mutants that survive. A mutant's id is its index plus one.
+// findSurvivors returns the mutants that no test detects. A mutant's id is its index plus one.
 func test(mutants []mutant) (survivors []survivor, err error) {
 	scratch, err := os.MkdirTemp("", "mutants")
 	if err != nil {
@@ -95,7 +96,7 @@ func inParallel(n int, do func(i int) error) error {
 	return group.Wait()
 }
 
-// build compiles the tests with all mutants into scratch, and lists them.
+// buildTests compiles the tests with all mutants into the directory scratch, and lists the tests.
 func build(mutants []mutant, scratch string) (tests []testCase, err error) {
 	overlay, err := writeOverlay(mutants, scratch)
 	if err != nil {
@@ -175,14 +176,14 @@ func (t *testCase) command(ctx context.Context, env string) *exec.Cmd {
 	return cmd
 }
 
-// trace runs the test without a mutant, and notes its time and the mutants that it reaches.
+// recordReachedMutants runs the test without a mutant, and records its duration and the mutants that it reaches.
 func (t *testCase) trace(file string) error {
 	began := time.Now()
 	if out, err := t.command(context.Background(), "BROWNOUT_REACHED="+file).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s in %s fails without a mutant: %w\n%s", t.name, t.dir, err, out)
 	}
 	t.took = time.Since(began)
-	ids, _ := os.ReadFile(file) // a binary without mutants writes none
+	ids, _ := os.ReadFile(file) // a test binary without mutants does not write the file
 	t.reaches = map[int]bool{}
 	for word := range strings.FieldsSeq(string(ids)) {
 		id, _ := strconv.Atoi(word)
