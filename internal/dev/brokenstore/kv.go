@@ -19,8 +19,8 @@ func (s *store) lookup(key string) (record, bool) {
 	return record{}, false
 }
 
-// successWithRevision acknowledges a request. It includes data and the revision only with the switch "revisions", since
-// revisions would reveal a lost write that no read has seen.
+// successWithRevision acknowledges a request. The reply includes data and the store's revision only if the switch
+// "revisions" is on. Revisions are optional because they reveal a lost write even if no read observes the loss.
 func (s *store) successWithRevision(data jsonObject) reply {
 	if !s.isOn("revisions") {
 		return successReply(nil)

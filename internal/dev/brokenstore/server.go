@@ -129,8 +129,8 @@ func (s *store) handleRequest(c *session, req request) reply {
 	return r
 }
 
-// lateReplyInterval returns n such that delaying every nth reply delays a few replies per second, at the operation's
-// default rate.
+// lateReplyInterval returns n for a defect that delays every nth reply to op. At the operation's default rate, a few
+// replies per second are then late.
 func lateReplyInterval(op string) int {
 	if op == "renew" {
 		return 5

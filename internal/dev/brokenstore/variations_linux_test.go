@@ -23,7 +23,7 @@ type defect struct {
 	workload       string
 	fault          string
 	onFollower     bool     // only clients that read from the last follower can observe the defect
-	isKVServerBug  bool     // the name is that of a deliberate bug in kvserver, which is tested instead of brokenstore
+	isKVServerBug  bool     // whether name is a deliberate bug of kvserver, which is then tested instead of brokenstore
 	commands       []string // the commands that are certain to inject the fault that exposes the defect
 }
 
