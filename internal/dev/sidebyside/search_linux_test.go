@@ -80,13 +80,13 @@ func BenchmarkCrashPoints(b *testing.B) {
 		for b.Loop() {
 			was := baseline.runSearch(b, limit, args...)
 			now := current.runSearch(b, limit, args...)
-			// A search with time to spare tests crash points again. If those repeats exceed 10 %, time one complete
-			// search instead.
+			// A crashtest with time to spare repeats crash points. If the repeats exceed 10 %, time a crashtest without
+			// a time limit instead, which tests each point once.
 			if repeats := now.Tested - now.Coverage.Tried; repeats > now.Coverage.Tried/10 {
 				now = current.runSearch(b, 0, args...)
 			}
-			// Cap the baseline build's time at the limit. A control run can overrun the limit by a minute, but a long
-			// search pays for that only once.
+			// Cap the baseline build's time at the limit. Its test of a restart on empty disks can overrun the limit by
+			// a minute, but that happens only once, however long the search is.
 			before := perMinute(was.Coverage.Tried, min(was.wall, limit))
 			c := now.Coverage
 			reportComparison(b, "points/min", "ratio", before, perMinute(c.Tried, now.wall))
