@@ -148,7 +148,8 @@ func TestEveryExampleFileHasATestCase(t *testing.T) {
 	}
 }
 
-// An example whose software .ci/test-examples never installs would always be skipped.
+// Each example's scenario must exist, and .ci/test-examples must install its software. Otherwise the example would
+// always be skipped.
 func TestEveryExampleHasAScenarioAndSoftwareThatCIInstalls(t *testing.T) {
 	script, err := os.ReadFile(repoRoot + "/.ci/test-examples")
 	if err != nil {

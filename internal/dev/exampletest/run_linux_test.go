@@ -131,7 +131,8 @@ func checkRun(t *testing.T, e example, b installation, out, output string) {
 	}
 	reason := result.Reason
 	if len(result.Durability.Lost) > 0 {
-		reason = run.WriteLost // The result's own reason is a linearizability violation if a read saw the lost write.
+		// If a read observed the loss, the result gives a linearizability violation as its reason.
+		reason = run.WriteLost
 	}
 	if want := cmp.Or(e.reason, run.AllChecksPassed); reason != want {
 		t.Errorf("reason %s, want %s:\n%s", reason, want, output)
