@@ -21,8 +21,8 @@ const (
 	dryRunMaxStall       = 3 * time.Second
 	dryRunMaxMemoryBytes = 224 << 20
 	dryRunCheckInterval  = 10 * time.Millisecond
-	// dryRunProgressCPU is the CPU time above which a dry run counts as making progress. It is more than the periodic
-	// checks of the limits use while the dry run is stalled.
+	// dryRunProgressCPU is the CPU time above which a dry run counts as making progress. A stalled dry run stays below
+	// it, although checking these limits also uses some CPU time.
 	dryRunProgressCPU  = 200 * time.Millisecond
 	dryRunUnlimitedEnv = "BROWNOUT_DRY_RUN_UNLIMITED"
 )

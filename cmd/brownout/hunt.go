@@ -90,8 +90,8 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if !opt.noActions {
 		h.Generator.UseActions(s.isValidTimeline)
 	}
-	// Triggers start a fault at a file operation. They need the FUSE file system slowfs, which is available if the
-	// fault power.loss is.
+	// Triggers start a fault at a file operation. They need the FUSE file system slowfs, which the host has if it
+	// supports the fault power.loss.
 	if !opt.noTriggers && s.hostSupports("power.loss") {
 		h.Generator.UseTriggers()
 	}

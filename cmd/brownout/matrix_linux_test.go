@@ -211,8 +211,8 @@ func allMatrixCells() (all []matrixCell) {
 	return all
 }
 
-// parameterPairs returns every pair of the cell's parameter values, such as its command and its workload. A cell whose
-// scenario is rejected has separate pairs, so that it does not count as covering the pairs of valid cells.
+// parameterPairs returns every pair of the cell's parameter values, such as its command and its workload. If the cell's
+// scenario is invalid, its pairs are marked, so that they do not count as covering the same pairs of valid cells.
 func (c matrixCell) parameterPairs() (all [][2]string) {
 	command := fmt.Sprint("command ", c.commandIndex)
 	if c.expectedError() != "" {

@@ -275,8 +275,8 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep b
 			lines.clearStatus()
 		},
 		OnResult: func(res run.Result) error {
-			// This is the second call, after --keep had left the nodes running. The findings have been printed, so
-			// report only the resources that the cleanup left behind.
+			// With --keep, this callback runs a second time, after the kept nodes have stopped. The findings have
+			// already been printed, so report only the resources that the cleanup left behind.
 			if printed != nil {
 				for _, left := range res.Cleanup.Residue {
 					fmt.Fprintln(o.errOut, "brownout: cleanup not confirmed:", left)

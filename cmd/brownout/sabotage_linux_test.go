@@ -56,7 +56,7 @@ func isFaultFired(e run.Event) bool { return e.Type == run.FaultFired }
 var (
 	earlyInFault = sabotageTime{"that the fault fired", isFaultFired, 500 * time.Millisecond}
 	midFault     = sabotageTime{"that the fault fired", isFaultFired, 1300 * time.Millisecond}
-	// this time suits faults that last 4 s
+	// lateInFault is near the end of a fault that lasts 4 s.
 	lateInFault = sabotageTime{"that the fault fired", isFaultFired, 3500 * time.Millisecond}
 	// At onceVerified, brownout has confirmed that the fault takes effect, so the run would pass without the sabotage.
 	onceVerified = sabotageTime{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.EffectVerified }, 0}
@@ -245,10 +245,12 @@ func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 		late   time.Duration // minimum p99 delivery lag that the link emulator must report
 		why    string        // regular expression that the verdict's reason must match
 	}{
-		// The emulator's delivery lag matters only if it can change the result of an expectation, so in this case all
-		// writes pass through the emulator. The pattern also accepts two other reasons for the verdict. The verdict
-		// names the longest disturbance, which may come from the host. And if the host delays this test, the emulator
-		// stays stopped for so long that the measured delay does not match the requested delay.
+		// In this case all writes pass through the emulator, because its delivery lag matters only if it can change the
+		// result of an expectation.
+		//
+		// The expected reason has two alternatives for a busy host. The verdict may name a longer disturbance by the
+		// host. Or the emulator may stay stopped for so long that the measured delay does not match the requested
+		// delay.
 		{
 			"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}",
 			"expect:\n  - p99 during net.delay < 120ms\n", func(p saboteur) error {

@@ -55,7 +55,8 @@ func TestFaultsTargetShardLeadersAndShardsStayConsistent(t *testing.T) {
 		t.Errorf("consistency %s over %d operations, durability %s", res.Consistency.Verdict, res.Consistency.Ops,
 			res.Durability.Verdict)
 	}
-	// A busy host makes the verdict on a latency inconclusive, but cannot make the slow shard fast.
+	// Check the measured latency instead of the verdict. A busy host can make the verdict inconclusive, but cannot make
+	// the slow shard fast.
 	if slow := res.Expectations[2]; slow.Observed == nil || *slow.Observed <= *slow.Limit {
 		t.Errorf("%s: %s", slow.Text, slow.Why)
 	}

@@ -34,7 +34,7 @@ func TestTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 	for _, tt := range []struct {
 		name, set string
 		code      int
-		step      livecluster.Step // the expected step; its Raw and Reading are matched as prefixes
+		step      livecluster.Step // the expected step; the fields Raw and Reading need only match as prefixes
 		remedy    string
 	}{
 		{"reply of a client program is shown", "seed=1", 0, livecluster.Step{Kind: "read", RawOutput: "v2", Interpretation: "ok"}, ""},

@@ -35,7 +35,7 @@ type liveView struct {
 	progress         *progressPrinter
 	program          *tea.Program
 	healRequests     chan struct{}
-	holdRequests     chan struct{} // each value asks the run to extend its current phase, or to end that extension
+	holdRequests     chan struct{} // each value pauses the run's timeline to extend the current phase, or resumes it
 	startOnce        sync.Once
 	terminalRestored chan struct{} // closed when the terminal has been restored
 }
