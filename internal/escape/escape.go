@@ -70,7 +70,7 @@ var (
 	githubPropertyEscaper = strings.NewReplacer("%", "%25", "\n", "%0A", ":", "%3A", ",", "%2C")
 )
 
-// GitHubMessage escapes the message of a GitHubMessage Actions workflow command.
+// GitHubMessage escapes the message of a GitHub Actions workflow command.
 func GitHubMessage(s string) string { return githubMessageEscaper.Replace(Terminal(s)) }
 
 // GitHubProperty escapes a property of a workflow command, such as its file or title.
@@ -80,12 +80,12 @@ var (
 	markdownInlineEscaper = strings.NewReplacer(
 		`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "~", `\~`, "[", `\[`, "]", `\]`, "|", `\|`, "#", `\#`, "$", `\$`,
 		"<", "&lt;", "&", "&amp;",
-		"://", `\://`, "www.", `www\.`, // GitHubMessage turns such URLs into links even without brackets
+		"://", `\://`, "www.", `www\.`, // GitHub turns such URLs into links even without brackets
 	)
 	// escapedUnderscoreInWord matches an escaped underscore inside a word. Such an underscore is not emphasis, so it is
 	// left unescaped, and a text search still finds a run's ID.
 	escapedUnderscoreInWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
-	// blockStartPattern matches the start of a Markdown quote, list or horizontal rule, or of a GitHubMessage workflow
+	// blockStartPattern matches the start of a Markdown quote, list or horizontal rule, or of a GitHub workflow
 	// command.
 	blockStartPattern = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
 )

@@ -14,8 +14,8 @@ func Terminal(s string) string {
 	return string(g.append(nil, NonGraphic(s)))
 }
 
-// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHubMessage recognizes "::" at the
-// start of a line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
+// A ciCommandEscaper disables the commands of CI runners in a stream of text. GitHub recognizes "::" at the start of a
+// line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
 type ciCommandEscaper struct {
 	pastLineStart     bool // the line has a non-blank character, so a later "::" is not a command
 	afterLeadingColon bool // the line so far consists of blanks and one colon
