@@ -116,7 +116,7 @@ func MatchMaskedToo(expr string) string {
 	return "(?:" + expr + ")|" + masked
 }
 
-// Environment variables that pass secrets and marked names to a helper process.
+// Environment variables that pass secrets, and the names given to [MarkNameSecret], to a helper process.
 const (
 	envValuePrefix   = "BROWNOUT_MASK_"
 	envNamePrefix    = "BROWNOUT_MARK_"

@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	// minHoldBytes is the minimum length at which a possible prefix of a secret is buffered until the next write.
-	// Shorter prefixes are written at once, because a readiness probe may be waiting for an unterminated line.
+	// minBufferedPrefixBytes is the minimum length at which a possible prefix of a secret is buffered until the next
+	// write. Shorter prefixes are written at once, because a readiness probe may be waiting for an unterminated line.
 	minHoldBytes = 4
 	// contextBytes is how much of the already written text is kept, since a secret or its name may have begun in that
 	// text.
 	contextBytes = 128
 )
 
-// A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than minHoldBytes bytes
-// of a secret are written unmasked. A Writer is not safe for concurrent use.
+// A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than
+// minBufferedPrefixBytes bytes of a secret are written unmasked. A Writer is not safe for concurrent use.
 type Writer struct {
 	out         io.Writer
 	writtenTail string // the unmasked tail of the text already written
