@@ -1,7 +1,8 @@
 // Package pidtest scores "brownout diagnose --pid" and "--cgroup" against known causes on third-party servers.
 //
-// Some servers are nodes of "brownout up" under injected faults. Others run in a cgroup and a network namespace of this
-// package's own, under the kernel's limits and their usual load tools. Intensities and nodes follow from a seed.
+// Some servers are nodes of "brownout up" under injected faults. The others run in a cgroup and a network namespace
+// that this package creates. They are slowed down by kernel limits, and loaded by their usual benchmark tools. A seed
+// determines the fault intensities and the nodes.
 package pidtest
 
 import (

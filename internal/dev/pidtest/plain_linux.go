@@ -19,7 +19,7 @@ import (
 // A standaloneServer describes a server that runs without brownout. Its fields are shell commands, which run in the
 // server's directory and network namespace.
 type standaloneServer struct {
-	start, prepare string // prepare is repeated until it succeeds
+	start, prepare string // start runs the server; prepare is then retried until it succeeds
 	lightLoad      string // a load far below the server's capacity
 	reads, writes  string // closed-loop loads of reads and of writes
 	largeResponses string // a closed-loop load with large responses
