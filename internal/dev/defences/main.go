@@ -43,7 +43,7 @@ var faultVariants = []variant{
 const (
 	bucketWidth      = 100 * time.Millisecond
 	recoveryBuckets  = 5  // number of consecutive time buckets over which the throughput must have recovered
-	reportFromBucket = 20 // number of time buckets after the injection from which the throughput is reported
+	reportFromBucket = 20 // the reported throughput starts this many time buckets after the injection
 )
 
 func main() {
