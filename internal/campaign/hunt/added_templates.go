@@ -8,12 +8,12 @@ import (
 )
 
 // extraFaultSet is the value of [Report.FaultSet] for hunts that also generate faults from extraTemplates.
-const addedFaultSet = 1
+const extraFaultSet = 1
 
 // extraTemplates lists the faults that a hunt injects in addition to [baseTemplates]. They get their own fault plans
 // and their own random stream, so enabling them does not change the other plans of a seed. Their families must differ
 // from those of [baseTemplates]. A correct store survives each of these faults.
-var addedTemplates = []faultTemplate{
+var extraTemplates = []faultTemplate{
 	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", minFaultLength},
 	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
 	{"packet filter", "net.reset", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
@@ -25,19 +25,19 @@ var addedTemplates = []faultTemplate{
 }
 
 // extraPlansPerRun is the number of fault plans in each run that are generated from extraTemplates.
-const addedPlansPerRun = 2
+const extraPlansPerRun = 2
 
 // UseAddedFaults enables the faults in extraTemplates, and records that in the hunt's report r. It does nothing if r
 // belongs to a resumed hunt that began without those faults.
 func (d *Generator) UseAddedFaults(r *Report) {
 	if r.Runs == 0 {
-		r.FaultSet = addedFaultSet
+		r.FaultSet = extraFaultSet
 	}
-	if r.FaultSet < addedFaultSet {
+	if r.FaultSet < extraFaultSet {
 		return
 	}
 	example := sampler{seed.Stream(d.Seed, "hunt added examples")}
-	d.addedTemplates = slices.DeleteFunc(slices.Concat(addedTemplates, d.dnsAndAddressTemplates), func(w faultTemplate) bool {
+	d.extraTemplates = slices.DeleteFunc(slices.Concat(extraTemplates, d.dnsAndAddressTemplates), func(w faultTemplate) bool {
 		return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
 			!d.supports(Fault{For: maxFaultLength, Kind: w.kind, Params: example.fillPlaceholders(w.params, d.replicas[0])})
 	})
@@ -45,8 +45,8 @@ func (d *Generator) UseAddedFaults(r *Report) {
 
 // extraCells returns the combinations of fault family and node role that the extra fault templates can cover. They omit
 // roleAll, and use only the steady state of the cluster.
-func (d *Generator) addedCells() (out []Cell) {
-	for _, family := range familiesOf(d.addedTemplates) {
+func (d *Generator) extraCells() (out []Cell) {
+	for _, family := range familiesOf(d.extraTemplates) {
 		for _, role := range d.roles[:len(d.roles)-1] {
 			out = append(out, Cell{family, role, clusterStates[0].name})
 		}
@@ -56,16 +56,16 @@ func (d *Generator) addedCells() (out []Cell) {
 
 // withExtraPlans inserts fault plans from extraTemplates before the last two plans. The store need not be available
 // during the inserted plans.
-func (d *Generator) withAddedPlans(r sampler, plans []Plan, played Coverage) []Plan {
-	cells := d.addedCells()
+func (d *Generator) withExtraPlans(r sampler, plans []Plan, coverage Coverage) []Plan {
+	cells := d.extraCells()
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
-		weights[i] = cellWeight(played[c])
+		weights[i] = cellWeight(coverage[c])
 	}
-	for range min(addedPlansPerRun, len(cells)) {
+	for range min(extraPlansPerRun, len(cells)) {
 		i := r.weightedIndex(weights)
 		weights[i] *= cellWeight(1)
-		f := d.randomFault(r, d.addedTemplates, cells[i].Family, cells[i].Role, 0)
+		f := d.randomFault(r, d.extraTemplates, cells[i].Family, cells[i].Role, 0)
 		faults := d.withForcedLookups(r, f, cells[i].Role)
 		plans = slices.Insert(plans, max(len(plans)-2, 0), Plan{Cell: cells[i], Faults: faults})
 	}

@@ -14,8 +14,8 @@ func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
 		report Report
 		added  int
 	}{
-		{"new", Report{}, addedPlansPerRun},
-		{"resumed", Report{Runs: 1, FaultSet: addedFaultSet}, addedPlansPerRun},
+		{"new", Report{}, extraPlansPerRun},
+		{"resumed", Report{Runs: 1, FaultSet: extraFaultSet}, extraPlansPerRun},
 		{"resumed from a report without the added faults", Report{Runs: 1}, 0},
 	} {
 		d := NewGenerator(7, NumberedLayout(3), supportsAll)
@@ -24,12 +24,12 @@ func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
 		if len(got) != len(want)+tt.added || (tt.report.FaultSet > 0) != (tt.added > 0) {
 			t.Errorf("%s: %d plans of fault set %d", tt.name, len(got), tt.report.FaultSet)
 		}
-		got = slices.DeleteFunc(got, func(p Plan) bool { return slices.Contains(d.addedCells(), p.Cell) })
+		got = slices.DeleteFunc(got, func(p Plan) bool { return slices.Contains(d.extraCells(), p.Cell) })
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("%s: %s", tt.name, diff)
 		}
 	}
-	for _, family := range familiesOf(addedTemplates) {
+	for _, family := range familiesOf(extraTemplates) {
 		if slices.Contains(familiesOf(baseTemplates), family) {
 			t.Errorf("both tables have the family %q", family)
 		}

@@ -14,7 +14,7 @@ import (
 
 // A plan counts as injected if its main fault fired, and as reaching its cluster state if that state occurred during
 // the plan. The run in this test ended during its third plan.
-func TestCoverageCountsInjectedPlansAndReachedClusterStates(t *testing.T) {
+func TestCoverageCountsFaultPlansAndClusterStates(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
 		{Cell: Cell{"disk", roleLeader, "election"}, Faults: []Fault{{For: time.Second}}},

@@ -58,7 +58,7 @@ type Generator struct {
 	replicas               []string // names of the nodes in the first replica set, to which roles refer
 	otherGroups            []otherGroup
 	templates              []faultTemplate
-	addedTemplates         []faultTemplate // templates that UseAddedFaults and UseProcessFaults have enabled
+	extraTemplates         []faultTemplate // templates that UseAddedFaults and UseProcessFaults have enabled
 	dnsAndAddressTemplates []faultTemplate // DNS and address templates that UseDNSFaults has enabled
 	roles                  []string        // the roles that can be targeted; the last one is roleAll
 	clusterStates          []clusterState
@@ -95,7 +95,7 @@ func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generat
 
 // Cells returns all combinations of fault family, node role and cluster state that the generator can produce.
 func (d *Generator) Cells() []Cell {
-	return slices.Concat(d.replicaCells(), d.otherGroupCells(), d.addedCells())
+	return slices.Concat(d.replicaCells(), d.otherGroupCells(), d.extraCells())
 }
 
 // Empty reports whether no fault is possible on the replicas.
@@ -127,19 +127,19 @@ func (d *Generator) replicaCells() (out []Cell) {
 // The last two plans cut the power of all nodes: acknowledged writes must survive the first, and a faulty recovery
 // often shows only in the second. Plans for other node groups and from extraTemplates come on top of the requested
 // number of plans.
-func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...string) []Plan {
+func (d *Generator) Draw(run, plans int, coverage Coverage, unreachableStates ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.replicaCells(),
 		func(c Cell) bool { return slices.Contains(unreachableStates, c.ClusterState) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
-		weights[i] = cellWeight(played[c])
+		weights[i] = cellWeight(coverage[c])
 	}
 	out := make([]Plan, 0, plans)
 	for range plans {
 		i := r.weightedIndex(weights)
 		out = append(out, d.randomPlan(r, cells[i]))
-		weights[i] *= cellWeight(played[cells[i]]+1) / cellWeight(played[cells[i]])
+		weights[i] *= cellWeight(coverage[cells[i]]+1) / cellWeight(coverage[cells[i]])
 		// Make this cluster state less likely to be chosen again. Each run configures the store differently, and should
 		// test every cluster state with its configuration.
 		for k, c := range cells {
@@ -162,8 +162,8 @@ func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...s
 			out[i] = Plan{Cell: allNodesPowerLossCell, Faults: []Fault{f}}
 		}
 	}
-	out = d.withOtherGroups(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, played)
-	out = d.withAddedPlans(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d added", run))}, out, played)
+	out = d.withOtherGroups(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, coverage)
+	out = d.withExtraPlans(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d added", run))}, out, coverage)
 	if d.NoStrictNames {
 		for i := range out {
 			out[i].Faults = withDefaultPowerLossModel(out[i].Faults)
@@ -173,7 +173,7 @@ func (d *Generator) Draw(run, plans int, played Coverage, unreachableStates ...s
 }
 
 // cellWeight returns the relative probability of choosing a coverage cell that already has the given number of plans.
-func cellWeight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
+func cellWeight(numPlans int) float64 { return 1 / float64((1+numPlans)*(1+numPlans)*(1+numPlans)) }
 
 // weightedIndex returns a random index of weights, with a probability that is proportional to the weight.
 func (s sampler) weightedIndex(weights []float64) int {

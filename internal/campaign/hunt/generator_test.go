@@ -89,7 +89,7 @@ func TestGeneratorRetriesInvalidFaultValues(t *testing.T) {
 	}
 }
 
-func TestLastTwoPlansOfARunArePowerLossesOnAllNodes(t *testing.T) {
+func TestRunEndsWithTwoClusterWidePowerLosses(t *testing.T) {
 	for _, p := range NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
@@ -149,7 +149,7 @@ func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
 }
 
 // The candidates for reproducing a failure range from the load alone to all fault plans.
-func TestReproductionCandidatesRangeFromNoFaultsToAllPlans(t *testing.T) {
+func TestListsCandidatesForReproducingAFailure(t *testing.T) {
 	plans := NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)
 	// Count the faults that restart a node. The power loss of the last plan is one of them.

@@ -39,14 +39,14 @@ func (h *Hunter) FirstCase() Case {
 
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
-func (h *Hunter) generateSession(number int, timeLeft time.Duration, played Coverage) Session {
+func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Coverage) Session {
 	settings, unreachableStates := SettingsForRun(h.VariedTargetKind, number)
 	like := h.Like
 	like.Settings = settings
 	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
 		like.Workload = h.Workloads[turn-1]
 	}
-	plans := h.Generator.Draw(number, plansPerRun, played, unreachableStates...)
+	plans := h.Generator.Draw(number, plansPerRun, coverage, unreachableStates...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1

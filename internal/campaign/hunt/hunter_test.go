@@ -57,7 +57,7 @@ func (ft fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 }
 
 // Each simulated store must lead to the expected verdict, and leave the expected files in the hunt's directory.
-func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
+func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	busy := run.Result{Verdict: run.Inconclusive, Reason: run.HostBusy}
 	unrecovered := []run.Event{
@@ -177,7 +177,7 @@ func TestHuntVerdictAndSavedFilesMatchTheStoresBehaviour(t *testing.T) {
 	}
 }
 
-func TestPlansOfParallelRunsDoNotDependOnHostLoad(t *testing.T) {
+func TestFaultPlansDoNotDependOnHostLoad(t *testing.T) {
 	plans := func(host HostUsage) (byRun [6]string, runs int) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
@@ -211,7 +211,7 @@ func newTestHunter(testbed Testbed, dir string) *Hunter {
 }
 
 // A search that continues after findings must reproduce a violation while its other runs go on.
-func TestSearchThatContinuesAfterViolationsReproducesThemWithoutPausing(t *testing.T) {
+func TestViolationIsReproducedWhileTheSearchContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 			if r.Seed == 2 {
@@ -229,7 +229,7 @@ func TestSearchThatContinuesAfterViolationsReproducesThemWithoutPausing(t *testi
 	})
 }
 
-func TestHuntConfirmsFailureAfterSeveralUnreproducedOnes(t *testing.T) {
+func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failed uint64 // seed of the search's latest run
 		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
@@ -248,7 +248,7 @@ func TestHuntConfirmsFailureAfterSeveralUnreproducedOnes(t *testing.T) {
 }
 
 // The reproduction must include the faults of the plan that came after the outage began.
-func TestFailedRecoveryIsReproducedWithAllFaultsOfItsPlan(t *testing.T) {
+func TestFailedRecoveryIsReproducedWithTheWholePlan(t *testing.T) {
 	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
 	kill := Fault{Kind: "process.kill"}
 	terminate := Fault{At: time.Second, Kind: "process.stop"}

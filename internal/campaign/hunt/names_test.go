@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDNSFaultIsPairedWithFaultThatForcesLookups(t *testing.T) {
+func TestDNSFaultPlansForceNameLookups(t *testing.T) {
 	for _, newAddresses := range []bool{false, true} {
 		d := NewGenerator(7, NumberedLayout(3), supportsAll)
 		d.UseDNSFaults(newAddresses)

@@ -45,11 +45,11 @@ func (d *Generator) otherGroupCells() (out []Cell) {
 // withOtherGroups inserts fault plans for the node groups outside the first replica set, before the last two plans.
 // They use a separate random stream, so they do not change the plans that a seed gives the replicas. The store need not
 // be available during the inserted plans.
-func (d *Generator) withOtherGroups(r sampler, plans []Plan, played Coverage) (out []Plan) {
+func (d *Generator) withOtherGroups(r sampler, plans []Plan, coverage Coverage) (out []Plan) {
 	cells := d.otherGroupCells()
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
-		weights[i] = cellWeight(played[c])
+		weights[i] = cellWeight(coverage[c])
 	}
 	for n, p := range plans {
 		if cells != nil && n > 0 && n%replicaPlansPerGroupPlan == 0 && n <= len(plans)-2 {

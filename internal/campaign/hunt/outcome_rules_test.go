@@ -43,7 +43,7 @@ func storeFailureAtStage(stage run.Stage) run.Event {
 	return run.Event{T: 50 * second, Type: run.StoreFailed, Data: run.Pack(run.FailureData{Stage: stage})}
 }
 
-func TestOutcomeIsKnownOnlyWithAVerdict(t *testing.T) {
+func TestOutcomeReportsVerdictAndFailedRecovery(t *testing.T) {
 	for _, tt := range []struct {
 		o                  Outcome
 		known, unrecovered bool
@@ -65,7 +65,7 @@ func TestOutcomeIsKnownOnlyWithAVerdict(t *testing.T) {
 }
 
 // A violation takes its name and its time from the conflicts that the history or a check reports.
-func TestViolationIsNamedAndTimedByItsFirstEvidence(t *testing.T) {
+func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 	passed := run.Check{Name: "sum", Verdict: run.Pass}
 	violated := run.Check{Name: "queue", Verdict: run.Violation, Why: "a message was lost"}
 	withConflicts := violated
@@ -138,7 +138,7 @@ func TestViolationIsNamedAndTimedByItsFirstEvidence(t *testing.T) {
 }
 
 // A run with the verdict Fail must be classified as a crash, a liveness violation or a store that stays down.
-func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
+func TestClassifiesFailedRuns(t *testing.T) {
 	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
 	unrecovered := failed(run.NotRecovered)
 	overHTTP := unrecovered
@@ -176,7 +176,7 @@ func TestFailedRunViolatesUptimeOrLivenessOrIsStuck(t *testing.T) {
 }
 
 // An inconclusive run counts as upholding all guarantees only if its checks had complete evidence.
-func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.T) {
+func TestClassifiesInconclusiveRuns(t *testing.T) {
 	stalled := func(reason run.Reason, http bool) run.Result {
 		res := cleanInconclusiveResult(reason)
 		res.Progress = run.Progress{Verdict: "stalled", Start: 1, End: 2}
@@ -211,7 +211,7 @@ func TestInconclusiveRunUpholdsTheGuaranteesOnlyWithCompleteEvidence(t *testing.
 
 // A failed recovery is attributed to a busy host only if a fault plan had begun, and the run was not interrupted and
 // had not run out of disk space or files.
-func TestFailedRecoveryIsExcusedOnlyInAnUndisturbedRunThatBeganAPlan(t *testing.T) {
+func TestFailedRecoveryMayBeBlamedOnABusyHost(t *testing.T) {
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	failure := storeFailureAtStage(run.StageReady)
 	both := []run.Event{trial, failure}
@@ -238,12 +238,12 @@ func TestFailedRecoveryIsExcusedOnlyInAnUndisturbedRunThatBeganAPlan(t *testing.
 }
 
 // The outcome must have the time of the first event after which the run injected no further plans.
-func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
+func TestOutcomeRecordsWhenAndWhyARunEndedEarly(t *testing.T) {
 	const killedWhy = "n2 ran out of memory under memory.pressure and was killed at 3s"
 	killed := outOfMemoryExit(3 * second)
 	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
 	// The kill may be recorded before the fault that caused it.
-	killedThenNotBack := func(at int64) []run.Event {
+	killedAndNotRecoveredAt := func(at int64) []run.Event {
 		return []run.Event{killed, pressure, {T: at, Type: run.NodesNotRecovered}}
 	}
 	ended := cleanInconclusiveResult(run.NodeEnded)
@@ -251,19 +251,19 @@ func TestRunEndsEarlyAtTheFirstEventThatStopsItsPlans(t *testing.T) {
 		return Outcome{Kept: true, Kind: "node ended", Why: killedWhy, At: at, EndedEarly: killedWhy}
 	}
 	checkOutcomeCases(t, []outcomeCase{
-		{"a kill before the nodes were missed", ended, killedThenNotBack(4 * second), endedAt(3 * second)},
-		{"a kill after the nodes were missed", ended, killedThenNotBack(second), endedAt(second)},
+		{"a kill before the nodes were missed", ended, killedAndNotRecoveredAt(4 * second), endedAt(3 * second)},
+		{"a kill after the nodes were missed", ended, killedAndNotRecoveredAt(second), endedAt(second)},
 		{
 			"a kill in a run with undecided checks",
 			run.Result{Verdict: run.Inconclusive},
-			killedThenNotBack(second),
+			killedAndNotRecoveredAt(second),
 			Outcome{Why: killedWhy, At: second},
 		},
 	})
 }
 
 // A case that must begin on empty disks has an unknown outcome if the disks were emptied after the load began.
-func TestRunHasNoOutcomeIfItsDisksWereEmptiedAfterTheLoadBegan(t *testing.T) {
+func TestLateDiskWipeMakesRunInconclusive(t *testing.T) {
 	c := Case{
 		Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(1),
 		Faults: []Fault{{Kind: "process.restart", Params: "on: n1, data: lost"}},
@@ -281,7 +281,7 @@ func TestRunHasNoOutcomeIfItsDisksWereEmptiedAfterTheLoadBegan(t *testing.T) {
 }
 
 // The evidence that a run needs in order to pass depends on the kind of its load.
-func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
+func TestPassCriteriaDependOnTheWorkload(t *testing.T) {
 	checks := func(verdicts ...run.Verdict) (res run.Result) {
 		for _, v := range verdicts {
 			res.Checks = append(res.Checks, run.Check{Verdict: v})
@@ -323,7 +323,7 @@ func TestEvidenceThatARunNeedsDependsOnItsLoad(t *testing.T) {
 }
 
 // An out-of-memory kill is blamed on a fault only if memory.pressure hit the same node at about the same time.
-func TestOnlyAnOOMKillNearMemoryPressureOnItsNodeIsBlamedOnTheFault(t *testing.T) {
+func TestOOMKillIsBlamedOnInjectedMemoryPressure(t *testing.T) {
 	const at = 20 * second
 	const planLength = int64(maxFaultLength + MinRecoveryTimeout + nodeCheckTime)
 	killed := outOfMemoryExit(at)
@@ -356,7 +356,7 @@ func TestOnlyAnOOMKillNearMemoryPressureOnItsNodeIsBlamedOnTheFault(t *testing.T
 }
 
 // A node counts as permanently down if it never became ready again, although the run lasted long enough.
-func TestExitIsPermanentIfTheNodeHadTimeButNeverBecameReady(t *testing.T) {
+func TestDetectsNodeThatNeverRecoversFromAnExit(t *testing.T) {
 	const quiet = 7 * time.Second
 	const deadline = 10*second + int64(maxFaultLength+quiet)
 	exit := exitEvent(10*second, true)
@@ -389,7 +389,7 @@ func TestExitIsPermanentIfTheNodeHadTimeButNeverBecameReady(t *testing.T) {
 }
 
 // A stall is dated by the last node start during it, ignoring starts in later fault plans.
-func TestStallIsTimedByTheLastNodeStartOfItsPlan(t *testing.T) {
+func TestFindsLastNodeStartDuringAStall(t *testing.T) {
 	stall := run.Progress{Start: 10 * second, End: 30 * second}
 	limit := stall.Start + int64(MinRecoveryTimeout)
 	start := func(t int64) run.Event { return run.Event{T: t, Type: run.NodeStarted} }

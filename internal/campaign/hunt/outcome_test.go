@@ -97,7 +97,7 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 	}
 }
 
-func TestRunPassesOnlyIfEveryExpectedCheckWasDecided(t *testing.T) {
+func TestInconclusiveCheckPreventsAPass(t *testing.T) {
 	both := []string{Linearizable, Durable}
 	onlyDurable := []string{Durable}
 	for _, tt := range []struct {
@@ -121,7 +121,7 @@ func TestRunPassesOnlyIfEveryExpectedCheckWasDecided(t *testing.T) {
 	}
 }
 
-func TestRecoveryTimeoutSetsPlanSpacingAndStallLimit(t *testing.T) {
+func TestRecoveryTimeoutDeterminesGapBetweenFaultPlans(t *testing.T) {
 	c := Case{Load: builtinLoad, Expect: keyValueExpect, Recover: 15 * time.Second}
 	if limits := c.Limits(); limits.Recover != c.Recover || limits.MaxStall <= c.Recover+maxFaultLength {
 		t.Errorf("limits = %+v, want a recovery timeout of %v, and a stall that outlasts a plan", limits, c.Recover)

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
+func TestFailureIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 	lossOnAllNodes := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
 	for _, tt := range []struct {
 		name     string
@@ -56,7 +56,7 @@ func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 	}
 }
 
-func TestRetryWithDefaultPowerLossModelUsesMoreRunsForRarerFailures(t *testing.T) {
+func TestRarerPowerLossFailuresGetMoreRetries(t *testing.T) {
 	c := Case{Faults: []Fault{{Kind: "power.loss", Params: "on: all, " + strictModelParam}}}
 	for _, tt := range []struct {
 		strict FailureRate

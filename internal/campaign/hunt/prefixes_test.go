@@ -9,7 +9,7 @@ import (
 )
 
 // The plan in this test sometimes fails after its second fault, and always after its third.
-func TestFailureRateIsMeasuredForEachPrefixOfTheFaults(t *testing.T) {
+func TestFailureRateIsMeasuredAfterEachAddedFault(t *testing.T) {
 	c := Case{Faults: []Fault{{At: 2 * time.Second, Kind: "two"}, {At: 3 * time.Second, Kind: "three"}, {At: time.Second, Kind: "one"}}}
 	tries, errTimeout := 0, errors.New("time is over")
 	fails := func(c Case) (bool, error) {

@@ -13,7 +13,7 @@ func (d *Generator) UseProcessFaults(name string) {
 	}
 	const family = "one process"
 	on := fmt.Sprintf("on: {who}, process: %q", name)
-	d.addedTemplates = append(d.addedTemplates,
+	d.extraTemplates = append(d.extraTemplates,
 		faultTemplate{family, "process.pause", on + ", length: {for}", minFaultLength},
 		faultTemplate{family, "process.kill", on + ", restart: {for}", minFaultLength},
 		faultTemplate{family, "process.term", on + ", restart: {for}", minFaultLength},

@@ -51,7 +51,7 @@ func (l *Lab) newShrinker(f *Finding) *shrinker {
 func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
 	fails := s.newFailFunc(ctx, s.finding, min(s.parallelRuns(), triesPerCase), &s.tries)
 	calls := 0
-	unjudged := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
+	inconclusiveIndex := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
 	s.smallest, s.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
 		if calls >= len(cases)*triesPerCase && calls%triesPerCase == 0 && time.Since(s.startedAt) >= timeout {
 			return false, errShrinkTimeout
@@ -62,12 +62,12 @@ func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 				current%len(cases)+1, len(cases), FormatSeconds(int64(c.Length())))
 		}
 		calls++
-		if current == unjudged {
+		if current == inconclusiveIndex {
 			return false, nil
 		}
 		hit, err := fails(c)
 		if errors.Is(err, errInconclusiveRuns) {
-			unjudged = current
+			inconclusiveIndex = current
 			return false, nil
 		}
 		return hit, err

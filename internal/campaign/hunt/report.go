@@ -188,8 +188,8 @@ func (r Report) coverageSummary() string {
 }
 
 // displayStateName returns the printed name of a cluster state.
-func displayStateName(moment string) string {
-	return strings.Replace(moment, "calm", "steady state", 1)
+func displayStateName(state string) string {
+	return strings.Replace(state, "calm", "steady state", 1)
 }
 
 // maxListedCells is the maximum number of uncovered cells that the text report lists.

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestResumedHuntAddsPlansWithoutReusingSeeds(t *testing.T) {
+func TestResumedSearchDoesNotReuseSeeds(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var seeds []uint64
@@ -48,7 +48,7 @@ func TestResumedHuntAddsPlansWithoutReusingSeeds(t *testing.T) {
 	}
 }
 
-func TestResumeChecksTheRunsOfAKilledSearchForViolations(t *testing.T) {
+func TestResumeFindsViolationsInInterruptedRuns(t *testing.T) {
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	for _, tt := range []struct {
 		name     string
@@ -106,7 +106,7 @@ func TestResumeRejectsReportOfAnotherScenario(t *testing.T) {
 	}
 }
 
-func TestMergeCombinesFindingsOfShardsAndReportsMissingShards(t *testing.T) {
+func TestMergeCombinesShardReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dirs []string
 		plans := 0
@@ -147,7 +147,7 @@ func TestMergeCombinesFindingsOfShardsAndReportsMissingShards(t *testing.T) {
 	})
 }
 
-func TestResumedHuntReproducesPendingFailure(t *testing.T) {
+func TestResumedSearchReproducesPendingFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()

@@ -18,43 +18,43 @@ const (
 	// work.
 	maxCPUsPerRun = 0.6
 	// maxSaturatedSamples is the number of consecutive samples without idle CPU time after which one run must end.
-	maxSaturatedReadings = 30
+	maxSaturatedSamples = 30
 )
 
 // A capacityEstimator estimates whether the host has capacity for another run.
 type capacityEstimator struct {
-	HostUsage                 // moving average of the samples
-	runs              float64 // moving average of the number of runs in progress
-	readings          int
-	saturatedReadings int // number of consecutive samples without idle CPU time
+	HostUsage                // moving average of the samples
+	runs             float64 // moving average of the number of runs in progress
+	numSamples       int
+	saturatedSamples int // number of consecutive samples without idle CPU time
 
 	// Sums of the busy CPUs and of the runs in progress over all samples. The CPU usage per run is estimated from these
 	// sums, because new clusters are idle at first.
 	busySum, runsSum float64
 }
 
-func (e *capacityEstimator) addReading(u HostUsage, running int) {
-	e.readings++
-	weight := max(smoothingWeight, 1/float64(e.readings))
+func (e *capacityEstimator) addSample(u HostUsage, running int) {
+	e.numSamples++
+	weight := max(smoothingWeight, 1/float64(e.numSamples))
 	e.Idle += weight * (u.Idle - e.Idle)
 	e.Busy += weight * (u.Busy - e.Busy)
 	e.runs += weight * (float64(running) - e.runs)
 	e.MemoryShort = u.MemoryShort
 	e.busySum += u.Busy
 	e.runsSum += float64(running)
-	e.saturatedReadings++
+	e.saturatedSamples++
 	if u.Idle > minIdleShare*(u.Idle+u.Busy) {
-		e.saturatedReadings = 0
+		e.saturatedSamples = 0
 	}
 }
 
 // shouldShedRun reports whether one run should end, because the host has been saturated for so long that the runs slow
 // each other down. It resets the count of saturated samples when it returns true.
 func (e *capacityEstimator) shouldShedRun(runs int) bool {
-	if e.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(e.Busy))+1 {
+	if e.saturatedSamples < maxSaturatedSamples || runs <= int(math.Round(e.Busy))+1 {
 		return false
 	}
-	e.saturatedReadings = 0
+	e.saturatedSamples = 0
 	return true
 }
 

@@ -19,7 +19,7 @@ func TestCapacityEstimatorAllowsMoreRunsWhileCPUsAreIdle(t *testing.T) {
 		running := 1
 		for range 200 {
 			busy := min(2, tt.others+tt.each*float64(running))
-			r.addReading(HostUsage{Idle: 2 - busy, Busy: busy, MemoryShort: tt.memoryShort}, running)
+			r.addSample(HostUsage{Idle: 2 - busy, Busy: busy, MemoryShort: tt.memoryShort}, running)
 			if r.hasCapacityFor(running + 1) {
 				running++
 			}
@@ -35,7 +35,7 @@ func TestCapacityEstimatorShedsRunsOnSaturatedHost(t *testing.T) {
 		var r capacityEstimator
 		running := 8
 		for range 200 {
-			r.addReading(HostUsage{Idle: idle, Busy: 2 - idle}, running)
+			r.addSample(HostUsage{Idle: idle, Busy: 2 - idle}, running)
 			if r.shouldShedRun(running) {
 				running--
 			}

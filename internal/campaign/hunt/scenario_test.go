@@ -25,7 +25,7 @@ var (
 )
 
 // Nodes that are not replicas get fault plans of their own, and the replicas' plans stay the same.
-func TestNonReplicaNodesGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
+func TestProxyNodesGetTheirOwnFaultPlans(t *testing.T) {
 	numbers := strings.NewReplacer("db-", "n")
 	var replicas []Plan
 	others := 0
@@ -45,7 +45,7 @@ func TestNonReplicaNodesGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 	}
 }
 
-func TestShortHuntOfMultiServiceTargetEndsWithPowerLoss(t *testing.T) {
+func TestShortenedRunKeepsItsFinalPowerLoss(t *testing.T) {
 	h := Hunter{Generator: NewGenerator(1, serviceTarget.Layout(), supportsAll)}
 	h.Like = NewBaseCase(&plan.Plan{Target: serviceTarget}, 0)
 	s := h.generateSession(0, 40*time.Second, Coverage{})
@@ -73,7 +73,7 @@ func TestScenarioOverridesOmitSettingsThatDoNotApplyToTheTarget(t *testing.T) {
 }
 
 // With an external load tool, the outcome depends on whether requests succeeded and on the scenario's checks.
-func TestRunWithExternalLoadToolIsClassifiedByRequestsAndChecks(t *testing.T) {
+func TestClassifiesRunsOfAnExternalLoadTool(t *testing.T) {
 	served := []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}
 	check := func(v run.Verdict) []run.Check { return []run.Check{{Name: "sum", Verdict: v}} }
 	for name, tt := range map[string]struct {
@@ -100,7 +100,7 @@ func TestRunWithExternalLoadToolIsClassifiedByRequestsAndChecks(t *testing.T) {
 	}
 }
 
-func TestStalledHTTPLoadIsNeitherAPassNorAFailedRecovery(t *testing.T) {
+func TestStalledHTTPLoadIsInconclusive(t *testing.T) {
 	res := run.Result{
 		Phases: []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}, Load: run.Load{HTTP: true},
 		Progress: run.Progress{Verdict: "stalled", End: 60 * second},
@@ -110,7 +110,7 @@ func TestStalledHTTPLoadIsNeitherAPassNorAFailedRecovery(t *testing.T) {
 	}
 }
 
-func TestRebasePathsRewritesListedFilesWithoutDotPrefix(t *testing.T) {
+func TestRebasePathsRewritesBareFileNames(t *testing.T) {
 	dir := t.TempDir()
 	files := []string{"compose.yaml", "redis", "db.tar", "load.sql"}
 	for _, name := range files {

@@ -64,7 +64,7 @@ type searchDriver struct {
 	*Lab
 	findings     *Findings
 	endedJobs    chan endedJob
-	running      int
+	numRunning   int
 	untestedRuns int   // number of consecutive runs that tested nothing
 	stopErr      error // the error that ends the search after too many consecutive runs that tested nothing
 	lastLogged   time.Time
@@ -96,7 +96,7 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 	defer func() {
 		abort()
 		l.awaitEarlyReproduction()
-		for ; d.running > 0; d.running-- {
+		for ; d.numRunning > 0; d.numRunning-- {
 			e := <-d.endedJobs
 			d.removeStarted(e.Job)
 			_ = os.RemoveAll(e.Dir) // Ignore the error, because the search has already failed.
@@ -107,19 +107,19 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 	defer tick.Stop()
 	var host capacityEstimator
 	for waited := false; ; {
-		if d.running == 0 {
+		if d.numRunning == 0 {
 			l.setStatus("")
 			if err := l.reproducePending(ctx, all); err != nil {
 				return err
 			}
 		}
 		l.draining.Store(d.stopErr != nil || l.mustPauseToReproduce(all))
-		if d.running < limit && (d.running == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.running+1))) &&
+		if d.numRunning < limit && (d.numRunning == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.numRunning+1))) &&
 			d.startNextJob(ctx) {
 			waited = false
 			continue
 		}
-		if d.running == 0 {
+		if d.numRunning == 0 {
 			return d.stopErr
 		}
 		if withEarly := limit + l.earlyReproductionJobs(); l.capClusters(withEarly) == withEarly {
@@ -127,16 +127,16 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 		}
 		select {
 		case e := <-d.endedJobs:
-			d.running--
+			d.numRunning--
 			if err := d.finishJob(e); err != nil {
 				return err
 			}
 		case <-tick.C:
 			waited = true
 			if l.Usage != nil {
-				host.addReading(l.Usage(), d.running)
+				host.addSample(l.Usage(), d.numRunning)
 			}
-			if l.Jobs == 0 && host.shouldShedRun(d.running) {
+			if l.Jobs == 0 && host.shouldShedRun(d.numRunning) {
 				d.shedRun.Store(true)
 			}
 			d.showProgress()
@@ -149,7 +149,7 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 	if ctx.Err() != nil || d.draining.Load() || d.hasFinalFinding(d.findings) {
 		return false
 	}
-	job := d.search.Next(d.running)
+	job := d.search.Next(d.numRunning)
 	if job == nil {
 		return false
 	}
@@ -159,7 +159,7 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 		retired = retired || (job.Trials.Hurry && trial >= minTrialsBeforeShedding && d.shedRun.Swap(false))
 		return !retired && begin(trial)
 	}
-	d.running++
+	d.numRunning++
 	d.findings.Started = append(d.findings.Started,
 		StartedRun{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
 	d.search.Store()
@@ -203,7 +203,7 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	}
 	// Raise the limit by the number of runs in progress, because one disturbance of the host can spoil all parallel
 	// runs.
-	if d.untestedRuns >= MaxInconclusiveRuns+d.running && d.stopErr == nil {
+	if d.untestedRuns >= MaxInconclusiveRuns+d.numRunning && d.stopErr == nil {
 		d.stopErr = NewInconclusiveRunsError(cmp.Or(e.result.Why, "it injected no fault"))
 	}
 	return err
@@ -212,7 +212,7 @@ func (d *searchDriver) finishJob(e endedJob) error {
 // showProgress redraws the status line, and logs it periodically.
 func (d *searchDriver) showProgress() {
 	line, done := d.search.Progress()
-	line += "; " + quantity.Plural(d.running, "cluster")
+	line += "; " + quantity.Plural(d.numRunning, "cluster")
 	switch {
 	case !d.CanStartTrial(0):
 		line += "; finishing"

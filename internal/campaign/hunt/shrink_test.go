@@ -121,7 +121,7 @@ func TestReproduceReturnsFirstFailingCaseAndItsFailureRate(t *testing.T) {
 }
 
 // The formatted scenario file must describe the same scenario as the one that was run.
-func TestWrittenFindingFileParsesToTheScenarioThatWasRun(t *testing.T) {
+func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
 	settings, _ := SettingsForRun("kvserver", 0)
 	s := NewSession(Case{Nodes: NumberedLayout(3), Rate: 300, Settings: settings},
 		NewGenerator(3, NumberedLayout(3), supportsAll).Draw(0, 2, Coverage{}))
