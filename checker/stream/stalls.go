@@ -51,7 +51,7 @@ func (s *streamLog) addBatch(op *history.Op, b fetchedBatch) {
 	}
 }
 
-// markReceived sets lastBatch to a new sentinel in every message that the cursor received, and returns the sentinel.
+// markReceived sets batchTag to a new sentinel in every message that the cursor received, and returns the sentinel.
 func (s *streamLog) markReceived(cur *readerCursor, byValueID map[int64]*publishedMessage) *fetchedBatch {
 	sentinel := new(fetchedBatch)
 	for _, i := range cur.batches {
@@ -90,7 +90,8 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 				c.laggingConsumerReason = cmp.Or(c.laggingConsumerReason, text)
 			}
 		case cur.lastRequest.Sent < marker.Returned && s.findCursor(cur.client, true) != nil:
-			// The consumer sent its last request before the marker was acknowledged, so it need not reach the marker.
+			// The consumer sent its last request before the end marker (the last message) was acknowledged, so it need
+			// not receive that message.
 		case marker.knownOffset() >= 0 && marker.knownOffset() < cur.nextOffset:
 			if !cur.isFinalRead {
 				c.numCheckedReaders++
@@ -102,7 +103,7 @@ func (c *streamChecker) checkStalls(s *streamLog, byValueID map[int64]*published
 					cur.client, cur.nextOffset),
 					cur.lastRequest.Step(cur.lastRequest.Returned, "client %d still received nothing new", cur.client))
 			})
-		case !cur.isFinalRead: // for an unfinished final read, the loss check is undecided instead
+		case !cur.isFinalRead: // an unfinished final read is reported by checkLoss instead
 			c.laggingConsumerReason = cmp.Or(c.laggingConsumerReason, text)
 		}
 	}

@@ -48,6 +48,7 @@ func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T
 	}
 }
 
+// The history has no final read, so the verdict rests on what the consumer received.
 func TestStreamWithFreeFormValuesIsCheckedFromConsumerReadsAlone(t *testing.T) {
 	all := []Message{{Offset: 0, Value: `<"a">`}, {Offset: 1, Value: "v1"}, {Offset: 2, Value: "v01"}}
 	for want, received := range map[string][]Message{"": all, "skipped message": all[1:], "undecided": all[:2]} {
@@ -62,6 +63,7 @@ func TestStreamWithFreeFormValuesIsCheckedFromConsumerReadsAlone(t *testing.T) {
 	}
 }
 
+// Each reader must reach the marker, the last message, which is published after the workload has ended.
 func TestReaderMustReachTheMarkerOrProvablyStall(t *testing.T) {
 	const stopped = "a consumer of k0 (client 0) stopped at offset 1, and its requests made no progress for "
 	// consumeV1 lets client 0 find nothing at first, and then receive v1 at 31 ms.
@@ -180,7 +182,7 @@ func TestConsumerMustReceiveTheWorkloadsMessagesFromItsStartOffsetOn(t *testing.
 	}
 }
 
-// describeLatencies checks a history, and describes the latencies that it yields until limit of them stop it.
+// describeLatencies checks a history, and returns one line for each of its first delivery latencies, up to limit.
 func describeLatencies(t *testing.T, s streamHistory, limit int) (lines []string) {
 	t.Helper()
 	c := newChecker()
@@ -193,6 +195,7 @@ func describeLatencies(t *testing.T, s streamHistory, limit int) (lines []string
 	return lines
 }
 
+// Only the workload's messages count, and not the preloaded ones or the end marker.
 func TestLatenciesCoverTheWorkloadsMessagesAtEachConsumer(t *testing.T) {
 	var s streamHistory
 	s.publish(0, 0, history.OK, 0).Phase = history.Preload

@@ -74,17 +74,18 @@ type streamLog struct {
 // A publishedMessage is a publish operation, and what consumers observed of its message.
 type publishedMessage struct {
 	anomaly.OpRef
-	valueID           int64   // identifies the message's value; see [streamChecker.valueID]
-	text              *string // the message's value, if valueID is negative
-	ackedOffset       int64   // the offset in the acknowledgement, or -1
-	outcome           history.Outcome
-	firstBatch        *fetchedBatch // the first batch that contained the message, or nil
-	deliveredOffset   int64         // the message's offset in firstBatch
-	lastBatch         *fetchedBatch // scratch space that marks the message as part of the batch or read being checked
-	inFinalRead       bool          // set if a final read contained the message
-	isOutsideWorkload bool          // set if the message was published before or after the workload, not as part of it
-	lost              bool          // set if a final read lacked the message
-	duplicated        bool          // set if the message was delivered at two offsets
+	valueID         int64   // identifies the message's value; see [streamChecker.valueID]
+	text            *string // the message's value, if valueID is negative
+	ackedOffset     int64   // the offset in the acknowledgement, or -1
+	outcome         history.Outcome
+	firstBatch      *fetchedBatch // the first batch that contained the message, or nil
+	deliveredOffset int64         // the message's offset in firstBatch
+	// a temporary tag, which marks the message as part of the batch or read being checked
+	lastBatch         *fetchedBatch
+	inFinalRead       bool // set if a final read contained the message
+	isOutsideWorkload bool // set if the message was published before or after the workload, not as part of it
+	lost              bool // set if a final read lacked the message
+	duplicated        bool // set if the message was delivered at two offsets
 }
 
 // knownOffset returns the message's offset, or -1 if that is unknown.
@@ -443,7 +444,7 @@ func (c *streamChecker) checkFinalRead(
 	return decided
 }
 
-// markBatch sets lastBatch to latest in every message of batch b.
+// markBatch tags every message of batch b by setting its batchTag to tag.
 func (s *streamLog) markBatch(b *fetchedBatch, byValueID map[int64]*publishedMessage, latest *fetchedBatch) {
 	for _, d := range s.deliveries[b.start:b.end] {
 		if m := byValueID[d.valueID]; m != nil {

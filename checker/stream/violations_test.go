@@ -61,7 +61,8 @@ func assertLines(t *testing.T, got, want []string) {
 	}
 }
 
-// publishMarker adds the marker v99, which is sent at 90 ms and acknowledged at 91 ms.
+// publishMarker publishes v99 as the message that marks the end of the stream. It is sent at 90 ms and acknowledged at
+// 91 ms.
 func (s *streamHistory) publishMarker(offset int64) *history.Op {
 	op := s.publish(90, 99, history.OK, offset)
 	op.Phase = history.Final
@@ -163,7 +164,7 @@ func TestOffsetsMustBeUniqueStableAndInPublishOrder(t *testing.T) {
 		"11ms n1: publish of v1 acknowledged at offset 2",
 		"21ms n1: publish of v3 acknowledged at offset 0",
 	}
-	// overtake publishes v1 and v2 concurrently, and then v3, which gets the lowest offset.
+	// publishOutOfOrder publishes v1 and v2 concurrently, and then v3, which gets the lowest offset.
 	overtake := func(s *streamHistory, v2Returned int64) {
 		s.publish(10, 1, history.OK, 2)
 		s.publish(10, 2, history.OK, 1).Return = v2Returned * ms
@@ -248,6 +249,7 @@ func TestConsumerMustNotPassAMessageWithoutReceivingIt(t *testing.T) {
 	})
 }
 
+// A final read is complete if it reaches the marker, which is published after the workload's messages.
 func TestFinalReadThatReachesTheMarkerMustHaveEveryEarlierMessage(t *testing.T) {
 	const lostV1 = "lost message: v1 was acknowledged, but a final read of k0 does not have it"
 	const markerWithoutV1 = "93ms n1: final read by client 0 from offset 0 returned offsets up to 5, without v1"
@@ -310,6 +312,7 @@ func TestFinalReadThatReachesTheMarkerMustHaveEveryEarlierMessage(t *testing.T) 
 	})
 }
 
+// No end marker was published, so a final read must contain only the messages up to the last offset that it reached.
 func TestFinalReadWithoutAMarkerMustHaveTheMessagesThatItPassed(t *testing.T) {
 	const lostV1 = "lost message: v1 was acknowledged, but a final read of k0 does not have it"
 	runStreamCases(t, Options{}, []streamCase{
@@ -466,6 +469,7 @@ func TestStreamFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
 	}
 }
 
+// A value such as "v17" gets its own number, and any other value gets a negative ID.
 func TestValueIDIsTheNumberOfARegularValueAndNegativeForAnyOther(t *testing.T) {
 	c := newChecker().(*streamChecker)
 	var got []int64
