@@ -34,8 +34,8 @@ func (c *leaseChecker) countEvidence(k *lockLog, l *lease) {
 	}
 }
 
-// firstExclusionEvidence returns the time of a reply that could have shown that lease l ended early. That is the reply
-// to a renewal, or to an inspect or another client's acquire while the lease was still guaranteed.
+// firstExclusionEvidence returns the time of a reply that would have revealed it if lease l had ended early. Such a
+// reply answers a renewal of l, or else an inspect or another client's acquire during l's TTL.
 func (ll *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 	if len(l.renewals) > 0 {
 		return l.renewals[0].Returned, true
@@ -67,7 +67,8 @@ func (ll *lockLog) firstExclusionEvidence(l *lease) (at int64, ok bool) {
 	return 0, false
 }
 
-// observationIndexFrom returns the index of the first observation of the lock whose notBefore is t or later.
+// observationIndexFrom returns the index of the first observation that certainly shows the state of the lock at time t
+// or later.
 func (ll *lockLog) observationIndexFrom(t int64) int {
 	return sort.Search(len(ll.observations), func(i int) bool { return ll.observations[i].notBefore >= t })
 }

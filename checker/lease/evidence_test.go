@@ -8,6 +8,7 @@ import (
 	"brownout/internal/history"
 )
 
+// A reply counts only if it could have shown that the lease ended early.
 func TestExclusionEvidenceIsAReplyThatCouldHaveShownAnEarlyEnd(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -42,6 +43,7 @@ func TestExclusionEvidenceIsAReplyThatCouldHaveShownAnEarlyEnd(t *testing.T) {
 	}
 }
 
+// A lease counts only for the guarantees that its operations could have violated.
 func TestLeaseCountsAsEvidenceOnlyForTheGuaranteesThatItExercised(t *testing.T) {
 	type counts struct{ exclusion, expiry, availability, renewals, lateRenewals, lateReleases, races int }
 	for _, tt := range []struct {

@@ -53,7 +53,8 @@ type leaseChecker struct {
 
 	exclusionCheck, expiryCheck, fencingCheck, availabilityCheck guaranteeCheck
 
-	hasFencingTokens                                                    bool
+	hasFencingTokens bool
+	// These counts appear in the summaries. A renewal or a release is late if its lease had already expired.
 	numGranted, numRenewals, numRaces, numLateRenewals, numLateReleases int
 }
 
@@ -274,7 +275,7 @@ func (ll *lockLog) sortAndLinkObservations() {
 		s := &ll.observations[i]
 		if l := s.holder; s.isAcquire && s.Returned < s.Sent+l.ttl-clockTolerance(l.ttl) &&
 			(l.firstRelease == nil || l.firstRelease.Sent > s.Returned) {
-			s.notBefore = s.Returned // the lease still has to hold the lock when the reply arrives
+			s.notBefore = s.Returned // the lease cannot have ended yet, so it holds the lock when the reply arrives
 		}
 	}
 	slices.SortFunc(ll.observations, func(a, b lockObservation) int { return cmp.Compare(a.notBefore, b.notBefore) })
@@ -378,8 +379,8 @@ func (c *leaseChecker) checkEarlyEnd(k *lockLog, l *lease, gone *lockObservation
 	})
 }
 
-// checkLateEnd checks that a lease does not come back after its end, and that it ends once the store has had a whole
-// TTL without a fault or an election in which to expire it.
+// checkLateEnd checks that a lease does not hold the lock again after it has ended. It also checks that the lease
+// expires once a whole TTL has passed without a fault or an election.
 func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation) {
 	seen := l.lastInspection
 	if seen == nil {
@@ -388,11 +389,11 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 	reportRevival := func(end checker.Step) {
 		c.expiryCheck.Add("lease came back", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key,
-				quantity.TimeOffset(seen.Sent),
-				quantity.TimeOffset(end.At)), []checker.Step{
-				l.firstObservation.conflictStep(), end,
-				seen.conflictStep(),
-			}
+					quantity.TimeOffset(seen.Sent),
+					quantity.TimeOffset(end.At)), []checker.Step{
+					l.firstObservation.conflictStep(), end,
+					seen.conflictStep(),
+				}
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.

@@ -16,6 +16,8 @@ func checkedLock(t *testing.T, s leaseHistory, opt Options) (*leaseChecker, *loc
 	return c, c.locks["k0"]
 }
 
+// That holds only if the reply arrives before the lease may expire, and before a release is sent. Otherwise the lock
+// may have been held at any time since the acquire was sent.
 func TestGrantShowsTheHolderAtItsReplyOnlyIfTheLeaseMustStillHold(t *testing.T) {
 	// The acquire is sent at time 0, and its lease is guaranteed until 1978 ms. Times are in ms.
 	for _, tt := range []struct {
@@ -40,6 +42,7 @@ func TestGrantShowsTheHolderAtItsReplyOnlyIfTheLeaseMustStillHold(t *testing.T) 
 	}
 }
 
+// Among several observations, the one that returned first counts.
 func TestLeaseBeginsAndEndsWithTheObservationsThatReturnFirst(t *testing.T) {
 	for _, tt := range []struct {
 		name string

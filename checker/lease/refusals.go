@@ -67,7 +67,8 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 			}
 		})
 	}
-	// Each single failure may be justified, but a lock that is never granted again must not pass.
+	// Each failed acquire may have had a valid reason. But if a free lock is never granted again, the check must not
+	// pass.
 	if n := len(unsuccessful); n > 0 && unsuccessful[n-1].Sent-unsuccessful[0].Sent > expiryGraceNs {
 		c.availabilityCheck.markUndecided(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
 			"failed or were refused", k.key, n, quantity.TimeOffset(unsuccessful[0].Sent)))
@@ -99,7 +100,8 @@ func (c *leaseChecker) possiblyHeldPeriods(k *lockLog) (held timeSpans, unknownF
 		if l.acquired && l.ackedRelease != nil {
 			s.end = min(s.end, l.ackedRelease.Returned+c.maxSlack)
 		}
-		if l.lastInspection != nil { // a lease that came back is reported by checkLateEnd
+		// the lease was seen to hold the lock then; if that was after its end, checkLateEnd reports it
+		if l.lastInspection != nil {
 			s.end = max(s.end, l.lastInspection.Returned)
 		}
 		held = append(held, s)

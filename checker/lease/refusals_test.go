@@ -9,6 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
+// No unobserved lease can explain a refusal if the lock was observed shortly before and shortly after it.
 func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testing.T) {
 	refusal := anomaly.OpRef{Sent: 50, Returned: 55}
 	const leaseLength = 30
@@ -61,6 +62,7 @@ func TestAcquiresRaceIfTheyAreInFlightTogether(t *testing.T) {
 	}
 }
 
+// A lease may hold the lock from the call of its acquire until the lease has certainly ended.
 func TestLockMayBeHeldFromAnAcquireUntilItsEndIsCertain(t *testing.T) {
 	const never = math.MaxInt64
 	for _, tt := range []struct {
@@ -118,6 +120,7 @@ func (h *leaseHistory) inspectOtherLock(from, to int64) {
 	}
 }
 
+// The cases without a violation cover the situations in which a correct store may refuse.
 func TestRefusalOfAFreeLockNeedsAReason(t *testing.T) {
 	// releaseUnobserved releases the lock, which no operation then observes.
 	releaseUnobserved := func(s *leaseHistory) {
@@ -173,6 +176,7 @@ func TestRefusalOfAFreeLockNeedsAReason(t *testing.T) {
 	})
 }
 
+// The last holder never released the lock, so there is no release to cite.
 func TestFreeLockStepIsTheLastObservationIfItsHolderNeverReleased(t *testing.T) {
 	var s leaseHistory
 	s.acquire(0, "a", 5)

@@ -229,6 +229,7 @@ func TestTimelyRenewalExtendsTheLease(t *testing.T) {
 	})
 }
 
+// The verdict is undecided only if a deposed leader may have acknowledged the renewal.
 func TestLostRenewalIsUndecidedOnlyIfADeposedLeaderMayHaveAcknowledgedIt(t *testing.T) {
 	runLeaseCases(t, []leaseCase{
 		{"lease ends with its first TTL", &Options{}, func(s *leaseHistory) {
@@ -260,8 +261,10 @@ func TestLostRenewalIsUndecidedOnlyIfADeposedLeaderMayHaveAcknowledgedIt(t *test
 	})
 }
 
+// The store must have had a whole TTL without a fault or an election in which to expire the lease.
 func TestLeaseMustExpireAfterAnUndisturbedTTL(t *testing.T) {
-	// The lease may last for 3522 ms after the acquire returned: the TTL, its tolerance, the slack and 1 s of grace.
+	// The lease may last for 3522 ms after the acquire returned. That is the sum of the TTL, the clock tolerance, the
+	// store's declared expiry delay and 1 s of grace.
 	outlive := func(s *leaseHistory) { s.inspect(24, 3524, "a") }
 	outlived := []string{
 		"lease did not expire: a still held k0 3.52s after its last renewal, with a TTL of 2s",
@@ -476,6 +479,7 @@ func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 	})
 }
 
+// The code NeedsMonitoring is set only if the times of faults and elections would decide the finding.
 func TestFindingNeedsMonitoringOnlyIfThatIsWhyItIsUndecided(t *testing.T) {
 	var g guaranteeCheck
 	g.markUnmonitored("late expiry")
