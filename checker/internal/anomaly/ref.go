@@ -11,14 +11,14 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A OpRef identifies an operation. It holds the few fields that a checker keeps in order to mention the operation
+// An OpRef identifies an operation. It holds the few fields that a checker keeps in order to mention the operation
 // later.
 type OpRef struct {
 	ID, Sent, Returned int64
 	Node               unique.Handle[string]
 }
 
-// NewOpRef returns the Ref of an operation.
+// NewOpRef returns a reference to op.
 func NewOpRef(op *history.Op) OpRef { return OpRef{op.ID, op.Call, op.Return, unique.Make(op.Node)} }
 
 // Step describes the operation's part in a violation at the given time. The step's text starts with the node's name.

@@ -8,6 +8,7 @@ import (
 	"brownout/internal/history"
 )
 
+// If the node is unknown, the text starts with "the store".
 func TestStepStartsWithTheNodeOrTheStore(t *testing.T) {
 	for node, text := range map[string]string{"n1": "n1: read 5", "": "the store: read 5"} {
 		got := NewOpRef(&history.Op{ID: 3, Node: node}).Step(20, "read %d", 5)

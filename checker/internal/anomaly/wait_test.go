@@ -8,6 +8,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
+// The request must be sent at least StallTimeout later, and must not have failed because of the client itself.
 func TestRequestProvesAStallOnlyIfSentLateEnoughByAWorkingClient(t *testing.T) {
 	const since = time.Second
 	for _, tt := range []struct {
