@@ -23,8 +23,8 @@ type Answer struct {
 }
 
 // SendCommand sends a command to the node that serves its key. words holds the command's name and arguments, and
-// words[1] is the key. The function first finds and connects to that node with a read-only command, so the timing is
-// that of a client that already knows the cluster.
+// words[1] is the key. SendCommand first finds and connects to that node with a read-only command, so that the measured
+// times exclude redirects and connection setup.
 func SendCommand(
 	ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string,
 ) (Answer, error) {

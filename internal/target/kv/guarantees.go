@@ -7,8 +7,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// guarantees returns kvserver's guarantees for config. They apply at every endpoint. They also apply with a planted
-// bug, which is meant to violate them.
+// guarantees returns kvserver's guarantees for config. They apply at every endpoint. They stay the same if config
+// enables a deliberate bug, because the bug is meant to violate them.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
 		Consistency: kind.Promised("kvserver with reads: readindex guarantees linearizable reads and writes"),

@@ -255,11 +255,13 @@ func checkSettings(config map[string]string) (out []kind.SettingError) {
 func HuntVariants(run int) (out [][]string, unreachable []string) {
 	const set = "target.config."
 	out = [][]string{{set + "reads=" + []string{"readindex", "lease"}[run%2]}}
-	switch run % 3 { // Cycle through snapshots that cover nearly the whole log, frequent snapshots, and rare snapshots.
+	// Successive runs use snapshots that truncate nearly the whole log, frequent snapshots, and rare snapshots.
+	switch run % 3 {
 	case 0:
 		out = append(out,
 			[]string{set + "snapshot_threshold=32", set + "snapshot_interval=50ms", set + "trailing_logs=1"})
-		unreachable = []string{"snapshot install"} // The WAL still serves deleted entries from its newest file.
+		// No follower needs a snapshot, because the WAL can still read deleted entries from its newest file.
+		unreachable = []string{"snapshot install"}
 	case 1:
 		out = append(out,
 			[]string{set + "snapshot_threshold=16", set + "snapshot_interval=20ms", set + "trailing_logs=64"})

@@ -99,7 +99,7 @@ func (server *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Sta
 	return server.adminClient(n.Admin(), "status").Status(ctx)
 }
 
-// retryUntilSuccess calls try until it succeeds. If ctx ends first, poll returns the last error of try.
+// retryUntilSuccess calls try until it succeeds. If ctx ends first, it returns the last error of try.
 func retryUntilSuccess(ctx context.Context, try func() error) error {
 	for {
 		err := try()

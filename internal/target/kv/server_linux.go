@@ -29,8 +29,9 @@ const (
 	kvConfigFile  = "run/kv.json"
 	kvAdminSocket = "/run/admin.sock"
 	kvDataDir     = "/data"
-	kvNotesDir    = "/notes"
-	kvStagesFile  = kvNotesDir + "/stages.bin"
+	// kvNotesDir is the directory for the node's trace files.
+	kvNotesDir   = "/notes"
+	kvStagesFile = kvNotesDir + "/stages.bin"
 )
 
 // Server is the target that runs kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first
@@ -135,8 +136,8 @@ func peerOf(n *cluster.Node) peer {
 	return p
 }
 
-// peers returns the peer list for n's configuration. One of the cluster's initial members keeps the list of its first
-// start, as kvserver requires.
+// peers returns the peer list for n's configuration. If n is one of the cluster's initial members, it always gets the
+// list with which it first started, as kvserver requires.
 func (server *Server) peers(n *cluster.Node) (peers []peer) {
 	for _, p := range n.Peers() {
 		peers = append(peers, peerOf(p))
@@ -257,13 +258,14 @@ func (server *Server) Command(n *cluster.Node) cluster.Command {
 	case n:
 		config, err = cacheJSON(peers[0])
 	case nil:
-		// There is no cache. If a downstream is configured, kvserver reports the invalid address.
+		// There is no cache node. If the settings name a downstream cache anyway, kvserver rejects the empty address.
 		config, err = server.configJSON(peers, self, netip.Addr{})
 	default:
 		config, err = server.configJSON(peers, self, c.IP4())
 	}
 	if err != nil {
-		// This cannot happen, because the settings were encoded before. If it does, kvserver fails on this text.
+		// This cannot happen, because the same settings were encoded during validation. If it does, the error text
+		// becomes the configuration, and kvserver fails to start.
 		config = fmt.Appendf(nil, "%q", err)
 	}
 	return cluster.Command{

@@ -79,8 +79,8 @@ func (server *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]
 	return settingsWithDefences(c)
 }
 
-// settingsWithDefences returns c's settings, including the settings of the defences (such as load shedding) that are
-// turned off.
+// settingsWithDefences returns c's settings. Unlike [fieldsAsSettings], it includes kvserver's overload defences, such
+// as load shedding, even if they are turned off.
 func settingsWithDefences(c kvserver.Config) (map[string]string, error) {
 	set, err := fieldsAsSettings(c, managedFields)
 	all := maps.Clone(defenceOffValues)

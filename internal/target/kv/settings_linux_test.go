@@ -2,6 +2,7 @@ package kv
 
 import "testing"
 
+// Settings must fill in the defaults, and omit the fields that differ between nodes.
 func TestReportedSettingsIncludeDefaultsAndOmitPerNodeFields(t *testing.T) {
 	kv, err := New(map[string]string{"log": "bolt", "heartbeat": "300ms"})
 	if err != nil {
@@ -28,6 +29,7 @@ func TestReportedSettingsIncludeDefaultsAndOmitPerNodeFields(t *testing.T) {
 	}
 }
 
+// "defend: true" turns on every overload defence, so a setting that turns one of them off must be rejected.
 func TestSettingsCannotEnableAllDefencesAndDisableOne(t *testing.T) {
 	for name, off := range defenceOffValues {
 		if name == "defend" {
