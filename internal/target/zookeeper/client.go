@@ -223,7 +223,7 @@ func (o *operation) compareAndSwap(req history.Request) (rep history.Reply, err 
 			return rep, err
 		}
 		if found == nil || *found != req.Expect {
-			// A failed comparison acts as a read, so it must be as fresh as a read.
+			// A failed comparison returns the value like a read. Repeat it after a sync, unless reads may be stale.
 			if synced || o.caller.localReads {
 				rep.Found = found
 				return rep, nil
@@ -330,8 +330,8 @@ func codeToError(c replyCode) error {
 	return codeError(c)
 }
 
-// set writes the znode if it has the given version. Without an error, the code is codeOK, or else codeNoNode or
-// codeBadVersion, which mean that nothing was written.
+// set writes the znode if it has the given version. If the error is nil, the code is codeOK, codeNoNode or
+// codeBadVersion. The last two mean that nothing was written.
 func (o *operation) set(value *string, version int32) (replyCode, error) {
 	c := o.caller
 	c.sendBuf = c.sendBuf[:0]
@@ -351,7 +351,8 @@ func (o *operation) create(value *string) (replyCode, error) {
 			return code, err
 		}
 		if _, err := o.createAt(parentPath, nil); err != nil {
-			if o.result == client.OutcomeUnknown { // Only the parent may have been created, so the key is unchanged.
+			// This request creates only the parent, so the key is unchanged whatever its outcome.
+			if o.result == client.OutcomeUnknown {
 				o.result = client.NotApplied
 			}
 			return code, err

@@ -43,7 +43,7 @@ func sendFourLetterCommand(
 	return string(b), nil
 }
 
-// A server holds the mode and statistics that a node reports in its reply to the srvr command.
+// A srvrStats holds the mode and statistics that a node reports in its reply to the srvr command.
 type server struct {
 	mode                             string // "leader", "follower", "observer" or "standalone"
 	zxid                             uint64 // the last applied transaction; its upper 32 bits are the epoch

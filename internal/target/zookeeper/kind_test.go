@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// checkSettings must reject invalid "garbage" settings and reserved zoo.cfg lines.
 func TestSettingsValidationRejectsBadAllocationSettingsAndZooCfgLines(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string

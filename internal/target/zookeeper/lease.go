@@ -100,9 +100,9 @@ func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition,
 	return got, err
 }
 
-// renew extends the lease by reattaching its session. A ping would not be enough: a follower answers it, and may inform
-// the leader later or never. When a session attaches, the leader itself restarts its timeout, and the write in
-// readLockHolder shows that this leader is still current.
+// renew extends the lease by reconnecting its session. A ping would not be enough, because a follower replies to it and
+// may never inform the leader. On a reconnect, the leader itself restarts the session's timeout. The write in
+// readLockHolder then proves that this leader has not been replaced.
 func (o *operation) renew(holder string) (catalog.Renewal, error) {
 	var lock catalog.Inspection
 	o.caller.leaseHolder.conns.Drop(o.caller.leaseHolder.attachedAddr)

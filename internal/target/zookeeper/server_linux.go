@@ -45,7 +45,8 @@ type Target struct {
 type termHistory struct {
 	processNumber int    // the node's start count at the last observation
 	lastTerm      uint64 // the term at the last observation
-	// staleTerm is the last term that the node reported while it was not the leader, or before its latest restart.
+	// staleTerm is the latest term in which the node is known not to have been elected: the last term that it reported
+	// as a non-leader or before a restart.
 	staleTerm   uint64
 	leaderSince time.Time // when the node first reported being the leader, or zero if it is not the leader
 }
@@ -103,7 +104,7 @@ func (t *Target) Settings() (config, downstream map[string]string, err error) {
 const (
 	configFile = "run/zoo.cfg"
 	classFile  = "run/java/Garbage.class"
-	// logConfigFile is used only by Apache's archive, because Debian's package uses another logger.
+	// logConfigFile applies only to ZooKeeper from Apache's release archive. Debian's package uses another logger.
 	logConfigFile = "run/java/logback.xml"
 	adminSocket   = "/run/admin.sock"
 )
@@ -122,8 +123,7 @@ const logConfig = `<configuration>
 </configuration>
 `
 
-// gcLogName returns the file name, in the node's notes directory, of the GC log of the node's process with the given
-// number.
+// gcLogName returns the file name of the GC log of a node's process. processNumber counts the node's starts.
 func gcLogName(processNumber int) string { return fmt.Sprintf("gc-%d.log", processNumber) }
 
 // startScript is the shell script that starts a node. ZooKeeper needs the node's number in /data/myid, and a command's
