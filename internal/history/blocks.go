@@ -122,8 +122,8 @@ func (b *lineBlock) decode(d *lineDecoder) {
 	b.lineCount = 0
 	if d.pool.borrow {
 		if b.valueSlots == nil {
-			// Two slots per 64 bytes are usually enough: a line is longer than that, and rarely has more than two
-			// values.
+			// Allocate two values for each 64 bytes of input. That is usually enough, because a line is longer than 64
+			// bytes and rarely has more than two values.
 			b.valueSlots = make([]string, lineBlockBytes/32)
 		}
 		d.pool.freeSlots = b.valueSlots

@@ -72,7 +72,8 @@ type Resent struct {
 	FirstError  string `json:"first_error"`
 }
 
-// FirstAnswer returns the time at which the client first received a reply or an error, or else the time of the timeout.
+// FirstAnswer returns the time of the first reply or error that the client received, even if it then sent the request
+// again. If it received none, FirstAnswer returns the time of the timeout.
 func (o *Op) FirstAnswer() int64 {
 	if o.Resent != nil {
 		return o.Resent.FirstAnswer

@@ -28,8 +28,8 @@ func NewRecorder(w io.Writer) *Recorder { return &Recorder{w: w} }
 // chunkSize is the size in bytes of a log's buffers. It is small because each of up to 10 000 clients holds one.
 const chunkSize = 1 << 10
 
-// A logChunk is a buffer that one goroutine fills while another reads it. The bytes below n are never written again,
-// and n never decreases.
+// A logChunk is a buffer that one goroutine fills while another reads it. The first usedBytes bytes are never written
+// again, and usedBytes never decreases.
 type logChunk struct {
 	data []byte
 	n    atomic.Int64
@@ -130,7 +130,7 @@ func (r *Recorder) Bytes() int64 {
 // appendUnflushed appends the log's unflushed records to b, as checksummed blocks of the spool format.
 func (l *Log) appendUnflushed(b []byte) []byte {
 	for {
-		next := l.head.next.Load() // load next before n, because n is final once a next chunk exists
+		next := l.head.next.Load() // load next before usedBytes, which is final once a next chunk exists
 		n := l.head.n.Load()
 		if n > l.flushedBytes {
 			start := len(b)

@@ -20,7 +20,8 @@ type Table struct {
 	spill     spillBuffer
 	blocks    []tableBlock
 	openBlock []byte // the records of the last block
-	last      struct {
+	// previous holds the fields of the last record, relative to which the next record is encoded.
+	last struct {
 		id, due int64
 		err     []byte
 	}
@@ -54,7 +55,8 @@ func NewTable(ops []Op) *Table {
 	return t
 }
 
-// ReadTable returns the measured operations of a history: those without a phase. It reads files as [Scan] does.
+// ReadTable returns a table of a history's measured operations, which are those whose [Op.Phase] is empty. It reads
+// files as [Scan] does.
 func ReadTable(fsys fs.FS, names ...string) (*Table, error) {
 	t := &Table{}
 	_, err := Scan(fsys, func(op *Op) {
@@ -63,7 +65,7 @@ func ReadTable(fsys fs.FS, names ...string) (*Table, error) {
 		}
 	}, names...)
 	if err != nil {
-		_ = t.Close() // nothing was read from it
+		_ = t.Close() // the table was never read, so Close has no read error to report
 		return nil, err
 	}
 	return t, nil
@@ -73,7 +75,8 @@ func ReadTable(fsys fs.FS, names ...string) (*Table, error) {
 func (t *Table) Add(op *Op) {
 	if len(t.openBlock) >= tableBlockSize {
 		t.blocks[len(t.blocks)-1].extent = t.spill.put(t.openBlock)
-		t.openBlock = make([]byte, 0, cap(t.openBlock)) // strings from an earlier pass may still point into the old buffer
+		// strings from an earlier iteration may still point into the old buffer
+		t.openBlock = make([]byte, 0, cap(t.openBlock))
 	}
 	if len(t.openBlock) == 0 {
 		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, firstCall: op.Call})
@@ -175,7 +178,8 @@ func (t *Table) SplitTimes(from, to int64) (cuts []int64) {
 	return slices.Compact(cuts)
 }
 
-// Close releases the temporary file. An error means that a pass missed operations, so its result is invalid.
+// Close releases the temporary file. An error means that an earlier iteration over the table missed operations, so the
+// result of that iteration is invalid.
 func (t *Table) Close() error { return t.spill.close() }
 
 // A rowReader decodes one block of a table.

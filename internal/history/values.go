@@ -105,8 +105,8 @@ func (p Padding) StripPayload(d Data) Data {
 		if !found {
 			return Data(b.String())
 		}
-		// A padded value contains no escapes. A value with an escape is damaged, so passing the text before the escape
-		// to Short is enough to mark it.
+		// A padded value contains no escapes, so a value with an escape is damaged. Passing only the text before the
+		// escape to Strip is enough to have the value treated as damaged.
 		end := max(strings.IndexAny(after, `"\`), 0)
 		b.WriteString(field)
 		b.WriteString(p.Strip(after[:end]))
