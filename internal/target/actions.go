@@ -15,8 +15,8 @@ func AddSpares(groups []cluster.Group, p *plan.Plan) {
 	}
 }
 
-// PrepareAction adds the programs that an operator action or a fix needs to the mounts of the affected groups. It must
-// be called before the sandboxes are built.
+// PrepareAction prepares the node groups on which the operator action or fix f will run, for example by mounting the
+// programs that f needs. It must be called before the sandboxes are built.
 func PrepareAction(groups []cluster.Group, p *plan.Plan, f plan.Fix) error {
 	on := f.On
 	if f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove {

@@ -35,7 +35,8 @@ func setupStepsForGroup(t plan.Target, g plan.Group) []plan.Step {
 	return steps
 }
 
-// canSelectGroup reports whether the selector on can pick a node of g. The empty selector picks the first replica.
+// canSelectGroup reports whether a node selector, given as the text on, can pick a node of g. The empty selector picks
+// the first replica.
 func canSelectGroup(on string, g plan.Group, nodes plan.Layout) bool {
 	return nodes.Candidates(selector.Parse(cmp.Or(on, nodes.Example(0)))).InGroup(g.Name) != nil
 }

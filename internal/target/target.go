@@ -45,9 +45,9 @@ type Def struct {
 	// selects the hunt's default.
 	RecoveryTimeout time.Duration
 	DurableConfig   map[string]string // settings that make writes wait for fsync; nil if the default settings already do
-	// Variants returns groups of --set overrides that make the nth run of a hunt (a random search for bugs) cover rare
-	// code paths. It also returns the names of the coverage events ("moments" in package hunt) that cannot occur with
-	// those overrides. Variants may be nil.
+	// Variants returns groups of --set overrides for the nth run of a hunt (a random search for bugs), chosen to
+	// exercise rare code paths. unreachable names the events, such as a snapshot install, that cannot occur with those
+	// overrides. Variants may be nil.
 	Variants func(n int) (overrides [][]string, unreachable []string)
 }
 
