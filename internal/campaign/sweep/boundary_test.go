@@ -57,7 +57,7 @@ func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
 	}
 }
 
-func TestStabilityMapReportsWhenHighestSafeLoadIsOutsideTestedRange(t *testing.T) {
+func TestReportsSafeLoadOutsideTheTestedRange(t *testing.T) {
 	d := mustDesign(t, varyLoadAndDelay)
 	for _, tt := range []struct {
 		edge float64
@@ -71,7 +71,7 @@ func TestStabilityMapReportsWhenHighestSafeLoadIsOutsideTestedRange(t *testing.T
 	}
 }
 
-func TestStabilityMapRequiresTheLoadToBeVaried(t *testing.T) {
+func TestSafeLoadSearchRequiresVaryingTheLoad(t *testing.T) {
 	if _, err := loadDesign(t, varyThreeDelays+"limits: [recovers]\n", Shard{}); err == nil ||
 		!strings.Contains(err.Error(), loadPath) {
 		t.Errorf("error %v, want one that names %s", err, loadPath)

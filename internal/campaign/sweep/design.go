@@ -237,7 +237,7 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 	for _, s := range all {
 		t := countTrialsOf(s, done)
 		if !slices.Contains(t.blocks, block) && t.invalid <= d.Sweep.Retries {
-			out = append(out, Trial{Setting: s, Block: block, Attempt: t.tries[block] + 1})
+			out = append(out, Trial{Setting: s, Block: block, Attempt: t.attemptsByBlock[block] + 1})
 		}
 	}
 	// Retries of inconclusive trials come last, which gives a busy host time to become idle.
@@ -249,17 +249,17 @@ func (d *Design) missingTrials(block int, pending []Setting, before, done []Tria
 type trialCounts struct {
 	valid, invalid int
 	// indexes of the blocks (repetitions of the sweep) in which the setting has a valid trial
-	blocks []int
-	tries  map[int]int // number of attempts in each block, by block index
+	blocks          []int
+	attemptsByBlock map[int]int // number of attempts in each block, by block index
 }
 
 func countTrialsOf(s Setting, trials []Trial) trialCounts {
-	t := trialCounts{tries: map[int]int{}}
+	t := trialCounts{attemptsByBlock: map[int]int{}}
 	for _, v := range trials {
 		if !v.equal(s) {
 			continue
 		}
-		t.tries[v.Block]++
+		t.attemptsByBlock[v.Block]++
 		if v.Excluded != "" {
 			t.invalid++
 			continue

@@ -104,7 +104,7 @@ const varyThreeDelays = `vary:
 `
 
 // Each repetition must run every setting once, in an order of its own.
-func TestEachRepetitionRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
+func TestEachRepetitionShufflesTheSettings(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"  target.nodes: [3, 5]\nrepeats: 4\n")
 	done := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
 	if len(done) != 4*(3*2+2) { // There are 3 delays × 2 cluster sizes, and a fault-free control for each cluster size.
@@ -133,7 +133,7 @@ func TestEachRepetitionRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
 	}
 }
 
-func TestSettingRepeatsUntilRequestedPrecision(t *testing.T) {
+func TestRunsRepeatUntilConfidenceIntervalIsNarrowEnough(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"until: p50(put) / baseline ±5%\nrepeats: 3 to 40\n")
 	done := fakeStore{noise: 0.08, slowdown: func(levels []string, block int) float64 { return 2 }}.runSweep(t, d)
 	for _, s := range d.settings {
@@ -146,7 +146,7 @@ func TestSettingRepeatsUntilRequestedPrecision(t *testing.T) {
 
 // The 95 % confidence intervals must still contain the true value in most sweeps, although a sweep stops as soon as its
 // interval is narrow enough.
-func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
+func TestConfidenceIntervalsStayValidWithEarlyStopping(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms]\nuntil: p50(put) / baseline ±10%\nrepeats: 5 to 40\n")
 	const sweeps = 400
 	hit := 0
@@ -200,7 +200,7 @@ func TestShardsTogetherRunEveryRepetition(t *testing.T) {
 	}
 }
 
-func TestInvalidSweepFileErrorsGivePosition(t *testing.T) {
+func TestSweepFileErrorsIncludeTheirPosition(t *testing.T) {
 	for _, tt := range []struct{ name, more, want string }{
 		{"no such field", "vary:\n  timeline.faults[0].disk.delay.at: [1ms]\n", `:12:3  timeline.faults[0].disk.delay has no field "at"`},
 		{"no such fault", "vary:\n  timeline.faults[1].disk.delay.add: [1ms]\n", ":12:3  timeline.faults[1] does not exist"},

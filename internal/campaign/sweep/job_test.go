@@ -32,7 +32,7 @@ func TestFaultFreeControlRunUsesSameDiskTypeAsFaultyRuns(t *testing.T) {
 }
 
 // In a sweep over several stores, one store has configuration fields that another lacks.
-func TestListedSweepSettingsMayOverrideDifferentScenarioFields(t *testing.T) {
+func TestSweepSettingsCanOverrideDifferentFields(t *testing.T) {
 	d := mustDesign(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {
 		j, err := d.Job([]Trial{v}, "test")
@@ -73,7 +73,7 @@ func TestSameFieldOfTwoFaultsGetsTwoCSVColumns(t *testing.T) {
 	}
 }
 
-func TestReadOnlyRunsAreValidTrials(t *testing.T) {
+func TestReadOnlyWorkloadGivesValidMeasurements(t *testing.T) {
 	ops := func(ok, all int64) []run.Phase {
 		return []run.Phase{{Ops: map[string]run.Ops{"get": {OK: ok, Response: run.Quantiles{N: 10}}, "all": {OK: ok, Response: run.Quantiles{N: all}}}}}
 	}

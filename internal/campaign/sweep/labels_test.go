@@ -46,7 +46,7 @@ func TestScenarioFieldPathsGetReadableNames(t *testing.T) {
 	}
 }
 
-func TestAxisLabelNamesMetricAndUnitThatFitsTheRange(t *testing.T) {
+func TestAxisLabelShowsMetricNameAndUnit(t *testing.T) {
 	for _, tt := range []struct {
 		metric    Metric
 		low, high float64

@@ -39,7 +39,7 @@ func writeShard(t *testing.T, folder, name, more string, shard Shard, host strin
 }
 
 // Results from different hosts can be merged only for a metric that is relative to each host's baseline.
-func TestMergeAcrossHostsAllowsOnlyMetricsRelativeToBaseline(t *testing.T) {
+func TestMergeRejectsAbsoluteMetricsFromDifferentHosts(t *testing.T) {
 	const absolute, relative = varyThreeDelays + "repeats: 4\nuntil: p50(put) ±50%\n", varyThreeDelays +
 		"repeats: 4\nuntil: p50(put) / baseline ±50%\n"
 	for _, tt := range []struct {
@@ -90,7 +90,7 @@ func TestMergeReportsMissingShards(t *testing.T) {
 }
 
 // If the directories belong to different sweeps, the sweep with the most shards is merged, whatever their order.
-func TestMergeKeepsTheSweepWithMostShards(t *testing.T) {
+func TestMergeSkipsShardsOfOtherSweeps(t *testing.T) {
 	dir := t.TempDir()
 	writeShard(t, dir, "1", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
 	writeShard(t, dir, "2", varyThreeDelays, Shard{Index: 1, Count: 3}, "a", 1)

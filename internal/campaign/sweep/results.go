@@ -141,8 +141,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 // searches for the threshold allows a larger ratio than a fixed grid of values, because it has tested that the curve is
 // straight there. A finished search leaves a ratio of at most 1.66.
 const (
-	maxFitRatioInGrid   = 1.25
-	maxFitRatioInSearch = 1.7
+	maxInterpolationRatioInGrid   = 1.25
+	maxInterpolationRatioInSearch = 1.7
 )
 
 // reportedThreshold returns a limit's threshold as it is reported: the fitted value if the tested values on both sides
@@ -152,13 +152,13 @@ func (d *Design) reportedThreshold(l Limit, points []Point) Crossing {
 	if !c.Found {
 		return c
 	}
-	maxFitRatio := maxFitRatioInGrid
+	maxFitRatio := maxInterpolationRatioInGrid
 	if d.Sweep.Search {
-		maxFitRatio = maxFitRatioInSearch
+		maxFitRatio = maxInterpolationRatioInSearch
 	}
 	a, b := c.bracket[0], c.bracket[1]
 	low, high := d.sweptFormat.parseValue(a.Levels[d.Dose]), d.sweptFormat.parseValue(b.Levels[d.Dose])
-	if c.jumps || high/low > maxFitRatio {
+	if c.isDiscontinuous || high/low > maxFitRatio {
 		c.OnlyRangeKnown = true
 		c.Low = low
 		c.High = high

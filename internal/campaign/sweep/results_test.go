@@ -37,7 +37,7 @@ func loadDiskDelayDesign(t *testing.T, rest string, allowed int) (*Design, error
 const varyDelayPrefix = "vary:\n  timeline.faults[0].disk.delay.add: "
 
 // If the tested values on the two sides of a threshold are far apart, only the range between them is reported.
-func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
+func TestCoarseSweepReportsThresholdAsARange(t *testing.T) {
 	for _, tt := range []struct {
 		name, values string
 		rate         func(ms float64) float64
@@ -107,7 +107,7 @@ func TestCSVHasRunIDAndDiagnosedCauseOfEachTrial(t *testing.T) {
 	}
 }
 
-func TestRefusedOperationsCountAsTimeoutsInLatency(t *testing.T) {
+func TestLatencyCountsRefusedOperationsAsTimeouts(t *testing.T) {
 	p, err := json.Marshal(plan.Plan{Load: plan.Load{Timeout: time.Second}})
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestRefusedOperationsCountAsTimeoutsInLatency(t *testing.T) {
 	}
 }
 
-func TestHugeSweepErrorGivesRunCountAndDuration(t *testing.T) {
+func TestOversizedSweepIsRejectedWithItsEstimatedDuration(t *testing.T) {
 	var values []string
 	for i := range 1000 {
 		values = append(values, fmt.Sprint(i+1))

@@ -61,12 +61,12 @@ func (d *Design) nextCurveSettings(c Curve, before []Trial) (pending []Setting) 
 func (d *Design) informativeSettings(l Limit, c Crossing, points []Point) (out []Setting) {
 	if c.Found {
 		a, b := c.bracket[0], c.bracket[1]
-		if ratio := b.Dose / a.Dose; ratio > maxBracketRatio || (c.jumps && ratio > maxBracketRatioAtJump) {
+		if ratio := b.Dose / a.Dose; ratio > maxBracketRatio || (c.isDiscontinuous && ratio > maxBracketRatioAtJump) {
 			if s, dose := d.withSweptValue(a.Setting, l.nextValueToTry(c)); a.Dose < dose && dose < b.Dose {
 				return []Setting{s}
 			}
 		}
-		if !c.jumps {
+		if !c.isDiscontinuous {
 			return d.settingsAroundThreshold(c, points)
 		}
 	}
@@ -107,11 +107,11 @@ func (d *Design) settingsAroundThreshold(c Crossing, points []Point) (out []Sett
 		return nil
 	}
 	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {
-		s, dose := d.withSweptValue(points[0].Setting, want)
-		if i := slices.IndexFunc(points, func(p Point) bool { return maxRatio(p.Dose, dose) <= reuseRatio }); i >= 0 {
+		s, rounded := d.withSweptValue(points[0].Setting, want)
+		if i := slices.IndexFunc(points, func(p Point) bool { return maxRatio(p.Dose, rounded) <= reuseRatio }); i >= 0 {
 			s = points[i].Setting
 		}
-		if dose > 0 {
+		if rounded > 0 {
 			out = append(out, s)
 		}
 	}
@@ -123,7 +123,7 @@ func maxRatio(a, b float64) float64 { return max(a/b, b/a) }
 
 // withSweptValue returns a copy of base whose swept value is want, rounded to three digits. It also returns the rounded
 // value.
-func (d *Design) withSweptValue(base Setting, want float64) (s Setting, dose float64) {
+func (d *Design) withSweptValue(base Setting, want float64) (s Setting, rounded float64) {
 	s.Levels = slices.Clone(base.Levels)
 	s.Levels[d.Dose] = d.sweptFormat.formatRounded(want)
 	return s, d.sweptFormat.parseValue(s.Levels[d.Dose])

@@ -100,7 +100,7 @@ func TestSearchContinuesWhenOneValueIsAlwaysInconclusive(t *testing.T) {
 
 // The metric at the lowest delay is so close to the limit that a few noisy trials can fall on the wrong side. The
 // search must run more trials at that delay.
-func TestSearchRepeatsLowestValueIfItsMetricIsNearTheLimit(t *testing.T) {
+func TestSearchRepeatsBorderlineMeasurement(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
 	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t,
 		d)
@@ -144,7 +144,7 @@ func TestThresholdIsFoundOnlyWhereTheMetricCrossesTheLimit(t *testing.T) {
 	}
 }
 
-func TestProgressLineShowsMetricSharedByTwoLimitsOnce(t *testing.T) {
+func TestProgressLineShowsEachMetricOnce(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\nuntil: p50(put) ±5%\n"+throughputLimits)
 	for _, v := range (fakeStore{}).withCurve(slowdowns["from the first on"], d).runSweep(t, d) {
 		if line := d.Line(v); !v.Control && strings.Count(line, "throughput(put) / baseline 0.5x") != 1 {

@@ -32,8 +32,8 @@ type Crossing struct {
 	pointsWithOutliers []Point // points that had outliers
 	bracket            []Point // the points on both sides of the threshold, or the nearest end point if none was found
 	// whether the metric jumps between the two points around the threshold, so that no line can be fitted
-	jumps       bool
-	linearRange float64 // see [fittedLine.linearRange]; set only if a line was fitted
+	isDiscontinuous bool
+	linearRange     float64 // see [fittedLine.linearRange]; set only if a line was fitted
 }
 
 // FindThreshold finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept
@@ -97,25 +97,25 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 		return c
 	}
 	a, b := c.bracket[0], c.bracket[1]
-	c.jumps = l.isJump(a.Mid, b.Mid)
-	if c.jumps {
+	c.isDiscontinuous = l.isJump(a.Mid, b.Mid)
+	if c.isDiscontinuous {
 		c.Dose, c.Low, c.High, c.Certain = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.isOutsideInterval(a) &&
 			l.isOutsideInterval(b)
 		return c
 	}
-	minDose := points[0].Dose
-	maxDose := points[len(points)-1].Dose
+	minSweptValue := points[0].Dose
+	maxSweptValue := points[len(points)-1].Dose
 	line := l.fitLineNear(points, at)
 	low, high := line.rootInterval()
 	// The data are too noisy for the line's small slope. Bound the threshold by the points that are far from the limit
 	// instead.
-	if low < minDose || high > maxDose {
+	if low < minSweptValue || high > maxSweptValue {
 		below, above := l.thresholdBounds(points, at)
 		low, high = max(low, below), min(high, above)
 	}
 	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/minIntervalRatio),
-		minDose), min(max(high, line.root()*minIntervalRatio), maxDose)
-	c.Certain = low >= minDose && high <= maxDose
+		minSweptValue), min(max(high, line.root()*minIntervalRatio), maxSweptValue)
+	c.Certain = low >= minSweptValue && high <= maxSweptValue
 	c.linearRange = line.linearRange()
 	return c
 }

@@ -62,7 +62,7 @@ func TestTrialOnSharedClusterSeesOnlyItsOwnFaults(t *testing.T) {
 	}
 }
 
-func TestMissingAndBoundedValuesAreReported(t *testing.T) {
+func TestNotesExplainMissingOrInexactMeasurements(t *testing.T) {
 	c, err := metric.ParseCondition("time_to_recover(f1) > 5s")
 	if err != nil {
 		t.Fatal(err)
