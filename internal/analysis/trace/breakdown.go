@@ -147,8 +147,8 @@ func (n *Records) meanCriticalPath(ops []int) Path {
 	return out
 }
 
-// toStep returns the [NodeStage] under which a [Path] counts the stage. follower is the node of the preceding follower
-// stages, if any.
+// toNodeStage returns the [NodeStage] under which a [Path] counts the stage. follower is the node of the preceding
+// follower stages, if any.
 func (st Stage) toStep(s *RequestTrace, follower string) NodeStage {
 	p := NodeStage{st.genericName(s), st.Node}
 	switch p.Stage {

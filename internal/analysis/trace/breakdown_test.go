@@ -79,7 +79,7 @@ func readHistoryTable(t testing.TB, files fstest.MapFS) *history.Table {
 	return table
 }
 
-// Each processes operations in batches. No trace may lose stages at a boundary between two batches.
+// [ForEachRequest] processes operations in batches. No trace may lose stages at a boundary between two batches.
 func TestStreamedTracesAgreeWithTracesReadAtOnce(t *testing.T) {
 	const total = 2*batchSize + 10
 	files := syntheticRun(total, nil)

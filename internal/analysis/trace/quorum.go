@@ -8,8 +8,8 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// entriesPerSpan is roughly how many log entries are sampled for each span. An entry is sampled if the low bits of its
-// hashed index are zero. Each additional bit halves the sample, until the sample is small enough.
+// entriesPerSpan is roughly how many log entries are sampled for each time span. An entry is sampled if the low bits of
+// its hashed index are zero. The tracker tests one more bit, which halves the sample, until the sample is small enough.
 const entriesPerSpan = 20_000
 
 // A quorumTracker finds the node that completed the quorum of each sampled log entry. It uses the leaders' records of

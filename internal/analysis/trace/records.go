@@ -43,7 +43,7 @@ type Records struct {
 	lostRecords       uint64
 	hostCPU           []cpuSample // samples of the host's CPU usage, in time order
 	zeroTime          time.Time
-	zeroTimeEstimated bool // whether zero is only an estimate
+	zeroTimeEstimated bool // whether zeroTime is only an estimate
 	// isLive is true if these are the records of one operation on a running cluster; see [ReadLive].
 	isLive    bool
 	isSharded bool                                  // whether there are several Raft groups
@@ -105,8 +105,8 @@ func (r *requestRecord) logEntry() leaderEntry {
 	return leaderEntry{r.node.name, logPosition{r.Group, r.B}}
 }
 
-// Read reads the trace records of the operations that pick selects. If overview is true, it also reads the records that
-// [Records.Summarize] needs.
+// Read reads the trace records of the operations that selector selects. If forSummary is true, it also reads the
+// records that [Records.Summarize] needs.
 func Read(fsys fs.FS, pick Selector, overview bool) (*Records, error) {
 	n, zero, err := openRun(fsys)
 	if err != nil {
@@ -190,7 +190,7 @@ func paddedValueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 	return plan.Load.ValueSize, nil
 }
 
-// initialPickCount returns how many operations to choose for p in the first attempt.
+// initialSelectionSize returns how many operations to sample for p in the first attempt.
 func initialPickCount(p Selector) int {
 	if p.Slowest > 0 {
 		return 2*p.Slowest + minSampleSize // nodes record nearly all of the slowest operations
@@ -214,7 +214,8 @@ func recordFiles(fsys fs.FS) ([]string, error) {
 	return files, nil
 }
 
-// readNodeRecords reads each node's records of the operations in n.Ops, and makes their times relative to zero.
+// readNodeRecords reads each node's records of the operations in n.Ops. It makes their times relative to zero, which is
+// the host's monotonic time at the start of the run.
 func (n *Records) readNodeRecords(fsys fs.FS, zero int64) error {
 	files, err := recordFiles(fsys)
 	if err != nil {
@@ -317,8 +318,8 @@ func permissionError(fsys fs.FS) error {
 	return nil
 }
 
-// scanRecords passes each record from after the host time zero to the callback, with the record's times made relative
-// to zero.
+// scanRecords passes each record to the callback, except those from before the start of the run. zero is that start on
+// the host's monotonic clock, and is subtracted from each record's times.
 func (n *Records) scanRecords(records recordSource, zero int64, each func(*nodeRecords, *stagefile.Record)) error {
 	var header *stagefile.Header
 	var nd *nodeRecords
@@ -332,7 +333,7 @@ func (n *Records) scanRecords(records recordSource, zero int64, each func(*nodeR
 			nd.members = h.Members
 		}
 		if r.Kind != stagefile.Lost && r.Kind != stagefile.Term && slices.Max(r.T[:]) < zero {
-			return // the record predates the run, or the operation in the case of [ReadLive]
+			return // the record is older than the run or, for [ReadLive], older than the operation
 		}
 		for i, t := range r.T {
 			if t != 0 {
@@ -419,7 +420,7 @@ func (n *Records) findRequestRecord(op *history.Op) *requestRecord {
 // but differences between the run's own times are still exact.
 func (n *Records) Zero() (at time.Time, rough bool) { return n.zeroTime, n.zeroTimeEstimated }
 
-// readZeroTime sets n.zero to the wall-clock time of the run's time zero, or to an estimate of it.
+// readZeroTime sets n.zeroTime to the wall-clock time of the run's time zero, or to an estimate of it.
 func (n *Records) readZeroTime(fsys fs.FS) {
 	for _, e := range n.Events {
 		if e.Type != run.LoadStarted {
@@ -441,7 +442,8 @@ func (n *Records) readZeroTime(fsys fs.FS) {
 	if err != nil {
 		return
 	}
-	// The manifest is created just before the cluster starts, and the cluster's first event has a negative time.
+	// Estimate time zero from the manifest, which is created just before the cluster starts. The cluster's first event
+	// has a negative time, which shows how long before time zero that was.
 	first := int64(0)
 	for _, e := range n.Events {
 		first = min(first, e.T)

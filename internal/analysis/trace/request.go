@@ -98,8 +98,8 @@ func (n *Records) TraceOf(op *history.Op) *RequestTrace {
 	return s
 }
 
-// addWriteThrough appends the stages in which the entry's changes were written downstream, if the response waited for
-// them.
+// addWriteThrough appends the stages in which the leader wrote the log entry's changes to the downstream cache, if the
+// response waited for that write.
 func (n *Records) addWriteThrough(s *RequestTrace, r *requestRecord, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
@@ -137,8 +137,8 @@ func (p *pathBuilder) extendTo(name, node string, end int64) {
 		p.hasGap = false
 	}
 	if end > p.cursor && p.records != nil && name != StageNotRecorded {
-		// Add the stage's own time first, then one stage for each reason for a stall, however many stalls had that
-		// reason.
+		// Add the stage without its stalls first. Then add one stage for each cause of stalls, with the total time of
+		// that cause.
 		waits := p.records.stallsDuring(name, node, p.cursor, end)
 		for _, w := range waits {
 			end -= w.Length()

@@ -15,8 +15,8 @@ import (
 // phase, and the operations that a [Selector] selects. The history is read once to choose them, and the nodes' records
 // are read twice to find the matching ones, so memory does not grow with the run.
 
-// Sample sizes, in operations. summarySampleTotal is divided among all classes and phases, each of which gets at least
-// minSampleSize. pickSampleSize is the initial sample for a [Selector].
+// Sample sizes, in operations. summarySampleTotal is divided among the reads and the writes of all phases, and each
+// such group gets at least minSampleSize. selectorSampleSize is the initial sample for a [Selector].
 const (
 	summarySampleTotal = 40_000
 	minSampleSize      = 1000
@@ -88,14 +88,14 @@ type summaryGroup struct {
 // A sampleSet holds the samples of operations that are examined.
 type sampleSet struct {
 	groups map[summaryGroup]*opSample // samples for [Records.Summarize]
-	// picked is the sample of the operations that match the [Selector].
+	// selected is the sample of the operations that match the [Selector].
 	picked  *opSample
-	slowest *opSample // the slowest matching operations, which are kept in addition if picked is a random sample
+	slowest *opSample // the slowest matching operations, which are kept in addition if selected is a random sample
 }
 
-// sampleOps reads the history and fills n.Ops. It keeps up to maxPicked operations that match pick: the slowest if
-// pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is true, it also keeps a
-// sample of the reads and writes in each phase.
+// sampleOps reads the history and fills n.Ops. It keeps up to maxSelected operations that match selector: the slowest
+// if selector.Slowest is set, otherwise a random sample plus the slowest operations. If forSummary is true, it also
+// keeps a sample of the reads and writes in each phase.
 func (n *Records) sampleOps(fsys fs.FS, pick Selector, maxPicked int, overview bool) error {
 	n.selection = sampleSet{
 		map[summaryGroup]*opSample{},

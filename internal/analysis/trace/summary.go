@@ -46,7 +46,7 @@ type Summary struct {
 	SampleSize     int         `json:"sample,omitempty"` // size of the sample; 0 if all were examined
 	Response       float64     `json:"response_ns"`      // mean latency of the operations around the median
 	Stages         []StageMean `json:"stages"`
-	ExplainedShare float64     `json:"explained"` // fraction of Response that recorded stages cover, 0..1
+	ExplainedShare float64     `json:"explained"` // fraction of the latency (Response) that recorded stages cover, 0..1
 
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
@@ -56,10 +56,11 @@ type Summary struct {
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
 // to the total. Queueing behind the previous log entry is attributed to the stages that this entry waited for.
 type Increase struct {
-	NS                float64     `json:"ns"`
-	Stages            []StageMean `json:"stages"`           // increase of each stage, largest first
-	ExplainedShare    float64     `json:"explained"`        // fraction of NS that recorded stages cover, 0..1
-	SharedDiskMessage string      `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
+	NS     float64     `json:"ns"`
+	Stages []StageMean `json:"stages"` // increase of each stage, largest first
+	// fraction of the total increase (NS) that recorded stages cover, 0..1
+	ExplainedShare    float64 `json:"explained"`
+	SharedDiskMessage string  `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
 }
 
 // minIncrease is the smallest rise in latency, as a fraction of the baseline's, that is reported. Smaller rises are
@@ -341,7 +342,7 @@ func (n *Records) tracedOps(p Selector) (out []*history.Op) {
 	return out
 }
 
-// matchesPick reports whether op passes the filters of p.
+// matchesSelector reports whether op passes the filters of p.
 func (n *Records) matchesPick(op *history.Op, p Selector) bool {
 	switch {
 	case p.Op >= 0 && op.ID != p.Op:

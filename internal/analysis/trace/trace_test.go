@@ -98,7 +98,7 @@ func formatStages(stages []Stage) string {
 	return strings.Join(out, ", ")
 }
 
-// A downstream write is on the critical path only if it finished before the response.
+// The leader's write-through to the downstream cache is on the critical path only if it finished before the response.
 func TestTraceIncludesDownstreamWriteOnlyIfResponseWaitedForIt(t *testing.T) {
 	for _, tt := range []struct {
 		begun, done int64
@@ -253,8 +253,8 @@ func TestSlowLeaderDiskIsOnCriticalPath(t *testing.T) {
 	}
 }
 
-// Even with missing or contradictory records, the stages must cover the time from due to return without gaps. Time that
-// no record explains is named Unseen.
+// Even with missing or contradictory records, the stages must cover the time from the scheduled start to the response
+// without gaps. Time that no record explains is named [StageNotRecorded].
 func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -347,7 +347,8 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 	}
 }
 
-// Without the value size, no write can be matched to its trace record.
+// The size in the event that starts the load takes precedence. Without the value size, no write can be matched to its
+// trace record.
 func TestValueSizeComesFromLoadEventOrElsePlan(t *testing.T) {
 	for _, tt := range []struct {
 		event int
