@@ -30,7 +30,7 @@ func (m Model) hasDedicatedCheck() bool {
 	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
 }
 
-// An DedicatedCheck is the dedicated check of a history whose model is not checked for linearizability, such as bank or
+// A DedicatedCheck is the check for a history whose model is not checked for linearizability, such as bank or
 // list-append. Ops and Keys are the numbers of operations and keys in the history, and Findings runs the check.
 type DedicatedCheck struct {
 	Ops, Keys int

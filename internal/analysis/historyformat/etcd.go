@@ -15,7 +15,7 @@ import (
 // separate, concurrent operations. Each of these operations follows from etcd's response, so a correct etcd never fails
 // the check. Revisions are used only to find out which value a request refers to.
 
-// An keyAtRevision identifies a key at a revision that changed the key.
+// A keyAtRevision identifies a key at a revision that changed the key.
 type keyAtRevision struct {
 	key string
 	rev int64

@@ -107,7 +107,7 @@ func (v *keyVersions) rewriteOps() {
 				o.Value = name(v.values[v.assignedVersion[i]], v.assignedVersion[i])
 			}
 			v.b.h.wasWrite[o.ID] = o.Kind == history.Put
-			// The version that a cas expected is unknown, so treat the cas as a put.
+			// A cas with an unknown outcome does not show which version it expected, so treat it as a put.
 			o.Kind = history.Put
 			o.Expect = nil
 		case o.Kind == history.CAS:

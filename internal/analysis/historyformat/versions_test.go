@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// The history of a correct register must pass the check after its versions are applied, even with few distinct values
-// and many writes of unknown outcome.
+// The history of a correct register must pass the check after the reader has made each version number part of its
+// value. That must hold even with few distinct values and many writes of unknown outcome.
 func TestHistoryOfCorrectVersionedRegisterIsAlwaysLinearizable(t *testing.T) {
 	type event struct {
 		at   int
