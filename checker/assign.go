@@ -389,9 +389,9 @@ func (wi *writeIndex) sortByLikelihood(reader *op, sequences [][]int32) {
 	}
 }
 
-// canLinearizeRejectedCAS reports whether every rejected cas that returned no value overlaps a moment at which the
-// state differed from its expected value. The other operations take effect in the given order, each at the latest call
-// time up to that point.
+// canLinearizeRejectedCAS reports whether each rejected cas that returned no value can be added to a linearization of
+// the other operations. That requires a moment during the cas at which the key did not have the expected value. The
+// other operations take effect in the given order, each as early as the call times allow.
 func (wm *readWriteMatcher) canLinearizeRejectedCAS(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64

@@ -71,6 +71,8 @@ func TestMatcherIsNeverWrongAboutRejectedCASWithoutResult(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
+// A rejected cas without a result is accepted only if it overlaps a time at which the key did not have the expected
+// value. Otherwise the matcher cannot decide.
 func TestMatcherAcceptsRejectedCASOnlyIfItOverlapsAnotherState(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
@@ -152,6 +154,7 @@ func TestMatcherListsTheCandidateWritesOfAReadMostLikelyFirst(t *testing.T) {
 	}
 }
 
+// The matcher does not apply if more than maxWriteSequencesPerRead sequences of writes could explain one read.
 func TestMatcherDoesNotApplyToAReadWithTooManyExplanations(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
@@ -204,13 +207,16 @@ func TestStoppedMatcherCanContinue(t *testing.T) {
 	}
 }
 
+// chosenAlternatives sorts its result, and leaves out writes, ignored operations and reads with only one candidate
+// write.
 func TestChosenAlternativesAreSortedAndOmitOperationsWithoutAChoice(t *testing.T) {
 	hist := newTestHistory().put("a", 0, 1).put("a", 0, 1).put("b", 0, 1).get("b", 0, 1)
 	for range 10 {
 		hist.get("a", 0, 1)
 	}
 	a, _ := newReadWriteMatcher(segment{ops: hist.unscaledKey().ops})
-	// The read of b has the alternative 0. The reads of a have 1 and 2, 3 and 4, and so on.
+	// The solver numbers all candidate writes in sequence: 0 for the read of b, then 1 and 2 for the first read of a, 3
+	// and 4 for the second, and so on.
 	a.solver.forbid([]int32{3})
 	a.solver.solve(func() bool { return false })
 	all := map[int32]bool{}
@@ -223,6 +229,7 @@ func TestChosenAlternativesAreSortedAndOmitOperationsWithoutAChoice(t *testing.T
 	}
 }
 
+// A cas with an unknown outcome counts as a read only if some operation wrote the value that it expects.
 func TestMatcherHasAQueryForEachOperationThatCanHaveFoundAValue(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("a", 4, 5).get("a", 6, 7).put("c", 8, 9).asUnknown().
 		cas("c", "d", "c", 8, 9).asUnknown().cas("x", "y", "x", 8, 9).asUnknown().unscaledKey()
@@ -233,6 +240,7 @@ func TestMatcherHasAQueryForEachOperationThatCanHaveFoundAValue(t *testing.T) {
 	}
 }
 
+// The verdict must not depend on the time limit, which has already expired in this test.
 func TestMatcherNeedsNoTimeToRejectAReadWithoutCandidates(t *testing.T) {
 	a, _ := newReadWriteMatcher(segment{ops: newTestHistory().put("a", 0, 1).get("b", 2, 3).unscaledKey().ops})
 	if got, _ := a.decide(func() bool { return true }); got != Illegal {
@@ -240,6 +248,7 @@ func TestMatcherNeedsNoTimeToRejectAReadWithoutCandidates(t *testing.T) {
 	}
 }
 
+// The limit maxWriteSequencesPerRead does not apply to a key without appends.
 func TestMatcherAppliesToManyWritesOfOneValueIfThereAreNoAppends(t *testing.T) {
 	hist := newTestHistory().get("a", 2, 3)
 	for range maxWriteSequencesPerRead + 1 {
@@ -251,7 +260,8 @@ func TestMatcherAppliesToManyWritesOfOneValueIfThereAreNoAppends(t *testing.T) {
 }
 
 func TestMatcherGivesEachWriteAUniqueValue(t *testing.T) {
-	// The rejected cas expects what will become the unique value of the put, and must still be a mismatch.
+	// The matcher renames the put's value to "0000000", which is also what the rejected cas expects. That cas must
+	// still be a mismatch afterwards.
 	hist := newTestHistory().put("a", 0, 1).cas("0000000", "b", "a", 2, 3).cas("a", "a", "a", 4, 5).get("a", 6, 7)
 	a, _ := newReadWriteMatcher(segment{ops: hist.unscaledKey().ops})
 	a.solver.solve(func() bool { return false })

@@ -100,11 +100,12 @@ type blockEngine struct {
 	values            *valueIndex      // parses observed values; nil unless the key has appends
 	elementFirstBytes [256]bool        // marks the first byte of each appended element
 	versionByValue    map[string]int32 // caches the version of each observed value, if the key has appends
-	worklist          []int32          // the versions that existed, and whose predecessors are still to be examined
-	collisionOps      []int32          // the operations that prove the ordering contradictions (collisions) found so far
-	numCollisions     int
-	collidedBlocks    map[int32]bool // the blocks that are already part of a reported pair, keyed by their minReturnOp
-	parsingOp         int32          // the operation whose value is being parsed
+	// the versions that are known to have existed, and whose predecessors have not been examined yet
+	worklist       []int32
+	collisionOps   []int32 // the operations that prove the ordering contradictions (collisions) found so far
+	numCollisions  int
+	collidedBlocks map[int32]bool // the blocks that are already part of a reported pair, keyed by their minReturnOp
+	parsingOp      int32          // the operation whose value is being parsed
 	// predRevealedBy holds, for each version, the operation whose result showed the version's predecessor. It is nil
 	// unless the key has appends.
 	predRevealedBy []int32
@@ -496,7 +497,7 @@ func (e *blockEngine) opsProvingVersion(v int32) []int32 {
 			}
 		}
 	}
-	// a successor version proves that an append or a write with an unknown outcome took effect
+	// No read observed v, so use a version derived from v as the proof that v's write took effect.
 	if u := e.anySuccessor[v]; u != 0 {
 		out = append(out, e.versions[u].writer)
 	}
@@ -606,7 +607,8 @@ func (b *blockSpan) extend(first, last *packedOp, firstOp, lastOp int32) {
 	}
 }
 
-// writersFromOp returns the writers of the versions from the version of operation from up to version v.
+// writersFromOp returns the writes along one chain of versions. They lead from the version of the operation with index
+// startOp to version v.
 func (e *blockEngine) writersFromOp(from, v int32) []int32 {
 	return e.writersBetween(e.packedOps[from].version(), v)
 }
@@ -649,7 +651,7 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 	})
 	e.collidedBlocks = map[int32]bool{}
 	defer e.attachCollisionOps()
-	longest := 0 // the index of the forward block with the latest call so far
+	longest := 0 // the index in forward of the block with the latest call so far
 	for i := 1; i < len(forward); i++ {
 		a, b := forward[longest], forward[i]
 		if b.minReturn < a.maxCall {
@@ -664,7 +666,7 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 		if b.minReturn < b.maxCall {
 			continue
 		}
-		// Find the last forward block that must precede b. Start from the result for the previous block, which is
+		// Find the last block in forward that must precede b. Start from the result for the previous block, which is
 		// usually close.
 		low, high := near, near
 		for step := 1; low > 0 && forward[low-1].minReturn >= b.maxCall; step *= 2 {

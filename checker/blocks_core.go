@@ -87,8 +87,8 @@ func (e *blockEngine) unwrittenValueCounterexample(i int32) []op {
 	return sortAndDeduplicate(e.opsAt(indexes))
 }
 
-// writersOfFoundValue returns operation i and the writers of the parts of the value that it found or expected. other is
-// an operation that found one of those parts after a different predecessor, or -1.
+// writersOfFoundValue returns operation i, and the writes that make up the value that i found or expected. If another
+// operation found one of that value's elements at a different position, other is its index. Otherwise other is -1.
 func (e *blockEngine) writersOfFoundValue(i int32) (indexes []int32, other int32) {
 	indexes = []int32{i}
 	other = -1
@@ -124,8 +124,8 @@ const (
 	maxRelevantOps       = 20_000
 )
 
-// lacksPredecessor reports whether operation i is a cas or an append that was applied to a version whose writer is not
-// in contradiction. The contradiction then does not depend on which version i was applied to.
+// lacksPredecessor reports whether operation i is a cas or an append that modified a value whose write is not among the
+// given operations (contradiction). These operations then contradict each other whichever value i modified.
 func (e *blockEngine) lacksPredecessor(i int32, contradiction map[int32]bool) bool {
 	if !e.packedOps[i].mayWrite {
 		return false

@@ -29,7 +29,7 @@ func TestBlockEngineNamesTheOperationsOfAContradiction(t *testing.T) {
 		hist    *testHistory
 		reason  string
 		want    []int64
-		earlier []int64 // the additional writes in the full counterexample
+		earlier []int64 // the IDs of the earlier writes that fullCounterexample has in addition to want
 	}{
 		{
 			"first of two unwritten values",
@@ -236,6 +236,7 @@ func TestBlockEngineNamesTheOperationsOfAContradiction(t *testing.T) {
 	}
 }
 
+// A successful cas becomes a put if the counterexample leaves out the write of the value that the cas replaced.
 func TestCounterexampleReplacesSwapWithPutIfItsPredecessorIsLeftOut(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).cas("a", "b", "a", 4, 5).get("b", 2, 3).unscaledKey()
 	put := history.Op{
@@ -257,12 +258,13 @@ func TestFullValueOfAppendsToTheAbsentKeyHasEveryElement(t *testing.T) {
 	}
 }
 
+// The history is one long chain of cas operations, each of which replaces the value of the previous one.
 func TestCounterexamplesOfALongChainOfSwapsAreLimited(t *testing.T) {
 	for _, tt := range []struct{ ops, wantRelevant int }{
 		{maxRelevantOps - 1, maxRelevantOps - 1},
 		{maxRelevantOps, 0},
 	} {
-		// The last operation reads the newest value before its swap is called.
+		// The final get returns the newest value before the cas that writes this value is called.
 		hist := newTestHistory().put("0", 2, 3)
 		for i := range tt.ops - 2 {
 			old := fmt.Sprint(i)
@@ -277,6 +279,7 @@ func TestCounterexamplesOfALongChainOfSwapsAreLimited(t *testing.T) {
 	}
 }
 
+// Each read returns before its value is written. The violations beyond maxCollisions are counted but not listed.
 func TestBlockEngineCountsReadsFromTheFutureBeyondTheReportLimit(t *testing.T) {
 	hist := newTestHistory()
 	for i := range int64(maxCollisions + 3) {
@@ -289,6 +292,7 @@ func TestBlockEngineCountsReadsFromTheFutureBeyondTheReportLimit(t *testing.T) {
 	}
 }
 
+// A block (a write with its reads and derived versions) is reported in at most one contradiction.
 func TestBlockEngineReportsEachBlockInOneContradictionOnly(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
@@ -377,6 +381,7 @@ func TestBlockEngineCollectsEveryContradictionOnRequest(t *testing.T) {
 	}
 }
 
+// lacksPredecessor must be true only for an operation that modified a value whose write is not in the given set.
 func TestOperationLacksPredecessorIfTheWriteItFollowsIsOutsideTheContradiction(t *testing.T) {
 	k := newTestHistory().cas("-", "a", "-", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7).unscaledKey()
 	e := &blockEngine{ops: k.ops}
@@ -399,6 +404,7 @@ func TestOperationLacksPredecessorIfTheWriteItFollowsIsOutsideTheContradiction(t
 	}
 }
 
+// A read needs its write. An append or a write with an unknown outcome needs a read that proves that it took effect.
 func TestSupportingOperationsProveOnlyWhatIsInDoubt(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
@@ -432,6 +438,7 @@ func TestWritersOfAnUnknownCASAreThoseOfItsExpectedValue(t *testing.T) {
 	}
 }
 
+// Pairs of contradicting blocks count as one contradiction if they have a block in common.
 func TestCollisionsThatShareEitherBlockCountOnce(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).put("d", 6, 7).unscaledKey()
 	e := &blockEngine{ops: k.ops}

@@ -255,8 +255,8 @@ func TestUniqueValueCheckCountsContradictionsBeyondTheReportLimit(t *testing.T) 
 	}
 }
 
-// A counterexample leaves out the writes that an append was applied to. The append then becomes a put of the whole
-// value, so that the omission adds no other contradiction.
+// If a counterexample leaves out the writes that precede an append, it must replace the append by a put of the whole
+// value. Otherwise the missing writes would look like a second violation.
 func TestCounterexampleReplacesAppendWithPutOfWholeValue(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Put, Value: ptr("v1"), Outcome: history.OK, Call: 1, Return: 2},

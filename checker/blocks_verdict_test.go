@@ -104,6 +104,7 @@ func TestBlockEngineIgnoresTheResultOfAnOperationWithAnUnknownOutcome(t *testing
 	}
 }
 
+// The cas expects "ab", which may come from one put or from a put and an append.
 func TestAmbiguousExpectedValueDoesNotHideAReadOfAnUnwrittenValue(t *testing.T) {
 	k := newTestHistory().put("ab", 0, 1).put("a", 0, 1).append("b", 0, 1).cas("ab", "c", "ab", 2, 3).asUnknown().
 		get("c", 4, 5).get("x", 6, 7).unscaledKey()

@@ -95,7 +95,7 @@ type Result struct {
 	CPU     time.Duration // the total time that the workers spent checking keys
 	Why     string        // the reason for an Unknown verdict
 
-	Illegal int // the number of keys that are not linearizable; Conflicts explains the clearest
+	Illegal int // the number of keys that are not linearizable; Conflicts describes up to Options.Keys of them
 	// Conflicts holds one conflict per key. Lost or wrong data comes before stale reads, and each group is in time
 	// order.
 	Conflicts []Conflict
@@ -137,7 +137,7 @@ type Conflict struct {
 	Steps []Step // the events of the conflict; other workloads set this instead of Key, Arrows and Core
 
 	Anomaly string       // the formal name of an isolation anomaly, such as G2-item
-	Cycle   []Dependency // the dependency of each of Steps, if the steps form a cycle of transactions
+	Cycle   []Dependency // if Steps form a cycle of transactions, the dependency of each transaction on the next
 }
 
 // Overtaken identifies an operation that missed a write. Op is the ID of the operation, which observed an old state.

@@ -104,7 +104,7 @@ func TestFastValidatorAcceptsEachIDExactlyOnce(t *testing.T) {
 	}
 }
 
-// The validator may use 17 pages for the IDs, and one more for each 4096 operations.
+// The validator's bitmap of operation IDs may have 17 pages, and one more page for each 4096 operations.
 func TestFastValidatorLimitsItsPagesByTheNumberOfOperations(t *testing.T) {
 	for ops, want := range map[int]int64{0: 17, 4095: 17, 4096: 18} {
 		r := newFastValidator(nil)
@@ -119,6 +119,8 @@ func TestFastValidatorLimitsItsPagesByTheNumberOfOperations(t *testing.T) {
 	}
 }
 
+// Validation lists the clients that call an operation at the timestamp at which their previous one returned. If the
+// history is out of order, it must assume that all clients do.
 func TestValidationFindsClientsThatCallAsTheirLastOperationReturns(t *testing.T) {
 	h := newTestHistory().get("-", 0, 1).get("-", 0, 1).get("-", 1, 2).byClient(1, "").get("-", 2, 3).byClient(2, "")
 	_, got, err := new(Result).validateAndSplit(h.ops)
@@ -157,6 +159,7 @@ func TestOperationsSortByCallThenReturnThenID(t *testing.T) {
 	}
 }
 
+// The combined result has the worst verdict of any key, and keeps the clearest conflicts.
 func TestResultTakesTheWorstVerdictAndTheClearestConflicts(t *testing.T) {
 	b := resultBuilder{res: Result{Verdict: OK, Engine: "blocks"}, maxConflicts: 3}
 	b.add("ok", &keyResult{
@@ -303,7 +306,8 @@ func unexplainedViolation() *testHistory {
 }
 
 func TestKeyIsUndecidedIfItsSearchHasNoTime(t *testing.T) {
-	h := newTestHistory().append("", 0, 1).put("a", 1, 2) // an empty element leaves only the search
+	// the empty append rules out every algorithm except porcupine's search
+	h := newTestHistory().append("", 0, 1).put("a", 1, 2)
 	for i := range int64(2 * minSegmentOps) {
 		h.put("a", 10+2*i, 11+2*i)
 	}
@@ -315,8 +319,8 @@ func TestKeyIsUndecidedIfItsSearchHasNoTime(t *testing.T) {
 	}
 }
 
-// Shrinking keeps the write of every value that is read. The block engine's own counterexample starts at the
-// operation that returned first.
+// The minimized counterexample keeps the write of every value that is read. The block engine's counterexample, which is
+// reported after the deadline, starts at the operation that returned first.
 func TestViolationIsReportedUnshrunkIfThereIsNoTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().put("r", -4, 20).cas("r", "s", "r", -2, 20).cas("s", "a", "s", 0, 9).
@@ -332,6 +336,7 @@ func TestViolationIsReportedUnshrunkIfThereIsNoTime(t *testing.T) {
 	})
 }
 
+// Two operations also overlap if one is called at the timestamp at which the other returns.
 func TestOperationsThatTouchCountAsConcurrent(t *testing.T) {
 	h := newTestHistory
 	for want, hist := range []*testHistory{
@@ -371,7 +376,8 @@ func (c slowContext) Err() error {
 	return c.Context.Err()
 }
 
-// keyOrderNames records the keys in the order in which their operations are first named.
+// keyOrderNames is a [Names] that records the order in which it first sees each key. It sleeps a second for each new
+// key.
 type keyOrderNames struct{ keys []string }
 
 func (n *keyOrderNames) Name(o *Operation) string {
@@ -382,6 +388,7 @@ func (n *keyOrderNames) Name(o *Operation) string {
 	return "operation"
 }
 
+// The result's CPU time must be the sum of the times that the keys took.
 func TestSmallestKeysAreCheckedFirstAndTheirTimesAreAdded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().get("-", 0, 1).get("z", 2, 3).get("z", 0, 1).onKeyNamed("small")
@@ -413,7 +420,8 @@ func TestLongKeyIsExplainedFromItsFirstContradictionsAndCountsTheRest(t *testing
 			h.put(old, 10*i+2, 10*i+3).put(fmt.Sprint("new", i), 10*i+4, 10*i+5).get(old, 10*i+6, 10*i+7)
 		}
 		k := keyInCallOrder(h)
-		padding := op{Op: &history.Op{Key: k.key, Kind: history.Get, Outcome: history.OK}} // a read before all writes
+		// a harmless read, repeated to make the key long
+		padding := op{Op: &history.Op{Key: k.key, Kind: history.Get, Outcome: history.OK}}
 		k.ops = append(slices.Repeat([]op{padding}, maxFullExplainOps+1-len(k.ops)), k.ops...)
 		got := checkKeyByTimes(k, defaultBudget(t))
 		if c := got.conflict; c.More != stale-1 || len(c.Core) != 3 {

@@ -106,6 +106,7 @@ func TestSolverFitsPigeonsOnlyIntoEnoughHoles(t *testing.T) {
 	}
 }
 
+// The solver calls its stop function once every 64 decisions.
 func TestSolverPollsStopEvery64Decisions(t *testing.T) {
 	for queries, wantStopped := range map[int]bool{63: false, 64: true} {
 		polls := 0
@@ -140,13 +141,15 @@ func TestSolverKeepsAnEarlierChoiceThatIsStillAllowed(t *testing.T) {
 	}
 }
 
+// The next solve must also decide the queries of that conflict first.
 func TestSolverLearnsFromAConflictAndDecidesItsQueriesFirst(t *testing.T) {
-	// Alternative 10 is certain. Together with 0, 4 and 6, it rules out both alternatives of the fifth query.
+	// Forbidding alternative 11 forces alternative 10. Together with 0, 4 and 6, that rules out both alternatives of
+	// the fifth query.
 	c := newUniformSolver(6, 2, []int32{11}, []int32{0, 4, 6, 8, 10}, []int32{0, 4, 6, 9, 10})
 	if got, want := solveForAlternatives(c), []int32{0, 2, 4, 7, 8, 10}; !slices.Equal(got, want) {
 		t.Errorf("choice = %v, want %v", got, want)
 	}
-	// The learned clause lists the latest decisions first, and leaves out the certain alternative.
+	// The learned clause lists the latest decisions first, and leaves out alternative 10, which is forced.
 	want := []literal{chosenLiteral(6).negate(), chosenLiteral(4).negate(), chosenLiteral(0).negate()}
 	if d := cmp.Diff(want, c.clauses[len(c.clauses)-1]); d != "" {
 		t.Errorf("learned clause (-want +got):\n%s", d)

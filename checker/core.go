@@ -33,7 +33,8 @@ func buildConflictCore(ids []int64, ops []op, failed []*history.Op, w *valueInde
 		todo = todo[1:]
 		expected := o.Expect
 		if o.observesState() {
-			expected = nil // the value that the cas found is sufficient
+			// the cas returned the value that it found, so the writes of its expected value are not needed
+			expected = nil
 		}
 		for _, v := range []*string{o.Result, expected} {
 			for _, part := range w.parse(v).parts {

@@ -14,7 +14,7 @@ func conflictCoreIDs(t *testing.T, hist *testHistory, conflict []int64) []int64 
 	return recordedIDs(buildConflictCore(conflict, k.ops, k.failedOps, newValueIndex(k.ops), budget))
 }
 
-// The cases with repeated values use appends, whose verdict does not depend on a time limit.
+// The cases with repeated values use appends, so that their results do not depend on a search finishing in time.
 func TestConflictCoreAddsTheWritesThatItsOperationsFound(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {

@@ -45,7 +45,8 @@ func splitIntoSegments(ops []op, minOps int) []segment {
 	return segments
 }
 
-// A stateTracker tracks the state that all linearizations share once all operations added so far have returned.
+// A stateTracker tracks the value of a key after the operations added so far. The value counts as known only if it is
+// the same in every linearization of those operations.
 type stateTracker struct {
 	stateKnown      bool
 	state           *string

@@ -95,7 +95,8 @@ func (d *durabilityCheck) addCounts(c writeCounter) bool {
 	d.hasDurabilityReads = d.hasDurabilityReads || c.finalReads+c.auditReads > 0
 	switch {
 	case c.finalReads+c.auditReads == 0 && c.numAcked == c.numPreloaded:
-		// Skip a key that only the preload wrote, since the final reads may cover just a sample of such keys.
+		// Skip a key that was written only before the run (preloaded), since the final reads may cover just a sample of
+		// such keys.
 		return false
 	case c.finalReads == 0 && c.numAcked > 0:
 		d.unreadKeys.add(c.key)
@@ -276,7 +277,8 @@ func findLostWrites(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, 
 	if p.parseCount != 1 {
 		return nil, p, false
 	}
-	// A write that is called after the time since cannot precede the put or delete that the value starts with.
+	// baseWrittenBy is the time by which the put or delete that the value starts with had returned. A write that is
+	// called later cannot precede that put or delete.
 	since := int64(math.MinInt64)
 	switch {
 	case p.hasBase:
@@ -299,7 +301,7 @@ func findLostWrites(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, 
 		if !x.mayWrite() || x.ret >= r.Call || x.Call <= since {
 			continue
 		}
-		// A delete that explains an absent key was called before the time since, so the test above has skipped it.
+		// A delete that explains an absent key was called by baseWrittenBy, so the test above has skipped it.
 		if x.Value == nil || !inValue[*x.Value] {
 			lost = append(lost, x)
 		}

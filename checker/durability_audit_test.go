@@ -28,6 +28,7 @@ func longKeyDurability(t *testing.T, h *testHistory) DurabilityResult {
 	return d.result()
 }
 
+// Each case runs twice: with the key in memory, and as if the key were too long to load.
 func TestLossIsFoundAlikeInShortAndLongKeys(t *testing.T) {
 	h := newTestHistory
 	two := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3) }
@@ -120,6 +121,7 @@ func auditsWithOneLoss(n, bad int64) *testHistory {
 	return h.put("last", 900, 901).get("last", 902, 903).inFinalPhase()
 }
 
+// Only the first and the last maxAuditReads of a key's audit reads (reads after a crash) are compared with its writes.
 func TestOnlyTheFirstAndTheLastAuditReadsAreCompared(t *testing.T) {
 	const rounds = 2*maxAuditReads + 2
 	for bad, want := range map[int64]Verdict{
@@ -131,8 +133,10 @@ func TestOnlyTheFirstAndTheLastAuditReadsAreCompared(t *testing.T) {
 	}
 }
 
+// For a key that is too long to load, the check examines the latest audit reads (reads after a crash) and every final
+// read.
 func TestLongKeyComparesItsLastAuditReadsAndEveryFinalRead(t *testing.T) {
-	// The final read takes one of the places.
+	// The final read counts towards the limit of maxAuditReads, so the first audit read is not examined.
 	for bad, want := range map[int64]Verdict{1: OK, 2: Lost} {
 		if got := longKeyDurability(t, auditsWithOneLoss(maxAuditReads, bad)).Verdict; got != want {
 			t.Errorf("loss in round %d: %s, want %s", bad, got, want)
@@ -173,6 +177,7 @@ func TestLostWriteIsDescribedInFullAndInBrief(t *testing.T) {
 	}
 }
 
+// A loss on a key that does not sort before the last listed key is only counted.
 func TestLossOnALateKeyIsOnlyCountedOnceTheListIsFull(t *testing.T) {
 	d := durabilityCheck{res: DurabilityResult{Lost: make([]LostWrite, maxListedLostWrites), Unlisted: 1}}
 	d.res.Lost[maxListedLostWrites-1].Key = "m"
@@ -198,6 +203,7 @@ func TestUndecidedDurabilityNamesTheKeysThatSortFirst(t *testing.T) {
 	}
 }
 
+// The list is cut back to maxListedLostWrites when it reaches twice that length.
 func TestListOfLostWritesIsCutWhenItReachesTwiceItsLimit(t *testing.T) {
 	var d durabilityCheck
 	d.res.Lost = make([]LostWrite, 2*maxListedLostWrites-1, 2*maxListedLostWrites)
@@ -216,6 +222,7 @@ func TestLostWritesAreSortedByKey(t *testing.T) {
 	}
 }
 
+// The limit applies to the IDs in lostAfterCrash. Further losses must still be reported.
 func TestOnlyALimitedNumberOfLossesAfterACrashIsRemembered(t *testing.T) {
 	d := durabilityCheck{lostAfterCrash: make(map[int64]bool, maxListedLostWrites), lostKeys: map[string]bool{}}
 	for id := range int64(maxListedLostWrites - 1) {
@@ -233,6 +240,7 @@ func TestKeyNeedsNoSearchForLossesWithoutAuditOrFinalReads(t *testing.T) {
 	}
 }
 
+// The list was built by appends alone, so there is no earlier put for the message to name.
 func TestListWithoutABaseIsNotDescribedAsAnOlderValue(t *testing.T) {
 	d := Durability(newTestHistory().append("a", 0, 1).append("b", 2, 3).get("b", 4, 5).inFinalPhase().ops)
 	if want := `found "b", although nothing could have removed it`; !strings.HasSuffix(d.Lost[0].Text, want) {

@@ -6,6 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// A write counts as evidence only if the history could have shown its loss.
 func TestDurableFindingCountsOnlyWritesThatCouldHaveBeenLost(t *testing.T) {
 	const (
 		afterCrash  = "writes read back after a crash or failover"

@@ -531,7 +531,7 @@ func (f *conflictFinder) describeVisibility(a *keyVersion, since *op) string {
 func (f *conflictFinder) reportLateObservation(a, b *keyVersion, reader *op, because string, more ...*op) {
 	if b.writer.Value != nil && reader.observesState() &&
 		slices.Contains(f.values.parse(reader.Result).parts, *b.writer.Value) {
-		return // the value that was read includes b's write, so the read did not miss that write
+		return // the read's value includes the write that created b, so the read did not miss that write
 	}
 	proof := f.opProvingVersionBefore(b, reader.Call)
 	named := map[*op]bool{reader: true, proof: true, a.writer: true, b.writer: true}

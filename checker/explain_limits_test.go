@@ -67,6 +67,7 @@ func TestRulesStopWhenTheTimeHasRunOut(t *testing.T) {
 		newTestHistory().append("a", 0, 1).append("b", 2, 3).get("a", 4, 5))
 }
 
+// The finder checks the deadline once every 64 calls, and stays timed out afterwards.
 func TestConflictFinderPollsEvery64CallsAndRemembersATimeout(t *testing.T) {
 	polls := 0
 	f := conflictFinder{shouldStop: func() bool {
@@ -141,6 +142,7 @@ func TestConflictTextStartsWithTheKeyIfItHasAName(t *testing.T) {
 	}
 }
 
+// The proof is the first read to return the write's value, or a value derived from it.
 func TestWriteWithUnknownOutcomeIsProvenByTheFirstReadThatDependsOnIt(t *testing.T) {
 	unknown := func() *testHistory { return newTestHistory().put("a", 0, 1).asUnknown() }
 	for _, tt := range []struct {
@@ -171,6 +173,7 @@ func TestWriteWithUnknownOutcomeIsProvenByTheFirstReadThatDependsOnIt(t *testing
 	}
 }
 
+// No read returns "a", but the read of "b" shows that a cas found "a" and replaced it.
 func TestVersionWithoutReadsIsProvenByAReadOfItsSuccessor(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).asUnknown().cas("a", "b", "a", 1, 2).asUnknown().get("b", 3, 4)
 	f := finderWithVersions(h)

@@ -176,6 +176,7 @@ func TestImpossibleValuesAreTracedToTheirCause(t *testing.T) {
 	})
 }
 
+// The rule applies only if exactly one write can have produced the value.
 func TestFutureReadReturnsBeforeItsOnlyWriteIsCalled(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findFutureReads, []ruleCase{
@@ -311,6 +312,7 @@ func TestVersionsCannotEachPrecedeTheOther(t *testing.T) {
 	})
 }
 
+// Two versions conflict only if an operation of each returned strictly before an operation of the other was called.
 func TestConflictingVersionsNeedStrictlyOrderedOperations(t *testing.T) {
 	h := newTestHistory
 	checkRuleHeadings(t, (*conflictFinder).findConflictingPairs, []ruleCase{
@@ -392,6 +394,7 @@ func TestConflictingVersionsNeedStrictlyOrderedOperations(t *testing.T) {
 	})
 }
 
+// In each case, a cas or an append is known to have been applied directly to the value that is read later.
 func TestVersionCannotBeReadAfterItsDirectSuccessor(t *testing.T) {
 	h := newTestHistory
 	checkRuleHeadings(t, (*conflictFinder).findReadsOfReplacedVersions, []ruleCase{
@@ -415,6 +418,7 @@ func TestVersionCannotBeReadAfterItsDirectSuccessor(t *testing.T) {
 	})
 }
 
+// A list must contain every write that was acknowledged between the write of its base value and the read.
 func TestListMustContainEveryWriteAcknowledgedSinceItsBase(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findMissingWrites, []ruleCase{

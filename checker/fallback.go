@@ -36,8 +36,8 @@ func (cb *checkBudget) diagnose(init *string, ops []op, at int64) diagnosis {
 	return diagnosis{label: "not linearizable"}
 }
 
-// diagnoseOp determines which values operation i could have found. responsible is false if the operation's actual
-// result was possible, or if the searches are inconclusive.
+// diagnoseOp determines which values operation i could have found. responsible reports whether operation i caused the
+// violation. It is false if the operation's actual result was possible, or if the searches are inconclusive.
 func (cb *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
 	suspect := &ops[i]
 	// read checks the history with the suspect operation replaced by a get that is called at time from and finds v.
@@ -73,7 +73,9 @@ func (cb *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time)
 		found = func(v *string) bool { return !equalValues(v, suspect.Expect) }
 	}
 	switch wasPossible := slices.ContainsFunc(possible, found); {
-	case len(possible) == 0: // another operation that returned at the same time is at fault, or there are appends
+	case len(possible) == 0:
+		// no result would have been correct: the key has appends, or another operation with the same return time is at
+		// fault
 		return g, false
 	case wasPossible && suspect.mayWrite(): // the cas could have found the value, but could not have replaced it
 		return cb.diagnoseCompetingSwaps(suspect, ops), true

@@ -20,7 +20,7 @@ func defaultBudget(t *testing.T) *checkBudget {
 	return newCheckBudget(t.Context(), Options{}.withDefaults())
 }
 
-// putsInTurn returns a history of n puts that do not overlap, of the values v0, v1 and so on. It ends before 2n ms.
+// sequentialPuts returns a history of n puts that do not overlap, of the values v0, v1 and so on. It ends before 2n ms.
 func putsInTurn(n int64) *testHistory {
 	h := newTestHistory()
 	for i := range n {
@@ -98,7 +98,7 @@ func TestDiagnosisIsSkippedWithoutTime(t *testing.T) {
 				t.Errorf("with %d ns left: %q, want %q", left, got.label, want)
 			}
 		}
-		// With repeated values, each candidate value needs a search, which has no time.
+		// With repeated values, each candidate value needs a search, but the deadline for those searches has passed.
 		ops = keyInCallOrder(newTestHistory().put("a", 0, 1).put("a", 0, 1).rejectedCAS("x", 1, 2).get("-", 2, 3)).ops
 		if got, responsible := l.diagnoseOp(nil, ops, 3, time.Now().Add(-time.Second)); responsible {
 			t.Errorf("after the deadline: %q, want no diagnosis", got)
@@ -106,6 +106,7 @@ func TestDiagnosisIsSkippedWithoutTime(t *testing.T) {
 	})
 }
 
+// The message names them only if there are between 2 and maxOpsPerSentence.
 func TestCompetingSwapsAreNamedIfTheyFitInASentence(t *testing.T) {
 	for swaps, want := range map[int]string{
 		1:                     "",

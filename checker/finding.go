@@ -32,7 +32,7 @@ const NotChecked Verdict = "not_checked"
 type Finding struct {
 	Name      string
 	Verdict   Verdict // OK, Illegal, Unknown or NotChecked
-	Main      bool    // set if the history proves nothing unless this guarantee was checked
+	Main      bool    // set for the workload's main guarantee, which must be checked for the history to prove anything
 	Evidence  Evidence
 	Why       string // the reason for the verdict, as a phrase that can stand alone
 	Code      string // refines an Unknown verdict: [NeedsMonitoring], or ""

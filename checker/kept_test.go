@@ -107,6 +107,7 @@ func TestStaleFinalReadIsNotReportedAsALostWrite(t *testing.T) {
 	}
 }
 
+// A write counts as read back only if a read proves that the store kept it.
 func TestWriteCountsAsReadBackOnlyIfTheReadProvesThatItWasKept(t *testing.T) {
 	h := newTestHistory
 	audit := func(hist *testHistory, v string) *testHistory { return hist.get(v, 30, 31).inAuditPhase() }

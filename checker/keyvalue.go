@@ -52,8 +52,8 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 	return []Finding{k.evidence.linearizableFinding(k.result, d), k.durabilityFinding(d)}, nil
 }
 
-// isExplainedByStaleRead reports whether a stale read can cause conflict c. That includes apparent losses, because the
-// durability check decides which writes are really lost.
+// isExplainedByStaleRead reports whether a stale read can cause conflict c. That includes conflicts that are labeled as
+// lost writes: they may be only stale reads, and the durability check reports the real losses.
 func isExplainedByStaleRead(c Conflict) bool {
 	switch c.Label {
 	case labelStale, labelNonMonotonic, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,

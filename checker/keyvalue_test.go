@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// keyValueHolding returns a checker to which all operations of a history have been added.
+// newKeyValueWithOps returns a checker to which all operations of a history have been added.
 func keyValueHolding(t *testing.T, h *testHistory) *KeyValue {
 	k := NewKeyValue()
 	t.Cleanup(k.Close)

@@ -70,7 +70,7 @@ func (f *conflictFinder) lateObservationLabel(a, b *keyVersion, reader *op) stri
 	case f.lostWrites[b.writer.ID]:
 		return labelForLostWrite(b.writer)
 	case a.minReturn < b.writer.Call && f.isLost(b.writer, a):
-		// Without the comparison of the times, b's write might have preceded a's write.
+		// The time comparison above proves that b was written after a, and not before it.
 		return labelForLostWrite(b.writer)
 	case f.opProvingVersionBefore(b, reader.Call) != b.writer:
 		return labelNonMonotonic
@@ -92,7 +92,7 @@ func (f *conflictFinder) isWriteNeverSeen(b *keyVersion, reader *op) bool {
 			return false
 		}
 		if o.mayWrite() && o != b.writer && o.Call >= b.minReturn {
-			return false // b may have been overwritten
+			return false // a later write may have overwritten version b
 		}
 	}
 	return true

@@ -2,7 +2,8 @@ package checker
 
 import "testing"
 
-// In each history, operation 1 writes a version, operation 2 replaces it, and operation 3 observes the old version.
+// The label depends on what happened to the newer write afterwards. In each history, operation 1 writes a version,
+// operation 2 replaces it, and operation 3 observes the old version.
 func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
 	old := func() *testHistory { return newTestHistory().put("a", 0, 2) }
 	overwritten := func() *testHistory { return old().put("b", 3, 4).get("a", 10, 11) }

@@ -39,8 +39,8 @@ type Guarantee struct {
 	First           int64 // the ID of the first operation that violated the guarantee
 }
 
-// record counts one read, which violated the guarantee if broken is set. g.First is taken from the violating key that
-// sorts first, and firstKey holds that key.
+// record counts one read, which violated the guarantee if broken is set. If several keys have violations, g.First comes
+// from the key that sorts first. firstKey holds that key.
 func (g *Guarantee) record(broken bool, o *op, firstKey *string) {
 	g.Checked++
 	if broken {
@@ -140,9 +140,10 @@ type session struct {
 	lastRead   *sessionVersion // the version that the client read last
 	newestRead *sessionVersion // the most recently written of the versions that the client has read
 
-	newestByWriter   map[int]*sessionVersion  // like newestRead, but separately for each writing client
-	dependencies     map[*sessionVersion]bool // for each version read, the version that its writer had last read
-	newestDependency *sessionVersion          // the most recently written version in dependencies
+	newestByWriter map[int]*sessionVersion // like newestRead, but separately for each writing client
+	// the versions that the writers of the client's reads had themselves last read
+	dependencies     map[*sessionVersion]bool
+	newestDependency *sessionVersion // the most recently written version in dependencies
 }
 
 // recordRead records that the session's client read version v.
@@ -183,7 +184,7 @@ func addKeyLevels(ctx context.Context, k *keyHistory, all *levelAccumulator) {
 	for i := range ops {
 		if n := found[i]; n > 0 {
 			v := &versions[n]
-			// a read from the future must not date the version before its write
+			// Even if the read returned before the write was called, the version cannot be visible before that call.
 			v.visibleAt = max(v.call, min(v.visibleAt, ops[i].Return))
 		}
 	}

@@ -101,6 +101,7 @@ func TestSessionGuaranteesCompareWithTheNewestVersionSeen(t *testing.T) {
 	}
 }
 
+// The result must be correct for every index at which the search starts.
 func TestFirstVersionCalledAfterATimeIsFoundFromAnyStart(t *testing.T) {
 	versions := make([]sessionVersion, 20) // two versions are called at each of the times 0 to 9
 	for i := range versions {
@@ -141,6 +142,7 @@ func TestReadsAreMatchedToTheNumberOfTheirWrite(t *testing.T) {
 	}
 }
 
+// The first of the two reads is the more stale one.
 func TestLargestStalenessNeedNotBeTheLast(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 7, 8).get("a", 9, 10).get("b", 11, 12)
 	if got := levelOfAllReads(h).StaleMax; got != 6e6 {

@@ -125,7 +125,7 @@ func (c *appendOnlyChecker) decide() Verdict {
 	for _, r := range reads {
 		known -= len(r)
 	}
-	if known != 0 { // a read found part of an element, or found the key absent despite an initial value
+	if known != 0 { // some read found an impossible value: a partial element, or an absent key despite an initial value
 		return Illegal
 	}
 	return OK

@@ -71,8 +71,8 @@ func (f *conflictFinder) findLockViolation() {
 	}
 }
 
-// lockHolders returns the acquisitions in before whose client has not begun a later release among the operations in
-// called.
+// lockHolders returns the acquisitions whose clients still hold the lock. It takes each client's last acquisition from
+// earlierOps, and drops it if calledOps has a later release by that client.
 func (f *conflictFinder) lockHolders(before, called []*op, acquires func(*op) bool) []*op {
 	holds := map[int]*op{} // each client's last acquisition
 	for _, o := range before {

@@ -84,6 +84,7 @@ func (h *testHistory) release(client int, call, ret int64) *testHistory {
 	return h.cas("held", "free", "held", call, ret).byClient(client, "")
 }
 
+// The rule compares the acquisitions that have completed with the releases that may have taken effect, and vice versa.
 func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {
 	free := func() *testHistory { return startingFrom("free") }
 	held := func() *testHistory { return free().acquire(1, 0, 1) }

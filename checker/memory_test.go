@@ -10,6 +10,7 @@ import (
 	"testing/fstest"
 )
 
+// The available memory is the least of what the host, the ulimit and the cgroup leave.
 func TestSearchMayUseHalfOfTheMemoryLeftByHostUlimitAndCgroup(t *testing.T) {
 	machine := map[string]string{
 		"proc/meminfo":     "MemTotal: 9000000 kB\nMemAvailable:    8388608 kB\n",
@@ -105,6 +106,7 @@ func TestAvailableMemoryIsTheLowestLimit(t *testing.T) {
 	}
 }
 
+// The message names the host's free memory only if that lowers the limit below the default.
 func TestSearchMemoryNamesTheHostsLimitOnlyBelowTheDefault(t *testing.T) {
 	for meminfo, want := range map[string]string{
 		"MemAvailable: 4194304 kB\n": "limit 2048 MB",

@@ -27,7 +27,7 @@ const (
 	maxOnlineVersions = 50_000                       // the limit on the remembered versions of all keys together
 	bucketWidthNs     = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
 	maxBucketsPerKey  = 200                          // the limit for one key; it covers 10 s, or more if writes are rare
-	// the limit for all keys together; with many keys, each key gets fewer buckets
+	// maxTotalBuckets limits the buckets of all keys together. With many keys, each key gets fewer buckets.
 	maxTotalBuckets  = 120_000
 	minBucketsPerKey = 4
 	maxOnlineKeys    = 10_000
@@ -190,7 +190,7 @@ func (k *onlineKey) findContradiction(span *versionSpan) *versionSpan {
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
 		if k.buckets[i].maxCall <= span.minReturn {
-			continue // no operation in this bucket was called after the version existed
+			continue // every operation in this bucket was called by the time that the version existed
 		}
 		for _, other := range k.buckets[i].latestCalled {
 			if other != nil && other != span && spansContradict(span, other) {
@@ -229,7 +229,7 @@ func (k *onlineKey) addToBucket(span *versionSpan, bucketLimit int) {
 			k.buckets = append(k.buckets[:0], k.buckets[over:]...)
 			i -= over
 			if i <= 0 {
-				return // new keys lowered the limit, and the version is older than the remaining buckets
+				return // the version's own bucket was among the oldest, and has just been dropped
 			}
 		}
 	}

@@ -66,7 +66,7 @@ func registerStateOf(v *string) registerState {
 	return registerState{true, *v}
 }
 
-// after returns the state after o, and whether o can have had its recorded result in state s.
+// apply returns the state after o, and whether o can have had its recorded result in state s.
 func (s registerState) after(o *history.Op) (next registerState, valid bool) {
 	switch o.Kind {
 	case history.Get:
@@ -113,7 +113,7 @@ func smallHistories(c generatorConfig, n int) iter.Seq[[]history.Op] {
 	}
 }
 
-// borrowResult lets a random get or cas find a value that another operation found or wrote.
+// copyRandomResult changes the result of a random get or cas to a value that another operation found or wrote.
 func borrowResult(rng *rand.Rand, ops []history.Op) {
 	o := &ops[rng.IntN(len(ops))]
 	other := &ops[rng.IntN(len(ops))]

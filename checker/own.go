@@ -24,8 +24,9 @@ import (
 // search runs only for keys with up to 1000 operations, and for 200 ms. Beyond those limits such a violation is not
 // found, and the key is reported as linearizable by its times alone.
 
-// maxFineClocks limits the number of finer clocks (see [fineClock]) that a key is checked on. maxOrderSearchOps limits
-// the operations of a key that is searched with the orders of all clients at once.
+// These constants limit the check of each client's operation order. maxFineClocks limits how often a key is checked
+// again with subdivided timestamps (see [fineClock]). maxOrderSearchOps is the size of the largest key that is searched
+// with the orders of all clients at once.
 const (
 	maxFineClocks     = 32
 	maxOrderSearchOps = 1000

@@ -17,10 +17,10 @@ func (h *testHistory) bySameClient() *testHistory {
 	return h.byClient(h.ops[len(h.ops)-2].Client, "")
 }
 
-// repeatingZ adds two puts of "z", so that the values are not unique. They run from 10 to 13 ms.
+// withRepeatedValue adds two puts of "z", so that the values are not unique. They run from 10 to 13 ms.
 func (h *testHistory) repeatingZ() *testHistory { return h.put("z", 10, 11).put("z", 12, 13) }
 
-// paddedTo adds puts of unique values after 20 ms, until the history has n operations.
+// paddedTo adds puts of unique values, starting at 20 ms, until the history has n operations.
 func (h *testHistory) paddedTo(n int64) *testHistory {
 	for i := int64(len(h.ops)); i < n; i++ {
 		h.put(fmt.Sprint("p", i), 20+2*i, 21+2*i)
@@ -28,6 +28,7 @@ func (h *testHistory) paddedTo(n int64) *testHistory {
 	return h
 }
 
+// A tick outside the clock's range is returned unchanged.
 func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {
 	c := &fineClock{times: []int64{50, 70}, ticksPerTimestamp: 3}
 	for tick, want := range map[int64]int64{-1: -1, 0: 50, 2: 50, 3: 70, 5: 70, 6: 6} {
@@ -37,6 +38,7 @@ func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {
 	}
 }
 
+// They are returned only if their order can affect the verdict.
 func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
 	h := newTestHistory
 	put := func() *testHistory { return h().put("a", 0, 5) }
@@ -78,11 +80,12 @@ func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
 	}
 }
 
+// All other operations with the same timestamp must stay concurrent.
 func TestFineClockSeparatesOnlyTheOperationsOfARun(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).put("b", 5, 5).put("c", 5, 9).put("u", 5, 5).asUnknown().
 		put("f", 7, 9).asFailed()
 	fine, clock := convertToFineClock(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1, 3}}})
-	// Each of the times 0, 5, 7 and 9 ms has three ticks.
+	// The finer clock divides each of the timestamps 0, 5, 7 and 9 ms into three ticks.
 	got := map[int64][3]int64{}
 	for _, o := range fine.ops {
 		got[o.ID] = [3]int64{o.Call, o.Return, o.ret}
@@ -98,11 +101,12 @@ func TestFineClockSeparatesOnlyTheOperationsOfARun(t *testing.T) {
 
 func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 	h := newTestHistory
-	// crossed returns two clients that each read the other's write just after their own.
+	// readEachOthersWrite returns a history of two clients, each of which writes a value and then immediately reads the
+	// other client's value.
 	crossed := func() *testHistory {
 		return h().put("a", 1, 5).get("b", 5, 5).bySameClient().put("b", 1, 5).get("a", 5, 6).bySameClient()
 	}
-	// harmless adds a client whose two reads are consistent with a put of "a" from 1 to 5 ms.
+	// addCorrectClient adds a client whose two reads are consistent with a put of "a" from 1 to 5 ms.
 	harmless := func(hist *testHistory) *testHistory { return hist.get("-", 1, 5).get("a", 5, 9).bySameClient() }
 	missesOwnPut := func(hist *testHistory) *testHistory { return hist.put("a", 1, 5).get("-", 5, 6).bySameClient() }
 	for _, tt := range []struct {
@@ -162,13 +166,15 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 }
 
 func TestKeyWithBackToBackOperationsIsUndecidedWithoutTime(t *testing.T) {
-	h := newTestHistory().append("", 0, 5).get("-", 5, 6).bySameClient() // an empty element leaves only the search
+	// the empty append rules out every algorithm except porcupine's search
+	h := newTestHistory().append("", 0, 5).get("-", 5, 6).bySameClient()
 	got := checkKey(keyInCallOrder(h), expiredBudget(t), backToBackClients{allClients: true})
 	if got.verdict != Unknown {
 		t.Errorf("%s, want unknown", got.verdict)
 	}
 }
 
+// The violation must disappear if the checked subset lacks the second of the client's two back-to-back operations.
 func TestClientOrderAppliesOnlyToNeighborsThatAreBothInTheSubset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory
@@ -202,6 +208,7 @@ func TestClientOrderConflictIsNotShrunkAfterTheDeadline(t *testing.T) {
 	}
 }
 
+// The deadline is 200 ms from now, or the end of the time budget if that is earlier.
 func TestOptionalSearchEndsAfter200msOrWithTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
@@ -228,6 +235,7 @@ func TestClientOrderIsNotViolatedByALegalSubset(t *testing.T) {
 	})
 }
 
+// The time budget has expired, so a search could not decide.
 func TestClientOrderOfUniqueValuesIsDecidedWithoutTimeForASearch(t *testing.T) {
 	all := keyInCallOrder(newTestHistory().put("a", 0, 5).get("-", 5, 6)).ops
 	if !expiredBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {
@@ -235,6 +243,7 @@ func TestClientOrderOfUniqueValuesIsDecidedWithoutTimeForASearch(t *testing.T) {
 	}
 }
 
+// The deadline has passed, so the counterexample cannot be minimized.
 func TestUnshrunkClientOrderConflictListsALimitedNumberOfOperations(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().paddedTo(maxCounterexampleOps + 1)
 	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})

@@ -53,9 +53,9 @@ func (cb *checkBudget) withClock(c *fineClock) *checkBudget {
 // exhausted reports whether the context has ended or the deadline has passed.
 func (cb *checkBudget) exhausted() bool { return cb.ctx.Err() != nil || time.Now().After(cb.deadline) }
 
-// explainByRules looks for a conflict in a key with [findBestConflict], within both the deadline and the time that is
-// left for explanations. It reduces the time for explanations only if the key is known to be illegal, or turns out to
-// be.
+// explainByRules looks for a conflict in a key with [findBestConflict]. It stops at the deadline, or when the time
+// budget for explanations runs out. Its running time is deducted from that budget only if illegal is set or a conflict
+// is found.
 func (cb *checkBudget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
 	left := time.Duration(cb.explainTimeLeft.Load())

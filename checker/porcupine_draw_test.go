@@ -53,7 +53,8 @@ func TestVisualizationDrawsOperationsOutsideTheSearchAsAnnotations(t *testing.T)
 	ops := newTestHistory().put("a", 100, 110).put("b", 120, 130).asUnknown().
 		put("c", 140, 150).asFailed().get("-", 160, 170).asUnknown().unscaledOps()
 	page := visualizeAndParse(t, ops, []Mark{{Row: "faults", Start: 200, End: 900, Text: "crash"}})
-	// The drawing ends at 200, where the mark starts. The unknown put lasts just over a tenth of the drawing longer.
+	// The time axis runs from 100 to 200, where the mark starts. The put with an unknown outcome is drawn just over a
+	// tenth of that length past the end, until 211.
 	wantOps := []drawnBar{
 		{0, "", 0, 100, "100", "110", `1: put@n1 "a"`},
 		{1, "", 200, 800, "120", "211", `2: put@n2 "b" (unknown)`},

@@ -102,7 +102,8 @@ func TestOrderedSearchAgreesWithBruteForce(t *testing.T) {
 	for ops := range smallHistories(generatorConfig{ops: 16, alphabet: []string{"a", "b"}}, 200) {
 		k := sortedKeyHistory(ops)
 		before := slices.Repeat([]int32{-1}, len(k.ops))
-		for i := 1; i < len(before); i++ { // often, more than 8 operations are waited for
+		// often more than 8 operations are predecessors, so the search's bit set needs several bytes
+		for i := 1; i < len(before); i++ {
 			if rng.IntN(8) > 0 {
 				before[i] = int32(max(i-1-rng.IntN(2), 0))
 			}
@@ -143,7 +144,8 @@ func TestInterruptedSearchIsUndecided(t *testing.T) {
 
 func TestInterruptedSearchDoesNotGoOnToFindALinearization(t *testing.T) {
 	p := hardIllegalSegment(10)
-	// The read finds the put that is called first. The search tries all orders that start with that put in vain.
+	// The read finds the value of the put that is called first, so that put must be linearized last. The search first
+	// tries every order that starts with that put, and all of them fail.
 	p.ops[0].Call = -1
 	p.ops[10].Result = ptr("0")
 	if got, _ := searchLinearization(p, newHourBudget(&countdownContext{t.Context(), 1})); got != Unknown {
@@ -180,7 +182,8 @@ func newZeroMemoryBudget(ctx context.Context) *checkBudget {
 
 func TestSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
 	p := hardIllegalSegment(12)
-	p.ops = append(p.ops, newTestHistory().append("", 4, 5).unscaledKey().ops...) // this rules out the matcher
+	// the empty append leaves only porcupine's search
+	p.ops = append(p.ops, newTestHistory().append("", 4, 5).unscaledKey().ops...)
 	budget := newZeroMemoryBudget(t.Context())
 	got, why, _ := decideSegment(p, budget, budget.deadline)
 	if want := "out of memory (limit 0 MB)"; got != Unknown || why != want {
@@ -274,6 +277,7 @@ func (c *slowPollContext) Err() error {
 	return nil
 }
 
+// The time that the rules take is deducted from the budget for explanations only if the key is not linearizable.
 func TestRulesRunWithinTheirTimeLimitsAndChargeOnlyIllegalKeys(t *testing.T) {
 	const spent, plenty = time.Second, time.Hour
 	for _, tt := range []struct {
@@ -307,7 +311,8 @@ func TestRulesRunWithinTheirTimeLimitsAndChargeOnlyIllegalKeys(t *testing.T) {
 	}
 }
 
-// The first time slice lasts 50 ms, and the second 200 ms. Both algorithms poll the context as they start.
+// decideSegment gives time slices in turn to a readWriteMatcher and to porcupine's search. The first time slice lasts
+// 50 ms, and the second 200 ms. Both algorithms poll the context as they start.
 func TestDecideSegmentAlternatesBetweenTheMatcherAndTheSearch(t *testing.T) {
 	p := segment{ops: newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5).unscaledKey().ops}
 	for _, tt := range []struct {
@@ -332,6 +337,7 @@ func TestDecideSegmentAlternatesBetweenTheMatcherAndTheSearch(t *testing.T) {
 	}
 }
 
+// The verdict must not depend on the deadline, which has already passed.
 func TestDecideSegmentNeedsNoTimeForAppendsAlone(t *testing.T) {
 	p := segment{ops: newTestHistory().append("a", 0, 1).append("a", 2, 3).get("aa", 4, 5).unscaledKey().ops}
 	if got, _, searched := decideSegment(p, newHourBudget(t.Context()), time.Time{}); got != OK || searched {

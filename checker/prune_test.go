@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// A write with an unknown outcome is dropped if no read observed it, and otherwise gets the return time of such a read.
 // This test checks which operations are dropped, and which return time the others get. The comparisons with plain
 // porcupine check that pruning changes no verdict.
 func TestIndeterminateWritesAreDroppedIfUnreadAndGetADeadlineIfRead(t *testing.T) {
@@ -74,6 +75,7 @@ func TestPruningUnknownWritesPreservesTheVerdict(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
+// The bound of a value is the earliest return of a read that its write certainly precedes.
 func TestObservedValuesGetTheEarliestReturnOfAReadThatNeedsThem(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {

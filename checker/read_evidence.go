@@ -72,11 +72,12 @@ func (res *Result) Finding(ops []Operation) Finding {
 
 func (e *readEvidence) linearizableFinding(c Result, d DurabilityResult) Finding {
 	f := Finding{Name: Linearizable, Verdict: c.Verdict, Main: true, Conflicts: c.Conflicts}
-	f.Evidence = Evidence{max(e.count, c.Found), "reads of written keys"} // a read of an absent key can be a conflict too
+	// each conflict counts as evidence too, even if its read found the key absent
+	f.Evidence = Evidence{max(e.count, c.Found), "reads of written keys"}
 	switch c.Verdict {
 	case Illegal:
 		f.Why = "not linearizable"
-		if len(d.Lost) > 1 { // the first conflict covers only one key
+		if len(d.Lost) > 1 { // report the total, because the conflict below describes only one key
 			f.Why += fmt.Sprintf(", %d of %d acknowledged writes lost", len(d.Lost)+d.Unlisted, d.Acknowledged)
 		}
 		if len(c.Conflicts) > 0 {

@@ -49,8 +49,8 @@ func (l *latestOps) latestExcept(v *string) *op {
 	return l.latest
 }
 
-// A valueWriters lists the writes of one value. all is in call order, and lastReturned[i] is the write in all[:i+1]
-// that returned last.
+// A valueWriters lists the writes of one value. writes is in call order, and lastReturned[i] is the write in
+// writes[:i+1] that returned last.
 type valueWriters struct{ writes, lastReturned []*op }
 
 func (w *valueWriters) add(o *op) {

@@ -277,6 +277,7 @@ func TestLatestOpsKeepsTheLastCalledOperationOfAnotherValue(t *testing.T) {
 	}
 }
 
+// The histories have repeated values, and three more conflicts than maxDescribedConflicts.
 func TestRepeatedValueConflictsBeyondTheLimitAreCountedOnce(t *testing.T) {
 	for name, hist := range map[string]*testHistory{
 		"missed put":           putTwiceHistory().put("b", 4, 5),

@@ -108,7 +108,8 @@ func TestDroppingDuplicateWritesKeepsTheWriteThatTheViolationCites(t *testing.T)
 	})
 }
 
-// The times in this test are in ms.
+// A write that is in flight at the end of the prefix gets an unknown outcome, and a read in flight is dropped. The
+// times in this test are in ms.
 func TestHistoryPrefixMakesInFlightWritesUnknownAndDropsInFlightReads(t *testing.T) {
 	ops := splitByKey(newTestHistory().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
 		put("e", 4, 6).asUnknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5,
@@ -236,6 +237,8 @@ func TestShrunkCounterexampleMessageListsFewOperations(t *testing.T) {
 	}
 }
 
+// A counterexample starts from the key's initial value, unless a delete may have removed that value or the segment has
+// its own start state.
 func TestCounterexampleStartsFromTheInitialValueUnlessADeleteMayHaveRemovedIt(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
@@ -268,7 +271,7 @@ func TestUnshrunkConflictListsTheRecordedOperations(t *testing.T) {
 	}
 }
 
-// slowNames takes a second to name an operation.
+// slowNames is a [Names] that sleeps for a second on each call.
 type slowNames struct{}
 
 func (slowNames) Name(*Operation) string {
@@ -281,7 +284,7 @@ func TestShrinkingIsChargedToTheTimeForExplanations(t *testing.T) {
 		k := keyInCallOrder(newTestHistory().append("a", 0, 1).get("-", 2, 3))
 		l := newCheckBudget(t.Context(), Options{Names: slowNames{}, Explain: time.Minute}.withDefaults())
 		_, done := shrinkCounterexample(k, segment{ops: k.ops}, l)
-		// Naming two operations exceeds the second that one counterexample may take.
+		// slowNames takes 2 s for the two operations, which exceeds the limit of 1 s for one counterexample.
 		if left := time.Duration(l.explainTimeLeft.Load()); left != 58*time.Second || done {
 			t.Errorf("%s left, done = %t; want 58s, and not done", left, done)
 		}
@@ -296,6 +299,7 @@ func TestCounterexampleIsNotShrunkAfterTheDeadline(t *testing.T) {
 	}
 }
 
+// The dependent operations come before the write in call order.
 func TestRemovingAWriteFollowsDependenciesInAnyOrder(t *testing.T) {
 	ops := keyInCallOrder(newTestHistory().get("b", 0, 9).cas("a", "b", "a", 1, 9).put("a", 2, 3).put("c", 4, 5)).ops
 	if got := opIDs(removeWithDependents(ops, 2, 3, newValueIndex(ops))); !slices.Equal(got, []int64{4}) {
@@ -310,6 +314,7 @@ func TestShortestIllegalPrefixGoesByReturnTime(t *testing.T) {
 	}
 }
 
+// The read bounds the return time of the put, but lies outside the prefix, so the put must become unbounded again.
 func TestHistoryPrefixForgetsABoundThatComesFromALaterRead(t *testing.T) {
 	ops := finderWithVersions(newTestHistory().put("a", 0, 1).asUnknown().get("a", 5, 6)).ops
 	if got := historyPrefixAt(ops, 3e6); len(got) != 1 || got[0].ret != timeNever {

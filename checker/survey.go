@@ -70,7 +70,8 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	opt = opt.withDefaults()
 	all, l := resultBuilder{res: s.res, maxConflicts: opt.Keys}, newCheckBudget(ctx, opt)
 	start := time.Now()
-	// The budget is for searches and explanations. Time spent in the linear-time steps extends the deadline.
+	// endStep ends a step of the check. The time budget is only for searches and explanations, so a step that takes
+	// linear time extends the deadline by its duration.
 	endStep := func(linear bool) {
 		if linear {
 			l.deadline = l.deadline.Add(time.Since(start))

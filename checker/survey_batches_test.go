@@ -20,8 +20,9 @@ func TestSurveyReturnsItsOperationsInTheOrderOfAdding(t *testing.T) {
 	}
 }
 
+// A key with more operations than a batch holds is passed on its own.
 func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
-	// Any two keys exceed the first batch size, so the store splits them apart whatever its random hash is.
+	// No two keys fit together in a batch of 3, so the store separates all keys regardless of its random hash seed.
 	h := newTestHistory()
 	for key, n := range map[string]int{"a": 2, "b": 3, "c": 4} {
 		for range n {
@@ -48,6 +49,7 @@ func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
 	}
 }
 
+// The iteration must also stop when the caller breaks out of the loop.
 func TestChunksCoverAKeyAndStopOnRequest(t *testing.T) {
 	p := keyValueHolding(t, putsInTurn(5)).store.Parts(1)[0]
 	for limit, want := range map[int][]int{1: {2}, 9: {2, 2, 1}} {
@@ -64,10 +66,12 @@ func TestChunksCoverAKeyAndStopOnRequest(t *testing.T) {
 	}
 }
 
-// The final read finds the first of 20 writes, which has long left the sliding window.
+// A key with a violation is loaded whole to explain it only if it has at most maxWholeKeyOps operations. The final read
+// finds the first of 20 writes, which has long left the sliding window.
 func TestLongKeyIsLoadedWholeOnlyUpToTheLimit(t *testing.T) {
 	h := putsInTurn(20).get("v0", 50, 51).inFinalPhase()
-	// Beyond the limit, the read is compared only with the writes in its own chunk of 12 operations.
+	// If the key has more operations than the limit, Levels compares the read only with the writes in the same chunk of
+	// 12 operations.
 	for limit, missed := range map[int]int{21: 19, 20: 8} {
 		runWithFrozenClock(t, fmt.Sprint("limit ", limit), func(t *testing.T) {
 			s, res := checkStreamed(t, h.ops, 3, limit)
@@ -89,6 +93,7 @@ func TestLongKeyIsLoadedWholeOnlyUpToTheLimit(t *testing.T) {
 	}
 }
 
+// The write that the stale read found is both in the read's chunk and among the Survey's distantWrites.
 func TestLevelsOfALongKeyDoNotDuplicateADistantWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := checkStreamed(t, putsInTurn(10).get("v0", 50, 51).ops, 3, 0) // one chunk holds the write and the read
@@ -120,7 +125,8 @@ func TestSurveyRelabelsConflictsOfAHistoryThatIsLoadedWhole(t *testing.T) {
 	}
 }
 
-// The window cannot decide repeated values, so it must not limit the conflicts to those near its position.
+// The sliding window cannot decide a key with repeated values, so the whole key must be checked, and both conflicts
+// must be found.
 func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().get("x", 0, 1).repeatingZ().paddedTo(20).get("y", 90, 91)
@@ -130,10 +136,10 @@ func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
 	})
 }
 
-// The clock advances by a second whenever the check polls its context. The keys are checked from the shortest to the
-// longest, and the longest needs a search.
+// Only searches and explanations may use up the budget. The clock advances by a second whenever the check polls its
+// context. The keys are checked from the shortest to the longest, and the longest needs a search.
 func TestOnlySearchesAndExplanationsUseUpTheBudgetOfASurvey(t *testing.T) {
-	// keys adds n keys with the given number of puts. If repeat is set, all puts write the same value.
+	// addKeys adds n keys with the given number of puts. If repeat is set, all puts write the same value.
 	keys := func(h *testHistory, n, puts int, repeat bool) *testHistory {
 		for range n {
 			key := fmt.Sprint("key", len(h.ops))
@@ -183,7 +189,9 @@ func TestSurveyReportsTheTimeSpentOnALongKey(t *testing.T) {
 
 func TestSurveyAllowsMorePagesOfIDsAsOperationsArrive(t *testing.T) {
 	h := newTestHistory().paddedTo(5000)
-	for i := range 17 { // together with the page of the small IDs, this is one more than a short history may use
+	// Each of these IDs needs its own page in the validator's bitmap. With the page of the small IDs, that is one page
+	// more than a short history may use.
+	for i := range 17 {
 		h.ops[len(h.ops)-1-i].ID = int64(i+1) * 64 * bitmapWordsPerPage
 	}
 	if keyValueHolding(t, h).mayBeInvalid {

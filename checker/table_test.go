@@ -51,7 +51,7 @@ func TestVersionTableIsAtMostThreeQuartersFull(t *testing.T) {
 	}
 }
 
-// The compiler would remove a load that does not reach the sink.
+// Each prefetched word must be stored in prefetchSink, or else the compiler would optimize the load away.
 func TestPrefetchLoadsEveryValueAndSlot(t *testing.T) {
 	tb := newVersionTable(1)
 	tb.prefetchValues([]*string{ptr("\x01"), nil, ptr(""), ptr("\x04")})

@@ -53,7 +53,7 @@ func (f *conflictFinder) buildVersions() {
 		f.versionByWriter[b.writer] = b
 		f.versions = append(f.versions, b)
 	}
-	if !f.values.hasDeleteToAbsent { // after such a delete, the absent state would not be a unique version
+	if !f.values.hasDeleteToAbsent { // absence is a unique version only if no delete makes the key absent again
 		add(&keyVersion{minReturn: math.MinInt64, maxCall: math.MinInt64})
 	}
 	for i := range f.ops {

@@ -23,6 +23,8 @@ func summarizeVersion(b *keyVersion) string {
 	return strings.Join(parts, ", ")
 }
 
+// Each version records its operation with the earliest return, its operation with the latest call, and the writes that
+// directly follow it.
 func TestVersionsRecordTheirFirstReturnLastCallAndSuccessors(t *testing.T) {
 	h := newTestHistory
 	const unreadAbsent = "write 0: first 0, last 0"

@@ -35,15 +35,17 @@ type slidingWindow struct {
 	// chainMinReturn maps the ID of a cas that was converted to a put to the earliest return in its chain of versions,
 	// whose start has left the window.
 	chainMinReturn map[int64]int64
-	// the call time of the write before which versions were last removed; they all existed by then
+	// lastRemovalTime is the call time of the write that last caused versions to be removed from the window. All
+	// removed versions had been written by that time.
 	lastRemovalTime int64
 	// horizon is a lower bound on the call times of the operations that are not loaded yet.
 	horizon int64
 	writes  writeCounter
 }
 
-// slide decides a key by moving the window over it. An Illegal result has no conflict, and the window stops one step
-// beyond the violation. Unknown means that a [blockEngine] cannot decide the key, or that ctx has ended.
+// slide decides a key by moving the window over its operations. At a violation, it loads one more batch of operations
+// and returns Illegal, without building a conflict. Unknown means that a [blockEngine] cannot decide the key, or that
+// ctx has ended.
 func (w *slidingWindow) slide(ctx context.Context, p *history.Part) keyResult {
 	a := keyResult{verdict: OK, withoutSearch: true, uniqueValues: true, numSegments: 1}
 	w.chainMinReturn = map[int64]int64{}
@@ -92,7 +94,7 @@ func (w *slidingWindow) slide(ctx context.Context, p *history.Part) keyResult {
 }
 
 // decidableOps returns the window's operations, except for reads that may have found a write that is not loaded yet.
-// held is a lower bound on the call times of those reads and of the operations that are not loaded yet.
+// minPendingCall is a lower bound on the call times of those reads and of the operations that are not loaded yet.
 func (w *slidingWindow) decidableOps() (k *keyHistory, held int64) {
 	k = &keyHistory{ops: make([]op, 0, len(w.ops))}
 	held = w.horizon
@@ -147,7 +149,7 @@ func restoreSwap(o history.Op) history.Op {
 }
 
 // advance removes the overwritten versions from a window that e found linearizable. These are the versions before the
-// anchor: the last-called acknowledged put, delete or cas that returned before the time held. advance returns the
+// anchor: the last-called acknowledged put, delete or cas that returned before minPendingCall. advance returns the
 // number of removed writes that had an unknown outcome.
 func (w *slidingWindow) advance(e *blockEngine, held int64) (unknown int) {
 	anchor := minTime // the call time of the latest write that overwrites the versions before it
@@ -177,9 +179,9 @@ func (w *slidingWindow) advance(e *blockEngine, held int64) (unknown int) {
 	return unknown
 }
 
-// removableVersions marks the versions that can leave the window, given a write that was called at t and overwrites
-// them. Where only the start of a chain of versions leaves, chainStarts maps the cas that then starts the chain to the
-// chain's earliest return.
+// removableVersions marks the versions that can leave the window, because a write that was called at t overwrote them.
+// If only the older part of a chain of cas operations is removable, chainStarts maps the first remaining cas to the
+// earliest return time in the chain.
 func (e *blockEngine) removableVersions(t int64) (removable []bool, chainStarts map[int32]int64) {
 	removable = make([]bool, len(e.versions))
 	chainStarts = map[int32]int64{}

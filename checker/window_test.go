@@ -36,7 +36,8 @@ func compareWindowWithWholeKey(t *testing.T, ops []history.Op, step int) Verdict
 		t.Fatalf("step %d: verdict = %s, want %s\n%s", step, got.verdict, whole.verdict, formatHistory(ops))
 	}
 	if got.verdict == Illegal {
-		// An excerpt lacks the earliest return of a chain that was cut. A Survey then checks the whole key instead.
+		// If the start of a chain of cas operations has left the window, the excerpt may not show the violation. A
+		// Survey then checks the whole key instead.
 		v := decideByBlocks(w.buildExcerpt(part).keyHist, false).verdict
 		if v != Illegal && len(w.chainMinReturn) == 0 {
 			t.Fatalf("step %d: the excerpt is %s, want illegal\n%s", step, v, formatHistory(ops))
@@ -144,14 +145,15 @@ func TestLastWindowHoldsNothingBack(t *testing.T) {
 }
 
 func TestWindowRemovesTheVersionsThatExistedBeforeTheAnchor(t *testing.T) {
-	// The horizon is 20, and the anchor is called at 10.
+	// Operations that are not loaded yet are called at time 20 or later. The put of "anchor", which overwrites the
+	// earlier versions, is called at 10.
 	h := newTestHistory
 	anchored := func(s *testHistory) *testHistory { return s.put("anchor", 10, 19) }
 	for _, tt := range []struct {
 		name    string
 		hist    *testHistory
 		kept    []int64
-		chains  map[int64]int64 // the swaps that became puts, with their chains' earliest returns
+		chains  map[int64]int64 // for each cas that became a put, the earliest return in its chain
 		unknown int
 	}{
 		{name: "put returns before the anchor", hist: anchored(h().put("a", 0, 9)), kept: []int64{2}},
@@ -242,6 +244,7 @@ func TestWindowStaysShortOnAnEndlessChainOfSwaps(t *testing.T) {
 	}
 }
 
+// The excerpt includes such a write only if an operation in the sliding window read its value.
 func TestExcerptAddsTheDistantWritesThatTheWindowRead(t *testing.T) {
 	const lastRemoval = 10
 	h := newTestHistory
@@ -348,7 +351,8 @@ func TestExcerptLooksForALimitedNumberOfValues(t *testing.T) {
 	for _, o := range e.keyHist.ops[n:] {
 		last = append(last, fmt.Sprintf("%d %s", o.ID, o.Kind))
 	}
-	// The read of x is dropped, and the swap of y becomes a put. Both still count as conflicts.
+	// Beyond the limit, the read of x is dropped and the cas that expects y becomes a put. Both still count as
+	// conflicts.
 	result := e.explain(newHourBudget(t.Context()), backToBackClients{})
 	want := []any{[]string{"17 get", "19 put"}, 2, Illegal, len(ops) - 1}
 	if d := cmp.Diff(want, []any{last, e.omittedOps, result.verdict, result.conflict.More}); d != "" {
@@ -356,6 +360,7 @@ func TestExcerptLooksForALimitedNumberOfValues(t *testing.T) {
 	}
 }
 
+// A cas that was converted to a put for the check must be reported as the recorded cas.
 func TestExplainedExcerptHasTheOperationsAsRecorded(t *testing.T) {
 	h := newTestHistory
 	for _, hist := range []*testHistory{
@@ -379,6 +384,8 @@ func TestExplainedExcerptHasTheOperationsAsRecorded(t *testing.T) {
 	}
 }
 
+// The two puts are back-to-back operations of one client, which must not be reported as a violation of the client's
+// order.
 func TestWindowDoesNotBlameClientOrderForAKeyThatItCannotDecide(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 1).put("a", 1, 2).unscaledOps()
 	ops[1].Client = ops[0].Client
@@ -388,6 +395,7 @@ func TestWindowDoesNotBlameClientOrderForAKeyThatItCannotDecide(t *testing.T) {
 	}
 }
 
+// The window has converted the cas to a put, so the write of its expected value is not needed.
 func TestExcerptDoesNotLookBehindASwapThatStartsAChain(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).unscaledOps()
 	w := slidingWindow{ops: slices.Clone(ops[1:]), horizon: timeNever}
@@ -400,7 +408,8 @@ func TestExcerptDoesNotLookBehindASwapThatStartsAChain(t *testing.T) {
 }
 
 func TestWindowRemembersWhenItLastRemovedVersions(t *testing.T) {
-	// The last removal follows the third put, whose call is the horizon. So the second put is the anchor.
+	// Versions are last removed after the third put is loaded. The second put, called at 2, is then the latest write
+	// that is known to overwrite earlier versions.
 	ops := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).put("d", 6, 7).unscaledOps()
 	w := slidingWindow{minStepOps: 3}
 	w.slide(t.Context(), storedPart(t, ops))
