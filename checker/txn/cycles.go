@@ -127,7 +127,8 @@ func (s *cycleSearch) findComponents() (cyclic bool) {
 // examples, and their total work is linear in the size of the graph.
 func (s *cycleSearch) findShortCycles() {
 	const (
-		shortLength = 4       // a cycle length in transactions; every named anomaly has an example this short
+		// the most transactions in a cycle that counts as short; every named anomaly has an example of this length
+		shortLength = 4
 		workLimit   = 1 << 19 // after examining this many edges, look only for short cycles
 	)
 	if s.visitedInRound == nil {
@@ -160,8 +161,8 @@ type queueEntry struct {
 	viaEdge       edge
 }
 
-// shortestCycle returns a short cycle of at most limit transactions through start, or nil. The search begins in the
-// state of start that allows any kind of edge to follow.
+// shortestCycle returns a short cycle of at most limit transactions through the transaction start, or nil. The cycle's
+// first edge may be of any kind.
 func (s *cycleSearch) shortestCycle(start int32, limit int) []edge {
 	s.searchRound++
 	s.queue = append(s.queue[:0], queueEntry{state: 2 * start, length: 1})

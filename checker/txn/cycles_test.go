@@ -113,6 +113,7 @@ func randomGraph(r *rand.Rand) (*analysis, []edge) {
 	return a, edges
 }
 
+// The most severe cycle is the shortest one among those that violate the weakest isolation level.
 func TestCycleSearchFindsTheShortestCycleOfTheWeakestViolatedLevel(t *testing.T) {
 	// A result is the rank of a level and the length of a cycle. The lower result is the more important one.
 	lower := func(x, y []int) []int { return slices.MinFunc([][]int{x, y}, slices.Compare) }
@@ -197,6 +198,7 @@ func TestComponentsHoldExactlyTheNodesOfForbiddenCycles(t *testing.T) {
 	}
 }
 
+// The cycle must stay within the length limit. Among parallel edges, it must use the one of the lowest kind.
 func TestShortestCycleStaysWithinItsLimitAndUsesTheLowestEdgeKinds(t *testing.T) {
 	for _, tt := range []struct {
 		name, edges string
@@ -217,6 +219,7 @@ func TestShortestCycleStaysWithinItsLimitAndUsesTheLowestEdgeKinds(t *testing.T)
 	}
 }
 
+// The search must also stay within the strongly connected component of its start.
 func TestShortestCycleVisitsEachStateOfItsOwnComponentOnce(t *testing.T) {
 	// Two paths lead to node 3. Nodes 5 and 6 form another component.
 	edges := parseEdges("0 ww 1 ww 3 ww 4 ww 0, 0 ww 2 ww 3, 0 ww 5 ww 6 ww 5")
@@ -227,6 +230,7 @@ func TestShortestCycleVisitsEachStateOfItsOwnComponentOnce(t *testing.T) {
 	}
 }
 
+// A search with a length limit finds a cycle with a real-time edge only if it starts at the target of that edge.
 func TestOnlyAnUnlimitedSearchFollowsRealTimeEdgesThroughJunctions(t *testing.T) {
 	// Transaction 0 commits before 1 begins. Transaction 2 is concurrent with both.
 	a := analyzeGraph(3, parseEdges("1 rw 2 wr 0"))
@@ -271,6 +275,7 @@ func TestCommittedBeforeNeedsACommitThatReturnedBeforeTheCall(t *testing.T) {
 	}
 }
 
+// The cycle splits in two at the repeated transaction. The part without two consecutive rw edges must be kept.
 func TestCycleThatRepeatsATransactionIsCutToAPartWithoutAdjacentReadWriteEdges(t *testing.T) {
 	for _, tt := range []struct{ name, cycle, want string }{
 		{"no repetition", "0 rw 1 wr 0", "0 rw 1 wr 0"},
@@ -346,6 +351,7 @@ func searchRings(lengths ...int32) *cycleSearch {
 	return s
 }
 
+// A further cycle is recorded only if it has at most four transactions, or is no longer than the best so far.
 func TestFurtherCyclesAreRecordedOnlyIfTheyAreShortOrNoLonger(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -370,6 +376,7 @@ func TestFurtherCyclesAreRecordedOnlyIfTheyAreShortOrNoLonger(t *testing.T) {
 	}
 }
 
+// After the work limit, the search for shorter cycles may examine each edge only a constant number of times.
 func TestSearchForShorterCyclesDoesLinearWorkBeyondItsLimit(t *testing.T) {
 	// Five layers form a ring, and each transaction precedes the whole next layer. So no cycle is short, and each
 	// search examines most of the edges.
@@ -382,7 +389,7 @@ func TestSearchForShorterCyclesDoesLinearWorkBeyondItsLimit(t *testing.T) {
 	}
 	s := newCycleSearch(analyzeGraph(width*layers, edges), readWriteEdge)
 	s.findComponents()
-	s.edgesExamined = 2 * workLimit // the work at a stronger level does not count
+	s.edgesExamined = 2 * workLimit // findShortCycles must reset the count that the search of a stronger level left
 	s.findShortCycles()
 	if passes := (s.edgesExamined - workLimit) / len(edges); passes != 8 {
 		t.Errorf("examined each edge %d times beyond the limit, want 8", passes)

@@ -15,7 +15,7 @@ type lossCheck struct {
 	observedAppends map[int32]observedAppend
 	numUnreadKeys   int // the number of keys with appends that no final read covers
 
-	// These fields describe the earliest loss. key is nil if there is no loss.
+	// These fields describe the earliest lost append, and the final read that lacks it. key is nil if nothing was lost.
 	key         *keyHistory
 	write, read keyAccess
 	lossTime    int64
@@ -57,7 +57,8 @@ func (a *analysis) recordObservedAppend(k *keyHistory, v *listVersion, read keyA
 	}
 }
 
-// A commitStatus is the worst result that the final reads show for any append of a commit.
+// A commitStatus records whether the final reads contain a committed transaction's appends. If the appends differ, the
+// worst status counts.
 type commitStatus uint8
 
 const (
@@ -107,8 +108,8 @@ func (a *analysis) checkFinalReads(k *keyHistory) {
 	}
 }
 
-// recordLoss keeps a loss if it is the earliest so far. The time of a loss is the return of the first later commit that
-// the final read does contain, or else of the final read. That time is needed to look for the cause.
+// recordLoss records a lost append if it is the earliest loss so far. The time of a loss helps to find its cause. It is
+// the return time of the first later commit that the final read contains, or else the return time of the final read.
 func (a *analysis) recordLoss(k *keyHistory, write, final keyAccess) {
 	at := a.txns[final.txn].ret
 	for v := range k.versionsBackward(final.version) {

@@ -8,7 +8,8 @@ import (
 	"brownout/checker"
 )
 
-// conflictConcurrently reports whether two commits of the load overlap in time, and use a key to which one appends.
+// conflictConcurrently reports whether two committed transactions overlap in time, and use a key to which one of them
+// appends. Final reads do not count.
 func conflictConcurrently(a, b Transaction) bool {
 	if a.ID == b.ID || a.Final || b.Final || a.Outcome != checker.OutcomeOK || b.Outcome != checker.OutcomeOK {
 		return false
@@ -44,6 +45,7 @@ func TestOverlapsAgreeWithAComparisonOfAllPairs(t *testing.T) {
 	}
 }
 
+// Only committed transactions count, and final reads do not.
 func TestIsolationEvidenceCountsConflictingCommitsOfTheLoad(t *testing.T) {
 	// T1 and T2 conflict concurrently, and T3 conflicts with T1 later. T4 conflicts with nothing.
 	const mixed = "x+1 | x=; x=1 | y+1 | x+2 unknown; x=1 final"

@@ -118,8 +118,8 @@ func (a *analysis) recordDivergentReads(anomaly anomalyClass, k *keyHistory, x, 
 	})
 }
 
-// explainUndoneCommit returns a remark if version v's last append has an unknown outcome, was read, and is missing from
-// a later read. Otherwise it returns "".
+// explainUndoneCommit returns a remark that a crash probably undid the commit that created version v. It does so if
+// that commit has an unknown outcome, was read, and is missing from a later read. Otherwise it returns "".
 func (a *analysis) explainUndoneCommit(k *keyHistory, v *listVersion) string {
 	if v.write == noIndex {
 		return ""

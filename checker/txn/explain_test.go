@@ -53,6 +53,7 @@ func TestExplanationShowsNodesAndTheValuesThatMatter(t *testing.T) {
 	}
 }
 
+// The remark appears only if an append with an unknown outcome was read, and the last read lacks it.
 func TestUndoneCommitIsSuggestedOnlyIfTheLastReadLacksATimedOutAppend(t *testing.T) {
 	const remark = "; T1 appended 1 with an unknown outcome, and the last read lacks it, " +
 		"so T2 probably saw a commit that a crash or a failover then undid"
@@ -74,8 +75,10 @@ func TestUndoneCommitIsSuggestedOnlyIfTheLastReadLacksATimedOutAppend(t *testing
 	}
 }
 
+// The read that lacks the value must begin after the read that saw it has returned.
 func TestUndoneCommitIsSuggestedOnlyIfTheLastReadBeganAfterTheFirstReturned(t *testing.T) {
-	// The first read is called at 10 and returns at 15. The last read in the list is the earliest.
+	// The first read, which sees the value, runs from 10 to 15. The read that lacks the value is called at 15 or 16.
+	// The script's last read is moved to time 0, so that script order differs from time order.
 	for call, want := range map[int64]bool{15: false, 16: true} {
 		all := parseScript("x+1 unknown; x=1; x= | x=1")
 		all[2].Call = call

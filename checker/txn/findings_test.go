@@ -48,6 +48,7 @@ func TestViolationIsReportedWithItsStepsAndCycle(t *testing.T) {
 	}
 }
 
+// A finding has the verdict for its level, and the strongest level that held.
 func TestFindingsGiveAVerdictAndTheStrongestLevelForEachRequest(t *testing.T) {
 	const staleRead = "x+1; x=; x=1"
 	both := []Level{StrictSerializable, Serializable}

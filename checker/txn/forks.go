@@ -9,7 +9,8 @@ func (a *analysis) checkDivergentReads(k *keyHistory) {
 	if k.otherChildren == nil {
 		return
 	}
-	// shared is set for each version that a read returned, not counting the reader's own latest appends.
+	// installed marks the versions that a read returned, after removing the reader's own uncommitted appends from the
+	// end of the list.
 	shared := make([]bool, len(k.versions))
 	for _, read := range k.accesses {
 		if read.isAppend {
@@ -24,12 +25,13 @@ func (a *analysis) checkDivergentReads(k *keyHistory) {
 		}
 	}
 	for _, parent := range k.versions {
-		var first *listVersion // the first child version that buffered appends do not explain
+		var first *listVersion // the first child version that a read saw installed in the store
 		for at := parent.child; at != 0; at = k.versions[at].sibling {
 			v := &k.versions[at]
 			switch {
 			case !shared[at]:
-				// The writer counts as evidence, because its read could have shown the other append.
+				// Count the appending transaction as evidence for the check, because its read could have shown the
+				// other append.
 				a.txns[k.writerTxn(at)].hasDependency = true
 				other := parent.child
 				if other == at {

@@ -140,8 +140,9 @@ func (a *analysis) addUnreadAppendEdges(k *keyHistory, last int32) {
 			readers = append(readers, t)
 		}
 	}
-	// An auxiliary node (junction) would connect a transaction that both reads and appends to itself. Two such
-	// transactions already violate snapshot isolation, so direct edges from one of them are enough.
+	// A transaction that both reads the last version and appends cannot use the auxiliary node (junction) below, which
+	// would link it to itself. Give the first such transaction direct edges instead. The others need none, because two
+	// such transactions already violate snapshot isolation.
 	if both != nil {
 		for _, w := range writers {
 			a.addDependency(both[0], w, k, readWriteEdge)

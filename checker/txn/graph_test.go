@@ -122,6 +122,7 @@ func TestFailedTransactionGetsNoDependency(t *testing.T) {
 	}
 }
 
+// Commits share an auxiliary node (a junction) if no transaction began between their returns.
 func TestCommitsWithoutACallBetweenThemShareAJunction(t *testing.T) {
 	a := analyzeScript(t, "x+1 | x+2; x+3 | x+4 unknown | x+5 fail; x+6")
 	a.addRealTimeEdges()

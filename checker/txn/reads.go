@@ -145,7 +145,7 @@ func (a *analysis) withoutOwnAppends(k *keyHistory, read keyAccess, appends []ke
 // checkLostUpdates finds two transactions that read the same version and then appended. Either order of their appends
 // closes a cycle with one read-write dependency, so the order need not be known.
 func (a *analysis) checkLostUpdates(k *keyHistory, ordered bool) {
-	// updater holds, for each version, 1 + the index of the first transaction that read it and then appended.
+	// firstUpdater holds, for each version, 1 + the index of the first transaction that read it and then appended.
 	updater := a.zeroedScratch(len(k.versions))
 	for own := range k.accessesByTransaction {
 		i := slices.IndexFunc(own, isWrite)

@@ -44,6 +44,7 @@ func stepTexts(c checker.Conflict) (all []string) {
 	return all
 }
 
+// A read of the value is attributed to the append that did not fail.
 func TestReusedValueBelongsToTheAppendThatDidNotFail(t *testing.T) {
 	for script, want := range map[string]int32{
 		"x+1 fail; x+1; x=1":           1,
@@ -98,6 +99,8 @@ func TestListsAreCheckedForValuesThatCannotBeThere(t *testing.T) {
 	}
 }
 
+// Each read is compared with the other steps of its own transaction, and with those of the transaction that appended
+// its last value.
 func TestReadsAreComparedWithTheOtherStepsOfTheReaderAndTheWriter(t *testing.T) {
 	const notOwn = ", which does not end in its own appends"
 	for _, tt := range []struct {
@@ -149,6 +152,7 @@ func TestReadsAreComparedWithTheOtherStepsOfTheReaderAndTheWriter(t *testing.T) 
 	}
 }
 
+// In a lost update, two transactions read the same list, and then both append to it.
 func TestTwoAppendsAfterReadsOfOneVersionAreALostUpdate(t *testing.T) {
 	const (
 		race         = "x= x+1 | x= x+2"

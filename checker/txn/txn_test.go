@@ -166,7 +166,8 @@ func TestCheckCountsConflictingTransactionsAndDetectsLostCommits(t *testing.T) {
 	}
 }
 
-// The append has an unknown outcome, and the final read lacks it.
+// At read uncommitted, only a final read proves that a transaction committed. The append has an unknown outcome, and
+// the final read lacks it.
 func TestOnlyAFinalReadProvesACommitAtReadUncommitted(t *testing.T) {
 	for _, tt := range []struct {
 		history  string
