@@ -16,9 +16,9 @@ func (c *queueChecker) Derived(yield func(*history.Op) bool) {
 	}
 }
 
-// yieldLatencies yields the time from each enqueue to its first delivery, unless the queue had no consumer before it
-// was drained at the end of the run. For a confirmed message that never arrived, it yields the message's age at the
-// last dequeue, with an unknown outcome. After the latencies, it yields the redeliveries.
+// yieldLatencies yields the time from each enqueue to its first delivery, and then the redeliveries. For a confirmed
+// message that never arrived, it yields the message's age at the last dequeue, with an unknown outcome. It yields no
+// latencies if the queue had no consumer until the end of the run.
 func (q *queueLog) yieldLatencies(yield func(*history.Op) bool) bool {
 	var op history.Op
 	emit := func(kind history.Kind, from int64, d *delivery, outcome history.Outcome) bool {

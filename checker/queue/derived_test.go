@@ -10,7 +10,8 @@ import (
 	"brownout/internal/history"
 )
 
-// describeDerived checks a history, and describes the operations that it derives until limit of them stop it.
+// describeDerived checks a history, and returns one line for each of the first delivery latencies and redeliveries that
+// the checker derives, up to limit.
 func describeDerived(t *testing.T, ops []history.Op, limit int) (lines []string) {
 	t.Helper()
 	c := New()
@@ -23,6 +24,7 @@ func describeDerived(t *testing.T, ops []history.Op, limit int) (lines []string)
 	return lines
 }
 
+// The latencies come first, and the iteration must stop when yield returns false.
 func TestDerivedYieldsLatenciesAndThenRedeliveriesUntilItIsStopped(t *testing.T) {
 	for _, tt := range []queueCase{
 		{"confirmed message never arrives", "enq v1, enq? v2, enq! v3, deq", nil, []string{

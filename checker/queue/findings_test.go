@@ -107,6 +107,7 @@ func TestCompleteDrainProvesThatAnOutstandingMessageIsLost(t *testing.T) {
 	})
 }
 
+// The finding must state why the drain was incomplete.
 func TestUndecidedLossNamesWhatTheDrainLacked(t *testing.T) {
 	owes := func(why string) []string {
 		return []string{
@@ -189,6 +190,7 @@ func TestQueueWithoutAConfirmedMessageNamesTheLastEnqueueError(t *testing.T) {
 	}
 }
 
+// A consumer that helped to drain the queue at the end of the run never counts as disconnected.
 func TestConsumerHasDisconnectedAfterItsLastDequeueUnlessItJoinedTheDrain(t *testing.T) {
 	// Each script ends with a dequeue that is sent at 2 s.
 	for _, tt := range []struct {
@@ -209,6 +211,7 @@ func TestConsumerHasDisconnectedAfterItsLastDequeueUnlessItJoinedTheDrain(t *tes
 	}
 }
 
+// Short numbered values, such as v17, are the exception.
 func TestMessageIsQuotedUnlessItIsAShortNumberedValue(t *testing.T) {
 	digits := strings.Repeat("1", 40)
 	for value, want := range map[string]string{

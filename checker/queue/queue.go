@@ -76,8 +76,8 @@ type delivery struct {
 	consumer *consumer
 	inDrain  bool
 	nacked   bool // set if the consumer may have rejected the message with a nack
-	// isRedelivery is set if the message had been delivered before, and that delivery was not followed by a nack or by
-	// a disconnect of its consumer.
+	// isRedelivery is set for an unexpected repeat: the message was delivered before, and its consumer neither sent a
+	// nack nor disconnected.
 	isRedelivery bool
 }
 
