@@ -24,7 +24,8 @@ const (
 // A limitChecker measures everything that compose-go will read and expand before the library runs, because the library
 // has no size limits of its own.
 type limitChecker struct {
-	env           map[string]string
+	env map[string]string
+	// extendedFiles holds the files named by an "extends" key that have already been checked.
 	extendedFiles map[string]bool
 	fileCount     int
 	valueCount    int
@@ -145,8 +146,8 @@ func (c *limitChecker) readReferenced(f sourceFile, n *yaml.Node, dir string) []
 	return text
 }
 
-// checkReferenced checks the compose file that n names, relative to dir. The paths inside that file are relative to
-// home.
+// checkReferenced checks the compose file that n names. n's path is relative to dir, and the paths inside the named
+// file are relative to innerDir.
 func (c *limitChecker) checkReferenced(f sourceFile, n *yaml.Node, dir, home string) {
 	c.fileCount++
 	if c.fileCount > maxFiles {

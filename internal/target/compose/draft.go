@@ -16,17 +16,19 @@ import (
 type Draft struct {
 	Spec    Spec
 	Roles   []ServiceRole   // the services that need an entry in target.services
-	Victims []FaultTarget   // Victims lists the services to inject faults into. The first is a replica.
+	Victims []FaultTarget   // the services to inject faults into; the first is a replica
 	Client  string          // the built-in client protocol for the replicas, or "" if there is none
 	Front   *HTTPEntryPoint // Front is the project's HTTP entry point. It is nil if no service is known to serve HTTP.
 	SQL     bool            // Client is an SQL protocol, so the workload runs transactions
-	Supply  []string        // Supply lists the shell commands that pull or build the missing images.
+	Supply  []string        // the shell commands that pull or build the missing images
 	Notes   []string        // sentences that explain choices to the user
 }
 
 // A ServiceRole is the entry of one service in the target.services section of a generated scenario.
 type ServiceRole struct {
-	Service               string
+	Service string
+	// Replica marks a service that clients connect to, Job a service that runs once and exits, and LeftOut a service
+	// that the scenario does not start.
 	Replica, Job, LeftOut bool
 	Port                  int
 	ReadyPath             string // path of an HTTP readiness probe; may be empty
@@ -76,7 +78,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	if first.detectStore().hasKVClient() || d.SQL || (broker && d.Front == nil) {
 		d.Client = first.detectStore().protocol
 	}
-	if d.Client != "" || d.Front == nil { // The load reaches only the first store.
+	if d.Client != "" || d.Front == nil { // The load reaches only one store, so inject faults only into that store.
 		sets = sets[:1]
 	}
 	for _, set := range sets[:min(len(sets), maxFaultTargets)] {

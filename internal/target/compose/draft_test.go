@@ -9,6 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// NewDraft must choose the replicas, the services that get faults and the client protocol.
 func TestStarterScenarioChoosesReplicasFaultTargetsAndClient(t *testing.T) {
 	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
 	for _, c := range [][2]string{

@@ -10,9 +10,11 @@ import (
 // Repositories rarely contain their env files. [Spec.EnvFallback] specifies which file to read in place of a missing
 // one.
 
-// envFallback returns the file to read in place of a missing env file, or "" if there is no replacement. ok is false if
-// the env file exists, or if the scenario has no entry for it. For a draft, envFallback adds an entry if the project
-// has an example file or if required is set.
+// envFallback looks up a missing env file in [Spec.EnvFallback]. It returns the file to read instead, or "" to read no
+// file. ok is false if the env file exists or is not listed there.
+//
+// While a starter scenario is being generated, envFallback adds the env file to that list if the file is required or
+// the project has an example for it.
 func (p *project) envFallback(path string, required bool) (other string, ok bool) {
 	if !p.isMissing(path) {
 		return "", false

@@ -13,7 +13,7 @@ type HTTPEntryPoint struct {
 	Group string
 	Port  int
 	Path  string
-	// Guessed is true if requests to Path may fail, because no health check requests that path without credentials.
+	// Guessed is true if Path is not known to work, because no health check requests it without credentials.
 	Guessed bool
 }
 
@@ -42,7 +42,7 @@ func (p *project) findHTTPEntryPoint(sets [][]*service) *HTTPEntryPoint {
 	var best *service
 	highest := 0
 	for _, s := range others {
-		// Without an application, the proxy forwards the store's own protocol instead of HTTP.
+		// If the project has only stores and proxies, a proxy forwards a store's own protocol and does not serve HTTP.
 		if s.nameHasWord(proxyWords) && sets != nil && !hasApplication {
 			continue
 		}

@@ -87,8 +87,8 @@ func (p *project) warnIgnored(services []*service) {
 	}
 }
 
-// ignoreSetting warns that a setting at a key of a service has no effect, and records that. The parameter what
-// describes the setting.
+// ignoreSetting warns that a service's setting has no effect, and records it as ignored. key is the setting's key in
+// the service, and description names the setting in the warning.
 func (p *project) ignoreSetting(service, key, hint, what string) {
 	p.addWarning(service, key, hint, "%s is ignored (%s)", what, service)
 	p.recordIgnored(service, key, what)

@@ -92,8 +92,8 @@ func (p *project) findImages(services []*service) {
 	p.addError(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
 }
 
-// listImages returns the images of all archives. It skips a missing archive, because the error for the missing images
-// has the same remedy.
+// listImages returns the images of all archives. A missing archive is skipped without an error, because its images are
+// reported as missing later.
 func (p *project) listImages() (all []image.Image) {
 	cache, err := image.DefaultCache()
 	if err != nil {

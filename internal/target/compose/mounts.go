@@ -67,7 +67,7 @@ func (p *project) resolveMounts(s *service) []plan.Mount {
 		add(p.fileMount(s, "configs", "/", types.FileReferenceConfig(ref),
 			types.FileObjectConfig(p.Configs[ref.Source])))
 	}
-	// A data directory also replaces a shared volume at the same path.
+	// Each directory that the scenario lists under "data" gets its own volume, which replaces any mount at that path.
 	for _, target := range p.spec.Services[s.Name].Data {
 		add(anonymousVolume(s.Name, target))
 	}

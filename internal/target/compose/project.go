@@ -204,8 +204,8 @@ func whitespaceHint(text string, line int) string {
 	return ""
 }
 
-// addLoadError records an error of compose-go. Such errors have no position, so failLoad infers one from the key path
-// or the service that the message names. unset lists the variables without a value.
+// addLoadError records an error of compose-go. Such an error has no position in a file, so addLoadError infers the
+// position from the key path or the service that the message names. unset lists the variables without a value.
 func (p *project) addLoadError(err error, unset []string) {
 	msg := strings.ReplaceAll(err.Error(), p.dir+string(filepath.Separator), "")
 	msg = regexp.MustCompile(`^validating \S+: +`).ReplaceAllString(msg, "")

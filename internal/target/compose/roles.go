@@ -25,7 +25,8 @@ func markJobs(services []*service) {
 		awaited := slices.ContainsFunc(services, func(o *service) bool { return awaitsCompletion(o, s.Name) })
 		longRunning := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
 			(s.HealthCheck != nil && s.healthCommand != nil) || s.isIdleContainer()
-		// A service named seed or init may also be a cluster's first member, which other services depend on.
+		// A service that others depend on is not a job, even if it is named seed or init: it may be a cluster's first
+		// member.
 		needed := slices.ContainsFunc(services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
 		s.isJob = awaited || (!longRunning && !needed && len(s.DependsOn) > 0 && containsAnyWord(jobWords, s.Name))
 	}
@@ -45,13 +46,15 @@ func guessReplicas(services []*service, port int) []*service {
 	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposesPort(port) }))
 	rest = filterOrAll(rest, inFamily(func(s *service) bool { return len(s.container.Mounts) > 0 }))
 	var best []*service
-	// Among families of equal size the last one wins, which picks Kafka over the ZooKeeper that it depends on.
+	// If two groups of related services have the same size, the later one in start order wins. That picks Kafka over
+	// the ZooKeeper that it depends on.
 	for _, s := range rest {
 		if family := s.relatedServices(rest); countNodes(family) >= countNodes(best) {
 			best = family
 		}
 	}
-	// A service that waits for several members and runs a different program is a tool that uses the same image.
+	// Exclude tools that only share the replicas' image. Such a tool depends on several of these services, and no other
+	// service runs its program.
 	return filterOrAll(best, func(s *service) bool {
 		awaited := 0
 		alike := 0

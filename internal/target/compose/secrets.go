@@ -15,7 +15,7 @@ const maxSecretFileBytes = 32 << 10
 func registerVariables(env map[string]string) {
 	var s secret.Set
 	for name, value := range env {
-		if value != os.Getenv(name) { // The variables of brownout's own environment are already known.
+		if value != os.Getenv(name) { // Secrets in brownout's own environment are already registered.
 			s.AddFromField(secret.Field{Name: name, Text: value})
 		}
 	}

@@ -92,7 +92,8 @@ func (s *service) detectStore() store {
 		image = ""
 	}
 	if st := cmp.Or(storeNamed(server), storeNamed(program), storeNamed(image), storeNamed(s.Name)); st.port != 0 {
-		// The Redis and PostgreSQL images have no subcommands, so any other command is a different program.
+		// The Redis and PostgreSQL images have no subcommands. If such a service has a command that does not start the
+		// server, the service is not a store.
 		direct := st.protocol == "redis" || st.protocol == "postgres"
 		own := strings.Join(slices.Concat(s.Entrypoint, s.Command), " ")
 		starts := containsAnyWord(strings.Fields(st.names), own) || findLastMatch(`(\.sh|\.conf|entrypoint)`, own) != ""

@@ -18,9 +18,10 @@ import (
 // A target runs one compose service. It reuses the probes and clients of the exec target.
 type target struct {
 	*program.Target
-	// Program is the service's program. The field also shadows the embedded Program method of [cluster.Installed],
-	// which does not apply: the plan holds the image's ID, and no host executable runs.
-	Program   plan.Program
+	// Program is the service's program. The field also hides the Program method of the embedded target, so that this
+	// type does not implement [cluster.Installed]: a container runs no executable of the host.
+	Program plan.Program
+	// home is the home directory of the container's user.
 	home      string
 	furniture cluster.Furniture
 }
@@ -62,7 +63,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 		Container: &cluster.Container{
 			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
 			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits, Instances: c.Instances,
-			// The archive is often inside a project directory that the service mounts.
+			// Do not copy the image archive, which is often inside a project directory that the service mounts.
 			Omit: []string{realPath(resolvePath(dir, c.Archive))},
 		},
 		ShmBytes: c.ShmBytes, Hostname: c.Hostname, Aliases: c.Aliases, ExtraHosts: c.ExtraHosts,
@@ -106,7 +107,8 @@ func (t *target) Command(n *cluster.Node) cluster.Command {
 	cmd.Restart = cluster.RestartPolicy(c.Restart)
 	cmd.MaxRestarts = c.MaxRestarts
 	cmd.StopSignal, _ = parseSignal(c.StopSignal) // The signal was validated with the scenario.
-	// A compose file cannot mark a job that no service waits for, so any auxiliary service is allowed to exit.
+	// Allow any auxiliary service to exit. It may be a job, and a compose file identifies a job only if another service
+	// waits for it.
 	cmd.OneShot = !n.Serves() && cmd.Restart != cluster.RestartAlways
 	return cmd
 }

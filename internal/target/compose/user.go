@@ -10,7 +10,7 @@ import (
 	"brownout/cluster"
 )
 
-// An account is the identity of a container's processes.
+// A containerUser is the user and the groups that a container's processes run as.
 type account struct {
 	uid, gid int
 	groups   []int
