@@ -14,6 +14,7 @@ func bankRead(op Op, balances ...int64) BankOp {
 	return read
 }
 
+// Only the reads that may have followed a transfer count as evidence.
 func TestBankCountsOnlyReadsThatMayFollowATransfer(t *testing.T) {
 	const noTransfer = "not_checked: nothing observed: no read followed an acknowledged transfer"
 	initial := bankRead(okOp(0, 1), 5, 5)

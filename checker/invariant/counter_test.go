@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// The bounds come from the adds that certainly preceded the read, and from those that may have.
 func TestCounterReadMustLieBetweenItsCertainAndItsPossibleAdds(t *testing.T) {
 	read := okOp(50, 60)
 	for _, tt := range []struct {
@@ -49,6 +50,7 @@ func TestCounterReadMustLieBetweenItsCertainAndItsPossibleAdds(t *testing.T) {
 	}
 }
 
+// A read counts as evidence after an increment as well as after a decrement.
 func TestCounterCountsReadsAfterAnAddOfEitherSign(t *testing.T) {
 	f := Counter([]CounterOp{
 		{Op: okOp(0, 1), Key: "up", Read: true},

@@ -71,8 +71,9 @@ func (t *unreadWriteTracker) add(op Op, read bool) {
 	}
 }
 
-// undecidedReason returns a reason if more than the tolerated share of the writes follow the last read, or if any write
-// does and the store then stopped replying to reads. Otherwise it returns "". noun names the writes in the reason.
+// undecidedReason explains why the check is undecided, or returns "" if it is not. The check is undecided if more than
+// the fraction tolerated of the writes follow the last read. If the store stopped replying to reads, a single unread
+// write is enough. noun is the message's word for the writes, such as "adds".
 func (t *unreadWriteTracker) undecidedReason(noun string, tolerated float64) string {
 	unread := 0
 	for _, w := range t.ackedWrites {

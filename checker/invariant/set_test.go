@@ -26,6 +26,7 @@ func runSetCases(t *testing.T, cases []setCase) {
 	}
 }
 
+// The last read must contain every element that was added or read before it began.
 func TestLastReadOfASetMustHaveEveryElementThatWasAddedOrReadBefore(t *testing.T) {
 	const kept = "ok: 2 acknowledged adds kept"
 	const lostY = "illegal: lost element: key s: the last read lacks y, which op 2 added"
