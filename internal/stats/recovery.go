@@ -14,7 +14,7 @@ const (
 	latencyTolerance = 1.25               // factor by which latencies may exceed those of the baseline's worst window
 
 	stepsPerWindow  = int(windowLen / windowStep)
-	maxStepsPerPass = 80 // maximum number of window steps whose samples are read in one pass
+	maxStepsPerPass = 80 // how many intervals of length windowStep have their samples loaded at once, at most
 )
 
 // RecoveryDetectionTime is how long, in nanoseconds, the samples must continue after a recovery for
@@ -75,7 +75,7 @@ func (b BaselineBand) Recovery(samples Samples, heal, end int64) (took int64) {
 			}
 		}
 	}
-	// good counts the consecutive windows that are within the band.
+	// goodWindows counts the consecutive windows that are within the band.
 	took = notRecovered
 	good := int64(0)
 	visitWindows(samples, heal, end, count, func(t int64, steps []latencyCounts, done float64) bool {
@@ -125,13 +125,14 @@ func (b BaselineBand) containsWindow(steps []latencyCounts, done float64) bool {
 	return done >= b.minCompletions && within(0.5, 0) && within(0.99, 1)
 }
 
-// visitWindows calls visit for each sliding window of [start, end) in order, until visit returns false. The arguments
-// are the window's start, one accumulator for each of its steps, and its number of completions. add records in a step's
-// accumulator the latency of each operation that was due in that step.
+// visitWindows calls visit for each sliding window of [start, end) in order, until visit returns false. A window
+// consists of steps, which are intervals of length windowStep. visit receives the window's start, one accumulator for
+// each step, and the number of operations that completed in the window. add records in a step's accumulator the latency
+// of each operation that was due in that step.
 func visitWindows[T any](samples Samples, start, end int64, add func(*T, int64), visit func(int64, []T, float64) bool) {
-	var steps []T // one accumulator per step, starting at t
+	var steps []T // one accumulator for each interval of length windowStep, starting at t
 	var done []float64
-	// number of steps to read in the first pass, which is enough to find most recoveries
+	// n is the number of steps to load next. The first load is long enough to find most recoveries.
 	n := int(minStableTime / windowStep)
 	for t := start; t+windowLen <= end; t, steps, done = t+windowStep, steps[1:], done[1:] {
 		if len(steps) < stepsPerWindow {
