@@ -15,7 +15,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// A fakeServer replies to each command with the raw protocol text in answers. An empty text closes the connection.
+// A fakeServer replies to each command with the raw protocol text in replies. An empty text closes the connection.
 type fakeServer struct {
 	ln      net.Listener
 	replies map[string]string
@@ -124,6 +124,7 @@ var (
 	casRequest = history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}
 )
 
+// Each error reply must yield the right outcome, and the client may retry only if the command was not applied.
 func TestErrorReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 	for _, tt := range []struct {
 		answer string
@@ -160,6 +161,7 @@ func TestErrorReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 	}
 }
 
+// On a server without EVAL, compare-and-set must fail with a hint, and the other operations must work.
 func TestOnlyCompareAndSetFailsOnServerWithoutEval(t *testing.T) {
 	f := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$1\r\nv", "APPEND": ":2", "DEL": ":1"})
 	c := dial(t, workload.Cluster{}, f.addr())
@@ -230,7 +232,7 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 			t.Errorf("put: %+v", rep)
 		}
 	}
-	// The first write repeats its queries while a reply is slow, so their number varies.
+	// The number of Sentinel queries varies, because the first write repeats its query if the reply is slow.
 	if writes, queries := old.requestCount("SET"), sentinel.requestCount("SENTINEL"); writes != 0 || queries >= puts {
 		t.Errorf("the old primary got %d writes and the sentinel %d queries; want 0 and fewer than %d", writes,
 			queries, puts)

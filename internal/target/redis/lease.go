@@ -20,7 +20,8 @@ return redis.call('INCR', KEYS[2])`,
 }
 
 const (
-	// luaRequirePrimary makes a script fail on a replica. The PERSIST command changes nothing here.
+	// luaRequirePrimary makes a script fail on a replica, which rejects PERSIST as a write. On the primary, the command
+	// has no effect.
 	luaRequirePrimary = "redis.call('PERSIST', KEYS[2])\n"
 	luaRequireHolder  = luaRequirePrimary + "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
 )

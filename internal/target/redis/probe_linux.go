@@ -113,7 +113,8 @@ func (p *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	case l[0].Text == "master":
 		role = l[0].Text
 	default:
-		role = "replica of " + l[1].Text // The prefix avoids confusion with a host that is named "master" or "primary".
+		// The prefix keeps a host named "master" or "primary" from being read as a role.
+		role = "replica of " + l[1].Text
 	}
 	if known {
 		return role, false, nil

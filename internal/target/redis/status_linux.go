@@ -33,16 +33,17 @@ func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return st, err
 }
 
-// setDownAfterOnce sets a Sentinel's down-after-milliseconds as soon as the primary has answered the Sentinel once, and
-// reports whether the value is set. A Sentinel sends its first ping after a second, but counts from its own start. With
-// a short timeout from the beginning, it would replace a healthy primary.
+// setDownAfterOnce sets a Sentinel's down-after-milliseconds once the primary has answered the Sentinel's first ping,
+// and reports whether the value is set. The value cannot be set from the start: a Sentinel sends its first ping only
+// after a second, so a shorter timeout would make it replace a healthy primary.
 func (s *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details map[string]string) (bool, error) {
 	limit := strconv.FormatInt(kind.DurationSetting(s.Nodes.Started(n.Name(), s.Config),
 		settingDownAfter).Milliseconds(), 10)
 	if details["down-after-milliseconds"] == limit {
 		return true, nil
 	}
-	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
+	// A single server has no failover, so leave the default in place. That avoids waiting a second for the Sentinel at
+	// startup.
 	unset := details["down-after-milliseconds"] == "30000" // 30000 is Sentinel's default.
 	if unset && len(n.Replicas()) == 1 &&
 		limit == strconv.FormatInt(s.durationSetting(settingDownAfter).Milliseconds(), 10) {
@@ -63,8 +64,8 @@ func (s *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details 
 }
 
 // statusFromReplies combines the replies of a node's server and its Sentinel. The leader and the epoch come from the
-// Sentinel, because a replaced primary may know neither. details (SENTINEL MASTER) supplies only the epoch: it shows
-// the new epoch during a failover, but the new primary only after the failover has ended.
+// Sentinel, because a replaced primary may know neither. details is the reply to SENTINEL MASTER. Only its epoch is
+// used, because it names the old primary until a failover has ended.
 func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
 	if ping.Kind == '-' { // The server is still loading its data.
 		return cluster.Status{}, errors.New(ping.Text)
