@@ -24,7 +24,8 @@ type subscription struct {
 	channel    *amqp091.Channel
 	deliveries <-chan amqp091.Delivery // nil if the channel has no consumer
 	unacked    map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
-	// pollingForEmpty is true once draining the queue has found no message and has cancelled the consumer.
+	// pollingForEmpty is true while the client only polls to confirm that the queue is empty. The client has then found
+	// no message and has cancelled its consumer.
 	pollingForEmpty bool
 }
 
@@ -109,8 +110,8 @@ func (c *connection) newSubscription(queue string) (*subscription, error) {
 // How long a consumer waits for messages.
 const (
 	nextMessageTimeout = 200 * time.Microsecond // time for the library to pass on a message that it has already buffered
-	// minDrainWait is the minimum wait while a queue is being drained, since an ack must reach the queue before more
-	// messages arrive.
+	// minDrainWait is the minimum wait for a message while a queue is being emptied after the load. The broker sends
+	// more messages only after the previous ack has reached the queue.
 	minDrainWait = 250 * time.Millisecond
 )
 
@@ -147,9 +148,10 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 	return items, nil
 }
 
-// pollForEmpty fetches one message, or else determines whether the queue is empty. AMQP does not count unacknowledged
-// messages, but a queue without consumers has none. The counts alone prove nothing, because RabbitMQ reports zeros for
-// a quorum queue whose leader does not respond.
+// pollForEmpty fetches one message. If there is none, it reports whether the queue is empty, which is the case if the
+// queue has neither messages nor consumers. AMQP's message count excludes unacknowledged messages, but a queue without
+// consumers has none of those. The fetch is needed because RabbitMQ also reports counts of zero for a quorum queue
+// whose leader does not respond.
 func (s *subscription) pollForEmpty(queue string) (payload.Pulled, error) {
 	state, err := s.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 	if err != nil {
