@@ -10,6 +10,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
+// Only a watcher that follows the newest revisions counts, and not the slow watcher.
 func TestDeliveryRunsFromTheWriteToTheResponseOfALiveWatch(t *testing.T) {
 	ops := parseScript("watch1 1; put k1 v1 =1; poll1 k1:v1@1; watch 1; poll k1:v1@1")
 	ops[0].Node = "n2"
@@ -28,6 +29,7 @@ func TestDeliveryRunsFromTheWriteToTheResponseOfALiveWatch(t *testing.T) {
 	}
 }
 
+// An event that never arrived is reported with an unknown outcome.
 func TestEveryEventThatAWatchOwesHasADelivery(t *testing.T) {
 	const twoPuts = "watch 1; put k1 v1 =1; put k2 v2 =2;"
 	for _, tt := range []struct {

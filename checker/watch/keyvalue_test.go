@@ -6,6 +6,7 @@ import (
 	"brownout/checker"
 )
 
+// Only an acknowledged write without a revision shows that the store has none, and only if no earlier reply had one.
 func TestOnlyAnAcknowledgedWriteWithoutARevisionShowsThatAStoreHasNone(t *testing.T) {
 	const falls = "; put k1 v1 =5; get k2 =4"
 	for _, tt := range []struct {

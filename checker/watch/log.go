@@ -29,8 +29,8 @@ func (c *watchChecker) buildChangeLog() []keyChange {
 	for _, w := range c.writes {
 		l.addWrite(w)
 	}
-	// Process puts first: a put identifies a transaction with an unknown outcome, and that transaction then explains
-	// its delete.
+	// Process put events before delete events. A put's unique value identifies its transaction even if the outcome is
+	// unknown, and that transaction can then explain a delete event.
 	phantoms := map[Entry]bool{}
 	for _, deleted := range []bool{false, true} {
 		if deleted {
@@ -68,8 +68,8 @@ func (c *watchChecker) buildChangeLog() []keyChange {
 	return l.log
 }
 
-// logPutsSeenByReads adds to the log the puts whose revision only a read returned. A read that no write explains is
-// left to the revision check.
+// logPutsSeenByReads adds to the change log each put whose revision is known only from a read. If no write explains a
+// read, the [revisionChecker] reports it.
 func (c *watchChecker) logPutsSeenByReads(l *changeLogBuilder) {
 	for _, s := range c.observations {
 		if s.Revision <= 0 || l.byRevision[s.Revision] != nil {
@@ -101,8 +101,8 @@ type changeLogBuilder struct {
 	byValue map[string]*operation
 	// unmatchedDeletes holds, for each key, the plain deletes whose revision is unknown, in the order of their calls.
 	unmatchedDeletes map[string][]*operation
-	// possibleDeletes holds the delete of each transaction with an unknown outcome that an event revealed. The delete
-	// is not a certain change, because its key may have been absent.
+	// possibleDeletes maps a transaction with an unknown outcome, which an event showed to have committed, to its
+	// delete step. That delete may have changed nothing, because its key may have been absent.
 	possibleDeletes map[*operation][]Entry
 }
 
@@ -128,7 +128,7 @@ func (l *changeLogBuilder) writeOf(value string) *operation {
 	return l.byValue[value]
 }
 
-// addChanges appends the changes of write w to the log, at w's revision.
+// addChanges appends the changes of write w to the change log, at w's revision.
 func (l *changeLogBuilder) addChanges(w *operation, changes []Entry, witness *checker.Step) {
 	l.byRevision[w.revision] = w
 	for _, e := range changes {

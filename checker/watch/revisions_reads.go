@@ -157,7 +157,8 @@ func (r *revisionChecker) checkAbsent(c *operation, key string) {
 	}
 }
 
-// reportWrongRead reports that read c returned the result described by saw. last is the key's last write, or nil.
+// reportWrongRead reports that read c returned a wrong result, which resultText describes. last is the key's last
+// write, or nil.
 func (r *revisionChecker) reportWrongRead(c, last *operation, saw string) {
 	r.anomalies.Add("inconsistent snapshot", func() (string, []checker.Step) {
 		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw)

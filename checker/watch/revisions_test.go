@@ -58,6 +58,7 @@ func TestRevisionFindingStatesItsEvidenceOrItsViolation(t *testing.T) {
 	}
 }
 
+// An operation's revision must not be below that of an operation that returned before its call.
 func TestRevisionIsComparedOnlyWithOperationsThatReturnedBeforeTheCall(t *testing.T) {
 	for _, tt := range []struct {
 		name, script          string

@@ -21,8 +21,8 @@ type Cut struct {
 }
 
 const (
-	// deliveryToleranceNs is how much later than other watches on its node a healthy watch may receive an event, in
-	// addition to its longest earlier pause.
+	// deliveryToleranceNs is how far a healthy watch may lag behind the other watches on its node. The watch's longest
+	// earlier pause is added to this tolerance.
 	deliveryToleranceNs = int64(time.Second)
 	// suspiciousSilenceNs applies to histories without a write after the end of the workload (a marker). If a watch was
 	// silent for this long before it was replaced, the result is undecided.
@@ -98,7 +98,8 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 // findExplainingFault returns a period of broken connections that explains why watch w never received the pending
 // change, or nil.
 func (c *watchChecker) findExplainingFault(w *openWatch, pending *keyChange) *Cut {
-	// The connection worked when the watch was opened, and after the call of each write that the watch delivered.
+	// The connection is known to have worked when the watch was opened, and after the call of each write whose event
+	// the watch received. lastWorkedAt is the latest of those times.
 	worked := w.calledAt
 	if i := firstChangeIndex(c.changeLog, w.nextRevision) - 1; i >= 0 && c.changeLog[i].Revision >= w.startRevision {
 		worked = max(worked, c.changeLog[i].write.start)
@@ -112,8 +113,9 @@ func (c *watchChecker) findExplainingFault(w *openWatch, pending *keyChange) *Cu
 	return nil
 }
 
-// stalledBefore reports whether watch w was already silent well before time t, while its node delivered the pending
-// change or a later one to another watch. Without that proof, the node itself may have been behind.
+// stalledBefore reports whether watch w had stalled well before time t. The proof is that w was silent while its node
+// delivered the pending change, or a later one, to another watch. A silent watch alone proves nothing, because the node
+// itself may have been behind.
 func (c *watchChecker) stalledBefore(w *openWatch, pending *keyChange, t int64) bool {
 	t -= deliveryToleranceNs + w.longestPause
 	if max(w.openedAt, w.advancedAt) >= t {

@@ -43,6 +43,7 @@ func requestAt(at int64) anomaly.LatestRequest {
 	return anomaly.NewLatestRequest(&history.Op{Call: at, Return: at})
 }
 
+// This applies only to a history without a marker, which is a write after the end of the workload.
 func TestSilenceBeforeAReplacementIsSuspiciousWithoutAMarker(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -72,6 +73,7 @@ func TestSilenceBeforeAReplacementIsSuspiciousWithoutAMarker(t *testing.T) {
 	}
 }
 
+// The fault must affect the watch's node, and must not end before the connection was last known to work.
 func TestFaultExplainsASilenceOnlyOnTheWatchsNodeAfterItsConnectionWorked(t *testing.T) {
 	for _, tt := range []struct {
 		name, cutNode, watchNode string
@@ -97,6 +99,7 @@ func TestFaultExplainsASilenceOnlyOnTheWatchsNodeAfterItsConnectionWorked(t *tes
 	}
 }
 
+// The proof is that the same node delivered the missing event, or a later one, to another watch well before the fault.
 func TestWatchStalledBeforeAFaultOnlyIfItsNodeServedAnotherWatchWellBefore(t *testing.T) {
 	// The tolerance is 3 s: one second, and the watch's longest pause.
 	for _, tt := range []struct {
@@ -122,6 +125,8 @@ func TestWatchStalledBeforeAFaultOnlyIfItsNodeServedAnotherWatchWellBefore(t *te
 	}
 }
 
+// The stall is a violation only if a watch that was opened after the final write (the marker) stays silent for
+// StallTimeout.
 func TestWatcherBehindTheMarkerHasStalledOnlyIfAWatchOpenedAfterItStaysSilent(t *testing.T) {
 	const markerEnd = 4 * second
 	const stalledAt = markerEnd + int64(payload.StallTimeout)
@@ -150,6 +155,7 @@ func TestWatcherBehindTheMarkerHasStalledOnlyIfAWatchOpenedAfterItStaysSilent(t 
 	}
 }
 
+// A new watch counts as progress only if it starts beyond the revision that the previous watch had reached.
 func TestNewWatchIsProgressOnlyIfItStartsAhead(t *testing.T) {
 	first := &openWatch{openedAt: 10, startRevision: 1, nextRevision: 5, advancedAt: 20}
 	for _, tt := range []struct {

@@ -12,10 +12,10 @@ import (
 	"brownout/internal/history"
 )
 
-// This file checks writes with an unknown outcome. Such a write counts as applied once there is any evidence of it. An
-// event, or a read that returns the write's revision, puts it into the log. Other evidence only bounds its revision. No
-// watch has received a write whose revision is unknown, so its event is missing if the watches have passed all
-// revisions within the bounds.
+// This file checks writes with an unknown outcome. Such a write counts as applied once there is any evidence of it. If
+// an event or a read shows the write's revision, the write is added to the change log. Other evidence gives only a
+// lower and an upper bound for the revision. In that case no watch has received the write, so its event is missing if
+// the watches have passed all revisions between those bounds.
 
 // A keyObservation is the state of a key as a read returned it. Deleted means that the key was absent. Revision is 0 if
 // the read returned no revision.
@@ -35,7 +35,7 @@ func (c *watchChecker) addObservations(read *operation, op *history.Op, a Answer
 	if op.Result != nil {
 		e = Entry{Key: read.key, Value: strings.Clone(*op.Result), Revision: a.ModRevision}
 	} else if read.revision == 0 && (a.Stale || !read.inFinalPhase) {
-		return // the key may have been absent at any earlier time
+		return // skip the read: it may reflect any earlier time at which the key was absent
 	}
 	c.observations = appendDoubling(c.observations, keyObservation{e, read})
 }
@@ -86,8 +86,8 @@ func (c *watchChecker) watchedRevisions(key string, coalescing bool) (merged rev
 	return merged
 }
 
-// indexUnknownRevisionWrites indexes the writes with an unknown revision by key, and finds the gaps in the log's
-// revisions that they could fill.
+// indexUnknownRevisionWrites indexes the writes with an unknown revision by key. It also finds the revisions that no
+// known change has, which those writes may have taken.
 func (c *watchChecker) indexUnknownRevisionWrites() {
 	c.unknownRevisionWrites = map[string][]*operation{}
 	for _, w := range c.writes {
@@ -120,9 +120,9 @@ func (c *watchChecker) mayHaveCoalesced(w *openWatch, ch *keyChange, revision, a
 	if writes := c.unknownRevisionWrites[ch.Key]; len(writes) == 0 || writes[0].start > at {
 		return false
 	}
-	// The later write would have an unknown revision, so the watch has not received it either. That write needs an
-	// unused revision ahead of the watch: below the key's next change or, if there is none, beyond the watch's last
-	// event.
+	// Only a write with an unknown revision can have overwritten ch, and the watch has not received that write either.
+	// So there must be an unused revision for it that the watch has not passed yet. That revision must precede the
+	// key's next known change or, if there is none, follow the watch's last event.
 	if ch.nextRevision == math.MaxInt64 {
 		revision = max(revision, w.lastEventRevision)
 	}
@@ -131,8 +131,8 @@ func (c *watchChecker) mayHaveCoalesced(w *openWatch, ch *keyChange, revision, a
 		c.changeLog[firstChangeIndex(c.changeLog, gaps[0].from)-1].write.start <= at
 }
 
-// checkRevisionGaps reports the revisions that only a write with an unknown outcome explains, and that a watch passed
-// without an event.
+// checkRevisionGaps reports each revision that a watch passed without an event, although a write with an unknown
+// outcome must have taken that revision.
 func (c *watchChecker) checkRevisionGaps() {
 	if !c.expectConsecutive || len(c.unknownRevisionWrites) == 0 || c.hasExternalEvents {
 		return
@@ -183,12 +183,15 @@ func (c *watchChecker) checkObservedWrites() {
 		}
 		judged[w] = true
 		low, high := c.revisionBounds(w, s.read)
-		if s.Deleted { // Any delete of the key could explain its absence, so only the deleted put gives a lower bound.
+		// Any delete of the key could explain its absence, so the lower bound is the revision of the put that was
+		// deleted.
+		if s.Deleted {
 			low = changes[len(changes)-1].Revision
 		}
-		// A coalescing watch must still deliver a key's last change. If a later write with an unknown revision exists,
-		// its event is missing instead. But a write in the log that timed out may have been applied after the read, so
-		// such a write disables this rule.
+		// Even a coalescing watch must deliver a key's last change, so such watches count if w is the last change. A
+		// later write with an unknown revision does not matter, because the event of that write is then missing
+		// instead. A later change in the change log does matter, because it may have timed out and been applied after
+		// the read.
 		last := s.read.inFinalPhase &&
 			!slices.ContainsFunc(byKey[s.Key], func(ch *keyChange) bool { return ch.Revision > low })
 		if c.watchedRevisions(s.Key, last).containsAllBetween(low, high) {

@@ -34,6 +34,7 @@ func TestRevisionRangesOfAllWatchesOnAKeyAreMerged(t *testing.T) {
 	}
 }
 
+// containsAllBetween excludes both bounds, and requires a single range to contain all revisions between them.
 func TestOneRangeMustContainAllRevisionsStrictlyBetweenTheBounds(t *testing.T) {
 	all := revisionRanges{{1, 4}, {6, 9}}
 	for _, tt := range []struct {
@@ -57,6 +58,7 @@ func TestOneRangeMustContainAllRevisionsStrictlyBetweenTheBounds(t *testing.T) {
 	}
 }
 
+// A read that finds a key absent is ignored unless it has a revision, or is an up-to-date final read.
 func TestReadIsAnObservationUnlessTheKeyMayHaveBeenAbsentLongBefore(t *testing.T) {
 	first := Entry{Key: "k1", Value: "v1", Revision: 2}
 	absent := []Entry{{Key: "k1", Deleted: true}}
@@ -89,8 +91,10 @@ func TestOnlyWritesThatMayHaveBeenAppliedCanFillTheGapsOfTheLog(t *testing.T) {
 	}
 }
 
+// A watch may skip an event only if a later write of the same key can have been applied by then.
 func TestEventMayBeCoalescedOnlyIfALaterWriteOfItsKeyCanHaveBeenApplied(t *testing.T) {
-	// The watch skips revision 1 of k1. Revision 3 is unused. The writes are called at 0, 10, 20 and 30.
+	// The watch skips the event of k1 at revision 1. No acknowledged write has revision 3, so the timed-out write may
+	// have it. The writes are called at 0, 10, 20 and 30.
 	const (
 		acknowledged = "put k1 v1 =1; put k2 v2 =2; put k3 v3 =?; put k1 v4 =4"
 		earlyTimeout = "put k1 v1 =1; put k1 v3 =?; put k2 v2 =2; put k1 v4 =4"
@@ -123,6 +127,7 @@ func TestEventMayBeCoalescedOnlyIfALaterWriteOfItsKeyCanHaveBeenApplied(t *testi
 	}
 }
 
+// The store's revisions are consecutive, so the timed-out write must have revision 2.
 func TestWatchMissesAnUnusedRevisionIfRevisionsAreConsecutive(t *testing.T) {
 	const writes = "put k1 v1 =1; put k1 v2 =?; put k2 v3 =3;"
 	for _, tt := range []struct {
@@ -150,6 +155,8 @@ func TestWatchMissesAnUnusedRevisionIfRevisionsAreConsecutive(t *testing.T) {
 	}
 }
 
+// A read shows that the write was applied. Its event is missing if the watches have passed every revision that the
+// write can have.
 func TestWriteThatAReadShowsIsMissingIfTheWatchesPassedAllItsPossibleRevisions(t *testing.T) {
 	const (
 		plain      = "watch 1; put k1 v1 =1; poll k1:v1@1;"
@@ -199,6 +206,7 @@ func TestWriteThatAReadShowsIsMissingIfTheWatchesPassedAllItsPossibleRevisions(t
 	}
 }
 
+// A timed-out write explains a read only if no change with a known revision does.
 func TestTimedOutWriteExplainsAReadOnlyIfNoLoggedChangeDoes(t *testing.T) {
 	value := func(v string) Entry { return Entry{Key: "k1", Value: v} }
 	absent := Entry{Key: "k1", Deleted: true}
@@ -242,6 +250,8 @@ func TestTimedOutWriteExplainsAReadOnlyIfNoLoggedChangeDoes(t *testing.T) {
 	}
 }
 
+// The bounds come from the acknowledged writes before the write and after the read that observed it, and from that
+// read's revision.
 func TestRevisionOfATimedOutWriteIsBoundedByRealTimeAndByTheRead(t *testing.T) {
 	c := watchChecker{changeLog: []keyChange{
 		{write: &operation{revision: 2, outcome: history.OK, start: 0, end: 10}},

@@ -201,7 +201,7 @@ func (c *watchChecker) addResponse(w *openWatch, op *history.Op, a Answer) {
 		if e.Deleted {
 			e.Value = ""
 		}
-		nth := 0 // the event's position among those of its revision, at most 3
+		nth := 0 // the number of earlier events with the same revision, capped at 3
 		for nth < min(len(events), 3) && events[len(events)-1-nth].Revision == e.Revision {
 			nth++
 		}
@@ -292,10 +292,11 @@ func firstChangeIndex(log []keyChange, revision int64) int {
 	return sort.Search(len(log), func(i int) bool { return log[i].Revision >= revision })
 }
 
-// checkWatch compares a watch's responses with the log, up to its first anomaly.
+// checkWatch compares a watch's responses with the change log, up to the watch's first anomaly.
 func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
 	w.nextRevision = w.startRevision
-	// needed is like w.nextRevision, but ignores progress notifications, which a store need not remember.
+	// minNeededRevision is the oldest revision that the watch still needs. Unlike w.nextRevision, it ignores progress
+	// notifications, which a store need not remember.
 	needed := w.startRevision
 	log = log[firstChangeIndex(log, w.startRevision):]
 	// advancePast advances the watch past a revision. got holds that revision's events in response i.
@@ -377,7 +378,7 @@ func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *keyChange, got []E
 	case got[0].Revision == ch.Revision && late != r:
 		label = "split revision"
 		text = fmt.Sprintf("received revision %d in two responses", ch.Revision)
-	case got[0].Revision == ch.Revision: // another revision came between the events of this one
+	case got[0].Revision == ch.Revision: // the events of this revision were interleaved with those of another revision
 		label = "event out of order"
 		text = fmt.Sprintf("received %s after another revision", describeEvent(ch.Entry))
 	default:

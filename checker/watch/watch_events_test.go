@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// threeWrites opens a watch after three writes, whose revisions are 2 to 4.
+	// threeWrites is a script that makes three writes, with the revisions 2 to 4, and then opens a watch from revision
+	// 2.
 	threeWrites     = "put k1 v1 =2; put k2 v2 =3; delete k1 =4; watch 2;"
 	watchFromSecond = "a live watch on n1 from revision 2 "
 )
@@ -134,6 +135,7 @@ func TestFirstAnomalyOfAWatchIsExplainedWithItsSteps(t *testing.T) {
 	}
 }
 
+// One response has an event of revision 3 between two events of revision 2.
 func TestRevisionThatIsInterruptedWithinOneResponseIsOutOfOrder(t *testing.T) {
 	ops := parseScript("txn k1 v1 =2 absent; put k2 v2 =3; watch 2; poll k1:v1@2 k2:v2@3 k1/a:v1@2")
 	found, labels := checkWatches(t, New(Options{}), ops)
@@ -213,6 +215,7 @@ func TestWorkloadWithoutWatchersGetsOnlyTheRevisionCheck(t *testing.T) {
 	}
 }
 
+// A final write that returned no revision does not count.
 func TestMarkerIsTheFirstFinalWriteThatIsAcknowledgedWithARevision(t *testing.T) {
 	ops := parseTimedScript("put k1 v1 =1; final put k9 v2 =2 =?; final put k9 v3;" +
 		"final put k9 v4 =4; final put k9 v5 =5")
@@ -221,6 +224,7 @@ func TestMarkerIsTheFirstFinalWriteThatIsAcknowledgedWithARevision(t *testing.T)
 	}
 }
 
+// Watchers must reach the revision of the first write after the workload has ended, or else that of the last write.
 func TestWatchersMustReachTheFirstFinalWriteOrElseTheLastWrite(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
