@@ -35,8 +35,8 @@ func asRejection(err error) error {
 	return errors.New(s.Message())
 }
 
-// memberList asks n for the member list. It returns the connection to n, all members, and the member that has subject's
-// address, or nil if there is no such member.
+// memberList asks n for the member list. It returns the connection to n, all members, and the member at the address of
+// the node wanted, or nil if there is no such member.
 func (s *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
 	c, err := s.conn(n)
 	if err != nil {

@@ -178,8 +178,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// do sends an operation and fills in the answer a, except for its revision. If the operation takes several requests,
-// the error is that of the request that decides the outcome.
+// do sends an operation and stores the reply's payload in a, except for the revision. If the operation takes several
+// requests, err comes from the request that decides the outcome.
 func (c *caller) do(ctx context.Context, addr string, req history.Request, a *catalog.Answer) (
 	reply history.Reply, h *pb.ResponseHeader, err error,
 ) {

@@ -55,6 +55,7 @@ func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 	}
 }
 
+// Each entry of refusals must have a message and an origin, and a result which means that the write was not applied.
 func TestEveryKnownRejectionErrorIsDocumentedAndMeansNotApplied(t *testing.T) {
 	for _, r := range refusals {
 		if r.text == "" || r.origin == "" || (r.result != client.NotApplied && r.result != client.Refused) {

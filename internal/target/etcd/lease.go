@@ -13,7 +13,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// optionElection is the client option that holds the election timeout. A new leader extends every lease by that much.
+// optionElection is the client option that holds the election timeout. A newly elected leader extends every lease by
+// that timeout.
 const optionElection = "election"
 
 // A locker implements the lease workload. A lock is a key that is attached to its holder's lease.

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// Each client reads the key that the next one appends to, which is a write skew unless reads are validated.
+// Each client reads one key and appends to the other, in opposite directions. That causes write skew unless a
+// transaction checks that its reads are still current when it commits.
 func TestExternalTransactionsPreventWriteSkew(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)

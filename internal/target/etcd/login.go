@@ -32,7 +32,7 @@ type loginKey struct {
 	addr   string
 }
 
-var sharedLogins sync.Map // logins maps each loginKey to its shared *login.
+var sharedLogins sync.Map // sharedLogins maps each loginKey to its shared *login.
 
 func loginFor(a *access.Access, addr string) *login {
 	key := loginKey{a, addr}
