@@ -13,8 +13,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// dialFuncFor returns the function that opens a load's connections. target.tls describes the client port of the
-// replicas. Any other server, such as an application in front of them, may lack TLS unless the load sets its scheme.
+// dialFuncFor returns the function that opens a load's connections. The load's scheme, if set, decides whether they use
+// TLS. Otherwise target.tls applies to the replicas, and any other server, such as an application in front of them, may
+// or may not use TLS.
 func dialFuncFor(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	isReplica := func(n workload.Node) bool { return n.Replica && n.Addr == to.Endpoints[0].Addr }
 	switch {
