@@ -5,7 +5,8 @@ import "brownout/internal/run"
 // PowerLossFaults lists the fault kinds that drop unsynced data.
 var PowerLossFaults = []string{"power.loss", "disk.torn"}
 
-// Promised returns a claim that the store documents a guarantee, which holds except after the given faults.
+// Promised returns a claim that the store documents a guarantee. except lists the faults after which the guarantee need
+// not hold.
 func Promised(text string, except ...string) run.Claim {
 	return run.Claim{Promised: run.PromisedYes, Text: text, Except: except}
 }

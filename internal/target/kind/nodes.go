@@ -35,7 +35,7 @@ func (s *NodeSettings) Start(node string, base map[string]string) map[string]str
 	return mergeSettings(base, s.pending[node])
 }
 
-// Started returns base with the overrides of the node's latest start applied.
+// Started returns the settings with which a node last started: base, with the node's overrides at that time applied.
 func (s *NodeSettings) Started(node string, base map[string]string) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -29,8 +29,8 @@ type Setting struct {
 	Name, Doc string
 	Type      ValueType
 	Choices   []string
-	// These fields are the minimum and the maximum value, as a count, a size in bytes or a duration in nanoseconds. The
-	// value is unbounded if both are 0.
+	// Min and Max bound the value, as a count, a size in bytes or a duration in nanoseconds. The value is unbounded if
+	// both are 0.
 	Min, Max int64
 	Default  string
 }
