@@ -109,6 +109,7 @@ func errorResponse(code int) string {
 	return fmt.Sprintf(`{"error":{"code":400,"err_code":%d,"description":"no"},"stream":"KV_brownout","seq":0}`, code)
 }
 
+// Each server reply must yield the right outcome, and the client may retry only if the request was not applied.
 func TestServerReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 	const found = `{"message":{"seq":4,"data":"dg=="}}` // the data is "v" in base64
 	for _, tt := range []struct {

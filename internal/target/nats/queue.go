@@ -115,7 +115,8 @@ func (c *caller) pullItems(at callParams, key string, p payload.Pull) ([]payload
 	return items, errors.Join(err, refusal)
 }
 
-// acknowledge sends an ack or nack for each delivery, and waits until the consumer has confirmed the last one.
+// acknowledge sends body, which is an ack or a nack, for each delivery in ids. It waits until the server has confirmed
+// the last one.
 func (c *caller) acknowledge(at callParams, word string, ids []string) client.Attempt {
 	inbox := c.nextInbox()
 	c.sendBuf = c.sendBuf[:0]
