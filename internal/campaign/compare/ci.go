@@ -27,7 +27,7 @@ func (r *Report) JUnit(w io.Writer) error {
 func (r *Report) GitHub(w io.Writer) error {
 	var annotations []ci.Annotation
 	for _, c := range r.ciCases {
-		if c.name == "verdict" && slices.ContainsFunc(r.ciCases, c.repeatsAnswer) {
+		if c.name == "verdict" && slices.ContainsFunc(r.ciCases, c.duplicates) {
 			continue
 		}
 		failed := c.verdict == run.Fail || c.verdict == run.Violation
@@ -87,6 +87,6 @@ func (r *Report) StepSummary(w io.Writer, currentSize int64) error {
 
 // duplicates reports whether c, the test case of the overall verdict, only repeats metricCase, the test case of one
 // metric. That metric already has its own annotation.
-func (c ciCase) repeatsAnswer(answer ciCase) bool {
-	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
+func (c ciCase) duplicates(metricCase ciCase) bool {
+	return metricCase.verdict == c.verdict && c.text == metricCase.name+": "+metricCase.text
 }

@@ -86,15 +86,15 @@ const maxExtraPairs = 1000
 
 // compareMetric compares the metric q between targets a and b, given their measurements in each pair of runs. margin is
 // the equivalence margin in percent, which applies to metrics without a gate.
-func answerQuestion(q metric.Gate, a, b []metric.Measurement, risk, margin float64) Answer {
+func compareMetric(q metric.Gate, a, b []metric.Measurement, risk, margin float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stallCounts
 	for i := range a {
 		a[i], b[i] = s.recordPair(q, a[i], b[i])
 	}
 	out := estimateChange(q, a, b, risk, margin)
-	s.withholdIfInconsistent(q, &out)
-	withholdIfImprecise(q, a, b, margin, &out)
+	s.markInconclusiveIfStalled(q, &out)
+	markInconclusiveIfImprecise(q, a, b, margin, &out)
 	return out
 }
 

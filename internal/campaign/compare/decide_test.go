@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-var putMedianQuestion = metric.Gate{Query: metric.NewQuery("p50", "put", metric.Phase("baseline"))}
+var putMedianMetric = metric.Gate{Query: metric.NewQuery("p50", "put", metric.Phase("baseline"))}
 
 // pairsWithRatios returns the measurements of pairs in which b is the given multiple of a.
 func pairsWithRatios(ratios ...float64) (a, b []metric.Measurement) {
@@ -40,7 +40,7 @@ func TestInterimAnalysesSplitTheTotalErrorProbability(t *testing.T) {
 	}
 }
 
-func TestPairedRatiosGiveRegressionImprovementOrGateResult(t *testing.T) {
+func TestDetectsRegressionsAndImprovements(t *testing.T) {
 	gate := func(text string) metric.Gate {
 		q, err := metric.ParseGate(text)
 		if err != nil {
@@ -55,17 +55,17 @@ func TestPairedRatiosGiveRegressionImprovementOrGateResult(t *testing.T) {
 		want   Finding
 		text   string
 	}{
-		{"slower", putMedianQuestion, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Increased, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
-		{"faster", putMedianQuestion, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Decreased, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
+		{"slower", putMedianMetric, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, Increased, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
+		{"faster", putMedianMetric, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Decreased, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
 		{
-			"equivalent", putMedianQuestion,
+			"equivalent", putMedianMetric,
 			[]float64{1.01, 0.99, 1, 1.02, 0.98},
 			Equivalent,
 			"equivalent within ±10% (+0.0%, 99% CI [-3.2%, +3.3%])",
 		},
-		{"too noisy to decide", putMedianQuestion, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Inconclusive, "more pairs"},
-		{"one pair", putMedianQuestion, []float64{3}, Inconclusive, "one pair gives no confidence interval"},
-		{"no pair", putMedianQuestion, nil, Inconclusive, "inconclusive"},
+		{"too noisy to decide", putMedianMetric, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Inconclusive, "more pairs"},
+		{"one pair", putMedianMetric, []float64{3}, Inconclusive, "one pair gives no confidence interval"},
+		{"no pair", putMedianMetric, nil, Inconclusive, "inconclusive"},
 		{"latency gate passes", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, GatePassed, "gate passed (+0.0%"},
 		{
 			"latency gate fails", gate("p50(put) < +10%"),
@@ -88,7 +88,7 @@ func TestPairedRatiosGiveRegressionImprovementOrGateResult(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a, b := pairsWithRatios(tt.ratios...)
-			got := answerQuestion(tt.q, a, b, 0.01, 10)
+			got := compareMetric(tt.q, a, b, 0.01, 10)
 			if text := got.Text(10); got.Finding != tt.want || !strings.Contains(text, tt.text) {
 				t.Errorf("%s, %q; want %s, %q", got.Finding, text, tt.want, tt.text)
 			}
@@ -96,22 +96,22 @@ func TestPairedRatiosGiveRegressionImprovementOrGateResult(t *testing.T) {
 	}
 }
 
-func TestErrorRatesAreComparedByDifference(t *testing.T) {
+func TestErrorRatesAreComparedInPercentagePoints(t *testing.T) {
 	q, err := metric.ParseGate("errors < +1%")
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := []metric.Measurement{{Value: 0}, {Value: 0}, {Value: 0.1}, {Value: 0}}
 	b := []metric.Measurement{{Value: 5}, {Value: 5.2}, {Value: 4.9}, {Value: 5}}
-	if got := answerQuestion(q, a, b, 0.01, 10); got.Finding != GateFailed || *got.Change != 5 {
+	if got := compareMetric(q, a, b, 0.01, 10); got.Finding != GateFailed || *got.Change != 5 {
 		t.Errorf("%+v, want 5 points more", got)
 	}
 }
 
-func TestPairOfRunsWithMissingMeasurementIsExcludedWithReason(t *testing.T) {
+func TestComparisonSkipsRunsThatLackAMeasurement(t *testing.T) {
 	a, b := pairsWithRatios(1.2, 1.22, 1.18, 1.21, 9)
 	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
-	if got := answerQuestion(putMedianQuestion, a, b, 0.01, 10); got.Finding != Increased || got.Pairs != 4 ||
+	if got := compareMetric(putMedianMetric, a, b, 0.01, 10); got.Finding != Increased || got.Pairs != 4 ||
 		got.Why != "b: f1 disk.delay did not bite" {
 		t.Errorf("%+v", got)
 	}
@@ -120,7 +120,7 @@ func TestPairOfRunsWithMissingMeasurementIsExcludedWithReason(t *testing.T) {
 // simulateExperiment runs an experiment on simulated pairs whose ratio is 1+change, with log-normal noise of size sd.
 // In a tenth of the pairs the noise is three times as large, as on a shared host.
 func simulateExperiment(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
-	e := &Experiment{Risk: risk, Margin: 10, questions: []metric.Gate{putMedianQuestion}}
+	e := &Experiment{Risk: risk, Margin: 10, primaryMetrics: []metric.Gate{putMedianMetric}}
 	e.SetMaxPairs(pairs)
 	for done := false; !done; done = e.AnalyzeIfDue() {
 		noise := sd * rng.NormFloat64()

@@ -38,8 +38,8 @@ type Experiment struct {
 	// Why is the reason for the verdict.
 	Why string `json:"why"`
 
-	questions, details []metric.Gate
-	hasFaultPhase      bool // whether the plan has a fault phase
+	primaryMetrics, secondaryMetrics []metric.Gate
+	hasFaultPhase                    bool // whether the plan has a fault phase
 }
 
 // A Pair is two concurrent runs, one for each target, whose loads take turns in short time slices.
@@ -76,11 +76,11 @@ func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
 		gates = defaults
 	}
 	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Margin: margin, Pairs: []Pair{}}
-	e.questions = gates
+	e.primaryMetrics = gates
 	e.hasFaultPhase = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
-	for _, q := range append(details, extraErrorQuestions(p, gates)...) {
-		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
-			e.details = append(e.details, q)
+	for _, q := range append(details, extraErrorMetrics(p, gates)...) {
+		if !slices.Contains(gates, q) && !slices.Contains(e.secondaryMetrics, q) {
+			e.secondaryMetrics = append(e.secondaryMetrics, q)
 		}
 	}
 	return e
@@ -122,14 +122,14 @@ func DefaultQuestions(p *plan.Plan) (primary, details []metric.Gate) {
 
 // Measure sets [Arm.Measurements] of arm from the finished run in dir.
 func (e *Experiment) Measure(dir string, arm *Arm) error {
-	figures, err := MeasureRun(run.FS(dir), slices.Concat(e.questions, e.details))
+	figures, err := MeasureRun(run.FS(dir), slices.Concat(e.primaryMetrics, e.secondaryMetrics))
 	arm.Measurements = figures
 	return err
 }
 
 // SetMaxPairs sets the maximum number of pairs and the interim analyses.
 func (e *Experiment) SetMaxPairs(pairs int) {
-	e.InterimAnalyses = PlanInterimAnalyses(pairs, e.Risk/float64(len(e.questions)))
+	e.InterimAnalyses = PlanInterimAnalyses(pairs, e.Risk/float64(len(e.primaryMetrics)))
 }
 
 // AnalyzeIfDue runs an interim analysis if one is due, and reports whether the experiment is done. It does not change
@@ -139,7 +139,7 @@ func (e *Experiment) AnalyzeIfDue() (done bool) {
 	if n < 0 {
 		return false
 	}
-	e.updateAnswers(e.InterimAnalyses[n].Risk)
+	e.updateResults(e.InterimAnalyses[n].Risk)
 	return n == len(e.InterimAnalyses)-1 ||
 		!slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Inconclusive })
 }
@@ -150,38 +150,38 @@ func (e *Experiment) End() {
 		e.SetMaxPairs(max(1, len(e.Pairs)))
 	}
 	if last := e.InterimAnalyses[len(e.InterimAnalyses)-1]; (len(e.Pairs) < last.Pairs &&
-		slices.ContainsFunc(e.Answers, isUnclear)) ||
+		slices.ContainsFunc(e.Answers, isInconclusive)) ||
 		e.Answers == nil {
-		e.updateAnswers(last.Risk)
+		e.updateResults(last.Risk)
 	}
-	e.withholdUnreliableAnswers()
-	e.computeDetails()
+	e.markUnreliableResults()
+	e.compareSecondaryMetrics()
 	e.setVerdict()
 }
 
-func isUnclear(a Answer) bool { return a.Finding == Inconclusive }
+func isInconclusive(a Answer) bool { return a.Finding == Inconclusive }
 
 // updateResults compares each primary metric that is still undecided. risk is the allowed probability of a wrong
 // conclusion.
-func (e *Experiment) updateAnswers(risk float64) {
+func (e *Experiment) updateResults(risk float64) {
 	if e.Answers == nil {
-		e.Answers = make([]Answer, len(e.questions))
+		e.Answers = make([]Answer, len(e.primaryMetrics))
 	}
-	for i, q := range e.questions {
+	for i, q := range e.primaryMetrics {
 		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Inconclusive {
 			a, b := e.measurements(i)
-			e.Answers[i] = answerQuestion(q, a, b, risk, e.Margin)
+			e.Answers[i] = compareMetric(q, a, b, risk, e.Margin)
 		}
 	}
-	e.withholdUnreliableAnswers()
+	e.markUnreliableResults()
 }
 
-// computeDetails compares the secondary metrics, each at 95 % confidence.
-func (e *Experiment) computeDetails() {
-	e.Details = make([]Answer, len(e.details))
-	for i, q := range e.details {
-		a, b := e.measurements(len(e.questions) + i)
-		e.Details[i] = answerQuestion(q, a, b, 0.05, e.Margin)
+// compareSecondaryMetrics compares the secondary metrics, each at 95 % confidence.
+func (e *Experiment) compareSecondaryMetrics() {
+	e.Details = make([]Answer, len(e.secondaryMetrics))
+	for i, q := range e.secondaryMetrics {
+		a, b := e.measurements(len(e.primaryMetrics) + i)
+		e.Details[i] = compareMetric(q, a, b, 0.05, e.Margin)
 	}
 }
 
@@ -282,7 +282,7 @@ func CheckPlans(a, b *plan.Plan) error {
 func (e *Experiment) LatestPairSummary() string {
 	p := e.Pairs[len(e.Pairs)-1]
 	var parts []string
-	for i, q := range e.questions {
+	for i, q := range e.primaryMetrics {
 		a, b := p.A.Measurements[i], p.B.Measurements[i]
 		if sa, sb := formatMeasurement(q, a, b), formatMeasurement(q, b, a); sa != "" && sb != "" {
 			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))

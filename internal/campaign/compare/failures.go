@@ -25,7 +25,7 @@ const (
 )
 
 // errorRateMetric returns the metric for the error rate of an operation kind in a period.
-func errorRateQuestion(op string, during metric.Period) metric.Gate {
+func errorRateMetric(op string, during metric.Period) metric.Gate {
 	return metric.Gate{Query: metric.NewQuery(metric.Errors, cmp.Or(op, metric.AllOps), during)}
 }
 
@@ -33,12 +33,12 @@ var wholeRun = metric.Phase("run")
 
 // extraErrorMetrics returns the error rates to measure in addition to those of each phase: one for the operations and
 // the period of each compared metric, and one for each operation kind over the whole run.
-func extraErrorQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
-	for _, q := range questions {
-		out = append(out, errorRateQuestion(q.Metric.Op, q.Period), errorRateQuestion("all", q.Period))
+func extraErrorMetrics(p *plan.Plan, metrics []metric.Gate) (out []metric.Gate) {
+	for _, q := range metrics {
+		out = append(out, errorRateMetric(q.Metric.Op, q.Period), errorRateMetric("all", q.Period))
 	}
 	for _, kind := range p.Load.Kinds() {
-		out = append(out, errorRateQuestion(kind, wholeRun))
+		out = append(out, errorRateMetric(kind, wholeRun))
 	}
 	return out
 }
@@ -46,7 +46,7 @@ func extraErrorQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Ga
 // errorRates returns the values of the secondary metric i for targets a and b, from the pairs in which both have a
 // value.
 func (e *Experiment) errorRates(i int) (as, bs []float64) {
-	a, b := e.measurements(len(e.questions) + i)
+	a, b := e.measurements(len(e.primaryMetrics) + i)
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
 			as = append(as, a[i].Value)
@@ -60,7 +60,7 @@ func (e *Experiment) errorRates(i int) (as, bs []float64) {
 // the other side. It returns "" if there are none.
 func (e *Experiment) describeHigherErrorRate(side string) (why string) {
 	worst := 0.0
-	for i, q := range e.details {
+	for i, q := range e.secondaryMetrics {
 		if q.Metric.Name != "errors" {
 			continue
 		}
@@ -92,7 +92,7 @@ func clearlyExceeds(excess []float64, tolerance float64) bool {
 // or more if a gate that covers those errors allows it.
 func (e *Experiment) allowedErrorDifference(errors metric.Gate) float64 {
 	points := float64(errorTolerance)
-	for _, g := range e.questions {
+	for _, g := range e.primaryMetrics {
 		ops := g.Metric.Op == errors.Metric.Op || g.Metric.Op == "all" || errors.Metric.Op == "all"
 		allowed := e.phaseOf(g.Period)
 		asked := e.phaseOf(errors.Period)
@@ -118,8 +118,8 @@ func (e *Experiment) phaseOf(p metric.Period) string {
 // whyLatencyIsUnreliable returns a reason to treat q as inconclusive if one target failed most of the operations whose
 // latency q compares. Otherwise it returns "".
 func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
-	errors := errorRateQuestion(q.Metric.Op, q.Period)
-	i := slices.Index(e.details, errors)
+	errors := errorRateMetric(q.Metric.Op, q.Period)
+	i := slices.Index(e.secondaryMetrics, errors)
 	if i < 0 || !q.IsLatency() {
 		return ""
 	}
@@ -136,9 +136,9 @@ func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
 // markUnreliableResults changes a metric's finding to [Inconclusive] if errors make it unreliable. That is the case if
 // too few clients may explain the finding. It is also the case if the finding rates b as good as a, although b has more
 // errors or most operations failed.
-func (e *Experiment) withholdUnreliableAnswers() {
+func (e *Experiment) markUnreliableResults() {
 	bFails := e.describeHigherErrorRate("b")
-	for i, q := range e.questions {
+	for i, q := range e.primaryMetrics {
 		a := &e.Answers[i]
 		if why := e.whyClientsBusy(i); why != "" {
 			a.markInconclusive(why)
@@ -202,7 +202,7 @@ func (s *stallCounts) recordPair(q metric.Gate, a, b metric.Measurement) (metric
 
 // markInconclusiveIfStalled marks a metric's result as inconclusive if a target stalled, unless the result already
 // rates that target as the worse one.
-func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
+func (s stallCounts) markInconclusiveIfStalled(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return
 	}

@@ -67,7 +67,7 @@ func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 			}
 		}
 		out.Measurements = measureOps(t, plan.Load{Timeout: time.Second}, 2e9, ops,
-			slices.Concat(e.questions, e.details))
+			slices.Concat(e.primaryMetrics, e.secondaryMetrics))
 		return out
 	}
 	for done := false; !done; done = e.AnalyzeIfDue() {
@@ -125,7 +125,7 @@ func TestTargetWithFailingOperationsDoesNotPass(t *testing.T) {
 	}
 }
 
-func TestStoredRunsShowRefusalsAsErrorsNotLatency(t *testing.T) {
+func TestRefusedRequestsCountAsErrorsNotLatency(t *testing.T) {
 	finished := func(o run.Ops) StoredRun {
 		return StoredRun{Result: run.Result{Phases: []run.Phase{{Name: "baseline", Ops: map[string]run.Ops{"put": o}}}}}
 	}

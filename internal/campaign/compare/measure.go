@@ -20,17 +20,17 @@ import (
 var measurementPolicy = metric.SamplePolicy{MinLatencies: 20, MinTailOps: 10, MinOutcomes: 20, AllowUnverifiedRun: true}
 
 // MeasureRun returns the value of each of the metrics in the finished run in fsys.
-func MeasureRun(fsys fs.FS, questions []metric.Gate) ([]metric.Measurement, error) {
+func MeasureRun(fsys fs.FS, metrics []metric.Gate) ([]metric.Measurement, error) {
 	res, err := run.ReadResult(fsys)
 	if err != nil {
 		return nil, err
 	}
-	return measure(fsys, res, questions)
+	return measure(fsys, res, metrics)
 }
 
-func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.Measurement, err error) {
+func measure(fsys fs.FS, res run.Result, metrics []metric.Gate) (all []metric.Measurement, err error) {
 	var queries []metric.Query
-	for _, q := range questions {
+	for _, q := range metrics {
 		queries = append(queries, q.Query)
 	}
 	rec, err := judge.OpenRecording(context.Background(), fsys, res, queries...)

@@ -17,7 +17,7 @@ import (
 // The two targets take turns in time slices, and the test issues one operation every 10 ms. Operations in the run's own
 // slices take 1 ms. Operations in the first 50 ms of a slice, and in the other target's slices, take a second and must
 // not count.
-func TestMeasureIgnoresOperationsOutsideTheRunsTimeSlices(t *testing.T) {
+func TestMeasurementIgnoresTheOtherTargetsTimeSlices(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op
 	for at := time.Duration(0); at < 4*time.Second; at += 10 * time.Millisecond {
@@ -61,7 +61,7 @@ func measureOps(t *testing.T, load plan.Load, end int64, ops []history.Op, gates
 }
 
 // MeasureRun must return each metric's value in a recorded run, or explain why the run has none.
-func TestRecordedRunYieldsMetricValuesOrReasonsWhyTheyAreMissing(t *testing.T) {
+func TestMeasuresMetricsOfARecordedRun(t *testing.T) {
 	var questions []metric.Gate
 	for _, gate := range []string{"p50(put) during f1 < +10%", "throughput in baseline > -5%", "p99(put) < +10%", "p50(put) during f2 < +10%", "errors < +1%"} {
 		q, err := metric.ParseGate(gate)

@@ -26,7 +26,7 @@ type Preview struct {
 // Preview returns a description of the experiment before it runs. a and b are the plans of its first pair of runs.
 func (e *Experiment) Preview(a, b *plan.Plan) Preview {
 	o := Preview{Scenario: e.Scenario, A: e.A, B: e.B, SamePlans: bytes.Equal(encodeSettings(*a), encodeSettings(*b))}
-	for _, q := range e.questions {
+	for _, q := range e.primaryMetrics {
 		o.Questions = append(o.Questions, q.String())
 	}
 	for _, phase := range a.Phases {

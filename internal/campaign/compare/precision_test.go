@@ -39,7 +39,7 @@ func TestRegressionLimitsHandleZeroAndImpreciseMeasurements(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := answerQuestion(g, slices.Repeat([]value{tt.a}, 4), slices.Repeat([]value{tt.b}, 4), 0.01, 10)
+		got := compareMetric(g, slices.Repeat([]value{tt.a}, 4), slices.Repeat([]value{tt.b}, 4), 0.01, 10)
 		if _, err := json.Marshal(got); err != nil || got.Finding != tt.want ||
 			!strings.Contains(got.Text(10), tt.text) {
 			t.Errorf("%s, %v to %v: %s, %v; want %s, %q", g, tt.a.Value, tt.b.Value, got.Text(10), err,

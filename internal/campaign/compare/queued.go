@@ -20,7 +20,7 @@ func (e *Experiment) whyClientsBusy(i int) string {
 		increase += (b[k].Value - a[k].Value) / float64(len(a))
 	}
 	// With enough clients, the difference would be between increase-queuedB and increase+queuedA.
-	limit := e.questions[i].Limit
+	limit := e.primaryMetrics[i].Limit
 	if queuedA+queuedB == 0 || increase-queuedB > limit || increase+queuedA < limit {
 		return ""
 	}

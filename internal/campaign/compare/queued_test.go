@@ -7,7 +7,7 @@ import (
 )
 
 // An error rate is inconclusive if the operations that waited for a free client could change the finding.
-func TestErrorRateComparisonIsInconclusiveIfBusyClientsCouldChangeIt(t *testing.T) {
+func TestTooFewClientsMakeErrorRateInconclusive(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		a, b     metric.Measurement
@@ -20,8 +20,8 @@ func TestErrorRateComparisonIsInconclusiveIfBusyClientsCouldChangeIt(t *testing.
 		{"within the limit with or without the waiting operations", metric.Measurement{Value: 1, Queued: 1}, metric.Measurement{Value: 1}, false},
 	} {
 		e := Experiment{
-			questions: []metric.Gate{{Limit: 5}},
-			Pairs:     []Pair{{A: Arm{Measurements: []metric.Measurement{tt.a}}, B: Arm{Measurements: []metric.Measurement{tt.b}}}},
+			primaryMetrics: []metric.Gate{{Limit: 5}},
+			Pairs:          []Pair{{A: Arm{Measurements: []metric.Measurement{tt.a}}, B: Arm{Measurements: []metric.Measurement{tt.b}}}},
 		}
 		if why := e.whyClientsBusy(0); (why != "") != tt.withheld {
 			t.Errorf("%s: %q, want withheld = %v", tt.name, why, tt.withheld)

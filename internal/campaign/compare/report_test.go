@@ -59,7 +59,7 @@ func TestPrintedValuesAgreeWithPrintedChange(t *testing.T) {
 			b = append(b, metric.Measurement{Value: v * ratio * math.Exp(noise*rng.NormFloat64()), N: 99})
 		}
 		a, b = append(a, metric.Measurement{Value: 7 * size}), append(b, metric.Measurement{Problem: "not verified"})
-		answer := answerQuestion(q, a, b, 0.05, 10)
+		answer := compareMetric(q, a, b, 0.05, 10)
 		cells := answer.tableRow(answer.resultText(10)).Cells
 		if zero := *answer.Low <= 0 && *answer.High >= 0; zero != (cells[3] == "~") {
 			t.Fatalf("%q: ~ must mean that the interval contains 0", cells)
@@ -176,7 +176,7 @@ func TestJUnitAndGitHubReportsShowResultsAndEscapeInput(t *testing.T) {
 
 // Older versions stored no summaries. The stored comparison includes a metric that an early interim analysis decided,
 // and a target that stalled.
-func TestReadRestoresSummariesOfOlderComparison(t *testing.T) {
+func TestReadsComparisonStoredByAnOlderVersion(t *testing.T) {
 	e := compareStores(t, healthyStore,
 		func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 			if pair == 6 {

@@ -248,7 +248,7 @@ func (a Answer) Text(margin float64) string {
 // them.
 func (e *Experiment) restoreSummaries() {
 	for i := range len(e.Answers) + len(e.Details) {
-		out := e.answerAt(i)
+		out := e.resultAt(i)
 		q, err := metric.ParseGate(out.Question)
 		if err != nil {
 			q.Query, err = metric.Parse(out.Question)
@@ -266,7 +266,7 @@ func (e *Experiment) restoreSummaries() {
 		// Find the number of pairs of runs on which the result is based, since an early interim analysis used only the
 		// first pairs.
 		for n := max(out.Pairs, 1); n <= len(a); n++ {
-			if again := answerQuestion(q, a[:n], b[:n], 0.05, e.Margin); again.Pairs == out.Pairs {
+			if again := compareMetric(q, a[:n], b[:n], 0.05, e.Margin); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA
 				out.SummaryB = again.SummaryB
 				break
@@ -276,7 +276,7 @@ func (e *Experiment) restoreSummaries() {
 }
 
 // resultAt returns the result for the metric at index i of [Arm.Measurements].
-func (e *Experiment) answerAt(i int) *Answer {
+func (e *Experiment) resultAt(i int) *Answer {
 	if i < len(e.Answers) {
 		return &e.Answers[i]
 	}
