@@ -19,8 +19,9 @@ func (t *Target) isProbedOverTLS(n *cluster.Node) bool {
 		t.hasRoles.Load()
 }
 
-// httpAccessRefusal returns the [access.RefusedError] that caused an HTTP probe's error, or nil. A lenient probe
-// accepts any status below 500, except a 401 that rejects the login configured in the scenario.
+// httpAccessRefusal returns the [access.RefusedError] that caused an HTTP probe's error, or nil. lenient is true for a
+// probe that accepts any status below 500. For such a probe, a status is a refusal only if it is a 401 that rejects the
+// scenario's credentials.
 func httpAccessRefusal(ctx context.Context, n *cluster.Node, addr string, lenient bool, err error) error {
 	a := n.Access()
 	e, answered := errors.AsType[*inside.StatusError](err)

@@ -62,8 +62,8 @@ func (t *Target) applyOverride(c cluster.Command, n *cluster.Node) cluster.Comma
 	return c
 }
 
-// Bring resolves the commands of an action on the host, and adds the files that they need to the nodes' mounts. It does
-// nothing for a container, which sees only its image.
+// Bring makes the commands of an action available on the nodes: it resolves them on the host, and adds the files that
+// they need to the nodes' mounts. It does nothing for a container, which sees only its image.
 func (t *Target) Bring(commands ...[]string) error {
 	for _, argv := range commands {
 		if len(argv) == 0 || t.spec.Container != nil {
@@ -83,8 +83,8 @@ func (t *Target) Bring(commands ...[]string) error {
 	return nil
 }
 
-// ActionArgv returns an action's command with its placeholders expanded for the node that runs it, which is on. The
-// placeholders {node.name}, {node.ip} and so on refer to subject, the node that the action is about.
+// ActionArgv returns an action's command with its placeholders expanded for runner, the node that runs the command. The
+// placeholders {node.name}, {node.ip} and so on refer to affected, the node that the action applies to.
 func ActionArgv(argv []string, on, subject *cluster.Node) []string {
 	if t, ok := on.Target().(interface{ withResolvedPaths([]string) []string }); ok {
 		argv = t.withResolvedPaths(argv)

@@ -13,6 +13,6 @@ type ProbeReport struct {
 
 // ProbeReporter is a target that keeps the latest results of its readiness and leader probes.
 type ProbeReporter interface {
-	// Answers returns the latest results for a node. It also works after the cluster failed to start.
+	// Answers returns the latest result of each of a node's probes. It also works after the cluster failed to start.
 	Answers(node string) []ProbeReport
 }

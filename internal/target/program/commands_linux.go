@@ -72,8 +72,8 @@ func isDotRelative(path string) bool {
 }
 
 // resolveCommand adds the host files that a command names to the nodes' mounts. It returns the command with absolute
-// paths, and the host path of its program. main is true for the node's main command. Any other command may have an
-// absolute program path that exists only inside the running node.
+// paths, and the host path of its program. main is true for the node's main command, whose program must be found. For
+// other commands, an absolute program path may exist only inside the running node.
 func (t *Target) resolveCommand(dir string, command []string, main bool) (argv []string, file string, err error) {
 	argv = slices.Clone(command)
 	for i, a := range argv[1:] {

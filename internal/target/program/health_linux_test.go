@@ -12,6 +12,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// The health check must follow Docker's schedule until it first passes, and again after a restart.
 func TestHealthCheckFollowsDockerScheduleUntilItFirstPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}

@@ -103,8 +103,8 @@ func nodesInScope(name string, nodes []NodeInfo) []NodeInfo {
 	})
 }
 
-// isOtherSyntax reports whether a dotted word in braces belongs to another language, like {log.dir}, and is not a
-// placeholder.
+// isOtherSyntax reports whether a dotted word in braces, such as {log.dir}, belongs to the syntax of another program
+// and is not a placeholder.
 func isOtherSyntax(word string, nodes []NodeInfo) bool {
 	prefix, word, dotted := strings.Cut(word, ".")
 	switch {

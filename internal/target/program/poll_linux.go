@@ -19,11 +19,12 @@ const commandTimeout = 10 * time.Second
 
 // A pollPace determines the pause after a run of a probe's command: a multiple of the run's duration, within bounds.
 type pollPace struct {
+	// factor is the pause as a multiple of the run's duration. It is a plain number despite its type.
 	factor             time.Duration
 	minPause, maxPause time.Duration
 }
 
-// maxEagerRuns is how many failed runs of a readiness command are retried at eagerPace.
+// maxEagerRuns is how many times a failed readiness command is retried after the short pause of eagerPace.
 const maxEagerRuns = 4
 
 var (
@@ -99,12 +100,14 @@ func (ps *prober) stateOf(n *cluster.Node, probe string) *probeState {
 	return ps.states[key]
 }
 
-// freshResultTimeout is how long a caller waits for a run before it may fall back to the previous result.
+// freshResultTimeout is how long a caller waits for a probe's command to finish before it may use the command's
+// previous result instead.
 const freshResultTimeout = 200 * time.Millisecond
 
-// run returns the result of q's command. It runs the command only if the latest result is older than maxAge allows. If
-// the run is not done after freshResultTimeout, the previous result is returned instead, provided that canReuse accepts
-// it and that either it was a failure or the run is not unusually slow.
+// run returns the result of q's command. It runs the command only if the latest result is older than maxAge allows.
+//
+// If the command is still running after freshResultTimeout, run returns the previous result if canReuse accepts it. A
+// previous success is not reused if the command is unusually slow this time.
 func (ps *prober) run(ctx context.Context, n *cluster.Node, probe string, q plan.Question,
 	maxAge func(probeResult) time.Duration, canReuse func(probeResult) bool,
 ) probeResult {

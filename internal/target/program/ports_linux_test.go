@@ -27,6 +27,7 @@ func TestConnectionErrorListsTheAddressesThatTheProgramListensOn(t *testing.T) {
 	}
 }
 
+// A port that has accepted a connection before is configured correctly, so a later error needs no hint.
 func TestConnectionErrorHasNoHintIfThePortOnceAcceptedConnections(t *testing.T) {
 	var p portDiagnoser
 	n := new(cluster.Node)

@@ -58,6 +58,7 @@ func TestScriptUsesAShellOnlyForShellSyntax(t *testing.T) {
 	}
 }
 
+// ReplacePaths must replace only the paths that start with ./ or ../ and exist.
 func TestOnlyExistingRelativePathsInAScriptAreReplaced(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.sql"), nil, 0o644); err != nil {

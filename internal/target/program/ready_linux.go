@@ -91,7 +91,8 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 	return a.Err
 }
 
-// checkResponse returns an error if a response lacks q's field or does not match its expression.
+// checkResponse returns an error if a response lacks the JSON field q.Field or does not match the regular expression
+// q.Match.
 func checkResponse(response []byte, q plan.Question) error {
 	_, ok, err := extractAnswer(response, q)
 	switch {
@@ -103,8 +104,8 @@ func checkResponse(response []byte, q plan.Question) error {
 	return nil
 }
 
-// httpProbe sends q's HTTP request, and returns a description of the request and the response body. For the meaning of
-// lenient, see [httpAccessRefusal].
+// httpProbe sends q's HTTP request, and returns a description of the request and the response body. lenient is true for
+// a probe that accepts any status below 500.
 func (t *Target) httpProbe(
 	ctx context.Context, n *cluster.Node, q plan.Question, lenient bool,
 ) (asked string, body []byte, err error) {
@@ -129,6 +130,7 @@ func (t *Target) searchLog(n *cluster.Node, expr string) ([]byte, error) {
 
 // A logScan searches stderr.log and stdout.log, and reads each line once.
 type logScan struct {
+	// offsets holds how many bytes of stderr.log and stdout.log have been read.
 	offsets     [2]int64
 	matchedLine []byte
 	nearestLine string // the line most similar to the expression, for the error message

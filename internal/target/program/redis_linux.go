@@ -32,7 +32,8 @@ func (t *Target) redisStatus(
 	case text != "":
 		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), NodeInfos(n))
 	case access.IsRefused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):
-		// EOF is ignored, because a proxy may close the connection on ROLE.
+		// Report refusals and TLS errors. EOF is not reported, because a proxy may close the connection when it
+		// receives ROLE.
 		a.Err = err
 	}
 	return st, []byte(text)

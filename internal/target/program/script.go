@@ -91,8 +91,8 @@ func SearchPath(env map[string]string) string {
 	return strings.Join(dirs, ":")
 }
 
-// StepArgv returns the arguments of a command to run on n, with its placeholders expanded. For a setup step, paths are
-// resolved on the host.
+// StepArgv returns the arguments of a command to run on n, with its placeholders expanded. If the command is a setup
+// step, its paths are replaced with the resolved host paths.
 func StepArgv(n *cluster.Node, argv []string) []string {
 	if t, ok := n.Target().(interface{ withResolvedPaths([]string) []string }); ok {
 		argv = t.withResolvedPaths(argv)

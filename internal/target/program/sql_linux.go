@@ -74,7 +74,8 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *ProbeReport)
 		t.sql.refusedSince.Delete(n.Name())
 	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(),
 		time.Now()); time.Since(first.(time.Time)) < loginGracePeriod {
-		a.Err = errors.New(err.Error()) // During the grace period, hide the refusal, which would end the run.
+		// During the grace period, return a plain error, because an access.RefusedError would end the run.
+		a.Err = errors.New(err.Error())
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}
 	if role.IsLeader {

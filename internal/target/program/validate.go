@@ -14,8 +14,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// clientHints maps names that look like a built-in client, but are not, to a hint. Some are also the name of a store's
-// command-line shell, which would otherwise be started as a client program.
+// clientHints maps common mistakes in a scenario's client field to a hint with the built-in client's name. Some of
+// these names, such as psql, are also command-line tools, which would otherwise be started as a client program.
 var clientHints = map[string]string{
 	"postgresql": "write client: postgres",
 	"psql":       "write client: postgres",
