@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	optionDatabase    = "database"
+	optionDatabase = "database"
+	// optionManyLeaders is the client option that is "true" if the scenario declares several writable nodes.
 	optionManyLeaders = "many_leaders"
 
 	// maxFinalReadClients limits the clients that do the reads at the end of a run. It is far below the default
@@ -59,7 +60,7 @@ func newCaller(protocol string, to workload.Cluster) *caller {
 		leaderOnly:     cmp.Or(to.Routing, "leader") == "leader",
 		sessions:       map[string]*session{},
 	}
-	if to.Final { // At repeatable read, a read waits for no lock and returns only committed data.
+	if to.Final { // Use repeatable read for the final reads: it takes no locks and returns only committed data.
 		c.isolationLevel = catalog.RepeatableRead
 	}
 	return c
@@ -159,8 +160,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return newFailedAttempt(class, at, err)
 }
 
-// newFailedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only
-// if it has sent no read or write.
+// newFailedAttempt returns the result of an operation that failed at the given stage. The result allows a retry only if
+// the operation had not yet sent a read or a write.
 func newFailedAttempt(class errorClass, at operationStage, err error) client.Attempt {
 	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == classNoResponse || class == classUnavailable}
 	if class == classNoResponse {

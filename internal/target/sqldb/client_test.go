@@ -114,6 +114,7 @@ var (
 	queryRequest    = history.Request{Kind: history.Query, Data: `{"steps":[{"op":"read","key":"k"}]}`}
 )
 
+// Each PostgreSQL failure must yield the right outcome. The client must not resend a write that may have been applied.
 func TestPostgresErrorsDetermineOutcomeWithoutResendingWrites(t *testing.T) {
 	put := history.Request{Kind: history.Put, Key: "k", Value: "v"}
 	for _, tt := range []struct {
@@ -166,6 +167,7 @@ func TestStandbysServeOnlyReads(t *testing.T) {
 	}
 }
 
+// The outcome of a MySQL error also depends on how far the transaction had got.
 func TestMySQLErrorAndTransactionStageDetermineOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		err     error

@@ -208,7 +208,8 @@ func (m *mysqlDriver) queryRole() (Role, error) {
 	return Role{IsLeader: true, Writable: true, Text: "writable"}, nil
 }
 
-// galeraRole returns the role of a Galera node. Member 0 is the leader, unless the scenario declares many leaders.
+// galeraRole returns the role of a Galera node. The member with index 0 counts as the leader. If the scenario declares
+// several writable nodes, every member does.
 func (m *mysqlDriver) galeraRole() (Role, error) {
 	status, err := m.showGlobal("STATUS", "'wsrep_ready', 'wsrep_cluster_status', 'wsrep_local_index'")
 	if err != nil {

@@ -63,11 +63,12 @@ type errorClass int
 
 const (
 	classNoResponse  errorClass = iota // the server did not respond
-	classOther                         // the server's error does not show whether a commit happened
-	classUnavailable                   // like classOther, and the node is not serving any client
-	classLockTimeout                   // like classOther, but counts as a conflict before the commit
-	classConflict                      // the transaction was rolled back because of another transaction
-	classReadOnly                      // a standby rejected the write
+	classOther                         // any other error; it does not show whether a commit happened
+	classUnavailable                   // the node is not serving any client; a commit may have happened
+	// a lock wait timed out; this counts as a conflict unless it happens during the commit
+	classLockTimeout
+	classConflict // the transaction was rolled back because of another transaction
+	classReadOnly // a standby rejected the write
 	classNoTable
 	classDenied
 )
