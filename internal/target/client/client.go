@@ -44,7 +44,8 @@ type Starter interface {
 
 // A ReplicaRouter is a [Caller] that can be configured to send some operations to replicas instead of the leader.
 type ReplicaRouter interface {
-	// Spreads reports whether Call chooses a replica for req itself, so that no leader is needed.
+	// Spreads reports whether Call chooses a replica for req itself. In that case the Client does not look for the
+	// leader.
 	Spreads(req history.Request) bool
 }
 
@@ -54,7 +55,7 @@ type Sharder interface {
 	ShardOf(key string, shards int) int
 }
 
-// An ExtendedCaller is a [Caller] that implements operations beyond key-value.
+// An ExtendedCaller is a [Caller] that supports more than the key-value operations, such as leases or queues.
 type ExtendedCaller interface {
 	// Supports reports whether Call can send this operation.
 	Supports(kind history.Kind) bool
@@ -75,8 +76,9 @@ type Attempt struct {
 // A Result classifies an attempt.
 type Result int
 
-// The possible results of an attempt. Answered means that the node returned the operation's result.
+// The possible results of an attempt.
 const (
+	// Answered means that the node executed the operation and returned its result.
 	Answered       Result = iota
 	NotApplied            // the operation was not applied and never will be, so a retry is safe
 	Redirected            // the operation was not applied, and the node redirected the client to another node
@@ -113,18 +115,18 @@ type Client struct {
 	roundRobin        bool // set for "endpoints: round_robin"
 	followsLeader     bool // set for "endpoints: leader"
 	callerRoutes      bool // true for "endpoints: client", where the caller chooses the node
-	pinned            bool // the client leaves its home endpoint only to follow a redirect
+	pinned            bool // the client always uses the endpoint at homeIndex, except to follow a redirect
 	followersRedirect bool // followers serve no operations and redirect to the leader
 	recheckRoles      bool // the client queries the nodes' roles every recheckInterval
-	// mayStayWithOldLeader allows the client to keep using a replaced leader, which still claims to lead, until one
-	// more operation has timed out.
+	// mayStayWithOldLeader lets the client keep using the old leader after a failover, until one more operation has
+	// timed out. This applies only while the old leader still claims to lead.
 	mayStayWithOldLeader bool
-	stayingWithOldLeader bool // the client is currently staying with a replaced leader
+	stayingWithOldLeader bool // the client still uses the old leader after a failover
 
 	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
 	failedAt   []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
 
-	leaders        []string        // for each shard, the leader address in use, or "" if there is none
+	leaders        []string        // the address that the client uses as the leader of each shard, or ""
 	suspectLeaders []suspectLeader // for each shard, the leader at which an attempt most recently failed
 	lastWriteAddr  string          // address of the node that acknowledged the latest write
 }
@@ -355,7 +357,7 @@ func backOff(ctx context.Context, deadline time.Time, pause *time.Duration) bool
 	}
 }
 
-// unknownNodeError returns the error for an endpoints setting that is neither a routing mode nor a node name.
+// unknownNodeError returns the error for a value of workload.endpoints that is neither a routing mode nor a node name.
 func unknownNodeError(prefer string) error {
 	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", prefer)
 }

@@ -99,7 +99,7 @@ func (cs *Conns) Close() error {
 	return errors.Join(errs...)
 }
 
-// To returns the connection to an address, or nil.
+// To returns the open connection to addr, or nil if there is none.
 func (cs *Conns) To(addr string) *Conn { return cs.byAddr[addr] }
 
 // Drop closes and forgets the connection to an address. Call it when replies can no longer be matched to requests.
@@ -110,8 +110,8 @@ func (cs *Conns) Drop(addr string) {
 	}
 }
 
-// RoundTrip sends a request to an address and calls read for the reply. On failure the connection is dropped unless
-// [AwaitMessage] timed out, and sent reports whether any part of the request may have arrived.
+// RoundTrip sends a request to addr and calls read to read the reply. After a failure, sent reports whether any part of
+// the request may have arrived. A failure closes the connection, unless it is a timeout in [AwaitMessage].
 func (cs *Conns) RoundTrip(
 	ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error,
 ) (sent bool, err error) {
@@ -207,8 +207,8 @@ func (cs *Conns) IsOpen(addr string) bool {
 // IsStale reports whether the peer has closed an idle connection or has sent data on it. It does not block.
 func IsStale(conn net.Conn) bool { return isStale(conn) }
 
-// hasLateReply reports whether a late reply can be read, as opposed to the end of the stream. Call it only after either
-// a reply or the end of the stream has arrived.
+// hasLateReply reports whether the connection has data to read, such as the reply to a request that timed out. It
+// returns false if the peer has closed the connection. Call it only when the socket is readable.
 func (c *Conn) hasLateReply() bool {
 	return c.SetDeadline(time.Now().Add(idleCheckThreshold)) == nil && AwaitMessage(c.In) == nil
 }

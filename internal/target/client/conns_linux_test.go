@@ -10,6 +10,7 @@ import (
 	"time"
 )
 
+// A timeout keeps the connection open, unless part of a reply has arrived or the server has closed the connection.
 func TestConnectionSurvivesTimeoutBetweenMessages(t *testing.T) {
 	for _, tt := range []struct {
 		name, before string // before is the data that the server sends before the timeout

@@ -21,13 +21,15 @@ const OptionThirdParty = "foreign"
 // A Dialer creates clients for one kind of target. Only the New field is required.
 type Dialer struct {
 	New func(to workload.Cluster) (Caller, error)
-	// Redirects reports whether followers serve no operations and redirect to the leader instead. It is nil for a
-	// target whose followers serve operations.
+	// Redirects reports whether the cluster's followers redirect all operations to the leader. The field is nil if the
+	// target's followers serve operations themselves.
 	Redirects func(to workload.Cluster) bool
 
 	// Most is the maximum number of clients that perform the final reads, or 0 for no limit.
 	Most int
 
+	// These count the clients created so far: those with "any" or "round_robin" routing, and those with "leader"
+	// routing.
 	spreadClientCount, leaderClientCount atomic.Int64
 	mu                                   sync.Mutex
 	// shared holds the state of each cluster that has open clients, keyed by the cluster's endpoints.
@@ -36,11 +38,15 @@ type Dialer struct {
 
 // Dial implements [workload.Dialer]. It does not connect to any node, except to find the nearest one.
 //
-// A "leader" client sends only to a node that claims to lead or that a redirect names. It keeps using that node while
-// the connection lasts and the node serves requests. An "any" client is assigned one node, and avoids it only briefly
-// after the node fails to reply. A client of a named node never switches to another node. These last two kinds try
-// their own node first even after a redirect, since it may have become the leader. A "round_robin" client moves to the
-// next node after each request.
+// to.Routing determines where the client sends requests:
+//   - "leader": to a node that claims to lead or that a redirect names, for as long as the connection lasts and the
+//     node serves requests.
+//   - "any": to one assigned node. The client avoids that node briefly after it fails to reply.
+//   - a node's name: to that node. The client never switches to another node.
+//   - "round_robin": to the next node for each request.
+//
+// With "any" or a node's name, the client tries its own node first even after a redirect, because that node may have
+// become the leader.
 func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client, error) {
 	if len(to.Endpoints) == 0 {
 		return nil, errors.New("no endpoints")

@@ -17,7 +17,7 @@ const (
 	// queryOverlapDelay is how long a query may go unanswered before the node is also queried on another connection.
 	queryOverlapDelay = 150 * time.Millisecond
 	queryTimeout      = 3 * time.Second // time limit of one query
-	// maxClaimAge is how long after a node has claimed to be the leader a client may still connect to it on that basis.
+	// maxClaimAge is how long a node's claim to be the leader stays valid for clients that open a new connection.
 	maxClaimAge = 200 * time.Millisecond
 	// maxVoteAge is how long a node's reply counts as a vote when several nodes claim to be the leader.
 	maxVoteAge = time.Second
@@ -47,17 +47,17 @@ type leaderDiscovery struct {
 	noRoles    bool            // no node reports roles
 }
 
-// A suspectLeader is a leader at which an attempt has failed. The client uses that node again only if the node claims
-// to lead its shard in a reply that arrives after suspectedAt.
+// A suspectLeader is a leader that failed to serve a request. The client uses the node again only after the node has
+// claimed to lead its shard, in a reply that arrived after suspectedAt.
 type suspectLeader struct {
 	addr        string
 	suspectedAt time.Time
 	timedOut    bool
 }
 
-// newSuspectLeader returns a suspectLeader that is suspected from the midpoint of the failed attempt. A leader that is
-// merely slow has replied to a leader query since then, so the client's next operation does not have to wait for
-// another reply.
+// newSuspectLeader returns a suspectLeader for a failed request that was sent at the given time. suspectedAt is halfway
+// between then and now. A leader that is merely slow has replied to a leader query since that point, so the client's
+// next operation need not wait for another reply.
 func newSuspectLeader(addr string, sent time.Time, timedOut bool) suspectLeader {
 	return suspectLeader{addr, sent.Add(time.Since(sent) / 2), timedOut}
 }
@@ -80,8 +80,8 @@ func (s *nodeStatus) reportedLeader(shard int) string {
 	return ""
 }
 
-// claimsLead reports whether the node claims to lead a shard. If the other nodes report roles, a node that reports no
-// role is assumed to be their leader.
+// claimsLead reports whether the node claims to lead a shard. A node that reports no role at all counts as making that
+// claim.
 func (s *nodeStatus) claimsLead(shard int) bool {
 	return s.reportedLeader(shard) == s.Addr || errors.Is(s.err, ErrNoRoles)
 }
@@ -142,8 +142,8 @@ func (d *leaderDiscovery) findLeader(
 	}
 }
 
-// stillLeads reports whether a leader that failed an attempt has since claimed to lead the shard. It waits only briefly
-// for that node's reply.
+// stillLeads reports whether a suspect leader has claimed to lead the shard since it became suspect. It waits only
+// briefly for the node's reply to a leader query.
 func (d *leaderDiscovery) stillLeads(ctx context.Context, shard int, failed suspectLeader) bool {
 	end := time.Now().Add(2 * queryInterval)
 	for pause := time.Millisecond; ; {
@@ -158,8 +158,8 @@ func (d *leaderDiscovery) stillLeads(ctx context.Context, shard int, failed susp
 	}
 }
 
-// bestLeader returns the node that the most nodes name as a shard's leader, among the nodes that claim to lead it. It
-// returns nil if there is no such claim.
+// bestLeader chooses among the nodes that claim to lead a shard. It returns the one that the most nodes name as their
+// leader, or nil if no node claims to lead. The node at the address suspect loses a tie.
 func (d *leaderDiscovery) bestLeader(shard int, suspect string) (best *nodeStatus) {
 	recent := func(v *nodeStatus) bool { return time.Since(v.repliedAt) < maxVoteAge }
 	maxVotes := 0
@@ -209,8 +209,8 @@ func (d *leaderDiscovery) noLeaderError() error {
 }
 
 // isDeposed reports whether a client must stop using a node as the leader. That is the case if the node has reported
-// that it does not lead, or if it is unreachable and another node leads. Like real clients, these clients stay with a
-// leader that is only cut off from its peers.
+// that it does not lead, or if it is unreachable and another node leads. A leader that is partitioned only from its
+// peers does not count as deposed, because real clients would keep using it too.
 func (d *leaderDiscovery) isDeposed(shard int, addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

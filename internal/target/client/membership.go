@@ -12,8 +12,8 @@ type membership struct {
 	nodes     func() []workload.Node // returns the current members; nil if every endpoint is a member
 	lastNodes []workload.Node
 	members   []int // indexes of the endpoints that are members
-	// clientIndex is the client's sequence number, which assigns a client with "any" or "round_robin" routing to a
-	// member. It is -1 for other clients.
+	// clientIndex numbers the clients with "any" or "round_robin" routing, and determines which member this client is
+	// assigned to. It is -1 for a client with any other routing.
 	clientIndex int
 }
 

@@ -14,8 +14,8 @@ import (
 // succeed. A third-party store may demote its leader without returning any error to the clients.
 const recheckInterval = 250 * time.Millisecond
 
-// knownRoute returns the node to send an operation to, or "" if the leader must be found first. opener may be nil if
-// the caller checks the connection itself.
+// knownRoute returns the address to send an operation to, or "" if the leader must be found first. It uses opener to
+// check that the connection to the leader is still open, and skips that check if opener is nil.
 func (c *Client) knownRoute(shard int, req history.Request, opener Opener) string {
 	addr := c.leaders[shard]
 	d := c.discovery
@@ -56,8 +56,9 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 		return c.guessLeader(shard, req), nil
 	}
 	if failed := c.suspectLeaders[shard]; err == nil && failed.timedOut && addr != failed.addr {
-		// Two nodes may claim to lead. If all clients left the old leader at the same instant, none would observe its
-		// stale reads. Every second client therefore stays until its next timeout.
+		// The old leader may still claim to lead. If all clients switched to the new leader at once, no client would
+		// observe the old leader's stale reads. So half of the clients keep using the old leader until their next
+		// timeout.
 		c.stayingWithOldLeader = c.mayStayWithOldLeader && !c.stayingWithOldLeader && d.stillLeads(ctx, shard, failed)
 		if c.stayingWithOldLeader {
 			addr = failed.addr
@@ -70,9 +71,8 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	return addr, err
 }
 
-// guessLeader chooses a node of a store that cannot be asked for its leader. Once the store has redirected a client, it
-// is known to have followers. From then on, writes search for the leader, and reads go to the node that the writes
-// found.
+// guessLeader chooses a node if the store cannot be queried for its leader. Once the store has redirected any client,
+// writes find the leader by following redirects, and reads go to the leader that the writes found.
 func (c *Client) guessLeader(shard int, req history.Request) string {
 	addr := c.leaders[shard]
 	if req.Kind.IsRead() && len(c.leaders) == 1 && (addr == "" || addr != c.lastWriteAddr) {

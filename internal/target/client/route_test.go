@@ -23,7 +23,7 @@ type store struct {
 	down              map[string]bool // nodes that refuse connections
 	unresponsive      map[string]bool // nodes that never reply to the requests that they receive while listed here
 	slow              bool            // if set, leader queries take 100 ms and operations never get a reply
-	hungOps           int             // number of operations that a slow or partitioned leader received
+	hungOps           int             // number of operations that got no reply from a slow or partitioned leader
 	restarts          map[string]int  // number of restarts of each node; a restart closes the node's connections
 	followerOps       int             // number of operations that followers received
 	dials             int
@@ -76,7 +76,7 @@ func (s *store) leaderOf(ctx context.Context, node string) (leader string, err e
 	return leader, nil
 }
 
-// An execCaller is a caller that manages its connections itself, as an exec client does.
+// An execCaller is a fake caller that manages its own connections, like a user-supplied client program.
 type execCaller struct{ *store }
 
 func (execCaller) Close() error { return nil }
@@ -104,7 +104,7 @@ func (c execCaller) Call(ctx context.Context, addr string, _ time.Time, req hist
 	return a
 }
 
-// A nativeCaller is a caller that also implements [Opener] and [LeaderQuerier].
+// A nativeCaller is a fake caller that also implements [Opener] and [LeaderQuerier], like a built-in client.
 type nativeCaller struct {
 	execCaller
 	connGeneration map[string]int
@@ -213,6 +213,7 @@ func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
 	})
 }
 
+// After one request to the leader has timed out, all clients must reach the next leader soon after it is up.
 func TestClientsRecoverFromUnresponsiveLeaderAfterOneTimeout(t *testing.T) {
 	for _, next := range []string{"n1", "n3"} { // The leader either restarts or is replaced.
 		forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
@@ -257,6 +258,8 @@ func TestClientsKeepSendingToSlowLeader(t *testing.T) {
 	})
 }
 
+// After a failover, some clients must still read from the partitioned old leader. After one more timeout, all clients
+// must use the new leader.
 func TestSomeClientsReadFromOldLeaderBeforeAllSwitchToNewLeader(t *testing.T) {
 	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 		s := newFakeStore("n1")
@@ -287,6 +290,7 @@ func TestIdleClientDetectsLeaderChange(t *testing.T) {
 	})
 }
 
+// If the leader cannot be queried, reads must go to the leader that a redirected write has found.
 func TestReadsUseLeaderLearnedFromWriteRedirects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n2")
@@ -389,6 +393,7 @@ func TestRoundRobinSkipsUnreachableNodes(t *testing.T) {
 	})
 }
 
+// The reply to a retried request must include how often it was sent, and the first error.
 func TestRetriedRequestReportsSendCountAndFirstRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n1")

@@ -40,7 +40,7 @@ func (s *sharedState) close() {
 	}
 	for _, idle := range s.idleLeaderQueriers {
 		for _, a := range idle {
-			_ = a.Close() // The error does not matter, because an [LeaderQuerier] sends no writes.
+			_ = a.Close() // The error does not matter, because a [LeaderQuerier] sends no writes.
 		}
 	}
 }
@@ -108,8 +108,8 @@ func newSupervisorLeaderQuery(to workload.Cluster) leaderQueryFunc {
 	}
 }
 
-// recordLeader records that a redirect named the node at addr, or that the node acknowledged a write. Writes count only
-// after the first redirect.
+// recordLeader records that the node at addr is the leader. redirect is true if a redirect named the node, and false if
+// the node acknowledged a write. Acknowledged writes are ignored until the store has sent its first redirect.
 func (s *sharedState) recordLeader(addr string, redirect bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

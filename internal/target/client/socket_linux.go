@@ -61,8 +61,9 @@ func (s *fastSocket) rawSyscall(trap, fd, flags uintptr) {
 	}
 }
 
-// sendRequest writes the request from inside the raw read that waits for the reply. The reply then cannot arrive before
-// the wait starts, which saves the read system call that would check for that case.
+// sendRequest writes a request and waits until the reply begins to arrive. It writes from inside the callback of
+// [syscall.RawConn.Read], so the reply cannot arrive before the wait starts. That saves one read system call, which
+// would otherwise check for an early reply.
 func (s *fastSocket) sendRequest(request []byte) (int, error) {
 	s.buf = request
 	s.n = 0
