@@ -80,8 +80,8 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 	return a, nil
 }
 
-// indexMembers records the position of each member in a.file. If spool is set, it first appends the member to that
-// file.
+// indexMembers records the position in a.file of each member that r yields. If copyToFile is set, it first appends the
+// member's content to a.file.
 func (a *archive) indexMembers(r *tar.Reader, spool, documentsOnly bool) error {
 	for range maxArchiveMembers {
 		h, err := r.Next()

@@ -49,8 +49,8 @@ func (e *NotFoundError) Error() string {
 }
 
 // Find returns the first image that ref names, following Docker's rules: for example, postgres means
-// library/postgres:latest. If ref has a digest, an image without recorded digests matches by the whole name or by the
-// tag, and exact is then false.
+// library/postgres:latest. If ref has a digest that no image records, Find falls back to images without recorded
+// digests and matches them by name or tag. exact is false in that case.
 func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	tag, digest, _ := strings.Cut(ref, "@")
 	if _, err := name.ParseReference(ref); err != nil {

@@ -142,6 +142,7 @@ func buildLayers(text string) (layers [][]byte) {
 	return layers
 }
 
+// Layers must be applied in order, and no entry may be written outside the image's root.
 func TestExtractorAppliesLayersWithinRoot(t *testing.T) {
 	for _, c := range layerCases {
 		dir, err := applyLayers(t, buildLayers(c.layers)...)
@@ -170,6 +171,7 @@ func FuzzLayers(f *testing.F) {
 	})
 }
 
+// The extractor must add its offset to user and group IDs, and clear the setuid and setgid bits.
 func TestExtractorOffsetsFileOwnerIDsAndClearsSetuid(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, err := applyLayers(t, imagetest.Tar(
@@ -269,6 +271,8 @@ func TestImageIsFoundByTagOrDigestAsInDocker(t *testing.T) {
 	}
 }
 
+// The cache must reject a layer with a wrong digest, remove partly unpacked images, and reuse images that it has
+// already unpacked.
 func TestCacheVerifiesDigestsCleansUpAndReusesUnpackedImages(t *testing.T) {
 	cache := Cache{Dir: t.TempDir(), Limit: 1 << 20}
 	saved := imagetest.Save(sampleImage)
