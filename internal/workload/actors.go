@@ -71,17 +71,18 @@ func (a *actorGroup) setStage(stage catalog.Stage) {
 // Time limits of the drain. The drain is the last stage of a run, in which the actors (background clients such as
 // watchers and consumers) read the data that they have not received yet.
 const (
-	// longDrainTimeout gives the actors enough time to wait for a lagging store and to prove that its deliveries have
-	// stalled. An actor that makes no more progress returns earlier by itself.
+	// longDrainTimeout is the normal limit. It lets the actors wait for a lagging store, and then long enough to prove
+	// that deliveries have stalled. An actor that makes no more progress returns earlier by itself.
 	longDrainTimeout = 3 * payload.StallTimeout
-	// shortDrainTimeout applies if a longer wait could not prove a stall, because the store has not recovered or does
-	// not accept the marker, which is the last write that the actors wait for.
+	// shortDrainTimeout applies if the store has not recovered, or has rejected the marker (the last write, which the
+	// actors wait for). Waiting longer could not prove a stall in those cases.
 	shortDrainTimeout = 5 * time.Second
 	markerTimeout     = 10 * time.Second
 	markerRetryPause  = 100 * time.Millisecond
 )
 
-// extraDrainTime returns how much longer than the timeout of the final reads a drain may take.
+// extraDrainTime returns the extra time to allow after the final reads, so that the actors can read their remaining
+// data. It is 0 for a workload without actors.
 func extraDrainTime(l plan.Load) time.Duration {
 	if w, _ := catalog.ByName(l.Kind); w.Actors == nil {
 		return 0
@@ -89,8 +90,8 @@ func extraDrainTime(l plan.Load) time.Duration {
 	return markerTimeout + longDrainTimeout
 }
 
-// drain writes the workload's marker and waits for the actors to finish. timeout is the timeout of the final reads,
-// which is at most shortDrainTimeout for a store that has not recovered.
+// drain sends the workload's marker write, and waits until the actors have read up to it. timeout is the timeout of the
+// final reads. A timeout of at most shortDrainTimeout means that the store has not recovered, and is not extended.
 func (p *pool) drain(ctx context.Context, d Dialer, timeout time.Duration) {
 	switch {
 	case p.actors == nil || len(p.sessions) == 0:
@@ -145,8 +146,8 @@ type session struct {
 	actor  catalog.Actor
 	client Client
 	log    *history.Log
-	// clientNumber identifies the client in the history. Unlike the number of a client that sends scheduled operations,
-	// it stays the same after an operation with an unknown outcome.
+	// clientNumber identifies the client in the history. An actor keeps its number after an operation with an unknown
+	// outcome, whereas the load's other clients get a new number.
 	clientNumber int
 	pool         *pool
 	actors       *actorGroup

@@ -37,7 +37,7 @@ func (c Cluster) FollowAddresses() Cluster {
 	return c
 }
 
-// onAddressChange polls moved for as long as active returns true, and calls end once if moved returns true.
+// onAddressChange calls onMoved once hasMoved returns true. It polls until then, or until isActive returns false.
 func onAddressChange(moved, active func() bool, end func()) {
 	for tick := time.Tick(addressPollInterval); active(); <-tick {
 		if moved() {
@@ -71,9 +71,9 @@ func (c Cluster) CurrentAddr(addr string) string {
 	return addr
 }
 
-// EndpointAt maps a host:port that a store reports to the address of the matching endpoint. The host may be the node's
-// current IP address or its name. It returns "" for an address that the endpoint's node has lost, and any other address
-// unchanged.
+// EndpointAt returns the address of the endpoint that matches a host:port reported by a store. The host may be the
+// node's current IP address or its name. EndpointAt returns "" for the old address of a node that has moved. An address
+// that matches no endpoint is returned unchanged.
 func (c Cluster) EndpointAt(reported string) string {
 	for _, e := range c.Endpoints {
 		_, port, _ := net.SplitHostPort(e.Addr)

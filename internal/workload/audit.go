@@ -17,8 +17,8 @@ import (
 // first write after a crash or a failover. Without that read, the write would hide the loss of the key's earlier value.
 type AuditSpec struct {
 	Replicated bool `json:"replicated,omitempty"` // the store can fail over
-	// ReadBeforeEveryWrite makes the load read the key before each write, once a [AuditNotice] has reported a possible
-	// loss. It is meant for stores whose failovers cannot be observed.
+	// ReadBeforeEveryWrite makes the load read the key before every write, starting with the first [AuditNotice] of a
+	// possible loss. It is meant for stores whose failovers cannot be observed.
 	ReadBeforeEveryWrite bool `json:"every_write,omitempty"`
 	// StaleReads is set if reads may be stale, so that an old value does not prove a loss; see [versionTracker].
 	StaleReads bool `json:"lagging,omitempty"`
@@ -27,8 +27,8 @@ type AuditSpec struct {
 	AwaitConvergence bool `json:"converge,omitempty"`
 }
 
-// A AuditNotice is a message from the supervisor to the load generator about the state of the store. The load generator
-// uses it to decide when keys must be read before their next write.
+// An AuditNotice is a message from the supervisor to the load generator about the state of the store. The load
+// generator uses it to decide when keys must be read before their next write.
 type AuditNotice struct {
 	Loss bool `json:"loss"` // the store may have lost writes just now
 	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.
@@ -39,23 +39,25 @@ type AuditNotice struct {
 const (
 	// failoverWindow is how long after the last fault a store may still be failing over.
 	failoverWindow = 5 * time.Second
-	// errorEpochInterval is the minimum age of an epoch before a failed write starts the next one, so that audit reads
-	// do not add to an overload.
+	// errorEpochInterval limits how often failed writes start a new epoch, in which every key is read again. The limit
+	// keeps these reads from adding to an overload.
 	errorEpochInterval = time.Second
 )
 
 // A lossAudit tracks which keys must be read before their next write, so that the write cannot hide the loss of an
-// earlier value. Such a read is called an audit read. A new epoch starts whenever the store may have lost writes.
+// earlier value. That read is called an audit read. Time is divided into epochs: a new epoch starts whenever the store
+// may have lost writes, and each key needs one audit read per epoch.
 //
-// Invariant: a key's entry in auditedEpochs is the current epoch only if a read that began in this epoch has completed
-// or was given up, or the key had no value before this epoch. The entry is 0 for a key without a value.
+// Invariant: a key's entry in auditedEpochs equals the current epoch only if the key needs no audit read in it. Either
+// a read that began in this epoch has completed or was given up, or the key had no value before this epoch. The entry
+// is 0 for a key without a value.
 type lossAudit struct {
 	AuditSpec
 	writesToLeader bool            // each client sends all writes to one leader
 	versions       *versionTracker // nil unless the store's reads may be stale
 	epoch          atomic.Uint32
-	// auditedEpochs holds, by key number, the epoch in which the key was last audited. It is empty if the workload has
-	// no audit reads.
+	// auditedEpochs holds the epoch of each key's latest audit read, indexed by key number. It is empty if the workload
+	// has no audit reads.
 	auditedEpochs []atomic.Uint32
 	readCount     atomic.Int64
 	lastOpFailed  atomic.Bool // the latest operation did not succeed
@@ -64,6 +66,7 @@ type lossAudit struct {
 	mu         sync.Mutex
 	ackedNodes map[string]bool // the nodes that acknowledged a write in this epoch
 	epochStart time.Time       // when the current epoch began
+	// faulty is [AuditNotice.Faulty] of the latest notice.
 	faulty     bool
 	lastNotice time.Time
 }
@@ -151,8 +154,8 @@ func (a *lossAudit) needsRead(kind history.Kind, key string) bool {
 	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.ReadBeforeEveryWrite)
 }
 
-// mayNeedRead reports whether an operation may have to wait for an audit read of its key. That is also the case for a
-// write whose client has switched to another node, because [BeforeSend] may then start a new epoch.
+// mayNeedRead reports whether an operation may have to wait for an audit read of its key. Unlike needsRead, it is also
+// true for a write whose client has switched to another node, because [BeforeSend] may then start a new epoch.
 func (a *lossAudit) mayNeedRead(slot int, row plan.Row) bool {
 	kind := history.Kind(row.Kind)
 	return (a.slots[slot].nodeChanged && !kind.IsRead()) || a.needsRead(kind, row.Key)
@@ -165,10 +168,10 @@ func (a *lossAudit) noteWrite(key string, epoch uint32) {
 	}
 }
 
-// leaveNode records that a client has stopped writing to its node, and starts a new epoch if that node has acknowledged
-// a write in the current epoch. It does so because clients see a failover before the supervisor does, and a deposed
-// leader may acknowledge writes long after the failover. leaveNode does nothing if the current epoch is younger than
-// minEpochAge.
+// leaveNode records that a client has stopped writing to its node, which may indicate a failover. If that node has
+// acknowledged a write in the current epoch, leaveNode starts a new epoch. The supervisor's notices are not enough for
+// this: clients see a failover first, and a deposed leader may acknowledge writes long afterwards. leaveNode does
+// nothing if the current epoch is younger than minEpochAge.
 func (a *lossAudit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -40,9 +40,9 @@ func (c *caller) send(a *attempt) {
 			break
 		}
 	}
-	// Exclude the audit read from the write's service time by moving the call time forward. The shift is at most the
-	// write's own duration: if the read took longer, the rest was an outage that the write would have waited for, too.
-	// The call time stays before the moment at which the write was sent.
+	// Exclude the audit read from the write's service time by moving the call time later. Move it by at most the
+	// write's own duration: any further time that the read took was an outage, which would have delayed the write too.
+	// The new call time is still before the write was sent.
 	shift := min(readTime, a.ret-a.call-readTime)
 	if c.spec.Load.Closed && a.due == a.call {
 		a.due += shift
@@ -50,9 +50,10 @@ func (c *caller) send(a *attempt) {
 	a.call += shift
 }
 
-// auditKey reads the key of a write before the write can replace its value, and reports whether the write may be sent.
-// If not, the write must fail with the error of the returned reply. While reads of the key return an old value, the
-// write is redirected to a spare key outside the load's key range.
+// auditKey reads a write's key before the write can replace its value. It reports whether the write may be sent. If
+// not, the write must fail with the error in the returned reply.
+//
+// If reads of the key return a stale value, auditKey redirects the write to a spare key outside the load's key range.
 func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool) {
 	key := a.req.Key
 	v := c.audit.versions
@@ -74,8 +75,9 @@ func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool)
 	return history.Reply{}, true
 }
 
-// readBeforeWrite sends the audit read that a write waits for. It uses the write's own client, which is idle meanwhile
-// and reaches the node that will get the write. If the read must bypass a proxy, it uses the reader pool instead.
+// readBeforeWrite reads a key just before it is written (an audit read). It uses the write's own client, which is idle
+// meanwhile and reaches the node that will get the write. If the read must bypass a proxy, it uses the reader pool
+// instead.
 func (l *load) readBeforeWrite(slot int, key string, until time.Duration) history.Reply {
 	if l.bypassProxy {
 		r := <-l.readers.idle
@@ -149,8 +151,8 @@ func (r *readAhead) next() plannedOp {
 	return it
 }
 
-// startReads starts at most n audit reads. It starts none while operations are failing, so that it adds no load during
-// an outage.
+// startReads starts audit reads for the keys of at most n upcoming writes. It starts no reads while operations are
+// failing, so that it adds no load during an outage.
 func (r *readAhead) startReads(ctx context.Context, n int) {
 	l := r.load
 	epoch := l.audit.epoch.Load()

@@ -115,12 +115,13 @@ var writeOnlyLoad = plan.Load{
 	Mix: []plan.Share{{Kind: "put", P: 0.5}, {Kind: "delete", P: 0.5}},
 }
 
+// The read before a write must reveal that the key's earlier value was lost, although the write then replaces it.
 func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 	const crash = time.Second + time.Microsecond
 	restart := func(after time.Duration) func(*crashingStore, *lossAudit) {
 		return func(s *crashingStore, a *lossAudit) {
 			s.runAfter(crash, func() { s.down = true })
-			// The notice arrives when writes are already waiting for the store.
+			// The load generator learns of the crash only when writes are already waiting for the store.
 			s.runAfter(crash+100*time.Millisecond, func() { a.handleNotice(AuditNotice{Loss: true, Faulty: true}) })
 			s.runAfter(crash+after, func() { s.down = false })
 		}
@@ -177,6 +178,7 @@ func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 	}
 }
 
+// After a possible loss, each key is read before its next write. Only a few writes may have to wait for that read.
 func TestReadingKeysAfterPossibleDataLossDelaysFewWrites(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -201,12 +203,14 @@ func TestReadingKeysAfterPossibleDataLossDelaysFewWrites(t *testing.T) {
 	}
 }
 
+// The reads that follow a possible loss must not keep the load's only client from sending its writes.
 func TestReadingKeysAfterPossibleDataLossDoesNotOccupyLoadClients(t *testing.T) {
 	l := writeOnlyLoad
 	l.Keys = 200
 	l.Clients = 1
 	l.Rate = 400
-	// waited returns the total time that the writes waited for the only client, and the number of audit reads.
+	// waited runs the load. It returns the total time that writes waited for a free client, and the number of audit
+	// reads.
 	waited := func(loss bool) (sum time.Duration, reads int) {
 		synctest.Test(t, func(t *testing.T) {
 			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *lossAudit) {

@@ -75,8 +75,8 @@ const calibrationBaseID = 1_000_000_000
 // payloadKeyPattern matches the start of each key in a JSON payload.
 var payloadKeyPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"k(\d)`) })
 
-// calibrationRequest returns the request for a row of the calibration, which is not recorded in the history. The
-// request avoids the keys whose values are checked.
+// calibrationRequest returns the request that the calibration sends for a planned operation. The request is not
+// recorded in the history, so it avoids the keys whose values are checked.
 func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	kind := history.Kind(row.Kind)
 	if !p.spec.Load.Source().Keyed {
@@ -87,7 +87,8 @@ func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
 	req.Data = history.Data(payloadKeyPattern().ReplaceAllString(row.Data, `"cal$1`))
 	if row.Value != "" {
-		// Use a value that the load never writes, or a store that deduplicates would already have the load's values.
+		// Use a value that the load never writes. Otherwise a store that deduplicates would treat the load's writes as
+		// duplicates.
 		req.Value = p.spec.padding().PadForKind(kind, "c"+row.Value)
 	}
 	if kind == history.CAS {

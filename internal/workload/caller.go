@@ -16,15 +16,15 @@ type attempt struct {
 	// call and ret are the times at which the request was sent and at which the attempt ended.
 	call, ret    time.Duration
 	rep          history.Reply
-	auditEpoch   uint32 // the epoch of the [lossAudit] when the request was sent
-	streakNumber int    // the number that [successStreak.begin] returned for the request
+	auditEpoch   uint32 // the [lossAudit]'s epoch at the time the request was sent
+	streakNumber int    // identifies the [successStreak] that the request belongs to; 0 if none
 	alreadySent  bool   // the event loop has already sent some or all of the request
 }
 
 // A caller turns planned operations into requests, and records their replies in the history.
 type caller struct {
 	*load
-	op                    history.Op // the latest operation; its pointers refer to the strings below
+	op                    history.Op // the latest operation; its pointer fields point to value, expect and result
 	value, expect, result string
 }
 
@@ -93,8 +93,9 @@ func (l *load) runClosedLoopClient(ctx context.Context, slot int) {
 	}
 }
 
-// One compare-and-swap in every mismatchInterval operations deliberately expects a value that its key does not have.
-// Without contention all other compare-and-swaps match, so a store that never compares would otherwise pass.
+// mismatchInterval makes some compare-and-swaps fail on purpose: if the operation's number is a multiple of it, the
+// operation expects a value that the key does not have. Without contention all other compare-and-swaps succeed, so a
+// store that never compares would otherwise pass.
 const mismatchInterval = 16
 
 // prepare builds the request of a planned operation in a.

@@ -100,8 +100,8 @@ type Cluster struct {
 	LeaderOf LeaderOf
 	// Nodes returns all nodes with their latest known roles; it may be nil.
 	Nodes func() []Node
-	// Final is set for clients outside the measured load, such as those of the final reads. These clients ignore
-	// settings that send reads to replicas.
+	// Final is set for clients outside the measured load, such as the clients that read the keys back at the end. These
+	// clients ignore settings that send reads to replicas.
 	Final bool
 
 	Workload string            // the workload's kind; "" for kv
@@ -126,7 +126,7 @@ type Dialers func(protocol string) (Dialer, error)
 // CostlyDialer is implemented by a [Dialer] whose clients are so expensive that their number must be limited, for
 // example because each client is a separate process.
 type CostlyDialer interface {
-	// MostClients returns the maximum number of extra clients beyond those of the load, or 0 if there is no limit.
+	// MostClients returns the maximum number of clients for the preload and the final reads, or 0 if there is no limit.
 	MostClients() int
 }
 

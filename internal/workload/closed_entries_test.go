@@ -13,6 +13,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// In a closed loop, a scheduled change of the mix must apply to exactly the operations that are sent during it.
 func TestClosedLoopAppliesScheduledMixChangeAtCallTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad

@@ -22,7 +22,7 @@ type controlCall struct {
 	Nodes     []Node        `json:"nodes,omitempty"`
 	Notice    AuditNotice   `json:"notice,omitzero"`
 
-	Roles   bool         `json:"roles,omitempty"`    // the supervisor can look up the leader for the clients
+	Roles   bool         `json:"roles,omitempty"`    // true if the supervisor can look up the leader for the clients
 	QueryID int64        `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
 	Role    *leaderReply `json:"role,omitempty"`
 }

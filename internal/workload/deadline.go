@@ -12,10 +12,11 @@ type deadlineContext struct {
 	deadline time.Time
 	timerCtx atomic.Pointer[timedContext]
 
-	audit *lossAudit // set if the operation is a scheduled write, or the read that precedes such a write
+	audit *lossAudit // set for a scheduled write, and for the audit read that precedes it
 	write *attempt   // set for a scheduled write; used by [BeforeSend]
 }
 
+// A timedContext is a context with a running deadline timer, together with its cancel function.
 type timedContext struct {
 	context.Context
 	cancel context.CancelFunc

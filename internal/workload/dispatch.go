@@ -13,7 +13,7 @@ import (
 // into a closed one: 64 Ki operations cover a stall of half a minute at 2000/s.
 const maxQueueSize = 64 << 10
 
-// A plannedOp is a planned operation that has not been sent yet.
+// A plannedOp is an operation from the plan that has not been sent yet.
 type plannedOp struct {
 	row           plan.Row
 	due           time.Duration
@@ -23,29 +23,30 @@ type plannedOp struct {
 	resumed       *attempt      // if set, an attempt to continue; the other fields are unused
 }
 
-// A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. Each
-// shard may occupy only its share of a pool that can grow, so that a dead shard does not delay the others.
+// A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. If the
+// client pool can grow, each shard may use at most maxPerShard clients, so that a dead shard does not delay the others.
 //
-// mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
-// busyClients mirrors the number of clients that are not in freeSlots, for readers without the lock.
+// mu guards the fields below it. No operation waits while a client is idle, unless its shard has reached that limit.
+// busyClients is the number of clients that are not in freeSlots, and can be read without the lock.
 type dispatcher struct {
 	busyClients  atomic.Int64  // number of busy clients
 	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
 
-	mu                 sync.Mutex
-	freeSlots          []int
-	size               int // current number of clients
-	maxPerShard        int // maximum number of clients that one shard may occupy
-	shards             []shardQueue
-	shardOf            []int // the shard of each client's operation, indexed by slot
-	queuedOps          int   // number of operations in all queues
+	mu          sync.Mutex
+	freeSlots   []int
+	size        int // current number of clients
+	maxPerShard int // maximum number of clients that one shard may occupy
+	shards      []shardQueue
+	shardOf     []int // the shard of each client's operation, indexed by slot
+	queuedOps   int   // number of operations in all queues
+	// dropped counts the operations that found their queue full. maxQueued is the highest value of queuedOps.
 	dropped, maxQueued int64
 	usage              poolUsage
 }
 
 // A shardQueue is the state of one shard in a [dispatcher].
 type shardQueue struct {
-	busyClients int // number of clients that work for this shard
+	busyClients int // number of clients that are busy with this shard's operations
 	queue       []plannedOp
 }
 
@@ -172,8 +173,8 @@ func (d *dispatcher) countDeniedRetry(now time.Duration) {
 	d.usage.RetriesDeniedPerInterval[d.usage.advance(now)]++
 }
 
-// Time resolution of the series in [run.PoolData]. The step doubles whenever the series reach maxUsageSteps entries, so
-// their size is bounded.
+// Time resolution of the series in [run.PoolData]. The interval doubles whenever the series reach maxUsageIntervals
+// entries, so their size is bounded.
 const (
 	usageStep     = 100 * time.Millisecond
 	maxUsageSteps = 4096
@@ -197,7 +198,8 @@ func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 	u.Queued[i] = max(u.Queued[i], queued)
 }
 
-// advance extends the latest counts until now, and returns the index of the current step.
+// advance records the latest numbers of busy clients and queued operations up to the time now. It returns the index of
+// the current interval.
 func (u *poolUsage) advance(now time.Duration) int {
 	for {
 		i := int(u.recordedUntil / u.IntervalNS)
@@ -223,7 +225,7 @@ func (u *poolUsage) advance(now time.Duration) int {
 	}
 }
 
-// coarsen doubles the step by merging each pair of adjacent entries.
+// coarsen doubles the length of the intervals by merging each pair of adjacent entries.
 func (u *poolUsage) coarsen() {
 	const n = maxUsageSteps / 2
 	for i := range n {

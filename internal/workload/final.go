@@ -14,8 +14,8 @@ import (
 // Limits of the final reads, which read the written keys once more after a load.
 const (
 	minFinalReaders = 64
-	// keysPerFinalReader is the number of keys for each client of the final reads, if that results in more than
-	// minFinalReaders clients. The many keys of a preloaded store are then read faster.
+	// keysPerFinalReader scales the final reads for a store with many keys: they use one client for this many keys, and
+	// at least minFinalReaders clients.
 	keysPerFinalReader = 1000
 	// finalTimePerKey is added to the total time limit of the final reads for each key.
 	finalTimePerKey = 5 * time.Millisecond
@@ -78,8 +78,9 @@ func (p *pool) writtenKeys() (keys []string) {
 func keyName(n int) string { return "k" + strconv.Itoa(n) }
 
 // finalReads reads each key until a read succeeds, and gives up when no read has succeeded for timeout. For each key it
-// records the successful read, or else the last failed one, as phase final. It returns the keys without a successful
-// read, including those that it never tried. Before it returns, it drains the actors.
+// records the successful read, or else the last failed read, in the history's phase "final". It returns the keys
+// without a successful read, including those that it never tried. Before it returns, it waits for the actors to read
+// their remaining data.
 func (p *pool) finalReads(
 	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(LoadUpdate),
 ) (missing []string, err error) {
@@ -102,8 +103,8 @@ func (p *pool) finalReads(
 	return missing, err
 }
 
-// readKeys performs one round of the final reads. changed reports whether the payload of a key differs from the one
-// that seen holds from the previous round.
+// readKeys performs one round of the final reads. seen holds the payloads from the previous round, by key. changed
+// reports whether any of them has changed.
 func (p *pool) readKeys(
 	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(LoadUpdate), seen *sync.Map,
 ) (missing []string, changed bool, err error) {

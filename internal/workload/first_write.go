@@ -15,13 +15,14 @@ import (
 // treated as read-only.
 const firstWriteSearchRows = 10_000
 
-// A FirstWrite is the result of the test write that is sent before the timeline starts. No check relies on it.
+// A FirstWrite is the result of the test write that is sent before the timeline starts, to confirm that the store
+// accepts writes. The consistency checks do not use it.
 type FirstWrite struct {
-	// Refusal is the most frequent error if no write was acknowledged and read back in time.
+	// Refusal is nil if a write was acknowledged and read back in time. Otherwise it is the most frequent error.
 	Refusal *Refusal `json:"refusal,omitempty"`
-	// VisibleAtReplicas reports that a read from [Spec.Replicas] returned the same result as a read through the proxy.
-	// If it is false, the proxy may rename keys or use other credentials, and a read from the replicas would look like
-	// a loss.
+	// VisibleAtReplicas is true if a read from [Spec.Replicas] returned the same result as a read through the proxy. If
+	// it is false, the proxy may rename keys or use other credentials, so reads from the replicas would wrongly show
+	// lost writes.
 	VisibleAtReplicas bool `json:"at_replicas,omitempty"`
 }
 
@@ -39,8 +40,8 @@ type firstWriter struct {
 // which is left to the consistency checks.
 func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstWriteRequest()
-	// A scenario whose load begins with an idle period may erase the disks in that period, which would lose a message
-	// that is recorded here.
+	// Send no test message if the load begins with an idle period. The scenario may erase the disks in that period, and
+	// the recorded message would then appear lost.
 	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries,
 		func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
 	if key == "" && (p.workload.FirstWrite == nil || beginsIdle) {
@@ -104,8 +105,9 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 	}
 	var direct history.Reply
 	if replica != nil {
-		// Read from the replica immediately. If the proxy acknowledges before it writes, this read differs and the
-		// proxy is not bypassed. Otherwise the replicas would appear to lose writes.
+		// Read from the replica immediately. If the proxy acknowledges writes before it forwards them, this read misses
+		// the write, and later reads keep using the proxy. Reading from the replicas of such a proxy would wrongly show
+		// lost writes.
 		once, cancel := context.WithTimeout(ctx, w.timeout)
 		defer cancel()
 		direct = replica.Do(once, read)
@@ -118,9 +120,9 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 	return ok
 }
 
-// sendFirstMessage sends the test write of a workload without final reads, and reports whether it succeeded. Each
+// sendFirstMessage sends the test write of a stream, queue or lease workload, and reports whether it succeeded. Each
 // message that the store may have accepted is added to the history, since the load's consumers will receive it. The
-// recorded times come from a counter, as in [pool.preload].
+// run's clock has not started, so the recorded times come from a counter, as in [pool.preload].
 func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 	log := p.rec.Log()
 	tick := -int64(time.Second)
@@ -155,8 +157,8 @@ func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 	return ok
 }
 
-// firstWriteRequest returns a write like those of the load, and a key that it writes. The key is "" if the load does
-// not write, or has no read that would show a write.
+// firstWriteRequest returns a test write like the load's writes, and a key that it writes. The key is "" if the load
+// has no writes, or if the workload has no read with which to read the key back.
 func (p *pool) firstWriteRequest() (write history.Request, key string) {
 	if p.workload.Final == nil || !p.spec.Load.Source().Keyed {
 		return write, ""
@@ -174,7 +176,8 @@ func (p *pool) firstWriteRequest() (write history.Request, key string) {
 		write = p.calibrationRequest(row)
 		// Use a key of the usual form, because a user-supplied client program may parse the key's number.
 		if load.Kind == "" {
-			write.Key = keyName(2 * load.Keys) // the first key after the load's keys and their spare keys
+			// an unused key: the load's keys and their spare keys take the lower numbers
+			write.Key = keyName(2 * load.Keys)
 		}
 		key = write.Key
 		if p.workload.WrittenKeys != nil {
@@ -197,8 +200,8 @@ func (w *firstWriter) sendUntilOK(ctx context.Context, req history.Request) (rep
 	return rep, ok
 }
 
-// send sends a request once and counts its error. The error of a request that ctx interrupted counts only if it is the
-// first error.
+// send sends a request once and counts its error. An error that the end of ctx caused is counted only if there is no
+// other error.
 func (w *firstWriter) send(ctx context.Context, req history.Request) history.Reply {
 	once, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()

@@ -25,6 +25,7 @@ func (p proxiedStore) Dial(ctx context.Context, to Cluster) (Client, error) {
 	return p.proxy.Dial(ctx, to)
 }
 
+// The test write must report the most frequent error if it fails, and whether the replica behind a proxy has the data.
 func TestInitialWriteReportsRefusalAndWhetherReplicaHasTheData(t *testing.T) {
 	refusing := func(until int) *store {
 		return &store{intercept: func(n int, req history.Request) (history.Reply, bool) {
@@ -72,11 +73,13 @@ func TestInitialWriteReportsRefusalAndWhetherReplicaHasTheData(t *testing.T) {
 	}
 }
 
+// In the stream, queue and lease workloads, the test write must be retried, and its messages must be added to the
+// history.
 func TestInitialWriteOfStreamQueueAndLeaseRetriesAndRecordsMessages(t *testing.T) {
 	for _, tt := range []struct {
 		kind     string
 		sent     []history.Kind
-		recorded int // number of messages in the history, which a consumer may receive
+		recorded int // expected number of messages in the history
 	}{
 		{catalog.Stream, []history.Kind{catalog.Publish, catalog.Consume}, 2},
 		{catalog.Queue, []history.Kind{history.Enqueue}, 2},

@@ -312,8 +312,8 @@ func (g *Generator) Preload(ctx context.Context, s Spec) error {
 	return err
 }
 
-// Run runs the load until its planned end, Stop, the end of ctx or the death of the process. Every request sent has
-// then completed or timed out. The report is valid unless the process died.
+// Run runs the load. It returns at the load's planned end, after [Generator.Stop], when ctx ends or when the process
+// dies. By then every request that was sent has completed or timed out. The report is valid unless the process died.
 func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 	if err := s.validateForRun(); err != nil {
 		return Report{}, fmt.Errorf("load: %w", err)
@@ -370,8 +370,8 @@ func (g *Generator) Progress() Progress {
 	return g.progress
 }
 
-// Health reports how the store served the operations between the run times since and now. Tracking starts with the
-// first call that has a new value of since.
+// Health reports whether the store served the operations that were sent between since and now, both on the run's clock.
+// The generator starts tracking those operations at the first call with a new value of since.
 func (g *Generator) Health(ctx context.Context, since, now time.Duration) Health {
 	// Ignore the error: Run reports it if the generator has exited.
 	a, _ := g.roundTrip(ctx, controlCall{Verb: "health", Since: since, End: now})
@@ -398,16 +398,16 @@ func (g *Generator) CloseClients(ctx context.Context, s Spec) error {
 	return err
 }
 
-// Release waits up to timeout for the workload's background clients (actors) to finish, and closes all clients. Later
-// final reads use only one client.
+// Release waits up to timeout for the workload's background clients (actors) to finish, and closes all clients. Any
+// final reads after that use only one client.
 func (g *Generator) Release(ctx context.Context, s Spec, timeout time.Duration) error {
 	_, err := g.callWithTimeout(ctx, timeout+dialTimeout, controlCall{Verb: "release", Spec: &s, TimeLimit: timeout})
 	return err
 }
 
-// FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that
-// stayed unread. Without keys, it reads all that the load wrote. It gives up when no read has succeeded for timeout, or
-// after timeout plus a few milliseconds for each key.
+// FinalReads reads each key linearizably until a read succeeds, and records the reads in the history's phase "final".
+// It returns the keys that it could not read. If keys is empty, it reads all keys that the load wrote. It gives up when
+// no read has succeeded for timeout, and takes at most timeout plus a few milliseconds per key.
 func (g *Generator) FinalReads(
 	ctx context.Context, s Spec, keys []string, timeout time.Duration,
 ) (missing []string, err error) {
@@ -438,8 +438,8 @@ func (g *Generator) ReadBack(
 	return *a.FinalReads, err
 }
 
-// Finish writes the history and ends the process. If the process has already exited, the history is recovered from the
-// spool; see [Recover]. It may be called twice.
+// Finish writes the history and ends the process. If the process has already exited, Finish recovers the history from
+// the spool; see [Recover]. Calling Finish again has no effect.
 func (g *Generator) Finish(ctx context.Context) error {
 	g.mu.Lock()
 	if g.finished {

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// startPauseFactor is the length of the pause after a client program has been started, as a multiple of the time that
-// the program took to start.
+// startPauseFactor sets the pause between the starts of two client programs: the pause is this many times as long as
+// the previous start took.
 const startPauseFactor = 3
 
-// poolLimit returns the size to which the pool may grow. The pool does not grow in a closed loop, or with
-// [Spec.SkipSomeOps], where latency is not measured.
+// poolLimit returns the number of clients to which the pool may grow. The pool does not grow in a closed loop. Nor does
+// it grow with [Spec.SkipSomeOps], because such a run does not measure latency.
 func (s Spec) poolLimit() int {
 	if s.Load.Closed || s.SkipSomeOps {
 		return s.Load.Clients

@@ -33,6 +33,7 @@ func TestClientPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 	}
 }
 
+// A shard that never replies may occupy only its share of the clients, so that another shard's operations do not wait.
 func TestDispatcherLimitsClientsUsedByUnresponsiveShard(t *testing.T) {
 	const dead, healthy = 0, 1
 	d := newDispatcher(4, 4, 2)

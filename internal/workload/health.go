@@ -8,33 +8,36 @@ import (
 
 // Health describes whether a store served the operations that the clients sent after a given time.
 type Health struct {
-	Served bool `json:"served"` // a write succeeded, or the field below is set
-	Stable bool `json:"steady"` // a whole series of consecutive requests succeeded; see [successStreak]
+	Served bool `json:"served"` // at least one write succeeded, or Stable is true
+	Stable bool `json:"steady"` // a series of consecutive requests all succeeded; see [successStreak]
 }
 
-// A [successStreak] is complete after streakWrites writes or after streakDuration, whichever comes first.
+// The length of a [successStreak]. It takes no more requests after streakWrites writes or after streakDuration,
+// whichever comes first.
 const (
 	streakWrites   = 8
 	streakDuration = 500 * time.Millisecond
 )
 
-// A successStreak tracks a series of consecutive requests, to detect when a store has recovered. The series starts
-// again when one request fails, and the store counts as healthy when all requests have succeeded. Simply counting
-// successes would miss a shard or a node that hangs while the others reply.
+// A successStreak detects when a store has recovered. It tracks a series of consecutive requests, which starts again
+// when any of them fails. The store counts as healthy once every request of a complete series has succeeded. Simply
+// counting successes would miss a shard or a node that hangs while the others reply.
 type successStreak struct {
 	tracking atomic.Bool // if false, begin and end return without taking the lock
 
-	mu              sync.Mutex
-	since           time.Duration
-	number          int           // identifies the current streak; counts from 1
-	firstCall       time.Duration // call time of the streak's first request; 0 until there is one
+	mu sync.Mutex
+	// since is the time from which requests count; see [successStreak.healthSince].
+	since     time.Duration
+	number    int           // identifies the current streak; counts from 1
+	firstCall time.Duration // call time of the streak's first request; 0 until there is one
+	// writes is the number of writes in the current streak.
 	writes          int
 	pendingRequests int
 	health          Health
 }
 
-// healthSince returns the store's health for the requests sent after since. Tracking starts with the first call that
-// has a new value of since.
+// healthSince returns the store's health, judged by the requests sent after the time since. A new value of since starts
+// a new streak.
 func (s *successStreak) healthSince(since, now time.Duration) Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,8 +63,8 @@ func (s *successStreak) isComplete(now time.Duration) bool {
 	return s.writes == streakWrites || (s.firstCall != 0 && now-s.firstCall >= streakDuration)
 }
 
-// begin registers a request that is about to be sent. It returns the number of the request's streak, or 0 if it belongs
-// to none.
+// begin registers a request that is about to be sent. It returns the number of the streak that the request joins, or 0
+// if no streak is taking requests.
 func (s *successStreak) begin(call time.Duration, write bool) int {
 	if !s.tracking.Load() {
 		return 0
@@ -81,7 +84,7 @@ func (s *successStreak) begin(call time.Duration, write bool) int {
 	return s.number
 }
 
-// end records the outcome of a request. number is the result of begin.
+// end records the outcome of a request. number is the value that [successStreak.begin] returned for the request.
 func (s *successStreak) end(number int, call time.Duration, write, served bool) {
 	if !s.tracking.Load() {
 		return

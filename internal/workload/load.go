@@ -26,8 +26,8 @@ import (
 // the operations of the last interval.
 const flushInterval = 200 * time.Millisecond
 
-// neverWritten is the value that a cas expects if no client has seen a value of the key. No operation has number 0, so
-// the cas does not swap and returns the current value.
+// neverWritten is a value that no operation writes, because no operation has number 0. A compare-and-swap expects it if
+// no client has seen a value of the key. The operation then does not swap, and returns the current value.
 const neverWritten = "v0"
 
 // A pool holds the clients of a load. The number of clients is the only limit on an open loop: when all are busy and
@@ -44,14 +44,14 @@ type pool struct {
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
 	endTime          atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
-	endedAt          atomic.Int64 // the end time at which the load stopped; 0 until it has reached that time
+	endedAt          atomic.Int64 // the value of endTime when the load reached it; 0 until then
 	rec              *history.Recorder
 	logs             []*history.Log
 	clientNumbers    []int // each client's number in the history, indexed by slot
 	lastSeen         lastSeenValues
 	writtenBitmap    keyBitmap
 	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.WrittenKeys]
-	inDoubtKeys      sync.Map // those of multiKeyWrites that a request with an unknown outcome wrote
+	inDoubtKeys      sync.Map // keys of multi-key writes whose outcome is unknown
 	ledger           catalog.QueueLedger
 	audit            *lossAudit
 	streak           successStreak
@@ -96,7 +96,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
 	p.clientNumbers = make([]int, len(p.clients))
-	// Twice the number of keys is needed, because each key has a spare key; see [versionTracker].
+	// Leave room for the spare keys, which get the writes of keys whose reads are stale; see [versionTracker].
 	p.writtenBitmap = newKeyBitmap(2 * spec.Load.Keys)
 	p.audit = newLossAudit(spec, w.Final)
 	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
@@ -171,8 +171,9 @@ type load struct {
 	offeredOps                      int64         // the number of operations that were dispatched or started so far
 	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
 	latenessMu                      sync.Mutex
-	lateness                        stats.Hist
-	stalls                          []run.TimeRange
+	// lateness is the distribution of the generator's own delay in sending operations.
+	lateness stats.Hist
+	stalls   []run.TimeRange
 }
 
 // run offers the load until spec.End, until ctx ends or until the recorder fails. It returns when no operation is in
@@ -233,7 +234,8 @@ func (p *pool) run(
 		l.dispatchOnSchedule(growing, &readAhead{driver: driver, load: l, spawn: workers.Go})
 		stopGrowing()
 		close(l.jobs)
-		// Queued operations get one more timeout to be sent, which is as long as an operation sent at the end may take.
+		// Allow one more operation timeout for sending the queued operations. An operation that was sent at the very
+		// end may take that long anyway.
 		grace := time.AfterFunc(l.spec.Load.Timeout, stopSending)
 		defer grace.Stop()
 	}
@@ -369,11 +371,12 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 	}
 }
 
-// shouldSkip reports whether a load with [Spec.SkipSomeOps] leaves out an operation. Such a load skips all new
-// operations while any operation is queued, so an outage builds no backlog. While the store keeps up, the load sends
-// only every fourth get, since each key is read before its first write after a crash anyway.
+// shouldSkip reports whether to skip an operation, which happens only with [Spec.SkipSomeOps]. All new operations are
+// skipped while any operation is queued, so that an outage builds no backlog. At other times three of every four gets
+// are skipped, since each key is read before its first write after a crash anyway.
 func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
-	// afterBacklog is how long all gets are sent after a backlog, to observe writes that apply late or twice.
+	// afterBacklog is how long no get is skipped after the queue has emptied. Those gets reveal writes that were
+	// applied late or twice.
 	const afterBacklog = 500 * time.Millisecond
 	switch {
 	case !l.spec.SkipSomeOps:
@@ -452,9 +455,9 @@ func (p *pool) raiseMaxOpID(op int64) {
 	}
 }
 
-// sampleCPU calls f for operation number n, and estimates the CPU time of all such calls from a sample. It times every
-// 61st call and adds 61 times that duration to account. It uses the wall clock, because reading the CPU clock costs
-// more than f. Each measurement is capped, to exclude time in which the thread was preempted.
+// sampleCPU calls f for operation number n, and adds an estimate of its CPU time to total. It times only every 61st
+// call, and adds 61 times that duration. It uses the wall clock, because reading the CPU clock costs more than f. Each
+// measurement is capped, to exclude time in which the thread was preempted.
 func sampleCPU(account *cputime.Accumulator, n int64, f func()) {
 	const interval, limit = 61, 100 * time.Microsecond
 	if n%interval != 0 {
@@ -466,7 +469,7 @@ func sampleCPU(account *cputime.Accumulator, n int64, f func()) {
 	account.Add(interval * min(time.Since(began), limit))
 }
 
-// doWithTimeout sends a request with the scenario's timeout, counted from the time call.
+// doWithTimeout sends a request with the scenario's timeout, which counts from callTime.
 func (p *pool) doWithTimeout(c Client, call time.Duration, req history.Request) history.Reply {
 	ctx := &deadlineContext{deadline: p.clock.Time(call + p.spec.Load.Timeout)}
 	defer ctx.stop()

@@ -274,6 +274,7 @@ func TestClosedLoopSendsNextOperationAfterEachReply(t *testing.T) {
 	})
 }
 
+// A load that takes turns with another load must send operations only during its own time slices.
 func TestTimeSlicedLoadSendsOperationsOnlyInItsOwnSlices(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -390,6 +391,7 @@ func TestHistoryRecordsValuesWithoutPadding(t *testing.T) {
 	})
 }
 
+// The final reads must retry failed reads, and return the keys that they could never read.
 func TestFinalReadsRetryAndReturnUnreadKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{}
@@ -705,6 +707,7 @@ func TestSettingLaterEndTimeExtendsRunningLoad(t *testing.T) {
 	}
 }
 
+// Even with a single client, some compare-and-swaps must expect a wrong value, to test that the store compares.
 func TestSomeCompareAndSwapsMismatchWithoutContention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := plan.Load{

@@ -19,8 +19,8 @@ const (
 	// yieldInterval is how long the loop may keep the processor from other goroutines, such as those that flush the
 	// spool and handle the supervisor's calls.
 	yieldInterval = 5 * time.Millisecond
-	// fallbackOps is how many of a client's operations go to worker goroutines after a reply that the loop could not
-	// handle.
+	// fallbackOps is how many further operations of a client run on worker goroutines after the loop could not handle
+	// one of the client's replies.
 	fallbackOps = 4
 	// maxPrepaddedSize is the size in bytes of the largest value that is padded in advance.
 	maxPrepaddedSize = 4 << 10
@@ -28,10 +28,10 @@ const (
 
 // An eventLoop drives an open loop of [Direct] clients from the goroutine that dispatches the operations.
 //
-// Between two operations the nodes evict the generator from the CPU's caches, so the cost of an operation is
-// proportional to the code that runs at its two wake-ups. The loop therefore only writes a request at the first wake-up
-// and parses a reply at the second. It plans and records operations in batches. Any other case, such as a redirect, a
-// timeout or a fragmented reply, goes to a goroutine, which continues the attempt.
+// Each operation wakes the generator twice, to send the request and to read the reply. In between, the nodes evict the
+// generator from the CPU's caches, so CPU use is proportional to the amount of code that runs at each wake-up. The loop
+// therefore does nothing else at these wake-ups, and plans and records operations in batches. Any unusual case, such as
+// a redirect, a timeout or a fragmented reply, goes to a goroutine, which continues the attempt.
 type eventLoop struct {
 	caller
 	poller         *epoll.Poller
@@ -254,8 +254,8 @@ func (e *eventLoop) handOverTimedOut(now time.Duration) time.Duration {
 	return math.MaxInt64
 }
 
-// sleep handles replies until the given time. While no goroutine has an operation, it yields to the Go scheduler only
-// every yieldInterval.
+// sleep handles replies until the given time. If no worker goroutine is busy with an operation, it yields to the Go
+// scheduler only once per yieldInterval.
 func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 	for {
 		now := e.clock.Now()

@@ -32,7 +32,7 @@ type keyPass struct {
 	bypassProxy   bool             // the pass bypasses a proxy; see [Spec.Replicas]
 }
 
-// A passClient is a client of a [keyPass].
+// A passClient is one of the clients of a [keyPass], with its own log in the history.
 type passClient struct {
 	Client
 	pool   *pool
@@ -40,7 +40,7 @@ type passClient struct {
 	number int
 }
 
-// run calls do for each key's index, and returns the indexes for which it failed or was never called.
+// run calls do for each key's index. It returns the indexes for which do returned false or was never called.
 func (k keyPass) run(
 	ctx context.Context, p *pool, d Dialer, do func(ctx context.Context, c *passClient, n int) bool,
 ) (missed []int, err error) {
@@ -113,7 +113,8 @@ func (c *passClient) doWithTimeout(ctx context.Context, timeout time.Duration, r
 	return c.Do(ctx, req)
 }
 
-// record adds an operation to the history. After an unknown outcome the client continues under a new number.
+// record adds an operation to the history. After an unknown outcome the client gets a new client number, because that
+// operation may still be running.
 func (c *passClient) record(op *history.Op) {
 	c.log.Add(op)
 	if op.Outcome == history.Unknown {

@@ -15,7 +15,8 @@ type Probe struct {
 	Timeout time.Duration   `json:"within_ns"`
 }
 
-// A Refusal is the node and the error of a request that never succeeded. For a [Probe] it is the last reply.
+// A Refusal describes a request that never succeeded: the error, and the node that returned it. For a [Probe] both come
+// from the last reply.
 type Refusal struct {
 	Node  string `json:"node,omitempty"`
 	Error string `json:"error"`

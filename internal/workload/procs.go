@@ -15,7 +15,7 @@ type procScaler struct {
 	// loopOps and goroutineOps count the open-loop operations that the event loop and the worker goroutines,
 	// respectively, have performed since the last call of adjustProcs.
 	loopOps, goroutineOps atomic.Int64
-	multiProc             atomic.Bool // GOMAXPROCS is above 1; goroutines then perform all operations
+	multiProc             atomic.Bool // GOMAXPROCS is above 1, so all operations run on worker goroutines
 
 	cpus, procs        int
 	underusedIntervals int // consecutive intervals in which fewer processors would have sufficed
@@ -28,8 +28,8 @@ const (
 	scaleInterval      = 50 * time.Millisecond
 	scaleDownIntervals = 20 // underused intervals in a row after which GOMAXPROCS is halved
 
-	// If an open loop uses less than lightLoadCPUs, the scaler samples the CPU use only every lightLoadInterval.
-	// Otherwise the sampling would be a tenth of the load's CPU cost.
+	// While an open loop uses fewer than lightLoadCPUs CPUs, the scaler samples the CPU use only every
+	// lightLoadInterval. Otherwise the sampling would add a tenth to the load's CPU use.
 	lightLoadInterval = 250 * time.Millisecond
 	lightLoadCPUs     = 0.05
 )
@@ -67,7 +67,8 @@ func (s *procScaler) adjustProcs(used float64) {
 	case loopOps+goroutineOps == 0: // a closed loop has no schedule to keep, and must leave CPUs to the nodes
 		maxProcs = max(s.cpus/2, s.procs)
 	case goroutineOps > loopOps:
-		// Scale up earlier, because the goroutine that dispatches operations waits behind every runnable goroutine.
+		// Add processors at a lower utilization, because the goroutine that dispatches operations must otherwise wait
+		// behind every runnable worker.
 		limit = 0.6
 	}
 	s.underusedIntervals++

@@ -10,8 +10,9 @@ import (
 
 // Limits on the number of clients for audit reads, which read a key before a write can hide the loss of its value.
 const (
-	minReaders        = 8 // keeps the default pool below ZooKeeper's connection limit per address
-	maxReaders        = 32
+	minReaders = 8 // low enough that the default pool stays below ZooKeeper's connection limit per address
+	maxReaders = 32
+	// clientsPerReader sizes the reader pool: it has one reader for this many clients of the load.
 	clientsPerReader  = 8
 	maxProgramReaders = 4 // applies if each client is a separate process, which is expensive
 )

@@ -26,9 +26,9 @@ func Recover(s Spec) error {
 	return convertSpool(s, s.lostOps)
 }
 
-// isTimingDependent reports whether the operations depend on the times of their calls, so that lost operations cannot
-// be derived from the plan. [Recover] then sets the outcome to unknown for each operation that a lost one may have
-// affected.
+// isTimingDependent reports whether the choice of operations depends on when they are sent. Operations missing from the
+// spool then cannot be derived from the plan. Instead, [Recover] gives an unknown outcome to each recorded operation
+// that a missing one may have affected.
 func (s Spec) isTimingDependent() bool { return s.Load.Closed && s.Load.Entries != nil }
 
 // lostOps yields the planned writes that may have been sent but are not in the spool, in order of their due times.
@@ -43,8 +43,8 @@ func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Se
 			row := stream.Next()
 			var due time.Duration
 			if s.Load.Closed {
-				// Operations begin in plan order, so those that missed the last flush directly follow the last recorded
-				// ones.
+				// Estimate how many operations were sent after the last flush. Operations start in plan order, so these
+				// directly follow the last recorded operation.
 				missed := int64(float64(last) * 2 * float64(flushInterval) / float64(max(until-s.Start, flushInterval)))
 				if row.Op > last+missed+int64(s.Load.PoolSize()) {
 					return
@@ -86,8 +86,9 @@ func (s Spec) lostOps(known spoolIndex, last int64, until time.Duration) iter.Se
 // writeHistory converts the spool into history.jsonl, sorted by call time, and syncs it.
 func writeHistory(s Spec) error { return convertSpool(s, nil) }
 
-// convertSpool writes s.History from s.Spool, and adds the operations from missing if that is not nil. It writes a
-// temporary file and renames it, so the history is either complete or absent.
+// convertSpool converts the spool at s.SpoolPath to the history at s.HistoryPath. If missing is not nil, it adds the
+// operations that missing yields. It writes a temporary file and renames it, so the history is either complete or
+// absent.
 func convertSpool(
 	s Spec, missing func(known spoolIndex, last int64, until time.Duration) iter.Seq[history.Op],
 ) (err error) {
@@ -101,13 +102,13 @@ func convertSpool(
 		return fmt.Errorf("open spool: %w", err)
 	}
 	next := func() (history.Op, bool) { return history.Op{}, false }
-	certain := int64(math.MaxInt64) // replies up to this time keep their outcome
+	certain := int64(math.MaxInt64) // operations that returned after this time get an unknown outcome
 	if missing != nil {
 		known, last, until, err := indexSpool(in, st.Size())
 		if err != nil {
 			return err
 		}
-		if s.isTimingDependent() { // a lost operation was called at most a timeout before the last flush
+		if s.isTimingDependent() { // An unrecorded operation was sent at most one timeout before the last flush.
 			certain = int64(until - 2*(s.Load.Timeout+flushInterval))
 		}
 		var stop func()
@@ -158,7 +159,7 @@ func convertSpool(
 // A spoolIndex records which operations a spool contains.
 type spoolIndex struct {
 	attemptedOps      []uint64      // bitmap of the operations with a recorded attempt
-	lastFailedAttempt map[int64]int // index of the latest attempt of each operation that did not succeed
+	lastFailedAttempt map[int64]int // for each operation that has not succeeded, the index of its latest attempt
 }
 
 // firstUnrecordedAttempt returns the index of the operation's first attempt that may have been sent but is not in the
@@ -173,8 +174,8 @@ func (i spoolIndex) firstUnrecordedAttempt(op int64) int {
 	return math.MaxInt
 }
 
-// indexSpool returns the operations in a spool, the highest operation number, and the time of the last reply. No
-// recorded operation can have observed an operation that was sent after that time.
+// indexSpool returns an index of the operations in a spool, the highest operation number, and the time of the last
+// reply. An operation that was sent after that time cannot have affected any recorded operation.
 func indexSpool(r io.ReaderAt, size int64) (k spoolIndex, last int64, until time.Duration, err error) {
 	k.lastFailedAttempt = map[int64]int{}
 	for op, err := range history.ReadSpool(r, size) {

@@ -12,10 +12,9 @@ import (
 // keysReadPerNode is the number of keys that are read from each node after the load.
 const keysReadPerNode = 20
 
-// readFromEachNode reads some written keys from every node, if the load spreads its requests over all nodes. The load's
-// clients may not have used a node since the last fault, and wrong data on a restarted node is visible only to that
-// node's readers. The linearizability check treats these reads as ordinary reads. They do not count as evidence of a
-// lost write.
+// readFromEachNode reads some written keys from every node, if the load spreads its requests over all nodes. Wrong data
+// on a restarted node is visible only to that node's readers, and the load may not have read from the node since the
+// last fault. The linearizability check treats these reads as ordinary reads. The check for lost writes ignores them.
 func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) error {
 	spread := p.spec.Load.Endpoints == plan.RouteAny || p.spec.Load.Endpoints == plan.RouteRoundRobin
 	if !spread || len(p.spec.Endpoints) < 2 || p.spec.Load.Kind != "" || p.audit.AwaitConvergence ||

@@ -53,11 +53,13 @@ func Serve(dialers Dialers) int {
 	return 0
 }
 
-// raisePriority gives this process a real-time priority until end is called. It is used for an open loop, which must
-// send on time: its clients represent separate machines, which the nodes and their noisy neighbours would not slow
-// down. If real-time scheduling is not permitted, or a thread runs for maxNonBlockingRunTime without blocking, the
-// process falls back to normal scheduling with a favourable nice value. A closed loop does not use it, because it has
-// no schedule to keep and would preempt the nodes for each reply.
+// raisePriority gives this process a real-time priority until end is called. The process falls back to normal
+// scheduling with a favourable nice value if real-time scheduling is not permitted, or if a thread runs for
+// maxNonBlockingRunTime without blocking.
+//
+// An open loop needs the priority to send on time: its clients represent separate machines, which busy nodes would not
+// slow down. A closed loop does not use it, because it has no schedule to keep and would preempt the nodes for each
+// reply.
 func raisePriority() (end func()) {
 	busy := make(chan os.Signal, 1)
 	over := make(chan struct{})

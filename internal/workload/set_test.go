@@ -87,7 +87,7 @@ type setStore struct {
 	mu          sync.Mutex
 	sets        map[string][]history.Data
 	adds        int
-	addToDrop   int // the number of the add that is acknowledged but dropped
+	addToDrop   int // the store acknowledges the add with this sequence number, but does not apply it
 	dropped     history.Data
 	refusedKind history.Kind
 }
@@ -153,6 +153,7 @@ func runLoadAndWriteRunDir(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	}
 }
 
+// A workload that is added to the tables must run, and be judged by its own checker.
 func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
 	before := catalog.Workloads
 	catalog.Workloads = append(slices.Clone(before), setWorkload)

@@ -76,7 +76,7 @@ func (s Spec) leaderCluster() Cluster {
 // cluster returns the [Cluster] for clients with the given routing preference.
 func (s Spec) cluster(prefer string) Cluster {
 	if s.Load.Endpoints == RouteByClient {
-		prefer = RouteByClient // this also applies to the final reads
+		prefer = RouteByClient // This overrides prefer even for the final reads.
 	}
 	c := Cluster{
 		Endpoints: s.Endpoints, Shards: s.Shards, Routing: prefer, Options: s.Options, LeaderOf: s.leaderOf,
@@ -95,7 +95,7 @@ func (s Spec) cluster(prefer string) Cluster {
 	return c
 }
 
-// padding returns how the load's values are padded for sending.
+// padding returns the settings for padding the load's values to their configured size.
 func (s Spec) padding() history.Padding {
 	return history.Padding{Size: s.Load.ValueSize, Compression: s.Load.Compression}
 }

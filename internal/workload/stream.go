@@ -18,7 +18,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Numbers of operations that [Describe] lists and hashes.
+// Limits of [Describe]: the number of operations that it lists, and the number that it hashes.
 const (
 	MaxDescribedRows = 2_000
 	MaxHashedOps     = 100_000
@@ -97,7 +97,7 @@ type Stream struct {
 	arrivals    *rand.Rand
 	keys        *rand.Rand
 	mix         *rand.Rand
-	compose     func(catalog.ChosenOp) history.Request // nil if each request has one key
+	compose     func(catalog.ChosenOp) history.Request // builds multi-key requests; nil if each request has one key
 }
 
 // A keySpace is a distribution over the first count keys.
@@ -108,7 +108,7 @@ type keySpace struct {
 }
 
 // NewStream returns the stream of operations for the load l and the seed. It panics if [ValidateLoad] rejects l. The
-// changes in l.Entries apply only if l needs no calibration or has been calibrated.
+// scheduled load changes in l.Entries are ignored while l still needs to be calibrated.
 func NewStream(l plan.Load, runSeed uint64) *Stream {
 	if err := ValidateLoad(l); err != nil {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))
@@ -149,9 +149,11 @@ func (s *Stream) buildZipfTable(exponent float64) {
 	s.zipf[exponent] = weights
 }
 
-// Next returns the next operation. Operation numbers count from 1. The unit of the row's Due depends on the load. It is
-// ns since the start of the load if the rate is absolute, and the mean gap between arrivals if the rate is a share of
-// the calibrated maximum. Due is 0 in a closed loop.
+// Next returns the next operation. Operation numbers count from 1. The row's Due counts from the start of the load, and
+// its unit depends on the load's rate:
+//   - For an absolute rate, the unit is nanoseconds.
+//   - For a fraction of the calibrated maximum, the unit is the mean time between two operations.
+//   - In a closed loop, Due is always 0.
 func (s *Stream) Next() plan.Row {
 	if s.shaper != nil {
 		return s.nextShaped()
@@ -269,8 +271,8 @@ func DescribeFirst(l plan.Load, runSeed uint64, n int) plan.Ops {
 }
 
 // appendRow appends the same JSON for r as encoding/json would, but several times as fast. No string in a row needs
-// escaping. Due needs no exponent, because it is below 1e21 and in practice either 0 or above 1e-6 for any seed: a gap
-// is a multiple of 1e-9 of the mean gap.
+// escaping. Due needs no exponent, which encoding/json uses only from 1e21 upwards and for non-zero values below 1e-6.
+// In practice no seed yields such a value, because arrival times are multiples of 1e-9 of the mean gap.
 func appendRow(b []byte, r plan.Row) []byte {
 	b = strconv.AppendInt(append(b, `{"op":`...), r.Op, 10)
 	b = strconv.AppendFloat(append(b, `,"due":`...), r.Due, 'f', -1, 64)

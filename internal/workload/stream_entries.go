@@ -10,20 +10,23 @@ import (
 	"brownout/internal/plan"
 )
 
-// An arrivalShaper draws the arrival times of a load that changes over time (one with [plan.Load.Entries]). Each time
-// slot of the schedule gets exactly its requested number of operations, at uniformly random times. That is a Poisson
-// process without the variance of its count, which is 6 % in a second at 300 operations a second.
+// An arrivalShaper chooses the due times for a load that changes over time (one with [plan.Load.Entries]). The schedule
+// divides the load into short periods of constant rate. Each period gets exactly its requested number of operations, at
+// uniformly random times. A Poisson process would instead vary that number, by 6 % per second at 300 operations per
+// second.
 type arrivalShaper struct {
 	schedule  *plan.Schedule
 	slot      plan.Slot
-	carry     float64         // fraction of an operation that is carried over from earlier slots
-	dueTimes  []time.Duration // sorted due times of the slot's operations
+	carry     float64         // fraction of an operation that is carried over from earlier periods
+	dueTimes  []time.Duration // sorted due times of the current period's operations
 	nextIndex int
-	layers    *rand.Rand
-	steps     int64 // a measure of the work done so far: the number of slots and their layers visited
+	// changeRand decides which operations a partial load change applies to.
+	layers *rand.Rand
+	steps  int64 // the number of periods and load changes visited so far, as a measure of the computation done
 }
 
-// advance moves on to a slot that has an operation left. It returns false if s.steps exceeds limit first.
+// advance moves on to the next period that has an operation left, unless the current period has one. It returns false
+// if s.workDone exceeds limit first.
 func (s *arrivalShaper) advance(arrivals *rand.Rand, limit int64) bool {
 	for s.nextIndex == len(s.dueTimes) && s.steps <= limit {
 		s.slot = s.schedule.Next()
@@ -40,7 +43,7 @@ func (s *arrivalShaper) advance(arrivals *rand.Rand, limit int64) bool {
 	return s.nextIndex < len(s.dueTimes)
 }
 
-// next returns the due time of the next operation, and sets s.slot to that operation's time slot.
+// next returns the due time of the next operation, and sets s.period to the period that contains it.
 func (s *arrivalShaper) next(arrivals *rand.Rand) time.Duration {
 	s.advance(arrivals, math.MaxInt64)
 	s.steps += int64(len(s.slot.Layers))

@@ -35,6 +35,7 @@ func TestOperationStreamMatchesGoldenDigest(t *testing.T) {
 	}
 }
 
+// The digest must be the SHA-256 of the operations as encoding/json writes them.
 func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -62,6 +63,7 @@ func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
 	}
 }
 
+// An absolute rate and a fraction of the calibrated maximum must yield the same operations, with equivalent due times.
 func TestRelativeAndAbsoluteRatesProduceSameOperations(t *testing.T) {
 	abs, rel := testLoad, testLoad
 	rel.Rate, rel.OfMax = 0, 0.5
@@ -77,6 +79,7 @@ func TestRelativeAndAbsoluteRatesProduceSameOperations(t *testing.T) {
 	}
 }
 
+// Keys, kinds of operation and arrival times must follow their configured distributions.
 func TestOperationStreamFollowsConfiguredKeyMixAndArrivalDistributions(t *testing.T) {
 	const n = 200_000
 	assertFrequency := func(t *testing.T, what string, got, p float64) {

@@ -9,8 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// adjustedDueTime adjusts the due time of an open-loop operation for load shedding (load.thin) and time slices. due is
-// the time at which the operation would be due at the full rate and without pauses.
+// adjustedDueTime delays an open-loop operation to account for load shedding (the load.thin fix), and for the pauses of
+// a load that takes turns with another load. due is the time at which the operation would be due at the full rate and
+// without pauses.
 func adjustedDueTime(due time.Duration, l plan.Load) time.Duration {
 	if l.Turns == nil {
 		return dueTimeAfterShedding(due, l.Thin)
@@ -22,8 +23,8 @@ func adjustedDueTime(due time.Duration, l plan.Load) time.Duration {
 	return l.Turns.When(dueTimeAfterShedding(due, thins))
 }
 
-// dueTimeAfterShedding adjusts the due time of an open-loop operation for the load shedding of load.thin fixes. The
-// stream keeps its operations, and only their due times are stretched.
+// dueTimeAfterShedding returns the due time of an open-loop operation after the rate reductions in thins. No operation
+// is dropped: the operations are only spread over a longer time.
 func dueTimeAfterShedding(due time.Duration, thins []plan.Thin) time.Duration {
 	at := time.Duration(0)
 	share := 1.0
@@ -52,8 +53,8 @@ func offeredShareAt(now time.Duration, thins []plan.Thin, end time.Duration) (sh
 	return share, end
 }
 
-// waitUntilActive blocks a client of a closed loop while load shedding has deactivated it, or while the time slice
-// belongs to another load.
+// waitUntilActive blocks a client of a closed loop while it must not send. That is the case if load shedding has
+// reduced the number of active clients, or during the time slices of another load that takes turns with this one.
 func (l *load) waitUntilActive(ctx context.Context, slot int) {
 	for {
 		now := l.clock.Now()

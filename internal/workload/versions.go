@@ -12,15 +12,17 @@ import (
 
 const (
 	rereadInterval = 200 * time.Millisecond // minimum time between audit reads of a stale key
-	// maxVersions limits the versions kept for each key. Dropping a version can only make a current read look stale.
+	// maxVersions limits the versions kept for each key. Dropping a version is safe: at worst, a read of the latest
+	// value is treated as stale.
 	maxVersions = 1024
 )
 
-// A versionTracker tracks which writes of each key can be its latest, for a store whose reads may be stale.
+// A versionTracker tracks which writes may have produced the latest value of each key. It is used for stores whose
+// reads may be stale, where a read of an old value does not prove that a write was lost.
 //
-// On such a store, an audit read of an old value does not prove a loss. The key counts as stale until a read returns a
-// value that can be the latest. Its writes go to a spare key meanwhile, so they neither wait nor hide a loss. If the
-// write is lost, the key stays stale and the final read proves the loss.
+// After such a read, the key counts as stale until a read returns a value that may be the latest. Meanwhile the key's
+// writes go to a spare key, so that they neither wait nor hide a loss. If a write was really lost, the key stays stale
+// and the final read proves the loss.
 //
 // A nil pointer treats every read as current.
 type versionTracker struct {
@@ -30,8 +32,9 @@ type versionTracker struct {
 
 // keyVersions is the state of one key in a [versionTracker].
 type keyVersions struct {
-	latest   []version // every write that did not fail and that no acknowledged write has certainly replaced
-	lastAck  int64     // time of the last acknowledgement
+	latest  []version // the writes that may be the latest: they did not fail and were not certainly overwritten
+	lastAck int64     // time of the last acknowledgement
+	// stale is true if the latest read returned an outdated value.
 	stale    bool
 	lastRead time.Duration // time of the last read; used while the key is stale
 }
@@ -52,8 +55,8 @@ func (v *versionTracker) versionsOf(name string) *keyVersions {
 	return k
 }
 
-// indexOfValue returns the index in k.latest of the write that produced a value, or -1. For "v1+a2" that is the append
-// of "+a2".
+// indexOfValue returns the index in k.latest of the write that produced a value, or -1. A value such as "v1+a2" was
+// produced by its last append, "+a2".
 func (k *keyVersions) indexOfValue(value *string) int {
 	var last string
 	if value != nil {
@@ -96,7 +99,8 @@ func (v *versionTracker) noteOutcome(op *history.Op) {
 	}
 }
 
-// observe records that a value existed at or before the time by, and reports whether the value can be the latest.
+// observe records that the key had a value no later than the time seenAt. It reports whether that value may be the
+// key's latest.
 func (k *keyVersions) observe(value *string, by int64) bool {
 	i := k.indexOfValue(value)
 	if i >= 0 {
@@ -105,8 +109,8 @@ func (k *keyVersions) observe(value *string, by int64) bool {
 	return i >= 0
 }
 
-// isCurrent reports whether a completed read returned a value that can be the latest, and updates whether the key is
-// stale.
+// isCurrent reports whether a completed read returned a value that may be the key's latest. It also updates whether the
+// key counts as stale.
 func (v *versionTracker) isCurrent(read *history.Op) bool {
 	if v == nil {
 		return true
@@ -130,7 +134,8 @@ func (v *versionTracker) isStale(key string) bool {
 	return v.versionsOf(key).stale
 }
 
-// rereadDue reports whether a key may be read now. It is false for a stale key that was read recently.
+// rereadDue reports whether an audit read of the key may be sent now. It returns false for a stale key that was read
+// within rereadInterval.
 func (v *versionTracker) rereadDue(key string, now time.Duration) bool {
 	if v == nil {
 		return true

@@ -15,7 +15,8 @@ type Violation struct {
 	Text       string        `json:"text"`
 	Op         int64         `json:"op"`          // id of the operation that revealed the violation
 	ReturnedAt time.Duration `json:"returned_ns"` // return time of that operation
-	FoundAt    time.Duration `json:"found_ns"`
+	// FoundAt is the time at which the checker found the violation.
+	FoundAt time.Duration `json:"found_ns"`
 }
 
 // A violationWatcher passes each completed operation to the online checker, and reports the first violation.

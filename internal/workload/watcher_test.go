@@ -11,7 +11,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A failingChecker reports a violation for every operation from the nth on.
+// A failingChecker reports a violation for the nth operation and for every later one.
 type failingChecker struct{ n int }
 
 func (c *failingChecker) Add(*history.Op) (string, bool) {
