@@ -12,7 +12,7 @@ import (
 )
 
 // Some candidate must have the nodes down at the time when the disk error ended in the failed run.
-func TestReproductionCandidatesIncludeCrashAtTheEndOfADiskError(t *testing.T) {
+func TestDiskErrorIsReproducedWithAnImmediateCrash(t *testing.T) {
 	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
 	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
 	k := &Kind{Key: Key{PhaseLoad, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
@@ -57,7 +57,7 @@ func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
 }
 
 // A batch runs its slots in sequence. Faults get consecutive IDs, and operator actions get none.
-func TestBatchRunsItsSlotsInSequenceAndNumbersOnlyFaults(t *testing.T) {
+func TestBatchSchedulesCrashPointsInSequence(t *testing.T) {
 	const s = time.Second
 	afterAction := triggeredSlot("disk.error", PhaseAction)
 	afterAction.entries = []hunt.Fault{
@@ -87,7 +87,7 @@ func TestBatchRunsItsSlotsInSequenceAndNumbersOnlyFaults(t *testing.T) {
 }
 
 // A batch begins with fault-free load, unless its first slot empties the disks.
-func TestBatchHasABaselineUnlessItBeginsByEmptyingTheDisks(t *testing.T) {
+func TestRunBeginsWithFaultFreeLoad(t *testing.T) {
 	crash := untriggeredSlot("power.loss")
 	for _, tt := range []struct {
 		name          string
@@ -107,7 +107,7 @@ func TestBatchHasABaselineUnlessItBeginsByEmptyingTheDisks(t *testing.T) {
 }
 
 // A longer baseline delays every slot, and does not modify the original batch.
-func TestLongerBaselineDelaysTheSlotsOfACopyOfTheBatch(t *testing.T) {
+func TestLongerBaselineDelaysAllCrashPoints(t *testing.T) {
 	b := batchOfThree()
 	got := b.withBaseline(5 * time.Second)
 	want := []time.Duration{5 * time.Second, 7 * time.Second, 9 * time.Second}
@@ -120,7 +120,7 @@ func TestLongerBaselineDelaysTheSlotsOfACopyOfTheBatch(t *testing.T) {
 }
 
 // withStartedSlots must drop the slots that the run skipped, and give the others their actual start times.
-func TestStartedSlotsOmitSkippedOnesAndHaveTheirActualTimes(t *testing.T) {
+func TestCrashPointsGetTheirActualStartTimes(t *testing.T) {
 	b := batchOfThree()
 	got := b.withStartedSlots([]run.Event{
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 0, Start: 11})},
@@ -133,7 +133,7 @@ func TestStartedSlotsOmitSkippedOnesAndHaveTheirActualTimes(t *testing.T) {
 	}
 }
 
-func TestVerifyingEventIsThePositiveMeasurementOfTheSlotsFault(t *testing.T) {
+func TestFindsTheEventThatVerifiesAFault(t *testing.T) {
 	events := []run.Event{
 		{T: 1, Type: run.FaultMeasured, Fault: "f2", Bit: run.EffectVerified},
 		{T: 2, Type: run.FaultMeasured, Fault: "f3", Bit: run.EffectAbsent},
@@ -144,7 +144,7 @@ func TestVerifyingEventIsThePositiveMeasurementOfTheSlotsFault(t *testing.T) {
 	}
 }
 
-func TestNextCrashIsTheFirstExitAfterTheGivenTime(t *testing.T) {
+func TestFindsFirstCrashAfterAGivenTime(t *testing.T) {
 	events := []run.Event{
 		{T: 1500 * ms, Type: run.NodeExited},
 		{T: 3500 * ms, Type: run.NodeStarted},
@@ -166,7 +166,7 @@ func TestNextCrashIsTheFirstExitAfterTheGivenTime(t *testing.T) {
 	}
 }
 
-func TestSlotPassesOnlyIfItsOwnTriggeredFaultWasVerified(t *testing.T) {
+func TestCrashPointPassesOnlyIfItsFaultWasVerified(t *testing.T) {
 	event := func(typ run.EventType) run.Event { return run.Event{Type: typ, Fault: "f2"} }
 	measured := func(id string, bit run.Bit) run.Event {
 		return run.Event{Type: run.FaultMeasured, Fault: id, Bit: bit}
@@ -192,7 +192,7 @@ func TestSlotPassesOnlyIfItsOwnTriggeredFaultWasVerified(t *testing.T) {
 }
 
 // A failure is blamed on the last slot that injected a fault or began an action before the failure.
-func TestFailureIsBlamedOnTheLastSlotThatInjectedSomethingBeforeIt(t *testing.T) {
+func TestFailureIsBlamedOnTheMostRecentFault(t *testing.T) {
 	const secondSlot = 3000 * ms
 	fired := func(at int64) run.Event { return run.Event{T: at, Type: run.FaultFired} }
 	for _, tt := range []struct {
@@ -218,7 +218,7 @@ func TestFailureIsBlamedOnTheLastSlotThatInjectedSomethingBeforeIt(t *testing.T)
 }
 
 // The file operations of a recovery become new crash points only if the preceding crash can be repeated.
-func TestRecoveryIsRecordedOnlyAfterARepeatableCrash(t *testing.T) {
+func TestOnlyRepeatableCrashesYieldNewCrashPoints(t *testing.T) {
 	addsMember := triggeredSlot("power.loss", PhaseAction)
 	addsMember.entries = append(addsMember.entries, hunt.Fault{Kind: plan.MemberAdd})
 	slots := []slot{
@@ -238,7 +238,7 @@ func TestRecoveryIsRecordedOnlyAfterARepeatableCrash(t *testing.T) {
 }
 
 // In a reproduction, the final crash is moved to just before the time at which the triggered fault ended.
-func TestFinalCrashIsMovedToJustBeforeTheTriggeredFaultEnded(t *testing.T) {
+func TestReproductionUsesObservedFaultTiming(t *testing.T) {
 	planned := hunt.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}
 	// The slot starts at 1 s, and its fault ends 723 ms later.
 	moved := hunt.Fault{Kind: "power.loss", At: 620 * time.Millisecond, For: 500 * time.Millisecond}
@@ -269,7 +269,7 @@ func TestFinalCrashIsMovedToJustBeforeTheTriggeredFaultEnded(t *testing.T) {
 }
 
 // The candidates for reproducing a failure range from the load alone to the whole run.
-func TestReproductionCandidatesGrowFromTheLoadAloneToAllSlots(t *testing.T) {
+func TestListsCandidatesForReproducingAFailure(t *testing.T) {
 	a, b, c := untriggeredSlot("process.kill"), untriggeredSlot("disk.torn"), untriggeredSlot("disk.hang")
 	restart := slot{entries: []hunt.Fault{powerLoss}}
 	addsMember := untriggeredSlot(plan.MemberAdd)

@@ -98,7 +98,7 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool
 		if s := b.slots[i]; s.kind != nil {
 			s.add(c)
 			tested = tested || c.attempts() > 0
-			if c.Passed > 0 && s.count().Passed == 1 {
+			if c.Passed > 0 && s.attemptCounts().Passed == 1 {
 				t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events),
 					diskVersionsAt(b.faultIDs[i], o.Events, ops))
 			}
@@ -138,7 +138,7 @@ func (t *Tester) recordFailure(
 func (t *Tester) Dismiss(name string) {
 	for _, k := range t.Report.Kinds {
 		for _, v := range t.variants {
-			if p := (crashPoint{k, v}); p.count().Failed > 0 && p.String() == name {
+			if p := (crashPoint{k, v}); p.attemptCounts().Failed > 0 && p.String() == name {
 				p.add(AttemptCounts{Failed: -1, Unverified: 1})
 			}
 		}

@@ -173,7 +173,7 @@ func TestEveryCrashPointIsTriedOnce(t *testing.T) {
 	})
 }
 
-func TestParallelRunsTryEachCrashPointOnceAndEndSooner(t *testing.T) {
+func TestParallelRunsShareTheCrashPoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		one := new(fakeTestbed).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		three := (&fakeTestbed{jobs: 3}).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
@@ -189,7 +189,7 @@ func TestParallelRunsTryEachCrashPointOnceAndEndSooner(t *testing.T) {
 	})
 }
 
-func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing.T) {
+func TestCrashTestingStartsBeforeRecordingFinishes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		actions := []hunt.Fault{{Kind: plan.StoreCompact, For: time.Second}}
@@ -206,7 +206,7 @@ func TestCrashPointsAreTestedWhileFileOperationsAreStillBeingRecorded(t *testing
 }
 
 // The nodes never come up on their emptied disks. The crashtest must cancel that run at its time limit.
-func TestHungStartOnEmptiedDisksIsCancelledAtTheTimeLimit(t *testing.T) {
+func TestTimeLimitCancelsAHungClusterStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.WipesDisk}
 		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
@@ -217,7 +217,7 @@ func TestHungStartOnEmptiedDisksIsCancelledAtTheTimeLimit(t *testing.T) {
 }
 
 // A crash point needs no run only if another crash point left the same disk contents.
-func TestCrashPointIsSkippedOnlyIfAnotherLeftTheSameDiskContents(t *testing.T) {
+func TestEquivalentCrashPointsAreSkipped(t *testing.T) {
 	for _, tt := range []struct {
 		strictOnly, lost float64
 		identical        int
@@ -237,7 +237,7 @@ func TestCrashPointIsSkippedOnlyIfAnotherLeftTheSameDiskContents(t *testing.T) {
 }
 
 // A resumed crashtest first tries the remaining crash points, and repeats points if it has time left.
-func TestResumedCrashtestTriesRemainingCrashPointsThenRepeatsThem(t *testing.T) {
+func TestResumedCrashtestTriesRemainingCrashPoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		part := new(fakeTestbed).runCrashtest(t, dir, 25*time.Second, shard.Shard{})
@@ -274,7 +274,7 @@ func TestMergedShardsHaveFullCoverage(t *testing.T) {
 	})
 }
 
-func TestFailureWritesScenarioWithOnlyTheFailedCrashPoint(t *testing.T) {
+func TestSavedScenarioHasOnlyTheFailedCrashPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})

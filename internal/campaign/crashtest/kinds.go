@@ -162,7 +162,7 @@ func (c opCause) triggerTimeout(callTime int64) time.Duration {
 }
 
 // hasNodeStartedBy reports whether any node started between the beginning of c's time span and the time t.
-func (c opCause) hasRestartUntil(t int64, lifetimes map[string][]processLifetime) bool {
+func (c opCause) hasNodeStartedBy(t int64, lifetimes map[string][]processLifetime) bool {
 	for _, own := range lifetimes {
 		if slices.ContainsFunc(own, func(l processLifetime) bool { return c.from <= l.start && l.start <= t }) {
 			return true
@@ -225,7 +225,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 		// An election or a catch-up can follow a restart after any delay, and also involves the nodes that did not
 		// crash.
 		recovering := c.phase == PhaseRecovery && (starting || (!knownOutsideStart && !recurs)) &&
-			c.hasRestartUntil(max(op.First, l.start), lifetimes)
+			c.hasNodeStartedBy(max(op.First, l.start), lifetimes)
 		switch {
 		case c.phase == PhaseAction && !isLoad:
 			add(PhaseAction, c.triggerTimeout(op.First), op.Count, restrictActionToNode(c.setup, op.Node))

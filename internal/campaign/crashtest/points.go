@@ -21,7 +21,7 @@ type faultVariant struct {
 	kind string
 	// injectAt is plan.HoldBefore or plan.HoldAfter. It selects whether the fault is injected before or after the
 	// system call takes effect.
-	hold      string
+	injectAt  string
 	params    string // the fault's parameters except "on"; a disk fault also gets the operation and the file
 	appliesTo func(Key) bool
 	// singleNode injects the fault only on the node that performs the operation. Otherwise it hits all nodes, since a
@@ -71,29 +71,29 @@ const (
 
 var faultVariants = []faultVariant{
 	{
-		name: strictPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter,
+		name: strictPowerLossAfter, kind: "power.loss", injectAt: plan.HoldAfter,
 		params: "names: synced", appliesTo: isMutation,
 	},
-	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, appliesTo: occursWhileServing},
-	{name: "power.loss before", kind: "power.loss", hold: plan.HoldBefore, appliesTo: canPersist},
+	{name: "disk.hang", kind: "disk.hang", injectAt: plan.HoldBefore, appliesTo: occursWhileServing},
+	{name: "power.loss before", kind: "power.loss", injectAt: plan.HoldBefore, appliesTo: canPersist},
 	{
-		name: "disk.error", kind: "disk.error", hold: plan.HoldBefore,
+		name: "disk.error", kind: "disk.error", injectAt: plan.HoldBefore,
 		params: "percent: 100%", appliesTo: anyOp, appliesAtStart: isMutation,
 	},
 	{
-		name: defaultPowerLossAfter, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation,
+		name: defaultPowerLossAfter, kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: isMutation,
 		appliesAtStart: isFsync,
 	},
 	{
-		name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: isVisibleAfterKill,
+		name: killAfter, kind: "process.kill", injectAt: plan.HoldAfter, appliesTo: isVisibleAfterKill,
 		appliesAtStart: isVisibleAfterKill,
 	},
-	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, appliesTo: isWrite},
+	{name: "disk.torn after", kind: "disk.torn", injectAt: plan.HoldAfter, appliesTo: isWrite},
 	{
-		name: "power.loss after, one node", kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation,
+		name: "power.loss after, one node", kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: isMutation,
 		singleNode: true,
 	},
-	{name: "disk.delay", kind: "disk.delay", hold: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
+	{name: "disk.delay", kind: "disk.delay", injectAt: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
 }
 
 func (v faultVariant) isCrash() bool { return faultLengths[v.kind] == 0 }
@@ -136,9 +136,9 @@ func (p crashPoint) String() string {
 
 func (p crashPoint) inFirstStart() bool { return p.kind.Phase == PhaseFirstStart }
 
-func (p crashPoint) count() AttemptCounts { return p.kind.Points[p.name] }
+func (p crashPoint) attemptCounts() AttemptCounts { return p.kind.Points[p.name] }
 
-func (p crashPoint) add(c AttemptCounts) { p.kind.Points[p.name] = p.count().plus(c) }
+func (p crashPoint) add(c AttemptCounts) { p.kind.Points[p.name] = p.attemptCounts().plus(c) }
 
 // shardHash returns the number that assigns the crash point to a shard. It does not depend on the other kinds of file
 // operation, which may differ between hosts.
@@ -154,7 +154,7 @@ const maxMisses = 2
 
 // isWorthAttempting reports whether another attempt at the crash point may give new information.
 func (p crashPoint) isWorthAttempting() bool {
-	c := p.count()
+	c := p.attemptCounts()
 	return c.Failed == 0 && c.TriggerExpired+c.Unverified < maxMisses+c.Passed &&
 		cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
 }
@@ -172,7 +172,7 @@ func (k *Kind) onlyVariantToRetry() string {
 // newSlot returns the part of a timeline for the next attempt at the crash point. The first attempt triggers on the
 // first matching call. Once the point has passed, attempts trigger on a random call.
 func (p crashPoint) newSlot(campaignSeed uint64) slot {
-	k, c := p.kind, p.count()
+	k, c := p.kind, p.attemptCounts()
 	r := seed.Stream(campaignSeed, fmt.Sprint("crashtest ", p, c.attempts()))
 	allNodes := "all"
 	if k.NonReplica {
@@ -184,7 +184,7 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 	}
 	f := p.newFault(k.Key, on)
 	f.When = fmt.Sprintf("on: %s, op: %s, file: %s, previous: %s, hold: %s",
-		on, k.Op, strconv.Quote(k.File), k.PreviousOp, p.hold)
+		on, k.Op, strconv.Quote(k.File), k.PreviousOp, p.injectAt)
 	if nth := 1 + r.IntN(min(k.Calls, maxCallNumber)); c.Passed > 0 && c.TriggerExpired == 0 && nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
 	}
@@ -305,7 +305,7 @@ func prioritizedPoints(kinds []*Kind, variants []faultVariant) []crashPoint {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b crashPoint) int {
-		return cmp.Or(cmp.Compare(a.count().attempts(), b.count().attempts()),
+		return cmp.Or(cmp.Compare(a.attemptCounts().attempts(), b.attemptCounts().attempts()),
 			cmp.Compare(pass[a.kind][a.name], pass[b.kind][b.name]))
 	})
 	return all

@@ -25,7 +25,7 @@ func TestFaultTargetsTheNodesThatPerformTheFileOperation(t *testing.T) {
 	}
 }
 
-func TestCrashPointsAtFrequentOperationsComeBeforeRareOnes(t *testing.T) {
+func TestFrequentFileOperationsAreTestedFirst(t *testing.T) {
 	kind := func(file string, wait time.Duration) *Kind {
 		return &Kind{Key: Key{PhaseLoad, "write", file, "none"}, Wait: wait, Points: map[string]AttemptCounts{killAfter: {}, defaultPowerLossAfter: {}}}
 	}

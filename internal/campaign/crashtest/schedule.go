@@ -99,7 +99,7 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 	for i, s := range b.slots {
 		if s.kind != nil {
 			t.assignedPoints[s.id()] = s.crashPoint
-			untried[i] = s.count().withVerdict() == 0
+			untried[i] = s.attemptCounts().withVerdict() == 0
 		}
 	}
 	begun := int64(0)
@@ -136,7 +136,7 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 // are repeated once no untried point is left.
 func (t *Tester) candidatePoints() []crashPoint {
 	points := prioritizedPoints(t.Report.Kinds, t.variants)
-	tried := func(p crashPoint) bool { return p.count().withVerdict() > 0 }
+	tried := func(p crashPoint) bool { return p.attemptCounts().withVerdict() > 0 }
 	untried := slices.DeleteFunc(slices.Clone(points), tried)
 	if t.TimeLimit == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
 		points = untried
@@ -147,7 +147,7 @@ func (t *Tester) candidatePoints() []crashPoint {
 	for _, p := range points {
 		switch _, assigned := t.assignedPoints[p.id()]; {
 		case assigned, waiting[p.id()]:
-		case awaited[p.id()], p.kind == commit && p.count().attempts() == 0:
+		case awaited[p.id()], p.kind == commit && p.attemptCounts().attempts() == 0:
 			first = append(first, p)
 		default:
 			others = append(others, p)
@@ -165,7 +165,7 @@ func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
 	quick := t.Report.InitTime+t.Report.RecoveryTime <= minTriggerWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points
 	i := slices.IndexFunc(points, crashPoint.inFirstStart)
-	if i >= 0 && (len(others) == 0 || (due && points[i].count().attempts() <= others[0].count().attempts())) {
+	if i >= 0 && (len(others) == 0 || (due && points[i].attemptCounts().attempts() <= others[0].attemptCounts().attempts())) {
 		slots = append(slots, points[i].newSlot(t.Seed))
 	}
 	if len(others) == 0 {

@@ -39,7 +39,7 @@ func (p crashPoint) predictedDisk() (diskState, bool) {
 // before and after the interrupted call.
 func (p crashPoint) diskStateAt(start int, versions [2]uint64) (diskState, bool) {
 	d := diskState{start, versions[0], p.name == strictPowerLossAfter}
-	if p.hold == plan.HoldAfter {
+	if p.injectAt == plan.HoldAfter {
 		d.version = versions[1]
 	}
 	return d, p.faultVariant.kind == "power.loss" && !p.singleNode && d.version > 0
@@ -106,14 +106,14 @@ func diskVersionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key]
 // passEquivalentPoints marks as passed the crash points that leave the same disk contents as p. Call it after the first
 // attempt at p that passed. measurement is the probe's result in that attempt, and versions holds the disk's versions
 // at the calls up to the crash.
-func (t *Tester) passEquivalentPoints(p crashPoint, reading run.Event, versions map[Key][2]uint64) {
+func (t *Tester) passEquivalentPoints(p crashPoint, measurement run.Event, versions map[Key][2]uint64) {
 	disk, known := p.diskStateAt(0, versions[p.kind.Key])
 	for _, other := range unattemptedPoints(t.Report.Kinds, t.variants) {
 		_, predicted := other.predictedDisk()
 		d, _ := other.diskStateAt(0, versions[other.kind.Key])
-		notReached := other.kind == p.kind && p.hold == plan.HoldBefore // The crash came before the call took effect.
+		notReached := other.kind == p.kind && p.injectAt == plan.HoldBefore // The crash came before the call took effect.
 		sameDisk := known && predicted && !notReached && d == disk
-		sameCall := other.kind == p.kind && reading.Measured[milderVariants[p.name][other.name]] == 0.0
+		sameCall := other.kind == p.kind && measurement.Measured[milderVariants[p.name][other.name]] == 0.0
 		if _, inProgress := t.assignedPoints[other.id()]; (sameDisk || sameCall) && !inProgress {
 			other.add(AttemptCounts{Passed: 1, Identical: 1})
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // Power losses that leave identical disk contents need only one run.
-func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
+func TestEquivalentPowerLossesRunOnlyOnce(t *testing.T) {
 	c := &Tester{variants: faultVariants}
 	for i, durable := range [][2]uint64{{1, 1}, {1, 2}, {2, 2}, {}} {
 		c.addPoints(c.Report.addKind(Kind{Key: Key{PhaseRecovery, "fsync", fmt.Sprint(i), "none"}, DiskVersions: durable}))
