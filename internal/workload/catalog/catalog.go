@@ -37,37 +37,39 @@ type Workload struct {
 	Rate        float64      // the default operations per second; 0 to use the default of the kv workload
 	OptionalOps []string     // the Ops that are available only if the target lists them as supported
 	Settings    []Setting
-	// Background lists the operations that the Actors send, and the names of derived latencies such as delivery.
-	// Expectations can refer to these names, but "all", the throughput and the diagnosis do not count them.
+	// Background lists the operations that the Actors send, and derived latencies such as delivery. Expectations can
+	// refer to these names. They are excluded from the latency of "all" operations, from the throughput and from the
+	// diagnosis.
 	Background []string
 	// Actors returns the clients that run concurrently with the scheduled operations; it may be nil.
 	Actors func(l plan.Load, seed uint64) []Actor
 
-	// Stream returns the request of operation number id. The generator chooses the kind, the key and the time. Stream
-	// must be a pure function, and the value that it writes must be unique to id, because retries and crash recovery
-	// call it too.
+	// Stream returns the request for operation number id. The generator chooses the kind, the key and the time. The
+	// function must be pure, and the value that it writes must be unique to id, because retries and crash recovery call
+	// it too.
 	Stream func(id int64, kind history.Kind, key string) history.Request
-	// Compose returns the function that builds the requests of a load whose requests have several keys; it may be nil.
-	// That function is called once for each operation, in order. If Compose is set, Stream builds only probe requests.
+	// Compose is set only for a workload whose requests have several keys. It returns a function that builds the load's
+	// requests, and that is called once for each operation, in order. [Workload.Stream] then builds only probe
+	// requests.
 	Compose func(l plan.Load, random *rand.Rand) func(ChosenOp) history.Request
-	// Retry returns a copy of a request from Compose whose written values belong to another id. It must be a pure
+	// Retry returns a copy of a multi-key request that writes the values of operation id instead. It must be a pure
 	// function.
 	Retry func(req history.Request, id int64) history.Request
-	// WrittenKeys returns the keys that a request from Compose writes, so that the final reads can include them.
+	// WrittenKeys returns the keys that a multi-key request writes, so that the final reads can include them.
 	WrittenKeys func(req history.Request) []string
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
-	// FirstWrite returns the test write that is sent before the timeline starts, for a workload whose Final is nil.
-	// Each attempt has a different id. FirstWrite may be nil.
+	// FirstWrite returns the test write that is sent before the timeline starts. It is used by workloads that have no
+	// final reads, and may be nil. Each attempt has a different id.
 	FirstWrite func(l plan.Load, id int64) history.Request
-	// ReadFirstWrite returns the request that reads back the write of First. It is nil if reading would remove the
-	// data, as in a queue.
+	// ReadFirstWrite returns the request that reads back the test write of FirstWrite. It is nil if reading would
+	// remove the data, as in a queue.
 	ReadFirstWrite func(write history.Request, reply history.Reply) history.Request
-	// MarkerWrite returns the request for the given attempt of the marker write. The marker is a last write after the
-	// final reads, and the Actors read until they receive it. MarkerWrite may be nil.
+	// MarkerWrite returns the marker: one more write after the final reads, which tells the Actors to stop reading when
+	// they receive it. try counts the attempts to write it. MarkerWrite may be nil.
 	MarkerWrite func(l plan.Load, try int) history.Request
-	// Exchange sends a sequence of operations that depend on each other, such as a write and its read, on behalf of
-	// [Workload.Try]. It may be nil.
+	// Exchange sends a sequence of operations that depend on each other, such as a write and its read. [Workload.Try]
+	// calls it to test whether a store supports the workload. It may be nil.
 	Exchange func(l plan.Load, send SendFunc)
 	// NewOnlineChecker returns a checker that runs during the load; it may be nil.
 	NewOnlineChecker func() OnlineChecker
@@ -95,8 +97,7 @@ func ByName(name string) (Workload, error) {
 	return Workloads[i], nil
 }
 
-// ForLoad returns the workload of the load l. ForLoad an HTTP load, it adds the load's own request names to the
-// operations.
+// ForLoad returns the workload of the load l. For an HTTP load, it adds the load's own request names to the operations.
 func ForLoad(l plan.Load) (Workload, error) {
 	w, err := ByName(l.Kind)
 	if w.Name == plan.HTTPKind && l.HTTP != nil {
@@ -150,8 +151,8 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 	return mix
 }
 
-// Write returns a request for the workload's first operation that writes. If the workload schedules only reads, it
-// returns a request for the first read.
+// Write returns a sample write request for key, using the first kind of write in w.Ops. If w.Ops has only reads, it
+// returns a read request.
 func (w Workload) Write(key string) history.Request {
 	i := slices.IndexFunc(w.Ops, func(op string) bool { return !history.Kind(op).IsRead() })
 	return w.Stream(1, history.Kind(w.Ops[max(i, 0)]), key)

@@ -7,6 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
+// Every operation of every workload must have a matching row in history.Kinds.
 func TestEveryWorkloadOperationIsListedInHistoryKindsTable(t *testing.T) {
 	for _, w := range Workloads {
 		for _, op := range slices.Concat(w.Ops, w.Background) {

@@ -21,8 +21,9 @@ type simulation struct {
 	checker.Checker
 	workload catalog.Workload
 	load     plan.Load
-	lag      time.Duration
-	stalls   bool // a watch or cursor opened in the first second delivers nothing after that second
+	// lag is the delay between a write and its delivery.
+	lag    time.Duration
+	stalls bool // a watch or consumer that starts in the first second receives nothing after that second
 
 	now, openedAt time.Duration
 	stage         catalog.Stage
@@ -94,6 +95,7 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 	return op, history.Reply{Outcome: history.OK, Data: data}
 }
 
+// A watcher or consumer must wait for a store that lags briefly. Deliveries that stall must be reported as a violation.
 func TestWatchersAndConsumersTolerateLagButDetectStalledDelivery(t *testing.T) {
 	for _, setting := range []string{"watchers", "slow_watchers", "past_watchers", "future_watchers", "consumers"} {
 		for _, s := range []simulation{{}, {lag: 25 * time.Second}, {lag: time.Hour}, {stalls: true}} {

@@ -19,16 +19,17 @@ const (
 	// lockTick is the interval between attempts to acquire a lock. All holders of a lock try at the same instants
 	// (ticks), so they race for the lock when it is free.
 	lockTick = 100 * time.Millisecond
-	// Once a lock has kept its owner for soloTickPeriod ticks, only one holder tries to acquire it at every
-	// soloTickPeriod-th tick. These attempts test availability: a correct store may refuse all racing clients, but must
-	// not refuse a single client.
+	// soloTickPeriod is the number of ticks between attempts in which only one holder tries to acquire the lock. These
+	// attempts begin once the lock has kept its owner for that many ticks. They test availability: a correct store may
+	// refuse all of several racing clients, but must not refuse a single client.
 	soloTickPeriod = 4
-	// briefLeasesInARow is the number of consecutive leases that last only half a tick, so that the holders race more
-	// often.
+	// briefLeasesInARow is the number of short leases between two full-length leases. A short lease lasts half of
+	// lockTick, so that the holders race for the lock more often.
 	briefLeasesInARow = 5
 	// renewRetryPause is the pause after a renewal that failed.
 	renewRetryPause = 20 * time.Millisecond
-	// handoverTimeout limits how long one holder waits for another.
+	// handoverTimeout limits how long the other holders are paused while one holder releases the lock or waits for its
+	// lease to expire.
 	handoverTimeout = 2 * time.Second
 )
 
@@ -37,7 +38,7 @@ const (
 type lockCoordinator struct {
 	key           string
 	holders       int
-	tickOffset    time.Duration // shifts this lock's ticks against those of other locks
+	tickOffset    time.Duration // offset of this lock's ticks, so that different locks are tried at different times
 	renewingLease atomic.Value  // the name of the lease that a holder is renewing, or ""
 
 	mu                    sync.Mutex    // guards the fields below
@@ -75,8 +76,8 @@ const (
 	endByExpiry
 )
 
-// chooseLeaseEnding chooses how a new lease will end. The first full-length lease of a lock is abandoned, so that a
-// short run has expiries too. The successor of an abandoned lease has the full length, so it is still held when the
+// chooseLeaseEnding chooses how a new lease will end. A lock's first full-length lease is left to expire, so that even
+// a short run has an expiry. The lease after an expired one has the full length, so that it is still held when the
 // previous holder's late requests arrive.
 func (c *lockCoordinator) chooseLeaseEnding(abandonShare, random float64) leaseEnding {
 	c.mu.Lock()
@@ -93,8 +94,8 @@ func (c *lockCoordinator) chooseLeaseEnding(abandonShare, random float64) leaseE
 	return endByRelease
 }
 
-// shouldYield reports whether a holder whose lease has expired leaves the lock to another holder instead of racing for
-// it. The result alternates, and is always false for a single holder.
+// shouldYield reports whether a holder whose lease has expired should let another holder take the lock. It returns true
+// for every second call, and never if the lock has only one holder.
 func (c *lockCoordinator) shouldYield() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,9 +149,10 @@ func newLeaseActors(l plan.Load, runSeed uint64) (actors []Actor) {
 
 func (h *leaseHolder) run(ctx context.Context, s Session) {
 	h.Session = s
-	// expired is an expired lease that the holder tries to use once more when another holder has the lock.
+	// expired is this holder's expired lease, if any. The holder tries to use it once more when another holder has the
+	// lock.
 	var expired *leaseGrant
-	yieldTicks := 0 // the remaining ticks in which the holder leaves the free lock to another holder
+	yieldTicks := 0 // for how many more ticks this holder lets another holder take the free lock
 	for h.awaitTick(ctx) {
 		var g *leaseGrant
 		if expired == nil || yieldTicks <= 0 {
@@ -160,8 +162,8 @@ func (h *leaseHolder) run(ctx context.Context, s Session) {
 			if expired == nil {
 				continue
 			}
-			// Wait for a successor that knows that it holds the lock. A successor whose acquire timed out has no
-			// guarantee that a use of the expired lease could violate.
+			// Wait until another holder knows that it has the lock, and is renewing it. If that holder's acquire had
+			// timed out, using the expired lease would violate no guarantee.
 			switch name, ok := h.inspect(ctx); {
 			case ok && name == "":
 				yieldTicks--
@@ -239,7 +241,7 @@ func (h *leaseHolder) holdLease(ctx context.Context, g *leaseGrant) (leftToExpir
 	if !h.keepAlive(ctx, g, h.Now()+length) || end == endByExpiry {
 		return true
 	}
-	// Pause the other holders, so that this holder can join the next race for the lock.
+	// Pause the other holders during the release, so that this holder is back in time to compete for the free lock.
 	h.lock.pauseAcquires(0, h.Now()+handoverTimeout)
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
@@ -270,8 +272,9 @@ func (h *leaseHolder) keepAlive(ctx context.Context, g *leaseGrant, until time.D
 	return false
 }
 
-// renewAfterExpiry waits until an inspect shows that a lease has ended, and then tries to renew it before another
-// holder takes the lock. An earlier renewal could legitimately succeed. It reports whether the load is still running.
+// renewAfterExpiry tries to renew an expired lease before another holder takes the lock. It first waits until an
+// Inspect operation shows that the lease has ended, because an earlier renewal could legitimately succeed. It reports
+// whether the load is still running.
 func (h *leaseHolder) renewAfterExpiry(ctx context.Context, g *leaseGrant) bool {
 	h.lock.pauseAcquires(g.expiry()-min(lockTick, g.ttl/10), g.expiry()+handoverTimeout)
 	defer func() { h.lock.pauseAcquires(0, h.Now()) }()
@@ -292,8 +295,8 @@ func (h *leaseHolder) useExpiredLease(ctx context.Context, g *leaseGrant) {
 	h.inspect(ctx)
 }
 
-// finalAcquire waits until the lock is free and acquires it once more, so that every run has an expiry, a grant and a
-// fencing token after its last fault. It keeps trying for longer than the checks tolerate a refusal.
+// finalAcquire waits until the lock is free and acquires it once more. The checks then see an expiry, a grant and a
+// fencing token after the run's last fault. It retries for longer than the checks allow a store to refuse a free lock.
 func (h *leaseHolder) finalAcquire(ctx context.Context) {
 	h.timeout = max(h.timeout, time.Second)
 	tries := (2*h.settings.Duration("ttl") + handoverTimeout) / lockTick

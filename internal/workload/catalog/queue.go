@@ -79,8 +79,8 @@ func dequeuePayload(l plan.Load) payload.Pull {
 	}
 }
 
-// splitDeliveries splits the messages in a dequeue reply into two groups. The held messages have an id and need an ack.
-// The removed messages have no id, so the dequeue itself has consumed them.
+// splitDeliveries splits the messages in a dequeue reply. The messages in needAck have an id and must be acknowledged.
+// Those in removed have no id, so the dequeue itself has consumed them.
 func splitDeliveries(rep history.Reply) (held, removed []payload.Raw) {
 	for item := range payload.Raw(rep.Data).Field("messages").Items() {
 		if id := item.Field("id"); id == "null" || id.Text() == "" {

@@ -22,8 +22,9 @@ type queueState struct {
 	// outstanding holds the values whose enqueue was confirmed but that are not consumed yet. consumedEarly holds the
 	// values that were consumed before their producer got the confirmation. No value is in both sets.
 	outstanding, consumedEarly map[string]bool
-	drain                      payload.Drain
-	lastProgress               time.Duration // when an outstanding message was last consumed
+	// drain tracks whether the dequeues after the load prove that the queue is empty.
+	drain        payload.Drain
+	lastProgress time.Duration // when an outstanding message was last consumed
 }
 
 // withQueue calls f with a queue's state while it holds the lock.

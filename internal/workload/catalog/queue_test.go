@@ -93,6 +93,7 @@ func (b *fakeBroker) dequeue(key string, p payload.Pull) (batch payload.Pulled) 
 	return batch
 }
 
+// For each kind of faulty broker, emptying the queues after the load must end in time and yield the right verdict.
 func TestDrainingFaultyQueueGivesCorrectVerdictInBoundedTime(t *testing.T) {
 	for _, tt := range []struct {
 		quirks  string

@@ -17,10 +17,11 @@ import (
 // acknowledges the delivery.
 type queueWorker struct {
 	Session
-	ledger    *QueueLedger
+	ledger *QueueLedger
+	// pull is the payload of the worker's dequeue requests.
 	pull      payload.Pull
 	timeout   time.Duration
-	nackShare float64 // share of deliveries that are held and then nacked
+	nackShare float64 // fraction of the messages that the worker leaves unacknowledged for a while and then nacks
 	rng       *rand.Rand
 
 	heldBatches []heldBatch // batches that wait for their nack, oldest first
@@ -29,8 +30,9 @@ type queueWorker struct {
 	crashAt time.Duration // time of the next simulated crash, which abandons the held messages
 }
 
-// A heldBatch is the part of a delivery that a worker will nack later. Until then the store must keep these messages
-// through any fault, which tests the durability of a queue that is otherwise nearly empty.
+// A heldBatch is a set of received messages that a worker leaves unacknowledged and will nack later. Until then the
+// store must keep these messages through any fault. That tests the durability of a queue that is otherwise nearly
+// empty.
 type heldBatch struct {
 	key    string
 	items  []payload.Raw
@@ -83,7 +85,7 @@ func assignedQueues(i, workers, queues int) (keys []string) {
 
 // consume takes messages from the given queues until the run reaches the [Draining] stage.
 func (w *queueWorker) consume(ctx context.Context, keys []string) {
-	if len(keys) > 1 { // an empty queue must not delay the others
+	if len(keys) > 1 { // Wait only briefly for messages, so that an empty queue does not delay the others.
 		w.pull.WaitMS = 1
 	}
 	for w.Stage() != Draining && ctx.Err() == nil {
@@ -116,7 +118,8 @@ func (w *queueWorker) drain(ctx context.Context, keys []string) {
 	w.timeout = max(w.timeout, 2*time.Second)
 	w.nackShare = 0
 	began := w.Now()
-	// A late redelivery restarts the wait that proves the queue empty, so the timeout includes two ack timeouts.
+	// The timeout includes two ack timeouts, because a late redelivery restarts the wait for proof that the queue is
+	// empty.
 	idleTimeout := payload.StallTimeout + 2*w.ackTimeout() + shortStallTimeout
 	for len(keys) > 0 && ctx.Err() == nil {
 		next := w.Now() + 2*fetchInterval
@@ -127,8 +130,8 @@ func (w *queueWorker) drain(ctx context.Context, keys []string) {
 			}
 			w.ledger.withQueue(key, func(a *queueState) {
 				idle := w.Now() - max(began, a.lastProgress)
-				// A message that was never enqueued may follow the last outstanding message, so the worker keeps
-				// reading for a moment.
+				// Keep reading briefly after the last expected message, in case the store then delivers a message that
+				// was never enqueued.
 				settled := len(a.outstanding) == 0 && (taken == 0 || idle > time.Second)
 				done = settled || a.drain.Covers(0) || idle > idleTimeout
 			})
@@ -171,8 +174,8 @@ func (w *queueWorker) consumeBatch(ctx context.Context, key string) int {
 	return len(held) + len(removed)
 }
 
-// nackDueBatches nacks the held messages that are due, or all of them during the drain. It also nacks early to keep
-// most of the client's prefetch capacity free.
+// nackDueBatches nacks the unacknowledged messages whose time has come, or all of them after the load. It nacks
+// messages early if they take up more than a quarter of the client's prefetch limit.
 func (w *queueWorker) nackDueBatches(ctx context.Context) {
 	for len(w.heldBatches) > 0 && (w.pull.Drain || w.heldBatches[0].nackAt <= w.Now() || w.heldCount > w.pull.Max/4) {
 		h := w.heldBatches[0]

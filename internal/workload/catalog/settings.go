@@ -27,7 +27,8 @@ type Setting struct {
 	Type      SettingType
 	Default   string // the default value, in the form that [Setting.Canonical] returns
 	// These are the inclusive bounds of a count or a duration.
-	Min, Max     int64
+	Min, Max int64
+	// AllowedWords lists the valid values of a setting of type [Word].
 	AllowedWords []string
 }
 
@@ -81,8 +82,8 @@ func (s Settings) Fraction(name string) float64 {
 	return v / 100
 }
 
-// WithDefaults returns all settings of the workload in canonical form, with defaults for those that given lacks or
-// holds an invalid value for. It returns nil if the workload has no settings.
+// WithDefaults returns all settings of the workload in canonical form. A setting that is missing or invalid in the map
+// given gets its default. WithDefaults returns nil if the workload has no settings.
 func (w Workload) WithDefaults(given map[string]string) (all Settings) {
 	for _, s := range w.Settings {
 		if all == nil {

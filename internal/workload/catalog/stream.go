@@ -53,19 +53,19 @@ func consumeFromPublished(publish history.Request, reply history.Reply) history.
 const (
 	maxBatchMessages = 500
 	maxBatchBytes    = 1 << 20
-	// the minimum time between two fetches, unless the first returned a full batch
+	// fetchInterval is the minimum time between two fetches, unless the first fetch returned a full batch.
 	fetchInterval     = 10 * time.Millisecond
 	maxFetchWait      = 100 * time.Millisecond // upper limit of [Fetch.WaitMS]
 	maxMarkerAttempts = 20
 	markerRetryPause  = 250 * time.Millisecond
-	markerTimeout     = 6 * time.Second // after this time, a consumer no longer retries a failed [endMarker] publish
-	// shortStallTimeout replaces [payload.StallTimeout] as the time to wait for progress where a longer wait would
-	// prove nothing: if no end marker was published, or after an earlier stall.
+	markerTimeout     = 6 * time.Second // how long a consumer retries publishing an [endMarker]
+	// shortStallTimeout is how long a consumer waits for progress if no end marker was published, or after an earlier
+	// stall. Waiting for the full [payload.StallTimeout] would prove nothing in those cases.
 	shortStallTimeout = 4 * time.Second
 )
 
-// A streamConsumer follows one stream during the load, and afterwards up to an [endMarker]. Then it rereads that stream
-// from the start, along with its share of the streams that no consumer follows.
+// A streamConsumer reads one stream during the load, and afterwards continues up to an [endMarker]. It then reads that
+// stream again from the start. It also reads its share of the streams that have no consumer of their own.
 type streamConsumer struct {
 	Session
 	load      plan.Load
@@ -73,11 +73,12 @@ type streamConsumer struct {
 	stalled   bool
 }
 
-// An endMarker is a message that is published after the load to mark where a final read ends. Its arrival proves that
-// the replica is up to date.
+// An endMarker is a message that is published after the load to mark the end of a stream. A consumer that receives it
+// has read from a replica that is up to date.
 type endMarker struct {
+	// key is the number of the stream's key.
 	key    int
-	value  string // "" if the stream did not acknowledge a marker
+	value  string // the message's value; "" if the store did not acknowledge the message
 	offset int64  // MaxInt64 if unknown
 }
 
@@ -98,7 +99,7 @@ func newStreamActors(l plan.Load, _ uint64) (actors []Actor) {
 					c.Sleep(ctx, maxFetchWait)
 				}
 			}
-			// Publish all markers first, so that the lags of the streams do not add up.
+			// Publish all markers before reading any, so that the waits for lagging streams overlap.
 			var markers []endMarker
 			until := c.Now() + markerTimeout
 			for read := i; read < max(l.Keys, count); read += count {
@@ -117,7 +118,8 @@ func newStreamActors(l plan.Load, _ uint64) (actors []Actor) {
 
 func (c *streamConsumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
 
-// publishMarker publishes the end marker for the final read with index read. It stops retrying at the time until.
+// publishMarker publishes the end marker for one final read of a stream. readIndex numbers the final reads of all
+// consumers, and selects the stream. publishMarker stops retrying at the time until.
 func (c *streamConsumer) publishMarker(ctx context.Context, read int, until time.Duration) endMarker {
 	key := read % c.load.Keys
 	for try := 0; try < maxMarkerAttempts && ctx.Err() == nil; try++ {
@@ -133,8 +135,9 @@ func (c *streamConsumer) publishMarker(ctx context.Context, read int, until time
 	return endMarker{key: key, offset: math.MaxInt64}
 }
 
-// readToMarker reads a stream from the offset from until it has received or passed the end marker, or makes no more
-// progress. A consumer is already past the marker at the start if the stream has lost its tail and reuses offsets.
+// readToMarker reads a stream, starting at the offset from. It returns when it has received or passed the end marker,
+// or makes no more progress. The start may already be past the marker if the stream has lost its last messages and
+// reused their offsets.
 func (c *streamConsumer) readToMarker(ctx context.Context, end endMarker, from int64, phase string) {
 	stallTimeout := payload.StallTimeout
 	if c.stalled || end.value == "" {

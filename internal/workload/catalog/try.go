@@ -8,15 +8,15 @@ import (
 	"brownout/internal/plan"
 )
 
-// firstProbeID is the first id of the test operations that are not recorded in the history. Their values differ from
-// those of the load, which matters for a store that deduplicates. The id fits a 32-bit column.
+// firstProbeID is the first id of the test operations that are not recorded in the history. It is high so that their
+// values differ from the load's values, which matters for a store that deduplicates. It still fits a 32-bit SQL column.
 const firstProbeID = 2_000_000_000
 
 // FirstKey is the first key of the key space, which every load has.
 const FirstKey = "k0"
 
-// A SendFunc is a function that repeats a request until it succeeds with a reply whose value or payload contains want.
-// After it has given up once, it sends nothing and returns the zero reply.
+// A SendFunc sends a request, and repeats it until the reply is a success whose value or payload contains want. Once it
+// has given up on one request, it sends no further requests and returns the zero reply.
 type SendFunc func(req history.Request, want string) history.Reply
 
 // Probe returns the nth test request, which is not recorded in the history. Unlike [Workload.Stream], it sets the
@@ -29,8 +29,8 @@ func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
 	return req
 }
 
-// ProbeKinds returns the operations that show whether a store serves a load: the load's first read and first write, if
-// it has them, or all requests of an HTTP load.
+// ProbeKinds returns the kinds of operation that test whether a store serves the load l. These are the first kind of
+// read and the first kind of write in its mix. For an HTTP load, they are all of its requests.
 func ProbeKinds(l plan.Load) (kinds []history.Kind) {
 	for _, name := range l.Kinds() {
 		kind := history.Kind(name)

@@ -25,8 +25,8 @@ const (
 	Serializable    = "serializable"
 )
 
-// maxSteps limits the steps of a transaction. With 10, an appended value is easy to read: 172 comes from step 2,
-// counted from 0, of operation 17.
+// maxSteps limits the steps of a transaction. The limit of 10 makes appended values easy to read: the value 172 comes
+// from step 2 of operation 17, with steps counted from 0.
 const maxSteps = 10
 
 var txnWorkload = Workload{

@@ -92,12 +92,12 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 	return req
 }
 
-// markerPrefix is the start of the value of the marker, the last write that the watchers wait for. Three digits follow
-// it. No operation of the load has an id that gives such a value.
+// markerPrefix is the prefix of the marker's value, and is followed by three digits. The marker is the last write,
+// which the watchers wait for. No other write of the load has such a value.
 const markerPrefix = "v400000000"
 
-// watchMarker returns the marker, the last write that the watchers wait for. It puts a key that the load does not use,
-// so that the write replaces no event of the load.
+// watchMarker returns the marker: the last write, which the watchers wait for. It writes a key that the load does not
+// use, so that it cannot replace one of the load's events.
 func watchMarker(l plan.Load, try int) history.Request {
 	value := fmt.Sprintf("%s%03d", markerPrefix, try)
 	return history.Request{Kind: history.Put, Key: watchPrefix + strconv.Itoa(l.Keys), Value: value}
@@ -129,8 +129,8 @@ const (
 	retryPause = 50 * time.Millisecond
 )
 
-// readsPerStall is the number of responses that a deliberately slow watcher reads in the period that the "stall"
-// setting gives.
+// readsPerStall is the number of responses that a deliberately slow watcher reads during one slow period. The "stall"
+// setting is the length of that period.
 const readsPerStall = 10
 
 // A watcher is a background client ([Actor]) that follows changes of the load's keys, with one open watch at a time.
@@ -149,7 +149,7 @@ type watcher struct {
 	// The fields below are used in the [Draining] stage, in which the watcher reads up to the marker write.
 	done        bool          // the watcher has received the marker, or has given up
 	stalled     bool          // the watcher has replaced a watch that made no progress
-	lastAdvance time.Duration // when the next revision last increased or the drain began; 0 before the drain
+	lastAdvance time.Duration // when nextRevision last increased, or when the Draining stage began; 0 before that stage
 }
 
 func (w *watcher) run(ctx context.Context, s Session) {
@@ -207,8 +207,8 @@ func (w *watcher) switchNode(by int) {
 	}
 }
 
-// currentRevision returns the store's current revision, from the first node that replies. During the drain it asks only
-// one node.
+// currentRevision returns the store's current revision, from the first node that replies. In the [Draining] stage it
+// asks only one node.
 func (w *watcher) currentRevision(ctx context.Context) (current int64, ok bool) {
 	for {
 		if op, rep := w.session.Do(ctx, history.Request{Kind: Revision}, w.timeout); op.Outcome == history.OK {
@@ -227,22 +227,23 @@ func decodeAnswer(rep history.Reply) (a Answer) {
 	return a
 }
 
-// isDraining reports whether the marker, the last write that the watcher waits for, has been written. From then on the
-// watcher keeps its position and its watch.
+// isDraining reports whether the run has reached the [Draining] stage. From then on the watcher only reads up to the
+// marker write: it neither reopens its watch on a schedule nor moves to another revision.
 func (w *watcher) isDraining(ctx context.Context) bool {
 	if w.lastAdvance == 0 && w.session.Stage() == Draining {
 		if w.role == payload.RoleFuture {
 			current, _ := w.currentRevision(ctx)
-			w.done = w.done || w.nextRevision > current // The watcher is done if its watch starts after the marker.
+			// A watch that starts after the marker's revision will never receive it.
+			w.done = w.done || w.nextRevision > current
 		}
 		w.lastAdvance = w.session.Now()
 	}
 	return w.lastAdvance > 0
 }
 
-// drainTimedOut reports whether the watcher has waited too long for progress during the drain. It measures from the
-// later of since and the last progress, up to at. A watch that replaces a stalled watch gets half the time, because it
-// only has to fetch a marker that was written long ago.
+// drainTimedOut reports whether the watcher has made no progress for too long in the [Draining] stage. The wait is
+// measured up to the time at, from the last progress or from since, whichever is later. After one stalled watch, the
+// timeout is halved, because the next watch only has to fetch a marker that was written long ago.
 func (w *watcher) drainTimedOut(at, since time.Duration) bool {
 	timeout := payload.StallTimeout
 	if w.stalled {
@@ -287,8 +288,8 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 		case !ok || a.Closed != "" || a.Compacted > 0:
 			return a.Compacted > 0
 		case w.drainTimedOut(began, opened):
-			// The history now has evidence of the stall. If a fault explains the stall, the next watch must deliver the
-			// remaining events.
+			// The history now records the stall. Open one more watch: if a fault caused the stall, that watch must
+			// deliver the remaining events.
 			w.done = w.done || w.stalled
 			w.stalled = true
 			w.lastAdvance = s.Now()
@@ -303,8 +304,8 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 	return false
 }
 
-// poll reads the next response and records it. An empty response is recorded only if recordEmpty is set, as evidence of
-// a stall.
+// poll reads the watch's next response and records it in the history. It records an empty response only if recordEmpty
+// is set, to show that the watch has stalled.
 func (w *watcher) poll(ctx context.Context, recordEmpty bool) (a Answer, ok bool) {
 	q := Query{WaitMS: pollWait.Milliseconds()}
 	began := w.session.Now()
