@@ -16,6 +16,7 @@ import (
 // A request is one request of the load tool, as seen in its output or in its network traffic. Its times count from any
 // fixed origin.
 type request struct {
+	// due, call and done are the times at which the request was ready to be sent, was sent, and ended.
 	due, call, done time.Duration
 	outcome         history.Outcome
 	err             string
@@ -23,7 +24,7 @@ type request struct {
 	client          int
 	fromSummary     bool // the request was derived from a line that summarizes an interval
 	noLatency       bool // the summary that the request was derived from has no mean latency
-	// supplementary marks a captured round trip that is recorded only for its latency, because the tool's summaries
-	// already count the request.
+	// supplementary marks a request from the captured traffic that is recorded only for its latency. It is not counted,
+	// because the tool's summary lines already count it.
 	supplementary bool
 }

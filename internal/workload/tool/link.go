@@ -14,11 +14,11 @@ const (
 	// replyIdleTimeout is how long a node must send nothing for its reply to count as complete, if the client sends no
 	// further request.
 	replyIdleTimeout = 250 * time.Millisecond
-	// promptCloseWindow is the longest time between a client's last data and its closing of the connection for which
-	// the client is assumed to have expected no reply.
+	// promptCloseWindow identifies a client's last message, which expects no reply: the connection closes within this
+	// time after it.
 	promptCloseWindow = 20 * time.Millisecond
-	// maxCloseMessageSize is the size in bytes up to which a client's message may merely announce that the client will
-	// close the connection, as in PostgreSQL and MySQL.
+	// maxCloseMessageSize is the maximum size in bytes of a quit message, which PostgreSQL and MySQL clients send
+	// before they close a connection.
 	maxCloseMessageSize = 8
 	// deadConnTimeout is how long a connection that is closed or was never established stays tracked.
 	deadConnTimeout = 3 * time.Minute
@@ -28,7 +28,8 @@ const (
 // begins with the client's first new byte. It ends with the node's last new byte before the client's next request.
 type linkTracker struct {
 	nodes map[netip.Addr]string
-	// timeout is the age from which a request that is still unanswered when tracking ends counts as an error.
+	// timeout is the request timeout. When tracking ends, an unanswered request counts as an error only if it is older
+	// than this.
 	timeout time.Duration
 	emit    func(request)
 
@@ -39,6 +40,7 @@ type linkTracker struct {
 
 // A conn is the state of one observed TCP connection from the load tool to a node.
 type conn struct {
+	// number is the connection's sequence number, which serves as the client number of its requests.
 	number        int
 	node          string
 	initialSeq    uint32
@@ -51,8 +53,8 @@ type conn struct {
 	clientSeq uint32 // sequence number of the next new byte from the client
 	nodeSeq   uint32 // sequence number of the next new byte from the node
 	acked     uint32 // highest acknowledgement number from the client
-	// gapEnd is the sequence number at which the latest missing range of the node's bytes ends. The range is still
-	// missing while acked is before gapEnd.
+	// gapEnd is the sequence number that follows the latest gap in the node's captured bytes. The gap is still open
+	// while acked is before gapEnd.
 	gapEnd uint32
 
 	inRequest   bool // a request is in progress
@@ -256,7 +258,7 @@ func (l *linkTracker) flushConn(c *conn, at time.Duration) {
 }
 
 // flushIdleConns emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it
-// ends every connection.
+// treats every connection as dead.
 func (l *linkTracker) flushIdleConns(now time.Duration, all bool) {
 	var due [][2]netip.AddrPort
 	dead := func(c *conn) bool {

@@ -26,26 +26,28 @@ import (
 
 const (
 	pollInterval = 10 * time.Millisecond
-	// quietPollInterval replaces pollInterval while the tool is working and sends few packets.
+	// quietPollInterval is the slower interval for reading captured packets. It applies while the tool runs normally
+	// and sends few packets.
 	quietPollInterval = 50 * time.Millisecond
-	quietPacketLimit  = 50 // a poll that captures fewer packets than this counts as quiet
+	quietPacketLimit  = 50 // quietPollInterval applies after a poll that captured fewer packets than this
 	progressInterval  = 500 * time.Millisecond
 
 	// A process of the tool counts as working once it has run for minWorkingTime and one of its requests has succeeded.
 	minWorkingTime   = 500 * time.Millisecond
-	maxStartAttempts = 6                // maxStartAttempts is how often the tool may exit before it first works.
+	maxStartAttempts = 6                // how often the tool may exit before it completes its first request
 	startTimeout     = 30 * time.Second // limits the wait for the first successful request
 
 	minBackoff      = 100 * time.Millisecond
 	maxBackoff      = time.Second
 	stopGracePeriod = time.Second
-	// lastSummaryTimeout limits the wait for the tool's summary line that covers the end of the timeline.
+	// lastSummaryTimeout limits how long to wait after the end of the timeline for the tool's last summary line.
 	lastSummaryTimeout = 15 * time.Second
 
 	// minRestartGap is the shortest pause between two processes of the tool that is recorded as a stall of the load.
-	minRestartGap      = 100 * time.Millisecond
+	minRestartGap = 100 * time.Millisecond
+	// maxRestartGaps limits how many pauses between two processes of the tool are recorded.
 	maxRestartGaps     = 5000
-	maxCleanExitEvents = 20 // limits the events for exits with code 0; the report counts all exits
+	maxCleanExitEvents = 20 // maximum number of events for exits with code 0; the report still counts all exits
 	linkDevice         = "eth0"
 )
 
@@ -57,11 +59,11 @@ type Options struct {
 	Shell          Shell
 	Nodes          map[netip.Addr]string
 	Emit           func(run.Event)
-	// Command returns the command for each start of the tool. left is the remaining time of the timeline.
+	// Command returns the command for each start of the tool. remaining is the time until the end of the timeline.
 	Command func(left time.Duration) Command
 }
 
-// A FailedError reports a load tool that never started to complete requests.
+// A FailedError reports that the load tool failed to start: it never completed a request.
 type FailedError struct{ Why, Output string }
 
 func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
@@ -81,7 +83,7 @@ type Load struct {
 	socket *capture.Socket
 	link   *linkTracker
 	cancel context.CancelFunc
-	ready  chan struct{} // closed when the tool first counts as working
+	ready  chan struct{} // closed once the tool has started and completes requests
 	done   chan struct{} // closed when the tool has stopped and failure is set
 	finish func() error
 
@@ -99,13 +101,14 @@ type Load struct {
 	lines     *lineWriter
 	startedAt time.Duration
 	restartAt time.Duration
-	// gapStart is the time at which the tool exited cleanly after successful requests, so that the target did not cause
-	// the pause that follows. It is 0 if there is no such pause.
+	// gapStart is the time at which the tool last exited with code 0 after successful requests. The pause until its
+	// restart is not the target's fault. gapStart is 0 outside such a pause.
 	gapStart  time.Duration
 	backoff   time.Duration
 	exitCount int
-	working   bool
-	paused    bool
+	// working is true once any process of the tool has completed requests; see [Load.markWorking].
+	working bool
+	paused  bool
 }
 
 // Start starts the tool and returns once the tool completes requests, so that its start-up is not part of the timeline.
@@ -118,8 +121,8 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	l.timelineStart = never
 	l.timelineEnd = never
 	var err error
-	// In a comparison the tool is paused during the other load's time slices. That would inflate the latencies that it
-	// prints, so its output is not parsed.
+	// When two loads take turns, the tool is paused during the other load's time slices. That would inflate the
+	// latencies that it prints, so its output is not parsed.
 	if o.Load.Tool.Output.Format != plan.OutputIgnored && o.Load.Turns == nil {
 		if l.parser, err = newOutputParser(o.Load.Tool.Output); err != nil {
 			return nil, err
@@ -218,8 +221,8 @@ func (l *Load) isFinished(now time.Duration) bool {
 		now-l.timelineEnd >= min(2*l.medianInterval(), lastSummaryTimeout))
 }
 
-// readCapturedPackets passes the packets that were captured since the last call to the link tracker. It stops the
-// capture instead if the tool's output supplies each request.
+// readCapturedPackets passes the packets that were captured since the last call to the link tracker. If the tool prints
+// a line for each request, the capture is not needed, and is stopped instead.
 func (l *Load) readCapturedPackets() error {
 	if l.source == run.FromRequests {
 		l.stopCapture()
@@ -316,7 +319,7 @@ func (l *Load) markWorking() {
 func (l *Load) launchTool(now time.Duration) error {
 	l.mu.Lock()
 	left := l.TimelineLength
-	// If the load has no end, each start of the tool gets the whole length.
+	// Before the timeline starts, or if it has no end, pass the tool the timeline's whole length.
 	if l.timelineStart != never && l.timelineEnd != never {
 		left = max(left-(now-l.timelineStart), 0)
 	}
@@ -402,7 +405,7 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	return r, cmp.Or(l.failure, l.flush())
 }
 
-// EndAt changes the end of the timeline.
+// EndAt changes the time at which the load ends.
 func (l *Load) EndAt(_ context.Context, end time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

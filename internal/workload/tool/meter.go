@@ -12,10 +12,11 @@ import (
 	"brownout/internal/workload"
 )
 
+// never is a time that is later than any real time.
 const never = time.Duration(math.MaxInt64)
 
-// A requestRecorder records the tool's requests from one source. It starts with the captured network traffic, and
-// switches permanently to the tool's output at the first line with measurements. If the output has only interval
+// A requestRecorder records the tool's requests. At first it takes them from the captured network traffic. Once the
+// tool prints a line with measurements, it takes them from the tool's output instead. If the output has only interval
 // summaries, it also keeps recording the captured round trips. Its times count from the creation of the [Load].
 type requestRecorder struct {
 	mu        sync.Mutex
@@ -23,7 +24,7 @@ type requestRecorder struct {
 	spool     *spool
 	err       error
 	source    run.Source
-	// timelineStart and timelineEnd bound the period whose requests are recorded. Both are never until the timeline
+	// timelineStart and timelineEnd bound the period whose requests are recorded. Both equal [never] until the timeline
 	// starts.
 	timelineStart, timelineEnd time.Duration
 
@@ -33,15 +34,15 @@ type requestRecorder struct {
 	lastSummaryAt time.Duration // when the latest summary arrived
 
 	roundTrips    int64         // the number of captured round trips since the latest summary
-	roundTripTime time.Duration // total duration of those round trips
+	roundTripTime time.Duration // total duration of the captured round trips since the latest summary
 	// meanRoundTrip is the mean duration of the captured round trips in the latest interval that had any. It is 0
 	// before that.
 	meanRoundTrip time.Duration
-	usedLinkMean  bool // a summary used meanRoundTrip as its latency
+	usedLinkMean  bool // a summary had no mean latency, so meanRoundTrip was used instead
 
 	// succeeded counts the successful requests of the tool's current process, including those outside the timeline.
 	succeeded int
-	firstCall time.Duration // call time of the first of those requests
+	firstCall time.Duration // call time of the current process's first successful request
 	lastError string
 }
 
@@ -111,8 +112,8 @@ func (rr *requestRecorder) switchSource(source run.Source) {
 func (rr *requestRecorder) addLine(p *outputParser, text []byte, at time.Duration) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
-	// A summary that first appears after the end of the timeline covers the whole run, and is less informative than the
-	// captured traffic.
+	// Ignore a summary if the tool prints none until after the timeline. It covers the whole run, and is less
+	// informative than the captured traffic.
 	final := at >= rr.timelineEnd && rr.source == run.FromLink
 	if rr.roundTrips > 0 {
 		rr.meanRoundTrip = rr.roundTripTime / time.Duration(rr.roundTrips)
@@ -153,7 +154,7 @@ func (rr *requestRecorder) completeReport(t run.Tool) run.Tool {
 		t.LinkMean = rr.usedLinkMean
 		t.LinkLatency = rr.usedLinkMean || (rr.meanRoundTrip > 0 && intact)
 	}
-	if rr.source != run.FromLink && !t.LinkLatency { // no measurement depends on the capture
+	if rr.source != run.FromLink && !t.LinkLatency { // The captured traffic was not used, so omit its statistics.
 		t.Packets = 0
 		t.Dropped = 0
 		t.Multiplexed = false

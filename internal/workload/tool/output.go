@@ -43,7 +43,8 @@ var latencyUnits = []struct {
 // Limits on the numbers in a line of output, which comes from the user's tool.
 const (
 	maxLatency = 24 * time.Hour
-	maxRate    = 2e6
+	// maxRate is in requests per second.
+	maxRate = 2e6
 )
 
 // An outputParser turns the lines that a load tool prints into requests.
@@ -52,8 +53,8 @@ type outputParser struct {
 	jsonPaths      map[string]string // the JSON path of each measurement
 	requiredValues map[string]string // the value that a line must have at each JSON path
 
-	// trustsOK is set if a line's ok field overrides its status, because the tool has already decided whether the
-	// status is an error.
+	// trustsOK is set if a line whose "ok" field is true counts as a success whatever its "status" field holds. The
+	// tool has then already decided whether the status is an error.
 	trustsOK   bool
 	countsOnly bool // the tool's summaries have no latency
 
@@ -110,15 +111,16 @@ func newOutputParser(o plan.Output) (*outputParser, error) {
 
 func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
-// nonMeanLabelPattern matches the end of a label whose latency is not a mean, as in "lat (ms,95%): " and
-// "stats.p99_ms".
+// nonMeanLabelPattern matches the label of a latency that is a percentile, a minimum or a maximum instead of a mean, as
+// in "lat (ms,95%): " and "stats.p99_ms".
 var nonMeanLabelPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
 		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
 		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
 })
 
-// labelField is the name of an internal field that holds the text before a line's latency, or the latency's JSON path.
+// labelField is the key under which [outputParser.extractFields] stores the label of a line's latency: the text before
+// the number, or its JSON path.
 const labelField = "label"
 
 // reset prepares the parser for the output of a new process that starts at the given time.
@@ -234,8 +236,9 @@ func failureReason(f map[string]string) string {
 	return ""
 }
 
-// parseLine emits the requests of one line. at and now are the line's arrival time on the load's clock and on the wall
-// clock. It returns the length of a summary's interval, and 0 for any other line.
+// parseLine emits the requests that one line of output describes. at is the line's arrival time on the load's clock,
+// and now is the same time on the wall clock. For a summary line, parseLine returns the length of the interval that it
+// covers. Otherwise it returns 0.
 func (p *outputParser) parseLine(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
 	f := p.extractFields(line)
 	if f["rate"] != "" || f["count"] != "" {

@@ -32,7 +32,8 @@ func (v PlaceholderValues) byPlaceholder() map[string]string {
 	}
 }
 
-// Expand replaces the placeholders of v, and leaves all others for the target to expand. It escapes curl's %{name}.
+// Expand replaces the placeholders that v has values for, and leaves all others for the target to expand. It doubles
+// the braces in curl's %{name} syntax, so that the target does not take it for a placeholder.
 func (v PlaceholderValues) Expand(text string) string {
 	table := v.byPlaceholder()
 	return placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {

@@ -71,6 +71,7 @@ func TestParserDoesNotTreatPercentileAsMeanLatency(t *testing.T) {
 	}
 }
 
+// If the tool prints only summaries, the history must also hold the round trips from the captured traffic.
 func TestCapturedRoundTripsAreRecordedAlongsideToolSummaries(t *testing.T) {
 	dir := t.TempDir()
 	m := &requestRecorder{spoolPath: filepath.Join(dir, "spool"), source: run.FromLink, timelineEnd: never}

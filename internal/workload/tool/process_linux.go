@@ -62,7 +62,7 @@ type process struct {
 	code    int
 
 	mu      sync.Mutex
-	usedCPU time.Duration // the highest reading of the CPU time so far
+	usedCPU time.Duration // the highest CPU time measured so far
 }
 
 // start starts a command. If terminal is set, the command's output goes through a pseudo-terminal, which makes C
@@ -174,7 +174,7 @@ func (p *process) cpuTime() (sum time.Duration) {
 	return p.updateCPUTime(sum)
 }
 
-// updateCPUTime records a reading of the CPU time, and returns the highest reading so far.
+// updateCPUTime records a measurement of the CPU time, and returns the highest measurement so far.
 func (p *process) updateCPUTime(used time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,7 +18,7 @@ type protocol interface {
 
 // A message describes one protocol message. A reply consists of one or more messages.
 type message struct {
-	size      int    // 0 if more bytes are needed; negative if the bytes are not of this protocol
+	size      int    // size in bytes; 0 if more input is needed, negative if the input is not of this protocol
 	failure   string // the error text, if the message is an error
 	needsMore bool   // more messages of the same reply must follow
 }
@@ -74,8 +74,8 @@ func firstLine(b []byte) (line []byte, size int) {
 	return bytes.TrimSuffix(line, []byte("\r")), size
 }
 
-// withValue returns m extended by the value that follows its line. length is the value's size as digits in the given
-// base, and CRLF follows the value.
+// withValue returns m with its size increased by the value that follows the message's first line, including the value's
+// closing CRLF. length holds the value's size, as digits in the given base.
 func (m message) withValue(length []byte, base int) message {
 	n, err := strconv.ParseUint(string(length), base, 30)
 	if err != nil {
@@ -197,7 +197,8 @@ type http1 struct {
 	status        int  // 0 between responses
 	contentLength int
 	chunked       bool
-	inChunks      bool
+	// inChunks is true while the parser is inside a chunked body.
+	inChunks bool
 }
 
 func (h *http1) parseMessage(b []byte) message {

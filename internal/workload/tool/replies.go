@@ -16,8 +16,8 @@ const (
 // A replyReader finds the error replies in the bytes that a node sends on a connection. It steps through the messages
 // by their lengths, so it finds an error that follows other messages and never mistakes a stored value for an error.
 //
-// While protocol is set, the byte with sequence number nextSeq either lies bytesToSkip bytes before the start of a
-// message, or continues the message in partialMessage.
+// nextSeq is the sequence number of the next byte to read. While protocol is set, the reader either skips bytesToSkip
+// bytes from there to the next message, or continues the message in partialMessage.
 type replyReader struct {
 	newProtocol func() protocol // creates the connection's protocol; nil until that is recognized
 	// protocol is nil from the moment the reader loses track of the message boundaries until the next request.
@@ -33,7 +33,8 @@ type replyReader struct {
 }
 
 // startRequest prepares the reader for the reply to a request that begins with head. received is the sequence number of
-// the node's next new byte, and acked that of the first byte that the client has not acknowledged.
+// the next byte that the node will send. acked is the sequence number of the first byte that the client has not
+// acknowledged.
 func (r *replyReader) startRequest(head []byte, received, acked uint32) {
 	if r.newProtocol == nil {
 		r.newProtocol = protocolOfRequest(head)
@@ -44,9 +45,10 @@ func (r *replyReader) startRequest(head []byte, received, acked uint32) {
 	r.isHeadRequest = bytes.HasPrefix(head, []byte("HEAD "))
 }
 
-// isIncomplete reports whether the node certainly has more of its reply to send.
+// isIncomplete reports whether the reply is certainly incomplete. It returns false if the reader cannot tell.
 func (r *replyReader) isIncomplete() bool {
-	if _, unsure := r.protocol.(mysql); unsure || r.protocol == nil { // MySQL may switch to TLS or compression
+	// A MySQL connection may switch to TLS or compression, which hides the message boundaries.
+	if _, unsure := r.protocol.(mysql); unsure || r.protocol == nil {
 		return false
 	}
 	return r.needsMore || r.bytesToSkip > 0

@@ -31,8 +31,8 @@ var (
 	memcachedBinaryOK = "\x81" + strings.Repeat("\x00", 23)
 )
 
-// In each case the reader recognizes the protocol from the request or from the first reply. It must then find the
-// wanted error in the second reply.
+// replyCases lists exchanges with two replies. The reader must recognize the protocol from the request or the first
+// reply, and then find the error want in the second reply.
 var replyCases = []struct{ name, request, first, reply, want string }{
 	{"prepared statement", pgStartup, pgReady, pgMessage("2", "") + pgMessage("n", "") + pgError + pgReady, "read-only"},
 	{"error after rows", pgStartup, pgReady, pgMessage("D", strings.Repeat("x", 300)) + pgError + pgReady, "read-only"},
@@ -52,8 +52,8 @@ var replyCases = []struct{ name, request, first, reply, want string }{
 	{"MySQL row that looks like an error", "", mysqlPacket(0, "\x0a8.0.1"), mysqlPacket(1, "\x09\xff\x25\x05#70100"), ""},
 }
 
-// readSplitReply splits a reply into two segments at the offset cut, and delivers both twice and in the wrong order. It
-// returns the errors that the reader found.
+// readSplitReply splits a reply into two TCP segments at the offset cut. It passes the segments to a replyReader in
+// reverse order, and then again as duplicates. It returns the errors that the reader found.
 func readSplitReply(request, first, reply string, cut int) (failure string, incomplete bool) {
 	var r replyReader
 	r.startRequest([]byte(request), 0, 0)
@@ -68,6 +68,7 @@ func readSplitReply(request, first, reply string, cut int) (failure string, inco
 	return failure, r.isIncomplete()
 }
 
+// An error reply must be found at whichever offset it is split into TCP segments.
 func TestErrorReplyIsDetectedWhereverTCPSegmentsSplitIt(t *testing.T) {
 	for _, tt := range replyCases {
 		for cut := range len(tt.reply) {

@@ -15,9 +15,9 @@ import (
 // maxLogs limits the number of logs in a spool, and thereby the spool's memory use.
 const maxLogs = 10_000
 
-// A spool is a file of recorded requests that accepts them in any order. A [history.Log] needs ascending call times, so
-// each request goes to the log whose last call is the latest before its own. That takes about as many logs as there are
-// concurrent requests.
+// A spool is a file of recorded requests, which may be added in any order. It consists of several [history.Log]s, each
+// of which needs ascending call times. A request goes to the log whose last call time is closest before its own. That
+// takes about as many logs as there are concurrent requests.
 type spool struct {
 	file *os.File
 	rec  *history.Recorder
@@ -66,8 +66,8 @@ func (s *spool) add(r request) {
 	log.Add(&op)
 }
 
-// copyAsSupplementary copies the requests of s to another spool. It marks them as round trips that only supply
-// latencies, because the summaries in that spool count the requests.
+// copyAsSupplementary copies the requests of s to another spool, and marks them as supplementary. They then only supply
+// latencies, and are not counted a second time next to the tool's summaries.
 func (s *spool) copyAsSupplementary(to *spool) error {
 	if err := s.rec.End(); err != nil {
 		return err

@@ -11,11 +11,11 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// watchTimeout is how long a request that [RecordTraffic] observes may stay unanswered.
+// trafficRequestTimeout is how long a request that [RecordTraffic] observes may stay unanswered.
 const watchTimeout = time.Second
 
 // RecordTraffic records the requests that any program in the namespace ns sends to the nodes on new TCP connections,
-// until ctx ends. The recorded times are on the same clock as the results of the function now.
+// until ctx ends. now is the clock for the recorded times.
 func RecordTraffic(
 	ctx context.Context, ns *os.File, nodes map[netip.Addr]string, now func() time.Duration, record func(history.Op),
 ) error {
