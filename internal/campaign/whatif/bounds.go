@@ -27,7 +27,7 @@ func (r *recordedRun) boundByCPUTime(out *Resource, t trialSet, m rankingMetric,
 		// In the worst case, the metric's operations cause all of the CPU time.
 		maxShare += float64(*out.Cost) / m.fractionOfLoad(&r.plan) / baseline
 	}
-	out.lowerShareBound(maxShare, "the CPU time that it uses meanwhile")
+	out.capShare(maxShare, "the CPU time that it uses meanwhile")
 }
 
 // boundByRemovals caps each resource's share of the metric. The cap is the part of the metric that remained when the
@@ -36,7 +36,7 @@ func boundByRemovals(all []Resource) {
 	for i := range all {
 		for _, other := range all {
 			if other.RemovedShare != nil && other.Culprit != all[i].Culprit && other.hasSignificantShare() {
-				all[i].lowerShareBound(1-*other.RemovedShare, "what remains without "+other.Name)
+				all[i].capShare(1-*other.RemovedShare, "what remains without "+other.Name)
 			}
 		}
 	}
@@ -50,7 +50,7 @@ type shareBound struct {
 }
 
 // capShare records an upper bound on the resource's share of the metric, unless it already has a tighter bound.
-func (r *Resource) lowerShareBound(maxShare float64, why string) {
+func (r *Resource) capShare(maxShare float64, why string) {
 	if r.bound.why == "" || maxShare < r.bound.maxShare {
 		r.bound = shareBound{clampShare(maxShare), why}
 	}

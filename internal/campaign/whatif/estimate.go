@@ -18,7 +18,7 @@ const (
 	minTrials     = 3
 	maxNoisyShare = 0.5 // A share whose confidence interval spans from 0 to this fraction is too noisy to report.
 	// degrees of freedom that the variance of the baseline time slices contributes to each confidence interval
-	priorWeight = 4
+	baselineDegreesOfFreedom = 4
 
 	// maxExtrapolation caps the share of the metric that one trial extrapolates from its added delay. It is a multiple
 	// of the time that remains without the emulated delay or limit. It is above 1 so that the cap does not bias noisy
@@ -49,10 +49,10 @@ func (r *recordedRun) trialsOf(resource int, m rankingMetric, from, to int64) (t
 		if all[0].Treatment != plan.TreatmentBaseline || all[0].Resource != resource {
 			continue
 		}
-		failed := slices.IndexFunc(all, func(s recordedSlice) bool { return s.failure != "" })
+		failed := slices.IndexFunc(all, func(s recordedSlice) bool { return s.errorText != "" })
 		switch {
 		case failed >= 0:
-			why = all[failed].failure
+			why = all[failed].errorText
 		case all[0].from < from || all[n].to > to:
 			why = "the leader changed"
 		case slices.ContainsFunc(all, func(s recordedSlice) bool { return !s.hasValue }):
@@ -162,7 +162,7 @@ func clampShare(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) /
 // slices that removed it. On success it adds the evidence to out.
 func (r *recordedRun) verifyCostRemoval(out *Resource, subject plan.Subject, t trialSet) error {
 	for _, id := range t.removedCosts() {
-		if e := r.faults[id]; slices.Contains(subject.Faults, id) && e.Bit != run.EffectVerified {
+		if e := r.faultMeasurements[id]; slices.Contains(subject.Faults, id) && e.Bit != run.EffectVerified {
 			return fmt.Errorf("%s was not verified: %s", id, e.Text)
 		}
 	}
@@ -248,8 +248,8 @@ func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	winsorized := stats.NewMean(sorted).SD
 	own := winsorized * winsorized * float64(n-1) / (h * (h - 1))
 	expected := sd * sd / float64(n)
-	se := math.Sqrt(((h-1)*own + priorWeight*expected) / (h - 1 + priorWeight))
-	return mean, stats.StudentT(len(kept)-1+priorWeight, 1-(1-confidence)/2) * se
+	se := math.Sqrt(((h-1)*own + baselineDegreesOfFreedom*expected) / (h - 1 + baselineDegreesOfFreedom))
+	return mean, stats.StudentT(len(kept)-1+baselineDegreesOfFreedom, 1-(1-confidence)/2) * se
 }
 
 // costName returns the printed name of the quantity that measures a resource's cost.

@@ -271,7 +271,7 @@ func (r *Resource) setNodeAndAdvice(m rankingMetric) {
 		first := t.costRemoved[0]
 		r.causedByLimit = first.RemovedDelayNS == 0 && r.RemovedShare != nil && *r.RemovedShare > *r.Share/2
 		if r.subject.Node == "" || (r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil) {
-			r.Node = commonNode(first.suspended)
+			r.Node = commonNode(first.suspendedOn)
 		}
 	}
 	if r.hasSignificantShare() {

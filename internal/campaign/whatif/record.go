@@ -22,14 +22,14 @@ const settleTime = 80 * time.Millisecond
 
 // A recordedRun holds the plan, operations, events and telemetry of an experiment's run.
 type recordedRun struct {
-	plan         plan.Plan
-	ops          *judge.Recording     // the recorded operations; nil if no slice ended
-	slices       []recordedSlice      // the slices that ended, in order
-	leaders      []run.Event          // leader change events, in order
-	faults       map[string]run.Event // the result of each fault's probe, by fault ID
-	limitProbes  []run.Event          // the probe results for the scenario's resource limits and delays
-	series       map[seriesKey][]seriesPoint
-	maxStolenCPU float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
+	plan              plan.Plan
+	ops               *judge.Recording     // the recorded operations; nil if no slice ended
+	slices            []recordedSlice      // the slices that ended, in order
+	leaderChanges     []run.Event          // leader change events, in order
+	faultMeasurements map[string]run.Event // the result of each fault's probe, by fault ID
+	limitProbes       []run.Event          // the probe results for the scenario's resource limits and delays
+	series            map[seriesKey][]seriesPoint
+	maxStolenCPU      float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
 }
 
 // A recordedSlice is one time slice of the experiment, as the run recorded it.
@@ -37,8 +37,8 @@ type recordedSlice struct {
 	plan.TimeSlice
 	run.SliceData
 	from, to      int64    // the measured period, from [settleTime] after the slice begins until the next slice begins
-	suspended     []string // nodes and links on which faults were suspended
-	failure       string
+	suspendedOn   []string // nodes and links on which faults were suspended
+	errorText     string
 	value         float64 // the metric's value in this slice, as computed by measureSlice
 	hasValue      bool
 	medianLatency float64 // the median latency, unless the metric is throughput
@@ -57,13 +57,13 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 		return err
 	}
 	planned := r.plan.WhatIf.Slices()
-	r.faults = map[string]run.Event{}
+	r.faultMeasurements = map[string]run.Event{}
 	for _, e := range events {
 		switch e.Type {
 		case run.LeaderChanged:
-			r.leaders = append(r.leaders, e)
+			r.leaderChanges = append(r.leaderChanges, e)
 		case run.FaultMeasured, run.FaultFailed:
-			r.faults[e.Fault] = e
+			r.faultMeasurements[e.Fault] = e
 		case run.HostNoise:
 			if d, err := run.Unpack[run.HostData](e); err == nil && d.StolenCPU != nil && len(r.slices) > 0 {
 				r.maxStolenCPU = max(r.maxStolenCPU, *d.StolenCPU)
@@ -78,7 +78,7 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 			if d.Index != len(r.slices) || d.Index > len(planned) {
 				return fmt.Errorf("%s: slice %d is out of order", run.EventsFile, d.Index)
 			}
-			s := recordedSlice{SliceData: d, from: e.T + int64(settleTime), suspended: e.Nodes, failure: e.Text}
+			s := recordedSlice{SliceData: d, from: e.T + int64(settleTime), suspendedOn: e.Nodes, errorText: e.Text}
 			if d.Index < len(planned) {
 				s.TimeSlice = planned[d.Index]
 			}
@@ -195,7 +195,7 @@ func (r *recordedRun) longestLeaderTerm() (from, to int64, changes int) {
 	}
 	start, end := r.slices[0].from, r.slices[len(r.slices)-1].to
 	last := start
-	for _, e := range append(slices.Clip(r.leaders), run.Event{T: end}) {
+	for _, e := range append(slices.Clip(r.leaderChanges), run.Event{T: end}) {
 		if e.T <= start || e.T > end {
 			continue
 		}
@@ -212,7 +212,7 @@ func (r *recordedRun) longestLeaderTerm() (from, to int64, changes int) {
 
 // leaderAt returns the leader at a time, or "" if there is none or each shard has its own.
 func (r *recordedRun) leaderAt(t int64) (node string) {
-	for _, e := range r.leaders {
+	for _, e := range r.leaderChanges {
 		if e.T <= t && r.plan.Target.Shards() == 1 {
 			node = e.Node
 		}

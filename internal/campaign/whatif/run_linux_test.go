@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { scenariotest.Main(m) }
 
 // The clients' link adds 30 ms to each request, and the node takes far less, so most of the latency must be attributed
 // to the link.
-func TestRealExperimentAttributesLatencyToClientLink(t *testing.T) {
+func TestSlowClientLinkIsBlamedForTheLatency(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	p := mustDesign(t, "target: {nodes: 1}\nnetwork: {delay: 15ms}\nworkload: {load: {rate: 300/s, clients: 64}}\n"+
