@@ -11,7 +11,7 @@ import (
 	"brownout/internal/runner"
 )
 
-func TestRunnerRetriesOrStopsByExitCode(t *testing.T) {
+func TestExitCodeDecidesWhetherSuiteRetriesOrStops(t *testing.T) {
 	plans := []*plan.Plan{{Scenario: "a"}, {Scenario: "b"}, {Scenario: "a"}}
 	for _, tt := range []struct {
 		name           string
@@ -78,7 +78,7 @@ func TestRunDirCleansTheOutputPath(t *testing.T) {
 	}
 }
 
-func TestWorstCodeFollowsExitCodePrecedence(t *testing.T) {
+func TestMostSevereExitCodeWins(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   []int
