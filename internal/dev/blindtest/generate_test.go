@@ -10,7 +10,7 @@ import (
 	"brownout/scenarios"
 )
 
-func TestGeneratesValidScenariosForEveryFaultAndCauseOfSlowness(t *testing.T) {
+func TestBlindTestScenariosAreValidAndCoverEveryFault(t *testing.T) {
 	o := Options{Seed: 1, Faults: 280, MaxFaultsPerRun: 8, PairShare: 0.1, Causes: len(targetSetups(DefaultTargets)), Targets: DefaultTargets}
 	trials := Generate(o)
 	if !reflect.DeepEqual(trials, Generate(o)) {

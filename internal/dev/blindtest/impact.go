@@ -47,12 +47,12 @@ func newClientStats(all []history.Op, baseline [][2]int64) *clientStats {
 // nearbyBaselines returns the metrics of the baseline intervals to compare with at time t: the last few before t, and
 // the first few after it. It leaves out the interval with the index skip.
 func (c *clientStats) nearbyBaselines(t int64, skip int) (before, after []map[string]float64) {
-	for i := len(c.baseline) - 1; i >= 0 && len(before) < nearbyIntervals; i-- {
+	for i := len(c.baseline) - 1; i >= 0 && len(before) < numNearbyIntervals; i-- {
 		if i != skip && c.baseline[i][1] <= t {
 			before = append(before, c.baselineMetrics[i])
 		}
 	}
-	for i := 0; i < len(c.baseline) && len(after) < nearbyIntervals; i++ {
+	for i := 0; i < len(c.baseline) && len(after) < numNearbyIntervals; i++ {
 		if i != skip && c.baseline[i][1] > t {
 			after = append(after, c.baselineMetrics[i])
 		}

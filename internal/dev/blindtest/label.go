@@ -85,11 +85,11 @@ const (
 	// factor of degradation that always counts as impact, however noisy the baseline is
 	maxNoiseFactor = 10
 	// a second whose mean latency is this many times the typical value counts as a stall
-	stallFactor     = 5
-	nearbyIntervals = 3      // number of baseline intervals on each side that an interval is compared with
-	madToStdDev     = 1.4826 // converts a median absolute deviation to a standard deviation
-	readOp          = "get"
-	writeOp         = "put"
+	stallFactor        = 5
+	numNearbyIntervals = 3      // number of baseline intervals on each side that an interval is compared with
+	madToStdDev        = 1.4826 // converts a median absolute deviation to a standard deviation
+	readOp             = "get"
+	writeOp            = "put"
 )
 
 // ReadGroundTruth reads the ground truth from a run's plan, events and history. It must be called after the diagnosis.

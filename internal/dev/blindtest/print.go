@@ -21,8 +21,8 @@ func (s *Score) Print(out io.Writer, title string) {
 	for _, c := range causeSetups {
 		rows = append(rows, c.Name)
 	}
-	rows = append(rows, rowNoImpact, rowClean)
-	columns := append(slices.Clone(run.Culprits), answerOther, answerNone, answerHidden, answerUnclear)
+	rows = append(rows, rowNoImpact, rowFaultFree)
+	columns := append(slices.Clone(run.Culprits), columnOther, columnNoSlowdown, columnNoImpact, columnUnexplained)
 	columns = slices.DeleteFunc(columns, func(c string) bool { // drop the answers that were never given
 		return !slices.ContainsFunc(rows, func(r string) bool { return s.Matrix[r][c] > 0 })
 	})
@@ -134,7 +134,7 @@ func (baro BARO) Diagnosis(l GroundTruth) run.Diagnosis {
 		culprit, node := baro.Blame(start, end)
 		d.Slow = append(d.Slow, run.SlowTime{
 			Start: start, End: end, Answer: run.AnswerSingleCause,
-			Suspects: []run.Suspect{{Culprit: cmp.Or(culprit, answerOther), Node: node, Onset: start}},
+			Suspects: []run.Suspect{{Culprit: cmp.Or(culprit, columnOther), Node: node, Onset: start}},
 		})
 	}
 	for _, c := range l.Cases {

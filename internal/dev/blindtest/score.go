@@ -12,16 +12,16 @@ import (
 
 // These are the columns of the confusion matrix for diagnoses that name no cause of slowness.
 const (
-	answerOther   = "other" // BARO blamed a metric that suggests no known cause
-	answerNone    = string(run.AnswerNoSlowdown)
-	answerHidden  = string(run.AnswerNoClientImpact)
-	answerUnclear = string(run.AnswerUnexplained)
+	columnOther       = "other" // BARO blamed a metric that suggests no known cause
+	columnNoSlowdown  = string(run.AnswerNoSlowdown)
+	columnNoImpact    = string(run.AnswerNoClientImpact)
+	columnUnexplained = string(run.AnswerUnexplained)
 )
 
 // These are the rows of the confusion matrix for the intervals in which no cause should be found.
 const (
-	rowClean    = "clean"
-	rowNoImpact = "unfelt" // a fault without client impact
+	rowFaultFree = "clean"
+	rowNoImpact  = "unfelt" // a fault without client impact
 )
 
 // onsetTolerance is how long before a fault a slowdown may begin and still be attributed to the fault. It is the width
@@ -76,15 +76,15 @@ func (s *Score) Add(l GroundTruth, d run.Diagnosis) {
 		slowdowns = slices.DeleteFunc(slowdowns, func(t run.SlowTime) bool {
 			return (t.Start < c.Start && t.End < c.Start+secondNanos) || (t.End > c.End && t.Start > c.End-secondNanos)
 		})
-		a := answerFromSlowdowns(slowdowns)
+		a := diagnosisFromSlowdowns(slowdowns)
 		if c.Impact.Felt {
 			s.BlamedWithoutFault.Add(a.suspects != nil)
 			continue
 		}
-		s.FalsePositives.Add(a.label != answerNone)
-		s.countInMatrix(rowClean, a.label)
+		s.FalsePositives.Add(a.label != columnNoSlowdown)
+		s.countInMatrix(rowFaultFree, a.label)
 		s.countByConfidence(a, false)
-		if a.label != answerNone {
+		if a.label != columnNoSlowdown {
 			s.recordWrongAnswer(l.Dir, c.Start, c.End, "clean", a)
 		}
 	}
@@ -94,9 +94,9 @@ func (s *Score) Add(l GroundTruth, d run.Diagnosis) {
 // is slow from the start, and otherwise the diagnosed slowdown.
 func (s *Score) addCause(l GroundTruth, d run.Diagnosis) {
 	c := l.Cause
-	a := answerFromSlowdowns(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
+	a := diagnosisFromSlowdowns(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
 	if c.SlowFromStart {
-		a = answerFromBottleneck(d)
+		a = diagnosisFromBottleneck(d)
 	}
 	ok := a.label == c.Culprit ||
 		(a.label == c.After && slices.ContainsFunc(a.suspects,
@@ -112,7 +112,7 @@ func (s *Score) addCause(l GroundTruth, d run.Diagnosis) {
 }
 
 func (s *Score) addCase(l GroundTruth, c Case, slow []run.SlowTime) {
-	a := answerFromSlowdowns(slow)
+	a := diagnosisFromSlowdowns(slow)
 	withImpact := slices.DeleteFunc(slices.Clone(c.Faults), func(t InjectedFault) bool { return !t.Impact.Felt })
 	switch {
 	case len(c.Faults) > 1 && len(withImpact) < 2: // a fault without client impact cannot be found, so the pair is not scored
@@ -137,7 +137,7 @@ func (s *Score) addCase(l GroundTruth, c Case, slow []run.SlowTime) {
 		}
 		return
 	case !c.Impact.Felt:
-		ok := a.label == answerNone || a.label == answerHidden
+		ok := a.label == columnNoSlowdown || a.label == columnNoImpact
 		s.NoImpactRecognized.Add(ok)
 		s.countInMatrix(rowNoImpact, a.label)
 		if !ok && !c.Faults[0].matches(a.firstSuspect()) {
@@ -199,7 +199,7 @@ func impactShares(faults []InjectedFault) []float64 {
 
 // countByConfidence counts a diagnosis as right or wrong in the group for its stated confidence. It ignores a diagnosis
 // that names no cause or states no confidence.
-func (s *Score) countByConfidence(a caseAnswer, right bool) {
+func (s *Score) countByConfidence(a caseDiagnosis, right bool) {
 	if first := a.firstSuspect(); first.Culprit == a.label && first.Confidence > 0 {
 		level := s.ByConfidence[first.Confidence]
 		level.Add(right)
@@ -214,7 +214,7 @@ func (s *Score) countInMatrix(row, column string) {
 	s.Matrix[row][column]++
 }
 
-func (s *Score) recordWrongAnswer(dir string, start, end int64, truth string, a caseAnswer) {
+func (s *Score) recordWrongAnswer(dir string, start, end int64, truth string, a caseDiagnosis) {
 	text := fmt.Sprintf("%s at %.1f to %.1f s\n    is    %s\n    said  %s", dir, float64(start)/1e9, float64(end)/1e9,
 		truth, a.label)
 	for i, p := range a.suspects {
@@ -260,23 +260,23 @@ func slowdownsOverlapping(d run.Diagnosis, start, end int64) (out []run.SlowTime
 }
 
 // A caseDiagnosis is the result of a diagnosis for one scored interval.
-type caseAnswer struct {
+type caseDiagnosis struct {
 	label    string        // the type of cause that the diagnosis ranked first, or "none", "hidden" or "unclear"
 	suspects []run.Suspect // the suspects of all slowdowns that overlap the case
 }
 
-func (a caseAnswer) firstSuspect() run.Suspect {
+func (a caseDiagnosis) firstSuspect() run.Suspect {
 	if len(a.suspects) == 0 {
 		return run.Suspect{}
 	}
 	return a.suspects[0]
 }
 
-func answerFromSlowdowns(slow []run.SlowTime) caseAnswer {
+func diagnosisFromSlowdowns(slow []run.SlowTime) caseDiagnosis {
 	if len(slow) == 0 {
-		return caseAnswer{label: answerNone}
+		return caseDiagnosis{label: columnNoSlowdown}
 	}
-	a := caseAnswer{label: string(slow[0].Answer)}
+	a := caseDiagnosis{label: string(slow[0].Answer)}
 	for _, t := range slow {
 		a.suspects = append(a.suspects, t.Suspects...)
 	}
@@ -288,17 +288,17 @@ func answerFromSlowdowns(slow []run.SlowTime) caseAnswer {
 
 // isCertain reports whether the diagnosis presents a cause as certain: with a confidence of at least 0.9, or without
 // stating a confidence.
-func (a caseAnswer) isCertain() bool {
+func (a caseDiagnosis) isCertain() bool {
 	s := a.firstSuspect()
 	return s.Culprit == a.label && (s.Confidence >= 0.9 || s.Confidence == 0)
 }
 
-func answerFromBottleneck(d run.Diagnosis) caseAnswer {
+func diagnosisFromBottleneck(d run.Diagnosis) caseDiagnosis {
 	b := d.Bottleneck
 	if b == nil || b.Culprit == run.CulpritUnknown {
-		return caseAnswer{label: answerUnclear}
+		return caseDiagnosis{label: columnUnexplained}
 	}
-	return caseAnswer{b.Culprit, []run.Suspect{{Culprit: b.Culprit, Node: b.Node, Evidence: b.Evidence}}}
+	return caseDiagnosis{b.Culprit, []run.Suspect{{Culprit: b.Culprit, Node: b.Node, Evidence: b.Evidence}}}
 }
 
 func btoi(b bool) int {
