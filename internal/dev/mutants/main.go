@@ -23,8 +23,8 @@ import (
 	"strings"
 )
 
-// decidingCode is the code that decides a verdict or a diagnosis.
-var decidingCode = []string{
+// verdictCodePaths is the code that decides a verdict or a diagnosis.
+var verdictCodePaths = []string{
 	"checker",
 	"internal/analysis/causes",
 	"internal/analysis/diagnose",
@@ -51,7 +51,7 @@ func main() {
 	flag.Parse()
 	paths := flag.Args()
 	if len(paths) == 0 {
-		paths = decidingCode
+		paths = verdictCodePaths
 	}
 	all, err := findMutants(paths, *since)
 	if err != nil {
@@ -61,8 +61,8 @@ func main() {
 		fmt.Println("no mutants in these lines")
 		return
 	}
-	chosen := draw(all, *sample, *seed)
-	survivors, err := test(chosen)
+	chosen := sampleMutants(all, *sample, *seed)
+	survivors, err := findSurvivors(chosen)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func findMutants(paths []string, since string) (all []mutant, err error) {
 }
 
 // sampleMutants returns n random mutants in source order, or all mutants if n is 0.
-func draw(all []mutant, n int, seed uint64) []mutant {
+func sampleMutants(all []mutant, n int, seed uint64) []mutant {
 	sample := slices.Clone(all)
 	if n > 0 && n < len(sample) {
 		random := rand.New(rand.NewPCG(seed, 0))

@@ -40,8 +40,8 @@ func (m mutant) String() string {
 	return fmt.Sprintf("%s:%d: %s  in place of  %s", m.file, m.line, oneLine(m.replacement), oneLine(m.original))
 }
 
-// otherBoundary maps a comparison to the one that differs only for equal operands.
-var otherBoundary = map[token.Token]string{token.LSS: "<=", token.LEQ: "<", token.GTR: ">=", token.GEQ: ">"}
+// offByOneOperators maps a comparison to the one that differs only for equal operands.
+var offByOneOperators = map[token.Token]string{token.LSS: "<=", token.LEQ: "<", token.GTR: ">=", token.GEQ: ">"}
 
 // mutantsOf returns the mutants of the functions in a file.
 func mutantsOf(file string, source []byte) (all []mutant, err error) {
@@ -86,7 +86,7 @@ func mutantsOf(file string, source []byte) (all []mutant, err error) {
 		case *ast.BinaryExpr:
 			switch n.Op {
 			case token.LSS, token.LEQ, token.GTR, token.GEQ:
-				add(n, text(n.X)+" "+otherBoundary[n.Op]+" "+text(n.Y), moveBoundary, n)
+				add(n, text(n.X)+" "+offByOneOperators[n.Op]+" "+text(n.Y), moveBoundary, n)
 				add(n, "!("+text(n)+")", negate, n)
 			case token.EQL, token.NEQ:
 				add(n, "!("+text(n)+")", negate, n)

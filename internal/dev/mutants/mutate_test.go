@@ -23,7 +23,7 @@ func f(a, b int, err error) (n int) {
 }
 `
 
-func TestMutantsOfAFunction(t *testing.T) {
+func TestListsMutationsOfAFunction(t *testing.T) {
 	all, err := mutantsOf("p.go", []byte(example))
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestInstrumentNestsOverlappingMutants(t *testing.T) {
 	}
 }
 
-func TestAddedLinesOfADiff(t *testing.T) {
+func TestFindsAddedLinesInADiff(t *testing.T) {
 	const diff = "--- a.go\n+++ a.go\n@@ -3 +3,2 @@ func f() {\n@@ -9,2 +9,0 @@\n--- b.go\n+++ b.go\n@@ -1 +7 @@\n"
 	want := map[sourceLine]bool{{"a.go", 3}: true, {"a.go", 4}: true, {"b.go", 7}: true}
 	if got := addedLines(diff); !maps.Equal(got, want) {
@@ -67,10 +67,10 @@ func TestAddedLinesOfADiff(t *testing.T) {
 	}
 }
 
-func TestTheSeedDecidesTheSample(t *testing.T) {
+func TestMutantSampleDependsOnTheSeed(t *testing.T) {
 	all, _ := mutantsOf("p.go", []byte(example))
-	if first := draw(all, 3, 1); len(first) != 3 || !slices.Equal(first, draw(all, 3, 1)) ||
-		slices.Equal(first, draw(all, 3, 2)) {
-		t.Errorf("seed 1 draws %v and %v, and seed 2 draws %v", first, draw(all, 3, 1), draw(all, 3, 2))
+	if first := sampleMutants(all, 3, 1); len(first) != 3 || !slices.Equal(first, sampleMutants(all, 3, 1)) ||
+		slices.Equal(first, sampleMutants(all, 3, 2)) {
+		t.Errorf("seed 1 draws %v and %v, and seed 2 draws %v", first, sampleMutants(all, 3, 1), sampleMutants(all, 3, 2))
 	}
 }

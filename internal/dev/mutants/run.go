@@ -31,8 +31,8 @@ const (
 // A testCase is one top-level test in a test binary.
 type testCase struct {
 	binary, dir, name string
-	took              time.Duration // duration of the test without a mutant
-	reaches           map[int]bool  // ids of the mutants that would change a value or skip a statement during the test
+	duration          time.Duration // duration of the test without a mutant
+	reachedMutants    map[int]bool  // ids of the mutants that would change a value or skip a statement during the test
 }
 
 // A survivor is a mutant that no test noticed.
@@ -49,30 +49,30 @@ func (s survivor) String() string {
 }
 
 // findSurvivors returns the mutants that no test detects. A mutant's id is its index plus one.
-func test(mutants []mutant) (survivors []survivor, err error) {
+func findSurvivors(mutants []mutant) (survivors []survivor, err error) {
 	scratch, err := os.MkdirTemp("", "mutants")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(scratch)
-	tests, err := build(mutants, scratch)
+	tests, err := buildTests(mutants, scratch)
 	if err != nil {
 		return nil, err
 	}
 	log.Printf("running %d tests without a mutant", len(tests))
 	err = inParallel(len(tests), func(i int) error {
-		return tests[i].trace(filepath.Join(scratch, fmt.Sprint("reached-", i)))
+		return tests[i].recordReachedMutants(filepath.Join(scratch, fmt.Sprint("reached-", i)))
 	})
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(tests, func(a, b testCase) int { return cmp.Compare(a.took, b.took) })
+	slices.SortFunc(tests, func(a, b testCase) int { return cmp.Compare(a.duration, b.duration) })
 	log.Printf("testing %d mutants", len(mutants))
 	reached := make([]bool, len(mutants))
 	killed := make([]bool, len(mutants))
 	_ = inParallel(len(mutants), func(i int) error { // no call fails
 		for _, t := range tests {
-			if t.reaches[i+1] && !killed[i] {
+			if t.reachedMutants[i+1] && !killed[i] {
 				reached[i] = true
 				killed[i] = t.kills(i + 1)
 			}
@@ -97,7 +97,7 @@ func inParallel(n int, do func(i int) error) error {
 }
 
 // buildTests compiles the tests with all mutants into the directory scratch, and lists the tests.
-func build(mutants []mutant, scratch string) (tests []testCase, err error) {
+func buildTests(mutants []mutant, scratch string) (tests []testCase, err error) {
 	overlay, err := writeOverlay(mutants, scratch)
 	if err != nil {
 		return nil, err
@@ -177,24 +177,24 @@ func (t *testCase) command(ctx context.Context, env string) *exec.Cmd {
 }
 
 // recordReachedMutants runs the test without a mutant, and records its duration and the mutants that it reaches.
-func (t *testCase) trace(file string) error {
+func (t *testCase) recordReachedMutants(file string) error {
 	began := time.Now()
 	if out, err := t.command(context.Background(), "BROWNOUT_REACHED="+file).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s in %s fails without a mutant: %w\n%s", t.name, t.dir, err, out)
 	}
-	t.took = time.Since(began)
+	t.duration = time.Since(began)
 	ids, _ := os.ReadFile(file) // a test binary without mutants does not write the file
-	t.reaches = map[int]bool{}
+	t.reachedMutants = map[int]bool{}
 	for word := range strings.FieldsSeq(string(ids)) {
 		id, _ := strconv.Atoi(word)
-		t.reaches[id] = true
+		t.reachedMutants[id] = true
 	}
 	return nil
 }
 
 // kills reports whether the test fails with a mutant.
 func (t *testCase) kills(id int) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), max(minTimeout, timeoutFactor*t.took))
+	ctx, cancel := context.WithTimeout(context.Background(), max(minTimeout, timeoutFactor*t.duration))
 	defer cancel()
 	return t.command(ctx, fmt.Sprint("BROWNOUT_MUTANT=", id)).Run() != nil
 }
