@@ -44,7 +44,7 @@ func IsSecretName(name string) bool {
 // classifyName reports whether name indicates a secret, and whether it names a password. Even a short number is secret
 // as the value of a password.
 func classifyName(name string) (named, password bool) {
-	if isMarked(name) {
+	if isNameMarkedSecret(name) {
 		return true, true
 	}
 	lower := strings.ToLower(name)

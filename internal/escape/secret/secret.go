@@ -68,7 +68,7 @@ func (s *Set) Register() {
 // MarkNameSecret declares that the values of the variable, flag or setting with the given name are secret.
 func MarkNameSecret(name string) { markedNames.Store(strings.TrimLeft(name, "-"), true) }
 
-func isMarked(name string) bool {
+func isNameMarkedSecret(name string) bool {
 	_, whole := markedNames.Load(strings.TrimLeft(name, "-"))
 	_, last := markedNames.Load(name[strings.LastIndexByte(name, '.')+1:]) // the last part of a dotted path, as in --set
 	return whole || last

@@ -8,7 +8,7 @@ import (
 const (
 	// minBufferedPrefixBytes is the minimum length at which a possible prefix of a secret is buffered until the next
 	// write. Shorter prefixes are written at once, because a readiness probe may be waiting for an unterminated line.
-	minHoldBytes = 4
+	minBufferedPrefixBytes = 4
 	// contextBytes is how much of the already written text is kept, since a secret or its name may have begun in that
 	// text.
 	contextBytes = 128
@@ -67,7 +67,7 @@ func (s *Set) partialSecretStart(text string) int {
 			continue
 		}
 		for _, form := range v.forms {
-			for i := max(0, len(text)-len(form)+1); i < first && i <= len(text)-minHoldBytes; i++ {
+			for i := max(0, len(text)-len(form)+1); i < first && i <= len(text)-minBufferedPrefixBytes; i++ {
 				if strings.HasPrefix(form, text[i:]) {
 					first = i
 				}
