@@ -113,7 +113,7 @@ func dropEndOfLastTransaction(records []record) []record {
 // [store.sync] has made it durable.
 func (s *store) commit(r record) {
 	r.Time = time.Now()
-	s.unsynced = append(s.unsynced, r)
+	s.unsyncedRecords = append(s.unsyncedRecords, r)
 	s.committedCount.Add(1)
 	if s.firstWrite.IsZero() {
 		s.firstWrite = r.Time
@@ -130,8 +130,8 @@ func (s *store) sync() {
 		return
 	}
 	s.mu.Lock()
-	batch := s.unsynced
-	s.unsynced = nil
+	batch := s.unsyncedRecords
+	s.unsyncedRecords = nil
 	s.mu.Unlock()
 	err := json.NewEncoder(s.journal).Encode(batch)
 	if err == nil && !s.isOn("no-fsync") {

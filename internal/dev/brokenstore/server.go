@@ -27,7 +27,7 @@ type store struct {
 	syncedCount int64
 
 	mu              sync.Mutex // guards the fields below
-	unsynced        []record
+	unsyncedRecords []record
 	firstWrite      time.Time
 	refusedValues   map[string]bool     // values whose writes the store always refuses
 	changes         []record            // puts and deletes of all keys; the revision of changes[i] is i+1
