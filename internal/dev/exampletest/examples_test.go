@@ -150,7 +150,7 @@ func TestEveryExampleFileHasATestCase(t *testing.T) {
 
 // Each example's scenario must exist, and .ci/test-examples must install its software. Otherwise the example would
 // always be skipped.
-func TestEveryExampleHasAScenarioAndSoftwareThatCIInstalls(t *testing.T) {
+func TestEveryExampleCanRunInCI(t *testing.T) {
 	script, err := os.ReadFile(repoRoot + "/.ci/test-examples")
 	if err != nil {
 		t.Fatal(err)
