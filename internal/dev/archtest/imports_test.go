@@ -239,7 +239,7 @@ func inSameSubtree(from, to string, r importRule) bool {
 	})
 }
 
-func TestDependenciesAreImportedOnlyByTheirOwners(t *testing.T) {
+func TestOnlyDesignatedPackagesImportEachDependency(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the go command")
 	}

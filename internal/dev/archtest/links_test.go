@@ -9,7 +9,7 @@ import (
 )
 
 // Code that handles stored runs and campaigns must not use file functions that follow symbolic links.
-func TestCodeForStoredRunsDoesNotFollowSymlinks(t *testing.T) {
+func TestRunFilesAreAccessedWithoutFollowingSymlinks(t *testing.T) {
 	follows := regexp.MustCompile(`\bos\.(DirFS|WriteFile|Create)\(`)
 	namedByUser := map[string]bool{"cmd/brownout/pcap_linux.go": true, "internal/campaign/suite/patterns.go": true}
 	tree := os.DirFS("../../..")
