@@ -94,7 +94,7 @@ func formatParameter(p plan.Param) string {
 	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, EscapeMarkdown(values), EscapeMarkdown(p.Doc))
 }
 
-func TestGeneratedDocsListWhatEachInjectionMechanismCannotDo(t *testing.T) {
+func TestGeneratedDocsListFaultInjectionLimitations(t *testing.T) {
 	reasons := map[string][]string{}
 	for _, k := range plan.Kinds {
 		for _, provider := range plan.Providers[k.Name] {
