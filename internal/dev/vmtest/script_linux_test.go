@@ -10,9 +10,9 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestCIScriptsSkipWithoutQEMUUnlessRootIsRequired runs .ci/vmtest and .ci/container on a PATH without QEMU, podman or
+// TestCIScriptsSkipIfQEMUIsMissing runs .ci/vmtest and .ci/container on a PATH without QEMU, podman or
 // apt. They must report a skip, and fail if BROWNOUT_REQUIRE is set to root.
-func TestCIScriptsSkipWithoutQEMUUnlessRootIsRequired(t *testing.T) {
+func TestCIScriptsSkipIfQEMUIsMissing(t *testing.T) {
 	needs.Host(t, needs.Program("bash"))
 	bin := t.TempDir()
 	for name, answer := range map[string]string{"uname": "Linux x86_64", "id": "0"} {

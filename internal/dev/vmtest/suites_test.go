@@ -10,7 +10,7 @@ import (
 )
 
 // The tests that run in the virtual machine are selected by name. Renaming a test must not silently exclude it.
-func TestEveryNamePatternOfTheVMSuitesMatchesATest(t *testing.T) {
+func TestVMTestPatternsMatchExistingTests(t *testing.T) {
 	all := slices.Concat(selection{}.suites(), selection{fullRuns: true, quick: true}.suites()[:1])
 	for _, s := range all {
 		names := testNames(t, filepath.Join("../../..", strings.TrimPrefix(s.pkg, module)))
