@@ -10,7 +10,7 @@ import (
 
 // Pausing the timeline at the end of a phase must postpone that end and everything after it, and leave earlier times
 // unchanged.
-func TestPausingTimelinePostponesOnlyLaterPlanTimes(t *testing.T) {
+func TestPausingTimelinePostponesOnlyLaterEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
 		l := NewTimeline(NewWithZero(MonotonicNow()))
