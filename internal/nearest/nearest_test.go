@@ -24,7 +24,7 @@ func TestSuggestsClosestCandidateForMisspelledWord(t *testing.T) {
 	}
 }
 
-func TestSuggestsOnlyFaultNamesWithTheSameMeaning(t *testing.T) {
+func TestSuggestsFaultNamesForSynonyms(t *testing.T) {
 	faults := []string{"net.delay", "disk.delay", "cpu.steal", "cpu.contend", "process.kill", "process.pause"}
 	for word, want := range map[string]string{
 		"io.delay": "disk.delay", "cpu.stress": "cpu.contend", "process.stop": "process.pause",
