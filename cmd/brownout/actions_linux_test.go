@@ -12,7 +12,7 @@ import (
 
 // The scenario's six operator actions are all due at the same time, so they run in sequence. The last action exits with
 // an error, which makes the run inconclusive.
-func TestOperatorActionsAreVerifiedAndFinalMembersAreCompared(t *testing.T) {
+func TestOperatorActionsRunInSequenceAndAreVerified(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1

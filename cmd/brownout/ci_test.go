@@ -84,7 +84,7 @@ func unmarshalYAML(t *testing.T, text string, v any) {
 // The test runs the step of action.yml that calls "brownout test", with the inputs of the example in
 // docs/automate/ci.md. The step must forward the library paths to brownout, and report its exit code. Package citest
 // tests the other steps.
-func TestGitHubActionPassesOnExitCodeAndLibraryPaths(t *testing.T) {
+func TestGitHubActionForwardsExitCodeAndLibraryPaths(t *testing.T) {
 	type step struct {
 		ID, Run   string
 		Env, With map[string]string
@@ -140,7 +140,7 @@ func TestGitHubActionPassesOnExitCodeAndLibraryPaths(t *testing.T) {
 
 // The test runs the script of the GitLab example in docs/automate/ci.md. The job must exit with brownout's exit code,
 // and leave a JUnit report.
-func TestGitLabExampleJobKeepsExitCodeAndHasJUnitReport(t *testing.T) {
+func TestGitLabExampleReportsTheResult(t *testing.T) {
 	var jobs map[string]struct {
 		Script    []string
 		Artifacts struct{ Reports struct{ JUnit string } }

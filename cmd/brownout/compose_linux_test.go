@@ -105,7 +105,7 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 	}
 }
 
-func TestInitFromComposeFileWritesScenarioThatPassesDryRun(t *testing.T) {
+func TestInitGeneratesValidScenarioFromComposeFile(t *testing.T) {
 	t.Parallel()
 	dir := copyComposeExample(t, nil)
 	if _, stderr, code := brownoutWithImageCache(t, dir, "init", "sub/new.yaml", "--compose",

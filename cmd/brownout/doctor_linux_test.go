@@ -13,7 +13,7 @@ import (
 )
 
 // Every row must have every field, whatever this host supports, so that consumers need not handle missing fields.
-func TestDoctorCommandJSONHasAllFieldsForEveryFault(t *testing.T) {
+func TestDoctorCommandPrintsAllJSONFields(t *testing.T) {
 	needs.Host(t, needs.Root)
 	out, err := newCLICommand(t.Context(), t.TempDir(), "doctor", "-o", "json", "--measure=false").Output()
 	if err != nil {

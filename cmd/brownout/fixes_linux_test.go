@@ -12,7 +12,7 @@ import (
 
 // A CPU quota slows the leader. The scenario then applies two mitigations, which it calls fixes: the first raises the
 // quota, and the second moves the leadership. The fault stays active through both, and is healed at its planned end.
-func TestExclusiveQuotaRaiseAndLeaderMoveTakeEffectDuringCPUFault(t *testing.T) {
+func TestExclusiveMitigationsTakeEffectDuringCPUFault(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // "brownout learn" must explain the baseline, the fault and the fix of its guided example, in that order.
-func TestExclusiveLearnCommandExplainsBaselineFaultAndFixInOrder(t *testing.T) {
+func TestExclusiveLearnCommandExplainsEachPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)

@@ -14,7 +14,7 @@ import (
 
 // The sample histories of the linearizability checker porcupine must get the verdicts that porcupine's own tests
 // expect.
-func TestCheckCommandMatchesPorcupineVerdictsOnItsSampleHistories(t *testing.T) {
+func TestCheckCommandMatchesPorcupineVerdicts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

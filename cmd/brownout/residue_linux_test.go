@@ -190,9 +190,9 @@ func TestKillingBrownoutAtAnyMomentLeavesNoHostResources(t *testing.T) {
 		t.Fatal(err)
 	}
 	// the seed differs in each test run; a failure prints the time of the kill
-	seedOfInstants := uint64(time.Now().UnixNano())
-	t.Logf("seed of the instants: %d", seedOfInstants)
-	instants := seed.Stream(seedOfInstants, "kill instants")
+	killTimeSeed := uint64(time.Now().UnixNano())
+	t.Logf("seed of the instants: %d", killTimeSeed)
+	instants := seed.Stream(killTimeSeed, "kill instants")
 	before := listHostResources(t)
 	for i := range rounds {
 		// Most host state is created and removed in the first second and around the faults.

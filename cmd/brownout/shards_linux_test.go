@@ -38,7 +38,7 @@ seed: 3
 
 // The test injects faults into the leaders of two of three shards. Each fault must hit its shard's leader, and only the
 // shards of the killed node may change leaders. Every shard must be linearizable and identical on all nodes.
-func TestFaultsTargetShardLeadersAndShardsStayConsistent(t *testing.T) {
+func TestShardsStayConsistentUnderLeaderFaults(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shardedScenario)
@@ -71,8 +71,8 @@ func TestFaultsTargetShardLeadersAndShardsStayConsistent(t *testing.T) {
 	}
 	first, now := map[int]string{}, map[int]string{}
 	var changed []int
-	aimed := map[string]string{} // the node that each fault hit
-	leads := map[string]string{} // the leader of each fault's shard when the fault fired
+	nodeByFault := map[string]string{}   // the node that each fault hit
+	leaderByFault := map[string]string{} // the leader of each fault's shard when the fault fired
 	shardOf := map[string]int{"f1": 1, "f2": slots.ShardOf("k7", 3)}
 	for _, e := range events {
 		switch e.Type {
@@ -85,24 +85,24 @@ func TestFaultsTargetShardLeadersAndShardsStayConsistent(t *testing.T) {
 			}
 			now[shard] = e.Node
 		case run.FaultFired:
-			aimed[e.Fault], leads[e.Fault] = e.Nodes[0], now[shardOf[e.Fault]]
+			nodeByFault[e.Fault], leaderByFault[e.Fault] = e.Nodes[0], now[shardOf[e.Fault]]
 		}
 	}
 	if first[0] != "n1" || first[1] != "n2" || first[2] != "n3" {
 		t.Errorf("first leaders are %v, want one on each node", first)
 	}
-	for fault, node := range aimed {
-		if node == "" || node != leads[fault] {
-			t.Errorf("%s was aimed at %s, but %s led shard %d", fault, node, leads[fault], shardOf[fault])
+	for fault, node := range nodeByFault {
+		if node == "" || node != leaderByFault[fault] {
+			t.Errorf("%s was aimed at %s, but %s led shard %d", fault, node, leaderByFault[fault], shardOf[fault])
 		}
 	}
 	for _, shard := range changed {
-		if first[shard] != aimed["f2"] {
-			t.Errorf("shard %d changed its leader, which %s was not that was killed", shard, aimed["f2"])
+		if first[shard] != nodeByFault["f2"] {
+			t.Errorf("shard %d changed its leader, which %s was not that was killed", shard, nodeByFault["f2"])
 		}
 	}
-	if len(aimed) != 2 || len(changed) == 0 {
+	if len(nodeByFault) != 2 || len(changed) == 0 {
 		t.Errorf("faults hit %v, and shards %v changed leaders; want two faults and at least one change",
-			aimed, changed)
+			nodeByFault, changed)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestAwaitAbortIgnoresDuplicateSignalsAndHangups(t *testing.T) {
+func TestDuplicateSignalsAndHangupsDoNotAbort(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		after  time.Duration

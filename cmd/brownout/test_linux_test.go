@@ -17,7 +17,7 @@ import (
 
 // The test runs two scenarios. One of them expects a higher latency than the store has, so a busy host cannot explain
 // its failure.
-func TestScenarioSuiteReportsEachRunAndExitsWithWorstCode(t *testing.T) {
+func TestScenarioSuiteFailsIfOneScenarioFails(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)

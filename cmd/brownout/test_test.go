@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSingleDashLongFlagsAreExpandedOnlyForTestCommand(t *testing.T) {
+func TestTestCommandAcceptsSingleDashFlags(t *testing.T) {
 	for _, tt := range []struct{ given, want string }{
 		{"test -run x -count=2 -failfast ./...", "test --run x --count=2 --failfast ./..."},
 		{"test --run x -v -o json", "test --run x -v -o json"},

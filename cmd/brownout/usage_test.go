@@ -25,7 +25,7 @@ func TestSuggestedCommandsExist(t *testing.T) {
 
 // The --set overrides that error messages suggest must be valid, and so must the scenarios that "brownout list"
 // features.
-func TestSuggestedFieldOverridesAndFeaturedScenariosAreValid(t *testing.T) {
+func TestSuggestedOverridesAndScenariosAreValid(t *testing.T) {
 	for _, f := range loadToolFlags {
 		if _, _, err := scenarios.Load("quickstart", []string{f.path + "=" + f.example}); err != nil {
 			t.Error(err)

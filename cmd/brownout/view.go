@@ -35,7 +35,7 @@ type liveView struct {
 	progress         *progressPrinter
 	program          *tea.Program
 	healRequests     chan struct{}
-	holdRequests     chan struct{} // each value pauses the run's timeline to extend the current phase, or resumes it
+	pauseRequests    chan struct{} // each value pauses the run's timeline to extend the current phase, or resumes it
 	startOnce        sync.Once
 	terminalRestored chan struct{} // closed when the terminal has been restored
 }
@@ -44,7 +44,7 @@ type liveView struct {
 func newLiveView(p *plan.Plan, label string, lines *progressPrinter, in, out *os.File) *liveView {
 	v := &liveView{
 		model: tui.New(p, label), progress: lines, healRequests: make(chan struct{},
-			1), holdRequests: make(chan struct{}, 1),
+			1), pauseRequests: make(chan struct{}, 1),
 		terminalRestored: make(chan struct{}),
 	}
 	v.program = tea.NewProgram(&teaModel{liveView: v},
@@ -72,7 +72,7 @@ func (v *liveView) attach(o *runner.Options) {
 	}
 	o.OnSample = v.model.AddSample
 	o.Heal = v.healRequests
-	o.ExtendPhase = v.holdRequests
+	o.ExtendPhase = v.pauseRequests
 	o.OnExecutionEnded = func() {
 		if activeView.Load() == v {
 			v.close()
@@ -137,7 +137,7 @@ func (m *teaModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		case "h":
 			sendIfNotPending(m.healRequests)
 		case "space", "p":
-			sendIfNotPending(m.holdRequests)
+			sendIfNotPending(m.pauseRequests)
 		case "?":
 			m.showHelp = !m.showHelp
 		}

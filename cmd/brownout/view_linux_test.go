@@ -199,7 +199,7 @@ func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 }
 
 // At a terminal, the key h must heal the active faults, and the key q must interrupt the run.
-func TestKeyHHealsFaultsAndKeyQInterruptsRun(t *testing.T) {
+func TestKeyboardShortcutsHealFaultsAndInterruptRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)

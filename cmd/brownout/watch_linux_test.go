@@ -11,7 +11,7 @@ import (
 
 // The test runs the watch example of docs/write/workloads.md, with and without the planted bug that makes it skip
 // events.
-func TestExternalWatchExampleDetectsMissingEventOnlyWithPlantedBug(t *testing.T) {
+func TestExternalWatchExampleDetectsDroppedEvents(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Python)
 	scenario, err := filepath.Abs("../../docs/examples/watch/scenario.yaml")

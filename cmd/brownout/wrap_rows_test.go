@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-func TestWrapRowsIndentsToLastColumnAndKeepsCommandsOnOneLine(t *testing.T) {
+func TestLongReportRowsWrapUnderTheLastColumn(t *testing.T) {
 	const command = "Reproduce  brownout run hunts/1/found-1.yaml\n"
 	for row, want := range map[string]string{
 		"Scope      consistency was not checked\n": "Scope      consistency was not\n           checked\n",
