@@ -73,7 +73,7 @@ func TestMatcherIsNeverWrongAboutRejectedCASWithoutResult(t *testing.T) {
 
 // A rejected cas without a result is accepted only if it overlaps a time at which the key did not have the expected
 // value. Otherwise the matcher cannot decide.
-func TestMatcherAcceptsRejectedCASOnlyIfItOverlapsAnotherState(t *testing.T) {
+func TestMatcherVerdictOnRejectedCAS(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name    string
@@ -155,7 +155,7 @@ func TestMatcherListsTheCandidateWritesOfAReadMostLikelyFirst(t *testing.T) {
 }
 
 // The matcher does not apply if more than maxWriteSequencesPerRead sequences of writes could explain one read.
-func TestMatcherDoesNotApplyToAReadWithTooManyExplanations(t *testing.T) {
+func TestMatcherGivesUpOnTooManyCandidateWrites(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name    string
@@ -180,7 +180,7 @@ func TestMatcherDoesNotApplyToAReadWithTooManyExplanations(t *testing.T) {
 	}
 }
 
-func TestMatcherDoesNotApplyToAnEmptyAppend(t *testing.T) {
+func TestMatcherGivesUpOnAnEmptyAppend(t *testing.T) {
 	k := newTestHistory().append("", 0, 1).unscaledKey()
 	if _, applicable := newReadWriteMatcher(segment{ops: k.ops}); applicable {
 		t.Error("applicable = true, want false")
@@ -209,7 +209,7 @@ func TestStoppedMatcherCanContinue(t *testing.T) {
 
 // chosenAlternatives sorts its result, and leaves out writes, ignored operations and reads with only one candidate
 // write.
-func TestChosenAlternativesAreSortedAndOmitOperationsWithoutAChoice(t *testing.T) {
+func TestSolverChoicesAreListedInOrder(t *testing.T) {
 	hist := newTestHistory().put("a", 0, 1).put("a", 0, 1).put("b", 0, 1).get("b", 0, 1)
 	for range 10 {
 		hist.get("a", 0, 1)
@@ -230,7 +230,7 @@ func TestChosenAlternativesAreSortedAndOmitOperationsWithoutAChoice(t *testing.T
 }
 
 // A cas with an unknown outcome counts as a read only if some operation wrote the value that it expects.
-func TestMatcherHasAQueryForEachOperationThatCanHaveFoundAValue(t *testing.T) {
+func TestMatcherCreatesOneSolverQueryPerRead(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("a", 4, 5).get("a", 6, 7).put("c", 8, 9).asUnknown().
 		cas("c", "d", "c", 8, 9).asUnknown().cas("x", "y", "x", 8, 9).asUnknown().unscaledKey()
 	a, _ := newReadWriteMatcher(segment{ops: k.ops})
@@ -241,7 +241,7 @@ func TestMatcherHasAQueryForEachOperationThatCanHaveFoundAValue(t *testing.T) {
 }
 
 // The verdict must not depend on the time limit, which has already expired in this test.
-func TestMatcherNeedsNoTimeToRejectAReadWithoutCandidates(t *testing.T) {
+func TestMatcherRejectsAReadOfAnUnwrittenValueImmediately(t *testing.T) {
 	a, _ := newReadWriteMatcher(segment{ops: newTestHistory().put("a", 0, 1).get("b", 2, 3).unscaledKey().ops})
 	if got, _ := a.decide(func() bool { return true }); got != Illegal {
 		t.Errorf("verdict = %s, want illegal", got)
@@ -249,7 +249,7 @@ func TestMatcherNeedsNoTimeToRejectAReadWithoutCandidates(t *testing.T) {
 }
 
 // The limit maxWriteSequencesPerRead does not apply to a key without appends.
-func TestMatcherAppliesToManyWritesOfOneValueIfThereAreNoAppends(t *testing.T) {
+func TestMatcherHandlesManyPutsOfOneValue(t *testing.T) {
 	hist := newTestHistory().get("a", 2, 3)
 	for range maxWriteSequencesPerRead + 1 {
 		hist.put("a", 0, 1)

@@ -178,9 +178,9 @@ func (e *blockEngine) registerVersions(writes int, appends, hasCASWithoutResult 
 					return "a value is written twice"
 				}
 				// An acknowledged put or delete certainly created its version, even if no read observed that version.
-				resets := o.Kind == history.Put || o.Kind == history.Delete
+				overwrites := o.Kind == history.Put || o.Kind == history.Delete
 				e.versions = append(e.versions, versionNode{
-					writer: int32(from + i), existed: resets && o.completed(),
+					writer: int32(from + i), existed: overwrites && o.completed(),
 					firstReader: -1, lastReader: -1,
 				})
 			}
@@ -609,8 +609,8 @@ func (b *blockSpan) extend(first, last *packedOp, firstOp, lastOp int32) {
 
 // writersFromOp returns the writes along one chain of versions. They lead from the version of the operation with index
 // startOp to version v.
-func (e *blockEngine) writersFromOp(from, v int32) []int32 {
-	return e.writersBetween(e.packedOps[from].version(), v)
+func (e *blockEngine) writersFromOp(startOp, v int32) []int32 {
+	return e.writersBetween(e.packedOps[startOp].version(), v)
 }
 
 // writersBetween returns the writers of version v and of its predecessors, back to version start or to the beginning of
@@ -651,14 +651,14 @@ func (e *blockEngine) findCollisions(blocks []blockSpan) {
 	})
 	e.collidedBlocks = map[int32]bool{}
 	defer e.attachCollisionOps()
-	longest := 0 // the index in forward of the block with the latest call so far
+	latest := 0 // the index in forward of the block with the latest call so far
 	for i := 1; i < len(forward); i++ {
-		a, b := forward[longest], forward[i]
+		a, b := forward[latest], forward[i]
 		if b.minReturn < a.maxCall {
 			e.recordCollision(a, b)
 		}
 		if b.maxCall > a.maxCall {
-			longest = i
+			latest = i
 		}
 	}
 	near := 0

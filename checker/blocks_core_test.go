@@ -237,7 +237,7 @@ func TestBlockEngineNamesTheOperationsOfAContradiction(t *testing.T) {
 }
 
 // A successful cas becomes a put if the counterexample leaves out the write of the value that the cas replaced.
-func TestCounterexampleReplacesSwapWithPutIfItsPredecessorIsLeftOut(t *testing.T) {
+func TestCounterexampleSimplifiesCASToPut(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).cas("a", "b", "a", 4, 5).get("b", 2, 3).unscaledKey()
 	put := history.Op{
 		ID: 2, Client: 2, Key: "k7", Node: "n2", Kind: history.Put, Value: ptr("b"), Outcome: history.OK,
@@ -249,7 +249,7 @@ func TestCounterexampleReplacesSwapWithPutIfItsPredecessorIsLeftOut(t *testing.T
 	}
 }
 
-func TestFullValueOfAppendsToTheAbsentKeyHasEveryElement(t *testing.T) {
+func TestFullValueConcatenatesAppendedElements(t *testing.T) {
 	k := newTestHistory().append("a", 0, 1).append("b", 2, 3).get("ab", 4, 5).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -259,7 +259,7 @@ func TestFullValueOfAppendsToTheAbsentKeyHasEveryElement(t *testing.T) {
 }
 
 // The history is one long chain of cas operations, each of which replaces the value of the previous one.
-func TestCounterexamplesOfALongChainOfSwapsAreLimited(t *testing.T) {
+func TestCounterexampleSizeIsLimited(t *testing.T) {
 	for _, tt := range []struct{ ops, wantRelevant int }{
 		{maxRelevantOps - 1, maxRelevantOps - 1},
 		{maxRelevantOps, 0},
@@ -280,7 +280,7 @@ func TestCounterexamplesOfALongChainOfSwapsAreLimited(t *testing.T) {
 }
 
 // Each read returns before its value is written. The violations beyond maxCollisions are counted but not listed.
-func TestBlockEngineCountsReadsFromTheFutureBeyondTheReportLimit(t *testing.T) {
+func TestBlockEngineCountsUnlistedViolations(t *testing.T) {
 	hist := newTestHistory()
 	for i := range int64(maxCollisions + 3) {
 		hist.get(fmt.Sprint(i), 4*i, 4*i+1).put(fmt.Sprint(i), 4*i+2, 4*i+3)
@@ -293,7 +293,7 @@ func TestBlockEngineCountsReadsFromTheFutureBeyondTheReportLimit(t *testing.T) {
 }
 
 // A block (a write with its reads and derived versions) is reported in at most one contradiction.
-func TestBlockEngineReportsEachBlockInOneContradictionOnly(t *testing.T) {
+func TestBlockEngineReportsNoWriteTwice(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -382,7 +382,7 @@ func TestBlockEngineCollectsEveryContradictionOnRequest(t *testing.T) {
 }
 
 // lacksPredecessor must be true only for an operation that modified a value whose write is not in the given set.
-func TestOperationLacksPredecessorIfTheWriteItFollowsIsOutsideTheContradiction(t *testing.T) {
+func TestCounterexampleDetectsAMissingPrecedingWrite(t *testing.T) {
 	k := newTestHistory().cas("-", "a", "-", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -405,7 +405,7 @@ func TestOperationLacksPredecessorIfTheWriteItFollowsIsOutsideTheContradiction(t
 }
 
 // A read needs its write. An append or a write with an unknown outcome needs a read that proves that it took effect.
-func TestSupportingOperationsProveOnlyWhatIsInDoubt(t *testing.T) {
+func TestCounterexampleAddsOnlyNecessaryOperations(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -429,7 +429,7 @@ func TestSupportingOperationsProveOnlyWhatIsInDoubt(t *testing.T) {
 	}
 }
 
-func TestWritersOfAnUnknownCASAreThoseOfItsExpectedValue(t *testing.T) {
+func TestTimedOutCASDependsOnTheWritesOfItsExpectedValue(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).append("b", 2, 3).cas("ab", "c", "ab", 4, 5).asUnknown().unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -439,7 +439,7 @@ func TestWritersOfAnUnknownCASAreThoseOfItsExpectedValue(t *testing.T) {
 }
 
 // Pairs of contradicting blocks count as one contradiction if they have a block in common.
-func TestCollisionsThatShareEitherBlockCountOnce(t *testing.T) {
+func TestOverlappingContradictionsAreCountedOnce(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).put("d", 6, 7).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)

@@ -105,7 +105,7 @@ func TestBlockEngineIgnoresTheResultOfAnOperationWithAnUnknownOutcome(t *testing
 }
 
 // The cas expects "ab", which may come from one put or from a put and an append.
-func TestAmbiguousExpectedValueDoesNotHideAReadOfAnUnwrittenValue(t *testing.T) {
+func TestUnwrittenValueIsDetectedDespiteAnAmbiguousCAS(t *testing.T) {
 	k := newTestHistory().put("ab", 0, 1).put("a", 0, 1).append("b", 0, 1).cas("ab", "c", "ab", 2, 3).asUnknown().
 		get("c", 4, 5).get("x", 6, 7).unscaledKey()
 	if r := decideByBlocks(k, false); r.verdict != Illegal || r.reason != reasonUnwritten {
@@ -113,7 +113,7 @@ func TestAmbiguousExpectedValueDoesNotHideAReadOfAnUnwrittenValue(t *testing.T) 
 	}
 }
 
-func TestWalksAlongAChainEndAtItsFirstVersion(t *testing.T) {
+func TestVersionChainTraversalStopsAtTheFirstVersion(t *testing.T) {
 	k := newTestHistory().cas("-", "z", "-", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 5).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -125,7 +125,7 @@ func TestWalksAlongAChainEndAtItsFirstVersion(t *testing.T) {
 	}
 }
 
-func TestBlockEngineAllocatesItsBlocksOnceAndParsesEachValueOnce(t *testing.T) {
+func TestBlockEngineAvoidsRepeatedAllocations(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).append("d", 6, 7).get("cd", 8, 9).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)

@@ -105,7 +105,7 @@ func TestFastValidatorAcceptsEachIDExactlyOnce(t *testing.T) {
 }
 
 // The validator's bitmap of operation IDs may have 17 pages, and one more page for each 4096 operations.
-func TestFastValidatorLimitsItsPagesByTheNumberOfOperations(t *testing.T) {
+func TestFastValidatorLimitsTheSizeOfItsIDBitmap(t *testing.T) {
 	for ops, want := range map[int]int64{0: 17, 4095: 17, 4096: 18} {
 		r := newFastValidator(nil)
 		r.opCount = ops
@@ -121,7 +121,7 @@ func TestFastValidatorLimitsItsPagesByTheNumberOfOperations(t *testing.T) {
 
 // Validation lists the clients that call an operation at the timestamp at which their previous one returned. If the
 // history is out of order, it must assume that all clients do.
-func TestValidationFindsClientsThatCallAsTheirLastOperationReturns(t *testing.T) {
+func TestValidationDetectsBackToBackOperations(t *testing.T) {
 	h := newTestHistory().get("-", 0, 1).get("-", 0, 1).get("-", 1, 2).byClient(1, "").get("-", 2, 3).byClient(2, "")
 	_, got, err := new(Result).validateAndSplit(h.ops)
 	if err != nil || got.allClients || !cmp.Equal(got.clients, map[int]bool{1: true}) {
@@ -160,7 +160,7 @@ func TestOperationsSortByCallThenReturnThenID(t *testing.T) {
 }
 
 // The combined result has the worst verdict of any key, and keeps the clearest conflicts.
-func TestResultTakesTheWorstVerdictAndTheClearestConflicts(t *testing.T) {
+func TestPerKeyResultsAreCombined(t *testing.T) {
 	b := resultBuilder{res: Result{Verdict: OK, Engine: "blocks"}, maxConflicts: 3}
 	b.add("ok", &keyResult{
 		verdict: OK, withoutSearch: true, busyTime: 1, prunedWrites: 2, boundedWrites: 3, numSegments: 4,
@@ -220,10 +220,10 @@ func TestChecksGiveNoResultAfterTheContextHasEnded(t *testing.T) {
 		"Check":             func() (any, error) { return Check(ctx, h.ops, Options{}) },
 		"DurabilityContext": func() (any, error) { return DurabilityContext(ctx, h.ops) },
 		"LevelsContext":     func() (any, error) { return LevelsContext(ctx, h.ops, mode) },
-		"Survey.Check":      func() (any, error) { return keyValueHolding(t, h).Check(ctx, Options{}) },
-		"Survey.Levels":     func() (any, error) { return keyValueHolding(t, h).Levels(ctx, mode) },
+		"Survey.Check":      func() (any, error) { return newKeyValueWithOps(t, h).Check(ctx, Options{}) },
+		"Survey.Levels":     func() (any, error) { return newKeyValueWithOps(t, h).Levels(ctx, mode) },
 		"Survey.Check with an initial value": func() (any, error) {
-			return keyValueHolding(t, startingFrom("s")).Check(ctx, Options{})
+			return newKeyValueWithOps(t, startingFrom("s")).Check(ctx, Options{})
 		},
 	} {
 		if res, err := run(); !errors.Is(err, context.Canceled) {
@@ -235,7 +235,7 @@ func TestChecksGiveNoResultAfterTheContextHasEnded(t *testing.T) {
 // twoSegments returns a history with repeated values that is cut into segments of minSegmentOps and 2 operations. Its
 // last two puts write "a".
 func twoSegments() *testHistory {
-	return putsInTurn(minSegmentOps).put("a", 100, 101).put("a", 102, 103)
+	return sequentialPuts(minSegmentOps).put("a", 100, 101).put("a", 102, 103)
 }
 
 func TestKeyResultReportsHowTheKeyWasDecided(t *testing.T) {
@@ -305,7 +305,7 @@ func unexplainedViolation() *testHistory {
 		get("b", 51, 52)
 }
 
-func TestKeyIsUndecidedIfItsSearchHasNoTime(t *testing.T) {
+func TestKeyIsUndecidedIfTheDeadlineHasPassed(t *testing.T) {
 	// the empty append rules out every algorithm except porcupine's search
 	h := newTestHistory().append("", 0, 1).put("a", 1, 2)
 	for i := range int64(2 * minSegmentOps) {
@@ -321,7 +321,7 @@ func TestKeyIsUndecidedIfItsSearchHasNoTime(t *testing.T) {
 
 // The minimized counterexample keeps the write of every value that is read. The block engine's counterexample, which is
 // reported after the deadline, starts at the operation that returned first.
-func TestViolationIsReportedUnshrunkIfThereIsNoTime(t *testing.T) {
+func TestViolationIsNotMinimizedAfterTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().put("r", -4, 20).cas("r", "s", "r", -2, 20).cas("s", "a", "s", 0, 9).
 			cas("a", "b", "a", 9, 10).asUnknown().append("x", 25, 35).get("b", 51, 52)
@@ -337,7 +337,7 @@ func TestViolationIsReportedUnshrunkIfThereIsNoTime(t *testing.T) {
 }
 
 // Two operations also overlap if one is called at the timestamp at which the other returns.
-func TestOperationsThatTouchCountAsConcurrent(t *testing.T) {
+func TestMaxConcurrencyCountsOverlappingOperations(t *testing.T) {
 	h := newTestHistory
 	for want, hist := range []*testHistory{
 		h().get("-", 0, 1).asUnknown(),
@@ -351,7 +351,7 @@ func TestOperationsThatTouchCountAsConcurrent(t *testing.T) {
 	}
 }
 
-func TestFastValidatorKeepsLargeClientNumbersOutOfItsSlice(t *testing.T) {
+func TestFastValidatorStoresLargeClientNumbersInAMap(t *testing.T) {
 	r := newFastValidator(nil)
 	r.accept(&history.Op{ID: 1, Client: 2})
 	r.accept(&history.Op{ID: 2, Client: minSparseClient})
@@ -361,7 +361,7 @@ func TestFastValidatorKeepsLargeClientNumbersOutOfItsSlice(t *testing.T) {
 }
 
 func TestSplitByKeyAllocatesNoSpareCapacity(t *testing.T) {
-	for _, k := range splitByKey(putsInTurn(4).onKeyNamed("other").ops) {
+	for _, k := range splitByKey(sequentialPuts(4).onKeyNamed("other").ops) {
 		if cap(k.ops) != len(k.ops) {
 			t.Errorf("key %s has capacity for %d operations, want %d", k.key, cap(k.ops), len(k.ops))
 		}
@@ -376,11 +376,11 @@ func (c slowContext) Err() error {
 	return c.Context.Err()
 }
 
-// keyOrderNames is a [Names] that records the order in which it first sees each key. It sleeps a second for each new
+// keyOrderRecorder is a [Names] that records the order in which it first sees each key. It sleeps a second for each new
 // key.
-type keyOrderNames struct{ keys []string }
+type keyOrderRecorder struct{ keys []string }
 
-func (n *keyOrderNames) Name(o *Operation) string {
+func (n *keyOrderRecorder) Name(o *Operation) string {
 	if !slices.Contains(n.keys, o.Key) {
 		n.keys = append(n.keys, o.Key)
 		time.Sleep(time.Second)
@@ -389,10 +389,10 @@ func (n *keyOrderNames) Name(o *Operation) string {
 }
 
 // The result's CPU time must be the sum of the times that the keys took.
-func TestSmallestKeysAreCheckedFirstAndTheirTimesAreAdded(t *testing.T) {
+func TestSmallestKeysAreCheckedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().get("-", 0, 1).get("z", 2, 3).get("z", 0, 1).onKeyNamed("small")
-		names := &keyOrderNames{}
+		names := &keyOrderRecorder{}
 		res := mustCheck(t, h.ops, Options{Workers: 1, Names: names})
 		if !slices.Equal(names.keys, []string{"small", "k7"}) || res.CPU != 2*time.Second {
 			t.Errorf("checked %q in %s, want the small key first, and 2s", names.keys, res.CPU)
@@ -400,7 +400,7 @@ func TestSmallestKeysAreCheckedFirstAndTheirTimesAreAdded(t *testing.T) {
 	})
 }
 
-func TestLinearizableKeyUsesNoTimeForExplanations(t *testing.T) {
+func TestLinearizableKeyDoesNotUseTheExplanationBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newCheckBudget(slowContext{t.Context()}, Options{Budget: time.Hour, Explain: time.Minute})
 		got := checkKeyByTimes(keyInCallOrder(twoSegments()), l)
@@ -411,7 +411,7 @@ func TestLinearizableKeyUsesNoTimeForExplanations(t *testing.T) {
 }
 
 // Each stale read contradicts another pair of versions, and there are more of them than the block engine keeps.
-func TestLongKeyIsExplainedFromItsFirstContradictionsAndCountsTheRest(t *testing.T) {
+func TestAllConflictsOfALongHistoryAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stale = maxCollisions + 3
 		h := newTestHistory()

@@ -327,7 +327,7 @@ func TestFastValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
 
 // The validator must accept histories in the order that generators and recorders produce, without the slow path. It
 // must also use little memory for IDs that are far apart.
-func TestFastValidatorAcceptsValidHistoryAndBoundsMemoryForSparseIDs(t *testing.T) {
+func TestFastValidatorHandlesDenseAndSparseIDs(t *testing.T) {
 	ops, _ := generateHistory(rand.New(rand.NewPCG(1, 1)),
 		generatorConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknownRate: 0.05}, noBug)
 	r := newFastValidator(ops)

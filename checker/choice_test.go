@@ -97,7 +97,7 @@ func newPigeonholeSolver(pigeons, holes int32) *choiceSolver {
 	return c
 }
 
-func TestSolverFitsPigeonsOnlyIntoEnoughHoles(t *testing.T) {
+func TestSolverDecidesThePigeonholeProblem(t *testing.T) {
 	if got := solveForAlternatives(newPigeonholeSolver(5, 5)); len(got) != 5 {
 		t.Errorf("5 pigeons in 5 holes: choice = %v, want a hole for each", got)
 	}
@@ -107,7 +107,7 @@ func TestSolverFitsPigeonsOnlyIntoEnoughHoles(t *testing.T) {
 }
 
 // The solver calls its stop function once every 64 decisions.
-func TestSolverPollsStopEvery64Decisions(t *testing.T) {
+func TestSolverChecksForCancellationPeriodically(t *testing.T) {
 	for queries, wantStopped := range map[int]bool{63: false, 64: true} {
 		polls := 0
 		ok, stopped := newUniformSolver(queries, 2).solve(func() bool {
@@ -142,7 +142,7 @@ func TestSolverKeepsAnEarlierChoiceThatIsStillAllowed(t *testing.T) {
 }
 
 // The next solve must also decide the queries of that conflict first.
-func TestSolverLearnsFromAConflictAndDecidesItsQueriesFirst(t *testing.T) {
+func TestSolverLearnsAClauseFromAConflict(t *testing.T) {
 	// Forbidding alternative 11 forces alternative 10. Together with 0, 4 and 6, that rules out both alternatives of
 	// the fifth query.
 	c := newUniformSolver(6, 2, []int32{11}, []int32{0, 4, 6, 8, 10}, []int32{0, 4, 6, 9, 10})
@@ -160,7 +160,7 @@ func TestSolverLearnsFromAConflictAndDecidesItsQueriesFirst(t *testing.T) {
 	}
 }
 
-func TestSolverPrefersTheFirstOfSeveralEarlierChoices(t *testing.T) {
+func TestSolverPrefersTheFirstPreviouslyChosenAlternative(t *testing.T) {
 	c := newUniformSolver(1, 3)
 	c.savedPhase = []bool{false, true, true}
 	if got := solveForAlternatives(c); !slices.Equal(got, []int32{1}) {
@@ -168,7 +168,7 @@ func TestSolverPrefersTheFirstOfSeveralEarlierChoices(t *testing.T) {
 	}
 }
 
-func TestForbidUndoesTheCurrentChoices(t *testing.T) {
+func TestAddingAConstraintResetsTheSolversChoices(t *testing.T) {
 	c := newUniformSolver(2, 2)
 	solveForAlternatives(c)
 	c.forbid([]int32{1, 3})
@@ -177,7 +177,7 @@ func TestForbidUndoesTheCurrentChoices(t *testing.T) {
 	}
 }
 
-func TestSolverRemembersThatNoChoiceIsLeft(t *testing.T) {
+func TestSolverRemembersThatAProblemIsUnsatisfiable(t *testing.T) {
 	c := newPigeonholeSolver(3, 2)
 	solveForAlternatives(c)
 	if ok, stopped := c.solve(func() bool { return true }); ok || stopped {

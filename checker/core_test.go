@@ -15,7 +15,7 @@ func conflictCoreIDs(t *testing.T, hist *testHistory, conflict []int64) []int64 
 }
 
 // The cases with repeated values use appends, so that their results do not depend on a search finishing in time.
-func TestConflictCoreAddsTheWritesThatItsOperationsFound(t *testing.T) {
+func TestCounterexampleIncludesTheWritesThatWereRead(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name           string
@@ -91,7 +91,7 @@ func TestConflictCoreAddsTheWritesThatItsOperationsFound(t *testing.T) {
 	}
 }
 
-func TestConflictCoreOfALongListIsLimited(t *testing.T) {
+func TestCounterexampleTruncatesTheWritesOfALongList(t *testing.T) {
 	const elements = maxCoreOps + 10
 	hist := newTestHistory()
 	var list strings.Builder

@@ -279,16 +279,16 @@ func findLostWrites(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, 
 	}
 	// baseWrittenBy is the time by which the put or delete that the value starts with had returned. A write that is
 	// called later cannot precede that put or delete.
-	since := int64(math.MinInt64)
+	baseWrittenBy := int64(math.MinInt64)
 	switch {
 	case p.hasBase:
 		for _, i := range w.writers[p.parts[0]] {
-			since = max(since, ops[i].ret)
+			baseWrittenBy = max(baseWrittenBy, ops[i].ret)
 		}
 	case w.hasDeleteToAbsent:
 		for i := range ops {
 			if ops[i].isDeleteToAbsent() {
-				since = max(since, ops[i].ret)
+				baseWrittenBy = max(baseWrittenBy, ops[i].ret)
 			}
 		}
 	}
@@ -298,7 +298,7 @@ func findLostWrites(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, 
 	}
 	for i := range ops {
 		x := &ops[i]
-		if !x.mayWrite() || x.ret >= r.Call || x.Call <= since {
+		if !x.mayWrite() || x.ret >= r.Call || x.Call <= baseWrittenBy {
 			continue
 		}
 		// A delete that explains an absent key was called by baseWrittenBy, so the test above has skipped it.

@@ -24,12 +24,12 @@ func lossSummary(d DurabilityResult) string {
 // longKeyDurability checks the only key of a history as if it were too long to load, two operations at a time.
 func longKeyDurability(t *testing.T, h *testHistory) DurabilityResult {
 	var d durabilityCheck
-	d.addLongKey(t.Context(), keyValueHolding(t, h).store.Parts(1)[0], 2)
+	d.addLongKey(t.Context(), newKeyValueWithOps(t, h).store.Parts(1)[0], 2)
 	return d.result()
 }
 
 // Each case runs twice: with the key in memory, and as if the key were too long to load.
-func TestLossIsFoundAlikeInShortAndLongKeys(t *testing.T) {
+func TestLostWriteIsFoundInShortAndLongHistories(t *testing.T) {
 	h := newTestHistory
 	two := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3) }
 	final := func(hist *testHistory, v string) *testHistory { return hist.get(v, 90, 91).inFinalPhase() }
@@ -122,7 +122,7 @@ func auditsWithOneLoss(n, bad int64) *testHistory {
 }
 
 // Only the first and the last maxAuditReads of a key's audit reads (reads after a crash) are compared with its writes.
-func TestOnlyTheFirstAndTheLastAuditReadsAreCompared(t *testing.T) {
+func TestDurabilityCheckLimitsTheReadsThatItExamines(t *testing.T) {
 	const rounds = 2*maxAuditReads + 2
 	for bad, want := range map[int64]Verdict{
 		maxAuditReads: Lost, maxAuditReads + 1: OK, maxAuditReads + 2: OK, maxAuditReads + 3: Lost,
@@ -135,7 +135,7 @@ func TestOnlyTheFirstAndTheLastAuditReadsAreCompared(t *testing.T) {
 
 // For a key that is too long to load, the check examines the latest audit reads (reads after a crash) and every final
 // read.
-func TestLongKeyComparesItsLastAuditReadsAndEveryFinalRead(t *testing.T) {
+func TestDurabilityCheckOfALongHistoryExaminesTheLatestReads(t *testing.T) {
 	// The final read counts towards the limit of maxAuditReads, so the first audit read is not examined.
 	for bad, want := range map[int64]Verdict{1: OK, 2: Lost} {
 		if got := longKeyDurability(t, auditsWithOneLoss(maxAuditReads, bad)).Verdict; got != want {
@@ -162,7 +162,7 @@ func TestUnacknowledgedWriteMayVanishIfStaleReadsAreAllowed(t *testing.T) {
 	}
 }
 
-func TestLostWriteIsDescribedInFullAndInBrief(t *testing.T) {
+func TestLostWriteHasALongAndAShortDescription(t *testing.T) {
 	h := newTestHistory().put("x", 1, 2).append("a", 3, 4).asUnknown().get("xa", 5, 6).append("b", 7, 8).
 		get("xb", 9, 10).inFinalPhase()
 	const found = ` found "xb", which starts with the earlier write "x"`
@@ -178,7 +178,7 @@ func TestLostWriteIsDescribedInFullAndInBrief(t *testing.T) {
 }
 
 // A loss on a key that does not sort before the last listed key is only counted.
-func TestLossOnALateKeyIsOnlyCountedOnceTheListIsFull(t *testing.T) {
+func TestFullListOfLostWritesAcceptsOnlyKeysThatSortEarlier(t *testing.T) {
 	d := durabilityCheck{res: DurabilityResult{Lost: make([]LostWrite, maxListedLostWrites), Unlisted: 1}}
 	d.res.Lost[maxListedLostWrites-1].Key = "m"
 	for _, tt := range []struct {
@@ -193,7 +193,7 @@ func TestLossOnALateKeyIsOnlyCountedOnceTheListIsFull(t *testing.T) {
 	}
 }
 
-func TestUndecidedDurabilityNamesTheKeysThatSortFirst(t *testing.T) {
+func TestKeyListPrintsTheFirstKeysInSortedOrder(t *testing.T) {
 	var l keyList
 	for _, key := range []string{"g", "c", "a", "f", "e", "b", "d"} {
 		l.add(key)
@@ -204,7 +204,7 @@ func TestUndecidedDurabilityNamesTheKeysThatSortFirst(t *testing.T) {
 }
 
 // The list is cut back to maxListedLostWrites when it reaches twice that length.
-func TestListOfLostWritesIsCutWhenItReachesTwiceItsLimit(t *testing.T) {
+func TestListOfLostWritesIsTruncated(t *testing.T) {
 	var d durabilityCheck
 	d.res.Lost = make([]LostWrite, 2*maxListedLostWrites-1, 2*maxListedLostWrites)
 	x := &op{Op: &history.Op{Key: "k", Kind: history.Delete}}
@@ -223,25 +223,25 @@ func TestLostWritesAreSortedByKey(t *testing.T) {
 }
 
 // The limit applies to the IDs in lostAfterCrash. Further losses must still be reported.
-func TestOnlyALimitedNumberOfLossesAfterACrashIsRemembered(t *testing.T) {
+func TestNumberOfTrackedLostWritesIsLimited(t *testing.T) {
 	d := durabilityCheck{lostAfterCrash: make(map[int64]bool, maxListedLostWrites), lostKeys: map[string]bool{}}
 	for id := range int64(maxListedLostWrites - 1) {
 		d.lostAfterCrash[-id] = true
 	}
-	d.addAll(t.Context(), putsInTurn(2).get("-", 4, 5).inAuditPhase().ops)
+	d.addAll(t.Context(), sequentialPuts(2).get("-", 4, 5).inAuditPhase().ops)
 	if !d.lostAfterCrash[1] || d.lostAfterCrash[2] || len(d.res.Lost) != 2 {
 		t.Errorf("%d losses remembered and %d reported, want the limit and 2", len(d.lostAfterCrash), len(d.res.Lost))
 	}
 }
 
-func TestKeyNeedsNoSearchForLossesWithoutAuditOrFinalReads(t *testing.T) {
+func TestDurabilityCheckSkipsAKeyThatWasNotReadBack(t *testing.T) {
 	if new(durabilityCheck).addCounts(writeCounter{numAcked: 1}) {
 		t.Error("addCounts reports reads that can prove a loss, but there are none")
 	}
 }
 
 // The list was built by appends alone, so there is no earlier put for the message to name.
-func TestListWithoutABaseIsNotDescribedAsAnOlderValue(t *testing.T) {
+func TestLostAppendMessageDoesNotMentionAnOlderValue(t *testing.T) {
 	d := Durability(newTestHistory().append("a", 0, 1).append("b", 2, 3).get("b", 4, 5).inFinalPhase().ops)
 	if want := `found "b", although nothing could have removed it`; !strings.HasSuffix(d.Lost[0].Text, want) {
 		t.Errorf("%s\nwant it to end with %s", d.Lost[0].Text, want)

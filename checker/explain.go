@@ -407,23 +407,23 @@ func (f *conflictFinder) findConflictingPairs() {
 		}
 	}
 	slices.SortStableFunc(forward, func(a, b *keyVersion) int { return cmp.Compare(a.minReturn, b.minReturn) })
-	longest := make([]*keyVersion, len(forward)) // longest[i] is the version in forward[:i+1] with the largest maxCall
+	latest := make([]*keyVersion, len(forward)) // longest[i] is the version in forward[:i+1] with the largest maxCall
 	for i, b := range forward {
-		longest[i] = b
+		latest[i] = b
 		if i > 0 {
-			if a := longest[i-1]; a.maxCall > b.minReturn {
+			if a := latest[i-1]; a.maxCall > b.minReturn {
 				f.reportConflictingPair(a, b)
 			}
-			if longest[i-1].maxCall > b.maxCall {
-				longest[i] = longest[i-1]
+			if latest[i-1].maxCall > b.maxCall {
+				latest[i] = latest[i-1]
 			}
 		}
 	}
 	for _, b := range backward {
 		n, _ := slices.BinarySearchFunc(forward, b.maxCall,
 			func(a *keyVersion, s int64) int { return cmp.Compare(a.minReturn, s) })
-		if n > 0 && longest[n-1].maxCall > b.minReturn {
-			f.reportConflictingPair(longest[n-1], b)
+		if n > 0 && latest[n-1].maxCall > b.minReturn {
+			f.reportConflictingPair(latest[n-1], b)
 		}
 	}
 }
@@ -543,20 +543,20 @@ func (f *conflictFinder) reportLateObservation(a, b *keyVersion, reader *op, bec
 	if reported && len(named) >= len(f.conflicts[n].Ops) {
 		return
 	}
-	var seen string // a phrase that explains how version b is known to have taken effect
+	var proofText string // a phrase that explains how version b is known to have taken effect
 	switch {
 	case proof == b.writer && b.writer.completed():
-		seen = fmt.Sprintf("%s had been acknowledged", f.nameWithValue(proof))
+		proofText = fmt.Sprintf("%s had been acknowledged", f.nameWithValue(proof))
 	case proof == b.writer:
-		seen = fmt.Sprintf("%s had taken effect, as a read shows", f.nameWithValue(proof))
+		proofText = fmt.Sprintf("%s had taken effect, as a read shows", f.nameWithValue(proof))
 	default:
-		seen = fmt.Sprintf("%s had found %s", f.opName(proof), f.formatFound(proof.Result))
+		proofText = fmt.Sprintf("%s had found %s", f.opName(proof), f.formatFound(proof.Result))
 	}
 	verb := "found " + f.formatFound(reader.Result)
 	if reader == a.writer {
 		verb = "wrote " + f.formatWritten(reader.Value)
 	}
-	text := fmt.Sprintf("%s %s %s %s; %s", f.opName(reader), verb, f.formatGap(proof.ret, reader.Call), seen, because)
+	text := fmt.Sprintf("%s %s %s %s; %s", f.opName(reader), verb, f.formatGap(proof.ret, reader.Call), proofText, because)
 	at := reader.Return
 	for _, o := range more {
 		if o != nil && o.ret != timeNever {

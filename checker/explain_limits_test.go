@@ -31,7 +31,7 @@ var ruleViolations = []struct {
 	{"conflicting pairs", (*conflictFinder).findConflictingPairs, newTestHistory().put("a", 0, 1).get("-", 2, 3)},
 }
 
-func TestRulesOnlyCountConflictsBeyondTheLimit(t *testing.T) {
+func TestConflictsBeyondTheLimitAreCountedButNotDescribed(t *testing.T) {
 	for _, tt := range ruleViolations {
 		for omitted, before := range []int{maxDescribedConflicts - 1, maxDescribedConflicts} {
 			f := finderWithVersions(tt.hist)
@@ -45,7 +45,7 @@ func TestRulesOnlyCountConflictsBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestRulesStopWhenTheTimeHasRunOut(t *testing.T) {
+func TestConflictFinderStopsAtItsDeadline(t *testing.T) {
 	check := func(name string, rule func(*conflictFinder), h *testHistory) {
 		f := finderWithVersions(h)
 		f.timedOut = true
@@ -68,7 +68,7 @@ func TestRulesStopWhenTheTimeHasRunOut(t *testing.T) {
 }
 
 // The finder checks the deadline once every 64 calls, and stays timed out afterwards.
-func TestConflictFinderPollsEvery64CallsAndRemembersATimeout(t *testing.T) {
+func TestConflictFinderChecksItsDeadlinePeriodically(t *testing.T) {
 	polls := 0
 	f := conflictFinder{shouldStop: func() bool {
 		polls++
@@ -143,7 +143,7 @@ func TestConflictTextStartsWithTheKeyIfItHasAName(t *testing.T) {
 }
 
 // The proof is the first read to return the write's value, or a value derived from it.
-func TestWriteWithUnknownOutcomeIsProvenByTheFirstReadThatDependsOnIt(t *testing.T) {
+func TestReadProvesThatATimedOutWriteTookEffect(t *testing.T) {
 	unknown := func() *testHistory { return newTestHistory().put("a", 0, 1).asUnknown() }
 	for _, tt := range []struct {
 		name string
@@ -174,7 +174,7 @@ func TestWriteWithUnknownOutcomeIsProvenByTheFirstReadThatDependsOnIt(t *testing
 }
 
 // No read returns "a", but the read of "b" shows that a cas found "a" and replaced it.
-func TestVersionWithoutReadsIsProvenByAReadOfItsSuccessor(t *testing.T) {
+func TestReadOfADerivedValueProvesTheOriginalWrite(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).asUnknown().cas("a", "b", "a", 1, 2).asUnknown().get("b", 3, 4)
 	f := finderWithVersions(h)
 	if got := f.opProvingVersionBefore(f.versionByWriter[f.opWithID(1)], 9e6); got.ID != 3 {

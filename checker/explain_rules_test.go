@@ -177,7 +177,7 @@ func TestImpossibleValuesAreTracedToTheirCause(t *testing.T) {
 }
 
 // The rule applies only if exactly one write can have produced the value.
-func TestFutureReadReturnsBeforeItsOnlyWriteIsCalled(t *testing.T) {
+func TestReadThatPrecedesItsWriteIsAViolation(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findFutureReads, []ruleCase{
 		{"one conflict for two late elements", h().get("ab", 0, 1).append("a", 2, 3).append("b", 4, 5), []string{
@@ -192,7 +192,7 @@ func TestFutureReadReturnsBeforeItsOnlyWriteIsCalled(t *testing.T) {
 	})
 }
 
-func TestAppendCannotFollowTwoVersions(t *testing.T) {
+func TestAppendSeenAtTwoPositionsIsAViolation(t *testing.T) {
 	// The read that returned first is cited first, whichever version is older.
 	reads := func(first, second int64) *testHistory {
 		return newTestHistory().put("x", 0, 9).append("a", 1, 9).get("a", 2, first).get("xa", 3, second)
@@ -260,7 +260,7 @@ func TestTwoWritesCannotDirectlyFollowTheSameVersion(t *testing.T) {
 	})
 }
 
-func TestVersionsCannotEachPrecedeTheOther(t *testing.T) {
+func TestContradictoryOrderOfTwoWritesIsAViolation(t *testing.T) {
 	h := newTestHistory
 	byClientZero := h().put("a", 0, 1).byClient(0, "").put("b", 2, 3).byClient(0, "")
 	checkRuleMessages(t, (*conflictFinder).findConflictingPairs, []ruleCase{
@@ -313,7 +313,7 @@ func TestVersionsCannotEachPrecedeTheOther(t *testing.T) {
 }
 
 // Two versions conflict only if an operation of each returned strictly before an operation of the other was called.
-func TestConflictingVersionsNeedStrictlyOrderedOperations(t *testing.T) {
+func TestEqualTimestampsDoNotProveAnOrderOfWrites(t *testing.T) {
 	h := newTestHistory
 	checkRuleHeadings(t, (*conflictFinder).findConflictingPairs, []ruleCase{
 		{"second put is called as the first returns", h().put("a", 0, 2).put("b", 2, 3).get("a", 4, 5), nil},
@@ -395,7 +395,7 @@ func TestConflictingVersionsNeedStrictlyOrderedOperations(t *testing.T) {
 }
 
 // In each case, a cas or an append is known to have been applied directly to the value that is read later.
-func TestVersionCannotBeReadAfterItsDirectSuccessor(t *testing.T) {
+func TestReadOfAReplacedValueIsAViolation(t *testing.T) {
 	h := newTestHistory
 	checkRuleHeadings(t, (*conflictFinder).findReadsOfReplacedVersions, []ruleCase{
 		{
@@ -419,7 +419,7 @@ func TestVersionCannotBeReadAfterItsDirectSuccessor(t *testing.T) {
 }
 
 // A list must contain every write that was acknowledged between the write of its base value and the read.
-func TestListMustContainEveryWriteAcknowledgedSinceItsBase(t *testing.T) {
+func TestListThatLacksAnAcknowledgedWriteIsAViolation(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findMissingWrites, []ruleCase{
 		{"list without a base", h().append("a", 0, 1).append("b", 2, 3).append("c", 2, 3).get("a", 4, 5), []string{

@@ -21,7 +21,7 @@ func defaultBudget(t *testing.T) *checkBudget {
 }
 
 // sequentialPuts returns a history of n puts that do not overlap, of the values v0, v1 and so on. It ends before 2n ms.
-func putsInTurn(n int64) *testHistory {
+func sequentialPuts(n int64) *testHistory {
 	h := newTestHistory()
 	for i := range n {
 		h.put(fmt.Sprint("v", i), 2*i, 2*i+1)
@@ -30,7 +30,7 @@ func putsInTurn(n int64) *testHistory {
 }
 
 // Each history becomes illegal at 99 ms.
-func TestDiagnosisNamesTheValuesThatTheLastOperationCouldHaveFound(t *testing.T) {
+func TestDiagnosisListsTheValuesThatWouldHaveBeenCorrect(t *testing.T) {
 	h := newTestHistory
 	overwritten := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3) }
 	none := diagnosis{label: "not linearizable"}
@@ -73,10 +73,10 @@ func TestDiagnosisNamesTheValuesThatTheLastOperationCouldHaveFound(t *testing.T)
 		{"wrong read returned earlier", overwritten().get("a", 4, 98), none},
 		{"appends", h().append("a", 0, 1).get("-", 4, 99), none},
 		{
-			"as many values as can be tried", putsInTurn(maxCandidateValues-1).get("v0", 98, 99),
+			"as many values as can be tried", sequentialPuts(maxCandidateValues-1).get("v0", 98, 99),
 			diagnosis{labelStale, `get#16 found "v0", but the only possible value was "v14"`},
 		},
-		{"too many values", putsInTurn(maxCandidateValues).get("v0", 98, 99), none},
+		{"too many values", sequentialPuts(maxCandidateValues).get("v0", 98, 99), none},
 	} {
 		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			got := defaultBudget(t).diagnose(nil, keyInCallOrder(tt.hist).ops, 99e6)
@@ -88,7 +88,7 @@ func TestDiagnosisNamesTheValuesThatTheLastOperationCouldHaveFound(t *testing.T)
 	}
 }
 
-func TestDiagnosisIsSkippedWithoutTime(t *testing.T) {
+func TestDiagnosisIsSkippedAfterTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ops := keyInCallOrder(newTestHistory().put("a", 0, 1).get("-", 2, 3)).ops
 		l := defaultBudget(t)
@@ -107,7 +107,7 @@ func TestDiagnosisIsSkippedWithoutTime(t *testing.T) {
 }
 
 // The message names them only if there are between 2 and maxOpsPerSentence.
-func TestCompetingSwapsAreNamedIfTheyFitInASentence(t *testing.T) {
+func TestLostUpdateMessageNamesTheCompetingCASOperations(t *testing.T) {
 	for swaps, want := range map[int]string{
 		1:                     "",
 		2:                     "cas#4 and cas#5",
@@ -136,7 +136,7 @@ func TestCandidateValuesAreTheInitialAndEachWrittenValueOnce(t *testing.T) {
 	if want := `"s" "a" absent`; strings.Join(got, " ") != want {
 		t.Errorf("candidates are %s, want %s", got, want)
 	}
-	if n := len(candidateValues(nil, keyInCallOrder(putsInTurn(40)).ops)); n != maxCandidateValues+1 {
+	if n := len(candidateValues(nil, keyInCallOrder(sequentialPuts(40)).ops)); n != maxCandidateValues+1 {
 		t.Errorf("%d candidates among 40 values, want one more than the limit", n)
 	}
 	if got := candidateValues(nil, keyInCallOrder(h.append("b", 10, 11)).ops); got != nil {
@@ -154,17 +154,17 @@ func TestCounterexampleTextListsAtMostEightOperations(t *testing.T) {
 		hist                 *testHistory
 		want                 string
 	}{
-		{"no key", "", "", putsInTurn(1), `starting from "i"` + noOrder + `put#1 "v0"`},
+		{"no key", "", "", sequentialPuts(1), `starting from "i"` + noOrder + `put#1 "v0"`},
 		{
 			"initial state",
 			"k", "", startingFrom("s").get("a", 0, 1), `k: starting from "s"` + noOrder + `get#2 found "a"`,
 		},
 		{
-			"client 0", "k", "", putsInTurn(1).byClient(0, ""), `k: starting from "i"` + noOrder + `put#1 "v0"`,
+			"client 0", "k", "", sequentialPuts(1).byClient(0, ""), `k: starting from "i"` + noOrder + `put#1 "v0"`,
 		},
-		{"eight with a diagnosis", "k", "why", putsInTurn(8), `k: why: starting from "i"` + noOrder + eight},
-		{"nine with a diagnosis", "k", "why", putsInTurn(9), "k: why"},
-		{"nine", "k", "", putsInTurn(9), `k: starting from "i"` + noOrder + eight + "; and 1 more"},
+		{"eight with a diagnosis", "k", "why", sequentialPuts(8), `k: why: starting from "i"` + noOrder + eight},
+		{"nine with a diagnosis", "k", "why", sequentialPuts(9), "k: why"},
+		{"nine", "k", "", sequentialPuts(9), `k: starting from "i"` + noOrder + eight + "; and 1 more"},
 	} {
 		ops := keyInCallOrder(tt.hist).ops
 		text := defaultBudget(t).describeCounterexample(tt.key, ptr("i"), diagnosis{text: tt.diagnosed}, ops)

@@ -108,7 +108,7 @@ func TestStaleFinalReadIsNotReportedAsALostWrite(t *testing.T) {
 }
 
 // A write counts as read back only if a read proves that the store kept it.
-func TestWriteCountsAsReadBackOnlyIfTheReadProvesThatItWasKept(t *testing.T) {
+func TestDurabilityCheckCountsTheWritesThatSurvived(t *testing.T) {
 	h := newTestHistory
 	audit := func(hist *testHistory, v string) *testHistory { return hist.get(v, 30, 31).inAuditPhase() }
 	for _, tt := range []struct {
@@ -145,12 +145,12 @@ func TestWriteCountsAsReadBackOnlyIfTheReadProvesThatItWasKept(t *testing.T) {
 }
 
 func TestWriteCounterForgetsOverwrittenWrites(t *testing.T) {
-	if c := new(durabilityCheck).countWrites(keyInCallOrder(putsInTurn(100)).ops); len(c.live) > 3 {
+	if c := new(durabilityCheck).countWrites(keyInCallOrder(sequentialPuts(100)).ops); len(c.live) > 3 {
 		t.Errorf("%d of 100 writes are remembered, want at most 3", len(c.live))
 	}
 }
 
-func TestConflictLabelsAreMadeToAgreeWithTheDurabilityCheck(t *testing.T) {
+func TestConflictLabelsAgreeWithTheDurabilityCheck(t *testing.T) {
 	h := newTestHistory
 	final := func(hist *testHistory, v string) *testHistory { return hist.get(v, 8, 9).inFinalPhase() }
 	for _, tt := range []struct {

@@ -8,7 +8,7 @@ import (
 )
 
 // newKeyValueWithOps returns a checker to which all operations of a history have been added.
-func keyValueHolding(t *testing.T, h *testHistory) *KeyValue {
+func newKeyValueWithOps(t *testing.T, h *testHistory) *KeyValue {
 	k := NewKeyValue()
 	t.Cleanup(k.Close)
 	for i := range h.ops {
@@ -18,7 +18,7 @@ func keyValueHolding(t *testing.T, h *testHistory) *KeyValue {
 }
 
 func TestKeyValueSkipsRangeReads(t *testing.T) {
-	k := keyValueHolding(t, newTestHistory().put("a", 0, 1).add(history.Range, 2, 3, noValue).get("a", 4, 5))
+	k := newKeyValueWithOps(t, newTestHistory().put("a", 0, 1).add(history.Range, 2, 3, noValue).get("a", 4, 5))
 	found, err := k.Findings(t.Context(), Options{})
 	if err != nil || found[0].Why != "linearizable (2 operations, 1 keys)" || k.Consistency().Ops != 2 {
 		t.Errorf("Findings = %+v, %v; want two linearizable operations", found, err)
@@ -26,13 +26,13 @@ func TestKeyValueSkipsRangeReads(t *testing.T) {
 }
 
 func TestKeyValueGivesNoFindingsForAMalformedHistory(t *testing.T) {
-	found, err := keyValueHolding(t, newTestHistory().put("a", 5, 4)).Findings(t.Context(), Options{})
+	found, err := newKeyValueWithOps(t, newTestHistory().put("a", 5, 4)).Findings(t.Context(), Options{})
 	if _, invalid := errors.AsType[*InvalidError](err); !invalid || found != nil {
 		t.Errorf("Findings = %+v, %v; want an InvalidError", found, err)
 	}
 }
 
-func TestAllowingStaleReadsExcusesOnlyConflictsThatTheyExplain(t *testing.T) {
+func TestAllowStaleReadsStillReportsOtherViolations(t *testing.T) {
 	overwritten := func() *testHistory { return newTestHistory().put("a", 0, 1).put("b", 2, 3) }
 	for _, tt := range []struct {
 		name      string
@@ -45,7 +45,7 @@ func TestAllowingStaleReadsExcusesOnlyConflictsThatTheyExplain(t *testing.T) {
 		{"lost update", overwritten().cas("a", "c", "a", 4, 5), Illegal, 1},
 		{"stale read and a phantom value", overwritten().get("a", 4, 5).get("z", 4, 5).onKeyNamed("other"), Illegal, 1},
 	} {
-		k := keyValueHolding(t, tt.hist)
+		k := newKeyValueWithOps(t, tt.hist)
 		k.AllowStaleReads()
 		found, err := k.Findings(t.Context(), Options{})
 		if err != nil || len(found) != 2 || found[0].Verdict != tt.want || len(found[0].Conflicts) != tt.conflicts {

@@ -4,7 +4,7 @@ import "testing"
 
 // The label depends on what happened to the newer write afterwards. In each history, operation 1 writes a version,
 // operation 2 replaces it, and operation 3 observes the old version.
-func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
+func TestReadOfAnOldValueIsClassifiedAsStaleOrLost(t *testing.T) {
 	old := func() *testHistory { return newTestHistory().put("a", 0, 2) }
 	overwritten := func() *testHistory { return old().put("b", 3, 4).get("a", 10, 11) }
 	tombstone := func() *testHistory { return old().del("t", 3, 4).get("a", 10, 12).onNode("n") }
@@ -86,7 +86,7 @@ func TestLateObservationIsLabeledByWhatBecameOfTheNewerWrite(t *testing.T) {
 	}
 }
 
-func TestLabelsOfOutdatedReadsSortAfterAllOthers(t *testing.T) {
+func TestStaleReadsSortAfterOtherViolations(t *testing.T) {
 	ranks := map[string]int{labelStale: 1, labelNonMonotonic: 1, labelLostWrite: 0, "phantom value": 0}
 	for label, want := range ranks {
 		if got := labelRank(label); got != want {

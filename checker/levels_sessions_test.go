@@ -12,7 +12,7 @@ func levelOfAllReads(h *testHistory) Level {
 	return Levels(h.ops, func(*history.Op) string { return "all" })[0]
 }
 
-func TestFirstViolationComesFromTheKeyThatSortsFirst(t *testing.T) {
+func TestReportedViolationIsFromTheLowestKey(t *testing.T) {
 	var g Guarantee
 	var firstKey string
 	for i, key := range []string{"m", "c", "c", "x", "a"} {
@@ -24,7 +24,7 @@ func TestFirstViolationComesFromTheKeyThatSortsFirst(t *testing.T) {
 }
 
 // The stale reads are 1, 2, 3 and so on ms out of date.
-func TestStalenessPercentileLeavesOutOnePercentOfAllReads(t *testing.T) {
+func TestStalenessP99IncludesFreshReads(t *testing.T) {
 	for _, tt := range []struct{ stale, fresh, wantMs int64 }{
 		{1, 98, 1}, {1, 99, 0}, {2, 98, 1}, {5, 95, 4}, {100, 0, 99}, {7, 193, 5}, {250, 0, 248},
 	} {
@@ -41,7 +41,7 @@ func TestStalenessPercentileLeavesOutOnePercentOfAllReads(t *testing.T) {
 	}
 }
 
-func TestOnlyTheLargestStalenessValuesAreRemembered(t *testing.T) {
+func TestOnlyTheLargestStalenessSamplesAreKept(t *testing.T) {
 	var l readModeTotals
 	for _, ns := range []int64{5, 9, 1, 7, 3} {
 		l.addStale(ns, 2)
@@ -64,7 +64,7 @@ func TestSessionGuaranteesCompareWithTheNewestVersionSeen(t *testing.T) {
 		return newTestHistory().put("a", 0, 1).put("b", 2, 3).byClient(1, "").put("c", 4, 5).byClient(1, "")
 	}
 	// The writer of "x" had read "a", and the writer of "y" had read "c".
-	dependent := func() *testHistory {
+	writesAfterReads := func() *testHistory {
 		return newTestHistory().put("a", 0, 1).get("a", 1, 2).put("x", 3, 4).byClient(2, "").put("b", 5, 6).
 			put("c", 7, 8).get("c", 9, 10).put("y", 11, 12).byClient(6, "")
 	}
@@ -85,9 +85,9 @@ func TestSessionGuaranteesCompareWithTheNewestVersionSeen(t *testing.T) {
 			reads(newTestHistory().put("a", 0, 0).put("b", 0, 1).byClient(1, ""), "a", "b"), monotonicWrites,
 			Guarantee{1, 0, 0},
 		},
-		{"newer dependency is seen last", reads(dependent(), "x", "y", "b"), followReads, Guarantee{2, 1, 10}},
-		{"newer dependency is seen first", reads(dependent(), "y", "x", "b"), followReads, Guarantee{2, 2, 9}},
-		{"version is newer than the dependency", reads(dependent(), "x", "b"), followReads, Guarantee{1, 0, 0}},
+		{"newer dependency is seen last", reads(writesAfterReads(), "x", "y", "b"), followReads, Guarantee{2, 1, 10}},
+		{"newer dependency is seen first", reads(writesAfterReads(), "y", "x", "b"), followReads, Guarantee{2, 2, 9}},
+		{"version is newer than the dependency", reads(writesAfterReads(), "x", "b"), followReads, Guarantee{1, 0, 0}},
 		{
 			"own write has an unknown outcome",
 			reads(newTestHistory().put("a", 0, 1).put("b", 2, 3).asUnknown().byClient(reader, ""), "a"),
@@ -102,7 +102,7 @@ func TestSessionGuaranteesCompareWithTheNewestVersionSeen(t *testing.T) {
 }
 
 // The result must be correct for every index at which the search starts.
-func TestFirstVersionCalledAfterATimeIsFoundFromAnyStart(t *testing.T) {
+func TestVersionsAreSearchedByCallTime(t *testing.T) {
 	versions := make([]sessionVersion, 20) // two versions are called at each of the times 0 to 9
 	for i := range versions {
 		versions[i].call = int64(i / 2)
@@ -116,7 +116,7 @@ func TestFirstVersionCalledAfterATimeIsFoundFromAnyStart(t *testing.T) {
 	}
 }
 
-func TestReadsAreMatchedToTheNumberOfTheirWrite(t *testing.T) {
+func TestEachReadIsMatchedToItsWrite(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -143,7 +143,7 @@ func TestReadsAreMatchedToTheNumberOfTheirWrite(t *testing.T) {
 }
 
 // The first of the two reads is the more stale one.
-func TestLargestStalenessNeedNotBeTheLast(t *testing.T) {
+func TestMaxStalenessCoversAllReads(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 7, 8).get("a", 9, 10).get("b", 11, 12)
 	if got := levelOfAllReads(h).StaleMax; got != 6e6 {
 		t.Errorf("the largest staleness is %d ns, want 6 ms", got)
@@ -158,7 +158,7 @@ func TestLevelsAreSortedByReadMode(t *testing.T) {
 	}
 }
 
-func TestNoReadIsMeasuredAfterTheContextHasEnded(t *testing.T) {
+func TestConsistencyLevelsAreEmptyAfterCancellation(t *testing.T) {
 	all := newLevelAccumulator(func(*history.Op) string { return "all" }, 1)
 	all.add(canceledCheckContext(t), newTestHistory().get("-", 0, 1).ops)
 	if got := all.result(); len(got) > 0 {

@@ -178,7 +178,7 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 
 // An empty value is a substring of every value, so a key that has one is skipped. The count of the writes that one read
 // missed is capped at maxMissedWrites.
-func TestConsistencyLevelsSkipEmptyValuesAndCapTheMissedWriteCount(t *testing.T) {
+func TestConsistencyLevelsEdgeCases(t *testing.T) {
 	mode := func(o *history.Op) string { return o.Node }
 	if got := Levels(newTestHistory().put("", 0, 1).byClient(1, "n").get("-", 2, 3).byClient(2, "n").ops,
 		mode); len(got) != 0 {

@@ -73,20 +73,20 @@ func (f *conflictFinder) findLockViolation() {
 
 // lockHolders returns the acquisitions whose clients still hold the lock. It takes each client's last acquisition from
 // earlierOps, and drops it if calledOps has a later release by that client.
-func (f *conflictFinder) lockHolders(before, called []*op, acquires func(*op) bool) []*op {
-	holds := map[int]*op{} // each client's last acquisition
-	for _, o := range before {
+func (f *conflictFinder) lockHolders(earlierOps, calledOps []*op, acquires func(*op) bool) []*op {
+	lastAcquire := map[int]*op{} // each client's last acquisition
+	for _, o := range earlierOps {
 		if acquires(o) {
-			holds[o.Client] = o
+			lastAcquire[o.Client] = o
 		}
 	}
-	for _, o := range called {
-		if a := holds[o.Client]; a != nil && !acquires(o) && o.Call >= a.ret {
-			delete(holds, o.Client)
+	for _, o := range calledOps {
+		if a := lastAcquire[o.Client]; a != nil && !acquires(o) && o.Call >= a.ret {
+			delete(lastAcquire, o.Client)
 		}
 	}
 	out := []*op{}
-	for _, o := range holds {
+	for _, o := range lastAcquire {
 		out = append(out, o)
 	}
 	slices.SortFunc(out, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })

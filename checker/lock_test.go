@@ -85,7 +85,7 @@ func (h *testHistory) release(client int, call, ret int64) *testHistory {
 }
 
 // The rule compares the acquisitions that have completed with the releases that may have taken effect, and vice versa.
-func TestLockRuleComparesCompletedSwapsWithPossibleOnes(t *testing.T) {
+func TestLockCheckDetectsDoubleAcquiresAndReleases(t *testing.T) {
 	free := func() *testHistory { return startingFrom("free") }
 	held := func() *testHistory { return free().acquire(1, 0, 1) }
 	checkRuleHeadings(t, (*conflictFinder).findLockViolation, []ruleCase{

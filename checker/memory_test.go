@@ -11,7 +11,7 @@ import (
 )
 
 // The available memory is the least of what the host, the ulimit and the cgroup leave.
-func TestSearchMayUseHalfOfTheMemoryLeftByHostUlimitAndCgroup(t *testing.T) {
+func TestSearchMemoryIsHalfOfTheAvailableMemory(t *testing.T) {
 	machine := map[string]string{
 		"proc/meminfo":     "MemTotal: 9000000 kB\nMemAvailable:    8388608 kB\n",
 		"proc/self/limits": "Limit                     Soft Limit           Hard Limit           Units     \nMax address space         unlimited            unlimited            bytes     \n",
@@ -107,7 +107,7 @@ func TestAvailableMemoryIsTheLowestLimit(t *testing.T) {
 }
 
 // The message names the host's free memory only if that lowers the limit below the default.
-func TestSearchMemoryNamesTheHostsLimitOnlyBelowTheDefault(t *testing.T) {
+func TestMemoryLimitMessageNamesItsCause(t *testing.T) {
 	for meminfo, want := range map[string]string{
 		"MemAvailable: 4194304 kB\n": "limit 2048 MB",
 		"MemAvailable: 4194303 kB\n": "limit 2047 MB, half of the free memory",
@@ -118,7 +118,7 @@ func TestSearchMemoryNamesTheHostsLimitOnlyBelowTheDefault(t *testing.T) {
 	}
 }
 
-func TestParseNumberAfterReadsTheFirstLineWithAValue(t *testing.T) {
+func TestNumberIsParsedFromALabeledLine(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want int64

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestOnlineCheckerReportsAViolationAtTheOperationThatCompletesIt(t *testing.T) {
+func TestOnlineCheckerReportsAViolationAsSoonAsItIsProven(t *testing.T) {
 	h := newTestHistory
 	refusedMatch := h().cas("-", "a", "-", 0, 1)
 	refusedMatch.ops[0].Swapped = false
@@ -103,7 +103,7 @@ func TestOnlineCheckerEvictsOnlyTheOldestVersionBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestOnlineCheckerSharesItsBucketsAmongTheKeys(t *testing.T) {
+func TestOnlineCheckerKeepsFewerBucketsPerKeyAsKeysAreAdded(t *testing.T) {
 	for keys, want := range map[int]int{1: maxBucketsPerKey, 1000: maxTotalBuckets / 1000} {
 		c := NewOnline()
 		for i := 1; i < keys; i++ {

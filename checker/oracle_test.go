@@ -40,7 +40,7 @@ func bruteForceVerdict(p segment, before []int32) Verdict {
 			if n.placed>>i&1 == 1 || o.Call > firstReturn || mustWait {
 				continue
 			}
-			next, valid := n.state.after(o.Op)
+			next, valid := n.state.apply(o.Op)
 			if valid && canFinish(node{n.placed | 1<<i, next}) {
 				return true
 			}
@@ -67,7 +67,7 @@ func registerStateOf(v *string) registerState {
 }
 
 // apply returns the state after o, and whether o can have had its recorded result in state s.
-func (s registerState) after(o *history.Op) (next registerState, valid bool) {
+func (s registerState) apply(o *history.Op) (next registerState, valid bool) {
 	switch o.Kind {
 	case history.Get:
 		return s, s == registerStateOf(o.Result)
@@ -103,7 +103,7 @@ func smallHistories(c generatorConfig, n int) iter.Seq[[]history.Op] {
 			if !ok || rng.IntN(3) > 0 {
 				ops, _ = generateHistory(rng, varied, noBug)
 				for range rng.IntN(3) {
-					borrowResult(rng, ops)
+					copyRandomResult(rng, ops)
 				}
 			}
 			if !yield(ops) {
@@ -114,7 +114,7 @@ func smallHistories(c generatorConfig, n int) iter.Seq[[]history.Op] {
 }
 
 // copyRandomResult changes the result of a random get or cas to a value that another operation found or wrote.
-func borrowResult(rng *rand.Rand, ops []history.Op) {
+func copyRandomResult(rng *rand.Rand, ops []history.Op) {
 	o := &ops[rng.IntN(len(ops))]
 	other := &ops[rng.IntN(len(ops))]
 	value := other.Result

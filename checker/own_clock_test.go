@@ -18,7 +18,7 @@ func (h *testHistory) bySameClient() *testHistory {
 }
 
 // withRepeatedValue adds two puts of "z", so that the values are not unique. They run from 10 to 13 ms.
-func (h *testHistory) repeatingZ() *testHistory { return h.put("z", 10, 11).put("z", 12, 13) }
+func (h *testHistory) withRepeatedValue() *testHistory { return h.put("z", 10, 11).put("z", 12, 13) }
 
 // paddedTo adds puts of unique values, starting at 20 ms, until the history has n operations.
 func (h *testHistory) paddedTo(n int64) *testHistory {
@@ -29,7 +29,7 @@ func (h *testHistory) paddedTo(n int64) *testHistory {
 }
 
 // A tick outside the clock's range is returned unchanged.
-func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {
+func TestSubdividedTimestampsConvertBackToRecordedTimes(t *testing.T) {
 	c := &fineClock{times: []int64{50, 70}, ticksPerTimestamp: 3}
 	for tick, want := range map[int64]int64{-1: -1, 0: 50, 2: 50, 3: 70, 5: 70, 6: 6} {
 		if got := c.historyTime(tick); got != want {
@@ -39,7 +39,7 @@ func TestFineClockConvertsOnlyItsOwnTicks(t *testing.T) {
 }
 
 // They are returned only if their order can affect the verdict.
-func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
+func TestBackToBackOperationsOfAClientAreDetected(t *testing.T) {
 	h := newTestHistory
 	put := func() *testHistory { return h().put("a", 0, 5) }
 	for _, tt := range []struct {
@@ -81,7 +81,7 @@ func TestBackToBackRunsAreFoundIfTheirOrderMatters(t *testing.T) {
 }
 
 // All other operations with the same timestamp must stay concurrent.
-func TestFineClockSeparatesOnlyTheOperationsOfARun(t *testing.T) {
+func TestSubdividedTimestampsOrderBackToBackOperations(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).put("b", 5, 5).put("c", 5, 9).put("u", 5, 5).asUnknown().
 		put("f", 7, 9).asFailed()
 	fine, clock := convertToFineClock(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1, 3}}})
@@ -103,11 +103,11 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 	h := newTestHistory
 	// readEachOthersWrite returns a history of two clients, each of which writes a value and then immediately reads the
 	// other client's value.
-	crossed := func() *testHistory {
+	readEachOthersWrite := func() *testHistory {
 		return h().put("a", 1, 5).get("b", 5, 5).bySameClient().put("b", 1, 5).get("a", 5, 6).bySameClient()
 	}
 	// addCorrectClient adds a client whose two reads are consistent with a put of "a" from 1 to 5 ms.
-	harmless := func(hist *testHistory) *testHistory { return hist.get("-", 1, 5).get("a", 5, 9).bySameClient() }
+	addCorrectClient := func(hist *testHistory) *testHistory { return hist.get("-", 1, 5).get("a", 5, 9).bySameClient() }
 	missesOwnPut := func(hist *testHistory) *testHistory { return hist.put("a", 1, 5).get("-", 5, 6).bySameClient() }
 	for _, tt := range []struct {
 		name          string
@@ -116,30 +116,30 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 		withoutSearch bool
 	}{
 		{"one client", missesOwnPut(h()), "lost acknowledged write [1 2] at 6, 2 missed 1", true},
-		{"second client at a time", missesOwnPut(harmless(h())), "stale read [3 4] at 6, 4 missed 3", true},
+		{"second client at a time", missesOwnPut(addCorrectClient(h())), "stale read [3 4] at 6, 4 missed 3", true},
 		{
 			"third client, after a run at an earlier time",
-			missesOwnPut(harmless(harmless(h().get("-", -2, -1).get("-", -1, 0).bySameClient()))),
+			missesOwnPut(addCorrectClient(addCorrectClient(h().get("-", -2, -1).get("-", -1, 0).bySameClient()))),
 			"stale read [7 8] at 6, 8 missed 7", true,
 		},
 		{
 			"value of a failed put", h().put("f", 0, 1).asFailed().put("a", 1, 5).get("f", 5, 6).bySameClient(),
 			"aborted write observed [1 3] at 6", true,
 		},
-		{"two clients", crossed(), "not linearizable [1 3 2 4] at 6", true},
-		{"two clients and repeated values", crossed().repeatingZ(), "not linearizable [1 3 2 4] at 6", false},
+		{"two clients", readEachOthersWrite(), "not linearizable [1 3 2 4] at 6", true},
+		{"two clients and repeated values", readEachOthersWrite().withRepeatedValue(), "not linearizable [1 3 2 4] at 6", false},
 		{
-			"longest key that is searched", crossed().repeatingZ().paddedTo(maxOrderSearchOps),
+			"longest key that is searched", readEachOthersWrite().withRepeatedValue().paddedTo(maxOrderSearchOps),
 			"not linearizable [1 3 2 4] at 6", false,
 		},
 		{
 			"longer key with unique values",
-			crossed().paddedTo(maxOrderSearchOps + 1), "not linearizable [1 3 2 4] at 6", true,
+			readEachOthersWrite().paddedTo(maxOrderSearchOps + 1), "not linearizable [1 3 2 4] at 6", true,
 		},
 		{
 			"three clients whose orders are compatible",
 			h().put("a", 1, 5).get("a", 5, 6).bySameClient().get("-", 1, 5).get("-", 5, 6).bySameClient().
-				put("b", 1, 5).put("c", 5, 9).bySameClient().repeatingZ(), "", true,
+				put("b", 1, 5).put("c", 5, 9).bySameClient().withRepeatedValue(), "", true,
 		},
 	} {
 		runWithFrozenClock(t, tt.name, func(t *testing.T) {
@@ -165,7 +165,7 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 	}
 }
 
-func TestKeyWithBackToBackOperationsIsUndecidedWithoutTime(t *testing.T) {
+func TestClientOrderCheckIsUndecidedAfterTheDeadline(t *testing.T) {
 	// the empty append rules out every algorithm except porcupine's search
 	h := newTestHistory().append("", 0, 5).get("-", 5, 6).bySameClient()
 	got := checkKey(keyInCallOrder(h), expiredBudget(t), backToBackClients{allClients: true})
@@ -175,7 +175,7 @@ func TestKeyWithBackToBackOperationsIsUndecidedWithoutTime(t *testing.T) {
 }
 
 // The violation must disappear if the checked subset lacks the second of the client's two back-to-back operations.
-func TestClientOrderAppliesOnlyToNeighborsThatAreBothInTheSubset(t *testing.T) {
+func TestClientOrderViolationNeedsBothOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory
 		for name, hist := range map[string]*testHistory{
@@ -197,7 +197,7 @@ func TestClientOrderAppliesOnlyToNeighborsThatAreBothInTheSubset(t *testing.T) {
 	})
 }
 
-func TestClientOrderConflictIsNotShrunkAfterTheDeadline(t *testing.T) {
+func TestClientOrderViolationIsNotMinimizedAfterTheDeadline(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().put("u", 7, 8).asUnknown()
 	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})
 	if got, want := conflictHeading(c), "not linearizable [1 2 3] at 6"; got != want {
@@ -209,7 +209,7 @@ func TestClientOrderConflictIsNotShrunkAfterTheDeadline(t *testing.T) {
 }
 
 // The deadline is 200 ms from now, or the end of the time budget if that is earlier.
-func TestOptionalSearchEndsAfter200msOrWithTheBudget(t *testing.T) {
+func TestOptionalSearchHasAShortDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		for budget, want := range map[time.Duration]time.Duration{199 * ms: 199 * ms, 201 * ms: 200 * ms} {
@@ -220,7 +220,7 @@ func TestOptionalSearchEndsAfter200msOrWithTheBudget(t *testing.T) {
 	})
 }
 
-func TestClientOrderIsNotViolatedByALegalSubset(t *testing.T) {
+func TestClientOrderCheckAcceptsCorrectHistories(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory
 		runs := []backToBackRun{{5e6, []int32{1, 2}}}
@@ -236,7 +236,7 @@ func TestClientOrderIsNotViolatedByALegalSubset(t *testing.T) {
 }
 
 // The time budget has expired, so a search could not decide.
-func TestClientOrderOfUniqueValuesIsDecidedWithoutTimeForASearch(t *testing.T) {
+func TestClientOrderCheckNeedsNoSearchIfValuesAreUnique(t *testing.T) {
 	all := keyInCallOrder(newTestHistory().put("a", 0, 5).get("-", 5, 6)).ops
 	if !expiredBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {
 		t.Error("no violation although a client missed its own write")
@@ -244,7 +244,7 @@ func TestClientOrderOfUniqueValuesIsDecidedWithoutTimeForASearch(t *testing.T) {
 }
 
 // The deadline has passed, so the counterexample cannot be minimized.
-func TestUnshrunkClientOrderConflictListsALimitedNumberOfOperations(t *testing.T) {
+func TestClientOrderViolationListsALimitedNumberOfOperations(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().paddedTo(maxCounterexampleOps + 1)
 	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})
 	if len(c.Ops) != maxCounterexampleOps {
@@ -268,7 +268,7 @@ func TestClientOrderVerdictsAgreeWithPorcupineInAnyInputOrder(t *testing.T) {
 }
 
 // The block engine cannot check a cas that was rejected without a result, so the search must decide.
-func TestClientOrderCheckNoticesAWronglyRejectedCAS(t *testing.T) {
+func TestClientOrderCheckDetectsAWronglyRejectedCAS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := keyInCallOrder(newTestHistory().rejectedCAS("-", 0, 5).put("a", 5, 6).get("a", 7, 8)).ops
 		if !defaultBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {

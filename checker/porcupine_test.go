@@ -65,7 +65,7 @@ func TestSearchAgreesWithBruteForce(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestModelAppliesACASOnlyIfItsResultFitsTheState(t *testing.T) {
+func TestModelAcceptsOnlyConsistentCASResults(t *testing.T) {
 	const state, other, written = 1, 2, 3
 	for _, tt := range []struct {
 		name string
@@ -117,7 +117,7 @@ func TestOrderedSearchAgreesWithBruteForce(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestOrderedSearchCanPutAnyOperationFirst(t *testing.T) {
+func TestSearchRespectsOrderingConstraints(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 1).get("-", 0, 1).unscaledKey().ops
 	budget := newHourBudget(t.Context())
 	for _, tt := range []struct {
@@ -142,7 +142,7 @@ func TestInterruptedSearchIsUndecided(t *testing.T) {
 	}
 }
 
-func TestInterruptedSearchDoesNotGoOnToFindALinearization(t *testing.T) {
+func TestCancelledSearchOfALinearizableHistoryReturnsUnknown(t *testing.T) {
 	p := hardIllegalSegment(10)
 	// The read finds the value of the put that is called first, so that put must be linearized last. The search first
 	// tries every order that starts with that put, and all of them fail.
@@ -161,7 +161,7 @@ func TestSearchVisitsEachStateOnce(t *testing.T) {
 	}
 }
 
-func TestInternerConcatenatesEachPairOfValuesOnce(t *testing.T) {
+func TestValueInternerCachesConcatenations(t *testing.T) {
 	values := newValueInterner()
 	a, b := values.id(ptr("a")), values.id(ptr("b"))
 	if got, want := values.append(a, b), values.id(ptr("ab")); got != want {
@@ -278,7 +278,7 @@ func (c *slowPollContext) Err() error {
 }
 
 // The time that the rules take is deducted from the budget for explanations only if the key is not linearizable.
-func TestRulesRunWithinTheirTimeLimitsAndChargeOnlyIllegalKeys(t *testing.T) {
+func TestConflictFinderRespectsItsTimeBudgets(t *testing.T) {
 	const spent, plenty = time.Second, time.Hour
 	for _, tt := range []struct {
 		name, read          string
@@ -313,7 +313,7 @@ func TestRulesRunWithinTheirTimeLimitsAndChargeOnlyIllegalKeys(t *testing.T) {
 
 // decideSegment gives time slices in turn to a readWriteMatcher and to porcupine's search. The first time slice lasts
 // 50 ms, and the second 200 ms. Both algorithms poll the context as they start.
-func TestDecideSegmentAlternatesBetweenTheMatcherAndTheSearch(t *testing.T) {
+func TestCheckAlternatesBetweenItsTwoAlgorithms(t *testing.T) {
 	p := segment{ops: newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5).unscaledKey().ops}
 	for _, tt := range []struct {
 		name      string
@@ -338,14 +338,14 @@ func TestDecideSegmentAlternatesBetweenTheMatcherAndTheSearch(t *testing.T) {
 }
 
 // The verdict must not depend on the deadline, which has already passed.
-func TestDecideSegmentNeedsNoTimeForAppendsAlone(t *testing.T) {
+func TestAppendOnlyHistoryIsDecidedWithoutASearch(t *testing.T) {
 	p := segment{ops: newTestHistory().append("a", 0, 1).append("a", 2, 3).get("aa", 4, 5).unscaledKey().ops}
 	if got, _, searched := decideSegment(p, newHourBudget(t.Context()), time.Time{}); got != OK || searched {
 		t.Errorf("%s, searched = %t, want ok without a search", got, searched)
 	}
 }
 
-func TestDecideSegmentFallsBackOnTheSearch(t *testing.T) {
+func TestCheckFallsBackToPorcupineSearch(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -364,7 +364,7 @@ func TestDecideSegmentFallsBackOnTheSearch(t *testing.T) {
 	}
 }
 
-func TestDecideSegmentIsUndecidedWithoutTime(t *testing.T) {
+func TestSearchReturnsUnknownAfterItsDeadlineOrCancellation(t *testing.T) {
 	p := segment{ops: newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5).unscaledKey().ops}
 	for name, tt := range map[string]struct {
 		budget *checkBudget

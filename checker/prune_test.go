@@ -9,7 +9,7 @@ import (
 // A write with an unknown outcome is dropped if no read observed it, and otherwise gets the return time of such a read.
 // This test checks which operations are dropped, and which return time the others get. The comparisons with plain
 // porcupine check that pruning changes no verdict.
-func TestIndeterminateWritesAreDroppedIfUnreadAndGetADeadlineIfRead(t *testing.T) {
+func TestPruningDropsOrBoundsTimedOutWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		hist    *testHistory
@@ -76,7 +76,7 @@ func TestPruningUnknownWritesPreservesTheVerdict(t *testing.T) {
 }
 
 // The bound of a value is the earliest return of a read that its write certainly precedes.
-func TestObservedValuesGetTheEarliestReturnOfAReadThatNeedsThem(t *testing.T) {
+func TestReadsBoundWhenAValueWasWritten(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string

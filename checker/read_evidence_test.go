@@ -75,7 +75,7 @@ func TestLinearizableFindingNamesTheMissingEvidence(t *testing.T) {
 	}
 }
 
-func TestLinearizableFindingKeepsTheVerdictAndExplainsIt(t *testing.T) {
+func TestLinearizabilityFindingStatesTheVerdictAndItsReason(t *testing.T) {
 	conflicts := []Conflict{{Label: "stale read", Text: "too old", More: 1}}
 	lost := func(n int) DurabilityResult {
 		return DurabilityResult{Lost: make([]LostWrite, n), Unlisted: 3, Acknowledged: 9}

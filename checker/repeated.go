@@ -70,11 +70,11 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 	}
 	writersByValue := map[string]*valueWriters{}
 	var deletes valueWriters
-	var done []*op // the completed operations, sorted by return time below
+	var completed []*op // the completed operations, sorted by return time below
 	for i := range f.ops {
 		o := &f.ops[i]
 		if o.completed() {
-			done = append(done, o)
+			completed = append(completed, o)
 		}
 		switch {
 		case !o.mayWrite():
@@ -87,7 +87,7 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 			writersByValue[*o.Value].add(o)
 		}
 	}
-	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
+	slices.SortStableFunc(completed, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	var puts, seen latestOps
 	// rejectedCAS maps an expected value to the last-called cas that was rejected without returning the value it found.
 	rejectedCAS := map[string]*op{}
@@ -96,8 +96,8 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 		if f.outOfTime() {
 			return
 		}
-		for ; len(done) > 0 && done[0].ret < reader.Call; done = done[1:] {
-			switch o := done[0]; {
+		for ; len(completed) > 0 && completed[0].ret < reader.Call; completed = completed[1:] {
+			switch o := completed[0]; {
 			case o.Blind && o.Expect != nil:
 				if r := rejectedCAS[*o.Expect]; r == nil || o.Call > r.Call {
 					rejectedCAS[*o.Expect] = o

@@ -241,7 +241,7 @@ func TestRepeatedValueRulesStopWhenTheTimeHasRunOut(t *testing.T) {
 	}
 }
 
-func TestLatestOpsKeepsTheLastCalledOperationOfAnotherValue(t *testing.T) {
+func TestLatestOperationWithADifferentValueIsTracked(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -278,7 +278,7 @@ func TestLatestOpsKeepsTheLastCalledOperationOfAnotherValue(t *testing.T) {
 }
 
 // The histories have repeated values, and three more conflicts than maxDescribedConflicts.
-func TestRepeatedValueConflictsBeyondTheLimitAreCountedOnce(t *testing.T) {
+func TestUndescribedConflictsAreCountedOnce(t *testing.T) {
 	for name, hist := range map[string]*testHistory{
 		"missed put":           putTwiceHistory().put("b", 4, 5),
 		"read from the future": newTestHistory().put("a", 8, 9).put("a", 8, 9),

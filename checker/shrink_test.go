@@ -95,7 +95,7 @@ func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 
 // Two operations wrote the value that a stale read found. The writer that the conflict does not name must be dropped,
 // whether it is the first or the second.
-func TestDroppingDuplicateWritesKeepsTheWriteThatTheViolationCites(t *testing.T) {
+func TestShrinkingDropsRedundantWritesOfTheSameValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ops := splitByKey(newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
 		for _, named := range []int64{1, 2} {
@@ -110,7 +110,7 @@ func TestDroppingDuplicateWritesKeepsTheWriteThatTheViolationCites(t *testing.T)
 
 // A write that is in flight at the end of the prefix gets an unknown outcome, and a read in flight is dropped. The
 // times in this test are in ms.
-func TestHistoryPrefixMakesInFlightWritesUnknownAndDropsInFlightReads(t *testing.T) {
+func TestHistoryPrefixHandlesOperationsInFlight(t *testing.T) {
 	ops := splitByKey(newTestHistory().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
 		put("e", 4, 6).asUnknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5,
 		7).asUnknown().ops)[0].ops
@@ -164,7 +164,7 @@ func TestShortestIllegalPrefixEndsAtTheFirstViolation(t *testing.T) {
 }
 
 // Even with no time for explanations, Check must return a verdict, with the operations of an unshrunk counterexample.
-func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
+func TestCheckReturnsAVerdictEvenIfTheExplanationTimesOut(t *testing.T) {
 	h, list := newTestHistory(), ""
 	for i := range int64(400) {
 		v := fmt.Sprintf("+%d", i)
@@ -239,7 +239,7 @@ func TestShrunkCounterexampleMessageListsFewOperations(t *testing.T) {
 
 // A counterexample starts from the key's initial value, unless a delete may have removed that value or the segment has
 // its own start state.
-func TestCounterexampleStartsFromTheInitialValueUnlessADeleteMayHaveRemovedIt(t *testing.T) {
+func TestCounterexampleReportsTheInitialState(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		hist          *testHistory
@@ -279,7 +279,7 @@ func (slowNames) Name(*Operation) string {
 	return "operation"
 }
 
-func TestShrinkingIsChargedToTheTimeForExplanations(t *testing.T) {
+func TestShrinkingConsumesTheExplanationBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := keyInCallOrder(newTestHistory().append("a", 0, 1).get("-", 2, 3))
 		l := newCheckBudget(t.Context(), Options{Names: slowNames{}, Explain: time.Minute}.withDefaults())
@@ -300,14 +300,14 @@ func TestCounterexampleIsNotShrunkAfterTheDeadline(t *testing.T) {
 }
 
 // The dependent operations come before the write in call order.
-func TestRemovingAWriteFollowsDependenciesInAnyOrder(t *testing.T) {
+func TestRemovingAWriteRemovesIndirectDependents(t *testing.T) {
 	ops := keyInCallOrder(newTestHistory().get("b", 0, 9).cas("a", "b", "a", 1, 9).put("a", 2, 3).put("c", 4, 5)).ops
 	if got := opIDs(removeWithDependents(ops, 2, 3, newValueIndex(ops))); !slices.Equal(got, []int64{4}) {
 		t.Errorf("%v are left, want only the unrelated put", got)
 	}
 }
 
-func TestShortestIllegalPrefixGoesByReturnTime(t *testing.T) {
+func TestHistoryPrefixesAreOrderedByReturnTime(t *testing.T) {
 	ops := keyInCallOrder(newTestHistory().get("-", 0, 9).get("-", 1, 2)).ops
 	if got, at := shortestIllegalPrefix(ops, func([]op) bool { return true }); at != 2e6 || len(got) != 1 {
 		t.Errorf("%v until %d ns, want the second read until 2 ms", opIDs(got), at)
@@ -315,7 +315,7 @@ func TestShortestIllegalPrefixGoesByReturnTime(t *testing.T) {
 }
 
 // The read bounds the return time of the put, but lies outside the prefix, so the put must become unbounded again.
-func TestHistoryPrefixForgetsABoundThatComesFromALaterRead(t *testing.T) {
+func TestHistoryPrefixIgnoresEvidenceFromLaterReads(t *testing.T) {
 	ops := finderWithVersions(newTestHistory().put("a", 0, 1).asUnknown().get("a", 5, 6)).ops
 	if got := historyPrefixAt(ops, 3e6); len(got) != 1 || got[0].ret != timeNever {
 		t.Errorf("%+v, want only the put, without a bound", got)

@@ -15,13 +15,13 @@ import (
 
 func TestSurveyReturnsItsOperationsInTheOrderOfAdding(t *testing.T) {
 	h := newTestHistory().put("a", 2, 3).put("b", 0, 1).onKeyNamed("other").get("a", 4, 5)
-	if diff := cmp.Diff(h.ops, keyValueHolding(t, h).All()); diff != "" {
+	if diff := cmp.Diff(h.ops, newKeyValueWithOps(t, h).All()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
 // A key with more operations than a batch holds is passed on its own.
-func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
+func TestStreamingCheckGroupsKeysIntoBatches(t *testing.T) {
 	// No two keys fit together in a batch of 3, so the store separates all keys regardless of its random hash seed.
 	h := newTestHistory()
 	for key, n := range map[string]int{"a": 2, "b": 3, "c": 4} {
@@ -29,7 +29,7 @@ func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
 			h.get("-", 0, 1).onKeyNamed(key)
 		}
 	}
-	s := keyValueHolding(t, h).Survey
+	s := newKeyValueWithOps(t, h).Survey
 	for _, tt := range []struct {
 		batchSize int
 		want      []string
@@ -50,8 +50,8 @@ func TestSurveyFillsBatchesAndPassesLongKeysAlone(t *testing.T) {
 }
 
 // The iteration must also stop when the caller breaks out of the loop.
-func TestChunksCoverAKeyAndStopOnRequest(t *testing.T) {
-	p := keyValueHolding(t, putsInTurn(5)).store.Parts(1)[0]
+func TestStoredOperationsAreReadInChunks(t *testing.T) {
+	p := newKeyValueWithOps(t, sequentialPuts(5)).store.Parts(1)[0]
 	for limit, want := range map[int][]int{1: {2}, 9: {2, 2, 1}} {
 		var sizes []int
 		for ops := range iterateChunks(p, 2) {
@@ -68,8 +68,8 @@ func TestChunksCoverAKeyAndStopOnRequest(t *testing.T) {
 
 // A key with a violation is loaded whole to explain it only if it has at most maxWholeKeyOps operations. The final read
 // finds the first of 20 writes, which has long left the sliding window.
-func TestLongKeyIsLoadedWholeOnlyUpToTheLimit(t *testing.T) {
-	h := putsInTurn(20).get("v0", 50, 51).inFinalPhase()
+func TestStreamingCheckLoadsOnlySmallKeysIntoMemory(t *testing.T) {
+	h := sequentialPuts(20).get("v0", 50, 51).inFinalPhase()
 	// If the key has more operations than the limit, Levels compares the read only with the writes in the same chunk of
 	// 12 operations.
 	for limit, missed := range map[int]int{21: 19, 20: 8} {
@@ -94,9 +94,9 @@ func TestLongKeyIsLoadedWholeOnlyUpToTheLimit(t *testing.T) {
 }
 
 // The write that the stale read found is both in the read's chunk and among the Survey's distantWrites.
-func TestLevelsOfALongKeyDoNotDuplicateADistantWrite(t *testing.T) {
+func TestStalenessInALongHistoryCountsEachWriteOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := checkStreamed(t, putsInTurn(10).get("v0", 50, 51).ops, 3, 0) // one chunk holds the write and the read
+		s, _ := checkStreamed(t, sequentialPuts(10).get("v0", 50, 51).ops, 3, 0) // one chunk holds the write and the read
 		levels, err := s.Levels(t.Context(), func(*history.Op) string { return "all" })
 		if err != nil || len(levels) != 1 || levels[0].VersionsMax != 9 {
 			t.Errorf("Levels = %+v, %v; want a read that missed 9 writes", levels, err)
@@ -117,7 +117,7 @@ func TestSurveyChecksDurabilityOfKeysWithAmbiguousValues(t *testing.T) {
 	})
 }
 
-func TestSurveyRelabelsConflictsOfAHistoryThatIsLoadedWhole(t *testing.T) {
+func TestStreamingCheckLabelsLostWritesWhenLoadedInMemory(t *testing.T) {
 	h := startingFrom("s").put("a", 0, 1).get("s", 2, 3).inAuditPhase().put("b", 4, 5).get("b", 6, 7).inFinalPhase()
 	s, res := checkStreamed(t, h.ops, 10, 10)
 	if got := lossSummary(s.Durability()); got != "lost [2]" || res.Conflicts[0].Label != labelLostWrite {
@@ -129,7 +129,7 @@ func TestSurveyRelabelsConflictsOfAHistoryThatIsLoadedWhole(t *testing.T) {
 // must be found.
 func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newTestHistory().get("x", 0, 1).repeatingZ().paddedTo(20).get("y", 90, 91)
+		h := newTestHistory().get("x", 0, 1).withRepeatedValue().paddedTo(20).get("y", 90, 91)
 		if _, res := checkStreamed(t, h.ops, 5, 0); res.Verdict != Illegal || res.Found != 2 {
 			t.Errorf("%s with %d conflicts, want both reads of unwritten values", res.Verdict, res.Found)
 		}
@@ -138,9 +138,9 @@ func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
 
 // Only searches and explanations may use up the budget. The clock advances by a second whenever the check polls its
 // context. The keys are checked from the shortest to the longest, and the longest needs a search.
-func TestOnlySearchesAndExplanationsUseUpTheBudgetOfASurvey(t *testing.T) {
+func TestStreamingCheckExemptsLinearWorkFromItsTimeBudget(t *testing.T) {
 	// addKeys adds n keys with the given number of puts. If repeat is set, all puts write the same value.
-	keys := func(h *testHistory, n, puts int, repeat bool) *testHistory {
+	addKeys := func(h *testHistory, n, puts int, repeat bool) *testHistory {
 		for range n {
 			key := fmt.Sprint("key", len(h.ops))
 			for i := range int64(puts) {
@@ -159,14 +159,14 @@ func TestOnlySearchesAndExplanationsUseUpTheBudgetOfASurvey(t *testing.T) {
 		hist *testHistory
 		want Verdict
 	}{
-		{"short keys with unique values", keys(h(), 40, 2, false), OK},
-		{"long keys with unique values", keys(h(), 40, 3, false), OK},
-		{"short keys with repeated values", keys(h(), 40, 2, true), Unknown},
-		{"a linear step does not return the used time", keys(keys(h(), 40, 2, true), 1, 3, false), Unknown},
+		{"short keys with unique values", addKeys(h(), 40, 2, false), OK},
+		{"long keys with unique values", addKeys(h(), 40, 3, false), OK},
+		{"short keys with repeated values", addKeys(h(), 40, 2, true), Unknown},
+		{"a linear step does not return the used time", addKeys(addKeys(h(), 40, 2, true), 1, 3, false), Unknown},
 	} {
 		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			tt.hist.append("", 0, 1).append("a", 2, 3).get("a", 4, 5).get("a", 6, 7)
-			s := keyValueHolding(t, tt.hist).Survey
+			s := newKeyValueWithOps(t, tt.hist).Survey
 			s.batchSize = 2
 			res, err := s.Check(slowContext{t.Context()}, Options{Budget: 20 * time.Second, Workers: 1})
 			longestUndecided := strings.Contains(res.Why, "key k7: time budget exceeded")
@@ -179,7 +179,7 @@ func TestOnlySearchesAndExplanationsUseUpTheBudgetOfASurvey(t *testing.T) {
 
 func TestSurveyReportsTheTimeSpentOnALongKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := keyValueHolding(t, putsInTurn(3)).Survey
+		s := newKeyValueWithOps(t, sequentialPuts(3)).Survey
 		s.batchSize = 2
 		if res, err := s.Check(slowContext{t.Context()}, Options{}); err != nil || res.CPU < time.Second {
 			t.Errorf("%s, %v; want at least the second of one poll", res.CPU, err)
@@ -187,14 +187,14 @@ func TestSurveyReportsTheTimeSpentOnALongKey(t *testing.T) {
 	})
 }
 
-func TestSurveyAllowsMorePagesOfIDsAsOperationsArrive(t *testing.T) {
+func TestStreamingCheckAllowsSparserIDsInLongerHistories(t *testing.T) {
 	h := newTestHistory().paddedTo(5000)
 	// Each of these IDs needs its own page in the validator's bitmap. With the page of the small IDs, that is one page
 	// more than a short history may use.
 	for i := range 17 {
 		h.ops[len(h.ops)-1-i].ID = int64(i+1) * 64 * bitmapWordsPerPage
 	}
-	if keyValueHolding(t, h).mayBeInvalid {
+	if newKeyValueWithOps(t, h).mayBeInvalid {
 		t.Error("the history would be loaded whole")
 	}
 }
@@ -205,7 +205,7 @@ func TestSurveyGivesNoVerdictIfItsTemporaryFileCannotBeRead(t *testing.T) {
 	for i := range int64(4) { // the store keeps the first 2 MB in memory
 		h.put(fmt.Sprint(i, strings.Repeat("x", 1<<20)), 2*i, 2*i+1)
 	}
-	k := keyValueHolding(t, h)
+	k := newKeyValueWithOps(t, h)
 	k.Close()
 	if res, err := k.Check(t.Context(), Options{}); err == nil {
 		t.Errorf("Check = %s, want an error", res.Verdict)

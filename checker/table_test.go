@@ -52,7 +52,7 @@ func TestVersionTableIsAtMostThreeQuartersFull(t *testing.T) {
 }
 
 // Each prefetched word must be stored in prefetchSink, or else the compiler would optimize the load away.
-func TestPrefetchLoadsEveryValueAndSlot(t *testing.T) {
+func TestVersionTablePrefetchReadsAllItsInputs(t *testing.T) {
 	tb := newVersionTable(1)
 	tb.prefetchValues([]*string{ptr("\x01"), nil, ptr(""), ptr("\x04")})
 	if tb.prefetchSink != 1|4 {

@@ -73,7 +73,7 @@ func TestValueIndexListsTheWritesOfAKey(t *testing.T) {
 }
 
 // allowingEmptyValue removes the ambiguity only if the key has no appends.
-func TestEmptyValueMakesEveryParseAmbiguousUnlessAllowed(t *testing.T) {
+func TestEmptyValueMakesParsingAmbiguous(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name                    string

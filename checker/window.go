@@ -64,7 +64,7 @@ func (w *slidingWindow) slide(ctx context.Context, p *history.Part) keyResult {
 		if a.verdict == Illegal {
 			break
 		}
-		k, held := w.decidableOps()
+		k, minPendingCall := w.decidableOps()
 		for i := range k.ops {
 			if o := &k.ops[i]; isRelaxedSwap(o.Op) {
 				o.ret = w.chainMinReturn[o.ID]
@@ -86,7 +86,7 @@ func (w *slidingWindow) slide(ctx context.Context, p *history.Part) keyResult {
 			a.prunedWrites = r.droppedUnknownWrites
 			a.boundedWrites += r.appliedUnknownWrites
 		default:
-			a.boundedWrites += w.advance(e, held)
+			a.boundedWrites += w.advance(e, minPendingCall)
 		}
 		full = len(w.ops) + max(w.minStepOps, len(w.ops)/2)
 	}
@@ -95,13 +95,13 @@ func (w *slidingWindow) slide(ctx context.Context, p *history.Part) keyResult {
 
 // decidableOps returns the window's operations, except for reads that may have found a write that is not loaded yet.
 // minPendingCall is a lower bound on the call times of those reads and of the operations that are not loaded yet.
-func (w *slidingWindow) decidableOps() (k *keyHistory, held int64) {
+func (w *slidingWindow) decidableOps() (k *keyHistory, minPendingCall int64) {
 	k = &keyHistory{ops: make([]op, 0, len(w.ops))}
-	held = w.horizon
+	minPendingCall = w.horizon
 	for i := range w.ops {
 		o := op{&w.ops[i], w.ops[i].Return}
 		if o.observesState() && o.Return >= w.horizon && w.horizon != timeNever {
-			held = min(held, o.Call)
+			minPendingCall = min(minPendingCall, o.Call)
 			if !o.mayWrite() {
 				continue
 			}
@@ -113,7 +113,7 @@ func (w *slidingWindow) decidableOps() (k *keyHistory, held int64) {
 		}
 		k.add(o.Op)
 	}
-	return k, held
+	return k, minPendingCall
 }
 
 // add appends an operation that may have taken effect.
@@ -151,10 +151,10 @@ func restoreSwap(o history.Op) history.Op {
 // advance removes the overwritten versions from a window that e found linearizable. These are the versions before the
 // anchor: the last-called acknowledged put, delete or cas that returned before minPendingCall. advance returns the
 // number of removed writes that had an unknown outcome.
-func (w *slidingWindow) advance(e *blockEngine, held int64) (unknown int) {
+func (w *slidingWindow) advance(e *blockEngine, minPendingCall int64) (unknown int) {
 	anchor := minTime // the call time of the latest write that overwrites the versions before it
 	for i := range e.ops {
-		if o := &e.ops[i]; o.completed() && o.mayWrite() && o.Kind != history.Append && o.Return < held {
+		if o := &e.ops[i]; o.completed() && o.mayWrite() && o.Kind != history.Append && o.Return < minPendingCall {
 			anchor = max(anchor, o.Call)
 		}
 	}
