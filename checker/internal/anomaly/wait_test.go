@@ -9,7 +9,7 @@ import (
 )
 
 // The request must be sent at least StallTimeout later, and must not have failed because of the client itself.
-func TestRequestProvesAStallOnlyIfSentLateEnoughByAWorkingClient(t *testing.T) {
+func TestStallIsProvenOnlyAfterTheStallTimeout(t *testing.T) {
 	const since = time.Second
 	for _, tt := range []struct {
 		name      string
