@@ -15,7 +15,7 @@ func bankRead(op Op, balances ...int64) BankOp {
 }
 
 // Only the reads that may have followed a transfer count as evidence.
-func TestBankCountsOnlyReadsThatMayFollowATransfer(t *testing.T) {
+func TestBankCheckNeedsAReadAfterATransfer(t *testing.T) {
 	const noTransfer = "not_checked: nothing observed: no read followed an acknowledged transfer"
 	initial := bankRead(okOp(0, 1), 5, 5)
 	for _, tt := range []struct {

@@ -7,7 +7,7 @@ import (
 )
 
 // The bounds come from the adds that certainly preceded the read, and from those that may have.
-func TestCounterReadMustLieBetweenItsCertainAndItsPossibleAdds(t *testing.T) {
+func TestCounterReadMustBeWithinItsBounds(t *testing.T) {
 	read := okOp(50, 60)
 	for _, tt := range []struct {
 		name         string
@@ -51,7 +51,7 @@ func TestCounterReadMustLieBetweenItsCertainAndItsPossibleAdds(t *testing.T) {
 }
 
 // A read counts as evidence after an increment as well as after a decrement.
-func TestCounterCountsReadsAfterAnAddOfEitherSign(t *testing.T) {
+func TestCounterCheckHandlesIncrementsAndDecrements(t *testing.T) {
 	f := Counter([]CounterOp{
 		{Op: okOp(0, 1), Key: "up", Read: true},
 		{Op: okOp(10, 11), Key: "up", Value: 2},

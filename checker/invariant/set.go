@@ -61,9 +61,9 @@ func (c *setCheck) findLostElements(ops []SetOp) {
 			last = op
 		}
 	}
-	settled := map[string]bool{} // the elements that are in the last read, or were already reported as lost
+	foundOrReported := map[string]bool{} // the elements that are in the last read, or were already reported as lost
 	for _, e := range last.Elements {
-		settled[e] = true
+		foundOrReported[e] = true
 	}
 	for _, op := range ops {
 		if !last.Read || !op.acknowledgedBefore(last.Op) {
@@ -78,8 +78,8 @@ func (c *setCheck) findLostElements(ops []SetOp) {
 			c.checkedAdds++
 		}
 		for _, e := range op.Elements {
-			if !settled[e] {
-				settled[e] = true
+			if !foundOrReported[e] {
+				foundOrReported[e] = true
 				c.anomalies.Add("lost element", last.explainFunc(op.Key, "the last read lacks %s, which op %d %s", e,
 					op.ID, verb))
 			}

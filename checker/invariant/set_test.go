@@ -27,7 +27,7 @@ func runSetCases(t *testing.T, cases []setCase) {
 }
 
 // The last read must contain every element that was added or read before it began.
-func TestLastReadOfASetMustHaveEveryElementThatWasAddedOrReadBefore(t *testing.T) {
+func TestSetCheckDetectsLostElements(t *testing.T) {
 	const kept = "ok: 2 acknowledged adds kept"
 	const lostY = "illegal: lost element: key s: the last read lacks y, which op 2 added"
 	runSetCases(t, []setCase{
@@ -57,7 +57,7 @@ func TestSetHistoryMayBeginAtOrBeforeTimeZero(t *testing.T) {
 		"not_checked: nothing observed: no read began after an acknowledged add")
 }
 
-func TestSetReadMustHaveOnlyElementsWhoseAddWasSent(t *testing.T) {
+func TestSetCheckDetectsElementsThatWereNeverAdded(t *testing.T) {
 	const kept = "ok: 2 acknowledged adds kept"
 	readWithZ := setRead(okOp(10, 20), "x", "y", "z")
 	runSetCases(t, []setCase{
