@@ -9,7 +9,7 @@ import (
 )
 
 // A reply counts only if it could have shown that the lease ended early.
-func TestExclusionEvidenceIsAReplyThatCouldHaveShownAnEarlyEnd(t *testing.T) {
+func TestRepliesDuringALeaseAreEvidenceOfMutualExclusion(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		addOps func(s *leaseHistory) // adds the operations after "a" acquired the lock at time 0 for 2 s
@@ -44,7 +44,7 @@ func TestExclusionEvidenceIsAReplyThatCouldHaveShownAnEarlyEnd(t *testing.T) {
 }
 
 // A lease counts only for the guarantees that its operations could have violated.
-func TestLeaseCountsAsEvidenceOnlyForTheGuaranteesThatItExercised(t *testing.T) {
+func TestLeaseEvidenceIsCountedPerGuarantee(t *testing.T) {
 	type counts struct{ exclusion, expiry, availability, renewals, lateRenewals, lateReleases, races int }
 	for _, tt := range []struct {
 		name   string

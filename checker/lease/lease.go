@@ -397,7 +397,7 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.
-	idle := max(l.lastRequestEnd, l.firstObservation.Returned)
+	idleSince := max(l.lastRequestEnd, l.firstObservation.Returned)
 	maxLifetime := (1 + l.unknownRenewals) * (c.maxTTL + clockTolerance(c.maxTTL) + c.maxSlack + expiryGraceNs)
 	switch {
 	case c.clockFaults.overlaps(l.acquire.Sent, seen.Returned):
@@ -405,7 +405,7 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 		reportRevival(l.ackedRelease.Step(l.ackedRelease.Returned, "release of %s acknowledged", l.name))
 	case gone != nil && gone.Returned < seen.Sent:
 		reportRevival(gone.conflictStep())
-	case c.opt.Monitored && c.disturbedPeriods.longestGap(idle, seen.Sent) > maxLifetime:
+	case c.opt.Monitored && c.disturbedPeriods.longestGap(idleSince, seen.Sent) > maxLifetime:
 		c.expiryCheck.Add("lease did not expire", func() (string, []checker.Step) {
 			steps := []checker.Step{l.firstObservation.conflictStep(), seen.conflictStep()}
 			if n := len(l.renewals); n > 0 {
@@ -413,9 +413,9 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 				steps = append(steps, last.Step(last.Returned, "last renew of %s acknowledged", l.name))
 			}
 			return fmt.Sprintf("%s still held %s %s after its last renewal, with a TTL of %s", l.name, k.key,
-				quantity.Time(seen.Sent-idle), quantity.Duration(time.Duration(c.maxTTL))), steps
+				quantity.Time(seen.Sent-idleSince), quantity.Duration(time.Duration(c.maxTTL))), steps
 		})
-	case seen.Sent-idle <= maxLifetime:
+	case seen.Sent-idleSince <= maxLifetime:
 	case !c.opt.Monitored:
 		c.expiryCheck.markUnmonitored(fmt.Sprintf("expiry undecided: %s still held %s at %s", l.name, k.key,
 			quantity.TimeOffset(seen.Sent)))

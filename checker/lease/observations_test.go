@@ -18,7 +18,7 @@ func checkedLock(t *testing.T, s leaseHistory, opt Options) (*leaseChecker, *loc
 
 // That holds only if the reply arrives before the lease may expire, and before a release is sent. Otherwise the lock
 // may have been held at any time since the acquire was sent.
-func TestGrantShowsTheHolderAtItsReplyOnlyIfTheLeaseMustStillHold(t *testing.T) {
+func TestAcquireProvesOwnershipUntilItsReplyArrives(t *testing.T) {
 	// The acquire is sent at time 0, and its lease is guaranteed until 1978 ms. Times are in ms.
 	for _, tt := range []struct {
 		name                 string
@@ -43,7 +43,7 @@ func TestGrantShowsTheHolderAtItsReplyOnlyIfTheLeaseMustStillHold(t *testing.T) 
 }
 
 // Among several observations, the one that returned first counts.
-func TestLeaseBeginsAndEndsWithTheObservationsThatReturnFirst(t *testing.T) {
+func TestLeaseRecordsWhenItWasFirstSeenHeldAndEnded(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		// addOps adds the operations after op 1, an acquire of "a" that timed out.
@@ -103,7 +103,7 @@ func observationID(s *lockObservation) int64 {
 	return s.ID
 }
 
-func TestFirstSentKeepsTheKnownOperationUnlessTheNewOneWasSentEarlier(t *testing.T) {
+func TestFirstSentReturnsTheEarlierOperation(t *testing.T) {
 	known := &anomaly.OpRef{ID: 1, Sent: 10}
 	for call, wantID := range map[int64]int64{9: 2, 10: 1, 11: 1} {
 		if got := firstSent(known, &history.Op{ID: 2, Call: call}); got.ID != wantID {
@@ -112,7 +112,7 @@ func TestFirstSentKeepsTheKnownOperationUnlessTheNewOneWasSentEarlier(t *testing
 	}
 }
 
-func TestObservationBeforeReturnsTheLastOneThatHadReturned(t *testing.T) {
+func TestLatestLockObservationIsFoundByReturnTime(t *testing.T) {
 	var s leaseHistory
 	s.inspect(100, 200, "") // ops 1 and 2, which return at 101 ms and 201 ms
 	_, lock := checkedLock(t, s, Options{})

@@ -10,7 +10,7 @@ import (
 )
 
 // No unobserved lease can explain a refusal if the lock was observed shortly before and shortly after it.
-func TestUnseenLeaseIsRuledOutOnlyByCloseLockObservationsBeforeAndAfter(t *testing.T) {
+func TestCloselySpacedLockReadsRuleOutAHiddenLease(t *testing.T) {
 	refusal := anomaly.OpRef{Sent: 50, Returned: 55}
 	const leaseLength = 30
 	for _, tt := range []struct {
@@ -63,7 +63,7 @@ func TestAcquiresRaceIfTheyAreInFlightTogether(t *testing.T) {
 }
 
 // A lease may hold the lock from the call of its acquire until the lease has certainly ended.
-func TestLockMayBeHeldFromAnAcquireUntilItsEndIsCertain(t *testing.T) {
+func TestPeriodsInWhichALockMayHaveBeenHeld(t *testing.T) {
 	const never = math.MaxInt64
 	for _, tt := range []struct {
 		name            string
@@ -121,7 +121,7 @@ func (h *leaseHistory) inspectOtherLock(from, to int64) {
 }
 
 // The cases without a violation cover the situations in which a correct store may refuse.
-func TestRefusalOfAFreeLockNeedsAReason(t *testing.T) {
+func TestRefusingAFreeLockIsAViolation(t *testing.T) {
 	// releaseUnobserved releases the lock, which no operation then observes.
 	releaseUnobserved := func(s *leaseHistory) {
 		s.release(100, "a", history.OK)
@@ -177,7 +177,7 @@ func TestRefusalOfAFreeLockNeedsAReason(t *testing.T) {
 }
 
 // The last holder never released the lock, so there is no release to cite.
-func TestFreeLockStepIsTheLastObservationIfItsHolderNeverReleased(t *testing.T) {
+func TestRefusalOfAnExpiredLockCitesTheLastInspect(t *testing.T) {
 	var s leaseHistory
 	s.acquire(0, "a", 5)
 	s.findHolder(100, "a")

@@ -230,7 +230,7 @@ func TestTimelyRenewalExtendsTheLease(t *testing.T) {
 }
 
 // The verdict is undecided only if a deposed leader may have acknowledged the renewal.
-func TestLostRenewalIsUndecidedOnlyIfADeposedLeaderMayHaveAcknowledgedIt(t *testing.T) {
+func TestLostRenewalIsUndecidedIfElectionsAreUnknown(t *testing.T) {
 	runLeaseCases(t, []leaseCase{
 		{"lease ends with its first TTL", &Options{}, func(s *leaseHistory) {
 			s.renew(700, "a", true)
@@ -262,11 +262,11 @@ func TestLostRenewalIsUndecidedOnlyIfADeposedLeaderMayHaveAcknowledgedIt(t *test
 }
 
 // The store must have had a whole TTL without a fault or an election in which to expire the lease.
-func TestLeaseMustExpireAfterAnUndisturbedTTL(t *testing.T) {
+func TestLeaseMustExpireAfterItsTTL(t *testing.T) {
 	// The lease may last for 3522 ms after the acquire returned. That is the sum of the TTL, the clock tolerance, the
 	// store's declared expiry delay and 1 s of grace.
-	outlive := func(s *leaseHistory) { s.inspect(24, 3524, "a") }
-	outlived := []string{
+	holdPastLimit := func(s *leaseHistory) { s.inspect(24, 3524, "a") }
+	notExpired := []string{
 		"lease did not expire: a still held k0 3.52s after its last renewal, with a TTL of 2s",
 		grantOfA,
 		"3.525s n1: inspect found a",
@@ -277,19 +277,19 @@ func TestLeaseMustExpireAfterAnUndisturbedTTL(t *testing.T) {
 	}
 	runLeaseCases(t, []leaseCase{
 		{"lease is held exactly at the limit", nil, func(s *leaseHistory) { s.inspect(23, 3523, "a") }, nil},
-		{"lease is held just past the limit", nil, outlive, outlived},
-		{"fault begins after the limit", faultDuring(3524, 4000), outlive, outlived},
-		{"fault interrupts the TTL", faultDuring(1000, 2000), outlive, disturbed},
-		{"clock is wrong during the TTL", clockFaultDuring(1000, 2000), outlive, nil},
-		{"faults are not monitored", &Options{}, outlive, []string{
+		{"lease is held just past the limit", nil, holdPastLimit, notExpired},
+		{"fault begins after the limit", faultDuring(3524, 4000), holdPastLimit, notExpired},
+		{"fault interrupts the TTL", faultDuring(1000, 2000), holdPastLimit, disturbed},
+		{"clock is wrong during the TTL", clockFaultDuring(1000, 2000), holdPastLimit, nil},
+		{"faults are not monitored", &Options{}, holdPastLimit, []string{
 			"needs_monitoring: expiry undecided: a still held k0 at 3.524s, which a fault or an election would explain",
 		}},
 		{"failed inspect interrupts the TTL", nil, func(s *leaseHistory) {
-			outlive(s)
+			holdPastLimit(s)
 			checktest.AppendOp(s, Inspect, 1000, 1010, history.Fail, nil, nil)
 		}, disturbed},
 		{"lease is released after a fault delayed its expiry", faultDuring(1000, 2000), func(s *leaseHistory) {
-			outlive(s)
+			holdPastLimit(s)
 			s.release(3600, "a", history.OK)
 		}, nil},
 		{"limit counts from the last renewal", nil, func(s *leaseHistory) {
@@ -480,7 +480,7 @@ func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 }
 
 // The code NeedsMonitoring is set only if the times of faults and elections would decide the finding.
-func TestFindingNeedsMonitoringOnlyIfThatIsWhyItIsUndecided(t *testing.T) {
+func TestUndecidedFindingReportsWhetherFaultTimesAreNeeded(t *testing.T) {
 	var g guaranteeCheck
 	g.markUnmonitored("late expiry")
 	if f := g.finding(anomaly.Check{}); f.Verdict != checker.Unknown || f.Code != checker.NeedsMonitoring {
