@@ -25,7 +25,7 @@ func describeDerived(t *testing.T, ops []history.Op, limit int) (lines []string)
 }
 
 // The latencies come first, and the iteration must stop when yield returns false.
-func TestDerivedYieldsLatenciesAndThenRedeliveriesUntilItIsStopped(t *testing.T) {
+func TestQueueCheckerReportsLatenciesAndRedeliveries(t *testing.T) {
 	for _, tt := range []queueCase{
 		{"confirmed message never arrives", "enq v1, enq? v2, enq! v3, deq", nil, []string{
 			"delivery of op 1: 1s-4.001s, unknown",

@@ -70,7 +70,7 @@ func replyWith(i int, reply history.Data) func([]history.Op) {
 	return func(ops []history.Op) { ops[i].Data = history.Payload(Dequeue, "", reply) }
 }
 
-func TestCompleteDrainProvesThatAnOutstandingMessageIsLost(t *testing.T) {
+func TestMessageMissingFromADrainedQueueIsLost(t *testing.T) {
 	lostAndEmpty := func(at string) []string {
 		return []string{
 			"lost message: v1 was confirmed and never delivered, and k0 is empty",
@@ -108,7 +108,7 @@ func TestCompleteDrainProvesThatAnOutstandingMessageIsLost(t *testing.T) {
 }
 
 // The finding must state why the drain was incomplete.
-func TestUndecidedLossNamesWhatTheDrainLacked(t *testing.T) {
+func TestIncompleteDrainLeavesMessageLossUndecided(t *testing.T) {
 	owes := func(why string) []string {
 		return []string{
 			"unknown: message loss undecided: k0 still owes 1 of its confirmed messages, first v1, but " + why,
@@ -179,7 +179,7 @@ func TestMalformedQueueHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 	})
 }
 
-func TestQueueWithoutAConfirmedMessageNamesTheLastEnqueueError(t *testing.T) {
+func TestLastErrorIsReportedIfNoEnqueueSucceeded(t *testing.T) {
 	ops := parseScript("enq! v1, enq? v2, first v3")
 	ops[0].Error = "no leader"
 	ops[1].Error = "timeout"
@@ -191,7 +191,7 @@ func TestQueueWithoutAConfirmedMessageNamesTheLastEnqueueError(t *testing.T) {
 }
 
 // A consumer that helped to drain the queue at the end of the run never counts as disconnected.
-func TestConsumerHasDisconnectedAfterItsLastDequeueUnlessItJoinedTheDrain(t *testing.T) {
+func TestConsumerCountsAsDisconnectedAfterItsLastDequeue(t *testing.T) {
 	// Each script ends with a dequeue that is sent at 2 s.
 	for _, tt := range []struct {
 		name, script string
@@ -212,7 +212,7 @@ func TestConsumerHasDisconnectedAfterItsLastDequeueUnlessItJoinedTheDrain(t *tes
 }
 
 // Short numbered values, such as v17, are the exception.
-func TestMessageIsQuotedUnlessItIsAShortNumberedValue(t *testing.T) {
+func TestMessageValueIsQuotedWhenPrinted(t *testing.T) {
 	digits := strings.Repeat("1", 40)
 	for value, want := range map[string]string{
 		"v17": "v17", "": `""`, "job 7": `"job 7"`, digits: digits, digits + "2": `"` + digits + `"`,
