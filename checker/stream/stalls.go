@@ -139,7 +139,7 @@ func (s *streamLog) yieldDeliveryLatencies(yield func(*history.Op) bool) bool {
 		received := s.markReceived(cur, byValueID)
 		for i := range s.messages {
 			m := &s.messages[i]
-			if m.lastBatch != received && m.isExpectedFrom(cur.startOffset) &&
+			if m.batchTag != received && m.isExpectedFrom(cur.startOffset) &&
 				!emit(m, cur.client, cur.lastRequest.OpRef, history.Unknown) {
 				return false
 			}

@@ -49,7 +49,7 @@ func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T
 }
 
 // The history has no final read, so the verdict rests on what the consumer received.
-func TestStreamWithFreeFormValuesIsCheckedFromConsumerReadsAlone(t *testing.T) {
+func TestStreamWithArbitraryValuesIsChecked(t *testing.T) {
 	all := []Message{{Offset: 0, Value: `<"a">`}, {Offset: 1, Value: "v1"}, {Offset: 2, Value: "v01"}}
 	for want, received := range map[string][]Message{"": all, "skipped message": all[1:], "undecided": all[:2]} {
 		var s streamHistory
@@ -64,7 +64,7 @@ func TestStreamWithFreeFormValuesIsCheckedFromConsumerReadsAlone(t *testing.T) {
 }
 
 // Each reader must reach the marker, the last message, which is published after the workload has ended.
-func TestReaderMustReachTheMarkerOrProvablyStall(t *testing.T) {
+func TestStreamCheckerDetectsStalledConsumers(t *testing.T) {
 	const stopped = "a consumer of k0 (client 0) stopped at offset 1, and its requests made no progress for "
 	// consumeV1 lets client 0 find nothing at first, and then receive v1 at 31 ms.
 	consumeV1 := func(s *streamHistory) {
@@ -160,7 +160,7 @@ func TestReaderMustReachTheMarkerOrProvablyStall(t *testing.T) {
 	}
 }
 
-func TestConsumerMustReceiveTheWorkloadsMessagesFromItsStartOffsetOn(t *testing.T) {
+func TestConsumerMustReceiveMessagesFromItsStartOffset(t *testing.T) {
 	const startOffset = 5
 	for _, tt := range []struct {
 		name string
@@ -196,7 +196,7 @@ func describeLatencies(t *testing.T, s streamHistory, limit int) (lines []string
 }
 
 // Only the workload's messages count, and not the preloaded ones or the end marker.
-func TestLatenciesCoverTheWorkloadsMessagesAtEachConsumer(t *testing.T) {
+func TestDeliveryLatencyIsReportedPerMessageAndConsumer(t *testing.T) {
 	var s streamHistory
 	s.publish(0, 0, history.OK, 0).Phase = history.Preload
 	s.publish(10, 2, history.OK, 1) // op 2

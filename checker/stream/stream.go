@@ -81,7 +81,7 @@ type publishedMessage struct {
 	firstBatch      *fetchedBatch // the first batch that contained the message, or nil
 	deliveredOffset int64         // the message's offset in firstBatch
 	// a temporary tag, which marks the message as part of the batch or read being checked
-	lastBatch         *fetchedBatch
+	batchTag          *fetchedBatch
 	inFinalRead       bool // set if a final read contained the message
 	isOutsideWorkload bool // set if the message was published before or after the workload, not as part of it
 	lost              bool // set if a final read lacked the message
@@ -300,10 +300,10 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 							d.offset), m.conflictSteps(m.firstBatch.deliveryStep(m, m.deliveredOffset),
 							b.deliveryStep(m, d.offset))
 				})
-			case m.deliveredOffset == d.offset && (m.lastBatch == b || d.offset < b.requestedOffset):
+			case m.deliveredOffset == d.offset && (m.batchTag == b || d.offset < b.requestedOffset):
 				c.duplicateMessages.Add("duplicate delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received %s again after it had passed offset %d", s.key, m,
-						d.offset), []checker.Step{m.lastBatch.deliveryStep(m, d.offset), b.deliveryStep(m, d.offset)}
+						d.offset), []checker.Step{m.batchTag.deliveryStep(m, d.offset), b.deliveryStep(m, d.offset)}
 				})
 				continue
 			}
@@ -314,7 +314,7 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byValueID map[int64]*publi
 							previous.offset)), []checker.Step{b.deliveryStep(m, d.offset)}
 				})
 			}
-			m.lastBatch = b
+			m.batchTag = b
 			m.inFinalRead = m.inFinalRead || b.isFinalRead
 			previous = d
 		}
@@ -410,7 +410,7 @@ func (c *streamChecker) checkFinalRead(
 	ended := false
 	if number, ok := s.markerByClient[firstBatch.client]; ok {
 		began = byValueID[number].Sent
-		ended = byValueID[number].lastBatch == firstBatch
+		ended = byValueID[number].batchTag == firstBatch
 	}
 	decided = true
 	for i := range s.messages {
@@ -423,7 +423,7 @@ func (c *streamChecker) checkFinalRead(
 			(m.firstBatch != nil && m.firstBatch.Returned <= began)
 		passed := m.knownOffset() >= 0 && m.knownOffset() <= reached && m.Sent < read[len(read)-1].Returned
 		switch {
-		case m.lastBatch == firstBatch || m.lost || (!earlier && !passed):
+		case m.batchTag == firstBatch || m.lost || (!earlier && !passed):
 		case ended || passed:
 			m.lost = true
 			c.lostMessages.Add("lost message", func() (string, []checker.Step) {
@@ -445,10 +445,10 @@ func (c *streamChecker) checkFinalRead(
 }
 
 // markBatch tags every message of batch b by setting its batchTag to tag.
-func (s *streamLog) markBatch(b *fetchedBatch, byValueID map[int64]*publishedMessage, latest *fetchedBatch) {
+func (s *streamLog) markBatch(b *fetchedBatch, byValueID map[int64]*publishedMessage, tag *fetchedBatch) {
 	for _, d := range s.deliveries[b.start:b.end] {
 		if m := byValueID[d.valueID]; m != nil {
-			m.lastBatch = latest
+			m.batchTag = tag
 		}
 	}
 }
@@ -471,7 +471,7 @@ func (c *streamChecker) checkSkippedMessages(
 			moved := m.firstBatch != nil && m.deliveredOffset != m.knownOffset()
 			reused := (at > 0 && byOffset[at-1].knownOffset() == m.knownOffset()) ||
 				(at+1 < len(byOffset) && byOffset[at+1].knownOffset() == m.knownOffset())
-			if !m.lost && m.lastBatch != b && !moved && m.Sent < b.Returned && !reused {
+			if !m.lost && m.batchTag != b && !moved && m.Sent < b.Returned && !reused {
 				c.lostMessages.Add("skipped message", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,
 						m.knownOffset(), m), append(m.offsetSteps(), s.missingMessageStep(b, m))

@@ -165,7 +165,7 @@ func TestOffsetsMustBeUniqueStableAndInPublishOrder(t *testing.T) {
 		"21ms n1: publish of v3 acknowledged at offset 0",
 	}
 	// publishOutOfOrder publishes v1 and v2 concurrently, and then v3, which gets the lowest offset.
-	overtake := func(s *streamHistory, v2Returned int64) {
+	publishOutOfOrder := func(s *streamHistory, v2Returned int64) {
 		s.publish(10, 1, history.OK, 2)
 		s.publish(10, 2, history.OK, 1).Return = v2Returned * ms
 		s.publish(20, 3, history.OK, 0)
@@ -215,12 +215,12 @@ func TestOffsetsMustBeUniqueStableAndInPublishOrder(t *testing.T) {
 			"12ms n1: publish of v2 sent; outcome unknown",
 			"31ms n1: consume by client 0 from offset 0 returned v2 at offset 0",
 		}},
-		{"slow publish lies between the reordered ones", func(s *streamHistory) { overtake(s, 50) }, overtaken},
-		{"two overtaken publishes returned together", func(s *streamHistory) { overtake(s, 11) }, overtaken},
+		{"slow publish lies between the reordered ones", func(s *streamHistory) { publishOutOfOrder(s, 50) }, overtaken},
+		{"two overtaken publishes returned together", func(s *streamHistory) { publishOutOfOrder(s, 11) }, overtaken},
 	})
 }
 
-func TestConsumerMustNotPassAMessageWithoutReceivingIt(t *testing.T) {
+func TestStreamCheckerDetectsSkippedMessages(t *testing.T) {
 	runStreamCases(t, Options{}, []streamCase{
 		{"batch starts after the message", func(s *streamHistory) {
 			s.publish(10, 1, history.OK, 1)
@@ -250,7 +250,7 @@ func TestConsumerMustNotPassAMessageWithoutReceivingIt(t *testing.T) {
 }
 
 // A final read is complete if it reaches the marker, which is published after the workload's messages.
-func TestFinalReadThatReachesTheMarkerMustHaveEveryEarlierMessage(t *testing.T) {
+func TestCompleteFinalReadMustContainEveryMessage(t *testing.T) {
 	const lostV1 = "lost message: v1 was acknowledged, but a final read of k0 does not have it"
 	const markerWithoutV1 = "93ms n1: final read by client 0 from offset 0 returned offsets up to 5, without v1"
 	readOnlyMarker := func(s *streamHistory) {
@@ -313,7 +313,7 @@ func TestFinalReadThatReachesTheMarkerMustHaveEveryEarlierMessage(t *testing.T) 
 }
 
 // No end marker was published, so a final read must contain only the messages up to the last offset that it reached.
-func TestFinalReadWithoutAMarkerMustHaveTheMessagesThatItPassed(t *testing.T) {
+func TestPartialFinalReadMustNotSkipMessages(t *testing.T) {
 	const lostV1 = "lost message: v1 was acknowledged, but a final read of k0 does not have it"
 	runStreamCases(t, Options{}, []streamCase{
 		{"loss is reported once although three readers passed it", func(s *streamHistory) {
@@ -353,7 +353,7 @@ func TestFinalReadWithoutAMarkerMustHaveTheMessagesThatItPassed(t *testing.T) {
 	})
 }
 
-func TestLossIsUndecidedUnlessSomeReadAccountsForEveryMessage(t *testing.T) {
+func TestMessageLossIsUndecidedIfNoReadIsComplete(t *testing.T) {
 	stale := []string{
 		"unknown: message loss undecided: k0 acknowledged no publish after the run, so its final read may be stale",
 	}
@@ -470,7 +470,7 @@ func TestStreamFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
 }
 
 // A value such as "v17" gets its own number, and any other value gets a negative ID.
-func TestValueIDIsTheNumberOfARegularValueAndNegativeForAnyOther(t *testing.T) {
+func TestMessageValuesGetNumericIDs(t *testing.T) {
 	c := newChecker().(*streamChecker)
 	var got []int64
 	for _, value := range []string{"v0", "v17", "v017", "17", "v", "v017"} {
