@@ -128,8 +128,8 @@ func (s *cycleSearch) findComponents() (cyclic bool) {
 func (s *cycleSearch) findShortCycles() {
 	const (
 		// the most transactions in a cycle that counts as short; every named anomaly has an example of this length
-		shortLength = 4
-		workLimit   = 1 << 19 // after examining this many edges, look only for short cycles
+		maxShortLength = 4
+		workLimit      = 1 << 19 // after examining this many edges, look only for short cycles
 	)
 	if s.visitedInRound == nil {
 		s.visitedInRound = make([]int32, len(s.component))
@@ -140,12 +140,12 @@ func (s *cycleSearch) findShortCycles() {
 		if c := s.component[2*t]; c == 0 || c == acyclicComponent {
 			continue
 		}
-		limit := max(best, shortLength)
+		limit := max(best, maxShortLength)
 		if s.edgesExamined > workLimit {
-			if best <= shortLength || s.edgesExamined > workLimit+8*int(s.graph.numEdges) {
+			if best <= maxShortLength || s.edgesExamined > workLimit+8*int(s.graph.numEdges) {
 				return
 			}
-			limit = shortLength
+			limit = maxShortLength
 		}
 		if cycle := s.shortestCycle(t, limit); cycle != nil {
 			best = min(best, len(cycle))

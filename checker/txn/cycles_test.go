@@ -114,7 +114,7 @@ func randomGraph(r *rand.Rand) (*analysis, []edge) {
 }
 
 // The most severe cycle is the shortest one among those that violate the weakest isolation level.
-func TestCycleSearchFindsTheShortestCycleOfTheWeakestViolatedLevel(t *testing.T) {
+func TestCycleSearchFindsTheMostSevereCycle(t *testing.T) {
 	// A result is the rank of a level and the length of a cycle. The lower result is the more important one.
 	lower := func(x, y []int) []int { return slices.MinFunc([][]int{x, y}, slices.Compare) }
 	for seed := range uint64(1500) {
@@ -162,7 +162,7 @@ func TestCycleSearchStopsWhenItsContextHasEnded(t *testing.T) {
 	}
 }
 
-func TestComponentsHoldExactlyTheNodesOfForbiddenCycles(t *testing.T) {
+func TestStronglyConnectedComponentsIdentifyForbiddenCycles(t *testing.T) {
 	for _, tt := range []struct {
 		name, edges  string
 		noAdjacentRW bool
@@ -199,7 +199,7 @@ func TestComponentsHoldExactlyTheNodesOfForbiddenCycles(t *testing.T) {
 }
 
 // The cycle must stay within the length limit. Among parallel edges, it must use the one of the lowest kind.
-func TestShortestCycleStaysWithinItsLimitAndUsesTheLowestEdgeKinds(t *testing.T) {
+func TestCycleSearchReturnsTheShortestCycle(t *testing.T) {
 	for _, tt := range []struct {
 		name, edges string
 		limit       int
@@ -220,7 +220,7 @@ func TestShortestCycleStaysWithinItsLimitAndUsesTheLowestEdgeKinds(t *testing.T)
 }
 
 // The search must also stay within the strongly connected component of its start.
-func TestShortestCycleVisitsEachStateOfItsOwnComponentOnce(t *testing.T) {
+func TestCycleSearchVisitsEachNodeOnce(t *testing.T) {
 	// Two paths lead to node 3. Nodes 5 and 6 form another component.
 	edges := parseEdges("0 ww 1 ww 3 ww 4 ww 0, 0 ww 2 ww 3, 0 ww 5 ww 6 ww 5")
 	s := newCycleSearch(analyzeGraph(7, edges), readWriteEdge)
@@ -231,7 +231,7 @@ func TestShortestCycleVisitsEachStateOfItsOwnComponentOnce(t *testing.T) {
 }
 
 // A search with a length limit finds a cycle with a real-time edge only if it starts at the target of that edge.
-func TestOnlyAnUnlimitedSearchFollowsRealTimeEdgesThroughJunctions(t *testing.T) {
+func TestLengthLimitedCycleSearchSkipsRealTimeEdges(t *testing.T) {
 	// Transaction 0 commits before 1 begins. Transaction 2 is concurrent with both.
 	a := analyzeGraph(3, parseEdges("1 rw 2 wr 0"))
 	a.txns[1] = transaction{call: 5, ret: 9, committed: true}
@@ -255,7 +255,7 @@ func TestOnlyAnUnlimitedSearchFollowsRealTimeEdgesThroughJunctions(t *testing.T)
 	}
 }
 
-func TestCommittedBeforeNeedsACommitThatReturnedBeforeTheCall(t *testing.T) {
+func TestRealTimeOrderRequiresAnEarlierAcknowledgedCommit(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
 		first            transaction
@@ -276,7 +276,7 @@ func TestCommittedBeforeNeedsACommitThatReturnedBeforeTheCall(t *testing.T) {
 }
 
 // The cycle splits in two at the repeated transaction. The part without two consecutive rw edges must be kept.
-func TestCycleThatRepeatsATransactionIsCutToAPartWithoutAdjacentReadWriteEdges(t *testing.T) {
+func TestRepeatedTransactionIsRemovedFromACycle(t *testing.T) {
 	for _, tt := range []struct{ name, cycle, want string }{
 		{"no repetition", "0 rw 1 wr 0", "0 rw 1 wr 0"},
 		{"inner cycle starts with rw", "0 wr 1 rw 2 wr 1 wr 0", "1 rw 2 wr 1"},
@@ -352,7 +352,7 @@ func searchRings(lengths ...int32) *cycleSearch {
 }
 
 // A further cycle is recorded only if it has at most four transactions, or is no longer than the best so far.
-func TestFurtherCyclesAreRecordedOnlyIfTheyAreShortOrNoLonger(t *testing.T) {
+func TestCycleSearchSkipsLongerCyclesAfterTheFirst(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		lengths []int32
@@ -377,7 +377,7 @@ func TestFurtherCyclesAreRecordedOnlyIfTheyAreShortOrNoLonger(t *testing.T) {
 }
 
 // After the work limit, the search for shorter cycles may examine each edge only a constant number of times.
-func TestSearchForShorterCyclesDoesLinearWorkBeyondItsLimit(t *testing.T) {
+func TestCycleSearchDoesBoundedWork(t *testing.T) {
 	// Five layers form a ring, and each transaction precedes the whole next layer. So no cycle is short, and each
 	// search examines most of the edges.
 	const width, layers, workLimit = 40, 5, 1 << 19

@@ -75,7 +75,7 @@ func TestFinalReadsMustContainEveryCommit(t *testing.T) {
 	}
 }
 
-func TestCommitIsLostOnlyIfAFinalReadBeganAfterItReturned(t *testing.T) {
+func TestOnlyALaterFinalReadProvesALostCommit(t *testing.T) {
 	// The commit returns at 5. The first final read is called at 5 or 6, and the second one is concurrent with the
 	// commit.
 	for call, want := range map[int64]checker.Verdict{5: checker.Unknown, 6: checker.Illegal} {
@@ -155,7 +155,7 @@ func TestLossIsExplainedWithItsAppendAndReads(t *testing.T) {
 }
 
 // The reported time is the return of the first later commit that survived, or else of the final read.
-func TestLossIsDatedByTheFirstLaterCommitThatSurvived(t *testing.T) {
+func TestLostCommitReportsWhenItWasLost(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		at, writer   int64
@@ -176,7 +176,7 @@ func TestLossIsDatedByTheFirstLaterCommitThatSurvived(t *testing.T) {
 }
 
 // The second commit begins at the timestamp at which the lost one returns, so the two count as concurrent.
-func TestCommitThatBeganAsTheLostOneReturnedDoesNotDateTheLoss(t *testing.T) {
+func TestConcurrentCommitDoesNotAffectTheTimeOfALoss(t *testing.T) {
 	all := parseScript("x+1; x+2; x=2 final")
 	all[1].Call = all[0].Return
 	if got := durabilityOf(t, all).Conflicts[0].At; got != all[2].Return {

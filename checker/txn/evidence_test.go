@@ -46,7 +46,7 @@ func TestOverlapsAgreeWithAComparisonOfAllPairs(t *testing.T) {
 }
 
 // Only committed transactions count, and final reads do not.
-func TestIsolationEvidenceCountsConflictingCommitsOfTheLoad(t *testing.T) {
+func TestConflictingTransactionsCountAsEvidenceOfIsolation(t *testing.T) {
 	// T1 and T2 conflict concurrently, and T3 conflicts with T1 later. T4 conflicts with nothing.
 	const mixed = "x+1 | x=; x=1 | y+1 | x+2 unknown; x=1 final"
 	for _, tt := range []struct {

@@ -9,7 +9,7 @@ import (
 	"brownout/checker"
 )
 
-func TestNumericKeyIsCalledAKey(t *testing.T) {
+func TestNumericKeyIsPrintedWithAPrefix(t *testing.T) {
 	for name, want := range map[string]string{"17": "key 17", "-3": "key -3", "k17": "k17"} {
 		if got := (&keyHistory{name: name}).String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -54,7 +54,7 @@ func TestExplanationShowsNodesAndTheValuesThatMatter(t *testing.T) {
 }
 
 // The remark appears only if an append with an unknown outcome was read, and the last read lacks it.
-func TestUndoneCommitIsSuggestedOnlyIfTheLastReadLacksATimedOutAppend(t *testing.T) {
+func TestExplanationMentionsACommitLostInACrash(t *testing.T) {
 	const remark = "; T1 appended 1 with an unknown outcome, and the last read lacks it, " +
 		"so T2 probably saw a commit that a crash or a failover then undid"
 	for _, tt := range []struct{ name, script, want string }{
@@ -76,7 +76,7 @@ func TestUndoneCommitIsSuggestedOnlyIfTheLastReadLacksATimedOutAppend(t *testing
 }
 
 // The read that lacks the value must begin after the read that saw it has returned.
-func TestUndoneCommitIsSuggestedOnlyIfTheLastReadBeganAfterTheFirstReturned(t *testing.T) {
+func TestConcurrentReadsDoNotSuggestALostCommit(t *testing.T) {
 	// The first read, which sees the value, runs from 10 to 15. The read that lacks the value is called at 15 or 16.
 	// The script's last read is moved to time 0, so that script order differs from time order.
 	for call, want := range map[int64]bool{15: false, 16: true} {

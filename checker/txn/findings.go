@@ -50,8 +50,8 @@ type analysis struct {
 	losses   lossCheck
 
 	// These buffers are reused for each key.
-	indexes, counts []int32
-	accessors       []keyAccessor
+	appendIndexBuf, scratchBuf []int32
+	accessors                  []keyAccessor
 }
 
 // Findings returns a finding for each isolation level, and a finding for durability if there are final reads. A finding

@@ -49,7 +49,7 @@ func TestViolationIsReportedWithItsStepsAndCycle(t *testing.T) {
 }
 
 // A finding has the verdict for its level, and the strongest level that held.
-func TestFindingsGiveAVerdictAndTheStrongestLevelForEachRequest(t *testing.T) {
+func TestEachRequestedIsolationLevelGetsAFinding(t *testing.T) {
 	const staleRead = "x+1; x=; x=1"
 	both := []Level{StrictSerializable, Serializable}
 	for _, tt := range []struct {
@@ -89,7 +89,7 @@ func TestFindingsGiveAVerdictAndTheStrongestLevelForEachRequest(t *testing.T) {
 	}
 }
 
-func TestStrictSerializabilityWithoutRealTimeSaysWhyItIsUndecided(t *testing.T) {
+func TestStrictSerializabilityIsUndecidedWithoutStartTimes(t *testing.T) {
 	f := checkScript(t, "x+1; x=1", Options{Levels: []Level{StrictSerializable}, NoRealTime: true})[0]
 	if f.Why != "strict serializability is undecided: the history does not record when transactions began" {
 		t.Errorf("got %q", f.Why)
@@ -136,7 +136,7 @@ func TestEachAnomalyIsShownOnceWithItsClearestExample(t *testing.T) {
 	}
 }
 
-func TestLargerExampleDoesNotReplaceASmallerOne(t *testing.T) {
+func TestSmallestExampleOfAnAnomalyIsKept(t *testing.T) {
 	var a analysis
 	a.recordExample(anomalyExample{anomalyClass: lostUpdate, size: 2, detectedAt: 9})
 	a.recordExample(anomalyExample{anomalyClass: lostUpdate, size: 3, detectedAt: 1})

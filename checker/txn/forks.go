@@ -11,7 +11,7 @@ func (a *analysis) checkDivergentReads(k *keyHistory) {
 	}
 	// installed marks the versions that a read returned, after removing the reader's own uncommitted appends from the
 	// end of the list.
-	shared := make([]bool, len(k.versions))
+	installed := make([]bool, len(k.versions))
 	for _, read := range k.accesses {
 		if read.isAppend {
 			continue
@@ -20,8 +20,8 @@ func (a *analysis) checkDivergentReads(k *keyHistory) {
 		for k.writerTxn(at) == read.txn && k.accesses[k.versions[at].write].step < read.step {
 			at = k.versions[at].parent
 		}
-		for ; at != 0 && !shared[at]; at = k.versions[at].parent {
-			shared[at] = true
+		for ; at != 0 && !installed[at]; at = k.versions[at].parent {
+			installed[at] = true
 		}
 	}
 	for _, parent := range k.versions {
@@ -29,7 +29,7 @@ func (a *analysis) checkDivergentReads(k *keyHistory) {
 		for at := parent.child; at != 0; at = k.versions[at].sibling {
 			v := &k.versions[at]
 			switch {
-			case !shared[at]:
+			case !installed[at]:
 				// Count the appending transaction as evidence for the check, because its read could have shown the
 				// other append.
 				a.txns[k.writerTxn(at)].hasDependency = true

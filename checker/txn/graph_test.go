@@ -49,7 +49,7 @@ func TestGraphKeepsMoreEdgesThanFitInOneChunk(t *testing.T) {
 	}
 }
 
-func TestAccessesToAKeyGiveTheDependenciesBetweenTransactions(t *testing.T) {
+func TestDependencyEdgesAreDerivedFromReadsAndAppends(t *testing.T) {
 	for _, tt := range []struct {
 		name, script, edges string
 		dependent           []int64
@@ -123,7 +123,7 @@ func TestFailedTransactionGetsNoDependency(t *testing.T) {
 }
 
 // Commits share an auxiliary node (a junction) if no transaction began between their returns.
-func TestCommitsWithoutACallBetweenThemShareAJunction(t *testing.T) {
+func TestConcurrentCommitsShareAnAuxiliaryGraphNode(t *testing.T) {
 	a := analyzeScript(t, "x+1 | x+2; x+3 | x+4 unknown | x+5 fail; x+6")
 	a.addRealTimeEdges()
 	const want = "J1 onward J2, J1 onward T3, J1 onward T4, J2 onward T6, " +
@@ -143,7 +143,7 @@ func reachesThroughJunctions(a *analysis, from, to int32) bool {
 	return false
 }
 
-func TestRealTimeEdgesLinkACommitToExactlyTheTransactionsThatBeganAfterIt(t *testing.T) {
+func TestRealTimeEdgesLinkCommitsToLaterTransactions(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
 		all := parseScript("x+1 | x+2 unknown | x+3 | x+4 fail | x+5 | x+6")

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestEqualListsShareAVersionAndKeepTheirValues(t *testing.T) {
+func TestIdenticalListsAreStoredOnce(t *testing.T) {
 	a := analyzeScript(t, "x=1,2 | x=3 | x=4 | x=1,5 | x=3 | x=4 | x=1,2 | x=1 | x=")
 	k := a.keys[0]
 	var versions []int32
@@ -51,7 +51,7 @@ func TestAccessesAreGroupedByTransaction(t *testing.T) {
 	}
 }
 
-func TestAdjacentAppendSkipsReadsAndStaysInItsTransaction(t *testing.T) {
+func TestNeighboringAppendsAreFoundWithinATransaction(t *testing.T) {
 	k := analyzeScript(t, "x+1 x=1 x+2 | x+3 x+4").keys[0]
 	for _, tt := range []struct{ access, previous, next int32 }{
 		{0, noIndex, 2},

@@ -24,7 +24,7 @@ func transactionJSON(steps, reads string) string {
 	return request + `,"reply":{"reads":` + reads + "}}"
 }
 
-func TestBothDecodersReturnTheStepsOfAPayload(t *testing.T) {
+func TestFastAndSlowDecodersReturnTheSameSteps(t *testing.T) {
 	const threeSteps = readStepJSON + "," + appendStepJSON + "," + readStepJSON
 	for _, tt := range []struct{ name, steps, reads, want string }{
 		{"two lists", threeSteps, "[[1,20],[9]]", "[{x false 0 [1 20]} {y true 190 []} {x false 0 [9]}]"},
@@ -47,7 +47,7 @@ func TestBothDecodersReturnTheStepsOfAPayload(t *testing.T) {
 	}
 }
 
-func TestFastPathRejectsEveryOtherForm(t *testing.T) {
+func TestFastDecoderRejectsNonCanonicalPayloads(t *testing.T) {
 	for name, data := range map[string]string{
 		"no request":               readStepJSON + `]},"reply":{"reads":[[1]]}}`,
 		"no steps":                 transactionJSON("", "[]"),
@@ -78,7 +78,7 @@ func TestFastPathRejectsEveryOtherForm(t *testing.T) {
 	}
 }
 
-func TestSlowPathDescribesWhatIsMalformed(t *testing.T) {
+func TestMalformedPayloadGetsADescriptiveError(t *testing.T) {
 	const (
 		badRequest = `the request of query (op 7) needs "steps" with op, key and an integer value`
 		badReply   = `the reply to query (op 7) needs "reads" with a list of integers for each of 1 reads ` +
@@ -121,7 +121,7 @@ func findingsOfOperations(t *testing.T, opt Options, ops ...checker.Operation) [
 	return found
 }
 
-func TestOperationsGiveTheSameFindingsAsTheirTransactions(t *testing.T) {
+func TestEncodedAndDecodedTransactionsGiveTheSameFindings(t *testing.T) {
 	// The negative value needs the slow path.
 	all := parseScript("x+1 y+-2 | x+2 fail | z+1 unknown; x= y=-2; x= y=-2 z=1 final")
 	var ops []checker.Operation
@@ -169,7 +169,7 @@ func TestHistoryWithoutACommitReportsTheLastError(t *testing.T) {
 	}
 }
 
-func TestReadsWithoutACommitAddNoKeys(t *testing.T) {
+func TestUncommittedReadsAddNoKeys(t *testing.T) {
 	transactions, keys := analyzeScript(t, "x= y+1 fail | z= unknown | y=").Size()
 	if transactions != 3 || keys != 1 {
 		t.Errorf("got %d transactions and %d keys, want 3 and 1", transactions, keys)

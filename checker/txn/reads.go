@@ -11,13 +11,13 @@ import (
 // findWriters links each version to the append of its last value. It returns an error if a value was appended twice,
 // except that the value of a failed append may be used again.
 func (a *analysis) findWriters(k *keyHistory) error {
-	writes := a.indexes[:0]
+	writes := a.appendIndexBuf[:0]
 	for i, w := range k.accesses {
 		if w.isAppend {
 			writes = append(writes, int32(i))
 		}
 	}
-	a.indexes = writes
+	a.appendIndexBuf = writes
 	slices.SortFunc(writes, func(i, j int32) int {
 		return cmp.Or(cmp.Compare(k.accesses[i].value, k.accesses[j].value), int(i-j))
 	})
@@ -50,9 +50,9 @@ func (a *analysis) findWriters(k *keyHistory) error {
 
 // zeroedScratch returns a scratch slice of n zeros, which is valid until the next call.
 func (a *analysis) zeroedScratch(n int) []int32 {
-	a.counts = slices.Grow(a.counts[:0], n)[:n]
-	clear(a.counts)
-	return a.counts
+	a.scratchBuf = slices.Grow(a.scratchBuf[:0], n)[:n]
+	clear(a.scratchBuf)
+	return a.scratchBuf
 }
 
 // checkVersions checks the lists that were read. It reports whether they agree on one order of the key's appends. If
@@ -146,7 +146,7 @@ func (a *analysis) withoutOwnAppends(k *keyHistory, read keyAccess, appends []ke
 // closes a cycle with one read-write dependency, so the order need not be known.
 func (a *analysis) checkLostUpdates(k *keyHistory, ordered bool) {
 	// firstUpdater holds, for each version, 1 + the index of the first transaction that read it and then appended.
-	updater := a.zeroedScratch(len(k.versions))
+	firstUpdater := a.zeroedScratch(len(k.versions))
 	for own := range k.accessesByTransaction {
 		i := slices.IndexFunc(own, isWrite)
 		if i <= 0 {
@@ -156,11 +156,11 @@ func (a *analysis) checkLostUpdates(k *keyHistory, ordered bool) {
 		if k.readContains(own[i-1], own[i], ordered) {
 			continue // checkReads reports this as a future read
 		}
-		if updater[base] == 0 {
-			updater[base] = own[i].txn + 1
+		if firstUpdater[base] == 0 {
+			firstUpdater[base] = own[i].txn + 1
 			continue
 		}
-		other := k.accessesOf(updater[base] - 1)
+		other := k.accessesOf(firstUpdater[base] - 1)
 		first := other[slices.IndexFunc(other, isWrite)]
 		second := own[i]
 		if first.version == noIndex || (second.version != noIndex && second.version < first.version) {

@@ -45,7 +45,7 @@ func stepTexts(c checker.Conflict) (all []string) {
 }
 
 // A read of the value is attributed to the append that did not fail.
-func TestReusedValueBelongsToTheAppendThatDidNotFail(t *testing.T) {
+func TestValueOfAFailedAppendCanBeReused(t *testing.T) {
 	for script, want := range map[string]int32{
 		"x+1 fail; x+1; x=1":           1,
 		"x+1; x+1 fail; x=1":           0,
@@ -69,7 +69,7 @@ func TestErrorForARepeatedValueNamesBothTransactions(t *testing.T) {
 	}
 }
 
-func TestListsAreCheckedForValuesThatCannotBeThere(t *testing.T) {
+func TestDuplicateAbortedAndReorderedAppendsAreDetected(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		ordered      bool
@@ -101,7 +101,7 @@ func TestListsAreCheckedForValuesThatCannotBeThere(t *testing.T) {
 
 // Each read is compared with the other steps of its own transaction, and with those of the transaction that appended
 // its last value.
-func TestReadsAreComparedWithTheOtherStepsOfTheReaderAndTheWriter(t *testing.T) {
+func TestReadAnomaliesAreDetected(t *testing.T) {
 	const notOwn = ", which does not end in its own appends"
 	for _, tt := range []struct {
 		name, script string
@@ -153,7 +153,7 @@ func TestReadsAreComparedWithTheOtherStepsOfTheReaderAndTheWriter(t *testing.T) 
 }
 
 // In a lost update, two transactions read the same list, and then both append to it.
-func TestTwoAppendsAfterReadsOfOneVersionAreALostUpdate(t *testing.T) {
+func TestLostUpdateIsDetected(t *testing.T) {
 	const (
 		race         = "x= x+1 | x= x+2"
 		firstMisses  = "T1 read x = [], without the 2 that T2 appended"

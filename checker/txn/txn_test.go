@@ -168,7 +168,7 @@ func TestCheckCountsConflictingTransactionsAndDetectsLostCommits(t *testing.T) {
 
 // At read uncommitted, only a final read proves that a transaction committed. The append has an unknown outcome, and
 // the final read lacks it.
-func TestOnlyAFinalReadProvesACommitAtReadUncommitted(t *testing.T) {
+func TestDirtyReadDoesNotProveACommit(t *testing.T) {
 	for _, tt := range []struct {
 		history  string
 		level    Level
