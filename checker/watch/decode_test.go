@@ -33,7 +33,7 @@ func TestFastJSONScannerParsesCommonReplies(t *testing.T) {
 	}
 }
 
-func TestFastJSONScannerLeavesEveryOtherFormToTheSlowPath(t *testing.T) {
+func TestFastJSONScannerRejectsNonCanonicalPayloads(t *testing.T) {
 	for name, payload := range map[string]string{
 		"no opening brace":        `"reply":{"revision":1}}`,
 		"text after the end":      `{"reply":{"revision":1}}}`,

@@ -11,7 +11,7 @@ import (
 )
 
 // Only a watcher that follows the newest revisions counts, and not the slow watcher.
-func TestDeliveryRunsFromTheWriteToTheResponseOfALiveWatch(t *testing.T) {
+func TestDeliveryLatencyIsMeasuredFromWriteToEvent(t *testing.T) {
 	ops := parseScript("watch1 1; put k1 v1 =1; poll1 k1:v1@1; watch 1; poll k1:v1@1")
 	ops[0].Node = "n2"
 	ops[1].Due = 7
@@ -30,7 +30,7 @@ func TestDeliveryRunsFromTheWriteToTheResponseOfALiveWatch(t *testing.T) {
 }
 
 // An event that never arrived is reported with an unknown outcome.
-func TestEveryEventThatAWatchOwesHasADelivery(t *testing.T) {
+func TestEveryExpectedEventGetsADeliveryLatency(t *testing.T) {
 	const twoPuts = "watch 1; put k1 v1 =1; put k2 v2 =2;"
 	for _, tt := range []struct {
 		name, script string

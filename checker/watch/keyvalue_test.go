@@ -7,7 +7,7 @@ import (
 )
 
 // Only an acknowledged write without a revision shows that the store has none, and only if no earlier reply had one.
-func TestOnlyAnAcknowledgedWriteWithoutARevisionShowsThatAStoreHasNone(t *testing.T) {
+func TestStoreWithoutRevisionsIsRecognized(t *testing.T) {
 	const falls = "; put k1 v1 =5; get k2 =4"
 	for _, tt := range []struct {
 		name, script string

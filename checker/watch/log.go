@@ -129,11 +129,11 @@ func (l *changeLogBuilder) writeOf(value string) *operation {
 }
 
 // addChanges appends the changes of write w to the change log, at w's revision.
-func (l *changeLogBuilder) addChanges(w *operation, changes []Entry, witness *checker.Step) {
+func (l *changeLogBuilder) addChanges(w *operation, changes []Entry, proofStep *checker.Step) {
 	l.byRevision[w.revision] = w
 	for _, e := range changes {
 		e.Revision = w.revision
-		l.log = append(l.log, keyChange{Entry: e, write: w, proofStep: witness})
+		l.log = append(l.log, keyChange{Entry: e, write: w, proofStep: proofStep})
 	}
 }
 

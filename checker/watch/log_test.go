@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestChangeEntersTheLogOnlyWithProof(t *testing.T) {
+func TestChangeLogContainsOnlyProvenWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         []string // each change with the IDs of its write and of its proof
@@ -60,7 +60,7 @@ func TestChangeEntersTheLogOnlyWithProof(t *testing.T) {
 		}},
 	} {
 		var got []string
-		for _, ch := range addAll(Options{}, parseScript(tt.script)).buildChangeLog() {
+		for _, ch := range newCheckerWithOps(Options{}, parseScript(tt.script)).buildChangeLog() {
 			text := fmt.Sprintf("%s by %d", describeEvent(ch.Entry), ch.write.id)
 			if ch.proofStep != nil {
 				text += fmt.Sprintf(", shown by %d", ch.proofStep.Op)
@@ -73,11 +73,11 @@ func TestChangeEntersTheLogOnlyWithProof(t *testing.T) {
 	}
 }
 
-func TestChangeKnowsTheLaterChangesOfItsKey(t *testing.T) {
+func TestChangeLogLinksEachWriteToTheNextOnItsKey(t *testing.T) {
 	// The write of revision 4 is called at 10, before the write of revision 3.
 	ops := parseScript("put k1 v1 =1; put k1 v4 =4; &put k1 v3 =3; put k2 v5 =5")
 	var got [][2]int64
-	for _, ch := range addAll(Options{}, ops).buildChangeLog() {
+	for _, ch := range newCheckerWithOps(Options{}, ops).buildChangeLog() {
 		got = append(got, [2]int64{ch.nextRevision, ch.supersededAt})
 	}
 	never := [2]int64{math.MaxInt64, math.MaxInt64}
@@ -100,7 +100,7 @@ func TestPhantomEventSaysWhyNoWriteExplainsIt(t *testing.T) {
 		{"other revision", "put k1 v1 =2", "k1:v1@3", "put k1 v1 at revision 3, but that write has revision 2"},
 	} {
 		f := watchFinding(t, Options{}, parseScript(tt.write+"; watch 2; poll "+tt.event))
-		if want := "phantom event: " + watchFromSecond + "received " + tt.want; f.Why != want || len(f.Conflicts) != 1 {
+		if want := "phantom event: " + watchDescription + "received " + tt.want; f.Why != want || len(f.Conflicts) != 1 {
 			t.Errorf("%s: got %q and %d conflicts, want only %q", tt.name, f.Why, len(f.Conflicts), want)
 		}
 	}

@@ -159,11 +159,11 @@ func (r *revisionChecker) checkAbsent(c *operation, key string) {
 
 // reportWrongRead reports that read c returned a wrong result, which resultText describes. last is the key's last
 // write, or nil.
-func (r *revisionChecker) reportWrongRead(c, last *operation, saw string) {
+func (r *revisionChecker) reportWrongRead(c, last *operation, resultText string) {
 	r.anomalies.Add("inconsistent snapshot", func() (string, []checker.Step) {
-		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw)
+		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, resultText)
 		steps := []checker.Step{c.conflictStep()}
-		steps[0].Text += ", " + saw
+		steps[0].Text += ", " + resultText
 		if last != nil {
 			text += fmt.Sprintf(", but the key's last write until then has revision %d", last.revision)
 			steps = append(steps, last.conflictStep())

@@ -92,7 +92,7 @@ func TestRangeReadMustReturnEveryKeyWithinItsBoundsInOrder(t *testing.T) {
 	}
 }
 
-func TestOnlyTheFirstKeysOfARangeAreCheckedForOmissions(t *testing.T) {
+func TestRangeReadCheckLimitsTheKeysThatItExamines(t *testing.T) {
 	var script strings.Builder
 	for n := range 300 {
 		fmt.Fprintf(&script, "put k%d v1 =%d;", n, n+1)
@@ -138,10 +138,10 @@ func TestOldVersionsOfAKeyAreDropped(t *testing.T) {
 }
 
 // A slow write can be recorded after the versions that followed it were dropped.
-func TestReadIsNotJudgedByAVersionWhoseSuccessorsWereDropped(t *testing.T) {
+func TestReadIsNotCheckedAgainstIncompleteKeyHistory(t *testing.T) {
 	for _, read := range []string{"get k1 =6", "get k1 =6 k1:v2@6"} {
 		for completeFrom, want := range map[int64]checker.Verdict{5: checker.Illegal, 6: checker.OK} {
-			c := addAll(Options{}, parseScript("put k1 v1 =5;"+read))
+			c := newCheckerWithOps(Options{}, parseScript("put k1 v1 =5;"+read))
 			c.keys["k1"].completeFromRevision = completeFrom
 			if f := c.finding(); f.Verdict != want {
 				t.Errorf("%s, complete from %d: got %s (%s), want %s", read, completeFrom, f.Verdict, f.Why, want)

@@ -11,7 +11,7 @@ import (
 
 // revisionFinding returns the finding "revisions" of a history.
 func revisionFinding(opt Options, ops []history.Op) checker.Finding {
-	return addAll(opt, ops).finding()
+	return newCheckerWithOps(opt, ops).finding()
 }
 
 func TestRevisionFindingStatesItsEvidenceOrItsViolation(t *testing.T) {
@@ -59,7 +59,7 @@ func TestRevisionFindingStatesItsEvidenceOrItsViolation(t *testing.T) {
 }
 
 // An operation's revision must not be below that of an operation that returned before its call.
-func TestRevisionIsComparedOnlyWithOperationsThatReturnedBeforeTheCall(t *testing.T) {
+func TestRevisionOrderIsNotEnforcedBetweenConcurrentOperations(t *testing.T) {
 	for _, tt := range []struct {
 		name, script          string
 		firstReturn, lastCall int64 // the second operation runs from 10 to 15
@@ -82,7 +82,7 @@ func TestRevisionIsComparedOnlyWithOperationsThatReturnedBeforeTheCall(t *testin
 }
 
 func TestRevisionCheckReleasesFinishedOperations(t *testing.T) {
-	c := addAll(Options{}, parseScript("put k1 v1 =1; get k2 =2"))
+	c := newCheckerWithOps(Options{}, parseScript("put k1 v1 =1; get k2 =2"))
 	c.finding()
 	if len(c.inFlight) != 0 || len(c.writesByRevision) != 0 || c.highestReturned.read != nil {
 		t.Errorf("retained %v, %v and %v", c.inFlight, c.writesByRevision, c.highestReturned.read)
@@ -99,7 +99,7 @@ func TestFirstMalformedPayloadIsReported(t *testing.T) {
 	}
 }
 
-func TestChangesOfAnOperationDependOnItsKindAndReply(t *testing.T) {
+func TestKeyChangesAreDerivedFromEachKindOfWrite(t *testing.T) {
 	put := Entry{Key: "k1", Value: "v1"}
 	for _, tt := range []struct {
 		name   string
@@ -134,7 +134,7 @@ func TestChangesOfAnOperationDependOnItsKindAndReply(t *testing.T) {
 	}
 }
 
-func TestStepOfAnOperationShowsItsRevisionOrItsOutcome(t *testing.T) {
+func TestOperationDescriptionShowsItsRevisionOrOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		outcome  history.Outcome
 		revision int64

@@ -100,13 +100,13 @@ func (c *watchChecker) checkSilence(w *openWatch) {
 func (c *watchChecker) findExplainingFault(w *openWatch, pending *keyChange) *Cut {
 	// The connection is known to have worked when the watch was opened, and after the call of each write whose event
 	// the watch received. lastWorkedAt is the latest of those times.
-	worked := w.calledAt
+	lastWorkedAt := w.calledAt
 	if i := firstChangeIndex(c.changeLog, w.nextRevision) - 1; i >= 0 && c.changeLog[i].Revision >= w.startRevision {
-		worked = max(worked, c.changeLog[i].write.start)
+		lastWorkedAt = max(lastWorkedAt, c.changeLog[i].write.start)
 	}
 	for i, cut := range c.opt.Cuts {
 		onLink := cut.Node == "" || w.node == "" || cut.Node == w.node
-		if onLink && cut.End >= worked && !c.stalledBefore(w, pending, cut.Start) {
+		if onLink && cut.End >= lastWorkedAt && !c.stalledBefore(w, pending, cut.Start) {
 			return &c.opt.Cuts[i]
 		}
 	}

@@ -44,7 +44,7 @@ func requestAt(at int64) anomaly.LatestRequest {
 }
 
 // This applies only to a history without a marker, which is a write after the end of the workload.
-func TestSilenceBeforeAReplacementIsSuspiciousWithoutAMarker(t *testing.T) {
+func TestSilentWatchThatWasReplacedLeavesTheCheckUndecided(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		edit func(laggingWatch)
@@ -74,7 +74,7 @@ func TestSilenceBeforeAReplacementIsSuspiciousWithoutAMarker(t *testing.T) {
 }
 
 // The fault must affect the watch's node, and must not end before the connection was last known to work.
-func TestFaultExplainsASilenceOnlyOnTheWatchsNodeAfterItsConnectionWorked(t *testing.T) {
+func TestNetworkFaultExcusesASilentWatch(t *testing.T) {
 	for _, tt := range []struct {
 		name, cutNode, watchNode string
 		start, next, cutEnd      int64
@@ -100,7 +100,7 @@ func TestFaultExplainsASilenceOnlyOnTheWatchsNodeAfterItsConnectionWorked(t *tes
 }
 
 // The proof is that the same node delivered the missing event, or a later one, to another watch well before the fault.
-func TestWatchStalledBeforeAFaultOnlyIfItsNodeServedAnotherWatchWellBefore(t *testing.T) {
+func TestWatchStallThatPrecedesAFaultIsDetected(t *testing.T) {
 	// The tolerance is 3 s: one second, and the watch's longest pause.
 	for _, tt := range []struct {
 		name, node                    string
@@ -127,7 +127,7 @@ func TestWatchStalledBeforeAFaultOnlyIfItsNodeServedAnotherWatchWellBefore(t *te
 
 // The stall is a violation only if a watch that was opened after the final write (the marker) stays silent for
 // StallTimeout.
-func TestWatcherBehindTheMarkerHasStalledOnlyIfAWatchOpenedAfterItStaysSilent(t *testing.T) {
+func TestWatcherThatMissesTheFinalWriteHasStalled(t *testing.T) {
 	const markerEnd = 4 * second
 	const stalledAt = markerEnd + int64(payload.StallTimeout)
 	for _, tt := range []struct {
@@ -156,7 +156,7 @@ func TestWatcherBehindTheMarkerHasStalledOnlyIfAWatchOpenedAfterItStaysSilent(t 
 }
 
 // A new watch counts as progress only if it starts beyond the revision that the previous watch had reached.
-func TestNewWatchIsProgressOnlyIfItStartsAhead(t *testing.T) {
+func TestReopeningAWatchDoesNotCountAsProgress(t *testing.T) {
 	first := &openWatch{openedAt: 10, startRevision: 1, nextRevision: 5, advancedAt: 20}
 	for _, tt := range []struct {
 		name    string
@@ -174,7 +174,7 @@ func TestNewWatchIsProgressOnlyIfItStartsAhead(t *testing.T) {
 	}
 }
 
-func TestStalledWatchIsShownWithItsLastEventAndTheWritesThatItOwes(t *testing.T) {
+func TestStallReportListsTheLastEventAndTheMissedWrites(t *testing.T) {
 	const script = "watch 1; put k1 v1 =1; poll; poll k1:v1@1; put k1 v2 =2; final put k9 v3 =3; later poll"
 	f := watchFinding(t, faultFreeOptions, parseTimedScript(script))
 	const why = "stalled watch: a live watch on n1 from revision 1 stopped at revision 1 " +
@@ -190,7 +190,7 @@ func TestStalledWatchIsShownWithItsLastEventAndTheWritesThatItOwes(t *testing.T)
 	}
 }
 
-func TestWatcherThatIsBehindReportsWhyTheStoreClosedItsWatch(t *testing.T) {
+func TestLaggingWatcherReportsWhyItsWatchWasClosed(t *testing.T) {
 	ops := parseTimedScript("watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; poll")
 	ops[4].Data = `{"reply":{"closed":"no leader"}}`
 	f := watchFinding(t, faultFreeOptions, ops)

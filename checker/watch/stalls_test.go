@@ -33,8 +33,8 @@ func parseTimedScript(script string) []history.Op {
 func TestSilentWatchIsAViolationUnlessAFaultExplainsIt(t *testing.T) {
 	const (
 		// Client 0 is silent from 3 s on. Client 1 receives the next event at 6 s.
-		load     = "watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; watch1 2; poll1 k1:v2@2;"
-		marked   = load + "final put k9 v9 =3; poll1 k9:v9@3;"
+		workload = "watch 1; put k1 v1 =1; poll k1:v1@1; put k1 v2 =2; watch1 2; poll1 k1:v2@2;"
+		marked   = workload + "final put k9 v9 =3; poll1 k9:v9@3;"
 		replaced = marked + "later poll; watch 2; poll k1:v2@2 k9:v9@3"
 	)
 	cut := func(node string, fromMS, toMS int64) Options {
@@ -59,8 +59,8 @@ func TestSilentWatchIsAViolationUnlessAFaultExplainsIt(t *testing.T) {
 		{"watcher waited too briefly to prove a stall", marked + "poll", faultFreeOptions, checker.Unknown, "stopped at revision 1"},
 		{"polls fail", marked + "poll =!; later watch 2; poll =!", faultFreeOptions, checker.Illegal, "stalled watch"},
 		{"watches are refused", marked + "poll =!; later watch 2 =!", faultFreeOptions, checker.Unknown, "no progress"},
-		{"no marker", load + "poll k1:v2@2", faultFreeOptions, checker.OK, "no marker"},
-		{"silent watch is replaced and there is no write after the workload", load + "watch 2; poll k1:v2@2", faultFreeOptions, checker.Unknown, "silent"},
+		{"no marker", workload + "poll k1:v2@2", faultFreeOptions, checker.OK, "no marker"},
+		{"silent watch is replaced and there is no write after the workload", workload + "watch 2; poll k1:v2@2", faultFreeOptions, checker.Unknown, "silent"},
 	} {
 		report, _ := checkWatches(t, New(tt.opt), parseTimedScript(tt.script))
 		if f := report[1]; f.Verdict != tt.verdict || !strings.Contains(f.Why, tt.why) {
@@ -69,7 +69,7 @@ func TestSilentWatchIsAViolationUnlessAFaultExplainsIt(t *testing.T) {
 	}
 }
 
-func TestTimedOutWriteMustProduceAWatchEventOnceKnownToBeApplied(t *testing.T) {
+func TestTimedOutWriteThatWasAppliedMustProduceAnEvent(t *testing.T) {
 	const (
 		plain      = "watch 1; put k1 v1 =1; poll k1:v1@1;"
 		coalescing = "watch 1 coalesces; put k1 v1 =1; poll k1:v1@1;"

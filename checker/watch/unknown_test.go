@@ -35,7 +35,7 @@ func TestRevisionRangesOfAllWatchesOnAKeyAreMerged(t *testing.T) {
 }
 
 // containsAllBetween excludes both bounds, and requires a single range to contain all revisions between them.
-func TestOneRangeMustContainAllRevisionsStrictlyBetweenTheBounds(t *testing.T) {
+func TestRevisionRangeContainment(t *testing.T) {
 	all := revisionRanges{{1, 4}, {6, 9}}
 	for _, tt := range []struct {
 		low, high int64
@@ -59,7 +59,7 @@ func TestOneRangeMustContainAllRevisionsStrictlyBetweenTheBounds(t *testing.T) {
 }
 
 // A read that finds a key absent is ignored unless it has a revision, or is an up-to-date final read.
-func TestReadIsAnObservationUnlessTheKeyMayHaveBeenAbsentLongBefore(t *testing.T) {
+func TestReadsAreRecordedAsKeyObservations(t *testing.T) {
 	first := Entry{Key: "k1", Value: "v1", Revision: 2}
 	absent := []Entry{{Key: "k1", Deleted: true}}
 	for script, want := range map[string][]Entry{
@@ -72,7 +72,7 @@ func TestReadIsAnObservationUnlessTheKeyMayHaveBeenAbsentLongBefore(t *testing.T
 		"final get k1 =?":             nil,
 	} {
 		var got []Entry
-		for _, s := range addAll(Options{}, parseTimedScript(script)).observations {
+		for _, s := range newCheckerWithOps(Options{}, parseTimedScript(script)).observations {
 			got = append(got, s.Entry)
 		}
 		if !slices.Equal(got, want) {
@@ -81,7 +81,7 @@ func TestReadIsAnObservationUnlessTheKeyMayHaveBeenAbsentLongBefore(t *testing.T
 	}
 }
 
-func TestOnlyWritesThatMayHaveBeenAppliedCanFillTheGapsOfTheLog(t *testing.T) {
+func TestFailedWritesCannotExplainRevisionGaps(t *testing.T) {
 	c := finishedChecker(t, parseScript("put k1 v1 =1; put k1 v2 =2; put k2 v3 =!; put k3 v4 =?; put k1 v5 =5"))
 	if want := (revisionRanges{{3, 5}, {6, math.MaxInt64}}); !slices.Equal(c.revisionGaps, want) {
 		t.Errorf("gaps %v, want %v", c.revisionGaps, want)
@@ -92,7 +92,7 @@ func TestOnlyWritesThatMayHaveBeenAppliedCanFillTheGapsOfTheLog(t *testing.T) {
 }
 
 // A watch may skip an event only if a later write of the same key can have been applied by then.
-func TestEventMayBeCoalescedOnlyIfALaterWriteOfItsKeyCanHaveBeenApplied(t *testing.T) {
+func TestCoalescingWatchMaySkipOnlyOverwrittenEvents(t *testing.T) {
 	// The watch skips the event of k1 at revision 1. No acknowledged write has revision 3, so the timed-out write may
 	// have it. The writes are called at 0, 10, 20 and 30.
 	const (
@@ -101,7 +101,7 @@ func TestEventMayBeCoalescedOnlyIfALaterWriteOfItsKeyCanHaveBeenApplied(t *testi
 		lateTimeout  = "put k1 v1 =1; put k2 v2 =2; put k1 v3 =?; put k1 v4 =4"
 		lastChange   = "put k1 v1 =1; put k1 v3 =?; put k2 v2 =2; put k2 v4 =4"
 		// Here the write of revision 5 is called before the key's next change.
-		overtaken = "put k1 v1 =1; put k1 v3 =?; put k2 v5 =5; put k1 v4 =4"
+		reordered = "put k1 v1 =1; put k1 v3 =?; put k2 v5 =5; put k1 v4 =4"
 	)
 	for _, tt := range []struct {
 		name, script            string
@@ -114,7 +114,7 @@ func TestEventMayBeCoalescedOnlyIfALaterWriteOfItsKeyCanHaveBeenApplied(t *testi
 		{"timed-out write was not called yet", lateTimeout, 2, 19, 2, false},
 		{"write below the unused revision was called", earlyTimeout, 2, 20, 4, true},
 		{"write below the unused revision was not called yet", earlyTimeout, 2, 19, 4, false},
-		{"next unused revision follows the key's next change", overtaken, 3, 29, 3, false},
+		{"next unused revision follows the key's next change", reordered, 3, 29, 3, false},
 		{"watch has passed every revision", lastChange, math.MaxInt64 - 1, 99, 4, false},
 		{"watch ends below the unused revision", lastChange, 2, 20, 2, true},
 		{"watch later passes the unused revision", lastChange, 2, 20, 4, false},
@@ -128,7 +128,7 @@ func TestEventMayBeCoalescedOnlyIfALaterWriteOfItsKeyCanHaveBeenApplied(t *testi
 }
 
 // The store's revisions are consecutive, so the timed-out write must have revision 2.
-func TestWatchMissesAnUnusedRevisionIfRevisionsAreConsecutive(t *testing.T) {
+func TestSkippedRevisionIsAMissingEvent(t *testing.T) {
 	const writes = "put k1 v1 =1; put k1 v2 =?; put k2 v3 =3;"
 	for _, tt := range []struct {
 		name, script string
@@ -157,7 +157,7 @@ func TestWatchMissesAnUnusedRevisionIfRevisionsAreConsecutive(t *testing.T) {
 
 // A read shows that the write was applied. Its event is missing if the watches have passed every revision that the
 // write can have.
-func TestWriteThatAReadShowsIsMissingIfTheWatchesPassedAllItsPossibleRevisions(t *testing.T) {
+func TestMissingEventOfATimedOutWriteIsDetected(t *testing.T) {
 	const (
 		plain      = "watch 1; put k1 v1 =1; poll k1:v1@1;"
 		coalescing = "watch 1 coalesces; put k1 v1 =1; poll k1:v1@1;"
@@ -207,7 +207,7 @@ func TestWriteThatAReadShowsIsMissingIfTheWatchesPassedAllItsPossibleRevisions(t
 }
 
 // A timed-out write explains a read only if no change with a known revision does.
-func TestTimedOutWriteExplainsAReadOnlyIfNoLoggedChangeDoes(t *testing.T) {
+func TestReadIsAttributedToATimedOutWriteAsALastResort(t *testing.T) {
 	value := func(v string) Entry { return Entry{Key: "k1", Value: v} }
 	absent := Entry{Key: "k1", Deleted: true}
 	logged := func(e Entry, outcome history.Outcome, end int64) []*keyChange {
@@ -252,7 +252,7 @@ func TestTimedOutWriteExplainsAReadOnlyIfNoLoggedChangeDoes(t *testing.T) {
 
 // The bounds come from the acknowledged writes before the write and after the read that observed it, and from that
 // read's revision.
-func TestRevisionOfATimedOutWriteIsBoundedByRealTimeAndByTheRead(t *testing.T) {
+func TestRevisionBoundsOfATimedOutWrite(t *testing.T) {
 	c := watchChecker{changeLog: []keyChange{
 		{write: &operation{revision: 2, outcome: history.OK, start: 0, end: 10}},
 		{write: &operation{revision: 4, outcome: history.Unknown, start: 1, end: 2}},

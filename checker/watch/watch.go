@@ -201,11 +201,11 @@ func (c *watchChecker) addResponse(w *openWatch, op *history.Op, a Answer) {
 		if e.Deleted {
 			e.Value = ""
 		}
-		nth := 0 // the number of earlier events with the same revision, capped at 3
-		for nth < min(len(events), 3) && events[len(events)-1-nth].Revision == e.Revision {
-			nth++
+		position := 0 // the number of earlier events with the same revision, capped at 3
+		for position < min(len(events), 3) && events[len(events)-1-position].Revision == e.Revision {
+			position++
 		}
-		kept := &c.eventCache[uint64(4*e.Revision+int64(nth))%uint64(len(c.eventCache))]
+		kept := &c.eventCache[uint64(4*e.Revision+int64(position))%uint64(len(c.eventCache))]
 		if *kept != e {
 			e.Key = strings.Clone(e.Key)
 			e.Value = strings.Clone(e.Value)
@@ -297,7 +297,7 @@ func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
 	w.nextRevision = w.startRevision
 	// minNeededRevision is the oldest revision that the watch still needs. Unlike w.nextRevision, it ignores progress
 	// notifications, which a store need not remember.
-	needed := w.startRevision
+	minNeededRevision := w.startRevision
 	log = log[firstChangeIndex(log, w.startRevision):]
 	// advancePast advances the watch past a revision. got holds that revision's events in response i.
 	advancePast := func(i int, revision int64, got []Entry) bool {
@@ -330,7 +330,7 @@ func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
 			if !advancePast(i, rest[0].Revision, rest[:n]) {
 				return
 			}
-			needed = w.nextRevision
+			minNeededRevision = w.nextRevision
 			rest = rest[n:]
 		}
 		if r.progressRevision > 0 && r.progressRevision < w.nextRevision-1 {
@@ -342,7 +342,7 @@ func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
 		if r.progressRevision > 0 && !advancePast(i, r.progressRevision, nil) {
 			return
 		}
-		if why := c.falseCompactionReason(r, needed); why != "" {
+		if why := c.falseCompactionReason(r, minNeededRevision); why != "" {
 			c.reportAnomaly("false compaction", w, fmt.Sprintf("was cancelled by a compaction at revision %d, but %s",
 				r.compactedRevision, why), w.stepBefore(i), w.responseStep(r))
 		}

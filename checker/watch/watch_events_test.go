@@ -16,12 +16,12 @@ import (
 const (
 	// threeWrites is a script that makes three writes, with the revisions 2 to 4, and then opens a watch from revision
 	// 2.
-	threeWrites     = "put k1 v1 =2; put k2 v2 =3; delete k1 =4; watch 2;"
-	watchFromSecond = "a live watch on n1 from revision 2 "
+	threeWrites      = "put k1 v1 =2; put k2 v2 =3; delete k1 =4; watch 2;"
+	watchDescription = "a live watch on n1 from revision 2 "
 )
 
-// addAll returns a checker that has received the operations, but has not been asked for its findings.
-func addAll(opt Options, ops []history.Op) *watchChecker {
+// newCheckerWithOps returns a checker that has received the operations, but has not been asked for its findings.
+func newCheckerWithOps(opt Options, ops []history.Op) *watchChecker {
 	c := New(opt).(*watchChecker)
 	for i := range ops {
 		c.Add(&ops[i])
@@ -128,7 +128,7 @@ func TestFirstAnomalyOfAWatchIsExplainedWithItsSteps(t *testing.T) {
 		},
 	} {
 		f := watchFinding(t, faultFreeOptions, parseScript(tt.script))
-		want := tt.label + ": " + watchFromSecond + tt.text
+		want := tt.label + ": " + watchDescription + tt.text
 		if f.Verdict != checker.Illegal || f.Why != want || !slices.Equal(stepTexts(f), tt.steps) {
 			t.Errorf("%s:\n got %s, %q, %q\nwant %q, %q", tt.name, f.Verdict, f.Why, stepTexts(f), want, tt.steps)
 		}
@@ -136,7 +136,7 @@ func TestFirstAnomalyOfAWatchIsExplainedWithItsSteps(t *testing.T) {
 }
 
 // One response has an event of revision 3 between two events of revision 2.
-func TestRevisionThatIsInterruptedWithinOneResponseIsOutOfOrder(t *testing.T) {
+func TestInterleavedRevisionsAreReportedAsOutOfOrder(t *testing.T) {
 	ops := parseScript("txn k1 v1 =2 absent; put k2 v2 =3; watch 2; poll k1:v1@2 k2:v2@3 k1/a:v1@2")
 	found, labels := checkWatches(t, New(Options{}), ops)
 	if !slices.Equal(labels, []string{"event out of order"}) {
@@ -163,7 +163,7 @@ func TestCompactionMustHaveBeenRequestedBeforeAWatchReportsIt(t *testing.T) {
 		{"request timed out after the response", "get k1; compact =?", true, 9, unrequested},
 		{"another program may compact", "get k1", false, 50, ""},
 	} {
-		c := addAll(Options{SoleCompactor: tt.soleCompactor}, parseScript(tt.script))
+		c := newCheckerWithOps(Options{SoleCompactor: tt.soleCompactor}, parseScript(tt.script))
 		r := pollResponse{returnedAt: tt.returnedAt, compactedRevision: 3}
 		if got := c.falseCompactionReason(&r, 2); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
@@ -171,7 +171,7 @@ func TestCompactionMustHaveBeenRequestedBeforeAWatchReportsIt(t *testing.T) {
 	}
 }
 
-func TestWatchFindingCountsOnlyEventsOfTheHistorysOwnKeys(t *testing.T) {
+func TestEventsOfOtherProgramsAreNotCounted(t *testing.T) {
 	const marked = "put k1 v1 =1; final put k9 v2 =2;"
 	for _, tt := range []struct {
 		name, script string
@@ -216,16 +216,16 @@ func TestWorkloadWithoutWatchersGetsOnlyTheRevisionCheck(t *testing.T) {
 }
 
 // A final write that returned no revision does not count.
-func TestMarkerIsTheFirstFinalWriteThatIsAcknowledgedWithARevision(t *testing.T) {
+func TestEndMarkerIsTheFirstAcknowledgedFinalWrite(t *testing.T) {
 	ops := parseTimedScript("put k1 v1 =1; final put k9 v2 =2 =?; final put k9 v3;" +
 		"final put k9 v4 =4; final put k9 v5 =5")
-	if got := addAll(Options{}, ops).markerWrite; got == nil || got.id != 4 {
+	if got := newCheckerWithOps(Options{}, ops).markerWrite; got == nil || got.id != 4 {
 		t.Errorf("got %+v, want operation 4", got)
 	}
 }
 
 // Watchers must reach the revision of the first write after the workload has ended, or else that of the last write.
-func TestWatchersMustReachTheFirstFinalWriteOrElseTheLastWrite(t *testing.T) {
+func TestRevisionThatWatchersMustReach(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         int64
@@ -258,13 +258,13 @@ func TestPollsAfterTheEndOfAWatchAreIgnored(t *testing.T) {
 		if tt.reply != "" {
 			ops[1].Data = tt.reply
 		}
-		if got := addAll(Options{}, ops).countEvents(); got != tt.events {
+		if got := newCheckerWithOps(Options{}, ops).countEvents(); got != tt.events {
 			t.Errorf("%s: %d events, want %d", tt.name, got, tt.events)
 		}
 	}
 }
 
-func TestWatchRecordsItsPositionAndItsLongestPause(t *testing.T) {
+func TestWatchTracksItsRevisionAndLongestPause(t *testing.T) {
 	const load = "watch 1; put k1 v1 =1; later poll k1:v1@1; put k1 v2 =2; poll k1:v2@2;"
 	for _, tt := range []struct {
 		name, script      string
@@ -294,7 +294,7 @@ func TestValueOfADeleteEventIsIgnored(t *testing.T) {
 func TestEventThatSeveralWatchesReceiveIsMatchedWithItsWriteOnce(t *testing.T) {
 	const txnEvents = "k1:v1@2 k1/a:v1@2 k1/b@2"
 	ops := parseScript("watch 2; poll " + txnEvents + " k2:v2@3; watch1 2; poll1 " + txnEvents + "; poll1 k2:v2@3")
-	if got := len(addAll(Options{}, ops).distinctEvents); got != 4 {
+	if got := len(newCheckerWithOps(Options{}, ops).distinctEvents); got != 4 {
 		t.Errorf("%d distinct events, want 4", got)
 	}
 }
@@ -303,7 +303,7 @@ func TestEventsSurviveTheReuseOfTheOperationsBuffer(t *testing.T) {
 	ops := parseScript("watch 2; poll k1:v1@2")
 	buffer := []byte(ops[1].Data)
 	ops[1].Data = history.Data(unsafe.String(&buffer[0], len(buffer)))
-	c := addAll(Options{}, ops)
+	c := newCheckerWithOps(Options{}, ops)
 	clear(buffer)
 	want := []Entry{{Key: "k1", Value: "v1", Revision: 2}}
 	if got := c.watches[0].responses[0].events; !slices.Equal(got, want) {
