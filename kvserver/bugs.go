@@ -67,7 +67,7 @@ const doubleApplyDelay = 100 * time.Millisecond
 
 // injectProposalBugs triggers the planted bugs that affect a log entry between its proposal and its commit. The caller
 // calls end when the entry's outcome is known.
-func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte) (onOutcome_ func()) {
+func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte) (end func()) {
 	switch p.cfg.Bug {
 	case bugAckBeforeQuorum:
 		for i, s := range batch {

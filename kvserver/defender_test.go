@@ -50,7 +50,7 @@ func TestLeaderStepsDownWhenItsLogWritesHang(t *testing.T) {
 	}
 }
 
-func TestSlowLeaderHandsOverAllItsShards_(t *testing.T) {
+func TestSlowLeaderTransfersLeadershipOfAllItsShards(t *testing.T) {
 	t.Parallel()
 	k := startClusterWithTestDisks(t, func(c *Config) { c.HandOver, c.Shards, c.Kick = true, 2, true })
 	old := k.waitForLeaderOf(0)

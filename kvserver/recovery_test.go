@@ -191,7 +191,7 @@ func TestRestartKeepsKeysAndSessions(t *testing.T) {
 	}
 }
 
-func TestRunRejectsChangedPeerList(t *testing.T) {
+func TestNodeRefusesToStartWithChangedPeerList(t *testing.T) {
 	k := startCluster(t, 1, nil, nil)
 	k.stop(0)
 	c := k.configs[0]
