@@ -67,7 +67,7 @@ func TestTraceRecordsSurviveRestartAndTornWrite(t *testing.T) {
 
 func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 	r := &Recorder{quota: requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64}
-	ask := func(took int64, n int) (kept, slow int) {
+	offerRequests := func(took int64, n int) (kept, slow int) {
 		for range n {
 			k, s := r.Wants(took, 1)
 			if k {
@@ -79,21 +79,21 @@ func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 		}
 		return kept, slow
 	}
-	if kept, slow := ask(1e6, 3*requestsPerFlush); kept != requestsPerFlush || slow != 0 {
+	if kept, slow := offerRequests(1e6, 3*requestsPerFlush); kept != requestsPerFlush || slow != 0 {
 		t.Errorf("%d kept, %d of them as slow", kept, slow)
 	}
 	// These two calls make more than 1% of the requests (7 of about 600) take 20 ms or longer.
-	ask(50e6, 2)
-	ask(20e6, 5)
+	offerRequests(50e6, 2)
+	offerRequests(20e6, 5)
 	r.quota, r.slowQuota, r.slowThreshold = requestsPerFlush, requestsPerFlush, r.latencies.takeSlowThreshold()
 	if r.slowThreshold > 20e6 || r.slowThreshold < 17e6 {
 		t.Errorf("slow from %d ns, want a little under 20 ms", r.slowThreshold)
 	}
-	ask(1e6, requestsPerFlush)
-	if kept, _ := ask(1e6, 100); kept != 0 {
+	offerRequests(1e6, requestsPerFlush)
+	if kept, _ := offerRequests(1e6, 100); kept != 0 {
 		t.Errorf("%d more kept, and they were not slow", kept)
 	}
-	if kept, slow := ask(30e6, 2*requestsPerFlush); kept != requestsPerFlush || slow != requestsPerFlush {
+	if kept, slow := offerRequests(30e6, 2*requestsPerFlush); kept != requestsPerFlush || slow != requestsPerFlush {
 		t.Errorf("%d slow ones kept, %d marked", kept, slow)
 	}
 	if r.latencies.takeSlowThreshold(); r.latencies.takeSlowThreshold() != math.MaxInt64 {
@@ -101,7 +101,7 @@ func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 	}
 }
 
-func TestBucketLowerBoundIsWithinAnEighthOfValue(t *testing.T) {
+func TestLatencyHistogramBucketPrecision(t *testing.T) {
 	last := -1
 	for _, ns := range []int64{0, 1, 7, 8, 9, 15, 16, 17, 31, 32, 1000, 1e6, 1e9, math.MaxInt64} {
 		i := bucketIndex(uint64(ns))

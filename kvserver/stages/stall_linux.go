@@ -121,7 +121,7 @@ func (r *Recorder) watchStalls() error {
 // classifyStall splits the delay between due and now into stall records (kind Still) by cause. runQueueWait is how long
 // the thread waited for a CPU. lastExpiry is when the timer last expired before the thread read it. cpuUsed is the CPU
 // time that the process used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
-func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64) (out []Record) {
+func classifyStall(due, now, runQueueWait, lastExpiry, cpuUsed int64, gcPause func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
 		if until-due >= minStallNS {
@@ -132,7 +132,7 @@ func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64
 			due = until
 		}
 	}
-	add(NoCPU, due+noCPU)
+	add(NoCPU, due+runQueueWait)
 	stopped := lastExpiry-due >= int64(fastPollInterval)
 	if stopped {
 		add(Stopped, lastExpiry)
@@ -142,7 +142,7 @@ func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64
 		switch left := now - due; {
 		case gcPause() >= left/2:
 			code = Collecting
-		case (stopped || left >= minStoppedStallNS) && used < left/4:
+		case (stopped || left >= minStoppedStallNS) && cpuUsed < left/4:
 			// the process was stopped after the timer's last expiration
 			code = Stopped
 		}
