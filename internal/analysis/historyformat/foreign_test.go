@@ -280,9 +280,9 @@ func writeThenReadKey(written, found string) string {
 }
 
 // versionedHistory returns a history of two writes and a read on a register whose values have versions.
-func versionedHistory(ask1, done1, ask2, done2, found string) string {
+func versionedHistory(request1, reply1, request2, reply2, found string) string {
 	var b strings.Builder
-	for _, e := range [][3]string{{"write", ask1, done1}, {"write", ask2, done2}, {"read", "[nil nil]", found}} {
+	for _, e := range [][3]string{{"write", request1, reply1}, {"write", request2, reply2}, {"read", "[nil nil]", found}} {
 		fmt.Fprintf(&b, "{:process 0 :type :invoke :f :%[1]s :value [7 %[2]s]} {:process 0 :type :ok :f :%[1]s :value [7 %[3]s]}\n", e[0], e[1], e[2])
 	}
 	return b.String()

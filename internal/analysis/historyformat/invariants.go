@@ -67,7 +67,7 @@ func (c *opCollector) splitKeys() ([]string, error) {
 		return keys, nil
 	}
 	// Some clients return a result without its key.
-	bare := slices.ContainsFunc(c.ops, func(op *collectedOp) bool {
+	resultsLackKey := slices.ContainsFunc(c.ops, func(op *collectedOp) bool {
 		pair, _ := op.result.([]any)
 		return op.isRead() && op.result != nil && len(pair) != 2
 	})
@@ -79,7 +79,7 @@ func (c *opCollector) splitKeys() ([]string, error) {
 		}
 		keys[i] = formatEDN(pair[0])
 		op.value = pair[1]
-		if bare || !op.isRead() || op.Outcome != history.OK {
+		if resultsLackKey || !op.isRead() || op.Outcome != history.OK {
 			continue
 		}
 		pair, _ = op.result.([]any)
