@@ -107,7 +107,7 @@ func (s *slowStableStore) SetUint64(k []byte, v uint64) error {
 
 // TestStaleHeartbeatDoesNotLowerTerm sends heartbeats of an older term while a node persists a newer term. It does so
 // in two Raft groups of the same node.
-func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
+func TestStaleHeartbeatDoesNotLowerTerm(t *testing.T) {
 	const fsync = 4 * time.Millisecond
 	twoGroups := func(c *Config) { c.Groups = 2 }
 	f, a, b := newTestPeers(t, twoGroups), newTestPeers(t, twoGroups), newTestPeers(t, twoGroups)

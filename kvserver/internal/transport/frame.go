@@ -63,14 +63,14 @@ func newRequest(kind byte) any {
 // A messageCoder encodes or decodes a message by visiting its fields, so that one list of fields serves both
 // directions. Encoding does not modify the message, which may be shared. Decoded byte slices alias the frame.
 type messageCoder struct {
-	out      []byte
-	in       binfmt.Reader
-	encoding bool
+	out        []byte
+	in         binfmt.Reader
+	isEncoding bool
 }
 
 // codeUvarint encodes or decodes *v as an unsigned varint.
 func codeUvarint[T ~uint8 | ~int | ~int64 | ~uint64](c *messageCoder, v *T) {
-	if c.encoding {
+	if c.isEncoding {
 		c.out = binary.AppendUvarint(c.out, uint64(*v))
 	} else {
 		*v = T(c.in.Uvarint())
@@ -79,7 +79,7 @@ func codeUvarint[T ~uint8 | ~int | ~int64 | ~uint64](c *messageCoder, v *T) {
 
 // codeBytes encodes or decodes a length-prefixed byte slice. An empty slice decodes as nil.
 func (c *messageCoder) codeBytes(v *[]byte) {
-	if c.encoding {
+	if c.isEncoding {
 		c.out = binfmt.AppendBytes(c.out, *v)
 	} else {
 		*v = c.in.Bytes()
@@ -91,7 +91,7 @@ func (c *messageCoder) codeBytes(v *[]byte) {
 
 func (c *messageCoder) codeBool(v *bool) {
 	switch {
-	case !c.encoding:
+	case !c.isEncoding:
 		*v = c.in.Byte() == 1
 	case *v:
 		c.out = append(c.out, 1)
@@ -175,7 +175,7 @@ func (c *messageCoder) codeFields(m any) {
 func (c *messageCoder) codeEntries(all *[]*raft.Log) {
 	n := uint64(len(*all))
 	codeUvarint(c, &n)
-	if !c.encoding {
+	if !c.isEncoding {
 		if n > uint64(len(c.in.Rest)) { // each entry takes at least one byte, so the count is invalid
 			c.in.Truncated = true
 			return
@@ -199,11 +199,11 @@ func (c *messageCoder) codeEntries(all *[]*raft.Log) {
 // codeTime encodes or decodes a time as Unix nanoseconds, with 0 for the zero time.
 func (c *messageCoder) codeTime(t *time.Time) {
 	var ns int64
-	if c.encoding && !t.IsZero() {
+	if c.isEncoding && !t.IsZero() {
 		ns = t.UnixNano()
 	}
 	codeUvarint(c, &ns)
-	if !c.encoding && ns != 0 {
+	if !c.isEncoding && ns != 0 {
 		*t = time.Unix(0, ns)
 	}
 }
@@ -219,7 +219,7 @@ func appendFrame(b []byte, f frame, text string, m any) []byte {
 		b = binfmt.AppendBytes(b, text)
 	}
 	if m != nil {
-		c := messageCoder{out: b, encoding: true}
+		c := messageCoder{out: b, isEncoding: true}
 		c.codeFields(m)
 		b = c.out
 	}

@@ -67,7 +67,7 @@ func (c *messageCoder) codeHealth(h *Health) {
 	}
 	n := uint8(len(h.Shards))
 	codeUvarint(c, &n)
-	if !c.encoding {
+	if !c.isEncoding {
 		h.Shards = make([]ShardHealth, n)
 	}
 	for i := range h.Shards {

@@ -42,14 +42,14 @@ type pipeline struct {
 
 	mu sync.Mutex
 	// inflightDecreased is signaled when a request finishes or the pipeline fails.
-	slotFree       sync.Cond
-	err            error
-	inflight       int
-	awaitedFutures []*appendFuture // the futures that the Raft library waits for, in the order of its calls
-	header         raft.RPCHeader
-	term           uint64 // term of the library's latest request; 0 before the first
-	lastSentIndex  uint64 // index of the last entry sent
-	lastSentTerm   uint64 // term of the last entry sent
+	inflightDecreased sync.Cond
+	err               error
+	inflight          int
+	awaitedFutures    []*appendFuture // the futures that the Raft library waits for, in the order of its calls
+	header            raft.RPCHeader
+	term              uint64 // term of the library's latest request; 0 before the first
+	lastSentIndex     uint64 // index of the last entry sent
+	lastSentTerm      uint64 // term of the last entry sent
 	// sentAhead holds the requests that were sent before the leader's own disk write, and that the Raft library has not
 	// yet asked to send.
 	sentAhead []*appendFuture
@@ -81,7 +81,7 @@ func (f *appendFuture) Error() error {
 
 func newPipeline(l *Group, n *peerClient) *pipeline {
 	p := &pipeline{group: l, client: n, finishedFutures: make(chan raft.AppendFuture, 32*maxInFlight)}
-	p.slotFree.L = &p.mu
+	p.inflightDecreased.L = &p.mu
 	l.pipelinesMu.Lock()
 	l.pipelines[p] = struct{}{}
 	l.pipelinesMu.Unlock()
@@ -107,7 +107,7 @@ func (p *pipeline) fail(err error) {
 	if p.err == nil {
 		p.err = err
 	}
-	p.slotFree.Broadcast()
+	p.inflightDecreased.Broadcast()
 }
 
 // AppendEntries implements [raft.AppendPipeline]. It ignores the response argument; the returned future holds the
@@ -123,7 +123,7 @@ func (p *pipeline) AppendEntries(
 		return f, nil
 	}
 	for p.inflight >= maxInFlight && p.err == nil {
-		p.slotFree.Wait()
+		p.inflightDecreased.Wait()
 	}
 	f, err := p.send(req)
 	if err != nil {
@@ -208,7 +208,7 @@ func (f *appendFuture) finish(err error) {
 	close(f.finishedCh)
 	p.inflight--
 	p.deliverFinished()
-	p.slotFree.Signal()
+	p.inflightDecreased.Signal()
 }
 
 // deliverFinished passes finished requests to the Raft library, in the order of its calls. The caller holds mu.

@@ -231,9 +231,9 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestEntriesSentBeforeLeaderWriteAreNotSentAgain checks that entries that SendAhead sends are sent only once, and that
+// TestEntriesSentEarlyAreNotSentTwice checks that entries that SendAhead sends are sent only once, and that
 // Raft gets their reply when it asks to send them.
-func TestEntriesSentBeforeLeaderWriteAreNotSentAgain(t *testing.T) {
+func TestEntriesSentEarlyAreNotSentTwice(t *testing.T) {
 	a, b := newTestPeer(t, 0), newTestPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
 	if err != nil {
