@@ -134,7 +134,7 @@ func (n *Records) meanCriticalPath(ops []int) Path {
 		out.Latency += float64(s.latency())
 		follower := ""
 		for _, st := range n.attributedStages(s) {
-			out.Stages[st.toStep(s, follower)] += float64(st.Length())
+			out.Stages[st.toNodeStage(s, follower)] += float64(st.Length())
 			if strings.HasPrefix(st.Name, "follower: ") && st.Node != s.Node {
 				follower = st.Node
 			}
@@ -149,7 +149,7 @@ func (n *Records) meanCriticalPath(ops []int) Path {
 
 // toNodeStage returns the [NodeStage] under which a [Path] counts the stage. follower is the node of the preceding
 // follower stages, if any.
-func (st Stage) toStep(s *RequestTrace, follower string) NodeStage {
+func (st Stage) toNodeStage(s *RequestTrace, follower string) NodeStage {
 	p := NodeStage{st.genericName(s), st.Node}
 	switch p.Stage {
 	case "network from the client", "network to the client":
@@ -195,7 +195,7 @@ func (n *Records) expandProposalQueue(s *RequestTrace) []Stage {
 	queue := s.Stages[i]
 	leader := n.nodes[s.Node]
 	at := logPosition{uint8(s.Shard), s.Index - 1}
-	before := findLast(leader.encode, at, queue.End)
+	before := findLast(leader.encodes, at, queue.End)
 	if before == nil {
 		return s.Stages
 	}

@@ -116,7 +116,7 @@ func (o OTLP) NumSpans() (n int) {
 // NewOTLP returns one OpenTelemetry document with a trace for each request, rooted in the client's call. id names the
 // run, and zero is its wall-clock start. Work that outlasts the response, such as replication to a slow follower, is a
 // separate tree linked to the request, because viewers move spans that outlast their parents.
-func NewOTLP(id string, zero time.Time, stories []*RequestTrace) OTLP {
+func NewOTLP(id string, zero time.Time, traces []*RequestTrace) OTLP {
 	text := func(k, v string) otlpAttribute { return otlpAttribute{k, otlpValue{String: &v}} }
 	number := func(k string, v int64) otlpAttribute {
 		s := strconv.FormatInt(v, 10)
@@ -135,7 +135,7 @@ func NewOTLP(id string, zero time.Time, stories []*RequestTrace) OTLP {
 		}
 		byNode[node] = append(byNode[node], s)
 	}
-	for _, s := range stories {
+	for _, s := range traces {
 		traceID := digest(16, id, s.Op.ID)
 		root := digest(8, id, s.Op.ID, "root")
 		i := 0

@@ -27,7 +27,7 @@ const maxLanes = 1 << 8
 
 // NewPerfetto returns one Chrome trace with a process for each node, and a track for each [lane] of each request. The
 // slices of a track are sequential or nested, as viewers require.
-func NewPerfetto(stories []*RequestTrace) Perfetto {
+func NewPerfetto(traces []*RequestTrace) Perfetto {
 	p := Perfetto{TraceEvents: []PerfettoEvent{}, Unit: "ns"}
 	pids := map[string]int{}
 	type track struct {
@@ -56,7 +56,7 @@ func NewPerfetto(stories []*RequestTrace) Perfetto {
 			Dur: us(s.Length()), PID: at.pid, TID: tid, Args: args,
 		})
 	}
-	for i, s := range stories {
+	for i, s := range traces {
 		for j, l := range s.splitIntoLanes() {
 			tid := int64(i*maxLanes + j + 1)
 			name := fmt.Sprintf("op %d", s.Op.ID)

@@ -64,14 +64,14 @@ type leaderEntry struct {
 
 // A nodeRecords holds one node's trace records by kind. Each slice is sorted by the records' first timestamp.
 type nodeRecords struct {
-	name           string
-	members        []string
-	encode         []stagefile.Record
-	store, apply   []stagefile.Record
-	writeThrough   []stagefile.Record
-	send, receive  []stagefile.Record
-	stalls, terms  []stagefile.Record // stall and term records, which are not tied to one request
-	lastStallIndex int                // cached result of firstStallFrom
+	name               string
+	members            []string
+	encodes            []stagefile.Record
+	logWrites, applies []stagefile.Record
+	cacheWrites        []stagefile.Record
+	sends, receives    []stagefile.Record
+	stalls, terms      []stagefile.Record // stall and term records, which are not tied to one request
+	lastStallIndex     int                // cached result of firstStallFrom
 }
 
 // recordsOf returns the slice that holds the node's records of kind k, or nil if such records are not about a log
@@ -79,17 +79,17 @@ type nodeRecords struct {
 func (nd *nodeRecords) recordsOf(k stagefile.Kind) *[]stagefile.Record {
 	switch k {
 	case stagefile.Encode:
-		return &nd.encode
+		return &nd.encodes
 	case stagefile.Store:
-		return &nd.store
+		return &nd.logWrites
 	case stagefile.Apply:
-		return &nd.apply
+		return &nd.applies
 	case stagefile.Send:
-		return &nd.send
+		return &nd.sends
 	case stagefile.Receive:
-		return &nd.receive
+		return &nd.receives
 	case stagefile.Through:
-		return &nd.writeThrough
+		return &nd.cacheWrites
 	}
 	return nil
 }
@@ -107,14 +107,14 @@ func (r *requestRecord) logEntry() leaderEntry {
 
 // Read reads the trace records of the operations that selector selects. If forSummary is true, it also reads the
 // records that [Records.Summarize] needs.
-func Read(fsys fs.FS, pick Selector, overview bool) (*Records, error) {
+func Read(fsys fs.FS, selector Selector, forSummary bool) (*Records, error) {
 	n, zero, err := openRun(fsys)
 	if err != nil {
 		return nil, err
 	}
 	n.readZeroTime(fsys)
-	for picks := initialPickCount(pick); ; picks *= 8 {
-		if err := n.sampleOps(fsys, pick, picks, overview); err != nil {
+	for sampleSize := initialSelectionSize(selector); ; sampleSize *= 8 {
+		if err := n.sampleOps(fsys, selector, sampleSize, forSummary); err != nil {
 			return nil, err
 		}
 		if err := n.readNodeRecords(fsys, zero); err != nil {
@@ -125,7 +125,7 @@ func Read(fsys fs.FS, pick Selector, overview bool) (*Records, error) {
 		}
 		// Nodes record only a sample of the requests. If too few of the chosen operations were recorded, choose more
 		// and read again.
-		if n.selection.picked.keptAll() || len(n.tracedOps(pick)) >= max(1, pick.Slowest) {
+		if n.selection.selected.keptAll() || len(n.tracedOps(selector)) >= max(1, selector.Slowest) {
 			return n, nil
 		}
 	}
@@ -191,11 +191,11 @@ func paddedValueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 }
 
 // initialSelectionSize returns how many operations to sample for p in the first attempt.
-func initialPickCount(p Selector) int {
+func initialSelectionSize(p Selector) int {
 	if p.Slowest > 0 {
 		return 2*p.Slowest + minSampleSize // nodes record nearly all of the slowest operations
 	}
-	return pickSampleSize
+	return selectorSampleSize
 }
 
 // recordFiles returns the paths of the nodes' trace record files.
@@ -297,7 +297,7 @@ func (n *Records) collectRecords(zero int64, records recordSource) error {
 	}
 	for _, nd := range n.nodes {
 		for _, recs := range [][]stagefile.Record{
-			nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.writeThrough,
+			nd.encodes, nd.logWrites, nd.applies, nd.sends, nd.receives, nd.cacheWrites,
 			nd.stalls,
 		} {
 			slices.SortStableFunc(recs, func(a, b stagefile.Record) int { return cmp.Compare(a.T[0], b.T[0]) })

@@ -103,7 +103,7 @@ func (n *Records) TraceOf(op *history.Op) *RequestTrace {
 func (n *Records) addWriteThrough(s *RequestTrace, r *requestRecord, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
-	down := findFirst(r.node.writeThrough, logPosition{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
+	down := findFirst(r.node.cacheWrites, logPosition{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
 		return d.T[stagefile.ThroughDone] <= until // otherwise the response did not wait for the write
 	})
 	if down == nil {
@@ -176,10 +176,10 @@ func (n *Records) addReplication(s *RequestTrace, r *requestRecord, t *pathBuild
 	from := r.T[stagefile.Proposed]
 	until := r.T[stagefile.Answered]
 	s.QuorumSize = len(leader.members)/2 + 1
-	if e := findFirst(leader.encode, at, from, until, nil); e != nil {
+	if e := findFirst(leader.encodes, at, from, until, nil); e != nil {
 		t.extendTo("encode commands", leader.name, e.T[stagefile.EncodeDone])
 	}
-	own := findFirst(leader.store, at, from, until, nil)
+	own := findFirst(leader.logWrites, at, from, until, nil)
 	if own == nil {
 		t.hasGap = true
 		return
@@ -197,7 +197,7 @@ func (n *Records) addReplication(s *RequestTrace, r *requestRecord, t *pathBuild
 		}
 		return cmp.Compare(a.AckTime, b.AckTime)
 	})
-	applied := findFirst(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
+	applied := findFirst(leader.applies, at, own.T[stagefile.StoreBegun], until, nil)
 	// The leader's main loop writes its own log before it processes acknowledgements. The commit therefore waits for
 	// that write, and for the slowest follower of the fastest quorum.
 	s.CommitTime = own.T[stagefile.StoreDone]
@@ -283,7 +283,7 @@ func (n *Records) storeStages(name string, r *stagefile.Record) []Stage {
 func (n *Records) replicationTo(leader *nodeRecords, peer uint8, name string, at logPosition, from int64) Replication {
 	c := Replication{Node: name}
 	const never = int64(1) << 62
-	sent := findFirst(leader.send, at, from, never,
+	sent := findFirst(leader.sends, at, from, never,
 		func(r *stagefile.Record) bool { return r.Peer == peer && r.T[stagefile.SendAcked] != 0 })
 	if sent == nil {
 		return c
@@ -295,9 +295,9 @@ func (n *Records) replicationTo(leader *nodeRecords, peer uint8, name string, at
 	if f != nil {
 		// Search from the start of the send, because the entry may arrive before the sender records the end of the
 		// send.
-		received = findFirst(f.receive, at, sent.T[stagefile.SendBegun], c.AckTime, nil)
+		received = findFirst(f.receives, at, sent.T[stagefile.SendBegun], c.AckTime, nil)
 		if received != nil {
-			stored = findFirst(f.store, at, received.T[stagefile.ReceiveBegun], c.AckTime, nil)
+			stored = findFirst(f.logWrites, at, received.T[stagefile.ReceiveBegun], c.AckTime, nil)
 		}
 	}
 	if received == nil {

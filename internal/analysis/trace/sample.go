@@ -20,7 +20,7 @@ import (
 const (
 	summarySampleTotal = 40_000
 	minSampleSize      = 1000
-	pickSampleSize     = 10_000
+	selectorSampleSize = 10_000
 )
 
 // A sampleCandidate is an operation that may be included in a sample.
@@ -89,18 +89,18 @@ type summaryGroup struct {
 type sampleSet struct {
 	groups map[summaryGroup]*opSample // samples for [Records.Summarize]
 	// selected is the sample of the operations that match the [Selector].
-	picked  *opSample
-	slowest *opSample // the slowest matching operations, which are kept in addition if selected is a random sample
+	selected *opSample
+	slowest  *opSample // the slowest matching operations, which are kept in addition if selected is a random sample
 }
 
 // sampleOps reads the history and fills n.Ops. It keeps up to maxSelected operations that match selector: the slowest
 // if selector.Slowest is set, otherwise a random sample plus the slowest operations. If forSummary is true, it also
 // keeps a sample of the reads and writes in each phase.
-func (n *Records) sampleOps(fsys fs.FS, pick Selector, maxPicked int, overview bool) error {
+func (n *Records) sampleOps(fsys fs.FS, selector Selector, maxSelected int, forSummary bool) error {
 	n.selection = sampleSet{
 		map[summaryGroup]*opSample{},
-		newOpSample(maxPicked),
-		newOpSample(initialPickCount(Selector{Slowest: 1})),
+		newOpSample(maxSelected),
+		newOpSample(initialSelectionSize(Selector{Slowest: 1})),
 	}
 	n.setPeriods(math.MaxInt64)
 	size := max(minSampleSize, summarySampleTotal/max(1, 2*len(n.summaryRows)))
@@ -110,20 +110,20 @@ func (n *Records) sampleOps(fsys fs.FS, pick Selector, maxPicked int, overview b
 		last = max(last, op.Return)
 		seq++
 		op.Result = nil // traces do not show results
-		if n.matchesPick(op, pick) {
+		if n.matchesSelector(op, selector) {
 			randomRanked, latencyRanked := sampleCandidate{*op, seq, sampleRank(op)}, sampleCandidate{
 				*op, seq,
 				math.MaxInt64 - uint64(opLatency(op)),
 			}
 			switch {
-			case pick.Slowest > 0:
-				n.selection.picked.add(latencyRanked)
+			case selector.Slowest > 0:
+				n.selection.selected.add(latencyRanked)
 			default:
-				n.selection.picked.add(randomRanked)
+				n.selection.selected.add(randomRanked)
 				n.selection.slowest.add(latencyRanked)
 			}
 		}
-		if !overview || !isSummarized(op) {
+		if !forSummary || !isSummarized(op) {
 			return
 		}
 		for i, r := range n.summaryRows {
@@ -149,7 +149,7 @@ func (n *Records) sampleOps(fsys fs.FS, pick Selector, maxPicked int, overview b
 		all = append(all, s.kept...)
 		s.kept = nil
 	}
-	for _, s := range []*opSample{n.selection.picked, n.selection.slowest} {
+	for _, s := range []*opSample{n.selection.selected, n.selection.slowest} {
 		s.trim()
 		all = append(all, s.kept...)
 		s.kept = nil

@@ -45,8 +45,8 @@ func (n *Records) sharedDiskMessage(now, before Period) string {
 // medianFsync returns the node's median fsync latency in p, in ns, or 0 if too few fsyncs were recorded.
 func (nd *nodeRecords) medianFsync(p Period) float64 {
 	var took []int64
-	for i := range nd.store {
-		if r := &nd.store[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] &&
+	for i := range nd.logWrites {
+		if r := &nd.logWrites[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] &&
 			r.T[stagefile.StoreBegun] < p.End {
 			took = append(took, r.T[stagefile.StoreSynced]-r.T[stagefile.StoreWritten])
 		}

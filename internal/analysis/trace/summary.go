@@ -334,7 +334,7 @@ func (n *Records) RandomSample() []*RequestTrace {
 func (n *Records) tracedOps(p Selector) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) &&
+		if n.matchesSelector(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.selected.maxRank) &&
 			n.findRequestRecord(op) != nil {
 			out = append(out, op)
 		}
@@ -343,7 +343,7 @@ func (n *Records) tracedOps(p Selector) (out []*history.Op) {
 }
 
 // matchesSelector reports whether op passes the filters of p.
-func (n *Records) matchesPick(op *history.Op, p Selector) bool {
+func (n *Records) matchesSelector(op *history.Op, p Selector) bool {
 	switch {
 	case p.Op >= 0 && op.ID != p.Op:
 		return false

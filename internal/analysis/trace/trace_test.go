@@ -349,7 +349,7 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 
 // The size in the event that starts the load takes precedence. Without the value size, no write can be matched to its
 // trace record.
-func TestValueSizeComesFromLoadEventOrElsePlan(t *testing.T) {
+func TestPaddedValueSizeFallsBackToThePlanFile(t *testing.T) {
 	for _, tt := range []struct {
 		event int
 		plan  string
@@ -466,7 +466,7 @@ func TestSlowFsyncIsBlamedOnHostOnlyIfAllNodesAreSlow(t *testing.T) {
 				if i >= 10 {
 					r.T[stagefile.StoreSynced] = 1 + i*1e8 + took*1e6
 				}
-				nd.store = append(nd.store, r)
+				nd.logWrites = append(nd.logWrites, r)
 			}
 			n.nodes[name] = nd
 		}
