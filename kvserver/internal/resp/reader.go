@@ -41,7 +41,7 @@ type Reader struct {
 	start       int    // offset in buf of the command being parsed
 	nextBufSize int    // capacity of the next read buffer to be allocated
 	// argsBuf is the backing array of the argument lists that Next returns.
-	argSlots [][]byte
+	argsBuf [][]byte
 	// pinned is set by Pin, and keeps Fill from reusing buf.
 	pinned bool
 
@@ -71,7 +71,7 @@ func (r *Reader) Fill() error {
 	case reusable && (tail == 0 || (r.start > 0 && cap(r.buf)-len(r.buf) < minReadBytes)):
 		r.buf = r.buf[:copy(r.buf, r.buf[r.start:])]
 		r.start = 0
-		r.argSlots = r.argSlots[:0]
+		r.argsBuf = r.argsBuf[:0]
 	}
 	if cap(r.buf)-len(r.buf) < minReadBytes {
 		// A command that does not fit gets twice the space that it has used so far, regardless of the length that it
@@ -80,7 +80,7 @@ func (r *Reader) Fill() error {
 		copy(buf, r.buf[r.start:])
 		r.buf = buf
 		r.start = 0
-		r.argSlots = nil
+		r.argsBuf = nil
 		r.pinned = false
 	}
 	n, err := r.r.Read(r.buf[len(r.buf):cap(r.buf)])
@@ -176,18 +176,18 @@ func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
 // takeCommand returns the arguments of the parsed command and advances past it.
 func (r *Reader) takeCommand() [][]byte {
 	n := len(r.spans)
-	if cap(r.argSlots)-len(r.argSlots) < n {
-		r.argSlots = make([][]byte, 0, max(n, min(2*cap(r.argSlots), maxPreallocatedArgs), 8))
+	if cap(r.argsBuf)-len(r.argsBuf) < n {
+		r.argsBuf = make([][]byte, 0, max(n, min(2*cap(r.argsBuf), maxPreallocatedArgs), 8))
 	}
-	first := len(r.argSlots)
+	first := len(r.argsBuf)
 	for _, s := range r.spans {
-		r.argSlots = append(r.argSlots, r.buf[r.start+s.from:r.start+s.to:r.start+s.to])
+		r.argsBuf = append(r.argsBuf, r.buf[r.start+s.from:r.start+s.to:r.start+s.to])
 	}
 	if cap(r.spans) > maxPreallocatedArgs {
 		r.spans = nil
 	}
 	r.finishCommand()
-	return r.argSlots[first:len(r.argSlots):len(r.argSlots)]
+	return r.argsBuf[first:len(r.argsBuf):len(r.argsBuf)]
 }
 
 // finishCommand advances past the current command and resets the parser's state.

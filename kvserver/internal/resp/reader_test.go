@@ -90,7 +90,7 @@ func arrayOfHugeBulks(n int) string {
 
 // TestPinKeepsCommandsValid checks that the commands returned before a call of Pin do not change when the read buffer
 // is refilled.
-func TestPinnedCommandsStayValidWhenBufferIsRefilled(t *testing.T) {
+func TestPinKeepsCommandsValid(t *testing.T) {
 	var in, want []byte
 	for i := range 2000 {
 		in = appendCommand(in, "SET", fmt.Sprint("key", i), strings.Repeat("v", i%300))
@@ -147,9 +147,9 @@ func FuzzReadCommands(f *testing.F) {
 		if fmt.Sprint(err) != fmt.Sprint(err2) || !cmp.Equal(whole, cut) {
 			t.Errorf("whole: %q, %v; in pieces of %d: %q, %v", whole, err, 1+int(step), cut, err2)
 		}
-		if limit := 2*c.n + maxBufSize; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.argSlots) > limit+maxPreallocatedArgs {
+		if limit := 2*c.n + maxBufSize; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.argsBuf) > limit+maxPreallocatedArgs {
 			t.Errorf("holds %d bytes, %d spans, %d slots after %d bytes", cap(r.buf), cap(r.spans),
-				cap(r.argSlots), c.n)
+				cap(r.argsBuf), c.n)
 		}
 	})
 }
