@@ -36,7 +36,7 @@ func TestTrieHandlesHashCollisions(t *testing.T) {
 	}
 }
 
-func TestReleasingSnapshotDropsItsReferenceToEveryPartition(t *testing.T) {
+func TestReleasedSnapshotHoldsNoReferences(t *testing.T) {
 	m := NewPartitionedMap(maphash.MakeSeed())
 	snapshot := m.Freeze()
 	m.Set([]byte("k"), "v")
