@@ -28,13 +28,13 @@ func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
 func scanFirstExistingFile(fsys fs.FS, borrow bool, take func(*Op), names []string) (from string, err error) {
 	var missing error
 	for _, name := range names {
-		places, err := eachInFile(fsys, name, borrow, take)
+		blankLines, err := eachInFile(fsys, name, borrow, take)
 		if errors.Is(err, fs.ErrNotExist) {
 			missing = errors.Join(missing, err)
 			continue
 		}
-		if err == nil && len(places) > 0 { // brownout never writes blank lines
-			err = fmt.Errorf("%s:%d: a blank line", name, places[0].opIndex+1)
+		if err == nil && len(blankLines) > 0 { // brownout never writes blank lines
+			err = fmt.Errorf("%s:%d: a blank line", name, blankLines[0].opIndex+1)
 		}
 		return name, err
 	}
@@ -48,7 +48,7 @@ func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	return err
 }
 
-func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places LinePositions, err error) {
+func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (blankLines LinePositions, err error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return nil, err
@@ -63,14 +63,14 @@ func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places Li
 	if at, ok := f.(io.ReaderAt); ok && size > 0 && IsSpool(head) {
 		err = eachInSpool(at, size, take)
 	} else {
-		places, err = readEach(in, size, borrow, take)
+		blankLines, err = readEach(in, size, borrow, take)
 	}
 	if line, ok := errors.AsType[*LineError](err); ok {
 		return nil, fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return places, nil
+	return blankLines, nil
 }
 
 // ReadAll reads a history in JSON lines or the binary spool format.

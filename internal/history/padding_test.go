@@ -9,15 +9,15 @@ import (
 )
 
 func TestPaddingCompressesByTheRequestedRatio(t *testing.T) {
-	const entropy = 8.0 / 6 // the ratio that DEFLATE's Huffman coder achieves on 64 distinct symbols
+	const huffmanRatio = 8.0 / 6 // the ratio that DEFLATE's Huffman coder achieves on 64 distinct symbols
 	for _, tt := range []struct {
 		padding     Padding
 		least, most float64
 	}{
-		{Padding{256, 1}, 1, entropy * 1.03},
-		{Padding{8 << 10, 1}, 1, entropy * 1.01},
-		{Padding{8 << 10, 3}, 3, 3 * entropy * 1.01},
-		{Padding{8 << 10, 10}, 10, 10 * entropy * 1.01},
+		{Padding{256, 1}, 1, huffmanRatio * 1.03},
+		{Padding{8 << 10, 1}, 1, huffmanRatio * 1.01},
+		{Padding{8 << 10, 3}, 3, 3 * huffmanRatio * 1.01},
+		{Padding{8 << 10, 10}, 10, 10 * huffmanRatio * 1.01},
 		{Padding{8 << 10, 0}, 100, 1000},
 	} {
 		var packed bytes.Buffer

@@ -31,9 +31,9 @@ const chunkSize = 1 << 10
 // A logChunk is a buffer that one goroutine fills while another reads it. The first usedBytes bytes are never written
 // again, and usedBytes never decreases.
 type logChunk struct {
-	data []byte
-	n    atomic.Int64
-	next atomic.Pointer[logChunk]
+	data      []byte
+	usedBytes atomic.Int64
+	next      atomic.Pointer[logChunk]
 }
 
 // A Log records the operations of one goroutine, in the order of their calls.
@@ -60,7 +60,7 @@ func (r *Recorder) Log() *Log {
 // Add records op and does not retain it. Call times in one log must not decrease.
 func (l *Log) Add(op *Op) {
 	l.scratch = l.delta.appendRecord(l.scratch[:0], op)
-	n := l.tail.n.Load()
+	n := l.tail.usedBytes.Load()
 	if int(n)+len(l.scratch) > len(l.tail.data) {
 		c := &logChunk{data: make([]byte, max(chunkSize, len(l.scratch)))}
 		l.tail.next.Store(c)
@@ -68,7 +68,7 @@ func (l *Log) Add(op *Op) {
 		n = 0
 	}
 	copy(l.tail.data[n:], l.scratch)
-	l.tail.n.Store(n + int64(len(l.scratch)))
+	l.tail.usedBytes.Store(n + int64(len(l.scratch)))
 }
 
 // Flush writes the buffered records. An error is permanent; the file is then valid up to its last whole block.
@@ -131,7 +131,7 @@ func (r *Recorder) Bytes() int64 {
 func (l *Log) appendUnflushed(b []byte) []byte {
 	for {
 		next := l.head.next.Load() // load next before usedBytes, which is final once a next chunk exists
-		n := l.head.n.Load()
+		n := l.head.usedBytes.Load()
 		if n > l.flushedBytes {
 			start := len(b)
 			b = binary.AppendUvarint(b, l.number)

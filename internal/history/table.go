@@ -21,7 +21,7 @@ type Table struct {
 	blocks    []tableBlock
 	openBlock []byte // the records of the last block
 	// previous holds the fields of the last record, relative to which the next record is encoded.
-	last struct {
+	previous struct {
 		id, due int64
 		err     []byte
 	}
@@ -80,18 +80,18 @@ func (t *Table) Add(op *Op) {
 	}
 	if len(t.openBlock) == 0 {
 		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, firstCall: op.Call})
-		t.last.id = 0
-		t.last.due = 0
-		t.last.err = t.last.err[:0]
+		t.previous.id = 0
+		t.previous.due = 0
+		t.previous.err = t.previous.err[:0]
 	}
 	block := &t.blocks[len(t.blocks)-1]
 	block.from, block.to = min(block.from, op.Due, op.Call), max(block.to, op.Due, op.Return)
 
 	numbers := [...]int64{
-		op.ID - t.last.id, int64(op.Client), op.Due - t.last.due, op.Call - op.Due, op.Return - op.Call,
+		op.ID - t.previous.id, int64(op.Client), op.Due - t.previous.due, op.Call - op.Due, op.Return - op.Call,
 	}
-	t.last.id = op.ID
-	t.last.due = op.Due
+	t.previous.id = op.ID
+	t.previous.due = op.Due
 	kind := slices.Index(spoolKinds[:], op.Kind)
 	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
 	if op.Aborted() {
@@ -124,11 +124,11 @@ func (t *Table) Add(op *Op) {
 	}
 	if head&rowHasExtras != 0 {
 		b = appendRowText(b, op.Phase)
-		if op.Error == string(t.last.err) {
+		if op.Error == string(t.previous.err) {
 			b = append(b, 0)
 		} else {
 			b = appendRowText(append(b, 1), op.Error)
-			t.last.err = append(t.last.err[:0], op.Error...)
+			t.previous.err = append(t.previous.err[:0], op.Error...)
 		}
 		b = appendRowResent(b, op.Resent)
 	}
@@ -167,15 +167,15 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 }
 
 // SplitTimes returns ascending times that divide the period between from and to into parts of about 30 000 operations.
-func (t *Table) SplitTimes(from, to int64) (cuts []int64) {
-	const blocksPerCut = 64 // about 30 000 operations
-	for i := blocksPerCut; i < len(t.blocks); i += blocksPerCut {
+func (t *Table) SplitTimes(from, to int64) (times []int64) {
+	const blocksPerPart = 64 // about 30 000 operations
+	for i := blocksPerPart; i < len(t.blocks); i += blocksPerPart {
 		if at := t.blocks[i].firstCall; at > from && at < to {
-			cuts = append(cuts, at)
+			times = append(times, at)
 		}
 	}
-	slices.Sort(cuts)
-	return slices.Compact(cuts)
+	slices.Sort(times)
+	return slices.Compact(times)
 }
 
 // Close releases the temporary file. An error means that an earlier iteration over the table missed operations, so the
