@@ -77,13 +77,13 @@ func (b BaselineBand) Recovery(samples Samples, heal, end int64) (took int64) {
 	}
 	// goodWindows counts the consecutive windows that are within the band.
 	took = notRecovered
-	good := int64(0)
+	goodWindows := int64(0)
 	visitWindows(samples, heal, end, count, func(t int64, steps []latencyCounts, done float64) bool {
-		good++
+		goodWindows++
 		if !b.containsWindow(steps, done) {
-			good = 0
-		} else if (good-1)*windowStep+windowLen >= minStableTime {
-			took = t - (good-1)*windowStep - heal
+			goodWindows = 0
+		} else if (goodWindows-1)*windowStep+windowLen >= minStableTime {
+			took = t - (goodWindows-1)*windowStep - heal
 		}
 		return took == notRecovered
 	})

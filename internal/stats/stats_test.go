@@ -99,7 +99,7 @@ func poissonSamples(rng *rand.Rand, rate float64, end int64, latency func(t int6
 
 func constantLatency(l int64) func(int64) int64 { return func(int64) int64 { return l } }
 
-func TestSteadyRejectsVaryingOrDriftingThroughputAndLatency(t *testing.T) {
+func TestSteadyStateCheckRejectsUnstableLoad(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	gap := func(from, to int64) []Sample {
 		all := poissonSamples(rng, 500, 8*s, constantLatency(2*ms))
