@@ -10,7 +10,7 @@ import (
 
 // TestMessageDeliveriesAreChartedSeparately checks that their latency gets a line of its own, and is not included in
 // the totals.
-func TestMessageDeliveryLatencyIsChartedButExcludedFromTotals(t *testing.T) {
+func TestMessageDeliveriesAreChartedSeparately(t *testing.T) {
 	line := newTimeline()
 	line.background = backgroundKinds(run.Result{}, "watch")
 	line.add(&history.Op{Kind: history.Put, Outcome: history.OK, Return: 10})

@@ -13,7 +13,7 @@ import (
 
 // TestChartsDrawExpectationThresholds checks the value and label of each threshold line, and the period over which it
 // is drawn.
-func TestExpectationThresholdsAreDrawnOverThePeriodsTheyApplyTo(t *testing.T) {
+func TestChartsDrawExpectationThresholds(t *testing.T) {
 	r := run.Result{
 		Phases: []run.Phase{
 			{Name: "baseline", Start: 0, End: 5e9, Ops: map[string]run.Ops{
@@ -73,7 +73,7 @@ func TestChartNumbersMarshalWithFourSignificantDigits(t *testing.T) {
 
 // TestOutageDetection checks that blocked writes are reported as an outage, and that the pauses between infrequent
 // operations are not.
-func TestOutageIsReportedForBlockedWritesButNotForSparseLoad(t *testing.T) {
+func TestOutageDetection(t *testing.T) {
 	s := outageDetector{opClass: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {
 		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}

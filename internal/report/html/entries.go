@@ -13,16 +13,16 @@ import (
 
 // A titledList is a list on the page, such as that of the operator actions. Omitted counts the items that were left
 // out.
-type factList struct {
+type titledList struct {
 	Title   string
 	Facts   []ListItem
 	Omitted int
 }
 
 // entryLists returns the lists of scheduled load changes, operator actions and fixes. It omits empty lists.
-func entryLists(res run.Result) (out []factList) {
-	load := factList{Title: "Load"}
-	actions := factList{Title: "Actions"}
+func entryLists(res run.Result) (out []titledList) {
+	load := titledList{Title: "Load"}
+	actions := titledList{Title: "Actions"}
 	entries, omitted := keepMostImportant(res.LoadEntries, func(e run.LoadEntry) int64 {
 		return entryRank(e.ID, e.Verified == run.EffectVerified, e.Recovery)
 	})
@@ -46,7 +46,7 @@ func entryLists(res run.Result) (out []factList) {
 			})
 	}
 	actions.Omitted = omitted
-	for _, l := range []factList{load, actions, {Title: "Fixes", Facts: fixFacts(res)}} {
+	for _, l := range []titledList{load, actions, {Title: "Fixes", Facts: fixItems(res)}} {
 		if len(l.Facts) > 0 {
 			out = append(out, l)
 		}

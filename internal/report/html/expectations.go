@@ -102,8 +102,8 @@ func newFaultView(f run.Fault) faultView {
 	return b
 }
 
-// fixFacts returns a list item for each fix: when it was applied and how much performance it restored.
-func fixFacts(r run.Result) (out []ListItem) {
+// fixItems returns a list item for each fix: when it was applied and how much performance it restored.
+func fixItems(r run.Result) (out []ListItem) {
 	for _, f := range r.Fixes {
 		when := "never applied"
 		if f.Done > 0 {

@@ -215,9 +215,9 @@ func compareSuspectsFirst(d run.Diagnosis) func(a, b string) int {
 
 // widestFrames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider
 // than its caller, so the callers of every returned frame are included.
-func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame) {
+func (t *callTree) widestFrames(sampledNS []float64, nsPerSample float64) (out []Frame) {
 	width := func(f *callTree) (widest float64) {
-		for i := range sampled {
+		for i := range sampledNS {
 			widest = max(widest, f.time[i]/max(t.time[i], 1))
 		}
 		return widest
@@ -243,9 +243,9 @@ func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame)
 			Name:  escape.SingleLine(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")),
 			Depth: depth,
 		}
-		for i, ns := range sampled {
+		for i, ns := range sampledNS {
 			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))
-			if ratesDiffer(f.time[0]/sample, sampled[0], f.time[i]/sample, ns) {
+			if ratesDiffer(f.time[0]/nsPerSample, sampledNS[0], f.time[i]/nsPerSample, ns) {
 				frame.DifferingPeriods = append(frame.DifferingPeriods, i)
 			}
 		}
@@ -256,9 +256,9 @@ func (t *callTree) widestFrames(sampled []float64, sample float64) (out []Frame)
 
 // sampleCounts returns the number of stack samples in each period. nsPerSample is the thread time that one sample
 // stands for.
-func (t *callTree) sampleCounts(periods int, sample float64) (counts []int) {
+func (t *callTree) sampleCounts(periods int, nsPerSample float64) (counts []int) {
 	for _, ns := range t.time[:periods] {
-		counts = append(counts, int(math.Round(ns/sample)))
+		counts = append(counts, int(math.Round(ns/nsPerSample)))
 	}
 	return counts
 }

@@ -84,7 +84,7 @@ func TestFlameGraphsKeepTheWidestFrames(t *testing.T) {
 	}
 }
 
-func TestThreadTimeChartsStackTheThreadStatesOfEachNode(t *testing.T) {
+func TestEachNodeGetsAChartOfThreadStates(t *testing.T) {
 	node := func(name string, cpu, disk float64) run.NodeAccount {
 		return run.NodeAccount{Node: name, Time: map[run.State]float64{run.OnCPU: cpu, run.InDisk: disk, run.InGC: 0}}
 	}
@@ -112,7 +112,7 @@ func TestThreadTimeChartsStackTheThreadStatesOfEachNode(t *testing.T) {
 	}
 }
 
-func TestFlameGraphsCountTheSamplesWithinAPeriod(t *testing.T) {
+func TestFlameGraphsCountSamplesPerPhase(t *testing.T) {
 	files := fstest.MapFS{}
 	addStacks(t, files)
 	phases := []run.Phase{{Name: "baseline", End: 24e8}, {Name: "fault", Start: 24e8, End: 4e9}}
@@ -145,7 +145,7 @@ func TestSampleRatesDifferOnlyIfStatisticallySignificant(t *testing.T) {
 
 // TestComparisonPeriodTitles checks that the period with which a slowdown is compared is titled "baseline" if it lies
 // in the baseline phase, and "reference" otherwise.
-func TestComparisonPeriodOutsideBaselinePhaseIsTitledReference(t *testing.T) {
+func TestComparisonPeriodTitles(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
 	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {
 		a := run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}

@@ -12,7 +12,7 @@ import (
 )
 
 // causeDescriptions holds a description of each cause of slowness that a diagnosis can name. %s stands for the node.
-var culpritTexts = map[string]string{
+var causeDescriptions = map[string]string{
 	run.CulpritNetwork:       "network latency or packet loss on %s",
 	run.CulpritCPU:           "CPU contention on %s",
 	run.CulpritDisk:          "slow disk on %s",
@@ -184,7 +184,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	}
 	var reasons []string
 	for _, s := range worst.Suspects {
-		reason := strings.Replace(cmp.Or(culpritTexts[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
+		reason := strings.Replace(cmp.Or(causeDescriptions[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
 		if s.Peer != "" {
 			reason += " (peer " + s.Peer + ")"
 		}

@@ -61,13 +61,13 @@ func TestEveryVerdictReasonAndCauseOfSlownessHasAnExplanation(t *testing.T) {
 		t.Errorf("%d reasons have words here, and there are %d", got, want)
 	}
 	for _, culprit := range run.Culprits {
-		if culpritTexts[culprit] == "" {
+		if causeDescriptions[culprit] == "" {
 			t.Errorf("nothing says what %s does", culprit)
 		}
 	}
 }
 
-func TestSlowdownCauseNamesDiagnosedCauseAndClientImpact(t *testing.T) {
+func TestSlowdownSummaryStatesCauseAndImpact(t *testing.T) {
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Role: "leader"}
 	impacts := []run.Felt{{What: "p99(get)", Before: 1e6, Now: 9e6}, {What: "p50(put)", Before: 2e6, Now: 2e7}}
 	for _, tt := range []struct {

@@ -63,7 +63,7 @@ func summarizeLogRows(rows []logRow) (out []string) {
 
 // TestNodeLogsAreMergedByTime also checks that the logs are listed node by node if the run's wall-clock start is
 // unknown.
-func TestNodeLogsAreMergedByTimeOnlyIfRunStartTimeIsKnown(t *testing.T) {
+func TestNodeLogsAreMergedByTime(t *testing.T) {
 	files := loadRecordedRun(t, "pass")
 	files["nodes/n1/stderr.log"] = &fstest.MapFile{Data: []byte(timestampedLine(1e9, "a") + "\tframe\n" + timestampedLine(3e9, "d") +
 		timestampedLine(2.5e9, "e"))}

@@ -149,12 +149,12 @@ func (a *alignedRun) minSliceWidth() int64 {
 	return max(a.end/maxDrawnSlices, minOpsPerSlice*a.end/max(a.ops, minOpsPerSlice*minDrawnSlices))
 }
 
-func overlayCharts(all []*alignedRun, before int64) []Chart {
+func overlayCharts(all []*alignedRun, nsBeforeFault int64) []Chart {
 	longest := slices.MaxFunc(all,
 		func(a, b *alignedRun) int { return cmp.Compare(len(a.timeline.slices), len(b.timeline.slices)) })
 	x := longest.timeline.midpoints()
 	for i := range x {
-		x[i] = math.Round(1e3*(x[i]-seconds(before))) / 1e3
+		x[i] = math.Round(1e3*(x[i]-seconds(nsBeforeFault))) / 1e3
 	}
 	charts := []Chart{
 		{ID: "beside-p50", Unit: "ns", XAxis: "time", Log: true, ShowLabels: true, X: x},
@@ -166,7 +166,7 @@ func overlayCharts(all []*alignedRun, before int64) []Chart {
 		done := t.ratePerSecond("all", func(c *opCounts) int64 { return c.completed })
 		// Hide the slices that the run covers only in part, which would look like a drop in throughput.
 		for k := range done {
-			if at := int64(k)*t.width - before + a.origin; at < 0 || at+t.width > a.end {
+			if at := int64(k)*t.width - nsBeforeFault + a.origin; at < 0 || at+t.width > a.end {
 				done[k] = math.NaN()
 			}
 		}

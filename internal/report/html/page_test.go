@@ -69,8 +69,8 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 					t.Fatal(err)
 				}
 				// An empty file is valid if the run ended before anything happened.
-				quiet := what == "empty" && name != run.ResultFile && name != run.ManifestFile
-				if !quiet && !bytes.Contains(b, []byte(name)) {
+				isValid := what == "empty" && name != run.ResultFile && name != run.ManifestFile
+				if !isValid && !bytes.Contains(b, []byte(name)) {
 					t.Errorf("the page does not name %s", name)
 				}
 				if !bytes.Contains(b, []byte("slow-leader-disk")) {

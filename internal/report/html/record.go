@@ -22,7 +22,7 @@ type runData struct {
 	result   run.Result
 	manifest run.Manifest
 	events   []run.Event
-	gaps     gapList
+	gaps     missingContentList
 }
 
 // A MissingContent describes content that is missing from the page because a file could not be read.
@@ -35,11 +35,11 @@ type MissingContent struct {
 const missingVerdict = "the verdict and its reason; brownout check can compute them"
 
 // A missingContentList collects what is missing from a page.
-type gapList []MissingContent
+type missingContentList []MissingContent
 
 // add records that content, a description of part of the page, is missing because of err. It does nothing if err is
 // nil.
-func (g *gapList) add(lacks string, err error) {
+func (g *missingContentList) add(content string, err error) {
 	if err == nil {
 		return
 	}
@@ -47,7 +47,7 @@ func (g *gapList) add(lacks string, err error) {
 	if path, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
 		why = path.Path + " is missing"
 	}
-	*g = append(*g, MissingContent{lacks, why})
+	*g = append(*g, MissingContent{content, why})
 }
 
 // readRun reads the small files of a run. It fails only if fsys holds no run at all.

@@ -91,10 +91,10 @@ type MetricRow struct {
 type ChartCell struct{ ID, Node string }
 
 // A metricSeries holds one sample of a node's metric for each time slice.
-type metricSeries []reading
+type metricSeries []metricSample
 
 // A metricSample is the value v of a metric at the time t.
-type reading struct {
+type metricSample struct {
 	t int64 // time of the sample in ns; 0 if the time slice has no sample
 	v float64
 }
@@ -128,7 +128,7 @@ func readNodeMetrics(fsys fs.FS, end int64) (*nodeMetrics, error) {
 				t.series[seriesKey{id.Node, id.Source, id.Name}] = line
 			}
 			if r := &line[at/t.sliceWidth]; aggregation == 1 || r.t == 0 || v > r.v {
-				*r = reading{max(at, 1), v}
+				*r = metricSample{max(at, 1), v}
 			}
 		}
 	})
@@ -283,7 +283,7 @@ func counterDeltas(line metricSeries, n int) []counterDelta {
 		return nil
 	}
 	out := make([]counterDelta, n)
-	var last reading
+	var last metricSample
 	for i := range out {
 		now := line[i]
 		if now.t == 0 {

@@ -109,7 +109,7 @@ func TestPageOfMillionOperationsStaysUnderOneMegabyte(t *testing.T) {
 	}
 }
 
-func writeMillionOps(path string, spool bool) error {
+func writeMillionOps(path string, binaryFormat bool) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
@@ -119,13 +119,13 @@ func writeMillionOps(path string, spool bool) error {
 	log := recorder.Log()
 	for i := range numSyntheticOps {
 		op := syntheticOp(i)
-		if spool {
+		if binaryFormat {
 			log.Add(&op)
 		} else if err := lines.Write(&op); err != nil {
 			return err
 		}
 	}
-	if spool {
+	if binaryFormat {
 		return recorder.End()
 	}
 	return lines.Flush()
@@ -134,14 +134,14 @@ func writeMillionOps(path string, spool bool) error {
 // writeTraceRecords writes the trace records of three nodes for the synthetic history. Each Raft log entry holds eight
 // writes.
 func writeTraceRecords(dir string) (err error) {
-	const zero = int64(5e12) // the host's monotonic clock at the start of the run, in ns
+	const runStartNS = int64(5e12) // the host's monotonic clock at the start of the run, in ns
 	path := filepath.Join(dir, run.EventsFile)
 	events, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	events = []byte(strings.Replace(string(events), `"rate_per_s":50`,
-		fmt.Sprintf(`"rate_per_s":50,"zero_monotonic_ns":%d`, zero), 1))
+		fmt.Sprintf(`"rate_per_s":50,"zero_monotonic_ns":%d`, runStartNS), 1))
 	if err := os.WriteFile(path, events, 0o644); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func writeTraceRecords(dir string) (err error) {
 	}
 	for i := range numSyntheticOps {
 		op := syntheticOp(i)
-		begun, took, index, value := zero+op.Call+1e4, op.Return-op.Call-2e4, uint64(0), ""
+		begun, took, index, value := runStartNS+op.Call+1e4, op.Return-op.Call-2e4, uint64(0), ""
 		if op.Kind == history.Put {
 			index, value = uint64(1+i/16), *op.Value
 		}

@@ -30,7 +30,7 @@ func sampleTraces() (out []*trace.RequestTrace) {
 	return out
 }
 
-func TestRequestStageTimesInChartAddUpToRequestLatency(t *testing.T) {
+func TestChartedStagesSumToRequestLatency(t *testing.T) {
 	charts := stageCharts(sampleTraces(), 5e9)
 	if len(charts) != 2 || charts[0].ID != "stages-writes" || charts[1].ID != "stages-reads" {
 		t.Fatalf("%d charts", len(charts))
@@ -70,7 +70,7 @@ func TestWaterfallMergesShortStages(t *testing.T) {
 
 // TestLatencyIsReportedPerFault checks that each injected fault gets the waterfall of a typical request and a row of
 // median latencies.
-func TestEachFaultGetsTypicalRequestTraceAndMedianLatency(t *testing.T) {
+func TestLatencyIsReportedPerFault(t *testing.T) {
 	periods, _ := periodsOf(run.Result{Faults: []run.Fault{
 		{ID: "f1", Kind: "disk.delay", Nodes: []string{"n3"}, Start: 1e9, End: 2e9},
 		{ID: "f2", Kind: "disk.delay", Nodes: []string{"n1"}, Start: 3e9, End: 4e9},

@@ -36,7 +36,7 @@ const activityTimeout = 15 * time.Second
 
 // Summarize returns the summary of a run, including what could not be read.
 func Summarize(fsys fs.FS, now time.Time) Summary {
-	var missing gapList
+	var missing missingContentList
 	res, err := run.ReadResult(fsys)
 	judged := err == nil
 	running := errors.Is(err, fs.ErrNotExist) && now.Sub(lastWritten(fsys)) < activityTimeout

@@ -122,7 +122,7 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 	}
 	// faults holds only the first repetition of each fault. allRepetitions holds every repetition, under the id of the
 	// first.
-	var faults, entries []run.Fault
+	var faults, allRepetitions []run.Fault
 	for _, f := range r.result.Faults {
 		if f.End <= f.Start {
 			continue
@@ -138,11 +138,11 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 		if plan.EntryID(f.ID) == f.ID {
 			faults = append(faults, f)
 		}
-		entries = append(entries, run.Fault{ID: plan.EntryID(f.ID), Nodes: f.Nodes})
+		allRepetitions = append(allRepetitions, run.Fault{ID: plan.EntryID(f.ID), Nodes: f.Nodes})
 	}
-	all := layOutTopology(names[:min(len(names), maxDrawnNodes)], entries, r.leadersAt(0))
+	all := layOutTopology(names[:min(len(names), maxDrawnNodes)], allRepetitions, r.leadersAt(0))
 	all.Title = "All faults"
-	if len(entries) == 0 {
+	if len(allRepetitions) == 0 {
 		all.Title = "No fault was injected"
 	}
 	if len(names) > maxDrawnNodes {
@@ -155,7 +155,7 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 		d.Note = quantity.TimeOffset(f.Start) + " to " + quantity.TimeOffset(f.End)
 		out = append(out, d)
 	}
-	if len(entries) == 1 && len(faults) == 1 && all.Note == "" {
+	if len(allRepetitions) == 1 && len(faults) == 1 && all.Note == "" {
 		return out, 0
 	}
 	return append([]topologyDiagram{all}, out...), len(faults) - len(out)

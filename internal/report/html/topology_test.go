@@ -49,7 +49,7 @@ func TestTopologyDiagramShowsFaultyLinkDirectionsAndLeader(t *testing.T) {
 }
 
 // TestFaultLocationFormatting checks that a few nodes or links are listed by name, and that many are only counted.
-func TestFaultLocationNamesFewNodesOrLinksAndCountsMany(t *testing.T) {
+func TestFaultLocationFormatting(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":                        "",
 		"n1 n2 n3":                "on n1, n2, n3",

@@ -17,7 +17,7 @@ type ListItem struct {
 
 // reliabilityItems returns the list items that show how reliable the run's measurements are, such as host noise and
 // load accuracy.
-func validityFacts(r run.Result) (out []ListItem) {
+func reliabilityItems(r run.Result) (out []ListItem) {
 	if h := r.Host; h.Noise == run.NotChecked {
 		out = append(out, ListItem{verdictMark(h.Noise), "host: not checked", h.Why})
 	} else if h.Noise != "" {

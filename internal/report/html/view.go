@@ -75,7 +75,7 @@ type pageView struct {
 	Limits []string
 	File   string // text of the scenario file
 	// Entries holds the lists of scheduled load changes, operator actions and fixes.
-	Entries   []factList
+	Entries   []titledList
 	Recovered []string // lines that describe how the store recovered
 
 	About    scenarioInfo
@@ -161,7 +161,7 @@ var templateFuncs = template.FuncMap{
 	"upper":    func(v run.Verdict) string { return strings.ToUpper(string(v)) },
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
 	"value":    func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
-	"quantity": formatSignal,
+	"quantity": formatMetricValue,
 	"least":    func(a, b int) int { return min(a, b) },
 	"target":   describeTarget,
 	"place":    describeLocation,
@@ -187,7 +187,7 @@ func hasBaseline(t run.SlowTime) bool {
 }
 
 // formatMetricValue formats a metric value from the diagnosis with its unit.
-func formatSignal(v float64, unit string) string {
+func formatMetricValue(v float64, unit string) string {
 	if unit == "share" {
 		return quantity.ThreeDigits(100*v) + " %"
 	}
@@ -255,7 +255,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
 		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.NextStepAdvice(res),
 		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
-		Trust: validityFacts(res), Limits: limitations(r.manifest, res),
+		Trust: reliabilityItems(res), Limits: limitations(r.manifest, res),
 		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),
 	}
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
