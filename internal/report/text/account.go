@@ -13,8 +13,8 @@ import (
 // printLatencyBreakdown prints how the mean latency of the requests in breakdowns[0] divides into parts, such as disk
 // and network time. If there is a second breakdown, it covers a reference period, and its times are printed for
 // comparison.
-func printLatencyBreakdown(b *printer, accounts []run.Account) {
-	a := accounts[0]
+func printLatencyBreakdown(b *printer, breakdowns []run.Account) {
+	a := breakdowns[0]
 	if len(a.Parts) == 0 {
 		return
 	}
@@ -27,9 +27,9 @@ func printLatencyBreakdown(b *printer, accounts []run.Account) {
 	}
 	b.printf("\nMean time of %s, %s to %s, %s\n",
 		cmp.Or(a.Of, "requests"), FormatRunTime(a.Start), FormatRunTime(a.End), source)
-	printBreakdownRows(b, a.Parts, accounts[1:])
-	if len(accounts) > 1 {
-		b.printf("  reference: %s to %s\n", FormatRunTime(accounts[1].Start), FormatRunTime(accounts[1].End))
+	printBreakdownRows(b, a.Parts, breakdowns[1:])
+	if len(breakdowns) > 1 {
+		b.printf("  reference: %s to %s\n", FormatRunTime(breakdowns[1].Start), FormatRunTime(breakdowns[1].End))
 	}
 	if len(a.SlowParts) > 0 {
 		b.printf("\nMean time of the slowest %s %%, which took %s or more\n",

@@ -90,23 +90,23 @@ const maxFaultDuration = 24 * time.Hour
 
 // adviseLongerFault returns advice on how long a fault must last so that its probe gets enough samples.
 func adviseLongerFault(f run.Fault) string {
-	needs := f.NeedsFor()
+	needed := f.NeedsFor()
 	lasted := time.Duration(f.End - f.Start)
-	if needs <= lasted { // the fault lasted as long as its probe asked for, so that estimate was too low
-		needs = (2*lasted + time.Second).Truncate(time.Second)
+	if needed <= lasted { // the fault lasted as long as its probe asked for, so that estimate was too low
+		needed = (2*lasted + time.Second).Truncate(time.Second)
 	}
 	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
 	switch {
-	case needs > maxFaultDuration:
+	case needed > maxFaultDuration:
 		return head + "the fault is too rare to be verified in any run; raise its percentage"
 	case f.Requested["profile"] != nil:
 		return head + fmt.Sprintf("use a profile and a duration (for) that hold the full intensity for %s at a time",
-			quantity.Duration(needs))
+			quantity.Duration(needed))
 	case f.Kind == "net.rate":
 		return head + fmt.Sprintf("set for: %s. The probe waits in the link's queue: if the store keeps that full, "+
-			"reduce the load or raise the limit", quantity.Duration(needs))
+			"reduce the load or raise the limit", quantity.Duration(needed))
 	}
-	return head + "set for: " + quantity.Duration(needs)
+	return head + "set for: " + quantity.Duration(needed)
 }
 
 // adviseUsingAffectedOperations returns advice on how to make the store perform the operations that fault f affects.

@@ -9,7 +9,7 @@ import (
 )
 
 // TestAdviceForUnverifiedFault checks that the advice depends on what the fault's probe measured.
-func TestAdviceForUnverifiedFaultDependsOnWhatWasMeasured(t *testing.T) {
+func TestAdviceForUnverifiedFault(t *testing.T) {
 	type values = map[string]any
 	delay := values{"add_ns": 3e9}
 	for _, tt := range []struct {

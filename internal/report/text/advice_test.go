@@ -16,7 +16,7 @@ func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 
 // TestOldResultFormatGetsAdvice covers results that have no Reason field, only the message in Why. After they are
 // converted to the current format, they must get the same advice as new results.
-func TestResultsWithoutReasonFieldGetAdvice(t *testing.T) {
+func TestOldResultFormatGetsAdvice(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result
 		want run.Reason

@@ -54,7 +54,7 @@ func TestChecksWithoutDataAreNotShownAsPassed(t *testing.T) {
 	}
 }
 
-func TestNotCheckedNoteNamesOnlySkippedChecks(t *testing.T) {
+func TestReportListsSkippedChecks(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*run.Result)
@@ -77,7 +77,7 @@ func TestNotCheckedNoteNamesOnlySkippedChecks(t *testing.T) {
 	}
 }
 
-func TestWarningsAndStoreGuaranteeArePrintedNextToVerdict(t *testing.T) {
+func TestVerdictIsPrintedWithWarningsAndGuarantee(t *testing.T) {
 	r := passingResult()
 	r.Warnings, r.Guarantee = []string{"the store refused most writes"}, &run.Breach{Text: "reads can be stale"}
 	for format, text := range renderAllFormats(t, r) {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGitHubAnnotationsMarkFailuresAsErrorsAndInconclusiveRunsAsWarnings(t *testing.T) {
+func TestGitHubAnnotationSeverityMatchesVerdict(t *testing.T) {
 	t.Chdir(t.TempDir())
 	root, err := filepath.Abs("..")
 	if err != nil {

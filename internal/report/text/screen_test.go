@@ -128,7 +128,7 @@ func TestShortResultFitsOnOneScreen(t *testing.T) {
 }
 
 // TestShortResultDoesNotRepeatItself counts how often each finding appears in the short form of a result.
-func TestShortResultPrintsEachFactOnce(t *testing.T) {
+func TestShortResultDoesNotRepeatItself(t *testing.T) {
 	r := twoFaultResult()
 	addLostWrites(&r)
 	r.Upgrade()
@@ -185,7 +185,7 @@ func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 
 // TestRoundingLeavesUsersLimitUnchanged checks that the verdict's reason has rounded measurements, but quotes the limit
 // of an expectation with all its digits.
-func TestShortVerdictReasonRoundsMeasurementsButNotTheUsersLimit(t *testing.T) {
+func TestRoundingLeavesUsersLimitUnchanged(t *testing.T) {
 	r := run.Result{
 		Verdict:      run.Inconclusive,
 		Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
@@ -197,7 +197,7 @@ func TestShortVerdictReasonRoundsMeasurementsButNotTheUsersLimit(t *testing.T) {
 }
 
 // TestClusterDescriptionFormatting also checks that a shell is not named as the cluster's program.
-func TestClusterDescriptionNamesNodeCountAndProgramButNotShell(t *testing.T) {
+func TestClusterDescriptionFormatting(t *testing.T) {
 	for want, target := range map[string]run.Target{
 		"3 nodes":             {Kind: "exec", Nodes: 3, Program: "sh"},
 		"2 nodes of postgres": {Kind: "exec", Nodes: 2, Program: "postgres"},

@@ -170,7 +170,7 @@ func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code 
 
 // printHeadline prints the first line of a verdict. title names what the verdict is about, such as a scenario, and
 // details is optional text for the end of the line.
-func (p *printer) printHeadline(verdict, subject string, code int, about string) {
+func (p *printer) printHeadline(verdict, title string, code int, details string) {
 	word := p.withANSIStyle("1", p.colourByVerdict(verdict, strings.ToUpper(verdict)))
-	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, withLabel("  ", about))
+	p.printf("\n%s  %s  (exit %d)%s\n", word, title, code, withLabel("  ", details))
 }

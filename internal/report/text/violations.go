@@ -140,11 +140,11 @@ type opBar struct {
 // behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
 func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms historyformat.Terminology) []byte {
 	from, to := v.At, v.At
-	first := v.At // earliest call time of any client; this excludes the initial value, which has no real time
+	firstCall := v.At // earliest call time of any client; this excludes the initial value, which has no real time
 	for i := range ops {
 		from = min(from, ops[i].Call)
 		if ops[i].Client >= 0 {
-			first = min(first, ops[i].Call)
+			firstCall = min(firstCall, ops[i].Call)
 		}
 		if ops[i].Outcome == hist.OK {
 			to = max(to, ops[i].Return)
@@ -224,8 +224,8 @@ func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms hist
 		}
 		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.textX, y+13, halo, escape.HTML(r.text))
 	}
-	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first),
-		axisY, formatConflictTime(v, first), x(last), axisY, formatConflictTime(v, last))
+	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(firstCall),
+		axisY, formatConflictTime(v, firstCall), x(last), axisY, formatConflictTime(v, last))
 	for i, l := range timelineLegend {
 		at := axisY + lineHeight*(i+1)
 		fmt.Fprintf(&b, l.sign+`<text x="66" y="%d" fill="#333">%s</text>`+"\n", at-4, at, l.text)

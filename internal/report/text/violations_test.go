@@ -90,7 +90,7 @@ func TestDiagramOfHistoryWithoutTimestampsShowsLineNumbers(t *testing.T) {
 
 // TestViolationDiagramShowsClientsAndArrows checks that each row is named after its client. Arrows must lead from an
 // operation to those that were called after it returned, and from a write to the operations that read its value.
-func TestViolationDiagramNamesClientsAndDrawsOrderingArrows(t *testing.T) {
+func TestViolationDiagramShowsClientsAndArrows(t *testing.T) {
 	a, b := "a", "b"
 	core := []hist.Op{
 		{ID: 1, Client: 7, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2},
@@ -117,7 +117,7 @@ func TestViolationDiagramNamesClientsAndDrawsOrderingArrows(t *testing.T) {
 	}
 }
 
-func TestWritingViolationDiagramsReplacesOnlyFilesThatBrownoutWrote(t *testing.T) {
+func TestWritingDiagramsKeepsUsersFiles(t *testing.T) {
 	a := "a"
 	conflict := run.Conflict{Key: "k", Label: "stale read", Ops: []int64{1}, Core: []json.RawMessage{
 		hist.AppendJSON(nil, &hist.Op{ID: 1, Client: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2}),
