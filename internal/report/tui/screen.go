@@ -186,28 +186,28 @@ type layout struct {
 func (m *Model) computeLayout(height int) layout {
 	l := layout{chart: 1, activeFaults: 2}
 	// Seven lines are fixed: the title, the phases, the time, two charts, the operation counts and the key hints.
-	left := height - 7 - l.activeFaults
-	l.nodes = min(len(m.nodes), left-1)
-	left -= l.nodes + 1
-	l.faultBands = min(len(m.faults), left)
-	left -= l.faultBands
-	if left >= 6 {
+	linesLeft := height - 7 - l.activeFaults
+	l.nodes = min(len(m.nodes), linesLeft-1)
+	linesLeft -= l.nodes + 1
+	l.faultBands = min(len(m.faults), linesLeft)
+	linesLeft -= l.faultBands
+	if linesLeft >= 6 {
 		l.blankLines = true
-		left -= 3
+		linesLeft -= 3
 	}
-	if more := min(2*maxConcurrentFaults(m.plan.Faults)-l.activeFaults, left/4); more > 0 {
+	if more := min(2*maxConcurrentFaults(m.plan.Faults)-l.activeFaults, linesLeft/4); more > 0 {
 		l.activeFaults += more
-		left -= more
+		linesLeft -= more
 	}
-	if more := min((left-8)/4, 5); more > 0 {
+	if more := min((linesLeft-8)/4, 5); more > 0 {
 		l.chart += more
-		left -= 2 * more
+		linesLeft -= 2 * more
 	}
-	if n := len(m.plan.Expect); n > 0 && left > n+16 {
+	if n := len(m.plan.Expect); n > 0 && linesLeft > n+16 {
 		l.expectations = n
-		left -= n + 2
+		linesLeft -= n + 2
 	}
-	l.events = left
+	l.events = linesLeft
 	return l
 }
 
@@ -270,14 +270,14 @@ func (m *Model) columnAt(s *canvas, t time.Duration) int {
 
 // drawTimeline draws the phases and the progress bar. bands is the number of faults that fit on the screen. It returns
 // the index of the first fault to show.
-func (m *Model) drawTimeline(s *canvas, bands int) (first int) {
+func (m *Model) drawTimeline(s *canvas, maxFaults int) (first int) {
 	title := ""
-	if bands < len(m.faults) {
+	if maxFaults < len(m.faults) {
 		// Start at the fault just before the first one that is still planned or active.
 		next := slices.IndexFunc(m.faults,
 			func(f *fault) bool { return f.state == faultPlanned || f.state == faultActive })
-		first = min(max(next-1, 0), len(m.faults)-bands)
-		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+bands, len(m.faults))
+		first = min(max(next-1, 0), len(m.faults)-maxFaults)
+		title = fmt.Sprintf(" faults %d to %d of %d", first+1, first+maxFaults, len(m.faults))
 	}
 	phases := s.newRow().addCell(faintStyle, title, s.gutterWidth)
 	for i, p := range m.plan.Phases {
