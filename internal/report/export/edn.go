@@ -19,9 +19,9 @@ import (
 
 // An ednEvent is one line of a history in Jepsen's EDN format: an operation's invocation or its completion.
 type ednEvent struct {
-	op   *history.Op
-	at   int64
-	done bool
+	op           *history.Op
+	at           int64
+	isCompletion bool
 }
 
 // writeEDNHistory writes a run's history with [writeEDN], and returns the number of operations.
@@ -81,7 +81,7 @@ func (e ednEvent) format(index int) string {
 	o := e.op
 	typ := ":invoke"
 	value := ednString(e.op.Value)
-	if e.done {
+	if e.isCompletion {
 		typ = map[history.Outcome]string{history.OK: ":ok", history.Fail: ":fail", history.Unknown: ":info"}[o.Outcome]
 	}
 	switch o.Kind {
@@ -100,7 +100,7 @@ func (e ednEvent) format(index int) string {
 	b.WriteString("{:index " + strconv.Itoa(index) + ", :time " + strconv.FormatInt(e.at, 10) + ", :type " + typ +
 		", :process " + strconv.Itoa(o.Client) +
 		", :f " + ednFunctions[o.Kind] + ", :value [" + ednString(&o.Key) + " " + value + "]")
-	if e.done {
+	if e.isCompletion {
 		b.WriteString(", :node " + ednString(&o.Node))
 		if o.Error != "" {
 			b.WriteString(", :error " + ednString(&o.Error))

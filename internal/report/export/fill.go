@@ -89,7 +89,7 @@ func jsonObjects(requested, measured map[string]any) (a, b string, err error) {
 }
 
 // eachOp calls visit for each operation of a run's history until visit fails. visit may keep a copy of the operation.
-func eachOp(fsys fs.FS, visit func(*history.Op) error) (failed error) {
+func eachOp(fsys fs.FS, visit func(*history.Op) error) (visitErr error) {
 	name := run.HistoryFile
 	if _, err := fs.Stat(fsys, name); err != nil {
 		if _, err := fs.Stat(fsys, run.SpoolFile); err == nil {
@@ -97,11 +97,11 @@ func eachOp(fsys fs.FS, visit func(*history.Op) error) (failed error) {
 		}
 	}
 	err := history.EachInFile(fsys, name, func(op *history.Op) {
-		if failed == nil {
-			failed = visit(op)
+		if visitErr == nil {
+			visitErr = visit(op)
 		}
 	})
-	return cmp.Or(failed, err)
+	return cmp.Or(visitErr, err)
 }
 
 func (t *tableSet) addOperations(r Run) error {
@@ -157,15 +157,15 @@ func eachTelemetryValue(fsys fs.FS, visit func(run.Value)) error {
 	return err
 }
 
-func (t *tableSet) addTelemetry(r Run) (failed error) {
+func (t *tableSet) addTelemetry(r Run) (addErr error) {
 	err := eachTelemetryValue(r.Files, func(v run.Value) {
-		if failed == nil {
+		if addErr == nil {
 			m, _ := run.LookupMetric(v.Source, v.Name) // An unknown metric gets an empty unit and kind.
-			failed = t.telemetry.add(
+			addErr = t.telemetry.add(
 				sampleRow{r.Result.Run, v.T, v.Node, v.Source, v.Name, v.V, string(m.Unit), string(m.Kind)})
 		}
 	})
-	return cmp.Or(failed, err)
+	return cmp.Or(addErr, err)
 }
 
 func (t *tableSet) addEvents(r Run) error {

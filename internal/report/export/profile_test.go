@@ -28,7 +28,7 @@ func runWithStacks() Run {
 
 // TestFoldedStacksExportSumsSamples checks that samples with the same node, phase, thread state and stack become one
 // line.
-func TestFoldedStacksExportSumsTimeByNodePhaseAndThreadState(t *testing.T) {
+func TestFoldedStacksExportSumsSamples(t *testing.T) {
 	var b strings.Builder
 	const want = "n1;baseline;on-cpu;main;a\\nb 3\nn1;fault;off-cpu;main;do_fsync 400\n"
 	if n, err := writeFoldedStacks(&b, runWithStacks(), ""); n != 2 || err != nil || b.String() != want {

@@ -17,9 +17,9 @@ import (
 	"brownout/internal/run"
 )
 
-// TestHistoryExportedAsEDNGetsSameVerdictWhenReadBack checks that brownout's reader for Knossos histories gets the same
+// TestEDNRoundTripPreservesVerdict checks that brownout's reader for Knossos histories gets the same
 // number of operations and the same verdict from an exported history.
-func TestHistoryExportedAsEDNGetsSameVerdictWhenReadBack(t *testing.T) {
+func TestEDNRoundTripPreservesVerdict(t *testing.T) {
 	for _, name := range []string{"pass", "violation"} {
 		files := os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", name))
 		want, _, err := history.ReadFiles(files, run.HistoryFile)
