@@ -85,7 +85,7 @@ func TestTutorialPrintsPhasesDiagnosisAndVerdictInOrder(t *testing.T) {
 	}
 }
 
-func TestVerdictReasonIsPrintedOnceWithin80Columns(t *testing.T) {
+func TestLongVerdictReasonIsWrappedAndNotRepeated(t *testing.T) {
 	res := slowUntilFixResult()
 	res.Expectations[0].Why += strings.Repeat(" and more", 20)
 	res.Why = "p99 < 1ms: " + res.Expectations[0].Why

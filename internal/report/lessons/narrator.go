@@ -16,7 +16,7 @@ import (
 // that the run measures.
 type Narrator struct {
 	w    io.Writer
-	play Demo
+	demo Demo
 
 	mu              sync.Mutex
 	phase           string
@@ -31,7 +31,7 @@ const lineWidth = 80
 // StartNarration prints the introduction of the lesson l, and returns a [Narrator] that comments on the run of the
 // scenario p.
 func StartNarration(w io.Writer, l Lesson, p Demo) *Narrator {
-	s := &Narrator{w: w, play: p}
+	s := &Narrator{w: w, demo: p}
 	s.printSection(strings.ToUpper(l.Title), l.Mechanism)
 	fmt.Fprintln(w, "\nStarting three nodes and their clients …")
 	return s
@@ -64,7 +64,7 @@ func (n *Narrator) Event(e run.Event) {
 		if !n.faultDescribed {
 			n.faultDescribed = true
 			n.printPhaseLatency() // Report the baseline first, because a fault may fire just before its phase begins.
-			n.printSection("FAULT on "+strings.Join(e.Nodes, " and "), n.play.Fault+" "+n.play.Effect)
+			n.printSection("FAULT on "+strings.Join(e.Nodes, " and "), n.demo.Fault+" "+n.demo.Effect)
 		}
 	case run.FixMeasured:
 		if e.Bit != run.EffectVerified {
@@ -103,7 +103,7 @@ func (n *Narrator) enterPhase(phase string) {
 	case "baseline":
 		n.printSection("BASELINE", "No fault is active yet. "+n.leader+" is the leader.")
 	case "fixed":
-		n.printSection("FIX", n.play.Fix)
+		n.printSection("FIX", n.demo.Fix)
 	case "recovery":
 		fmt.Fprintln(n.w, "\nStopping the cluster and analysing the run …")
 	}
