@@ -125,7 +125,8 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 	}
 }
 
-// A node restarts with a new IP address. The meter must verify the change, and the node's old DNS record becomes stale.
+// A node restarts with a new IP address, which the meter must verify. With dns.stale, its name must keep resolving to
+// the old address until the heal.
 func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(c *cluster.Config) {
