@@ -154,7 +154,7 @@ func (t *rateTraceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }
 
-// hadNonzeroRate reports whether the trace specifies a rate above 0 at any time within its first elapsed nanoseconds.
+// hadNonzeroRate reports whether the trace has a rate above 0 at any time between its start and the given offset.
 func (t *rateTraceMeter) hadNonzeroRate(by time.Duration) bool {
 	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.BitsPerSec > 0 && s.At < by })
 }
