@@ -31,8 +31,9 @@ type Report struct {
 	PlansWithEqualReplicas int   `json:"compared"` // number of plans after which all replicas were found equal
 	Findings
 	ClusterStates []StateCoverage `json:"moments"`
-	Cells         int             `json:"combinations"`
-	Uncovered     []Cell          `json:"never"` // coverage cells that were never run or whose cluster state was not reached
+	// Cells is the total number of coverage cells; see [Cell].
+	Cells     int    `json:"combinations"`
+	Uncovered []Cell `json:"never"` // coverage cells that were never run or whose cluster state was not reached
 
 	Covered []CellCount            `json:"covered,omitempty"`
 	Actions map[string]ActionCount `json:"actions,omitempty"` // action counts, by kind
@@ -46,7 +47,8 @@ type Report struct {
 	Workloads map[string]int `json:"workloads,omitempty"`
 	FileOps   []FileOp       `json:"file_ops,omitempty"`
 	Time      TimeSplit      `json:"time,omitzero"` // wall time breakdown, summed over all runs
-	// FaultSet identifies the sets of fault templates that the hunt uses; see [Generator.UseAddedFaults].
+	// FaultSet is extraFaultSet if the hunt also uses the extra fault templates, and otherwise 0; see
+	// [Generator.UseAddedFaults].
 	FaultSet int `json:"fault_set,omitempty"`
 }
 
@@ -59,7 +61,7 @@ type Findings struct {
 
 	Pending     []Failure `json:"pending,omitempty"`     // failures that await reproduction
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
-	// DescribeUnchecked describes the violations that the search could not have found with its load.
+	// NotChecked describes the violations that the search could not have detected with its load.
 	NotChecked string `json:"not_checked,omitempty"`
 
 	Started []StartedRun `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
@@ -99,8 +101,7 @@ func (f Findings) UnconfirmedOrPending() []Finding {
 
 // hasKind reports whether a finding of the same kind as found exists. c is the case of the run that produced found.
 func (f *Findings) hasKind(found Finding, c Case) bool {
-	// A finding that occurs only with the strict power-loss model does not cover a failure of the same kind with the
-	// default model.
+	// A finding that needs the strict power-loss model differs from a failure of the same kind under the default model.
 	strict := slices.ContainsFunc(c.Faults, Fault.UsesStrictModel)
 	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrictModel()) }
 	return slices.ContainsFunc(f.Found, same)
@@ -144,12 +145,13 @@ type FailedRecovery struct {
 	Why        string `json:"why"`
 	CrashPoint string `json:"point,omitempty"` // the crash point, in a crashtest
 	File       string `json:"file,omitempty"`  // path of the scenario file with the plan
-	// always true, except in reports of older versions for faults on a majority of the nodes
+	// Survivable is always true in new reports. Older versions set it to false if the faults affected a majority of the
+	// nodes.
 	Survivable bool `json:"survivable"`
 	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 }
 
-// InconclusiveRun is an inconclusive run.
+// An InconclusiveRun names a run that ended without a verdict, and gives the reason.
 type InconclusiveRun struct {
 	Run string `json:"run"`
 	Why string `json:"why"`

@@ -89,9 +89,11 @@ func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	return nil
 }
 
-// keepViolation renames the directory of a killed run, so that the next run with the same number does not overwrite it,
-// and records the run's violation. started is nil for a reproduction run and for a search of an older version. In that
-// case the violation is recorded as unconfirmed.
+// keepViolation records the violation of a run that was killed. It first renames the run's directory, so that the next
+// run with the same number does not overwrite it.
+//
+// started is nil if the run's case is unknown, as for a reproduction run or a search by an older version. The violation
+// cannot be reproduced then, and is recorded as unconfirmed.
 func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *StartedRun) error {
 	kept := dir + "-killed"
 	for n := 2; exists(kept); n++ {
