@@ -263,8 +263,8 @@ func (r Resource) isExplainedBy(member Resource) bool {
 	return r.Share != nil && (*r.Share <= *member.Share+minGroupGain || r.Interval.Low <= *member.Share)
 }
 
-// setNodeAndAdvice sets the resource's node to the one that its faults hit, if it has faults. If the resource's share
-// is significant, it also sets Forecast, Remedy and Command.
+// setNodeAndAdvice sets Node for a resource that is located wherever its faults were injected. If the resource's share
+// of the metric is significant, it also sets Forecast, Remedy and Command.
 func (r *Resource) setNodeAndAdvice(m rankingMetric) {
 	t := r.trials
 	if len(t.removedCosts()) > 0 && !r.subject.Aside {
