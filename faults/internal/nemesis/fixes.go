@@ -229,20 +229,20 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.VerifyFunc, 
 		return nil, fmt.Errorf("%s cannot be changed while it is active", x.Fault)
 	}
 	n.stopMeasuring(ctx, func(o *faultRun) bool { return o == l }, true)
-	dose := l.Params.Clone()
+	params := l.Params.Clone()
 	kind, _ := plan.LookupKind(l.Kind)
 	for _, p := range kind.Params {
 		if slices.Contains(kind.OneOf, p.Name) {
-			delete(dose, p.Key())
+			delete(params, p.Key())
 		}
 	}
-	maps.Copy(dose, x.Params)
+	maps.Copy(params, x.Params)
 	l.changeMu.Lock()
 	defer l.changeMu.Unlock()
 	if !n.handleIsValid(l, h) {
 		return nil, fmt.Errorf("%s is already healed", x.Fault)
 	}
-	if err := h.inj.Set(ctx, dose); err != nil {
+	if err := h.inj.Set(ctx, params); err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -271,7 +271,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.VerifyFunc, 
 			defer cancelAtEnd()
 		}
 		fault.Sleep(ctx, settleTime)
-		return g.Raised(ctx, dose)
+		return g.Raised(ctx, params)
 	}, nil
 }
 

@@ -272,15 +272,15 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		obs = <-observations
 	}
 	if why := revertReason(); why != "" {
-		obs.verified = run.EffectAbsent
+		obs.effect = run.EffectAbsent
 		obs.why = why + "; before that: " + obs.why
 		obs.reverted = true
 		obs.values = run.CauseRemovedExternally.Mark(maps.Clone(obs.values))
-	} else if l.triggerWatch != nil && l.triggerWatch.holdTimedOut.Load() {
-		obs.verified = run.EffectAbsent
+	} else if l.triggerWatch != nil && l.triggerWatch.blockTimedOut.Load() {
+		obs.effect = run.EffectAbsent
 		obs.why = "the injection took so long that the node continued past the event; " + obs.why
 	} else if wrongDuration {
-		obs.verified = run.EffectAbsent
+		obs.effect = run.EffectAbsent
 		obs.why = timingNote + "; measured: " + obs.why
 		if l.startDelay > (l.End-l.Start)/2 { // the injection itself caused the delay, as a slow restart can
 			obs.values = run.MarkTooShort(maps.Clone(obs.values), 3*l.startDelay)
@@ -289,7 +289,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		}
 	} else {
 		if why := n.checkTooShort(l, a, obs); why != "" {
-			obs.verified = run.EffectUnmeasured
+			obs.effect = run.EffectUnmeasured
 			obs.why = why + "; " + obs.why
 		}
 		if timingNote != "" {
@@ -312,7 +312,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	}
 	n.emit(run.Event{
 		T: int64(l.result.endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind,
-		Measured: l.result.values, Bit: l.result.verified, Text: l.result.why,
+		Measured: l.result.values, Bit: l.result.effect, Text: l.result.why,
 	})
 	if err != nil && !follows {
 		n.recordFailure(l, fmt.Errorf("heal: %w", err))

@@ -17,7 +17,7 @@ import (
 
 // A fault that closely follows another either takes over that fault's meter, or takes its own baseline before that
 // fault begins.
-func TestBackToBackFaultsShareABaselineOrTakeItEarlier(t *testing.T) {
+func TestBackToBackFaultsGetAFaultFreeBaseline(t *testing.T) {
 	const ms = time.Millisecond
 	f := func(kind, on string, baseline, to, add time.Duration) plan.Fault {
 		f := plan.Fault{Kind: kind, On: on, Start: baseline * ms, End: to * ms, Params: plan.Params{"add_ns": int64(add)}}
@@ -73,7 +73,7 @@ func TestRapidlyRepeatedFaultsShareOneBaselineMeasurement(t *testing.T) {
 					at := 2*second + time.Duration(i)*360*ms
 					fs = append(fs, plan.Fault{ID: fmt.Sprint("f", i+1), Kind: "disk.delay", On: "n1", Start: at, End: at + 300*ms})
 				}
-				recorder, err := playFaults(t, s, t.Context(), fs...)
+				recorder, err := runFaults(t, s, t.Context(), fs...)
 				if err != nil {
 					t.Error(err)
 				}

@@ -210,7 +210,7 @@ func (r *eventRecorder) lastText(typ run.EventType) string {
 	return ""
 }
 
-func playFaults(t *testing.T, s *fakeEnv, ctx context.Context, fs ...plan.Fault) (*eventRecorder, error) {
+func runFaults(t *testing.T, s *fakeEnv, ctx context.Context, fs ...plan.Fault) (*eventRecorder, error) {
 	t.Helper()
 	recorder := &eventRecorder{}
 	n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
@@ -238,7 +238,7 @@ const second = time.Second
 func TestFaultIsInjectedMeasuredHealedAndVerifiedInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		recorder, err := playFaults(t, s, t.Context(),
+		recorder, err := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 5 * second})
 		if err != nil {
 			t.Error(err)
@@ -254,7 +254,7 @@ func TestFaultOnLeaderHitsTheNodeThatLeadsAtInjectionTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		time.AfterFunc(1900*time.Millisecond, func() { s.setLeader("n4", 8) }) // after the baseline was taken
-		recorder, _ := playFaults(t, s, t.Context(),
+		recorder, _ := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		assertEqual(t, "actions", s.log, []string{"baseline n2", "baseline n4", "inject n4", "heal n4"})
 		if e := recorder.summaries("")[0]; e != "2.3s fired n4" {
@@ -264,7 +264,7 @@ func TestFaultOnLeaderHitsTheNodeThatLeadsAtInjectionTime(t *testing.T) {
 }
 
 // A leader change is reported once. The fault moves to the new leader only if it has "follow: role".
-func TestLeaderChangeIsReportedOnceAndMovesTheFaultOnlyOnRequest(t *testing.T) {
+func TestFaultFollowsANewLeaderOnlyIfConfigured(t *testing.T) {
 	for _, tt := range []struct {
 		follow string
 		want   []string
@@ -276,7 +276,7 @@ func TestLeaderChangeIsReportedOnceAndMovesTheFaultOnlyOnRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				time.AfterFunc(2*second, func() { s.setLeader("n4", 8) })
-				recorder, _ := playFaults(t, s, t.Context(),
+				recorder, _ := runFaults(t, s, t.Context(),
 					plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: second, End: 6 * second})
 				assertEqual(t, "actions", s.log, tt.want)
 				moves := 0
@@ -306,7 +306,7 @@ func TestInterruptHealsFaultsImmediately(t *testing.T) {
 		s := newFakeEnv()
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(3*second/2, cancel) // no timer of the nemesis is due at this time
-		recorder, err := playFaults(t, s, ctx,
+		recorder, err := runFaults(t, s, ctx,
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 60 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n2", Start: 30 * second, End: 60 * second})
 		if !errors.Is(err, context.Canceled) {
@@ -344,7 +344,7 @@ func TestFailedInjectionEmitsEventAndReturnsNoError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.injectErr = errors.New("no room")
-		recorder, err := playFaults(t, s, t.Context(),
+		recorder, err := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 3 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n9", Start: second, End: 3 * second})
 		if err != nil {
@@ -393,7 +393,7 @@ func TestOverlappingFaultsAreEachMeasured(t *testing.T) {
 			return &timingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
 		// f2 begins and ends within f1, on the same disk.
-		recorder, err := playFaults(t, s, t.Context(),
+		recorder, err := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 10 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 4 * second, End: 6 * second, Params: plan.Params{"second": true}})
 		if err != nil {
@@ -420,7 +420,7 @@ func TestOverlappingFaultsAreEachMeasured(t *testing.T) {
 	})
 }
 
-func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
+func TestOverlappingFaultsAreEachConfirmedHealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		var spans sync.Map
@@ -429,7 +429,7 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 		}
 		// By the time f2's heal can be verified, f1, which was active at f2's baseline, has ended. f4 begins just as f1
 		// ends.
-		recorder, err := playFaults(t, s, t.Context(),
+		recorder, err := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 6 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 2 * second, End: 5 * second, Params: plan.Params{"second": true}},
 			plan.Fault{ID: "f3", Kind: "disk.delay", On: "n1", Start: 4 * second, End: 8 * second},
@@ -512,7 +512,7 @@ func TestFaultWithoutDurationEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.endsAfter = 500 * time.Millisecond
-		recorder, _ := playFaults(t, s, t.Context(),
+		recorder, _ := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: second, End: second})
 		assertEqual(t, "events", recorder.summaries(""),
 			[]string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
@@ -612,12 +612,12 @@ func TestCheckTimingReportsFaultsThatStartOrEndLate(t *testing.T) {
 }
 
 // No node can be selected until the fault's planned end, so the fault must fail without being injected.
-func TestFaultReadyAfterItsPlannedEndIsNotInjected(t *testing.T) {
+func TestFaultIsNotInjectedAfterItsPlannedEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.setLeader("", 8) // there is no leader until the fault's planned end
 		time.AfterFunc(3*second, func() { s.setLeader("n4", 9) })
-		recorder, err := playFaults(t, s, t.Context(),
+		recorder, err := runFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		if err != nil {
 			t.Error(err)
@@ -647,7 +647,7 @@ func (m *failingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading
 }
 
 // A fault that is too short for its meter is reported as unmeasured, with its line in the scenario.
-func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
+func TestVeryShortFaultIsReportedAsUnmeasured(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		kind   string
@@ -679,7 +679,7 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 }
 
 // Prolonging a phase extends the faults that end with it, and postpones the faults that begin after it.
-func TestProlongingAPhaseExtendsItsFaultsAndPostponesLaterFaults(t *testing.T) {
+func TestExtendingAPhaseShiftsTheFaultSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}
 		n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)

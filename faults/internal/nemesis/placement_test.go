@@ -143,9 +143,9 @@ func TestMinorityMajorityPartitionIncludesAllNodes(t *testing.T) {
 	}
 }
 
-// TestBridgeNodeStaysConnectedToBothRandomHalvesOfAPartition checks that the bridge node keeps all its links, that the
+// TestBridgeNodeReachesBothSidesOfAPartition checks that the bridge node keeps all its links, that the
 // other nodes are split in half, and that the halves depend on the seed.
-func TestBridgeNodeStaysConnectedToBothRandomHalvesOfAPartition(t *testing.T) {
+func TestBridgeNodeReachesBothSidesOfAPartition(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range uint64(20) {
 		f := plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "leader"}}
@@ -173,7 +173,7 @@ func TestSameSeedSelectsSameRandomNode(t *testing.T) {
 }
 
 // A partition depends on node roles only if its "isolate" or "bridge" parameter names a role.
-func TestPartitionThatIsolatesOrBridgesByRoleTracksThatRole(t *testing.T) {
+func TestPartitionSelectedByRoleTracksRoleChanges(t *testing.T) {
 	for name, tt := range map[string]struct {
 		params plan.Params
 		bound  bool
@@ -257,7 +257,7 @@ func TestDescribeRoleChangesIgnoresOtherShards(t *testing.T) {
 }
 
 // This test checks, for pairs of faults, whether the second affects the measurement of the first.
-func TestWhichFaultsInterfereWithMeasuringAnotherFault(t *testing.T) {
+func TestInterferenceBetweenConcurrentFaultsIsDetected(t *testing.T) {
 	nodes := func(names ...string) fault.Site { return fault.Site{Nodes: names} }
 	links := func(from, to string) fault.Site { return fault.Site{Links: []fault.Link{{From: from, To: to}}} }
 	for _, tt := range []struct {
@@ -289,8 +289,8 @@ func TestWhichFaultsInterfereWithMeasuringAnotherFault(t *testing.T) {
 	}
 }
 
-// TestEveryPairSelectorSelectsAllPeerOrClientLinks checks that "every pair" includes both directions of each link.
-func TestEveryPairSelectorSelectsAllPeerOrClientLinks(t *testing.T) {
+// TestSelectingAllNodePairsYieldsLinksInBothDirections checks that "every pair" includes both directions of each link.
+func TestSelectingAllNodePairsYieldsLinksInBothDirections(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Role: "leader"}, {Node: "n2", Role: "follower"}, {Node: "n3", Role: "follower"}}
 	for plane, want := range map[string]int{PlanePeer: 6, PlaneClient: 6, PlaneBoth: 12} {
 		for _, from := range []string{"", selector.EveryPair, " every  pair"} {
@@ -326,7 +326,7 @@ func TestNodeSelectorsAcceptNamesOfNodeGroups(t *testing.T) {
 
 // Nodes that are not replicas, such as witnesses and spares, must also be cut off when a partition isolates a node or
 // splits the whole cluster.
-func TestNetworkFaultAgainstAllOtherNodesIncludesNonReplicaNodes(t *testing.T) {
+func TestPartitionAlsoCutsOffWitnessAndSpareNodes(t *testing.T) {
 	st := []cluster.Status{
 		{Node: "n1", Group: "store"},
 		{Node: "n2", Group: "store"},

@@ -148,7 +148,7 @@ const maxProfileLookahead = time.Minute
 // the next severity.
 func (i *profiledInjection) awaitPeakOrOff(
 	ctx context.Context,
-) (_ context.Context, healthy bool, _ context.CancelFunc) {
+) (_ context.Context, isOff bool, _ context.CancelFunc) {
 	for {
 		i.mu.Lock()
 		severity := i.severity
@@ -204,8 +204,8 @@ func (c *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
 // in most off periods.
 func (c *offPeriodCounts) applyTo(obs *observation) {
 	switch {
-	case c.stillActive > c.inactive && obs.verified == run.EffectVerified:
-		obs.verified = run.EffectAbsent
+	case c.stillActive > c.inactive && obs.effect == run.EffectVerified:
+		obs.effect = run.EffectAbsent
 		obs.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", c.stillActive,
 			c.stillActive+c.inactive, c.lastActiveReason)
 	case c.stillActive+c.inactive > 0:

@@ -20,7 +20,7 @@ func diskDelayWithProfile(p plan.Profile) plan.Fault {
 }
 
 // The severity must follow the profile, and the fault must be measured at its peak severity.
-func TestFaultSeverityFollowsItsScheduleAndIsMeasuredAtItsPeak(t *testing.T) {
+func TestFaultSeverityFollowsItsSchedule(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		profile plan.Profile
@@ -49,7 +49,7 @@ func TestFaultSeverityFollowsItsScheduleAndIsMeasuredAtItsPeak(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
-				recorder, err := playFaults(t, s, t.Context(), diskDelayWithProfile(tt.profile))
+				recorder, err := runFaults(t, s, t.Context(), diskDelayWithProfile(tt.profile))
 				if err != nil {
 					t.Error(err)
 				}
@@ -68,11 +68,11 @@ func (m neverHealedMeter) Healed(context.Context) (fault.Reading, fault.Answer, 
 }
 
 // A flapping fault must not be verified if it stays active while it should be off.
-func TestFlappingFaultActiveInOffPeriodsIsNotVerified(t *testing.T) {
+func TestFlappingFaultIsNotVerifiedIfItNeverSwitchesOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.newMeter = func(string) fault.Meter { return neverHealedMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
-		recorder, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5}))
+		recorder, _ := runFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5}))
 		words := recorder.summaries("")
 		if !slices.Contains(words, "9.99s measured no") ||
 			!strings.Contains(recorder.lastText(run.FaultMeasured), "still active in 4 of 4 off periods") {
@@ -91,23 +91,23 @@ func (m lateSamplingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 }
 
 // A meter that samples at the very end of a measurement must still see the flapping fault switched on.
-func TestLateSampleOfFlappingFaultIsTakenBeforeItSwitchesOff(t *testing.T) {
+func TestFlappingFaultIsMeasuredWhileSwitchedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.newMeter = func(string) fault.Meter { return lateSamplingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
-		recorder, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: second, Duty: 0.5}))
+		recorder, _ := runFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: second, Duty: 0.5}))
 		if words := recorder.summaries(""); !slices.Contains(words, "9.99s measured yes") {
 			t.Errorf("events = %q, %q", words, recorder.lastText(run.FaultMeasured))
 		}
 	})
 }
 
-func TestInterruptStopsScheduledSeverityChangesAndHealsTheFault(t *testing.T) {
+func TestInterruptHealsAFaultWithVaryingSeverity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*second+second/2)
 		defer cancel()
-		_, _ = playFaults(t, s, ctx, diskDelayWithProfile(plan.Profile{Step: 4, Every: second}))
+		_, _ = runFaults(t, s, ctx, diskDelayWithProfile(plan.Profile{Step: 4, Every: second}))
 		assertEqual(t, "actions", s.log, []string{"baseline n1", "inject n1", "set n1 10ms", "heal n1"})
 	})
 }
@@ -123,7 +123,7 @@ func TestFailedSeverityChangeIsReported(t *testing.T) {
 			defer s.mu.Unlock()
 			s.injectErr = context.DeadlineExceeded
 		}()
-		recorder, _ := playFaults(t, s, t.Context(), f)
+		recorder, _ := runFaults(t, s, t.Context(), f)
 		if text := recorder.lastText(run.FaultFailed); !strings.Contains(text, "its profile stopped: severity 100%") {
 			t.Errorf("failed event = %q", text)
 		}

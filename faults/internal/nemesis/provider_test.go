@@ -18,7 +18,7 @@ func (p probeOnlyProvider) Inject(context.Context, fault.Site, fault.Dose) (faul
 }
 
 // The first provider that works is chosen, unless the scenario requests a provider by name.
-func TestChoosePicksFirstWorkingOrRequestedFaultProvider(t *testing.T) {
+func TestChooseProviderPicksTheFirstThatWorks(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
 	unknown := errors.New("probe timed out")
 	for _, tt := range []struct {

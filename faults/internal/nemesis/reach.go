@@ -26,7 +26,7 @@ func (n *Nemesis) watchUnaffectedFiles(l *faultRun, site fault.Site) func(*obser
 		if files == "" {
 			return
 		}
-		obs.verified = run.EffectAbsent
+		obs.effect = run.EffectAbsent
 		obs.why = "it cannot reach " + files + ", which the node writes outside its disk"
 		obs.values = run.CauseFilesOutsideDisk.Mark(maps.Clone(obs.values))
 		delete(obs.values, run.OnlyRestartLateKey)

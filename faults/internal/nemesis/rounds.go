@@ -32,12 +32,12 @@ const placementTime = 500 * time.Millisecond
 // A fault with a severity profile never runs in rounds, since the profile has its own schedule.
 func runsInRounds(f plan.Fault) bool {
 	kind, ok := plan.LookupKind(f.Kind)
-	busy := f.Params.Duration("length")
+	pauseLength := f.Params.Duration("length")
 	if f.Params.String("dist") == "pareto" {
-		busy *= 2 // allow for the longer mean of the Pareto distribution
+		pauseLength *= 2 // allow for the longer mean of the Pareto distribution
 	}
 	return ok && kind.SelectorForm == plan.OnNodes && f.Follow != "" && f.Profile == nil &&
-		f.Params.Duration("every")-busy >= placementTime
+		f.Params.Duration("every")-pauseLength >= placementTime
 }
 
 // periodTimes returns when the current pause of a periodic fault ends (now, if none is in progress), and when its next
@@ -136,13 +136,13 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	if timingNote, wrong := checkTiming(end()-start, all[0].injectedAt-start, 0); timingNote != "" {
 		obs.why += "; " + timingNote
 		if wrong {
-			obs.verified = run.EffectAbsent
+			obs.effect = run.EffectAbsent
 		}
 	}
 	n.updateState(l, obs)
 	n.emit(run.Event{
 		T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: obs.values,
-		Bit: obs.verified, Text: obs.why,
+		Bit: obs.effect, Text: obs.why,
 	})
 	// A GC pause cannot be cut short, so the last round may end after the fault's planned end.
 	n.markHealed(l, int64(max(endedAt, all[len(all)-1].endedAt)), affectedNodes(all))
@@ -166,7 +166,7 @@ func (n *Nemesis) runRound(
 	case err != nil && (before == nil || ctx.Err() != nil):
 		return r, fmt.Errorf("%w: %w", errNotApplied, err)
 	case err != nil:
-		r.result = &observation{verified: run.EffectAbsent, why: err.Error()}
+		r.result = &observation{effect: run.EffectAbsent, why: err.Error()}
 		return r, nil
 	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
@@ -240,7 +240,7 @@ const (
 // took effect and ran at the requested interval. A tenth of the rounds may fail, to allow for a busy host. A pause of
 // random length that is longer than the interval postpones the next round.
 func summarizeRounds(all []roundResult, every, length time.Duration) *observation {
-	obs := &observation{verified: run.EffectVerified}
+	obs := &observation{effect: run.EffectVerified}
 	var bad []string
 	var intervals, lengths []time.Duration
 	missed := 0
@@ -265,13 +265,13 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 			lengths = append(lengths, time.Duration(p50))
 		}
 		switch {
-		case r.result.verified == run.EffectVerified:
+		case r.result.effect == run.EffectVerified:
 		case r.unaffected:
 			unaffected++
 		default:
 			missed++
 		}
-		if r.result.verified != run.EffectVerified && len(bad) < 3 {
+		if r.result.effect != run.EffectVerified && len(bad) < 3 {
 			bad = append(bad, fmt.Sprintf("round %d on %s: %s", i+1, strings.Join(r.nodes, ","), r.result.why))
 		}
 	}
@@ -294,20 +294,20 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 		obs.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", unaffected)
 	}
 	if missed > len(all)/10 || unaffected == len(all) {
-		obs.verified = run.EffectAbsent
+		obs.effect = run.EffectAbsent
 		obs.why += fmt.Sprintf("; %d not verified: %s", missed+unaffected, strings.Join(bad, "; "))
 	}
 	if badIntervals > len(intervals)/10 {
-		obs.verified = run.EffectAbsent
+		obs.effect = run.EffectAbsent
 		obs.why += fmt.Sprintf("; %d of %d intervals were off: no node had the role when a round was due, "+
 			"or the previous round took too long", badIntervals, len(intervals))
 	}
 	if len(all) < requested-max(requested/10, 1) {
-		obs.verified = run.EffectAbsent
+		obs.effect = run.EffectAbsent
 		obs.why += "; the other rounds did not run"
 	}
 	if i := slices.IndexFunc(all,
-		func(r roundResult) bool { return r.result.verified == run.EffectVerified }); obs.verified == run.EffectVerified && i >= 0 {
+		func(r roundResult) bool { return r.result.effect == run.EffectVerified }); obs.effect == run.EffectVerified && i >= 0 {
 		obs.why += fmt.Sprintf("; round %d: %s", i+1, all[i].result.why)
 	}
 	return obs

@@ -48,7 +48,7 @@ func TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval(t *testing.T) {
 					time.AfterFunc(tt.election, func() { s.setLeader(next, in) })
 					return i
 				}
-				recorder, err := playFaults(t, s, t.Context(), plan.Fault{
+				recorder, err := runFaults(t, s, t.Context(), plan.Fault{
 					ID: "f1", Kind: "process.crashloop", On: "leader", Follow: "role", Start: 2 * second,
 					End:    18 * second,
 					Params: plan.Params{"every_ns": int64(tt.every)},
@@ -78,10 +78,10 @@ func TestPeriodicFaultHitsCurrentLeaderAtRequestedInterval(t *testing.T) {
 func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	for _, tt := range []struct {
-		name, kind string
-		params     plan.Params
-		moves      time.Duration // when the leader changes, relative to the fault's start
-		want       []string      // expected time and node of each injection
+		name, kind     string
+		params         plan.Params
+		leaderChangeAt time.Duration // when the leader changes, relative to the fault's start
+		want           []string      // expected time and node of each injection
 	}{
 		{"link fault", "net.reset", plan.Params{"every_ns": 3000 * ms}, 1100 * time.Millisecond, []string{"2s n2", "5s n4"}},
 		{"the leader moves just before a repetition", "net.reset", plan.Params{"every_ns": 3000 * ms}, 2700 * time.Millisecond, []string{"2s n2", "5.1s n4"}},
@@ -98,12 +98,12 @@ func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 					got = append(got, fmt.Sprintf("%v %s", time.Since(begun).Round(10*time.Millisecond), name))
 					return i
 				}
-				time.AfterFunc(2*second+tt.moves, func() { s.setLeader("n4", 8) })
+				time.AfterFunc(2*second+tt.leaderChangeAt, func() { s.setLeader("n4", 8) })
 				f := plan.Fault{ID: "f1", Kind: tt.kind, Follow: "role", Start: 2 * second, End: 10 * second, Params: tt.params}
 				if f.From, f.To = "leader", "n5"; tt.kind == "process.pause" {
 					f.On, f.From, f.To = "leader", "", ""
 				}
-				if _, err := playFaults(t, s, t.Context(), f); err != nil {
+				if _, err := runFaults(t, s, t.Context(), f); err != nil {
 					t.Error(err)
 				}
 				assertEqual(t, "injections", got, tt.want)
@@ -113,16 +113,16 @@ func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 }
 
 // A periodic fault is verified only if its rounds took effect at the requested interval.
-func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) {
+func TestPeriodicFaultIsVerifiedOnlyIfItRepeatsOnTime(t *testing.T) {
 	rounds := func(every time.Duration, bits string) (all []roundResult) {
 		for i, b := range bits {
 			r := roundResult{
 				effectSeenAt: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
-				result: &observation{verified: run.EffectVerified, why: "as asked"},
+				result: &observation{effect: run.EffectVerified, why: "as asked"},
 			}
 			r.cutShort, r.unaffected = b == 'c', b == 's'
 			if b != 'y' && b != 'c' {
-				r.result.verified = run.EffectAbsent
+				r.result.effect = run.EffectAbsent
 			}
 			all = append(all, r)
 		}
@@ -152,8 +152,8 @@ func TestPeriodicFaultIsVerifiedOnlyIfRepetitionsTookEffectOnTime(t *testing.T) 
 		{"half of the rounds did not run", rounds(5*second, "yy"), run.EffectAbsent, "the other rounds did not run"},
 	} {
 		seen := summarizeRounds(tt.all, 5*second, 20*second)
-		if seen.verified != tt.want || !strings.Contains(seen.why, tt.why) {
-			t.Errorf("%s: %s, %q; want %s, %q", tt.name, seen.verified, seen.why, tt.want, tt.why)
+		if seen.effect != tt.want || !strings.Contains(seen.why, tt.why) {
+			t.Errorf("%s: %s, %q; want %s, %q", tt.name, seen.effect, seen.why, tt.want, tt.why)
 		}
 	}
 }

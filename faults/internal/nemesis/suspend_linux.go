@@ -83,9 +83,9 @@ func (f *SuspendableFault) reinjectAt(ctx context.Context, to fault.Site) error 
 
 // partitionBy splits items into the elements that occur in selected and those that do not. If selectAll is set, every
 // element counts as selected.
-func partitionBy[T comparable](all, some []T, everything bool) (in, out []T) {
-	for _, x := range all {
-		if everything || slices.Contains(some, x) {
+func partitionBy[T comparable](items, selected []T, selectAll bool) (in, out []T) {
+	for _, x := range items {
+		if selectAll || slices.Contains(selected, x) {
 			in = append(in, x)
 		} else {
 			out = append(out, x)

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	maxHoldTime   = 10 * time.Second      // longest time for which a trigger keeps a node blocked at its event
-	briefHoldTime = 20 * time.Millisecond // how long a node is blocked if the injection needs the node to run
-	killHoldTime  = time.Second           // extra time to block a node that the injection kills in the background
+	maxNodeBlockTime   = 10 * time.Second      // longest time for which a trigger keeps a node blocked at its event
+	briefNodeBlockTime = 20 * time.Millisecond // how long a node is blocked if the injection needs the node to run
+	killNodeBlockTime  = time.Second           // extra time to block a node that the injection kills in the background
 	// crashPollInterval is how often cancelOnCrash checks for a crash. It must be shorter than a node's downtime, or
 	// else a running action would be sent again to the restarted node.
 	crashPollInterval   = 10 * time.Millisecond
@@ -124,7 +124,7 @@ type triggerWatch struct {
 	releases      []func()         // releases[i] disarms armedTriggers[i]; safe to call repeatedly
 	firstEvent    chan run.Trigger // receives the first event on any node
 	hasFired      atomic.Bool      // set by the first event
-	holdTimedOut  atomic.Bool      // true if a node was released because it had been blocked for [maxNodeBlockTime]
+	blockTimedOut atomic.Bool      // true if a node was released because it had been blocked for [maxNodeBlockTime]
 }
 
 // release disarms the trigger on all nodes except the node named except, which may be "".
@@ -167,8 +167,8 @@ func (n *Nemesis) armTrigger(ctx context.Context, l *faultRun, nodes []string) (
 			case <-held:
 			case <-live.Done():
 			}
-			if fault.Sleep(live, maxHoldTime) {
-				w.holdTimedOut.Store(true)
+			if fault.Sleep(live, maxNodeBlockTime) {
+				w.blockTimedOut.Store(true)
 				release()
 			}
 		}()
@@ -216,12 +216,12 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	}
 	kind, _ := plan.LookupKind(l.Kind)
 	if l.Kind == "process.term" || (kind.AdminPath != "" && l.provider.Name != "emulated") {
-		defer time.AfterFunc(briefHoldTime, func() { w.release("") }).Stop()
+		defer time.AfterFunc(briefNodeBlockTime, func() { w.release("") }).Stop()
 	}
 	go func() {
 		<-l.injectionDone
 		if l.Kind == "process.restart" && l.progress.crashesNode {
-			fault.Sleep(ctx, killHoldTime)
+			fault.Sleep(ctx, killNodeBlockTime)
 		}
 		w.release("")
 	}()
@@ -236,8 +236,8 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 // fault.
 func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc {
 	start := n.plannedTime(l.Start)
-	hurry, hurried := fault.HurryFromContext(ctx)
-	if !hurried {
+	settings, fastMode := fault.HurryFromContext(ctx)
+	if !fastMode {
 		return func() time.Duration { return start() + l.When.Within }
 	}
 	from, timeout := l.progress.armed, l.When.Within
@@ -245,7 +245,7 @@ func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc 
 		serving, recovered := context.WithCancel(l.progress.finished)
 		context.AfterFunc(l.prerequisite.activeCtx, func() {
 			defer recovered()
-			hurry.AwaitServing(serving)
+			settings.AwaitServing(serving)
 		})
 		from, timeout = serving, min(timeout/3, recoveryGracePeriod)
 	}
@@ -338,14 +338,14 @@ func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 // accept returns true for the result. It returns the trigger's nodes and the fault's nodes or links, or nil, nil if ctx
 // ends first.
 func (n *Nemesis) awaitSelection(
-	ctx context.Context, f plan.Fault, want func(nodes, site []string) bool,
+	ctx context.Context, f plan.Fault, accept func(nodes, site []string) bool,
 ) (_, _ []string) {
 	for {
 		st := n.env.Statuses(ctx)
 		// Both calls use the fault's random stream, so that the same selector yields the same node.
 		nodes, err1 := cluster.Select(f.When.On, st, seed.Stream(n.seed, "fault/"+f.ID))
 		site, err2 := resolveSite(f, st, seed.Stream(n.seed, "fault/"+f.ID))
-		if err1 == nil && err2 == nil && ctx.Err() == nil && want(nodes, site.Names()) {
+		if err1 == nil && err2 == nil && ctx.Err() == nil && accept(nodes, site.Names()) {
 			return nodes, site.Names()
 		}
 		if err1 == nil && err2 == nil && !dependsOnRoles(f) && !dependsOnRoles(plan.Fault{On: f.When.On}) {

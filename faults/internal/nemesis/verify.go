@@ -18,8 +18,8 @@ import (
 // An observation is the result of measuring whether a fault took effect.
 type observation struct {
 	values map[string]any
-	// verified records whether the fault took effect, had no effect, or could not be measured.
-	verified run.Bit
+	// effect records whether the fault took effect, had no effect, or could not be measured.
+	effect   run.Bit
 	why      string
 	endedAt  time.Duration // when the measurement ended
 	duration time.Duration
@@ -30,7 +30,7 @@ type observation struct {
 // for each. An observation that clearly found no effect takes precedence. Otherwise the longer observation does.
 func (s *observation) outweighs(o *observation) bool {
 	noEffect := func(l *observation) bool {
-		return l.verified == run.EffectAbsent && (l.reverted || l.duration >= firstMeasureTime)
+		return l.effect == run.EffectAbsent && (l.reverted || l.duration >= firstMeasureTime)
 	}
 	if noEffect(s) != noEffect(o) {
 		return noEffect(s)
@@ -46,7 +46,7 @@ const healMargin = 10 * time.Millisecond
 // periods.
 func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *profiledInjection) *observation {
 	began := n.clock.Now()
-	obs := &observation{verified: run.EffectUnmeasured, why: a.noMeterReason}
+	obs := &observation{effect: run.EffectUnmeasured, why: a.noMeterReason}
 	defer func() { obs.endedAt = n.clock.Now(); obs.duration = obs.endedAt - began }()
 	if a.meter == nil {
 		n.updateState(l, obs)
@@ -62,16 +62,16 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	}
 	var others []activeFault
 	var note string
-	dose := l.injectionParams
+	params := l.injectionParams
 	var offChecks offPeriodCounts
 	if c != nil {
 		defer func() { offChecks.applyTo(obs); n.updateState(l, obs) }()
-		dose = c.kind.At(dose, l.Profile.Peak())
+		params = c.kind.At(params, l.Profile.Peak())
 	}
 	length := firstMeasureTime
-	var lastGoodReading time.Time // when the latest successful call of Measure ended
+	var lastMeasuredAt time.Time // when the latest successful call of Measure ended
 	for {
-		if obs.verified != run.EffectVerified {
+		if obs.effect != run.EffectVerified {
 			// Refresh the list of interfering faults. It may include a fault that has ended since, and waiting for that
 			// fault to be active again would never end.
 			others = n.interferingFaults(l, a.site)
@@ -79,13 +79,13 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		}
 		window, cancel := n.contextWhileFaultsUnchanged(ctx, l, a.site, others)
 		if c != nil {
-			profileWindow, healthy, endWindow := c.awaitPeakOrOff(window)
-			if ctx.Err() != nil && obs.verified != run.EffectUnmeasured { // the fault ended before its next peak
+			profileWindow, isOff, endWindow := c.awaitPeakOrOff(window)
+			if ctx.Err() != nil && obs.effect != run.EffectUnmeasured { // the fault ended before its next peak
 				endWindow()
 				cancel()
 				return obs
 			}
-			if healthy {
+			if isOff {
 				offChecks.checkPeriod(profileWindow, a.meter)
 				endWindow()
 				cancel()
@@ -100,51 +100,51 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			}(cancel)
 		}
 		limited, stop := context.WithTimeout(window, length)
-		r, answer, err := a.meter.Measure(limited, dose)
+		r, answer, err := a.meter.Measure(limited, params)
 		unsure, isUnsure := errors.AsType[*fault.InconclusiveError](err)
 		early := limited.Err() == nil // the meter returned early because it has enough samples
 		early = early && (c == nil || !l.Profile.OnOff() || offChecks.inactive+offChecks.stillActive > 0)
 		stop()
 		cancel()
 		switch {
-		case isUnsure && (obs.verified == run.EffectUnmeasured ||
-			(obs.verified == run.EffectAbsent && run.CauseOf(obs.values) != "")):
+		case isUnsure && (obs.effect == run.EffectUnmeasured ||
+			(obs.effect == run.EffectAbsent && run.CauseOf(obs.values) != "")):
 			// An inconclusive measurement replaces an earlier "no effect" result only if that result has a known cause.
 			// Without a known cause, the earlier result is evidence against the fault, and is kept.
 			obs.values = r.Values
-			obs.verified = run.EffectUnmeasured
+			obs.effect = run.EffectUnmeasured
 			obs.why = unsure.Why + note
-		case err != nil && !isUnsure && obs.verified == run.EffectVerified &&
-			time.Since(lastGoodReading) >= firstMeasureTime:
+		case err != nil && !isUnsure && obs.effect == run.EffectVerified &&
+			time.Since(lastMeasuredAt) >= firstMeasureTime:
 			// The fault may have been reverted since the last successful measurement.
-			obs.verified = run.EffectUnmeasured
+			obs.effect = run.EffectUnmeasured
 			obs.why = fmt.Sprintf("not measured for its last %s: %v; before that: %s",
-				fault.FormatDuration(time.Since(lastGoodReading)), err, obs.why)
+				fault.FormatDuration(time.Since(lastMeasuredAt)), err, obs.why)
 		case err != nil && obs.values != nil: // keep the earlier result
 		case err != nil:
 			obs.why = err.Error() + note
 		case answer.Yes:
 			obs.values = r.Values
-			obs.verified = run.EffectVerified
+			obs.effect = run.EffectVerified
 			obs.why = answer.Why + note
 		default:
 			obs.values = r.Values
-			obs.verified = run.EffectAbsent
+			obs.effect = run.EffectAbsent
 			obs.why = answer.Why + note
 		}
 		n.updateState(l, obs)
 		if err == nil {
-			lastGoodReading = time.Now()
-		} else if early && obs.verified == run.EffectVerified { // the meter failed early: measure again after a pause
+			lastMeasuredAt = time.Now()
+		} else if early && obs.effect == run.EffectVerified { // the meter failed early: measure again after a pause
 			early = !fault.Sleep(ctx, verifyRetryInterval)
 		}
 		if ctx.Err() != nil || early {
 			return obs
 		}
-		if obs.verified == run.EffectVerified && !l.reportedEarly {
+		if obs.effect == run.EffectVerified && !l.reportedEarly {
 			l.reportedEarly = true
 			n.emit(run.Event{
-				T: n.now(), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: obs.values, Bit: obs.verified,
+				T: n.now(), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: obs.values, Bit: obs.effect,
 				Text: obs.why, Data: run.Pack(run.MeasureData{Final: new(false)}),
 			})
 		}
@@ -161,7 +161,7 @@ func (n *Nemesis) updateState(l *faultRun, obs *observation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l.state.Measured = maps.Clone(obs.values)
-	l.state.Bit = obs.verified
+	l.state.Bit = obs.effect
 	l.state.Why = obs.why
 }
 
@@ -298,14 +298,14 @@ func (n *Nemesis) contextWhileFaultsUnchanged(
 // awaitInterferingFaults waits until the function accept returns true for the list of faults that affect the
 // measurement of the fault l at site, or until ctx ends. It returns that list.
 func (n *Nemesis) awaitInterferingFaults(
-	ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool,
+	ctx context.Context, l *faultRun, site fault.Site, accept func(now []activeFault) bool,
 ) []activeFault {
 	for {
 		n.mu.Lock()
 		now := n.interferingFaultsLocked(l, site)
 		change := n.activeChanged
 		n.mu.Unlock()
-		if wanted(now) {
+		if accept(now) {
 			return now
 		}
 		select {
@@ -450,7 +450,7 @@ type measureTimeEstimator interface {
 func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) string {
 	timer, ok := n.env.(measureTimeEstimator)
 	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) ||
-		obs.verified == run.EffectVerified ||
+		obs.effect == run.EffectVerified ||
 		len(n.interferingFaults(l, a.site)) > 0 {
 		return ""
 	}
@@ -459,7 +459,7 @@ func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) str
 	}
 	need := timer.LooksFor(l.Kind, l.injectionParams)
 	if obs.duration >= need/2 ||
-		(obs.verified == run.EffectAbsent && fault.Dose(obs.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
+		(obs.effect == run.EffectAbsent && fault.Dose(obs.values).Float("n") >= 2 && !takesEffectGradually(l.Kind)) {
 		return ""
 	}
 	obs.values = run.MarkTooShort(maps.Clone(obs.values), need)

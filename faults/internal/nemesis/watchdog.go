@@ -34,10 +34,10 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 	go func() {
 		defer close(done)
 		for revertedChecks := 0; fault.Sleep(ctx, fault.WatchInterval); {
-			dose := l.Params
+			params := l.Params
 			if c != nil {
 				var ok bool
-				if dose, ok = c.peakParams(); !ok {
+				if params, ok = c.peakParams(); !ok {
 					revertedChecks = 0
 					continue
 				}
@@ -45,7 +45,7 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 			now := n.clock.Now()
 			why := ""
 			for _, s := range detectors {
-				why = cmp.Or(why, s.Undone(ctx, dose))
+				why = cmp.Or(why, s.Undone(ctx, params))
 			}
 			if ctx.Err() != nil { // the fault may have been healed during the check
 				return
@@ -86,7 +86,7 @@ func (i *profiledInjection) Undone(ctx context.Context, d fault.Dose) string {
 // checkRecurrence watches a healed periodic fault for one period. It returns a description if the fault recurs, and ""
 // otherwise. If the watch is cut short, for example because another fault begins or ends, it returns previousResult.
 func (n *Nemesis) checkRecurrence(
-	ctx context.Context, l *faultRun, a *placement, others []activeFault, before string,
+	ctx context.Context, l *faultRun, a *placement, others []activeFault, previousResult string,
 ) string {
 	m, ok := a.meter.(fault.RecurringMeter)
 	if !ok {
@@ -96,7 +96,7 @@ func (n *Nemesis) checkRecurrence(
 	defer cancel()
 	why := m.Relapse(ctx)
 	if ctx.Err() != nil {
-		return before
+		return previousResult
 	}
 	return why
 }

@@ -68,7 +68,7 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 					return &revertDetectingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.gone, from}
 				}
 				f := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "n1", Start: 2 * second, End: 10 * second, Params: plan.Params{"percent": 5.0}, Profile: tt.profile}
-				recorder, err := playFaults(t, s, t.Context(), f)
+				recorder, err := runFaults(t, s, t.Context(), f)
 				if err != nil {
 					t.Error(err)
 				}
@@ -82,9 +82,9 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 	}
 }
 
-// TestFaultRevertedAfterMovingToNewLeaderIsNotVerified uses a fault that follows the leader, and that was active for
+// TestRevertedFaultIsDetectedAfterALeaderChange uses a fault that follows the leader, and that was active for
 // longer on the first leader.
-func TestFaultRevertedAfterMovingToNewLeaderIsNotVerified(t *testing.T) {
+func TestRevertedFaultIsDetectedAfterALeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.setLeader("n1", 3)
@@ -94,7 +94,7 @@ func TestFaultRevertedAfterMovingToNewLeaderIsNotVerified(t *testing.T) {
 			return &revertDetectingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, func(at time.Duration) bool { return at > 7*second }, from}
 		}
 		f := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "leader", Follow: "role", Start: second, End: 10 * second, Params: plan.Params{"percent": 5.0}}
-		recorder, err := playFaults(t, s, t.Context(), f)
+		recorder, err := runFaults(t, s, t.Context(), f)
 		if got := recorder.lastText(run.FaultMeasured); err != nil || !strings.HasPrefix(got, "undone ") {
 			t.Errorf("%q, %v; events %q", got, err, recorder.summaries(""))
 		}
@@ -128,13 +128,13 @@ func (m *failsLaterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 }
 
 // A fault that was verified at first loses that verdict if its helper processes exit, or if its meter keeps failing.
-func TestFaultIsNotVerifiedIfItsProcessesExitOrMeasuringFails(t *testing.T) {
+func TestFaultIsNotVerifiedIfItsHelperOrMeterFailsMidway(t *testing.T) {
 	for _, tt := range []struct {
-		name          string
-		helpers       time.Duration // how long the helper processes run
-		meterWorksFor time.Duration
-		bit           string
-		why           string
+		name           string
+		helperLifetime time.Duration // how long the helper processes run
+		meterWorksFor  time.Duration
+		bit            string
+		why            string
 	}{
 		{"no failure", time.Hour, time.Hour, "measured yes", "as asked"},
 		{
@@ -148,12 +148,12 @@ func TestFaultIsNotVerifiedIfItsProcessesExitOrMeasuringFails(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				start := time.Now().Add(2 * second)
-				s.wrapInjection = func(i fault.Injection) fault.Injection { return helperInjection{i, start.Add(tt.helpers)} }
+				s.wrapInjection = func(i fault.Injection) fault.Injection { return helperInjection{i, start.Add(tt.helperLifetime)} }
 				s.newMeter = func(string) fault.Meter {
 					return &failsLaterMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, start.Add(tt.meterWorksFor)}
 				}
 				f := plan.Fault{ID: "f1", Kind: "cpu.steal", On: "n1", Start: 2 * second, End: 10 * second, Params: plan.Params{"percent": 50.0}}
-				recorder, err := playFaults(t, s, t.Context(), f)
+				recorder, err := runFaults(t, s, t.Context(), f)
 				if err != nil {
 					t.Error(err)
 				}
@@ -182,9 +182,9 @@ func (m *recurringFaultMeter) Relapse(ctx context.Context) string {
 
 func TestFaultThatKeepsRecurringIsNotReportedAsHealed(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		again time.Duration // how long after the heal the fault keeps recurring
-		want  string
+		name               string
+		recurrenceDuration time.Duration // how long after the heal the fault keeps recurring
+		want               string
 	}{
 		{"does not recur", 0, "verified yes"},
 		{"recurs briefly", 2 * second, "verified yes"},
@@ -193,12 +193,12 @@ func TestFaultThatKeepsRecurringIsNotReportedAsHealed(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
-				until := time.Now().Add(4*second + tt.again)
+				until := time.Now().Add(4*second + tt.recurrenceDuration)
 				s.newMeter = func(string) fault.Meter {
 					return &recurringFaultMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, until}
 				}
 				f := plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: 2 * second, End: 4 * second, Params: plan.Params{}}
-				recorder, err := playFaults(t, s, t.Context(), f)
+				recorder, err := runFaults(t, s, t.Context(), f)
 				if err != nil {
 					t.Error(err)
 				}
