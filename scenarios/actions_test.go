@@ -20,7 +20,7 @@ func scenarioWithActions(target, actions string) []byte {
 // execTarget is the YAML of a target that runs a user's program.
 const execTarget = "kind: exec, command: store, port: 7000, client: redis"
 
-func TestActionsResolveToAbsoluteTimesAndDefaultNodes(t *testing.T) {
+func TestResolveConvertsOperatorActionsToPlan(t *testing.T) {
 	s, err := Parse(scenarioWithActions(`kind: etcd, actions: {store.snapshot: {command: backup, verify: "test -s /data/b"}}`,
 		`{at: 3s, member.add: {}}, {at: 1s, member.add: {}}, {at: 4s, for: 2s, leader.move: {to: n5}}, `+
 			`{at: 0s, node.restart: {config: {version: 3.7, election: 2000ms}}}, {at: 0s, store.snapshot: {}}`),

@@ -269,7 +269,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 	d.enclosingMappings = append(d.enclosingMappings, mappingRef{s, path, n})
 	defer func() { d.enclosingMappings = d.enclosingMappings[:len(d.enclosingMappings)-1] }()
 	for _, e := range n.Keys {
-		if in := s.siblingWithField(n, e.Key); in != "" {
+		if in := s.nestedMappingWithField(n, e.Key); in != "" {
 			// The user wrote the key one level too high. Do not also report it as missing from the nested mapping.
 			d.failedPaths = append(d.failedPaths, joinPath(joinPath(path, in), e.Key))
 		}
@@ -340,7 +340,7 @@ func isSplitNumber(e, next yamldoc.Entry) bool {
 // nestedMappingWithField finds the right place for a key that is written one level too high in the mapping n. It
 // returns the name of the nested mapping of n that has a field called key. It returns "" if key is a field of s, or if
 // no nested mapping has such a field.
-func (s *spec) siblingWithField(n *yamldoc.Node, key string) string {
+func (s *spec) nestedMappingWithField(n *yamldoc.Node, key string) string {
 	if s.findField(key) != nil {
 		return ""
 	}

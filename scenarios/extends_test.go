@@ -38,7 +38,7 @@ const smallScenarioFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync
 // TestScenarioFileExpansion covers YAML aliases, the extends field and environment variables. Each file must parse to
 // the same scenario as its expanded equivalent, and the JSON schema must accept it. The source that Load returns must
 // parse to the same scenario in another directory and with other environment variables.
-func TestInheritanceAliasesAndVariablesExpandToTheEquivalentScenario(t *testing.T) {
+func TestScenarioFileExpansion(t *testing.T) {
 	schema := decodedSchema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
 	for _, tt := range []struct {
@@ -122,7 +122,7 @@ func TestInheritanceAliasesAndVariablesExpandToTheEquivalentScenario(t *testing.
 }
 
 // TestErrorsPointAtSourceLineAfterExpansion covers errors in inherited files, YAML aliases and environment variables.
-func TestErrorsInParentFilesAliasesAndVariablesPointAtTheirSourceLine(t *testing.T) {
+func TestErrorsPointAtSourceLineAfterExpansion(t *testing.T) {
 	bomb := "x-0: &a0 [x, x, x, x]\n"
 	for i := range 12 {
 		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
@@ -169,7 +169,7 @@ func TestErrorsInParentFilesAliasesAndVariablesPointAtTheirSourceLine(t *testing
 
 // TestInheritedFaultsGetLineNumberOfExtends checks that a fault from a parent file has the line number of the "extends"
 // field.
-func TestInheritedFaultsReportTheLineNumberOfTheExtendsField(t *testing.T) {
+func TestInheritedFaultsGetLineNumberOfExtends(t *testing.T) {
 	s, err := Parse([]byte("name: mine\nextends: quickstart\nexpect: [linearizable]\ntags: [a]"), "x.yaml")
 	if err != nil || s.Timeline.Faults[1].Line != 2 || s.Expect[0].Line != 3 || s.Tags[0] != "a" {
 		t.Errorf("Parse = %+v, %v", s, err)
@@ -178,7 +178,7 @@ func TestInheritedFaultsReportTheLineNumberOfTheExtendsField(t *testing.T) {
 
 // TestSomeFieldsSkipVariableExpansion checks that ${X} is left unchanged in the store's own configuration and in the
 // key name of a node selector.
-func TestEnvVariablesAreNotExpandedInStoreConfigOrKeyNames(t *testing.T) {
+func TestSomeFieldsSkipVariableExpansion(t *testing.T) {
 	t.Setenv("X", "1")
 	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}",
 		"on: leader",

@@ -18,7 +18,7 @@ func resolveWithLine(text, faults string) (*plan.Plan, error) {
 	return resolve(s, 1, "", describeNoOps)
 }
 
-func TestNodeResourceLimitsAreParsedWithUnitsAndOverrides(t *testing.T) {
+func TestParseNodeResourceLimits(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want plan.Resources // expected resources of node n3

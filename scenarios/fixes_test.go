@@ -29,7 +29,7 @@ expect: [p50(put) in fixed < 0.5x fault]
 `, fixes)
 }
 
-func TestMitigationsResolveToAbsoluteTimesAndTypedParameters(t *testing.T) {
+func TestResolveConvertsMitigationsToPlan(t *testing.T) {
 	s, err := Parse([]byte(scenarioWithFixes(`    - {at: 8s, limit.raise: {fault: f1, to: 200%}}
     - {at: 9s, leader.move: {to: n2}}
     - {at: 10s, node.restart: {config: {lock: rw, codec: json}, gogc: 400}}
@@ -89,7 +89,7 @@ func TestInvalidMitigationsAreRejectedWithLineAndColumn(t *testing.T) {
 }
 
 // TestExpectationOnMissingFixIsRejected uses an expectation about the time after a fix, in a timeline without fixes.
-func TestExpectationAboutTimeAfterMitigationIsRejectedWithoutAMitigation(t *testing.T) {
+func TestExpectationOnMissingFixIsRejected(t *testing.T) {
 	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
 	if _, err := Parse([]byte(text), "x.yaml"); err == nil ||
 		!strings.Contains(err.Error(), "the timeline has no fixes") {

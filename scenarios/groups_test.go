@@ -94,7 +94,7 @@ func TestErrorInANodeGroupIsReportedOnceWithItsLineNumber(t *testing.T) {
 	}
 }
 
-func TestNodeGroupsOfABuiltInTargetCanOverrideKindAndConfig(t *testing.T) {
+func TestNodeGroupsCanOverrideBuiltInTarget(t *testing.T) {
 	s, err := Parse([]byte(`version: 1
 name: mixed
 target:

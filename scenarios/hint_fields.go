@@ -49,7 +49,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	if len(d.errs) > maxPrintedErrors {
 		return
 	}
-	all := slices.Concat(s.correctionsIntoSiblings(n, e, from), d.correctionsIntoAncestors(from))
+	all := slices.Concat(s.correctionsIntoNestedMappings(n, e, from), d.correctionsIntoAncestors(from))
 	for _, w := range words {
 		c := correction{hint: nearest.DidYouMean([]string{w}), removeAt: from, addAt: keyLocation{path, w}}
 		if s.findField(w).spec.acceptsShape(e.Value) || (n.Entry(w) == nil && d.nearestMappingsWithField(key) == nil) {
@@ -96,7 +96,7 @@ func abbreviateValue(n *yamldoc.Node) string {
 
 // correctionsIntoNestedMappings returns corrections that move the entry e of the mapping n one level down, into each
 // nested mapping of n that has a field of the same name.
-func (s *spec) correctionsIntoSiblings(n *yamldoc.Node, e yamldoc.Entry, from keyLocation) (out []correction) {
+func (s *spec) correctionsIntoNestedMappings(n *yamldoc.Node, e yamldoc.Entry, from keyLocation) (out []correction) {
 	for _, f := range s.fields {
 		inner := f.spec.findField(e.Key)
 		if inner == nil || n.Entry(f.name) == nil || !inner.spec.acceptsShape(e.Value) {

@@ -32,8 +32,8 @@ func (doc *document) newUnknownPathError(sp *spec, rest, prefix string) *unknown
 	after := rest[len(name):]
 	u := &unknownPathError{validFields: "valid fields: " + strings.Join(sp.fieldNames(), ", ")}
 	add := func(path string) { u.guesses = append(u.guesses, pathGuess{path, path}) }
-	if n := doc.root.Find(prefix); n != nil && sp.siblingWithField(n, name) != "" {
-		add(joinPath(joinPath(prefix, sp.siblingWithField(n, name)), rest))
+	if n := doc.root.Find(prefix); n != nil && sp.nestedMappingWithField(n, name) != "" {
+		add(joinPath(joinPath(prefix, sp.nestedMappingWithField(n, name)), rest))
 	}
 	d := decoder{enclosingMappings: []mappingRef{{spec: scenarioSpec(new(Scenario))}, {spec: sp, path: prefix}}}
 	for _, other := range append([]string{name}, fieldSynonyms[name]...) {

@@ -183,7 +183,7 @@ func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 
 // TestUnitErrorsExplainHowToWriteTheUnit also checks that this advice is not replaced by a generic "the closest is"
 // hint.
-func TestErrorAboutAUnitKeepsItsOriginalAdvice(t *testing.T) {
+func TestUnitErrorsExplainHowToWriteTheUnit(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"timeline: {warmup: 2M}":              "write 2m for minutes or a number of days",
 		"expect: ['time_to_recover(f1) < 4']": "4 has no unit; write 4s",

@@ -11,7 +11,7 @@ import (
 
 // TestTutorialScenariosHaveRequiredExpectations checks that each tutorial scenario of `brownout learn` has expectations
 // for the baseline, the slowdown, the diagnosis and the fix.
-func TestTutorialScenariosExpectASlowdownItsDiagnosisAndItsFix(t *testing.T) {
+func TestTutorialScenariosHaveRequiredExpectations(t *testing.T) {
 	all := ListLessons()
 	for _, e := range all {
 		s, _, err := Load(e.Name, nil)

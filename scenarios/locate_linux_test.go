@@ -68,7 +68,7 @@ timeline:
 
 // TestLocateReportsLineInExtendingFile checks that the line number refers to the user's file, and not to the text that
 // results from merging it with its parent.
-func TestLocateReportsTheOriginalLineOfAFileThatExtendsAnother(t *testing.T) {
+func TestLocateReportsLineInExtendingFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +
 		"    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}\n"

@@ -6,7 +6,7 @@ import (
 )
 
 // TestDelayBetweenFollowersNeedsTwoFollowers uses a cluster of two nodes, which has only one follower.
-func TestDelayBetweenFollowersIsRejectedIfThereIsOnlyOneFollower(t *testing.T) {
+func TestDelayBetweenFollowersNeedsTwoFollowers(t *testing.T) {
 	for _, words := range []string{"from: followers, to: followers", "from: one follower, to: all but leader"} {
 		src := strings.NewReplacer("nodes: 3", "nodes: 2", "disk.delay: {on: leader, op: fsync, add: 20ms}",
 			"net.delay: {"+words+", add: 5ms}").Replace(smallScenario)

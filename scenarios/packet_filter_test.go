@@ -7,7 +7,7 @@ import (
 )
 
 // TestAdvancedNetworkFaultValidation covers port filters, MTU sizes, idle times and bandwidth traces.
-func TestPortMTUIdleAndRateTraceParametersOfNetworkFaultsAreValidated(t *testing.T) {
+func TestAdvancedNetworkFaultValidation(t *testing.T) {
 	for _, tt := range []struct{ fault, want string }{
 		{"for: 3s, net.partition: {from: n1, port: 2380}", "port:2380"},
 		{"for: 3s, net.delay: {from: n1, add: 1ms, port: [1, 7-9], protocol: UDP}", "port:1,7-9 protocol:udp"},

@@ -118,7 +118,7 @@ func TestParseFillsInDefaultsForOmittedFields(t *testing.T) {
 	}
 }
 
-func TestClosedLoopLoadCanBeWrittenAsAWordOrAMapping(t *testing.T) {
+func TestParseAcceptsBothFormsOfClosedLoopLoad(t *testing.T) {
 	for _, load := range []string{"closed", "{closed: true, clients: 8}"} {
 		s, err := Parse([]byte(strings.Replace(smallScenario, "{rate: 100/s}", load, 1)), "x.yaml")
 		if err != nil || !s.Workload.Load.Closed || s.Workload.Load.Rate != 0 {
@@ -449,7 +449,7 @@ func TestParseErrorsPointAtTheInvalidText(t *testing.T) {
 
 // TestLoopDeviceFaultsConflictWithFUSEFaults checks that a fault whose injection mechanism needs a loop device can be
 // combined with other disk faults, unless those faults need slowfs, brownout's FUSE file system.
-func TestFaultsThatNeedALoopDeviceAndFUSECannotBeCombined(t *testing.T) {
+func TestLoopDeviceFaultsConflictWithFUSEFaults(t *testing.T) {
 	for _, tt := range []struct{ otherFault, err string }{
 		{"disk.delay: {on: n1, add: 5ms}", ""},
 		{"disk.delay: {on: n1, add: 5ms, provider: seccomp}", ""},
@@ -469,7 +469,7 @@ func TestFaultsThatNeedALoopDeviceAndFUSECannotBeCombined(t *testing.T) {
 }
 
 // TestPlainDiskRejectsFUSEFaults checks which faults are accepted for each value of target.disk.
-func TestFaultsThatNeedFUSEAreRejectedOnTheHostFileSystem(t *testing.T) {
+func TestPlainDiskRejectsFUSEFaults(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},
 		{"plain", "net.delay: {from: leader, add: 5ms}", ""},

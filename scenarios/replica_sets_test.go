@@ -11,7 +11,7 @@ import (
 	"brownout/internal/target"
 )
 
-func TestReplicaSetsAndLeaderCountsAreDerivedFromNodeGroups(t *testing.T) {
+func TestParseReplicaSetsAndTheirLeaders(t *testing.T) {
 	for _, tt := range []struct{ target, want string }{
 		{`nodes: 2`, "n1//one n2//one"},
 		{`nodes: 2, leaders: none`, "n1//none n2//none"},
@@ -43,7 +43,7 @@ func TestReplicaSetsAndLeaderCountsAreDerivedFromNodeGroups(t *testing.T) {
 	}
 }
 
-func TestClusterAndPlanGiveNodesTheSameNames(t *testing.T) {
+func TestPlannedNodeNamesMatchTheCluster(t *testing.T) {
 	p := &plan.Plan{Target: plan.Target{Groups: []plan.Group{
 		{Name: "pool", Count: 2},
 		{Name: "db-2", Hostname: "db-2", Count: 1},

@@ -194,7 +194,7 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 
 // TestPlanOmitsIrrelevantParameterDefaults checks that a plan omits the default value of a fault parameter that has no
 // effect in combination with the given parameters.
-func TestPlanOmitsDefaultsOfFaultParametersThatHaveNoEffect(t *testing.T) {
+func TestPlanOmitsIrrelevantParameterDefaults(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
 		given plan.Params

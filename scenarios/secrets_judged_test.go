@@ -13,7 +13,7 @@ import (
 
 // TestRequestNamesAreNotMasked checks that the stored plan keeps the name of a request even if a password has the same
 // text.
-func TestSecretMaskingKeepsARequestNameThatEqualsAPassword(t *testing.T) {
+func TestRequestNamesAreNotMasked(t *testing.T) {
 	const text = `version: 1
 name: shop
 target: {kind: exec, port: 80, command: serve, env: {DB_PASSWORD: baskets, API_TOKEN: invoicing}}

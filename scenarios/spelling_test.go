@@ -32,7 +32,7 @@ func smallScenarioWithField(t *testing.T, path, value string) string {
 
 // TestAlternativeSpellingsParseIdentically checks that each alternative spelling of a value parses to the same scenario
 // as the standard spelling, and that the JSON schema accepts it.
-func TestAlternativeSpellingsOfAValueParseToTheSameScenario(t *testing.T) {
+func TestAlternativeSpellingsParseIdentically(t *testing.T) {
 	s := decodedSchema(t)
 	for _, tt := range [][3]string{
 		{"timeline.baseline", "1min", "1m"},
@@ -164,7 +164,7 @@ func TestCommandLineAcceptsAlternativeSpellingsOfValues(t *testing.T) {
 
 // TestRaisedLimitAcceptsCPUUnits checks that a limit.raise fix accepts the same units as the cpu.quota fault whose
 // limit it raises.
-func TestRaisedCPULimitAcceptsTheSameUnitsAsTheQuotaFault(t *testing.T) {
+func TestRaisedLimitAcceptsCPUUnits(t *testing.T) {
 	src := strings.Replace(smallScenarioWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
 		"  fixes: [{at: 1s, limit.raise: {fault: F1, to: 2 CPUs}}]\n  recovery:", 1)
 	s, err := Parse([]byte(src), "x.yaml")

@@ -9,7 +9,7 @@ import (
 )
 
 // TestTriggeredFaultsGetDefaults checks the default trigger timeout and node downtime of faults that wait for an event.
-func TestEventTriggeredFaultsResolveWithDefaultTimeoutAndDowntime(t *testing.T) {
+func TestTriggeredFaultsGetDefaults(t *testing.T) {
 	for entry, want := range map[string]struct {
 		when          string
 		start, length time.Duration

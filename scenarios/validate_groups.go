@@ -88,7 +88,7 @@ func (t *Target) validateGroups() (out []problem) {
 
 // validateGroup checks the settings and the program of a group's nodes. If the group has inherited an invalid value,
 // the problem points at the target's field instead of the group's.
-func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []program.NodeInfo) (out []problem) {
+func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, nodeInfos []program.NodeInfo) (out []problem) {
 	path := "target.groups." + g.Name + "."
 	if k, ok := target.LookupKind(groupTarget.Kind); !ok {
 		return []problem{problemAt(path+"kind", validateTargetKind(groupTarget.Kind))}
@@ -101,12 +101,12 @@ func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []p
 	if groupTarget.Kind != plan.ExecKind {
 		return out
 	}
-	self := slices.IndexFunc(places, func(p program.NodeInfo) bool { return p.Group == g.Name })
+	self := slices.IndexFunc(nodeInfos, func(p program.NodeInfo) bool { return p.Group == g.Name })
 	p := cmp.Or(groupTarget.Program, &plan.Program{})
 	base := cmp.Or(t.Program, &plan.Program{})
-	missing := program.Check(&plan.Program{}, self, places)
-	inherited := program.Check(base, self, places)
-	for _, m := range program.Check(p, self, places) {
+	missing := program.Check(&plan.Program{}, self, nodeInfos)
+	inherited := program.Check(base, self, nodeInfos)
+	for _, m := range program.Check(p, self, nodeInfos) {
 		at := mistakesToProblems(path, []kind.SettingError{m})[0]
 		at.dependsOn = []string{"target." + m.Setting}
 		if slices.Contains(missing, m) {
@@ -124,14 +124,14 @@ func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []p
 	return out
 }
 
-func (t *Target) validateSetup(places []program.NodeInfo) (out []problem) {
+func (t *Target) validateSetup(nodeInfos []program.NodeInfo) (out []problem) {
 	for i, step := range t.Setup {
 		path := fmt.Sprintf("target.setup[%d]", i)
 		if len(step.Command) == 0 {
 			out = append(out, problem{path: path + ".command", msg: "the step has no command"})
 		}
 		for _, a := range step.Command {
-			if _, err := program.Expand(a, 0, places); len(places) > 0 && err != nil {
+			if _, err := program.Expand(a, 0, nodeInfos); len(nodeInfos) > 0 && err != nil {
 				out = append(out, problemAt(path+".command", err, clusterFieldPaths...))
 			}
 		}

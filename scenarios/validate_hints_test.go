@@ -7,7 +7,7 @@ import (
 )
 
 // TestHintsCorrectCommonMistakes covers other names of client protocols, and a negative clock skew.
-func TestErrorHintsCorrectProtocolNamesAndNegativeClockSkew(t *testing.T) {
+func TestHintsCorrectCommonMistakes(t *testing.T) {
 	const exec = "target: {kind: exec, port: 1, command: db, client: %s}\ntimeline: {baseline: 1s}"
 	const skew = "timeline: {faults: [{at: 0s, for: 3s, clock.skew: {on: n1, %s}}]}"
 	for _, tt := range []struct{ format, wrong, right string }{

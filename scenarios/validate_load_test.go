@@ -11,7 +11,7 @@ import (
 
 // TestCombinedLoadChangesAreLimited checks the limits on the request rate of overlapping load entries, and on the
 // number of different Zipf exponents.
-func TestRateAndZipfLimitsApplyToAllLoadChangesTogether(t *testing.T) {
+func TestCombinedLoadChangesAreLimited(t *testing.T) {
 	const burst = "{at: 0s, for: 2s, rate: 1000x},"
 	var exponents string
 	for i := range 11 {
@@ -35,7 +35,7 @@ func TestRateAndZipfLimitsApplyToAllLoadChangesTogether(t *testing.T) {
 
 // TestLowRatePlanHashesFewerOperations checks that the plan's hash covers the operations of the run, but fewer than the
 // usual maximum.
-func TestPlanWithAVeryLowRequestRateHashesFewerOperations(t *testing.T) {
+func TestLowRatePlanHashesFewerOperations(t *testing.T) {
 	s, err := Parse([]byte("version: 1\nname: a\nworkload: {load: {rate: 1/min}}\n"+
 		"timeline: {baseline: 1s, load: [{at: 0s, for: 10s, rate: 100/s}]}"), "a")
 	if err != nil {

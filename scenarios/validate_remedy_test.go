@@ -131,7 +131,7 @@ func exampleFault(k plan.Kind) editableFault {
 
 // TestUnsupportedFaultErrorSuggestsSupportedFaults checks that the error names other faults, and that the target
 // supports each of them.
-func TestAlternativesSuggestedForAnUnsupportedFaultAreSupported(t *testing.T) {
+func TestUnsupportedFaultErrorSuggestsSupportedFaults(t *testing.T) {
 	for _, target := range targetsOfEachKind() {
 		for _, k := range plan.Kinds {
 			if k.AdminPath == "" || k.Emulated {

@@ -188,15 +188,15 @@ func (f *Fault) validatePartition(isolate, bridge string, cluster selector.Clust
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
 	}
-	minSides := 1 // how many nodes must remain unselected to form the other sides of the partition
+	minUnselected := 1 // how many nodes must remain unselected to form the other sides of the partition
 	switch {
 	case bridge != "":
-		minSides = 2
+		minUnselected = 2
 	case withClient:
-		minSides = 0
+		minUnselected = 0
 	}
 	if out == nil && len(cluster.Nodes.Groups()) < 2 &&
-		cluster.Replicas()-selector.Parse(words).Least(cluster.Replicas()) < minSides {
+		cluster.Replicas()-selector.Parse(words).Least(cluster.Replicas()) < minUnselected {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
 			shape, words, cluster.Replicas()), hint: "increase target.nodes", dependsOn: []string{"target.nodes"}})
 	}
