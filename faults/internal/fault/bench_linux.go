@@ -58,11 +58,11 @@ type Bench struct {
 }
 
 // NewBench returns a [Bench] for injecting the given fault mechanisms into the cluster that config describes.
-func NewBench(bed Bed, mechanisms []Mechanism[Bench]) *Bench {
-	if bed.Exe == "" {
-		bed.Exe = "/proc/self/exe"
+func NewBench(config Bed, mechanisms []Mechanism[Bench]) *Bench {
+	if config.Exe == "" {
+		config.Exe = "/proc/self/exe"
 	}
-	return &Bench{Bed: bed, mechanisms: mechanisms}
+	return &Bench{Bed: config, mechanisms: mechanisms}
 }
 
 // FamilyState returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not

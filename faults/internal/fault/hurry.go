@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-type hurryContextKey struct{}
+type fastModeContextKey struct{}
 
 // A HurrySettings holds the settings of a run in fast mode. Fast mode saves time in runs that do not measure latency:
 // meters verify the same facts as usual, but take as few samples as possible before and after a fault.
@@ -18,12 +18,12 @@ type HurrySettings struct {
 // WithHurry returns a context that enables fast mode with the settings h. Meters that get this context take as few
 // samples as possible; see [HurrySettings].
 func WithHurry(ctx context.Context, h HurrySettings) context.Context {
-	return context.WithValue(ctx, hurryContextKey{}, h)
+	return context.WithValue(ctx, fastModeContextKey{}, h)
 }
 
 // HurryFromContext returns the settings that [WithHurry] stored in ctx. ok is false if there are none.
 func HurryFromContext(ctx context.Context) (h HurrySettings, ok bool) {
-	h, ok = ctx.Value(hurryContextKey{}).(HurrySettings)
+	h, ok = ctx.Value(fastModeContextKey{}).(HurrySettings)
 	return h, ok
 }
 
@@ -34,7 +34,7 @@ func HealTimeout(ctx context.Context) time.Duration {
 }
 
 // IsHurried reports whether ctx enables fast mode, in which meters take as few samples as possible; see [WithHurry].
-func IsHurried(ctx context.Context) bool { return ctx.Value(hurryContextKey{}) != nil }
+func IsHurried(ctx context.Context) bool { return ctx.Value(fastModeContextKey{}) != nil }
 
 // WaitForSamples waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from
 // [WithHurry], it stops waiting as soon as enough reports true.

@@ -42,9 +42,9 @@ type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error
 // ProviderFromFuncs returns the description of a stateless provider that consists of the given functions. If probe is
 // nil, the provider supports every host. If checkDose is nil, it accepts every intensity; see [BoundedProvider].
 func ProviderFromFuncs[B any](
-	name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkDose DoseCheck,
+	name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkParams DoseCheck,
 ) ProviderSpec[B] {
-	return NewProviderSpec(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, checkDose} })
+	return NewProviderSpec(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, checkParams} })
 }
 
 // CgroupProviders returns the descriptions of the two providers "cgroup2" and "cgroup1", which differ only in the
@@ -68,10 +68,10 @@ func CheckByParsing[T any](parse func(Dose) (T, error)) DoseCheck {
 
 // A funcProvider is a [Provider] that is implemented by functions; see [ProviderFromFuncs].
 type funcProvider[B any] struct {
-	bench     *B
-	probe     func(*B, context.Context) error
-	inject    InjectFunc[B]
-	checkDose DoseCheck
+	bench       *B
+	probe       func(*B, context.Context) error
+	inject      InjectFunc[B]
+	checkParams DoseCheck
 }
 
 func (f *funcProvider[B]) Probe(ctx context.Context) error {
@@ -86,10 +86,10 @@ func (f *funcProvider[B]) Inject(ctx context.Context, site Site, d Dose) (Inject
 }
 
 func (f *funcProvider[B]) Bound(d Dose) error {
-	if f.checkDose == nil {
+	if f.checkParams == nil {
 		return nil
 	}
-	return f.checkDose(d)
+	return f.checkParams(d)
 }
 
 // WithDisk returns a copy of s that requires the disk setup n.

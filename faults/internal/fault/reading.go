@@ -62,13 +62,13 @@ func (s Spans) Length() (sum time.Duration) {
 
 // WithinTolerance reports whether got differs from want by at most the given fraction of want, or by at most
 // minTolerance.
-func WithinTolerance(got, want time.Duration, relative float64, absolute time.Duration) bool {
-	return (got - want).Abs() <= Tolerance(want, relative, absolute)
+func WithinTolerance(got, want time.Duration, fraction float64, minTolerance time.Duration) bool {
+	return (got - want).Abs() <= Tolerance(want, fraction, minTolerance)
 }
 
 // Tolerance returns the given fraction of want, but at least minTolerance.
-func Tolerance(want time.Duration, relative float64, absolute time.Duration) time.Duration {
-	return max(time.Duration(relative*float64(want)), absolute)
+func Tolerance(want time.Duration, fraction float64, minTolerance time.Duration) time.Duration {
+	return max(time.Duration(fraction*float64(want)), minTolerance)
 }
 
 // NearestRankQuantile returns the nearest-rank q-quantile of a sorted, non-empty slice.
