@@ -22,11 +22,11 @@ func TestFileDamageIsReproducibleFromItsSeedAndVerified(t *testing.T) {
 	}
 	preallocated := func(n int) []byte { return append(bytes.Repeat([]byte{7}, n), make([]byte, 64<<10-n)...) }
 	older, before := read(preallocated(damageBlockBytes+5)), read(preallocated(used))
-	doses := []fault.Dose{
+	paramSets := []fault.Dose{
 		{"how": "flip", "bits": 40}, {"how": "truncate"}, {"how": "truncate", "size_bytes": 1}, {"how": "stale"},
 	}
 	for i := range uint64(200) {
-		d := doses[i%4]
+		d := paramSets[i%4]
 		edits, err := chooseEdits(before, older, d, seed.Stream(i, ""))
 		again, _ := chooseEdits(before, older, d, seed.Stream(i, ""))
 		if err != nil || len(edits) != 1 || !reflect.DeepEqual(edits, again) {
@@ -39,7 +39,7 @@ func TestFileDamageIsReproducibleFromItsSeedAndVerified(t *testing.T) {
 		if bytes.HasPrefix(log, preallocated(used)[:used]) || (d.Has("size_bytes") && len(log) != used-1) {
 			t.Errorf("%v: the data are intact, or %d bytes are left", d, len(log))
 		}
-		for _, as := range doses {
+		for _, as := range paramSets {
 			if _, _, err := (damageRecord{older, before, read(log)}).verify(as); (err == nil) != (as["how"] == d["how"]) {
 				t.Errorf("%v verified as %v: %v", d, as, err)
 			}
@@ -48,7 +48,7 @@ func TestFileDamageIsReproducibleFromItsSeedAndVerified(t *testing.T) {
 			t.Errorf("%v: intact files are verified", d)
 		}
 	}
-	_, err := chooseEdits(before, before, doses[3], seed.Stream(0, ""))
+	_, err := chooseEdits(before, before, paramSets[3], seed.Stream(0, ""))
 	if err == nil || !strings.Contains(err.Error(), "raise age") {
 		t.Errorf("a stale block of files that did not change: %v", err)
 	}

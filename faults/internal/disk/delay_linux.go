@@ -317,8 +317,8 @@ func (m *delayMeter) Again() {
 	m.windows = nil
 	m.wakeupLatencies = nil
 	for _, p := range m.probers {
-		p.setInterval(mediumProbeInterval)
+		p.setInterval(repeatedFaultProbeInterval)
 	}
 }
 
-const mediumProbeInterval = 2 * fastProbeInterval
+const repeatedFaultProbeInterval = 2 * fastProbeInterval

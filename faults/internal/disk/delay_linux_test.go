@@ -14,7 +14,7 @@ import (
 // how much time it needs.
 func TestLongDiskDelayIsVerifiedFromFewSamples(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
-	type op struct{ begins, takes time.Duration } // startOffset is relative to the start of the measurement
+	type op struct{ startOffset, latency time.Duration } // startOffset is relative to the start of the measurement
 	for _, tt := range []struct {
 		name     string
 		add      time.Duration
@@ -40,7 +40,7 @@ func TestLongDiskDelayIsVerifiedFromFewSamples(t *testing.T) {
 		m.windows.Extend(from.Add(s+ms), from.Add(4*s), maxMeasurementGap)
 		var seen []probeResult
 		for _, o := range tt.ops {
-			seen = append(seen, probeResult{from: from.Add(o.begins), to: from.Add(o.begins + o.takes)})
+			seen = append(seen, probeResult{from: from.Add(o.startOffset), to: from.Add(o.startOffset + o.latency)})
 		}
 		var found fault.Findings
 		m.judgeLatencies(&found, 0, m.latenciesDuringFault(0, seen), tt.inFlight)
@@ -58,7 +58,7 @@ func TestLongDiskDelayIsVerifiedFromFewSamples(t *testing.T) {
 	}
 }
 
-func TestLatencyThatStillIncludesTheDelayDoesNotCountAsHealed(t *testing.T) {
+func TestDiskIsNotHealedWhileItsDelayPersists(t *testing.T) {
 	const add = 10 * time.Millisecond
 	for _, floor := range []time.Duration{add / 100, add, 5 * add} {
 		if limit := maxHealedLatency(floor, add); limit <= floor || limit >= floor+add {
@@ -80,7 +80,7 @@ func TestVerifyingADiskFailureRateNeedsEnoughOperations(t *testing.T) {
 }
 
 // A fault that ends early in a long trace of delays is compared only with the part of the trace that it replayed.
-func TestPartlyReplayedTraceOfDiskDelaysIsVerified(t *testing.T) {
+func TestDiskDelayTraceIsVerifiedEvenIfCutShort(t *testing.T) {
 	const ms = time.Millisecond
 	times := func(d time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{d}, n) }
 	m := &delayMeter{

@@ -38,14 +38,14 @@ func TestDelaysOfConcurrentDiskFaultsAddUp(t *testing.T) {
 }
 
 // The summary must read as a correct sentence for every class of operations.
-func TestDiskFailureRateSummaryNamesTheOperationsAndTheirError(t *testing.T) {
+func TestDiskErrorSummaryNamesTheFailedOperations(t *testing.T) {
 	for _, tt := range []struct {
-		kind  string
-		meter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
-		dose  fault.Dose
-		op    faultfs.Op
-		n     int
-		want  string
+		kind   string
+		meter  func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
+		params fault.Dose
+		op     faultfs.Op
+		n      int
+		want   string
 	}{
 		{"disk.full", newDiskFullMeter, fault.Dose{}, appendOp, 20, "100% of 20 appends failed with ENOSPC (requested 100%)"},
 		{
@@ -73,7 +73,7 @@ func TestDiskFailureRateSummaryNamesTheOperationsAndTheirError(t *testing.T) {
 			"100% of 9 reads returned data with 3 bits flipped (requested 100%)",
 		},
 	} {
-		m, err := tt.meter(BenchOf(&fault.Bench{}), fault.Site{}, tt.dose)
+		m, err := tt.meter(BenchOf(&fault.Bench{}), fault.Site{}, tt.params)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -87,7 +87,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
-			Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRateRow,
+			Doses: integerParamSets("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRateRow,
 		},
 	},
 	{
@@ -99,7 +99,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 				newThrottleProvider("disk.iops", "blkio.throttle")).WithDisk(needsLoopDevice),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000),
+			Hold: 2 * time.Second, Doses: integerParamSets("limit", 20, 50, 100, 500, 2000),
 			Print: printIOPSRow,
 		},
 	},
@@ -114,7 +114,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 				Block: blockFileSystems["dm-flakey"],
 			}),
 		},
-		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: diskErrorDoses(5, 10, 25, 50,
+		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: diskErrorParamSets(5, 10, 25, 50,
 			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
@@ -122,14 +122,14 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.full")).WithDisk(needsSlowFS)},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  time.Second,
-			Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printDiskFullRow,
+			Doses: integerParamSets("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printDiskFullRow,
 		},
 	},
 	{
 		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", newPowerMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newPowerLossProvider(true)).WithDisk(needsSlowFS)},
 		Calibration: fault.Calibration[Bench]{
-			Hold: time.Second, Doses: tornWriteDoses(0, 25, 50, 75, 99),
+			Hold: time.Second, Doses: tornWriteParamSets(0, 25, 50, 75, 99),
 			Print: printTornWriteRow,
 		},
 	},
@@ -143,7 +143,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Kind: plan.DiskDamage, Meter: newDamageMeter,
 		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("files", nil, (*Bench).injectDamage, nil)},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 500 * time.Millisecond, Doses: flipDoses(1, 2, 4, 8, 16),
+			Hold: 500 * time.Millisecond, Doses: bitFlipParamSets(1, 2, 4, 8, 16),
 			Print: fault.NewRowPrinter("bits", "bits_n", fault.UnitFormatter(" bits", 1)),
 		},
 	},
@@ -162,22 +162,22 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", newDiskContendMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: integerDoses("rate", 10, 25, 50, 100, 200),
+			Hold: 2 * time.Second, Doses: integerParamSets("rate", 10, 25, 50, 100, 200),
 			Print: printDiskContendRow,
 		},
 	},
 })
 
-// integerDoses returns one set of fault parameters for each value in ns. Each set gives that value to the parameter
+// integerParamSets returns one set of fault parameters for each value in ns. Each set gives that value to the parameter
 // called name, and applies to all operations.
-func integerDoses(name string, ns ...int64) (out []fault.Dose) {
+func integerParamSets(name string, ns ...int64) (out []fault.Dose) {
 	for _, n := range ns {
 		out = append(out, fault.Dose{name: n, "op": "all"})
 	}
 	return out
 }
 
-func diskErrorDoses(ps ...float64) []fault.Dose {
+func diskErrorParamSets(ps ...float64) []fault.Dose {
 	out := fault.PercentDoses(ps...)
 	for _, d := range out {
 		d["op"] = "fsync"
@@ -186,16 +186,16 @@ func diskErrorDoses(ps ...float64) []fault.Dose {
 	return out
 }
 
-func tornWriteDoses(ps ...float64) (out []fault.Dose) {
+func tornWriteParamSets(ps ...float64) (out []fault.Dose) {
 	for _, p := range ps {
 		out = append(out, fault.Dose{"prefix": p, "restart_ns": int64(200 * time.Millisecond)})
 	}
 	return out
 }
 
-// flipDoses returns fault parameters that flip each number of bits in [calibrationFile], because calibration must leave
+// bitFlipParamSets returns fault parameters that flip each number of bits in [calibrationFile], because calibration must leave
 // the node's own data intact.
-func flipDoses(bits ...int64) (out []fault.Dose) {
+func bitFlipParamSets(bits ...int64) (out []fault.Dose) {
 	for _, n := range bits {
 		out = append(out, fault.Dose{"how": "flip", "file": calibrationFile, "bits": n})
 	}

@@ -176,7 +176,7 @@ func withPartialMeter(fullMeter meterConstructor) meterConstructor {
 			for range partialProbersPerNode {
 				p := newDiskProber(n, diskOp(d))
 				p.skipSetup = true
-				p.interval = mediumProbeInterval
+				p.interval = repeatedFaultProbeInterval
 				m.probers = append(m.probers, p)
 			}
 		}

@@ -133,12 +133,12 @@ func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, in
 // availableRate estimates the rate that node i's disk allows, as the q-quantile of the probe's rates. If the disk has a
 // permanent limit, the probe shares that limit with the node. The estimate is then the median of the combined rates of
 // probe and node.
-func (m *limitMeter) availableRate(i int, own, all []float64, q float64) float64 {
-	if r := m.nodes[i].Resources(); r.IOPS+r.Bandwidth > 0 && all != nil {
+func (m *limitMeter) availableRate(i int, probeRates, combinedRates []float64, q float64) float64 {
+	if r := m.nodes[i].Resources(); r.IOPS+r.Bandwidth > 0 && combinedRates != nil {
 		// use the median, because the counters are sometimes read late, which inflates single values
-		return all[len(all)/2]
+		return combinedRates[len(combinedRates)/2]
 	}
-	return own[min(int(q*float64(len(own))), len(own)-1)]
+	return probeRates[min(int(q*float64(len(probeRates))), len(probeRates)-1)]
 }
 
 func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {

@@ -12,7 +12,7 @@ func TestLikelyDataFilesExcludeTextLogsAndRuntimeFiles(t *testing.T) {
 	for _, tt := range []struct {
 		path, head string
 		// whether the file should count as data if the restarted node does not read it, and if the node reads it
-		unread, read bool
+		isDataIfUnread, isDataIfRead bool
 	}{
 		{"/tmp/appendonly.aof", "*2", true, true},
 		{"/tmp/keys/k1", "v", true, true},
@@ -27,13 +27,13 @@ func TestLikelyDataFilesExcludeTextLogsAndRuntimeFiles(t *testing.T) {
 		{"/tmp/.s.PGSQL.5432.lock", "7", false, false},
 		{"/tmp/db.pid", "7", false, false},
 	} {
-		for at, want := range map[int64]bool{99: tt.unread, 101: tt.read} {
+		for at, want := range map[int64]bool{99: tt.isDataIfUnread, 101: tt.isDataIfRead} {
 			files := []cluster.OutsideFile{{Path: tt.path, Head: tt.head, Read: time.Unix(at, 0)}}
 			if got := likelyDataFiles(files, files, true, began); (got != nil) != want {
 				t.Errorf("%s, read at %d, crash at 100: %q, want data = %v", tt.path, at, got, want)
 			}
-			if got := likelyDataFiles(files, files, false, began); (got != nil) != tt.unread {
-				t.Errorf("%s without a crash: %q, want data = %v", tt.path, got, tt.unread)
+			if got := likelyDataFiles(files, files, false, began); (got != nil) != tt.isDataIfUnread {
+				t.Errorf("%s without a crash: %q, want data = %v", tt.path, got, tt.isDataIfUnread)
 			}
 		}
 	}

@@ -114,7 +114,7 @@ func (r *remoteProbe) start(p *diskProber) (err error) {
 		r.helper, err = tenant.StartHelper(r.cgroupBench, r.node.Group(), []string{
 			"_fileprobe", "-op", string(p.op), "-file", p.path, "-out", r.logPath(), "-pace", "0s", "-bare",
 			"-size", strconv.Itoa(p.opBytes), "-busy", r.busyDuration.String(), "-rest",
-			(restToBusyRatio * r.busyDuration).String(), "-told",
+			(idleToBusyRatio * r.busyDuration).String(), "-told",
 			"-account", r.counter.file, "-device", strconv.FormatUint(r.counter.dev, 10), fmt.Sprintf("-bytes=%v",
 				r.counter.countsBytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
 		}, nil)

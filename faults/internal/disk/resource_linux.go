@@ -18,7 +18,7 @@ func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 	add := func(name string, part faultfs.Parts, d fault.Dose, meter newMeter) {
 		all = append(all, fault.Resource{Name: name, Dose: d, NewMeter: func() (fault.Meter, error) {
 			m, err := meter(b, site, d)
-			return &mountMeter{Meter: &volumeMeter{Meter: m, node: n, part: part}, nodes: []*cluster.Node{n}}, err
+			return &mountMeter{Meter: &volumeMeter{Meter: m, node: n, property: part}, nodes: []*cluster.Node{n}}, err
 		}})
 	}
 	if r.Latency > 0 {
@@ -38,8 +38,8 @@ func (b *Bench) Resources(n *cluster.Node) (all []fault.Resource) {
 // that is exempt from all three. It then measures on a file to which only the verified property applies.
 type volumeMeter struct {
 	fault.Meter
-	node *cluster.Node
-	part faultfs.Parts
+	node     *cluster.Node
+	property faultfs.Parts
 }
 
 // volumeMeasureDuration is how long one measurement lasts.
@@ -65,7 +65,7 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	p.opBytes = exempt.opBytes
 	p.burstOps = exempt.burstOps
 	p.readCounter = exempt.readCounter
-	p.selectVolumeParts(m.part)
+	p.selectVolumeParts(m.property)
 	probers[0] = p
 	p.start()
 	return r, nil
@@ -76,7 +76,7 @@ func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	defer cancel()
 	r, answer, err := m.Meter.Measure(ctx, d)
 	// report the p10, which the meter compares, because the probes of other nodes shift the median
-	if answer.Yes && m.part == faultfs.Latency {
+	if answer.Yes && m.property == faultfs.Latency {
 		added := fault.Dose(r.Values).Duration("p10")
 		answer.Why = fmt.Sprintf("fsync %s at p10 (requested %s); n=%v", fault.FormatSigned(added),
 			fault.FormatSigned(d.Duration("add")), r.Values["n"])

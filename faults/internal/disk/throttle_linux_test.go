@@ -29,14 +29,14 @@ func TestIOCounterExcludesQueuedIO(t *testing.T) {
 
 // The rate must leave out the times in which the probe is idle, because the cgroup may then request less than the
 // limit.
-func TestCgroupIORateExcludesTheProbesIdleTime(t *testing.T) {
+func TestCgroupIORateExcludesIdleTime(t *testing.T) {
 	begin := time.Now()
 	at := func(ms int, n int64) ioSample {
 		return ioSample{begin.Add(time.Duration(ms) * time.Millisecond), n}
 	}
 	m := &throttleMeter{}
 	m.windows.Add(begin, begin.Add(time.Minute))
-	p := &diskProber{ioSamples: []ioSample{at(100, 1000), at(200, 1100), at(1100, 2000), at(3000, restMarker), at(3100, 2050), at(4100, 3050)}}
+	p := &diskProber{ioSamples: []ioSample{at(100, 1000), at(200, 1100), at(1100, 2000), at(3000, idlePhaseMarker), at(3100, 2050), at(4100, 3050)}}
 	if got := m.cgroupRate(p); math.Abs(got-1000) > 1e-6 {
 		t.Errorf("%v a second, want 1000", got)
 	}

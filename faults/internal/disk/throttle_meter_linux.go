@@ -31,7 +31,7 @@ type throttleMeter struct {
 const (
 	throttleToleranceFraction = 0.08
 	minBusyDuration           = time.Second
-	restToBusyRatio           = 2 // an idle phase is this many times as long as a busy phase
+	idleToBusyRatio           = 2 // an idle phase is this many times as long as a busy phase
 	minOpsPerBusyPhase        = 5 // a busy phase lasts for at least this many operations at the limit
 	// throttleQueueDepth is the number of concurrent operations of the probe. There are several, so that one is queued
 	// whenever the kernel allows the next.
@@ -112,7 +112,7 @@ func (m *throttleMeter) rates(seen []probeResult) (rates []float64) {
 		var batchStarts []int // the index of the first operation of each batch
 		for ; n < len(seen); n++ {
 			gap := seen[n].to.Sub(seen[n-1].to)
-			if gap > restToBusyRatio*m.busyDuration/2 {
+			if gap > idleToBusyRatio*m.busyDuration/2 {
 				break
 			}
 			if gap > minGapBetweenBatches {
@@ -148,7 +148,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 		rs := m.rates(seen)
 		n += len(seen)
 		if len(rs) == 0 {
-			found.TooFewSamples(max(2*(restToBusyRatio+1)*m.busyDuration, 2*m.windows.Length()),
+			found.TooFewSamples(max(2*(idleToBusyRatio+1)*m.busyDuration, 2*m.windows.Length()),
 				"%s: only %d probe operations completed (one has been running for %s)", p.node, len(seen),
 				fault.FormatDuration(inFlight))
 			continue
@@ -188,7 +188,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	got := 0.0
-	for time.Since(from) < (restToBusyRatio+1)*m.busyDuration { // wait long enough for the probe's next busy phase to begin
+	for time.Since(from) < (idleToBusyRatio+1)*m.busyDuration { // wait long enough for the probe's next busy phase to begin
 		if !fault.Sleep(ctx, baselineDuration) {
 			break
 		}
@@ -219,7 +219,7 @@ func (m *throttleMeter) cgroupRate(p *diskProber) float64 {
 	var sum, length float64
 	for i := 1; i < len(p.ioSamples); i++ {
 		from, to := p.ioSamples[i-1], p.ioSamples[i]
-		if from.n != restMarker && to.n != restMarker && m.windows.Contain(from.at, to.at) {
+		if from.n != idlePhaseMarker && to.n != idlePhaseMarker && m.windows.Contain(from.at, to.at) {
 			length += to.at.Sub(from.at).Seconds()
 			sum += float64(to.n - from.n)
 		}

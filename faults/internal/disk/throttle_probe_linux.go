@@ -24,7 +24,7 @@ type ioSample struct {
 
 // idlePhaseMarker is stored instead of an I/O count when the probe resumes its I/O after an idle phase. While the probe
 // was idle, the cgroup may have requested less than the limit.
-const restMarker = -1
+const idlePhaseMarker = -1
 
 // An ioCounter identifies one of a cgroup's I/O counters: its file, the device, the direction and the unit.
 type ioCounter struct {
@@ -72,7 +72,7 @@ func (c ioCounter) readCompleted(countAtSubmit, opSize int64) (int64, error) {
 // the counter when it submits an operation, and reports that value plus the operation once the operation completes.
 // This is exact, because blk-throttle has one FIFO queue for each cgroup and direction.
 func runThrottleProbe(
-	op faultfs.Op, file string, counter ioCounter, size int, busy, rest time.Duration, emit func(fileEvent),
+	op faultfs.Op, file string, counter ioCounter, size int, busy, idle time.Duration, emit func(fileEvent),
 ) int {
 	start := time.Now()
 	var last atomic.Int64 // when the latest operation ended
@@ -100,9 +100,9 @@ func runThrottleProbe(
 		}
 		var before int64
 		p.beforeOp = func() {
-			if at := time.Since(start) % (busy + rest); at > busy {
-				fault.Sleep(context.Background(), busy+rest-at)
-				emit(fileEvent{eventIOCounter, fault.Monotonic(), restMarker})
+			if at := time.Since(start) % (busy + idle); at > busy {
+				fault.Sleep(context.Background(), busy+idle-at)
+				emit(fileEvent{eventIOCounter, fault.Monotonic(), idlePhaseMarker})
 			}
 			if counter.countsSubmitted {
 				before, _ = counter.read() // ignore the error, since the counter was readable when the helper started
