@@ -54,7 +54,7 @@ func TestLowestOfSeveralRateLimitsApplies(t *testing.T) {
 }
 
 // The rule must fail the requested fraction of fsyncs, and no writes.
-func TestFsyncErrorRuleFailsRequestedFractionOfFsyncsOnly(t *testing.T) {
+func TestFsyncsFailAtTheRequestedRate(t *testing.T) {
 	const n = 20_000
 	e := mustNewEngine(t, Rules{Seed: 1, Error: []Error{{Op: Fsync, Errno: syscall.EIO, Share: 0.2}}}, nil)
 	failed := 0
@@ -119,7 +119,7 @@ func TestRecordedDelaysAreReplayedInALoop(t *testing.T) {
 	}
 }
 
-func TestFlipBitsWrapsOffsetsAroundTheData(t *testing.T) {
+func TestFlipBitsWrapsAroundPastTheEndOfTheBuffer(t *testing.T) {
 	b := flipBits([]byte{0, 0}, []uint64{0, 15, 16 + 3})
 	if b[0] != 1|8 || b[1] != 128 {
 		t.Errorf("%08b", b)

@@ -59,7 +59,7 @@ func TestRulesWithAFilterApplyOnlyToMatchingCalls(t *testing.T) {
 	}
 }
 
-func TestWatcherCountsFileCallsSeparatelyForEachNodeStart(t *testing.T) {
+func TestFileCallsAreCountedSeparatelyAfterARestart(t *testing.T) {
 	var w Watcher
 	w.Arm(1, Trigger{Filter: Filter{Name: "fsync"}, Previous: "rename", Nth: 2}, nil)
 	var selected []string
@@ -94,14 +94,14 @@ func TestWatcherCountsFileCallsSeparatelyForEachNodeStart(t *testing.T) {
 }
 
 // A tally stores a limited number of call times, with a minimum gap between them.
-func TestRecordedCallTimesAreLimitedInNumberAndSpacedApart(t *testing.T) {
+func TestNumberOfStoredCallTimestampsIsBounded(t *testing.T) {
 	var tally Tally
 	for at := int64(0); at < 100*minRepeatGapNanos; at += minRepeatGapNanos / 5 {
 		tally.add(at)
 	}
-	if n := len(tally.Again); n != maxRepeats || tally.Again[0] != minRepeatGapNanos ||
-		tally.Again[n-1] != maxRepeats*minRepeatGapNanos {
-		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, maxRepeats, minRepeatGapNanos)
+	if n := len(tally.Again); n != maxRepeatSamples || tally.Again[0] != minRepeatGapNanos ||
+		tally.Again[n-1] != maxRepeatSamples*minRepeatGapNanos {
+		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, maxRepeatSamples, minRepeatGapNanos)
 	}
 }
 
@@ -117,7 +117,7 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 }
 
 // If the kernel splits a write into several requests, the trigger blocks all of them but fires only once.
-func TestTriggerBlocksAllRequestsOfASplitWriteButFiresOnce(t *testing.T) {
+func TestTriggerFiresOnceForASplitWrite(t *testing.T) {
 	var w Watcher
 	fired, held := 0, 0
 	w.Arm(1, Trigger{Nth: 1}, func(Call) { fired++ })

@@ -631,7 +631,7 @@ func timeWALAppends(t testing.TB, dir string, n int) []time.Duration {
 	return ds
 }
 
-func TestBoltAndRaftWALWorkOnTheMountAndSeeFsyncDelays(t *testing.T) {
+func TestFsyncDelaySlowsDownBoltDBAndRaftWAL(t *testing.T) {
 	for _, mode := range []string{"", "passthrough"} {
 		t.Run("slowfs "+mode, func(t *testing.T) {
 			m := newTestMount(t, mode)
@@ -733,7 +733,7 @@ func TestKillingAProcessEndsItsDelayedFsync(t *testing.T) {
 }
 
 // Clearing the rules does not end a delay that is in progress. Only [Rules.Release] does.
-func TestDelayedFsyncContinuesAfterHealingUntilReleased(t *testing.T) {
+func TestDelayedFsyncStaysBlockedUntilExplicitlyReleased(t *testing.T) {
 	m := newTestMount(t, "")
 	m.setDelay(Fsync, 30*time.Second)
 	f := createFile(t, m.path("f"))

@@ -22,7 +22,7 @@ func TestMaskPathReplacesNumbersAndRandomWordsWithWildcards(t *testing.T) {
 	}
 }
 
-func TestMostRandomFileSuffixesBecomeWildcards(t *testing.T) {
+func TestRandomFileSuffixesAreMaskedWithWildcards(t *testing.T) {
 	const alphabet, tries = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", 2000
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, length := range []int{6, 8, 22} {

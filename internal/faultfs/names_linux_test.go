@@ -14,7 +14,7 @@ import (
 
 // This test checks which names survive a power loss. The default durability model commits names in the order of their
 // creation. The strict model keeps a name only after an fsync of its directory.
-func TestDirectoryEntriesSurvivePowerLossByExt4OrPOSIXRules(t *testing.T) {
+func TestDirectoryEntryDurabilityAfterPowerLoss(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(serverRequest{Arm: true, Names: true})
 	for i, tt := range []struct {
@@ -22,7 +22,7 @@ func TestDirectoryEntriesSurvivePowerLossByExt4OrPOSIXRules(t *testing.T) {
 		do   func(d crashDir)
 		// The files that must survive under the default and the strict durability model. Each case starts with a/old
 		// and b/.
-		ordered, synced []string
+		wantDefault, wantStrict []string
 	}{
 		{"new file is synced, but not its directory", func(d crashDir) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
 		{"new file and its directory are synced", func(d crashDir) { d.write("a/new"); d.sync("a") }, []string{"a/new", "a/old"}, []string{"a/new", "a/old"}},
@@ -49,16 +49,16 @@ func TestDirectoryEntriesSurvivePowerLossByExt4OrPOSIXRules(t *testing.T) {
 				}
 				tt.do(d)
 				if l := m.roundTrip(serverRequest{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 &&
-					!slices.Equal(tt.ordered, tt.synced) {
+					!slices.Equal(tt.wantDefault, tt.wantStrict) {
 					t.Errorf("loss = %+v", l)
 				}
 				want := map[string]string{}
-				for _, w := range tt.ordered {
+				for _, w := range tt.wantDefault {
 					want[w] = ""
 				}
 				if strict {
 					want = map[string]string{}
-					for _, w := range tt.synced {
+					for _, w := range tt.wantStrict {
 						want[w] = ""
 					}
 				}

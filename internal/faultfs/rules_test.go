@@ -188,7 +188,7 @@ func TestHistogramBucketsAscendAndContainTheirDurations(t *testing.T) {
 }
 
 // A quantile may be up to an eighth too high, and never too low.
-func TestHistogramQuantilesAreAtMostAnEighthTooHigh(t *testing.T) {
+func TestHistogramQuantileErrorIsBounded(t *testing.T) {
 	var a atomicHistogram
 	for i := range 100 {
 		a.add(time.Duration(i+1) * time.Millisecond)

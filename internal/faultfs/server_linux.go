@@ -357,7 +357,7 @@ var errPowerLost = errors.New("slowfs has lost power")
 //   - If tornShare is not negative, only each file's last write is damaged, and that share of it survives.
 //   - If loseNames is set, names in unsynced directories are lost.
 //   - If zeroFill is set, files that have grown keep their size, and the lost bytes read as zeros.
-func (s *Server) LosePower(torn float64, names, zeros bool) (loss Loss, err error) {
+func (s *Server) LosePower(tornShare float64, loseNames, zeroFill bool) (loss Loss, err error) {
 	s.powerMu.Lock()
 	defer s.powerMu.Unlock()
 	j := s.journal
@@ -366,18 +366,18 @@ func (s *Server) LosePower(torn float64, names, zeros bool) (loss Loss, err erro
 		return loss, errPowerLost
 	case j == nil:
 		return loss, errors.New("slowfs was not armed: it has no journal of unsynced changes")
-	case torn >= 0 && !j.tracksTornWrites:
+	case tornShare >= 0 && !j.tracksTornWrites:
 		return loss, errors.New("slowfs was not armed for a torn write")
-	case names && !j.strictModel:
+	case loseNames && !j.strictModel:
 		return loss, errors.New("slowfs was not armed to lose names of directories that were not synced")
 	}
 	s.powerOff = true
 	s.powerLost.Store(true)
-	j.zeroFill = zeros
-	if torn >= 0 {
-		loss, err = j.tearLastWrites(torn)
+	j.zeroFill = zeroFill
+	if tornShare >= 0 {
+		loss, err = j.tearLastWrites(tornShare)
 	} else {
-		loss, err = j.losePower(names)
+		loss, err = j.losePower(loseNames)
 	}
 	s.journal = nil
 	err = errors.Join(err, unix.Close(j.rootFD))

@@ -211,7 +211,7 @@ func (s *stopwatch) total(at time.Duration) time.Duration {
 
 // StoreOpCounter counts the operations of the store under test. Its counters correspond to the fields of [Own]. It is
 // safe for concurrent use.
-type StoreOpCounter struct{ n, held, bound, failed, noSpace, flipped atomic.Uint64 }
+type StoreOpCounter struct{ n, delayed, throttled, failed, noSpace, flipped atomic.Uint64 }
 
 // Begin counts the start of an operation, and whether the decision d delays or throttles it.
 func (c *StoreOpCounter) Begin(call Call, d Decision) {
@@ -219,10 +219,10 @@ func (c *StoreOpCounter) Begin(call Call, d Decision) {
 		c.n.Add(1)
 	}
 	if d.Hang || d.Delay > 0 {
-		c.held.Add(1)
+		c.delayed.Add(1)
 	}
 	if d.Throttled {
-		c.bound.Add(1)
+		c.throttled.Add(1)
 	}
 }
 
@@ -243,7 +243,7 @@ func (c *StoreOpCounter) End(d Decision, errno syscall.Errno) {
 // Stats returns the current counts.
 func (c *StoreOpCounter) Stats() Own {
 	return Own{
-		N: c.n.Load(), Held: c.held.Load(), Bound: c.bound.Load(),
+		N: c.n.Load(), Held: c.delayed.Load(), Bound: c.throttled.Load(),
 		Failed: c.failed.Load(), NoSpace: c.noSpace.Load(), Flipped: c.flipped.Load(),
 	}
 }

@@ -65,7 +65,7 @@ func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uin
 }
 
 // The crashtest command relies on this: of the crash points between which nothing became durable, it tests only one.
-func TestPowerLossesWithNoSyncBetweenThemLeaveTheSameFiles(t *testing.T) {
+func TestPowerLossLeavesTheSameFilesUntilTheNextSync(t *testing.T) {
 	shared := 0
 	for seed := range uint64(12) {
 		left := map[uint64]map[string]string{}

@@ -6,7 +6,7 @@ import (
 )
 
 // The delays and limits of a fault apply in addition to the volume's own latency and IOPS limit.
-func TestFaultRulesAddToBaselineDiskLatencyAndIOPSLimit(t *testing.T) {
+func TestDiskFaultsApplyOnTopOfTheBaselineDiskSpeed(t *testing.T) {
 	const ms = time.Millisecond
 	v := Volume{Latency: 2 * ms, IOPS: 100}
 	slow := Rules{Delay: map[Op][]Delay{All: {{Add: 5 * ms}}}}

@@ -52,14 +52,14 @@ type Tally struct {
 
 // These constants limit how many times of repeated calls a [Tally] stores, and how close together they may be.
 const (
-	maxRepeats        = 16
+	maxRepeatSamples  = 16
 	minRepeatGapNanos = int64(500e6)
 )
 
 func (t *Tally) add(now int64) {
 	t.Count++
 	t.Last = now
-	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGapNanos &&
+	if n := len(t.Again); n < maxRepeatSamples && now-t.First >= minRepeatGapNanos &&
 		(n == 0 || now-t.Again[n-1] >= minRepeatGapNanos) {
 		t.Again = append(t.Again, now)
 	}
