@@ -34,7 +34,7 @@ func TestOnlyConnectionsWithoutTrafficReachTheIdleTimeout(t *testing.T) {
 }
 
 // The probes arrive at a constant 8 Mbit/s, so they match only the first step of the trace.
-func TestConstantBandwidthMatchesOnlyOneStepOfAVaryingLimit(t *testing.T) {
+func TestDeviationsFromABandwidthScheduleAreDetected(t *testing.T) {
 	trace := plan.RateTrace{{BitsPerSec: 8e6}, {At: time.Second, BitsPerSec: 4e6}, {At: 2 * time.Second}}
 	fired := time.Now()
 	var probes []probeRecord

@@ -105,10 +105,10 @@ func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, si
 	}
 	// Send on the links in rotation, to avoid bursts. Each tick serves a few links, since waking up for a tick takes
 	// more CPU time than sending a probe.
-	together := min(all, linksPerTick)
-	m.probes.start(perLink*float64(all)/float64(batch*together), func(n int) {
-		for i := range together {
-			m.probes.send((n*together+i)%all, size, batch)
+	tickLinks := min(all, linksPerTick)
+	m.probes.start(perLink*float64(all)/float64(batch*tickLinks), func(n int) {
+		for i := range tickLinks {
+			m.probes.send((n*tickLinks+i)%all, size, batch)
 		}
 	})
 	if !fault.Sleep(ctx, baselineDuration) {

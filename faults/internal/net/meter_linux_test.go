@@ -39,9 +39,9 @@ func emulatedDelays(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	return out
 }
 
-// TestLinkEmulatorAcceptsEveryDelayListThatAScenarioAccepts checks that a list of delays that is too long for the link
+// TestOverlongDelayListIsRejectedAtParseTime checks that a list of delays that is too long for the link
 // emulator is already rejected when the scenario is parsed.
-func TestLinkEmulatorAcceptsEveryDelayListThatAScenarioAccepts(t *testing.T) {
+func TestOverlongDelayListIsRejectedAtParseTime(t *testing.T) {
 	for n := 1000; ; n += 1000 {
 		trace := "59s" + strings.Repeat(", 59s", n-1)
 		if _, err := plan.ParseDurations(trace); err != nil {
@@ -65,18 +65,18 @@ func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
 		for _, jitter := range []time.Duration{4 * testTick, 15 * testTick} {
 			t.Run(fmt.Sprint(dist, " ", jitter), func(t *testing.T) {
 				got := emulatedDelays(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
-				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
+				params := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
 					return delayDistribution(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
 				}
-				if why, ok := fitsDistribution(dose(add, jitter, dist), got, 0, false, delayRelTolerance,
+				if why, ok := fitsDistribution(params(add, jitter, dist), got, 0, false, delayRelTolerance,
 					delayAbsTolerance, noHostNoise); !ok {
 					t.Error(why)
 				}
 				for name, wrong := range map[string]fault.Distribution{
-					"no jitter":        dose(add, 0, dist),
-					"half the jitter":  dose(add, jitter/2, dist),
-					"twice the jitter": dose(add, 2*jitter, dist),
-					"more delay":       dose(add+5*testTick, jitter, dist),
+					"no jitter":        params(add, 0, dist),
+					"half the jitter":  params(add, jitter/2, dist),
+					"twice the jitter": params(add, 2*jitter, dist),
+					"more delay":       params(add+5*testTick, jitter, dist),
 				} {
 					if _, ok := fitsDistribution(wrong, got, 0, false, delayRelTolerance, delayAbsTolerance,
 						noHostNoise); ok {
@@ -116,7 +116,7 @@ func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
 }
 
 // The fraction of probes that countReordered counts must match the prediction of visibleReorderRate.
-func TestCountOfReorderedProbesMatchesThePredictedFraction(t *testing.T) {
+func TestMeasuredReorderRateMatchesThePrediction(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, p := range []float64{0.05, 0.25, 0.8} {
 		var all []probeRecord
@@ -167,7 +167,7 @@ func TestBandwidthIsComputedFromPacketArrivalTimesDespiteLoss(t *testing.T) {
 }
 
 // A train of probe packets must fit in the link's queue, and use only a small share of its bandwidth.
-func TestBandwidthProbesFitInTheQueueAndUseLittleOfTheLink(t *testing.T) {
+func TestBandwidthProbesDoNotOverloadTheLink(t *testing.T) {
 	for _, limit := range []float64{8e3, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10} {
 		for _, queue := range []int{3000, 256 << 10, 64 << 20} {
 			s := trainShapeFor(limit, queue, minProbeSize, mtu-ipUDPHeadersLen)
@@ -198,9 +198,9 @@ func TestSNMPCounterIsParsedByGroupAndName(t *testing.T) {
 	}
 }
 
-// TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds checks that a packet train counts however long it was
+// TestBandwidthMeasurementIgnoresPacketsThatArriveTooLate checks that a packet train counts however long it was
 // queued, but not if the measurement, and with it the rate limit, ended before its last packet arrived.
-func TestProbeBurstCountsOnlyIfItArrivesBeforeTheRateLimitEnds(t *testing.T) {
+func TestBandwidthMeasurementIgnoresPacketsThatArriveTooLate(t *testing.T) {
 	const gap = 500 * time.Microsecond
 	m := &rateMeter{
 		linkMeter:  linkMeter{links: []fault.Link{{From: "n1", To: "n2"}}, probes: &prober{sent: make([][]probeRecord, 1), firstSeq: make([]uint32, 1)}},

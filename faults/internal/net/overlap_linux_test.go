@@ -11,9 +11,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// TestLongestPeriodWithUnchangedLinkFaultsIsFound checks that, if another fault changes during a baseline, the longest
+// TestBaselineUsesTheLongestPeriodWithoutFaultChanges checks that, if another fault changes during a baseline, the longest
 // unchanged part is returned together with its impairments.
-func TestLongestPeriodWithUnchangedLinkFaultsIsFound(t *testing.T) {
+func TestBaselineUsesTheLongestPeriodWithoutFaultChanges(t *testing.T) {
 	l, begin := fault.Link{From: "n1", To: "n2"}, time.Now()
 	at := func(ms int) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }
 	a, b := wire.Impairment{Delay: 5 * testTick}, wire.Impairment{Loss: 0.1}
@@ -42,9 +42,9 @@ func TestLongestPeriodWithUnchangedLinkFaultsIsFound(t *testing.T) {
 	}
 }
 
-// TestMeasuredFaultIsSeparatedFromOtherFaultsOnTheLink checks that the meter's own fault is part of the expected total
+// TestExpectedLinkDelayIsComputedWithAndWithoutTheFault checks that the meter's own fault is part of the expected total
 // and not of the other faults, even if its provider never applied it.
-func TestMeasuredFaultIsSeparatedFromOtherFaultsOnTheLink(t *testing.T) {
+func TestExpectedLinkDelayIsComputedWithAndWithoutTheFault(t *testing.T) {
 	own, other := wire.Impairment{Delay: 20 * testTick}, wire.Impairment{Delay: 7 * testTick}
 	b := &Bench{Bench: &fault.Bench{Bed: fault.Bed{Network: plan.Network{Delay: testTick}}}}
 	for _, asked := range [][]wire.Impairment{{own, other}, {other}} {
@@ -108,9 +108,9 @@ func TestPacketLossFaultIsDistinguishedFromBackgroundLoss(t *testing.T) {
 	}
 }
 
-// TestAbsenceOfRequestedLossIsDetectedByPoolingProbesOfAllLinks uses links that each have too few probes for a
+// TestPacketLossVerdictCombinesSamplesFromAllLinks uses links that each have too few probes for a
 // conclusion, but enough probes together.
-func TestAbsenceOfRequestedLossIsDetectedByPoolingProbesOfAllLinks(t *testing.T) {
+func TestPacketLossVerdictCombinesSamplesFromAllLinks(t *testing.T) {
 	m := &packetEffectMeter{effect: effectLost}
 	m.baselineLoss = []proportion{{0, 100}}
 	m.impairments = []linkImpairments{{combined: wire.Impairment{Loss: 0.01}}}
@@ -134,9 +134,9 @@ func TestAbsenceOfRequestedLossIsDetectedByPoolingProbesOfAllLinks(t *testing.T)
 	}
 }
 
-// TestPacketSpacingIsEstimatedFromManyBurstsDespiteJitter checks that the mean slope of the arrival times of many
+// TestPacketSpacingEstimateToleratesJitter checks that the mean slope of the arrival times of many
 // packet trains is right, although jitter makes each single train unreliable.
-func TestPacketSpacingIsEstimatedFromManyBurstsDespiteJitter(t *testing.T) {
+func TestPacketSpacingEstimateToleratesJitter(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200
 	var mean float64

@@ -74,7 +74,7 @@ func (t *rateTraceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 
 // A traceStepRates holds the rates that trains of probe packets measured on one link, while one entry (step) of a
 // bandwidth trace applied.
-type stepReading struct {
+type traceStepRates struct {
 	plan.RateStep
 	rates    []float64
 	outliers int // number of rates that are outside the tolerance
@@ -82,17 +82,17 @@ type stepReading struct {
 
 // isOutsideTolerance reports whether most of the step's measured rates are outside the tolerance. Single outliers are
 // ignored, because an interrupted sender spreads out the packets of a train.
-func (s *stepReading) isOutsideTolerance() bool { return 2*s.outliers > len(s.rates) }
+func (s *traceStepRates) isOutsideTolerance() bool { return 2*s.outliers > len(s.rates) }
 
 // measureTraceSteps groups the rates of the packet trains in probes by the step of the bandwidth trace that applied to
 // them. The trace began at traceStart. others is the link's impairment without the trace.
 func measureTraceSteps(
-	trace plan.RateTrace, fired time.Time, probes []probeRecord, others wire.Impairment,
-) []*stepReading {
-	steps := map[time.Duration]*stepReading{}
+	trace plan.RateTrace, traceStart time.Time, probes []probeRecord, others wire.Impairment,
+) []*traceStepRates {
+	steps := map[time.Duration]*traceStepRates{}
 	add := func(step plan.RateStep, bits float64, off bool) {
 		if steps[step.At] == nil {
-			steps[step.At] = &stepReading{RateStep: step}
+			steps[step.At] = &traceStepRates{RateStep: step}
 		}
 		s := steps[step.At]
 		s.rates = append(s.rates, bits)
@@ -107,7 +107,7 @@ func measureTraceSteps(
 		}
 		train := probes[:n]
 		probes = probes[n:]
-		sent := train[0].sentAt.Sub(fired)
+		sent := train[0].sentAt.Sub(traceStart)
 		// when each packet left the queue, relative to traceStart
 		departures := subtractDelay(probeDelays(train), others.Delay-sent)
 		frame := int(train[0].size) + frameHeadersLen
@@ -136,27 +136,27 @@ func measureTraceSteps(
 			add(step, bits, bits < want*(1-tolerance) || bits > want*(1+tolerance))
 		}
 	}
-	return slices.SortedFunc(maps.Values(steps), func(a, b *stepReading) int { return cmp.Compare(a.At, b.At) })
+	return slices.SortedFunc(maps.Values(steps), func(a, b *traceStepRates) int { return cmp.Compare(a.At, b.At) })
 }
 
 // otherImpairments returns the longest time range since the injection in which only the trace changed on a link, and
 // the link's impairment without the trace during that range.
-func (t *rateTraceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
+func (t *rateTraceMeter) otherImpairments(l fault.Link, traceStart time.Time) (fault.Spans, wire.Impairment) {
 	own := map[wire.Impairment]bool{}
 	limit, _ := rateImpairment(t.peakParams) // the parameters were injected, so they are valid
 	for _, step := range t.trace {
 		limit.RateBitsPerSec = max(step.BitsPerSec, 1)
 		own[limit] = true
 	}
-	all := t.rate.impairmentHistory(l, fired, time.Now())
+	all := t.rate.impairmentHistory(l, traceStart, time.Now())
 	s, _ := fault.LongestStretch(omitRequests(all, func(imp wire.Impairment) bool { return own[imp] }))
 	others, _ := t.rate.b.composeImpairments(l, s.Requests, wire.Impairment{})
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }
 
 // hadNonzeroRate reports whether the trace has a rate above 0 at any time between its start and the given offset.
-func (t *rateTraceMeter) hadNonzeroRate(by time.Duration) bool {
-	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.BitsPerSec > 0 && s.At < by })
+func (t *rateTraceMeter) hadNonzeroRate(offset time.Duration) bool {
+	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.BitsPerSec > 0 && s.At < offset })
 }
 
 func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -200,7 +200,7 @@ func (t *rateTraceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		case float64(len(wrong)) > maxWrongStepFraction*float64(len(read)):
 			found.Mismatch("%s: %d of %d steps are beyond the tolerance, first %s", l, len(wrong), len(read), wrong[0])
 		case t.hadNonzeroRate(time.Since(fired)) &&
-			!slices.ContainsFunc(read, func(s *stepReading) bool { return s.BitsPerSec > 0 }):
+			!slices.ContainsFunc(read, func(s *traceStepRates) bool { return s.BitsPerSec > 0 }):
 			found.TooFewSamples(2*time.Since(fired), "%s: no probe train could be timed at a rate above 0", l)
 		}
 	}

@@ -25,12 +25,12 @@ func (b *Bench) Resources() (all []fault.Resource) {
 		if links[i] == nil {
 			continue
 		}
-		dose := fault.Dose{"delay_ns": int64(d.Delay)}
+		params := fault.Dose{"delay_ns": int64(d.Delay)}
 		if d.Jitter > 0 {
-			dose["jitter_ns"] = int64(d.Jitter)
+			params["jitter_ns"] = int64(d.Jitter)
 		}
 		all = append(all, fault.Resource{
-			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: dose,
+			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: params,
 			NewMeter: func() (fault.Meter, error) {
 				m := linkMeter{b: b, links: sampleLinks(links[i]), allFaultLinks: links[i]}
 				return &topologyMeter{delayMeter{linkMeter: m}}, nil

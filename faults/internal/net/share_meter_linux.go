@@ -333,11 +333,11 @@ func (m *packetEffectMeter) arrivalTimeout(i int) time.Duration {
 }
 
 // checkControlLinks appends to bad each control link that shows the effect although it has no fault.
-func (m *packetEffectMeter) checkControlLinks(asked float64, bad *[]string) {
+func (m *packetEffectMeter) checkControlLinks(requestedFraction float64, bad *[]string) {
 	for j, l := range m.controlLinks {
 		i := len(m.links) + j
 		s := m.effect.count(m.faultFreeProbes(i, m.arrivalTimeout(i)))
-		if base := m.baselineLoss[i].fraction(); s.fraction() > base+asked/2 && s.k >= minExpectedHits {
+		if base := m.baselineLoss[i].fraction(); s.fraction() > base+requestedFraction/2 && s.k >= minExpectedHits {
 			*bad = append(*bad, fmt.Sprintf("%s should be unaffected: %d of %d probes %s", l, s.k, s.n,
 				m.effect.adjective))
 		}

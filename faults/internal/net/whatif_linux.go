@@ -20,8 +20,8 @@ func (b *Bench) RemoveBaselineImpairment(
 	return inj, removed, err
 }
 
-func (b *Bench) setBaselineRemoved(ctx context.Context, l fault.Link, asked []bool) error {
-	b.baselineRemoved.Store(l, len(asked) > 0)
+func (b *Bench) setBaselineRemoved(ctx context.Context, l fault.Link, requests []bool) error {
+	b.baselineRemoved.Store(l, len(requests) > 0)
 	return b.linkFaults.ApplyCurrentState(ctx, []fault.Link{l})
 }
 
