@@ -40,8 +40,8 @@ func newBench(base *fault.Bench) *Bench {
 	return b
 }
 
-// agentSource returns the provider named "agent" for a kind of fault that the target injects itself on request.
-func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.DoseCheck) []fault.ProviderSpec[Bench] {
+// agentProviders returns the provider named "agent" for a kind of fault that the target injects itself on request.
+func agentProviders(kind string, inject fault.InjectFunc[Bench], bound fault.DoseCheck) []fault.ProviderSpec[Bench] {
 	probe := func(b *Bench, ctx context.Context) error { return b.probeAdminSocket(ctx, kind) }
 	return []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("agent", probe, inject, bound)}
 }
@@ -51,7 +51,7 @@ func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.DoseCh
 var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "lock.hold", Meter: newLockHoldMeter,
-		Providers: agentSource("lock.hold", (*Bench).injectLockHold, nil),
+		Providers: agentProviders("lock.hold", (*Bench).injectLockHold, nil),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
 			Doses: append(fault.DurationDoses("add", 1, 2, 5, 20, 100),
@@ -61,7 +61,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "lock.convoy", Meter: newLockConvoyMeter,
-		Providers: agentSource("lock.convoy", (*Bench).injectLockConvoy, nil),
+		Providers: agentProviders("lock.convoy", (*Bench).injectLockConvoy, nil),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Leader: true, Print: printConvoy,
 			Doses: []fault.Dose{
@@ -72,7 +72,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "codec.switch", Meter: newCodecMeter,
-		Providers: agentSource("codec.switch", (*Bench).injectCodec, nil),
+		Providers: agentProviders("codec.switch", (*Bench).injectCodec, nil),
 		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Leader: true, Print: printCodec,
 			Doses: []fault.Dose{
@@ -92,7 +92,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "clock.skew", Meter: newSkewMeter,
-		Providers: append(agentSource("clock.skew", (*Bench).injectSkew, nil),
+		Providers: append(agentProviders("clock.skew", (*Bench).injectSkew, nil),
 			fault.ProviderFromFuncs("vdso", (*Bench).probeExternalSkew, (*Bench).injectExternalSkew,
 				fault.CheckByParsing(externalSkewOf))),
 		Calibration: fault.Calibration[Bench]{
@@ -106,7 +106,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "gc.pause", Meter: newGCPauseMeter,
-		Providers: append(agentSource("gc.pause", (*Bench).injectGCPause, nil),
+		Providers: append(agentProviders("gc.pause", (*Bench).injectGCPause, nil),
 			fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider)),
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
@@ -115,7 +115,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "gc.storm", Meter: newGCStormMeter,
-		Providers: agentSource("gc.storm", (*Bench).injectGCStorm, fault.CheckByParsing(GCStormRequestOf)),
+		Providers: agentProviders("gc.storm", (*Bench).injectGCStorm, fault.CheckByParsing(GCStormRequestOf)),
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
 			Doses: gcStormCalibrationParams(8, 16, 32, 64, 128), Print: printGCStorm,
@@ -152,14 +152,14 @@ func printCodec(r *fault.Row, _, v fault.Dose) {
 }
 
 func printSkew(r *fault.Row, d, v fault.Dose) {
-	ask, _ := skewRequestOf(d) // d was injected, so it is valid
-	if ask.Rate == 0 {
+	request, _ := skewRequestOf(d) // d was injected, so it is valid
+	if request.Rate == 0 {
 		r.Compare(float64(clock.RequestedOffset(d)), v.Float("off_ns"), fault.FormatNanos)
 		return
 	}
-	r.Requested = fmt.Sprintf("%+.4g%%", 100*ask.Rate)
+	r.Requested = fmt.Sprintf("%+.4g%%", 100*request.Rate)
 	r.MeasuredP50 = fmt.Sprintf("%+.4g%%", v.Float("percent"))
-	r.ErrorPct = fault.RelativeErrorPct(v.Float("percent"), 100*ask.Rate)
+	r.ErrorPct = fault.RelativeErrorPct(v.Float("percent"), 100*request.Rate)
 }
 
 var printGCStorm = fault.NewRowPrinter("heap_bytes", "heap_bytes", fault.UnitFormatter("MiB", 1<<20))

@@ -9,9 +9,9 @@ import (
 	"brownout/kvserver"
 )
 
-// TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch checks that both the client's latency and the target's
+// TestLockFaultMustShowInBothLatencyAndLockMetrics checks that both the client's latency and the target's
 // lock metrics must match the request.
-func TestLockFaultIsVerifiedOnlyIfLatencyAndLockMetricsBothMatch(t *testing.T) {
+func TestLockFaultMustShowInBothLatencyAndLockMetrics(t *testing.T) {
 	const ms = time.Millisecond
 	repeat := func(n int, d time.Duration) (out []time.Duration) {
 		for range n {
@@ -157,9 +157,9 @@ func TestLockMetricsDeltaHandlesCountersResetByRestart(t *testing.T) {
 	}
 }
 
-// TestLockConvoyLengthIsEstimatedFromWritesThatArriveMidway checks that the estimate is right although probe writes
+// TestLockConvoyDurationIsEstimatedFromWriteLatencies checks that the estimate is right although probe writes
 // arrive at any moment of a convoy.
-func TestLockConvoyLengthIsEstimatedFromWritesThatArriveMidway(t *testing.T) {
+func TestLockConvoyDurationIsEstimatedFromWriteLatencies(t *testing.T) {
 	const ms, rounds = time.Millisecond, 1000
 	for _, want := range []time.Duration{5 * ms, 10 * ms, 80 * ms} {
 		usual, now, rng := ms/2, time.Duration(0), rand.New(rand.NewPCG(1, 2))

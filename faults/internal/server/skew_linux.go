@@ -111,8 +111,8 @@ type skewMeter struct {
 	baseline     []clock.Sample
 	firstSamples []clock.Sample // the first samples since the fault became active
 	lastMeasured time.Time      // when the latest Measure ended
-	lastReading  fault.Reading  // the values that the latest Measure returned
-	lastAnswer   fault.Answer   // the verdict that the latest Measure returned
+	lastValues   fault.Reading  // the values that the latest Measure returned
+	lastVerdict  fault.Answer   // the verdict that the latest Measure returned
 }
 
 func newSkewMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -214,8 +214,8 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if ctx.Err() != nil && m.lastAnswer.Yes { // another fault on this clock left no time for a new sample
-		return m.lastReading, m.lastAnswer, nil
+	if ctx.Err() != nil && m.lastVerdict.Yes { // another fault on this clock left no time for a new sample
+		return m.lastValues, m.lastVerdict, nil
 	}
 	active := m.countActiveSkews()
 	began := time.Now()
@@ -286,9 +286,9 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if bad != nil {
 		why += ": " + strings.Join(bad, "; ")
 	}
-	m.lastReading = fault.Reading{Values: values}
-	m.lastAnswer = fault.Answer{Yes: bad == nil, Why: why}
-	return m.lastReading, m.lastAnswer, nil
+	m.lastValues = fault.Reading{Values: values}
+	m.lastVerdict = fault.Answer{Yes: bad == nil, Why: why}
+	return m.lastValues, m.lastVerdict, nil
 }
 
 func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -8,7 +8,7 @@ import (
 
 // On a host that is starved of CPU, a GC storm has few GC cycles and little extra heap. The storm must not count as
 // healed because of that.
-func TestGCStormOnCPUStarvedHostIsNotReportedAsHealed(t *testing.T) {
+func TestGCStormIsNotMistakenForHealedWhenCPUIsScarce(t *testing.T) {
 	const heap = 32 << 20
 	idle := gcSample{gogc: 100}
 	for _, tt := range []struct {
