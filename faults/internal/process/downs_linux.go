@@ -33,13 +33,13 @@ type DownNodes struct {
 // Inject takes nodes down with the signal that signalOf returns for d. It returns when the last of their processes has
 // exited. Healing the injection starts the nodes again.
 func (dn *DownNodes) Inject(
-	ctx context.Context, nodes []string, d fault.Dose, value func(fault.Dose) (syscall.Signal, error),
+	ctx context.Context, nodes []string, d fault.Dose, signalOf func(fault.Dose) (syscall.Signal, error),
 ) (fault.Injection, error) {
 	if _, err := dn.bench.Nodes(nodes); err != nil {
 		return nil, err
 	}
 	return injectOnEachNode(ctx, nodes, func(node string) (fault.Injection, error) {
-		return dn.requestsFor(node).Inject(ctx, []string{node}, d, value)
+		return dn.requestsFor(node).Inject(ctx, []string{node}, d, signalOf)
 	})
 }
 

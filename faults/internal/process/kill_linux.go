@@ -80,9 +80,9 @@ func (p *killProvider) takeDown(ctx context.Context, node string, d fault.Dose) 
 // RestartOnHeal wraps an injection that keeps nodes down. The returned injection restarts the nodes when it is healed.
 // If restartDelay is positive, it also restarts them by itself at killedAt plus restartDelay.
 func (b *Bench) RestartOnHeal(
-	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
+	ctx context.Context, nodes []string, keepDown fault.Injection, killedAt time.Time, restartDelay time.Duration,
 ) fault.Injection {
-	return withRestart(perNodeInjections{b.newKillInjection(ctx, nodes, dead, died, after)}, after)
+	return withRestart(perNodeInjections{b.newKillInjection(ctx, nodes, keepDown, killedAt, restartDelay)}, restartDelay)
 }
 
 // A killInjection keeps nodes down until it is healed or their restart is due.
@@ -100,17 +100,17 @@ type killInjection struct {
 // newKillInjection wraps an injection that keeps nodes down. If restartDelay is positive, it starts a timer that
 // restarts the nodes at killedAt plus restartDelay.
 func (b *Bench) newKillInjection(
-	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
+	ctx context.Context, nodes []string, keepDown fault.Injection, killedAt time.Time, restartDelay time.Duration,
 ) *killInjection {
 	k := &killInjection{
-		bench: b, nodes: nodes, keepDown: dead, nodesStarted: make(chan struct{}),
+		bench: b, nodes: nodes, keepDown: keepDown, nodesStarted: make(chan struct{}),
 		timerDone: make(chan struct{}),
 	}
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer close(k.timerDone)
 		// If the start or the wait fails here, Heal repeats it and reports the error.
-		up := after > 0 && fault.Sleep(ctx, time.Until(died.Add(after))) && dead.Heal(context.WithoutCancel(ctx)) == nil
+		up := restartDelay > 0 && fault.Sleep(ctx, time.Until(killedAt.Add(restartDelay))) && keepDown.Heal(context.WithoutCancel(ctx)) == nil
 		close(k.nodesStarted)
 		if up && k.waitUntilReady(ctx) == nil {
 			k.readyAt = time.Now()

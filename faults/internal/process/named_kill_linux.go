@@ -22,7 +22,7 @@ type namedKill struct {
 	startCount int // how often the node had been started before the kill
 	// stopKeepingSurvivors ends the effect of [cluster.Node.KeepSurvivors], which lets the node's other processes
 	// outlive its main process.
-	release func()
+	stopKeepingSurvivors func()
 }
 
 // killNamed signals the processes whose name the fault's parameters give, and returns when they have exited.
@@ -37,7 +37,7 @@ func (p *killProvider) killNamed(ctx context.Context, node string, d fault.Dose)
 	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
 	}
-	if k.release, err = n.KeepSurvivors(); err != nil {
+	if k.stopKeepingSurvivors, err = n.KeepSurvivors(); err != nil {
 		return nil, err
 	}
 	if err = victims.signalAndWait(ctx, p.sig, gracePeriodOf(d)); err != nil {
@@ -69,14 +69,14 @@ func (k *namedKill) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal waits for the node to replace the killed processes, and restarts the node if it does not.
 func (k *namedKill) Heal(ctx context.Context) error {
-	defer k.release()
+	defer k.stopKeepingSurvivors()
 	for deadline := time.Now().Add(respawnTimeout); k.node.Running() && time.Now().Before(deadline); {
 		if _, err := pidsByName(k.node, k.name); err == nil || k.node.Lives() != k.startCount {
 			return nil
 		}
 		// Stop keeping the other processes only once the exit of the node's main process has been reported.
 		if k.node.Outlived() {
-			k.release()
+			k.stopKeepingSurvivors()
 		}
 		if !fault.Sleep(ctx, 5*time.Millisecond) {
 			return ctx.Err()

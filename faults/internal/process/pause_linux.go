@@ -239,9 +239,9 @@ type PauseLoop struct {
 //   - onHeal, if not nil, is called when the fault is healed.
 //   - pauseOnce performs one pause. It calls begun when the pause starts, and returns when the pause ends.
 func StartPauseLoop(
-	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error,
+	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, nextLength func(fault.Dose) time.Duration, onHeal func(context.Context) error, pauseOnce func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {
-	p := &PauseLoop{endPause: end, done: make(chan struct{}), Validate: validate}
+	p := &PauseLoop{endPause: onHeal, done: make(chan struct{}), Validate: validate}
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -262,8 +262,8 @@ func StartPauseLoop(
 			p.mu.Lock()
 			d := p.Dose.Clone()
 			p.mu.Unlock()
-			d["length_ns"] = int64(lengths(d))
-			report(pulse(loopCtx, d, func() { report(nil) }))
+			d["length_ns"] = int64(nextLength(d))
+			report(pauseOnce(loopCtx, d, func() { report(nil) }))
 			p.endedAt = time.Now()
 			if every := d.Duration("every"); every <= 0 || !fault.Sleep(loopCtx, time.Until(start.Add(every))) {
 				return

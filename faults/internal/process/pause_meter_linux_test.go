@@ -11,7 +11,7 @@ import (
 )
 
 // The meter must not count more gaps as pauses than were scheduled.
-func TestNoMorePausesAreCountedThanWereScheduled(t *testing.T) {
+func TestHostNoiseIsNotCountedAsExtraPauses(t *testing.T) {
 	const s = time.Millisecond
 	gaps := []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}
 	for _, tt := range []struct {
@@ -33,7 +33,7 @@ func TestNoMorePausesAreCountedThanWereScheduled(t *testing.T) {
 }
 
 // Some pauses are too short, although the median length is right.
-func TestTooShortPausesAreDetectedDespiteACorrectMedian(t *testing.T) {
+func TestPausesShorterThanRequestedAreDetected(t *testing.T) {
 	const s = time.Millisecond
 	whole, two := []time.Duration{300 * s, 300 * s, 300 * s}, []time.Duration{301 * s, 302 * s, 300 * s, 170 * s, 170 * s}
 	for _, tt := range []struct {
@@ -88,7 +88,7 @@ func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
 
 // A crash loop may have one crash fewer than scheduled, because that crash may be in progress. A long crash loop may
 // miss a tenth of its crashes.
-func TestRequiredCrashCountToleratesAFewMissedCrashes(t *testing.T) {
+func TestCrashLoopCheckToleratesAFewMissedCrashes(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		since, every time.Duration

@@ -195,12 +195,12 @@ func emptyDir(dir string) error {
 // copyTree updates the directory dst to be a copy of the directory src. It copies directories, symlinks and regular
 // files, with their owners, modes and holes. It writes only the differences, and does not touch the trash directory of
 // the slowfs file system.
-func copyTree(from, to string) error {
-	entries, err := os.ReadDir(from)
+func copyTree(src, dst string) error {
+	entries, err := os.ReadDir(src)
 	if err != nil {
 		return err
 	}
-	old, err := os.ReadDir(to)
+	old, err := os.ReadDir(dst)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func copyTree(from, to string) error {
 	}
 	for _, e := range old {
 		if kind, ok := kinds[e.Name()]; (!ok || kind != e.Type()) && e.Name() != faultfs.TrashDir {
-			if err := os.RemoveAll(filepath.Join(to, e.Name())); err != nil {
+			if err := os.RemoveAll(filepath.Join(dst, e.Name())); err != nil {
 				return err
 			}
 		}
@@ -220,7 +220,7 @@ func copyTree(from, to string) error {
 		if e.Name() == faultfs.TrashDir {
 			continue
 		}
-		if err := copyEntry(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+		if err := copyEntry(filepath.Join(src, e.Name()), filepath.Join(dst, e.Name())); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // The slowfs file system keeps the files that it needs to simulate a power loss in a trash directory next to the node's
 // files. That directory is not part of the node's data, and must not be copied with it.
-func TestCopyTreeSkipsTheFaultFileSystemsTrashDirectory(t *testing.T) {
+func TestCopyTreeSkipsTheTrashDirectory(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{faultfs.TrashDir + "/1", "wal/log", "meta"} {
 		path := filepath.Join(from, name)

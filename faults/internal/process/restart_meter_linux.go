@@ -234,10 +234,10 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
-	var begun time.Time // when the crash schedule began, which is when the last node had its first crash
+	var scheduleStart time.Time // when the crash schedule began, which is when the last node had its first crash
 	for _, c := range m.crashes {
-		if c.firstExit.After(begun) {
-			begun = c.firstExit
+		if c.firstExit.After(scheduleStart) {
+			scheduleStart = c.firstExit
 		}
 	}
 	var bad []string
@@ -246,7 +246,7 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		if c.exits > 1 {
 			intervals = append(intervals, c.lastExit.Sub(c.firstExit)/time.Duration(c.exits-1))
 		}
-		minCount := minCrashes(end.Sub(begun)-c.timeWithoutProcess, every)
+		minCount := minCrashes(end.Sub(scheduleStart)-c.timeWithoutProcess, every)
 		if c.exits < minCount || c.exits > maxCount {
 			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.exits,
 				minCount, maxCount))
