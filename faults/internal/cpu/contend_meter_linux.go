@@ -181,13 +181,13 @@ func ReadSchedWait(n *cluster.Node) (SchedWait, error) {
 
 // A nonNodeUsage is the cumulative CPU time of the run's cgroup outside its nodes, at one time.
 type nonNodeUsage struct {
-	when time.Time
-	used time.Duration
+	when    time.Time
+	cpuTime time.Duration
 }
 
 // percentSince returns the CPU usage since an earlier sample, in percent of one CPU.
 func (u nonNodeUsage) percentSince(then nonNodeUsage) float64 {
-	return percentOf(u.used-then.used, u.when.Sub(then.when))
+	return percentOf(u.cpuTime-then.cpuTime, u.when.Sub(then.when))
 }
 
 // sampleNonNodeUsage returns the current nonNodeCPUTime for each of the meter's nodes.

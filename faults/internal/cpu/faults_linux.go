@@ -56,8 +56,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Print: printCPULossRow,
 			Doses: []fault.Dose{
-				contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096),
-				contendDose(1, 16384),
+				contendParams(4, 128), contendParams(4, 512), contendParams(4, 1024), contendParams(4, 4096),
+				contendParams(1, 16384),
 			},
 		},
 	},
@@ -79,16 +79,16 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("cgroup1", newPinProvider("cgroup1")),
 			fault.NewProviderSpec("affinity", newPinProvider("affinity")),
 		},
-		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPinRow},
+		Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: singleCPUParamSets(), Print: printPinRow},
 	},
 })
 
-func contendDose(burners, weight int64) fault.Dose {
+func contendParams(burners, weight int64) fault.Dose {
 	return fault.Dose{"burners": burners, "weight": weight}
 }
 
-// singleCPUDoses returns cpu.pin parameters that each select one usable CPU, for at most five CPUs.
-func singleCPUDoses() (out []fault.Dose) {
+// singleCPUParamSets returns cpu.pin parameters that each select one usable CPU, for at most five CPUs.
+func singleCPUParamSets() (out []fault.Dose) {
 	for _, c := range tenant.UsableCPUs() {
 		if len(out) < 5 {
 			out = append(out, fault.Dose{"cpus": strconv.Itoa(c)})

@@ -141,8 +141,8 @@ type usageHistory struct {
 
 // A usageSample is the cumulative CPU time of each node at one time.
 type usageSample struct {
-	when time.Time
-	used map[string]time.Duration
+	when          time.Time
+	cpuTimeByNode map[string]time.Duration
 }
 
 const (
@@ -163,7 +163,7 @@ func (b *Bench) RecordUsage(ctx context.Context) {
 		m := usageSample{time.Now(), map[string]time.Duration{}}
 		for _, n := range b.Cluster.Boxes() {
 			if u, err := n.Group().CPUUsageBy(files); err == nil {
-				m.used[n.Name()] = u
+				m.cpuTimeByNode[n.Name()] = u
 			}
 		}
 		b.usageHistory.mu.Lock()
@@ -211,7 +211,7 @@ func (b *Bench) baselineUsageOf(_ context.Context, nodes []string, d fault.Dose)
 		b.usageHistory.lastBaselineUsage = map[string]float64{}
 	}
 	for _, n := range nodes {
-		used[n] = 100 * float64(last.used[n]-first.used[n]) / float64(last.when.Sub(first.when))
+		used[n] = 100 * float64(last.cpuTimeByNode[n]-first.cpuTimeByNode[n]) / float64(last.when.Sub(first.when))
 		b.usageHistory.lastBaselineUsage[n] = used[n]
 	}
 	return used, nil

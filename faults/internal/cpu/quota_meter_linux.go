@@ -35,7 +35,7 @@ const (
 type quotaMeter struct {
 	b                *Bench
 	nodes            []*cluster.Node
-	dose             fault.Dose
+	params           fault.Dose
 	requestedPercent []float64 // for each node: the quota in percent of one CPU; set by Measure
 	period           time.Duration
 
@@ -75,7 +75,7 @@ func newQuotaMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 		return nil, err
 	}
 	nodes, err := b.Nodes(site.Nodes)
-	return &quotaMeter{b: b, nodes: nodes, dose: d, period: q.period}, err
+	return &quotaMeter{b: b, nodes: nodes, params: d, period: q.period}, err
 }
 
 func readCPUCounters(n *cluster.Node) (cpuCounters, error) {
@@ -114,7 +114,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		m.dose = d
+		m.params = d
 		m.requestedPercent = nil
 		length := m.probeLength()
 		if at, ok := ctx.Deadline(); ok {
@@ -213,7 +213,7 @@ func (m *quotaMeter) pollFreezers(ctx context.Context) []freezerPolls {
 // judgeSamples compares the collected samples with the requested quota.
 func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 	var want, got, used float64
-	var measured time.Duration // how long the first node was measured
+	var measuredDuration time.Duration // how long the first node was measured
 	var throttled, periods uint64
 	var stalled time.Duration
 	var found fault.Findings
@@ -238,7 +238,7 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 			best = percentOf(s.usage+b.usage-a.usage, wall)
 		}
 		if i == 0 {
-			measured = wall
+			measuredDuration = wall
 		}
 		got += best / float64(len(m.nodes))
 		switch own := 100 * n.Limits().CPUs; {
@@ -263,18 +263,18 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 	}
 	values := fault.Reading{Values: map[string]any{
 		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used),
-		"n":                 int(measured / m.period),
+		"n":                 int(measuredDuration / m.period),
 		"throttled_periods": int64(throttled), "periods": int64(periods), "throttled_ns": int64(stalled),
 	}}
 	why := fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%); n=%d periods of %s; the node was throttled in %d "+
-		"of %d periods and used %.1f%%", got, want, int(measured/m.period), m.period, throttled, periods, used)
+		"of %d periods and used %.1f%%", got, want, int(measuredDuration/m.period), m.period, throttled, periods, used)
 	if m.isBaselineLimit {
-		values.Values = map[string]any{"percent": fault.Round1(got), "n": int(measured / m.period)}
+		values.Values = map[string]any{"percent": fault.Round1(got), "n": int(measuredDuration / m.period)}
 		why = fmt.Sprintf("a busy loop got %.1f%% of a CPU (limit %.4g%%); n=%d periods of %s", got, want,
-			int(measured/m.period), m.period)
+			int(measuredDuration/m.period), m.period)
 	}
-	if m.dose.Has("of_demand") {
-		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
+	if m.params.Has("of_demand") {
+		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.params.Float("of_demand")) + why
 	}
 	if !found.IsEmpty() {
 		// Discard the samples, so that the next call measures again.
@@ -288,7 +288,7 @@ func (m *quotaMeter) judgeSamples() (fault.Reading, fault.Answer, error) {
 // Healed checks that a busy loop is no longer throttled. That alone is not enough, because on a busy host the loop may
 // never reach the quota. So the quota must also be gone from the controller, or the loop must exceed it.
 func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	q, err := quotaOf(m.dose, m.b.lastBaselineUsage())
+	q, err := quotaOf(m.params, m.b.lastBaselineUsage())
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -424,7 +424,7 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	old, err := quotaOf(m.dose, m.b.lastBaselineUsage())
+	old, err := quotaOf(m.params, m.b.lastBaselineUsage())
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}

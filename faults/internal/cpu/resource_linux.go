@@ -14,7 +14,7 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	d := fault.Dose{"percent": 100 * n.Limits().CPUs}
 	return []fault.Resource{{Name: "cpu", Dose: d, NewMeter: func() (fault.Meter, error) {
 		return &quotaMeter{
-			b: b, nodes: []*cluster.Node{n}, dose: d, period: cgroup.DefaultPeriod, isBaselineLimit: true,
+			b: b, nodes: []*cluster.Node{n}, params: d, period: cgroup.DefaultPeriod, isBaselineLimit: true,
 			sawKernelQuota: true,
 		}, nil
 	}}}

@@ -157,7 +157,7 @@ func measureWithBusyLoop(
 	if err := s.begin(); err != nil {
 		return sample, fmt.Errorf("start spin probe: %w", err)
 	}
-	type reading struct {
+	type counters struct {
 		when            time.Time
 		usage           time.Duration
 		periods         uint64
@@ -166,12 +166,12 @@ func measureWithBusyLoop(
 		stolen          time.Duration
 	}
 	cpus := allowedCPUList(n)
-	read := func() (a reading, err error) {
+	read := func() (a counters, err error) {
 		st, err := n.Group().Stat()
 		if err == nil && !st.Has.CPU {
 			err = errors.New("the cgroup has no CPU accounting")
 		}
-		a = reading{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
+		a = counters{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
 		if err == nil && competitorUsage != nil {
 			a.competitorUsage, err = competitorUsage()
 		}
@@ -195,7 +195,7 @@ func measureWithBusyLoop(
 	begin.stolen = readStealTime(cpus)
 	// first and last are the counters just after the start of a quota period. The first two periods are skipped,
 	// because they compensate for earlier overruns.
-	var first, last reading
+	var first, last counters
 	before := begin
 	for time.Since(begin.when) < length {
 		if !fault.Sleep(ctx, time.Millisecond) {
