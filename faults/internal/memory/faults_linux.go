@@ -33,7 +33,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: fault.CgroupProviders(newLimitProbe("memory.limit"), (*Bench).injectLimit,
 			fault.CheckByParsing(limitRequestOf)),
 		Calibration: fault.Calibration[Bench]{
-			Hold: 1500 * time.Millisecond, Doses: sizeDoses("limit", 64, 96, 128, 192, 256),
+			Hold: 1500 * time.Millisecond, Doses: sizeParamSets("limit", 64, 96, 128, 192, 256),
 			Busy: StartPageCacheLoad, Print: printLimitRow,
 		},
 	},
@@ -42,7 +42,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: fault.CgroupProviders(newLimitProbe("memory.pressure"), (*Bench).injectPressure,
 			fault.CheckByParsing(headroomRequestOf)),
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96),
+			Hold: 2 * time.Second, Doses: sizeParamSets("limit", 8, 16, 32, 64, 96),
 			Print: printLimitRow,
 		},
 	},
@@ -77,9 +77,9 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 })
 
-// sizeDoses returns one set of fault parameters for each size in MiB. In each set, the parameter called name has that
+// sizeParamSets returns one set of fault parameters for each size in MiB. In each set, the parameter called name has that
 // size.
-func sizeDoses(name string, mib ...int64) (out []fault.Dose) {
+func sizeParamSets(name string, mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})
 	}

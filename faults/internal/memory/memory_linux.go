@@ -253,7 +253,7 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 	}
 	adjustCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
-	p.dose = d
+	p.params = d
 	p.wg.Go(func() { p.keepAdjustingLimits(adjustCtx) })
 	return p, nil
 }
@@ -267,7 +267,7 @@ type pressureInjection struct {
 	wg     sync.WaitGroup
 
 	mu            sync.Mutex
-	dose          fault.Dose
+	params        fault.Dose
 	loadProcesses []*tenant.LoadProcess // one load process for each node
 	files         []*os.File
 }
@@ -316,7 +316,7 @@ func (p *pressureInjection) stopLoad() {
 func (p *pressureInjection) keepAdjustingLimits(ctx context.Context) {
 	for fault.Sleep(ctx, limitUpdateInterval) {
 		p.mu.Lock()
-		d := p.dose
+		d := p.params
 		ended := false
 		for _, t := range p.loadProcesses {
 			ended = ended || !t.Alive()
@@ -336,7 +336,7 @@ func (p *pressureInjection) Set(ctx context.Context, d fault.Dose) error {
 	}
 	p.stopLoad()
 	p.mu.Lock()
-	p.dose = d
+	p.params = d
 	p.mu.Unlock()
 	return p.startLoad(d)
 }

@@ -262,14 +262,14 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			m.headrooms = append(m.headrooms, headroomSample{})
 		}
 	}
-	settled := time.Now().Add(limitUpdateInterval) // the load process has to fill the headroom first
+	settledAt := time.Now().Add(limitUpdateInterval) // the load process has to fill the headroom first
 	for fault.Sleep(ctx, headroomPollInterval) {
 		for i, n := range m.nodes {
 			now, err := n.Group().Memory()
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			if time.Now().After(settled) {
+			if time.Now().After(settledAt) {
 				m.headrooms[i].peak = max(m.headrooms[i].peak, now.Usage-unreclaimableBytes(now))
 				m.headrooms[i].n++
 			}
