@@ -44,7 +44,7 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 // RequireController returns the host's cgroups, and checks that the named controller belongs to the given cgroup
 // version. If it does not, the error is a [fault.Unsupported] for the given feature, which suggests otherProvider as
 // the remedy.
-func RequireController(name string, version int, what, other string) (*cgroup.Host, error) {
+func RequireController(name string, version int, feature, otherProvider string) (*cgroup.Host, error) {
 	h, err := cgroup.Discover()
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func RequireController(name string, version int, what, other string) (*cgroup.Ho
 	c, err := h.Controller(name)
 	if err == nil && c.Version != version {
 		why := fmt.Sprintf("this host's %s controller belongs to cgroup v%d", name, c.Version)
-		err = &fault.Unsupported{What: what, Why: why, Cure: "provider: " + other}
+		err = &fault.Unsupported{What: feature, Why: why, Cure: "provider: " + otherProvider}
 	}
 	return h, err
 }
