@@ -23,11 +23,11 @@ type commandRunner struct {
 
 // run runs the command on the node runOn. Placeholders such as {node.name} refer to affectedNode. Later calls return
 // the first result.
-func (c *commandRunner) run(ctx context.Context, runOn, subject *cluster.Node) error {
+func (c *commandRunner) run(ctx context.Context, runOn, affectedNode *cluster.Node) error {
 	if c.hasRun || c.Run == nil {
 		return c.err
 	}
-	r, err := runOn.Exec(ctx, expandCommand(c.b, c.Run, runOn, subject)...)
+	r, err := runOn.Exec(ctx, expandCommand(c.b, c.Run, runOn, affectedNode)...)
 	c.hasRun = true
 	c.result = r
 	switch {
@@ -50,11 +50,11 @@ func outputTail(r cluster.ExecResult) string {
 }
 
 // expandCommand replaces the placeholders in command; see [fault.Bed.Expand].
-func expandCommand(b *fault.Bench, command []string, runOn, subject *cluster.Node) []string {
+func expandCommand(b *fault.Bench, command []string, runOn, affectedNode *cluster.Node) []string {
 	if b.Expand == nil {
 		return command
 	}
-	return b.Expand(command, runOn, subject)
+	return b.Expand(command, runOn, affectedNode)
 }
 
 // TransferLeader runs the command and always returns an error. The caller retries until it sees that the leader has
@@ -92,12 +92,12 @@ func (c *commandRunner) MemberNames(context.Context, *cluster.Node) ([]string, e
 }
 
 // runVerifyCommand repeats an action's verify command, if it has one, until it exits with 0.
-func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, runOn, subject *cluster.Node) error {
+func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, runOn, affectedNode *cluster.Node) error {
 	if f.Commands == nil || f.Commands.Verify == nil {
 		return nil
 	}
 	return retry(ctx, "verify on "+runOn.Name(), func() error {
-		r, err := runOn.Poll(ctx, expandCommand(b, f.Commands.Verify, runOn, subject)...)
+		r, err := runOn.Poll(ctx, expandCommand(b, f.Commands.Verify, runOn, affectedNode)...)
 		if err == nil && r.Code != 0 {
 			fault.Sleep(ctx, 2*maxRetryInterval) // poll less often, since each attempt starts a process
 			err = fmt.Errorf("exit code %d%s", r.Code, outputTail(r))

@@ -84,17 +84,17 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 // any leader other than oldLeader is accepted. It is not enough that oldLeader has stepped down, since it may be
 // elected again.
 func transferLeadership(
-	ctx context.Context, b *fault.Bench, t cluster.Transferring, from, to *cluster.Node, shards []int,
+	ctx context.Context, b *fault.Bench, t cluster.Transferring, oldLeader, newLeader *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {
-	err = retry(ctx, "transfer the leadership from "+from.Name(), func() (err error) {
-		st := from.PeerStatuses(ctx)
+	err = retry(ctx, "transfer the leadership from "+oldLeader.Name(), func() (err error) {
+		st := oldLeader.PeerStatuses(ctx)
 		leaders = nil
 		for _, shard := range shards {
 			leader, noLeaderErr := leaderOf(b, st, shard)
 			switch {
 			case noLeaderErr != nil:
 				err = errors.Join(err, noLeaderErr)
-			case leader == to, to == nil && leader != from:
+			case leader == newLeader, newLeader == nil && leader != oldLeader:
 				leaders = append(leaders, leader)
 			default:
 				requestCtx, cancel := context.WithTimeout(ctx, transferRequestTimeout)
@@ -103,7 +103,7 @@ func transferLeadership(
 					requestCtx = ctx
 				}
 				stillLeaderErr := fmt.Errorf("%s is still the leader", leader.Name())
-				err = errors.Join(err, cmp.Or(t.TransferLeader(requestCtx, leader, to, shard), stillLeaderErr))
+				err = errors.Join(err, cmp.Or(t.TransferLeader(requestCtx, leader, newLeader, shard), stillLeaderErr))
 				cancel()
 			}
 		}

@@ -28,12 +28,12 @@ func reconfigurerFor(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconf
 
 // findCoordinator returns the node that a membership change is sent to. That is the leader or, in a store without
 // roles, any running member except the one that is added or removed.
-func findCoordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
-	st := subject.PeerStatuses(ctx)
+func findCoordinator(ctx context.Context, b *fault.Bench, affectedNode *cluster.Node) (*cluster.Node, error) {
+	st := affectedNode.PeerStatuses(ctx)
 	if slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Role != "" }) {
 		return leaderOf(b, st, 0)
 	}
-	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Ready && s.Node != subject.Name() })
+	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Ready && s.Node != affectedNode.Name() })
 	if i < 0 {
 		return nil, errors.New("no other member is ready")
 	}
