@@ -7,7 +7,7 @@ import (
 )
 
 // A ping reply that the monitor reads late must not shorten the pause that follows it.
-func TestPingReplyThatIsReadLateDoesNotShortenTheMeasuredPause(t *testing.T) {
+func TestPauseLengthIsAccurateWhenPingRepliesAreReadLate(t *testing.T) {
 	type ping struct{ sentMS, readMS int64 }
 	for _, tt := range []struct {
 		name   string
