@@ -15,33 +15,33 @@ import (
 const waitTimeout = time.Minute
 
 // A measureResult holds the results of one call of Meter.Measure, and the fault parameters that were passed to it.
-type reading struct {
+type measureResult struct {
 	faults.Reading
 	faults.Answer
-	dose faults.Dose
-	err  error
+	params faults.Dose
+	err    error
 }
 
 // isConclusive reports whether the meter had enough samples for a verdict.
-func (r reading) isConclusive() bool { return r.err == nil }
+func (r measureResult) isConclusive() bool { return r.err == nil }
 
-func (r reading) isVerified() bool { return r.err == nil && r.Yes }
+func (r measureResult) isVerified() bool { return r.err == nil && r.Yes }
 
 // tookEffect reports whether the fault was verified, or lasted longer than requested. Tests accept an overlong fault if
 // it occurs only once, because the meter then has no further samples that could correct the result.
-func (r reading) tookEffect() bool {
-	return r.err == nil && (r.Yes || runtest.MeasuredAtLeastRequested(r.dose, r.Values))
+func (r measureResult) tookEffect() bool {
+	return r.err == nil && (r.Yes || runtest.MeasuredAtLeastRequested(r.params, r.Values))
 }
 
 // awaitMeasureResult calls m.Measure repeatedly, each time for twice as long, until accept returns true for the result.
 // The first call lasts for window. The test fails if no result is accepted within waitTimeout.
-func awaitReading(
-	t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(reading) bool,
-) reading {
+func awaitMeasureResult(
+	t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(measureResult) bool,
+) measureResult {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()
-	r := reading{dose: d}
+	r := measureResult{params: d}
 	for ; ctx.Err() == nil; window *= 2 {
 		windowCtx, cancel := context.WithTimeout(ctx, window)
 		r.Reading, r.Answer, r.err = m.Measure(windowCtx, d)
@@ -74,7 +74,7 @@ func awaitHealed(t *testing.T, m faults.Meter) {
 	}
 }
 
-// tookEffect is like [reading.tookEffect] for a [run.FaultMeasured] event.
+// tookEffect is like [measureResult.tookEffect] for a [run.FaultMeasured] event.
 func tookEffect(e run.Event, requested plan.Params) bool {
 	return e.Bit == run.EffectVerified || runtest.MeasuredAtLeastRequested(requested, e.Measured)
 }

@@ -22,7 +22,7 @@ func TestBlockProvidersInjectAndHealDeviceMapperFaults(t *testing.T) {
 	const node = "n1"
 	for _, s := range []struct {
 		kind, provider, block string
-		dose, changed         faults.Dose
+		params, changed       faults.Dose
 	}{
 		{"disk.delay", "dm-delay", cluster.BlockExt4, faults.Dose{"op": "fsync", "add_ns": 120 * ms}, faults.Dose{"op": "fsync", "add_ns": 240 * ms}},
 		{"disk.error", "dm-flakey", cluster.BlockBare, faults.Dose{"op": "fsync", "errno": "EIO", "percent": 100.0}, nil},
@@ -35,7 +35,7 @@ func TestBlockProvidersInjectAndHealDeviceMapperFaults(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, s.provider), Site: faults.Site{Nodes: []string{node}},
 				Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose:    s.dose, Changed: s.changed, Hold: 4 * time.Second,
+				Dose:    s.params, Changed: s.changed, Hold: 4 * time.Second,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 				Residue: func() string {
 					if got, err := n.BlockTarget(); got != "linear" || err != nil {
@@ -52,7 +52,7 @@ func TestBlockProvidersInjectAndHealDeviceMapperFaults(t *testing.T) {
 	}
 	for _, bad := range []struct {
 		kind, provider string
-		dose           faults.Dose
+		params         faults.Dose
 	}{
 		{"disk.delay", "dm-delay", faults.Dose{"op": "fsync", "add_ns": int64(1_500_000)}},
 		{"disk.delay", "dm-delay", faults.Dose{"op": "write", "add_ns": 5 * ms}},
@@ -62,8 +62,8 @@ func TestBlockProvidersInjectAndHealDeviceMapperFaults(t *testing.T) {
 		{"disk.error", "dm-flakey", faults.Dose{"op": "read", "errno": "EIO", "percent": 100.0}},
 	} {
 		if _, err := bench.Source(bad.kind, bad.provider).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}},
-			bad.dose); !errors.Is(err, errors.ErrUnsupported) {
-			t.Errorf("%s with %v: %v, want unsupported", bad.provider, bad.dose, err)
+			bad.params); !errors.Is(err, errors.ErrUnsupported) {
+			t.Errorf("%s with %v: %v, want unsupported", bad.provider, bad.params, err)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 				return rows, fmt.Errorf("calibrate %s: %w", k.Kind, err)
 			case err != nil: // record the error in the row, and go on to the other intensities
 				r = fault.Row{
-					Kind: k.Kind, Provider: provider.Name, Requested: formatDose(d), Verdict: fault.RowOff,
+					Kind: k.Kind, Provider: provider.Name, Requested: formatParams(d), Verdict: fault.RowOff,
 					Why: err.Error(),
 				}
 			}
@@ -155,8 +155,8 @@ func sampleSizeFor(p float64) float64 {
 // errNotHealed marks a fault that could not be healed, after which no other fault can be measured.
 var errNotHealed = errors.New("the fault was not healed")
 
-// formatDose formats the parameters of a fault, for the result of a calibration whose measurement failed.
-func formatDose(d fault.Dose) string {
+// formatParams formats the parameters of a fault, for the result of a calibration whose measurement failed.
+func formatParams(d fault.Dose) string {
 	var out []string
 	for k, v := range d {
 		if at, ok := v.(int64); ok && strings.HasSuffix(k, "_ns") {
@@ -200,12 +200,12 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 		if err != nil {
 			continue // [Survey] reports why the kind is unavailable
 		}
-		doses := mechanismTable[i].Calibration.Doses
+		paramSets := mechanismTable[i].Calibration.Doses
 		hold := quickMeasureTime
 		if kind == "cpu.quota" { // measuring a CPU quota takes several periods
 			hold *= 2
 		}
-		r, err := calibrateOnce(ctx, b, mechanismTable[i], provider, doses[len(doses)/2], hold)
+		r, err := calibrateOnce(ctx, b, mechanismTable[i], provider, paramSets[len(paramSets)/2], hold)
 		if ctx.Err() != nil {
 			return rows, context.Cause(ctx)
 		}
@@ -252,7 +252,7 @@ func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, shutdown
 // calibrateOnce injects one intensity of a fault, measures it for measureTime, and heals it. The fault affects the last
 // node, unless the mechanism's calibration settings select the leader or links.
 func calibrateOnce(
-	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration,
+	ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, measureTime time.Duration,
 ) (r fault.Row, err error) {
 	nodes := b.Cluster.Nodes()
 	victim := nodes[len(nodes)-1]
@@ -289,7 +289,7 @@ func calibrateOnce(
 	if err != nil {
 		return r, err
 	}
-	measureCtx, cancel := context.WithTimeout(ctx, hold)
+	measureCtx, cancel := context.WithTimeout(ctx, measureTime)
 	reading, answer, err := m.Measure(measureCtx, d)
 	cancel()
 	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)

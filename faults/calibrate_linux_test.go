@@ -17,7 +17,7 @@ func TestCalibrationRowComparesMeasuredWithRequestedValue(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		kind   string
-		dose   fault.Dose
+		params fault.Dose
 		values map[string]any
 		want   fault.Row
 	}{
@@ -35,7 +35,7 @@ func TestCalibrationRowComparesMeasuredWithRequestedValue(t *testing.T) {
 		},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, newCalibrationRow(tt.kind, "p", print(tt.kind), tt.dose,
+			if diff := cmp.Diff(tt.want, newCalibrationRow(tt.kind, "p", print(tt.kind), tt.params,
 				fault.Reading{Values: tt.values}, fault.Answer{Yes: true})); diff != "" {
 				t.Error(diff)
 			}

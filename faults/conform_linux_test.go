@@ -189,10 +189,10 @@ func checkProviderConformance(t *testing.T, prefixes ...string) {
 	}
 	noResidue := func() string { return "" } // for faults that leave no state on the host to inspect
 	for _, s := range []struct {
-		kind, provider string
-		dose, changed  faults.Dose
-		hold           time.Duration
-		residue        func() string
+		kind, provider  string
+		params, changed faults.Dose
+		hold            time.Duration
+		residue         func() string
 	}{
 		{"net.reset", "sock_diag", faults.Dose{"every_ns": 100 * ms}, nil, time.Second, noResidue},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "pass"}, nil, time.Second, cutFlows},
@@ -247,8 +247,8 @@ func checkProviderConformance(t *testing.T, prefixes ...string) {
 		if !slices.ContainsFunc(prefixes, func(f string) bool { return strings.HasPrefix(s.kind, f) }) {
 			continue
 		}
-		t.Run(fmt.Sprint(s.kind, " ", s.provider, " ", s.dose["op"], s.dose["data"], s.dose["dist"],
-			s.dose["direction"], s.dose["rate"]), func(t *testing.T) {
+		t.Run(fmt.Sprint(s.kind, " ", s.provider, " ", s.params["op"], s.params["data"], s.params["dist"],
+			s.params["direction"], s.params["rate"]), func(t *testing.T) {
 			if raceEnabled && strings.HasPrefix(s.kind, "gc.") {
 				t.Skip("the target is built with the race detector")
 			}
@@ -261,7 +261,7 @@ func checkProviderConformance(t *testing.T, prefixes ...string) {
 			}
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, s.provider), Site: site, Nowhere: nowhere,
-				Dose: s.dose, Changed: s.changed, Hold: s.hold, Residue: s.residue,
+				Dose: s.params, Changed: s.changed, Hold: s.hold, Residue: s.residue,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 			})
 		})
@@ -269,7 +269,7 @@ func checkProviderConformance(t *testing.T, prefixes ...string) {
 }
 
 // This is a separate test so that vmtest can run it in virtual machines whose kernels have another cgroup setup.
-func TestExclusiveCPUFaultsConformToTheInjectAndHealContract(t *testing.T) {
+func TestExclusiveCPUFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	node := c.Nodes()[0]

@@ -38,7 +38,7 @@ func checkCPUProviders(t *testing.T, bench faults.Bench, node *cluster.Node) {
 	}
 	for _, s := range []struct {
 		kind, providers string
-		dose, changed   faults.Dose
+		params, changed faults.Dose
 		hold            time.Duration
 	}{
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 60.0, "burst_ns": 10 * ms}, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}, 1500 * time.Millisecond},
@@ -53,7 +53,7 @@ func checkCPUProviders(t *testing.T, bench faults.Bench, node *cluster.Node) {
 			}
 			p := supportedProvider(t, bench, s.kind, s.providers)
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: p, Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold,
+				Provider: p, Site: site, Nowhere: nowhere, Dose: s.params, Changed: s.changed, Hold: s.hold,
 				Residue: residue,
 				Meter:   func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 			})
@@ -83,9 +83,9 @@ func TestExclusiveCPUQuotaCanBeAPercentageOfMeasuredUsage(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
-	dose := faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms}
+	params := faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms}
 	p := supportedProvider(t, bench, "cpu.quota", "cgroup2 cgroup1")
-	if _, err := p.Inject(t.Context(), site, dose); err == nil ||
+	if _, err := p.Inject(t.Context(), site, params); err == nil ||
 		!strings.Contains(err.Error(), "too short to measure CPU usage") {
 		t.Errorf("with nothing known: %v", err)
 	}
@@ -103,7 +103,7 @@ func TestExclusiveCPUQuotaCanBeAPercentageOfMeasuredUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := 100 * float64(to-from) / float64(time.Since(begun))
-	inj, err := p.Inject(t.Context(), site, dose)
+	inj, err := p.Inject(t.Context(), site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestErrorForInvalidFaultParametersNamesTheValidRange(t *testing.T) {
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind, providers string
-		dose            faults.Dose
+		params          faults.Dose
 		want            string
 	}{
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "period_ns": 10 * ms}, "1ms or more"},
@@ -155,12 +155,12 @@ func TestErrorForInvalidFaultParametersNamesTheValidRange(t *testing.T) {
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
 			p := supportedProvider(t, bench, tt.kind, tt.providers)
-			inj, err := p.Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, tt.dose)
+			inj, err := p.Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, tt.params)
 			if err == nil {
 				inj.Heal(t.Context())
 			}
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%v: %v; want %q", tt.dose, err, tt.want)
+				t.Errorf("%v: %v; want %q", tt.params, err, tt.want)
 			}
 		})
 	}
@@ -180,9 +180,9 @@ func cpuCgroupProvider(t *testing.T) string {
 // checkCPUShareTaken checks the share of a CPU that a meter attributes to its fault. The bounds are loose, since other
 // processes on the host can lower that share. They still catch a meter that wrongly adds or subtracts the CPU time of
 // another fault, which would double or cancel the share.
-func checkCPUShareTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
+func checkCPUShareTaken(t *testing.T, m faults.Meter, params faults.Dose, percent float64) {
 	t.Helper()
-	r := awaitReading(t, m, dose, time.Second, reading.isConclusive)
+	r := awaitMeasureResult(t, m, params, time.Second, measureResult.isConclusive)
 	if got, _ := r.Values["percent"].(float64); got < percent/4 || got > percent+15 {
 		t.Errorf("%.1f %% taken, requested %v %%: %s", got, percent, r.Why)
 	}
@@ -190,7 +190,7 @@ func checkCPUShareTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent 
 
 // The meter of cpu.steal takes its baseline while a noisy neighbour is active. The neighbour's CPU time must be neither
 // added to the measured steal, nor subtracted from it after the neighbour has healed.
-func TestExclusiveMeasuredCPUStealIgnoresAHealedNoisyNeighbour(t *testing.T) {
+func TestExclusiveCPUStealMeasurementExcludesANoisyNeighbour(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
@@ -200,16 +200,16 @@ func TestExclusiveMeasuredCPUStealIgnoresAHealedNoisyNeighbour(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dose := faults.Dose{"percent": 40.0, "burst_ns": 20 * ms}
-	m := newMeterWithBaseline(ctx, t, bench, "cpu.steal", site, dose)
-	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, dose)
+	params := faults.Dose{"percent": 40.0, "burst_ns": 20 * ms}
+	m := newMeterWithBaseline(ctx, t, bench, "cpu.steal", site, params)
+	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := neighbour.Heal(ctx); err != nil {
 		t.Error(err)
 	}
-	checkCPUShareTaken(t, m, dose, 40)
+	checkCPUShareTaken(t, m, params, 40)
 	if err := steal.Heal(ctx); err != nil {
 		t.Error(err)
 	}
@@ -233,9 +233,9 @@ func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"cpus": "1"}
-	m := newMeterWithBaseline(t.Context(), t, bench, "cpu.pin", site, dose)
-	pin, err := bench.Source("cpu.pin", "affinity").Inject(t.Context(), site, dose)
+	site, params := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"cpus": "1"}
+	m := newMeterWithBaseline(t.Context(), t, bench, "cpu.pin", site, params)
+	pin, err := bench.Source("cpu.pin", "affinity").Inject(t.Context(), site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +247,7 @@ func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	if err := unix.SchedSetaffinity(other.Process.Pid, &all); err != nil {
 		t.Fatal(err)
 	}
-	awaitReading(t, m, dose, time.Second, reading.isVerified)
+	awaitMeasureResult(t, m, params, time.Second, measureResult.isVerified)
 	if err := pin.Heal(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -255,7 +255,7 @@ func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 
 // For each node, a meter must count only the CPU time that was taken on that node's own CPU, even if some fault runs
 // busy loops on another CPU.
-func TestExclusiveMeasuredCPULossIgnoresLoadOnAnotherCPU(t *testing.T) {
+func TestExclusiveCPUMeasurementIgnoresLoadOnOtherCPUs(t *testing.T) {
 	if faults.NumUsableCPUs() < 2 {
 		t.Skip("one CPU")
 	}
@@ -264,10 +264,10 @@ func TestExclusiveMeasuredCPULossIgnoresLoadOnAnotherCPU(t *testing.T) {
 	provider := cpuCgroupProvider(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	injectAndCheck := func(kind string, site faults.Site, dose faults.Dose, want float64) {
+	injectAndCheck := func(kind string, site faults.Site, params faults.Dose, want float64) {
 		t.Helper()
-		m := newMeterWithBaseline(ctx, t, bench, kind, site, dose)
-		fault, err := bench.Source(kind, provider).Inject(ctx, site, dose)
+		m := newMeterWithBaseline(ctx, t, bench, kind, site, params)
+		fault, err := bench.Source(kind, provider).Inject(ctx, site, params)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -276,7 +276,7 @@ func TestExclusiveMeasuredCPULossIgnoresLoadOnAnotherCPU(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		checkCPUShareTaken(t, m, dose, want)
+		checkCPUShareTaken(t, m, params, want)
 	}
 	both := faults.Site{Nodes: []string{"n1", "n2"}}
 	injectAndCheck("cpu.steal", both, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}, 30)
@@ -294,7 +294,7 @@ func TestExclusiveMeasuredCPULossIgnoresLoadOnAnotherCPU(t *testing.T) {
 
 // The meter takes its baseline while another cpu.steal is active. After that fault has healed, the meter must measure
 // the requested share without subtracting the other fault's.
-func TestExclusiveMeasuredCPUStealIgnoresAnEarlierHealedStealFault(t *testing.T) {
+func TestExclusiveCPUStealMeasurementExcludesAnEarlierFault(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
@@ -305,16 +305,16 @@ func TestExclusiveMeasuredCPUStealIgnoresAnEarlierHealedStealFault(t *testing.T)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dose := faults.Dose{"percent": 25.0, "burst_ns": 10 * ms}
-	m := newMeterWithBaseline(ctx, t, bench, "cpu.steal", site, dose)
-	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, dose)
+	params := faults.Dose{"percent": 25.0, "burst_ns": 10 * ms}
+	m := newMeterWithBaseline(ctx, t, bench, "cpu.steal", site, params)
+	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := other.Heal(ctx); err != nil {
 		t.Error(err)
 	}
-	checkCPUShareTaken(t, m, dose, 25)
+	checkCPUShareTaken(t, m, params, 25)
 	if err := steal.Heal(ctx); err != nil {
 		t.Error(err)
 	}
@@ -329,7 +329,7 @@ func TestExclusiveCPUContentionDoesNotStarveKernelThreads(t *testing.T) {
 	for i := range all {
 		all[i] = strconv.Itoa(i)
 	}
-	dose := faults.Dose{"burners": int64(4 * len(all)), "weight": int64(cgroup.MaxShares), "cpus": strings.Join(all, ",")}
+	params := faults.Dose{"burners": int64(4 * len(all)), "weight": int64(cgroup.MaxShares), "cpus": strings.Join(all, ",")}
 	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
 	if err != nil {
 		t.Fatal(err)
@@ -349,7 +349,7 @@ func TestExclusiveCPUContentionDoesNotStarveKernelThreads(t *testing.T) {
 	const window = time.Second
 	before := syncs(window)
 	fault, err := bench.Source("cpu.contend", cpuCgroupProvider(t)).Inject(t.Context(),
-		faults.Site{Nodes: []string{"n1"}}, dose)
+		faults.Site{Nodes: []string{"n1"}}, params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -372,19 +372,19 @@ func TestMeasuringANoisyNeighbourAfterItHasHealedReturnsAnError(t *testing.T) {
 	site := faults.Site{Nodes: []string{"n1"}}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	dose := faults.Dose{"cpu": 20.0}
-	m := newMeterWithBaseline(ctx, t, bench, "neighbour.noisy", site, dose)
-	neighbour, err := bench.Source("neighbour.noisy", cpuCgroupProvider(t)).Inject(ctx, site, dose)
+	params := faults.Dose{"cpu": 20.0}
+	m := newMeterWithBaseline(ctx, t, bench, "neighbour.noisy", site, params)
+	neighbour, err := bench.Source("neighbour.noisy", cpuCgroupProvider(t)).Inject(ctx, site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitReading(t, m, dose, 300*time.Millisecond, reading.isConclusive)
+	awaitMeasureResult(t, m, params, 300*time.Millisecond, measureResult.isConclusive)
 	canceledCtx, cancelNow := context.WithCancel(ctx)
 	cancelNow()
 	if err := neighbour.Heal(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if r, answer, err := m.Measure(canceledCtx, dose); err == nil || !strings.Contains(err.Error(), "too late") {
+	if r, answer, err := m.Measure(canceledCtx, params); err == nil || !strings.Contains(err.Error(), "too late") {
 		t.Errorf("after it had left: %v, %+v, %v; want that it was too late", r, answer, err)
 	}
 }

@@ -55,12 +55,12 @@ var diskFaultCases = []struct {
 
 func TestDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	const dosesPerCluster = 8 // the clusters run in parallel
-	for doses := range slices.Chunk(diskFaultCases, dosesPerCluster) {
+	const casesPerCluster = 8 // the clusters run in parallel
+	for paramSets := range slices.Chunk(diskFaultCases, casesPerCluster) {
 		t.Run("cluster", func(t *testing.T) {
 			t.Parallel()
 			bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
-			for _, d := range doses {
+			for _, d := range paramSets {
 				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 					checkDiskProvider(t, bench, d.kind, d.dose, d.changed)
 				})
@@ -69,7 +69,7 @@ func TestDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	}
 }
 
-func checkDiskProvider(t *testing.T, bench faults.Bench, kind string, dose, changed faults.Dose) {
+func checkDiskProvider(t *testing.T, bench faults.Bench, kind string, params, changed faults.Dose) {
 	provider := "fuse"
 	if kind == "disk.contend" {
 		provider = "tenant"
@@ -77,8 +77,10 @@ func checkDiskProvider(t *testing.T, bench faults.Bench, kind string, dose, chan
 	faultstest.Conform(t, faultstest.Subject{
 		Provider: bench.Source(kind, provider),
 		Site:     faults.Site{Nodes: []string{"n1"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
-		Dose: dose, Changed: changed, Hold: time.Second, Residue: func() string { return "" },
-		Meter: func(site faults.Site, dose faults.Dose) (faults.Meter, error) { return bench.Meter(kind, site, dose) },
+		Dose: params, Changed: changed, Hold: time.Second, Residue: func() string { return "" },
+		Meter: func(site faults.Site, params faults.Dose) (faults.Meter, error) {
+			return bench.Meter(kind, site, params)
+		},
 	})
 }
 
@@ -90,8 +92,8 @@ func TestSeccompDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	})
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, d := range []struct {
-		kind          string
-		dose, changed faults.Dose
+		kind            string
+		params, changed faults.Dose
 	}{
 		{"disk.delay", faults.Dose{"op": "fsync", "add_ns": 20 * ms}, faults.Dose{"op": "fsync", "add_ns": 5 * ms}},
 		{"disk.delay", faults.Dose{"op": "write", "add_ns": 5 * ms}, nil},
@@ -103,13 +105,15 @@ func TestSeccompDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 30.0}, nil},
 		{"disk.error", faults.Dose{"op": "write", "errno": "ENOSPC", "after": int64(5)}, nil},
 	} {
-		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
+		t.Run(fmt.Sprint(d.kind, " ", d.params), func(t *testing.T) {
 			p := bench.Source(d.kind, "seccomp")
 			needs.Supported(t, p.Probe(t.Context()))
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: p, Site: faults.Site{Nodes: []string{"n3"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose: d.dose, Changed: d.changed, Hold: time.Second, Residue: func() string { return "" },
-				Meter: func(site faults.Site, dose faults.Dose) (faults.Meter, error) { return bench.Meter(d.kind, site, dose) },
+				Dose: d.params, Changed: d.changed, Hold: time.Second, Residue: func() string { return "" },
+				Meter: func(site faults.Site, params faults.Dose) (faults.Meter, error) {
+					return bench.Meter(d.kind, site, params)
+				},
 			})
 		})
 	}
@@ -143,8 +147,8 @@ func TestExt4PowerLossIsInjectedVerifiedAndHealed(t *testing.T) {
 		Provider: bench.Source("power.loss", "ext4"), Site: faults.Site{Nodes: []string{"n1"}},
 		Nowhere: faults.Site{Nodes: []string{"n9"}},
 		Dose:    faults.Dose{"restart_ns": 100 * ms}, Hold: time.Second, Residue: func() string { return "" },
-		Meter: func(site faults.Site, dose faults.Dose) (faults.Meter, error) {
-			return bench.Meter("power.loss", site, dose)
+		Meter: func(site faults.Site, params faults.Dose) (faults.Meter, error) {
+			return bench.Meter("power.loss", site, params)
 		},
 	})
 }
@@ -226,7 +230,7 @@ func roundTrip(conn net.Conn, r *bufio.Reader, args ...string) (string, error) {
 
 // This test cuts the power of a node under write load, and then reads back every write that the node acknowledged.
 // Writes must be lost only if the store keeps its log in memory, or if its fsync has no effect.
-func TestPowerLossLosesAcknowledgedWritesOnlyIfNotDurable(t *testing.T) {
+func TestPowerLossLosesOnlyUnsyncedWrites(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		log, provider string
@@ -372,9 +376,9 @@ func TestDiskFaultsWithInvalidParametersAreRejected(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
-		kind string
-		dose faults.Dose
-		want string
+		kind   string
+		params faults.Dose
+		want   string
 	}{
 		{"disk.delay", faults.Dose{"op": "fsync"}, "the delay must be above 0"},
 		{"disk.delay", faults.Dose{"op": "fsync", "add_ns": 61_000 * ms}, "0s..1m0s"},
@@ -387,12 +391,12 @@ func TestDiskFaultsWithInvalidParametersAreRejected(t *testing.T) {
 		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 120.0}, "share 1.2"},
 		{"disk.full", faults.Dose{"free_bytes": int64(-5)}, "-5 bytes"},
 	} {
-		inj, err := bench.Source(tt.kind, "fuse").Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, tt.dose)
+		inj, err := bench.Source(tt.kind, "fuse").Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, tt.params)
 		if err == nil {
 			err = errors.Join(errors.New("it was injected"), inj.Heal(t.Context()))
 		}
 		if !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s %v: %v; want %q in it", tt.kind, tt.dose, err, tt.want)
+			t.Errorf("%s %v: %v; want %q in it", tt.kind, tt.params, err, tt.want)
 		}
 	}
 }
@@ -410,9 +414,9 @@ func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 	if err := power.Probe(ctx); err != nil {
 		t.Fatal(err)
 	}
-	dose := faults.Dose{"op": "fsync", "add_ns": 20 * ms}
-	m := newMeterWithBaseline(ctx, t, bench, "disk.delay", site, dose)
-	slow, err := bench.Source("disk.delay", "fuse").Inject(ctx, site, dose)
+	params := faults.Dose{"op": "fsync", "add_ns": 20 * ms}
+	m := newMeterWithBaseline(ctx, t, bench, "disk.delay", site, params)
+	slow, err := bench.Source("disk.delay", "fuse").Inject(ctx, site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -423,20 +427,20 @@ func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 		t.Fatal("nobody watches the disk")
 	}
 	for range 2 {
-		if why := watch.Undone(ctx, dose); why != "" {
+		if why := watch.Undone(ctx, params); why != "" {
 			t.Errorf("undone: %s", why)
 		}
 		lost, err := power.Inject(ctx, site, faults.Dose{"restart_ns": 50 * ms})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if why := watch.Undone(ctx, dose); why != "" {
+		if why := watch.Undone(ctx, params); why != "" {
 			t.Errorf("after a power loss: undone: %s", why)
 		}
 		if err := lost.Heal(ctx); err != nil {
 			t.Fatal(err)
 		}
-		awaitReading(t, m, dose, time.Second, reading.isVerified)
+		awaitMeasureResult(t, m, params, time.Second, measureResult.isVerified)
 	}
 	if err := slow.Heal(ctx); err != nil {
 		t.Error(err)

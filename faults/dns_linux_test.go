@@ -49,13 +49,13 @@ func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 	}
 }
 
-func answeredYes(r reading) bool { return r.Yes }
+func hasYesVerdict(r measureResult) bool { return r.Yes }
 
 // awaitNoEffect waits until a meter reports that the node made no DNS query that the fault affects. The meter's reason
 // must contain why.
 func awaitNoEffect(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 	t.Helper()
-	r := awaitReading(t, m, d, dnsMeasureTime, func(r reading) bool { return r.Yes || strings.Contains(r.Why, why) })
+	r := awaitMeasureResult(t, m, d, dnsMeasureTime, func(r measureResult) bool { return r.Yes || strings.Contains(r.Why, why) })
 	if r.Yes || run.CauseOf(r.Values) != run.CauseNoAffectedCall {
 		t.Errorf("verified %t with %v; want %s", r.Yes, r.Values, run.CauseNoAffectedCall)
 	}
@@ -64,7 +64,7 @@ func awaitNoEffect(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 func TestDNSFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
-	for kind, doses := range map[string][2]faults.Dose{
+	for kind, paramSets := range map[string][2]faults.Dose{
 		"dns.delay": {{"add_ns": 50 * ms, "name": "N1."}, {"add_ns": 100 * ms, "name": "N1."}},
 		"dns.error": {{"error": "nxdomain", "name": "n*"}, {"error": "timeout", "name": "n*"}},
 	} {
@@ -72,7 +72,7 @@ func TestDNSFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(kind, "nameserver"), Site: firstNodeSite,
 				Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose:    doses[0], Changed: doses[1], Hold: 2 * dnsMeasureTime, Residue: func() string { return "" },
+				Dose:    paramSets[0], Changed: paramSets[1], Hold: 2 * dnsMeasureTime, Residue: func() string { return "" },
 				Meter: func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(kind, s, d) },
 			})
 		})
@@ -99,24 +99,24 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 			if tt.injected != nil {
 				defer injectAt(t, bench, tt.kind, firstNodeSite, tt.injected)()
 			}
-			r := awaitReading(t, m, tt.requested, 2*dnsMeasureTime, reading.isConclusive)
+			r := awaitMeasureResult(t, m, tt.requested, 2*dnsMeasureTime, measureResult.isConclusive)
 			if r.Yes {
 				t.Errorf("verified: %s", r.Why)
 			}
 		})
 	}
 	bench.Played = true
-	for kind, dose := range map[string]faults.Dose{
+	for kind, params := range map[string]faults.Dose{
 		"dns.delay": {"name": "n1", "add_ns": 50 * ms}, "dns.error": {"name": "n1"},
 	} {
 		t.Run(kind+" until the node asks", func(t *testing.T) {
-			m := newMeterWithBaseline(t.Context(), t, bench, kind, firstNodeSite, dose)
-			defer injectAt(t, bench, kind, firstNodeSite, dose)()
-			awaitNoEffect(t, m, dose, "made no DNS query")
+			m := newMeterWithBaseline(t.Context(), t, bench, kind, firstNodeSite, params)
+			defer injectAt(t, bench, kind, firstNodeSite, params)()
+			awaitNoEffect(t, m, params, "made no DNS query")
 			queryAsNode(t, c.Nodes()[0], "client")
-			awaitNoEffect(t, m, dose, "did not look up n1, only client")
+			awaitNoEffect(t, m, params, "did not look up n1, only client")
 			queryAsNode(t, c.Nodes()[0], "n1")
-			awaitReading(t, m, dose, dnsMeasureTime, answeredYes)
+			awaitMeasureResult(t, m, params, dnsMeasureTime, hasYesVerdict)
 			_, answer, _ := m.Healed(t.Context())
 			if answer.Yes {
 				t.Errorf("healed while it is active: %s", answer.Why)
@@ -127,7 +127,7 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 
 // A node restarts with a new IP address, which the meter must verify. With dns.stale, its name must keep resolving to
 // the old address until the heal.
-func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
+func TestStaleDNSReturnsTheOldAddressOfARestartedNode(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(c *cluster.Config) {
 		c.NewAddresses = true
@@ -144,12 +144,12 @@ func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	if err := c.UpdateHosts(hosts); err != nil {
 		t.Fatal(err)
 	}
-	restart := func(node *cluster.Node, injected faults.Dose) reading {
+	restart := func(node *cluster.Node, injected faults.Dose) measureResult {
 		site := faults.Site{Nodes: []string{node.Name()}}
 		requested := faults.Dose{"address": "new"}
 		m := newMeterWithBaseline(t.Context(), t, bench, "process.kill", site, requested)
 		defer injectAt(t, bench, "process.kill", site, injected)()
-		return awaitReading(t, m, requested, dnsMeasureTime, func(r reading) bool {
+		return awaitMeasureResult(t, m, requested, dnsMeasureTime, func(r measureResult) bool {
 			return r.Yes || strings.Contains(r.Why, "still has the address")
 		})
 	}
@@ -174,7 +174,7 @@ func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	}
 	awaitNoEffect(t, stale, nil, "made no DNS query")
 	queryAsNode(t, n, "cache")
-	awaitReading(t, stale, nil, dnsMeasureTime, answeredYes)
+	awaitMeasureResult(t, stale, nil, dnsMeasureTime, hasYesVerdict)
 	resolves(n.Cache().FirstIP4())
 	heal()
 	awaitHealed(t, stale)
@@ -184,7 +184,7 @@ func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	if !restart(n, faults.Dose{"address": "new"}).Yes {
 		t.Fatal("the second new address is not verified")
 	}
-	awaitReading(t, stale, nil, dnsMeasureTime, func(r reading) bool {
+	awaitMeasureResult(t, stale, nil, dnsMeasureTime, func(r measureResult) bool {
 		return !r.Yes && strings.Contains(r.Why, "had the current address")
 	})
 	text, err := os.ReadFile(hosts)

@@ -132,7 +132,7 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 
 // The code above is all that a new fault needs. The nemesis then selects its nodes, and injects, measures, heals and
 // verifies it.
-func TestExampleOfANewFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
+func TestCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	savedKinds := plan.Kinds
 	plan.Kinds = append(slices.Clone(savedKinds), niceKind)
 	defer func() { plan.Kinds = savedKinds }()

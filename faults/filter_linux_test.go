@@ -23,7 +23,7 @@ import (
 // that its meter gives if the fault is not verified.
 type filteredFault struct {
 	kind, provider string
-	dose           faults.Dose
+	params         faults.Dose
 	whyNotVerified string
 }
 
@@ -36,7 +36,7 @@ func (f filteredFault) inject(t *testing.T, bench faults.Bench, site faults.Site
 	if m, ok := meter.(fault.PreInjectionHook); ok {
 		m.Fires()
 	}
-	inj, err := p.Inject(t.Context(), site, f.dose)
+	inj, err := p.Inject(t.Context(), site, f.params)
 	needs.Supported(t, err)
 	return func() {
 		if err := inj.Heal(t.Context()); err != nil {
@@ -52,17 +52,17 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 	var heals []func()
 	for _, f := range all {
 		if p, ok := bench.Source(f.kind, f.provider).(fault.Preparer); ok {
-			needs.Supported(t, p.Prepare(t.Context(), f.dose))
+			needs.Supported(t, p.Prepare(t.Context(), f.params))
 		}
 	}
 	for _, f := range all {
-		meters = append(meters, newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.dose))
+		meters = append(meters, newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.params))
 	}
 	for i, f := range all {
 		heals = append(heals, f.inject(t, bench, site, meters[i]))
 	}
 	for i, f := range all {
-		awaitReading(t, meters[i], f.dose, 700*time.Millisecond, reading.isVerified)
+		awaitMeasureResult(t, meters[i], f.params, 700*time.Millisecond, measureResult.isVerified)
 	}
 	for i, heal := range heals {
 		heal()
@@ -94,7 +94,7 @@ func subtestsOnSeparateLinks(
 
 // Each fault must be verified if it is injected, and not otherwise. The nodes listen on port 6379, so the probes of
 // faults that filter on that port have to share the port with the nodes.
-func TestNetworkFaultsWithTrafficFiltersAreVerifiedOnlyIfInjected(t *testing.T) {
+func TestFilteredNetworkFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -102,9 +102,9 @@ func TestNetworkFaultsWithTrafficFiltersAreVerifiedOnlyIfInjected(t *testing.T) 
 	defer wait()
 	start("together", func(t *testing.T, site faults.Site) {
 		verifyTogether(t, bench, site,
-			filteredFault{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
-			filteredFault{kind: "net.partition", provider: "ebpf", dose: faults.Dose{"protocol": "udp"}},
-			filteredFault{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 10 * ms}})
+			filteredFault{kind: "net.delay", provider: "wire", params: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
+			filteredFault{kind: "net.partition", provider: "ebpf", params: faults.Dose{"protocol": "udp"}},
+			filteredFault{kind: "net.delay", provider: "wire", params: faults.Dose{"add_ns": 10 * ms}})
 	})
 	for _, f := range []filteredFault{
 		{"net.halfopen", "ebpf", faults.Dose{"idle_ns": 700 * ms}, "survived"},
@@ -118,7 +118,7 @@ func TestNetworkFaultsWithTrafficFiltersAreVerifiedOnlyIfInjected(t *testing.T) 
 	} {
 		start(f.kind, func(t *testing.T, site faults.Site) {
 			t.Run("not injected", func(t *testing.T) {
-				checkNotVerified(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.whyNotVerified)
+				checkNotVerified(t, bench, f.kind, site, f.params, 400*time.Millisecond, f.whyNotVerified)
 			})
 			verifyTogether(t, bench, site, f)
 		})
@@ -132,14 +132,14 @@ func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
 	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
 	t.Run("not injected", func(t *testing.T) {
-		checkNotVerified(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.whyNotVerified)
+		checkNotVerified(t, bench, f.kind, site, f.params, 400*time.Millisecond, f.whyNotVerified)
 	})
 	verifyTogether(t, bench, site, f)
 }
 
 // A fault must not be verified if its filter matches none of the target's traffic, or if it also affects traffic
 // outside its filter.
-func TestFaultWhoseFilterMatchesTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
+func TestNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -153,9 +153,9 @@ func TestFaultWhoseFilterMatchesTooLittleOrTooMuchTrafficIsNotVerified(t *testin
 		start("nothing of the target", func(t *testing.T, site faults.Site) {
 			// this meter's probes must not count as the target's traffic
 			newMeterWithBaseline(t.Context(), t, bench, "net.partition", site, nil)
-			m := newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.dose)
+			m := newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.params)
 			defer f.inject(t, bench, site, nil)()
-			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
+			r := awaitMeasureResult(t, m, f.params, 400*time.Millisecond, func(r measureResult) bool {
 				return r.Yes || run.CauseOf(r.Values) == run.CauseNoAffectedCall
 			})
 			if r.Yes || !strings.Contains(r.Why, f.whyNotVerified) {
@@ -164,13 +164,13 @@ func TestFaultWhoseFilterMatchesTooLittleOrTooMuchTrafficIsNotVerified(t *testin
 		})
 	}
 	start("too much", func(t *testing.T, site faults.Site) {
-		dose := faults.Dose{"size_bytes": int64(1400)}
-		m := newMeterWithBaseline(t.Context(), t, bench, "net.mtu", site, dose)
+		params := faults.Dose{"size_bytes": int64(1400)}
+		m := newMeterWithBaseline(t.Context(), t, bench, "net.mtu", site, params)
 		from, _ := c.Index(site.Links[0].From)
 		to, _ := c.Index(site.Links[0].To)
 		oneByteOff := []wire.Impairment{{Partition: true, Match: wire.Filter{Above: 1399}}}
 		needs.Supported(t, c.Switch().ImpairMatching(t.Context(), from, to, oneByteOff))
-		awaitReading(t, m, dose, 400*time.Millisecond, func(r reading) bool {
+		awaitMeasureResult(t, m, params, 400*time.Millisecond, func(r measureResult) bool {
 			return !r.Yes && strings.Contains(r.Why, "probes of 1400B: ")
 		})
 	})
@@ -195,8 +195,8 @@ func TestTCPAdaptsToASmallMTUWhenICMPErrorsAreSent(t *testing.T) {
 		needs.Supported(t, err)
 		defer ln.Close()
 		port := uint16(ln.Addr().(*net.TCPAddr).Port)
-		dose := faults.Dose{"size_bytes": int64(1300), "icmp": true, "port": fmt.Sprint(port)}
-		heal := filteredFault{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site, nil)
+		params := faults.Dose{"size_bytes": int64(1300), "icmp": true, "port": fmt.Sprint(port)}
+		heal := filteredFault{kind: "net.mtu", provider: "ebpf", params: params}.inject(t, bench, site, nil)
 		near, err := netns.Dial(t.Context(), c.ClientNetNS(), "tcp", ln.Addr().String())
 		needs.Supported(t, err)
 		defer near.Close()

@@ -66,8 +66,8 @@ func checkHalfIntensityIsNotVerified(t *testing.T, families ...string) {
 			continue
 		}
 		for _, variant := range []struct {
-			name string
-			dose faults.Dose
+			name   string
+			params faults.Dose
 		}{{"half", tt.half}, {"not healed", tt.whole}} {
 			t.Run(tt.kind+" "+variant.name, func(t *testing.T) {
 				hold := 800 * time.Millisecond
@@ -91,7 +91,7 @@ func checkHalfIntensityIsNotVerified(t *testing.T, families ...string) {
 				if _, err := m.Baseline(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				inj, err := p.Inject(t.Context(), site, variant.dose)
+				inj, err := p.Inject(t.Context(), site, variant.params)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -115,11 +115,11 @@ func checkHalfIntensityIsNotVerified(t *testing.T, families ...string) {
 					}
 					return
 				}
-				enough := reading.isConclusive
+				enough := measureResult.isConclusive
 				if tt.kind == "disk.rate" || tt.kind == "disk.iops" { // a busy host can halve the rate of one burst
-					enough = func(r reading) bool { return r.isConclusive() && (!r.Yes || r.Values["n"].(int) >= 3) }
+					enough = func(r measureResult) bool { return r.isConclusive() && (!r.Yes || r.Values["n"].(int) >= 3) }
 				}
-				if r := awaitReading(t, m, tt.whole, hold, enough); r.Yes {
+				if r := awaitMeasureResult(t, m, tt.whole, hold, enough); r.Yes {
 					t.Errorf("verified: %s", r.Why)
 				}
 			})

@@ -44,7 +44,7 @@ func startForkingCluster(t *testing.T, onTerm ...string) *cluster.Cluster {
 }
 
 // On SIGTERM, the first node exits at once, the second exits late, and the third does not exit.
-func TestTerminationFaultIsActiveFromSIGTERMUntilRestart(t *testing.T) {
+func TestSIGTERMFaultLastsUntilTheNodeRestarts(t *testing.T) {
 	t.Parallel()
 	const grace, restart = 2 * time.Second, 300 * time.Millisecond
 	c := startForkingCluster(t, "exit", "sleep 0.5; exit", "")
@@ -162,13 +162,13 @@ func TestNodePowerLossIsNotVerifiedIfTheNodeStillResponds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitReading(t, m, faults.Dose{}, 300*time.Millisecond, func(r reading) bool {
+	awaitMeasureResult(t, m, faults.Dose{}, 300*time.Millisecond, func(r measureResult) bool {
 		return r.Yes && strings.Contains(r.Why, "no reply to")
 	})
 	if err := c.Nodes()[0].PowerOn(); err != nil {
 		t.Error(err)
 	}
-	awaitReading(t, m, faults.Dose{}, 300*time.Millisecond, func(r reading) bool {
+	awaitMeasureResult(t, m, faults.Dose{}, 300*time.Millisecond, func(r measureResult) bool {
 		return !r.Yes && strings.Contains(r.Why, "while it had no power")
 	})
 	if err := inj.Heal(t.Context()); err != nil {
@@ -176,7 +176,7 @@ func TestNodePowerLossIsNotVerifiedIfTheNodeStillResponds(t *testing.T) {
 	}
 }
 
-func TestNetworkDelayIsVerifiedWhileItsNodeLosesPower(t *testing.T) {
+func TestNetworkDelayIsVerifiedDuringAPowerLoss(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
 	c := startCluster(t, 2)

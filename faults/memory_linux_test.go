@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
+func TestMemoryFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -29,7 +29,7 @@ func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 	}
 	for _, s := range []struct {
 		kind, providers string
-		dose, changed   faults.Dose
+		params, changed faults.Dose
 		hold            time.Duration
 	}{
 		{"memory.pressure", "cgroup2 cgroup1", faults.Dose{"limit_bytes": int64(16 << 20), "rate_bytes_per_s": int64(64 << 20)}, faults.Dose{"limit_bytes": int64(8 << 20), "rate_bytes_per_s": int64(64 << 20)}, time.Second},
@@ -39,17 +39,17 @@ func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 		t.Run(s.kind, func(t *testing.T) {
 			_, version, _ := n.Group().Dir("memory")
 			if s.kind == "memory.oom" && version == 2 {
-				s.dose, s.hold = faults.Dose{"restart_ns": 3000 * ms}, 4*time.Second // the kill alone may take a second in an emulated machine
+				s.params, s.hold = faults.Dose{"restart_ns": 3000 * ms}, 4*time.Second // the kill alone may take a second in an emulated machine
 			}
 			if s.kind == "memory.stall" {
 				if version == 2 {
-					s.dose = faults.Dose{"length_ns": 2000 * ms, "every_ns": 5000 * ms}
+					s.params = faults.Dose{"length_ns": 2000 * ms, "every_ns": 5000 * ms}
 					s.hold = 4 * time.Second
 				}
 				bench.StartAllocationLoad(t.Context(), t.Cleanup, n)
 			}
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: supportedProvider(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.dose,
+				Provider: supportedProvider(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.params,
 				Changed: s.changed, Hold: s.hold, Residue: residue,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 			})
@@ -82,25 +82,25 @@ func TestSingleMemoryStallIsMeasured(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 200 * ms}
+	site, params := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 200 * ms}
 	p := supportedProvider(t, bench, "memory.stall", "cgroup1 cgroup2")
 	n, _ := c.Node("n1")
 	if _, version, err := n.Group().Dir("memory"); err == nil && version == 2 {
-		dose = faults.Dose{"length_ns": 2000 * ms}
+		params = faults.Dose{"length_ns": 2000 * ms}
 	}
 	bench.StartAllocationLoad(t.Context(), t.Cleanup, n)
-	if r, _ := measureOneShotFault(t, bench, "memory.stall", p, site, dose); r.Values["n"] != 1 {
+	if r, _ := measureOneShotFault(t, bench, "memory.stall", p, site, params); r.Values["n"] != 1 {
 		t.Errorf("Measure = %v; want one stall", r.Values)
 	}
 }
 
 // measureOneShotFault injects a fault that ends by itself, and measures it until it has ended.
 func measureOneShotFault(
-	t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose,
+	t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, params faults.Dose,
 ) (faults.Reading, faults.Answer) {
 	t.Helper()
-	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, dose)
-	inj, err := p.Inject(t.Context(), site, dose)
+	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, params)
+	inj, err := p.Inject(t.Context(), site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func measureOneShotFault(
 		<-inj.(interface{ Done() <-chan struct{} }).Done()
 		cancel()
 	}()
-	r, answer, err := m.Measure(ctx, dose)
+	r, answer, err := m.Measure(ctx, params)
 	if err != nil {
 		t.Error(err)
 	}

@@ -19,9 +19,9 @@ func TestNetworkAndKillFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
-		kind string
-		dose faults.Dose
-		want string // a substring of the reason that the meter must give
+		kind   string
+		params faults.Dose
+		want   string // a substring of the reason that the meter must give
 	}{
 		{"net.delay", faults.Dose{"add_ns": 5 * ms}, "tolerance"},
 		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "tolerance"},
@@ -41,14 +41,14 @@ func TestNetworkAndKillFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 			if strings.HasPrefix(tt.kind, "net.") {
 				site = faults.Site{Links: []faults.Link{{From: "n1", To: "n3"}}}
 			}
-			checkNotVerified(t, bench, tt.kind, site, tt.dose, time.Second, tt.want)
+			checkNotVerified(t, bench, tt.kind, site, tt.params, time.Second, tt.want)
 		})
 	}
 }
 
 // A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
 // GC pause.
-func TestFaultIsNotVerifiedByAnotherFaultWithASimilarEffect(t *testing.T) {
+func TestOneFaultIsNotMistakenForASimilarFault(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -56,7 +56,7 @@ func TestFaultIsNotVerifiedByAnotherFaultWithASimilarEffect(t *testing.T) {
 	for _, tt := range []struct {
 		name, kind, provider string // the case's name, and the fault that is injected
 		meter                string // the kind of fault whose meter is used
-		dose                 faults.Dose
+		params               faults.Dose
 		want                 string
 	}{
 		{"frozen process is not a GC pause", "process.pause", "freezer2", "gc.pause", pause, "no GC pause"},
@@ -79,7 +79,7 @@ func TestFaultIsNotVerifiedByAnotherFaultWithASimilarEffect(t *testing.T) {
 			site := faults.Site{Nodes: []string{"n3"}}
 			p := bench.Source(tt.kind, tt.provider)
 			needs.Supported(t, p.Probe(t.Context()))
-			m, err := bench.Meter(tt.meter, site, tt.dose)
+			m, err := bench.Meter(tt.meter, site, tt.params)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -91,11 +91,11 @@ func TestFaultIsNotVerifiedByAnotherFaultWithASimilarEffect(t *testing.T) {
 			if strings.HasPrefix(tt.kind, "net.") {
 				where = faults.Site{Links: []faults.Link{{From: "client", To: "n3"}}}
 			}
-			inj, err := p.Inject(t.Context(), where, tt.dose)
+			inj, err := p.Inject(t.Context(), where, tt.params)
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := awaitReading(t, m, tt.dose, time.Second, reading.isConclusive)
+			r := awaitMeasureResult(t, m, tt.params, time.Second, measureResult.isConclusive)
 			if err := inj.Heal(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -118,7 +118,7 @@ func TestFaultsCanTargetTheCacheServerByName(t *testing.T) {
 	for _, tt := range []struct {
 		kind, provider string
 		site           faults.Site
-		dose           faults.Dose
+		params         faults.Dose
 	}{
 		{"net.delay", "wire", faults.Site{Links: []faults.Link{{From: "n1", To: "cache"}}}, faults.Dose{"add_ns": 20 * ms}},
 		{"process.pause", "sigstop", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}},
@@ -131,7 +131,7 @@ func TestFaultsCanTargetTheCacheServerByName(t *testing.T) {
 				nowhere = faults.Site{Links: []faults.Link{{From: "cache", To: "n9"}}}
 			}
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(tt.kind, tt.provider), Site: tt.site, Nowhere: nowhere, Dose: tt.dose,
+				Provider: bench.Source(tt.kind, tt.provider), Site: tt.site, Nowhere: nowhere, Dose: tt.params,
 				Hold:    time.Second,
 				Residue: func() string { return "" },
 				Meter:   func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(tt.kind, site, d) },
@@ -191,7 +191,7 @@ func TestQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 }
 
 // This test also checks that Calibrate rejects an unknown family of faults.
-func TestCalibrateMeasuresClockOffsetAndRejectsUnknownFaults(t *testing.T) {
+func TestCalibrateMeasuresClockOffset(t *testing.T) {
 	startCluster(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {

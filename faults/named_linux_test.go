@@ -46,11 +46,11 @@ func TestKillingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 			bench, n := startScriptNode(t, tt.script)
 			spared := awaitProgram(t, n, "tail")
 			awaitProgram(t, n, "sleep")
-			dose := faults.Dose{"process": "sleep", "grace_ns": 20 * ms}
-			checkNotVerified(t, bench, tt.kind, siteN1, dose, time.Millisecond, "still alive")
-			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, dose)
-			heal := injectOnN1(t, bench, tt.kind, "signal", dose)
-			awaitReading(t, m, dose, 100*time.Millisecond, reading.isVerified)
+			params := faults.Dose{"process": "sleep", "grace_ns": 20 * ms}
+			checkNotVerified(t, bench, tt.kind, siteN1, params, time.Millisecond, "still alive")
+			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, params)
+			heal := injectOnN1(t, bench, tt.kind, "signal", params)
+			awaitMeasureResult(t, m, params, 100*time.Millisecond, measureResult.isVerified)
 			if _, err := proc.State(spared); err != nil {
 				t.Errorf("the other process: %v", err)
 			}
@@ -75,13 +75,13 @@ func TestPausingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 			t.Errorf("%s of an unknown process: %v", kind, err)
 		}
 	}
-	dose := faults.Dose{"process": "sleep", "length_ns": 600 * ms}
-	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", siteN1, dose)
-	if r := awaitReading(t, m, dose, time.Millisecond, reading.isConclusive); r.Yes {
+	params := faults.Dose{"process": "sleep", "length_ns": 600 * ms}
+	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", siteN1, params)
+	if r := awaitMeasureResult(t, m, params, time.Millisecond, measureResult.isConclusive); r.Yes {
 		t.Errorf("verified without a pause: %s", r.Why)
 	}
-	heal := injectOnN1(t, bench, "process.pause", "sigstop", dose)
-	awaitReading(t, m, dose, 700*time.Millisecond, reading.tookEffect)
+	heal := injectOnN1(t, bench, "process.pause", "sigstop", params)
+	awaitMeasureResult(t, m, params, 700*time.Millisecond, measureResult.tookEffect)
 	heal()
 
 	heal = injectOnN1(t, bench, "process.pause", "sigstop", faults.Dose{"process": "sleep", "length_ns": 600_000 * ms})

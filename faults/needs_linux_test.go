@@ -11,16 +11,16 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDisksForSelectsTheDiskSetupThatFaultsNeed(t *testing.T) {
+func TestDiskSetupIsChosenFromThePlannedFaults(t *testing.T) {
 	f := func(kind, provider, op string) plan.Fault {
 		return plan.Fault{Kind: kind, Provider: provider, Params: plan.Params{"op": op}}
 	}
 	slowfs, plain := cluster.DiskSlowFS, cluster.DiskPlain
 	fsync := []faultfs.Op{"fsync"}
 	for _, tt := range []struct {
-		name          string
-		faults        []plan.Fault
-		with, without cluster.Disk // the expected disks on a host with and without FUSE
+		name                          string
+		faults                        []plan.Fault
+		wantWithFUSE, wantWithoutFUSE cluster.Disk // the expected disks on a host with and without FUSE
 	}{
 		{
 			"no disk fault",
@@ -71,10 +71,10 @@ func TestDisksForSelectsTheDiskSetupThatFaultsNeed(t *testing.T) {
 			cluster.Disk{Disk: slowfs, Passthrough: true, Block: cluster.BlockBare},
 		},
 	} {
-		if diff := cmp.Diff(tt.with, fault.DisksFor(mechanismTable, tt.faults, true)); diff != "" {
+		if diff := cmp.Diff(tt.wantWithFUSE, fault.DisksFor(mechanismTable, tt.faults, true)); diff != "" {
 			t.Errorf("%s: -want +got\n%s", tt.name, diff)
 		}
-		if diff := cmp.Diff(tt.without, fault.DisksFor(mechanismTable, tt.faults, false)); diff != "" {
+		if diff := cmp.Diff(tt.wantWithoutFUSE, fault.DisksFor(mechanismTable, tt.faults, false)); diff != "" {
 			t.Errorf("%s, without FUSE: -want +got\n%s", tt.name, diff)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // This test impairs a link directly on the switch, at another rate or in another way than requested. The meter must not
 // verify its fault.
-func TestPacketLossAndCorruptionAreNotVerifiedWithAWrongRateOrEffect(t *testing.T) {
+func TestPacketFaultIsNotVerifiedIfItDiffersFromTheRequest(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -27,8 +27,8 @@ func TestPacketLossAndCorruptionAreNotVerifiedWithAWrongRateOrEffect(t *testing.
 		{"10 % are lost, not damaged", "net.corrupt", 10, wire.Impairment{Loss: 0.1}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			dose := faults.Dose{"percent": tt.percent}
-			m, err := bench.NewMeterWith(faults.PacketMeterConstructors[tt.kind], site, dose)
+			params := faults.Dose{"percent": tt.percent}
+			m, err := bench.NewMeterWith(faults.PacketMeterConstructors[tt.kind], site, params)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -39,7 +39,7 @@ func TestPacketLossAndCorruptionAreNotVerifiedWithAWrongRateOrEffect(t *testing.
 			if err := c.Switch().Impair(t.Context(), 0, 1, tt.imp); err != nil {
 				t.Fatal(err)
 			}
-			r := awaitReading(t, m, dose, 800*time.Millisecond, reading.isConclusive)
+			r := awaitMeasureResult(t, m, params, 800*time.Millisecond, measureResult.isConclusive)
 			if e := c.Switch().Impair(t.Context(), 0, 1, wire.Impairment{}); e != nil {
 				t.Fatal(e)
 			}

@@ -34,9 +34,9 @@ func TestNetemFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	})
 	// The intensities are large, because this test usually runs in an emulated machine.
 	for _, s := range []struct {
-		kind          string
-		dose, changed faults.Dose
-		hold          time.Duration
+		kind            string
+		params, changed faults.Dose
+		hold            time.Duration
 	}{
 		{"net.delay", faults.Dose{"add_ns": 200 * ms}, faults.Dose{"add_ns": 400 * ms}, time.Second},
 		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 60 * ms, "dist": "normal"}, nil, time.Second},
@@ -49,11 +49,11 @@ func TestNetemFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 		{"net.reorder", faults.Dose{"percent": 25.0, "add_ns": 20 * ms}, nil, time.Second},
 		{"net.corrupt", faults.Dose{"percent": 20.0}, nil, time.Second},
 	} {
-		t.Run(fmt.Sprint(s.kind, " ", s.dose["dist"], s.dose["burst"]), func(t *testing.T) {
+		t.Run(fmt.Sprint(s.kind, " ", s.params["dist"], s.params["burst"]), func(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, "netem"), Site: faults.Site{Links: []faults.Link{link}},
 				Nowhere: faults.Site{Links: []faults.Link{{From: "n1", To: "n9"}}},
-				Dose:    s.dose, Changed: s.changed, Hold: s.hold,
+				Dose:    s.params, Changed: s.changed, Hold: s.hold,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 				Residue: func() string {
 					if imp := bench.NetemImpairment(link); imp != (wire.Impairment{}) {

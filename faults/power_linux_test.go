@@ -15,7 +15,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestOnlyPowerLossFaultsEnableTrackingOfUnsyncedWrites(t *testing.T) {
+func TestUnsyncedWritesAreTrackedOnlyForPowerLossFaults(t *testing.T) {
 	for _, tt := range []struct {
 		faults []plan.Fault
 		want   *faultfs.Keep
@@ -36,7 +36,7 @@ func TestOnlyPowerLossFaultsEnableTrackingOfUnsyncedWrites(t *testing.T) {
 
 // The test syncs a new file in the node's data directory, but not the directory itself. A power loss must lose the
 // file, although the meter's probe keeps syncing its own files next to it.
-func TestProbeForPowerLossDoesNotSyncTheNodeDirectory(t *testing.T) {
+func TestMeasuringAPowerLossDoesNotMakeNodeFilesDurable(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {
 		cfg.Keep = &faultfs.Keep{Names: true}
@@ -54,18 +54,18 @@ func TestProbeForPowerLossDoesNotSyncTheNodeDirectory(t *testing.T) {
 	must(errors.Join(f.Sync(), f.Close()))
 
 	b := faults.NewBench(faults.Bed{Cluster: c})
-	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"names": "synced"}
-	m, err := b.Meter("power.loss", site, dose)
+	site, params := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"names": "synced"}
+	m, err := b.Meter("power.loss", site, params)
 	must(err)
 	defer m.Close()
 	_, err = m.Baseline(ctx)
 	must(err)
-	inj, err := b.Source("power.loss", "fuse").Inject(ctx, site, dose)
+	inj, err := b.Source("power.loss", "fuse").Inject(ctx, site, params)
 	must(err)
 	defer func() { must(inj.Heal(ctx)) }()
 	now, cancel := context.WithCancel(ctx)
 	cancel()
-	r, _, err := m.Measure(now, dose)
+	r, _, err := m.Measure(now, params)
 	must(err)
 	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) || r.Values["strict_only"] != "n1:unsynced" {
 		t.Errorf("stat: %v; measured %v; want the file lost, by the strict model only", err, r.Values)

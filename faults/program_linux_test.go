@@ -105,18 +105,18 @@ func TestVeryShortDowntimeIsVerified(t *testing.T) {
 
 // The time between two injections, in which the clock runs at its normal rate, must not count towards the measured
 // rate.
-func TestClockDriftRateIsVerifiedInEachRepeatedInjection(t *testing.T) {
+func TestClockDriftIsVerifiedEachTimeItIsInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"rate": 20.0}
-	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", site, dose)
+	site, params := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"rate": 20.0}
+	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", site, params)
 	for range 2 {
-		inj, err := bench.Source("clock.skew", "agent").Inject(t.Context(), site, dose)
+		inj, err := bench.Source("clock.skew", "agent").Inject(t.Context(), site, params)
 		if err != nil {
 			t.Fatal(err)
 		}
-		awaitReading(t, m, dose, 500*time.Millisecond, reading.isVerified)
+		awaitMeasureResult(t, m, params, 500*time.Millisecond, measureResult.isVerified)
 		if err := inj.Heal(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -126,12 +126,12 @@ func TestClockDriftRateIsVerifiedInEachRepeatedInjection(t *testing.T) {
 
 // A second fault changes the same clock just before the measurement ends. The meter must still verify the first fault
 // from its earlier samples.
-func TestClockSkewIsVerifiedDespiteALaterSkewOfTheSameNode(t *testing.T) {
+func TestClockSkewIsVerifiedWhenASecondSkewOverlapsIt(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"add_ns": 5000 * ms}
-	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", site, dose)
+	site, params := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"add_ns": 5000 * ms}
+	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", site, params)
 	set := func(d faults.Dose) {
 		inj, err := bench.Source("clock.skew", "agent").Inject(t.Context(), site, d)
 		if err != nil {
@@ -140,7 +140,7 @@ func TestClockSkewIsVerifiedDespiteALaterSkewOfTheSameNode(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = inj.Heal(context.Background()) })
 	}
-	set(dose)
+	set(params)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	go func() {
 		defer cancel()
@@ -148,7 +148,7 @@ func TestClockSkewIsVerifiedDespiteALaterSkewOfTheSameNode(t *testing.T) {
 		set(faults.Dose{"add_ns": 7000 * ms})
 	}()
 	for range 2 { // in the second call, ctx has already ended
-		if _, answer, err := m.Measure(ctx, dose); err != nil || !answer.Yes {
+		if _, answer, err := m.Measure(ctx, params); err != nil || !answer.Yes {
 			t.Errorf("Measure = %s, %v", answer.Why, err)
 		}
 	}

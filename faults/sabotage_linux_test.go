@@ -14,11 +14,11 @@ import (
 // checkNotVerified measures a fault that has not been injected. It fails the test unless the meter rejects the fault
 // with a reason that contains why, in which "|" separates alternatives.
 func checkNotVerified(
-	t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, window time.Duration, why string,
+	t *testing.T, bench faults.Bench, kind string, site faults.Site, params faults.Dose, window time.Duration, why string,
 ) {
 	t.Helper()
-	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, dose)
-	r := awaitReading(t, m, dose, window, func(r reading) bool {
+	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, params)
+	r := awaitMeasureResult(t, m, params, window, func(r measureResult) bool {
 		inReason := func(one string) bool { return strings.Contains(r.Why, one) }
 		return r.Yes || (r.isConclusive() && slices.ContainsFunc(strings.Split(why, "|"), inReason))
 	})
@@ -35,9 +35,9 @@ func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
-		kind string
-		dose faults.Dose
-		want string // a substring of the reason that the meter must give
+		kind   string
+		params faults.Dose
+		want   string // a substring of the reason that the meter must give
 	}{
 		{"cpu.pin", faults.Dose{"cpus": "0"}, "n1 may run on CPUs"},
 		{"memory.limit", faults.Dose{"limit_bytes": int64(64 << 20)}, "tolerance"},
@@ -51,7 +51,7 @@ func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 			if tt.kind == "cpu.pin" && faults.NumUsableCPUs() < 2 {
 				t.Skip("one CPU")
 			}
-			checkNotVerified(t, bench, tt.kind, site, tt.dose, 700*time.Millisecond, tt.want)
+			checkNotVerified(t, bench, tt.kind, site, tt.params, 700*time.Millisecond, tt.want)
 		})
 	}
 }
@@ -60,8 +60,8 @@ func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 func TestCrashLoopIsNotVerifiedIfOneNodeNeverCrashes(t *testing.T) {
 	t.Parallel()
 	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 3)})
-	all, dose := []string{"n1", "n2", "n3"}, faults.Dose{"every_ns": 600 * ms}
-	m, err := bench.Meter("process.crashloop", faults.Site{Nodes: all}, dose)
+	all, params := []string{"n1", "n2", "n3"}, faults.Dose{"every_ns": 600 * ms}
+	m, err := bench.Meter("process.crashloop", faults.Site{Nodes: all}, params)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,13 +70,13 @@ func TestCrashLoopIsNotVerifiedIfOneNodeNeverCrashes(t *testing.T) {
 		t.Fatal(err)
 	}
 	inj, err := supportedProvider(t, bench, "process.crashloop", "signal").Inject(t.Context(),
-		faults.Site{Nodes: all[:2]}, dose)
+		faults.Site{Nodes: all[:2]}, params)
 	if err != nil {
 		t.Fatal(err)
 	}
 	measureCtx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	_, answer, err := m.Measure(measureCtx, dose)
+	_, answer, err := m.Measure(measureCtx, params)
 	if err := errors.Join(err, inj.Heal(t.Context())); err != nil {
 		t.Fatal(err)
 	}

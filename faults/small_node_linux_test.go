@@ -13,13 +13,13 @@ import (
 )
 
 // The node uses less memory than the helper process that provokes the OOM kill. The kernel must still kill the node.
-func TestOOMFaultKillsTheNodeEvenIfItUsesLessMemoryThanTheHelperProcess(t *testing.T) {
+func TestOOMFaultKillsANodeThatUsesLittleMemory(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "sleep 600 & sleep 600 & wait")
 	awaitProgram(t, n, "sleep")
 	m := newMeterWithBaseline(t.Context(), t, bench, "memory.oom", siteN1, nil)
 	heal := injectOnN1(t, bench, "memory.oom", "cgroup2 cgroup1", nil)
-	awaitReading(t, m, nil, 50*time.Millisecond, reading.isVerified)
+	awaitMeasureResult(t, m, nil, 50*time.Millisecond, measureResult.isVerified)
 	heal()
 }
 
@@ -28,7 +28,7 @@ func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 	bench, n := startScriptNode(t, "exec sleep 600")
 	for _, tt := range []struct {
 		kind, injected string
-		dose           faults.Dose
+		params         faults.Dose
 		data, zeros    int
 	}{
 		{"power.loss", "zeros", faults.Dose{"tail": "zeros"}, 1024, 1024},
@@ -36,7 +36,7 @@ func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 		{"power.loss", "cut", faults.Dose{"tail": "zeros"}, 1024, 0},
 	} {
 		supportedProvider(t, bench, tt.kind, "fuse")
-		m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, tt.dose)
+		m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, tt.params)
 		f, err := os.Create(filepath.Join(n.Data(), "log"))
 		if err != nil {
 			t.Fatal(err)
@@ -48,10 +48,10 @@ func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 		if err := errors.Join(write(), f.Sync(), write(), f.Close()); err != nil {
 			t.Fatal(err)
 		}
-		injected := tt.dose.Clone()
+		injected := tt.params.Clone()
 		injected["tail"] = tt.injected
 		heal := injectOnN1(t, bench, tt.kind, "fuse", injected)
-		r := awaitReading(t, m, tt.dose, 100*time.Millisecond, reading.isConclusive)
+		r := awaitMeasureResult(t, m, tt.params, 100*time.Millisecond, measureResult.isConclusive)
 		if refused := !r.Yes && strings.Contains(r.Why, "zeros (requested"); refused != (tt.zeros == 0) {
 			t.Errorf("%+v: %s", tt, r.Why)
 		}

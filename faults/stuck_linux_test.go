@@ -35,13 +35,13 @@ func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 				acknowledged <- ok
 			}()
 			awaitBlockedDiskOp(ctx, t, n)
-			dose := faults.Dose{"length_ns": 600 * ms}
-			m := newMeterWithBaseline(ctx, t, bench, "process.pause", site, dose)
-			pause, err := provider.Inject(ctx, site, dose)
+			params := faults.Dose{"length_ns": 600 * ms}
+			m := newMeterWithBaseline(ctx, t, bench, "process.pause", site, params)
+			pause, err := provider.Inject(ctx, site, params)
 			if err != nil {
 				t.Fatalf("pause a node whose disk hangs: %v", err)
 			}
-			r := awaitReading(t, m, dose, time.Second, reading.tookEffect)
+			r := awaitMeasureResult(t, m, params, time.Second, measureResult.tookEffect)
 			// The cgroup v1 freezer can freeze a thread inside the kernel, so only v2 must name the thread.
 			if r.Yes && providerName == "freezer2" && !strings.Contains(r.Why, "in uninterruptible sleep") {
 				t.Errorf("%q does not name the thread in uninterruptible sleep", r.Why)
@@ -66,16 +66,16 @@ func TestProcessPauseThatOutlastsTheMeasurementIsVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 800 * ms}
-	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", site, dose)
-	pause, err := bench.Source("process.pause", "sigstop").Inject(t.Context(), site, dose)
+	site, params := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 800 * ms}
+	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", site, params)
+	pause, err := bench.Source("process.pause", "sigstop").Inject(t.Context(), site, params)
 	if err != nil {
 		t.Fatal(err)
 	}
 	measureCtx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
-	if r, answer, err := m.Measure(measureCtx, dose); err != nil ||
-		(!answer.Yes && !runtest.MeasuredAtLeastRequested(dose, r.Values)) {
+	if r, answer, err := m.Measure(measureCtx, params); err != nil ||
+		(!answer.Yes && !runtest.MeasuredAtLeastRequested(params, r.Values)) {
 		t.Errorf("Measure = %v, %v, %q, %v; want a pause of 800ms", r.Values, answer.Yes, answer.Why, err)
 	}
 	if err := pause.Heal(t.Context()); err != nil {
@@ -85,10 +85,10 @@ func TestProcessPauseThatOutlastsTheMeasurementIsVerified(t *testing.T) {
 
 // newMeterWithBaseline returns a meter that has measured its baseline. The meter is closed when the test ends.
 func newMeterWithBaseline(
-	ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose,
+	ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, params faults.Dose,
 ) faults.Meter {
 	t.Helper()
-	m, err := bench.Meter(kind, site, dose)
+	m, err := bench.Meter(kind, site, params)
 	if err != nil {
 		t.Fatal(err)
 	}

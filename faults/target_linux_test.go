@@ -110,7 +110,7 @@ func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
 }
 
 // An idle program is hard to distinguish from a frozen one, and a program without a port from a dead one.
-func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
+func TestPauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
@@ -119,11 +119,11 @@ func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
 	checkNotVerified(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
 
 	// A signal to only one of the node's processes must not be verified as a fault of the node.
-	for _, half := range []struct {
+	for _, partial := range []struct {
 		kind   string
 		signal syscall.Signal
 	}{{"process.pause", syscall.SIGSTOP}, {"process.kill", syscall.SIGKILL}} {
-		m := newMeterWithBaseline(t.Context(), t, bench, half.kind, site, pause)
+		m := newMeterWithBaseline(t.Context(), t, bench, partial.kind, site, pause)
 		pids, err := c.Nodes()[0].Pids()
 		if err != nil || len(pids) < 2 {
 			t.Fatalf("processes %v, %v", pids, err)
@@ -132,19 +132,19 @@ func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
 			st, _ := proc.ReadStat(pid)
 			return slices.Contains(pids, st.PPID)
 		})]
-		_ = syscall.Kill(child, half.signal)
+		_ = syscall.Kill(child, partial.signal)
 		time.Sleep(pause.Duration("length"))
 		_ = syscall.Kill(child, syscall.SIGCONT)
 		measureCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		if _, answer, err := m.Measure(measureCtx, pause); answer.Yes || err != nil {
-			t.Errorf("%s of one process: %q, %v", half.kind, answer.Why, err)
+			t.Errorf("%s of one process: %q, %v", partial.kind, answer.Why, err)
 		}
 		cancel()
 	}
 
 	for _, tt := range []struct {
 		kind, provider, want string
-		dose                 faults.Dose
+		params               faults.Dose
 	}{
 		{"process.pause", "freezer2", "paused for", pause},
 		{"process.pause", "sigstop", "paused for", pause},
@@ -156,13 +156,13 @@ func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
 		if errors.Is(p.Probe(t.Context()), errors.ErrUnsupported) { // a host may lack one of the freezers
 			continue
 		}
-		m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, site, tt.dose)
-		inj, err := p.Inject(t.Context(), site, tt.dose)
+		m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, site, tt.params)
+		inj, err := p.Inject(t.Context(), site, tt.params)
 		if err != nil {
 			t.Fatal(err)
 		}
 		<-inj.(interface{ Done() <-chan struct{} }).Done()
-		r := awaitReading(t, m, tt.dose, 100*time.Millisecond, reading.tookEffect)
+		r := awaitMeasureResult(t, m, tt.params, 100*time.Millisecond, measureResult.tookEffect)
 		if r.Yes && !strings.Contains(r.Why, tt.want) {
 			t.Errorf("%s by %s: %q, want %q", tt.kind, tt.provider, r.Why, tt.want)
 		}

@@ -36,20 +36,20 @@ func TestBlockDeviceThrottlingIsInjectedVerifiedAndHealed(t *testing.T) {
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node(node)
 	for _, s := range []struct {
-		kind          string
-		dose, changed faults.Dose
+		kind            string
+		params, changed faults.Dose
 	}{
 		{"disk.iops", faults.Dose{"op": "write", "limit": int64(200)}, faults.Dose{"op": "write", "limit": int64(100)}},
 		{"disk.rate", faults.Dose{"op": "read", "limit_bytes_per_s": int64(1 << 20)}, nil},
 		{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(512 << 10)}, nil},
 	} {
-		t.Run(fmt.Sprint(s.kind, " ", s.dose["op"]), func(t *testing.T) {
-			if s.kind == "disk.rate" && s.dose["op"] == "write" {
+		t.Run(fmt.Sprint(s.kind, " ", s.params["op"]), func(t *testing.T) {
+			if s.kind == "disk.rate" && s.params["op"] == "write" {
 				startLargeWriteLoad(t, c, node) // large writes that exceed the limit
 			}
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, provider), Site: faults.Site{Nodes: []string{node}},
-				Nowhere: faults.Site{Nodes: []string{"n9"}}, Dose: s.dose, Changed: s.changed,
+				Nowhere: faults.Site{Nodes: []string{"n9"}}, Dose: s.params, Changed: s.changed,
 				Hold:  3500 * time.Millisecond,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 				Residue: func() string {
@@ -68,11 +68,11 @@ func TestBlockDeviceThrottlingIsInjectedVerifiedAndHealed(t *testing.T) {
 	if err := bench.Source("disk.iops", other).Probe(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("Probe of %s where the controller is v%d's = %v, want unsupported", other, ctl.Version, err)
 	}
-	for kind, doses := range map[string][]faults.Dose{
+	for kind, paramSets := range map[string][]faults.Dose{
 		"disk.rate": {{"op": "all", "limit_bytes_per_s": int64(1 << 20)}, {"op": "write", "limit_bytes_per_s": int64(0)}},
 		"disk.iops": {{"op": "fsync", "limit": int64(10)}, {"op": "write", "limit": int64(0)}},
 	} {
-		for _, d := range doses {
+		for _, d := range paramSets {
 			if _, err := bench.Source(kind, provider).Inject(t.Context(), faults.Site{Nodes: []string{node}},
 				d); err == nil {
 				t.Errorf("%s by %s with %v was taken", kind, provider, d)

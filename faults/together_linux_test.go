@@ -18,26 +18,26 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	type fault struct {
 		kind        string
-		dose        faults.Dose
+		params      faults.Dose
 		notInjected bool // true if the fault is measured but never injected
 	}
 	for _, tt := range []struct {
 		name   string
 		faults []fault
 	}{
-		{"two delays", []fault{{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}}}},
+		{"two delays", []fault{{kind: "net.delay", params: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", params: faults.Dose{"add_ns": 7 * ms}}}},
 		{"two delays, one not injected", []fault{
-			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}},
-			{kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
+			{kind: "net.delay", params: faults.Dose{"add_ns": 20 * ms}},
+			{kind: "net.delay", params: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
 		}},
 		{"delay, loss and a rate limit", []fault{
-			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms, "jitter_ns": 3 * ms}},
-			{kind: "net.loss", dose: faults.Dose{"percent": 5.0}},
-			{kind: "net.rate", dose: faults.Dose{"limit_bits_per_s": int64(5e6), "queue_bytes": int64(256 << 10)}},
+			{kind: "net.delay", params: faults.Dose{"add_ns": 20 * ms, "jitter_ns": 3 * ms}},
+			{kind: "net.loss", params: faults.Dose{"percent": 5.0}},
+			{kind: "net.rate", params: faults.Dose{"limit_bits_per_s": int64(5e6), "queue_bytes": int64(256 << 10)}},
 		}},
 		{"loss, and corruption that is not injected", []fault{
-			{kind: "net.loss", dose: faults.Dose{"percent": 15.0}},
-			{kind: "net.corrupt", dose: faults.Dose{"percent": 10.0}, notInjected: true},
+			{kind: "net.loss", params: faults.Dose{"percent": 15.0}},
+			{kind: "net.corrupt", params: faults.Dose{"percent": 10.0}, notInjected: true},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 			site := faults.Site{Links: []faults.Link{{From: "n1", To: "n2"}}}
 			meters := make([]faults.Meter, len(tt.faults))
 			for i, f := range tt.faults {
-				m, err := bench.Meter(f.kind, site, f.dose)
+				m, err := bench.Meter(f.kind, site, f.params)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -60,7 +60,7 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 				if all = all && !f.notInjected; f.notInjected {
 					continue
 				}
-				inj, err := bench.Source(f.kind, "wire").Inject(t.Context(), site, f.dose)
+				inj, err := bench.Source(f.kind, "wire").Inject(t.Context(), site, f.params)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -75,13 +75,13 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 			for i, f := range tt.faults {
 				wg.Go(func() {
 					if all {
-						awaitReading(t, meters[i], f.dose, 3*time.Second, reading.isVerified)
+						awaitMeasureResult(t, meters[i], f.params, 3*time.Second, measureResult.isVerified)
 						return
 					}
 					// If one fault is missing, the verdicts on the others are unspecified. Check only the missing one.
-					r := awaitReading(t, meters[i], f.dose, 3*time.Second, func(reading) bool { return true })
+					r := awaitMeasureResult(t, meters[i], f.params, 3*time.Second, func(measureResult) bool { return true })
 					if f.notInjected && r.Yes {
-						t.Errorf("%s %v is verified: %s", f.kind, f.dose, r.Why)
+						t.Errorf("%s %v is verified: %s", f.kind, f.params, r.Why)
 					}
 				})
 			}
@@ -103,12 +103,12 @@ func TestResetAndHalfOpenConnectionsAreVerifiedOnADelayedLink(t *testing.T) {
 	defer slow.Heal(context.Background())
 	for _, f := range []struct {
 		kind, provider string
-		dose           faults.Dose
+		params         faults.Dose
 	}{
 		{"net.halfopen", "ebpf", faults.Dose{"new": "pass"}},
 		{"net.reset", "sock_diag", faults.Dose{}},
 	} {
-		m, err := bench.Meter(f.kind, site, f.dose)
+		m, err := bench.Meter(f.kind, site, f.params)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -117,11 +117,11 @@ func TestResetAndHalfOpenConnectionsAreVerifiedOnADelayedLink(t *testing.T) {
 			t.Errorf("%s: baseline: %v", f.kind, err)
 			continue
 		}
-		inj, err := bench.Source(f.kind, f.provider).Inject(t.Context(), site, f.dose)
+		inj, err := bench.Source(f.kind, f.provider).Inject(t.Context(), site, f.params)
 		if err != nil {
 			t.Fatal(err)
 		}
-		awaitReading(t, m, f.dose, 2500*time.Millisecond, reading.isVerified)
+		awaitMeasureResult(t, m, f.params, 2500*time.Millisecond, measureResult.isVerified)
 		if err := inj.Heal(t.Context()); err != nil {
 			t.Error(err)
 		}

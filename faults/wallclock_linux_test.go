@@ -86,14 +86,14 @@ func TestVDSOClockSkewShiftsTheWallClockOfAnyProgram(t *testing.T) {
 
 	m := newMeterWithBaseline(t.Context(), t, bench, "clock.skew", siteN1, twoHours)
 	healFirst := injectOnN1(t, bench, "clock.skew", "vdso", hour)
-	if r := awaitReading(t, m, twoHours, window, reading.isConclusive); r.Yes {
+	if r := awaitMeasureResult(t, m, twoHours, window, measureResult.isConclusive); r.Yes {
 		t.Errorf("half of the step was verified: %s", r.Why)
 	}
 	healSecond := injectOnN1(t, bench, "clock.skew", "vdso", hour)
 	injectOnN1(t, bench, "process.pause", "sigstop", faults.Dose{"length_ns": 10 * ms})()
 	injectOnN1(t, bench, "process.kill", "signal", nil)()
 	wantClocks(2 * time.Hour)
-	awaitReading(t, m, twoHours, window, reading.isVerified)
+	awaitMeasureResult(t, m, twoHours, window, measureResult.isVerified)
 	healFirst()
 	if _, answer, _ := m.Healed(t.Context()); answer.Yes {
 		t.Error("taken for healed with one step left")
