@@ -268,8 +268,8 @@ func (m *Model) columnAt(s *canvas, t time.Duration) int {
 	return min(max(int(float64(t)/float64(m.totalDuration)*float64(s.plotWidth())), 0), s.plotWidth()-1)
 }
 
-// drawTimeline draws the phases and the progress bar. bands is the number of faults that fit on the screen. It returns
-// the index of the first fault to show.
+// drawTimeline draws the phases and the progress bar. maxFaults is the number of faults that fit on the screen. It
+// returns the index of the first fault to show.
 func (m *Model) drawTimeline(s *canvas, maxFaults int) (first int) {
 	title := ""
 	if maxFaults < len(m.faults) {
