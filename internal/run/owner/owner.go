@@ -63,7 +63,7 @@ func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 		return nil, err
 	}
 	if u, ok := lookupSudoUser(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
-		// safe: in a sticky directory, no other user can replace the file
+		// This is safe, because no other user can replace the file in a sticky directory.
 		return os.OpenFile(path, flag&^os.O_CREATE, perm)
 	}
 	return nil, fmt.Errorf("%w: it belongs to user %d and is in a sticky directory, which the host's fs.protected_* "+

@@ -49,7 +49,7 @@ func PendingOutputDirs() (dirs []string) {
 // and delete everything. It follows no symbolic link, and skips devices, other file systems, and files that also have a
 // hard link outside dir.
 func ChownOutputDir(dir string) error {
-	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in Adopt
+	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in RegisterOutputDir
 	openRoot, ok := adoptedDirs.LoadAndDelete(path)
 	if !ok {
 		return nil
