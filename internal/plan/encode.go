@@ -26,7 +26,8 @@ func Encode(p *Plan) []byte {
 	}
 	rows.WriteString("\n    ]")
 	const empty = `"rows": []`
-	// This is the last match because "ops" is the plan's last field, and "rows" is the last field of "ops".
+	// The empty list of rows is the last match, because "ops" is the plan's last field and "rows" is the last field of
+	// "ops".
 	at := bytes.LastIndex(b, []byte(empty))
 	return slices.Concat(b[:at], rows.Bytes(), b[at+len(empty):])
 }

@@ -16,7 +16,8 @@ type Fix struct {
 	Config map[string]string `json:"config,omitempty"` // target-specific settings
 	Line   int               `json:"line"`             // line in the scenario file
 
-	For      time.Duration `json:"for_ns,omitempty"` // for an action, the minimum length of the period attributed to it
+	// for an action, the minimum length of the period that `during` refers to
+	For      time.Duration `json:"for_ns,omitempty"`
 	Commands *Commands     `json:"commands,omitempty"`
 }
 

@@ -73,10 +73,10 @@ type Kind struct {
 	Providers    []string // the mechanisms that can inject the fault, in order of preference
 	Mechanism    string   // how the fault is implemented; shown in the docs
 	Probe        string   // how the fault is verified, independently of the mechanism; shown in the docs
-	Met          string   // the condition, if any, under which the fault affects the target; shown in the docs
+	Met          string   // the condition, if any, that must hold for the fault to affect the target; shown in the docs
 	AdminPath    string   // URL path that the admin socket must serve, if the target injects the fault itself
-	Alternative  string   // the closest alternative for a target that does not serve that path
-	Emulated     bool     // whether another provider emulates the fault for such a target
+	Alternative  string   // the closest alternative to this fault, for a target that does not serve AdminPath
+	Emulated     bool     // whether another provider emulates the fault if the target does not serve AdminPath
 	SelectorForm SelectorForm
 	Params       []Param
 	Instant      bool     // whether the fault is instantaneous, and so needs no `for` duration

@@ -41,8 +41,8 @@ var (
 	}
 )
 
-// FineSelectorParam returns the name of the parameter, such as "file", with which a disk fault selects calls more
-// finely than by their basic operation class. It returns "" if the fault has no such parameter.
+// FineSelectorParam returns the name of a parameter, such as "file", that restricts a disk fault to fewer calls than a
+// whole class such as "write" or "fsync". It returns "" if the fault has no such parameter.
 func FineSelectorParam(kind string, p Params) string {
 	switch {
 	case !strings.HasPrefix(kind, "disk.") || kind == DiskDamage:
@@ -304,8 +304,8 @@ var diskKinds = []Kind{
 	},
 }
 
-// lostTailParam is the parameter that selects what happens to appended data that a power failure loses. It has no
-// default value, so that the hash of a plan that omits the parameter does not depend on it.
+// lostTailParam is the parameter that selects what a power loss does with unsynced data at the end of a file. It has no
+// default value, because a default would become part of the hash of every plan that omits the parameter.
 var lostTailParam = Param{
 	Name: "tail", Type: Word, Words: []string{"cut", "zeros"},
 	Doc: "what becomes of lost appends. cut (the default): the file is shorter. zeros: the file keeps its new size " +

@@ -36,6 +36,7 @@ type LoadEntry struct {
 // A LoadChange holds the properties of the load that a [LoadEntry] changes. At most one of Factor, Rate, OfMax and Idle
 // is set.
 type LoadChange struct {
+	// Factor multiplies the load's rate.
 	Factor float64 `json:"rate_factor,omitempty"`
 	Rate   float64 `json:"rate_per_s,omitempty"`
 	// rate as a fraction of the calibrated maximum throughput; may exceed 1
@@ -45,8 +46,9 @@ type LoadChange struct {
 	ValueSize int     `json:"value_bytes,omitempty"`
 	Keys      int     `json:"keys,omitempty"` // if set, the load uses only the first Keys keys
 	Dist      string  `json:"dist,omitempty"`
-	Zipf      float64 `json:"zipf,omitempty"`
-	Hot       float64 `json:"hot,omitempty"` // the fraction of operations that go to [HotKey], 0..1
+	// Zipf is the exponent of the zipf key distribution.
+	Zipf float64 `json:"zipf,omitempty"`
+	Hot  float64 `json:"hot,omitempty"` // the fraction of operations that go to [HotKey], 0..1
 }
 
 // String describes the change, as in "rate 10x, put 100%".
@@ -141,8 +143,8 @@ type Slot struct {
 	Layers     []Layer // the active load entries, the latest last; valid until the next slot
 }
 
-// A Layer is a load entry that is active in a [Slot]. Its mix, keys and value size apply to a fraction of the
-// operations, which Severity gives.
+// A Layer is a load entry that is active in a [Slot]. The entry's mix, keys and value size apply to the fraction
+// Severity of the slot's operations.
 type Layer struct {
 	*LoadEntry
 	Severity float64
@@ -201,9 +203,9 @@ func (s *Schedule) Next() Slot {
 	return slot
 }
 
-// severityAt returns the entry's severity in the slot that starts at the given time, and the time of its next step
-// change. A ramp or a sine wave of a load entry changes with every slot, whereas the same profile of a fault changes in
-// coarser steps.
+// severityAt returns the entry's severity in the [Slot] that starts at the given time, and the time at which the
+// severity next jumps. A ramp or a sine wave changes smoothly, from each Slot to the next; a fault with the same
+// profile changes in coarser steps.
 func (e *LoadEntry) severityAt(at time.Duration) (severity float64, until time.Duration) {
 	p := e.Profile
 	mid := float64(at - e.Start + slotLength/2)

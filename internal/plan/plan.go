@@ -94,7 +94,8 @@ type Group struct {
 	// Serves is set if the group's nodes are replicas that serve clients. Only such nodes receive the load and count in
 	// quorum selectors and replica checks.
 	Serves bool `json:"serves"`
-	// gives the node names NAME, or NAME-1, NAME-2, ...; "" gives n1, n2, ...
+	// Hostname is the name of the group's only node, or the prefix of its nodes' names: NAME-1, NAME-2 and so on. If it
+	// is "", the nodes are named n1, n2 and so on.
 	Hostname string `json:"hostname,omitempty"`
 
 	Metrics *Scrape `json:"metrics,omitempty"` // the nodes' Prometheus endpoint; see [Target.ScrapeOf]
@@ -209,10 +210,10 @@ type Program struct {
 // Command, TCP, Log and Node is set.
 type Question struct {
 	HTTP string `json:"http,omitempty"` // the endpoint to query, as :PORT/PATH
-	// Field is the path of the answer in a JSON response, such as status.leader. "" selects the whole response.
+	// Field is the path of the result in a JSON response, such as status.leader. "" selects the whole response.
 	Field   string   `json:"field,omitempty"`
 	Command []string `json:"command,omitempty"`
-	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the answer
+	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the result
 	TCP     int      `json:"tcp,omitempty"`   // for readiness: a port that must accept connections
 	Log     string   `json:"log,omitempty"`   // for readiness: a regular expression for a line of the process's output
 	Node    string   `json:"node,omitempty"`  // for a leader query: the nodes or groups that are always the primaries
@@ -245,14 +246,17 @@ func (t Target) Shards() int {
 
 // Load describes the stream of operations and how it is sent to the target.
 type Load struct {
-	Kind      string  `json:"kind,omitempty"` // the workload's name; empty means kv
-	Keys      int     `json:"keys"`
-	Dist      string  `json:"dist"` // key distribution: uniform, zipf, sequential or hot
+	Kind string `json:"kind,omitempty"` // the workload's name; empty means kv
+	Keys int    `json:"keys"`
+	Dist string `json:"dist"` // key distribution: uniform, zipf, sequential or hot
+	// Zipf is the exponent of the zipf key distribution.
 	Zipf      float64 `json:"zipf,omitempty"`
 	ValueSize int     `json:"value_bytes"`
 	Mix       []Share `json:"mix"` // the probability of each kind of operation; the probabilities sum to 1
-	Closed    bool    `json:"closed,omitempty"`
-	Rate      float64 `json:"rate_per_s,omitempty"` // the absolute rate of an open-loop load
+	// Closed is set for a closed loop, in which each client sends its next operation when the previous one has
+	// returned.
+	Closed bool    `json:"closed,omitempty"`
+	Rate   float64 `json:"rate_per_s,omitempty"` // the absolute rate of an open-loop load
 	// OfMax is the rate of an open-loop load as a fraction, 0..1, of the maximum throughput that calibration measures.
 	OfMax   float64 `json:"rate_of_max,omitempty"`
 	Clients int     `json:"clients"` // connections (open loop) or concurrent callers (closed loop)
@@ -319,16 +323,18 @@ type Phase struct {
 
 // Fault is one fault in the scenario's timeline.
 type Fault struct {
-	ID     string        `json:"id"` // f1, f2, ... in the order of the scenario file
-	Kind   string        `json:"kind"`
-	Start  time.Duration `json:"start_ns"`
-	End    time.Duration `json:"end_ns"`
-	On     string        `json:"on,omitempty"` // node selector; resolved when the fault is injected
-	From   string        `json:"from,omitempty"`
-	To     string        `json:"to,omitempty"`
-	Split  string        `json:"split,omitempty"` // the groups of a partition, such as "n1 | n2,n3"
-	Plane  string        `json:"plane,omitempty"` // the affected traffic: peer, client or both
-	Follow string        `json:"follow,omitempty"`
+	ID    string        `json:"id"` // f1, f2, ... in the order of the scenario file
+	Kind  string        `json:"kind"`
+	Start time.Duration `json:"start_ns"`
+	End   time.Duration `json:"end_ns"`
+	On    string        `json:"on,omitempty"` // node selector; resolved when the fault is injected
+	// From and To are the node selectors for the two ends of the affected links.
+	From  string `json:"from,omitempty"`
+	To    string `json:"to,omitempty"`
+	Split string `json:"split,omitempty"` // the groups of a partition, such as "n1 | n2,n3"
+	Plane string `json:"plane,omitempty"` // the affected traffic: peer, client or both
+	// Follow is "role" if the fault moves to another node when the selected role, such as leader, does.
+	Follow string `json:"follow,omitempty"`
 	// the injection mechanism; if empty, one that works on the host is chosen
 	Provider string   `json:"provider,omitempty"`
 	Profile  *Profile `json:"profile,omitempty"` // intensity over time; nil for constant
@@ -350,7 +356,8 @@ type Expectation struct {
 type Ops struct {
 	// Unit is the unit of [Row.Due]. It is "ns", or "gaps" if the rate is known only after calibration. One gap is the
 	// mean time between two operations.
-	Unit   string `json:"unit"`
+	Unit string `json:"unit"`
+	// Hashed is the number of operations that SHA256 covers.
 	Hashed int    `json:"hashed"`
 	SHA256 string `json:"sha256"`
 	Rows   []Row  `json:"rows"`

@@ -12,7 +12,7 @@ func (t Target) assignReplicaSets(nodes Layout) {
 	groups := slices.DeleteFunc(t.NodeGroups(), func(g Group) bool { return !g.Serves })
 	sets := t.replicaSetsByGroup(groups, nodes)
 	order := []selector.Leadership{selector.NoLeader, selector.OneLeader, selector.ManyLeaders}
-	maxRank := map[string]int{} // for each replica set, the highest index into order among its groups
+	maxRank := map[string]int{} // for each replica set, the highest leadership of its groups, as an index in order
 	for _, g := range groups {
 		set := sets[g.Name]
 		maxRank[set] = max(maxRank[set], slices.Index(order, t.inferLeadership(g, nodes)))

@@ -11,7 +11,7 @@ type Source struct {
 	Scheduled  bool // operations have due times, so the load has a rate
 	Keyed      bool // the history has keys and values, so consistency and durability can be checked
 	Adjustable bool // brownout generates the operations, so mix, keys, retries, load entries and load.thin apply
-	PerRequest bool // each request is timed; for a load tool, run.Load.PerRequest confirms this after the run
+	PerRequest bool // each request is timed; for a load tool, only the run's result can confirm this
 }
 
 // Source returns the properties of the load.

@@ -14,15 +14,16 @@ type Space struct {
 	Telemetry float64 // telemetry.jsonl, stacks.jsonl and requests.jsonl
 	Traces    float64 // kvserver's trace records of request stages
 	Data      float64 // the nodes' own files
-	Ops       float64
-	Guessed   bool // the rate is unknown before the run, so the estimate is a lower bound
+	// Ops is the estimated number of operations in the run.
+	Ops     float64
+	Guessed bool // the rate is unknown before the run, so the estimate is a lower bound
 }
 
 // These sizes are in bytes. They were measured in runs of three nodes at 400 to 3000 operations per second.
 const (
 	historyBytesPerOp           = 185
-	telemetryBytesPerNodePerSec = 45e3 // of which requests.jsonl takes 10e3 to 27e3
-	traceBytesPerOp             = 15   // on each node
+	telemetryBytesPerNodePerSec = 45e3 // requests.jsonl accounts for 10 to 27 kB of this
+	traceBytesPerOp             = 15   // size of kvserver's trace records, on each node
 	maxTraceBytes               = 1 << 30
 	entryOverheadBytes          = 100      // the size of a write in a node's log or state, excluding its value
 	spareBytes                  = 32 << 20 // for reports, logs, and the space reserved in case the disk fills up

@@ -28,22 +28,23 @@ type Trials struct {
 	// Hurry makes the run skip two waits: the time for measuring baseline latencies, and the rest of a trigger's
 	// timeout once the trigger has fired.
 	Hurry bool
-	// Heal is how long a fault waits for the nodes that it restarts, if Hurry is set.
+	// Heal is the timeout for the nodes that a fault restarts to become ready. It applies only if Hurry is set.
 	Heal time.Duration
 	// Begin is called before each trial. If it returns false, the trial is skipped.
 	Begin func(trial int) bool
 }
 
-// A TrialStep is a part of a trial whose entries keep their timing relative to each other.
+// A TrialStep is a group of faults and actions in a trial. A run may shift the group in time, but keeps the timing
+// within it.
 type TrialStep struct {
 	Start   time.Duration
 	Faults  []Fault
 	Actions []Action
 }
 
-// Steps splits the given trial of p into steps. If [Trials.Hurry] is set, a new step begins at each entry that is
-// planned after the latest possible end of a fault that has a trigger. A run skips such a step if the trigger expires
-// without firing.
+// Steps splits the given trial of p into steps. Without [Trials.Hurry] there is only one step. With it, a new step
+// begins at each entry that is planned after a triggered fault must have ended. A run skips that step if the trigger
+// never fires.
 func (t *Trials) Steps(p *Plan, trial int) []TrialStep {
 	inTrial := func(at time.Duration) bool {
 		return at >= t.Starts[trial] && (trial == len(t.Starts)-1 || at < t.Starts[trial+1])

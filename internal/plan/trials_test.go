@@ -6,6 +6,7 @@ import (
 	"time"
 )
 
+// A new step begins after a fault that has a trigger, but only if [Trials.Hurry] is set.
 func TestTrialIsSplitAfterTriggeredFaultOnlyWhenSkippingWaits(t *testing.T) {
 	const s = time.Second
 	p := &Plan{

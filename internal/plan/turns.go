@@ -4,10 +4,11 @@ import "time"
 
 // Turns describes the time slices of a load that shares the host with another load. The two loads, A and B, take turns
 // in slices of equal length and in the order ABBA, so that a drift in the host's performance affects both equally.
-// Second is set for load B.
 type Turns struct {
-	Slice  time.Duration `json:"slice_ns"`
-	Second bool          `json:"second,omitempty"`
+	// Slice is the length of each time slice.
+	Slice time.Duration `json:"slice_ns"`
+	// Second is set for load B, which runs in the second and third slice of each cycle.
+	Second bool `json:"second,omitempty"`
 }
 
 // ownSliceIndexes returns the indexes of this load's two slices in each cycle of four.
@@ -25,8 +26,8 @@ func (t Turns) Has(at time.Duration) bool {
 	return n == own[0] || n == own[1]
 }
 
-// When converts a time that counts only the load's own slices to the elapsed time since the load's start. It is the
-// inverse of [Turns.Offered].
+// When returns the elapsed time at which the load has been running for the duration offered, counting only its own time
+// slices. It is the inverse of [Turns.Offered].
 func (t Turns) When(offered time.Duration) time.Duration {
 	n := offered / t.Slice
 	return (4*(n/2)+t.ownSliceIndexes()[n%2])*t.Slice + offered%t.Slice

@@ -5,7 +5,8 @@ import "time"
 // WhatIf is the plan of a `brownout whatif` experiment. The experiment consists of time slices, and changes at most one
 // resource in each slice to measure its effect.
 type WhatIf struct {
-	Start     time.Duration `json:"start_ns"`
+	Start time.Duration `json:"start_ns"`
+	// Slice is the length of each time slice.
 	Slice     time.Duration `json:"slice_ns"`
 	Rounds    int           `json:"rounds"`
 	Metric    string        `json:"metric"` // the metric to compare, such as p50(put) or throughput
@@ -16,19 +17,23 @@ type WhatIf struct {
 	Notes []string `json:"notes,omitempty"` // descriptions of how the experiment differs from the scenario
 }
 
-// A Subject is one resource of a [WhatIf] experiment, and describes how its trials change the resource. A Subject
-// without nodes and links stands for a fault.
+// A Subject is a resource that a [WhatIf] experiment examines, such as a node's disk, together with how the experiment
+// changes it. If it has neither nodes nor links, it stands for a fault.
 type Subject struct {
+	// Culprit is the kind of resource, by the name that a diagnosis uses for it as a root cause, such as "disk" or
+	// "cpu".
 	Culprit string      `json:"culprit"`
 	Node    string      `json:"node,omitempty"` // a node, a group, "client" or [AllNodes]
 	Name    string      `json:"name"`           // the resource's name in reports, as a noun phrase
 	Nodes   []string    `json:"nodes,omitempty"`
 	Links   [][2]string `json:"links,omitempty"` // directed links, each as {from, to}
 
-	// Lift is the device whose limits and delays, as set in the scenario, the treatment [TreatmentRelieved] removes.
+	// Lift is the device whose limits and delays are removed under [TreatmentRelieved]. These are the limits and delays
+	// that the scenario sets.
 	Lift   Device   `json:"lift,omitempty"`
 	Faults []string `json:"faults,omitempty"` // ids of the faults that the treatment [TreatmentRelieved] suspends
-	// Aside is set if the gain measured under the treatment [TreatmentRelieved] is credited to another resource.
+	// Aside is set if the speedup under [TreatmentRelieved] is credited to another resource. For example, a CPU quota
+	// is removed while the CPU is slowed down, but the quota is ranked as a resource of its own.
 	Aside bool   `json:"aside,omitempty"`
 	Delay Device `json:"delay,omitempty"` // the device that the treatment [TreatmentDelayed] slows down
 }
@@ -50,7 +55,7 @@ type Treatment string
 const (
 	TreatmentBaseline Treatment = "baseline"
 	TreatmentRelieved Treatment = "relieved" // the limits, delays and faults that brownout emulates are removed
-	TreatmentDelayed  Treatment = "delayed"  // like Relieved, but with a small added delay
+	TreatmentDelayed  Treatment = "delayed"  // like TreatmentRelieved, but with a small added delay
 )
 
 // CPUSlowdown is the fraction by which the treatment [TreatmentDelayed] increases CPU time.
