@@ -121,8 +121,8 @@ func AsBitRate(s string) string {
 	return s
 }
 
-// AsByteRate rewrites a rate in bytes or in spelled-out bits so that it cannot be mistaken for a bit rate. It returns
-// any other text unchanged.
+// AsByteRate converts a rate such as 8Mbit/s or 10mb/s to an unambiguous rate in bytes. It returns any other text
+// unchanged.
 func AsByteRate(s string) string {
 	d, _ := parseData(s, "", "")
 	if v, err := ParseBitRate(s); err == nil && d.hasBaseWord("bit") && v%8 == 0 {

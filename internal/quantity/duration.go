@@ -88,8 +88,9 @@ func durationUnit(name string) (unit, int) {
 	return unit{}, -1
 }
 
-// AdjustChoicesForTypical narrows or reorders the suggested units for a duration, given the typical value of the
-// duration's field. If that value is several seconds, 4 can only mean 4s, while 500 may still mean 500ms.
+// AdjustChoicesForTypical narrows or reorders the units that are suggested for a duration without a unit. typical is a
+// typical value of the field being parsed. If it is several seconds, 4 can only mean 4s, while 500 may still mean
+// 500ms.
 func (e *UnitError) AdjustChoicesForTypical(typical time.Duration) {
 	v, err := strconv.ParseFloat(e.Number, 64)
 	switch {

@@ -61,10 +61,10 @@ func newUnitError(num string, units ...string) *UnitError {
 	return e
 }
 
-// An AmbiguousError reports a value that has several readings.
+// An AmbiguousError reports a value that has several possible meanings.
 type AmbiguousError struct {
 	Value   string
-	Choices []string // an unambiguous spelling of each reading
+	Choices []string // an unambiguous spelling of each meaning
 }
 
 func (e *AmbiguousError) Error() string { return MessageWithChoices(e.Problem(), e.Choices) }
