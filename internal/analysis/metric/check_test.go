@@ -51,6 +51,7 @@ func withoutPhase(name string) func(*plan.Plan) {
 	}
 }
 
+// This also applies to the phase that a relative limit refers to.
 func TestPeriodAndReferenceMustExistInTheTimeline(t *testing.T) {
 	const (
 		fields     = " | timeline.faults timeline.load timeline.actions"

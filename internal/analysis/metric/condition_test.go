@@ -125,6 +125,7 @@ func TestInvalidLimitIsReportedWithAnExample(t *testing.T) {
 	})
 }
 
+// The test covers whether a condition needs the baseline, and whether its limit is a percentage of the operations.
 func TestConditionReportsWhetherItNeedsTheBaselineAndWhetherItIsAShare(t *testing.T) {
 	for _, tt := range []struct {
 		text                   string

@@ -28,9 +28,9 @@ const (
 // A Limit is the threshold that a [Condition] compares a metric with.
 type Limit struct {
 	Form  LimitForm
-	Value float64        // the value for all forms except Time and Ratio
-	Time  time.Duration  // value for Time
-	Ratio quantity.Ratio // value for Ratio
+	Value float64        // the limit, unless Form is [Time] or [Ratio]
+	Time  time.Duration  // the limit if Form is [Time]
+	Ratio quantity.Ratio // the limit if Form is [Ratio]
 	Of    string         // reference phase of a Ratio: "fault", or "" for the baseline
 }
 

@@ -15,7 +15,7 @@ import (
 // value, a single operation is enough.
 type SamplePolicy struct {
 	MinLatencies int64   // minimum number of operations for a latency statistic
-	MinTailOps   float64 // minimum number of operations beyond a percentile, on whichever side has fewer
+	MinTailOps   float64 // minimum number of operations above a percentile, or below it if those are fewer
 	MinOutcomes  int64   // minimum number of operations for a count of outcomes
 	MinDueOps    int64   // minimum number of scheduled operations for a throughput
 
@@ -33,7 +33,7 @@ type Measurement struct {
 	Problem string  `json:"why,omitempty"`     // why there is no value
 	Idle    bool    `json:"idle,omitempty"`    // there is no value because no operation completed
 	TooFew  bool    `json:"too_few,omitempty"` // there is no value because N is too small
-	Queued  float64 `json:"queued,omitempty"`  // how much of an error count is due to a lack of free clients
+	Queued  float64 `json:"queued,omitempty"`  // the part of an error count that is due to waiting for a free client
 
 	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If
 	// [Measurement.IsLowerBound] is set, there is no upper bound.
@@ -135,7 +135,7 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []Span,
 	if length <= 0 {
 		return newMeasurementWithoutValue(run.TooLittleData, "no measurable time %s", periodText)
 	}
-	// Skip this check for a load tool, which schedules no operations while it waits for replies.
+	// A load tool is exempt from the minimum, because it schedules no operations while it waits for replies.
 	if policy.MinDueOps > 0 && src.Load.Adjustable {
 		if due := src.Count(m.Ops(), spans).All(); due < policy.MinDueOps {
 			return newMeasurementWithoutValue(run.TooLittleData, "only %s due %s", m.FormatOpCount(due), periodText)

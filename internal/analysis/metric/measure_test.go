@@ -138,6 +138,7 @@ func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
 	})
 }
 
+// Only the time that [Source.MeasurableTime] returns counts.
 func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 	usual := Measurement{Value: 42.5, N: 85, Text: "42.5/s during faults (n=85)"}
 	length := func(ns int64) func(*Source) {
@@ -171,6 +172,7 @@ func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 	})
 }
 
+// [SamplePolicy.AllowUnverifiedRun] exempts a query over the whole run.
 func TestQueryOnUnverifiedFaultHasNoValueUnlessThePolicyExemptsTheWholeRun(t *testing.T) {
 	noEffect := func(s *Source) { s.Faults[0].Bit = run.EffectAbsent }
 	unproven := Measurement{Reason: run.FaultNotSeen, Problem: "f1 disk.delay had no verified effect"}
@@ -185,6 +187,7 @@ func TestQueryOnUnverifiedFaultHasNoValueUnlessThePolicyExemptsTheWholeRun(t *te
 	})
 }
 
+// Summaries give only means and counts, and only over a period that is long compared with their interval.
 func TestSummariesOfALoadToolGiveOnlyMeansAndCountsOverLongPeriods(t *testing.T) {
 	summaries := func(interval int64) func(*Source) {
 		return func(s *Source) {
@@ -263,7 +266,7 @@ func TestLatencyStatisticsUseTheSourceAndRoundingThatApply(t *testing.T) {
 }
 
 func TestExactQuantileOfManyLatenciesIsNotEstimated(t *testing.T) {
-	// A histogram keeps three digits of these values.
+	// A histogram would round these values to three digits.
 	latencies := slices.Values(append(slices.Repeat([]int64{1_234_567}, 5000), 9e6))
 	if v, n := quantile(latencies, 0.5, true); v != 1_234_567 || n != 5001 {
 		t.Errorf("exact median %v of %d, want 1234567 of 5001", v, n)
@@ -274,7 +277,8 @@ func TestExactQuantileOfManyLatenciesIsNotEstimated(t *testing.T) {
 }
 
 func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
-	// recoveries gives the run one fault for each recovery time. All are healed 5 s before the run ends.
+	// recoveries returns an edit that gives the run one fault for each of the recovery times. All faults are healed 5 s
+	// before the run ends. confirmTime becomes [Source.RecoveryConfirmTime].
 	recoveries := func(shown int64, times ...int64) func(*Source) {
 		return func(s *Source) {
 			s.RecoveryConfirmTime = shown

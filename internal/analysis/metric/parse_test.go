@@ -138,6 +138,7 @@ func TestOperationsOfALoadIncludeTheBackgroundOperationsOfItsWorkload(t *testing
 	}
 }
 
+// Reserved words and malformed words are not valid names.
 func TestReservedAndMalformedWordsCannotNameATimelineEntry(t *testing.T) {
 	for _, word := range []string{"f1", "l9999", "a2", "baseline", "disk.delay", "is", "load"} {
 		if !IsReservedWord(word) || isEntryName(word) {

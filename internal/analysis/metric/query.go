@@ -103,6 +103,7 @@ const (
 // A Period is the time window of a metric. The zero value is the fault phase, which lasts from the start of the first
 // fault to the end of the last fault, or to the first fix.
 type Period struct {
+	// Place states whether Name names a phase or a timeline entry.
 	Place PeriodKind
 	Name  string
 }

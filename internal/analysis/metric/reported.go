@@ -10,8 +10,8 @@ import (
 
 // A reportedMetrics describes which runtime metrics a built-in store reports.
 type reportedMetrics struct {
-	// docPrefixes selects the store's own series from [run.Metrics] by the text before ": " in their descriptions. The
-	// prefix "" selects the descriptions that have no prefix.
+	// docPrefixes selects the store's metrics from [run.Metrics] by the prefix of their descriptions, such as "etcd" in
+	// "etcd: pending proposals". The prefix "" selects the descriptions that have no prefix.
 	docPrefixes        []string
 	sharedWithKVServer []string // names of kvserver series that this store also reports
 }

@@ -14,7 +14,7 @@ import (
 // Fsync is the name of the series of the nodes' fsync latencies, which telemetry records as a histogram.
 const Fsync = "fsync"
 
-// A Series is a statistic of a telemetry series.
+// A Series is the part of a query that selects telemetry: a statistic, a time series and nodes, as in "max(lag) of n1".
 type Series struct {
 	Stat   string // a percentile, max, mean, min, last, rate, increase or time_to_catch_up
 	Text   string // the series as written
@@ -109,8 +109,8 @@ func (p *Parser) isTelemetryQuery() bool {
 	if p.lookupOpName(name) != "" {
 		return false
 	}
-	// A name that resembles an operation counts as a series only if it parses as a series. For example, the error for
-	// "write" should suggest put, not write_bytes.
+	// If the name resembles that of an operation, treat it as a series only if it is a valid series name. For example,
+	// the error for "write" should suggest put, not write_bytes.
 	if nearest.BestMatch(name, slices.Concat(p.ops, builtinOps())) != "" {
 		lookahead := *p
 		lookahead.next = 2

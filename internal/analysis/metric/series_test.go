@@ -66,6 +66,7 @@ func TestNodesAndFaultOfASeriesAreParsedAndPrinted(t *testing.T) {
 	}
 }
 
+// A name that is only similar does not shadow the series.
 func TestOperationOfTheLoadHidesASeriesOfTheSameNameButNotASimilarOne(t *testing.T) {
 	for _, tt := range []struct {
 		text, op string

@@ -44,13 +44,13 @@ type Source struct {
 	// Series returns a statistic of a telemetry series over spans.
 	Series func(s Series, spans []Span) Reading
 
-	// TimeToCatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
+	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
 	CatchUp func(s Series, faults []Fault) Reading
 
 	// Load describes the load. If its PerRequest field is false, only the mean latency and the counts are known.
 	Load plan.Source
-	// SummaryInterval is the time between a load tool's summaries if means and counts come from those summaries, or
-	// else 0.
+	// SummaryInterval is the time between two summaries of a load tool. It is 0 unless the means and counts come from
+	// such summaries.
 	SummaryInterval int64
 
 	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery

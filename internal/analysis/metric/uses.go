@@ -6,15 +6,15 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Purpose is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query,
-// so they have no such value.
+// A Purpose is a way of using a query that only some queries are suitable for. Expectations and ordinary sweeps accept
+// every query, so they have no Purpose.
 type Purpose int
 
 // Values of [Purpose].
 const (
 	ForGate    Purpose = iota + 1 // the query is a regression limit, given to compare --gate
 	ForRanking                    // the query is the metric by which whatif ranks, given with --metric
-	// the query is measured by a sweep whose trials share one cluster (option standing or stairs)
+	// ForSharedCluster is a sweep whose trials share one cluster, as with the sweep options "standing" and "stairs".
 	ForSharedCluster
 )
 
