@@ -46,8 +46,9 @@ func TestCheckRunOnSeveralNodesTakesWorstVerdict(t *testing.T) {
 	}
 }
 
+// A workload without registers maps "linearizable" and "durable" to its most similar checks.
 func TestCheckNameMapsGeneralExpectationsToTheWorkloadsOwnChecks(t *testing.T) {
-	for workload, want := range map[string][]string{ // the checks for linearizability, durability and a named check
+	for workload, want := range map[string][]string{ // want has the check names for the three expressions below
 		"kv":     {"linearizable", "durable", "sum"},
 		"lease":  {"exclusive", "exclusive", "sum"},
 		"stream": {"ordered", "complete", "sum"},

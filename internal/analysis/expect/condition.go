@@ -126,8 +126,8 @@ func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 	e.setInconclusive(run.TooLittleData, "%s; but the data show only that it is %s", e.result.Why, known)
 }
 
-// judgeRecoveryLowerBound judges a time to recover if the run ended before the clients recovered, so that m is only a
-// lower bound.
+// judgeRecoveryLowerBound judges an expectation on the time to recover in a run that ended before the clients
+// recovered. m is then only a lower bound.
 func (e *evaluation) judgeRecoveryLowerBound(m metric.Measurement) {
 	if m.Value < e.expr.Threshold() {
 		e.setInconclusive(run.TooLittleData, "%s; the limit is %s", m.Text, e.expr.Limit)

@@ -53,6 +53,8 @@ func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T)
 	}
 }
 
+// The metrics "fails", "unknown" and "aborts" each count one outcome. "errors" counts failed, unknown and late
+// operations.
 func TestFailsUnknownErrorsAndAbortsEachCountMatchingOperations(t *testing.T) {
 	source := newFakeSource()
 	source.Count = func(metric.Ops, []metric.Span) metric.Counts {
@@ -94,6 +96,7 @@ func sourceWithReading(value, low, high float64) metric.Source {
 	return source
 }
 
+// If a value is only known to lie in a range, every value in that range must give the same verdict.
 func TestImpreciseValueDecidesOnlyIfItsWholeRangeAgrees(t *testing.T) {
 	const (
 		fsync = "max(fsync) 12ms on n1 during f1 (9 samples), limit "
@@ -185,6 +188,8 @@ func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
 	}
 }
 
+// A metric of operations defaults to the fault phase, so it is inconclusive in such a run unless it names another
+// period.
 func TestOnlyAnOperationMetricWithoutAPeriodNeedsAFaultPhase(t *testing.T) {
 	source := sourceWithReading(4, 4, 4)
 	source.Phases = source.Phases[:2]
@@ -212,6 +217,7 @@ func TestRoleChangeIsMentionedOnceAndOnlyForOperationMetrics(t *testing.T) {
 	}
 }
 
+// The run lasts for as long after the heal as the limit allows, so the limit is certainly missed.
 func TestUnfinishedRecoveryMissesALimitThatTheRunReached(t *testing.T) {
 	source := newFakeSource()
 	source.Faults[0].Recovery = -1

@@ -65,6 +65,7 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 	}
 }
 
+// The overlap must exceed half of the slowdown or a quarter of the period.
 func TestSlowdownMustOverlapHalfOfItselfOrAQuarterOfThePeriod(t *testing.T) {
 	period := []metric.Span{{Start: 100, End: 120}, {Start: 130, End: 150}}
 	for _, tt := range []struct {

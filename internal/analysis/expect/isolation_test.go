@@ -8,6 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// Only the transaction workload has isolation levels.
 func TestLevelsListsEachExpectedIsolationLevelOfATransactionalLoadOnce(t *testing.T) {
 	var p plan.Plan
 	for _, text := range []string{"read committed", "durable", "nonsense", "linearizable", "strict serializable"} {

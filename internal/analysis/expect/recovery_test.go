@@ -36,6 +36,7 @@ func TestRecoveryExpectationPassesOnlyIfRunRecoveredAsStated(t *testing.T) {
 	}
 }
 
+// The run lacks a recovery phase, the fix that the expectation refers to, or a verified fault.
 func TestRecoveryClaimIsInconclusiveWithoutAVerifiedFaultOrAFix(t *testing.T) {
 	const beforeFix = "recovery before the fix is metastable"
 	source := newFakeSource()

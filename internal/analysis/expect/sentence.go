@@ -26,7 +26,7 @@ const (
 	NamedCheck Kind = "check" // any other check of the workload, or a check command, must pass
 )
 
-// A Expression is one parsed expectation. Equivalent expectations compare equal and have the same string form.
+// An Expression is one parsed expectation. Equivalent expectations compare equal and have the same string form.
 type Expression struct {
 	Kind Kind
 	Name string // the name of the check, in lower case; set only for [NamedCheck]

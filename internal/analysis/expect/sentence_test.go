@@ -9,6 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
+// Expectations about the history or the baseline can be evaluated in a run without faults.
 func TestExpectationNeedsAFaultUnlessItIsAboutTheHistoryOrTheBaseline(t *testing.T) {
 	for text, want := range map[string]bool{
 		"p99 < 1s": true, "recovers": true, "p99 in baseline < 1s": false, "linearizable": false,
@@ -34,6 +35,7 @@ func TestExpectationOfARunMayNameTheOperationsOfThatRun(t *testing.T) {
 	}
 }
 
+// The cases cover named checks, isolation levels and expectations on recovery.
 func TestChecksLevelsAndRecoveryClaimsHaveOneCanonicalForm(t *testing.T) {
 	for text, want := range map[string]string{
 		"read committed":                        "check read committed",
@@ -50,6 +52,7 @@ func TestChecksLevelsAndRecoveryClaimsHaveOneCanonicalForm(t *testing.T) {
 	}
 }
 
+// The cases cover named checks, isolation levels, and expectations on recovery and on the diagnosis.
 func TestErrorInACheckLevelOrClaimUnderlinesTheInvalidWords(t *testing.T) {
 	for _, tt := range []struct{ text, underlined, message string }{
 		{"check", " ", "expected the name of a check"},
