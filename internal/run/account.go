@@ -7,10 +7,12 @@ type Account struct {
 	Start  int64  `json:"start_ns"`
 	End    int64  `json:"end_ns"`
 
-	// The following four fields describe the clients' view. They are empty if there is no client history.
-	Of string `json:"of,omitempty"` // the kind of request that Parts describes: reads, writes or requests
-	// Latency is the mean latency of the requests named by Of, from their scheduled send time to their response.
+	// Of is the kind of request that Parts describes: "reads", "writes" or "requests". Of, Latency, Offered and Served
+	// describe the clients' view, and are empty if there is no client history.
+	Of string `json:"of,omitempty"`
+	// Latency is the mean latency of that kind of request, from the scheduled send time to the response.
 	Latency float64 `json:"latency_ns,omitempty"`
+	// Offered is the rate at which requests were scheduled.
 	Offered float64 `json:"offered_per_s,omitempty"`
 	Served  float64 `json:"served_per_s,omitempty"` // rate of successful responses, counted at the time of the response
 
@@ -20,7 +22,8 @@ type Account struct {
 
 	// SlowParts is the latency breakdown of only the slow requests: the requests that took at least SlowFrom at the
 	// node that the clients call. It is set only if Source is [FromSockets].
-	SlowParts []Part  `json:"slow_parts,omitempty"`
+	SlowParts []Part `json:"slow_parts,omitempty"`
+	// SlowFrom is the latency, in ns, from which a request counts as slow.
 	SlowFrom  float64 `json:"slow_from_ns,omitempty"`
 	SlowShare float64 `json:"slow_share,omitempty"` // the requests in SlowParts as a fraction of all requests
 
@@ -73,8 +76,8 @@ var States = []State{
 	AsleepInProgram, Queued, Unexplained,
 }
 
-// A Part is the mean time that one request spends in one [State]. If a request queues because of some other cause, such
-// as a slow disk, the queueing time is attributed to that cause.
+// A Part is one component of a latency breakdown: the mean time that a request spends in one [State]. Time in a queue
+// is attributed to the cause of the queueing, such as a slow disk, if there is such a cause.
 type Part struct {
 	State State   `json:"state"`
 	Node  string  `json:"node,omitempty"`

@@ -37,7 +37,8 @@ type Guarantees struct {
 	Consecutive bool `json:"consecutive_revisions,omitempty"`
 }
 
-// Of returns the claim that the named workload checks, or nil if there is none. It returns nil for the kv workload.
+// Of returns the guarantee that the named workload checks, or nil if there is none. It returns nil for the kv workload,
+// which checks Consistency and Durability instead.
 func (g *Guarantees) Of(workload string) *Claim {
 	claims := map[string]*Claim{"watch": g.Watch, "lease": g.Lease, "stream": g.Stream, "queue": g.Queue, "txn": g.Txn}
 	return claims[workload]
@@ -55,7 +56,7 @@ type Claim struct {
 // AnyExit in [Claim.Except] stands for any exit of a node's process.
 const AnyExit = "exit"
 
-// Promised is the answer to whether a store guarantees a property: yes, no or undeclared.
+// Promised states whether a store's documentation guarantees a property: yes, no or undeclared.
 type Promised string
 
 // Values of [Promised].

@@ -18,8 +18,8 @@ const (
 	ViolationFound EventType = "violation"
 	// FaultFired records that the injection of a fault began at T. It sets Fault, Kind, Nodes, Provider and Requested.
 	FaultFired EventType = "fault.fired"
-	// FaultMeasured records, in the Bit field, whether the probe saw a fault take effect. It also sets Fault and
-	// Measured. Text explains the outcome, and Data is a [MeasureData].
+	// FaultMeasured records whether the probe saw a fault take effect. It sets Fault, Measured and [Event.Bit], which
+	// holds that result. Text explains the result, and Data is a [MeasureData].
 	FaultMeasured EventType = "fault.measured"
 	// FaultHealed records that the effect of Fault was gone at T. Data is a [HealData].
 	FaultHealed EventType = "fault.healed"
@@ -39,8 +39,8 @@ const (
 	// FixApplied records that a fix was completed at T. It sets Fix, Kind, Nodes and Requested, and Fault if the fix
 	// changes a fault. Data is a [FixData].
 	FixApplied EventType = "fix.applied"
-	// FixMeasured records, in the Bit field, whether a fix took effect. It also sets Fix, Kind and Measured, and Text
-	// explains the outcome.
+	// FixMeasured records whether a fix took effect. It sets Fix, Kind, Measured and [Event.Bit], which holds that
+	// result. Text explains the result.
 	FixMeasured EventType = "fix.measured"
 	// LeaderChanged records that Node is the new leader, or that there is no leader if Node is "". Data is a
 	// [LeaderData].
@@ -118,7 +118,8 @@ type Event struct {
 	Data   map[string]any `json:"data,omitempty"`   // written by [Pack], read by [Unpack]
 }
 
-// Bit records whether an independent probe verified that a fault took effect: yes, no or unmeasured.
+// A Bit is the result of verifying a fault with an independent probe: "yes" if the fault took effect, "no" if it did
+// not, or "unmeasured".
 type Bit string
 
 // Values of [Bit].

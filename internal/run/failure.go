@@ -18,7 +18,8 @@ type FailureData struct {
 	// The remaining fields measure interference that may explain the failure without a defect in the store. Each is a
 	// fraction, 0..1, of the period in which brownout waited.
 
-	ForeignCPU  float64  `json:"foreign_cpu"` // CPU use of other processes; for [StageStart], it includes the nodes
+	ForeignCPU float64 `json:"foreign_cpu"` // CPU use of other processes; for [StageStart], it includes the nodes
+	// StolenCPU is the CPU steal, and DiskStalled is the time in which the host's disk stalled.
 	StolenCPU   float64  `json:"stolen_cpu"`
 	DiskStalled float64  `json:"disk_stalled"`
 	CPUWait     *float64 `json:"cpu_wait,omitempty"` // run-queue wait of the node that waited longest for a CPU

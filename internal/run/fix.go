@@ -15,18 +15,19 @@ type Fix struct {
 	TookHold Bit    `json:"took_hold"`
 	Why      string `json:"why,omitempty"`
 
-	// Before, Slow and Fixed are the client performance in three periods. Before covers the baseline. Slow covers the
-	// time under the fault before the fix. Fixed covers the time from the fix to the next fix or to the end of the last
-	// fault. Each is nil if the run has no such period.
+	// Before is the client performance in the baseline. Before, Slow and Fixed are each nil if the run has no such
+	// period.
 	Before *Pace `json:"before,omitempty"`
-	Slow   *Pace `json:"slow,omitempty"`
-	Fixed  *Pace `json:"fixed,omitempty"`
+	// Slow is the client performance under the fault, before the fix.
+	Slow *Pace `json:"slow,omitempty"`
+	// Fixed is the client performance from the fix until the next fix, or until the end of the last fault.
+	Fixed *Pace `json:"fixed,omitempty"`
 
 	// Regained is the fraction of the degradation that the fix undid, measured in the metric that Lost names. It is 1
 	// if the fix undid the whole degradation, and negative if the fix made the metric worse. Regained and Lost are
 	// absent if the degradation was too small to measure.
 	Regained *float64 `json:"regained,omitempty"`
-	Lost     string   `json:"lost,omitempty"` // the degraded metric: p50, p99 or throughput
+	Lost     string   `json:"lost,omitempty"` // the name of the metric that the fault degraded: p50, p99 or throughput
 }
 
 // Pace is the latency and throughput that clients saw in one period.

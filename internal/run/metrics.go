@@ -121,7 +121,7 @@ const (
 	CgroupFrozenTime    = "frozen_ns"
 )
 
-// Names of the metrics of a node's processes.
+// Names of the metrics of a node's processes. [Metrics] describes each metric.
 const (
 	IOProcesses  = "processes"
 	IOReadChars  = "rchar_bytes"
@@ -150,7 +150,8 @@ const (
 	ThreadsStopped         = "stopped"
 )
 
-// Names of the metrics of links, and of disk latency as the node sees it.
+// Names of the metrics of links, and of disk latency as the node sees it. The placeholder {box} stands for a link's
+// destination: a node, the clients or the cache.
 const (
 	LinkTime    = "to_{box}_ns"
 	LinkSent    = "to_{box}_sent"
@@ -180,7 +181,8 @@ const (
 	ScrapeFull = "scrape_full"
 )
 
-// Names of the metrics of a node's connections.
+// Names of the metrics of a node's TCP connections. The placeholder {side} is "peer" for connections to other nodes,
+// and "client" for all others.
 const (
 	TCPConns     = "{side}_conns"
 	TCPMaxRTT    = "{side}_rtt_max_ns"
@@ -194,7 +196,8 @@ const (
 	TCPPeerRTT   = "rtt_{node}_ns"
 )
 
-// Names of the metrics of kvserver and its Go runtime.
+// Names of the metrics of kvserver and its Go runtime. [Metrics] describes each metric, and [MetricPlaceholders]
+// explains the parts in braces.
 const (
 	KVClients            = "clients"
 	KVCommands           = "commands"

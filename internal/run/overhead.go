@@ -5,12 +5,13 @@ const OverheadReport EventType = "overhead"
 
 // Overhead compares the CPU time of the testbed with the CPU time of the nodes, from the start of the load to its end.
 type Overhead struct {
-	For     int64         `json:"for_ns"`          // wall time of the measurement
+	For     int64         `json:"for_ns"`          // length of the measurement, in wall-clock ns
 	Nodes   int64         `json:"nodes_cpu_ns"`    // CPU time of the nodes' cgroups, which do not include slowfs
 	Testbed int64         `json:"testbed_cpu_ns"`  // CPU time of the testbed, which is the sum of Parts
 	Ratio   float64       `json:"ratio,omitempty"` // Testbed ÷ Nodes; missing if the nodes' CPU time is unknown
 	Parts   OverheadParts `json:"parts"`
-	// Faults is the CPU time of the load processes that faults inject. It is not overhead.
+	// Faults is the CPU time of the processes that faults start in order to load the host. It does not count as
+	// overhead.
 	Faults int64 `json:"injected_cpu_ns,omitempty"`
 }
 

@@ -33,7 +33,7 @@ const (
 	TestbedLate         Reason = "testbed_starved"
 	HostBusy            Reason = "host_busy"
 	HostNoiseUnmeasured Reason = "host_unknown" // host noise was not measured
-	// NodesWereStalled means that nodes were stalled.
+	// NodesWereStalled means that nodes stalled although no planned fault caused it.
 	NodesWereStalled     Reason = "nodes_stood_still"
 	LoadNotSent          Reason = "load_not_sent" // too few clients, or too slow a target, to send the requested rate
 	FaultNotFired        Reason = "fault_not_fired"
@@ -41,12 +41,14 @@ const (
 	FaultUnmeasured      Reason = "fault_not_measured"
 	FaultOverlappedNoOps Reason = "fault_not_met" // no operation overlapped the fault
 	// FaultNotHealed means that the removal of a fault was not verified.
-	FaultNotHealed         Reason = "fault_not_healed"
-	FixNotSeen             Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
-	ActionNotSeen          Reason = "action_not_seen"
-	ActionRejected         Reason = "action_rejected" // the store refused an operator action
-	BaselineUnstable       Reason = "baseline_unsteady"
-	Undecided              Reason = "undecided" // a check could not decide
+	FaultNotHealed Reason = "fault_not_healed"
+	FixNotSeen     Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
+	// ActionNotSeen means that an operator action was not verified to have taken effect.
+	ActionNotSeen    Reason = "action_not_seen"
+	ActionRejected   Reason = "action_rejected" // the store refused an operator action
+	BaselineUnstable Reason = "baseline_unsteady"
+	Undecided        Reason = "undecided" // a check could not decide
+	// NothingObserved means that a check had no operations to examine.
 	NothingObserved        Reason = "nothing_observed"
 	TooLittleData          Reason = "too_little_observed" // too little data for an expectation
 	SetupFailed            Reason = "setup_failed"        // an init or setup step of the scenario failed

@@ -100,43 +100,48 @@ const (
 	StateUnattributed RequestState = "unattributed"
 )
 
-// Values of [RequestWait.Why] and [RequestWait.WakerWhy], which refine a state. Each comment starts with the state
-// that the value refines. Each state also occurs without such a value.
+// Values of [RequestWait.Why] and [RequestWait.WakerWhy], which give details of a [RequestState]. A state can also
+// occur without any of these values.
 const (
-	WhyAccept    = "accept"    // unread: the data arrived before the connection was accepted
-	WhyChild     = "child"     // cpu: a child process of the request ran; blocked: waits for a child process
-	WhyThrottled = "throttled" // runnable: held by a CPU quota
-	WhySync      = "sync"      // disk: fsync and the like
+	WhyAccept = "accept" // WhyAccept refines [StateUnread]: the data arrived before the connection was accepted.
+	// WhyChild refines [StateCPU] if a child process of the request ran, and [StateBlocked] if the request waits for a
+	// child process.
+	WhyChild     = "child"
+	WhyThrottled = "throttled" // refines [StateRunnable]: a CPU quota throttles the thread
+	WhySync      = "sync"      // refines [StateDisk]: the thread is in fsync or a similar call
 
-	WhyTimer   = "timer"   // blocked: a sleep, or a wait that timed out
-	WhyRequest = "request" // blocked: woken by a thread that served another request, as with a lock or a pool
-	WhyThread  = "thread"  // blocked: woken by another thread or process
-	WhyMessage = "message" // blocked: waits for a message from another client, as in a long poll
-	WhyClient  = "client"  // blocked: waits for the request's own client, as in an open transaction
-	WhyMemory  = "memory"  // blocked: a page fault or a memory stall
-	WhyStopped = "stopped" // blocked: frozen, or stopped by a signal
+	WhyTimer = "timer" // refines [StateBlocked]: a sleep, or a wait that timed out
+	// WhyRequest refines [StateBlocked]: a thread that served another request ended the wait, as with a lock or a pool.
+	WhyRequest = "request"
+	WhyThread  = "thread"  // refines [StateBlocked]: another thread or process ended the wait
+	WhyMessage = "message" // refines [StateBlocked]: a wait for another client's message, as in a long poll
+	WhyClient  = "client"  // refines [StateBlocked]: a wait for the same client, as in an open transaction
+	WhyMemory  = "memory"  // refines [StateBlocked]: a page fault or a memory stall
+	WhyStopped = "stopped" // refines [StateBlocked]: the process is frozen, or stopped by a signal
 
-	WhyConnect = "connect" // peer: the TCP handshake
-	WhyNoReply = "noreply" // peer: the call timed out, or has no reply yet
-	// WhyRelayed refines the state peer: the wait was ended by a message from the peer that is not a reply to the
-	// request's own call, as happens in replication.
+	WhyConnect = "connect" // refines [StatePeer]: the TCP handshake is in progress
+	WhyNoReply = "noreply" // refines [StatePeer]: the call timed out, or has no reply yet
+	// WhyRelayed refines [StatePeer]: the peer ended the wait with a message that is not a reply to the request's own
+	// call, as happens in replication.
 	WhyRelayed = "relayed"
 
-	WhyNagle      = "nagle"      // unsent: Nagle's algorithm waits for an ACK
-	WhyCork       = "cork"       // unsent: TCP_CORK or MSG_MORE
-	WhyWindow     = "window"     // unsent: the receiver does not read
-	WhyCongestion = "congestion" // unsent: congestion window, pacing or retransmission
+	WhyNagle      = "nagle"      // refines [StateUnsent]: Nagle's algorithm waits for an ACK
+	WhyCork       = "cork"       // refines [StateUnsent]: TCP_CORK or MSG_MORE holds the data back
+	WhyWindow     = "window"     // refines [StateUnsent]: the receiver does not read, so its window is full
+	WhyCongestion = "congestion" // refines [StateUnsent]: the congestion window, pacing or a retransmission
 )
 
 // A RequestWait is the state of a request together with the details of that state. It can be compared with == and used
 // as a map key.
 type RequestWait struct {
 	State RequestState `json:"state"`
-	Why   string       `json:"why,omitempty"`
+	// Why gives a detail of State, such as [WhyTimer]. It may be empty.
+	Why string `json:"why,omitempty"`
 	// WakerState is the state of the thread that the request ultimately waited for, found by following which thread
 	// woke which. It is never [StateUnread] or [StateQueued], and is empty if unknown.
 	WakerState RequestState `json:"behind,omitempty"`
-	WakerWhy   string       `json:"behind_why,omitempty"`
+	// WakerWhy gives a detail of WakerState, as Why does for State.
+	WakerWhy string `json:"behind_why,omitempty"`
 	// Syscall is the kind of system call in which the first thread of the wake-up chain was blocked: futex, lock (file
 	// locks, semaphores), epoll, poll, sleep, child, pipe or socket.
 	Syscall   string   `json:"in,omitempty"`

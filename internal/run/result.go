@@ -63,7 +63,7 @@ type Stopped struct {
 	Why      string `json:"why"`
 	Op       int64  `json:"op"`             // id of the operation that revealed the violation
 	Returned int64  `json:"op_returned_ns"` // return time of that operation
-	Found    int64  `json:"found_after_ns"` // delay from the operation's return to the detection
+	Found    int64  `json:"found_after_ns"` // time from the operation's return until the violation was detected
 	// StoppedIn is the delay from the return of that operation until the run stopped starting operations and faults.
 	StoppedIn int64 `json:"stopped_after_ns"`
 }
@@ -236,8 +236,8 @@ type Check struct {
 	Strongest string `json:"strongest_level,omitempty"` // the strongest isolation level that held, or "none"
 }
 
-// Evidence counts the observations that could have revealed a violation to a check. Results of older versions have no
-// evidence.
+// Evidence is the amount of data in which a check could have found a violation, such as a number of reads. Results of
+// older versions have no evidence.
 type Evidence struct {
 	N    int    `json:"n"`
 	Unit string `json:"unit"` // what N counts, as a plural such as "reads"
@@ -253,9 +253,10 @@ func (e Evidence) Note() string {
 
 // Consistency is the result of the linearizability check.
 type Consistency struct {
-	File       string     `json:"file,omitempty"`    // path of the history file, if a file was checked outside a run
-	Format     string     `json:"format,omitempty"`  // format of the history file
-	Untimed    bool       `json:"untimed,omitempty"` // the file has no timestamps, so line numbers serve as times
+	File    string `json:"file,omitempty"`    // path of the history file, if a file was checked outside a run
+	Format  string `json:"format,omitempty"`  // format of the history file
+	Untimed bool   `json:"untimed,omitempty"` // the file has no timestamps, so line numbers serve as times
+	// Model is the data model of the history, such as kv or cas-register.
 	Model      string     `json:"model"`
 	Verdict    string     `json:"verdict"` // "ok", "illegal", "unknown" or "not_checked"
 	Engine     string     `json:"engine"`  // the algorithm that decided: "porcupine" or "blocks"
@@ -289,14 +290,15 @@ type Counts struct {
 	UnknownShare  float64 `json:"unknown_share"` // fraction of operations with an unknown outcome, 0..1
 }
 
-// Level reports, for the reads of one read mode, how stale they were and which session guarantees they satisfied. All
-// numbers are lower bounds.
+// A Level describes the consistency of the reads in one read mode, such as reads from followers: how stale they were,
+// and which session guarantees they satisfied. All numbers are lower bounds.
 type Level struct {
-	Mode     string `json:"mode"`
-	Reads    int    `json:"reads"`
-	Stale    int    `json:"stale"`
-	StaleMax int64  `json:"stale_max_ns"`
-	StaleP99 int64  `json:"stale_p99_ns"`
+	Mode  string `json:"mode"`
+	Reads int    `json:"reads"`
+	// Stale counts the reads that returned a value that had been overwritten before the read was called.
+	Stale    int   `json:"stale"`
+	StaleMax int64 `json:"stale_max_ns"`
+	StaleP99 int64 `json:"stale_p99_ns"`
 	// VersionsMax is the largest number of writes that a single read missed.
 	VersionsMax       int       `json:"versions_max"`
 	ReadYourWrites    Guarantee `json:"read_your_writes"`
@@ -308,9 +310,10 @@ type Level struct {
 // Guarantee reports whether a session guarantee held.
 type Guarantee struct {
 	Verdict string `json:"verdict"` // "ok", "no", or "unknown" if no operation tested the guarantee
-	Checked int    `json:"checked"`
-	Broken  int    `json:"broken"`
-	First   int64  `json:"first_op,omitempty"` // id of the first operation that violated the guarantee
+	// Checked counts the reads that tested the guarantee, and Broken counts those that violated it.
+	Checked int   `json:"checked"`
+	Broken  int   `json:"broken"`
+	First   int64 `json:"first_op,omitempty"` // id of the first operation that violated the guarantee
 }
 
 // A Conflict explains one consistency violation on one key.
@@ -324,9 +327,11 @@ type Conflict struct {
 
 	Overtaken *Overtaken `json:"overtaken,omitempty"` // set if an operation missed an acknowledged write
 
-	At      int64    `json:"at_ns"`             // earliest time at which the conflict was detectable
-	Untimed bool     `json:"untimed,omitempty"` // the history file has no timestamps, so line numbers serve as times
-	Arrows  []string `json:"arrows,omitempty"`  // the ordering constraints that contradict each other, with raw times
+	At      int64 `json:"at_ns"`             // earliest time at which the conflict was detectable
+	Untimed bool  `json:"untimed,omitempty"` // the history file has no timestamps, so line numbers serve as times
+	// Arrows has one sentence for each ordering constraint between the operations. Together, the constraints form a
+	// cycle. Unlike Brief, the sentences give the operations' raw times.
+	Arrows []string `json:"arrows,omitempty"`
 	// the faults that were active, and the leaders, at the time of the conflict
 	Context []string `json:"context,omitempty"`
 	Again   string   `json:"again,omitempty"` // the command that repeats the run
@@ -339,8 +344,8 @@ type Conflict struct {
 	Cycle []Dependency `json:"cycle,omitempty"`
 }
 
-// Overtaken identifies an operation that saw a stale state, and the write that it missed although the write had been
-// acknowledged before the operation's call. Both fields are operation ids.
+// Overtaken describes a stale operation. Write had been acknowledged before Op was called, but Op did not see it. Both
+// fields are operation ids.
 type Overtaken struct {
 	Op    int64 `json:"op"`
 	Write int64 `json:"write"`
@@ -375,8 +380,8 @@ type Durability struct {
 	Losses   []Loss   `json:"losses,omitempty"`
 	Evidence Evidence `json:"evidence,omitzero"`
 	Why      string   `json:"why,omitempty"`
-	// Brief is set if the verdict is ok. It is the first part of Why, which gives the number of writes that were read
-	// back.
+	// Brief is the first part of Why, which gives the number of writes that were read back. It is set only if the
+	// verdict is ok.
 	Brief string `json:"brief,omitempty"`
 	// Caveat can be set if the verdict is ok. It describes a kind of data loss that the reads could not have revealed.
 	Caveat string `json:"caveat,omitempty"`
@@ -462,7 +467,8 @@ const (
 	AnswerUnexplained    Answer = "unclear" // clients were slowed down, and nothing that was observed explains it
 )
 
-// A SlowTime is a period in which the clients, or a node without client impact, were slowed down.
+// A SlowTime is a period of slowdown. Either the clients were slowed down, or a node was slow without any client
+// impact.
 type SlowTime struct {
 	Start    int64      `json:"start_ns"`
 	End      int64      `json:"end_ns"`
@@ -478,8 +484,9 @@ type SlowTime struct {
 type Felt struct {
 	What   string  `json:"what"` // the metric, for example "p50(put)" or "throughput"
 	Before float64 `json:"before"`
-	Now    float64 `json:"now"`
-	Unit   string  `json:"unit"` // "ns" or "per_s"
+	// Now is the metric's value during the slowdown.
+	Now  float64 `json:"now"`
+	Unit string  `json:"unit"` // "ns" or "per_s"
 }
 
 // Suspect is one candidate root cause.
@@ -505,9 +512,10 @@ type Signal struct {
 	Name   string  `json:"signal"`
 	Node   string  `json:"node"`
 	Before float64 `json:"baseline"`
-	Now    float64 `json:"now"`
-	Unit   string  `json:"unit"` // "ns", "share", "per_s", "bytes" or "count"
-	Why    string  `json:"why"`  // why the signal points to the suspect
+	// Now is the metric's value during the slowdown, and Before is its value in the baseline.
+	Now  float64 `json:"now"`
+	Unit string  `json:"unit"` // "ns", "share", "per_s", "bytes" or "count"
+	Why  string  `json:"why"`  // why the signal points to the suspect
 }
 
 // RuledOut is a root cause that the evidence excludes.
@@ -548,7 +556,8 @@ type Waited struct {
 
 // Noise describes the interference from other activity on the host during the run.
 type Noise struct {
-	Noise       string  `json:"noise"` // "quiet", "noisy" or "unknown"
+	Noise string `json:"noise"` // "quiet", "noisy" or "unknown"
+	// CPUPressure is the fraction of the time in which some task waited for a CPU (PSI), in the worst phase.
 	CPUPressure float64 `json:"cpu_pressure"`
 	ForeignCPU  float64 `json:"foreign_cpu"` // fraction of all CPU time used by other processes, 0..1
 	// StolenCPU is steal time as a fraction of the demanded CPU time, 0..1, in periods where no fault can cause steal.

@@ -26,7 +26,8 @@ func StackKind(frames string, onCPU bool) string {
 	if onCPU {
 		tiers = onCPUPatternTiers
 	}
-	// Stacks with too little time to be listed separately are merged as "[other];[kind]".
+	// The profiler merges the stacks that have too little time to be listed. Their category is part of the merged name,
+	// as in "[other];[lock]".
 	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
 		return strings.TrimSuffix(kind, "]")
 	}
@@ -171,7 +172,8 @@ var offCPUPatternTiers = [][]stackPatterns{
 		kernelFsyncPatterns, kernelMemoryPatterns,
 		// A thread that stops the world sleeps in the same calls as an idle thread, so it must be matched first.
 		{StackGC, []string{";runtime.stopTheWorldWithSema;"}},
-		// This marker comes from the kernel's record of the wait itself, whereas the frames before it are only a guess.
+		// The kernel's record of the wait adds the frame "[condition]". It is reliable, whereas the frames before it
+		// are only a guess.
 		{StackIdle, []string{";[condition];"}},
 	},
 	{

@@ -164,7 +164,7 @@ func Find(store, ref string) (string, error) {
 			matches = append(matches, id)
 		}
 	}
-	if isRunDir(ref) { // prefer a run directory: a name such as "a" may also begin an id's random suffix
+	if isRunDir(ref) { // a path takes precedence, because a name such as "a" may also match the suffix of a run id
 		return ref, nil
 	}
 	switch len(matches) {

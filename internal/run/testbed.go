@@ -37,7 +37,8 @@ type TrialData struct {
 
 // ViolationData is the data of a [ViolationFound] event.
 type ViolationData struct {
-	Op       int64 `json:"op"` // id of the operation that revealed the violation
+	Op int64 `json:"op"` // id of the operation that revealed the violation
+	// Returned is the time when that operation returned, and Found is the time when the violation was detected.
 	Returned int64 `json:"returned_ns"`
 	Found    int64 `json:"found_ns"`
 }
@@ -45,10 +46,11 @@ type ViolationData struct {
 // CacheData is the data of a [CacheReport] event. It holds the metrics of the writes to the downstream cache, summed
 // over all nodes, each since its process started. See [Downstream] for the meaning of the fields.
 type CacheData struct {
-	Writes   float64 `json:"writes"`
-	Failed   float64 `json:"failed"`
-	Dropped  float64 `json:"dropped"`
-	Retried  float64 `json:"retried"`
+	Writes  float64 `json:"writes"`
+	Failed  float64 `json:"failed"`
+	Dropped float64 `json:"dropped"`
+	Retried float64 `json:"retried"`
+	// Late counts the attempts that timed out.
 	Late     float64 `json:"late"`
 	WaitMean float64 `json:"wait_mean_ns"`
 	WaitMax  float64 `json:"wait_max_ns"`
@@ -135,7 +137,8 @@ type LoadData struct {
 	Lateness
 	MaxInFlight int64 `json:"max_in_flight"` // peak number of operations that were sent and unanswered
 	MaxQueued   int64 `json:"max_queued"`    // peak number of operations waiting for a free client
-	SpoolBytes  int64 `json:"spool_bytes"`
+	// SpoolBytes is the size of [SpoolFile], the compact form of the history.
+	SpoolBytes int64 `json:"spool_bytes"`
 	// Stalls lists the stalls of the load generator itself, in time order. It is nil if stalls were not recorded.
 	Stalls []TimeRange `json:"still,omitzero"`
 	// MinStallNS is the minimum length of a stall that [LoadData.Stalls] records. It is 0 in older runs, which recorded
@@ -166,10 +169,10 @@ type HostData struct {
 	FsyncMax    *int64   `json:"fsync_max_ns,omitempty"`
 	DiskStalled *float64 `json:"disk_stalled,omitempty"`
 
-	// Parts splits the phase's CPU use into short intervals, and DiskStill lists the intervals in which an fsync took
-	// far longer than usual. Both are nil in older runs.
-	Parts      []HostCPUInterval `json:"parts,omitempty"`
-	DiskStalls []TimeRange       `json:"disk_still,omitempty"`
+	// Parts splits the phase's CPU use into short intervals. It is nil in older runs.
+	Parts []HostCPUInterval `json:"parts,omitempty"`
+	// DiskStalls lists the intervals in which an fsync took far longer than usual. It is nil in older runs.
+	DiskStalls []TimeRange `json:"disk_still,omitempty"`
 }
 
 // A HostCPUInterval is the host's CPU use in a short interval of a phase.
@@ -203,10 +206,10 @@ type WireData struct {
 	FIFO  bool  `json:"fifo,omitempty"`
 	CPU   int64 `json:"cpu_ns"`
 	Links any   `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
-	// Stalls lists the stalls in which packets were due and were not delivered. StillLeast is the minimum length of a
-	// recorded stall; it is 0 in older runs, which recorded no stalls.
-	Stalls     []TimeRange `json:"still,omitempty"`
-	MinStallNS int64       `json:"still_least_ns,omitempty"`
+	// Stalls lists the periods in which the link emulator did not deliver packets that were due.
+	Stalls []TimeRange `json:"still,omitempty"`
+	// MinStallNS is the minimum length of a recorded stall. It is 0 in older runs, which recorded no stalls.
+	MinStallNS int64 `json:"still_least_ns,omitempty"`
 }
 
 // StallData is the data of a [NodeStalled] event: the interval and the kind of a stall.

@@ -18,7 +18,7 @@ const (
 // ToolExitData is the data of a [ToolExited] event.
 type ToolExitData struct {
 	ExitCode int    `json:"code"`             // exit code, or 128 plus the number of a fatal signal
-	Output   string `json:"output,omitempty"` // the last lines of output, if Code is not 0
+	Output   string `json:"output,omitempty"` // the last lines of output, if ExitCode is not 0
 }
 
 // A Source identifies where the latency and throughput measurements of a load tool come from.
@@ -48,16 +48,17 @@ type Tool struct {
 	Source   Source `json:"source"`
 	Restarts int    `json:"restarts"`
 	Failures int    `json:"failures"`              // restarts after a non-zero exit code
-	Interval int64  `json:"interval_ns,omitempty"` // median length of a summary's interval
+	Interval int64  `json:"interval_ns,omitempty"` // median time between two summaries that the tool printed
 	Packets  int64  `json:"packets,omitempty"`     // packets captured on the clients' link
-	Dropped  int64  `json:"dropped_packets,omitempty"`
+	// Dropped counts the packets that the capture missed.
+	Dropped int64 `json:"dropped_packets,omitempty"`
 	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
 	Multiplexed bool `json:"multiplexed,omitempty"`
-	// LinkLatency is set if the history holds, in addition to the tool's summaries, the round trips that were captured
-	// on the clients' link. They are recorded in the background phase, and the percentiles come from them. LinkMean is
-	// set if the mean latency also comes from the round trips, because the summaries had no mean.
+	// LinkLatency is set if the latency percentiles come from a packet capture on the clients' link. The history then
+	// holds the captured round trips as background operations, in addition to the tool's summaries.
 	LinkLatency bool `json:"link_latency,omitempty"`
-	LinkMean    bool `json:"link_mean,omitempty"`
+	// LinkMean is set if the mean latency also comes from the capture, because the tool's summaries had no mean.
+	LinkMean bool `json:"link_mean,omitempty"`
 }
 
 // CheckData is the data of a [CheckRan] event.

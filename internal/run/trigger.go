@@ -28,8 +28,8 @@ type Trigger struct {
 // the nodes performed, if the run watched file operations.
 const FileOpsFile = "fileops.json"
 
-// A FileOp counts the calls of one kind of file operation between one start of a node and the next. Its operation, file
-// and preceding operation can be used as they are in a fault's `when` clause.
+// A FileOp counts how often one process of a node performed one kind of file operation. The counts begin anew when the
+// node restarts. The values of Op, File and PreviousOp can be copied into a fault's `when` clause.
 type FileOp struct {
 	Node       string `json:"node"`
 	Start      int    `json:"start"` // which start of the node the calls belong to; 1 for the first start
@@ -43,8 +43,9 @@ type FileOp struct {
 	Last       int64  `json:"last_ns"`
 
 	Again []int64 `json:"again_ns,omitempty"` // times of up to 16 later calls, at least 500 ms apart
-	// DurableVersions holds the version numbers of the disk's durable state before and after the first call; 0 if
-	// unknown. Between two starts of a node, power losses at the same version leave the same files on the disk.
+	// DurableVersions holds two version numbers of the data that is durable on the disk: before and after the first
+	// call. They are 0 if unknown. Within one start of a node, two power losses at the same version leave the same
+	// files.
 	DurableVersions [2]uint64 `json:"durable,omitzero"`
 }
 

@@ -44,11 +44,13 @@ func ReadSeries(fsys fs.FS, subscribe func(Series) Sink) error {
 
 // A Value is one number of a [Sample].
 type Value struct {
+	// T is the sample's time, in ns.
 	T            int64
 	Node, Source string
 	Name         string
-	V            float64
-	Group        string
+	// V is the metric's value.
+	V     float64
+	Group string
 }
 
 // EachValue calls visit for every value in telemetry.jsonl, in file order.
