@@ -293,8 +293,8 @@ func (t table) cellsInColumn(column int) (cells []cell) {
 	return cells
 }
 
-// findUsedColumns returns the indexes of the non-empty columns. It clears t's header if the header is only a title. If
-// a row has too many columns, it returns an error, and appends hint to that error's hint.
+// findUsedColumns returns the indexes of the non-empty columns. It clears t's header if the header is only a title. It
+// returns an error if a row has too many columns; hint is additional advice for that error.
 func (t *table) findUsedColumns(hint string) (used []int, _ *Error) {
 	width := len(t.rows[0].cells)
 	if len(t.header.cells) > 1 {

@@ -50,8 +50,7 @@ var (
 	numberWithUnitPattern = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
 		`[ \x{a0}\x{202f}]*(\pL*)$`)
 	digitGroupRemover = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
-	// thousandsPatterns maps the comma and the point each to a pattern that matches the numbers in which that character
-	// can be the thousands separator.
+	// thousandsPatterns maps a thousands separator, "," or ".", to a pattern for the numbers that may be using it.
 	thousandsPatterns = map[string]*regexp.Regexp{
 		",": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`),
 		".": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(\.[0-9]{3})+(,[0-9]*)?$`),
