@@ -25,7 +25,8 @@ type Member struct {
 	Serves  bool       // whether the node is a replica of the store under test
 	Job     bool       // whether the node runs once and exits before the load starts
 	Spare   bool       // whether the node starts only when a member.add action adds it
-	// whether the node's group comes from target.nodes or target.downstream, and not from the scenario's groups
+	// Shorthand is set if the node's group is implied by target.nodes or target.downstream, instead of being declared
+	// as a group in the scenario.
 	Shorthand bool
 }
 

@@ -50,8 +50,8 @@ type Word struct {
 	Kind  Kind
 	Name  string // the part of the term before "of", such as "leader" or "n3"
 	Of    string // the part of the term after "of": "shard 1", "key k7", a replica set, a group, or ""
-	Shard int    // the shard number that Of names; 0 if Of is empty, and -1 if Of is not a shard
-	Key   string // the key if Of names one, such as k7 for "key k7"
+	Shard int    // the N of "of shard N"; 0 if the term has no "of", and -1 if "of" names something else
+	Key   string // the K of "of key K", such as k7; otherwise empty
 }
 
 // A Selector is a list of terms; it selects the union of their nodes.
