@@ -78,7 +78,7 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 		punctualOp(history.Put, history.Fail, 2*s, 2*s+ms),
 		ackedPut(3*s, 3*s, 3*s+ms),
 		ackedPut(3*s, 3*s, 3*s+2*ms),
-		ackedPut(3*s, 3*s, 3500*ms),                        // later than the timeout
+		ackedPut(3*s, 3*s, 3500*ms),                        // succeeds, but only after the timeout
 		punctualOp(history.Put, history.Fail, 4*s, 4*s+ms), // due after the action
 	)
 	rec.plan.Load.Timeout = 100 * time.Millisecond
@@ -133,6 +133,7 @@ func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
 	}
 }
 
+// The store may stall while a node is down, an action is running, or the membership is changing.
 func TestStoreMayStallWhileNodeIsDownOrActionOrMembershipChangeRuns(t *testing.T) {
 	node := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Node: "n1"} }
 	action := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Fix: "a1"} }

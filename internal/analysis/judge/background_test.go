@@ -8,11 +8,12 @@ import (
 	"brownout/internal/run"
 )
 
+// The deliveries are not in the history file. The checker derives them from the watcher's polls.
 func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T) {
 	file := opLine(1, "watch", `"phase":"background","data":{"request":{"from":1,"watcher":"live"}}`) +
 		opLine(2, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(3, "poll", `"phase":"background","data":{"reply":{"events":[{"key":"k1","value":"v1","revision":1}]}}`)
-	// The workload has another checker if linearizability is expected.
+	// Test both checkers of the workload: it uses a different one if linearizability is expected.
 	for _, text := range []string{"linearizable", "errors = 0"} {
 		st := newHealthyRun()
 		st.plan.Load.Kind = "watch"

@@ -11,6 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
+// A request counts as timed out if its outcome is unknown and it took at least half of the timeout.
 func TestRequestCountsAsTimedOutAfterHalfTheTimeoutWithoutOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -28,8 +29,11 @@ func TestRequestCountsAsTimedOutAfterHalfTheTimeoutWithoutOutcome(t *testing.T) 
 	}
 }
 
-// No write is acknowledged from 3 s to 7 s. In the base case 20 requests time out, and then a reply arrives every
-// 100 ms. At that rate the 20 requests take 2 s, which is exactly half of the gap.
+// A period without acknowledged writes is attributed to a backlog if serving the timed-out requests takes at least half
+// of it.
+//
+// No write is acknowledged from 3 s to 7 s. In the base case 20 requests time out, and then a reply arrives every 100
+// ms. At that rate the 20 requests take 2 s, which is exactly half of the gap.
 func TestGapIsBacklogIfServingTimedOutRequestsTakesHalfOfIt(t *testing.T) {
 	type gap struct {
 		faultAt, loadEnd, baselineService int64

@@ -289,8 +289,8 @@ func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 }
 
 // markNotRecovered marks the faults from which a failed node did not recover, and clears their recovery times. The
-// measured times would mislead, because the other nodes may serve the clients well. The marked faults are the last
-// fault on a failed node, and all faults that were active from its start on.
+// measured times would mislead, because the other nodes may serve the clients well. It marks the last fault on a failed
+// node, and every fault that was active after that fault started.
 func (rec *record) markNotRecovered(faults []run.Fault) {
 	if rec.testbed.storeFailure == nil && rec.failedNodes == nil {
 		return

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
+// A node is listed with its first unexpected exit. Expected exits are ignored.
 func TestOnlyFirstUnexpectedExitMakesAFailedNode(t *testing.T) {
 	exit := func(at int64, node string, expected bool) run.Event {
 		data := run.Pack(run.ExitData{Expected: expected, Cause: "exit code 2", LogError: "panic"})
@@ -33,6 +34,8 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 	return run.Sample{T: at, Node: node, Source: run.SchedSource, Values: values}
 }
 
+// Older runs did not measure the host while they waited for a recovery, so the measurements from the end of the load
+// are used.
 func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
 	wait := run.TimeRange{Start: 12 * s, End: 27 * s}
@@ -52,6 +55,7 @@ func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
 		})
 }
 
+// A node counts only if it has two samples of its run-queue wait.
 func TestCPUWaitShareIsThatOfWorstNodeWithTwoSamples(t *testing.T) {
 	first := schedWaitSample("n1", s, s)
 	otherSource := schedWaitSample("n1", 2*s, 2*s)
@@ -77,6 +81,7 @@ func TestCPUWaitShareIsThatOfWorstNodeWithTwoSamples(t *testing.T) {
 	}
 }
 
+// A failure of the store adds its nodes to the list of failed nodes, unless the failure is discarded.
 func TestConfirmedStoreFailureAddsItsNodesOnce(t *testing.T) {
 	exited := run.FailedNode{Node: "n1", State: "exited"}
 	failure := &run.FailureData{Stage: run.StageReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
@@ -92,6 +97,7 @@ func TestConfirmedStoreFailureAddsItsNodesOnce(t *testing.T) {
 	checkSame(t, "nodes of a discarded failure", rec.failedNodes, nil)
 }
 
+// A store with keys must have acknowledged a write earlier, and none since the last fault.
 func TestFailureToWriteCountsOnlyIfWritesWorkedBeforeButNotAfterLastFault(t *testing.T) {
 	faults := []run.Fault{{Start: 2, End: 5}}
 	before := ackedPut(0, 0, 1)
@@ -206,6 +212,7 @@ func TestFailureMessageNamesFailedNodesAndFirstError(t *testing.T) {
 	}
 }
 
+// The store is still blamed if another node is not ready, or if the damaged node does not catch up.
 func TestDamagedFilesExcuseOnlyTheDamagedNodeForNotBeingReady(t *testing.T) {
 	excuse := finding{run.FaultNotHealed, "f1 damaged the files of n1, and a store may refuse to run on damaged data"}
 	for _, tt := range []struct {
@@ -258,6 +265,7 @@ func TestHostExcusesStoreFailureOnlyAboveLimits(t *testing.T) {
 	}
 }
 
+// A restart counts as proof only if no probe could have verified the heal.
 func TestRestartProvesHealOnlyIfNoProbeCouldVerifyIt(t *testing.T) {
 	fired := run.Event{T: s, Type: run.FaultFired, Fault: "f1"}
 	probed := run.Event{T: 3 * s, Type: run.FaultHealVerified, Fault: "f1"}
@@ -307,6 +315,7 @@ func TestLastFaultIsTheLatestToEndOnGivenNodes(t *testing.T) {
 	}
 }
 
+// The last fault on a failed node is marked, and so is every fault that was active after that fault started.
 func TestFaultsFromLastOneOnFailedNodeAreMarkedNotRecovered(t *testing.T) {
 	n1 := []run.FailedNode{{Node: "n1"}}
 	for _, tt := range []struct {

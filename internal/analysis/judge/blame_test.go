@@ -42,6 +42,8 @@ func refuseWrites(st *fakeRun, from, to int64) {
 	st.plan.Expect = st.plan.Expect[:2]
 }
 
+// The same holds for a store that does not start. The run is inconclusive instead if the testbed may have caused the
+// failure.
 func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing.T) {
 	type data = run.FailureData
 	killed := func(st *fakeRun) { // The killed node never came back, so no heal is recorded.

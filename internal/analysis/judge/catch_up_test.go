@@ -96,6 +96,7 @@ func TestCorrectedCatchUpTimeExcludesStalls(t *testing.T) {
 	checkSame(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpAfter("n1", 2*s))
 }
 
+// A node that had no fault of its own uses the heal times of all faults.
 func TestHealTimesAreThoseOfNodesOwnFaultsOrElseOfAllFaults(t *testing.T) {
 	faults := []metric.Fault{
 		{Fault: run.Fault{Nodes: []string{"n1"}, Start: 1, End: 3}},

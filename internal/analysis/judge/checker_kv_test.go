@@ -9,6 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
+// Only the events during the load count.
 func TestCrashesAreExitsAndFailoversDuringLoad(t *testing.T) {
 	single := plan.Target{Nodes: 1}
 	replicated := plan.Target{Nodes: 3}

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
+// The checker uses the levels that the expectations name, or else the default level.
 func TestTxnCheckerUsesExpectedOrElseDefaultIsolationLevel(t *testing.T) {
 	for _, tt := range []struct {
 		requested, documented string
@@ -62,6 +63,7 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 	}
 }
 
+// This applies if the run recorded no guarantees of the store.
 func TestDefaultIsolationLevelIsRequestedOneIfRunHasNoGuarantees(t *testing.T) {
 	r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}

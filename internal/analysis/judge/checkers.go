@@ -129,8 +129,8 @@ func (c registerChecker) Findings(ctx context.Context, opt checker.Options) ([]c
 	return append(found, more...), err
 }
 
-// checkFromFinding converts a checker's finding to the form that a run's result stores. If a main check of the workload
-// had no operations to examine, its verdict is inconclusive.
+// checkFromFinding converts a checker's finding to the form that a run's result stores. A check that had no operations
+// to examine is inconclusive if the workload proves nothing without it; see [checker.Finding.Main].
 func checkFromFinding(f checker.Finding) run.Check { return convertFinding(f, true) }
 
 // convertFinding is like checkFromFinding, but omits times from the output if timed is false. That is the case for a

@@ -43,6 +43,7 @@ func violatedChecks(t *testing.T, workload string, r CheckerInput, file string) 
 	return names
 }
 
+// At other times, and under a skewed wall clock, an early or late expiry is a violation.
 func TestWrongLeaseExpiryIsToleratedOnlyDuringRelevantFaultOrElection(t *testing.T) {
 	acquired := opLine(1, "acquire", `"data":{"request":{"holder":"a","ttl_ms":500},"reply":{"acquired":true}}`)
 	early := acquired + opLine(100, "inspect", `"data":{"reply":{"holder":null}}`)
@@ -99,6 +100,7 @@ func TestWatchWorkloadChecksLinearizabilityOnlyIfPlanExpectsIt(t *testing.T) {
 	}
 }
 
+// Actions and other services may write to the store or compact it without appearing in the history.
 func TestWatchCheckerAssumesLessIfPlanHasOtherWritersOrCompactions(t *testing.T) {
 	var m run.Manifest
 	m.Target.Guarantees = &run.Guarantees{Consecutive: true}
@@ -202,6 +204,7 @@ func TestUnknownWorkloadHasNoChecker(t *testing.T) {
 	}
 }
 
+// Operations on keys that no get reads are not passed to the linearizability checker.
 func TestRegistersOfWatchWorkloadAreOnlyKeysThatGetsRead(t *testing.T) {
 	ops := []history.Op{
 		{Kind: history.Put},
@@ -232,6 +235,7 @@ func TestRegistersOfWatchWorkloadAreOnlyKeysThatGetsRead(t *testing.T) {
 	}
 }
 
+// A finding without evidence does not pass.
 func TestCheckVerdictFollowsFindingAndItsEvidence(t *testing.T) {
 	for _, tt := range []struct {
 		name       string

@@ -111,6 +111,7 @@ func TestConsistencyRatiosAreZeroWithoutOperations(t *testing.T) {
 	checkSame(t, "counts", got.Counts, want)
 }
 
+// A conflict in a history from another tool keeps that tool's wording, so its Overtaken field is not set.
 func TestConflictInAnotherToolsTermsHasNoOvertakenWrite(t *testing.T) {
 	conflict := checker.Conflict{Text: "process 1's read is stale", Overtaken: &checker.Overtaken{Op: 2, Write: 1}}
 	got := convertConsistency(checker.Result{Conflicts: []checker.Conflict{conflict}})

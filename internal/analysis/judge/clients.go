@@ -100,7 +100,8 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 	return out
 }
 
-// explainClientLimit describes the effect of the client-limited phases on the metrics, and the remedy.
+// explainClientLimit returns a message about the phases in which requests waited for a free client: how that affects
+// the metrics, and what to change.
 func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) string {
 	var where []string
 	var spans []span
@@ -126,9 +127,9 @@ func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) stri
 		"throughput and service times are those of a closed loop. " + strings.ToUpper(advice[:1]) + advice[1:]
 }
 
-// A moreClientsModel estimates the metrics that a run would have had with enough clients. Within its spans, it replaces
-// each service time with the response time, which is an upper bound, and it multiplies the number of replies by
-// replyFactor.
+// A moreClientsModel estimates the metrics that a run would have had with enough clients. In the spans in which
+// requests were queued, it replaces each service time with the response time, which is an upper bound, and it
+// multiplies the number of replies by replyFactor.
 type moreClientsModel struct {
 	spans       []span
 	replyFactor float64 // ratio of due to sent operations; at least 1
@@ -171,7 +172,8 @@ func (c *moreClientsModel) serviceStart(o *history.Op, call int64) int64 {
 	return call
 }
 
-// tooFewClientsExcuse returns a reason if an expectation might have had a different verdict with more clients, or "".
+// tooFewClientsExcuse returns a message if the expectation might have had a different verdict with more clients.
+// Otherwise it returns "".
 func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 	if p.err != nil || (!p.Metric.Service && p.Metric.Name != "throughput") {
 		return ""
@@ -197,8 +199,9 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 	return ""
 }
 
-// clientQueueExcuse returns a reason if a latency limit was missed only because of time in brownout's queue that the
-// store did not cause: the clients were busy with other shards, or the client pool was not full.
+// clientQueueExcuse returns a message if a latency limit was missed only because requests waited in brownout's own
+// queue, through no fault of the store. That is so if the clients were busy with other shards, or if the client pool
+// was not full. Otherwise it returns "".
 func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 	if p.err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
 		return ""
@@ -229,8 +232,8 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 	return why
 }
 
-// internalWaitsText is the part of a message that lists what a request can wait for although the client pool is not
-// full.
+// internalWaitsText completes the phrase "requests waited for" in messages. It names what a request can wait for even
+// if the client pool is not full.
 const internalWaitsText = "brownout's audit read of their key, or for a new client"
 
 // poolWasNeverFull reports whether the client pool had spare capacity throughout periods. It returns false if there are

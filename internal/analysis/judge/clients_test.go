@@ -8,6 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
+// Two waits are merged if they are at most clientTurnaroundNanos apart.
 func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
 	wait := func(due, call int64) history.Op { return ackedPut(due*ms, call*ms, (call+1)*ms) }
 	retry := wait(10, 20)
@@ -36,6 +37,7 @@ func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
 	}
 }
 
+// The load must also have a pool of clients, and must have recorded when the load generator stalled.
 func TestOnlyOpenLoopWithClientsAndStallTimesHasQueuedSpans(t *testing.T) {
 	for name, edit := range map[string]func(*record){
 		"a closed loop":  func(rec *record) { rec.plan.Load.Closed = true },
@@ -50,12 +52,14 @@ func TestOnlyOpenLoopWithClientsAndStallTimesHasQueuedSpans(t *testing.T) {
 	}
 }
 
+// A period counts if requests were queued for more than half of it.
 func TestPeriodIsMostlyQueuedAboveHalfOfItsTime(t *testing.T) {
 	periods, share := mostlyQueuedPeriods([]span{{0, 7}, {10, 14}, {20, 25}}, []span{{0, 8}, {10, 18}, {20, 28}})
 	checkSame(t, "periods", periods, []span{{0, 8}, {20, 28}})
 	checkSame(t, "largest share", share, 0.875)
 }
 
+// A phase counts if requests were queued for most of it, or if too many operations were never sent.
 func TestPhaseIsClientLimitedIfMostlyQueuedOrOperationsWereNeverSent(t *testing.T) {
 	phase := run.Phase{Name: "fault", Start: s, End: 2 * s}
 	unsent := history.Op{Kind: history.Put, Outcome: history.Fail, Error: "not sent", Due: s, Call: s, Return: s}
@@ -77,10 +81,10 @@ func TestPhaseIsClientLimitedIfMostlyQueuedOrOperationsWereNeverSent(t *testing.
 			"operations at the edges of the phase",
 			[]history.Op{
 				ackedPut(s-1, s-1, s+ms), // neither due nor sent in the phase
-				ackedPut(s-1, s, s+ms),   // only sent
-				ackedPut(s-1, s, s+ms),   // only sent
-				ackedPut(s, 2*s, 3*s),    // only due
-				ackedPut(2*s, 2*s, 3*s),  // neither
+				ackedPut(s-1, s, s+ms),   // sent in the phase, but due earlier
+				ackedPut(s-1, s, s+ms),   // sent in the phase, but due earlier
+				ackedPut(s, 2*s, 3*s),    // due in the phase, but sent later
+				ackedPut(2*s, 2*s, 3*s),  // due and sent after the phase
 			},
 			nil,
 			[]run.Waited{{Phase: "fault", Share: 1, DuePerS: 1, SentPerS: 2}},
@@ -141,6 +145,7 @@ func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
 	}
 }
 
+// With several shards the result is false, because one shard may have used up its part of the pool.
 func TestPoolIsKnownToHaveSpareClientsOnlyIfMeasuredForOneShard(t *testing.T) {
 	measured := &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{0, 1}}}
 	for _, tt := range []struct {
@@ -161,12 +166,13 @@ func TestPoolIsKnownToHaveSpareClientsOnlyIfMeasuredForOneShard(t *testing.T) {
 	}
 }
 
+// While requests were queued, the model multiplies the replies by the ratio of due to sent operations.
 func TestMoreClientsModelScalesRepliesByDueOverSentWhileQueued(t *testing.T) {
 	rec := newBareRecord(t,
 		ackedPut(s, 3*s, 3*s+ms), // due and sent while requests were queued
-		ackedPut(3*s, 8*s, 9*s),  // only due
-		ackedPut(3*s, 8*s, 9*s),  // only due
-		ackedPut(3*s, 3*s, 3*s),  // only due, and never sent
+		ackedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
+		ackedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
+		ackedPut(3*s, 3*s, 3*s),  // due while requests were queued, and never sent
 		ackedPut(0, 0, 2*s),      // before the period
 		ackedPut(5*s, 5*s, 6*s),  // after the queue has drained
 	)
@@ -175,6 +181,7 @@ func TestMoreClientsModelScalesRepliesByDueOverSentWhileQueued(t *testing.T) {
 	checkSame(t, "model", got, &moreClientsModel{spans: []span{{s, 4*s + 1}}, replyFactor: 4})
 }
 
+// While requests were queued, the model counts an operation's service time from its due time.
 func TestMoreClientsModelCountsServiceTimeFromDueTimeWithinItsSpans(t *testing.T) {
 	model := &moreClientsModel{spans: []span{{10, 20}}}
 	for _, tt := range []struct {
@@ -199,6 +206,7 @@ func sendAtHalfRateFrom10s(o *history.Op) {
 	o.Return += delay
 }
 
+// The same holds for service times. Response times stay valid, because they include the wait for a client.
 func TestTooFewClientsExcuseOnlyThroughputAndServiceTimes(t *testing.T) {
 	const (
 		busy   = "all 4 clients were busy for 99 % of the time from 10s to 20s: "
@@ -219,6 +227,7 @@ func TestTooFewClientsExcuseOnlyThroughputAndServiceTimes(t *testing.T) {
 	}
 }
 
+// A missed latency limit is excused only if the store did not cause the queueing.
 func TestQueueingExcusesMissedLatencyLimitOnlyIfStoreDidNotCauseIt(t *testing.T) {
 	const (
 		limit      = "max in recovery < 50ms"

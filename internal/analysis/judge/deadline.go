@@ -77,9 +77,9 @@ func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 	return outcome
 }
 
-// findOutages returns the outages of each service, treating the sent operations as samples of the store's availability.
-// A time is in an outage if the previous sample failed, and the next sample either failed too or had no reply one
-// timeout after that time.
+// findOutages returns the outages of each shard's reads and writes. It treats the sent operations as samples of the
+// store's availability. A time t is in an outage if the last operation before t failed, and the next operation either
+// failed too or still had no reply one timeout after t.
 func (d Deadline) findOutages(ops *history.Table) map[shardReadsOrWrites][]outage {
 	out := map[shardReadsOrWrites][]outage{}
 	open := map[shardReadsOrWrites]outage{} // the outage that starts at the latest sample, if that sample failed

@@ -8,6 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
+// An operation is late if it succeeds more than one timeout after it was due.
 func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
 	const timeout = 10
 	retry := ackedPut(0, 15, 20)
@@ -37,6 +38,7 @@ func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
 	}
 }
 
+// An outage of writes does not affect reads, and vice versa.
 func TestUnsentOperationWouldHaveFailedOnlyInOutageOfItsKind(t *testing.T) {
 	type outages = map[shardReadsOrWrites][]outage
 	reads := shardReadsOrWrites{reads: true}
@@ -67,6 +69,8 @@ func TestUnsentOperationWouldHaveFailedOnlyInOutageOfItsKind(t *testing.T) {
 	}
 }
 
+// A failure starts an outage. The time before the next success counts only if that success had no reply one timeout
+// later.
 func TestOutageLastsFromFailureUntilSuccessIsInReach(t *testing.T) {
 	failed := func(call int64) history.Op { return punctualOp(history.Put, history.Fail, call, call+1) }
 	served := func(call, ret int64) history.Op { return ackedPut(call, call, ret) }
@@ -88,7 +92,8 @@ func TestOutageLastsFromFailureUntilSuccessIsInReach(t *testing.T) {
 		},
 		{"a quick success follows", []history.Op{failed(100), served(105, 106)}, nil},
 		{"a slow success follows", []history.Op{failed(100), served(105, 130)}, []outage{refusing(100, 105)}},
-		// One timeout after these times, the second put was waiting for its reply.
+		// The outage is 190 to 194, because one timeout later, from 200 to 204, the second put was still waiting for
+		// its reply.
 		{"a success follows much later", []history.Op{failed(100), served(200, 204)}, []outage{refusing(190, 194)}},
 		{
 			"a success between two failures",

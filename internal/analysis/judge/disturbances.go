@@ -223,14 +223,14 @@ type correction struct {
 	// slowdowns holds the periods of partial CPU loss, sorted and disjoint. Only the lost fraction of their length is
 	// subtracted from latencies.
 	slowdowns []disturbance
-	// throttles holds the periods of CPU quota throttling. They are treated like slowdowns, except that a single
-	// operation may have suffered all of the lost time.
+	// throttles holds the periods in which a CPU quota throttled brownout. Throttling comes in bursts, so one operation
+	// may have been delayed by all the time that such a period lost.
 	throttles []disturbance
 	// afterNodeStalls holds the periods in which a node stall may have caused a leader change.
 	afterNodeStalls []span
 	// afterOtherDisturbances holds the periods in which any other disturbance may have caused a leader change.
 	afterOtherDisturbances []span
-	closedLoop             bool // whether the load was a closed loop, which sends nothing during the lost time
+	closedLoop             bool // whether the load was a closed loop, which sends nothing while it is stalled
 
 	// excusesFailure reports whether a failed operation counts as successful. If it is nil, every failed operation that
 	// overlaps a disturbance counts as successful.
@@ -344,7 +344,8 @@ func (c *correction) explainsLeaderChange(t int64, explainedByFault func() bool)
 		(overlapWith(c.afterOtherDisturbances, t, t+1) > 0 && !explainedByFault()))
 }
 
-// measurableTime returns the time in spans that counts toward a rate. For a closed loop, it excludes the lost time.
+// measurableTime returns the time by which a count in spans is divided to give a rate. For a closed loop, it excludes
+// the time that was lost to disturbances.
 func (c *correction) measurableTime(spans []metric.Span) (ns int64) {
 	for _, s := range spans {
 		ns += s.End - s.Start
@@ -393,8 +394,8 @@ func longestDisturbance(ds []disturbance) disturbance {
 	return slices.MaxFunc(ds, func(a, b disturbance) int { return cmp.Compare(a.end-a.start, b.end-b.start) })
 }
 
-// summarizeDisturbances returns the longest of ds, and adds the number of the others and the total duration to its
-// message.
+// summarizeDisturbances returns the longest disturbance in ds. Its message also states how many others there were, and
+// the total duration.
 func summarizeDisturbances(ds []disturbance) disturbance {
 	d := longestDisturbance(ds)
 	if len(ds) == 1 {

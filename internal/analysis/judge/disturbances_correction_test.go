@@ -85,6 +85,7 @@ func TestCorrectionExcusesOnlyFailuresDuringDisturbance(t *testing.T) {
 	}
 }
 
+// The host is not blamed if a fault explains the change.
 func TestSlowHostExplainsLeaderChangeOnlyIfNoFaultDoes(t *testing.T) {
 	c := &correction{afterNodeStalls: []span{{10, 20}}, afterOtherDisturbances: []span{{30, 40}}}
 	for _, tt := range []struct {
@@ -103,6 +104,7 @@ func TestSlowHostExplainsLeaderChangeOnlyIfNoFaultDoes(t *testing.T) {
 	}
 }
 
+// An open loop keeps scheduling operations during a stall, so all of its time counts.
 func TestOnlyClosedLoopLosesMeasurableTime(t *testing.T) {
 	spans := []metric.Span{{Start: 0, End: 100}, {Start: 200, End: 300}}
 	stall := []span{{90, 220}}
@@ -120,6 +122,8 @@ func slowPutAt(due int64) func(*history.Op) {
 	}
 }
 
+// If several sources of disturbances could change the verdict, the first in the order of [disturbanceSource] is
+// reported.
 func TestDecisiveDisturbanceIsOfFirstSourceThatChangesVerdict(t *testing.T) {
 	stall := func(source disturbanceSource, why string, start, length int64) disturbance {
 		return disturbance{span: span{start, start + length}, source: source, why: why}
@@ -137,7 +141,7 @@ func TestDecisiveDisturbanceIsOfFirstSourceThatChangesVerdict(t *testing.T) {
 		{"a stall of an earlier source", limit, []disturbance{stall(sourceNodes, "nodes", 12*s, 50*ms), disk}, "nodes"},
 		{"a harmless stall of an earlier source", limit, []disturbance{disk, stall(sourceNodes, "n", 15*s, s)}, "disk"},
 		{
-			// With their backlogs, the stalls explain 30 ms and 40 ms of the put's 100 ms.
+			// Including the time to drain their backlogs, the stalls explain 30 ms and 40 ms of the put's 100 ms.
 			"two sources matter only together", limit,
 			[]disturbance{stall(sourceNodes, "nodes", 12*s, 15*ms), stall(sourceHostDisk, "disk", 12050*ms, 20*ms)},
 			"disk (and 1 shorter disturbances, 35ms in total)",
@@ -150,6 +154,7 @@ func TestDecisiveDisturbanceIsOfFirstSourceThatChangesVerdict(t *testing.T) {
 	}
 }
 
+// If a disturbance makes an expectation inconclusive, the result marks the host as noisy or the load as starved.
 func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 	type outcome struct {
 		Verdict    run.Verdict

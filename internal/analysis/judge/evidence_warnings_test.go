@@ -8,6 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
+// The warning needs a replica that served requests before its last fault, and none afterwards.
 func TestReplicaIsUnexercisedIfItServedBeforeButNotAfterItsLastFault(t *testing.T) {
 	before := ackedPut(1, 1, 2)
 	elsewhere := ackedPut(8, 8, 9)
@@ -49,6 +50,7 @@ func TestReplicaIsUnexercisedIfItServedBeforeButNotAfterItsLastFault(t *testing.
 	}
 }
 
+// The warning appears only if the run used the user's own client program, and had no fault or action.
 func TestUsersClientProgramIsSuspectedOnlyInRunWithoutFaultsOrActions(t *testing.T) {
 	const warning = "no fault was injected, so check the outcomes of the client program (python3 client.py): " +
 		"it may report ok only for a request that the store acknowledged"

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// An expectationSubject is what an expectation measures. It determines which disturbances can make the expectation
-// inconclusive.
+// An expectationCategory classifies an expectation by what it measures. It determines which disturbances can make the
+// expectation inconclusive.
 type expectationSubject int
 
 const (
@@ -82,10 +82,9 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	return e, true
 }
 
-// adjustedForTelemetry returns the judgement with which to evaluate p. That is j itself, unless p is about a telemetry
-// series that was below the limit despite the disturbances; then it is a copy of j without the disturbance correction.
-// The correction drops the disturbed samples, which is unnecessary in that case, because a slow host can only raise
-// durations and lag.
+// adjustedForTelemetry returns the judgement with which to evaluate p, which is usually j. If p limits a telemetry
+// series that stayed below the limit despite the disturbances, it returns a copy of j without the disturbance
+// correction. A slow host can only raise durations and lag, so the disturbed samples need not be dropped in that case.
 func (j *judgement) adjustedForTelemetry(p expectation) *judgement {
 	if p.Kind != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j

@@ -55,6 +55,7 @@ func TestExpectationOnHistoryUsesCheckOfWorkload(t *testing.T) {
 	}
 }
 
+// A violation still fails its expectation in an interrupted run.
 func TestOnlyFailedCheckCommandIsExcusedByInterruptedRun(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -78,6 +79,7 @@ func TestOnlyFailedCheckCommandIsExcusedByInterruptedRun(t *testing.T) {
 	}
 }
 
+// A slow host can only raise the value, so a value below the limit needs no correction for disturbances.
 func TestTelemetryBelowItsLimitIsEvaluatedWithoutCorrection(t *testing.T) {
 	var samples []run.Sample
 	for at := s / 2; at < 20*s; at += s {
@@ -99,6 +101,7 @@ func TestTelemetryBelowItsLimitIsEvaluatedWithoutCorrection(t *testing.T) {
 	}
 }
 
+// An action's recovery time is computed only if an expectation needs it.
 func TestActionsArePeriodsWhoseRecoveryTimeIsComputedOnlyIfExpected(t *testing.T) {
 	for text, wantComputed := range map[string]bool{"time_to_recover(a1) < 1s": true, "errors = 0": false} {
 		j, _ := newTwoPhaseJudgement(t, text, func(o *history.Op) {

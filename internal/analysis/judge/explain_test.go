@@ -74,6 +74,7 @@ func newSplitBrain() (*record, *checker.Conflict) {
 	}}
 }
 
+// A conflict is a split brain only if the old leader acknowledges a write after the new leader has acknowledged one.
 func TestConflictIsSplitBrainOnlyIfOldLeaderAcknowledgesAfterNewOne(t *testing.T) {
 	type conflict = checker.Conflict
 	for _, tt := range []struct {

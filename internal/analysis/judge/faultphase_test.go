@@ -8,6 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
+// A restart has no planned duration, so the plan has no fault phase for it.
 func TestRestartFaultWithoutPlannedDurationIsNotCountedInBaselinePhase(t *testing.T) {
 	// seconds returns consecutive baseline, fault and recovery phases that end at the given seconds. Empty phases are
 	// omitted.

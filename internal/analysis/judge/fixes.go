@@ -101,8 +101,8 @@ func (rec *record) measureFixEffect(f *run.Fix, all []run.Fix, phases []run.Phas
 	return until
 }
 
-// regainedFraction returns the name of the first metric, of p50, p99 and throughput, that degraded significantly, and
-// the fraction of that degradation that the fix undid.
+// regainedFraction finds the first metric among p50, p99 and throughput that the fault degraded significantly. It
+// returns the metric's name, and the fraction of the degradation that the fix undid.
 func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float64) {
 	if before == nil || slow == nil || fixed == nil {
 		return "", nil

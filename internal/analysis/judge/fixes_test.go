@@ -135,6 +135,7 @@ func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
 	})
 }
 
+// With several fixes, the neighbouring fixes limit the periods.
 func TestFixEffectComparesPeriodsBetweenNeighbouringFixes(t *testing.T) {
 	var ops []history.Op
 	for due := int64(0); due < 20*s; due += 40 * ms {
@@ -179,8 +180,8 @@ func TestFixEffectComparesPeriodsBetweenNeighbouringFixes(t *testing.T) {
 	}
 }
 
-// newHalvedLoadRecord returns a load of 8 clients that fix1 halves at 10 s. The given numbers of operations are due
-// before and after that time, and the given number of clients sends them.
+// newHalvedLoadRecord returns a record whose plan has 8 clients, and a fix that halves the load at 10 s. before and
+// after are the numbers of operations that are due before and after the fix, and clients is how many clients send them.
 func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
 	t.Helper()
 	var ops []history.Op
@@ -203,6 +204,7 @@ func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
 	return rec
 }
 
+// The load must fall by at least half of the requested reduction.
 func TestLoadReductionIsVerifiedIfLoadFellAtLeastHalfAsFarAsRequested(t *testing.T) {
 	scheduled := func(percent float64, bit run.Bit) run.Fix {
 		why := fmt.Sprintf("%.0f %% of the full load was scheduled", percent)

@@ -22,7 +22,7 @@ func (j *judgement) assessGuarantees() *run.Breach {
 	var all []run.Breach
 	for _, c := range j.res.Checks {
 		claim := g.Of(j.rec.workloadName())
-		// In the key-value workload this is the check of revision numbers, which a lost write violates.
+		// In the key-value workload, a violated c is the check of revision numbers. A lost write violates that check.
 		if j.rec.plan.Load.Kind == "" {
 			claim = &g.Durability
 		}

@@ -91,6 +91,7 @@ func TestWorstBreachOfAllChecksIsReported(t *testing.T) {
 	}
 }
 
+// The store's guarantees do not apply after the corruption.
 func TestViolationBeforeVoidingFaultStillBreaksGuarantee(t *testing.T) {
 	check := run.Check{Verdict: run.Violation, Violations: []run.Conflict{{At: s}}}
 	rec := &record{events: []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1", Kind: "disk.corrupt"}}}
@@ -101,6 +102,7 @@ func TestViolationBeforeVoidingFaultStillBreaksGuarantee(t *testing.T) {
 	checkSame(t, "after the fault", j.assessGuarantees().Verdict, run.GuaranteeNotPromised)
 }
 
+// The store allows stale reads here, so the final reads are proof only if the nodes have caught up.
 func TestWriteIsProvenLostOnlyByFinalReadsOfNodesThatCaughtUp(t *testing.T) {
 	unknown := run.Breach{
 		Verdict: run.GuaranteeUnknown,
@@ -124,6 +126,7 @@ func TestWriteIsProvenLostOnlyByFinalReadsOfNodesThatCaughtUp(t *testing.T) {
 	}
 }
 
+// These are the events that the guarantee lists as exceptions, and the events that destroy data.
 func TestOnlyExceptedOrDataDestroyingEventsVoidGuarantee(t *testing.T) {
 	const (
 		anomalyAt = 5 * s
@@ -169,6 +172,7 @@ func TestOnlyExceptedOrDataDestroyingEventsVoidGuarantee(t *testing.T) {
 	}
 }
 
+// All nodes must have lost their data before the first request.
 func TestWipeOfAllNodesBeforeFirstRequestKeepsGuarantees(t *testing.T) {
 	const firstDue = 5 * s
 	// These are positions in the events below.

@@ -16,6 +16,7 @@ func failedRangeLine(at int) string {
 	return strings.Replace(opLine(at, "range", `"data":{"request":{"end":"l"}}`), `"ok"`, `"fail"`, 1)
 }
 
+// The first operation that belongs to only one workload decides the model.
 func TestHistoryFileTakesModelFromFirstOperationThatOnlyOneWorkloadHas(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -42,6 +43,7 @@ func TestHistoryFileTakesModelFromFirstOperationThatOnlyOneWorkloadHas(t *testin
 	}
 }
 
+// The file's last line is in order and has no revision, which must not disable the check.
 func TestRevisionsOfUnsortedFileAreCheckedWhateverItsLastLinesAre(t *testing.T) {
 	put := func(at, revision int) string {
 		return opLine(at, "put", fmt.Sprintf(`"value":"v%d","data":{"reply":{"revision":%d}}`, at, revision))
@@ -60,6 +62,7 @@ func TestRangeReadOfUnsortedFileIsChecked(t *testing.T) {
 	checkSame(t, "verdict", ConsistencyVerdict(c), run.Violation)
 }
 
+// Range reads are stored apart from the other operations, but their lines must still be counted.
 func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
 	file := put + failedRangeLine(2) + put + failedRangeLine(4) + failedRangeLine(5)
@@ -71,6 +74,7 @@ func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
 	}
 }
 
+// The same history passes if the model is inferred instead of selected by the user.
 func TestWatchHistoryNeedsEventsOnlyIfUserSelectsItsModel(t *testing.T) {
 	file := opLine(1, "txn", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":2}}`) + failedRangeLine(3)

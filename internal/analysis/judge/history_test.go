@@ -13,6 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
+// A history with too few operations is inconclusive.
 func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *testing.T) {
 	line := func(ms int, kind, key, rest string) string {
 		return fmt.Sprintf(`{"op":%d,"client":0,"key":%q,"kind":%q,"outcome":"ok","due_ns":0,"call_ns":%[1]d000000,`+
@@ -53,6 +54,7 @@ func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *tes
 	}
 }
 
+// The test also verifies that [expect.ChecksOf] lists every check.
 func TestEveryCheckIsKnownToExpectationParserAndDoesNotPassOnEmptyHistory(t *testing.T) {
 	p := &plan.Plan{Load: plan.Load{Settings: map[string]string{"watchers": "1"}}}
 	for workload, open := range Checkers {
@@ -112,6 +114,7 @@ func TestViolationHasWeakerLevelsOnlyIfHistoryHasTimes(t *testing.T) {
 	}
 }
 
+// The result counts range reads and reads of nil, and does not report weaker consistency levels.
 func TestLinearizableHistoryCountsRangeAndNilReadsAndHasNoWeakerLevels(t *testing.T) {
 	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "get", `"result":"v1"`) + failedRangeLine(3)
 	c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
@@ -122,6 +125,7 @@ func TestLinearizableHistoryCountsRangeAndNilReadsAndHasNoWeakerLevels(t *testin
 	checkSame(t, "reads of nil", mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).NilReads, 1)
 }
 
+// The hint applies only to a register history from another tool, and only if its initial value is unknown.
 func TestInitFlagIsSuggestedOnlyForUnwrittenValueOfForeignRegister(t *testing.T) {
 	unwritten := ednOp(0, "write", "1", "1") + ednOp(0, "read", "nil", "7")
 	stale := ednOp(0, "write", "1", "1") + ednOp(0, "write", "2", "2") + ednOp(0, "read", "nil", "1")

@@ -122,6 +122,7 @@ func TestDedicatedCheckSuggestsFlagThatMayHelp(t *testing.T) {
 	}
 }
 
+// The history in this test comes with its own checker.
 func TestInvalidOperationOfDedicatedCheckIsReportedWithItsLine(t *testing.T) {
 	findings := func(context.Context) ([]checker.Finding, error) {
 		return nil, &checker.InvalidError{Index: 1, Why: "no steps"}

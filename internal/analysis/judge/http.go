@@ -22,8 +22,8 @@ type requestTally struct {
 	lastError                           string
 }
 
-// keptFailing reports whether the request failed up to the end of the load, for longer than a restart explains, and
-// more often in a row than before the first fault.
+// keptFailing reports whether the request was still failing at the end of the load. The streak of failures must last
+// longer than a restart explains, and must have more failures than any streak before the first fault.
 func (t *requestTally) keptFailing() bool {
 	return t.failureStreak >= minHangAttempts && t.failureStreak > t.maxStreakBeforeFault &&
 		t.streakEnd-t.streakStart >= int64(loadResumeTimeout)/2

@@ -77,6 +77,7 @@ func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
 	}
 }
 
+// It is enough that one kind of request never succeeds, or keeps failing until the end.
 func TestHTTPLoadIsStalledIfOneRequestNeverSucceedsOrKeepsFailing(t *testing.T) {
 	stalled := func(start int64, why string) run.Progress {
 		return run.Progress{Verdict: progressStalled, Start: start, End: 20 * s, Why: why}

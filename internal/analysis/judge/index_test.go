@@ -20,6 +20,7 @@ func TestIndexOrdersEventsByTimeAndIsBuiltOnce(t *testing.T) {
 	}
 }
 
+// A fault counts as active from faultTimeSlackNanos before its start event until the same time after its end event.
 func TestFaultIsActiveOnItsNodesFromShortlyBeforeUntilShortlyAfterItsEvents(t *testing.T) {
 	const slack = faultTimeSlackNanos
 	rec := &record{events: []run.Event{

@@ -28,6 +28,7 @@ func TestNextOperationCountsAsOverlappingInstantaneousFault(t *testing.T) {
 	}
 }
 
+// That operation counts as answered only if it succeeded.
 func TestInstantaneousFaultTakesOutcomeOfNextOperation(t *testing.T) {
 	for _, tt := range []struct {
 		name                      string

@@ -96,7 +96,7 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.RunWithTable(rec.fsys, rec.measuredOps, diagnose.Options{}) })
 	if opt.SkipDiagnosis == nil {
 		go diagnosis()
-		defer diagnosis() // Wait for the diagnosis, because it reads the table that the caller closes.
+		defer diagnosis() // Wait for the diagnosis, because it reads rec.measuredOps, which the caller closes.
 	}
 	checks, err := rec.runChecks(ctx, opt)
 	if err != nil {

@@ -60,6 +60,7 @@ func TestHistoryMustBeCompleteOnlyIfRunEndedNormally(t *testing.T) {
 	}
 }
 
+// The manifest of an older run has no settings, so those of the scenario are used.
 func TestTargetHasManifestsSettingsOrElseScenarios(t *testing.T) {
 	rec := &record{}
 	rec.plan.Target.Kind = "etcd"

@@ -672,7 +672,7 @@ func TestHistoryWithMissingOperationsReturnsError(t *testing.T) {
 		!strings.Contains(err.Error(), "history.jsonl: 595 operations, but the load generator recorded 600") {
 		t.Errorf("Judge = %v", err)
 	}
-	// The operation count of a load generator that failed is not checked.
+	// If the load generator failed, its count of operations is not compared with the history.
 	st.event(run.RunEnded).Text = "the load generator ended"
 	mustJudge(t, st.files(t))
 }

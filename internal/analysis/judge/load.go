@@ -19,8 +19,8 @@ import (
 const (
 	// maxGeneratorLateness is the maximum p99 of the load generator's own delay in sending operations.
 	maxGeneratorLateness = 10 * time.Millisecond
-	// maxGeneratorLatenessFraction raises maxGeneratorLateness to this fraction of the baseline's p99 latency of puts,
-	// if that is larger.
+	// maxGeneratorLatenessFraction sets a second limit on that delay, as a fraction of the baseline's p99 latency of
+	// puts. The larger of the two limits applies.
 	maxGeneratorLatenessFraction = 0.5
 	// maxDroppedShare is the maximum fraction of the operations that were due but never sent.
 	maxDroppedShare = 0.001
@@ -110,9 +110,9 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	return out
 }
 
-// diskStallExcuse returns a finding if the host's disk stalled in a phase in which that may explain a missed
-// expectation on timing. A stall that made the expectation easier to meet does not count. It applies only to older
-// runs, which record stalls per phase.
+// diskStallExcuse returns a finding if a stall of the host's disk may explain why the expectation on timing was missed.
+// A stall that made the expectation easier to meet does not count. The function applies only to older runs, which
+// record stalls per phase.
 func (rec *record) diskStallExcuse(p expectation) finding {
 	if p.err != nil || p.Kind != expect.Comparison || rec.testbed.hasStallTimes() {
 		return finding{}

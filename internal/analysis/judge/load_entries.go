@@ -113,8 +113,8 @@ func (t *loadEntryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*hi
 	}
 }
 
-// addRequestedShares divides the requested operations of one slot of the schedule among the operation kinds and the hot
-// key. ops is the number of those operations.
+// addRequestedShares divides ops, the number of operations requested in one [plan.Slot], among the operation kinds and
+// the hot key.
 func (t *loadEntryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops float64) {
 	mixLeft := ops
 	keysLeft := mixLeft
@@ -242,8 +242,8 @@ func describeRates(r run.LoadRates) string {
 	return fmt.Sprintf("offered %.0f/s (requested %.0f/s)", r.OfferedPerS, r.RequestedPerS)
 }
 
-// verifyShares records in e the requested and the offered fraction of each operation kind and of the hot key, as far as
-// the load entry p sets them. It describes the first fraction that differs from the request, or returns "".
+// verifyShares compares the operation mix and the hot key's fraction with what the load entry p requests, and records
+// both values in e. It returns a description of the first mismatch, or "".
 func (t *loadEntryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (mismatch string) {
 	if t.due == 0 || requested == 0 {
 		return ""

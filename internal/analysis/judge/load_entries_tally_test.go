@@ -173,6 +173,7 @@ func TestRequestedOperationsOfSlotAreSplitBetweenSeconds(t *testing.T) {
 	checkWholeValue(t, "each second and all puts", got, []float64{100, 100, 200})
 }
 
+// Each operation is divided among the kinds of the mix that was active at its due time.
 func TestClosedLoopRequestsFirstAttemptsWithMixAtTheirDueTime(t *testing.T) {
 	load := plan.Load{Mix: []plan.Share{{Kind: "put", P: 1}}, Entries: []plan.LoadEntry{
 		{
@@ -192,6 +193,7 @@ func TestClosedLoopRequestsFirstAttemptsWithMixAtTheirDueTime(t *testing.T) {
 	checkWholeValue(t, "tally", got, want)
 }
 
+// The latest entry takes its fraction of the operations first, and each earlier entry takes its fraction of the rest.
 func TestEachLoadEntryTakesItsShareOfWhatLaterEntriesLeave(t *testing.T) {
 	half := func(c plan.LoadChange) plan.Layer {
 		return plan.Layer{LoadEntry: &plan.LoadEntry{LoadChange: c}, Severity: 0.5}
@@ -209,6 +211,7 @@ func TestEachLoadEntryTakesItsShareOfWhatLaterEntriesLeave(t *testing.T) {
 		map[string]float64{"get": 32, "cas": 16, "put": 16, hotKeyShareName: 24})
 }
 
+// Without a stall of the load generator, an operation counts as offered when it is due.
 func TestOperationIsOfferedWhenDueUnlessGeneratorStalled(t *testing.T) {
 	stall := []run.TimeRange{{Start: 1500 * ms, End: 2500 * ms}}
 	put := func(due, call int64) history.Op {

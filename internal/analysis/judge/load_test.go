@@ -102,6 +102,7 @@ func TestLoadThatWaitedForClientsSaysSo(t *testing.T) {
 		run.Load{Verdict: loadWaitedForClients, Waited: waited, Why: rec.explainClientLimit(waited, phases)})
 }
 
+// The result marks the load as starved and the host as noisy.
 func TestSaturatedBaselineStarvesLoadAndMakesHostNoisy(t *testing.T) {
 	const why = starvationMessage + "the baseline's operations timed out"
 	phases := []run.Phase{phaseBetween("baseline", 0, 4*s)}
@@ -113,6 +114,7 @@ func TestSaturatedBaselineStarvesLoadAndMakesHostNoisy(t *testing.T) {
 	})
 }
 
+// A stall counts only if it made the limit harder to meet.
 func TestDiskStallExcusesOnlyComparisonsThatItMadeHarder(t *testing.T) {
 	const slowRecovery = "p99(put) in recovery < 20ms"
 	excuse := finding{
@@ -179,6 +181,7 @@ func TestSlowPhaseMattersOnlyIfComparisonDependsOnIt(t *testing.T) {
 	}
 }
 
+// The phase must affect the verdict, and no planned fault may be able to slow the host in it.
 func TestHostIsBlamedOnlyInJudgedPhasesThatNoFaultCanSlow(t *testing.T) {
 	for _, tt := range []struct {
 		phase, fault string

@@ -39,6 +39,7 @@ func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
 	}
 }
 
+// Latency counts from the due time, and service time from the call.
 func TestLatencyCountsFromDueTimeOrCall(t *testing.T) {
 	resent := history.Op{
 		Kind: history.Put, Outcome: history.OK, Due: 10, Call: 30, Return: 100,
@@ -115,6 +116,7 @@ func TestOutcomesAreCountedWithLateAndQueuedOperations(t *testing.T) {
 	}
 }
 
+// A dropped operation has no kind, so it does not count as an error of puts.
 func TestDroppedOperationsAreErrorsOnlyOfAllKinds(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
 	rec.dropped.Add(&history.Op{Outcome: history.Fail})
@@ -150,6 +152,7 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 	checkWholeValue(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
 }
 
+// A new leader or a new term counts, once the load has started. The first election does not.
 func TestLeaderChangeIsNewNodeOrTermAfterLoadStarted(t *testing.T) {
 	type events = []leaderEvent
 	first := leaderEvent{at: -s, node: "n1", term: 1}
@@ -194,6 +197,7 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 	checkWholeValue(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
 }
 
+// If the tool prints interval summaries, only those that lie wholly within the period count.
 func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
 	type outcome struct {
 		interval, completed int64

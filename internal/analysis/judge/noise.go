@@ -129,8 +129,8 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 	return out
 }
 
-// describeToleratedNoise describes the measurements that were too low to make the host count as noisy in this run, but
-// high enough to matter in another run.
+// describeToleratedNoise describes the host noise that did not affect this run's verdict, but was high enough that it
+// could have explained a missed expectation.
 func describeToleratedNoise(foreign, stolen, testbed noiseMeasurement) string {
 	var all []string
 	note := func(n noiseMeasurement, busy float64) {
@@ -150,7 +150,8 @@ func describeToleratedNoise(foreign, stolen, testbed noiseMeasurement) string {
 }
 
 // busyHostExcuse returns a finding if other programs or CPU steal took enough CPU time in any phase to explain a missed
-// expectation on timing. Its thresholds are lower than those above which even a met expectation becomes inconclusive.
+// expectation on timing. Its thresholds are lower than maxOtherProgramsCPUShare and maxStolenCPUShare, above which even
+// a met expectation is inconclusive.
 func (rec *record) busyHostExcuse() finding {
 	for _, h := range rec.testbed.hostPhases {
 		var n noiseMeasurement

@@ -108,6 +108,7 @@ func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
 	}
 }
 
+// Only the phases that affect the verdict need measurements.
 func TestHostIsUnknownIfJudgedPhaseWasNotMeasured(t *testing.T) {
 	fault := phaseBetween("fault", 4*s, 8*s)
 	quiet := run.Noise{Noise: hostQuiet}

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// ampleOpenFileLimit is the limit on open files that servers usually request. A store that reaches this limit leaks
-// file descriptors.
+// ampleOpenFileLimit is the limit on open files that servers usually request. A store that reaches so high a limit is
+// assumed to leak file descriptors.
 const ampleOpenFileLimit = 65535
 
 // excuseFileLimit makes a run inconclusive if a process ran out of open files under a low limit that it inherited from

@@ -95,6 +95,7 @@ func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
 	}
 }
 
+// The progress verdict "stalled" stays as it is.
 func TestOpenFileLimitMakesOnlyHangUnknown(t *testing.T) {
 	const why = "a process ran out of open files under the host's limit of 1024"
 	for verdict, want := range map[string]run.Progress{

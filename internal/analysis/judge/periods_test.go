@@ -42,6 +42,7 @@ func TestEachTimelineEntryThatStartedHasOnePeriod(t *testing.T) {
 	})
 }
 
+// The planned time counts from the end of the baseline.
 func TestFaultShowsItsSelectorAndPlannedTimeAfterBaseline(t *testing.T) {
 	const start = 7 * time.Second
 	warmup := plan.Phase{Name: "warmup", End: time.Second}

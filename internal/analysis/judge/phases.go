@@ -40,9 +40,9 @@ func (rec *record) phaseResults() []run.Phase {
 	return out
 }
 
-// withFaultPhase inserts a fault phase if the plan has none, which is the case if no fault or action has a planned
-// length. The recovery phase still waits for such a fault or action, for example a restart, and that wait must not
-// count as part of the baseline. events must be sorted by time.
+// withFaultPhase inserts a fault phase if the plan has none. That happens if no fault or action has a planned length,
+// as with a restart. The run still waits for the restart before the recovery phase begins, and that wait must not count
+// as part of the baseline. events must be sorted by time.
 func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
 	// minFaultPhase is the shortest delay of the recovery phase, in ns, for which a fault phase is inserted.
 	const minFaultPhase = 1e8

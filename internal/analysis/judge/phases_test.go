@@ -70,6 +70,7 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 	}
 }
 
+// The phase covers the time in which the recovery phase waited for a fault or an action.
 func TestFaultPhaseIsInsertedIfRecoveryWaitedForFaultOrAction(t *testing.T) {
 	warmup := phaseBetween("warmup", 0, s)
 	baseline := phaseBetween("baseline", s, 8*s)
@@ -100,6 +101,7 @@ func TestFaultPhaseIsInsertedIfRecoveryWaitedForFaultOrAction(t *testing.T) {
 	}
 }
 
+// It ends earlier if another fault, action or load entry starts first.
 func TestBaselineLastsUntilTriggerFiresOrAnotherEntryStarts(t *testing.T) {
 	splitAt := func(at int64) []run.Phase {
 		return []run.Phase{phaseBetween("baseline", s, at), phaseBetween("fault", at, 8*s)}
@@ -144,6 +146,7 @@ func TestBaselineLastsUntilTriggerFiresOrAnotherEntryStarts(t *testing.T) {
 	}
 }
 
+// Without an event that ends or delays the load, the planned end applies.
 func TestLoadEndsAsPlannedUnlessAnEventEndsOrDelaysIt(t *testing.T) {
 	planned := []plan.Phase{{Name: "recovery", Start: 8 * time.Second, End: 12 * time.Second}}
 	for _, tt := range []struct {
@@ -170,6 +173,7 @@ func TestLoadEndsAsPlannedUnlessAnEventEndsOrDelaysIt(t *testing.T) {
 	}
 }
 
+// Counts and latencies use an operation's due time, and the rate uses its completion time.
 func TestNumbersCountOperationWhereItWasDueAndRateWhereItCompleted(t *testing.T) {
 	took := func(ns int64) run.Quantiles { return run.Quantiles{P50: ns, P90: ns, P99: ns, P999: ns, Max: ns, N: 1} }
 	timed := func(ns int64, ops run.Ops) run.Ops {

@@ -97,6 +97,7 @@ func TestDenialExplainsOnlyFailuresThatItCouldHaveCaused(t *testing.T) {
 	}
 }
 
+// The progress verdict "stalled" stays as it is.
 func TestDenialMakesOnlyHangUnknown(t *testing.T) {
 	denial := run.Event{T: s, Type: run.PolicyDenied, Text: "denied", Data: run.Pack(run.DenialData{Nodes: true})}
 	for verdict, want := range map[string]run.Progress{

@@ -7,6 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
+// The verdict states whether the loss occurs only under the strict model, which reverts unsynced directory entries.
 func TestVerdictStatesWhetherDataLossNeedsStrictPowerLossModel(t *testing.T) {
 	unmeasured := func(names string) run.Fault {
 		return run.Fault{Kind: "power.loss", Provider: "fuse", Requested: map[string]any{"names": names}}
@@ -95,6 +96,7 @@ func TestFaultsBeforeViolationExcludesLaterFaults(t *testing.T) {
 	}
 }
 
+// A violation without a time is ignored.
 func TestFaultsBeforeViolationUsesEarliestKnownTimeOfAnyCheck(t *testing.T) {
 	faults := []run.Fault{{ID: "f1", Start: 2}, {ID: "f2", Start: 6}, {ID: "f3", Start: 9}}
 	res := &run.Result{

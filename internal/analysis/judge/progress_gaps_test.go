@@ -11,13 +11,13 @@ import (
 	"brownout/internal/run"
 )
 
-// writeGapOf returns the tracker of a period whose longest gap is [start, end), and that has an earlier
-// acknowledgement.
+// writeGapOf returns a tracker whose longest time without an acknowledged write is [start, end). A write was
+// acknowledged before that time.
 func writeGapOf(start, end int64, tried int) writeGapTracker {
 	return writeGapTracker{longest: run.Progress{Start: start, End: end, Tried: tried}, anyAck: true}
 }
 
-// judgedGap returns the longest gap of a tracker with a verdict.
+// progressWithVerdict returns the tracker's longest gap, with the given verdict and message.
 func judgedGap(gap writeGapTracker, verdict, why string) run.Progress {
 	p := gap.longest
 	p.Verdict = verdict
@@ -67,6 +67,7 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 	}
 }
 
+// The same holds for an outage that the client caused.
 func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 	gap := writeGapOf(10*s, 16*s, 6)
 	timeouts := timedOutPutsAt(10*s, 11*s, 12*s, 13*s, 14*s, 15*s)
@@ -125,6 +126,7 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 	}
 }
 
+// A hang takes precedence. Among the outages that the testbed explains, the first of the longest is reported.
 func TestFirstOfLongestExcusedGapsIsReportedUnlessAnotherIsHang(t *testing.T) {
 	rec := recordEndingAt(60 * s)
 	rec.testbed.load = &run.LoadData{Stalls: []run.TimeRange{{Start: 0, End: 40 * s}}}
@@ -189,12 +191,14 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 	}
 }
 
+// A fault that starts after the load must not extend the outage so that it counts as a hang.
 func TestFaultAfterTheLoadDoesNotExtendAWriteGapToAHang(t *testing.T) {
 	rec := recordEndingAt(10*s, append([]history.Op{ackedPutOp(s, 2*s)}, timedOutPutsAt(7*s, 8*s, 9*s)...)...)
 	checkWholeValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
 		judgedGap(writeGapOf(7*s, 10*s, 3), verdictOK, ""))
 }
 
+// Among shards with the same verdict, the longest time without an acknowledged write decides.
 func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
 	type ops = []history.Op
 	type outcome struct {
@@ -228,6 +232,7 @@ func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
 	}
 }
 
+// An outage lasts from the first unanswered write to the next acknowledgement.
 func TestWriteGapLastsFromFirstUnansweredCallToNextAcknowledgement(t *testing.T) {
 	type ops = []history.Op
 	gap := func(start, end int64, tried int, firstAck int64) writeGapTracker {
@@ -292,6 +297,7 @@ func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 	}
 }
 
+// Two replicas are compared only if they belong to the same replica set and are at the same log index.
 func TestReplicasAreComparedWithinTheirSetAtEqualLogIndex(t *testing.T) {
 	state := func(node string, applied uint64, sum string) replicaState {
 		return replicaState{node: node, ReplicaData: run.ReplicaData{Applied: applied, SHA256: sum}}
@@ -383,6 +389,7 @@ func TestTimeInWhichNodeIsDownIsNotFaultFree(t *testing.T) {
 	checkWholeValue(t, "periods", rec.faultFreeSpans(nil), []span{{0, 2 * s}, {4 * s, 10 * s}})
 }
 
+// The history is so long that it is processed in several parts.
 func TestWriteGapContinuesAcrossPartsOfLongHistory(t *testing.T) {
 	// One put per millisecond for 30 s. Only those of the first second are acknowledged.
 	rec := recordEndingAt(30 * s)

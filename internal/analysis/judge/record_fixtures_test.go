@@ -7,7 +7,7 @@ import (
 
 // This file has helpers for tests that build a record directly from a few operations and events.
 
-// Of two shards, each of these keys belongs to the one that its name says.
+// These keys hash to the first and to the second shard of a target with two shards.
 const (
 	keyOfFirstShard  = "b"
 	keyOfSecondShard = "a"
@@ -68,7 +68,7 @@ func phaseBetween(name string, start, end int64) run.Phase {
 	return run.Phase{Name: name, Start: start, End: end}
 }
 
-// hostPhaseOfParts returns measurements of the host that consist of the given intervals.
+// hostPhaseWithIntervals returns the host measurements of one phase, which consist of the given CPU intervals.
 func hostPhaseOfParts(phase string, parts ...run.HostCPUInterval) []hostPhaseData {
 	return []hostPhaseData{{phase, run.HostData{Parts: parts}}}
 }

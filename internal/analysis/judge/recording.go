@@ -40,7 +40,7 @@ func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...m
 	rec.estimateDroppedOps()
 	rec.loadEntries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
-	// Time slices and trials split the intervals that a load tool summarizes, so parts of an interval must count.
+	// Accept partial summaries of a load tool, because time slices and trials do not align with the tool's intervals.
 	r.SummaryInterval = 0
 	r.RecoveryConfirmTime = stats.RecoveryDetectionTime
 	// Only the load's own time slices count toward the time that is needed to confirm a recovery.
@@ -103,7 +103,8 @@ func (rec *record) readForQueries(ctx context.Context, queries []metric.Query) (
 	return err
 }
 
-// Operations yields the selected operations, of the load or the background, that were due or in flight in a span.
+// Operations yields the operations that ops selects and that were due or in flight during s. It covers both scheduled
+// and background operations.
 func (r *Recording) Operations(ops metric.Ops, s metric.Span) iter.Seq[*history.Op] {
 	table := r.rec.measuredOps
 	if r.rec.isBackgroundKind(ops.Kind) {

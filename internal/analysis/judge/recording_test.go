@@ -36,7 +36,8 @@ func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
 	}{
 		{"a continuous load", nil, outcome{200, 200, 200, 200, 4 * s, stats.RecoveryDetectionTime}},
 		{
-			// The first 50 ms of a slice have three operations. The last 1.1 s of load begin at 8.9 s.
+			// The unmeasured first 50 ms of each slice hold three operations. The load's last 1.1 s begin at 8.9 s on
+			// the run's clock.
 			"the first and the last of four seconds", &plan.Turns{Slice: time.Second},
 			outcome{94, 94, 94, 94, 1900 * ms, 3100 * ms},
 		},
@@ -70,6 +71,7 @@ func TestRecordingCountsDroppedOperationsAndLoadEntries(t *testing.T) {
 	}
 }
 
+// The latencies of the load tool come from the packet capture.
 func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.T) {
 	tool := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true}
 	st := newLoadToolRun(tool)
@@ -82,6 +84,7 @@ func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.
 		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []metric.Span{{End: s}})), []int64{7 * ms})
 }
 
+// The workload's checker derives some metrics, such as delivery latency, and the checker needs the manifest.
 func TestRecordingNeedsManifestOnlyForOperationsThatCheckerDerives(t *testing.T) {
 	for _, tt := range []struct {
 		name    string

@@ -138,8 +138,8 @@ func firstEntryStart(res *run.Result, latest int64) int64 {
 	return latest
 }
 
-// markUnknownIfHostBusy returns r, with its class changed to unknown if r blames a loss of the store's capacity while
-// the host had less CPU time available than in the baseline.
+// markUnknownIfHostBusy changes the class of r to unknown if a busy host may explain it. That is the case if r blames a
+// loss of the store's capacity, and the host had less CPU time available than in the baseline.
 func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
 	if r.SustainedBy != run.SustainedByLostCapacity {
 		return &r

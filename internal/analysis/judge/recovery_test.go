@@ -15,7 +15,7 @@ import (
 )
 
 // newOutageRun returns a run with 20 puts per second, a timeout of 1 s, a fault from 4 s to 6 s, and a recovery phase
-// until 16 s. The puts that are due from 4 s to the time until are replaced with the attempts that fail returns.
+// until 16 s. For each put that is due between 4 s and until, it calls fail to get the put's failed attempts.
 func newOutageRun(until int64, fail func(due int64) []history.Op) (*record, *run.Result) {
 	var ops []history.Op
 	for due := int64(0); due < 16*s; due += 50 * ms {
@@ -47,7 +47,7 @@ func retriedTimedOutAttempt(due int64) []history.Op {
 	return ops
 }
 
-// summarizeRecovery returns the class and the period of r, after those of the time before a fix.
+// summarizeRecovery formats the class and the period of r. If r has a BeforeFix, its summary comes first.
 func summarizeRecovery(r *run.Recovery) string {
 	if r == nil {
 		return ""
@@ -192,6 +192,7 @@ func TestRecoveryClassUsesStateOfStoreAndClients(t *testing.T) {
 	}
 }
 
+// The queue must keep shrinking until the store has recovered.
 func TestHangIsStallIfStoresQueueShrankUntilItRecovered(t *testing.T) {
 	// The queue shrinks by 100 requests per second until 11 s, and then grows again.
 	shrinking := sampledTelemetry(t, run.RuntimeSource, 16*s, func(at int64) map[string]float64 {
@@ -303,7 +304,7 @@ func TestLostCapacityIsUnknownIfHostBecameBusy(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		sustainedBy string
-		before, now float64 // CPU share of other programs; before is also that of CPU steal
+		before, now float64 // CPU share of other programs in the baseline and later; before also sets the CPU steal
 		excused     bool
 	}{
 		{"a quiet host", run.SustainedByLostCapacity, 0, 0, false},

@@ -22,11 +22,10 @@ func (rec *record) refusedWritesWarning() string {
 		return (o.Outcome != history.OK || isAcknowledgedWrite(o)) && !o.Kind.IsRead() && !isUnsent(o) &&
 			!o.ClientFailure().Certain()
 	}
-	// onset marks where the failures began. It is the write from which on the failed writes outnumber the acknowledged
-	// writes by the largest margin.
+	// onset is the write at which the failures began. It is chosen so that, from this write on, failures outnumber
+	// successes by the largest margin.
 	var onset struct {
-		// index is the number of earlier writes, and lead is the number of their failures minus that of their
-		// successes.
+		// index is the number of writes before the onset, and lead is their failures minus their successes.
 		index, lead int
 		call        int64
 	}

@@ -70,6 +70,7 @@ func TestWarningOnRefusedWritesOmitsMissingErrorText(t *testing.T) {
 		"the store refused 10 of the 10 writes (100 %) of the run")
 }
 
+// The store must have accepted a write, and then refused most writes for lack of space.
 func TestStoreIsFullIfItAcceptedWritesAndThenRefusedMostForLackOfSpace(t *testing.T) {
 	// The gap has the four operations from 1 s to 4 s.
 	for _, tt := range []struct {

@@ -49,7 +49,8 @@ func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 		case e.Type == run.NodeStarted && e.Node == exit.Node:
 			started = max(started, e.T)
 		case e.Kind != diskErrorFaultKind || !reaches[e.Fault]:
-		// A failed call can end a process before the fault's event is recorded, but not before the trigger's event.
+		// The trigger's event counts too, because the failed system call can end the process before FaultFired is
+		// recorded.
 		case e.Type == run.TriggerFired, e.Type == run.FaultFired:
 			failing = max(failing, e.T)
 		case e.Type == run.FaultHealed, e.Type == run.FaultFailed:
@@ -59,10 +60,11 @@ func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 	return failing > 0 && (healed < failing || started <= healed)
 }
 
-// applySearchLimits adjusts the progress verdict of a run that belongs to a search for failures (hunt or crashtest). A
-// hang that is shorter than the search's recovery timeout counts only as a stall. A stall that would fail the run
-// becomes unknown if other programs used most of the CPU time, because such runs share the host and do not record how
-// long the nodes waited for a CPU.
+// applySearchLimits adjusts the progress verdict of a run of `brownout hunt` or `brownout crashtest`. A hang that is
+// shorter than the recovery timeout counts only as a stall.
+//
+// If other programs used most of the CPU time, a verdict that would fail the run becomes unknown. Such runs share the
+// host, and do not record how long the nodes waited for a CPU.
 func (rec *record) applySearchLimits(p *run.Progress) {
 	limits := rec.plan.Search
 	if limits == nil {

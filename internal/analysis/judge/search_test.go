@@ -57,7 +57,7 @@ func TestStallFailsBugSearchRunOnlyIfItExceedsTimeLimits(t *testing.T) {
 			st := newSearchRun(tt.recovery, tt.maxStall)
 			st.timeOutWrites(8500*ms, 15*s)
 			st.events = append(st.events, tt.events...)
-			// The run has no final read of its last key, so it is undecided unless it fails.
+			// The last key has no final read, so a run that does not fail is inconclusive with the reason Undecided.
 			if res := mustJudge(t, st.files(t)); res.Progress.Verdict != tt.progress || res.Reason != tt.want {
 				t.Errorf("progress %s, reason %s (%s); want %s, %s", res.Progress.Verdict, res.Reason, res.Why,
 					tt.progress, tt.want)
@@ -104,6 +104,7 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 	}
 }
 
+// The fault must have affected the very process that exited.
 func TestExitIsAttributedToADiskErrorThatReachedTheSameProcess(t *testing.T) {
 	diskError := func(at int64, kind run.EventType) run.Event {
 		return run.Event{T: at, Type: kind, Fault: "f1", Kind: diskErrorFaultKind, Nodes: []string{"n2"}}
@@ -141,6 +142,7 @@ func TestExitIsAttributedToADiskErrorThatReachedTheSameProcess(t *testing.T) {
 	}
 }
 
+// On a busy host, the verdict on a longer hang becomes unknown.
 func TestSearchLimitsDowngradeShortHangsAndGapsOnABusyHost(t *testing.T) {
 	const busy = "gap; but other programs used 90 % of the host's CPU time from 10s to 16s (more than 15 %)"
 	gap := func(verdict string, end int64) run.Progress {
@@ -193,6 +195,7 @@ func TestStallIsCountedFromTheLastNodeStartWithinIt(t *testing.T) {
 	}
 }
 
+// With a load tool the verdict is inconclusive instead, and with an HTTP load the stall is ignored.
 func TestLongStallFailsASearchOnlyWithABuiltInKeyedLoad(t *testing.T) {
 	const why = "gap, longer than any plan and its recovery timeout of 6s"
 	for _, tt := range []struct {

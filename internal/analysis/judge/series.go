@@ -376,7 +376,7 @@ func (s *seriesScan) combineReadings() metric.Reading {
 }
 
 // rateDuration returns the time, in ns, by which an increase is divided to give a rate. If the selector names a role,
-// such as leader, that time is the whole period, because the role moves from node to node and the nodes' increases are
+// such as leader, it returns the whole period: the role moves from node to node, and the increases of those nodes are
 // added up.
 func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
 	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
@@ -452,8 +452,8 @@ type histogram struct {
 	lastSampleAt, minInterval int64
 }
 
-// reading computes the statistic by interpolating within a bucket, as Prometheus does. The bucket's bounds become the
-// bounds of the reading.
+// reading computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does. The
+// result's Low and High are the bounds of that bucket.
 func (h *histogram) reading(s metric.Series) metric.Reading {
 	r := metric.Reading{What: "observations of a histogram"}
 	if s.Name == metric.Fsync {

@@ -152,6 +152,8 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 	}
 }
 
+// Samples of durations and of replication lag are dropped if they were taken during a disturbance. Counts and totals
+// keep them.
 func TestDisturbedSamplesAreDroppedOnlyFromDurationsAndLag(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -175,6 +177,7 @@ func TestDisturbedSamplesAreDroppedOnlyFromDurationsAndLag(t *testing.T) {
 	}
 }
 
+// An fsync that may have started before the period does not count.
 func TestFsyncCountsInThePeriodInWhichItCertainlyStarted(t *testing.T) {
 	// sample returns a sample with one fsync in each of the buckets that start at the given lower bounds.
 	sample := func(at int64, lows ...int64) run.Sample {

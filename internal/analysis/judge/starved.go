@@ -30,9 +30,9 @@ const (
 	// minIdleShareForMoreClients is the smallest idle fraction at which the CPUs could serve more clients.
 	minIdleShareForMoreClients = 0.35
 
-	// maxLostShareIfConfined is the largest fraction of a closed loop's time that is attributed to starvation if the
-	// testbed is confined to some of the host's CPUs. Such a testbed can use all of its CPU time, and without this
-	// limit a period could have no time left in which to measure anything.
+	// maxLostShareIfConfined caps the fraction of a closed loop's time that is attributed to CPU starvation, if the
+	// testbed may use only some of the host's CPUs. Such a testbed can use all of its CPU time, so without the cap no
+	// time would remain in which to measure a rate.
 	maxLostShareIfConfined = 0.90
 )
 
@@ -47,7 +47,7 @@ type cpuUsage struct {
 
 func (u cpuUsage) testbedAndStealShare() float64 { return u.Testbed + u.Stolen }
 
-// lostShare returns the fraction of a closed loop's time that starvation may have cost.
+// lostShare returns the fraction of its time that a closed-loop load may have lost to CPU starvation.
 func (u cpuUsage) lostShare() float64 {
 	if u.confined {
 		return min(u.testbedAndStealShare(), maxLostShareIfConfined)
@@ -196,7 +196,7 @@ func (rec *record) starvationFailureShare(s span, starved []span, selected func(
 	return float64(failed) / float64(max(all, 1))
 }
 
-// starvedWriteTime returns how long during s the testbed starved the nodes so that most writes timed out.
+// starvedWriteTime returns the time in s in which most writes timed out because the testbed was starved of CPU time.
 func (rec *record) starvedWriteTime(s span) (sum int64) {
 	starved := spansOf(rec.starvedIntervalsIn([]span{s}))
 	for _, part := range starved {

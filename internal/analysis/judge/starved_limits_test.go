@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// saturatedByTestbed is the CPU use of a starved testbed. It costs a closed loop half of its time.
+// saturatedByTestbed is the CPU use of a starved testbed, under which a closed-loop load loses half of its time.
 var saturatedByTestbed = run.CPUUse{Testbed: 0.375, Stolen: 0.125}
 
 func hostPartUsing(from, to int64, use run.CPUUse) run.HostCPUInterval {
@@ -22,7 +22,8 @@ func addPhaseWithParts(rec *record, parts ...run.HostCPUInterval) *record {
 	return rec
 }
 
-// putsWithTimeouts returns n puts, one every 10 ms from the given time on, of which the first few timed out.
+// putsWithTimeouts returns n puts, one every 10 ms from the given time on. timeouts is how many of the first puts timed
+// out.
 func putsWithTimeouts(from, n int64, timeouts int) []history.Op {
 	ops := okPutsEvery10ms(from, from+n*10*ms, ms)
 	for i := range timeouts {
@@ -32,6 +33,7 @@ func putsWithTimeouts(from, n int64, timeouts int) []history.Op {
 	return ops
 }
 
+// The CPUs must be saturated, mostly by the testbed and not by other programs.
 func TestCPUsAreStarvedIfSaturatedMostlyByTheTestbed(t *testing.T) {
 	for _, tt := range []struct {
 		name                         string
@@ -55,6 +57,7 @@ func TestConfinedTestbedLosesAtMostNineTenthsOfItsTime(t *testing.T) {
 	checkWholeValue(t, "confined", cpuUsage{CPUUse: all, confined: true}.lostShare(), 0.9)
 }
 
+// CPU steal is ignored while a CPU fault is active.
 func TestCPUUsagePrefersTheTestbedsCPUsAndIgnoresStealDuringACPUFault(t *testing.T) {
 	own := run.CPUUse{Testbed: 1}
 	confined := hostPartUsing(s, 2*s, saturatedByTestbed)
@@ -113,6 +116,7 @@ func TestWorkFitsOnOneCPUIfThatCPUWouldNotBeSaturated(t *testing.T) {
 	}
 }
 
+// It is enough that the phase was starved of CPU time on average.
 func TestAllIntervalsOfAPhaseCountIfItWasStarvedOnAverage(t *testing.T) {
 	full := run.CPUUse{Testbed: 1}
 	idle := run.CPUUse{Idle: 1}
@@ -127,6 +131,7 @@ func TestAllIntervalsOfAPhaseCountIfItWasStarvedOnAverage(t *testing.T) {
 	})
 }
 
+// The overlap must be at least half of the starved interval, or half of the period.
 func TestStarvedIntervalCountsIfItOverlapsHalfOfItselfOrOfThePeriod(t *testing.T) {
 	rec := addPhaseWithParts(newSmallRecord(t), hostPartUsing(2*s, 4*s, saturatedByTestbed))
 	for period, want := range map[span]int{
@@ -139,6 +144,7 @@ func TestStarvedIntervalCountsIfItOverlapsHalfOfItselfOrOfThePeriod(t *testing.T
 	}
 }
 
+// More than half of the operation's time must lie within the starvation.
 func TestFailureIsAttributedToStarvationOnlyIfItMostlyOverlapsIt(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
@@ -224,6 +230,7 @@ func TestStarvationIsSearchedForOnlyAroundUnverifiedFaults(t *testing.T) {
 	}
 }
 
+// The limit must be met once the time lost to the starvation has been subtracted.
 func TestStarvationExcusesOnlyMissesThatDisappearWithoutIt(t *testing.T) {
 	const open, closed = false, true
 	baseline := okPutsEvery10ms(0, 4*s, ms)
@@ -268,6 +275,7 @@ func TestStarvationExcusesOnlyMissesThatDisappearWithoutIt(t *testing.T) {
 	}
 }
 
+// An operation that the store refused keeps its outcome.
 func TestOperationsDueDuringStarvationCountAsServedUnlessRefused(t *testing.T) {
 	op := func(due int64, outcome history.Outcome, message string) history.Op {
 		return history.Op{Kind: history.Put, Outcome: outcome, Error: message, Due: due, Call: due + 1, Return: due + 9}
@@ -294,6 +302,7 @@ func TestOperationsDueDuringStarvationCountAsServedUnlessRefused(t *testing.T) {
 	checkStopsAfterFirst(t, rec.opsDuring(0, 200))
 }
 
+// The busier of the host's CPUs and the testbed's CPUs decide.
 func TestAdviceForWaitingOperationsFollowsTheBusierCPUs(t *testing.T) {
 	const more = "use more clients or a lower rate"
 	for _, tt := range []struct {

@@ -79,6 +79,7 @@ func TestDueOperationsComeFromTheTableThatHoldsTheirKind(t *testing.T) {
 	}
 }
 
+// Spans are grouped if they are less than one second apart.
 func TestSpansLessThanOneSecondApartAreReadTogether(t *testing.T) {
 	groups := groupNearbySpans([]metric.Span{
 		{Start: s, End: 2 * s}, {Start: 3*s - 1, End: 4 * s}, {Start: 5 * s, End: 6 * s},

@@ -106,9 +106,8 @@ func (rec *record) hasIntervalSummaries() bool {
 	return o != nil && o.Kind == history.IntervalMean
 }
 
-// useOnlyWholeSummaries makes source compute means and rates only from those of a load tool's interval summaries that
-// lie wholly within the period. A summary that crosses a boundary of the period mixes two periods. Errors are always
-// counted.
+// useOnlyWholeSummaries makes source ignore a load tool's summary for means and rates unless the summary's interval
+// lies wholly within the measured period. Any other summary mixes two periods. Errors are always counted.
 func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 	intervals := rec.index().summaryIntervals()
 	trimToIntervals := func(spans []metric.Span) (out []metric.Span) {
@@ -155,8 +154,8 @@ func (rec *record) useCapturedLatencies(source *metric.Source) {
 	}
 }
 
-// withCapturedLatencies returns all with its latencies replaced by those that the packet capture on the clients' link
-// measured in period, if the run has them. See also [record.useCapturedLatencies].
+// withCapturedLatencies replaces the latencies in all with those that the packet capture on the clients' link measured
+// in period. It returns all unchanged if the run has no captured latencies. See also [record.useCapturedLatencies].
 func (rec *record) withCapturedLatencies(all run.Ops, period []metric.Span) run.Ops {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
@@ -260,8 +259,9 @@ func (j *judgement) assessTool() {
 	}
 }
 
-// toolDownExcuse returns a reason if an expectation on errors or latency passed in a period in which the load tool
-// failed. The tool's output has no record of the requests that it could not send then.
+// toolDownExcuse returns a message if an expectation on errors or latency passed in a period in which the load tool was
+// down. Such a pass is unreliable, because the tool's output omits the requests that it could not send. Otherwise it
+// returns "".
 func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 	t := j.res.Load.Tool
 	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Expression) ||

@@ -87,6 +87,7 @@ func TestSummariesThatCrossABoundaryOfThePeriodAreLeftOut(t *testing.T) {
 	}
 }
 
+// The tool's report states whether the capture also replaces the mean.
 func TestCapturedLatenciesReplaceThoseOfTheToolIfItsReportSaysSo(t *testing.T) {
 	type latencies struct {
 		single, means           []int64
@@ -157,7 +158,7 @@ func TestSourceOfAToolWithoutAReportIsInferredFromItsHistory(t *testing.T) {
 
 func TestProblemsOfALoadToolAreReportedByTheirSeverity(t *testing.T) {
 	type report struct {
-		load     run.Load // without the tool's own report
+		load     run.Load // the load's result, with its Tool field cleared
 		problem  finding
 		warnings []string
 	}
@@ -265,6 +266,7 @@ func TestPassIsDoubtedIfTheToolWasDownDuringThePeriod(t *testing.T) {
 	}
 }
 
+// A tool is stalled if it completes no requests, or keeps exiting with errors, at the end of the load.
 func TestToolIsStalledIfSilentOrFailingAtTheEndOfTheLoad(t *testing.T) {
 	const end = 20 * s
 	until := func(last int64) []history.Op { return toolRequestsReturning(100*ms, last) }
@@ -361,6 +363,7 @@ func TestStallOfALoadWithoutKeysIsBlamedOnTheLoad(t *testing.T) {
 	}
 }
 
+// The tool counts as active if it completed a request at most one summary interval and 100 ms before the fault.
 func TestToolWasActiveIfItCompletedARequestWithinOneSummaryBeforeAFault(t *testing.T) {
 	summaries := &run.Tool{Interval: s}
 	for _, tt := range []struct {

@@ -41,8 +41,8 @@ func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards
 	return kinds, shards
 }
 
-// measurableTime returns the time in spans that counts toward a rate. It excludes the time slices of another load, and
-// time that rec.correction removes.
+// measurableTime returns the time by which a count in spans is divided to give a rate. It excludes the time slices of
+// another load, and the time that rec.correction attributes to disturbances.
 func (rec *record) measurableTime(spans []metric.Span) int64 {
 	var all, offered int64
 	for _, s := range spans {
@@ -95,9 +95,9 @@ func (rec *record) baselineBand(base span) stats.BaselineBand {
 	return band
 }
 
-// maxHealsSearched limits how far ahead the recovery from a fault is searched for, as a number of later heals. If the
-// clients have not recovered by then, their recovery from the later fault is used. This keeps the search linear in a
-// run with many repeated faults.
+// maxHealsSearched bounds the search for the recovery from a fault: the search stops after this many later heals. If
+// the clients have not recovered by then, their recovery from the last of those heals is used. This keeps the search
+// linear in a run with many repeated faults.
 const maxHealsSearched = 32
 
 // A recoveryTimeTarget holds the end of a fault or load entry, and a pointer to the field that receives its recovery

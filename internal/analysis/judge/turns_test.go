@@ -110,6 +110,7 @@ func putsSlowIn(slow ...span) []history.Op {
 	return ops
 }
 
+// If the clients have not recovered within maxHealsSearched later heals, their recovery from the later heal is used.
 func TestRecoveryFromAnEarlyHealFallsBackOnThatOfALaterHeal(t *testing.T) {
 	// The search from the first heal, at 4.05 s, ends soon after the last, at 7.2 s. It moves in steps of 100 ms.
 	for _, tt := range []struct {
@@ -135,6 +136,7 @@ func TestRecoveryFromAnEarlyHealFallsBackOnThatOfALaterHeal(t *testing.T) {
 	}
 }
 
+// If two loads take turns, the recovery time includes the time slices of the other load.
 func TestRecoveryTimeIncludesTheTimeSlicesOfTheOtherLoad(t *testing.T) {
 	ops := putsSlowIn(span{4 * s, 5500 * ms}) // from 8 s to 11.5 s on the run's clock
 	for i, o := range ops {

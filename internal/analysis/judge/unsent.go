@@ -96,8 +96,8 @@ func (rec *record) estimateDroppedOps() {
 	addDropped(left, last.due, max(last.due, rec.loadEnd()))
 }
 
-// unsentOpsExcuse returns a reason if operations that were sent too late or never may have changed an expectation's
-// verdict, or "".
+// unsentOpsExcuse returns a message if the expectation's verdict may be due to operations that were sent too late or
+// never. Otherwise it returns "".
 func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 	if p.err != nil || !j.rec.testbed.hasStallTimes() {
 		return ""

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
+// An operation was never sent if it was dropped, or if it failed with a message and took no time.
 func TestOperationIsUnsentIfDroppedOrFailedInNoTime(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -25,6 +26,7 @@ func TestOperationIsUnsentIfDroppedOrFailedInNoTime(t *testing.T) {
 	}
 }
 
+// They are included only in the mode unsentAsSlowest.
 func TestDroppedOperationsAreYieldedOnlyIfTheyCountAsSlowest(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
 	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
@@ -77,6 +79,7 @@ func TestEachGapInTheIDsOfALargeHistoryCountsOnce(t *testing.T) {
 	checkWholeValue(t, "due times", collectDueTimes(rec.dropped.All()), want)
 }
 
+// They matter if they could have changed the expectation's verdict.
 func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T) {
 	const (
 		noErrors = "errors in recovery = 0"

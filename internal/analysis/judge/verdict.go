@@ -79,7 +79,8 @@ func (j *judgement) decideVerdict() {
 	consider(run.Inconclusive, j.rec.findUnverifiedResource())
 	for i := range res.Faults {
 		f := res.Faults[i]
-		// A restart that the host delayed changes latencies, but the crash that the checks need still happened.
+		// If the only deviation is a late restart, the crash still happened as the history checks require. Only
+		// latencies are affected.
 		if f.Bit != run.EffectVerified && f.Measured[run.OnlyRestartLateKey] == true && !j.needsTiming {
 			warning := fmt.Sprintf("fault %s %s took effect, but the restart was late: %s", f.ID, f.Kind, f.Why)
 			res.Warnings = append(res.Warnings, oneLine(warning))
@@ -96,7 +97,7 @@ func (j *judgement) decideVerdict() {
 	if found.why == "" {
 		found = finding{run.AllChecksPassed, j.passMessage()}
 	}
-	// If a more severe reason outranks a crash or a failure to recover, report that as a warning.
+	// If the verdict has a more severe reason, report a node crash or a failure to recover as a warning.
 	if hidden := cmp.Or(j.findNodeCrash(), failed); hidden.why != "" && hidden != found {
 		res.Warnings = append(res.Warnings, oneLine(hidden.why))
 		res.HiddenReason = hidden.reason
@@ -136,8 +137,8 @@ func (j *judgement) decideVerdict() {
 	j.excuseHostPolicy()
 }
 
-// writeGapExcuse returns the reason why a gap in acknowledged writes may not be a hang of the store, although it was
-// long enough. It returns the zero finding if there was no such gap.
+// writeGapExcuse handles a period without acknowledged writes that was long enough to be a hang. It returns a finding
+// if something other than the store may have caused that period, and the zero finding otherwise.
 func (j *judgement) writeGapExcuse() finding {
 	p := j.res.Progress
 	switch {
@@ -292,8 +293,8 @@ func (j *judgement) noReadsReason() string {
 		"and the final reads check only the end state", j.rec.measuredOps.Len())
 }
 
-// withUnverifiedFault appends the first unverified fault to a reason for an inconclusive verdict, since the fault may
-// be its cause or its consequence.
+// withUnverifiedFault extends cause, the finding behind an inconclusive verdict, with a description of the first
+// unverified fault. Either problem may have led to the other.
 func (j *judgement) withUnverifiedFault(cause finding) finding {
 	if cause.reason == run.SetupFailed || cause.reason == run.ToolBroken || cause.reason == run.LoginRefused {
 		return cause // Append nothing, because the message ends with a command's output or a remedy.
@@ -369,7 +370,8 @@ func (j *judgement) passMessage() string {
 func (j *judgement) evaluateExpectations(runProblem finding) {
 	unsteady := j.unsteadyBaselineReason()
 	excuse := runProblem
-	// The reason TooLittle means that a backlog explains the gap. The store caused that backlog, so it is no excuse.
+	// The reason TooLittleData means that a backlog explains the gap. The store caused that backlog, so it is no
+	// excuse.
 	if gap := j.writeGapExcuse(); gap.reason != run.TooLittleData {
 		excuse = cmp.Or(excuse, gap)
 	}

@@ -39,7 +39,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		edit         judgementEdit
 		verdict      run.Verdict
 		reason       run.Reason
-		mentions     string // what the explanation says about the baseline
+		mentions     string // the expected remark about the baseline in the explanation
 	}{
 		{"a miss", missed, unchanged, run.Fail, "", ""},
 		{"a miss with a write gap", missed, judgingProgress(verdictUnknown, ""), run.Inconclusive, run.TestbedLate, ""},
@@ -96,6 +96,7 @@ func TestRunWithoutExpectationsHasAnEmptyListOfThem(t *testing.T) {
 	}
 }
 
+// The recovery time is measured again with each third of the baseline as the reference.
 func TestRecoveryTimeIsMeasuredAgainAgainstEachThirdOfTheBaseline(t *testing.T) {
 	// After the heal at 4 s, puts take 4 ms. That is normal only if the first third of the baseline was as slow.
 	for firstThird, want := range map[int64]bool{4 * ms: true, ms: false} {

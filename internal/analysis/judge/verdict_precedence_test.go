@@ -53,7 +53,7 @@ func judgingProgress(verdict string, reason run.Reason) judgementEdit {
 	}
 }
 
-// judgingFault adds a fault on n1 from 2 s to 3 s that was healed.
+// withHealedFault returns an edit that adds a fault on n1, which lasts from 2 s to 3 s and is healed.
 func judgingFault(kind string, effect run.Bit, measured map[string]any) judgementEdit {
 	return func(j *judgement) {
 		j.res.Faults = append(j.res.Faults, run.Fault{
@@ -63,13 +63,13 @@ func judgingFault(kind string, effect run.Bit, measured map[string]any) judgemen
 	}
 }
 
-// judgingClientCrash adds a crash of the client program at 5 s.
+// addClientCrash adds a crash of the client program at 5 s.
 func judgingClientCrash(j *judgement) {
 	j.rec.history.numOps = 800
 	j.rec.history.clientCrashes = clientCrashes{1, 5 * s, "the client exited", history.ClientExited}
 }
 
-// These are the messages for [judgingClientCrash], [judgingNodeCrash] and [judgingHostOOM].
+// These are the expected messages after the edits [addClientCrash], [addNodeCrash] and [addHostOOMKill].
 const (
 	judgedClientCrash = "the client exited (1 of 800 requests ended that way)"
 	judgedNodeCrash   = "n1 exited unexpectedly at 2s: exit 1; its log is in nodes/n1/"
@@ -84,7 +84,7 @@ var (
 	judgingHostOOM   = judgingEvent(run.Event{T: 2 * s, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{})})
 	judgingInterrupt = judgingEvent(run.Event{T: 8 * s, Type: run.Interrupted})
 	judgingViolation = judgingCheck(run.Check{Verdict: run.Violation, Reason: run.WriteLost, Why: "lost"})
-	// judgingFaultEvent makes a client crash tolerable, because the crash then follows a fault.
+	// addFaultEvent adds the start of a fault at 1 s. A client crash after a fault does not invalidate the run.
 	judgingFaultEvent = judgingEvent(run.Event{T: s, Type: run.FaultFired})
 )
 
@@ -463,6 +463,7 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 	}
 }
 
+// The client program must have crashed on at least half of the writes.
 func TestUnexplainedWriteGapIsBlamedOnTheClientOnlyIfItFailedMostWrites(t *testing.T) {
 	gap := judgingProgress(verdictUnknown, "")
 	failedWrite := func(j *judgement) {
@@ -528,6 +529,7 @@ func TestUndecidedCheckIsReportedBeforeACheckWithoutData(t *testing.T) {
 	}
 }
 
+// This applies only to the key-value workload.
 func TestLinearizabilityOfKeysNeedsACompletedRead(t *testing.T) {
 	const none = "nothing observed: none of the workload's 1 operations was a completed read, " +
 		"and the final reads check only the end state"
@@ -552,6 +554,7 @@ func TestLinearizabilityOfKeysNeedsACompletedRead(t *testing.T) {
 	}
 }
 
+// Nothing is appended to a reason that already explains the fault, or that ends with a command's output or a remedy.
 func TestUnverifiedFaultIsAppendedOnlyToReasonsThatDoNotExplainIt(t *testing.T) {
 	const appended = "x; fault f1 net.delay did not take effect as requested: late"
 	faults := []judgementEdit{judgingFault("disk.delay", run.EffectVerified, nil), judgingFault("net.delay", run.EffectAbsent, nil)}

@@ -157,6 +157,7 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 	}
 }
 
+// It counts only as a stall if the scenario expects it, or if a fix ended it.
 func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
 	metastable := run.Recovery{Class: run.Metastable, SustainedBy: run.SustainedByRetries, Start: 4 * s, End: 9 * s}
 	for _, tt := range []struct {
@@ -178,6 +179,7 @@ func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
 	}
 }
 
+// A limit above the offered rate would be missed on an idle host too.
 func TestCPUStarvationDoesNotExplainMissingThroughputAboveOfferedRate(t *testing.T) {
 	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.ExpectationMissed} {
 		st := newHealthyRun()
@@ -302,6 +304,7 @@ func TestEachKindOfViolationIsComparedWithMatchingStoreGuarantee(t *testing.T) {
 	}
 }
 
+// A fault must be injected, take effect, overlap an operation and be healed.
 func TestFaultCountsAsVerifiedOnlyIfItTookEffectUnderLoadAndWasHealed(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
