@@ -16,7 +16,7 @@ var logFileNames = [2]string{"stderr.log", "stdout.log"}
 
 // Limits on how much of a log is read and reported.
 const (
-	maxReadBytes = 4 << 20 // bytes read from each file between two marks
+	maxReadBytes = 4 << 20 // maximum bytes read from each file between two log positions
 	maxLineBytes = 300     // length of each reported line
 	maxTailLines = 20
 	maxTailBytes = 16 << 10
@@ -81,7 +81,7 @@ func (l Log) DescribeExitedNode(node, state, reason string) run.FailedNode {
 // ExitReason returns the log line that explains the exit of a process, or "". started is the log position at which the
 // process started. exitedWithError is true if the process exited with an error code and was not killed.
 func (l Log) ExitReason(started Position, exitedWithError bool) string {
-	const maxRecentLines = 100 // an error before this many final lines probably did not end the process
+	const maxRecentLines = 100 // an error further from the end of the log probably did not cause the exit
 	end := l.End()
 	lines := l.readLines(Position{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
 	if found := findMostSevere(lines, rankFatal); found.rank == rankFatal {
@@ -106,8 +106,8 @@ func (l Log) ExitReason(started Position, exitedWithError bool) string {
 	return stderr[len(stderr)-1].displayText()
 }
 
-// describe returns a [run.FailedNode] that quotes the line found as its first error, together with the tail of the file
-// that contains the line. If that file is unknown, describe uses the first file that has any lines.
+// describe returns a [run.FailedNode] whose first error is the log line found. It also holds the tail of the file that
+// contains that line or, if that file is unknown, of the first file that has any lines.
 func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	out := run.FailedNode{Node: node, State: state, FirstError: found.displayText()}
 	end := l.End()
@@ -127,7 +127,7 @@ func (l Log) describe(node, state string, found logLine) run.FailedNode {
 	return out
 }
 
-// readLines returns the non-blank lines between two marks, file by file.
+// readLines returns the non-blank lines between two log positions, file by file.
 func (l Log) readLines(from, to Position) (out []logLine) {
 	for i, name := range logFileNames {
 		f, err := l.FS.Open(path.Join(l.Dir, name))
