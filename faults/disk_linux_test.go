@@ -25,7 +25,7 @@ import (
 // gives if the fault is not injected; "|" separates alternatives.
 var diskFaultCases = []struct {
 	kind           string
-	dose           faults.Dose
+	params         faults.Dose
 	changed        faults.Dose
 	whyNotVerified string
 }{
@@ -61,8 +61,8 @@ func TestDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 			t.Parallel()
 			bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 			for _, d := range paramSets {
-				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
-					checkDiskProvider(t, bench, d.kind, d.dose, d.changed)
+				t.Run(fmt.Sprint(d.kind, " ", d.params), func(t *testing.T) {
+					checkDiskProvider(t, bench, d.kind, d.params, d.changed)
 				})
 			}
 		})
@@ -129,9 +129,9 @@ func TestDiskFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, d := range diskFaultCases {
-		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
+		t.Run(fmt.Sprint(d.kind, " ", d.params), func(t *testing.T) {
 			t.Parallel()
-			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second,
+			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.params, time.Second,
 				d.whyNotVerified)
 		})
 	}
