@@ -358,6 +358,6 @@ func backOff(ctx context.Context, deadline time.Time, pause *time.Duration) bool
 }
 
 // unknownNodeError returns the error for a value of workload.endpoints that is neither a routing mode nor a node name.
-func unknownNodeError(prefer string) error {
-	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", prefer)
+func unknownNodeError(routing string) error {
+	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", routing)
 }

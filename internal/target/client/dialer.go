@@ -30,8 +30,8 @@ type Dialer struct {
 
 	// These count the clients created so far: those with "any" or "round_robin" routing, and those with "leader"
 	// routing.
-	spreadClientCount, leaderClientCount atomic.Int64
-	mu                                   sync.Mutex
+	distributedClientCount, leaderClientCount atomic.Int64
+	mu                                        sync.Mutex
 	// shared holds the state of each cluster that has open clients, keyed by the cluster's endpoints.
 	shared map[string]*sharedState
 }
@@ -63,7 +63,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		c.mayStayWithOldLeader = d.leaderClientCount.Add(1)%2 == 0
 	case plan.RouteAny, plan.RouteRoundRobin:
 		c.roundRobin = to.Routing == plan.RouteRoundRobin
-		c.membership.clientIndex = int(d.spreadClientCount.Add(1) - 1)
+		c.membership.clientIndex = int(d.distributedClientCount.Add(1) - 1)
 		c.homeIndex = c.membership.clientIndex % len(to.Endpoints)
 	case "nearest":
 	case workload.RouteByClient:

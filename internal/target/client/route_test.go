@@ -76,12 +76,12 @@ func (s *store) leaderOf(ctx context.Context, node string) (leader string, err e
 	return leader, nil
 }
 
-// An execCaller is a fake caller that manages its own connections, like a user-supplied client program.
-type execCaller struct{ *store }
+// An fakeProgramCaller is a fake caller that manages its own connections, like a user-supplied client program.
+type fakeProgramCaller struct{ *store }
 
-func (execCaller) Close() error { return nil }
+func (fakeProgramCaller) Close() error { return nil }
 
-func (c execCaller) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
+func (c fakeProgramCaller) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
 	if err := c.contact(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
 		return Attempt{Result: OutcomeUnknown, Err: err, Broken: true}
 	} else if err != nil {
@@ -104,18 +104,18 @@ func (c execCaller) Call(ctx context.Context, addr string, _ time.Time, req hist
 	return a
 }
 
-// A nativeCaller is a fake caller that also implements [Opener] and [LeaderQuerier], like a built-in client.
-type nativeCaller struct {
-	execCaller
+// A fakeBuiltInCaller is a fake caller that also implements [Opener] and [LeaderQuerier], like a built-in client.
+type fakeBuiltInCaller struct {
+	fakeProgramCaller
 	connGeneration map[string]int
 }
 
-func (n nativeCaller) IsOpen(addr string) (open bool) {
+func (n fakeBuiltInCaller) IsOpen(addr string) (open bool) {
 	n.withLock(func() { open = n.connGeneration[addr] == n.restarts[addr]+1 })
 	return open
 }
 
-func (n nativeCaller) Open(ctx context.Context, addr string, _ time.Time) error {
+func (n fakeBuiltInCaller) Open(ctx context.Context, addr string, _ time.Time) error {
 	err := n.contact(ctx, addr, &n.dials)
 	if err == nil {
 		n.withLock(func() { n.connGeneration[addr] = n.restarts[addr] + 1 })
@@ -123,7 +123,7 @@ func (n nativeCaller) Open(ctx context.Context, addr string, _ time.Time) error 
 	return err
 }
 
-func (n nativeCaller) Leaders(ctx context.Context, addr string, _ time.Time) ([]string, error) {
+func (n fakeBuiltInCaller) Leaders(ctx context.Context, addr string, _ time.Time) ([]string, error) {
 	leader, err := n.leaderOf(ctx, addr)
 	return []string{leader}, err
 }
@@ -133,9 +133,9 @@ func (n nativeCaller) Leaders(ctx context.Context, addr string, _ time.Time) ([]
 func (s *store) dial(t *testing.T, leaderSource, prefer string, n int) (clients []workload.Client) {
 	d := &Dialer{New: func(workload.Cluster) (Caller, error) {
 		if leaderSource == "client" {
-			return nativeCaller{execCaller{s}, map[string]int{}}, nil
+			return fakeBuiltInCaller{fakeProgramCaller{s}, map[string]int{}}, nil
 		}
-		return execCaller{s}, nil
+		return fakeProgramCaller{s}, nil
 	}}
 	to := workload.Cluster{Endpoints: testEndpoints, Routing: prefer}
 	if leaderSource == "supervisor" {
@@ -214,7 +214,7 @@ func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
 }
 
 // After one request to the leader has timed out, all clients must reach the next leader soon after it is up.
-func TestClientsRecoverFromUnresponsiveLeaderAfterOneTimeout(t *testing.T) {
+func TestClientsRecoverFromUnresponsiveLeader(t *testing.T) {
 	for _, next := range []string{"n1", "n3"} { // The leader either restarts or is replaced.
 		forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 			s := newFakeStore("n1")
@@ -260,7 +260,7 @@ func TestClientsKeepSendingToSlowLeader(t *testing.T) {
 
 // After a failover, some clients must still read from the partitioned old leader. After one more timeout, all clients
 // must use the new leader.
-func TestSomeClientsReadFromOldLeaderBeforeAllSwitchToNewLeader(t *testing.T) {
+func TestClientsLeaveOldLeaderGradually(t *testing.T) {
 	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 		s := newFakeStore("n1")
 		clients := s.dial(t, leaderSource, "leader", 10)
@@ -291,7 +291,7 @@ func TestIdleClientDetectsLeaderChange(t *testing.T) {
 }
 
 // If the leader cannot be queried, reads must go to the leader that a redirected write has found.
-func TestReadsUseLeaderLearnedFromWriteRedirects(t *testing.T) {
+func TestReadsGoToLeaderThatWritesFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n2")
 		clients := s.dial(t, "none", "leader", 5)
@@ -394,7 +394,7 @@ func TestRoundRobinSkipsUnreachableNodes(t *testing.T) {
 }
 
 // The reply to a retried request must include how often it was sent, and the first error.
-func TestRetriedRequestReportsSendCountAndFirstRefusal(t *testing.T) {
+func TestReplyReportsEarlierFailedAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n1")
 		c := s.dial(t, "program", "n1", 1)[0]
