@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func (p *project) speaksAMQP() bool { return slices.Equal(p.shared.Client, []string{"amqp"}) }
+func (p *project) speaksAMQP() bool { return slices.Equal(p.targetDefaults.Client, []string{"amqp"}) }
 
 // rabbitSetting returns a RabbitMQ setting from the first replica that has it. It looks at the official image's
 // variable, then at a mounted rabbitmq.conf, and then at the variable of Bitnami's image.
@@ -42,5 +42,5 @@ func (p *project) amqpLogin() *plan.Auth {
 
 // virtualHost returns the virtual host in which the client declares its queues, or "" for the default.
 func (p *project) virtualHost() string {
-	return cmp.Or(p.shared.Database, p.rabbitSetting("RABBITMQ_DEFAULT_VHOST", "RABBITMQ_VHOST", "default_vhost"))
+	return cmp.Or(p.targetDefaults.Database, p.rabbitSetting("RABBITMQ_DEFAULT_VHOST", "RABBITMQ_VHOST", "default_vhost"))
 }

@@ -148,14 +148,14 @@ func (c *limitChecker) readReferenced(f sourceFile, n *yaml.Node, dir string) []
 
 // checkReferenced checks the compose file that n names. n's path is relative to dir, and the paths inside the named
 // file are relative to innerDir.
-func (c *limitChecker) checkReferenced(f sourceFile, n *yaml.Node, dir, home string) {
+func (c *limitChecker) checkReferenced(f sourceFile, n *yaml.Node, dir, innerDir string) {
 	c.fileCount++
 	if c.fileCount > maxFiles {
 		c.recordProblem(f, n, "include and extends form a cycle, or load more than %d files", maxFiles)
 	}
 	var doc yaml.Node
 	if yaml.Unmarshal(c.readReferenced(f, n, dir), &doc) == nil && len(doc.Content) > 0 {
-		c.checkFile(sourceFile{resolvePath(dir, c.interpolate(n)), doc.Content[0]}, home)
+		c.checkFile(sourceFile{resolvePath(dir, c.interpolate(n)), doc.Content[0]}, innerDir)
 	}
 }
 

@@ -57,7 +57,7 @@ type ResolvedProject struct {
 // unpacks nothing. shared holds the settings of the target as a whole: replicas take their port, client and probes from
 // it, and its Env holds the variables for interpolation. dir is the scenario's directory.
 func Resolve(spec Spec, shared plan.Program, dir string) ResolvedProject {
-	p := &project{spec: spec, shared: shared}
+	p := &project{spec: spec, targetDefaults: shared}
 	if !p.resolve(dir) {
 		return ResolvedProject{Errors: p.errors, Warnings: p.warnings}
 	}
@@ -69,7 +69,7 @@ func (p *project) replicaLogin() *plan.Auth {
 	if p.speaksAMQP() {
 		return p.amqpLogin()
 	}
-	if protocol := plan.ProtocolOf(p.shared.Client...); protocol.SQL {
+	if protocol := plan.ProtocolOf(p.targetDefaults.Client...); protocol.SQL {
 		login, _ := p.sqlLogin(protocol.Name)
 		var s secret.Set
 		s.Add("DATABASE_PASSWORD", login.Password)
@@ -78,7 +78,7 @@ func (p *project) replicaLogin() *plan.Auth {
 	}
 	first := p.services[slices.IndexFunc(p.services, func(s *service) bool { return s.isReplica })]
 	password := p.redisPassword(first)
-	if password == "" || !slices.Equal(p.shared.Client, []string{"redis"}) {
+	if password == "" || !slices.Equal(p.targetDefaults.Client, []string{"redis"}) {
 		return nil
 	}
 	var s secret.Set
@@ -154,10 +154,10 @@ func (p *project) assignRoles() {
 				"service %s runs once, so it is a job and no replica", s.Name)
 		}
 	}
-	defaultPort := plan.ProtocolOf(p.shared.Client...).Port
+	defaultPort := plan.ProtocolOf(p.targetDefaults.Client...).Port
 	replicas := explicitReplicas
 	if explicitReplicas == nil {
-		replicas = guessReplicas(undecided, cmp.Or(p.shared.Port, defaultPort))
+		replicas = guessReplicas(undecided, cmp.Or(p.targetDefaults.Port, defaultPort))
 	}
 	if len(replicas) == 0 {
 		p.addFieldError("file", "write services: {NAME: {replica: true}}",
@@ -169,7 +169,7 @@ func (p *project) assignRoles() {
 	}
 	for _, s := range replicas {
 		s.isReplica = true
-		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.serviceClientPort(s, defaultPort), declaredPort,
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.targetDefaults.Port, p.serviceClientPort(s, defaultPort), declaredPort,
 			defaultPort,
 			s.detectStore().port)
 		if s.port == 0 && !p.isDraft {
@@ -198,18 +198,18 @@ func (p *project) nodeGroups() (groups []plan.Group) {
 			program.Ready = p.healthProbe(s)
 		}
 		if s.isReplica {
-			program.Client = p.shared.Client
+			program.Client = p.targetDefaults.Client
 			program.Database = p.database()
-			program.Leader = p.shared.Leader
-			program.Guarantees = p.shared.Guarantees
-			if p.shared.Ready.Asked() {
-				program.Ready = p.shared.Ready
+			program.Leader = p.targetDefaults.Leader
+			program.Guarantees = p.targetDefaults.Guarantees
+			if p.targetDefaults.Ready.Asked() {
+				program.Ready = p.targetDefaults.Ready
 			}
 			if o.Leader != "" {
 				program.Leader = plan.Question{Node: o.Leader}
 			}
 			program.Leader.Node = p.replaceServiceNamesWithGroups(program.Leader.Node)
-			program.Leaders = p.shared.Leaders
+			program.Leaders = p.targetDefaults.Leaders
 		}
 		if o.Ready.Asked() {
 			program.Ready = o.Ready

@@ -45,7 +45,7 @@ networks:
 }
 
 // A bind mount or a volume must be marked as shared if one node can write to it and another node mounts it too.
-func TestWritableMountsUsedBySeveralNodesAreMarkedShared(t *testing.T) {
+func TestResolveDetectsMountsSharedBetweenNodes(t *testing.T) {
 	for _, c := range [][3]string{
 		{"./d:/x", "./d:/y:ro", "bind d  true bind d  true"},
 		{"./d/e/f:/x", "./d:/y", "bind d e/f true bind d  true"},
@@ -66,7 +66,7 @@ func TestWritableMountsUsedBySeveralNodesAreMarkedShared(t *testing.T) {
 }
 
 // Resolve must list the keys that it ignores. It must also unset an environment variable that has no value.
-func TestResolveRecordsIgnoredKeysAndUnsetsValuelessVariables(t *testing.T) {
+func TestResolveListsIgnoredComposeKeys(t *testing.T) {
 	r := resolveProject(t, `services: {db: {image: "db:1", ports: [7000], sysctls: {a: 1}, environment: [B]}}`, nil)
 	if got := formatContainers(r,
 		func(c *plan.Container) any { return c.Ignored }); got != "[sysctls (compose.yaml:1)]" {
@@ -78,7 +78,7 @@ func TestResolveRecordsIgnoredKeysAndUnsetsValuelessVariables(t *testing.T) {
 }
 
 // The archive records no digests, so the image is found only through an entry NAME@DIGEST=PATH.
-func TestImagePinnedByDigestNeedsAnExplicitArchiveEntry(t *testing.T) {
+func TestResolveExplainsHowToSupplyDigestPinnedImage(t *testing.T) {
 	ref := "db@sha256:" + strings.Repeat("1", 64)
 	entry := ref + "=images.tar"
 	r := resolveProject(t, "services: {a: {image: "+ref+"}, b: {image: tool}}", nil)

@@ -10,7 +10,7 @@ import (
 )
 
 // NewDraft must choose the replicas, the services that get faults and the client protocol.
-func TestStarterScenarioChoosesReplicasFaultTargetsAndClient(t *testing.T) {
+func TestStarterScenarioInfersServiceRoles(t *testing.T) {
 	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
 	for _, c := range [][2]string{
 		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},

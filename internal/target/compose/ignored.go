@@ -89,9 +89,9 @@ func (p *project) warnIgnored(services []*service) {
 
 // ignoreSetting warns that a service's setting has no effect, and records it as ignored. key is the setting's key in
 // the service, and description names the setting in the warning.
-func (p *project) ignoreSetting(service, key, hint, what string) {
-	p.addWarning(service, key, hint, "%s is ignored (%s)", what, service)
-	p.recordIgnored(service, key, what)
+func (p *project) ignoreSetting(service, key, hint, description string) {
+	p.addWarning(service, key, hint, "%s is ignored (%s)", description, service)
+	p.recordIgnored(service, key, description)
 }
 
 // recordIgnored records an ignored setting and its position, so that the verdict can list it if the service fails to

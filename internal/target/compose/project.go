@@ -46,8 +46,8 @@ func (p Problem) String() string {
 // A project holds the state of a compose project while it is being resolved.
 type project struct {
 	*types.Project
-	spec   Spec
-	shared plan.Program // program fields that the scenario sets on the target as a whole
+	spec           Spec
+	targetDefaults plan.Program // program fields that the scenario sets on the target as a whole
 	// isDraft is true while [NewDraft] generates a starter scenario. Missing images are then not an error.
 	isDraft          bool
 	dir, displayDir  string       // the scenario's directory, as an absolute path and as the user wrote it
@@ -90,7 +90,7 @@ func (p *project) load(dir string) bool {
 		return false
 	}
 	var env []string
-	for name, value := range p.shared.Env {
+	for name, value := range p.targetDefaults.Env {
 		env = append(env, name+"="+value)
 	}
 	p.projectDir = filepath.Dir(paths[0])

@@ -53,10 +53,10 @@ func (p *project) database() string {
 	if p.speaksAMQP() {
 		return p.virtualHost()
 	}
-	protocol := plan.ProtocolOf(p.shared.Client...)
+	protocol := plan.ProtocolOf(p.targetDefaults.Client...)
 	if !protocol.SQL {
 		return ""
 	}
 	_, database := p.sqlLogin(protocol.Name)
-	return cmp.Or(p.shared.Database, database)
+	return cmp.Or(p.targetDefaults.Database, database)
 }

@@ -21,9 +21,9 @@ type target struct {
 	// Program is the service's program. The field also hides the Program method of the embedded target, so that this
 	// type does not implement [cluster.Installed]: a container runs no executable of the host.
 	Program plan.Program
-	// home is the home directory of the container's user.
-	home      string
-	furniture cluster.Furniture
+	// homeDir is the home directory of the container's user.
+	homeDir       string
+	sandboxConfig cluster.Furniture
 }
 
 // Open is the target's [kind.Constructor]. It unpacks the service's image unless that is cached.
@@ -58,8 +58,8 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, &kind.FieldError{Field: "file", Err: fmt.Errorf("service %s: %w", c.Service, err)}
 	}
-	t.home = user.home
-	t.furniture = cluster.Furniture{
+	t.homeDir = user.home
+	t.sandboxConfig = cluster.Furniture{
 		Container: &cluster.Container{
 			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
 			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits, Instances: c.Instances,
@@ -93,13 +93,13 @@ func hostMounts(mounts []plan.Mount, dir string) (out []cluster.Mount, err error
 
 // Furniture implements [cluster.Furnished]. It returns the root file system, mounts, host names and limits of the
 // service's container.
-func (t *target) Furniture() cluster.Furniture { return t.furniture }
+func (t *target) Furniture() cluster.Furniture { return t.sandboxConfig }
 
 // Command implements [cluster.Target].
 func (t *target) Command(n *cluster.Node) cluster.Command {
 	c := t.Program.Container
 	cmd := t.Target.Command(n)
-	for _, v := range [][2]string{{"HOME", t.home}, {"HOSTNAME", cmp.Or(c.Hostname, n.Name())}} {
+	for _, v := range [][2]string{{"HOME", t.homeDir}, {"HOSTNAME", cmp.Or(c.Hostname, n.Name())}} {
 		if _, set := t.Program.Env[v[0]]; !set {
 			cmd.Env = append(cmd.Env, v[0]+"="+v[1])
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // A containerUser is the user and the groups that a container's processes run as.
-type account struct {
+type containerUser struct {
 	uid, gid int
 	groups   []int
 	home     string
@@ -19,13 +19,13 @@ type account struct {
 
 // lookupUser resolves spec, which is USER or USER:GROUP, and the supplementary groups in groupAdd. passwd and group
 // hold the image's /etc/passwd and /etc/group. A numeric ID needs no entry in them.
-func lookupUser(spec string, groupAdd []string, passwd, group string) (account, error) {
+func lookupUser(spec string, groupAdd []string, passwd, group string) (containerUser, error) {
 	user, primary, _ := strings.Cut(spec, ":")
 	entry, uid, err := lookupID("user", cmp.Or(user, "0"), passwd)
 	if err != nil {
-		return account{}, err
+		return containerUser{}, err
 	}
-	a := account{uid: uid, home: "/"}
+	a := containerUser{uid: uid, home: "/"}
 	if uid == 0 {
 		a.home = "/root"
 	}
@@ -41,12 +41,12 @@ func lookupUser(spec string, groupAdd []string, passwd, group string) (account, 
 		}
 	}
 	if _, a.gid, err = lookupID("group", cmp.Or(primary, "0"), group); err != nil {
-		return account{}, err
+		return containerUser{}, err
 	}
 	for _, name := range groupAdd {
 		_, gid, err := lookupID("group", name, group)
 		if err != nil {
-			return account{}, err
+			return containerUser{}, err
 		}
 		a.groups = append(a.groups, gid)
 	}
