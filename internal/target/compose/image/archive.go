@@ -82,7 +82,7 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 
 // indexMembers records the position in a.file of each member that r yields. If copyToFile is set, it first appends the
 // member's content to a.file.
-func (a *archive) indexMembers(r *tar.Reader, spool, documentsOnly bool) error {
+func (a *archive) indexMembers(r *tar.Reader, copyToFile, documentsOnly bool) error {
 	for range maxArchiveMembers {
 		h, err := r.Next()
 		if err == io.EOF {
@@ -105,7 +105,7 @@ func (a *archive) indexMembers(r *tar.Reader, spool, documentsOnly bool) error {
 			a.members[name] = member{link: path.Clean("/" + h.Linkname)}
 		case h.Typeflag == tar.TypeReg && !(documentsOnly && h.Size > maxDocumentBytes):
 			offset, err := a.file.Seek(0, io.SeekCurrent)
-			if err == nil && spool {
+			if err == nil && copyToFile {
 				_, err = io.Copy(a.file, r)
 			}
 			if err != nil {

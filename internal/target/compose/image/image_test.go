@@ -143,7 +143,7 @@ func buildLayers(text string) (layers [][]byte) {
 }
 
 // Layers must be applied in order, and no entry may be written outside the image's root.
-func TestExtractorAppliesLayersWithinRoot(t *testing.T) {
+func TestExtractorAppliesImageLayersSafely(t *testing.T) {
 	for _, c := range layerCases {
 		dir, err := applyLayers(t, buildLayers(c.layers)...)
 		if (err != nil && !strings.Contains(err.Error(), c.want)) || (err == nil && listTree(t, dir) != c.want) {
@@ -172,7 +172,7 @@ func FuzzLayers(f *testing.F) {
 }
 
 // The extractor must add its offset to user and group IDs, and clear the setuid and setgid bits.
-func TestExtractorOffsetsFileOwnerIDsAndClearsSetuid(t *testing.T) {
+func TestExtractorSetsFileOwnersAndModes(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, err := applyLayers(t, imagetest.Tar(
 		imagetest.Entry{Header: tar.Header{Name: "su", Typeflag: tar.TypeReg, Mode: 0o6755}},
@@ -273,7 +273,7 @@ func TestImageIsFoundByTagOrDigestAsInDocker(t *testing.T) {
 
 // The cache must reject a layer with a wrong digest, remove partly unpacked images, and reuse images that it has
 // already unpacked.
-func TestCacheVerifiesDigestsCleansUpAndReusesUnpackedImages(t *testing.T) {
+func TestImageCacheLifecycle(t *testing.T) {
 	cache := Cache{Dir: t.TempDir(), Limit: 1 << 20}
 	saved := imagetest.Save(sampleImage)
 	id := imagetest.Digest(sampleImage.ConfigFile(runtime.GOARCH)).String()
