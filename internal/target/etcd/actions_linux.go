@@ -37,7 +37,7 @@ func asRejection(err error) error {
 
 // memberList asks n for the member list. It returns the connection to n, all members, and the member at the address of
 // the node wanted, or nil if there is no such member.
-func (s *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
+func (s *Server) memberList(ctx context.Context, n, wanted *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
 	c, err := s.conn(n)
 	if err != nil {
 		return nil, nil, nil, err
@@ -46,7 +46,7 @@ func (s *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*con
 	if err != nil {
 		return nil, nil, nil, normalizeTimeout(err)
 	}
-	return c, list.GetMembers(), memberAt(list.GetMembers(), subject), nil
+	return c, list.GetMembers(), memberAt(list.GetMembers(), wanted), nil
 }
 
 // memberAt returns the member that has n's peer URL, or nil.

@@ -56,7 +56,7 @@ func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 }
 
 // Each entry of refusals must have a message and an origin, and a result which means that the write was not applied.
-func TestEveryKnownRejectionErrorIsDocumentedAndMeansNotApplied(t *testing.T) {
+func TestKnownErrorTableIsWellFormed(t *testing.T) {
 	for _, r := range refusals {
 		if r.text == "" || r.origin == "" || (r.result != client.NotApplied && r.result != client.Refused) {
 			t.Errorf("%+v", r)
