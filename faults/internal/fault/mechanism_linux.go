@@ -40,7 +40,7 @@ func NewProviderSpec[B any](name string, create func(*B) Provider) ProviderSpec[
 type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error)
 
 // ProviderFromFuncs returns the description of a stateless provider that consists of the given functions. If probe is
-// nil, the provider supports every host. If checkDose is nil, it accepts every intensity; see [BoundedProvider].
+// nil, the provider supports every host. If checkParams is nil, it accepts every intensity; see [BoundedProvider].
 func ProviderFromFuncs[B any](
 	name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkParams DoseCheck,
 ) ProviderSpec[B] {
