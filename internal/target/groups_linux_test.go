@@ -43,7 +43,7 @@ func TestEachNodeGroupGetsItsOwnCommandAndSettings(t *testing.T) {
 	}
 }
 
-func TestExecTargetFindsBrownoutBinaryWithoutPATH(t *testing.T) {
+func TestBrownoutCommandNeedNotBeInPATH(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	p := &plan.Program{Command: []string{"brownout", "kvserver"}, Port: 80, Client: []string{"redis"}}
 	target, err := New(plan.Target{Kind: "exec", Program: p}, ".")

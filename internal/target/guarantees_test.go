@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGuaranteesFollowEachTargetsSettings(t *testing.T) {
+func TestConsistencyGuaranteesDependOnTargetSettings(t *testing.T) {
 	summarize := func(c run.Claim) string {
 		if c.Text == "" {
 			t.Errorf("a claim without a text: %+v", c)

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/target/install"
 )
 
-func TestNodeCommandsArePreviewedWithoutInstalledPrograms(t *testing.T) {
+func TestCommandPreviewNeedsNoInstalledPrograms(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	t.Setenv(install.DirEnv, t.TempDir())
 	absent := &plan.Program{Command: []string{"./absent", "{name}", "{others <ip>}"}, Port: 7000}
