@@ -16,8 +16,8 @@ type permanentKill struct {
 	nodes           []*cluster.Node
 }
 
-// KeepDownPermanently wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It
-// returns an error if no replica would be left.
+// KeepDownPermanently wraps an injection that keeps nodes down, so that healing it does not restart them. It returns an
+// error if no replica would be left.
 func (b *Bench) KeepDownPermanently(
 	ctx context.Context, names []string, dead fault.Injection,
 ) (fault.Injection, error) {
