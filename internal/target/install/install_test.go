@@ -188,7 +188,7 @@ func TestBuildCompilesFromModuleProxyAndReusesTheResult(t *testing.T) {
 	}
 }
 
-func TestGoErrorExplainsModuleProxyFailures(t *testing.T) {
+func TestBuildErrorExplainsModuleProxyFailures(t *testing.T) {
 	for _, tt := range []struct {
 		name, out string
 		want      string
