@@ -57,7 +57,7 @@ func TestCommandGeneratesValidConfigForEveryNode(t *testing.T) {
 	}
 }
 
-func TestDownstreamConfigPointsToCacheNode(t *testing.T) {
+func TestNodesAreConfiguredToWriteThroughToCache(t *testing.T) {
 	kv, err := New(map[string]string{"lock": "global"})
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func TestRealServerExecutesOperationsAndReportsMetrics(t *testing.T) {
 	}
 }
 
-func TestFlattenedMetricsMatchDeclaredMetricNames(t *testing.T) {
+func TestReportedMetricsMatchDeclaredMetricNames(t *testing.T) {
 	stats := map[string]string{
 		"state": "Leader", "term": "2", "commit_index": "7", "applied_index": "7", "last_log_index": "8",
 		"fsm_pending": "0", "last_contact": "0",

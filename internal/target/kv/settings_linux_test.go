@@ -3,7 +3,7 @@ package kv
 import "testing"
 
 // Settings must fill in the defaults, and omit the fields that differ between nodes.
-func TestReportedSettingsIncludeDefaultsAndOmitPerNodeFields(t *testing.T) {
+func TestReportedSettingsIncludeDefaults(t *testing.T) {
 	kv, err := New(map[string]string{"log": "bolt", "heartbeat": "300ms"})
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestReportedSettingsIncludeDefaultsAndOmitPerNodeFields(t *testing.T) {
 }
 
 // "defend: true" turns on every overload defence, so a setting that turns one of them off must be rejected.
-func TestSettingsCannotEnableAllDefencesAndDisableOne(t *testing.T) {
+func TestConflictingOverloadSettingsAreRejected(t *testing.T) {
 	for name, off := range defenceOffValues {
 		if name == "defend" {
 			continue
