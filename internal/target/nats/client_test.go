@@ -110,7 +110,7 @@ func errorResponse(code int) string {
 }
 
 // Each server reply must yield the right outcome, and the client may retry only if the request was not applied.
-func TestServerReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
+func TestClientClassifiesServerReplies(t *testing.T) {
 	const found = `{"message":{"seq":4,"data":"dg=="}}` // the data is "v" in base64
 	for _, tt := range []struct {
 		name      string

@@ -117,7 +117,7 @@ func (c *caller) pullItems(at callParams, key string, p payload.Pull) ([]payload
 
 // acknowledge sends body, which is an ack or a nack, for each delivery in ids. It waits until the server has confirmed
 // the last one.
-func (c *caller) acknowledge(at callParams, word string, ids []string) client.Attempt {
+func (c *caller) acknowledge(at callParams, body string, ids []string) client.Attempt {
 	inbox := c.nextInbox()
 	c.sendBuf = c.sendBuf[:0]
 	for i, id := range ids {
@@ -125,7 +125,7 @@ func (c *caller) acknowledge(at callParams, word string, ids []string) client.At
 		if i == len(ids)-1 {
 			reply = inbox
 		}
-		c.sendBuf = appendMessage(c.sendBuf, id, reply, "", []byte(word))
+		c.sendBuf = appendMessage(c.sendBuf, id, reply, "", []byte(body))
 	}
 	var m message
 	sent, err := c.RoundTrip(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) (err error) {

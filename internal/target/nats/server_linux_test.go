@@ -51,7 +51,7 @@ func TestInvalidSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestConfigurationHasSettingsAndRoutesToPeers(t *testing.T) {
+func TestConfigFileContainsSettingsAndPeerAddresses(t *testing.T) {
 	s := &Server{Installed: kind.Installed{Config: map[string]string{settingSync: syncAlways, settingConf: "max_payload: 8MB"}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
 	text := string(s.configFileContents(n, s.Config))
@@ -66,7 +66,7 @@ func TestConfigurationHasSettingsAndRoutesToPeers(t *testing.T) {
 	}
 }
 
-func TestStatusComesFromBucketRaftGroup(t *testing.T) {
+func TestNodeStatusIsParsedFromRaftState(t *testing.T) {
 	const form = `{"$G":{"S-R3F-x":{"id":"b","state":%q,"leader":%q,"term":3,"applied":9,"peers":{"a":{"name":"n1"},"c":{"name":"n3"}}}}}`
 	for _, tt := range []struct {
 		state, leader string

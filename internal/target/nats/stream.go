@@ -124,12 +124,12 @@ func (c *caller) pullBatch(at callParams, f catalog.Fetch, batch *catalog.Batch)
 // the consumer. It parses them from the reply subject,
 // $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
 func (m message) parseDeliveryInfo() (consumer string, offset, number int64) {
-	const short, long = 9, 11 // the number of tokens without and with DOMAIN and ACCOUNT
+	const tokensWithoutDomain, tokensWithDomain = 9, 11 // the number of tokens without and with DOMAIN and ACCOUNT
 	f := strings.Split(m.replySubject, ".")
-	if len(f) >= long {
-		f = f[long-short:]
+	if len(f) >= tokensWithDomain {
+		f = f[tokensWithDomain-tokensWithoutDomain:]
 	}
-	if len(f) < short {
+	if len(f) < tokensWithoutDomain {
 		return "", 0, 0
 	}
 	offset, _ = strconv.ParseInt(f[5], 10, 64) // A parse error yields 0, which is never a valid sequence number.

@@ -29,7 +29,7 @@ func TestDecodeWatchEventDetectsDeletesAndSequenceGaps(t *testing.T) {
 }
 
 // A flow-control message must get a reply, and a heartbeat must reveal a dropped message.
-func TestWatchAnswersFlowControlAndDetectsDroppedMessages(t *testing.T) {
+func TestWatchHandlesFlowControlAndHeartbeats(t *testing.T) {
 	var sent strings.Builder
 	if err := replyToControlMessage(&sent, message{status: statusControl, replySubject: "$JS.FC.x"}, 3); err != nil ||
 		sent.String() != "PUB $JS.FC.x 0\r\n\r\n" {
