@@ -71,19 +71,29 @@ type Wait uint8
 
 // Kinds of waits.
 const (
-	// Each comment says what the thread is waiting for or in.
+	// InFutex is a wait on a futex.
 	InFutex Wait = iota + 1
 	InLock       // waiting for a file lock or a System V semaphore
+	// InEpoll is a wait on an epoll instance.
 	InEpoll
+	// InPoll is a wait in poll, select or a similar call.
 	InPoll
+	// InSleep is a wait for a timer.
 	InSleep
+	// InChild is a wait for a child process.
 	InChild
+	// InPipe is a read or write on a pipe, or on another descriptor that is neither a file nor a socket.
 	InPipe
 	InReceive // waiting to receive from a socket, or in accept or connect
+	// InSend is a wait to send on a socket.
 	InSend
+	// InFile is a wait for file I/O other than a sync.
 	InFile
+	// InSync is a wait in fsync or a similar call, or in a synchronous write.
 	InSync
+	// InMemory is a wait in a page fault or a memory stall.
 	InMemory
+	// InStop means that the thread is stopped by a signal or a tracer, or is frozen.
 	InStop
 )
 
