@@ -19,8 +19,8 @@ const startDelay = 100 * time.Millisecond
 // A Pair lets two runs share a host for a comparison: both start at the same instant, and their loads alternate in time
 // slices. Each is otherwise a complete run.
 //
-// Each run writes startTimeNS and rate under mu before it closes its ready channel. Once both channels are closed, the
-// two fields are final and are read without the lock.
+// Each run writes startTimeNS and lowestRate under mu before it closes its ready channel. Once both channels are
+// closed, the two fields are final and are read without the lock.
 type Pair struct {
 	ready [2]chan struct{} // for each run, a channel that is closed when the run is ready or has given up
 
@@ -28,7 +28,7 @@ type Pair struct {
 	arrived     [2]bool // whether each run is ready or has given up
 	aborted     bool    // whether one of the runs gave up before it was ready
 	startTimeNS int64
-	// rate is the load's rate in operations per second that both runs use; see rendezvous.
+	// lowestRate is the lower of the two runs' load rates, in operations per second.
 	rate         float64
 	cpuTimeFuncs [2]func() time.Duration
 }
