@@ -85,13 +85,13 @@ func (t *Target) Bring(commands ...[]string) error {
 
 // ActionArgv returns an action's command with its placeholders expanded for runner, the node that runs the command. The
 // placeholders {node.name}, {node.ip} and so on refer to affected, the node that the action applies to.
-func ActionArgv(argv []string, on, subject *cluster.Node) []string {
-	if t, ok := on.Target().(interface{ withResolvedPaths([]string) []string }); ok {
+func ActionArgv(argv []string, runner, affected *cluster.Node) []string {
+	if t, ok := runner.Target().(interface{ withResolvedPaths([]string) []string }); ok {
 		argv = t.withResolvedPaths(argv)
 	}
 	argv = slices.Clone(argv)
 	for i, a := range argv {
-		argv[i] = BindNodePlaceholders(a, subject.Name())
+		argv[i] = BindNodePlaceholders(a, affected.Name())
 	}
-	return ExpandArgsForNode(argv, on)
+	return ExpandArgsForNode(argv, runner)
 }

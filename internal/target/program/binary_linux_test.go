@@ -127,7 +127,7 @@ func TestBinaryInspectionRejectsOnlyProgramsThatCannotRun(t *testing.T) {
 	}
 }
 
-func TestKernelExecCheckLoadsProgramWithoutRunningIt(t *testing.T) {
+func TestInspectingAProgramDoesNotRunIt(t *testing.T) {
 	skipWithoutPtrace(t)
 	sh, _ := readHostShell(t)
 	sh[elf.EI_VERSION] = 0x7f // Package debug/elf rejects this version, but the kernel ignores the field.

@@ -43,7 +43,7 @@ func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error 
 		t.wasHealthy.Store(n.Name(), true)
 	} else if ctx.Err() == nil {
 		asked := strings.Join(ExpandArgsForNode(q.Command, n), " ")
-		t.prober.recordAnswer(n, ProbeReport{Probe: readyProbe, Request: asked, Response: string(s.out), Err: s.err})
+		t.prober.recordReport(n, ProbeReport{Probe: readyProbe, Request: asked, Response: string(s.out), Err: s.err})
 	}
 	return s.err
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // The health check must follow Docker's schedule until it first passes, and again after a restart.
-func TestHealthCheckFollowsDockerScheduleUntilItFirstPasses(t *testing.T) {
+func TestFirstHealthCheckFollowsDockerSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}
 		target := &Target{spec: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}

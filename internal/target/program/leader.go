@@ -57,7 +57,7 @@ func fixedRole(primaries string, self int, nodes []NodeInfo) (role, leader strin
 // extractProbeValue returns the part of a response that the probe selects with its JSON field (q.Field) and regular
 // expression (q.Match). If the expression has no capture group, a match yields "true". ok is false if the expression
 // does not match.
-func extractAnswer(response []byte, q plan.Question) (text string, ok bool, err error) {
+func extractProbeValue(response []byte, q plan.Question) (text string, ok bool, err error) {
 	if text, err = jsonField(response, q.Field); err != nil || q.Match == "" {
 		return text, true, err
 	}

@@ -36,7 +36,7 @@ func describeMismatch(probe string, q plan.Question, response []byte) string {
 // describeUnrecognizedRole returns a message about a response to the leader probe that names no leader. It returns ""
 // if the response is one of followerWords.
 func describeUnrecognizedRole(q plan.Question, response []byte) string {
-	answer, matched, _ := extractAnswer(response, q)
+	answer, matched, _ := extractProbeValue(response, q)
 	answer = strings.TrimSpace(answer)
 	switch {
 	case !matched:

@@ -67,7 +67,7 @@ func Expand(text string, self int, nodes []NodeInfo) (string, error) {
 			return m
 		}
 		if strings.HasPrefix(m, "{{") && strings.HasSuffix(m, "}}") {
-			if word, _, _ := strings.Cut(m[2:len(m)-2], " "); isOtherSyntax(word, nodes) {
+			if word, _, _ := strings.Cut(m[2:len(m)-2], " "); isForeignSyntax(word, nodes) {
 				return m
 			}
 			return m[1 : len(m)-1]
@@ -103,9 +103,9 @@ func nodesInScope(name string, nodes []NodeInfo) []NodeInfo {
 	})
 }
 
-// isOtherSyntax reports whether a dotted word in braces, such as {log.dir}, belongs to the syntax of another program
+// isForeignSyntax reports whether a dotted word in braces, such as {log.dir}, belongs to the syntax of another program
 // and is not a placeholder.
-func isOtherSyntax(word string, nodes []NodeInfo) bool {
+func isForeignSyntax(word string, nodes []NodeInfo) bool {
 	prefix, word, dotted := strings.Cut(word, ".")
 	switch {
 	case !dotted:
@@ -141,7 +141,7 @@ func placeholderValue(whole, format string, self int, nodes []NodeInfo) (string,
 		return fmt.Errorf("unknown placeholder %s: %s; write {%[1]s} for the literal text", literal, hint)
 	}
 	switch {
-	case isOtherSyntax(whole, nodes), format != "" && !isList:
+	case isForeignSyntax(whole, nodes), format != "" && !isList:
 		return literal, nil
 	case len(candidates) == 0:
 		var groups []string

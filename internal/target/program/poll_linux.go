@@ -42,13 +42,13 @@ func (p pollPace) pauseAfter(took time.Duration) time.Duration {
 // A processID identifies one process of a node by the node's start count and the offsets at which the process's logs
 // begin. Probe results are discarded when it changes.
 type processID struct {
-	starts         int
-	stderr, stdout int64
+	startCount                 int
+	stderrOffset, stdoutOffset int64
 }
 
 func currentProcess(n *cluster.Node) processID {
-	l := processID{starts: n.Lives()}
-	l.stderr, l.stdout = n.LogStart()
+	l := processID{startCount: n.Lives()}
+	l.stderrOffset, l.stdoutOffset = n.LogStart()
 	return l
 }
 
@@ -79,9 +79,9 @@ type probeKey struct{ node, probe string }
 // A prober runs the probes of a target's nodes and keeps their results. Each probe runs one command at a time, however
 // many callers wait for it.
 type prober struct {
-	mu      sync.Mutex
-	states  map[probeKey]*probeState
-	answers map[probeKey]ProbeReport
+	mu            sync.Mutex
+	states        map[probeKey]*probeState
+	latestReports map[probeKey]ProbeReport
 }
 
 // stateOf returns the state of a probe for the node's current process. The caller must hold mu.
@@ -95,7 +95,7 @@ func (ps *prober) stateOf(n *cluster.Node, probe string) *probeState {
 	}
 	ps.states[key] = &probeState{
 		node: n, process: process, firstProbedAt: time.Now(),
-		logScan: logScan{offsets: [2]int64{process.stderr, process.stdout}},
+		logScan: logScan{offsets: [2]int64{process.stderrOffset, process.stdoutOffset}},
 	}
 	return ps.states[key]
 }
@@ -190,17 +190,17 @@ func (t *Target) isReportedLeader(n *cluster.Node) bool {
 	return t.prober.stateOf(n, leaderProbe).isLeader && n.Running()
 }
 
-// recordAnswer stores a as the latest result of one of n's probes.
-func (ps *prober) recordAnswer(n *cluster.Node, a ProbeReport) {
+// recordReport stores a as the latest result of one of n's probes.
+func (ps *prober) recordReport(n *cluster.Node, a ProbeReport) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if ps.answers == nil {
-		ps.answers = map[probeKey]ProbeReport{}
+	if ps.latestReports == nil {
+		ps.latestReports = map[probeKey]ProbeReport{}
 	}
 	if a.Err != nil {
 		a.Interpretation = ""
 	}
-	ps.answers[probeKey{n.Name(), a.Probe}] = a
+	ps.latestReports[probeKey{n.Name(), a.Probe}] = a
 }
 
 // Answers implements [ProbeReporter].
@@ -208,7 +208,7 @@ func (t *Target) Answers(node string) (all []ProbeReport) {
 	t.prober.mu.Lock()
 	defer t.prober.mu.Unlock()
 	for _, probe := range []string{readyProbe, leaderProbe} {
-		if a, ok := t.prober.answers[probeKey{node, probe}]; ok {
+		if a, ok := t.prober.latestReports[probeKey{node, probe}]; ok {
 			all = append(all, a)
 		}
 	}

@@ -28,7 +28,7 @@ func TestConnectionErrorListsTheAddressesThatTheProgramListensOn(t *testing.T) {
 }
 
 // A port that has accepted a connection before is configured correctly, so a later error needs no hint.
-func TestConnectionErrorHasNoHintIfThePortOnceAcceptedConnections(t *testing.T) {
+func TestConnectionErrorOmitsHintForWorkingPort(t *testing.T) {
 	var p portDiagnoser
 	n := new(cluster.Node)
 	p.recordAccepted(n.Name(), 7000)

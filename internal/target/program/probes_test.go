@@ -59,7 +59,7 @@ func TestScriptUsesAShellOnlyForShellSyntax(t *testing.T) {
 }
 
 // ReplacePaths must replace only the paths that start with ./ or ../ and exist.
-func TestOnlyExistingRelativePathsInAScriptAreReplaced(t *testing.T) {
+func TestRelativePathsInScriptsAreResolved(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.sql"), nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestParseRoleFromProbeResponse(t *testing.T) {
 		{plan.Question{Match: `^0$`}, "0\n", "leader n2"},
 		{plan.Question{Match: `^0$`}, "1\n", "follower "},
 	} {
-		text, _, err := extractAnswer([]byte(tt.response), tt.q)
+		text, _, err := extractProbeValue([]byte(tt.response), tt.q)
 		if role, leader := parseRole(text, 1, nodes); err != nil || role+" "+leader != tt.want {
 			t.Errorf("%+v, %q: %s %s, %v; want %s", tt.q, tt.response, role, leader, err, tt.want)
 		}

@@ -86,7 +86,7 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 	}
 	a.Response = string(response)
 	if a.Err == nil || ctx.Err() == nil {
-		t.prober.recordAnswer(n, a)
+		t.prober.recordReport(n, a)
 	}
 	return a.Err
 }
@@ -94,7 +94,7 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 // checkResponse returns an error if a response lacks the JSON field q.Field or does not match the regular expression
 // q.Match.
 func checkResponse(response []byte, q plan.Question) error {
-	_, ok, err := extractAnswer(response, q)
+	_, ok, err := extractProbeValue(response, q)
 	switch {
 	case err != nil:
 		return &cluster.MismatchError{Text: "target.ready.field: " + err.Error()}

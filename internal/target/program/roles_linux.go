@@ -62,7 +62,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
 		var text string
-		text, _, a.Err = extractAnswer(response, q)
+		text, _, a.Err = extractProbeValue(response, q)
 		st.Role, st.Leader = parseRole(text, self, places)
 		st.RoleOnly = st.Leader == ""
 		if a.Err != nil {
@@ -74,7 +74,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	a.Response = string(response)
 	a.Interpretation = describeStatus(st)
 	if a.Err == nil || ctx.Err() == nil {
-		t.prober.recordAnswer(n, a)
+		t.prober.recordReport(n, a)
 	}
 	if a.Err != nil {
 		return cluster.Status{}, a.Err
