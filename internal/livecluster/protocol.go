@@ -135,6 +135,6 @@ type FaultState struct {
 	Measured  map[string]any `json:"measured,omitempty"`
 	// Bit is the result of verifying that the fault took effect: "yes", "no" or "unmeasured". See [run.Bit].
 	Bit string `json:"bit"`
-	// Why explains the value of Bit.
+	// Why is the evidence for the value of Bit.
 	Why string `json:"why,omitempty"`
 }
