@@ -37,6 +37,7 @@ func TestSandboxHasStandardSystemFilesAndDirectories(t *testing.T) {
 	}
 }
 
+// The test covers Command.Init, and the exit code, output and cgroup of commands that Exec, Poll and Step run.
 func TestOneOffCommandsRunInTheNodeAndReportExitCodeAndOutput(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -41,8 +41,8 @@ type nodeClock struct {
 	tracer *wallclock.Tracer
 	pid    int
 	skewed bool
-	// restore is the Restore field of the latest wallclock.Request. Requests for newly started processes use the same
-	// value.
+	// restoreVDSO is the Restore field of the latest wallclock.Request. Requests for newly started processes use the
+	// same value.
 	restore         bool
 	lastRequestDone chan struct{} // closed when the tracer has completed the latest request
 }
