@@ -125,7 +125,7 @@ var (
 )
 
 // Each error reply must yield the right outcome, and the client may retry only if the command was not applied.
-func TestErrorReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
+func TestClientClassifiesErrorReplies(t *testing.T) {
 	for _, tt := range []struct {
 		answer string
 		want   history.Outcome
@@ -162,7 +162,7 @@ func TestErrorReplyDeterminesOutcomeAndWhetherClientRetries(t *testing.T) {
 }
 
 // On a server without EVAL, compare-and-set must fail with a hint, and the other operations must work.
-func TestOnlyCompareAndSetFailsOnServerWithoutEval(t *testing.T) {
+func TestCompareAndSetRequiresLuaScripting(t *testing.T) {
 	f := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$1\r\nv", "APPEND": ":2", "DEL": ":1"})
 	c := dial(t, workload.Cluster{}, f.addr())
 	for _, req := range []history.Request{putRequest, getRequest, {Kind: history.Append, Key: "k", Value: "+a"}, {Kind: history.Delete, Key: "k"}, {Kind: history.Delete, Key: "k", Value: "x"}} {

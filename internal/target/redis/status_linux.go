@@ -44,8 +44,8 @@ func (s *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details 
 	}
 	// A single server has no failover, so leave the default in place. That avoids waiting a second for the Sentinel at
 	// startup.
-	unset := details["down-after-milliseconds"] == "30000" // 30000 is Sentinel's default.
-	if unset && len(n.Replicas()) == 1 &&
+	isDefault := details["down-after-milliseconds"] == "30000" // 30000 is Sentinel's default.
+	if isDefault && len(n.Replicas()) == 1 &&
 		limit == strconv.FormatInt(s.durationSetting(settingDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}

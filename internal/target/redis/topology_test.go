@@ -40,7 +40,7 @@ func FuzzTopology(f *testing.F) {
 	})
 }
 
-func TestSlotRangesArePredictedFromSetupCommands(t *testing.T) {
+func TestHashSlotRangesArePredictedFromSetupCommands(t *testing.T) {
 	for commands, want := range map[string]plan.Slots{
 		"redis-cli --cluster create a b --cluster-replicas 1":          {0, 5461, 10923},
 		"valkey-cli --cluster create a b":                              {0, 2731, 5461, 8192, 10923, 13653},
@@ -53,7 +53,7 @@ func TestSlotRangesArePredictedFromSetupCommands(t *testing.T) {
 	}
 }
 
-func TestPlanAndClientMapEachHashSlotToTheSameShard(t *testing.T) {
+func TestPlanAndClientUseTheSameShardMapping(t *testing.T) {
 	layout := plan.Target{Config: map[string]string{settingShards: "7"}}.ShardSlots()
 	for slot := range slots.Count {
 		if got, want := layout.Shard(slot), slots.Shard(slot, 7); got != want {
