@@ -162,17 +162,17 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 
 // newFailedAttempt returns the result of an operation that failed at the given stage. The result allows a retry only if
 // the operation had not yet sent a read or a write.
-func newFailedAttempt(class errorClass, at operationStage, err error) client.Attempt {
+func newFailedAttempt(class errorClass, stage operationStage, err error) client.Attempt {
 	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == classNoResponse || class == classUnavailable}
 	if class == classNoResponse {
 		a.Err = &client.NoAnswerError{Err: err}
 	}
 	switch {
-	case at == stageUnsent:
+	case stage == stageUnsent:
 		a.Result = client.NotApplied
-	case class == classConflict, class == classLockTimeout && at == stageOpen:
+	case class == classConflict, class == classLockTimeout && stage == stageOpen:
 		a.Err = fmt.Errorf("%w: %w", history.ErrAborted, err)
-	case at == stageCommitting:
+	case stage == stageCommitting:
 		a.Result = client.OutcomeUnknown
 	}
 	return a

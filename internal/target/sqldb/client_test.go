@@ -115,7 +115,7 @@ var (
 )
 
 // Each PostgreSQL failure must yield the right outcome. The client must not resend a write that may have been applied.
-func TestPostgresErrorsDetermineOutcomeWithoutResendingWrites(t *testing.T) {
+func TestClientClassifiesPostgresErrors(t *testing.T) {
 	put := history.Request{Kind: history.Put, Key: "k", Value: "v"}
 	for _, tt := range []struct {
 		req                         history.Request
@@ -168,7 +168,7 @@ func TestStandbysServeOnlyReads(t *testing.T) {
 }
 
 // The outcome of a MySQL error also depends on how far the transaction had got.
-func TestMySQLErrorAndTransactionStageDetermineOutcome(t *testing.T) {
+func TestClientClassifiesMySQLErrors(t *testing.T) {
 	for _, tt := range []struct {
 		err     error
 		at      operationStage
@@ -195,7 +195,7 @@ func TestMySQLErrorAndTransactionStageDetermineOutcome(t *testing.T) {
 	}
 }
 
-func TestRequestedSQLLevelMapsToDocumentedIsolationGuarantee(t *testing.T) {
+func TestIsolationGuaranteeOfEachSQLLevel(t *testing.T) {
 	pair := plan.Layout{{Leaders: selector.OneLeader}, {Leaders: selector.OneLeader}}
 	for _, tt := range []struct {
 		protocol, asked, endpoints string

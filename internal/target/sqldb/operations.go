@@ -21,7 +21,7 @@ const (
 )
 
 // execute runs an operation once. After an error, the caller must roll back or disconnect.
-func execute(d driver, req history.Request, level string) (rep history.Reply, at operationStage, err error) {
+func execute(d driver, req history.Request, level string) (rep history.Reply, stage operationStage, err error) {
 	rep.Outcome = history.OK
 	switch {
 	case req.Kind == history.Get:
