@@ -153,7 +153,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		rep.Outcome = history.OK
 		return client.Attempt{Reply: rep}
 	}
-	return client.Attempt{Result: o.result, Err: err, Broken: o.broken}
+	return client.Attempt{Result: o.result, Err: err, Broken: o.nodeUnresponsive}
 }
 
 // znodePath returns the path of a key's znode.
@@ -162,13 +162,13 @@ func znodePath(key string) string { return parentPath + "/=" + url.PathEscape(ke
 // An operation is a client operation in progress, which may take several requests. After an error, result holds its
 // outcome, and broken reports whether the node failed to respond.
 type operation struct {
-	caller   *caller
-	ctx      context.Context
-	addr     string
-	deadline time.Time
-	path     string
-	result   client.Result
-	broken   bool
+	caller           *caller
+	ctx              context.Context
+	addr             string
+	deadline         time.Time
+	path             string
+	result           client.Result
+	nodeUnresponsive bool
 }
 
 // do sends the requests of an operation. Reads are sent first, so a failure before the first write means that the
@@ -316,7 +316,7 @@ func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	version = m.readInt()
 	if m.err != nil {
 		o.result = client.NotApplied
-		o.broken = true
+		o.nodeUnresponsive = true
 		return nil, 0, m.err
 	}
 	return value, version, nil
@@ -409,7 +409,7 @@ func (o *operation) roundTrip(
 		})
 	if err != nil {
 		o.result = client.NotApplied
-		o.broken = !errors.Is(err, errSessionExpired)
+		o.nodeUnresponsive = !errors.Is(err, errSessionExpired)
 		if wasSent {
 			o.result = ifUnanswered
 		}

@@ -76,7 +76,7 @@ func TestKeyValueOperationsReturnExpectedResults(t *testing.T) {
 }
 
 // If a request gets no reply, the outcome is unknown only if that request could have changed the key.
-func TestUnansweredRequestHasUnknownOutcomeOnlyIfItWrites(t *testing.T) {
+func TestOnlyUnansweredWritesHaveUnknownOutcome(t *testing.T) {
 	path := znodePath(testKey)
 	for _, tt := range []struct {
 		kind   history.Kind
@@ -174,7 +174,7 @@ func TestAppendAndCompareAndSwapRetryAfterConcurrentWrite(t *testing.T) {
 
 // After a node dies, the client resumes its session on the next node. It gets a new session only if the old one has
 // expired.
-func TestSessionResumesOnAnotherNodeUnlessExpired(t *testing.T) {
+func TestSessionSurvivesNodeFailure(t *testing.T) {
 	e := newEnsemble()
 	n1, n2 := e.startNode(t, "follower"), e.startNode(t, "follower")
 	c, err := NewDialer().Dial(t.Context(), newTestCluster("any", readsSync, n1, n2))

@@ -6,7 +6,7 @@ import (
 )
 
 // checkSettings must reject invalid "garbage" settings and reserved zoo.cfg lines.
-func TestSettingsValidationRejectsBadAllocationSettingsAndZooCfgLines(t *testing.T) {
+func TestInvalidSettingsAreRejected(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		want   string // a prefix of the only expected error, or "" if the settings are valid

@@ -96,7 +96,7 @@ func (m *processMetrics) readLog(path string) error {
 }
 
 // addServerMetrics adds the metrics from a node's srvr and mntr replies to v.
-func addServerMetrics(v map[string]float64, s server, monitor map[string]float64) {
+func addServerMetrics(v map[string]float64, s server, mntrValues map[string]float64) {
 	if s.mode != "" {
 		v[run.KVClients] = max(0, s.connections-1) // Exclude the connection of this query.
 		v[run.ZKRequests] = s.outstandingRequests
@@ -116,12 +116,12 @@ func addServerMetrics(v map[string]float64, s server, monitor map[string]float64
 		"request_read": "readlatency", "request_update": "updatelatency", "quorum_ack": "quorum_ack_latency",
 		"txnlog_fsync": "fsynctime",
 	} {
-		count, ok := monitor["zk_cnt_"+zk]
+		count, ok := mntrValues["zk_cnt_"+zk]
 		if !ok {
 			continue
 		}
 		v[run.MetricName(run.ZKStageCount, name)] = count
-		v[run.MetricName(run.ZKStageTime, name)] = monitor["zk_sum_"+zk] * 1e6
+		v[run.MetricName(run.ZKStageTime, name)] = mntrValues["zk_sum_"+zk] * 1e6
 	}
 }
 

@@ -31,7 +31,7 @@ var zookeeperInstalled = needs.Need{Name: "zookeeper", External: true, Probe: fu
 	return err
 }}
 
-func TestCommandAppliesSettingsToJVMAndZooConfig(t *testing.T) {
+func TestSettingsAppearInJVMFlagsAndConfigFile(t *testing.T) {
 	target := &Target{
 		program: installation{java: "/usr/bin/java", classPath: "/zk.jar"},
 		config:  map[string]string{"gc": "zgc", "heap": "134217728", "garbage": "1MiB/s", "tick_time": "100ms", "jvm": "-Dx=1 -Dy=2", "zoo_cfg": "syncLimit=7"},
