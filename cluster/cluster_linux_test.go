@@ -306,7 +306,7 @@ func TestFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
 	}
 }
 
-func TestUpCreatesAnUndoJournalIfNoneIsGiven(t *testing.T) {
+func TestClusterCreatesAnUndoJournalByDefault(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Journal = nil
@@ -347,7 +347,7 @@ func resourcesOfRun(t *testing.T, id string) []undo.Record {
 	})
 }
 
-func TestNodeStartedWithACancelledContextRunsAndCanBeKilled(t *testing.T) {
+func TestNodeStartsEvenIfContextIsCancelled(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
@@ -485,7 +485,7 @@ func TestClusterShutdownRemovesNodesInFrozenCgroups(t *testing.T) {
 }
 
 // The test simulates a host without free user IDs. The node must then run as root, but without capabilities.
-func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoFreeUserIDs(t *testing.T) {
+func TestNodeRunningAsRootHasNoCapabilities(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})

@@ -11,7 +11,7 @@ import (
 )
 
 // The test checks both ends of connections between two ports and from a port to itself.
-func TestAllTCPConnectionsUseTheSwitchPortsCongestionControl(t *testing.T) {
+func TestTCPConnectionsUseConfiguredCongestionControl(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	want := r.Ports()[0].Congestion
 	for _, tt := range []struct {

@@ -93,7 +93,7 @@ func describeFiles(dir string) (text string) {
 }
 
 // The test checks a container's mounts, user and limits, and that its files survive a restart.
-func TestContainerGetsItsMountsUserAndLimitsAndKeepsFilesAcrossRestarts(t *testing.T) {
+func TestContainerSettingsAreApplied(t *testing.T) {
 	t.Parallel()
 	image, files := buildTestImage(t), t.TempDir()
 	needs.Supported(t, checkContainerSupport())
@@ -231,7 +231,7 @@ func TestContainerVolumeOnALoopDeviceLosesOnlyUnsyncedDataAtPowerLoss(t *testing
 
 // The writable layer falls back to an overlay in memory, and then to a copy of the image. The test relies on overlayfs
 // refusing an upper directory on overlayfs, and a lower directory that is already two overlays deep.
-func TestContainerWritableLayerFallsBackToMemoryOrAnImageCopy(t *testing.T) {
+func TestContainerWritableLayerFallbacks(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -313,7 +313,7 @@ func TestSymlinkResolutionStaysInsideTheRootDirectory(t *testing.T) {
 }
 
 // The copy of a bind mount must skip the contents of run directories, and must fail if the source is too large.
-func TestBindMountCopySkipsRunDirectoriesAndRejectsLargeTrees(t *testing.T) {
+func TestBindMountCopyLimits(t *testing.T) {
 	needs.Host(t, needs.Root)
 	from := t.TempDir()
 	to := filepath.Join(from, "runs/1/nodes/copy")
@@ -333,7 +333,7 @@ func TestBindMountCopySkipsRunDirectoriesAndRejectsLargeTrees(t *testing.T) {
 }
 
 // The test covers both the container's writable layer and a shared volume.
-func TestPowerLossDropsUnsyncedDataInContainerLayerAndSharedVolume(t *testing.T) {
+func TestPowerLossDropsUnsyncedContainerFiles(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())

@@ -268,7 +268,7 @@ func waitForCleanup(pid int) (left []string) {
 	}
 }
 
-func TestSupervisorKilledDuringFaultsLeavesNoProcessesOrCgroups(t *testing.T) {
+func TestClusterIsCleanedUpIfKilledDuringFaults(t *testing.T) {
 	needs.Host(t, needs.Root)
 	v := startSupervisor(t, "stuck")
 	v.expectLine(t, "stuck")
@@ -324,7 +324,7 @@ func TestClusterShutdownKillsAProcessBlockedOnAHungDisk(t *testing.T) {
 }
 
 // The test kills both the supervisor and its reaper, the process that would clean up after it.
-func TestExclusiveCleanupRemovesLeftoversIfTheCleanupProcessWasKilledToo(t *testing.T) {
+func TestExclusiveCleanupWorksAfterAllProcessesAreKilled(t *testing.T) {
 	needs.Host(t, needs.Root)
 	rounds := 10
 	if testing.Short() {

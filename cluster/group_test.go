@@ -60,7 +60,7 @@ func TestInvalidNodeGroupsAreRejected(t *testing.T) {
 	}
 }
 
-func TestSelectFindsNodesByGroupNameAndRoleInGroup(t *testing.T) {
+func TestSelectResolvesNodeGroups(t *testing.T) {
 	st := []Status{
 		{Node: "n1", Group: "primary", Role: RoleLeader, Leader: "n1"},
 		{Node: "n2", Group: "standby", Role: RoleFollower, Leader: "n1"},

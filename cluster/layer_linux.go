@@ -26,9 +26,9 @@ var systemDirs = []string{"/bin", "/etc", "/lib", "/lib32", "/lib64", "/libx32",
 // Limits on the size of a top-level directory of the image. A directory that exceeds any of them is not copied to the
 // node's disk.
 const (
-	maxLayerBytes    = 64 << 20
-	maxLayerFiles    = 5000
-	maxLayerPrograms = 16
+	maxCopiedDirBytes    = 64 << 20
+	maxCopiedDirFiles    = 5000
+	maxCopiedDirPrograms = 16
 )
 
 // moveContainerFilesToDisks puts the containers' root directories and shared volumes on the nodes' disks. It runs
@@ -102,7 +102,7 @@ func pathsToKeepInOverlay(top string, hidden []string) (programs []string) {
 			files++
 			size += st.Size()
 		}
-		if files > maxLayerFiles || size > maxLayerBytes || len(programs) > maxLayerPrograms {
+		if files > maxCopiedDirFiles || size > maxCopiedDirBytes || len(programs) > maxCopiedDirPrograms {
 			return errors.New("too large")
 		}
 		return nil

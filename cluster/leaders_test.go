@@ -26,7 +26,7 @@ func replicaSetStatuses(set string, leaders Leadership, nodes ...string) (st []S
 	return st
 }
 
-func TestDisagreementFindsReplicaGroupsWithoutAnAgreedLeader(t *testing.T) {
+func TestDisagreementAboutTheLeaderIsDetected(t *testing.T) {
 	east := replicaSetStatuses("east", OneLeader, "a", "b>a")
 	for _, tt := range []struct {
 		name string

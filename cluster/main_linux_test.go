@@ -269,21 +269,21 @@ func inspectSandbox(forbiddenPaths []string) sandboxView {
 
 // An eventLog collects the events that a cluster emits.
 type eventLog struct {
-	mu  sync.Mutex
-	all []run.Event
+	mu     sync.Mutex
+	events []run.Event
 }
 
 func (e *eventLog) emit(ev run.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.all = append(e.all, ev)
+	e.events = append(e.events, ev)
 }
 
 func (e *eventLog) ofType(t run.EventType) []run.Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var found []run.Event
-	for _, ev := range e.all {
+	for _, ev := range e.events {
 		if ev.Type == t {
 			found = append(found, ev)
 		}

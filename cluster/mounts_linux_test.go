@@ -44,7 +44,7 @@ func TestRequestedHostDirectoryIsMountedReadOnly(t *testing.T) {
 }
 
 // The node must see the image's files in place of the host's programs.
-func TestNodeWithAnImageSeesItsFilesInsteadOfTheHostsPrograms(t *testing.T) {
+func TestNodeSeesTheFilesOfItsImage(t *testing.T) {
 	needs.Host(t, needs.Root)
 	image := t.TempDir()
 	for name, text := range map[string]string{"app/version": "7\n", "etc/store.conf": "x\n"} {

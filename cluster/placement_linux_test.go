@@ -33,7 +33,7 @@ func TestReadCoresGroupsSiblingCPUsIntoPhysicalCores(t *testing.T) {
 }
 
 // The test also checks that the pinning ends when the cluster goes down.
-func TestCPUPinningSurvivesANodeRestartAndEndsWithTheCluster(t *testing.T) {
+func TestCPUPinningSurvivesANodeRestart(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Place = true

@@ -51,7 +51,7 @@ func TestCPUCoresAreDividedBetweenNodesAndTestbed(t *testing.T) {
 }
 
 // On simulated hosts with 2 to 128 CPUs, every node must get the same number of whole cores.
-func TestNodesGetEqualSharesOfWholeCoresOnHostsOf2To128CPUs(t *testing.T) {
+func TestNodesGetEqualNumbersOfCores(t *testing.T) {
 	for cpus := 2; cpus <= 128; cpus++ {
 		for _, shape := range [][2]int{{1, 1}, {2, 1}, {1, 2}, {2, 2}, {2, 4}} {
 			for _, nodes := range []int{1, 2, 3, 5, 9, 25} {

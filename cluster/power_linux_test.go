@@ -151,7 +151,7 @@ func TestPoweredOffNodeSendsNoPackets(t *testing.T) {
 }
 
 // A probe can connect while the node is powered off. Its connection must be closed when the node is powered on.
-func TestProbeConnectionOpensDuringPowerLossAndIsClosedAtReboot(t *testing.T) {
+func TestProbeConnectionIsClosedWhenNodeReboots(t *testing.T) {
 	c, n := startPlainNode(t)
 	needs.Supported(t, ProbeSwitch(t.Context()))
 	l, err := netns.ListenProbe(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(n.IP4(), 0).String())

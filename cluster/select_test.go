@@ -145,7 +145,7 @@ func TestRandomNodeSelectionIsUniformAndRepeatable(t *testing.T) {
 	}
 }
 
-func TestAgreementRequiresReadyNodesThatFollowOneLeader(t *testing.T) {
+func TestAllNodesMustAgreeOnOneLeader(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		st   []Status

@@ -420,7 +420,7 @@ func readWithTimestamp(c *net.UDPConn, b []byte) (time.Time, error) {
 }
 
 // Links that go through the link emulator carry no traffic once it has exited.
-func TestLinkEmulatorExitBlocksImpairedLinksAndIsReported(t *testing.T) {
+func TestSwitchReportsLinkEmulatorCrash(t *testing.T) {
 	r := newTestSwitch(t, 4)
 	for i := range r.ns {
 		r.startEcho(t, i)
@@ -483,7 +483,7 @@ func TestSwitchRejectsImpairmentsWithInvalidPortsOrParameters(t *testing.T) {
 
 // The test kills a process that owns a switch, and checks that its link emulator exits and the host's links are
 // unchanged.
-func TestKillingTheProcessThatOwnsASwitchLeavesNoProcessOrLink(t *testing.T) {
+func TestSwitchIsCleanedUpWhenItsProcessIsKilled(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
 		r := newTestSwitch(t, 2)
 		r.impair(t, 0, 1, wire.Impairment{Delay: time.Second})
@@ -551,7 +551,7 @@ func hostLinks(t *testing.T) (names []string) {
 
 // The test sends numbered datagrams over a lossy link. It compares those that arrive with the decisions that an
 // in-memory instance of the link emulator makes for the same seed.
-func TestLossyLinkDeliversTheSameFramesAsASimulationWithTheSameSeed(t *testing.T) {
+func TestPacketLossIsDeterminedByTheSeed(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	imp := wire.Impairment{Delay: time.Millisecond, Loss: 0.1, Duplicate: 0.05}
 	r.impair(t, 0, 1, imp)
@@ -726,7 +726,7 @@ func TestSwitchDropsBroadcasts(t *testing.T) {
 }
 
 // The link emulator runs with real-time priority, so RLIMIT_RTTIME must limit how long it can run without sleeping.
-func TestLinkEmulatorRunsInRealTimeWithACPUTimeLimit(t *testing.T) {
+func TestLinkEmulatorHasACPUTimeLimit(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	if err := r.Prepare(t.Context()); err != nil {
 		t.Fatal(err)
@@ -810,7 +810,7 @@ func TestLinkEmulatorSurvivesCancelledRequests(t *testing.T) {
 
 // The test configures a link to drop its first two packets, and partitions the link after the first. Once the partition
 // is healed, the link must drop exactly one more packet.
-func TestPartitionPreservesTheStateOfOtherImpairments(t *testing.T) {
+func TestPartitionDoesNotResetPacketLossCounter(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	r.startEcho(t, 1)
 	c := r.listenUDP(t, 0, IP4(0), 0)
@@ -910,7 +910,7 @@ func TestSwitchWithoutBPFIsAPlainBridge(t *testing.T) {
 	}
 }
 
-func TestSwitchRejectsTakenAndOutOfRangePorts(t *testing.T) {
+func TestSwitchRejectsUnavailablePortNumbers(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	ns, err := netns.New()
 	if err != nil {
@@ -934,7 +934,7 @@ func TestSwitchRejectsTakenAndOutOfRangePorts(t *testing.T) {
 	}
 }
 
-func TestSwitchEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
+func TestSwitchEnablesIPv6IfItIsDisabled(t *testing.T) {
 	r := newTestSwitch(t, 1)
 	ns, err := netns.New()
 	if err != nil {
@@ -956,7 +956,7 @@ func TestSwitchEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
 
 // The test changes the impairments of all links from many goroutines while all ports send. All links must be healthy at
 // the end.
-func TestLinksAreHealthyAfterConcurrentFaultChangesUnderTraffic(t *testing.T) {
+func TestLinksRecoverAfterConcurrentFaultChanges(t *testing.T) {
 	const n = 4
 	r := newTestSwitch(t, n)
 	for i := range n {

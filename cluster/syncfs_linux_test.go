@@ -142,7 +142,7 @@ func (scriptTarget) Command(*Node) Command {
 
 // The test checks that the files that a start script writes by shell redirection survive a power loss. Writes by other
 // programs, and by the shell once the node is ready, must be lost.
-func TestShellRedirectionsSurviveAPowerLossOnlyIfWrittenBeforeTheNodeIsReady(t *testing.T) {
+func TestFilesWrittenByStartScriptSurvivePowerLoss(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, scriptTarget{})

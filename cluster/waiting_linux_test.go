@@ -10,7 +10,7 @@ import (
 )
 
 // The hint of a HintError must appear only in the timeout error, and not in the progress message.
-func TestProgressMessageQuotesLastLogLineAndOmitsTheErrorHint(t *testing.T) {
+func TestProgressMessageQuotesLastLogLine(t *testing.T) {
 	n := &Node{name: "n1", dir: t.TempDir()}
 	c := &Cluster{allNodes: []*Node{n}, nodes: []*Node{n}}
 	for i, log := range [][2]string{{"stderr.log", "a warning\n"}, {"stdout.log", "booting\nloading plugins\n"}} {

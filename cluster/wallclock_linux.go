@@ -43,7 +43,7 @@ type nodeClock struct {
 	skewed bool
 	// restoreVDSO is the Restore field of the latest wallclock.Request. Requests for newly started processes use the
 	// same value.
-	restore         bool
+	restoreVDSO     bool
 	lastRequestDone chan struct{} // closed when the tracer has completed the latest request
 }
 
@@ -68,7 +68,7 @@ func (in *initProcess) sendClockRequest(msg request) error {
 	}
 	req := *msg.Clock
 	req.Roots = slices.DeleteFunc(children, func(pid int) bool { return pid == c.pid || in.sidecars[pid] })
-	c.restore = req.Restore
+	c.restoreVDSO = req.Restore
 	if req.Skew != nil {
 		c.skewed = !req.Skew.None()
 	}
@@ -105,7 +105,7 @@ func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.F
 		go l.send(pipe)
 		return
 	}
-	c.enqueue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
+	c.enqueue(wallclock.Request{Roots: []int{pid}, Restore: c.restoreVDSO}, func(_ []wallclock.Reading, err error) {
 		if err != nil { // only log the error: the probe that verifies the fault also reports this failure
 			fmt.Fprintln(os.Stderr, "init: skew the wall clock:", err)
 		}
