@@ -110,7 +110,7 @@ func (p *pool) writeMarker(ctx context.Context, d Dialer, timeout time.Duration)
 	pass := keyPass{phase: history.Final, keys: 1, clients: 1, idleTimeout: timeout}
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, _ int) bool {
 		for try := 0; ; try++ {
-			s := &session{client: c.Client, clientNumber: c.number, pool: p, actors: p.actors}
+			s := &session{client: c.Client, clientNumber: c.clientNumber, pool: p, actors: p.actors}
 			op, _ := s.Send(ctx, p.workload.MarkerWrite(p.spec.Load, try), max(2*minFinalTimeout, p.spec.Load.Timeout))
 			op.Phase = history.Final
 			c.record(&op)

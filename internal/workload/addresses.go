@@ -38,10 +38,10 @@ func (c Cluster) FollowAddresses() Cluster {
 }
 
 // onAddressChange calls onMoved once hasMoved returns true. It polls until then, or until isActive returns false.
-func onAddressChange(moved, active func() bool, end func()) {
-	for tick := time.Tick(addressPollInterval); active(); <-tick {
-		if moved() {
-			end()
+func onAddressChange(hasMoved, isActive func() bool, onMoved func()) {
+	for tick := time.Tick(addressPollInterval); isActive(); <-tick {
+		if hasMoved() {
+			onMoved()
 			return
 		}
 	}

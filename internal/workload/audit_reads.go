@@ -107,10 +107,10 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	l.audit.auditedEpoch(key).Store(epoch)
 	if r.log == nil {
 		r.log = l.rec.Log()
-		r.number = l.newClientNumber()
+		r.clientNumber = l.newClientNumber()
 	}
 	op.ID = history.AuditIDBase + l.audit.readCount.Add(1)
-	op.Client = r.number
+	op.Client = r.clientNumber
 	if l.audit.StaleReads {
 		op.Data = "" // Drop the reply's payload, because a replica's revision may be old even if the value is current.
 	}

@@ -116,7 +116,7 @@ var writeOnlyLoad = plan.Load{
 }
 
 // The read before a write must reveal that the key's earlier value was lost, although the write then replaces it.
-func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
+func TestOverwritingAKeyDoesNotHideALostWrite(t *testing.T) {
 	const crash = time.Second + time.Microsecond
 	restart := func(after time.Duration) func(*crashingStore, *lossAudit) {
 		return func(s *crashingStore, a *lossAudit) {
@@ -179,7 +179,7 @@ func TestReadBeforeWriteRevealsLostWriteEvenIfKeyIsOverwritten(t *testing.T) {
 }
 
 // After a possible loss, each key is read before its next write. Only a few writes may have to wait for that read.
-func TestReadingKeysAfterPossibleDataLossDelaysFewWrites(t *testing.T) {
+func TestDataLossCheckRarelyDelaysWrites(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := writeOnlyLoad
@@ -204,7 +204,7 @@ func TestReadingKeysAfterPossibleDataLossDelaysFewWrites(t *testing.T) {
 }
 
 // The reads that follow a possible loss must not keep the load's only client from sending its writes.
-func TestReadingKeysAfterPossibleDataLossDoesNotOccupyLoadClients(t *testing.T) {
+func TestDataLossCheckDoesNotBlockClients(t *testing.T) {
 	l := writeOnlyLoad
 	l.Keys = 200
 	l.Clients = 1

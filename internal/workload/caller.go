@@ -51,7 +51,7 @@ func (l *load) runJobs(ctx context.Context, first job) {
 	c := &caller{load: l}
 	a := new(attempt)
 	for j, more := first, true; more; j, more = <-l.jobs {
-		for it, queued := j.plannedOp, true; queued; it, queued = l.queue.release(j.slot, l.clock.Now()) {
+		for it, queued := j.plannedOp, true; queued; it, queued = l.dispatcher.release(j.slot, l.clock.Now()) {
 			a.slot = j.slot
 			c.do(ctx, a, it)
 		}
@@ -155,7 +155,7 @@ func (c *caller) sendWithRetries(ctx context.Context, a *attempt) {
 			return
 		}
 		if !c.retry.takeToken() {
-			c.queue.countDeniedRetry(a.ret)
+			c.dispatcher.countDeniedRetry(a.ret)
 			return
 		}
 		if sleepUntil(ctx, c.clock.Time(a.ret+c.retry.backoffAfter(a.row.Op, retries))) != nil {

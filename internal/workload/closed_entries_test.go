@@ -14,7 +14,7 @@ import (
 )
 
 // In a closed loop, a scheduled change of the mix must apply to exactly the operations that are sent during it.
-func TestClosedLoopAppliesScheduledMixChangeAtCallTime(t *testing.T) {
+func TestClosedLoopChangesOperationMixOnSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Closed = true

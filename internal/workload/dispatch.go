@@ -56,7 +56,7 @@ func newDispatcher(clients, limit, shards int) *dispatcher {
 	d := &dispatcher{
 		clientNeeded: make(chan struct{}, 1), size: clients, maxPerShard: max(limit/shards, 1),
 		shards: make([]shardQueue, shards), shardOf: make([]int, limit),
-		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{IntervalNS: int64(usageStep)}},
+		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{IntervalNS: int64(initialUsageInterval)}},
 	}
 	for slot := range clients {
 		d.freeSlots = append(d.freeSlots, slot)
@@ -176,8 +176,8 @@ func (d *dispatcher) countDeniedRetry(now time.Duration) {
 // Time resolution of the series in [run.PoolData]. The interval doubles whenever the series reach maxUsageIntervals
 // entries, so their size is bounded.
 const (
-	usageStep     = 100 * time.Millisecond
-	maxUsageSteps = 4096
+	initialUsageInterval = 100 * time.Millisecond
+	maxUsageIntervals    = 4096
 )
 
 // A poolUsage accumulates the time series of [run.PoolData].
@@ -203,7 +203,7 @@ func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 func (u *poolUsage) advance(now time.Duration) int {
 	for {
 		i := int(u.recordedUntil / u.IntervalNS)
-		if i == maxUsageSteps {
+		if i == maxUsageIntervals {
 			u.coarsen()
 			continue
 		}
@@ -227,7 +227,7 @@ func (u *poolUsage) advance(now time.Duration) int {
 
 // coarsen doubles the length of the intervals by merging each pair of adjacent entries.
 func (u *poolUsage) coarsen() {
-	const n = maxUsageSteps / 2
+	const n = maxUsageIntervals / 2
 	for i := range n {
 		a, b := 2*i, 2*i+1
 		u.Busy[i] = max(u.Busy[a], u.Busy[b])

@@ -122,7 +122,7 @@ func (p *pool) readKeys(
 	convergeDeadline := p.clock.Now() + min(convergeTimeout, timeout/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
 		req := p.workload.Final(keys[n])
-		op := history.Op{ID: p.maxOpID.Add(1), Client: c.number, Key: keys[n], Kind: req.Kind, Phase: pass.phase}
+		op := history.Op{ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: keys[n], Kind: req.Kind, Phase: pass.phase}
 		op.Data = history.Payload(req.Kind, req.Data, "")
 		defer c.record(&op)
 		return retryUntilOK(ctx, func() bool {

@@ -33,11 +33,11 @@ func (l *load) shardOf(key string) int {
 func (l *load) growPool(ctx context.Context, limit int) {
 	programs := l.clientsAreProcesses()
 	for l.size < limit && ctx.Err() == nil {
-		if !l.queue.needsClient() {
+		if !l.dispatcher.needsClient() {
 			select {
 			case <-ctx.Done():
 				return
-			case <-l.queue.clientNeeded:
+			case <-l.dispatcher.clientNeeded:
 				continue
 			}
 		}
@@ -52,7 +52,7 @@ func (l *load) growPool(ctx context.Context, limit int) {
 			return
 		}
 		slot := l.addClient(c, l.newClientNumber())
-		if it, queued := l.queue.add(slot, l.clock.Now()); queued {
+		if it, queued := l.dispatcher.add(slot, l.clock.Now()); queued {
 			l.spawnWorker(job{slot, it})
 		}
 		if programs && sleepUntil(ctx, time.Now().Add(startPauseFactor*time.Since(began))) != nil {

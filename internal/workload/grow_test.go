@@ -19,10 +19,10 @@ func TestClientPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 				t.Fatal(err)
 			}
 			started := 0
-			l := &load{pool: p, queue: newDispatcher(clients, limit, 1), spawnWorker: func(job) { started++ }}
+			l := &load{pool: p, dispatcher: newDispatcher(clients, limit, 1), spawnWorker: func(job) { started++ }}
 			go l.growPool(t.Context(), limit)
 			for range due {
-				l.queue.offer(plannedOp{}, 0, 0)
+				l.dispatcher.offer(plannedOp{}, 0, 0)
 			}
 			synctest.Wait()
 			if p.size != want || started != want-clients {
@@ -34,7 +34,7 @@ func TestClientPoolGrowsToItsLimitWhileOperationsAreQueued(t *testing.T) {
 }
 
 // A shard that never replies may occupy only its share of the clients, so that another shard's operations do not wait.
-func TestDispatcherLimitsClientsUsedByUnresponsiveShard(t *testing.T) {
+func TestUnresponsiveShardCannotOccupyAllClients(t *testing.T) {
 	const dead, healthy = 0, 1
 	d := newDispatcher(4, 4, 2)
 	for i := range 10 {

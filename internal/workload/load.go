@@ -155,7 +155,7 @@ type load struct {
 	*pool
 	stream      *Stream
 	mu          sync.Mutex // guards stream in a closed loop
-	queue       *dispatcher
+	dispatcher  *dispatcher
 	sharder     Sharder // nil if all keys share one queue
 	retry       *retryPolicy
 	jobs        chan job  // passes jobs to idle worker goroutines
@@ -169,7 +169,7 @@ type load struct {
 	readAheadsInFlight              atomic.Int64 // number of audit reads that [readAhead] has in flight
 	historyCPU, checkerCPU          cputime.Accumulator
 	offeredOps                      int64         // the number of operations that were dispatched or started so far
-	allGetsUntil                    time.Duration // no get is skipped until this time; see [load.shouldSkip]
+	noSkippedGetsUntil              time.Duration // no get is skipped until this time; see [load.shouldSkip]
 	latenessMu                      sync.Mutex
 	// lateness is the distribution of the generator's own delay in sending operations.
 	lateness stats.Hist
@@ -191,7 +191,7 @@ func (p *pool) run(
 		l.sharder = s
 		shards = p.spec.Shards
 	}
-	l.queue = newDispatcher(p.size, limit, shards)
+	l.dispatcher = newDispatcher(p.size, limit, shards)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if p.spec.CheckOnline && !p.audit.AwaitConvergence && p.workload.NewOnlineChecker != nil {
@@ -214,7 +214,7 @@ func (p *pool) run(
 	l.endedAt.Store(0)
 	l.endTime.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {
-		l.queue.usage.set(l.spec.Start, int64(l.size), 0)
+		l.dispatcher.usage.set(l.spec.Start, int64(l.size), 0)
 		flusher.Go(func() { l.detectStalls(ctx) })
 	}
 
@@ -270,14 +270,14 @@ func (l *load) flushAndReport(ended chan struct{}, stop context.CancelFunc, noti
 			more = false // report the totals once more, then return
 		}
 		p.InFlight = l.inFlight.Load()
-		p.Queued = l.queue.queueLength()
+		p.Queued = l.dispatcher.queueLength()
 		p.OK = l.ok.Load()
 		p.Failed = l.fail.Load()
 		p.Unknown = l.unknown.Load()
 		p.HistoryCPU = l.historyCPU.Total()
 		p.CheckerCPU = l.checkerCPU.Total()
 		if l.watcher != nil {
-			p.Checked = l.watcher.checked.Load()
+			p.Checked = l.watcher.checkedOps.Load()
 		}
 		if notify != nil {
 			notify(LoadUpdate{Progress: new(p)})
@@ -362,7 +362,7 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 			}
 			l.offeredOps++
 			it.dispatchDelay = now - it.due
-			if slot, free := l.queue.offer(it, l.shardOf(it.row.Key), now); free {
+			if slot, free := l.dispatcher.offer(it, l.shardOf(it.row.Key), now); free {
 				it.clientWasFree = true
 				d.start(slot, it)
 			}
@@ -381,11 +381,11 @@ func (l *load) shouldSkip(row plan.Row, now time.Duration) bool {
 	switch {
 	case !l.spec.SkipSomeOps:
 		return false
-	case l.queue.queueLength() > 0:
-		l.allGetsUntil = now + afterBacklog
+	case l.dispatcher.queueLength() > 0:
+		l.noSkippedGetsUntil = now + afterBacklog
 		return true
 	}
-	return now > l.allGetsUntil && row.Kind == string(history.Get) && row.Op%4 != 0
+	return now > l.noSkippedGetsUntil && row.Kind == string(history.Get) && row.Op%4 != 0
 }
 
 // detectStalls records the generator's own stalls during a closed loop, which has no due times that would reveal them.
@@ -458,7 +458,7 @@ func (p *pool) raiseMaxOpID(op int64) {
 // sampleCPU calls f for operation number n, and adds an estimate of its CPU time to total. It times only every 61st
 // call, and adds 61 times that duration. It uses the wall clock, because reading the CPU clock costs more than f. Each
 // measurement is capped, to exclude time in which the thread was preempted.
-func sampleCPU(account *cputime.Accumulator, n int64, f func()) {
+func sampleCPU(total *cputime.Accumulator, n int64, f func()) {
 	const interval, limit = 61, 100 * time.Microsecond
 	if n%interval != 0 {
 		f()
@@ -466,12 +466,12 @@ func sampleCPU(account *cputime.Accumulator, n int64, f func()) {
 	}
 	began := time.Now()
 	f()
-	account.Add(interval * min(time.Since(began), limit))
+	total.Add(interval * min(time.Since(began), limit))
 }
 
 // doWithTimeout sends a request with the scenario's timeout, which counts from callTime.
-func (p *pool) doWithTimeout(c Client, call time.Duration, req history.Request) history.Reply {
-	ctx := &deadlineContext{deadline: p.clock.Time(call + p.spec.Load.Timeout)}
+func (p *pool) doWithTimeout(c Client, callTime time.Duration, req history.Request) history.Reply {
+	ctx := &deadlineContext{deadline: p.clock.Time(callTime + p.spec.Load.Timeout)}
 	defer ctx.stop()
 	return c.Do(ctx, req)
 }
@@ -546,12 +546,12 @@ func (l *load) rememberValue(op *history.Op, req history.Request, rep history.Re
 }
 
 func (l *load) report() Report {
-	l.queue.usage.advance(l.clock.Now())
-	l.queue.usage.Retries = l.retries.Load()
+	l.dispatcher.usage.advance(l.clock.Now())
+	l.dispatcher.usage.Retries = l.retries.Load()
 	r := Report{
 		Offered: l.offeredOps, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
-		Dropped: l.queue.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
-		MaxQueued: l.queue.maxQueued, Pool: &l.queue.usage.PoolData,
+		Dropped: l.dispatcher.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
+		MaxQueued: l.dispatcher.maxQueued, Pool: &l.dispatcher.usage.PoolData,
 		SpoolBytes: l.rec.Bytes(), Stalls: append([]run.TimeRange{}, l.stalls...), MinStallNS: int64(l.minStall()),
 		Lateness: run.Lateness{
 			P50: l.lateness.Quantile(0.5), P90: l.lateness.Quantile(0.9), P99: l.lateness.Quantile(0.99),

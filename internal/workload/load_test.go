@@ -133,7 +133,7 @@ func serviceTime(op history.Op) int64  { return op.Return - op.Call }
 
 // A stall of 300 ms in 3 s affects a tenth of all arrivals. The p99 of the response times must show it, whereas the
 // service times hide it, as a closed loop would.
-func TestStoreStallRaisesResponseTimesButNotServiceTimes(t *testing.T) {
+func TestLatencyAvoidsCoordinatedOmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := testLoad
 		l.Clients = 4
@@ -212,16 +212,16 @@ func TestClientGetsNewIDAfterOperationWithUnknownOutcome(t *testing.T) {
 		if rep.Unknown < 10 || rep.Fail < 5 {
 			t.Errorf("report = %+v, want some unknown and failed", rep)
 		}
-		ended := map[int]int64{} // return time of each client's last operation
+		lastReturnTime := map[int]int64{} // return time of each client's last operation
 		dead := map[int]bool{}
 		for _, op := range ops {
 			if dead[op.Client] {
 				t.Fatalf("client %d goes on after an unknown operation", op.Client)
 			}
-			if op.Call < ended[op.Client] {
+			if op.Call < lastReturnTime[op.Client] {
 				t.Fatalf("client %d: operation %d called before the last one returned", op.Client, op.ID)
 			}
-			ended[op.Client] = op.Return
+			lastReturnTime[op.Client] = op.Return
 			dead[op.Client] = op.Outcome == history.Unknown
 			if (op.Outcome == history.OK) != (op.Error == "") {
 				t.Fatalf("operation %d is %s because of %q", op.ID, op.Outcome, op.Error)
@@ -275,7 +275,7 @@ func TestClosedLoopSendsNextOperationAfterEachReply(t *testing.T) {
 }
 
 // A load that takes turns with another load must send operations only during its own time slices.
-func TestTimeSlicedLoadSendsOperationsOnlyInItsOwnSlices(t *testing.T) {
+func TestLoadPausesOutsideItsTimeSlices(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := testLoad
@@ -392,7 +392,7 @@ func TestHistoryRecordsValuesWithoutPadding(t *testing.T) {
 }
 
 // The final reads must retry failed reads, and return the keys that they could never read.
-func TestFinalReadsRetryAndReturnUnreadKeys(t *testing.T) {
+func TestFinalReadsReportUnreadableKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{}
 		s.intercept = func(n int, req history.Request) (history.Reply, bool) {
@@ -489,7 +489,7 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 
 // A killed generator leaves some operations unrecorded, and Recover adds them from the plan. The history must contain
 // every write that may have been sent, and the recorded operations must be unchanged.
-func TestRecoverAddsUnrecordedWritesWithUnknownOutcome(t *testing.T) {
+func TestHistoryRecoveryAddsUnrecordedWrites(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
@@ -670,7 +670,7 @@ func TestClientsRetryFailedOperationsWithBackoff(t *testing.T) {
 	})
 }
 
-func TestSettingLaterEndTimeExtendsRunningLoad(t *testing.T) {
+func TestRunningLoadCanBeExtended(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := testLoad
@@ -708,7 +708,7 @@ func TestSettingLaterEndTimeExtendsRunningLoad(t *testing.T) {
 }
 
 // Even with a single client, some compare-and-swaps must expect a wrong value, to test that the store compares.
-func TestSomeCompareAndSwapsMismatchWithoutContention(t *testing.T) {
+func TestSomeCompareAndSwapsFailOnPurpose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := plan.Load{
 			Keys: 1, Dist: "uniform", ValueSize: 16, Rate: 200, Clients: 1, Timeout: time.Second,

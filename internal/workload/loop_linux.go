@@ -34,14 +34,14 @@ const (
 // a redirect, a timeout or a fragmented reply, goes to a goroutine, which continues the attempt.
 type eventLoop struct {
 	caller
-	poller         *epoll.Poller
-	loopClients    []loopClient // indexed by client slot
-	plannedOps     []plannedOp  // a batch of planned operations; the next one is at index nextIndex
-	nextIndex      int
-	sentAttempts   []sentAttempt // sent attempts in call order; some may have ended
-	activeAttempts int           // number of attempts in flight
-	ended          []attempt     // attempts that have ended but are not recorded yet
-	out, in        []byte
+	poller              *epoll.Poller
+	loopClients         []loopClient // indexed by client slot
+	plannedOps          []plannedOp  // a batch of planned operations; the next one is at index nextIndex
+	nextIndex           int
+	sentAttempts        []sentAttempt // sent attempts in call order; some may have ended
+	activeAttempts      int           // number of attempts in flight
+	endedAttempts       []attempt     // attempts that have ended but are not recorded yet
+	sendBuf, receiveBuf []byte
 
 	lastYield, lastPoll time.Duration // when the loop last yielded and last polled
 	needsPoll           bool          // events may have arrived since the last poll
@@ -64,7 +64,7 @@ type sentAttempt struct {
 
 // newDriver returns an event loop if the load's clients support one, and a [goroutineDriver] otherwise.
 func newDriver(l *load) driver {
-	e := &eventLoop{caller: caller{load: l}, loopClients: make([]loopClient, len(l.clients)), in: make([]byte, 64<<10)}
+	e := &eventLoop{caller: caller{load: l}, loopClients: make([]loopClient, len(l.clients)), receiveBuf: make([]byte, 64<<10)}
 	if d, ok := l.clients[0].(DirectProvider); !ok || d.Direct() == nil {
 		return goroutineDriver{l}
 	}
@@ -119,12 +119,12 @@ func (e *eventLoop) start(slot int, it plannedOp) {
 	}
 	a := &lc.attempt
 	e.prepare(a, it)
-	fd, request := lc.direct.Prepare(a.req, e.out[:0])
+	fd, request := lc.direct.Prepare(a.req, e.sendBuf[:0])
 	if request == nil || !e.watchSocket(slot, fd) {
 		e.handOver(slot, a.plannedOp)
 		return
 	}
-	e.out = request
+	e.sendBuf = request
 	e.begin(a)
 	a.auditEpoch = epoch
 	lc.fd = fd
@@ -199,7 +199,7 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 		}
 	}
 	for _, slot := range freed {
-		if it, queued := e.queue.release(slot, e.loopClients[slot].attempt.ret); queued {
+		if it, queued := e.dispatcher.release(slot, e.loopClients[slot].attempt.ret); queued {
 			e.start(slot, it)
 		}
 	}
@@ -208,7 +208,7 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 // receive reads a client's reply and reports whether the attempt succeeded. If not, a goroutine continues the attempt.
 func (e *eventLoop) receive(slot int) bool {
 	lc := &e.loopClients[slot]
-	received := e.in[:epoll.Receive(lc.fd, e.in)]
+	received := e.receiveBuf[:epoll.Receive(lc.fd, e.receiveBuf)]
 	rep, ok := lc.direct.Parse(lc.attempt.req, received)
 	if !ok {
 		e.resumeOnGoroutine(slot, wholeRequest, received)
@@ -219,8 +219,8 @@ func (e *eventLoop) receive(slot int) bool {
 	e.activeAttempts--
 	// If the load has cas operations, record the attempt at once: a cas expects the latest value that any client has
 	// seen.
-	e.ended = append(e.ended, lc.attempt)
-	if len(e.ended) == batchSize || e.lastSeen.values != nil {
+	e.endedAttempts = append(e.endedAttempts, lc.attempt)
+	if len(e.endedAttempts) == batchSize || e.lastSeen.values != nil {
 		e.recordEnded()
 	}
 	return true
@@ -228,15 +228,15 @@ func (e *eventLoop) receive(slot int) bool {
 
 // recordEnded records the attempts that have ended.
 func (e *eventLoop) recordEnded() {
-	for i := range e.ended {
-		a := &e.ended[i]
+	for i := range e.endedAttempts {
+		a := &e.endedAttempts[i]
 		e.retry.depositForOp()
 		e.recordLateness(a.plannedOp, a.call)
 		e.record(a)
 	}
-	globalScaler.loopOps.Add(int64(len(e.ended)))
-	clear(e.ended)
-	e.ended = e.ended[:0]
+	globalScaler.loopOps.Add(int64(len(e.endedAttempts)))
+	clear(e.endedAttempts)
+	e.endedAttempts = e.endedAttempts[:0]
 }
 
 // handOverTimedOut hands the attempts that have timed out over to goroutines, and returns the time of the next timeout.
@@ -263,7 +263,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 			return ctx.Err()
 		}
 		wait := min(until, e.handOverTimedOut(now)) - now
-		if len(e.ended) > 0 && ((now-e.ended[0].ret > yieldInterval && wait > batchIdleTime) || wait > yieldInterval) {
+		if len(e.endedAttempts) > 0 && ((now-e.endedAttempts[0].ret > yieldInterval && wait > batchIdleTime) || wait > yieldInterval) {
 			e.recordEnded()
 			if e.nextIndex >= batchSize/2 {
 				e.planBatch()
@@ -272,7 +272,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		}
 		var err error
 		var events []epoll.Event
-		keepProcessor := e.queue.busyClients.Load() == int64(e.activeAttempts) && e.readAheadsInFlight.Load() == 0 &&
+		keepProcessor := e.dispatcher.busyClients.Load() == int64(e.activeAttempts) && e.readAheadsInFlight.Load() == 0 &&
 			now-e.lastYield < yieldInterval
 		switch {
 		case keepProcessor && (wait <= yieldInterval || e.activeAttempts > 0):

@@ -35,9 +35,9 @@ type keyPass struct {
 // A passClient is one of the clients of a [keyPass], with its own log in the history.
 type passClient struct {
 	Client
-	pool   *pool
-	log    *history.Log
-	number int
+	pool         *pool
+	log          *history.Log
+	clientNumber int
 }
 
 // run calls do for each key's index. It returns the indexes for which do returned false or was never called.
@@ -118,7 +118,7 @@ func (c *passClient) doWithTimeout(ctx context.Context, timeout time.Duration, r
 func (c *passClient) record(op *history.Op) {
 	c.log.Add(op)
 	if op.Outcome == history.Unknown {
-		c.number = c.pool.newClientNumber()
+		c.clientNumber = c.pool.newClientNumber()
 	}
 }
 

@@ -49,7 +49,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) e
 		return retryUntilOK(ctx, func() bool {
 			op, req := p.newOp(id, kind, keyName(n))
 			op.Phase = history.Preload
-			op.Client = c.number
+			op.Client = c.clientNumber
 			op.Call = ticks.Add(1)
 			rep := c.doWithTimeout(ctx, max(preloadTimeout, l.Timeout), req)
 			op.Due = op.Call

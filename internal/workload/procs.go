@@ -17,8 +17,8 @@ type procScaler struct {
 	loopOps, goroutineOps atomic.Int64
 	multiProc             atomic.Bool // GOMAXPROCS is above 1, so all operations run on worker goroutines
 
-	cpus, procs        int
-	underusedIntervals int // consecutive intervals in which fewer processors would have sufficed
+	availableCPUs, procs int
+	underusedIntervals   int // consecutive intervals in which fewer processors would have sufficed
 }
 
 // globalScaler is a package variable because GOMAXPROCS applies to the whole process.
@@ -36,7 +36,7 @@ const (
 
 // run adjusts GOMAXPROCS until ctx ends.
 func (s *procScaler) run(ctx context.Context) {
-	s.cpus = runtime.GOMAXPROCS(1)
+	s.availableCPUs = runtime.GOMAXPROCS(1)
 	s.procs = 1
 	at := time.Now()
 	used := cputime.Process()
@@ -61,11 +61,11 @@ func (s *procScaler) run(ctx context.Context) {
 
 // adjustProcs updates s.procs from the number of CPUs that the process used in the last interval.
 func (s *procScaler) adjustProcs(used float64) {
-	maxProcs := s.cpus
+	maxProcs := s.availableCPUs
 	limit := 0.9
 	switch loopOps, goroutineOps := s.loopOps.Swap(0), s.goroutineOps.Swap(0); {
 	case loopOps+goroutineOps == 0: // a closed loop has no schedule to keep, and must leave CPUs to the nodes
-		maxProcs = max(s.cpus/2, s.procs)
+		maxProcs = max(s.availableCPUs/2, s.procs)
 	case goroutineOps > loopOps:
 		// Add processors at a lower utilization, because the goroutine that dispatches operations must otherwise wait
 		// behind every runnable worker.

@@ -18,7 +18,7 @@ func TestProcScalerAdjustsGOMAXPROCSToCPUUse(t *testing.T) {
 		{"one CPU", 1, 1, 0, 100, 1, 1},
 		{"low CPU use after a burst", 16, 8, 0, 100, 0.5, 1},
 	} {
-		s := procScaler{cpus: tt.cpus, procs: tt.procs}
+		s := procScaler{availableCPUs: tt.cpus, procs: tt.procs}
 		for range 3 * scaleDownIntervals {
 			s.loopOps.Store(tt.looped)
 			s.goroutineOps.Store(tt.assigned)

@@ -20,8 +20,8 @@ const (
 // A reader is a client that sends audit reads, with its own log in the history. One goroutine uses it at a time.
 type reader struct {
 	Client
-	log    *history.Log // nil until it records a read
-	number int
+	log          *history.Log // nil until it records a read
+	clientNumber int
 }
 
 // A readerPool holds separate clients for audit reads, so that these reads do not occupy the load's clients. It creates

@@ -102,14 +102,14 @@ func convertSpool(
 		return fmt.Errorf("open spool: %w", err)
 	}
 	next := func() (history.Op, bool) { return history.Op{}, false }
-	certain := int64(math.MaxInt64) // operations that returned after this time get an unknown outcome
+	trustedUntil := int64(math.MaxInt64) // operations that returned after this time get an unknown outcome
 	if missing != nil {
 		known, last, until, err := indexSpool(in, st.Size())
 		if err != nil {
 			return err
 		}
 		if s.isTimingDependent() { // An unrecorded operation was sent at most one timeout before the last flush.
-			certain = int64(until - 2*(s.Load.Timeout+flushInterval))
+			trustedUntil = int64(until - 2*(s.Load.Timeout+flushInterval))
 		}
 		var stop func()
 		next, stop = iter.Pull(missing(known, last, until))
@@ -138,7 +138,7 @@ func convertSpool(
 		for ; more && extra.Call <= op.Call; extra, more = next() {
 			_ = w.Write(&extra)
 		}
-		if op.Return > certain && op.Outcome == history.OK && op.Phase != history.Preload {
+		if op.Return > trustedUntil && op.Outcome == history.OK && op.Phase != history.Preload {
 			op.Outcome = history.Unknown
 			op.Error = "lost: the load generator ended before it recorded the concurrent operations"
 		}

@@ -80,7 +80,7 @@ func TestDispatcherRecordsHowLongAllClientsWereBusy(t *testing.T) {
 		u.advance(2 * start)
 		during := int64(start+end) / 2 / u.IntervalNS
 		if u.AllBusyNS != int64(end-start) || u.Queued[during] != 3 || u.Busy[during] != 2 ||
-			len(u.Busy) > maxUsageSteps {
+			len(u.Busy) > maxUsageIntervals {
 			t.Errorf("full for %v, want %v; %d steps", time.Duration(u.AllBusyNS), end-start, len(u.Busy))
 		}
 		if share := u.AllBusyFraction(int64(start), int64(2*start)); share < 0.49 || share > 0.51 || u.Busy[0] != 0 {

@@ -31,7 +31,7 @@ func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) er
 		for _, key := range keys[:min(len(keys), keysReadPerNode)] {
 			req := p.workload.Final(key)
 			op := history.Op{
-				ID: p.maxOpID.Add(1), Client: c.number, Key: key, Kind: req.Kind,
+				ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: key, Kind: req.Kind,
 				Phase: history.Background,
 			}
 			op.Call = int64(p.clock.Now())

@@ -84,12 +84,12 @@ func (s *setChecker) Findings(context.Context, checker.Options) ([]checker.Findi
 
 // A setStore is an in-memory store for the set workload. It also acts as its own dialer and client.
 type setStore struct {
-	mu          sync.Mutex
-	sets        map[string][]history.Data
-	adds        int
-	addToDrop   int // the store acknowledges the add with this sequence number, but does not apply it
-	dropped     history.Data
-	refusedKind history.Kind
+	mu             sync.Mutex
+	sets           map[string][]history.Data
+	addCount       int
+	addToDrop      int // the store acknowledges the add with this sequence number, but does not apply it
+	droppedElement history.Data
+	refusedKind    history.Kind
 }
 
 func (s *setStore) Dial(context.Context, Cluster) (Client, error) { return s, nil }
@@ -105,8 +105,8 @@ func (s *setStore) Do(_ context.Context, req history.Request) history.Reply {
 	} else if req.Kind == "members" {
 		text, _ := json.Marshal(s.sets[req.Key])
 		rep.Data = history.Data(text)
-	} else if s.adds++; s.adds == s.addToDrop {
-		s.dropped = req.Data
+	} else if s.addCount++; s.addCount == s.addToDrop {
+		s.droppedElement = req.Data
 	} else {
 		s.sets[req.Key] = append(s.sets[req.Key], req.Data)
 	}
@@ -154,7 +154,7 @@ func runLoadAndWriteRunDir(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 }
 
 // A workload that is added to the tables must run, and be judged by its own checker.
-func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
+func TestCustomWorkloadRunsEndToEnd(t *testing.T) {
 	before := catalog.Workloads
 	catalog.Workloads = append(slices.Clone(before), setWorkload)
 	kinds := history.Kinds
@@ -194,7 +194,7 @@ func TestCustomWorkloadRunsAndGetsVerdictFromItsChecker(t *testing.T) {
 			if err != nil || res.Verdict != tt.verdict || res.Reason != tt.reason || len(res.Checks) != 1 {
 				t.Fatalf("%s (%s): %s; checks %+v, error %v", res.Verdict, res.Reason, res.Why, res.Checks, err)
 			}
-			if lost := string(tt.store.dropped); lost != "" && !strings.HasSuffix(res.Why, "lost element "+lost) {
+			if lost := string(tt.store.droppedElement); lost != "" && !strings.HasSuffix(res.Why, "lost element "+lost) {
 				t.Errorf("why = %q, want element %s", res.Why, lost)
 			}
 			for _, op := range setWorkload.Ops {

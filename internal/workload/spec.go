@@ -74,12 +74,12 @@ func (s Spec) leaderCluster() Cluster {
 }
 
 // cluster returns the [Cluster] for clients with the given routing preference.
-func (s Spec) cluster(prefer string) Cluster {
+func (s Spec) cluster(routing string) Cluster {
 	if s.Load.Endpoints == RouteByClient {
-		prefer = RouteByClient // This overrides prefer even for the final reads.
+		routing = RouteByClient // This overrides prefer even for the final reads.
 	}
 	c := Cluster{
-		Endpoints: s.Endpoints, Shards: s.Shards, Routing: prefer, Options: s.Options, LeaderOf: s.leaderOf,
+		Endpoints: s.Endpoints, Shards: s.Shards, Routing: routing, Options: s.Options, LeaderOf: s.leaderOf,
 		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings, Keys: s.Load.Keys, Access: s.Access,
 	}
 	if s.Replicas != nil {

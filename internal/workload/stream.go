@@ -87,24 +87,24 @@ func ValidateLoad(l plan.Load) error {
 type Stream struct {
 	load     plan.Load
 	workload catalog.Workload
-	op       int64
+	lastOpID int64
 	// arrivalTime is the time of the latest arrival. Its unit is 1e-9 of the mean gap between arrivals, which is enough
 	// for 9e9 operations.
-	arrivalTime int64
-	space       keySpace
-	zipf        map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
-	shaper      *arrivalShaper        // nil if the load does not change over time
-	arrivals    *rand.Rand
-	keys        *rand.Rand
-	mix         *rand.Rand
-	compose     func(catalog.ChosenOp) history.Request // builds multi-key requests; nil if each request has one key
+	arrivalTime          int64
+	space                keySpace
+	zipf                 map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
+	shaper               *arrivalShaper        // nil if the load does not change over time
+	arrivalRand          *rand.Rand
+	keyRand              *rand.Rand
+	mixRand              *rand.Rand
+	buildMultiKeyRequest func(catalog.ChosenOp) history.Request // builds multi-key requests; nil if each request has one key
 }
 
 // A keySpace is a distribution over the first count keys.
 type keySpace struct {
-	count     int
-	dist      string
-	zipf, hot float64
+	count                     int
+	dist                      string
+	zipfExponent, hotKeyShare float64
 }
 
 // NewStream returns the stream of operations for the load l and the seed. It panics if [ValidateLoad] rejects l. The
@@ -114,20 +114,20 @@ func NewStream(l plan.Load, runSeed uint64) *Stream {
 		panic(fmt.Sprintf("workload: stream of an unchecked load: %v", err))
 	}
 	s := &Stream{
-		load:     l,
-		space:    keySpace{l.Keys, l.Dist, l.Zipf, l.Hot},
-		zipf:     map[float64][]float64{},
-		arrivals: seed.Stream(runSeed, "arrivals"),
-		keys:     seed.Stream(runSeed, "keys"),
-		mix:      seed.Stream(runSeed, "mix"),
+		load:        l,
+		space:       keySpace{l.Keys, l.Dist, l.Zipf, l.Hot},
+		zipf:        map[float64][]float64{},
+		arrivalRand: seed.Stream(runSeed, "arrivals"),
+		keyRand:     seed.Stream(runSeed, "keys"),
+		mixRand:     seed.Stream(runSeed, "mix"),
 	}
 	s.workload, _ = catalog.ForLoad(l) // checked above
 	if s.workload.Compose != nil {
-		s.compose = s.workload.Compose(l, seed.Stream(runSeed, "steps"))
+		s.buildMultiKeyRequest = s.workload.Compose(l, seed.Stream(runSeed, "steps"))
 	}
 	s.buildZipfTable(l.Zipf)
 	if l.Entries != nil && !l.NeedsMax() {
-		s.shaper = &arrivalShaper{schedule: l.Schedule(0), layers: seed.Stream(runSeed, "layers")}
+		s.shaper = &arrivalShaper{schedule: l.Schedule(0), changeRand: seed.Stream(runSeed, "layers")}
 		for _, e := range l.Entries {
 			s.buildZipfTable(e.Zipf)
 		}
@@ -158,7 +158,7 @@ func (s *Stream) Next() plan.Row {
 	if s.shaper != nil {
 		return s.nextShaped()
 	}
-	s.op++
+	s.lastOpID++
 	row := s.drawRow(s.load.Mix, s.space)
 	switch {
 	case s.load.Closed:
@@ -177,18 +177,18 @@ func (s *Stream) Next() plan.Row {
 func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 	kind := s.drawKind(mix)
 	first := s.drawKey(space)
-	if s.compose == nil {
-		return s.buildRow(s.op, kind, keyName(first))
+	if s.buildMultiKeyRequest == nil {
+		return s.buildRow(s.lastOpID, kind, keyName(first))
 	}
 	last := first
-	req := s.compose(catalog.ChosenOp{ID: s.op, Kind: history.Kind(kind), Key: keyName(first), NextKey: func() string {
+	req := s.buildMultiKeyRequest(catalog.ChosenOp{ID: s.lastOpID, Kind: history.Kind(kind), Key: keyName(first), NextKey: func() string {
 		if space.dist != "sequential" {
 			return keyName(s.drawKey(space))
 		}
 		last++
 		return keyName(last % space.count)
 	}})
-	return plan.Row{Op: s.op, Kind: kind, Key: req.Key, Data: string(req.Data)}
+	return plan.Row{Op: s.lastOpID, Kind: kind, Key: req.Key, Data: string(req.Data)}
 }
 
 // buildRow returns an operation with the workload's payload, without its due time.
@@ -200,7 +200,7 @@ func (s *Stream) buildRow(id int64, kind, key string) plan.Row {
 // nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 of the
 // mean gap.
 func (s *Stream) nextArrival() int64 {
-	s.arrivalTime += int64(math.Round(float64(-1e9 * portableLog(randUnit(s.arrivals)))))
+	s.arrivalTime += int64(math.Round(float64(-1e9 * portableLog(randUnit(s.arrivalRand)))))
 	return s.arrivalTime
 }
 
@@ -209,7 +209,7 @@ func (s *Stream) drawKind(mix []plan.Share) string {
 	for _, share := range mix {
 		sum += share.P
 	}
-	at := sum * (1 - randUnit(s.mix)) // in [0, sum)
+	at := sum * (1 - randUnit(s.mixRand)) // in [0, sum)
 	for _, share := range mix {
 		upTo += share.P
 		if at < upTo {
@@ -223,18 +223,18 @@ func (s *Stream) drawKey(space keySpace) int {
 	first := 0
 	switch space.dist {
 	case "sequential":
-		return int((s.op - 1) % int64(space.count))
+		return int((s.lastOpID - 1) % int64(space.count))
 	case "zipf":
-		weights := s.zipf[space.zipf][:space.count]
-		i, _ := slices.BinarySearch(weights, weights[space.count-1]*randUnit(s.keys)) // in (0, sum]
+		weights := s.zipf[space.zipfExponent][:space.count]
+		i, _ := slices.BinarySearch(weights, weights[space.count-1]*randUnit(s.keyRand)) // in (0, sum]
 		return min(i, space.count-1)
 	case plan.HotDist:
-		if randUnit(s.keys) <= space.hot {
+		if randUnit(s.keyRand) <= space.hotKeyShare {
 			return 0
 		}
 		first = 1
 	}
-	return min(first+int((1-randUnit(s.keys))*float64(space.count-first)), space.count-1)
+	return min(first+int((1-randUnit(s.keyRand))*float64(space.count-first)), space.count-1)
 }
 
 // Describe returns the first operations of the stream for l and the seed, and a digest of its first [MaxHashedOps]
@@ -256,7 +256,7 @@ func DescribeFirst(l plan.Load, runSeed uint64, n int) plan.Ops {
 	h := sha256.New()
 	var line []byte
 	for ; ops.Hashed < n; ops.Hashed++ {
-		if s.shaper != nil && !s.shaper.advance(s.arrivals, maxDescribeSteps) {
+		if s.shaper != nil && !s.shaper.advance(s.arrivalRand, maxDescribeSteps) {
 			break
 		}
 		row := s.Next()

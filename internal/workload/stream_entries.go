@@ -16,27 +16,27 @@ import (
 // second.
 type arrivalShaper struct {
 	schedule  *plan.Schedule
-	slot      plan.Slot
+	period    plan.Slot
 	carry     float64         // fraction of an operation that is carried over from earlier periods
 	dueTimes  []time.Duration // sorted due times of the current period's operations
 	nextIndex int
 	// changeRand decides which operations a partial load change applies to.
-	layers *rand.Rand
-	steps  int64 // the number of periods and load changes visited so far, as a measure of the computation done
+	changeRand *rand.Rand
+	workDone   int64 // the number of periods and load changes visited so far, as a measure of the computation done
 }
 
 // advance moves on to the next period that has an operation left, unless the current period has one. It returns false
 // if s.workDone exceeds limit first.
 func (s *arrivalShaper) advance(arrivals *rand.Rand, limit int64) bool {
-	for s.nextIndex == len(s.dueTimes) && s.steps <= limit {
-		s.slot = s.schedule.Next()
-		s.steps += 1 + int64(len(s.slot.Layers))
-		length := s.slot.End - s.slot.Start
-		s.carry += s.slot.Rate * float64(length) / 1e9
+	for s.nextIndex == len(s.dueTimes) && s.workDone <= limit {
+		s.period = s.schedule.Next()
+		s.workDone += 1 + int64(len(s.period.Layers))
+		length := s.period.End - s.period.Start
+		s.carry += s.period.Rate * float64(length) / 1e9
 		s.dueTimes = s.dueTimes[:0]
 		s.nextIndex = 0
 		for ; s.carry >= 0.5; s.carry-- {
-			s.dueTimes = append(s.dueTimes, s.slot.Start+time.Duration(arrivals.Uint64()%uint64(length)))
+			s.dueTimes = append(s.dueTimes, s.period.Start+time.Duration(arrivals.Uint64()%uint64(length)))
 		}
 		slices.Sort(s.dueTimes)
 	}
@@ -46,7 +46,7 @@ func (s *arrivalShaper) advance(arrivals *rand.Rand, limit int64) bool {
 // next returns the due time of the next operation, and sets s.period to the period that contains it.
 func (s *arrivalShaper) next(arrivals *rand.Rand) time.Duration {
 	s.advance(arrivals, math.MaxInt64)
-	s.steps += int64(len(s.slot.Layers))
+	s.workDone += int64(len(s.period.Layers))
 	s.nextIndex++
 	return s.dueTimes[s.nextIndex-1]
 }
@@ -54,8 +54,8 @@ func (s *arrivalShaper) next(arrivals *rand.Rand) time.Duration {
 // nextAt is [Stream.Next] for a closed loop. It applies the load changes that are active at the time now, which must
 // not decrease between calls.
 func (s *Stream) nextAt(now time.Duration) plan.Row {
-	for s.shaper != nil && s.shaper.slot.End <= now {
-		s.shaper.slot = s.shaper.schedule.Next()
+	for s.shaper != nil && s.shaper.period.End <= now {
+		s.shaper.period = s.shaper.schedule.Next()
 	}
 	return s.Next()
 }
@@ -64,14 +64,14 @@ func (s *Stream) nextAt(now time.Duration) plan.Row {
 func (s *Stream) nextShaped() plan.Row {
 	var due time.Duration
 	if !s.load.Closed {
-		due = s.shaper.next(s.arrivals)
+		due = s.shaper.next(s.arrivalRand)
 	}
-	s.op++
+	s.lastOpID++
 	mix := s.load.Mix
 	keys := s.space
 	size := s.load.ValueSize
-	for _, l := range s.shaper.slot.Layers {
-		if l.Severity < 1 && randUnit(s.shaper.layers) > l.Severity {
+	for _, l := range s.shaper.period.Layers {
+		if l.Severity < 1 && randUnit(s.shaper.changeRand) > l.Severity {
 			continue
 		}
 		if l.Mix != nil {
@@ -82,8 +82,8 @@ func (s *Stream) nextShaped() plan.Row {
 		}
 		if l.Dist != "" {
 			keys.dist = l.Dist
-			keys.zipf = l.Zipf
-			keys.hot = l.Hot
+			keys.zipfExponent = l.Zipf
+			keys.hotKeyShare = l.Hot
 		}
 		if l.ValueSize > 0 {
 			size = l.ValueSize
@@ -99,7 +99,7 @@ func (s *Stream) nextShaped() plan.Row {
 
 // retryRow returns the operation that retries row under the given id. Its value is different but has the same size.
 func (s *Stream) retryRow(row plan.Row, id int64) plan.Row {
-	if s.compose != nil {
+	if s.buildMultiKeyRequest != nil {
 		req := history.Request{Kind: history.Kind(row.Kind), Key: row.Key, Data: history.Data(row.Data)}
 		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Data: string(s.workload.Retry(req, id).Data)}
 	}

@@ -50,7 +50,7 @@ func TestScheduledBurstsAndRampsChangeTheOperationRate(t *testing.T) {
 }
 
 // A scheduled load change must set the value size and the key distribution while it is active.
-func TestScheduledLoadChangeSetsValueSizeAndKeyDistribution(t *testing.T) {
+func TestValueSizeAndKeyDistributionChangeOnSchedule(t *testing.T) {
 	l := plan.Load{Keys: 10, Dist: "uniform", Rate: 1000, ValueSize: 64, Mix: []plan.Share{{Kind: "get", P: 1}}}
 	l.Entries = []plan.LoadEntry{{End: time.Second, LoadChange: plan.LoadChange{
 		Mix: []plan.Share{{Kind: "put", P: 1}}, ValueSize: 4096, Dist: plan.HotDist, Hot: 0.9,

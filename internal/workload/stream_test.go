@@ -36,7 +36,7 @@ func TestOperationStreamMatchesGoldenDigest(t *testing.T) {
 }
 
 // The digest must be the SHA-256 of the operations as encoding/json writes them.
-func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
+func TestOperationDigestIsHashOfJSONEncoding(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*plan.Load)
@@ -64,7 +64,7 @@ func TestStreamDigestEqualsSHA256OfJSONEncodedOperations(t *testing.T) {
 }
 
 // An absolute rate and a fraction of the calibrated maximum must yield the same operations, with equivalent due times.
-func TestRelativeAndAbsoluteRatesProduceSameOperations(t *testing.T) {
+func TestRateUnitDoesNotChangeGeneratedOperations(t *testing.T) {
 	abs, rel := testLoad, testLoad
 	rel.Rate, rel.OfMax = 0, 0.5
 	a, r := NewStream(abs, 3), NewStream(rel, 3)
@@ -80,7 +80,7 @@ func TestRelativeAndAbsoluteRatesProduceSameOperations(t *testing.T) {
 }
 
 // Keys, kinds of operation and arrival times must follow their configured distributions.
-func TestOperationStreamFollowsConfiguredKeyMixAndArrivalDistributions(t *testing.T) {
+func TestGeneratorFollowsConfiguredDistributions(t *testing.T) {
 	const n = 200_000
 	assertFrequency := func(t *testing.T, what string, got, p float64) {
 		t.Helper()

@@ -14,7 +14,7 @@ import (
 )
 
 // One seed must always yield the same transactions. They must append unique values, and keep the lists short.
-func TestTransactionsAreDeterministicAndAppendUniqueValuesToBoundedLists(t *testing.T) {
+func TestRandomTransactionsAreWellFormed(t *testing.T) {
 	w, _ := catalog.ByName(catalog.Transactions)
 	requestOf := func(row plan.Row) history.Request { return history.Request{Data: history.Data(row.Data)} }
 	for _, dist := range []string{"uniform", "sequential", plan.HotDist} {
@@ -61,7 +61,7 @@ func TestTransactionsAreDeterministicAndAppendUniqueValuesToBoundedLists(t *test
 }
 
 // If a transaction has an unknown outcome, the final reads must reread its keys until they stop changing.
-func TestFinalReadsRereadKeysOfInDoubtTransactionUntilUnchanged(t *testing.T) {
+func TestFinalReadsWaitForInDoubtTransaction(t *testing.T) {
 	for outcome, wantReads := range map[history.Outcome]int{history.OK: 2, history.Unknown: 6} {
 		// The transaction commits after the first read of one of its two lists.
 		s := &store{intercept: func(n int, _ history.Request) (history.Reply, bool) {

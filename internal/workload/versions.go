@@ -101,10 +101,10 @@ func (v *versionTracker) noteOutcome(op *history.Op) {
 
 // observe records that the key had a value no later than the time seenAt. It reports whether that value may be the
 // key's latest.
-func (k *keyVersions) observe(value *string, by int64) bool {
+func (k *keyVersions) observe(value *string, seenAt int64) bool {
 	i := k.indexOfValue(value)
 	if i >= 0 {
-		k.latest[i].appliedBy = min(k.latest[i].appliedBy, by)
+		k.latest[i].appliedBy = min(k.latest[i].appliedBy, seenAt)
 	}
 	return i >= 0
 }

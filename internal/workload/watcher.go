@@ -25,7 +25,7 @@ type violationWatcher struct {
 	online      catalog.OnlineChecker
 	onViolation func(Violation)
 	reported    bool
-	checked     atomic.Int64 // number of operations checked
+	checkedOps  atomic.Int64 // number of operations checked
 
 	preloaded bool // all keys were preloaded and deletes write tombstones, so no key can be absent
 }
@@ -41,7 +41,7 @@ func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 		text = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID)
 		bad = true
 	}
-	w.checked.Add(1)
+	w.checkedOps.Add(1)
 	if !bad {
 		return
 	}
