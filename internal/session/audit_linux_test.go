@@ -13,7 +13,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-func TestLossDetectorFlagsEventsThatMayLoseWrites(t *testing.T) {
+func TestCrashesAndFailoversTriggerChecksForLostWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name            string
 		replicated, led bool
@@ -48,7 +48,7 @@ func (l *endRecordingLoad) EndAt(_ context.Context, end time.Duration) error {
 }
 
 // The recovery phase must start when the last fault is healed, and keep its planned length.
-func TestRecoveryPhaseStartsWhenLastFaultIsHealedAndKeepsItsLength(t *testing.T) {
+func TestRecoveryPhaseWaitsForTheLastFaultToHeal(t *testing.T) {
 	const planned, length = time.Minute, 4 * time.Second
 	for late, want := range map[time.Duration]time.Duration{healTolerance / 2: planned, 2 * length: planned + 2*length} {
 		synctest.Test(t, func(t *testing.T) {

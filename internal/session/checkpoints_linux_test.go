@@ -6,7 +6,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestMadeProgressRequiresAllReplicasToBeReadyAndAdvance(t *testing.T) {
+func TestRecoveryRequiresProgressOnEveryReplica(t *testing.T) {
 	at := func(indexes ...uint64) (out []cluster.Status) {
 		for _, i := range indexes {
 			out = append(out, cluster.Status{Ready: true, Applied: i})

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestIsStoreErrorMatchesOnlyUnreadyStoreNodes(t *testing.T) {
+func TestStoreErrorsAreDistinguishedFromTestbedErrors(t *testing.T) {
 	node := &cluster.NotReadyError{Node: "n1", Err: errors.New("n1 is not ready")}
 	cache := &cluster.NotReadyError{Node: cluster.CacheName, Auxiliary: true, Err: errors.New("cache is not ready")}
 	testbedErr := errors.New("mount failed")
@@ -25,7 +25,7 @@ func TestIsStoreErrorMatchesOnlyUnreadyStoreNodes(t *testing.T) {
 	}
 }
 
-func TestNotReadyFailureDescribesNodeState(t *testing.T) {
+func TestFailureExplainsWhyNodeIsNotReady(t *testing.T) {
 	follows := func(node, leader string) cluster.Status {
 		return cluster.Status{Node: node, Ready: true, Role: cluster.RoleFollower, Leader: leader}
 	}
@@ -53,7 +53,7 @@ func TestNotReadyFailureDescribesNodeState(t *testing.T) {
 	}
 }
 
-func TestLaggingReplicaIsNotStuckWhileItAdvances(t *testing.T) {
+func TestReplicaThatIsCatchingUpIsNotReportedAsStuck(t *testing.T) {
 	c, zero := catchUpTracker{}, time.Now()
 	for i, tt := range []struct {
 		leader, follower uint64
@@ -70,7 +70,7 @@ func TestLaggingReplicaIsNotStuckWhileItAdvances(t *testing.T) {
 	}
 }
 
-func TestRecoveryTimeoutGrowsWithFailoverTimeAndOutageLength(t *testing.T) {
+func TestRecoveryTimeoutGrowsForSlowFailoversAndLongOutages(t *testing.T) {
 	etcd := plan.Target{Kind: "etcd", StartTimeout: time.Hour}
 	for want, p := range map[time.Duration]plan.Plan{
 		minRecoveryTimeout: {Target: etcd, Faults: []plan.Fault{{Kind: "disk.delay", End: time.Hour}}},

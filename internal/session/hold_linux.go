@@ -91,11 +91,11 @@ func (s *session) pauseTimeline(ctx context.Context, from time.Duration) error {
 // resumeTimeline continues a timeline that was paused at the clock time end, and returns the delay. It rewrites the
 // plan file, so that the file has the actual time of each phase and fault.
 func (s *session) resumeTimeline(ctx context.Context, end time.Duration) (time.Duration, error) {
-	longer := s.timeline.Release()
-	s.actualPlan = s.actualPlan.PutOff(end, longer)
+	delay := s.timeline.Release()
+	s.actualPlan = s.actualPlan.PutOff(end, delay)
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.actualPlan)); err != nil || ctx.Err() != nil {
-		return longer, err // if ctx has ended, the load is ending too and needs no new end time
+		return delay, err // if ctx has ended, the load is ending too and needs no new end time
 	}
-	return longer, testbed.WrapStepError("load",
+	return delay, testbed.WrapStepError("load",
 		s.load.EndAt(ctx, s.timeline.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
 }

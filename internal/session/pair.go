@@ -29,7 +29,7 @@ type Pair struct {
 	aborted     bool    // whether one of the runs gave up before it was ready
 	startTimeNS int64
 	// lowestRate is the lower of the two runs' load rates, in operations per second.
-	rate         float64
+	lowestRate   float64
 	cpuTimeFuncs [2]func() time.Duration
 }
 
@@ -88,8 +88,8 @@ func (p *Pair) rendezvous(
 	p.cpuTimeFuncs[i] = cpu
 	p.arrived[i] = true
 	p.startTimeNS = clock.MonotonicNow() + int64(startDelay) // the run that arrives second overwrites the value of the first
-	if p.rate == 0 || rate < p.rate {
-		p.rate = rate
+	if p.lowestRate == 0 || rate < p.lowestRate {
+		p.lowestRate = rate
 	}
 	p.mu.Unlock()
 	close(p.ready[i])
@@ -97,7 +97,7 @@ func (p *Pair) rendezvous(
 		return clock.Clock{}, 0, err
 	}
 	if runPlan.Load.NeedsMax() {
-		rate = p.rate
+		rate = p.lowestRate
 	}
 	return clock.NewWithZero(p.startTimeNS), rate, nil
 }

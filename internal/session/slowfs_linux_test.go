@@ -8,7 +8,7 @@ import (
 )
 
 // kvserver must run on slowfs whenever its own fsync metrics could mislead or do not cover what the run needs.
-func TestKVServerRunsOnFUSEWhenItsOwnFsyncMetricsAreInsufficient(t *testing.T) {
+func TestKVServerUsesFUSEDiskOnlyWhenNeeded(t *testing.T) {
 	for _, tt := range []struct {
 		name, fault, log, expect string
 		pair                     *Pair

@@ -100,7 +100,7 @@ func (g *generatedLoad) readBackAllKeys(
 // retryFailingRequests retries each kind of request of an HTTP load that has stopped working. Each kind is retried
 // separately, because one request may need a backend that the others do not.
 func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*storeFailure)) error {
-	keys, err := findStoppedOperations(g.s.path(run.SpoolFile))
+	keys, err := findOperationsThatStoppedWorking(g.s.path(run.SpoolFile))
 	if err != nil {
 		return fmt.Errorf("find the failing requests: %w", err)
 	}
@@ -120,10 +120,10 @@ func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*s
 	return nil
 }
 
-// findStoppedOperations finds the kinds of operation that have stopped working: they succeeded earlier in the run, but
+// findOperationsThatStoppedWorking finds the kinds of operation that have stopped working: they succeeded earlier in the run, but
 // their last attempt did not. It maps each kind to the key of its last successful operation. spool is the path of the
 // load's operation log.
-func findStoppedOperations(spool string) (map[history.Kind]string, error) {
+func findOperationsThatStoppedWorking(spool string) (map[history.Kind]string, error) {
 	f, err := os.Open(spool)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 )
 
 // A kind of operation has stopped working if it succeeded earlier and its last attempt did not.
-func TestOnlyRequestsThatSucceededAndThenFailedAreRetried(t *testing.T) {
+func TestOperationsThatStoppedWorkingAreFound(t *testing.T) {
 	spool, err := os.Create(filepath.Join(t.TempDir(), "spool"))
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestOnlyRequestsThatSucceededAndThenFailedAreRetried(t *testing.T) {
 	if err := rec.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	got, err := findStoppedOperations(spool.Name())
+	got, err := findOperationsThatStoppedWorking(spool.Name())
 	if want := (map[history.Kind]string{"stopped": "k1"}); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
