@@ -8,7 +8,7 @@ import (
 )
 
 // Every operation of every workload must have a matching row in history.Kinds.
-func TestEveryWorkloadOperationIsListedInHistoryKindsTable(t *testing.T) {
+func TestEveryWorkloadOperationIsRegistered(t *testing.T) {
 	for _, w := range Workloads {
 		for _, op := range slices.Concat(w.Ops, w.Background) {
 			kind := history.Kind(op)

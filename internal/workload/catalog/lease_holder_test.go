@@ -111,7 +111,7 @@ func (s *lockService) apply(req history.Request) any {
 	}
 }
 
-func TestDefaultLeaseWorkloadDetectsBugsInLockService(t *testing.T) {
+func TestLeaseWorkloadDetectsLockBugs(t *testing.T) {
 	for defect, want := range map[string]string{
 		"none":                "",
 		"never expires":       "expires",

@@ -81,15 +81,15 @@ func dequeuePayload(l plan.Load) payload.Pull {
 
 // splitDeliveries splits the messages in a dequeue reply. The messages in needAck have an id and must be acknowledged.
 // Those in removed have no id, so the dequeue itself has consumed them.
-func splitDeliveries(rep history.Reply) (held, removed []payload.Raw) {
+func splitDeliveries(rep history.Reply) (needAck, removed []payload.Raw) {
 	for item := range payload.Raw(rep.Data).Field("messages").Items() {
 		if id := item.Field("id"); id == "null" || id.Text() == "" {
 			removed = append(removed, item)
 		} else {
-			held = append(held, item)
+			needAck = append(needAck, item)
 		}
 	}
-	return held, removed
+	return needAck, removed
 }
 
 // ackOrNackRequest returns the ack or nack request for the given messages. Each id keeps the JSON type that the client
@@ -105,11 +105,11 @@ func ackOrNackRequest(kind history.Kind, key string, items []payload.Raw) histor
 func enqueueAndDequeue(l plan.Load, send SendFunc) {
 	enqueue := enqueueRequest(firstProbeID, history.Enqueue, FirstKey)
 	send(enqueue, "")
-	answers := []history.Kind{history.Ack}
+	acknowledgements := []history.Kind{history.Ack}
 	if Settings(l.Settings).Fraction("nack") > 0 {
-		answers = []history.Kind{history.Nack, history.Ack}
+		acknowledgements = []history.Kind{history.Nack, history.Ack}
 	}
-	for _, kind := range answers {
+	for _, kind := range acknowledgements {
 		dequeue := history.Request{Kind: history.Dequeue, Key: FirstKey, Data: Encode(dequeuePayload(l))}
 		held, _ := splitDeliveries(send(dequeue, enqueue.Value))
 		if held == nil {

@@ -94,7 +94,7 @@ func (b *fakeBroker) dequeue(key string, p payload.Pull) (batch payload.Pulled) 
 }
 
 // For each kind of faulty broker, emptying the queues after the load must end in time and yield the right verdict.
-func TestDrainingFaultyQueueGivesCorrectVerdictInBoundedTime(t *testing.T) {
+func TestQueueWorkloadDetectsBrokerBugs(t *testing.T) {
 	for _, tt := range []struct {
 		quirks  string
 		want    checker.Verdict

@@ -72,7 +72,7 @@ func writeAndGet(l plan.Load, send SendFunc) {
 }
 
 func putAndWatch(_ plan.Load, send SendFunc) {
-	current := decodeAnswer(send(history.Request{Kind: Revision}, "")).Revision
+	current := decodeResponse(send(history.Request{Kind: Revision}, "")).Revision
 	from := Query{From: current + 1, Watcher: string(payload.RoleLive)}
 	send(history.Request{Kind: Watch, Key: watchPrefix, Data: from.Data()}, "")
 	put := watchRequest(firstProbeID, history.Put, FirstKey)

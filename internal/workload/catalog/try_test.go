@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestTryingAWorkloadSendsEachKindOfOperationOnce(t *testing.T) {
+func TestTrySendsEachKindOfOperationOnce(t *testing.T) {
 	for _, tt := range []struct{ workload, mix, want string }{
 		{"kv", "get put cas", "put get cas"},
 		{"kv", "get append", "append get"},

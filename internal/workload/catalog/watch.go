@@ -212,7 +212,7 @@ func (w *watcher) switchNode(by int) {
 func (w *watcher) currentRevision(ctx context.Context) (current int64, ok bool) {
 	for {
 		if op, rep := w.session.Do(ctx, history.Request{Kind: Revision}, w.timeout); op.Outcome == history.OK {
-			return decodeAnswer(rep).Revision, true
+			return decodeResponse(rep).Revision, true
 		}
 		if w.session.Stage() == Draining || !w.session.Sleep(ctx, retryPause) {
 			return 0, false
@@ -221,8 +221,8 @@ func (w *watcher) currentRevision(ctx context.Context) (current int64, ok bool) 
 	}
 }
 
-// decodeAnswer decodes a reply's payload. It ignores errors, because the checker reports a malformed payload.
-func decodeAnswer(rep history.Reply) (a Answer) {
+// decodeResponse decodes a reply's payload. It ignores errors, because the checker reports a malformed payload.
+func decodeResponse(rep history.Reply) (a Answer) {
 	_ = json.Unmarshal([]byte(rep.Data), &a)
 	return a
 }
@@ -253,9 +253,9 @@ func (w *watcher) drainTimedOut(at, since time.Duration) bool {
 }
 
 // advancePosition updates the watcher's position from a response, and detects the marker.
-func (w *watcher) advancePosition(a Answer) {
-	next := max(w.nextRevision, a.Progress+1, a.Compacted)
-	for _, e := range a.Events {
+func (w *watcher) advancePosition(response Answer) {
+	next := max(w.nextRevision, response.Progress+1, response.Compacted)
+	for _, e := range response.Events {
 		next = max(next, e.Revision+1)
 		w.done = w.done || isMarker(e.Value)
 	}
@@ -272,7 +272,7 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 	opened := s.Now()
 	stallStart := opened
 	// A watch that starts at a future revision is not reopened before its first event.
-	waiting := w.role == payload.RoleFuture
+	awaitingFirstEvent := w.role == payload.RoleFuture
 	for ctx.Err() == nil && !w.done {
 		draining := w.isDraining(ctx)
 		if w.role == payload.RoleSlow && s.Stage() == Loading && s.Now() < stallStart+stall {
@@ -283,7 +283,7 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 		began := s.Now()
 		a, ok := w.poll(ctx, w.drainTimedOut(began, opened))
 		w.advancePosition(a)
-		waiting = waiting && len(a.Events) == 0
+		awaitingFirstEvent = awaitingFirstEvent && len(a.Events) == 0
 		switch {
 		case !ok || a.Closed != "" || a.Compacted > 0:
 			return a.Compacted > 0
@@ -295,7 +295,7 @@ func (w *watcher) followWatch(ctx context.Context) (compacted bool) {
 			w.lastAdvance = s.Now()
 			return false
 		case draining:
-		case waiting:
+		case awaitingFirstEvent:
 			opened = s.Now()
 		case w.role != payload.RoleLive && w.role != payload.RoleSlow && s.Now() > opened+w.settings.Duration("reopen"):
 			return false
@@ -314,7 +314,7 @@ func (w *watcher) poll(ctx context.Context, recordEmpty bool) (a Answer, ok bool
 		w.lastProgressRequest = began
 	}
 	op, rep := w.session.Send(ctx, history.Request{Kind: Poll, Key: watchPrefix, Data: q.Data()}, pollWait+w.timeout)
-	a = decodeAnswer(rep)
+	a = decodeResponse(rep)
 	ok = op.Outcome == history.OK
 	if ok && !recordEmpty && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
 		w.session.Sleep(ctx, began+pollWait/10-w.session.Now()) // the client may return without waiting
