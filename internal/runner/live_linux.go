@@ -27,9 +27,9 @@ func RequireRoot(what string) error {
 	}
 }
 
-// maxLeanRunDuration caps the run duration that the disk space check assumes for a run with [Options.MinimalTelemetry].
+// maxSearchRunDuration caps the run duration that the disk space check assumes for a run with [Options.MinimalTelemetry].
 // Such a run is part of a search for bugs, and skips most of its timeline.
-const maxLeanRunDuration = 2 * time.Minute
+const maxSearchRunDuration = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
 func (a *activeRun) execute(ctx context.Context) error {
@@ -38,7 +38,7 @@ func (a *activeRun) execute(ctx context.Context) error {
 	}
 	sized := *a.Plan
 	if n := len(sized.Phases); a.MinimalTelemetry && n > 0 {
-		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, maxLeanRunDuration)}}
+		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, maxSearchRunDuration)}}
 	}
 	if err := testbed.CheckSpace(a.Dir, &sized); err != nil {
 		return err

@@ -211,7 +211,7 @@ func isRejectedBeforeStart(err error) bool {
 
 // judge computes the run's verdict from its files, writes the reports into the run directory and returns the exit code.
 // nodesRunning is true if the cluster has not been stopped yet.
-func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
+func (a *activeRun) judge(ctx context.Context, nodesRunning bool) (int, error) {
 	a.addToStore()
 	if a.helperCrashStacks != nil && a.helperCrashStacks() != "" {
 		if err := a.recordCrash(a.helperCrashStacks()); err != nil {
@@ -242,7 +242,7 @@ func (a *activeRun) judge(ctx context.Context, held bool) (int, error) {
 		}
 	}
 	a.resultReserve.Release()
-	if held {
+	if nodesRunning {
 		res.Cleanup.Residue = nil // the cluster is still running, so its resources are not leaks
 	}
 	code := res.ExitCode

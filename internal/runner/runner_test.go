@@ -59,7 +59,7 @@ func TestRunIntoAnOccupiedDirectoryFailsAndLeavesItUnchanged(t *testing.T) {
 
 // The test checks the exit code, the reports and the removal of the nodes' data, for each way in which a run can end.
 // It begins where a run's execution ends: with a recorded run directory and the error of the execution.
-func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
+func TestExitCodeDependsOnHowTheRunEnded(t *testing.T) {
 	stopped := errors.New("stopped")
 	unsupported := fmt.Errorf("no such device: %w", errors.ErrUnsupported)
 	full := errors.New("no space left on device")
@@ -140,7 +140,7 @@ func TestExitCodeReportsAndDataCleanupDependOnHowTheRunEnded(t *testing.T) {
 }
 
 // The test checks that a run gets a verdict while its nodes are still running, and again after they have stopped.
-func TestRunIsJudgedBeforeAndAfterItsNodesAreKeptRunning(t *testing.T) {
+func TestFailedRunCanKeepItsNodesRunning(t *testing.T) {
 	for _, tt := range []struct {
 		record      string
 		asked, held bool
@@ -167,7 +167,7 @@ func TestRunIsJudgedBeforeAndAfterItsNodesAreKeptRunning(t *testing.T) {
 	}
 }
 
-func TestJudgingARecordedRunRecomputesItsVerdictWithoutWritingFiles(t *testing.T) {
+func TestRecomputingAVerdictWritesNoFiles(t *testing.T) {
 	for name, want := range map[string]run.Verdict{"pass": run.Pass, "violation": run.Violation} {
 		dir := copyRecordedRun(t, name)
 		res, err := Judge(t.Context(), dir, judge.Options{})

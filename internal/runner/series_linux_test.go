@@ -49,7 +49,7 @@ target:
 workload: {keys: {count: 2}, load: {rate: 100/s, clients: 1}}
 `
 
-func TestLaterRunsOfASeriesStartFromSavedDisksWhenPossible(t *testing.T) {
+func TestRepeatedRunsReuseSavedDisks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, tt := range []struct {
@@ -93,7 +93,7 @@ func TestLaterRunsOfASeriesStartFromSavedDisksWhenPossible(t *testing.T) {
 	}
 }
 
-func TestSeriesOfRunsMeasuresTheMaximumRateOnlyOnce(t *testing.T) {
+func TestRepeatedRunsMeasureMaximumThroughputOnce(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	s := &runner.Series{Dir: t.TempDir(), Logf: t.Logf}
@@ -116,7 +116,7 @@ func TestSeriesOfRunsMeasuresTheMaximumRateOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestRunThatWillBeDeletedGetsNoReportsOrDiagnosis(t *testing.T) {
+func TestDiscardedRunGetsNoReports(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, kept := range []bool{true, false} {
