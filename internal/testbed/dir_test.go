@@ -7,7 +7,7 @@ import (
 )
 
 // The required free space must include one log segment for each shard of each node.
-func TestRequiredFreeSpaceIncludesOneLogSegmentPerShardAndNode(t *testing.T) {
+func TestRequiredDiskSpaceGrowsWithClusterSize(t *testing.T) {
 	for _, tt := range []struct {
 		nodes  int
 		config map[string]string

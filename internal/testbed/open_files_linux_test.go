@@ -8,7 +8,7 @@ import (
 )
 
 // The error must suggest a limit that is high enough.
-func TestTooLowOpenFileLimitIsRejectedWithASufficientLimit(t *testing.T) {
+func TestLowOpenFileLimitIsRejected(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		demand openFileDemand
@@ -32,7 +32,7 @@ func TestTooLowOpenFileLimitIsRejectedWithASufficientLimit(t *testing.T) {
 	}
 }
 
-func TestMaxClustersIsTheLargestCountWithinTheOpenFileLimit(t *testing.T) {
+func TestOpenFileLimitCapsTheNumberOfClusters(t *testing.T) {
 	for limit := 512; limit <= 4096; limit += 7 {
 		d := openFileDemand{nodes: 3, cpus: 8, hasFaults: true}
 		d.clusters = d.maxClusters(limit)

@@ -31,7 +31,7 @@ func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
 		if n.Slowable() {
 			s.Disk = func(ctx context.Context) (func() map[string]float64, map[string]float64, error) {
 				st, err := n.DiskCounts(ctx)
-				return func() map[string]float64 { return diskMetrics(st) }, deviceMetrics(st), err
+				return func() map[string]float64 { return diskMetrics(st) }, fsyncMetrics(st), err
 			}
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
 			s.DeriveFsyncMetrics = func(metrics map[string]float64) map[string]float64 {
@@ -59,9 +59,9 @@ func GroupsByNode(all []*cluster.Node) map[string]string {
 	return groups
 }
 
-// deviceMetrics returns the count and latency of fsync calls as the node saw them. It omits reads and writes, because
+// fsyncMetrics returns the count and latency of fsync calls as the node saw them. It omits reads and writes, because
 // slowfs sees those only in runs with a fault that needs them.
-func deviceMetrics(st faultfs.Stats) map[string]float64 {
+func fsyncMetrics(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
 	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
 	for _, b := range syncs.OwnTooks {

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestScenarioFieldsThatTheTargetDoesNotSupportAreRejected(t *testing.T) {
+func TestUnsupportedScenarioFieldsAreRejected(t *testing.T) {
 	bare := struct{ cluster.Target }{}
 	err := checkCapabilities(plan.Target{Kind: "bare", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{}}, bare)
 	for _, want := range []string{
