@@ -47,7 +47,7 @@ type conn struct {
 	openedAt      time.Duration
 	established   bool
 	handshakeTime time.Duration // duration of the handshake; added to the first request
-	closed        bool          // the client has closed its side, but may still read a reply
+	clientClosed  bool          // the client has closed its side, but may still read a reply
 	replyCount    int
 
 	clientSeq uint32 // sequence number of the next new byte from the client
@@ -112,12 +112,12 @@ func (l *linkTracker) handleClientSegment(c *conn, s segment) (over bool) {
 		c.clientSeq = end
 		l.addRequestData(c, s)
 	}
-	if s.flags&(fin|rst) != 0 && !c.closed {
+	if s.flags&(fin|rst) != 0 && !c.clientClosed {
 		unanswered := c.inRequest && !c.answered && s.at-c.lastSent > promptCloseWindow
 		if unanswered || (c.isPartlyAnswered() && s.at-c.current.done > replyIdleTimeout) {
 			l.failRequest(c, s.at, "the tool closed the connection before a reply")
 		}
-		c.closed = true
+		c.clientClosed = true
 	}
 	if s.flags&rst != 0 {
 		l.flushConn(c, s.at)
@@ -189,7 +189,7 @@ func (l *linkTracker) handleNodeSegment(c *conn, s segment) (over bool) {
 	if s.flags&rst == 0 && (s.flags&fin == 0 || seqAfter(end, c.nodeSeq) || seqAfter(c.gapEnd, c.acked)) {
 		return false
 	}
-	expectedClose := c.closed ||
+	expectedClose := c.clientClosed ||
 		(c.requestSize <= maxCloseMessageSize && c.replyCount > 0 && s.at-c.lastSent <= promptCloseWindow)
 	switch {
 	case !c.inRequest:
@@ -213,14 +213,14 @@ func (l *linkTracker) recordErrorReply(c *conn, at time.Duration, why string) {
 	case c.inRequest:
 		c.current.outcome = history.Fail
 		c.current.err = cmp.Or(c.current.err, why)
-	case !c.closed:
+	case !c.clientClosed:
 		l.emit(request{due: at, call: at, done: at, outcome: history.Fail, err: why, node: c.node, client: c.number})
 	}
 }
 
 // isPartlyAnswered reports whether the client waits for the rest of a reply that has no error so far.
 func (c *conn) isPartlyAnswered() bool {
-	return c.inRequest && c.answered && !c.closed && c.current.err == "" && c.reader.isIncomplete()
+	return c.inRequest && c.answered && !c.clientClosed && c.current.err == "" && c.reader.isIncomplete()
 }
 
 func (l *linkTracker) finishRequest(c *conn) {
@@ -252,7 +252,7 @@ func (l *linkTracker) flushConn(c *conn, at time.Duration) {
 		l.emitConnectFailure(c, c.openedAt+l.timeout, "connection timed out")
 	case c.inRequest && c.answered && !c.isPartlyAnswered():
 		l.finishRequest(c)
-	case c.inRequest && !c.closed && at-c.current.call > l.timeout:
+	case c.inRequest && !c.clientClosed && at-c.current.call > l.timeout:
 		l.failRequest(c, at, "no reply")
 	}
 }
@@ -260,18 +260,18 @@ func (l *linkTracker) flushConn(c *conn, at time.Duration) {
 // flushIdleConns emits the requests whose replies are complete, and stops tracking dead connections. If all is set, it
 // treats every connection as dead.
 func (l *linkTracker) flushIdleConns(now time.Duration, all bool) {
-	var due [][2]netip.AddrPort
+	var toFlush [][2]netip.AddrPort
 	dead := func(c *conn) bool {
-		return all || ((c.closed || !c.established) && now-max(c.openedAt, c.lastSent) > deadConnTimeout)
+		return all || ((c.clientClosed || !c.established) && now-max(c.openedAt, c.lastSent) > deadConnTimeout)
 	}
 	for key, c := range l.conns {
 		silent := c.inRequest && c.answered && now-c.current.done > replyIdleTimeout
 		if dead(c) || (silent && !seqAfter(c.gapEnd, c.acked) && !c.isPartlyAnswered()) {
-			due = append(due, key)
+			toFlush = append(toFlush, key)
 		}
 	}
-	slices.SortFunc(due, func(a, b [2]netip.AddrPort) int { return cmp.Compare(l.conns[a].number, l.conns[b].number) })
-	for _, key := range due {
+	slices.SortFunc(toFlush, func(a, b [2]netip.AddrPort) int { return cmp.Compare(l.conns[a].number, l.conns[b].number) })
+	for _, key := range toFlush {
 		c := l.conns[key]
 		l.flushConn(c, now)
 		if dead(c) {

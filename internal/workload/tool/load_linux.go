@@ -286,7 +286,7 @@ func (l *Load) keepRunning(now time.Duration) error {
 		}
 	}
 	switch {
-	case l.succeeded > 0 && now-l.startedAt >= minWorkingTime:
+	case l.successCount > 0 && now-l.startedAt >= minWorkingTime:
 		l.markWorking()
 	case !l.working && now > startTimeout:
 		return l.startupError(fmt.Sprintf("completed no request within %v", startTimeout))
@@ -307,9 +307,9 @@ func (l *Load) markWorking() {
 	if !l.working {
 		close(l.ready)
 	}
-	if l.gapStart > l.timelineStart && l.firstCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
+	if l.gapStart > l.timelineStart && l.firstSuccessCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
 		l.restartGaps = append(l.restartGaps,
-			run.TimeRange{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstCall - l.timelineStart)})
+			run.TimeRange{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstSuccessCall - l.timelineStart)})
 	}
 	l.working = true
 	l.backoff = 0
@@ -318,13 +318,13 @@ func (l *Load) markWorking() {
 
 func (l *Load) launchTool(now time.Duration) error {
 	l.mu.Lock()
-	left := l.TimelineLength
+	remaining := l.TimelineLength
 	// Before the timeline starts, or if it has no end, pass the tool the timeline's whole length.
 	if l.timelineStart != never && l.timelineEnd != never {
-		left = max(left-(now-l.timelineStart), 0)
+		remaining = max(remaining-(now-l.timelineStart), 0)
 	}
 	l.mu.Unlock()
-	c := l.Command(left)
+	c := l.Command(remaining)
 	l.tail = &TailWriter{}
 	l.lines = &lineWriter{onLine: func([]byte) {}}
 	l.startedAt = now
@@ -335,7 +335,7 @@ func (l *Load) launchTool(now time.Duration) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.succeeded = 0
+	l.successCount = 0
 	l.report.Command = cmp.Or(l.report.Command, strings.Join(c.Argv, " "))
 	var err error
 	if l.process, err = l.Shell.start(c, io.MultiWriter(l.maskedLog, l.tail, l.lines), true); err != nil {
@@ -352,11 +352,11 @@ func (l *Load) handleExit() error {
 		return err
 	}
 	now := l.now()
-	code := l.process.code
+	code := l.process.exitCode
 	l.link.flushIdleConns(now, true)
 	l.usedCPU += l.process.cpuTime()
 	l.process = nil
-	if code == 0 && l.succeeded > 0 {
+	if code == 0 && l.successCount > 0 {
 		l.markWorking()
 		l.gapStart = now
 	} else {

@@ -28,22 +28,22 @@ type requestRecorder struct {
 	// starts.
 	timelineStart, timelineEnd time.Duration
 
-	counts        run.LoadData
-	liveMetrics   workload.LatencyMeter
-	intervals     []time.Duration
-	lastSummaryAt time.Duration // when the latest summary arrived
+	counts           run.LoadData
+	liveMetrics      workload.LatencyMeter
+	summaryIntervals []time.Duration
+	lastSummaryAt    time.Duration // when the latest summary arrived
 
 	roundTrips    int64         // the number of captured round trips since the latest summary
 	roundTripTime time.Duration // total duration of the captured round trips since the latest summary
 	// meanRoundTrip is the mean duration of the captured round trips in the latest interval that had any. It is 0
 	// before that.
-	meanRoundTrip time.Duration
-	usedLinkMean  bool // a summary had no mean latency, so meanRoundTrip was used instead
+	meanRoundTrip     time.Duration
+	usedMeanRoundTrip bool // a summary had no mean latency, so meanRoundTrip was used instead
 
-	// succeeded counts the successful requests of the tool's current process, including those outside the timeline.
-	succeeded int
-	firstCall time.Duration // call time of the current process's first successful request
-	lastError string
+	// successCount counts the successful requests of the tool's current process, including those outside the timeline.
+	successCount     int
+	firstSuccessCall time.Duration // call time of the current process's first successful request
+	lastError        string
 }
 
 // add records a request from the given source. The caller must hold rr.mu.
@@ -55,9 +55,9 @@ func (rr *requestRecorder) add(source run.Source, r request) {
 	if r.outcome != history.OK {
 		rr.lastError = r.err
 	} else {
-		rr.succeeded++
-		if rr.succeeded == 1 {
-			rr.firstCall = r.call
+		rr.successCount++
+		if rr.successCount == 1 {
+			rr.firstSuccessCall = r.call
 		}
 	}
 	if r.done < rr.timelineStart || r.due >= rr.timelineEnd {
@@ -126,14 +126,14 @@ func (rr *requestRecorder) addLine(p *outputParser, text []byte, at time.Duratio
 		case !r.noLatency:
 			rr.add(run.FromIntervals, r)
 		case rr.meanRoundTrip > 0:
-			rr.usedLinkMean = true
+			rr.usedMeanRoundTrip = true
 			r.due = r.done - rr.meanRoundTrip
 			r.call = r.due
 			rr.add(run.FromIntervals, r)
 		}
 	})
 	if interval > 0 {
-		rr.intervals = append(rr.intervals, interval)
+		rr.summaryIntervals = append(rr.summaryIntervals, interval)
 		rr.lastSummaryAt = at
 		rr.roundTrips = 0
 		rr.roundTripTime = 0
@@ -151,8 +151,8 @@ func (rr *requestRecorder) completeReport(t run.Tool) run.Tool {
 	t.Interval = int64(rr.medianInterval())
 	if rr.source == run.FromIntervals {
 		intact := !t.Multiplexed && float64(t.Dropped) <= maxDroppedShare*float64(t.Packets+t.Dropped)
-		t.LinkMean = rr.usedLinkMean
-		t.LinkLatency = rr.usedLinkMean || (rr.meanRoundTrip > 0 && intact)
+		t.LinkMean = rr.usedMeanRoundTrip
+		t.LinkLatency = rr.usedMeanRoundTrip || (rr.meanRoundTrip > 0 && intact)
 	}
 	if rr.source != run.FromLink && !t.LinkLatency { // The captured traffic was not used, so omit its statistics.
 		t.Packets = 0
@@ -167,8 +167,8 @@ func (rr *requestRecorder) medianInterval() time.Duration {
 	if rr.source != run.FromIntervals {
 		return 0
 	}
-	slices.Sort(rr.intervals)
-	return rr.intervals[len(rr.intervals)/2]
+	slices.Sort(rr.summaryIntervals)
+	return rr.summaryIntervals[len(rr.summaryIntervals)/2]
 }
 
 func (rr *requestRecorder) flush() error {

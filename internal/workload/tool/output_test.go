@@ -108,7 +108,7 @@ func TestBoundedLogKeepsStartAndEndOfOutput(t *testing.T) {
 }
 
 // Requests may be added in any order, and must be read back sorted by call time.
-func TestRequestsRecordedOutOfOrderAreReadBackSortedByCallTime(t *testing.T) {
+func TestRecordedRequestsAreSortedByCallTime(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "spool")
 	s, err := createSpool(path)
 	if err != nil {

@@ -56,10 +56,10 @@ func (e *MissingProgramError) Error() string { return e.Path + ": " + e.Err.Erro
 // A process is a command that runs under an init process in its own PID namespace, so that none of its children
 // outlives it.
 type process struct {
-	cmd     *exec.Cmd
-	control *os.File
-	done    chan struct{} // closed when the command has exited and all its output is written
-	code    int
+	cmd      *exec.Cmd
+	control  *os.File
+	done     chan struct{} // closed when the command has exited and all its output is written
+	exitCode int
 
 	mu      sync.Mutex
 	usedCPU time.Duration // the highest CPU time measured so far
@@ -100,7 +100,7 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 		r.Close()
 		_ = cmd.Wait() // cmd.ProcessState has the exit status
 		control.Close()
-		p.code = exitCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
+		p.exitCode = exitCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
 		p.updateCPUTime(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime())
 	}()
 	return p, nil
@@ -196,7 +196,7 @@ func (s Shell) Exec(ctx context.Context, c Command) (code int, tail string, err 
 		p.stop(0)
 		err = context.Cause(ctx)
 	}
-	return p.code, out.String(), err
+	return p.exitCode, out.String(), err
 }
 
 // InitMain is the main function of pid 1 in a command's namespace. args are the hosts file, the working directory and

@@ -48,7 +48,7 @@ func (r *replyReader) startRequest(head []byte, received, acked uint32) {
 // isIncomplete reports whether the reply is certainly incomplete. It returns false if the reader cannot tell.
 func (r *replyReader) isIncomplete() bool {
 	// A MySQL connection may switch to TLS or compression, which hides the message boundaries.
-	if _, unsure := r.protocol.(mysql); unsure || r.protocol == nil {
+	if _, isMySQL := r.protocol.(mysql); isMySQL || r.protocol == nil {
 		return false
 	}
 	return r.needsMore || r.bytesToSkip > 0

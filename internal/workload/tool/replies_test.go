@@ -69,7 +69,7 @@ func readSplitReply(request, first, reply string, cut int) (failure string, inco
 }
 
 // An error reply must be found at whichever offset it is split into TCP segments.
-func TestErrorReplyIsDetectedWhereverTCPSegmentsSplitIt(t *testing.T) {
+func TestErrorReplyIsDetectedAcrossTCPSegments(t *testing.T) {
 	for _, tt := range replyCases {
 		for cut := range len(tt.reply) {
 			got, incomplete := readSplitReply(tt.request, tt.first, tt.reply, cut)

@@ -12,7 +12,7 @@ import (
 )
 
 // trafficRequestTimeout is how long a request that [RecordTraffic] observes may stay unanswered.
-const watchTimeout = time.Second
+const trafficRequestTimeout = time.Second
 
 // RecordTraffic records the requests that any program in the namespace ns sends to the nodes on new TCP connections,
 // until ctx ends. now is the clock for the recorded times.
@@ -27,7 +27,7 @@ func RecordTraffic(
 	if err := socket.SetFilter(snapLength, netns.DialMark, netns.ProbeMark); err != nil {
 		return err
 	}
-	l := newLinkTracker(nodes, watchTimeout, func(r request) {
+	l := newLinkTracker(nodes, trafficRequestTimeout, func(r request) {
 		record(history.Op{
 			Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node,
 			Due: int64(r.due), Call: int64(r.call), Return: int64(r.done),
