@@ -31,7 +31,7 @@ func TestSuggestedRemedyNamesTheScenarioFieldThatFailed(t *testing.T) {
 	}
 }
 
-func TestPairOfNodeNamesIsSplitCorrectlyIfNamesContainDashes(t *testing.T) {
+func TestNodePairParsingAllowsDashesInNames(t *testing.T) {
 	info := Info{Nodes: []NodeInfo{{Name: "db"}, {Name: "db-1"}, {Name: "db-2"}}}
 	for text, want := range map[string]string{
 		"db-1-db-2": "db-1 db-2", "db-db-1": "db db-1", "client-db-2": "client db-2", "x-y-z": "x y-z",
