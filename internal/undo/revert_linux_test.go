@@ -152,7 +152,7 @@ func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 }
 
 // A helper process is recognized by its first argument together with its environment.
-func TestOrphanedHelperProcessesAreIdentifiedByArgumentsAndEnvironment(t *testing.T) {
+func TestOrphanedHelperProcessesAreFound(t *testing.T) {
 	needs.Host(t, needs.Root)
 	// This owner stands for a process that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
