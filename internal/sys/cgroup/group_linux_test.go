@@ -169,7 +169,7 @@ func TestDiscoverFindsControllersOnThisHost(t *testing.T) {
 	}
 }
 
-func TestCreatedCgroupHasPredictedDirectoriesAndCanBeOpened(t *testing.T) {
+func TestCreateAndOpenCgroup(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	if want := h.DirsFor(g.Name()); !slices.Equal(g.Paths(), want) {
@@ -204,7 +204,7 @@ func TestCreatedCgroupHasPredictedDirectoriesAndCanBeOpened(t *testing.T) {
 
 // The test moves a single thread into a cgroup and starts a process from it. A node's init process does the same, so
 // that its child is subject to the cgroup's limits while init itself is not.
-func TestChildOfThreadThatJoinedCgroupStartsInThatCgroup(t *testing.T) {
+func TestChildProcessInheritsCgroupOfParentThread(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	files, err := g.TasksFiles()
@@ -284,7 +284,7 @@ func TestCPUQuotaThrottlesUntilCleared(t *testing.T) {
 	if q, err := n.CPUQuota(); err != nil || q.Percent() != quota {
 		t.Errorf("quota = %v, %v; want %d%%", q, err, quota)
 	}
-	held, after := share(2 * time.Second)
+	limited, after := share(2 * time.Second)
 	if err := n.ClearCPUQuota(); err != nil {
 		t.Fatal(err)
 	}
@@ -293,16 +293,16 @@ func TestCPUQuotaThrottlesUntilCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, end := share(500 * time.Millisecond)
-	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, held, again,
+	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, limited, again,
 		after.Throttled-before.Throttled, after.Periods-before.Periods)
-	if held <= 0 || held > 2*quota { // no tight lower bound, since a busy host can lower the usage
-		t.Errorf("with the quota it got %.2f%%", held)
+	if limited <= 0 || limited > 2*quota { // no tight lower bound, since a busy host can lower the usage
+		t.Errorf("with the quota it got %.2f%%", limited)
 	}
 	// Verify that the quota is gone by the kernel's throttle count, since the CPU usage depends on the host's other
 	// load. Allow one more throttled period, which was in progress when the quota was cleared.
 	if end.Throttled > lifted.Throttled+1 {
 		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)",
-			end.Throttled-lifted.Throttled, again, held)
+			end.Throttled-lifted.Throttled, again, limited)
 	}
 	if after.Throttled == before.Throttled || after.ThrottledTime == before.ThrottledTime {
 		t.Errorf("throttled %d times, %v", after.Throttled-before.Throttled, after.ThrottledTime-before.ThrottledTime)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestControllerErrorExplainsWhyItIsUnavailable(t *testing.T) {
+func TestErrorExplainsWhyControllerIsUnavailable(t *testing.T) {
 	const v2 = "29 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n"
 	for _, tt := range []struct {
 		name           string

@@ -11,7 +11,7 @@ import (
 )
 
 // A process may exit while Kill is inspecting it, for example together with its parent. That must not make Kill fail.
-func TestKillOfConcurrentlyExitingProcessReturnsErrNotExist(t *testing.T) {
+func TestKillToleratesProcessThatIsExiting(t *testing.T) {
 	needs.Host(t, needs.Program("true")) // the virtual machine of "make vmtest" has no programs installed
 	empty := &Group{name: "bo-empty"}    // the group has no processes, so no signal is sent
 	for range 200 {

@@ -174,7 +174,7 @@ func runContainerChecks(t *testing.T) {
 }
 
 // brownout may move the processes of a cgroup only if its own process is in that cgroup or below it.
-func TestProcessesAreNotMovedOutOfACgroupThatLacksThisProcess(t *testing.T) {
+func TestProcessesOfUnrelatedCgroupsAreNotMoved(t *testing.T) {
 	for _, tt := range []struct {
 		own, root string
 		want      bool

@@ -9,7 +9,7 @@ import (
 )
 
 // The test covers CPU shares, CPU burst and cpusets.
-func TestCPUSharesBurstAndCpusetAcceptOnlyValidValues(t *testing.T) {
+func TestCPUSettingsAcceptOnlyValidValues(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	needs.Supported(t, g.SetCPUShares(MaxShares))
 	if err := g.SetCPUShares(MaxShares + 1); err == nil {

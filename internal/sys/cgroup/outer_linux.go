@@ -24,11 +24,11 @@ func (q AncestorQuota) String() string {
 func AncestorQuotas() []AncestorQuota {
 	mountinfo, _ := os.ReadFile("/proc/self/mountinfo")
 	own, _ := os.ReadFile("/proc/self/cgroup")
-	return outerQuotas(string(mountinfo), string(own))
+	return findAncestorQuotas(string(mountinfo), string(own))
 }
 
 // findAncestorQuotas implements [AncestorQuotas], given the contents of /proc/self/mountinfo and /proc/self/cgroup.
-func outerQuotas(mountinfo, procCgroup string) (out []AncestorQuota) {
+func findAncestorQuotas(mountinfo, procCgroup string) (out []AncestorQuota) {
 	mounts, _ := parseMounts(mountinfo) // ignore parse errors, which [Discover] reports
 	paths, _ := parseProcCgroup(procCgroup)
 	path, v1 := paths["cpu"]

@@ -27,7 +27,7 @@ func TestCPUQuotaOfAncestorCgroupIsFoundOnV1AndV2(t *testing.T) {
 		if err := os.CopyFS(dir, tt.files); err != nil {
 			t.Fatal(err)
 		}
-		got := outerQuotas("1 1 0:1 /pod "+dir+" rw - "+tt.mount, tt.own)
+		got := findAncestorQuotas("1 1 0:1 /pod "+dir+" rw - "+tt.mount, tt.own)
 		if len(got) != 1 || got[0].Dir != filepath.Join(dir, "job") || got[0].Quota.Percent() != 50 {
 			t.Fatalf("%s: %v, want half a CPU on job", tt.mount, got)
 		}

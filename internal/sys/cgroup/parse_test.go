@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestValidateGroupNameAcceptsOnlyPrefixedPlainNames(t *testing.T) {
+func TestInvalidCgroupNamesAreRejected(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		ok       bool
@@ -41,7 +41,7 @@ func TestUnescapeMountinfoDecodesOctalEscapes(t *testing.T) {
 	}
 }
 
-func TestQuotaForConvertsPercentAndEnforcesKernelBounds(t *testing.T) {
+func TestCPUPercentIsConvertedToQuota(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name    string

@@ -40,7 +40,7 @@ func TestSettingsDistinguishesOwnLimitChangesFromExternalOnes(t *testing.T) {
 	}
 }
 
-func TestThreadListOmitsThreadThatLeftV1Cgroup(t *testing.T) {
+func TestThreadIsNotListedAfterLeavingTheCgroup(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	cmd, _ := startHelper(t, g, "spin")
 	pid := cmd.Process.Pid
