@@ -23,7 +23,7 @@ func TestTickersFireAtMultiplesOfThePeriod(t *testing.T) {
 	}
 }
 
-func TestAlarmIsClosedAfterLastTickerStops(t *testing.T) {
+func TestSharedTimerIsClosedAfterLastTickerStops(t *testing.T) {
 	for range 20 { // some tickers start while dispatchTicks is about to return
 		k := New(time.Millisecond, 0)
 		<-k.C
@@ -56,7 +56,7 @@ func TestTickerDropsTicksForSlowReceiver(t *testing.T) {
 }
 
 // The test also checks that Late reports a delay only after the ticker has fired.
-func TestTickerHonorsPhaseAndReportsDelay(t *testing.T) {
+func TestTickerFiresAtTheRequestedOffset(t *testing.T) {
 	k := New(20*time.Millisecond, 25*time.Millisecond)
 	defer k.Stop()
 	idle := New(time.Hour, 0)
