@@ -29,7 +29,7 @@ func TestNextThreadIDWrapsAroundAfterHighestID(t *testing.T) {
 	}
 }
 
-func TestSysmonTimerSlackIsRaisedUntilLastCallerRestoresIt(t *testing.T) {
+func TestSysmonTimerSlackIsRaisedAndRestored(t *testing.T) {
 	needs.Host(t, needs.Root)
 	tid, ok := findSysmon()
 	if !ok {
