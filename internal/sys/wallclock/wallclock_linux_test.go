@@ -133,7 +133,7 @@ func compileClocksProgram(t *testing.T, compiler string) string {
 }
 
 // The skew must apply both to the times that the program reads and to the deadlines of its waits.
-func TestExternalSkewAppliesToClocksAndDeadlinesOfCProgram(t *testing.T) {
+func TestExternalCProgramSeesTheSkewedClock(t *testing.T) {
 	for _, compiler := range []string{"gcc", "gcc -static", "musl-gcc -static"} {
 		t.Run(compiler, func(t *testing.T) {
 			s := startTraced(t, compileClocksProgram(t, compiler))
@@ -157,7 +157,7 @@ func TestExternalSkewAppliesToClocksAndDeadlinesOfCProgram(t *testing.T) {
 	}
 }
 
-func TestExternalForwardClockJumpEndsWaitInProgress(t *testing.T) {
+func TestExternalSleepEndsWhenClockJumpsPastItsDeadline(t *testing.T) {
 	s := startTraced(t, compileClocksProgram(t, "gcc"))
 	for _, step := range []time.Duration{time.Hour, 2 * time.Hour} {
 		s.runCommand("long")
