@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 
 // The test checks that new threads inherit real-time priority, that a thread that never sleeps causes SIGXCPU, and that
 // [SetOwnNice] restores normal scheduling. It uses a child process, because the priority applies to all threads.
-func TestRealTimePrioritySignalsBusyThreadAndCanBeReverted(t *testing.T) {
+func TestRealTimePriorityCanBeSetAndReverted(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe")
 	// Disable asynchronous preemption: a preempted thread may sleep, which resets its RLIMIT_RTTIME count.
