@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAllReadersTogetherKeepALimitedNumberOfFilesOpen(t *testing.T) {
+func TestReadersShareALimitOnOpenFiles(t *testing.T) {
 	var original syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &original); err != nil {
 		t.Fatal(err)

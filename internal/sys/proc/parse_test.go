@@ -236,7 +236,7 @@ func TestParseClockOffsetReadsTimeNamespaceOffset(t *testing.T) {
 	}
 }
 
-func TestStealFractionIsRelativeToBusyPlusStealTime(t *testing.T) {
+func TestCPUStealFractionExcludesIdleTime(t *testing.T) {
 	for _, tt := range []struct {
 		cpu  CPU
 		want float64

@@ -13,9 +13,9 @@ import (
 // together keep at most [MaxCachedFiles] open. Only one goroutine may use a Reader. A nil *Reader works, but keeps no
 // files open.
 type Reader struct {
-	openFiles map[string]*openFile
-	buf       []byte
-	lastSweep time.Time
+	openFiles     map[string]*openFile
+	buf           []byte
+	lastIdleCheck time.Time
 }
 
 type openFile struct {
@@ -29,8 +29,8 @@ const (
 	// file in several reads.
 	singleReadSize = 2048
 
-	// sweepInterval is the minimum time between two calls of closeIdleFiles.
-	sweepInterval = 5 * time.Second
+	// idleCheckInterval is the minimum time between two calls of closeIdleFiles.
+	idleCheckInterval = 5 * time.Second
 )
 
 // NewReader returns a Reader that has no files open yet.
@@ -52,7 +52,7 @@ func (r *Reader) Read(path string) ([]byte, error) {
 		// name.
 		r.evict(path)
 	}
-	if time.Since(r.lastSweep) >= sweepInterval {
+	if time.Since(r.lastIdleCheck) >= idleCheckInterval {
 		r.closeIdleFiles()
 	}
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
@@ -85,7 +85,7 @@ func (r *Reader) evict(path string) {
 
 // closeIdleFiles closes the files that were not read since its last call, such as those of threads that have exited.
 func (r *Reader) closeIdleFiles() {
-	r.lastSweep = time.Now()
+	r.lastIdleCheck = time.Now()
 	for path, f := range r.openFiles {
 		if !f.recentlyRead {
 			r.evict(path)

@@ -9,7 +9,7 @@ func TestReaderClosesFilesThatAreNoLongerRead(t *testing.T) {
 	r := NewReader()
 	defer r.Close()
 	for _, name := range []string{"io", "stat", "statm"} {
-		r.lastSweep = time.Time{} // make the next Read of a new file call closeIdleFiles
+		r.lastIdleCheck = time.Time{} // make the next Read of a new file call closeIdleFiles
 		for _, path := range []string{"/proc/self/comm", "/proc/self/" + name} {
 			if _, err := r.Read(path); err != nil {
 				t.Fatal(err)
