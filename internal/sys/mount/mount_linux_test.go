@@ -80,7 +80,7 @@ func buildAndDescribeRoot(dir string) error {
 	return nil
 }
 
-func TestPivotIntoTmpfsRootWithReadOnlyHostDirs(t *testing.T) {
+func TestPivotRootIntoASandboxFileSystem(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	before, err := os.ReadFile("/proc/self/mounts")
