@@ -77,7 +77,7 @@ func TestTLSHandshakeErrorNamesTheConfigFieldToFix(t *testing.T) {
 }
 
 // Unlike DialAny, Dial must fail if the server does not use TLS.
-func TestDialAnyFallsBackToPlaintextButDialFails(t *testing.T) {
+func TestDialAnyFallsBackToPlaintext(t *testing.T) {
 	plain := startServer(t, nil)
 	a := &access.Access{TLS: accesstest.TLS(t)}
 	if err := httpGet(t, a.DialAny(nil), plain); err != nil {
