@@ -34,7 +34,7 @@ func MarkProbe(_, _ string, c syscall.RawConn) error {
 	return cmp.Or(err, setErr, setMark(c, ProbeMark))
 }
 
-func setOwnMark(_, _ string, c syscall.RawConn) error { return setMark(c, DialMark) }
+func setDialMark(_, _ string, c syscall.RawConn) error { return setMark(c, DialMark) }
 
 func setMark(c syscall.RawConn, mark int) error {
 	var setErr error

@@ -42,7 +42,7 @@ func TestNewNamespaceHoldsOnlyLoopback(t *testing.T) {
 	}
 }
 
-func TestThreadsReturnToOriginalNamespaceAfterDo(t *testing.T) {
+func TestThreadsReturnToTheirOriginalNamespace(t *testing.T) {
 	needs.Host(t, needs.Root)
 	home := inodeNumber(t, "/proc/self/ns/net")
 	ns, err := New()

@@ -37,7 +37,7 @@ func ListenPacket(
 // The thread waits for the connection, so on a slow link each dial occupies one thread until ctx ends.
 func Dial(ctx context.Context, ns *os.File, network, address string) (c net.Conn, err error) {
 	err = Do(ns, func() error {
-		d := net.Dialer{FallbackDelay: -1, Control: setOwnMark}
+		d := net.Dialer{FallbackDelay: -1, Control: setDialMark}
 		c, err = d.DialContext(ctx, network, address)
 		return err
 	})
