@@ -38,7 +38,7 @@ func TestEncodedNetemOptionsDecodeToTheSameSettings(t *testing.T) {
 	}
 }
 
-func TestFirstDifferenceDetectsChangedNetemSettings(t *testing.T) {
+func TestChangedNetemSettingsAreDetected(t *testing.T) {
 	a := Netem{Delay: time.Millisecond, Loss: 0.1, Limit: 10}
 	for _, b := range []Netem{
 		{},
