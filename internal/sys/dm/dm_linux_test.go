@@ -71,7 +71,7 @@ func timeDirectIO(t *testing.T, d Device, write bool) (time.Duration, error) {
 	return time.Since(began), err
 }
 
-func TestLoadedTablesDelayOrFailDeviceIO(t *testing.T) {
+func TestDeviceMapperDelaysOrFailsIO(t *testing.T) {
 	d, loop := newTestDevice(t)
 	const delay = 200 * time.Millisecond
 	for _, step := range []struct {
