@@ -13,7 +13,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestProbeSucceedsOrReportsUnsupported(t *testing.T) {
+func TestBPFSupportCheckSucceedsOrReportsUnsupported(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if err := Probe(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("probe failed: %v", err)
