@@ -41,7 +41,7 @@ func (ps *ProgramCache) MappedBy(pid int) (out []*Program) {
 	p.readMaps()
 	for _, m := range p.maps {
 		if _, known := ps.byID[m.id]; !known && strings.HasPrefix(m.file, "/") {
-			ps.byID[m.id] = withGoFunctions(p.openMappedFile(&m))
+			ps.byID[m.id] = loadGoFunctions(p.openMappedFile(&m))
 		}
 		if program := ps.byID[m.id]; program != nil && !slices.Contains(out, program) {
 			out = append(out, program)
@@ -50,8 +50,8 @@ func (ps *ProgramCache) MappedBy(pid int) (out []*Program) {
 	return out
 }
 
-// withGoFunctions loads the Go functions of p, which may be nil, and returns p.
-func withGoFunctions(p *Program) *Program {
+// loadGoFunctions loads the Go functions of p, which may be nil, and returns p.
+func loadGoFunctions(p *Program) *Program {
 	if p == nil {
 		return nil
 	}
