@@ -100,15 +100,15 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 	return q.suspectsWithFailoverEvidence()
 }
 
-// These are groups of the root causes (culprits) that package diagnose reports for slow resources.
+// These are groups of the root causes that package diagnose reports for slow resources.
 var (
-	// outageCulprits cannot be caused by the load or by the store's own work.
+	// outageCauses cannot result from the load or from the store's own work.
 	outageCulprits = []string{run.CulpritDown, run.CulpritPause}
-	// externalCulprits are limits and delays imposed from outside the store's processes.
+	// externalCauses are limits and delays imposed from outside the store's processes.
 	externalCulprits = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
-	// deviceCulprits are slow either by themselves or because the store keeps them busy.
+	// deviceCauses are devices, which are slow either by themselves or because the store keeps them busy.
 	deviceCulprits = []string{run.CulpritDisk, run.CulpritNetwork}
-	// internalCulprits are specific bottlenecks inside the store's processes.
+	// internalCauses are specific bottlenecks inside the store's processes.
 	internalCulprits = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
 )
 
@@ -162,9 +162,8 @@ func nearestBaseline(baseline []Span, w Span) (out []Span) {
 	return out
 }
 
-// topSuspectIsIn reports whether the strongest of the slow resources that package diagnose suspects is in one of the
-// groups, and explains at least the given share of the slowdown. A suspect without a share counts as explaining all of
-// it.
+// topSuspectIsIn reports whether the first of w.Suspects is in one of the groups of causes, and explains at least the
+// given share of the slowdown. A suspect without a share counts as explaining the whole slowdown.
 func (w *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool {
 	if len(w.Suspects) == 0 {
 		return false

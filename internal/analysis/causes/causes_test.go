@@ -135,8 +135,8 @@ func nodeDownEvents(s Span) []run.Event {
 	}
 }
 
-// stepDuringSlowdown returns a step function of time. Its value is the argument during inside slowdownSpan, and the
-// argument normal at all other times.
+// stepDuringSlowdown returns a function of time whose value is the second argument inside slowdownSpan, and the first
+// argument at all other times.
 func stepDuringSlowdown(normal, during int64) func(int64) int64 {
 	return func(t int64) int64 {
 		if slowdownSpan.contains(t) {
@@ -390,6 +390,7 @@ func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T
 	}
 }
 
+// A leader change counts as a handover only if writes waited for it and no node was down.
 func TestLeaderHandoverIsDetectedOnlyIfWritesWaitAndNoNodeIsDown(t *testing.T) {
 	t.Parallel()
 	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderChangeEvent(4.2, "n2", 2)

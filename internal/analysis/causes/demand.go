@@ -217,16 +217,16 @@ func (w *windowAnalysis) detectValueGrowth() *run.Suspect {
 	onset := w.onsetPeriod()
 	now := w.measureLoad(onset)
 	received := m.counterIncrease(clientBytesMetric, onset)
-	// Few writes are sent during a stall, and few are due while its queue drains. Divide by the larger count, so that
-	// neither case inflates the size.
+	// Divide by the writes that were due or by those that were sent, whichever is more. Few writes are sent during a
+	// stall, and few are due while its queue drains, so either count alone could inflate the size.
 	size := received / max(now.writes, now.writesSent, 1)
 	before := m.counterIncrease(clientBytesMetric, w.Baseline...) / max(w.baselineLoad.writes, 1)
 	if now.writes < minSampleOps/2 || size < notableValueBytes || size < 4*before ||
 		m.counterIncrease(writtenBytesMetric, onset) < received/2 {
 		return nil
 	}
-	// If the baseline had hardly any writes, only the ratio of reads to writes may have changed, so require larger
-	// values.
+	// If the baseline had hardly any writes, the values may always have been this large and only the share of writes
+	// rose. Require larger values in that case.
 	if w.baselineLoad.writes < minSampleOps/2 && size < largeValueBytes/2 {
 		return nil
 	}
@@ -259,8 +259,8 @@ func (w *windowAnalysis) detectLargeValues() *run.Suspect {
 	s := w.newSuspect(run.CulpritLargeValues, confidencePossible, w.latencyShareOfLoad(),
 		fmt.Sprintf("values had %s each, %s/s in all",
 			formatBytes(size), formatBytes(size*w.load.rate(w.load.offered))))
-	// Without a suspected resource, the time is spread over many resources. Only the link delay does not depend on the
-	// value size.
+	// If no single resource is suspected, attribute all latency to the value size except the link delay, which does not
+	// depend on that size.
 	if len(w.Suspects) == 0 {
 		*s.Share = 1 - fixed
 	}

@@ -10,6 +10,7 @@ import (
 
 func inClosedLoop(q *windowAnalysis) { q.events().closedLoop = true }
 
+// The onset is the first half of the slowdown, but at least its first second.
 func TestOnsetIsTheFirstHalfOfAWindowButAtLeastItsFirstSecond(t *testing.T) {
 	for end, want := range map[int64]int64{1500: 1500, 2500: 2000, 7000: 4000} {
 		q := windowAnalysis{Window: Window{Span: msSpan(1000, end)}}
@@ -123,6 +124,7 @@ func TestSteadyBacklogIsOverloadUnlessASlowResourceExplainsIt(t *testing.T) {
 		precedence{0.3: {outageCulprits, externalCulprits}, 0.5: {internalCulprits}})
 }
 
+// The estimate is the time spent waiting for a free client, or the share of the suspected resources if that is larger.
 func TestWithoutBaselineTheLoadExplainsTheQueueOrTheSuspectedResources(t *testing.T) {
 	for want, suspects := range map[float64][]run.Suspect{
 		0.75:  {{Share: new(0.5)}},
@@ -137,6 +139,7 @@ func TestWithoutBaselineTheLoadExplainsTheQueueOrTheSuspectedResources(t *testin
 	}
 }
 
+// After a healthy baseline, a backlog counts as overload only if retries raised the load.
 func TestBacklogAfterAHealthyBaselineIsOverloadOnlyIfRetriesRaisedTheLoad(t *testing.T) {
 	detect := (*windowAnalysis).detectSaturation
 	// The window has 400 first attempts in 2 s, and the baseline has 200 in 2 s.
@@ -176,6 +179,7 @@ func newHotKey(topBefore, hot, others, hotLatency int64, changes ...windowChange
 	), changes...)
 }
 
+// A key is hot if it gets a large share of the requests, and either is slower than other keys or gained share.
 func TestKeyIsHotIfItHasALargeShareAndIsSlowerOrItsShareRose(t *testing.T) {
 	detect := (*windowAnalysis).detectHotKey
 	const twice, notTwice = 4 * millisecond, 4*millisecond - 1
@@ -241,8 +245,9 @@ func TestKeyIsHotIfItHasALargeShareAndIsSlowerOrItsShareRose(t *testing.T) {
 		precedence{0.3: {outageCulprits}, 0.5: {externalCulprits, {run.CulpritNetwork}}})
 }
 
+// Reads and writes are compared separately, and the larger difference is returned.
 func TestServiceTimesCompareTheReadsOrWritesThatDifferMore(t *testing.T) {
-	// of returns operations with a service time in ns, which also waited 1 ms for a client.
+	// opsOn returns n operations on a key with the given service time in ns. Each also waited 1 ms for a free client.
 	of := func(key string, kind history.Kind, n, service int64) []history.Op {
 		waited := func(op *history.Op) { op.Call += millisecond }
 		return evenOps(kind, n, slowWindow, millisecond+service, withKey(key), waited)
@@ -295,6 +300,7 @@ func (g valueGrowth) analyze(changes ...windowChange) *windowAnalysis {
 	return changed(q, changes...)
 }
 
+// Writes must become at least four times as large, and their bytes must reach the disk.
 func TestValuesGrewIfWritesBecameFourTimesAsLargeAndReachedTheDisk(t *testing.T) {
 	detect := (*windowAnalysis).detectValueGrowth
 	least := valueGrowth{writesBefore: 5, writes: 5, sizeBefore: 2048, size: 8192}
@@ -337,6 +343,7 @@ func TestValuesGrewIfWritesBecameFourTimesAsLargeAndReachedTheDisk(t *testing.T)
 	checkPrecedence(t, detect, least.analyze(), precedence{0.3: {outageCulprits}})
 }
 
+// Values of 64 KiB count as the cause, unless a link delay or a resource that slowed down explains the latency.
 func TestValuesOf64KiBAreLargeUnlessALinkDelayOrAChangeExplainsTheLatency(t *testing.T) {
 	detect := (*windowAnalysis).detectLargeValues
 	// Each write takes 8 ms. The node receives 128 KiB for each of ten writes.

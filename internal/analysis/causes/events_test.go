@@ -35,6 +35,7 @@ func TestLoadIsAClosedLoopIfItHasClientsAndNoRate(t *testing.T) {
 	}
 }
 
+// Leader changes are tracked separately for each shard.
 func TestEventsGiveTheStallsAndTheLeaderChangesOfEachShard(t *testing.T) {
 	stood := func(how run.StallKind, start int64) run.Event {
 		data := run.StallData{TimeRange: run.TimeRange{Start: start, End: start + 1}, Kind: how}

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A clientImpact holds the latency that clients suffered in a window. Operations are grouped into time steps by their
+// A clientImpact holds the latency that clients suffered in a window. Operations are grouped into time buckets by their
 // due times.
 type clientImpact struct {
 	Span
@@ -83,7 +83,7 @@ func (c *clientImpact) affectedBy(spans []Span) (sum impactSum) {
 	return sum
 }
 
-// indices returns the half-open range of indices into c.steps that s touches.
+// indices returns the half-open range of indices into c.buckets that s touches.
 func (c *clientImpact) indices(s Span) (from, to int64) {
 	if !s.touches(c.Span) {
 		return 0, 0

@@ -7,6 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
+// Reads and writes each have their own typical latency.
 func TestImpactIsTheLatencyAboveTheTypicalLatencyOfReadsOrWrites(t *testing.T) {
 	// A typical read takes 25 ms. The baseline has no writes, so a typical write takes the window's median of 2 ms.
 	q := newAnalysis(slices.Concat(
@@ -46,8 +47,10 @@ func impactOfLatencies(latencies map[int64]int64) *clientImpact {
 	return newAnalysis(ops).impact
 }
 
+// The queue lasts while operations overlap and their latency keeps falling.
 func TestQueueDrainsWhileOperationsOverlapAndTheirLatencyFalls(t *testing.T) {
-	// The limit starts 10 % above the mean latency before 4.5 s, and falls by 10 ms in each stride of 100 ms.
+	// The queue counts as draining while latency stays below a limit. That limit starts 10 % above the mean latency
+	// before 4.5 s, and falls by 10 ms every 100 ms.
 	for _, tt := range []struct {
 		name      string
 		latencies map[int64]int64
@@ -66,8 +69,9 @@ func TestQueueDrainsWhileOperationsOverlapAndTheirLatencyFalls(t *testing.T) {
 	}
 }
 
+// The work also affects operations within a margin around it, which is a fifth of its length.
 func TestWorkAffectsTheOperationsWithinAMarginOfAFifthOfItsLength(t *testing.T) {
-	// One operation is due in each step of 5 ms, and both ends of a period count.
+	// One operation is due in each time bucket of 5 ms, and both ends of a period count.
 	window := msSpan(1000, 11_000)
 	m := newEvidenceOf(evenOps(history.Get, 2000, window, 0)).analyzeWindow(Window{Span: window}).impact
 	for _, tt := range []struct {
@@ -92,6 +96,7 @@ func TestWorkAffectsTheOperationsWithinAMarginOfAFifthOfItsLength(t *testing.T) 
 	}
 }
 
+// The operations must have at least half of the added latency, and the other operations must be few or fast.
 func TestSlowdownIsConfinedToOperationsThatHaveMostOfItIfTheOthersAreFewOrFast(t *testing.T) {
 	q := &windowAnalysis{
 		baselineLoad: &loadStats{},
@@ -101,7 +106,8 @@ func TestSlowdownIsConfinedToOperationsThatHaveMostOfItIfTheOthersAreFewOrFast(t
 		{ops: 10, excessLatency: 50, logSlowdown: 35}: true,
 		{ops: 10, excessLatency: 49, logSlowdown: 35}: false,
 		{ops: 10, excessLatency: 50, logSlowdown: 34}: false,
-		{ops: 50, excessLatency: 50, logSlowdown: 50}: false, // The others have exactly 40 % of the slowdown of these.
+		// The other operations are slowed down exactly 40 % as much as these.
+		{ops: 50, excessLatency: 50, logSlowdown: 50}: false,
 		{ops: 49, excessLatency: 50, logSlowdown: 50}: true,
 		{ops: 90, excessLatency: 50, logSlowdown: 35}: false,
 		{ops: 91, excessLatency: 50, logSlowdown: 35}: true,
@@ -129,6 +135,7 @@ func writesWithStalls(intervalMS int64, stalls ...Span) []history.Op {
 	})
 }
 
+// An outage is a period in which no operation succeeded.
 func TestOutageIsTheLongestNearbyPeriodWithoutASuccess(t *testing.T) {
 	e := newEvidenceOf(
 		writesWithStalls(10, msSpan(1000, 2000), msSpan(2050, 2550), msSpan(2560, 3060)),

@@ -18,6 +18,7 @@ func withID(id int64) func(*history.Op) { return func(op *history.Op) { op.ID = 
 
 func withKey(key string) func(*history.Op) { return func(op *history.Op) { op.Key = key } }
 
+// Depending on the statistic, an operation counts at the time it was due, was sent or was answered.
 func TestLoadCountsOperationsByTheirDueSendAndReplyTimes(t *testing.T) {
 	l := newEvidenceOf(
 		opAt(history.Put, 900, 900, 1200),                                // only its reply is in the period
@@ -79,6 +80,7 @@ func TestBacklogLastsOnlyWhileTheStoreServesRequests(t *testing.T) {
 	}
 }
 
+// A store has a backlog if it serves too few of the offered operations, or if most of them wait for a free client.
 func TestStoreHasBacklogIfItServesTooLittleOrMostOperationsQueue(t *testing.T) {
 	for counts, want := range map[opCounts]bool{
 		{offered: 9, queued: 9}:                 false,

@@ -24,7 +24,7 @@ type workBoundary int
 const (
 	workBegins workBoundary = iota + 1
 	workEnds
-	nodeBecomesReady // the node accepts requests again, which ends a recovery that an earlier line showed
+	nodeBecomesReady // the node accepts requests again, which ends any recovery in progress
 )
 
 // A workKind is a kind of work that stores log, with the patterns that recognize it.

@@ -53,6 +53,7 @@ func TestStartupLogLinesAreConvertedToTimedRecoverySteps(t *testing.T) {
 	}
 }
 
+// An error is a refusal because of a limit, another refusal, or not a refusal.
 func TestErrorMessagesAreClassifiedAsLimitOtherRefusalOrNoRefusal(t *testing.T) {
 	for text, want := range map[string]refusalKind{
 		"rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded":   refusedByLimit,

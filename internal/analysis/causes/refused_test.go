@@ -9,6 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
+// The error of a successful operation is ignored.
 func TestOnlyTheBeginningOfAFailedOperationsErrorIsClassified(t *testing.T) {
 	var c refusalClassifier
 	for _, tt := range []struct {
@@ -59,6 +60,7 @@ func TestRefusalsWithinASecondOfEachOtherFormOnePeriod(t *testing.T) {
 	}
 }
 
+// The result describes whichever had the larger fraction refused.
 func TestRefusalsAreCountedForTheClassWithTheLargerShare(t *testing.T) {
 	refused := func(kind history.Kind, n int64) []history.Op {
 		return evenOps(kind, n, slowWindow, millisecond, failedWith("quota"))
@@ -117,6 +119,7 @@ func TestRefusalsAreTheCauseIfTheyAreTwiceAsFrequentAsInTheBaseline(t *testing.T
 
 func servedByNode(node string) func(*history.Op) { return func(op *history.Op) { op.Node = node } }
 
+// The reported period is that of the refusals, clipped to the slowdown.
 func TestRefusalSuspectQuotesTheStoreAndSpansTheRefusalsInTheWindow(t *testing.T) {
 	refusal := failedWith("n2: rpc error: code = Unknown desc = quota\ndetails")
 	refused := func(s Span, latency int64) *run.Suspect {
@@ -137,6 +140,7 @@ func TestRefusalSuspectQuotesTheStoreAndSpansTheRefusalsInTheWindow(t *testing.T
 	}
 }
 
+// This applies to refusals without a known limit, and only if the writes became slow.
 func TestSlowResourceOverridesOtherRefusalsOnlyIfWritesBecameSlow(t *testing.T) {
 	detect := (*windowAnalysis).detectOtherRefusals
 	checkDetections(t, detect, []detectionCase{{"refusals", newRefusals(0, 10, 0, 1), "refused n1 possible", ""}})

@@ -76,7 +76,7 @@ func withoutBaseline(q *windowAnalysis) {
 	*q = *q.analyzeWindow(q.Window)
 }
 
-// blaming makes a slow resource of n1 the only suspect.
+// withSuspect makes a slow resource of n1 the only suspect.
 func blaming(culprit string, share float64) windowChange {
 	return func(q *windowAnalysis) { q.Suspects = []run.Suspect{{Culprit: culprit, Node: "n1", Share: &share}} }
 }
@@ -92,7 +92,7 @@ type detector = func(*windowAnalysis) *run.Suspect
 type detectionCase struct {
 	name string
 	q    *windowAnalysis
-	want string // culprit, node and confidence; "" for no suspect
+	want string // expected root cause, node and confidence; "" for no suspect
 	line string // if not empty, a line that the evidence must have
 }
 
@@ -122,10 +122,12 @@ func checkSuspects[T *run.Suspect | []run.Suspect](t *testing.T, name string, go
 	}
 }
 
-// A precedence maps a share of the slowdown to the slow resources that override a detector from that share on.
+// overridingCauses lists the slow resources that take precedence over a detector's cause. The key is the share of the
+// slowdown that such a resource must explain.
 type precedence map[float64][][]string
 
-// checkPrecedence checks that the detector finds its cause in q unless a slow resource in overrides has its share.
+// checkPrecedence checks that the detector finds its cause in q, unless a slow resource that is listed in overrides
+// explains the required share of the slowdown.
 func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides precedence) {
 	t.Helper()
 	for _, culprit := range run.Culprits {
@@ -144,6 +146,7 @@ func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides
 	}
 }
 
+// A span contains its start but not its end. It touches another span at either end.
 func TestSpanContainsItsStartButNotItsEndAndTouchesAtBoth(t *testing.T) {
 	s := Span{10, 20}
 	if s.contains(9) || !s.contains(10) || s.contains(20) {
@@ -166,6 +169,7 @@ func TestSpanContainsItsStartButNotItsEndAndTouchesAtBoth(t *testing.T) {
 	}
 }
 
+// At most 30 s are taken from either side of the slowdown.
 func TestNearestBaselineIsAtMostThirtySecondsAndPrefersThePast(t *testing.T) {
 	window := msSpan(100_000, 110_000)
 	later := msSpan(110_000, 200_000)
@@ -212,6 +216,7 @@ func TestBaselineIsUsableWithTenOperationsAndNoBacklog(t *testing.T) {
 	}
 }
 
+// The suspect must explain half of the slowdown, or half of all measured waiting time.
 func TestTopSuspectCountsByItsShareOrItsLead(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -234,6 +239,7 @@ func TestTopSuspectCountsByItsShareOrItsLead(t *testing.T) {
 	}
 }
 
+// If no request was served, the suspect names the leader. Its share is clamped between 0 and 1.
 func TestNewSuspectIsOnTheServingNodeOrTheLeaderWithAShareUpToOne(t *testing.T) {
 	want := &run.Suspect{Culprit: "a", Node: "n1", Confidence: 0.5, Onset: 4e9, End: 6e9, Share: new(0.0)}
 	checkSuspects(t, "nothing was served", newAnalysis(nil).newSuspect("a", 0.5, -1), want)
@@ -269,6 +275,7 @@ func TestNilEvidenceFindsNothing(t *testing.T) {
 	}
 }
 
+// The kill must have started the slowdown, or taken down a node whose outage is suspected.
 func TestOutOfMemoryKillExplainsTheWindowThatItBeganOrTheOutageOfItsNode(t *testing.T) {
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n2"}
 	otherNodeDown := run.Suspect{Culprit: run.CulpritDown, Node: "n1"}

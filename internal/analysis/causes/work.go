@@ -27,9 +27,9 @@ func spansOf(all []storeActivity) (spans []Span) {
 	return spans
 }
 
-// detectBackgroundWork finds background work to which the slowdown is confined: the work began before the slow requests
-// were due, and requests at other times in the window were not slow. Work that only coincides with a slowdown fails one
-// of these tests.
+// detectBackgroundWork finds background work, such as a snapshot, that caused the slowdown. The work must have begun
+// before the slow requests were due, and requests at other times in the window must not have been slow. Work that only
+// coincides with a slowdown fails one of these tests.
 func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 	if w.topSuspectIsIn(0.3, outageCulprits, []string{run.CulpritDownstream}) {
 		return nil

@@ -8,10 +8,10 @@ import (
 	"brownout/internal/run"
 )
 
-// oneStall is the second in the middle of slowWindow.
+// oneStall is a stall of one second in the middle of slowWindow.
 var oneStall = msSpan(4500, 5500)
 
-// meanwhile describes the writes that are due during oneStall or within its margin of 200 ms.
+// stalledWritesEvidence is the line of evidence about the writes that are due during oneStall or within 200 ms of it.
 const meanwhile = "140 requests that were due meanwhile took 356ms on average"
 
 // newStall returns a window in which 100 writes are due per second, and none succeeds during s.
@@ -63,6 +63,7 @@ func nodeStalled(from, to int64) windowChange {
 	return func(q *windowAnalysis) { q.events().stalls = append(q.events().stalls, msSpan(from, to)) }
 }
 
+// The work is the cause only if requests at other times were not slow.
 func TestLoggedBackgroundWorkIsTheCauseIfTheSlowdownIsConfinedToIt(t *testing.T) {
 	detect := (*windowAnalysis).detectBackgroundWork
 	snapshot := loggingSnapshot(4500, 5500)
@@ -121,11 +122,13 @@ func TestBackgroundWorkWithoutExactTimesIsOnlyAPossibleCause(t *testing.T) {
 		precedence{0.3: {outageCulprits, externalCulprits, internalCulprits, {run.CulpritNetwork}}})
 }
 
+// A slow resource can prolong routine work until that work covers the whole slowdown.
 func TestRoutineWorkThatCoversTheWindowIsAnEffectOfASlowResource(t *testing.T) {
 	detect := (*windowAnalysis).detectBackgroundWork
 	once := loggingSnapshot(1000, 1100)
 	again := loggingSnapshot(2000, 2100)
-	// With its margin, the second task affects the writes until 5.6 s if it ends at 5.45 s: 80 % of the window.
+	// Work also affects the writes shortly after its end. If the second task ends at 5.45 s, it affects writes until
+	// 5.6 s, so the tasks cover 80 % of the window.
 	threeTasks := func(secondEnd int64) windowChange {
 		return logging(activity("snapshot", "n1", 4000, 4700), activity("snapshot", "n1", 4700, secondEnd),
 			activity("snapshot", "n1", 5460, 5500))
@@ -147,6 +150,7 @@ func TestRoutineWorkThatCoversTheWindowIsAnEffectOfASlowResource(t *testing.T) {
 	})
 }
 
+// Work on the node that serves the clients weighs three times as much as work on another node.
 func TestWorkOnTheServingNodeCountsThreefold(t *testing.T) {
 	work := []storeActivity{activity("snapshot", "n1", 4500, 4510), activity("snapshot", "n2", 5500, 5510)}
 	for latency, want := range map[int64]string{29: "n1", 31: "n2"} {
@@ -158,6 +162,7 @@ func TestWorkOnTheServingNodeCountsThreefold(t *testing.T) {
 	}
 }
 
+// The leader or a crashed node must have logged the error near the start of the slowdown.
 func TestIOErrorOfTheLeaderOrTheCrashedNodeAtTheOnsetIsADiskFault(t *testing.T) {
 	detect := (*windowAnalysis).detectDiskError
 	ioError := func(node string, at int64) windowChange { return logging(activity("I/O error", node, at, at)) }
@@ -188,6 +193,7 @@ func startedAt(ms int64) windowChange {
 	return func(q *windowAnalysis) { q.events().starts["n1"] = append(q.events().starts["n1"], ms*millisecond) }
 }
 
+// The replay must take up much of the outage, and the node must not have restarted more than once.
 func TestRecoveryIsTheCauseIfItTakesMuchOfAnOutageAfterOneRestart(t *testing.T) {
 	detect := (*windowAnalysis).detectRecovery
 	replay := replaying(4750, 5500)
@@ -270,6 +276,7 @@ func TestRecoveryIsNotTheCauseIfAFailoverEndedTheOutage(t *testing.T) {
 	})
 }
 
+// The election is the cause only if no node failed.
 func TestElectionIsTheCauseIfClientsWaitedForItAndNoNodeFailed(t *testing.T) {
 	detect := (*windowAnalysis).detectElection
 	elected := electing("n2", 5500)
@@ -335,6 +342,7 @@ func TestElectionIsTheCauseIfClientsWaitedForItAndNoNodeFailed(t *testing.T) {
 	}
 }
 
+// This does not apply if the old leader handed over its leadership.
 func TestSlowDeviceOverridesAnElectionOnlyIfTheLeaderDidNotHandOver(t *testing.T) {
 	detect := (*windowAnalysis).detectElection
 	elected := electing("n2", 5500)
@@ -378,8 +386,10 @@ func TestOutageGetsTheElectionOfAnotherNodeAsEvidence(t *testing.T) {
 	}
 }
 
+// A handover is a short period in which several writes wait for a new leader.
 func TestHandoverIsAShortWaitOfSeveralWritesForANewLeader(t *testing.T) {
-	// oneWaits has a pause of 300 ms in the writes, and one failed write with the given latency in that pause.
+	// oneWriteWaits returns writes that pause for 300 ms. During the pause, a single write fails after the given
+	// latency.
 	oneWaits := func(latency int64) []history.Op {
 		inPause := func(op history.Op) bool { return msSpan(5001, 5300).contains(op.Return) }
 		ops := slices.DeleteFunc(writesWithStalls(10), inPause)
