@@ -54,7 +54,8 @@ func MeasureQuery(f func()) {
 		return
 	}
 	currentBurst.pending--
-	// charge only once per burst, because reading the process's CPU clock iterates over all threads
+	// Add the CPU time only after the last query of the burst, because reading the process's CPU clock iterates over
+	// all threads.
 	if currentBurst.pending == 0 {
 		// after this, [UnchargedCPU] returns currentBurst.unchargedAtStart again
 		Telemetry.Add(max(UnchargedCPU()-currentBurst.unchargedAtStart, 0))
