@@ -51,6 +51,7 @@ func equalCPUUse(a, b *run.CPUUse) bool {
 	return math.Abs(a.Testbed-b.Testbed)+math.Abs(a.Idle-b.Idle)+math.Abs(a.Stolen-b.Stolen) < 1e-6
 }
 
+// The usage is computed for all CPUs, and separately for the CPU capacity to which brownout is confined.
 func TestCPUUsageIsComputedForAllCPUsAndForPinnedOrQuotaLimitedCPUs(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {

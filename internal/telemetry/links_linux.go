@@ -148,8 +148,8 @@ func (l *LinkProber) recordArrival(to int, b []byte, at time.Duration) {
 	k.hasNewArrival = true
 }
 
-// metrics returns the metrics of an endpoint's links on which a probe was just sent or received, or nil if there are
-// none. maxProbesPerRound thus also bounds the size of a round's samples.
+// metrics returns the metrics of an endpoint's links, or nil if there are none. It includes only links on which a probe
+// was just sent or received, so maxProbesPerRound also bounds the size of a round's samples.
 func (l *LinkProber) metrics(from int) (v map[string]float64) {
 	others := len(l.endpoints) - 1
 	for _, k := range l.links[from*others : (from+1)*others] {

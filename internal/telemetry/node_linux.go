@@ -30,7 +30,7 @@ type Node struct {
 	TargetMetrics MetricsFunc           // returns the metrics that the target program exports itself
 	// returns the metrics of slowfs, the FUSE file system that injects disk faults; nil without slowfs
 	Disk DiskMetricsFunc
-	// Device derives fsync metrics from the target's own, for nodes without slowfs; may be nil.
+	// Device derives fsync metrics from the metrics that the target exports, for nodes without slowfs. It may be nil.
 	Device         func(admin map[string]float64) map[string]float64
 	Tracepoints    TracepointGroup        // tracepoint counters of the processes
 	Extra          map[string]MetricsFunc // further sources, by name
@@ -82,7 +82,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 			return v, err
 		})
 	}
-	if n.Pids != nil { // this source is read after the cgroup's by the same goroutine, so frozen is current
+	if n.Pids != nil { // frozen is up to date, because the same goroutine reads the cgroup source first
 		p := newProcessPoller(files, n.Pids, func() bool { return frozen })
 		p.traced = n.Tracepoints
 		if n.Tracepoints.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often

@@ -20,8 +20,8 @@ const (
 	processListIntervalTicks = 5  // ticks between listings of the processes; a listing costs as much as polling them
 	idleAfterPolls           = 10 // a thread is idle after this many polls without CPU time
 	idlePollIntervalTicks    = 4  // ticks between polls of an idle thread
-	// a thread is long idle after this many polls without CPU time, which is three seconds and longer than the period
-	// of a background fsync
+	// longIdleAfterPolls is the number of polls without CPU time after which a thread is polled even less often. That
+	// is three seconds, which is longer than the period of a background fsync.
 	longIdleAfterPolls        = 15
 	longIdlePollIntervalTicks = 10
 )

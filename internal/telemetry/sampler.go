@@ -36,7 +36,7 @@ type Source struct {
 	ExtraSources []ExtraSource
 }
 
-// A ExtraSource is an additional source whose metrics come from another source's read. Its function is called after
+// An ExtraSource is an additional source whose metrics come from another source's read. Its function is called after
 // each successful read, and may return nil.
 type ExtraSource struct {
 	Name    string // source name, such as [run.SchedSource]
@@ -47,8 +47,8 @@ type ExtraSource struct {
 const DefaultInterval = 100 * time.Millisecond
 
 // slowReadPhase is the offset within each sampling period at which sources that may block are read. The stall probes
-// wake the process at that time anyway. The offset also keeps the samples of thread states from catching the node while
-// it responds to the query.
+// wake the process at that time anyway. The offset also ensures that thread states are not sampled while the node is
+// busy answering the metrics query.
 const slowReadPhase = DefaultInterval / 2
 
 // defaultReadTimeout is the default timeout for one read of a source that may block.

@@ -43,11 +43,11 @@ func measureMedianFsync(ctx context.Context, dir string, d time.Duration) (time.
 const (
 	minStallThreshold  = 20 * time.Millisecond
 	maxStallThreshold  = 200 * time.Millisecond
-	stallLatencyFactor = 10 // the usual latency is taken to be the 25th percentile
+	stallLatencyFactor = 10 // multiple of the usual latency, which is the 25th percentile
 	fsyncProbeInterval = 50 * time.Millisecond
 )
 
-// A FsyncTiming is the start time and duration of one fsync.
+// An FsyncTiming is the start time and duration of one fsync.
 type FsyncTiming struct {
 	Began time.Time
 	Took  time.Duration
