@@ -11,8 +11,9 @@ import (
 type step = run.RequestStep
 
 const (
-	// The first exactSteps steps of a request are computed exactly. The rest of its time is sampled at sampledSteps
-	// points, which bounds the work for a request that waits while an event loop serves thousands of other requests.
+	// The first exactSteps state changes of a request are computed exactly. The rest of its time is sampled at
+	// sampledSteps points, which bounds the work for a request that waits while an event loop serves thousands of other
+	// requests.
 	exactSteps    = 32
 	sampledSteps  = 32
 	maxWakerChain = 16 // maximum length of a chain of threads waking each other that is followed
@@ -48,12 +49,12 @@ func (tracker *Tracker) splitIntoSteps(r *request, from, to int64) []step {
 	return tracker.steps
 }
 
-// A stateQuery finds the state of a request at one moment, given by the field at. It also lowers the field until to a
-// time up to which that state is certain to last.
+// A stateQuery finds the state of a request at the time q.at. It also lowers q.until to a time up to which that state
+// is certain to last.
 type stateQuery struct {
 	at, until    int64
 	wakingSocket *socket // the socket whose data ended the sleep of the last thread in the wake-up chain
-	loopIdle     bool    // that sleep is an event loop waiting for work, so its waker holds no lock
+	loopIdle     bool    // whether that last thread is an event loop waiting for work, so its waker holds no lock
 	run.RequestPart
 }
 
@@ -161,8 +162,8 @@ func (q *stateQuery) explainCall(c *call) {
 	}
 }
 
-// explainHeld sets the query's result for a time in which the thread t was working on r. s is the span of t at that
-// time.
+// explainInProgress sets the query's result for a time in which the thread t was working on r. s is the span of t at
+// that time.
 func (q *stateQuery) explainHeld(r *request, t *thread, s *span) {
 	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
@@ -224,9 +225,9 @@ func (q *stateQuery) followWakers(t *thread, done int64) {
 }
 
 // relevantSpan returns the span of t that explains why a request waited during span i, and the end of the returned
-// span. The request's wait ends at done. The result differs from span i for an event loop, which wakes up for many
-// requests: only its last wake-up before done was for this request, and small jobs before that wake-up did not delay
-// the request.
+// span. The request's wait ends at done. The result is span i itself unless t is an event loop. An event loop wakes up
+// for many requests, and only its last wake-up before done was for this request, so short jobs before that wake-up did
+// not delay the request.
 func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
 	idle := func(s *span) bool {

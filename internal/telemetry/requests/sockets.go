@@ -72,7 +72,8 @@ type request struct {
 	calls         []*call // calls made for the request, sorted by start time
 }
 
-// A hold is an interval in which a thread worked on a request, or slept while it was responsible for the request.
+// A workInterval is an interval in which a thread worked on a request, or slept while it was responsible for the
+// request.
 type hold struct {
 	timeRange
 	thread *thread
@@ -91,7 +92,7 @@ type call struct {
 	callee *request
 }
 
-// maxHoldsOrCalls bounds the number of holds, and of calls, that are recorded for one request.
+// maxRecordsPerRequest bounds the number of work intervals, and of calls, that are recorded for one request.
 const maxHoldsOrCalls = 1 << 13
 
 func (e *exchange) awaitsReply() bool { return e.end == 0 && !e.lost }
@@ -362,8 +363,8 @@ func (tracker *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	return s.request
 }
 
-// adoptCall makes r the parent of c, the call whose reply was read just before r was answered. The parent can be
-// missing or wrong, because the thread that made the call may have had no current request then, or may have read
+// adoptCall makes r the parent of the call c, whose reply was read just before r was answered. Until now, c may have
+// had no parent or the wrong one: the thread that made the call may have had no current request, or may have read
 // several requests at once.
 func (r *request) adoptCall(c *call) {
 	if c.parent == r || c.start < r.firstRead || c.socket.isStream() {
@@ -372,7 +373,7 @@ func (r *request) adoptCall(c *call) {
 	if n := len(r.calls); n > 0 && (c.parent != nil || r.calls[n-1].start > c.start) {
 		return
 	}
-	if c.parent != nil && !c.parent.awaitsReply() { // the call's current parent has already been answered with this reply
+	if c.parent != nil && !c.parent.awaitsReply() { // c's parent has already been answered, so c belongs to that parent
 		return
 	}
 	c.parent = r
@@ -467,7 +468,8 @@ func (tracker *Tracker) resetSocket(s *socket) {
 	if x := s.latestExchange(); x != nil && (x.awaitsReply() || x.unsent.to == never) {
 		x.lost = true
 	}
-	// A socket with few exchanges may belong to a subscriber, whose messages are not replies.
+	// Do not set the flag on a socket with few exchanges. Such a socket may belong to a subscriber, and messages to a
+	// subscriber are not replies.
 	s.missedEvents = s.exchangeCount > 2 && !s.isStream()
 	s.request = nil
 	s.call = nil

@@ -255,8 +255,8 @@ func (tracker *Tracker) inferWakeup(t *thread, e *tracepoint.Event) wakeup {
 	r := waker.currentRequest
 	serves := (r != nil && r != t.currentRequest && !r.socket.isStream()) ||
 		(r == nil && !waker.isEventLoop && waker.lastServedSocket != nil && waker.lastServedSocket.missedEvents)
-	// A thread that only reads, and that wakes threads which are already working on a request, is relaying
-	// acknowledgements.
+	// The waker is relaying acknowledgements if it never writes to a socket, and wakes a thread that is already working
+	// on a request.
 	acknowledges := !waker.hasWritten && waker.sharesRequests && t.currentRequest != nil &&
 		t.currentRequest.awaitsReply()
 	if s := waker.lastReadSocket; s != nil && (acknowledges || (!serves && (!s.accepted || !waker.isEventLoop))) {
@@ -277,13 +277,14 @@ func (t *thread) endSleep(by wakeup) {
 		if by.cause == wokenByOtherRequest {
 			t.lockFutex = last.futex
 		} else if by.cause == wokenByTimer && t.lockFutex != 0 && isSameFutex(t.lockFutex, last.futex) {
-			last.cause = wokenByOtherRequest // the thread may find the lock free after its timeout, and so never have a waker
+			// treat it as a lock wait: the thread may find the lock free after its timeout, and so never have a waker
+			last.cause = wokenByOtherRequest
 		}
 	}
 	if (by.waker == nil && by.cause != wokenByRelayedMessage) || (t.isEventLoop && last.waitsForSocket()) {
 		return
 	}
-	since := t.lastReply // a wait before a reply is not part of a wait after it
+	since := t.lastReply // do not merge sleeps from before the last reply with sleeps after it
 	if t.currentRequest != nil {
 		since = t.currentRequest.firstRead
 	}
@@ -297,7 +298,8 @@ func (t *thread) endSleep(by wakeup) {
 		if timedOut && s.waitKind == last.waitKind && isSameFutex(s.futex, last.futex) {
 			s.wakeup = by
 		} else if s.waitKind == last.waitKind || s.waitKind != tracepoint.InFutex {
-			// Stop at any other sleep, but skip futex waits, because a deadlock check takes locks of its own.
+			// Any other sleep ends the series. A futex wait during a different kind of wait does not, because a
+			// deadlock check between retries takes locks of its own.
 			return
 		}
 		i = j
@@ -355,8 +357,8 @@ func (t *thread) leaveRequest(now int64) {
 	t.releaseRequest(now)
 }
 
-// releaseRequest ends the thread's hold on its current request. A request is the current request of at most one thread,
-// and the request's last hold belongs to that thread.
+// releaseRequest ends the thread's work on its current request. At most one thread has a given request as its current
+// request, so the request's last work interval belongs to this thread.
 func (t *thread) releaseRequest(at int64) {
 	if r := t.currentRequest; r != nil && !r.addedToSample {
 		r.holds[len(r.holds)-1].to = at

@@ -24,11 +24,11 @@ const (
 	// readInterval is the time between reads of the kernel's events. Paused tracing resumes at a read, so the interval
 	// is not a round number, to avoid aliasing between the traced periods and the nodes' timers.
 	readInterval = 83 * time.Millisecond
-	// earlyReadDelay is the time until the next read just after the BPF programs were reattached, so that they can be
-	// detached again as soon as possible.
+	// earlyReadDelay is the time between reattaching the BPF programs and the next read of their events. It is short,
+	// so that the programs can be detached again as soon as possible.
 	earlyReadDelay = 15 * time.Millisecond
-	// slowReadsAfter is the time without a pause of tracing after which the load is assumed to fit the kernel's event
-	// budget. One read for each sample is then enough.
+	// slowReadsAfter is how long tracing must run without a pause before the tracer reads events only once per sample.
+	// By then, the load is assumed to fit the kernel's event budget.
 	slowReadsAfter = time.Second
 )
 
@@ -148,7 +148,7 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	if last {
 		return append(samples, k.Flush(now)...), nil
 	}
-	return samples, t.events.DrainAndRefillBudget(k.Add) // renew last, so that the work above is not part of a traced period
+	return samples, t.events.DrainAndRefillBudget(k.Add) // refill the budget last, so that the work above is not traced
 }
 
 // earlyReadTimer returns a timer for an early read, or nil if none is needed.
