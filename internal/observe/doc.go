@@ -2,5 +2,5 @@
 // run.
 //
 // It works on a list of [Subject] values, each a set of processes, and does not depend on what started them. The nodes
-// of a cluster are one source of subjects.
+// of a cluster are one example.
 package observe

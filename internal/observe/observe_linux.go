@@ -22,7 +22,7 @@ import (
 // metrics that depend on it are omitted.
 type Subject struct {
 	Name  string
-	Group string // the node's group; "" if all subjects are in the same group
+	Group string // the node's group; "" if all nodes are in the same group
 	// Pids lists the processes. It may be called concurrently. The default lists the members of [Subject.Cgroup].
 	Pids   func() ([]int, error)
 	Cgroup *cgroup.Reader
@@ -45,7 +45,7 @@ func (s Subject) pidLister(files *proc.Reader) func() ([]int, error) {
 	return func() ([]int, error) { return s.Cgroup.PidsBy(files) }
 }
 
-// SampleTelemetry emits telemetry of the subjects, the host and the extra sources until ctx ends.
+// SampleTelemetry emits telemetry of the nodes, the host and the extra sources until ctx ends.
 func SampleTelemetry(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.HostMonitor,
 	emit func(run.Sample) error, extra ...telemetry.Source,
@@ -58,7 +58,7 @@ func SampleTelemetry(
 }
 
 // sampleWithThreads is like [SampleTelemetry], but uses the given tracepoint counters, which have one group for each
-// subject. threads may be nil.
+// node. threads may be nil.
 func sampleWithThreads(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.ThreadTracer,
 	host *telemetry.HostMonitor, emit func(run.Sample) error, extra ...telemetry.Source,
@@ -85,7 +85,7 @@ func sampleWithThreads(
 			Tracepoints: telemetry.TracepointGroup{Threads: threads, Group: i},
 		}
 		if n.Pids == nil {
-			continue // the subject has no processes, and is only an endpoint of link probes
+			continue // the node has no processes, and is only an endpoint of link probes
 		}
 		if s.Cgroup != nil {
 			n.Group = s.Cgroup
@@ -108,12 +108,12 @@ func sampleWithThreads(
 	})
 }
 
-// LoadSymbols loads the symbol tables of the subjects' programs. Loading is slow, so call LoadSymbols before measuring.
+// LoadSymbols loads the symbol tables of the nodes' programs. Loading is slow, so call LoadSymbols before measuring.
 func LoadSymbols(subjects []Subject) *symbols.Symbolizer {
 	return stacks.LoadSymbols(toStackNodes(subjects, nil))
 }
 
-// SampleStacks emits stack samples of the subjects until ctx ends, and returns the number of records that the kernel
+// SampleStacks emits stack samples of the nodes until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
 func SampleStacks(
 	ctx context.Context, c clock.Clock, subjects []Subject, names *symbols.Symbolizer, tracer *requests.Tracer,

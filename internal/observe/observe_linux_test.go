@@ -36,7 +36,7 @@ func newSinglePidLister(pid int) func() ([]int, error) {
 	return func() ([]int, error) { return []int{pid}, nil }
 }
 
-// awaitCounterGrowth samples one subject until the named counter of a telemetry source has grown.
+// awaitCounterGrowth samples one node until the named counter of a telemetry source has grown.
 func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

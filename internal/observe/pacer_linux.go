@@ -72,8 +72,8 @@ func (t *tracingThrottle) wait(ctx context.Context, segments float64) error {
 		return err
 	}
 	t.detached.Store(true)
-	// Resume resets the data that the BPF programs write. The first step is therefore unconditional, which gives
-	// programs that are still running time to return.
+	// Always sleep at least once, so that BPF programs that are still running can return before Resume resets the data
+	// that they write.
 	sleepCtx(ctx, detachedStep)
 	for i := 1; i < maxDetachedSteps && t.load.isSaturated(traffic); i++ {
 		sleepCtx(ctx, detachedStep)

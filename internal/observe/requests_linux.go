@@ -10,7 +10,7 @@ import (
 	"brownout/internal/telemetry/requests"
 )
 
-// TraceRequests emits request samples of the subjects until ctx ends.
+// TraceRequests emits request samples of the nodes until ctx ends.
 func TraceRequests(
 	ctx context.Context, c clock.Clock, subjects []Subject, tracer *requests.Tracer, emit func(run.RequestSample) error,
 ) error {

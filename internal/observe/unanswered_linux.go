@@ -46,8 +46,9 @@ func (p *pathMeter) findUnansweredRequests(age time.Duration) map[*Process][]dia
 }
 
 // owesReply reports whether an accepted connection has received a request that it has not answered, that is, whether
-// its last data was incoming. If data was sent and received in the same kernel tick, the order is unknown. A reply is
-// then owed only if every segment but one has had a reply, and no later ACK shows that the client received something.
+// its last data was incoming. If data was sent and received in the same kernel tick, the order is unknown. A reply then
+// counts as owed only if the connection received exactly one segment more than it sent, and no later ACK shows that the
+// client received something.
 func owesReply(c tcpdiag.Conn) bool {
 	switch {
 	case c.SegmentsIn == 0 || c.SendQueue > 0:

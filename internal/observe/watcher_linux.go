@@ -24,12 +24,12 @@ const (
 	diagnoseInterval = 2 * time.Second
 )
 
-// A Watcher observes subjects continuously and diagnoses current slowdowns. The diagnosis runs in the process that
-// holds the samples, because copying megabytes of samples to another process would itself slow a small host down.
+// A Watcher observes nodes continuously and diagnoses current slowdowns. The diagnosis runs in the process that holds
+// the samples, because copying megabytes of samples to another process would itself slow a small host down.
 type Watcher struct {
 	Subjects []Subject
 	Clock    clock.Clock
-	OwnCPU   func() time.Duration // CPU time used by the subjects and the observer; the rest is host noise
+	OwnCPU   func() time.Duration // CPU time used by the nodes and the observer; the rest is host noise
 	Leader   func() string        // returns the name of the leader, or "" if there is none; may be nil
 	// Clients records client operations until ctx ends. If it is nil, client impact is unknown.
 	Clients func(ctx context.Context, record func(history.Op)) error
@@ -45,7 +45,7 @@ type Watcher struct {
 	recent     *diagnose.LiveBuffer
 }
 
-// Run observes the subjects until ctx ends or sampling fails. After a failure, [Watcher.Diagnose] returns the error.
+// Run observes the nodes until ctx ends or sampling fails. After a failure, [Watcher.Diagnose] returns the error.
 func (w *Watcher) Run(ctx context.Context) {
 	g, ctx := errgroup.WithContext(ctx)
 	tracer, openErr := requests.Open()
