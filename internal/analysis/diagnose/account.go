@@ -24,7 +24,7 @@ type period struct {
 	hostBusyCPUs, otherProcessCPUs float64 // CPUs in use on the whole host, and by processes other than the nodes
 }
 
-// A timeAccount shows where requests spent their time in one period. It holds the reading of every [stateMeter] on
+// A timeBreakdown shows where requests spent their time in one period. It holds the result of every [stateMeter] on
 // every node, and keeps no reference to the raw observations.
 type timeAccount struct {
 	period
@@ -34,24 +34,24 @@ type timeAccount struct {
 	hostFsyncLatency float64       // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
 
 	// meanLatency and meanServiceTime are the means over all requests of the period, in ns. They are kept because
-	// accountPerSecond overwrites period.latency and period.serviceTime.
+	// breakdownPerSecond overwrites period.latency and period.serviceTime.
 	meanLatency, meanServiceTime float64
 
-	beforeLeaderSwap *timeAccount // the original account, if [timeAccount.withLeader] swapped two nodes in this one
-	isForDisplay     bool         // whether this account is shown in the report; set by [timeAccount.forDisplay]
-	// reference is the baseline against which the service time, and the meters that need a baseline, are compared. It
-	// may be nil.
+	beforeLeaderSwap *timeAccount // the original breakdown, if withLeader swapped two nodes in this copy
+	isForDisplay     bool         // whether this breakdown is shown in the report; set by forDisplay
+	// reference is the baseline against which the service time is compared, and also each measurement that is
+	// meaningful only as a rise over a baseline. It may be nil.
 	reference *timeAccount
 }
 
 // A nodeAccount is the part of a [timeAccount] that describes one node.
 type nodeAccount struct {
 	role         string
-	requestShare float64        // fraction of the requests that need this particular node, and not just any majority
+	requestShare float64        // fraction of the requests that cannot complete without this node
 	isStandby    bool           // whether the node is a replica with almost no client traffic
 	allowedCPUs  float64        // number of CPUs that the node may use
 	runQueueWait float64        // total run-queue wait, in thread-seconds per second
-	readings     []meterReading // one reading for each entry of stateMeters, in the same order
+	readings     []meterReading // one measurement for each entry of stateMeters, in the same order
 }
 
 // minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
@@ -118,9 +118,9 @@ func (a *timeAccount) markStandbys(traffic map[string]float64, all float64) {
 	}
 }
 
-// accountPerSecond returns an account whose waits are computed for each second of s and then combined with statistic.
+// breakdownPerSecond computes the waits separately for each second of s, and then combines the seconds with statistic.
 // Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
-// hide the few slow calls of a bad one.
+// hide the few slow calls of a bad second.
 func (o *Observations) accountPerSecond(
 	s span, class int, leader string, statistic func([]float64) float64,
 ) *timeAccount {
@@ -139,7 +139,8 @@ func (o *Observations) accountPerSecond(
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
-			// an event at the edge of the period can invalidate the reading, so use the reading of the middle second
+			// An event at either end of the period, such as a crash, can make the measurement for the whole period
+			// unknown. Use the measurement of the middle second instead.
 			if !r.known {
 				*r = parts[n/2].reading(name, i)
 			}
@@ -157,8 +158,8 @@ func (o *Observations) accountPerSecond(
 			r.wait = statistic(waits)
 			r.utilization = max(r.utilization, median(loads))
 			if stateMeters[i].unit == "ns" {
-				// Take the larger value, so that neither the edges of the period dilute the latency nor a long backlog
-				// hides it.
+				// Take the larger of the median and the statistic. The median ignores fast seconds at the ends of the
+				// period, and the statistic keeps a short fault visible if a long backlog follows it.
 				latencies = slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 })
 				r.value = max(median(latencies), statistic(latencies))
 			}
@@ -167,8 +168,8 @@ func (o *Observations) accountPerSecond(
 	return a
 }
 
-// withLeader returns the account as if the given node had been the leader, by swapping that node's readings with the
-// actual leader's. A leader does work that a follower does not, so a leader must be compared with a leader.
+// withLeader returns the breakdown as if the given node had been the leader, by swapping that node's measurements with
+// the actual leader's. A leader does work that a follower does not, so a leader must be compared with a leader.
 func (a *timeAccount) withLeader(leader string) *timeAccount {
 	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
 		return a
@@ -190,7 +191,7 @@ func (a *timeAccount) withLeader(leader string) *timeAccount {
 // fitsInLatency reports whether requests took long enough to have included a wait of ns.
 func (p *period) fitsInLatency(ns float64) bool { return ns <= 1.5*p.latency }
 
-// collectValues returns the result of get for each account for which get reports true.
+// collectValues calls get for each breakdown, and returns the values for which get returns true.
 func collectValues(all []*timeAccount, get func(*timeAccount) (float64, bool)) (v []float64) {
 	for _, a := range all {
 		if x, ok := get(a); ok {
@@ -224,7 +225,7 @@ func (p *period) readRequests() {
 	p.classRequestRate = max(p.classRequestRate, minRequestRate)
 }
 
-// reading returns the reading of stateMeters[i] at a node. The receiver may be nil.
+// measurementAt returns what stateMeters[i] measured at a node. The receiver may be nil.
 func (a *timeAccount) reading(node string, i int) meterReading {
 	if a == nil || a.nodes[node] == nil {
 		return meterReading{}

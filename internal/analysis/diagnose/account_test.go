@@ -93,6 +93,7 @@ func TestAccountHoldsTheRequestsTheHostAndTheLinks(t *testing.T) {
 	assertAlike(t, "an unknown node", a.reading("n9", 0), meterReading{})
 }
 
+// Without a history, the rate is estimated from the TCP segments that the nodes send to clients.
 func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
@@ -109,6 +110,7 @@ func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
 	}
 }
 
+// Seconds without requests are left out.
 func TestPerSecondAccountWeighsSecondsWithRequestsEqually(t *testing.T) {
 	o := &Observations{ops: []packedOp{
 		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
@@ -173,6 +175,7 @@ func TestMetersWithFewSamplesAreNotSplitIntoSeconds(t *testing.T) {
 		meterReading{known: true, value: 1.0 / 3, threadTime: 1.0 / 3, utilization: 1.0 / 3})
 }
 
+// The node is down at the start of the period, so its reconnect rate over the whole period is unknown.
 func TestReadingThatAnEdgeInvalidatesIsTakenFromTheMiddleSecond(t *testing.T) {
 	o := &Observations{
 		nodes:  metricsByNode{"n1": {"tcp.peer_opened": counterBySecond(9, 2, 9)}},
@@ -183,6 +186,7 @@ func TestReadingThatAnEdgeInvalidatesIsTakenFromTheMiddleSecond(t *testing.T) {
 		meterReading{known: true, sampled: true, value: 2, utilization: 0.5, wait: 5e6})
 }
 
+// Each node keeps its own number of CPUs.
 func TestChangingTheLeaderSwapsReadingsButNotCPUs(t *testing.T) {
 	original := func() *timeAccount { return allowCPUs(clusterAccount(10, leaderWait(fsyncCallMeter, 4)), 1, 2, 3) }
 	want := allowCPUs(clusterAccount(10, readingsAt{{"n2", fsyncCallMeter}: waitReading(4)}), 1, 2, 3)

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A server holds the totals of all requests at one node, in a period and in its baseline. The totals show whether a
-// queue results from slower work ahead of it, or is itself the cause of a slowdown.
+// A nodeLoad holds the totals of all requests at one node, in a period and in its baseline. The totals show whether
+// requests queue because the work ahead of them became slower, or whether the queue itself causes the slowdown.
 type server struct {
 	now, before      requestTotals
 	requestRateRatio float64 // factor by which the request rate rose; 0 without a baseline

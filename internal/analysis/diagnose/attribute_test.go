@@ -37,8 +37,10 @@ func TestWaitIsAttributedToTheEndOfItsChain(t *testing.T) {
 	}
 }
 
+// The queue itself is blamed only if the work ahead in it did not slow down.
 func TestQueueIsBlamedOnlyIfTheWorkAheadDidNotSlowDown(t *testing.T) {
-	steady := server{before: workTotals(2), now: workTotals(3), requestRateRatio: 1} // 1.5 times is not yet slower
+	// 3 ms is within growthThreshold of 2 ms
+	steady := server{before: workTotals(2), now: workTotals(3), requestRateRatio: 1}
 	slowed := server{before: workTotals(2), now: workTotals(4), requestRateRatio: 1}
 	minor := steady // each kind of work was only 15 % of a request
 	minor.before.ns = 20e6
@@ -77,6 +79,7 @@ func TestQueueIsBlamedOnlyIfTheWorkAheadDidNotSlowDown(t *testing.T) {
 	}
 }
 
+// The lock is blamed unless a resource delays the thread that holds it.
 func TestBlockedThreadIsBlamedOnTheLockUnlessItsHolderIsDelayed(t *testing.T) {
 	noBaseline := server{now: workTotals(4)}
 	slowed := server{before: workTotals(2), now: workTotals(4)}

@@ -24,8 +24,8 @@ func (a *timeAccount) breakdown() (waits []stateWait, unexplained, total float64
 	return waits, unexplained, total
 }
 
-// forDisplay returns a copy of the account for the report, which uses the mean latency of the account's own requests
-// and the account's own readings. reference, which may be nil, is only compared against: none of its times appears in
+// forDisplay returns a copy of the breakdown for the report. The copy undoes any swap of leaders, and uses the mean
+// latency over all requests. reference, which may be nil, is the baseline to compare with; none of its times appears in
 // the result.
 func (a *timeAccount) forDisplay(reference *timeAccount) *timeAccount {
 	own := *cmp.Or(a.beforeLeaderSwap, a)
@@ -39,8 +39,8 @@ func (a *timeAccount) forDisplay(reference *timeAccount) *timeAccount {
 	return &own
 }
 
-// rankBottlenecks orders the candidates for the bottleneck by their wait in the baseline plus their increase. The times
-// are estimates for ranking only, and are not reported.
+// rankBottlenecks orders the possible bottlenecks by their total wait, which is the wait in the baseline plus its
+// increase. The times are estimates for ranking only, and are not reported.
 func (f *finding) rankBottlenecks() (waits []stateWait, unexplained, total float64) {
 	if f.before == nil || f.addedLatency() == 0 {
 		return f.now.breakdown()
@@ -181,7 +181,7 @@ func (a *timeAccount) exportParts(waits []stateWait, unexplained, total float64)
 // saturatedUtilization is the utilization at or above which a resource counts as saturated.
 const saturatedUtilization = 0.8
 
-// export converts the account's nodes and links into a [run.Account].
+// export converts the breakdown's nodes and links into the report's format.
 func (a *timeAccount) export() run.Account {
 	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
 	for _, name := range a.nodeNames {

@@ -27,13 +27,14 @@ func TestDisplayedAccountUsesItsOwnMeansAndReadings(t *testing.T) {
 	assertAlike(t, "with a reference", swapped.forDisplay(reference), want)
 }
 
-// diskAndQuota returns an account in which the leader waits for its disk and for its CPU quota. Times are in ms.
+// diskAndQuota returns a time breakdown in which the leader waits for its disk and for its CPU quota. Times are in ms.
 func diskAndQuota(latency, disk, quota float64) *timeAccount {
 	return clusterAccount(latency*1e6, readingsAt{
 		{"n1", fsyncCallMeter}: waitReading(disk * 1e6), {"n1", quotaMeter}: waitReading(quota * 1e6),
 	})
 }
 
+// The total is the wait in the baseline plus its increase.
 func TestBottlenecksAreRankedByBaselinePlusIncrease(t *testing.T) {
 	type rank struct {
 		state        run.State
@@ -105,7 +106,8 @@ func TestBottleneckTextStatesWhatItsShareIsOf(t *testing.T) {
 	const alone = " over 2s (no faster period to compare)"
 	slowerMean := diskAndQuota(10, 6, 0)
 	slowerMean.meanLatency, slowerMean.meanServiceTime = 12e6, 12e6
-	// Throttling ranks first, because it is assumed to inflate the disk's timer, but the disk has the larger part.
+	// The disk wait is the longer one, but throttling ranks first, because throttling is assumed to lengthen the
+	// measured fsyncs too.
 	throttled := findingBetween(diskAndQuota(1, 0, 0), diskAndQuota(20, 10, 8))
 	traced := findingBetween(nil, diskAndQuota(10, 6, 0))
 	traced.requests = analysisOf(eightRequests(parsePart(2, "disk")),
@@ -161,7 +163,7 @@ func observedOOMKill(at int64) *Observations {
 }
 
 func TestLateOOMKillIsTheBottleneckOnlyIfItsOutageIsASuspect(t *testing.T) {
-	// Requests take 10 ms, so the outage is a second suspect from 1.5 ms on.
+	// Requests take 10 ms, so the node's downtime becomes a suspected cause once it adds 1.5 ms to each request.
 	for outage, want := range map[float64]string{1.5e6: run.CulpritMemory, 1.4e6: run.CulpritDisk} {
 		now := clusterAccount(10e6, readingsAt{
 			{"n1", fsyncCallMeter}: waitReading(6e6), {"n1", exitMeter}: waitReading(outage),
@@ -171,6 +173,7 @@ func TestLateOOMKillIsTheBottleneckOnlyIfItsOutageIsASuspect(t *testing.T) {
 	}
 }
 
+// The OOM kill replaces the largest wait as the cause, and must not inherit that wait's share of the latency.
 func TestCauseThatReplacesTheLargestWaitDoesNotInheritItsShare(t *testing.T) {
 	traced := findingBetween(nil, diskAndQuota(10, 6, 0))
 	traced.requests = analysisOf(nil, eightRequests(parsePart(6, "disk")))
@@ -234,7 +237,7 @@ func TestExportedAccountListsThreadTimeSaturationAndLinks(t *testing.T) {
 		{"n1", cacheCallMeter}: busy(1, 0.75), {"n1", peerRTTMeter}: busy(1, 0.8),
 		{"n2", gcPauseMeter}: busy(0.5, 1), {"n2", codecStackMeter}: busy(0.25, 1), {"n2", runQueueMeter}: busy(1, 0),
 	})
-	a.nodes["n2"].runQueueWait = 3 // the meter counts only the wait behind other processes
+	a.nodes["n2"].runQueueWait = 3 // the total wait; runQueueMeter counts only the wait behind other processes
 	a.nodes["n3"].runQueueWait = 3
 	a.links = statsByLink{
 		{"n1", "n2"}: {baseRTT: 3, queueDelay: 4, probesSent: 8, probesLost: 2}, {clientEnd, "n3"}: {baseRTT: 5},

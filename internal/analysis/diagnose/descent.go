@@ -9,13 +9,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A costSite is a place where requests spend time: a state at a node and, for links and calls, the peer.
+// A delaySite identifies where requests spend time: a state, such as waiting for the disk, at one node. For a link or a
+// call, it also names the peer.
 type costSite struct {
 	state      run.State
 	node, peer string
 }
 
-// A siteCost is the mean time that a client's request spends at one site.
+// A siteDelay is the mean time that a client's request spends at one [delaySite].
 type siteCost struct {
 	costSite
 	ns, baselineNS float64
@@ -44,7 +45,7 @@ type callGraphWalk struct {
 	requestRate float64 // client requests per ns
 	// requestCount is the number of client requests that the walk covers.
 	requestCount float64
-	latency      float64 // sum of all costs, in ns
+	latency      float64 // sum of all delays, in ns
 }
 
 // serverLoads returns the request totals of each node, now and in the baseline. before may be nil.
@@ -82,7 +83,7 @@ type requestSelector func(node string, g run.RequestTotals) bool
 
 func isFromClient(_ string, g run.RequestTotals) bool { return g.Caller.Node == clientEnd }
 
-// walkCallGraph follows the selected requests down the call graph and returns their costs.
+// walkCallGraph follows the selected requests down the call graph, and returns where they spent their time.
 func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects requestSelector) *callGraphWalk {
 	d := &callGraphWalk{clusterTraffic: t, servers: servers, costs: map[costSite]*siteCost{}}
 	names := slices.Sorted(maps.Keys(t.nodes))
@@ -107,8 +108,8 @@ func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects reques
 // Above this fraction, the reason why a thread sleeps reveals little about the requests.
 const maxHandOffShare = 0.2
 
-// visit adds the time that requests spent at the last node of path to the walk's costs. scale converts the total time
-// of those requests into time per client request.
+// visit adds the time that requests spent at the last node of path to gw.delays. scale converts the total time of those
+// requests into time per client request.
 func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale float64) {
 	node := path[len(path)-1]
 	for _, p := range requests.parts {
@@ -206,8 +207,8 @@ func (gw *callGraphWalk) addCost(path []string, state run.State, peer string, w 
 	c.ns += w.ns
 	all := gw.servers[at.node].now
 	pooled := all.handedOff > maxHandOffShare*all.count
-	// A language runtime that has stopped all its threads looks the same as a sleeping thread that should read the
-	// request, so the state is only a guess.
+	// The state is only a guess if the request is unread and its thread sleeps: a runtime that has paused all its
+	// threads, as for garbage collection, looks the same.
 	parked := w.State == run.StateUnread && state == run.AsleepInProgram && (pooled || w.Syscall == "futex")
 	if parked || w.State == run.StateQueued || (w.State == run.StateBlocked && pooled) {
 		c.inferredNS += w.ns
@@ -238,8 +239,8 @@ func (gw *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost)
 	return out
 }
 
-// exportParts divides latency among the walk's sites, in the report's format. The sites together get the fraction
-// covered of the latency, and the rest is reported as unexplained.
+// exportParts divides latency among the places where requests spent time, in the report's format. The argument covered
+// is the fraction of latency that tracing explains, and the rest is reported as unexplained.
 func (gw *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
 	for _, c := range gw.costsComparedWith(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / gw.latency})

@@ -127,6 +127,7 @@ func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
 	}
 }
 
+// The walk stops at a cycle, at the maximum depth, and at a call that adds almost no time.
 func TestWalkStopsAtCyclesDeepPathsAndTinyCalls(t *testing.T) {
 	// chain returns one request that passes through the nodes in turn, and spends ms milliseconds on the last CPU.
 	chain := func(ms float64, nodes ...string) servedAt {
@@ -195,6 +196,7 @@ func TestCostIsInferredIfNoThreadIsKnownToHoldTheRequest(t *testing.T) {
 	}
 }
 
+// The waits that make up each delay are sorted by their time.
 func TestCostsAreSortedByIncreaseAndTheirWaitsByTime(t *testing.T) {
 	path := []string{clientEnd, "n1"}
 	wait := func(text string, ns float64) measuredWait { return measuredWait{RequestWait: parseWait(text), ns: ns} }
@@ -232,6 +234,7 @@ func TestTracedPartsLeaveTheUncoveredLatencyUnexplained(t *testing.T) {
 	})
 }
 
+// The breakdown covers at least 1 % of the requests, and is omitted if it would cover more than half.
 func TestSlowRequestBreakdownCoversAtLeastOnePercentAndAtMostHalf(t *testing.T) {
 	onDisk := []run.Part{{State: run.InDisk, Node: "n1", NS: 100e6, Share: 1}}
 	for _, tt := range []struct {

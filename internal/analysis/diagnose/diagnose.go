@@ -8,9 +8,9 @@
 // [finding.usesTracedRequests].
 //
 // Each [stateMeter] derives from telemetry the time that a node spends in one state, such as waiting for the disk. A
-// [timeAccount] holds the readings of all meters in one period. It shows where a request's time went, and needs no
-// baseline. The bottleneck is the largest part of an account, and a slowdown is explained by the difference between two
-// accounts. Package causes then decides whether the load or the store's own work caused the slowdown.
+// [timeBreakdown] holds all these measurements for one period. It shows where a request's time went, and needs no
+// baseline. The bottleneck is the largest part of a breakdown, and a slowdown is explained by the difference between
+// two breakdowns. Package causes then decides whether the load or the store's own work caused the slowdown.
 package diagnose
 
 import (
@@ -126,8 +126,9 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 	return out
 }
 
-// widen extends c over the slow periods that overlap no other candidate, and reports whether c grew. This is needed
-// because the wait that defined c can be a side effect of the real cause, and can end before the slowdown does.
+// widen extends c to cover each slow period that overlaps c and no other candidate, and reports whether c grew. This is
+// needed because c can start out as a wait that is only a side effect of the real cause, and that ends before the
+// slowdown does.
 func (c *slowdownCandidate) widen(slow []span, all []*slowdownCandidate) bool {
 	was := c.span
 	for _, s := range slow {

@@ -50,7 +50,7 @@ func outlineSlowdowns(all []*finding) (out []slowdownOutline) {
 	return out
 }
 
-// A slow period reaches one scan step beyond its fault, and a baseline keeps another half second away.
+// A detected slow period extends 250 ms (scanStep) beyond its fault, and the baseline ends another 500 ms away.
 func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
 	type outlines = []slowdownOutline
 	fault := secs(8, 12)
@@ -133,10 +133,12 @@ func TestRunInWhichAllWritesFailIsOneSlowdown(t *testing.T) {
 	wantSame(t, "slowdowns", outlineSlowdowns(got), []slowdownOutline{{span: secs(0, 20), failing: true}})
 }
 
+// The warm-up is used only if no other baseline is long enough.
 func TestWarmUpServesAsBaselineOnlyIfNoOtherIsLongEnough(t *testing.T) {
 	for fault, want := range map[span]span{secs(2.5, 10): secs(0, 1.75), secs(2.75, 10): secs(1, 2)} {
 		r := slowLeaderDisk(10, fault)
-		r.delays[0].ns = 20e6 // enough for a scan window that is half in the fault to be severe
+		// large enough that a window counts as severely slow even if only half of it overlaps the fault
+		r.delays[0].ns = 20e6
 		o := r.observed()
 		o.start = warmUpTime
 		wantSame(t, "slowdowns", outlineSlowdowns(o.findSlowdowns()), []slowdownOutline{{fault, want, true, false}})
@@ -162,6 +164,7 @@ func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
 	wantSame(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
 }
 
+// It is not extended if the slow period also overlaps another slowdown.
 func TestCandidateWidensOverSlowPeriodsThatNoOtherCandidateHas(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -178,6 +181,7 @@ func TestCandidateWidensOverSlowPeriodsThatNoOtherCandidateHas(t *testing.T) {
 	}
 }
 
+// The explanation must be the load or the store's own work, and not a slow resource.
 func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
 	type sketch = sketchedFinding
 	refusing := scriptedRun{failing: secs(10, 14), failure: "quota exceeded"}.observedWithCauses(t)
@@ -202,6 +206,7 @@ func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
 	}
 }
 
+// The severity is the logarithm of the worst slowdown factor, multiplied by the slowdown's length.
 func TestSeverityIsLogOfWorstFactorTimesLength(t *testing.T) {
 	type sketch = sketchedFinding
 	for _, tt := range []struct {
@@ -221,7 +226,9 @@ func TestSeverityIsLogOfWorstFactorTimesLength(t *testing.T) {
 	wantSame(t, "no client metrics", f.severity(), 0)
 }
 
-// The whole run lasts 32 s at a mean latency of 2 ms. A slowdown of 4 s adds a quarter of that if it adds 4 ms.
+// The whole run is chosen if the worst slowdown is minor and resembles host noise. The whole run lasts 32 s at a mean
+// latency of 2 ms. A slowdown of 4 s that adds 4 ms to each request therefore makes up a quarter of the run's total
+// latency.
 func TestBottleneckIsReportedForWorstSlowdownUnlessItIsMinorNoise(t *testing.T) {
 	type sketch = sketchedFinding
 	whole := sketch{seconds: 32, now: 2e6}.build()
@@ -245,6 +252,7 @@ func TestBottleneckIsReportedForWorstSlowdownUnlessItIsMinorNoise(t *testing.T) 
 	wantSame(t, "no analysis of the whole run", chooseBottleneckPeriod(minor, nil) == minor, true)
 }
 
+// A slowdown is unreliable if brownout itself was throttled during it.
 func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 	const distortion = "an outer CPU quota throttled brownout for 50 % of the time"
 	slowdown := func(now float64, meter string) *finding {
@@ -259,7 +267,7 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 		answer    run.Answer
 		text      string
 		slowdowns int
-		window    run.Window // of the bottleneck
+		window    run.Window // the period for which the bottleneck is reported
 		missing   []string
 	}
 	stacks := []string{"stacks"}

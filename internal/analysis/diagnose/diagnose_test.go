@@ -122,7 +122,7 @@ func (o *Observations) limitTo(s span) *Observations {
 
 var slowDiskRates = map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
 
-// formatDiagnosis returns a diagnosis on one line: the answer, followed by "culprit@node role" for each suspect.
+// formatDiagnosis returns a diagnosis on one line: its overall result, followed by "cause@node role" for each suspect.
 func formatDiagnosis(d run.Diagnosis) string {
 	got := []string{string(d.Answer)}
 	for _, s := range d.Suspects {

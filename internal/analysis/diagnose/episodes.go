@@ -54,8 +54,8 @@ func (w stateWait) mayBeNoise() bool {
 	return w.onAllNodes || (w.state == run.OnCPU && w.rawWait < 2*w.baseline)
 }
 
-// findEpisodes returns the periods in which some wait was longer than usual, strongest first. It compares each scan
-// window with the typical values of all scan windows that do not overlap slow.
+// findEpisodes returns the periods in which some wait was longer than usual, largest increase first. The usual values
+// come from the time outside the spans in slow.
 func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 	var windows, usual []*timeAccount
 	class := o.dominantRequestClass(span{o.start, o.end})
@@ -70,7 +70,7 @@ func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 	if len(usual) == 0 {
 		return nil
 	}
-	bases := map[string]*timeAccount{} // the typical account for each leader
+	bases := map[string]*timeAccount{} // the typical breakdown for each leader
 	open := map[cause][]waitEpisode{}  // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := mergeWindows(open[c])
@@ -138,8 +138,8 @@ func mergeWindows(windows []waitEpisode) waitEpisode {
 // active for most of a run.
 const typicalQuantile = 0.3
 
-// typicalAccount returns a baseline in which each value is a quantile of that value over the given accounts. Each
-// account is first adjusted as if the given node had been the leader.
+// typicalBreakdown returns a baseline in which each value is a quantile of that value over the given breakdowns. Each
+// breakdown is first adjusted as if the given node had been the leader.
 func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 	all := make([]*timeAccount, len(accounts))
 	for i, a := range accounts {
@@ -254,8 +254,9 @@ func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out [
 	return mergeFragments(out)
 }
 
-// mergeFragments merges a severe candidate into the severe candidate just before it, in two cases: either of them is
-// too short to be a separate slowdown, or the later one has no episode and so is the backlog of the earlier one.
+// mergeFragments joins consecutive severe candidates that are parts of one slowdown. It joins two candidates if either
+// is too short to be a separate slowdown. It also joins them if no wait rose during the later one, which is then only
+// the backlog of the earlier one.
 func mergeFragments(all []*slowdownCandidate) (out []*slowdownCandidate) {
 	for _, g := range all {
 		n := len(out) - 1

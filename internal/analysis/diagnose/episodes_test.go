@@ -36,6 +36,7 @@ func TestBaselineReconnectRateStaysValidIfNodeCrashesLater(t *testing.T) {
 	}
 }
 
+// The evidence is also weak if no wait rose at any node.
 func TestSlowdownEvidenceIsWeakUnlessWaitIsLongOrSevere(t *testing.T) {
 	one := []waitEpisode{{}}
 	for _, tt := range []struct {
@@ -54,6 +55,7 @@ func TestSlowdownEvidenceIsWeakUnlessWaitIsLongOrSevere(t *testing.T) {
 	}
 }
 
+// Host noise can explain a wait on all nodes, or a small rise in CPU time.
 func TestWaitOnAllNodesOrSmallRiseOfCPUTimeMayBeNoise(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -81,8 +83,8 @@ func spansOfEpisodes(all []waitEpisode) (out []span) {
 	return out
 }
 
-// In each case the rise is at a threshold or just below it. The scan windows at the edges see only half of the rise, so
-// an episode starts one scan step after its fault.
+// In each case the rise is at a threshold or just below it. A window that straddles the start of the fault sees only
+// half of the rise, so an episode starts 250 ms (scanStep) after its fault.
 func TestEpisodeNeedsLargeAndLongEnoughRise(t *testing.T) {
 	fault := []span{secs(4, 6)}
 	found := []span{secs(4.25, 6)}
@@ -122,6 +124,7 @@ func TestEpisodeNeedsLargeAndLongEnoughRise(t *testing.T) {
 	}
 }
 
+// Host noise cannot raise a link's delay, so a smaller rise suffices than for other waits.
 func TestSmallerRiseSufficesForWaitThatCannotBeNoise(t *testing.T) {
 	for rise, want := range map[float64][]span{5e5: {secs(4.25, 6)}, 4e5: nil} {
 		o := scriptedRun{seconds: 10, latency: 20e6}.observed()
@@ -166,6 +169,7 @@ func TestMergingWindowsDropsWeakEdges(t *testing.T) {
 	wantSame(t, "an eighth of the mean", merged(1, 15), waitEpisode{span: secs(0.25, 0.75), rawWait: 8, ns: 4})
 }
 
+// The old leader's measurements must also move to the new leader.
 func TestTypicalAccountIgnoresUnknownValuesAndFollowsLeader(t *testing.T) {
 	var accounts []*timeAccount
 	for _, v := range []float64{0, 0, 1, 2, 3, 4} {
@@ -257,6 +261,7 @@ func TestEpisodesAndSlowPeriodsAreGroupedIntoCandidates(t *testing.T) {
 	}
 }
 
+// The backlog that follows a slowdown counts as one of its fragments.
 func TestSevereFragmentsAndBacklogsAreMerged(t *testing.T) {
 	for _, tt := range []struct {
 		name          string

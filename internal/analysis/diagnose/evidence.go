@@ -167,7 +167,7 @@ func (a *timeAccount) sharedDiskEvidence(base *timeAccount) string {
 	return all + "; a probe beside them on the host's disk had " + formatSignal(probe, base)
 }
 
-// formatSignal formats a signal's name and value, preceded by its baseline value if base is not nil.
+// formatSignal formats a metric's name and value, preceded by its baseline value if base is not nil.
 func formatSignal(s run.Signal, base *timeAccount) string {
 	if base == nil {
 		return s.Name + " " + formatValue(s.Now, s.Unit)
@@ -272,8 +272,9 @@ func formatHighestMedian(all []run.Felt) string {
 	return text
 }
 
-// ruledOutCauses lists the causes whose measurements did not rise on any node or, without a baseline, are too small to
-// matter. It omits a cause if the only measurements of it are sampled or could have missed it.
+// ruledOutCauses lists the causes that the measurements exclude: those whose metrics did not rise on any node or,
+// without a baseline, are too small to matter. Sampled metrics, and others that can miss a cause, are not enough to
+// exclude it.
 func (f *finding) ruledOutCauses(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
 		var highest run.Signal

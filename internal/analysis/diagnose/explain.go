@@ -87,7 +87,7 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *fi
 }
 
 // addRequestAnalysis analyzes the traced requests in f's period, and looks up the function responsible for each of
-// their largest costs.
+// their largest delays.
 func (o *Observations) addRequestAnalysis(f *finding) {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	for _, c := range f.requests.mainCosts() {
@@ -142,11 +142,12 @@ func (f *finding) hasLastingEpisode(w stateWait) bool {
 	})
 }
 
-// minSoloDuration is how long a cause must be active without any stronger cause for it to be judged separately, in ns.
+// minSoloDuration is how long, in ns, a secondary cause must be active while no stronger cause is, for it to be
+// reported as a separate cause.
 const minSoloDuration = int64(12e8)
 
-// waitIfDominantAlone returns the wait of episode e and true if that wait is the main cause of a client impact at a
-// time when no stronger episode is active.
+// waitIfDominantAlone checks the time in which episode e is active and no stronger episode is. If clients were slow in
+// that time, mainly because of e's wait, it returns that wait and true.
 func (o *Observations) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait, bool) {
 	var stronger []span
 	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
@@ -163,7 +164,7 @@ func (o *Observations) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait
 			continue
 		}
 		if waits[0].mayBeNoise() || (waits[0].state == run.Runnable && !waits[0].cannotBeNoise) {
-			continue // the backlog of an earlier cause can keep the host busy
+			continue // this wait may be a side effect, because the backlog of an earlier cause can keep the host busy
 		}
 		if _, times := o.clientImpact(s, f.baselines, 3); times > 1 {
 			return waits[0], true
@@ -181,8 +182,9 @@ func (f *finding) addedLatency() float64 {
 	return max(f.now.latency-f.before.latency, 0)
 }
 
-// divideAddedLatency divides the added latency among the waits that rose. If they do not explain it, the latency is
-// attributed to a resource that was already saturated, whose queue can grow without any change in its meters.
+// divideAddedLatency divides the added latency among the waits that rose. If those waits do not explain it, the latency
+// is attributed to a resource that was already saturated, because the queue of such a resource can grow while its
+// metrics stay the same.
 func (f *finding) divideAddedLatency() (waits []stateWait, unexplained, total float64) {
 	waits = f.now.addedWaits(f.before)
 	total = f.addedLatency()
@@ -223,7 +225,8 @@ func (f *finding) mainWaits() (main []stateWait, total float64) {
 	if !f.topWaitExplains(waits, total) {
 		return nil, total
 	}
-	// The host's speed drifts. A wait that began with the slowdown takes precedence over such drift.
+	// The host's speed drifts, which can raise waits without a fault. Prefer a wait that rose for the whole slowdown
+	// and that host noise cannot explain.
 	isDistinctCause := func(w stateWait) bool {
 		return !w.mayBeNoise() && f.hasLastingEpisode(w) && w.ns >= minMeterShare*total
 	}

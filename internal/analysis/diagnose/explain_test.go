@@ -17,7 +17,8 @@ func rampDuring(s span, rate float64) *series {
 	return seriesEvery(scanStep, totals...)
 }
 
-// writeMetrics returns the client metrics of a [scriptedRun] whose writes take now ns instead of before.
+// writeMetrics returns the client metrics of a [scriptedRun] whose write latency changed between the two given values,
+// in ns.
 func writeMetrics(before, now float64) []run.Felt {
 	return []run.Felt{
 		{What: "p50(put)", Before: before, Now: now, Unit: "ns"},
@@ -125,6 +126,7 @@ func TestEvidenceFromNodesLowersRequiredSigmas(t *testing.T) {
 	}
 }
 
+// A raised wait is lasting if it covers over half of the period, or lasts longer than host noise does.
 func TestEpisodeLastsIfItCoversOverHalfOfPeriodOrOutlastsNoise(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -144,7 +146,8 @@ func TestEpisodeLastsIfItCoversOverHalfOfPeriodOrOutlastsNoise(t *testing.T) {
 	}
 }
 
-// A slow codec is the strongest episode, from 8 s to 12 s. The second episode is judged from 12.5 s on.
+// The strongest cause is slow serialization, from 8 s to 12 s. The second cause is therefore evaluated only from 12.5 s
+// on.
 func TestSecondEpisodeIsCauseIfItAloneSlowsClients(t *testing.T) {
 	late := secs(12, 16)
 	lock := func(ns float64) []scriptedCalls { return []scriptedCalls{{late, "n1", lockCalls, ns}} }
@@ -191,7 +194,7 @@ func TestSecondEpisodeIsCauseIfItAloneSlowsClients(t *testing.T) {
 	}
 }
 
-// describeWaitParts lists each wait's state with its ranking time and its reported time, in ms.
+// describeWaitParts lists each wait's state, followed by its ns and reportedNS fields in ms.
 func describeWaitParts(waits []stateWait) (text string) {
 	for _, w := range waits {
 		text += fmt.Sprintf("%s %.3g/%.3g; ", w.state, w.ns/1e6, w.reportedNS/1e6)
@@ -199,6 +202,7 @@ func describeWaitParts(waits []stateWait) (text string) {
 	return text
 }
 
+// If no wait rose enough, the latency is attributed to a resource that was already saturated.
 func TestAddedLatencyGoesToRisenWaitsOrSaturatedResource(t *testing.T) {
 	type sketch = sketchedFinding
 	disk := waitAt("n1", fsyncMeter, 1e6)
@@ -231,6 +235,7 @@ func TestAddedLatencyGoesToRisenWaitsOrSaturatedResource(t *testing.T) {
 	}
 }
 
+// The wait must be a large enough share of the added latency, or must double the latency of every request.
 func TestTopWaitExplainsByItsShareOrByDoublingLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -293,6 +298,7 @@ func TestMainWaitsAreLargestWaitAndOtherLastingOnes(t *testing.T) {
 	}
 }
 
+// The follower's wait must last, and must be far longer than a request takes.
 func TestFollowerIsSlowIfItsLastingWaitFarExceedsLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -365,11 +371,12 @@ func TestSlowdownThatResemblesNoiseMustBeLongerAndStronger(t *testing.T) {
 	}
 }
 
+// The later baseline is chosen only if it is clearly faster, or if the earlier one is short.
 func TestLaterBaselineIsChosenOnlyIfClearlyFasterOrEarlierIsShort(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		earlier, later span
-		laterLatency   int64 // the earlier baseline's is 20 ms
+		laterLatency   int64 // latency in the later baseline; the earlier baseline has 20 ms
 		wantLater      bool
 	}{
 		{"15 % faster", secs(0, 7), secs(13, 20), 17e6, false},

@@ -15,7 +15,7 @@ const (
 	linkMeter  = "round-trip time to its peers"
 )
 
-// A sketchedWait is the reading of one meter at one node, or at every node if node is empty.
+// A waitSpec is a wait that one [stateMeter] measures at one node, or at every node if node is empty.
 type sketchedWait struct {
 	node, meter     string
 	ns, utilization float64
@@ -29,8 +29,8 @@ func indexOfMeter(name string) int {
 	return slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == name })
 }
 
-// sketchAccount returns an account of the leader n1, which serves all requests, and the followers n2 and n3. Only the
-// given readings are known.
+// buildBreakdown returns a time breakdown of the leader n1, which serves all requests, and the followers n2 and n3.
+// Only the given waits are known.
 func sketchAccount(latency float64, waits ...sketchedWait) *timeAccount {
 	a := &timeAccount{
 		period: period{leader: "n1", latency: latency}, meanLatency: latency,
@@ -52,7 +52,7 @@ func sketchAccount(latency float64, waits ...sketchedWait) *timeAccount {
 	return a
 }
 
-// A sketchedFinding describes a finding by hand. Its period starts at 10 s.
+// A findingSpec holds the values from which a test builds a [finding]. Its period starts at 10 s.
 type sketchedFinding struct {
 	seconds      float64 // length of the period; 4 if 0
 	before, now  float64 // mean latency in ns; there is no baseline if before is 0
@@ -97,7 +97,7 @@ func (s sketchedFinding) build() *finding {
 	return f
 }
 
-// raisedDuring returns a list of one episode.
+// raisedDuring returns a single episode in which a node's wait in the given state was longer than usual during s.
 func raisedDuring(state run.State, node string, s span) []waitEpisode {
 	return []waitEpisode{{cause: cause{state, node}, span: s}}
 }

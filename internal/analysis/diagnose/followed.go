@@ -121,7 +121,7 @@ func (r *requestAnalysis) latencyShare(c siteCost) float64 {
 	return safeDiv(c.increase(), r.addedLatency())
 }
 
-// mainCosts returns the costs that explain a large part of the latency, merged so that there is one for each
+// mainDelays returns the delays that explain a large part of the latency, merged so that there is one for each
 // combination of cause, node and peer. r may be nil.
 func (r *requestAnalysis) mainCosts() (out []siteCost) {
 	if r == nil || r.latency[0] < (1+minImpact/2)*r.latency[1] {
@@ -144,7 +144,8 @@ func (r *requestAnalysis) mainCosts() (out []siteCost) {
 		out[i].waits = slices.Concat(out[i].waits, c.waits)
 	}
 	slices.SortStableFunc(out, func(a, b siteCost) int { return cmp.Compare(b.increase(), a.increase()) })
-	// If many nodes have the same cause, report it at the worst of them even if that node's share alone is small.
+	// If the same cause delays requests at many nodes, report it at the worst node, even if that node's share alone is
+	// small.
 	sameStateShare := 0.0
 	for _, c := range out {
 		sameStateShare += r.latencyShare(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
@@ -248,8 +249,8 @@ func (r *requestAnalysis) filterRuledOut(byMeters []run.RuledOut, suspects []run
 	return out
 }
 
-// fillAccounts replaces the estimated time breakdown in each of accounts with the breakdown measured from the traced
-// requests.
+// replaceEstimatedBreakdowns replaces each estimated time breakdown of the report with the breakdown measured from the
+// traced requests.
 func (r *requestAnalysis) fillAccounts(accounts []run.Account, selects requestSelector) {
 	for i, d := range []*callGraphWalk{r.now, r.before}[:len(accounts)] {
 		a := &accounts[i]

@@ -30,7 +30,7 @@ func TestOpsInFlightCountInTheSpanInWhichTheyWereSent(t *testing.T) {
 	}}
 	assertAlike(t, "operations", o.meanOpsInFlight(span{1e9, 2e9}), 0.25)
 
-	// A packed operation keeps only an approximate time of its call, so the span ends at that time.
+	// A packedOp stores its send time only approximately, so compute that time and end the span there.
 	o.ops = []packedOp{timedOp(history.Put, 0, 204e6, 510e6)}
 	sent := 510e6 - int64(o.ops[0].serviceTime())
 	assertAlike(t, "sent at the end", o.meanOpsInFlight(span{0, sent}), 0)
@@ -133,12 +133,12 @@ func TestRequestAnalysisIncludesLinksAndCodecs(t *testing.T) {
 		timeBySite{{run.InCodec, "n1", ""}: 4e6, {run.OnLink, "n1", clientEnd}: 1e6})
 }
 
-// costAt returns a cost that consists of one wait of ns, and that the baseline did not have.
+// delayAt returns a delay that consists of one wait of ns, and that the baseline did not have.
 func costAt(state run.State, node, peer string, ns float64) siteCost {
 	return siteCost{costSite: costSite{state, node, peer}, ns: ns, waits: []measuredWait{{ns: ns}}}
 }
 
-// inferredCost returns c with the given part of its time marked as a guess.
+// inferredDelay returns c with the given fraction of its time marked as a guess.
 func inferredCost(c siteCost, share float64) siteCost {
 	c.inferredNS = share * c.ns
 	return c
@@ -149,6 +149,7 @@ func tenMillisecondsAdded(costs ...siteCost) *requestAnalysis {
 	return &requestAnalysis{latency: [2]float64{11e6, 1e6}, costs: costs}
 }
 
+// A delay that fell must not offset the delays that rose.
 func TestAddedLatencyIsAtLeastTheSumOfTheRisenCosts(t *testing.T) {
 	fallen := siteCost{baselineNS: 5e6}
 	assertAlike(t, "costs explain a part", tenMillisecondsAdded(siteCost{ns: 4e6}).addedLatency(), 10e6)
@@ -194,6 +195,7 @@ func TestMainCostsMergeTheStatesOfOneCause(t *testing.T) {
 	assertAlike(t, "the only cause", tenMillisecondsAdded(cpu, runnable).mainCosts(), []siteCost{merged})
 }
 
+// The latency must rise by at least 15 %.
 func TestMainCostsNeedARiseOfFifteenPercent(t *testing.T) {
 	for latency, want := range map[float64]int{1.14: 0, 1.15: 1} {
 		r := &requestAnalysis{latency: [2]float64{latency, 1}, costs: []siteCost{costAt(run.InDisk, "n1", "", 1)}}
@@ -203,13 +205,15 @@ func TestMainCostsNeedARiseOfFifteenPercent(t *testing.T) {
 	}
 }
 
-// tracedSlowdown returns a slowdown from 1 ms to 11 ms with the given readings and one traced cost.
+// tracedSlowdown returns a slowdown from 1 ms to 11 ms, with the given node measurements and one delay in the traced
+// requests.
 func tracedSlowdown(readings readingsAt, lead siteCost) *finding {
 	f := findingBetween(clusterAccount(1e6, nil), clusterAccount(11e6, readings))
 	f.requests = tenMillisecondsAdded(lead)
 	return f
 }
 
+// Node metrics are used if they show a cause that the traced requests cannot show.
 func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 	at := func(state run.State, node string) siteCost { return costAt(state, node, "", 10e6) }
 	meter := func(name string) readingsAt { return leaderWait(name, 8e6) }
@@ -286,6 +290,7 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 	}
 }
 
+// The store's own timings are better evidence, and so is a node that is down while requests fail.
 func TestTracedRequestsYieldToTheStoresOwnTimingAndToOutages(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -307,9 +312,10 @@ func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
 		return siteCost{costSite: costSite{run.InDisk, "n1", ""}, ns: now, baselineNS: before}
 	}
 	for _, tt := range []struct {
-		name                  string
-		lead                  siteCost
-		added, ratio, seconds float64 // the requests' added latency, and the factor by which the clients' rose
+		name string
+		lead siteCost
+		// added latency in ns, factor by which client latency rose, and length of the slowdown
+		added, ratio, seconds float64
 		want                  bool
 	}{
 		{"a long sleep", sleep(10e6), 10e6, 11, 2, true},

@@ -18,8 +18,8 @@ type codeLocation struct {
 
 func (l codeLocation) onCPU() bool { return strings.HasPrefix(l.kind, "on.") }
 
-// kindsKeptInRequest are the kinds of off-CPU stack that keep their kind when the thread is handling a request. Other
-// kinds are relabelled "off.request".
+// specificWaitKinds are the kinds of off-CPU stack that name a specific wait. Any other off-CPU stack of a thread that
+// is handling a request gets the kind "off.request".
 var kindsKeptInRequest = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
 // classifyStack returns the kind of a stack and the function to report for it. For GC or a codec, that is the outermost
@@ -93,8 +93,8 @@ type locationIncrease struct {
 func (o *Observations) largestIncrease(
 	node string, s span, baselines []span, wanted func(codeLocation) bool,
 ) (best locationIncrease, ok bool) {
-	// Count the samples of the series "on.gc", which is always recorded. The series of a code location has a sample
-	// only while a thread is at that location.
+	// To count the stack samples, use the series "on.gc", which has a value in every sample. The series of a code
+	// location has a value only while a thread is at that location.
 	samples := func(spans ...span) (n float64) {
 		for _, s := range spans {
 			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.from, s.to)))

@@ -99,6 +99,7 @@ func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
 	}
 }
 
+// Kernel frames and marker frames are skipped.
 func TestStackOfARequestOrOfTheKernelIsNamedAfterTheProgram(t *testing.T) {
 	const condition = ";__x64_sys_futex;futex_wait;[condition]"
 	for _, tt := range []struct {
@@ -126,9 +127,11 @@ func stackSeries(locations map[codeLocation]*series) *Observations {
 	return &Observations{nodes: metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0, 0)}}, locations: locations}
 }
 
+// The function's thread time must double, and must rise by more than the sampling noise.
 func TestFunctionMustDoubleAndRiseByMoreThanSamplingNoise(t *testing.T) {
 	first, second, unsampled := span{0, 0.1e9}, span{0.1e9, 0.2e9}, span{1e9, 2e9}
-	// One sample counts the threads five times, so the noise in 1.25 blocked threads is 2*sqrt(1.25/5) = 1.
+	// Each stack sample polls the threads five times, so the sampling noise of a mean of 1.25 blocked threads is
+	// 2*sqrt(1.25/5) = 1.
 	for _, tt := range []struct {
 		name             string
 		at               codeLocation

@@ -52,23 +52,23 @@ func meterCalled(name string) int {
 	return slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == name })
 }
 
-// readingsAt holds readings by node and name of the meter.
+// measurementsByMeter holds measurements, keyed by node name and [stateMeter] name.
 type readingsAt map[[2]string]meterReading
 
-// waitReading returns a reading of a wait of ns.
+// waitMeasurement returns a measurement that shows a wait of ns.
 func waitReading(ns float64) meterReading { return busyReading(ns, 0) }
 
 func busyReading(ns, utilization float64) meterReading {
 	return meterReading{known: true, value: ns, wait: ns, utilization: utilization}
 }
 
-// leaderWait returns the readings of a cluster in which only one meter, on n1, shows a wait.
+// leaderWait returns the measurements of a cluster whose only wait is on n1, and is measured by the named [stateMeter].
 func leaderWait(meter string, ns float64) readingsAt {
 	return readingsAt{{"n1", meter}: waitReading(ns)}
 }
 
-// clusterAccount returns an account of writes from 2 s to 4 s that did not queue in the client. n1 is the leader and
-// gets all requests. n2 and n3 are followers.
+// clusterBreakdown returns the time breakdown of writes from 2 s to 4 s that did not queue in the client. n1 is the
+// leader and gets all requests. n2 and n3 are followers.
 func clusterAccount(latency float64, readings readingsAt) *timeAccount {
 	a := &timeAccount{
 		period: period{

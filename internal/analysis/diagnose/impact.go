@@ -117,7 +117,8 @@ var impactMetrics = []clientMetric{
 	{"throughput", "per_s", func(m clientStats) float64 { return m.throughput }, -1},
 }
 
-// clientMetricsFor returns the client metrics that suit the workload of the first non-empty list of operations.
+// clientMetricsFor returns the client metrics to report, which depend on the workload. It takes the workload from the
+// first non-empty list of operations.
 func clientMetricsFor(opLists ...[]packedOp) []clientMetric {
 	p50 := impactMetrics[2]
 	p99 := impactMetrics[3]
@@ -197,8 +198,8 @@ func (o *Observations) metricsWithoutBaseline(s span) (out []run.Felt) {
 }
 
 // typicalNear returns the metric's typical value around s: the median of the nearest baseline windows before s or after
-// it, whichever is worse. It ignores the window at index skip. Taking the worse side allows for drift in the host's
-// speed, which no culprit explains.
+// it, whichever is worse. It ignores the window at index skip. Taking the worse side keeps drift in the host's speed
+// from being reported as a slowdown.
 func (m clientMetric) typicalNear(windowStats []clientStats, windows []span, s span, skip int) float64 {
 	var before, after []float64
 	for i := len(windows) - 1; i >= 0 && len(before) < numNearbyWindows; i-- {

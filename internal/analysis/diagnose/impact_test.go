@@ -50,6 +50,7 @@ func TestRequestsOfLoadToolHaveNoClass(t *testing.T) {
 	wantSame(t, "a load tool", observedOps(opsTaking(history.ToolRequest, 1, 0, 1)).className(1), "requests")
 }
 
+// An operation counts as offered when it is due, and as served when it succeeds.
 func TestOperationIsOfferedWhenDueAndServedWhenItSucceeds(t *testing.T) {
 	put := func(due, latency int64) []packedOp { return opsTaking(history.Put, 1, due, latency) }
 	failed := put(12e8, 1)
@@ -124,6 +125,7 @@ func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
 	}
 }
 
+// The result is the median of the three nearest windows before the period or after it, whichever is worse.
 func TestTypicalValueIsWorseMedianOfThreeWindowsOnEachSide(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -152,6 +154,7 @@ func TestTypicalValueIsWorseMedianOfThreeWindowsOnEachSide(t *testing.T) {
 	}
 }
 
+// The windows are shortened until three fit, down to a minimum length.
 func TestComparisonWindowsShrinkUntilThreeFit(t *testing.T) {
 	for baseline, want := range map[span][]span{
 		secs(0, 12):   {secs(0, 4), secs(4, 8), secs(8, 12)},

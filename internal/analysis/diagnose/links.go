@@ -172,9 +172,10 @@ func readPeerRTT(w nodePeriod) meterReading {
 	return r
 }
 
-// lostSegmentTimeShare returns the fraction of the time in which the connections between two ends had lost segments.
-// The gauge covers all peers together, so a peer counts only if segments to it were retransmitted. In runs that lack
-// the per-peer counter, a peer counts only if it lost segments too.
+// lostSegmentTimeShare returns the fraction of the time in which the connections between two ends had lost segments. A
+// node has one gauge of lost segments for all its peers, so the loss is attributed to a peer only if segments to that
+// peer were retransmitted. If the run has no retransmission counter for each peer, the peer must have lost segments
+// too.
 func (p *period) lostSegmentTimeShare(from, to string) float64 {
 	share := func(node, name string) float64 {
 		v := p.observed.nodes[node][name].valuesIn(p.from-scanWindow, p.to+scanWindow)
@@ -309,7 +310,7 @@ func readDisconnected(w nodePeriod) meterReading {
 const nsPerByte = 0.8
 
 // readOtherTraffic measures the bytes on the node's interfaces that are not the store's own. Like lost packets, they
-// are attributed only to the node with the most. The reading is unknown if the links were not probed, because the node
+// are attributed only to the node with the most. The result is unknown if the links were not probed, because the node
 // may then share its interfaces with the whole host.
 func readOtherTraffic(w nodePeriod) meterReading {
 	bytes := func(node string) (foreign, own float64, ok bool) {

@@ -231,7 +231,8 @@ func TestBlackholeIsBlamedOnTheLeaderBeforeItsFollowers(t *testing.T) {
 func TestCacheLinkAddsTheCachesStallsAtTheLeader(t *testing.T) {
 	links := statsByLink{{cacheNode, "n1"}: {baseRTT: 2e6}, {cacheNode, "n2"}: {baseRTT: 2e6}}
 	p := linkedPeriod(metricsByNode{cacheNode: {"sched.stopped": gaugeFrom(1e9, 1, 0)}}, links)
-	// The cache is stopped half of the time, and a request waits for a quarter of a sample interval in a stall.
+	// The cache is stopped half of the time. A request that arrives while it is stopped waits for a quarter of a sample
+	// interval.
 	want := meterReading{known: true, value: 14.5e6, wait: 14.5e6, utilization: 0.5}
 	assertAlike(t, "the leader", readCacheLink(nodePeriod{p, "n1"}), want)
 	assertAlike(t, "a follower", readCacheLink(nodePeriod{p, "n2"}), meterReading{})
@@ -268,6 +269,7 @@ func TestRetransmissionWaitUsesALowerConfidenceBound(t *testing.T) {
 	assertAlike(t, "no segments", readRetransmissions(nodePeriod{p, "n3"}), meterReading{})
 }
 
+// Time without any connection is ignored too.
 func TestConnectionMetersAreUnknownWhileANodeIsDown(t *testing.T) {
 	n1 := nodeMetrics{"tcp.peer_opened": evenCounter(3), "tcp.peer_conns": gaugeFrom(1e9, 4, 4, 4, 0)}
 	p := linkedPeriod(metricsByNode{"n1": n1}, nil)
@@ -288,7 +290,8 @@ func TestConnectionMetersAreUnknownWhileANodeIsDown(t *testing.T) {
 }
 
 func TestOtherTrafficIsAttributedToTheNodeWithTheMost(t *testing.T) {
-	// Rates are in bytes per ns. n1's own traffic of 0.25 accounts for 1 on its interface.
+	// Rates are in bytes per ns. n1's own traffic of 0.25 is multiplied by 4 to allow for headers, so it explains 1
+	// byte per ns on the interface.
 	blamed := meterReading{known: true, value: 5e9, utilization: 5 / (5 + 2.5 + 1e-3), wait: 4e6}
 	for _, tt := range []struct {
 		name       string

@@ -12,17 +12,17 @@ import (
 
 // Durations for the diagnosis of a long run, in ns.
 const (
-	longRunThreshold      = int64(300e9) // a longer run is diagnosed in steps
+	longRunThreshold      = int64(300e9) // a longer run is diagnosed in chunks
 	firstStepLength       = int64(20e9)
 	minStepLength         = int64(5e9)
-	carriedBaselineLength = int64(60e9) // how much baseline data is carried over from one step to the next
-	stepOverlap           = int64(5e9)  // the time at the end of a step that the next step diagnoses again
-	sampleLookahead       = int64(3e9)  // how far beyond the end of a step samples are read
+	carriedBaselineLength = int64(60e9) // how much baseline data is carried over from one chunk to the next
+	stepOverlap           = int64(5e9)  // the time at the end of a chunk that is diagnosed again with the next chunk
+	sampleLookahead       = int64(3e9)  // how far beyond the end of a chunk samples are read
 )
 
-// A steppedDiagnosis diagnoses a long run in steps, in memory that does not grow with the run. Each step appends new
-// data to the latest baseline, from which earlier slowdowns were removed. A step is kept short relative to that
-// baseline, so a slowdown that lasts for hours never becomes the baseline.
+// A chunkedDiagnosis diagnoses a long run in consecutive chunks of time, in memory that does not grow with the run.
+// Each chunk is appended to the latest baseline, from which earlier slowdowns were removed. A chunk is kept short
+// relative to that baseline, so a slowdown that lasts for hours never becomes the baseline.
 type steppedDiagnosis struct {
 	*LiveBuffer
 	table             *history.Table
@@ -32,13 +32,13 @@ type steppedDiagnosis struct {
 	nextStackSample   func() (run.StackSample, bool)
 	nextRequestSample func() (run.RequestSample, bool)
 	stackCache        map[stackKey]codeLocation
-	nextStepEnd       int64 // time at which the next step ends
+	nextStepEnd       int64 // time at which the next chunk ends
 	diagnosedUntil    int64 // slowdowns that start before this time are already in the slowdowns field
 	slowdowns         []*finding
-	lastStep          *finding // the analysis of the last step, which gives the bottleneck if the run has no slowdown
+	lastStep          *finding // analysis of the last chunk; it gives the bottleneck if the run has no slowdown
 }
 
-// diagnoseLongRun diagnoses a run in steps. load is the span in which the run's operations were scheduled.
+// diagnoseLongRun diagnoses a run in chunks of time. load is the span in which the run's operations were scheduled.
 func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
 	s := &steppedDiagnosis{
 		LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load,
@@ -84,14 +84,15 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 		busy = append(busy, f.span)
 	}
 	baselines := subtractSpans(load, busy)
-	for _, f := range s.slowdowns { // each step shifted its baseline in time, so look up the baselines again in real time
+	// the buffer shifted the baselines in time, so find them again at their original times
+	for _, f := range s.slowdowns {
 		f.baselineSpan = nearestBaseline(baselines, f.span)
 		f.baselines = []span{f.baselineSpan}
 	}
 	return s.wholeRun.report(s.slowdowns, s.lastStep)
 }
 
-// step diagnoses the data up to s.nextStepEnd, and keeps the baseline for the next step.
+// diagnoseNextChunk diagnoses the data up to s.nextChunkEnd, and keeps the baseline for the following chunk.
 func (s *steppedDiagnosis) step() {
 	o := s.observed
 	s.readNextStep()
@@ -103,7 +104,7 @@ func (s *steppedDiagnosis) step() {
 	diagnosedUntil := o.end
 	if o.end < s.loadSpan.to {
 		diagnosedUntil -= stepOverlap
-		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next step
+		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next chunk
 			if t.from < diagnosedUntil && t.to+baselineMargin > diagnosedUntil && t.from > s.diagnosedUntil &&
 				o.end-t.from < (s.diagnosedUntil-o.start)/2 {
 				diagnosedUntil = max(t.from-2*baselineMargin, s.diagnosedUntil)
@@ -126,7 +127,7 @@ func (s *steppedDiagnosis) step() {
 	}
 }
 
-// readNextStep adds the operations, stacks, requests and leader changes of the next step.
+// readNextChunk adds the operations, stacks, requests and leader changes of the next chunk.
 func (s *steppedDiagnosis) readNextStep() {
 	o := s.observed
 	to := s.nextStepEnd
@@ -153,8 +154,8 @@ func (s *steppedDiagnosis) readNextStep() {
 	}
 }
 
-// stepObservations returns the data of the current step. It omits the nodes' earlier stalls, because the baseline data
-// has been shifted forward to the times at which those stalls occurred.
+// chunkObservations returns the data of the current chunk. It omits the nodes' earlier stalls, because the baseline
+// data has been shifted forward in time and would seem to overlap those stalls.
 func (s *steppedDiagnosis) stepObservations() *Observations {
 	o := s.observed.withoutCaches()
 	o.nonReplicaGroups = s.wholeRun.nonReplicaGroups
@@ -173,7 +174,8 @@ func (s *steppedDiagnosis) stepObservations() *Observations {
 	return o
 }
 
-// recordSlowdown adds f to the slowdowns, or extends the slowdown from the previous step that f continues.
+// recordSlowdown adds f to the slowdowns. If f continues a slowdown from the previous chunk, it extends that slowdown
+// instead.
 func (s *steppedDiagnosis) recordSlowdown(f *finding) {
 	for i := len(s.slowdowns) - 1; i >= 0 && s.slowdowns[i].to > s.diagnosedUntil; i-- {
 		was := s.slowdowns[i]

@@ -17,7 +17,7 @@ func pullFrom[T any](t *testing.T, values ...T) func() (T, bool) {
 	return next
 }
 
-// stepperOver returns a stepped diagnosis that has read all telemetry of r, and none of its operations.
+// chunkedDiagnosisOf returns a chunkedDiagnosis that has read all telemetry of r, and none of its operations.
 func stepperOver(t *testing.T, r scriptedRun) *steppedDiagnosis {
 	s := &steppedDiagnosis{
 		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()},
@@ -37,8 +37,8 @@ func spansOfFindings(all []*finding) (out []span) {
 	return out
 }
 
-// The step ends at 30 s, and normally diagnoses the time up to 25 s. A slowdown ends one scan step after its fault. The
-// next step ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
+// The chunk ends at 30 s, and is normally diagnosed up to 25 s. A slowdown ends 250 ms (scanStep) after its fault. The
+// next chunk ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
 func TestStepRecordsSlowdownsOrLeavesThemToNextStep(t *testing.T) {
 	type state struct {
 		slowdowns                          []span
@@ -81,6 +81,7 @@ func TestStepRecordsSlowdownsOrLeavesThemToNextStep(t *testing.T) {
 	}
 }
 
+// Reading stops at the first sample beyond sampleLookahead.
 func TestStepReadsItsDataAndOneSampleBeyondLookahead(t *testing.T) {
 	s := stepperOver(t, scriptedRun{seconds: 2})
 	s.table = tableWithOps(t, history.Op{Kind: history.Get}, history.Op{Kind: history.Get, Due: 1e9, Call: 1e9},
@@ -124,12 +125,12 @@ func findingWithEpisodes(s span, episodes ...waitEpisode) *finding {
 	return &finding{slowdownCandidate: &slowdownCandidate{span: s, episodes: episodes}}
 }
 
-// The previous step diagnosed the time up to 20 s, and found a slow disk.
+// The previous chunk was diagnosed up to 20 s, and had a slow disk.
 func TestSlowdownThatContinuesFromPreviousStepIsExtended(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		was, next span
-		state     run.State // of the next slowdown's episode; "" for no episode
+		state     run.State // the state that the next slowdown waits in; "" if no wait rose
 		want      []span
 	}{
 		{"the same cause", secs(10, 25), secs(25, 40), run.InDisk, []span{secs(10, 40)}},
@@ -205,12 +206,13 @@ func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
 	}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), secs(100, 130), Options{})
 	wantSame(t, "answer", d.Answer, run.AnswerNoSlowdown)
-	// The first step ends after 20 s, and leaves its last 5 s to the second.
+	// The first chunk ends after 20 s, and its last 5 s are left to the second chunk.
 	wantSame(t, "last step", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(115, 130))
 	wantSame(t, "name of the requests", d.Accounts[0].Of, "requests")
 }
 
-// By the time of the second slowdown, the buffer has shifted the baseline to the time of the first.
+// The baseline of the second slowdown has been shifted to the time of the first slowdown, in which the key was also
+// hot. The comparison must use the baseline's original time.
 func TestSteppedDiagnosisComparesLoadWithBaselineInRealTime(t *testing.T) {
 	hot := []span{secs(8, 30), secs(37, 50)}
 	r := scriptedRun{seconds: 50, hotKey: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}

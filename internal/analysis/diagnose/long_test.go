@@ -48,8 +48,8 @@ func longRunWithSlowDisk(length int64, slow []span) (fstest.MapFS, *history.Tabl
 	}, table
 }
 
-// TestLongRunReportsEachSlowdownOnce checks that diagnosing in steps neither splits nor loses a slowdown, and that a
-// long slowdown never becomes the baseline.
+// TestLongRunReportsEachSlowdownOnce checks that diagnosing a run in chunks neither splits nor loses a slowdown, and
+// that a long slowdown never becomes the baseline.
 func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 	const length = longRunThreshold + 30e9
 	var repeated []span

@@ -17,7 +17,7 @@ type stateMeter struct {
 	read            func(nodePeriod) meterReading
 }
 
-// waitIncrease returns how much a reading's wait exceeds that of an earlier reading, in ns. More calls with the same
+// waitIncrease returns how much the measured wait rose between two measurements, in ns. More calls with the same
 // latency do not count as an increase.
 func (m *stateMeter) waitIncrease(now, before meterReading) float64 {
 	if m.unit == "ns" && !now.sampled {

@@ -15,8 +15,8 @@ func TestMoreCallsOfSameLatencyAreNoIncreaseInWait(t *testing.T) {
 	wantSame(t, "sampled calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 3)
 }
 
-// A counter that grows by a share x of each 100 ms interval shows stalls of x·100 ms, so a request waits x²·50 ms on
-// average. Work that uses a share x of the time costs each of the 100 requests x·10 ms.
+// If a node is stalled for a fraction x of each 100 ms interval, a request waits x²·50 ms on average. If the node works
+// for a fraction x of the second, each of the 100 requests takes x·10 ms of that work.
 func TestMetersDeriveWaitFromBestAvailableMetric(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -98,6 +98,7 @@ func TestMetersDeriveWaitFromBestAvailableMetric(t *testing.T) {
 	}
 }
 
+// The wait behind other processes is estimated from their share of the host's CPU use.
 func TestRunQueueWaitIsSplitByCPUUseOfHostWithoutTracepoints(t *testing.T) {
 	w := steadySecond(metricRates{"sched.wait_ns": 8e8})
 	w.hostBusyCPUs = 4

@@ -22,7 +22,8 @@ const (
 	flagOK
 	flagToolRequest  // the operation is a request of a load tool or of an HTTP load
 	flagIntervalMean // the operation stands for the mean of one reporting interval of a load tool
-	// offset of the share of the latency that passed before the call was sent, in units of 1/255
+	// queueShift is the bit offset of the fraction of the latency that passed before the call was sent. That fraction
+	// is stored in units of 1/255.
 	queueShift   = iota
 	kindShift    = queueShift + 8 // offset of the kind's index in history.Kinds
 	latencyShift = kindShift + 6

@@ -10,9 +10,10 @@ import (
 // distorts the diagnosis.
 const maxExternalShare = 0.1
 
-// externalDistortion returns the reason why the measurements in f do not reflect the store, or "" if they do. If
-// brownout itself is throttled, disks and links look slow, and a client program that restarts looks like overload.
-// Neither can stop or kill a node, so a finding whose main suspect is a crash, a pause or memory is accepted.
+// externalDistortion returns the reason why the measurements in f do not reflect the store, or "" if they do. Two
+// things distort them: throttling of brownout itself makes disks and links look slow, and a restarting client program
+// looks like overload. Neither can stop or kill a node, so it returns "" if the main suspect is a crash, a pause or
+// memory.
 func (o *Observations) externalDistortion(f *finding, suspects []run.Suspect) string {
 	certain := []string{run.CulpritDown, run.CulpritPause, run.CulpritMemory}
 	if len(suspects) > 0 && slices.Contains(certain, suspects[0].Culprit) {

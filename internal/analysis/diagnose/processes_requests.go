@@ -66,8 +66,8 @@ func awaitsEvent(w run.RequestWait) bool {
 }
 
 // dropEventWaiters removes a node's requests that wait for an event, if they are about half of the node's requests or
-// more. It returns how many it removed. With lock contention, there would be more fast requests: those that take and
-// release the lock, and those that find it free.
+// more. It returns how many it removed. Such requests are long polls and not lock contention: contention would come
+// with more fast requests, which take and release the lock or find it free.
 func (t *clusterTraffic) dropEventWaiters() (dropped int64) {
 	waits := func(g run.RequestTotals) bool {
 		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequestLatency
@@ -139,7 +139,9 @@ func (r *requestAnalysis) meanWaitingRequests(at costSite, latency float64) floa
 func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) (out []run.Suspect) {
 	for _, c := range r.mainCosts() {
 		if r.droppedLongPolls && 2*c.inferredNS > c.ns && c.peer == "" {
-			continue // while an event loop holds a long poll, its other work and its timers are attributed to that poll
+			// skip an inferred delay: an event loop's other work and timers are attributed to any long poll that is
+			// open
+			continue
 		}
 		if c.state == run.Runnable {
 			c.state = run.OnCPU
@@ -162,8 +164,8 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 	return out
 }
 
-// mergeSuspects merges the suspects from the traced requests with the resources that exceed their limits. A resource
-// comes first if requests cannot identify it, or if it is more certain than the suspects from the requests.
+// mergeSuspects merges the suspects from the traced requests with the resources that exceed their limits. A resource is
+// listed first if request tracing cannot detect it, or if it is more certain than the suspects from the requests.
 func mergeSuspects(measured []run.Suspect, found []resourceCost) []run.Suspect {
 	outer := []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritPause, run.CulpritGC}
 	var first, last []run.Suspect

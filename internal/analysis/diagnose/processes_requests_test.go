@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// conditionWait is a wait on a condition variable, which a thread that was itself idle ends.
+// conditionWait describes a thread that waits on a condition variable until another thread, which was idle, wakes it.
 const conditionWait = "blocked/thread blocked in=futex"
 
 func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
@@ -23,7 +23,7 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 		served, open groups
 		wantReason   string
 		wantLatency  float64
-		wantMissing  string // the start of the only entry
+		wantMissing  string // expected prefix of the only message about missing data
 		wantDropped  bool
 	}{
 		{name: "three requests", served: groups{work}, wantLatency: 4e6},
@@ -91,6 +91,7 @@ func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
 	})
 }
 
+// A thread counts as waiting for an event if a thread that was idle wakes it.
 func TestThreadAwaitsAnEventIfAnIdleThreadWakesIt(t *testing.T) {
 	for wait, want := range map[string]bool{
 		conditionWait: true,
@@ -105,6 +106,7 @@ func TestThreadAwaitsAnEventIfAnIdleThreadWakesIt(t *testing.T) {
 	}
 }
 
+// They must be about half of the node's requests or more.
 func TestEventWaitersAreDroppedIfTheyAreAboutHalfOfTheRequests(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -122,6 +124,7 @@ func TestEventWaitersAreDroppedIfTheyAreAboutHalfOfTheRequests(t *testing.T) {
 	}
 }
 
+// Only each node's last sample counts.
 func TestUnansweredRequestsAreThoseLongAsleepInTheLastSample(t *testing.T) {
 	asleep := []run.RequestPart{parsePart(1, "blocked")}
 	in := &Inspection{Requests: []run.RequestSample{
@@ -205,6 +208,7 @@ func TestInspectedWaitForAnEventIsOnlyAPossibleCause(t *testing.T) {
 	assertAlike(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
 }
 
+// A resource comes first if request tracing cannot detect it.
 func TestResourceComesFirstIfRequestsCannotIdentifyIt(t *testing.T) {
 	sure := func(culprit string) run.Suspect {
 		return run.Suspect{Culprit: culprit, Node: "n1", Confidence: confidenceLikely}

@@ -29,14 +29,15 @@ const (
 	minPathShare          = 0.05 // a path with a smaller fraction of the process's segments is ignored
 )
 
-// Assumed costs of each cause to one request. They only order the suspects, and are not reported as shares.
+// Assumptions for estimating how long each cause delays one request. The estimates only order the suspects, and are not
+// reported as shares of the latency.
 const (
 	wakeupsPerRequest  = 3     // thread wake-ups while a server handles one request
 	assumedStallLength = 50e6  // mean remainder of a quota period in ns; also assumed for other stalls
 	retransmissionCost = 200e6 // Linux's lowest retransmission timeout, in ns
 )
 
-// A resourceCost is one resource as a possible cause, with its estimated cost to a process.
+// A resourceDelay is one resource as a possible cause, with an estimate of how long it delays a process's requests.
 type resourceCost struct {
 	culprit, node, peer string
 	delayNS             float64 // estimated delay of one request, in ns
@@ -48,7 +49,7 @@ func (c *resourceCost) addEvidence(format string, a ...any) {
 	c.evidence = append(c.evidence, fmt.Sprintf(format, a...))
 }
 
-// resourceCosts returns the cost of every resource to the process.
+// resourceDelays estimates how long each resource delays the process.
 func (u *processUsage) resourceCosts() []resourceCost {
 	var all []resourceCost
 	if u.observedNS >= float64(minInspectionTime) {
@@ -66,7 +67,7 @@ func (u *processUsage) resourceCosts() []resourceCost {
 	for i := range all {
 		all[i].node = u.Name
 	}
-	if u.Exited > 0 { // an exit has no cost, so it ranks after the resources that delayed the process while it ran
+	if u.Exited > 0 { // an exit adds no delay, so it ranks after the resources that delayed the process while it ran
 		w := resourceCost{culprit: run.CulpritDown, node: u.Name, exceedsLimit: true}
 		w.addEvidence("the last process exited after %s", quantity.Time(u.Exited))
 		all = append(all, w)
@@ -239,7 +240,7 @@ func (u *processUsage) memoryCost() resourceCost {
 	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", formatPrecisePercent(share),
 		quantity.ThreeDigits(v["io.major_faults"]*1e9))
 	if pressure := v["cgroup.memory_some_ns"]; !w.exceedsLimit && share > 0 && pressure >= memoryPressureLimit {
-		// Reclaim writes pages out and reads them again, so add the disk wait to the cost of memory.
+		// Reclaim writes pages out and reads them again, so add the disk wait to the delay from memory.
 		w.delayNS = pressure*assumedStallLength + u.diskCost().delayNS
 		w.exceedsLimit = true
 		w.evidence = slices.Insert(w.evidence, 0,
@@ -286,7 +287,8 @@ func (u *processUsage) linkAccount(p TCPPath) run.LinkAccount {
 	}
 }
 
-// busyPaths returns the paths that carry enough of the traffic to delay the process, and those that deliver nothing.
+// busyPaths returns the paths that carry enough of the traffic to delay the process, and the paths whose peer is cut
+// off.
 func (u *processUsage) busyPaths() []TCPPath {
 	sum := 0.0
 	for _, p := range u.Paths {
@@ -346,7 +348,7 @@ func (u *processUsage) networkCost() resourceCost {
 		worst.peer = ""
 		worst.evidence = append(worst.evidence, w.evidence...)
 	}
-	// A slow link is seen from both of its ends. Rank higher the end that has more slow links and fewer fast ones.
+	// Both ends of a slow link report it. Prefer the process that has more slow links and fewer fast links.
 	bias := 0.0
 	for _, p := range u.Paths {
 		if len(p.Least) > 0 && median(p.Least) < rttLimit {

@@ -78,7 +78,7 @@ func TestThrottlingCostNeedsWaitingThreads(t *testing.T) {
 }
 
 func TestCPUCostExceedsLimitIfSaturatedOrQueued(t *testing.T) {
-	const wakeups = 1.0 / (1 << 22) // per ns; a power of two keeps the wait for each exact
+	const wakeups = 1.0 / (1 << 22) // wake-ups per ns; a power of two avoids rounding errors in the wait per wake-up
 	checkCostCases(t, (*processUsage).cpuCost, []costCase{
 		{"one thread at the limit", usageValues{"sched.busiest_run_ns": 0.85}, 2e6, true},
 		{"one thread below the limit", usageValues{"sched.busiest_run_ns": 0.84}, 0, false},
@@ -125,6 +125,7 @@ func TestGarbageCollectorIsBlamedIfItUsesHalfOfCPUTime(t *testing.T) {
 	}
 }
 
+// A task is listed only if it caused at least a tenth of the run-queue wait.
 func TestCPUCompetitorsAreTopThreeWithTenthOfWait(t *testing.T) {
 	const ms = time.Millisecond
 	u := usageOverSecond(nil)
@@ -135,7 +136,8 @@ func TestCPUCompetitorsAreTopThreeWithTenthOfWait(t *testing.T) {
 		"d (40 % of the wait), a (20 % of the wait), b (20 % of the wait)")
 }
 
-// blockedInFsync returns the values of a process that sleeps in count fsyncs per ns for a share of its time.
+// blockedInFsync returns the metrics of a process that is blocked in fsync for the given share of its time. count is
+// the number of fsyncs per ns.
 func blockedInFsync(share, count float64) usageValues {
 	return withTracepoints(usageValues{
 		"kernel.disk_blocked_ns": share, "kernel.fsync_ns": share, "kernel.fsync_count": count,
@@ -143,7 +145,7 @@ func blockedInFsync(share, count float64) usageValues {
 }
 
 func TestDiskCostExceedsLimitIfCallsAreSlowOrDiskIsBusy(t *testing.T) {
-	const calls = 1.0 / (1 << 24) // per ns; a power of two keeps their latency exact
+	const calls = 1.0 / (1 << 24) // calls per ns; a power of two avoids rounding errors in their latency
 	reading := func(share float64) usageValues {
 		v := blockedInFsync(0.2, 1e-7)
 		v["kernel.file_read_ns"] = share
@@ -268,8 +270,9 @@ func pathWithRTT(peer string, least, most float64) TCPPath {
 	return TCPPath{Peer: peer, Least: []float64{least}, Most: []float64{most}, Segments: 1000, Bytes: 1e6}
 }
 
-// The cost of a slow link is raised by 10 % for each path with a long RTT and by 20 % for each further slow link. It is
-// lowered by 5 % for each path with a short RTT.
+// The evidence describes the slow links or, if there are none, the slowest link. The delay of a slow link is raised by
+// 10 % for each path with a long RTT and by 20 % for each further slow link. It is lowered by 5 % for each path with a
+// short RTT.
 func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 	fast := pathWithRTT("a", 1e5, 2e5)
 	queued := fast
@@ -319,6 +322,7 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 	}
 }
 
+// The RTT to a remote peer is ambiguous if its upper bound is long and its lower bound is short.
 func TestRTTIsAmbiguousIfOnlyUpperBoundToRemotePeerIsLong(t *testing.T) {
 	local := pathWithRTT("local", 1e5, 4e6)
 	local.Local = true

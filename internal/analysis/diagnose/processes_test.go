@@ -172,7 +172,7 @@ func TestInspectionNeedsEachRunningProcessForMinimumTime(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		length int64
-		other  Process // has no samples
+		other  Process // a second process, which has no samples
 		want   error
 	}{
 		{"just long enough", 300e6, Process{Name: "gone", Exited: 1}, nil},
@@ -199,6 +199,7 @@ func TestInspectionBlamesGarbageCollectorSeenInStacks(t *testing.T) {
 	wantSame(t, "culprit", mustDiagnoseInspection(t, in).Bottleneck.Culprit, run.CulpritGC)
 }
 
+// The traced CPU time is used only if polling missed much of it.
 func TestInspectionUsesTracedCPUTimeOnlyIfPollingMissedMuch(t *testing.T) {
 	for traced, want := range map[float64]float64{0.1: 0, 0.2: 0.2} {
 		in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 0})
@@ -264,6 +265,7 @@ func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 	wantSame(t, "no evidence is an empty list", d.Bottleneck.Evidence != nil && len(d.Bottleneck.Evidence) == 0, true)
 }
 
+// The usage includes the host's metrics, but not those of other processes.
 func TestProcessUsageCoversOwnAndHostSamplesUntilExit(t *testing.T) {
 	sample := func(at int64, node, source string, values usageValues) run.Sample {
 		return run.Sample{T: at, Node: node, Source: source, Values: values}

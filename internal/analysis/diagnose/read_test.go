@@ -115,6 +115,7 @@ func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
 	wantSame(t, "end of an interrupted load", observedEvents(t, leader, ready).loadEndTime, 9)
 }
 
+// Other kinds of stall are kept even for a node that is not a member.
 func TestOnlyDownTimeIsLimitedToMembership(t *testing.T) {
 	type stalls = map[string][]run.StallData
 	started := run.Event{T: 10, Type: run.NodeStarted, Node: "n1"}

@@ -49,9 +49,9 @@ func (r meterReading) withWaitPerRequest(w nodePeriod) meterReading {
 	return r
 }
 
-// readTimedCalls reads calls that are counted in the metrics name_ns and name_count. A request waits for one call if
-// there is a call for each request, or if a call starts within the request's latency, as with group commit. Rarer calls
-// are background work.
+// readTimedCalls measures calls, such as fsync, from the metrics name_ns and name_count. Each request is assumed to
+// wait for one call if there are as many calls as requests, or if calls are so frequent that one starts during every
+// request, as with group commit. Rarer calls are background work.
 func (p nodePeriod) readTimedCalls(name string) meterReading {
 	r := p.readRate(name + "_ns")
 	calls, ok := p.series(name+"_count").rate(p.from, p.to)
@@ -117,8 +117,8 @@ func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) met
 	return readingFromSamples(sumOf(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }
 
-// readingFromSamples returns the reading for a mean of n random samples. Its wait is based on a lower confidence bound,
-// so that sampling noise is not reported as a cause.
+// measurementFromSamples returns the measurement for a mean of n random samples. Its wait is based on a lower
+// confidence bound, so that sampling noise is not reported as a cause.
 func readingFromSamples(mean, n float64, wait func(busy float64) float64) meterReading {
 	lowerBound := max(0, mean-2*math.Sqrt(mean/n))
 	return meterReading{
@@ -127,7 +127,7 @@ func readingFromSamples(mean, n float64, wait func(busy float64) float64) meterR
 	}
 }
 
-// firstKnownReading returns the first known reading, or an unknown reading if there is none.
+// firstKnown returns the first measurement that is known, or the zero value if there is none.
 func firstKnownReading(all ...meterReading) meterReading {
 	for _, r := range all {
 		if r.known {
@@ -137,7 +137,7 @@ func firstKnownReading(all ...meterReading) meterReading {
 	return meterReading{}
 }
 
-// largestWait returns the known reading with the largest wait.
+// largestWait returns the known measurement with the largest wait.
 func largestWait(all ...meterReading) (best meterReading) {
 	for _, r := range all {
 		if r.known && (!best.known || r.wait > best.wait) {

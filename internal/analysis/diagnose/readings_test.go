@@ -28,12 +28,12 @@ func steadySecond(rates metricRates) nodePeriod {
 	return nodePeriod{&period{observed: o, span: secs(0, 1), requestRate: 100e-9, classRequestRate: 100e-9}, "n1"}
 }
 
-// timeShareReading returns the reading of a state in which one thread spends a share of its time.
+// timeShareMeasurement returns the measurement of a state in which one thread spends a share of its time.
 func timeShareReading(share, wait float64) meterReading {
 	return meterReading{known: true, value: share, threadTime: share, utilization: share, wait: wait}
 }
 
-// sampledReading returns the reading of a sampled mean whose lower confidence bound is lowerBound.
+// sampledMeasurement returns the measurement of a sampled mean whose lower confidence bound is lowerBound.
 func sampledReading(mean, lowerBound, wait float64) meterReading {
 	return meterReading{known: true, sampled: true, value: mean, threadTime: mean, utilization: lowerBound, wait: wait}
 }
@@ -50,6 +50,7 @@ func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
 	wantSame(t, "black box", visible(), [2]bool{false, true})
 }
 
+// A request waits for a whole call, unless calls are rare.
 func TestRequestWaitsForTimedCallUnlessCallsAreRare(t *testing.T) {
 	for _, tt := range []struct {
 		name  string

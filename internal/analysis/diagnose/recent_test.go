@@ -123,7 +123,8 @@ func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
 		d, _ := r.Now(Options{})
 		starts := []int64{d.Slow[0].Start, d.Slow[0].Suspects[0].Onset, d.Suspects[0].Onset, d.Bottleneck.Start}
 		wantSame(t, "starts", starts, []int64{16e9, 16e9, 16e9, 16e9})
-		// Half as much of the slowdown is kept as there is baseline: its first 2 s and its last 6 s.
+		// The buffer keeps 8 s of the slowdown, which is half the length of the baseline: the first 2 s and the last 6
+		// s.
 		wantSame(t, "removed", r.removedIntervals, []removedInterval{{24e9, 6e9}})
 	}
 }

@@ -35,15 +35,14 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 		for _, sig := range signals {
 			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, f.before), sig.Why))
 		}
-		// The signals from node metrics go first, because package causes reads a device's latency from the first
-		// signal.
+		// Put the node metrics first, because package causes takes a device's latency from the first entry of Signals.
 		s.Signals = append(signals, s.Signals...)
 		out = append(out, s)
 	}
 	return out
 }
 
-// buildSuspect returns the suspected cause to report for a cost, with its evidence and remedy.
+// buildSuspect returns the suspected cause to report for the delay c, with its evidence and remedy.
 func (r *requestAnalysis) buildSuspect(c siteCost) run.Suspect {
 	share := min(r.latencyShare(c), 1)
 	s := run.Suspect{
@@ -96,8 +95,8 @@ func (r *requestAnalysis) formatChange(before, now float64) string {
 	return formatNS(before) + " → " + formatNS(now)
 }
 
-// callEvidence describes the calls that lead to the place where c was incurred. They may have become slower or more
-// frequent.
+// callEvidence describes the calls that lead to the node or link where the delay c occurred. Those calls may have
+// become slower or more frequent.
 func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 	from := c.node
 	to := c.peer
@@ -226,7 +225,7 @@ func (w measuredWait) String() string {
 
 const remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
 
-// remedyFor returns advice for the cost c that is more specific than the general advice for its cause, or "" if there
+// remedyFor returns advice for the delay c that is more specific than the general advice for its cause, or "" if there
 // is none.
 func remedyFor(c siteCost) string {
 	w := c.waits[0]

@@ -42,6 +42,7 @@ func TestTracedSuspectHasItsSignalEvidenceAndRemedy(t *testing.T) {
 	})
 }
 
+// A cause is uncertain if most of its time is a guess, or if it is run-queue wait.
 func TestTracedSuspectIsOnlyPossibleIfItIsAGuessOrTheRunQueue(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -73,7 +74,7 @@ func TestTracedEvidenceListsOnlyWhatMatters(t *testing.T) {
 		name    string
 		traffic *clusterTraffic
 		demand  float64  // factor by which the request rate rose
-		want    []string // after the line with the total time
+		want    []string // expected lines of evidence, without the first line, which gives the total time
 	}{
 		{
 			"waits of at least a tenth",
@@ -237,7 +238,7 @@ func TestTracedSuspectGetsSupportFromMetricsOfTheSameCause(t *testing.T) {
 	type blame struct {
 		node, peer string
 		shared     bool
-		support    string // the signal from the metrics
+		support    string // name of the node metric that is cited as evidence
 	}
 	for _, tt := range []struct {
 		name, node, wait string

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// readRequestSamples yields the request samples of a run. If the file is damaged, it records that in o.missing.
+// readRequestSamples yields the request samples of a run. If the file is damaged, it records that in o.missingData.
 func (o *Observations) readRequestSamples(fsys fs.FS) iter.Seq[run.RequestSample] {
 	return func(yield func(run.RequestSample) bool) {
 		for s, err := range run.Requests(fsys) {

@@ -36,6 +36,7 @@ func TestAddedRequestSamplesAccumulate(t *testing.T) {
 	assertAlike(t, "samples", r.observed.requests, []run.RequestSample{{T: 1}, {T: 2}})
 }
 
+// Streams are counted separately from requests.
 func TestTrafficSumsTheSamplesOfANodeAndSetsStreamsApart(t *testing.T) {
 	done, open := clientGroup(2, 1, "cpu"), clientGroup(1, 100, "disk")
 	stream := clientGroup(5, 1, "unread")
@@ -154,6 +155,7 @@ func TestLongPollsAreDroppedOnlyForCallersThatUsuallyPoll(t *testing.T) {
 	}
 }
 
+// Their total time must be more than twice that of the finished requests.
 func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
 	hanging := clientGroup(2, 1000, "disk")
 	young := hanging
@@ -161,7 +163,7 @@ func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		unfinished     []run.RequestTotals
-		count, seconds float64 // one finished request took 0.5 s
+		count, seconds float64 // expected totals of the served requests, including one finished request of 0.5 s
 	}{
 		{"two hanging requests", []run.RequestTotals{hanging}, 3, 2.5},
 		{"later samples list the same two again", []run.RequestTotals{hanging, hanging, hanging}, 3, 6.5},
@@ -189,6 +191,7 @@ func TestRequestTotalsMergeEqualWaits(t *testing.T) {
 	})
 }
 
+// The estimate is the time that the requests themselves spend on the same kind of work.
 func TestBlockingWorkIsTheRequestsOwnTimeInThatState(t *testing.T) {
 	totals := sumRequests([]run.RequestTotals{servedGroup(clientEnd, 2,
 		parsePart(1, "disk"), parsePart(2, "disk/sync"), parsePart(4, "peer peer=n2"), parsePart(8, "peer peer=n3"),

@@ -6,6 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
+// The sources are, best first: the role metric, the leader events and the traffic.
 func TestLeaderComesFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 	role := func(v float64) nodeMetrics { return nodeMetrics{"runtime.raft_role": seriesEvery(10, v)} }
 	traffic := func(sent, received float64) nodeMetrics {

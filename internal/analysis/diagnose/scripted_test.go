@@ -74,7 +74,7 @@ type scriptedRun struct {
 	delays  []scriptedDelay
 	calls   []scriptedCalls
 	failing span   // the writes that are due in this span fail
-	failure string // the error of those writes
+	failure string // the error message of the failing writes
 	spared  int64  // number of writes that succeed after each one that fails
 	queued  int64  // the part of each latency that is spent waiting for a free client, in ns
 	hotKey  []span // the writes that are due in these spans all have the same key

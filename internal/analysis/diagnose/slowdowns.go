@@ -48,8 +48,9 @@ func (o *Observations) slowPeriods() (severe, moderate []span) {
 	return o.extendWhileMildlySlow(severe, mild), moderate
 }
 
-// lowestSustainedLatency returns the lowest median of the scan windows' mean latencies over any two seconds. It serves
-// as the baseline if a run was slow for most of its time.
+// lowestSustainedLatency returns the latency of the fastest two seconds, given the mean latency of each scan window. It
+// takes the median of the windows in those two seconds. The result serves as the baseline if a run was slow for most of
+// its time.
 func lowestSustainedLatency(means []float64) float64 {
 	const n = int(2e9 / scanStep)
 	lowest := math.Inf(1)

@@ -79,7 +79,7 @@ func TestIdleRunHasNoSlowPeriods(t *testing.T) {
 	}
 }
 
-// Writes usually take 1 ms. A median is taken over 1.5 s, so a moderate period starts one scan step early.
+// Writes usually take 1 ms. Medians are taken over 1.5 s, so a moderately slow period starts 250 ms (scanStep) early.
 func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 	delayed := func(ns int64, spans ...span) (r scriptedRun) {
 		for _, s := range spans {
@@ -121,6 +121,7 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 	}
 }
 
+// A run must be at least scanWindow long to have a slow period.
 func TestSlowPeriodsNeedOneScanWindow(t *testing.T) {
 	for end, want := range map[int64][]span{0: nil, scanWindow: {{0, scanWindow}}} {
 		o := scriptedRun{seconds: 1, failing: allAlong}.observed()
@@ -141,6 +142,7 @@ func TestSeverePeriodContinuesWhileMildlySlow(t *testing.T) {
 	wantSame(t, "periods", got, []span{secs(0, 1), secs(1.25, 2)})
 }
 
+// Reads and writes are judged separately, and at least five operations are needed.
 func TestMostlyFailedNeedsMajorityOfFiveOperationsOfOneClass(t *testing.T) {
 	for _, tt := range []struct {
 		writes, failed int
@@ -161,6 +163,7 @@ func TestNearbySpansAreMergedAndThoseUnderOneSecondDropped(t *testing.T) {
 	wantSame(t, "spans", got, []span{secs(0, 2.5), secs(4.5, 5.5)})
 }
 
+// The operations must be in the same second.
 func TestLateThresholdNeedsTwentyOperationsInOneSecond(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 20, 0, 7))
 	o.end = 1e9

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// readStackSamples yields the stack samples of a run. If the file is missing or damaged, it records that in o.missing.
+// readStackSamples yields the stack samples of a run. If the file is missing or damaged, it records that in
+// o.missingData.
 func (o *Observations) readStackSamples(fsys fs.FS) iter.Seq[run.StackSample] {
 	return func(yield func(run.StackSample) bool) {
 		lacks := errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling")

@@ -16,7 +16,7 @@ func TestAbsentOrDamagedStacksAreReportedAsMissingData(t *testing.T) {
 		name        string
 		files       fstest.MapFS
 		samples     int
-		wantMissing string // the start of the only entry
+		wantMissing string // expected prefix of the only message about missing data
 	}{
 		{"no file", fstest.MapFS{}, 0, "stacks: not sampled in this run"},
 		{"an empty file", fstest.MapFS{run.StacksFile: {}}, 0, "stacks: not sampled in this run"},
@@ -37,6 +37,7 @@ func TestAbsentOrDamagedStacksAreReportedAsMissingData(t *testing.T) {
 	}
 }
 
+// There is a series for each kind of stack and for each function.
 func TestStackSamplesBecomeSeriesByKindAndFunction(t *testing.T) {
 	sample := run.StackSample{
 		T: 2e9, IntervalNS: 2e9, Node: "n1",

@@ -148,8 +148,8 @@ func (a *timeAccount) withStages(all []stateWait, base *timeAccount) []stateWait
 	return all
 }
 
-// stageEvidence names the stage in which requests spent the wait w, or reports that most quorums formed without w's
-// node.
+// stageEvidence returns evidence from the trace records for the wait w. The evidence either names the processing stage
+// in which requests waited, or states that most quorums formed without w's node.
 func (a *timeAccount) stageEvidence(w stateWait, base *timeAccount) []string {
 	_, stage, ns, ok := a.stageIncrease(w.state, base)
 	switch {

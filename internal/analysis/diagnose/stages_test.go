@@ -106,6 +106,7 @@ func TestStagesAreReadOnlyForTheWorstSlowdowns(t *testing.T) {
 	}
 }
 
+// They are not read for an empty run either.
 func TestStagesAreNotReadForABlackBoxOrAnEmptyRun(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	f := findingInMilliseconds(0, 100)
@@ -146,7 +147,8 @@ func TestStageCountsTowardTheFirstMatchingState(t *testing.T) {
 	}
 }
 
-// stagedAccount returns an account of 10 ms requests that spent the given times, in ms, in stages on n1.
+// breakdownWithStages returns the time breakdown of 10 ms requests that spent the given times, in ms, in processing
+// stages on n1.
 func stagedAccount(stages map[string]float64) *timeAccount {
 	a := clusterAccount(10e6, nil)
 	a.stages = &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{}}}
@@ -157,6 +159,7 @@ func stagedAccount(stages map[string]float64) *timeAccount {
 	return a
 }
 
+// The result also names the stage that slowed down most.
 func TestStageIncreaseSumsAStatesStagesAndNamesTheLargest(t *testing.T) {
 	type increase struct {
 		sum     float64
@@ -184,6 +187,7 @@ func TestStageIncreaseSumsAStatesStagesAndNamesTheLargest(t *testing.T) {
 	}
 }
 
+// If the trace stages cover a state only in part, they can raise its estimate but not lower it.
 func TestStagesReplaceAnEstimateOnlyForFullyTracedStates(t *testing.T) {
 	a := stagedAccount(map[string]float64{"fsync": 3, "network": 3, "lock wait": 3})
 	for _, tt := range []struct {
@@ -208,8 +212,10 @@ func TestStagesReplaceAnEstimateOnlyForFullyTracedStates(t *testing.T) {
 	}
 }
 
+// The evidence names the slow stage, or states that most quorums did not wait for the slow node.
 func TestStageEvidenceNamesTheStageOrTheQuorumsThatDidNotWait(t *testing.T) {
-	// account returns requests with 1 ms on a link. n2 completed the given share of some quorums.
+	// breakdown returns the time breakdown of requests that spend 1 ms on a link. Of the given number of quorums, n2
+	// sent the last acknowledgement for the given share.
 	account := func(fsyncMS, share float64, quorums int) *timeAccount {
 		a := stagedAccount(map[string]float64{"fsync": fsyncMS, "network": 1})
 		a.stages.quorum = map[string]trace.QuorumCompletions{"n2": {Share: share, Of: quorums}}

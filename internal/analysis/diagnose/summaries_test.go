@@ -35,6 +35,7 @@ func TestTimedRequestsRevealSlowdownThatLoadToolAveragesHide(t *testing.T) {
 	}
 }
 
+// The summaries are kept if they have many errors, or if too few round trips were measured.
 func TestTimedRequestsReplaceOnlySummariesWithFewErrors(t *testing.T) {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
@@ -59,7 +60,7 @@ func TestTimedRequestsReplaceOnlySummariesWithFewErrors(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		kind      history.Kind
-		summaries int // the first of them failed
+		summaries int // number of summary operations, of which the first failed
 		load      span
 		want      int // number of timed requests; 0 if the summaries are kept
 	}{

@@ -13,7 +13,7 @@ type stateWait struct {
 	state            run.State
 	node, peer       string
 	onAllNodes       bool    // whether all nodes have a similar wait
-	causedByHost     bool    // whether the wait is shared and the resource belongs to the host, not to each node
+	causedByHost     bool    // whether all nodes wait for the same resource of the host
 	cannotBeNoise    bool    // whether the wait is of a kind that host noise never causes
 	loadsHost        bool    // whether the cause also loads the host's CPUs
 	seenIndirectly   bool    // whether a metric that can rise as a side effect of another state showed the wait
@@ -47,7 +47,8 @@ var nestedStates = []run.State{
 	run.OnDownstream, run.OnLocks, run.OnCPU,
 }
 
-// nestedOverlap is the fraction of an outer state's wait that an inner state's timers are assumed to include.
+// nestedOverlap is the fraction of a wait, such as throttling, that is assumed to be counted again in the states nested
+// inside it, such as fsync. See nestedStates.
 const nestedOverlap = 0.5
 
 // addedWaits returns how much longer a request waits in each state than it did in base, largest first and without
@@ -128,13 +129,12 @@ const minCompetingCPUs = 0.2
 
 // criticalPathWait returns how much of a node's wait delays the clients, in ns. The replication protocol is unknown, so
 // the decision is based on latency: commits can have waited for a replica only if they took about as long as the
-// replica's wait. Otherwise the next replica completed the quorum instead, which costs no more than the baseline's
-// latency.
+// replica's wait. Otherwise another replica completed the quorum, which adds at most the baseline's latency.
 func (a *timeAccount) criticalPathWait(w stateWait, base *timeAccount) float64 {
 	requestShare := a.nodes[w.node].requestShare
 	ns := requestShare * w.rawWait
 	if requestShare < 1 && ns > a.latency && a.latency > 0 {
-		ns = 0 // the wait exceeds the latency, so the node's client traffic was not these requests
+		ns = 0 // the wait exceeds the requests' latency, so this node must have served other requests
 	}
 	switch {
 	case a.isForDisplay && a.requestClass == 0 && a.nodes[w.node].isStandby && slices.Contains(hostStates, w.state):

@@ -26,6 +26,7 @@ func TestWaitMayBeASideEffectOnlyIfNoDirectMeterShowsIt(t *testing.T) {
 	assertAlike(t, "too small to be seen", stateWait{}.mayBeSideEffect(), false)
 }
 
+// Throttling also lengthens the measured fsyncs. That overlap is subtracted only if there is a baseline.
 func TestAddedWaitsDiscountInnerStatesOnlyAgainstABaseline(t *testing.T) {
 	a := clusterAccount(100e6, readingsAt{
 		{"n1", quotaMeter}:     waitReading(8e6),
@@ -40,7 +41,8 @@ func TestAddedWaitsDiscountInnerStatesOnlyAgainstABaseline(t *testing.T) {
 		throttled,
 		{state: run.OnCPU, node: "n1", rawWait: 3e6, ns: 3e6, seenDirectly: true},
 	})
-	// The disk loses half of the throttled time. The CPU loses half of the disk's time, which is more than it has.
+	// Half of the throttled time is subtracted from the disk wait. Half of the disk wait is subtracted from the CPU
+	// time, which leaves none.
 	assertAlike(t, "with a baseline", a.addedWaits(clusterAccount(1e6, nil)), []stateWait{
 		throttled,
 		{state: run.InDisk, node: "n1", rawWait: 6e6, ns: 6e6, seenDirectly: true},
@@ -169,12 +171,13 @@ func TestNodeWaitsSumTheRiseOfEachStatesMeters(t *testing.T) {
 	}
 }
 
+// The external cause is a competing process, or a node that may use fewer CPUs.
 func TestRunQueueWaitCountsOnlyWithCompetitionOrFewerCPUs(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		meter      string
-		ns         float64 // 4 ms in the baseline
-		competitor float64 // CPUs
+		ns         float64 // the measured wait; it is 4 ms in the baseline
+		competitor float64 // number of CPUs that other processes use
 		cpus       []float64
 		wantRise   float64
 	}{
@@ -247,7 +250,7 @@ func TestDisplayedAccountOmitsWaitsThatRequestsCannotHaveHad(t *testing.T) {
 	}
 }
 
-// waitsOnNodes returns a copy of like for each of n1, n2 and so on, with the given raw waits.
+// waitsOnNodes returns one copy of the template for each raw wait, on the nodes n1, n2 and so on.
 func waitsOnNodes(like stateWait, rawWaits ...float64) (out []stateWait) {
 	for i, ns := range rawWaits {
 		like.node = []string{"n1", "n2", "n3"}[i]
@@ -257,6 +260,7 @@ func waitsOnNodes(like stateWait, rawWaits ...float64) (out []stateWait) {
 	return out
 }
 
+// Among the nodes with similarly long waits, the node that most requests need is blamed.
 func TestMergedWaitOriginatesAtTheMostNeededOfTheSlowNodes(t *testing.T) {
 	type perNode = [3]float64
 	for _, tt := range []struct {
@@ -342,6 +346,7 @@ func TestMergedWaitRecordsWhetherTheHostMayHaveCausedIt(t *testing.T) {
 	}
 }
 
+// This applies only to a follower that serves no clients.
 func TestSlowLinkOfAFollowerWithoutClientsLeadsToTheLeader(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -362,6 +367,7 @@ func TestSlowLinkOfAFollowerWithoutClientsLeadsToTheLeader(t *testing.T) {
 	}
 }
 
+// A node is compared with the other nodes, and with its own baseline.
 func TestCPULimitedNodeHasFewerCPUsThanOthersOrThanBefore(t *testing.T) {
 	before := func(cpus ...float64) *timeAccount { return allowCPUs(clusterAccount(1, nil), cpus...) }
 	for _, tt := range []struct {
@@ -429,6 +435,7 @@ func TestCauseThatLoadsTheHostAbsorbsTheWaitsItExplains(t *testing.T) {
 	}
 }
 
+// The likely cause is the largest other wait.
 func TestSideEffectIsAddedToTheLargestOtherWait(t *testing.T) {
 	wait := func(state run.State, ns float64) stateWait { return stateWait{state: state, rawWait: 1, ns: ns} }
 	lock := stateWait{state: run.OnLocks, rawWait: 1, ns: 8, seenIndirectly: true}
@@ -462,7 +469,8 @@ func TestClientQueueingIsAddedOnlyToAWaitThatCanExplainIt(t *testing.T) {
 	}
 	link := stateWait{state: run.OnLink, rawWait: 4, ns: 4}
 	served := func(ns float64) *timeAccount { return &timeAccount{period: period{serviceTime: ns}} }
-	// Requests take 26 ns, so with a service time of 13 ns the client queue doubles a wait. 20 ns are to be divided.
+	// Requests take 26 ns. With a service time of 13 ns, queueing for a free client therefore doubles each wait. The
+	// latency to divide among the waits is 20 ns.
 	for _, tt := range []struct {
 		name                 string
 		wait                 stateWait
