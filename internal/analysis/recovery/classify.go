@@ -36,7 +36,7 @@ type RunInfo struct {
 
 // These are durations, as numbers of bins of 100 ms.
 const (
-	// binsPerSlot is the length of a slot, which is the unit of time that is judged healthy or unhealthy.
+	// binsPerHalfSecond is the length of the periods that are each judged as healthy or unhealthy.
 	binsPerSlot   = 5
 	binsPerSecond = 10 // binsPerSecond is one second. A service that is healthy for that long counts as recovered.
 	minTrendBins  = 30 // minTrendBins is the shortest time that can show a trend.
@@ -142,11 +142,11 @@ func (c *classifier) abortsDominate(r rates) bool {
 }
 
 // findRecovery reports whether the service recovered. If so, since is the window from the recovery to the end.
-// Otherwise since begins at the end of the service's last healthy second. A few unhealthy half-second slots after a
-// recovery are tolerated, because hosts stall occasionally.
+// Otherwise since begins at the end of the service's last healthy second. A few unhealthy half seconds after a recovery
+// are tolerated, because hosts stall occasionally.
 func (c *classifier) findRecovery() (since binWindow, recovered bool) {
 	n := len(c.observed.bins)
-	slots := make([]bool, n/binsPerSlot) // whether each slot is healthy, latest slot first
+	slots := make([]bool, n/binsPerSlot) // whether each half second is healthy, latest first
 	for i := range slots {
 		slots[i] = c.isHealthy(c.observed.slice(n-(i+1)*binsPerSlot, n-i*binsPerSlot))
 	}
@@ -224,7 +224,8 @@ func (c *classifier) classifyUnrecovered(down binWindow) {
 // contrast, an overloaded store accepts requests and lets them time out.
 func (c *classifier) isOutage(r rates) bool {
 	refuses := r.unanswered <= r.returned/2
-	// Goodput without a success in this window means that the requests were answered later, but within their timeout.
+	// Goodput is counted when a request is due. If there is goodput but no success in this window, the replies came
+	// later, but within the timeout.
 	answersLater := r.goodput > 0
 	// Ignore a missing leader during a retry storm, because the storm can itself prevent an election.
 	awaitsElection := c.Leaderless && r.attemptsPerRequest() < retryStormFactor
@@ -368,8 +369,8 @@ func (c *classifier) classifySustainedFailure(down binWindow, state string) {
 }
 
 // queuePersists reports whether there is evidence that the store's queue did not shrink during down. seconds is the
-// queue's length at the start of down, in seconds of arrivals. A store that serves more than arrives needs less time
-// than that to finish the requests that are left when the load ends.
+// queue's length at the start of down, in seconds of arrivals. If the queue had shrunk, the store would have needed
+// less time than that to finish its remaining requests after the load ended.
 func (c *classifier) queuePersists(down binWindow, seconds float64) bool {
 	if c.Queue != nil {
 		if n, ok := c.Queue(down.part(1, 2).start(), down.end()); ok && n >= minRequests {

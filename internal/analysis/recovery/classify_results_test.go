@@ -12,18 +12,19 @@ import (
 
 // The fixtures below are the counts of one bin of 100 ms, so 100 requests are a rate of 1000/s.
 var (
-	// healthyBin is a bin in which all requests succeed at once.
+	// healthyBin holds the counts of 100 ms in which all requests succeed at once.
 	healthyBin = refusing(100, 100)
-	// heldBin is a bin in which no request returns, so that the backlog grows.
+	// stalledBin holds the counts of 100 ms in which no request returns, so that the backlog grows.
 	heldBin = binCounts{due: 100, sent: 100}
 )
 
-// refusing returns a bin in which ok of the due requests succeed, and the others fail at once.
+// binWithRefusals returns the counts of 100 ms in which ok of the due requests succeed, and the others fail at once.
 func refusing(ok, due int32) binCounts {
 	return binCounts{due: due, succeededInTime: ok, sent: due, returned: due, ok: ok}
 }
 
-// timingOut returns a bin in which ok of the due requests succeed, and the others time out without a reply.
+// binWithTimeouts returns the counts of 100 ms in which ok of the due requests succeed, and the others time out without
+// a reply.
 func timingOut(ok, due int32) binCounts {
 	c := refusing(ok, due)
 	c.timedOut = due - ok
@@ -31,7 +32,7 @@ func timingOut(ok, due int32) binCounts {
 	return c
 }
 
-// aborting returns a bin in which the store aborts n of 100 transactions, and commits the others.
+// binWithAborts returns the counts of 100 ms in which the store aborts n of 100 transactions, and commits the others.
 func aborting(n int32) binCounts {
 	c := healthyBin
 	c.succeededInTime -= n
@@ -56,13 +57,14 @@ func seconds(length float64, c binCounts) []binCounts {
 	return slices.Repeat([]binCounts{c}, int(math.Round(10*length)))
 }
 
-// A recoveryCase is a run with a timeout of 1 s, given as the bins of its three phases, and its expected class.
+// A recoveryCase is a run with a timeout of 1 s, and its expected class. Each of the run's three phases is given as
+// request counts for every 100 ms.
 type recoveryCase struct {
 	name     string
-	baseline []binCounts  // 4 s of healthy bins if nil
-	trigger  []binCounts  // 3 s in which all requests are refused if nil
-	observed []binCounts  // begins at 7 s with the default baseline and trigger
-	facts    RunInfo      // without the times, which follow from the bins
+	baseline []binCounts  // if nil, 4 s in which all requests succeed
+	trigger  []binCounts  // the fault or load spike; if nil, 3 s in which all requests are refused
+	observed []binCounts  // the time after the trigger; it begins at 7 s by default
+	facts    RunInfo      // without the times, which follow from the lengths of the phases
 	want     run.Recovery // without Start and End
 }
 
@@ -108,6 +110,7 @@ func checkRecoveryCases(t *testing.T, cases []recoveryCase) {
 	}
 }
 
+// The average covers the last third of the observed time, but at least one second and at most ten.
 func TestReportedRatesAverageTheLastThirdButOneToTenSeconds(t *testing.T) {
 	for _, tt := range []struct{ observedBins, averagedBins int }{{15, 10}, {60, 20}, {600, 100}} {
 		// The nth bin from the end has n requests, none of which returns.
@@ -125,6 +128,7 @@ func TestReportedRatesAverageTheLastThirdButOneToTenSeconds(t *testing.T) {
 	}
 }
 
+// The pool is full if most scheduled requests wait for a free client.
 func TestPoolIsFullIfMostScheduledRequestsWaitForAClient(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -263,6 +267,7 @@ func TestStoreThatServesNothingIsUnavailableOrStuck(t *testing.T) {
 	})
 }
 
+// This holds even if the store is down after the load has ended.
 func TestImprovingStoreIsDrainingEvenIfItIsDownAfterTheLoad(t *testing.T) {
 	// Goodput gains 20 % every 3 s and is at 60 % 1.5 s before the end, so it reaches 90 % 3 s after the end.
 	observed := slices.Concat(seconds(3, refusing(0, 100)), seconds(3, refusing(20, 100)),
@@ -278,8 +283,8 @@ func TestImprovingStoreIsDrainingEvenIfItIsDownAfterTheLoad(t *testing.T) {
 	})
 }
 
-// degraded returns the result for 8 observed seconds at an offered load of 1000/s. why follows the sentence on the
-// goodput.
+// degradedResult returns the expected result for 8 observed seconds at an offered load of 1000/s. why is appended to
+// the result's explanation.
 func degraded(class run.RecoveryClass, goodput, amplification float64, why string) run.Recovery {
 	return run.Recovery{
 		Class: class, OfferedPerS: 1000, GoodputPerS: goodput, Amplification: amplification,
@@ -354,6 +359,7 @@ func TestThreeDegradedSecondsAreEnoughForAMetastableFailure(t *testing.T) {
 	}
 }
 
+// A degradation is ambiguous if the load may explain it: a closed loop, a constant backlog or a full client pool.
 func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 	closed := func(r run.Recovery, why string) run.Recovery {
 		r.OfferedPerS = r.GoodputPerS
@@ -364,7 +370,8 @@ func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 		r.Backlog = backlog
 		return r
 	}
-	// limited returns a bin in which the pool sends only half of the requests, and ok of those succeed too late.
+	// poolLimited returns the counts of 100 ms in which the client pool sends only half of the requests, and ok of
+	// those succeed too late.
 	limited := func(ok int32) binCounts { return binCounts{due: 100, queued: 100, sent: 50, returned: 50, ok: ok} }
 	completesLate := func(rate float64) run.Recovery {
 		r := degraded(run.Metastable, 0, 1, lostCapacityWhy(rate, 1000))
@@ -420,8 +427,9 @@ func TestDegradationThatTheLoadMayExplainIsUnknown(t *testing.T) {
 	})
 }
 
-// The store may still hold the requests that timed out between the baseline and one timeout after the degradation
-// began. It needs their number divided by its spare capacity, and the advice adds 10 % to that time.
+// The store may still be working on requests that timed out between the end of the baseline and one timeout after the
+// degradation began. The time that it needs is their number divided by its spare capacity. The advised recovery time is
+// 10 % longer.
 func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 	undecided := func(goodput, amplification float64, abandoned int64, advice string) run.Recovery {
 		r := degraded(run.RecoveryUnknown, goodput, amplification, "; the store may still be working on "+
@@ -491,8 +499,9 @@ func TestFailureIsMetastableOnlyIfItOutlastsTheAbandonedRequests(t *testing.T) {
 			name:     "a storm that leaves the store busy after the load",
 			trigger:  stall,
 			observed: seconds(8, storm),
-			facts:    RunInfo{Busy: 4100 * millisecond}, // more than 2.5 s of arrivals and 1.5 s until the first read
-			want:     retryStorm(0, 2),
+			// longer than the initial queue (2.5 s) plus finalReadDelaySeconds
+			facts: RunInfo{Busy: 4100 * millisecond},
+			want:  retryStorm(0, 2),
 		},
 		{
 			name:     "a storm whose queue may have shrunk",

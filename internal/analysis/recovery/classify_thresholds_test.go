@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// usualRates are the rates of a baseline of healthy bins.
+// usualRates are the rates of a healthy baseline at 1000 requests per second.
 var usualRates = rates{due: 1000, goodput: 1000, sent: 1000, returned: 1000, ok: 1000}
 
-// windowOf returns a window that begins at 5 s, has the given bins and has no backlog.
+// windowOf returns a window that begins at 5 s and has no backlog, with the given counts for each 100 ms.
 func windowOf(parts ...[]binCounts) binWindow {
 	bins := slices.Concat(parts...)
 	return binWindow{first: 50, bins: bins, backlog: make([]float64, len(bins))}
 }
 
-// windowOfPattern returns a window with n bins for each character: healthy ones for H, and ones without a success for a
-// dot.
+// windowOfPattern returns a window with n × 100 ms for each character of pattern. All requests succeed during an H, and
+// none during a dot.
 func windowOfPattern(pattern string, n int) binWindow {
 	var bins []binCounts
 	for _, state := range pattern {
@@ -29,6 +29,7 @@ func windowOfPattern(pattern string, n int) binWindow {
 	return windowOf(bins)
 }
 
+// A baseline is overloaded if most of its requests fail, or if its backlog keeps growing.
 func TestBaselineIsOverloadedIfMostRequestsFailOrTheBacklogKeepsGrowing(t *testing.T) {
 	growing := [3]float64{60, 120, 251}
 	for _, tt := range []struct {
@@ -93,11 +94,12 @@ func TestHealthIsJudgedRelativeToTheBaselineAndTheLoad(t *testing.T) {
 	}
 }
 
+// The recovery starts with a healthy second, after which few half seconds may be unhealthy.
 func TestRecoveryIsAHealthySecondAfterWhichFewSlotsAreUnhealthy(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		slots     string // half a second for each character
-		since     string // the end of slots that the result covers
+		since     string // the suffix of the pattern that the returned window must cover
 		recovered bool
 	}{
 		{"healthy at once", "HH", "HH", true},
@@ -122,6 +124,7 @@ func TestRecoveryIsAHealthySecondAfterWhichFewSlotsAreUnhealthy(t *testing.T) {
 	}
 }
 
+// At most a quarter of the time after a recovery may be unhealthy.
 func TestServiceHasNotRecoveredIfMoreThanAQuarterOfTheSlotsSinceAreUnhealthy(t *testing.T) {
 	for _, slots := range []string{"HH.", ".HHHHH.."} {
 		c := classifier{baselineRates: usualRates, observed: windowOfPattern(slots, binsPerSlot)}
@@ -131,6 +134,7 @@ func TestServiceHasNotRecoveredIfMoreThanAQuarterOfTheSlotsSinceAreUnhealthy(t *
 	}
 }
 
+// Health is judged in half seconds, counted from the end. The 400 ms that are left at the start are not judged.
 func TestBinsBeforeTheFirstWholeSlotDoNotDelayTheRecovery(t *testing.T) {
 	c := classifier{baselineRates: usualRates, observed: windowOfPattern("....HHHHHHHHHH", 1)}
 	if since, recovered := c.findRecovery(); !recovered || since.start() != c.observed.start() {
@@ -138,6 +142,7 @@ func TestBinsBeforeTheFirstWholeSlotDoNotDelayTheRecovery(t *testing.T) {
 	}
 }
 
+// In an outage no request succeeds, for a visible reason other than load.
 func TestOutageNeedsNoSuccessAndACauseOtherThanLoad(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -158,6 +163,7 @@ func TestOutageNeedsNoSuccessAndACauseOtherThanLoad(t *testing.T) {
 	}
 }
 
+// An outage is a period without a successful request. A tie goes to the earlier outage.
 func TestLongestOutageIsTheFirstLongestStretchWithoutASuccess(t *testing.T) {
 	for _, tt := range []struct {
 		bins     string
@@ -183,6 +189,7 @@ func TestLongestOutageIsTheFirstLongestStretchWithoutASuccess(t *testing.T) {
 	}
 }
 
+// The store must serve about as much as in the baseline, for less time than the outage lasted.
 func TestStoreResumedIfItServesAsUsualAfterALongerOutage(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -205,6 +212,7 @@ func TestStoreResumedIfItServesAsUsualAfterALongerOutage(t *testing.T) {
 	}
 }
 
+// This holds even if the baseline completed no request either.
 func TestOutageToTheEndIsNoResumptionEvenIfTheBaselineCompletedNothing(t *testing.T) {
 	c := classifier{observed: windowOf(seconds(3, timingOut(0, 100)))}
 	if c.resumedAfterOutage() {
@@ -212,8 +220,8 @@ func TestOutageToTheEndIsNoResumptionEvenIfTheBaselineCompletedNothing(t *testin
 	}
 }
 
-// trendWindow returns the window from 5 s to 9 s. A trend ignores its first second, and samples each of the other
-// three, which have the given bins and backlogs. The last sample is therefore half a second before the end.
+// trendWindow returns the window from 5 s to 9 s. The given counts and backlogs fill its last three seconds, because
+// extrapolateRecovery ignores the first. The last sample is therefore centered half a second before the end.
 func trendWindow(bins [3]binCounts, backlog [3]float64) binWindow {
 	w := windowOf(seconds(1, heldBin), seconds(1, bins[0]), seconds(1, bins[1]), seconds(1, bins[2]))
 	for i := binsPerSecond; i < len(w.backlog); i++ {
@@ -343,9 +351,10 @@ func TestFallingQueueOfTheStoreIsExtrapolatedToZero(t *testing.T) {
 	}
 }
 
+// The store either reports the queue, or stays busy after the load has ended.
 func TestQueuePersistsIfTheStoreReportsItOrStaysBusy(t *testing.T) {
 	down := windowOf(seconds(4, heldBin))
-	// reports returns a store's report of its queue length in the second half of down.
+	// reportedQueue returns a RunInfo.Queue function that knows the queue length only for the second half of down.
 	reports := func(length float64, known bool) func(start, end int64) (float64, bool) {
 		return func(start, end int64) (float64, bool) { return length, known && start == 7*second && end == 9*second }
 	}
@@ -369,6 +378,7 @@ func TestQueuePersistsIfTheStoreReportsItOrStaysBusy(t *testing.T) {
 	}
 }
 
+// Requests that complete after the end of the run do not count.
 func TestPeakThroughputIsTheBestSecondBeforeTheEnd(t *testing.T) {
 	for _, tt := range []struct {
 		slots string // half a second for each character; the run ends after 2 s

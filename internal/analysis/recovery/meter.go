@@ -18,16 +18,17 @@ const binWidthNanos = int64(100 * time.Millisecond)
 // request counts as having waited for a free client.
 const queuedThresholdNanos = int64(100 * time.Millisecond)
 
-// binCounts counts the requests of one time bin. A request is a first attempt together with its retries.
+// binCounts counts the requests in one time bin, which is an interval of 100 ms. A request is a first attempt together
+// with its retries.
 type binCounts struct {
-	// These fields are counted in the bin of the due time.
+	// These fields are counted at the time at which a request was due.
 	due             int32 // all requests
 	succeededInTime int32 // requests that succeeded within the timeout
 	aborted         int32 // requests whose first attempt was aborted within the timeout
 	queued          int32 // requests that waited for a free client
-	// These fields are counted in the bin of the send time.
+	// These fields are counted at the time at which an attempt was sent.
 	sent, retries int32 // all attempts, and the attempts that are retries
-	// These fields are counted in the bin of the return time.
+	// These fields are counted at the time at which an attempt returned.
 	returned   int32 // all attempts that returned
 	ok         int32 // attempts that succeeded, however late
 	timedOut   int32 // attempts that the client abandoned, and that the store may still hold

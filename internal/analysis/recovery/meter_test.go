@@ -131,6 +131,7 @@ func TestMeterCoversAtMostALeapYear(t *testing.T) {
 	}
 }
 
+// Counts are kept for each 100 ms. The backlog includes the requests from before the window.
 func TestWindowHoldsWholeBinsAndTheBacklogSinceTimeZero(t *testing.T) {
 	counted := []binCounts{{due: 5, returned: 1}, {due: 2, retries: 3, returned: 1}, {returned: 6}}
 	for _, tt := range []struct {
@@ -191,6 +192,7 @@ func TestPartsOfAWindowKeepTheirTimesAndBacklog(t *testing.T) {
 	}
 }
 
+// The backlog is averaged instead.
 func TestRatesAreCountsPerSecondAndTheMeanBacklog(t *testing.T) {
 	c := binCounts{
 		due: 1, succeededInTime: 2, aborted: 3, queued: 4, sent: 5, retries: 6, returned: 7, ok: 8, timedOut: 9,
