@@ -36,10 +36,10 @@ const (
 	// pollOffset shifts the polls away from the times at which the nodes' threads answer telemetry queries.
 	pollOffset        = pollInterval / 2
 	processListStride = 2 // the processes are listed once in this many polls
-	// threadListStride is the number of process listings between two listings of a process's threads. In between, perf
-	// records reveal the threads that are active.
+	// threadListStride means that a process's threads are listed only once in this many listings of the processes. In
+	// between, perf records reveal the threads that are active.
 	threadListStride = 3
-	idlePollStride   = 5 // a thread that was idle for this many polls is polled only once in this many
+	idlePollStride   = 5 // after this many idle polls, a thread is polled this many times less often
 	emitInterval     = time.Second
 	maxUnusedSamples = 20 // number of emitted samples for which an unused stack stays cached
 )
