@@ -55,7 +55,7 @@ func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T)
 
 // The metrics "fails", "unknown" and "aborts" each count one outcome. "errors" counts failed, unknown and late
 // operations.
-func TestFailsUnknownErrorsAndAbortsEachCountMatchingOperations(t *testing.T) {
+func TestOutcomeMetricsCountTheirOwnOperations(t *testing.T) {
 	source := newFakeSource()
 	source.Count = func(metric.Ops, []metric.Span) metric.Counts {
 		return metric.Counts{OK: 1000, Fail: 1, Unknown: 2, Late: 4, Aborts: 8}
@@ -75,9 +75,11 @@ type outcome struct {
 	Why     string
 }
 
-func passed(why string) outcome    { return outcome{run.Pass, "", why} }
-func failed(why string) outcome    { return outcome{run.Fail, "", why} }
-func tooLittle(why string) outcome { return outcome{run.Inconclusive, run.TooLittleData, why} }
+func passOutcome(why string) outcome { return outcome{run.Pass, "", why} }
+func failOutcome(why string) outcome { return outcome{run.Fail, "", why} }
+func inconclusiveOutcome(why string) outcome {
+	return outcome{run.Inconclusive, run.TooLittleData, why}
+}
 
 func checkOutcome(t *testing.T, text string, source metric.Source, want outcome) {
 	t.Helper()
@@ -97,7 +99,7 @@ func sourceWithReading(value, low, high float64) metric.Source {
 }
 
 // If a value is only known to lie in a range, every value in that range must give the same verdict.
-func TestImpreciseValueDecidesOnlyIfItsWholeRangeAgrees(t *testing.T) {
+func TestEstimateIsInconclusiveUnlessItsBoundsAgree(t *testing.T) {
 	const (
 		fsync = "max(fsync) 12ms on n1 during f1 (9 samples), limit "
 		lag   = "max(lag) 12 on n1 during f1 (9 samples), limit "
@@ -110,18 +112,18 @@ func TestImpreciseValueDecidesOnlyIfItsWholeRangeAgrees(t *testing.T) {
 		source metric.Source
 		want   outcome
 	}{
-		{"max(fsync) during f1 > 8ms", coarse, passed(fsync + "> 8ms")}, // A bucket excludes its lower bound.
-		{"max(fsync) during f1 <= 16ms", coarse, passed(fsync + "<= 16ms")},
-		{"max(fsync) during f1 < 16ms", coarse, tooLittle(fsync + "< 16ms" + only + "between 8ms and 16ms" + finer)},
+		{"max(fsync) during f1 > 8ms", coarse, passOutcome(fsync + "> 8ms")}, // A bucket excludes its lower bound.
+		{"max(fsync) during f1 <= 16ms", coarse, passOutcome(fsync + "<= 16ms")},
+		{"max(fsync) during f1 < 16ms", coarse, inconclusiveOutcome(fsync + "< 16ms" + only + "between 8ms and 16ms" + finer)},
 		{
 			"max(fsync) during f1 < 14ms", sourceWithReading(12e6, 8e6, 15e6),
-			tooLittle(fsync + "< 14ms" + only + "between 8ms and 15ms"),
+			inconclusiveOutcome(fsync + "< 14ms" + only + "between 8ms and 15ms"),
 		},
-		{"max(lag) during f1 = 12", sourceWithReading(12, 8, 16), tooLittle(lag + "= 12" + only + "between 8 and 16")},
-		{"max(lag) during f1 = 12", sourceWithReading(12, 12, 12), passed(lag + "= 12")},
+		{"max(lag) during f1 = 12", sourceWithReading(12, 8, 16), inconclusiveOutcome(lag + "= 12" + only + "between 8 and 16")},
+		{"max(lag) during f1 = 12", sourceWithReading(12, 12, 12), passOutcome(lag + "= 12")},
 		{
 			"max(lag) during f1 < 99",
-			sourceWithReading(12, 12, math.Inf(1)), tooLittle(lag + "< 99" + only + "more than 12"),
+			sourceWithReading(12, 12, math.Inf(1)), inconclusiveOutcome(lag + "< 99" + only + "more than 12"),
 		},
 	} {
 		checkOutcome(t, tt.text, tt.source, tt.want)
@@ -131,9 +133,9 @@ func TestImpreciseValueDecidesOnlyIfItsWholeRangeAgrees(t *testing.T) {
 func TestExplanationShowsTheLimitInTheUnitOfTheMetric(t *testing.T) {
 	source := sourceWithReading(2048, 2048, 2048)
 	checkOutcome(t, "max(memory) during f1 < 1MiB", source,
-		passed("max(memory) 2KiB on n1 during f1 (9 samples), limit < 1MiB"))
+		passOutcome("max(memory) 2KiB on n1 during f1 (9 samples), limit < 1MiB"))
 	checkOutcome(t, "rate(io.write_bytes) during f1 < 1KiB/s", source,
-		failed("rate(io.write_bytes) 2KiB/s on n1 during f1 (9 samples), limit < 1KiB/s"))
+		failOutcome("rate(io.write_bytes) 2KiB/s on n1 during f1 (9 samples), limit < 1KiB/s"))
 }
 
 func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
@@ -159,28 +161,28 @@ func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
 		source metric.Source
 		want   outcome
 	}{
-		{"p50 during f1 < 2x baseline", noBaseline, tooLittle("the run has no baseline")},
-		{"p50 during f1 < 2x baseline", shortBaseline, tooLittle("only 10 operations in baseline; p50 needs 20")},
-		{"throughput during f1 > 0.5x baseline", completing(19), tooLittle("only 19 operations in baseline")},
+		{"p50 during f1 < 2x baseline", noBaseline, inconclusiveOutcome("the run has no baseline")},
+		{"p50 during f1 < 2x baseline", shortBaseline, inconclusiveOutcome("only 10 operations in baseline; p50 needs 20")},
+		{"throughput during f1 > 0.5x baseline", completing(19), inconclusiveOutcome("only 19 operations in baseline")},
 		{
 			"throughput during f1 > 0.5x baseline", completing(20),
-			passed("throughput 2/s during f1 (n=20) vs 2.5/s in baseline (n=20): 0.8x, limit > 0.5x"),
+			passOutcome("throughput 2/s during f1 (n=20) vs 2.5/s in baseline (n=20): 0.8x, limit > 0.5x"),
 		},
 		{
 			"throughput in recovery > 2x fault",
-			completing(0), tooLittle("throughput was 0 in fault: nothing to compare with"),
+			completing(0), inconclusiveOutcome("throughput was 0 in fault: nothing to compare with"),
 		},
 		{
 			"throughput in recovery > 2x fault", nothingDue,
-			failed("throughput 100/s in recovery (n=600) vs 90/s in fault (n=1800): 1.11x, limit > 2x"),
+			failOutcome("throughput 100/s in recovery (n=600) vs 90/s in fault (n=1800): 1.11x, limit > 2x"),
 		},
 		{
 			"max(lag) during f1 < 2x baseline", sourceWithReading(0, 0, 0),
-			tooLittle("max(lag) was 0 on n1 in baseline (9 samples): nothing to compare with"),
+			inconclusiveOutcome("max(lag) was 0 on n1 in baseline (9 samples): nothing to compare with"),
 		},
 		{
 			"max(lag) during f1 < 2x baseline", sourceWithReading(4, 4, 4),
-			passed("max(lag) 4 on n1 during f1 (9 samples) vs 4 on n1 in baseline (9 samples): 1x, limit < 2x"),
+			passOutcome("max(lag) 4 on n1 during f1 (9 samples) vs 4 on n1 in baseline (9 samples): 1x, limit < 2x"),
 		},
 	} {
 		tt.source.Faults = tt.source.Faults[:1]
@@ -190,17 +192,17 @@ func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
 
 // A metric of operations defaults to the fault phase, so it is inconclusive in such a run unless it names another
 // period.
-func TestOnlyAnOperationMetricWithoutAPeriodNeedsAFaultPhase(t *testing.T) {
+func TestExpectationsOnARunWithoutAFaultPhase(t *testing.T) {
 	source := sourceWithReading(4, 4, 4)
 	source.Phases = source.Phases[:2]
-	checkOutcome(t, "time_to_recover(f1) < 2s", source, passed("f1: back to baseline 1.5s after the heal, limit < 2s"))
+	checkOutcome(t, "time_to_recover(f1) < 2s", source, passOutcome("f1: back to baseline 1.5s after the heal, limit < 2s"))
 	unverified := outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"}
 	source.Faults[0].Bit = run.EffectAbsent
 	checkOutcome(t, "p50 < 1s", source, unverified)
 	source.Faults = nil
-	checkOutcome(t, "p50 < 1s", source, tooLittle("the run has no such period (during faults)"))
-	checkOutcome(t, "p50 in baseline < 1s", source, passed("p50 2ms in baseline (n=800), limit < 1s"))
-	checkOutcome(t, "max(lag) < 5", source, passed("max(lag) 4 on n1 in run (9 samples), limit < 5"))
+	checkOutcome(t, "p50 < 1s", source, inconclusiveOutcome("the run has no such period (during faults)"))
+	checkOutcome(t, "p50 in baseline < 1s", source, passOutcome("p50 2ms in baseline (n=800), limit < 1s"))
+	checkOutcome(t, "max(lag) < 5", source, passOutcome("max(lag) 4 on n1 in run (9 samples), limit < 5"))
 }
 
 func TestRoleChangeIsMentionedOnceAndOnlyForOperationMetrics(t *testing.T) {
@@ -213,12 +215,12 @@ func TestRoleChangeIsMentionedOnceAndOnlyForOperationMetrics(t *testing.T) {
 		"max(lag) during f2 < 5":   "max(lag) 4 on n1 during f2 (9 samples), limit < 5",
 		"time_to_recover(f2) < 1s": "f2: back to baseline 500ms after the heal, limit < 1s",
 	} {
-		checkOutcome(t, text, source, passed(want))
+		checkOutcome(t, text, source, passOutcome(want))
 	}
 }
 
 // The run lasts for as long after the heal as the limit allows, so the limit is certainly missed.
-func TestUnfinishedRecoveryMissesALimitThatTheRunReached(t *testing.T) {
+func TestRecoveryLimitFailsIfTheStoreNeverRecovered(t *testing.T) {
 	source := newFakeSource()
 	source.Faults[0].Recovery = -1
 	want := run.Expectation{

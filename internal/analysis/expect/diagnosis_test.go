@@ -17,44 +17,44 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 		return run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{Text: "the disk", NoBaseline: noBaseline}}
 	}
 	traces := []string{"traces"}
-	named := passed("the diagnosis names disk@n2, confidence 0.50")
+	named := passOutcome("the diagnosis names disk@n2, confidence 0.50")
 	const noImpact = "no client impact during faults"
 	for _, tt := range []struct {
 		name, text string
 		diagnosis  run.Diagnosis
 		want       outcome
 	}{
-		{"no diagnosis", "diagnosis is none", run.Diagnosis{}, tooLittle("no diagnosis was made")},
+		{"no diagnosis", "diagnosis is none", run.Diagnosis{}, inconclusiveOutcome("no diagnosis was made")},
 		{
 			"not checked", "diagnosis is none",
 			run.Diagnosis{Answer: run.NotChecked, Missing: traces},
-			tooLittle("no diagnosis was made: traces"),
+			inconclusiveOutcome("no diagnosis was made: traces"),
 		},
 		{"the cause anywhere", "diagnosis is disk", slowdown(run.AnswerSingleCause, nil, disk), named},
 		{
 			"the cause on a node with a role", "diagnosis is disk",
 			slowdown(run.AnswerSingleCause, nil,
 				run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
-			passed("the diagnosis names disk@n1 (leader), confidence 1.00"),
+			passOutcome("the diagnosis names disk@n1 (leader), confidence 1.00"),
 		},
-		{"another node", "diagnosis is disk@n1", slowdown(run.AnswerSingleCause, nil, disk), failed("diagnosis: slow")},
-		{"another role", "diagnosis is disk@leader", slowdown(run.AnswerSingleCause, nil, disk), failed("diagnosis: slow")},
+		{"another node", "diagnosis is disk@n1", slowdown(run.AnswerSingleCause, nil, disk), failOutcome("diagnosis: slow")},
+		{"another role", "diagnosis is disk@leader", slowdown(run.AnswerSingleCause, nil, disk), failOutcome("diagnosis: slow")},
 		{
 			"another cause despite missing data",
-			"diagnosis is cpu", slowdown(run.AnswerSingleCause, traces, disk), failed("diagnosis: slow"),
+			"diagnosis is cpu", slowdown(run.AnswerSingleCause, traces, disk), failOutcome("diagnosis: slow"),
 		},
-		{"unclear with all data", "diagnosis is disk", slowdown(run.AnswerUnexplained, nil), failed("diagnosis: slow")},
+		{"unclear with all data", "diagnosis is disk", slowdown(run.AnswerUnexplained, nil), failOutcome("diagnosis: slow")},
 		{
 			"unclear with missing data",
-			"diagnosis is disk", slowdown(run.AnswerUnexplained, traces), tooLittle("the diagnosis lacked traces"),
+			"diagnosis is disk", slowdown(run.AnswerUnexplained, traces), inconclusiveOutcome("the diagnosis lacked traces"),
 		},
 		{"a period that the run lacks", "diagnosis in warmup is disk", slowdown(run.AnswerSingleCause, nil, disk), named},
-		{"only a bottleneck", "diagnosis is disk", bottleneck(false), failed(noImpact)},
+		{"only a bottleneck", "diagnosis is disk", bottleneck(false), failOutcome(noImpact)},
 		{
 			"only a bottleneck and no baseline", "diagnosis is disk", bottleneck(true),
-			failed(noImpact + ", or no baseline to show it; the bottleneck is the disk"),
+			failOutcome(noImpact + ", or no baseline to show it; the bottleneck is the disk"),
 		},
-		{"no cause is expected and no baseline", "diagnosis is none", bottleneck(true), passed(noImpact)},
+		{"no cause is expected and no baseline", "diagnosis is none", bottleneck(true), passOutcome(noImpact)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			source := newFakeSource()
@@ -66,7 +66,7 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 }
 
 // The overlap must exceed half of the slowdown or a quarter of the period.
-func TestSlowdownMustOverlapHalfOfItselfOrAQuarterOfThePeriod(t *testing.T) {
+func TestFindMostOverlappingSlowdown(t *testing.T) {
 	period := []metric.Span{{Start: 100, End: 120}, {Start: 130, End: 150}}
 	for _, tt := range []struct {
 		name string

@@ -13,11 +13,11 @@ func TestLinearizabilityPassesOnlyIfOperationsWereChecked(t *testing.T) {
 		result run.Consistency
 		want   outcome
 	}{
-		{run.Consistency{Verdict: "illegal"}, failed("not linearizable: see consistency")},
-		{run.Consistency{Verdict: "illegal", Violations: stale}, failed("not linearizable: stale read of k1")},
+		{run.Consistency{Verdict: "illegal"}, failOutcome("not linearizable: see consistency")},
+		{run.Consistency{Verdict: "illegal", Violations: stale}, failOutcome("not linearizable: stale read of k1")},
 		{
 			run.Consistency{Verdict: "illegal", Violations: stale, Conflicts: 3},
-			failed("not linearizable: stale read of k1, and 2 more"),
+			failOutcome("not linearizable: stale read of k1, and 2 more"),
 		},
 		{
 			run.Consistency{Verdict: run.NotChecked, Why: "no keys"},
@@ -35,7 +35,7 @@ func TestDurabilityExplainsWhichWritesWereChecked(t *testing.T) {
 	}{
 		{
 			run.Durability{Verdict: "lost", Acknowledged: 9, Lost: []run.LostWrite{{Text: "put 3"}}, Unlisted: 1},
-			failed("2 of 9 acknowledged writes are lost: put 3, and 1 more"),
+			failOutcome("2 of 9 acknowledged writes are lost: put 3, and 1 more"),
 		},
 		{
 			run.Durability{Verdict: run.NotChecked, Why: "no keys"},
@@ -43,7 +43,7 @@ func TestDurabilityExplainsWhichWritesWereChecked(t *testing.T) {
 		},
 		{
 			run.Durability{Verdict: "ok", Acknowledged: 9, Why: "the last 5 are present"},
-			passed("of 9 acknowledged writes, the last 5 are present"),
+			passOutcome("of 9 acknowledged writes, the last 5 are present"),
 		},
 	} {
 		checkOutcome(t, "durable", metric.Source{Durability: tt.result}, tt.want)

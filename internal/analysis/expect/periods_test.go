@@ -7,7 +7,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-func TestPeriodsAreTheTimesThatAnExpectationDependsOn(t *testing.T) {
+func TestMeasuredPeriodsOfEachKindOfExpectation(t *testing.T) {
 	seconds := func(from, to int64) []metric.Span { return []metric.Span{{Start: from * sec, End: to * sec}} }
 	baseline := seconds(2, 10)
 	unchanged := func(*metric.Source) {}

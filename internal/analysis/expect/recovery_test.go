@@ -37,10 +37,10 @@ func TestRecoveryExpectationPassesOnlyIfRunRecoveredAsStated(t *testing.T) {
 }
 
 // The run lacks a recovery phase, the fix that the expectation refers to, or a verified fault.
-func TestRecoveryClaimIsInconclusiveWithoutAVerifiedFaultOrAFix(t *testing.T) {
+func TestRecoveryExpectationIsInconclusiveWithoutEvidence(t *testing.T) {
 	const beforeFix = "recovery before the fix is metastable"
 	source := newFakeSource()
-	checkOutcome(t, beforeFix, source, tooLittle("the run has no recovery phase after a fault, load entry or action"))
+	checkOutcome(t, beforeFix, source, inconclusiveOutcome("the run has no recovery phase after a fault, load entry or action"))
 	source.Recovery = &run.Recovery{Class: run.Recovered}
 	checkOutcome(t, beforeFix, source,
 		outcome{run.Inconclusive, run.FixNotSeen, "no fix was applied after the last trigger had ended"})

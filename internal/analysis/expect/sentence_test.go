@@ -10,7 +10,7 @@ import (
 )
 
 // Expectations about the history or the baseline can be evaluated in a run without faults.
-func TestExpectationNeedsAFaultUnlessItIsAboutTheHistoryOrTheBaseline(t *testing.T) {
+func TestWhichExpectationsNeedAFault(t *testing.T) {
 	for text, want := range map[string]bool{
 		"p99 < 1s": true, "recovers": true, "p99 in baseline < 1s": false, "linearizable": false,
 	} {
@@ -20,14 +20,14 @@ func TestExpectationNeedsAFaultUnlessItIsAboutTheHistoryOrTheBaseline(t *testing
 	}
 }
 
-func TestZeroExpectationIsInconclusive(t *testing.T) {
+func TestEmptyExpressionIsInconclusive(t *testing.T) {
 	want := run.Expectation{Verdict: run.Inconclusive, Reason: run.ExpectationUnsupported, Why: "invalid expectation"}
 	if got := Eval(Expression{}, metric.Source{}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
-func TestExpectationOfARunMayNameTheOperationsOfThatRun(t *testing.T) {
+func TestParseFromResultAcceptsCustomOperationNames(t *testing.T) {
 	res := run.Result{Phases: []run.Phase{{Ops: map[string]run.Ops{"checkout": {}}}}}
 	if s, err := ParseFromResult(run.Expectation{Text: "p99(checkout) < 1s"},
 		res); err != nil || s.Op != "checkout" || s.IsSeries() {
@@ -36,7 +36,7 @@ func TestExpectationOfARunMayNameTheOperationsOfThatRun(t *testing.T) {
 }
 
 // The cases cover named checks, isolation levels and expectations on recovery.
-func TestChecksLevelsAndRecoveryClaimsHaveOneCanonicalForm(t *testing.T) {
+func TestEquivalentExpectationsPrintTheSame(t *testing.T) {
 	for text, want := range map[string]string{
 		"read committed":                        "check read committed",
 		"snapshot-isolation":                    "check snapshot isolation",
@@ -53,7 +53,7 @@ func TestChecksLevelsAndRecoveryClaimsHaveOneCanonicalForm(t *testing.T) {
 }
 
 // The cases cover named checks, isolation levels, and expectations on recovery and on the diagnosis.
-func TestErrorInACheckLevelOrClaimUnderlinesTheInvalidWords(t *testing.T) {
+func TestSyntaxErrorUnderlinesTheInvalidWords(t *testing.T) {
 	for _, tt := range []struct{ text, underlined, message string }{
 		{"check", " ", "expected the name of a check"},
 		{"repeatable read", "repeatable read", "differs between databases"},
