@@ -26,44 +26,44 @@ type period struct {
 
 // A timeBreakdown shows where requests spent their time in one period. It holds the result of every [stateMeter] on
 // every node, and keeps no reference to the raw observations.
-type timeAccount struct {
+type timeBreakdown struct {
 	period
 	nodeNames        []string
-	nodes            map[string]*nodeAccount
-	stages           *stageAccount // time per request stage, from the store's trace records; nil if there are none
-	hostFsyncLatency float64       // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
+	nodes            map[string]*nodeBreakdown
+	stages           *stageTimes // time per request stage, from the store's trace records; nil if there are none
+	hostFsyncLatency float64     // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
 
 	// meanLatency and meanServiceTime are the means over all requests of the period, in ns. They are kept because
 	// breakdownPerSecond overwrites period.latency and period.serviceTime.
 	meanLatency, meanServiceTime float64
 
-	beforeLeaderSwap *timeAccount // the original breakdown, if withLeader swapped two nodes in this copy
-	isForDisplay     bool         // whether this breakdown is shown in the report; set by forDisplay
+	beforeLeaderSwap *timeBreakdown // the original breakdown, if withLeader swapped two nodes in this copy
+	isForDisplay     bool           // whether this breakdown is shown in the report; set by forDisplay
 	// reference is the baseline against which the service time is compared, and also each measurement that is
 	// meaningful only as a rise over a baseline. It may be nil.
-	reference *timeAccount
+	reference *timeBreakdown
 }
 
-// A nodeAccount is the part of a [timeAccount] that describes one node.
-type nodeAccount struct {
+// A nodeBreakdown is the part of a [timeBreakdown] that describes one node.
+type nodeBreakdown struct {
 	role         string
-	requestShare float64        // fraction of the requests that cannot complete without this node
-	isStandby    bool           // whether the node is a replica with almost no client traffic
-	allowedCPUs  float64        // number of CPUs that the node may use
-	runQueueWait float64        // total run-queue wait, in thread-seconds per second
-	readings     []meterReading // one measurement for each entry of stateMeters, in the same order
+	requestShare float64       // fraction of the requests that cannot complete without this node
+	isStandby    bool          // whether the node is a replica with almost no client traffic
+	allowedCPUs  float64       // number of CPUs that the node may use
+	runQueueWait float64       // total run-queue wait, in thread-seconds per second
+	measurements []measurement // one measurement for each entry of stateMeters, in the same order
 }
 
 // minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
 // attributed to the few requests.
 const minRequestRate = 20e-9
 
-// readAccount measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s. leader
+// measureBreakdown measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s. leader
 // is the node that was the leader when s began.
-func (o *Observations) readAccount(s span, class int, leader string) *timeAccount {
-	a := &timeAccount{
+func (o *Observations) measureBreakdown(s span, class int, leader string) *timeBreakdown {
+	a := &timeBreakdown{
 		period: period{observed: o, span: s, requestClass: class, leader: leader},
-		nodes:  map[string]*nodeAccount{},
+		nodes:  map[string]*nodeBreakdown{},
 	}
 	a.nodeNames = o.storeNodes()
 	a.readRequests()
@@ -85,7 +85,7 @@ func (o *Observations) readAccount(s span, class int, leader string) *timeAccoun
 	}
 	for _, name := range a.nodeNames {
 		w := nodePeriod{&a.period, name}
-		n := &nodeAccount{role: o.role(name, s), readings: make([]meterReading, len(stateMeters))}
+		n := &nodeBreakdown{role: o.role(name, s), measurements: make([]measurement, len(stateMeters))}
 		n.allowedCPUs, _ = w.series("sched.cpus").mean(s.from, s.to)
 		queue, _ := w.runQueueWait()
 		n.runQueueWait = queue.threadTime
@@ -99,7 +99,7 @@ func (o *Observations) readAccount(s span, class int, leader string) *timeAccoun
 			n.requestShare = traffic[name] / all
 		}
 		for i, m := range stateMeters {
-			n.readings[i] = m.read(w)
+			n.measurements[i] = m.read(w)
 		}
 		a.nodes[name] = n
 	}
@@ -110,7 +110,7 @@ func (o *Observations) readAccount(s span, class int, leader string) *timeAccoun
 
 // markStandbys marks the replicas that have no client traffic. It marks none if a proxy hides which replica serves the
 // clients.
-func (a *timeAccount) markStandbys(traffic map[string]float64, all float64) {
+func (a *timeBreakdown) markStandbys(traffic map[string]float64, all float64) {
 	replica := func(name string) bool { return a.nodes[name].role == roleFollower || a.nodes[name].role == roleLeader }
 	direct := slices.ContainsFunc(a.nodeNames, func(name string) bool { return replica(name) && traffic[name] > all/2 })
 	for _, name := range a.nodeNames {
@@ -121,35 +121,35 @@ func (a *timeAccount) markStandbys(traffic map[string]float64, all float64) {
 // breakdownPerSecond computes the waits separately for each second of s, and then combines the seconds with statistic.
 // Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
 // hide the few slow calls of a bad second.
-func (o *Observations) accountPerSecond(
+func (o *Observations) breakdownPerSecond(
 	s span, class int, leader string, statistic func([]float64) float64,
-) *timeAccount {
-	a := o.readAccount(s, class, leader)
+) *timeBreakdown {
+	a := o.measureBreakdown(s, class, leader)
 	n := min(s.length()/minStatsWindow, 60)
 	if n < 3 {
 		return a
 	}
-	var parts []*timeAccount
+	var parts []*timeBreakdown
 	for i := range n {
-		parts = append(parts, o.readAccount(span{s.from + s.length()*i/n, s.from + s.length()*(i+1)/n}, class, leader))
+		parts = append(parts, o.measureBreakdown(span{s.from + s.length()*i/n, s.from + s.length()*(i+1)/n}, class, leader))
 	}
-	all := func(of func(*timeAccount) (float64, bool)) []float64 { return collectValues(parts, of) }
-	a.latency = statistic(all(func(p *timeAccount) (float64, bool) { return p.latency, p.latency > 0 }))
-	a.serviceTime = statistic(all(func(p *timeAccount) (float64, bool) { return p.serviceTime, p.latency > 0 }))
+	all := func(of func(*timeBreakdown) (float64, bool)) []float64 { return collectValues(parts, of) }
+	a.latency = statistic(all(func(p *timeBreakdown) (float64, bool) { return p.latency, p.latency > 0 }))
+	a.serviceTime = statistic(all(func(p *timeBreakdown) (float64, bool) { return p.serviceTime, p.latency > 0 }))
 	for name, node := range a.nodes {
-		for i := range node.readings {
-			r := &node.readings[i]
+		for i := range node.measurements {
+			r := &node.measurements[i]
 			// An event at either end of the period, such as a crash, can make the measurement for the whole period
 			// unknown. Use the measurement of the middle second instead.
 			if !r.known {
-				*r = parts[n/2].reading(name, i)
+				*r = parts[n/2].measurementAt(name, i)
 			}
 			if r.sampled || (stateMeters[i].state == run.OnLink && stateMeters[i].unit != "ns") {
 				continue // one second has too few samples for this meter
 			}
 			var waits, loads, latencies []float64
 			for _, p := range parts {
-				if x := p.reading(name, i); x.known {
+				if x := p.measurementAt(name, i); x.known {
 					waits = append(waits, x.wait)
 					loads = append(loads, x.utilization)
 					latencies = append(latencies, x.value)
@@ -170,7 +170,7 @@ func (o *Observations) accountPerSecond(
 
 // withLeader returns the breakdown as if the given node had been the leader, by swapping that node's measurements with
 // the actual leader's. A leader does work that a follower does not, so a leader must be compared with a leader.
-func (a *timeAccount) withLeader(leader string) *timeAccount {
+func (a *timeBreakdown) withLeader(leader string) *timeBreakdown {
 	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
 		return a
 	}
@@ -192,7 +192,7 @@ func (a *timeAccount) withLeader(leader string) *timeAccount {
 func (p *period) fitsInLatency(ns float64) bool { return ns <= 1.5*p.latency }
 
 // collectValues calls get for each breakdown, and returns the values for which get returns true.
-func collectValues(all []*timeAccount, get func(*timeAccount) (float64, bool)) (v []float64) {
+func collectValues(all []*timeBreakdown, get func(*timeBreakdown) (float64, bool)) (v []float64) {
 	for _, a := range all {
 		if x, ok := get(a); ok {
 			v = append(v, x)
@@ -226,9 +226,9 @@ func (p *period) readRequests() {
 }
 
 // measurementAt returns what stateMeters[i] measured at a node. The receiver may be nil.
-func (a *timeAccount) reading(node string, i int) meterReading {
+func (a *timeBreakdown) measurementAt(node string, i int) measurement {
 	if a == nil || a.nodes[node] == nil {
-		return meterReading{}
+		return measurement{}
 	}
-	return a.nodes[node].readings[i]
+	return a.nodes[node].measurements[i]
 }

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAccountDerivesEachNodesShareFromRoleAndTraffic(t *testing.T) {
+func TestNodeRequestShareDependsOnRoleAndTraffic(t *testing.T) {
 	type node struct {
 		role    string
 		share   float64
@@ -46,16 +46,16 @@ func TestAccountDerivesEachNodesShareFromRoleAndTraffic(t *testing.T) {
 		{"an idle proxy", "n1", "n1", []float64{100, 0, 0}, "n3", []node{leader, standby, {role: "proxy"}}},
 	} {
 		o := &Observations{
-			nodes:            metricsByNode{cacheNode: {"tcp.client_received_bytes": evenCounter(1000)}},
+			nodes:            metricsByNode{cacheNode: {"tcp.client_received_bytes": constantRateCounter(1000)}},
 			nonReplicaGroups: map[string]string{tt.proxy: "proxy"},
 		}
 		for i, bytes := range tt.traffic {
-			o.nodes[[]string{"n1", "n2", "n3"}[i]] = nodeMetrics{"tcp.client_received_bytes": evenCounter(bytes)}
+			o.nodes[[]string{"n1", "n2", "n3"}[i]] = nodeMetrics{"tcp.client_received_bytes": constantRateCounter(bytes)}
 		}
 		if tt.leads != "" {
 			o.nodes[tt.leads]["runtime.raft_role"] = gaugeFrom(0, 2)
 		}
-		a := o.readAccount(span{0, 1e9}, 1, tt.leaderBefore)
+		a := o.measureBreakdown(span{0, 1e9}, 1, tt.leaderBefore)
 		var got []node
 		for _, name := range a.nodeNames {
 			got = append(got, node{a.nodes[name].role, a.nodes[name].requestShare, a.nodes[name].isStandby})
@@ -64,21 +64,21 @@ func TestAccountDerivesEachNodesShareFromRoleAndTraffic(t *testing.T) {
 	}
 }
 
-func TestAccountHoldsTheRequestsTheHostAndTheLinks(t *testing.T) {
+func TestTimeBreakdownIncludesRequestsHostAndLinks(t *testing.T) {
 	o := &Observations{
 		ops: []packedOp{
 			timedOp(history.Put, 0, 0, 2e6), timedOp(history.Get, 1e6, 1e6, 90e6), timedOp(history.Put, 2e6, 2e6, 6e6),
 		},
 		nodes: metricsByNode{
-			hostNode:  {"host.busy_ns": evenCounter(2e9), "host.fsync_ns": gaugeFrom(0, 7e6)},
-			cacheNode: {"cgroup.cpu_ns": evenCounter(0.25e9)},
+			hostNode:  {"host.busy_ns": constantRateCounter(2e9), "host.fsync_ns": gaugeFrom(0, 7e6)},
+			cacheNode: {"cgroup.cpu_ns": constantRateCounter(0.25e9)},
 			"n1": {
-				"cgroup.cpu_ns": evenCounter(0.5e9), "sched.cpus": gaugeFrom(0, 4), "sched.wait_ns": evenCounter(0.1e9),
-				"link.to_client_ns": gaugeFrom(0, 5e4), "tcp.client_segments": evenCounter(1000),
+				"cgroup.cpu_ns": constantRateCounter(0.5e9), "sched.cpus": gaugeFrom(0, 4), "sched.wait_ns": constantRateCounter(0.1e9),
+				"link.to_client_ns": gaugeFrom(0, 5e4), "tcp.client_segments": constantRateCounter(1000),
 			},
 		},
 	}
-	a := o.readAccount(span{0, 50e6}, 1, "n1")
+	a := o.measureBreakdown(span{0, 50e6}, 1, "n1")
 	assertAlike(t, "period", a.period, period{
 		span: span{0, 50e6}, leader: "n1", requestClass: 1, latency: 3e6, serviceTime: 3e6,
 		requestRate: 60e-9, classRequestRate: 40e-9, hostBusyCPUs: 2, otherProcessCPUs: 1.25,
@@ -89,12 +89,12 @@ func TestAccountHoldsTheRequestsTheHostAndTheLinks(t *testing.T) {
 	assertAlike(t, "fsync probe", a.hostFsyncLatency, 7e6)
 	assertAlike(t, "CPUs", a.nodes["n1"].allowedCPUs, 4)
 	assertAlike(t, "run-queue wait", a.nodes["n1"].runQueueWait, 0.1)
-	assertAlike(t, "RTT", a.reading("n1", meterCalled(clientRTTName)), waitReading(5e4))
-	assertAlike(t, "an unknown node", a.reading("n9", 0), meterReading{})
+	assertAlike(t, "RTT", a.measurementAt("n1", meterIndexByName(clientRTTName)), waitMeasurement(5e4))
+	assertAlike(t, "an unknown node", a.measurementAt("n9", 0), measurement{})
 }
 
 // Without a history, the rate is estimated from the TCP segments that the nodes send to clients.
-func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
+func TestRequestRateFallsBackToBusiestNode(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		n1, n2, want float64 // per second
@@ -103,7 +103,7 @@ func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
 		{"nearly idle nodes get the minimum rate", 1, 3, 20},
 	} {
 		p := linkedPeriod(metricsByNode{
-			"n1": {"tcp.client_segments": evenCounter(tt.n1)}, "n2": {"tcp.client_segments": evenCounter(tt.n2)},
+			"n1": {"tcp.client_segments": constantRateCounter(tt.n1)}, "n2": {"tcp.client_segments": constantRateCounter(tt.n2)},
 		}, nil)
 		p.readRequests()
 		assertAlike(t, tt.name, []float64{1e9 * p.requestRate, 1e9 * p.classRequestRate}, []float64{tt.want, tt.want})
@@ -111,11 +111,11 @@ func TestRequestRateWithoutAHistoryIsThatOfTheBusiestNode(t *testing.T) {
 }
 
 // Seconds without requests are left out.
-func TestPerSecondAccountWeighsSecondsWithRequestsEqually(t *testing.T) {
+func TestPerSecondBreakdownWeighsSecondsEqually(t *testing.T) {
 	o := &Observations{ops: []packedOp{
 		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
 	}}
-	a := o.accountPerSecond(span{0, 3e9}, 1, "", average)
+	a := o.breakdownPerSecond(span{0, 3e9}, 1, "", average)
 	assertAlike(t, "per second", []float64{a.latency, a.serviceTime}, []float64{4e6, 4e6})
 	assertAlike(t, "per request", []float64{a.meanLatency, a.meanServiceTime}, []float64{3e6, 3e6})
 }
@@ -125,36 +125,36 @@ func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
 		name      string
 		seconds   int64
 		ns, calls *series
-		want      meterReading
+		want      measurement
 	}{
 		{
 			"calls of 1 ms, 2 ms and 90 ms", 3, counterBySecond(100e6, 200e6, 900e6), counterBySecond(100, 100, 10),
-			meterReading{known: true, value: 31e6, wait: 31e6, threadTime: 0.4, utilization: 0.4},
+			measurement{known: true, value: 31e6, wait: 31e6, threadTime: 0.4, utilization: 0.4},
 		},
 		{
 			"a second without calls has no latency", 3, counterBySecond(900e6, 600e6, 0), counterBySecond(30, 20, 0),
-			meterReading{known: true, value: 30e6, wait: 20e6, threadTime: 0.5, utilization: 0.6},
+			measurement{known: true, value: 30e6, wait: 20e6, threadTime: 0.5, utilization: 0.6},
 		},
 		{
 			"zeros do not dilute the latency", 3, counterBySecond(900e6, 0, 0), counterBySecond(30, 0, 0),
-			meterReading{known: true, value: 30e6, wait: 10e6, threadTime: 0.3, utilization: 0.3},
+			measurement{known: true, value: 30e6, wait: 10e6, threadTime: 0.3, utilization: 0.3},
 		},
 		{
 			"a second without samples is left out", 3, counterBySecond(100e6, 900e6), counterBySecond(100, 100),
-			meterReading{known: true, value: 9e6, wait: 5e6, threadTime: 0.5, utilization: 0.9},
+			measurement{known: true, value: 9e6, wait: 5e6, threadTime: 0.5, utilization: 0.9},
 		},
 		{
 			"two seconds are summed", 2, counterBySecond(100e6, 900e6), counterBySecond(90, 10),
-			meterReading{known: true, value: 10e6, wait: 10e6, threadTime: 0.5, utilization: 0.5},
+			measurement{known: true, value: 10e6, wait: 10e6, threadTime: 0.5, utilization: 0.5},
 		},
 	} {
 		o := &Observations{nodes: metricsByNode{"n1": {"device.fsync_ns": tt.ns, "device.fsync_count": tt.calls}}}
-		a := o.accountPerSecond(span{0, tt.seconds * 1e9}, 1, "n1", average)
-		assertAlike(t, tt.name, a.reading("n1", meterCalled(fsyncCallMeter)), tt.want)
+		a := o.breakdownPerSecond(span{0, tt.seconds * 1e9}, 1, "n1", average)
+		assertAlike(t, tt.name, a.measurementAt("n1", meterIndexByName(fsyncCallMeter)), tt.want)
 	}
 }
 
-func TestMetersWithFewSamplesAreNotSplitIntoSeconds(t *testing.T) {
+func TestSparseMetricsAreNotSplitIntoSeconds(t *testing.T) {
 	firstSecond := run.TimeRange{End: 1e9}
 	o := &Observations{
 		nodes: metricsByNode{"n1": {
@@ -165,31 +165,31 @@ func TestMetersWithFewSamplesAreNotSplitIntoSeconds(t *testing.T) {
 			"n1": {{TimeRange: firstSecond, Kind: run.NodeUnreachable}, {TimeRange: firstSecond, Kind: run.NodeStopped}},
 		},
 	}
-	whole := o.readAccount(span{0, 3e9}, 1, "n1")
-	split := o.accountPerSecond(span{0, 3e9}, 1, "n1", median)
+	whole := o.measureBreakdown(span{0, 3e9}, 1, "n1")
+	split := o.breakdownPerSecond(span{0, 3e9}, 1, "n1", median)
 	for _, meter := range []string{fsyncCallMeter, linkDownMeter} {
-		assertAlike(t, meter, split.reading("n1", meterCalled(meter)), whole.reading("n1", meterCalled(meter)))
+		assertAlike(t, meter, split.measurementAt("n1", meterIndexByName(meter)), whole.measurementAt("n1", meterIndexByName(meter)))
 	}
-	assertAlike(t, "the median second's RTT", split.reading("n1", meterCalled(clientRTTName)).wait, 2e6)
-	assertAlike(t, "the median second has no stop", split.reading("n1", meterCalled(stopMeter)),
-		meterReading{known: true, value: 1.0 / 3, threadTime: 1.0 / 3, utilization: 1.0 / 3})
+	assertAlike(t, "the median second's RTT", split.measurementAt("n1", meterIndexByName(clientRTTName)).wait, 2e6)
+	assertAlike(t, "the median second has no stop", split.measurementAt("n1", meterIndexByName(stopMeter)),
+		measurement{known: true, value: 1.0 / 3, threadTime: 1.0 / 3, utilization: 1.0 / 3})
 }
 
 // The node is down at the start of the period, so its reconnect rate over the whole period is unknown.
-func TestReadingThatAnEdgeInvalidatesIsTakenFromTheMiddleSecond(t *testing.T) {
+func TestUnknownMeasurementFallsBackToMiddleSecond(t *testing.T) {
 	o := &Observations{
 		nodes:  metricsByNode{"n1": {"tcp.peer_opened": counterBySecond(9, 2, 9)}},
 		stalls: downDuring("n1", span{0, 0.1e9}),
 	}
-	a := o.accountPerSecond(span{0, 3e9}, 1, "n1", median)
-	assertAlike(t, "reconnects", a.reading("n1", meterCalled(reconnectMeter)),
-		meterReading{known: true, sampled: true, value: 2, utilization: 0.5, wait: 5e6})
+	a := o.breakdownPerSecond(span{0, 3e9}, 1, "n1", median)
+	assertAlike(t, "reconnects", a.measurementAt("n1", meterIndexByName(reconnectMeter)),
+		measurement{known: true, sampled: true, value: 2, utilization: 0.5, wait: 5e6})
 }
 
 // Each node keeps its own number of CPUs.
-func TestChangingTheLeaderSwapsReadingsButNotCPUs(t *testing.T) {
-	original := func() *timeAccount { return allowCPUs(clusterAccount(10, leaderWait(fsyncCallMeter, 4)), 1, 2, 3) }
-	want := allowCPUs(clusterAccount(10, readingsAt{{"n2", fsyncCallMeter}: waitReading(4)}), 1, 2, 3)
+func TestLeaderSwapExchangesNodeMeasurements(t *testing.T) {
+	original := func() *timeBreakdown { return allowCPUs(clusterBreakdown(10, leaderWait(fsyncCallMeter, 4)), 1, 2, 3) }
+	want := allowCPUs(clusterBreakdown(10, measurementsByMeter{{"n2", fsyncCallMeter}: waitMeasurement(4)}), 1, 2, 3)
 	want.leader = "n2"
 	want.nodes["n1"].role, want.nodes["n1"].requestShare = roleFollower, 0
 	want.nodes["n2"].role, want.nodes["n2"].requestShare = roleLeader, 1

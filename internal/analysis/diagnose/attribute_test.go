@@ -8,12 +8,12 @@ import (
 
 // workTotals returns the totals of one request that spends ms milliseconds in each of five kinds of work.
 func workTotals(ms float64) requestTotals {
-	g := servedGroup(clientEnd, 1, parsePart(ms, "cpu"), parsePart(ms, "disk"), parsePart(ms, "peer"),
+	g := requestsFromCaller(clientEnd, 1, parsePart(ms, "cpu"), parsePart(ms, "disk"), parsePart(ms, "peer"),
 		parsePart(ms, "unsent"), parsePart(ms, "blocked"))
 	return sumRequests([]run.RequestTotals{g}, anyRequest)
 }
 
-func TestWaitIsAttributedToTheEndOfItsChain(t *testing.T) {
+func TestChainOfWaitingThreadsIsAttributedToLastThread(t *testing.T) {
 	for wait, want := range map[string]run.State{
 		"cpu":                            run.OnCPU,
 		"disk/sync":                      run.InDisk,
@@ -38,7 +38,7 @@ func TestWaitIsAttributedToTheEndOfItsChain(t *testing.T) {
 }
 
 // The queue itself is blamed only if the work ahead in it did not slow down.
-func TestQueueIsBlamedOnlyIfTheWorkAheadDidNotSlowDown(t *testing.T) {
+func TestQueueingIsDistinguishedFromSlowerWork(t *testing.T) {
 	// 3 ms is within growthThreshold of 2 ms
 	steady := server{before: workTotals(2), now: workTotals(3), requestRateRatio: 1}
 	slowed := server{before: workTotals(2), now: workTotals(4), requestRateRatio: 1}
@@ -80,7 +80,7 @@ func TestQueueIsBlamedOnlyIfTheWorkAheadDidNotSlowDown(t *testing.T) {
 }
 
 // The lock is blamed unless a resource delays the thread that holds it.
-func TestBlockedThreadIsBlamedOnTheLockUnlessItsHolderIsDelayed(t *testing.T) {
+func TestLockWaitIsAttributedToLockOrItsHolder(t *testing.T) {
 	noBaseline := server{now: workTotals(4)}
 	slowed := server{before: workTotals(2), now: workTotals(4)}
 	collecting := server{gcHeavy: true}

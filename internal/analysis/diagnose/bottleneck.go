@@ -10,9 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// breakdown divides the mean latency of a request among the measured waits. If the clients' latency is unknown because
+// divideMeanLatency divides the mean latency of a request among the measured waits. If the clients' latency is unknown because
 // there is no history, total is the sum of the waits.
-func (a *timeAccount) breakdown() (waits []stateWait, unexplained, total float64) {
+func (a *timeBreakdown) divideMeanLatency() (waits []stateWait, unexplained, total float64) {
 	waits = a.addedWaits(nil)
 	total = a.latency
 	if total == 0 {
@@ -27,7 +27,7 @@ func (a *timeAccount) breakdown() (waits []stateWait, unexplained, total float64
 // forDisplay returns a copy of the breakdown for the report. The copy undoes any swap of leaders, and uses the mean
 // latency over all requests. reference, which may be nil, is the baseline to compare with; none of its times appears in
 // the result.
-func (a *timeAccount) forDisplay(reference *timeAccount) *timeAccount {
+func (a *timeBreakdown) forDisplay(reference *timeBreakdown) *timeBreakdown {
 	own := *cmp.Or(a.beforeLeaderSwap, a)
 	own.stages = a.stages
 	own.latency = a.meanLatency
@@ -43,10 +43,10 @@ func (a *timeAccount) forDisplay(reference *timeAccount) *timeAccount {
 // increase. The times are estimates for ranking only, and are not reported.
 func (f *finding) rankBottlenecks() (waits []stateWait, unexplained, total float64) {
 	if f.before == nil || f.addedLatency() == 0 {
-		return f.now.breakdown()
+		return f.now.divideMeanLatency()
 	}
 	waits, unexplained, total = f.divideAddedLatency()
-	usual, rest, latency := f.before.breakdown()
+	usual, rest, latency := f.before.divideMeanLatency()
 	for _, w := range usual {
 		if i := slices.IndexFunc(waits, func(x stateWait) bool { return x.cause() == w.cause() }); i >= 0 {
 			waits[i].ns += w.ns
@@ -113,11 +113,11 @@ func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 		b.Share = *s.Share
 	}
 	of := "a request's estimated time"
-	parts, _, mean := f.now.forDisplay(f.before).breakdown()
-	if r := f.requests; f.usesTracedRequests() && s.Culprit == culpritOf(r.mainCosts()[0].state) {
-		b.Share = r.mainCosts()[0].ns / r.latency[0]
+	parts, _, mean := f.now.forDisplay(f.before).divideMeanLatency()
+	if r := f.requests; f.usesTracedRequests() && s.Culprit == rootCauseOf(r.mainDelays()[0].state) {
+		b.Share = r.mainDelays()[0].ns / r.latency[0]
 		of = fmt.Sprintf("the %s that a round trip took", formatNS(r.latency[0]))
-	} else if len(waits) > 0 && s.Culprit == culpritByState[waits[0].state] && f.now.latency > 0 {
+	} else if len(waits) > 0 && s.Culprit == rootCauseByState[waits[0].state] && f.now.latency > 0 {
 		if i := slices.IndexFunc(parts, func(w stateWait) bool { return w.state == waits[0].state }); i >= 0 {
 			b.Share = parts[i].reportedNS / mean
 			of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(mean)), o.className(f.now.requestClass))
@@ -129,10 +129,10 @@ func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 
 func formatPercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
-// exportAccounts returns, in the report's format, the time breakdown of f's period, followed by the breakdown of its
+// exportBreakdowns returns, in the report's format, the time breakdown of f's period, followed by the breakdown of its
 // baseline if it has one.
-func (o *Observations) exportAccounts(f *finding, isWholeRun bool) (out []run.Account) {
-	for i, a := range []*timeAccount{f.now, f.before} {
+func (o *Observations) exportBreakdowns(f *finding, isWholeRun bool) (out []run.Account) {
+	for i, a := range []*timeBreakdown{f.now, f.before} {
 		if a == nil {
 			break
 		}
@@ -149,7 +149,7 @@ func (o *Observations) exportAccounts(f *finding, isWholeRun bool) (out []run.Ac
 			x.Served = f.servedRate[i]
 		}
 		x.Source = run.FromKernel
-		x.Parts = a.exportParts(a.breakdown())
+		x.Parts = a.exportParts(a.divideMeanLatency())
 		if a.stages != nil {
 			x.Source = run.FromStages
 		}
@@ -160,7 +160,7 @@ func (o *Observations) exportAccounts(f *finding, isWholeRun bool) (out []run.Ac
 
 // exportParts converts a breakdown into the parts of a report, largest first. It splits the unexplained time into
 // client queueing and the rest.
-func (a *timeAccount) exportParts(waits []stateWait, unexplained, total float64) (out []run.Part) {
+func (a *timeBreakdown) exportParts(waits []stateWait, unexplained, total float64) (out []run.Part) {
 	queued := 0.0 // time spent waiting for a free client
 	if a.latency > 0 {
 		queued = unexplained * (1 - a.serviceTime/a.latency)
@@ -182,12 +182,12 @@ func (a *timeAccount) exportParts(waits []stateWait, unexplained, total float64)
 const saturatedUtilization = 0.8
 
 // export converts the breakdown's nodes and links into the report's format.
-func (a *timeAccount) export() run.Account {
+func (a *timeBreakdown) export() run.Account {
 	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
 	for _, name := range a.nodeNames {
 		n := a.nodes[name]
 		x := run.NodeAccount{Node: name, Role: n.role, Time: map[run.State]float64{}}
-		for i, r := range n.readings {
+		for i, r := range n.measurements {
 			m := &stateMeters[i]
 			if !r.known || m.needsBaseline {
 				continue
@@ -197,7 +197,7 @@ func (a *timeAccount) export() run.Account {
 			}
 			// GC and serialization are not resources that can be saturated: their utilization is that of the CPUs.
 			ownLimit := m.state != run.InGC && m.state != run.InCodec
-			if c := culpritByState[m.state]; r.utilization >= saturatedUtilization && ownLimit &&
+			if c := rootCauseByState[m.state]; r.utilization >= saturatedUtilization && ownLimit &&
 				!slices.Contains(x.Saturated, c) {
 				x.Saturated = append(x.Saturated, c)
 			}

@@ -11,14 +11,14 @@ import (
 	"brownout/internal/run"
 )
 
-func TestDisplayedAccountUsesItsOwnMeansAndReadings(t *testing.T) {
-	original := clusterAccount(10, leaderWait(fsyncCallMeter, 4))
+func TestDisplayedBreakdownUsesOriginalMeasurements(t *testing.T) {
+	original := clusterBreakdown(10, leaderWait(fsyncCallMeter, 4))
 	original.meanLatency, original.meanServiceTime = 12, 11
 	swapped := original.withLeader("n2")
-	swapped.stages = &stageAccount{}
-	reference := clusterAccount(1, nil)
+	swapped.stages = &stageTimes{}
+	reference := clusterBreakdown(1, nil)
 
-	want := clusterAccount(12, leaderWait(fsyncCallMeter, 4))
+	want := clusterBreakdown(12, leaderWait(fsyncCallMeter, 4))
 	want.serviceTime, want.meanServiceTime = 11, 11
 	want.stages = swapped.stages
 	want.isForDisplay = true
@@ -28,21 +28,21 @@ func TestDisplayedAccountUsesItsOwnMeansAndReadings(t *testing.T) {
 }
 
 // diskAndQuota returns a time breakdown in which the leader waits for its disk and for its CPU quota. Times are in ms.
-func diskAndQuota(latency, disk, quota float64) *timeAccount {
-	return clusterAccount(latency*1e6, readingsAt{
-		{"n1", fsyncCallMeter}: waitReading(disk * 1e6), {"n1", quotaMeter}: waitReading(quota * 1e6),
+func diskAndQuota(latency, disk, quota float64) *timeBreakdown {
+	return clusterBreakdown(latency*1e6, measurementsByMeter{
+		{"n1", fsyncCallMeter}: waitMeasurement(disk * 1e6), {"n1", quotaMeter}: waitMeasurement(quota * 1e6),
 	})
 }
 
 // The total is the wait in the baseline plus its increase.
-func TestBottlenecksAreRankedByBaselinePlusIncrease(t *testing.T) {
+func TestBottlenecksAreRankedByTotalWait(t *testing.T) {
 	type rank struct {
 		state        run.State
 		ms, reported float64
 	}
 	for _, tt := range []struct {
 		name               string
-		before, now        *timeAccount
+		before, now        *timeBreakdown
 		want               []rank
 		unexplained, total float64
 	}{
@@ -71,7 +71,7 @@ func TestBottlenecksAreRankedByBaselinePlusIncrease(t *testing.T) {
 	}
 }
 
-func TestBottleneckCarriesItsSuspectAndWindow(t *testing.T) {
+func TestBottleneckReportsCauseAndPeriod(t *testing.T) {
 	remedy := run.RemedyFor(run.CulpritDisk)
 	const why = "; mean duration of one fsync call, without queueing"
 	o := &Observations{}
@@ -94,15 +94,15 @@ func TestBottleneckCarriesItsSuspectAndWindow(t *testing.T) {
 		t.Error("without any wait, the evidence would be null in JSON, want an empty list")
 	}
 
-	link := clusterAccount(10e6, readingsAt{{"n2", peerRTTMeter}: waitReading(8e6)})
+	link := clusterBreakdown(10e6, measurementsByMeter{{"n2", peerRTTMeter}: waitMeasurement(8e6)})
 	assertAlike(t, "the peer of a follower's link", o.bottleneck(findingBetween(nil, link), true).Peer, "n1")
 	allDisks := diskAndQuota(10, 8, 0)
-	allDisks.nodes["n2"].readings = allDisks.nodes["n1"].readings
-	allDisks.nodes["n3"].readings = allDisks.nodes["n1"].readings
+	allDisks.nodes["n2"].measurements = allDisks.nodes["n1"].measurements
+	allDisks.nodes["n3"].measurements = allDisks.nodes["n1"].measurements
 	assertAlike(t, "a shared disk", o.bottleneck(findingBetween(nil, allDisks), true).Shared, true)
 }
 
-func TestBottleneckTextStatesWhatItsShareIsOf(t *testing.T) {
+func TestBottleneckTextStatesShareOfLatency(t *testing.T) {
 	const alone = " over 2s (no faster period to compare)"
 	slowerMean := diskAndQuota(10, 6, 0)
 	slowerMean.meanLatency, slowerMean.meanServiceTime = 12e6, 12e6
@@ -162,11 +162,11 @@ func observedOOMKill(at int64) *Observations {
 	return &Observations{causes: causes.NewEvidence(files, history.NewTable(nil))}
 }
 
-func TestLateOOMKillIsTheBottleneckOnlyIfItsOutageIsASuspect(t *testing.T) {
+func TestLateOOMKillIsBlamedOnlyForLongDowntime(t *testing.T) {
 	// Requests take 10 ms, so the node's downtime becomes a suspected cause once it adds 1.5 ms to each request.
 	for outage, want := range map[float64]string{1.5e6: run.CulpritMemory, 1.4e6: run.CulpritDisk} {
-		now := clusterAccount(10e6, readingsAt{
-			{"n1", fsyncCallMeter}: waitReading(6e6), {"n1", exitMeter}: waitReading(outage),
+		now := clusterBreakdown(10e6, measurementsByMeter{
+			{"n1", fsyncCallMeter}: waitMeasurement(6e6), {"n1", exitMeter}: waitMeasurement(outage),
 		})
 		b := observedOOMKill(3.5e9).bottleneck(findingBetween(nil, now), false)
 		assertAlike(t, formatNS(outage), b.Culprit, want)
@@ -174,7 +174,7 @@ func TestLateOOMKillIsTheBottleneckOnlyIfItsOutageIsASuspect(t *testing.T) {
 }
 
 // The OOM kill replaces the largest wait as the cause, and must not inherit that wait's share of the latency.
-func TestCauseThatReplacesTheLargestWaitDoesNotInheritItsShare(t *testing.T) {
+func TestOOMKillIsReportedWithoutLatencyShare(t *testing.T) {
 	traced := findingBetween(nil, diskAndQuota(10, 6, 0))
 	traced.requests = analysisOf(nil, eightRequests(parsePart(6, "disk")))
 	for name, f := range map[string]*finding{
@@ -189,14 +189,14 @@ func TestCauseThatReplacesTheLargestWaitDoesNotInheritItsShare(t *testing.T) {
 	}
 }
 
-func TestExportedAccountsDescribeThePeriodAndThenItsBaseline(t *testing.T) {
+func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 	f := findingBetween(diskAndQuota(2, 2, 0), diskAndQuota(10, 6, 0))
 	f.now.meanLatency, f.now.meanServiceTime = 8e6, 8e6
 	f.before.span = span{0, 2e9}
-	f.before.stages = &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 2e6}}}
+	f.before.stages = &stageTimes{Path: trace.Path{Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 2e6}}}
 	f.offeredRate, f.servedRate = [2]float64{100, 50}, [2]float64{90, 49}
 	nodes := f.now.export().Nodes
-	assertAlike(t, "a slowdown", (&Observations{}).exportAccounts(f, false), []run.Account{
+	assertAlike(t, "a slowdown", (&Observations{}).exportBreakdowns(f, false), []run.Account{
 		{
 			Window: run.SlowdownWindow, Start: 2e9, End: 4e9, Of: "writes", Latency: 8e6, Offered: 100, Served: 90,
 			Source: run.FromKernel, Nodes: nodes,
@@ -210,14 +210,14 @@ func TestExportedAccountsDescribeThePeriodAndThenItsBaseline(t *testing.T) {
 		},
 	})
 	assertAlike(t, "a whole run without a history",
-		(&Observations{}).exportAccounts(findingBetween(nil, diskAndQuota(0, 6, 0)), true), []run.Account{{
+		(&Observations{}).exportBreakdowns(findingBetween(nil, diskAndQuota(0, 6, 0)), true), []run.Account{{
 			Window: run.WholeRun, Start: 2e9, End: 4e9, Source: run.FromKernel, Nodes: nodes,
 			Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 6e6, Share: 1}},
 		}})
 }
 
 func TestUnexplainedTimeIsSplitIntoClientQueueingAndTheRest(t *testing.T) {
-	a := &timeAccount{period: period{latency: 1e4, serviceTime: 2500}}
+	a := &timeBreakdown{period: period{latency: 1e4, serviceTime: 2500}}
 	waits := []stateWait{
 		{state: run.OnLink, node: "n2", peer: "n1", reportedNS: 1999}, {state: run.InGC, reportedNS: 1},
 	}
@@ -228,11 +228,11 @@ func TestUnexplainedTimeIsSplitIntoClientQueueingAndTheRest(t *testing.T) {
 	})
 }
 
-func TestExportedAccountListsThreadTimeSaturationAndLinks(t *testing.T) {
-	busy := func(threads, utilization float64) meterReading {
-		return meterReading{known: true, threadTime: threads, utilization: utilization}
+func TestExportedBreakdownListsNodesAndLinks(t *testing.T) {
+	busy := func(threads, utilization float64) measurement {
+		return measurement{known: true, threadTime: threads, utilization: utilization}
 	}
-	a := clusterAccount(1, readingsAt{
+	a := clusterBreakdown(1, measurementsByMeter{
 		{"n1", fsyncCallMeter}: busy(1, 0.9), {"n1", fileIOMeter}: busy(2, 0.9), {"n1", fileWriteMeter}: busy(4, 0.9),
 		{"n1", cacheCallMeter}: busy(1, 0.75), {"n1", peerRTTMeter}: busy(1, 0.8),
 		{"n2", gcPauseMeter}: busy(0.5, 1), {"n2", codecStackMeter}: busy(0.25, 1), {"n2", runQueueMeter}: busy(1, 0),

@@ -71,7 +71,7 @@ func TestSlowdownAndBaselineLatencyAreBrokenDownSeparately(t *testing.T) {
 		for _, p := range a.Parts {
 			sum += p.NS
 		}
-		alone := o.readAccount(span{a.Start, a.End}, btoi(a.Of == "writes"), "n1")
+		alone := o.measureBreakdown(span{a.Start, a.End}, btoi(a.Of == "writes"), "n1")
 		if math.Abs(sum/a.Latency-1) > 0.002 || a.Latency != alone.latency {
 			t.Errorf("%s: the parts sum to %v of %v, and writes took %v", a.Window, sum, a.Latency, alone.latency)
 		}
@@ -118,9 +118,9 @@ func TestSummaryFindsBottleneckFromNodeMetricsAlone(t *testing.T) {
 // A request's network stage counts only up to a multiple of the measured link delay, because the stage also includes
 // the wait for a receiver that reads late.
 func TestTracedNetworkTimeIsCappedByMeasuredLinkDelay(t *testing.T) {
-	a := &timeAccount{
+	a := &timeBreakdown{
 		period: period{latency: 30e6},
-		stages: &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{
+		stages: &stageTimes{Path: trace.Path{Stages: map[trace.NodeStage]float64{
 			{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,
 			{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
 		}}},

@@ -36,7 +36,7 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 			}
 		}
 	}
-	for _, c := range r.costs {
+	for _, c := range r.delays {
 		ends := newLinkEnds(c.node, c.peer)
 		i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return newLinkEnds(e.From, e.To) == ends })
 		if i >= 0 && c.state == run.OnLink {
@@ -48,12 +48,12 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 
 // graphNode returns the call graph's entry for a node, with the latency that the node itself added.
 func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
-	s, observed := r.now.servers[name]
+	s, observed := r.now.loads[name]
 	n := run.CallNode{
 		Name: name, Depth: depth, Observed: observed, Latency: s.now.meanLatency(),
 		Before: s.before.meanLatency(),
 	}
-	for _, c := range r.costs {
+	for _, c := range r.delays {
 		if c.state != run.OnLink && cmp.Or(c.peer, c.node) == name && c.increase() > 0 {
 			n.Added += c.increase()
 			n.State = cmp.Or(n.State, c.state)
@@ -92,7 +92,7 @@ func (r *requestAnalysis) calleeEdges(name string) (out []run.CallEdge) {
 	for to := range n.calls {
 		waited[endpointName(to)] = 0
 	}
-	for _, p := range r.now.servers[name].now.parts {
+	for _, p := range r.now.loads[name].now.parts {
 		if p.Root() == run.StatePeer {
 			waited[endpointName(p.Peer)] += float64(p.NS)
 		}

@@ -9,9 +9,9 @@ import (
 // webAndDatabase returns one second in which each of 10 requests to web makes one call to db. A call takes diskMS
 // milliseconds on the database's disk and linkMS on the link. The clients are 1 ms away.
 func webAndDatabase(diskMS, linkMS float64) *clusterTraffic {
-	t := oneSecondOf(servedAt{
-		"web": {servedGroup(clientEnd, 10, parsePart(1, "cpu"), parsePart(diskMS+linkMS, "peer peer=db"))},
-		"db":  {servedGroup("web", 10, parsePart(diskMS, "disk"))},
+	t := oneSecondOfTraffic(requestsByNode{
+		"web": {requestsFromCaller(clientEnd, 10, parsePart(1, "cpu"), parsePart(diskMS+linkMS, "peer peer=db"))},
+		"db":  {requestsFromCaller("web", 10, parsePart(diskMS, "disk"))},
 	})
 	t.nodes["web"].calls = map[run.Endpoint]run.CallTotals{
 		endpoint("db"): {Count: 10, NS: int64((diskMS + linkMS) * 10e6), MatchedAtCallee: 10, NetworkNS: int64(linkMS * 10e6)},
@@ -50,7 +50,7 @@ func TestCallGraphShowsWhatEachNodeAndLinkAdded(t *testing.T) {
 }
 
 func TestCallGraphListsPeersThatRequestsWaitedForFirst(t *testing.T) {
-	traffic := oneSecondOf(servedAt{"web": {servedGroup(clientEnd, 1,
+	traffic := oneSecondOfTraffic(requestsByNode{"web": {requestsFromCaller(clientEnd, 1,
 		parsePart(1, "peer peer=a:1"), parsePart(2, "peer peer=z:1"),
 		parsePart(4, "peer"),            // the peer is unknown
 		parsePart(8, "unsent peer=x:1"), // not a call

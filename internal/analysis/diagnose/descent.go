@@ -11,14 +11,14 @@ import (
 
 // A delaySite identifies where requests spend time: a state, such as waiting for the disk, at one node. For a link or a
 // call, it also names the peer.
-type costSite struct {
+type delaySite struct {
 	state      run.State
 	node, peer string
 }
 
 // A siteDelay is the mean time that a client's request spends at one [delaySite].
-type siteCost struct {
-	costSite
+type siteDelay struct {
+	delaySite
 	ns, baselineNS float64
 	// the part of ns whose state is a guess, because no thread was known to be handling the request
 	inferredNS float64
@@ -26,7 +26,7 @@ type siteCost struct {
 	callPath   []string       // the call path from the clients to this node
 }
 
-// A measuredWait is one of the waits that make up a [siteCost].
+// A measuredWait is one of the waits that make up a [siteDelay].
 type measuredWait struct {
 	run.RequestWait
 	ns  float64
@@ -34,22 +34,22 @@ type measuredWait struct {
 }
 
 // increase returns how much longer a request spends at the site than in the baseline, in ns.
-func (c siteCost) increase() float64 { return c.ns - c.baselineNS }
+func (c siteDelay) increase() float64 { return c.ns - c.baselineNS }
 
 // A callGraphWalk follows the clients' requests down the call graph and divides their time among the nodes, links and
 // states in which it was spent.
 type callGraphWalk struct {
 	*clusterTraffic
-	servers     map[string]server
-	costs       map[costSite]*siteCost
+	loads       map[string]server
+	delays      map[delaySite]*siteDelay
 	requestRate float64 // client requests per ns
 	// requestCount is the number of client requests that the walk covers.
 	requestCount float64
 	latency      float64 // sum of all delays, in ns
 }
 
-// serverLoads returns the request totals of each node, now and in the baseline. before may be nil.
-func serverLoads(now, before *clusterTraffic) map[string]server {
+// nodeLoads returns the request totals of each node, now and in the baseline. before may be nil.
+func nodeLoads(now, before *clusterTraffic) map[string]server {
 	out := map[string]server{}
 	for name, n := range now.nodes {
 		was := before.node(name)
@@ -85,7 +85,7 @@ func isFromClient(_ string, g run.RequestTotals) bool { return g.Caller.Node == 
 
 // walkCallGraph follows the selected requests down the call graph, and returns where they spent their time.
 func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects requestSelector) *callGraphWalk {
-	d := &callGraphWalk{clusterTraffic: t, servers: servers, costs: map[costSite]*siteCost{}}
+	d := &callGraphWalk{clusterTraffic: t, loads: servers, delays: map[delaySite]*siteDelay{}}
 	names := slices.Sorted(maps.Keys(t.nodes))
 	first := map[string]requestTotals{}
 	for _, name := range names {
@@ -97,7 +97,7 @@ func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects reques
 		if n := first[name].count; n > 0 {
 			path := []string{clientEnd, name}
 			d.visit(path, first[name], 1/d.requestCount)
-			d.addCost(path, run.OnLink, clientEnd,
+			d.addDelay(path, run.OnLink, clientEnd,
 				measuredWait{ns: t.links[newLinkEnds(name, clientEnd)].rtt() * n / d.requestCount})
 		}
 	}
@@ -114,27 +114,27 @@ func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale floa
 	node := path[len(path)-1]
 	for _, p := range requests.parts {
 		w := measuredWait{p.RequestWait, float64(p.NS) * scale, p.PID}
-		switch state := gw.servers[node].stateOf(p.RequestWait); state {
+		switch state := gw.loads[node].stateOf(p.RequestWait); state {
 		case run.OnDownstream:
 			gw.attributeCall(path, w)
 		case run.OnCPU:
 			coding := w
 			coding.ns *= gw.codecShare[node]
 			w.ns -= coding.ns
-			gw.addCost(path, run.InCodec, "", coding)
-			gw.addCost(path, state, "", w)
+			gw.addDelay(path, run.InCodec, "", coding)
+			gw.addDelay(path, state, "", w)
 		case run.OnLink:
-			gw.addCost(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
+			gw.addDelay(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
 		default:
-			gw.addCost(path, state, "", w)
+			gw.addDelay(path, state, "", w)
 		}
 	}
 }
 
 // Limits on how far a call graph walk goes.
 const (
-	maxCallDepth  = 8   // maximum number of nodes in a call path
-	minCallCostNS = 1e3 // a call that adds less than this to a client request is not followed
+	maxCallDepth   = 8   // maximum number of nodes in a call path
+	minCallDelayNS = 1e3 // a call that adds less than this to a client request is not followed
 )
 
 // attributeCall divides the time spent waiting for a peer between the link and the peer. The walk continues at the peer
@@ -164,15 +164,15 @@ func (gw *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	}
 	part := w
 	part.ns *= min(max(onLink, 0), 1)
-	gw.addCost(path, run.OnLink, peer, part)
+	gw.addDelay(path, run.OnLink, peer, part)
 	w.ns -= part.ns
 	if callee.ns == 0 && onLink > 0.4 {
-		gw.addCost(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
+		gw.addDelay(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
 		return
 	}
 	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
-	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallCostNS {
-		gw.addCost(path, run.OnDownstream, peer, w)
+	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallDelayNS {
+		gw.addDelay(path, run.OnDownstream, peer, w)
 		return
 	}
 	gw.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
@@ -192,20 +192,20 @@ func (gw *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink
 	return safeDiv(onLink, all)
 }
 
-// addCost adds w to the time spent in the given state at the last node of path.
-func (gw *callGraphWalk) addCost(path []string, state run.State, peer string, w measuredWait) {
+// addDelay adds w to the time spent in the given state at the last node of path.
+func (gw *callGraphWalk) addDelay(path []string, state run.State, peer string, w measuredWait) {
 	if w.ns <= 0 {
 		return
 	}
-	at := costSite{state, path[len(path)-1], peer}
-	c := gw.costs[at]
+	at := delaySite{state, path[len(path)-1], peer}
+	c := gw.delays[at]
 	if c == nil {
-		c = &siteCost{costSite: at, callPath: path}
-		gw.costs[at] = c
+		c = &siteDelay{delaySite: at, callPath: path}
+		gw.delays[at] = c
 	}
 	gw.latency += w.ns
 	c.ns += w.ns
-	all := gw.servers[at.node].now
+	all := gw.loads[at.node].now
 	pooled := all.handedOff > maxHandOffShare*all.count
 	// The state is only a guess if the request is unread and its thread sleeps: a runtime that has paused all its
 	// threads, as for garbage collection, looks the same.
@@ -220,18 +220,18 @@ func (gw *callGraphWalk) addCost(path []string, state run.State, peer string, w 
 	}
 }
 
-// costsComparedWith returns the time spent at each site, together with the time at the same site in base. The site with
+// delaysComparedWith returns the time spent at each site, together with the time at the same site in base. The site with
 // the largest increase comes first. base may be nil.
-func (gw *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost) {
-	for _, c := range gw.costs {
+func (gw *callGraphWalk) delaysComparedWith(base *callGraphWalk) (out []siteDelay) {
+	for _, c := range gw.delays {
 		x := *c
-		if base != nil && base.costs[c.costSite] != nil {
-			x.baselineNS = base.costs[c.costSite].ns
+		if base != nil && base.delays[c.delaySite] != nil {
+			x.baselineNS = base.delays[c.delaySite].ns
 		}
 		slices.SortStableFunc(x.waits, func(a, b measuredWait) int { return cmp.Compare(b.ns, a.ns) })
 		out = append(out, x)
 	}
-	slices.SortFunc(out, func(a, b siteCost) int {
+	slices.SortFunc(out, func(a, b siteDelay) int {
 		return cmp.Or(cmp.Compare(b.increase(), a.increase()), cmp.Compare(a.state, b.state),
 			cmp.Compare(a.node, b.node),
 			cmp.Compare(a.peer, b.peer))
@@ -242,7 +242,7 @@ func (gw *callGraphWalk) costsComparedWith(base *callGraphWalk) (out []siteCost)
 // exportParts divides latency among the places where requests spent time, in the report's format. The argument covered
 // is the fraction of latency that tracing explains, and the rest is reported as unexplained.
 func (gw *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
-	for _, c := range gw.costsComparedWith(nil) {
+	for _, c := range gw.delaysComparedWith(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / gw.latency})
 	}
 	out = append(out, run.Part{State: run.Unexplained, Share: 1 - covered})
@@ -269,7 +269,7 @@ func (gw *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects request
 			return
 		}
 		if share >= 0.01 {
-			slow := gw.walkCallGraph(gw.servers,
+			slow := gw.walkCallGraph(gw.loads,
 				func(n string, g run.RequestTotals) bool { return g.BucketLimitNS >= below && selects(n, g) })
 			a.SlowParts = slow.exportParts(slow.latency, 1)
 			a.SlowFrom = float64(below) / 4

@@ -26,7 +26,7 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 		{"a connect on a lossy link", run.WhyConnect, lossy, wait},
 	} {
 		calls := run.CallTotals{Count: 1, NS: wait, Connects: 1, ConnectNS: wait / 2}
-		walk := &callGraphWalk{costs: map[costSite]*siteCost{}, clusterTraffic: &clusterTraffic{
+		walk := &callGraphWalk{delays: map[delaySite]*siteDelay{}, clusterTraffic: &clusterTraffic{
 			nodes: map[string]*nodeTraffic{"app": {calls: map[run.Endpoint]run.CallTotals{peer: calls}}},
 			links: map[linkEnds]linkStats{newLinkEnds("app", "db"): tt.link},
 		}}
@@ -34,7 +34,7 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 			RequestWait: run.RequestWait{State: run.StatePeer, Why: tt.why, Peer: peer},
 			ns:          wait,
 		})
-		onLink := walk.costs[costSite{run.OnLink, "app", "db"}]
+		onLink := walk.delays[delaySite{run.OnLink, "app", "db"}]
 		if onLink == nil || onLink.ns != tt.wantOnLink || walk.latency != wait {
 			t.Errorf("%s: %+v on the link and %g ns in all, want %g and %g", tt.name, onLink, walk.latency,
 				tt.wantOnLink, wait)
@@ -42,38 +42,38 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 	}
 }
 
-func TestServerLoadsCompareTheRequestRateAndFindHeavyGC(t *testing.T) {
-	now := oneSecondOf(servedAt{"n1": {clientGroup(30, 1, "cpu")}, "n2": {clientGroup(30, 1, "cpu")}})
+func TestNodeLoadReportsRateChangeAndHeavyGC(t *testing.T) {
+	now := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(30, 1, "cpu")}, "n2": {requestsFromClients(30, 1, "cpu")}})
 	now.nodes["n1"].cpuByThread = map[string]float64{"GC Thread#0": 2, "main": 3}
 	now.nodes["n2"].cpuByThread = map[string]float64{"GC Thread#0": 1, "main": 2}
-	before := oneSecondOf(servedAt{"n1": {clientGroup(5, 1, "cpu")}})
+	before := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(5, 1, "cpu")}})
 	before.nodes["n1"].tracedNS = 0.5e9
 	totals := func(n float64) requestTotals {
 		return requestTotals{count: n, ns: n * 1e6, parts: []run.RequestPart{parsePart(n, "cpu")}}
 	}
-	assertAlike(t, "servers", serverLoads(now, before), map[string]server{
+	assertAlike(t, "servers", nodeLoads(now, before), map[string]server{
 		"n1": {now: totals(30), before: totals(5), requestRateRatio: 3, gcHeavy: true},
 		"n2": {now: totals(30)},
 	})
 }
 
-func TestCodecShareNeedsATenthOfACPU(t *testing.T) {
+func TestSerializationShareIsIgnoredAtLowCPUUse(t *testing.T) {
 	assertAlike(t, "shares", codecShares(run.Account{Nodes: []run.NodeAccount{
 		{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.1, run.OnCPU: 0.3}},
 		{Node: "n2", Time: map[run.State]float64{run.InCodec: 0.09}},
 	}}), map[string]float64{"n1": 0.25})
 }
 
-func TestWalkAveragesOverTheRequestsOfAllClients(t *testing.T) {
-	traffic := oneSecondOf(servedAt{
-		"n1": {servedGroup(clientEnd, 3, parsePart(4, "cpu"), parsePart(8, "unsent"), parsePart(12, "unsent peer=n3"))},
-		"n2": {clientGroup(1, 8, "disk")},
-		"n3": {servedGroup("n2", 9, parsePart(100, "cpu"))}, // no client waits for these requests
+func TestCallGraphWalkAveragesOverAllClientRequests(t *testing.T) {
+	traffic := oneSecondOfTraffic(requestsByNode{
+		"n1": {requestsFromCaller(clientEnd, 3, parsePart(4, "cpu"), parsePart(8, "unsent"), parsePart(12, "unsent peer=n3"))},
+		"n2": {requestsFromClients(1, 8, "disk")},
+		"n3": {requestsFromCaller("n2", 9, parsePart(100, "cpu"))}, // no client waits for these requests
 	})
 	traffic.codecShare = map[string]float64{"n1": 0.25}
 	traffic.links = statsByLink{{clientEnd, "n2"}: {baseRTT: 4e6}, {clientEnd, "n3"}: {baseRTT: 4e6}}
 	d := traffic.walkCallGraph(nil, isFromClient)
-	assertAlike(t, "costs", timesOfWalk(d), timeBySite{
+	assertAlike(t, "costs", timeBySiteOf(d), timeBySite{
 		{run.OnCPU, "n1", ""}: 2.25e6, {run.InCodec, "n1", ""}: 0.75e6,
 		{run.OnLink, "n1", clientEnd}: 6e6, {run.OnLink, "n1", "n3"}: 9e6,
 		{run.InDisk, "n2", ""}: 2e6, {run.OnLink, "n2", clientEnd}: 1e6,
@@ -82,14 +82,14 @@ func TestWalkAveragesOverTheRequestsOfAllClients(t *testing.T) {
 		[]float64{4, 4e-9, 21e6})
 
 	nothing := traffic.walkCallGraph(nil, func(string, run.RequestTotals) bool { return false })
-	assertAlike(t, "costs without requests", timesOfWalk(nothing), nil)
+	assertAlike(t, "costs without requests", timeBySiteOf(nothing), nil)
 }
 
-func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
-	link, peer := costSite{run.OnLink, "n1", "db"}, costSite{run.OnDownstream, "n1", "db"}
-	disk, unknown := costSite{run.InDisk, "db", ""}, costSite{run.Unexplained, "n1", ""}
-	traced := []run.RequestTotals{servedGroup("n1", 1, parsePart(3, "disk"))}
-	otherPort := servedGroup("n1", 1, parsePart(3, "disk"))
+func TestCallGraphWalkContinuesAtTracedPeer(t *testing.T) {
+	link, peer := delaySite{run.OnLink, "n1", "db"}, delaySite{run.OnDownstream, "n1", "db"}
+	disk, unknown := delaySite{run.InDisk, "db", ""}, delaySite{run.Unexplained, "n1", ""}
+	traced := []run.RequestTotals{requestsFromCaller("n1", 1, parsePart(3, "disk"))}
+	otherPort := requestsFromCaller("n1", 1, parsePart(3, "disk"))
 	otherPort.Port = "81"
 	timed := run.CallTotals{Count: 1, NS: 20e6}
 	joined := run.CallTotals{Count: 1, NS: 20e6, MatchedAtCallee: 1, NetworkNS: 1e6, Connects: 1, ConnectNS: 8e6}
@@ -110,7 +110,7 @@ func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
 		{"it served another port", "peer", 2e6, timed, []run.RequestTotals{otherPort}, timeBySite{link: 1e6, peer: 9e6}},
 		{
 			"it served another caller", "peer", 2e6, timed,
-			[]run.RequestTotals{servedGroup("n2", 1, parsePart(3, "disk"))},
+			[]run.RequestTotals{requestsFromCaller("n2", 1, parsePart(3, "disk"))},
 			timeBySite{link: 1e6, peer: 9e6},
 		},
 		{"a handshake is not a request", "peer/connect", 2e6, joined, traced, timeBySite{link: 2.5e6, peer: 7.5e6}},
@@ -120,25 +120,25 @@ func TestCallIsFollowedIntoThePeerIfItsRequestsWereTraced(t *testing.T) {
 		{"a slower link may explain the rest too", "peer", 10e6, timed, nil, timeBySite{link: 5e6, unknown: 5e6}},
 		{"the same link to a traced peer", "peer", 10e6, timed, traced, timeBySite{link: 5e6, disk: 5e6}},
 	} {
-		traffic := oneSecondOf(servedAt{"n1": {clientGroup(1, 10, tt.wait+" peer=db")}, "db": tt.atPeer})
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(1, 10, tt.wait+" peer=db")}, "db": tt.atPeer})
 		traffic.nodes["n1"].calls = map[run.Endpoint]run.CallTotals{endpoint("db"): tt.calls}
 		traffic.links = statsByLink{{"db", "n1"}: {baseRTT: tt.rtt}}
-		assertAlike(t, tt.name, timesOfWalk(traffic.walkCallGraph(nil, isFromClient)), tt.want)
+		assertAlike(t, tt.name, timeBySiteOf(traffic.walkCallGraph(nil, isFromClient)), tt.want)
 	}
 }
 
 // The walk stops at a cycle, at the maximum depth, and at a call that adds almost no time.
-func TestWalkStopsAtCyclesDeepPathsAndTinyCalls(t *testing.T) {
+func TestCallGraphWalkIsBounded(t *testing.T) {
 	// chain returns one request that passes through the nodes in turn, and spends ms milliseconds on the last CPU.
-	chain := func(ms float64, nodes ...string) servedAt {
-		served := servedAt{}
+	chain := func(ms float64, nodes ...string) requestsByNode {
+		served := requestsByNode{}
 		caller := clientEnd
 		for i, node := range nodes {
 			wait := "cpu"
 			if i+1 < len(nodes) {
 				wait = "peer peer=" + nodes[i+1]
 			}
-			served[node] = append(served[node], servedGroup(caller, 1, parsePart(ms, wait)))
+			served[node] = append(served[node], requestsFromCaller(caller, 1, parsePart(ms, wait)))
 			caller = node
 		}
 		return served
@@ -149,7 +149,7 @@ func TestWalkStopsAtCyclesDeepPathsAndTinyCalls(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name   string
-		served servedAt
+		served requestsByNode
 		want   timeBySite
 	}{
 		{"a node calls itself once", chain(1, "n1", "n1"), timeBySite{{run.OnCPU, "n1", ""}: 1e6}},
@@ -159,13 +159,13 @@ func TestWalkStopsAtCyclesDeepPathsAndTinyCalls(t *testing.T) {
 		{"a call of 1 µs", chain(0.001, "n1", "n2"), timeBySite{{run.OnCPU, "n2", ""}: 1e3}},
 		{"a shorter call", chain(0.0005, "n1", "n2"), timeBySite{{run.OnDownstream, "n1", "n2"}: 500}},
 	} {
-		assertAlike(t, tt.name, timesOfWalk(oneSecondOf(tt.served).walkCallGraph(nil, isFromClient)), tt.want)
+		assertAlike(t, tt.name, timeBySiteOf(oneSecondOfTraffic(tt.served).walkCallGraph(nil, isFromClient)), tt.want)
 	}
 }
 
-func TestRoundTripShareCountsOneRoundTripForEachWaitForThePeer(t *testing.T) {
+func TestEachWaitForPeerIncludesOneRoundTrip(t *testing.T) {
 	const wait = "blocked/thread peer/relayed peer=db"
-	d := &callGraphWalk{clusterTraffic: oneSecondOf(servedAt{"n1": {servedGroup(clientEnd, 2,
+	d := &callGraphWalk{clusterTraffic: oneSecondOfTraffic(requestsByNode{"n1": {requestsFromCaller(clientEnd, 2,
 		parsePart(9, wait),
 		parsePart(1, "peer peer=db"), // shorter than a round trip
 		parsePart(100, "unread peer peer=db"),
@@ -175,7 +175,7 @@ func TestRoundTripShareCountsOneRoundTripForEachWaitForThePeer(t *testing.T) {
 	assertAlike(t, "share", d.roundTripShare("n1", parseWait(wait), linkStats{baseRTT: 2e6}), (2.0+1)/(9+1))
 }
 
-func TestCostIsInferredIfNoThreadIsKnownToHoldTheRequest(t *testing.T) {
+func TestDelayIsMarkedAsGuessIfThreadIsUnknown(t *testing.T) {
 	for _, tt := range []struct {
 		wait      string
 		handedOff int64 // of 10 requests
@@ -189,40 +189,40 @@ func TestCostIsInferredIfNoThreadIsKnownToHoldTheRequest(t *testing.T) {
 		{"unread blocked/timer in=sleep", 3, 1e6},
 		{"unread disk", 3, 0},
 	} {
-		g := clientGroup(10, 1, tt.wait)
+		g := requestsFromClients(10, 1, tt.wait)
 		g.HandedOff = tt.handedOff
-		costs := analysisOf(nil, oneSecondOf(servedAt{"n1": {g}})).costs
+		costs := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": {g}})).delays
 		assertAlike(t, fmt.Sprintf("%s, %d handed off", tt.wait, tt.handedOff), costs[0].inferredNS, tt.want)
 	}
 }
 
 // The waits that make up each delay are sorted by their time.
-func TestCostsAreSortedByIncreaseAndTheirWaitsByTime(t *testing.T) {
+func TestDelaysAreSortedByIncrease(t *testing.T) {
 	path := []string{clientEnd, "n1"}
 	wait := func(text string, ns float64) measuredWait { return measuredWait{RequestWait: parseWait(text), ns: ns} }
-	now := &callGraphWalk{costs: map[costSite]*siteCost{}}
-	now.addCost(path, run.OnCPU, "", wait("cpu", 20))
-	now.addCost(path, run.InDisk, "", wait("disk", 1))
-	now.addCost(path, run.InDisk, "", wait("disk/sync", 5))
-	now.addCost(path, run.InDisk, "", wait("disk", 2))
-	before := &callGraphWalk{costs: map[costSite]*siteCost{}}
-	before.addCost(path, run.OnCPU, "", wait("cpu", 19))
-	assertAlike(t, "costs", now.costsComparedWith(before), []siteCost{
+	now := &callGraphWalk{delays: map[delaySite]*siteDelay{}}
+	now.addDelay(path, run.OnCPU, "", wait("cpu", 20))
+	now.addDelay(path, run.InDisk, "", wait("disk", 1))
+	now.addDelay(path, run.InDisk, "", wait("disk/sync", 5))
+	now.addDelay(path, run.InDisk, "", wait("disk", 2))
+	before := &callGraphWalk{delays: map[delaySite]*siteDelay{}}
+	before.addDelay(path, run.OnCPU, "", wait("cpu", 19))
+	assertAlike(t, "costs", now.delaysComparedWith(before), []siteDelay{
 		{
-			costSite: costSite{run.InDisk, "n1", ""}, ns: 8, callPath: path,
+			delaySite: delaySite{run.InDisk, "n1", ""}, ns: 8, callPath: path,
 			waits: []measuredWait{wait("disk/sync", 5), wait("disk", 3)},
 		},
 		{
-			costSite: costSite{run.OnCPU, "n1", ""}, ns: 20, baselineNS: 19, callPath: path,
+			delaySite: delaySite{run.OnCPU, "n1", ""}, ns: 20, baselineNS: 19, callPath: path,
 			waits: []measuredWait{wait("cpu", 20)},
 		},
 	})
 }
 
-func TestTracedPartsLeaveTheUncoveredLatencyUnexplained(t *testing.T) {
+func TestUntracedLatencyIsReportedAsUnexplained(t *testing.T) {
 	walk := func(cpu, disk float64) *callGraphWalk {
-		g := servedGroup(clientEnd, 1, parsePart(cpu, "cpu"), parsePart(disk, "disk"))
-		return oneSecondOf(servedAt{"n1": {g}}).walkCallGraph(nil, isFromClient)
+		g := requestsFromCaller(clientEnd, 1, parsePart(cpu, "cpu"), parsePart(disk, "disk"))
+		return oneSecondOfTraffic(requestsByNode{"n1": {g}}).walkCallGraph(nil, isFromClient)
 	}
 	assertAlike(t, "half is covered", walk(1, 3).exportParts(8e6, 0.5), []run.Part{
 		{State: run.Unexplained, NS: 4e6, Share: 0.5},
@@ -235,7 +235,7 @@ func TestTracedPartsLeaveTheUncoveredLatencyUnexplained(t *testing.T) {
 }
 
 // The breakdown covers at least 1 % of the requests, and is omitted if it would cover more than half.
-func TestSlowRequestBreakdownCoversAtLeastOnePercentAndAtMostHalf(t *testing.T) {
+func TestSlowestRequestsGetSeparateBreakdown(t *testing.T) {
 	onDisk := []run.Part{{State: run.InDisk, Node: "n1", NS: 100e6, Share: 1}}
 	for _, tt := range []struct {
 		name                string
@@ -252,10 +252,10 @@ func TestSlowRequestBreakdownCoversAtLeastOnePercentAndAtMostHalf(t *testing.T) 
 			},
 		}},
 	} {
-		d := oneSecondOf(servedAt{"n1": {
-			clientGroup(tt.fast, 1, "cpu"), clientGroup(tt.slow, 100, "disk"),
-			clientGroup(tt.slowest, 900, "blocked/timer"),
-			servedGroup("n2", 50, parsePart(5000, "cpu")), // not from the clients
+		d := oneSecondOfTraffic(requestsByNode{"n1": {
+			requestsFromClients(tt.fast, 1, "cpu"), requestsFromClients(tt.slow, 100, "disk"),
+			requestsFromClients(tt.slowest, 900, "blocked/timer"),
+			requestsFromCaller("n2", 50, parsePart(5000, "cpu")), // not from the clients
 		}}).walkCallGraph(nil, isFromClient)
 		var got run.Account
 		d.addSlowRequestBreakdown(&got, isFromClient)

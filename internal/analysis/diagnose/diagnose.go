@@ -153,8 +153,8 @@ func (o *Observations) explainedByLoadOrWork(f *finding) bool {
 		return false
 	}
 	culprit := t.Suspects[0].Culprit
-	return !slices.Contains(slices.Collect(maps.Values(culpritByState)), culprit) &&
-		!slices.ContainsFunc(f.requests.mainCosts(), func(c siteCost) bool { return culpritOf(c.state) == culprit })
+	return !slices.Contains(slices.Collect(maps.Values(rootCauseByState)), culprit) &&
+		!slices.ContainsFunc(f.requests.mainDelays(), func(c siteDelay) bool { return rootCauseOf(c.state) == culprit })
 }
 
 func importSpans(all []causes.Span) (out []span) {
@@ -205,10 +205,10 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 	if f := chooseBottleneckPeriod(worst, whole); f != nil {
 		isWhole := whole != nil && f.span == whole.span
 		d.Bottleneck = o.bottleneck(f, isWhole)
-		d.Accounts = o.exportAccounts(f, isWhole)
+		d.Accounts = o.exportBreakdowns(f, isWhole)
 		d.Method = f.method()
 		if f.usesTracedRequests() {
-			f.requests.fillAccounts(d.Accounts, isFromClient)
+			f.requests.replaceEstimatedBreakdowns(d.Accounts, isFromClient)
 			d.Graph = f.requests.callGraph(isFromClient)
 		} else {
 			d.MethodWhy = f.fallbackReason

@@ -37,22 +37,22 @@ func TestDiagnosisOfRunIgnoresFaultEvents(t *testing.T) {
 	}
 }
 
-// A slowdownOutline holds the fields of a [finding] that show how it was found.
-type slowdownOutline struct {
+// A slowdownSummary holds the fields of a [finding] that show how it was found.
+type slowdownSummary struct {
 	span, baseline  span
 	severe, failing bool
 }
 
-func outlineSlowdowns(all []*finding) (out []slowdownOutline) {
+func summarizeSlowdowns(all []*finding) (out []slowdownSummary) {
 	for _, f := range all {
-		out = append(out, slowdownOutline{f.span, f.baselineSpan, f.severe, f.failing})
+		out = append(out, slowdownSummary{f.span, f.baselineSpan, f.severe, f.failing})
 	}
 	return out
 }
 
 // A detected slow period extends 250 ms (scanStep) beyond its fault, and the baseline ends another 500 ms away.
 func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
-	type outlines = []slowdownOutline
+	type outlines = []slowdownSummary
 	fault := secs(8, 12)
 	quiet := secs(0, 7.25)
 	afterFollower := func(ns float64) scriptedRun {
@@ -72,7 +72,7 @@ func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
 		{"a mild rise without a cause", scriptedRun{delays: doubled}, nil},
 		{
 			"a mild rise with a hot key",
-			scriptedRun{delays: doubled, hotKey: []span{fault}},
+			scriptedRun{delays: doubled, hotKeySpans: []span{fault}},
 			outlines{{secs(7.75, 12), quiet, false, false}},
 		},
 		{
@@ -86,20 +86,20 @@ func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
 		},
 		{"a longer wait does not", afterFollower(11e5), outlines{{secs(16, 20), secs(0, 9.5), true, false}}},
 	} {
-		wantSame(t, tt.name, outlineSlowdowns(tt.run.observedWithCauses(t).findSlowdowns()), tt.want)
+		wantSame(t, tt.name, summarizeSlowdowns(tt.run.observationsWithCauses(t).findSlowdowns()), tt.want)
 	}
 }
 
 // A period of refusals lasts from the first refused call to the last response.
 func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
-	type outlines = []slowdownOutline
+	type outlines = []slowdownSummary
 	fault := secs(8, 12)
 	quiet := secs(0, 7.25)
 	refusing := func(s span, spared int64, slowDisk ...span) scriptedRun {
 		r := slowLeaderDisk(20, slowDisk...)
-		r.failing = s
+		r.failureSpan = s
 		r.failure = "quota exceeded"
-		r.spared = spared
+		r.successesPerFailure = spared
 		return r
 	}
 	for _, tt := range []struct {
@@ -107,7 +107,7 @@ func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
 		run  scriptedRun
 		want outlines
 	}{
-		{"timeouts", scriptedRun{failing: fault, failure: "timeout"}, outlines{{secs(7.75, 12), quiet, true, true}}},
+		{"timeouts", scriptedRun{failureSpan: fault, failure: "timeout"}, outlines{{secs(7.75, 12), quiet, true, true}}},
 		{"refusals", refusing(fault, 0), outlines{{span{8e9, 11.981e9}, quiet, true, true}}},
 		{"refusals during a slow disk", refusing(fault, 0, fault), outlines{{secs(8, 12.25), quiet, true, true}}},
 		{
@@ -120,38 +120,38 @@ func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
 		},
 		{
 			"all writes wait for a free client",
-			scriptedRun{latency: 30e6, queued: 25e6},
+			scriptedRun{latency: 30e6, clientQueueTime: 25e6},
 			outlines{{span: secs(0, 20), failing: true}},
 		},
 	} {
-		wantSame(t, tt.name, outlineSlowdowns(tt.run.observedWithCauses(t).findSlowdowns()), tt.want)
+		wantSame(t, tt.name, summarizeSlowdowns(tt.run.observationsWithCauses(t).findSlowdowns()), tt.want)
 	}
 }
 
 func TestRunInWhichAllWritesFailIsOneSlowdown(t *testing.T) {
-	got := scriptedRun{failing: allAlong}.observed().findSlowdowns()
-	wantSame(t, "slowdowns", outlineSlowdowns(got), []slowdownOutline{{span: secs(0, 20), failing: true}})
+	got := scriptedRun{failureSpan: entireRun}.observations().findSlowdowns()
+	wantSame(t, "slowdowns", summarizeSlowdowns(got), []slowdownSummary{{span: secs(0, 20), failing: true}})
 }
 
 // The warm-up is used only if no other baseline is long enough.
-func TestWarmUpServesAsBaselineOnlyIfNoOtherIsLongEnough(t *testing.T) {
+func TestWarmUpIsUsedAsBaselineOfLastResort(t *testing.T) {
 	for fault, want := range map[span]span{secs(2.5, 10): secs(0, 1.75), secs(2.75, 10): secs(1, 2)} {
 		r := slowLeaderDisk(10, fault)
 		// large enough that a window counts as severely slow even if only half of it overlaps the fault
 		r.delays[0].ns = 20e6
-		o := r.observed()
+		o := r.observations()
 		o.start = warmUpTime
-		wantSame(t, "slowdowns", outlineSlowdowns(o.findSlowdowns()), []slowdownOutline{{fault, want, true, false}})
+		wantSame(t, "slowdowns", summarizeSlowdowns(o.findSlowdowns()), []slowdownSummary{{fault, want, true, false}})
 	}
 }
 
-func TestTracedSlowdownLastsAsLongAsClientsAreSlow(t *testing.T) {
+func TestTracedSlowdownEndsWhenClientsRecover(t *testing.T) {
 	r := slowLeaderDisk(20, secs(8, 12))
 	r.delays = []scriptedDelay{{secs(8, 14), 8e6}}
 	fast := clientFlow()
 	slow := clientFlow(parsePart(8, "disk"))
 	fast.count, slow.count = 12, 12 // about as many as there are writes
-	o := r.observed()
+	o := r.observations()
 	wantSame(t, "from node metrics", o.findSlowdowns()[0].now.span, secs(8, 12.25))
 	o.requests = slices.Concat(requestSamplesOf(secs(0, 8), fast), requestSamplesOf(secs(8, 14), slow),
 		requestSamplesOf(secs(14, 20), fast))
@@ -160,12 +160,12 @@ func TestTracedSlowdownLastsAsLongAsClientsAreSlow(t *testing.T) {
 
 func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
 	o := &Observations{fsys: fstest.MapFS{}, table: tableWithOps(t)}
-	d := o.report([]*finding{sketchedFinding{before: 1e6, now: 9e6}.build()}, sketchedFinding{now: 1e6}.build())
+	d := o.report([]*finding{findingSpec{before: 1e6, now: 9e6}.build()}, findingSpec{now: 1e6}.build())
 	wantSame(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
 }
 
 // It is not extended if the slow period also overlaps another slowdown.
-func TestCandidateWidensOverSlowPeriodsThatNoOtherCandidateHas(t *testing.T) {
+func TestSlowdownIsExtendedOverOverlappingSlowPeriod(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		slow, want span
@@ -182,9 +182,9 @@ func TestCandidateWidensOverSlowPeriodsThatNoOtherCandidateHas(t *testing.T) {
 }
 
 // The explanation must be the load or the store's own work, and not a slow resource.
-func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
-	type sketch = sketchedFinding
-	refusing := scriptedRun{failing: secs(10, 14), failure: "quota exceeded"}.observedWithCauses(t)
+func TestMildSlowdownIsKeptIfStoreBehaviorExplainsIt(t *testing.T) {
+	type sketch = findingSpec
+	refusing := scriptedRun{failureSpan: secs(10, 14), failure: "quota exceeded"}.observationsWithCauses(t)
 	for _, tt := range []struct {
 		name    string
 		o       *Observations
@@ -192,7 +192,7 @@ func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
 		want    bool
 	}{
 		{"refusals", refusing, sketch{before: 1e6, now: 2e6}, true},
-		{"refusals and traced lock waits", refusing, sketch{before: 1e6, now: 2e6, traced: run.OnLocks}, true},
+		{"refusals and traced lock waits", refusing, sketch{before: 1e6, now: 2e6, tracedState: run.OnLocks}, true},
 		{"no baseline", refusing, sketch{now: 2e6}, false},
 		{"as short as noise", refusing, sketch{seconds: 2.5, before: 1e6, now: 2e6}, false},
 		{"short but severe", refusing, sketch{seconds: 2.5, before: 1e6, now: 2e6, severe: true}, true},
@@ -200,15 +200,15 @@ func TestMildSlowdownIsKeptOnlyIfLoadOrWorkExplainsIt(t *testing.T) {
 		{"only the mean rose, and less", refusing, sketch{before: 1e6, now: 29e5, noImpact: true}, false},
 		{"no suspect", &Observations{}, sketch{before: 1e6, now: 2e6}, false},
 		{"a slow resource", &Observations{}, sketch{before: 1e6, now: 2e6, waits: waitAt("n1", fsyncMeter, 1e6)}, false},
-		{"a traced wait", &Observations{}, sketch{before: 1e6, now: 2e6, traced: run.AsleepInProgram}, false},
+		{"a traced wait", &Observations{}, sketch{before: 1e6, now: 2e6, tracedState: run.AsleepInProgram}, false},
 	} {
 		wantSame(t, tt.name, tt.o.explainedByLoadOrWork(tt.finding.build()), tt.want)
 	}
 }
 
 // The severity is the logarithm of the worst slowdown factor, multiplied by the slowdown's length.
-func TestSeverityIsLogOfWorstFactorTimesLength(t *testing.T) {
-	type sketch = sketchedFinding
+func TestSeverityGrowsWithSlowdownFactorAndLength(t *testing.T) {
+	type sketch = findingSpec
 	for _, tt := range []struct {
 		name    string
 		finding sketch
@@ -229,8 +229,8 @@ func TestSeverityIsLogOfWorstFactorTimesLength(t *testing.T) {
 // The whole run is chosen if the worst slowdown is minor and resembles host noise. The whole run lasts 32 s at a mean
 // latency of 2 ms. A slowdown of 4 s that adds 4 ms to each request therefore makes up a quarter of the run's total
 // latency.
-func TestBottleneckIsReportedForWorstSlowdownUnlessItIsMinorNoise(t *testing.T) {
-	type sketch = sketchedFinding
+func TestBottleneckPeriodIsWorstSlowdownOrWholeRun(t *testing.T) {
+	type sketch = findingSpec
 	whole := sketch{seconds: 32, now: 2e6}.build()
 	for _, tt := range []struct {
 		name      string
@@ -242,7 +242,7 @@ func TestBottleneckIsReportedForWorstSlowdownUnlessItIsMinorNoise(t *testing.T) 
 		{"adds a quarter", sketch{before: 1e6, now: 5e6}, false},
 		{"adds less", sketch{before: 1e6, now: 4e6}, true},
 		{"adds less, but writes fail", sketch{before: 1e6, now: 4e6, failing: true}, false},
-		{"adds less, but requests prove it", sketch{before: 1e6, now: 4e6, traced: run.OnLocks}, false},
+		{"adds less, but requests prove it", sketch{before: 1e6, now: 4e6, tracedState: run.OnLocks}, false},
 		{"adds less, because of one disk", sketch{before: 1e6, now: 4e6, waits: waitAt("n1", fsyncMeter, 3e6)}, false},
 		{"adds less, because of all disks", sketch{before: 1e6, now: 4e6, waits: waitAt("", fsyncMeter, 3e6)}, true},
 	} {
@@ -253,16 +253,16 @@ func TestBottleneckIsReportedForWorstSlowdownUnlessItIsMinorNoise(t *testing.T) 
 }
 
 // A slowdown is unreliable if brownout itself was throttled during it.
-func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
+func TestReportDescribesWorstReliableSlowdown(t *testing.T) {
 	const distortion = "an outer CPU quota throttled brownout for 50 % of the time"
 	slowdown := func(now float64, meter string) *finding {
-		return sketchedFinding{before: 1e6, now: now, waits: waitAt("n1", meter, now-1e6)}.build()
+		return findingSpec{before: 1e6, now: now, waits: waitAt("n1", meter, now-1e6)}.build()
 	}
 	distorted := func(f *finding) *finding {
 		f.outerThrottledShare = 0.5
 		return f
 	}
-	wholeRun := func(latency float64) *finding { return sketchedFinding{seconds: 20, now: latency}.build() }
+	wholeRun := func(latency float64) *finding { return findingSpec{seconds: 20, now: latency}.build() }
 	type outline struct {
 		answer    run.Answer
 		text      string
@@ -298,7 +298,7 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 		{"the whole run is distorted", nil, distorted(wholeRun(1e6)), notChecked},
 		{
 			"a distorted whole run does not replace a minor slowdown",
-			[]*finding{sketchedFinding{before: 1e6, now: 2e6}.build()},
+			[]*finding{findingSpec{before: 1e6, now: 2e6}.build()},
 			distorted(wholeRun(9e6)),
 			outline{
 				run.AnswerUnexplained, "clients were slowed down (p50(put) 1ms → 2ms); no node metric explains it", 1,
@@ -317,7 +317,7 @@ func TestReportFollowsWorstSlowdownThatIsNotDistorted(t *testing.T) {
 
 func TestReportStatesItsMethod(t *testing.T) {
 	for traced, want := range map[run.State]run.Method{"": run.MethodNodeMetrics, run.OnLocks: run.MethodRequestTracing} {
-		f := sketchedFinding{before: 1e6, now: 9e6, traced: traced}.build()
+		f := findingSpec{before: 1e6, now: 9e6, tracedState: traced}.build()
 		f.fallbackReason = reasonFewRequests
 		d := (&Observations{}).report([]*finding{f}, nil)
 		byRequests := want == run.MethodRequestTracing

@@ -57,11 +57,11 @@ func (w stateWait) mayBeNoise() bool {
 // findEpisodes returns the periods in which some wait was longer than usual, largest increase first. The usual values
 // come from the time outside the spans in slow.
 func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
-	var windows, usual []*timeAccount
+	var windows, usual []*timeBreakdown
 	class := o.dominantRequestClass(span{o.start, o.end})
 	for at := o.start; at+scanWindow <= o.end; at += scanStep {
 		s := span{at, at + scanWindow}
-		a := o.readAccount(s, class, o.leaderIn(span{at - scanWindow, at}))
+		a := o.measureBreakdown(s, class, o.leaderIn(span{at - scanWindow, at}))
 		windows = append(windows, a)
 		if !slices.ContainsFunc(slow, func(x span) bool { return x.overlap(s) > 0 }) {
 			usual = append(usual, a)
@@ -70,8 +70,8 @@ func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 	if len(usual) == 0 {
 		return nil
 	}
-	bases := map[string]*timeAccount{} // the typical breakdown for each leader
-	open := map[cause][]waitEpisode{}  // the scan windows of each unfinished episode
+	bases := map[string]*timeBreakdown{} // the typical breakdown for each leader
+	open := map[cause][]waitEpisode{}    // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := mergeWindows(open[c])
 		if e.length() >= minSlowdownLength || (e.length() > minEpisodeLength && e.rawWait >= significantWait) ||
@@ -82,7 +82,7 @@ func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 	}
 	for _, a := range windows {
 		if bases[a.leader] == nil {
-			bases[a.leader] = typicalAccount(usual, a.leader)
+			bases[a.leader] = typicalBreakdown(usual, a.leader)
 		}
 		base := bases[a.leader]
 		threshold := max(minAddedWait, min(minShare*base.latency, 5*significantWait))
@@ -140,31 +140,31 @@ const typicalQuantile = 0.3
 
 // typicalBreakdown returns a baseline in which each value is a quantile of that value over the given breakdowns. Each
 // breakdown is first adjusted as if the given node had been the leader.
-func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
-	all := make([]*timeAccount, len(accounts))
+func typicalBreakdown(accounts []*timeBreakdown, leader string) *timeBreakdown {
+	all := make([]*timeBreakdown, len(accounts))
 	for i, a := range accounts {
 		all[i] = a.withLeader(leader)
 	}
-	quantile := func(q float64, get func(*timeAccount) (float64, bool)) (float64, bool) {
+	quantile := func(q float64, get func(*timeBreakdown) (float64, bool)) (float64, bool) {
 		v := collectValues(all, get)
 		if len(v) == 0 {
 			return 0, false
 		}
 		return stats.UpperQuantile(v, q), true
 	}
-	base := &timeAccount{nodeNames: all[0].nodeNames, nodes: map[string]*nodeAccount{}}
+	base := &timeBreakdown{nodeNames: all[0].nodeNames, nodes: map[string]*nodeBreakdown{}}
 	base.latency, _ = quantile(typicalQuantile,
-		func(a *timeAccount) (float64, bool) { return a.latency, a.latency > 0 })
-	base.otherProcessCPUs, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.otherProcessCPUs, true })
+		func(a *timeBreakdown) (float64, bool) { return a.latency, a.latency > 0 })
+	base.otherProcessCPUs, _ = quantile(0.5, func(a *timeBreakdown) (float64, bool) { return a.otherProcessCPUs, true })
 	base.hostFsyncLatency, _ = quantile(0.5,
-		func(a *timeAccount) (float64, bool) { return a.hostFsyncLatency, a.hostFsyncLatency > 0 })
+		func(a *timeBreakdown) (float64, bool) { return a.hostFsyncLatency, a.hostFsyncLatency > 0 })
 	for _, name := range base.nodeNames {
-		n := &nodeAccount{readings: make([]meterReading, len(stateMeters))}
+		n := &nodeBreakdown{measurements: make([]measurement, len(stateMeters))}
 		n.allowedCPUs, _ = quantile(1-typicalQuantile,
-			func(a *timeAccount) (float64, bool) { return a.nodes[name].allowedCPUs, true })
+			func(a *timeBreakdown) (float64, bool) { return a.nodes[name].allowedCPUs, true })
 		for i := range stateMeters {
-			n.readings[i].wait, n.readings[i].known = quantile(typicalQuantile, func(a *timeAccount) (float64, bool) {
-				return a.reading(name, i).wait, a.reading(name, i).known
+			n.measurements[i].wait, n.measurements[i].known = quantile(typicalQuantile, func(a *timeBreakdown) (float64, bool) {
+				return a.measurementAt(name, i).wait, a.measurementAt(name, i).known
 			})
 		}
 		base.nodes[name] = n

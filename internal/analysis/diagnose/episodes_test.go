@@ -30,14 +30,14 @@ func TestBaselineReconnectRateStaysValidIfNodeCrashesLater(t *testing.T) {
 	o.stalls = map[string][]run.StallData{"n2": {{Kind: run.NodeDown, TimeRange: run.TimeRange{Start: faultStart + 1e8, End: faultEnd}}}}
 	i := slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == "new connections to its peers" })
 	for s, want := range map[span]bool{{0, faultStart}: true, {faultStart, faultEnd}: false} {
-		if got := o.accountPerSecond(s, 1, "n1", median).reading("n1", i).known; got != want {
+		if got := o.breakdownPerSecond(s, 1, "n1", median).measurementAt("n1", i).known; got != want {
 			t.Errorf("%v: the reading is known: %v, want %v", s, got, want)
 		}
 	}
 }
 
 // The evidence is also weak if no wait rose at any node.
-func TestSlowdownEvidenceIsWeakUnlessWaitIsLongOrSevere(t *testing.T) {
+func TestBriefMildSlowdownHasWeakEvidence(t *testing.T) {
 	one := []waitEpisode{{}}
 	for _, tt := range []struct {
 		name  string
@@ -56,7 +56,7 @@ func TestSlowdownEvidenceIsWeakUnlessWaitIsLongOrSevere(t *testing.T) {
 }
 
 // Host noise can explain a wait on all nodes, or a small rise in CPU time.
-func TestWaitOnAllNodesOrSmallRiseOfCPUTimeMayBeNoise(t *testing.T) {
+func TestWaitsThatHostNoiseCanExplain(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		wait stateWait
@@ -71,7 +71,7 @@ func TestWaitOnAllNodesOrSmallRiseOfCPUTimeMayBeNoise(t *testing.T) {
 	}
 }
 
-func TestEpisodeOnLinkBelongsToNoNode(t *testing.T) {
+func TestRaisedLinkWaitIsNotAssignedToOneNode(t *testing.T) {
 	wantSame(t, "link", stateWait{state: run.OnLink, node: "n1"}.episodeCause(), cause{state: run.OnLink})
 	wantSame(t, "disk", stateWait{state: run.InDisk, node: "n1"}.episodeCause(), cause{run.InDisk, "n1"})
 }
@@ -85,7 +85,7 @@ func spansOfEpisodes(all []waitEpisode) (out []span) {
 
 // In each case the rise is at a threshold or just below it. A window that straddles the start of the fault sees only
 // half of the rise, so an episode starts 250 ms (scanStep) after its fault.
-func TestEpisodeNeedsLargeAndLongEnoughRise(t *testing.T) {
+func TestWaitIncreaseDetectionThresholds(t *testing.T) {
 	fault := []span{secs(4, 6)}
 	found := []span{secs(4.25, 6)}
 	for _, tt := range []struct {
@@ -116,18 +116,18 @@ func TestEpisodeNeedsLargeAndLongEnoughRise(t *testing.T) {
 			[]span{secs(4.75, 5.75), secs(9, 10)},
 		},
 	} {
-		r := scriptedRun{seconds: 10, latency: tt.latency, calls: onEveryNode(allAlong, fsyncCalls, tt.usual)}
+		r := scriptedRun{seconds: 10, latency: tt.latency, calls: onEveryNode(entireRun, fsyncCalls, tt.usual)}
 		for _, s := range tt.faults {
 			r.calls = append(r.calls, onEveryNode(s, fsyncCalls, tt.rise)[:1+2*btoi(tt.allNodes)]...)
 		}
-		wantSame(t, tt.name, spansOfEpisodes(r.observed().findEpisodes(nil)), tt.want)
+		wantSame(t, tt.name, spansOfEpisodes(r.observations().findEpisodes(nil)), tt.want)
 	}
 }
 
 // Host noise cannot raise a link's delay, so a smaller rise suffices than for other waits.
-func TestSmallerRiseSufficesForWaitThatCannotBeNoise(t *testing.T) {
+func TestSmallRiseInLinkDelayIsDetected(t *testing.T) {
 	for rise, want := range map[float64][]span{5e5: {secs(4.25, 6)}, 4e5: nil} {
-		o := scriptedRun{seconds: 10, latency: 20e6}.observed()
+		o := scriptedRun{seconds: 10, latency: 20e6}.observations()
 		rtts := slices.Repeat([]float64{1e6}, 41)
 		for i := 16; i < 24; i++ { // from 4 s to 6 s
 			rtts[i] += rise
@@ -137,26 +137,26 @@ func TestSmallerRiseSufficesForWaitThatCannotBeNoise(t *testing.T) {
 	}
 }
 
-func TestEvenBriefPauseIsEpisode(t *testing.T) {
-	o := scriptedRun{seconds: 10}.observed()
+func TestBriefProcessPauseIsDetected(t *testing.T) {
+	o := scriptedRun{seconds: 10}.observations()
 	o.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeStopped, secs(4, 4.25))}}
 	wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []span{secs(4, 4.5)})
 }
 
-func TestEpisodesAreComparedOnlyWithTimeThatWasNotSlow(t *testing.T) {
-	o := slowLeaderDisk(10, secs(1, 10)).observed()
+func TestUsualWaitIsTakenFromOutsideSlowPeriods(t *testing.T) {
+	o := slowLeaderDisk(10, secs(1, 10)).observations()
 	wantSame(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]span{secs(1, 10)})), []span{secs(1, 10)})
 	wantSame(t, "the fault counts as usual", o.findEpisodes(nil), nil)
-	wantSame(t, "all time was slow", o.findEpisodes([]span{allAlong}), nil)
+	wantSame(t, "all time was slow", o.findEpisodes([]span{entireRun}), nil)
 }
 
-func TestEpisodesAreSortedStrongestFirst(t *testing.T) {
+func TestRaisedWaitsAreSortedLargestFirst(t *testing.T) {
 	r := slowLeaderDisk(20, secs(2, 4), secs(12, 14))
 	r.calls = append(r.calls, scriptedCalls{secs(12, 14), "n1", fsyncCalls, 1e6})
-	wantSame(t, "episodes", spansOfEpisodes(r.observed().findEpisodes(nil)), []span{secs(12, 14.25), secs(2, 4.25)})
+	wantSame(t, "episodes", spansOfEpisodes(r.observations().findEpisodes(nil)), []span{secs(12, 14.25), secs(2, 4.25)})
 }
 
-func TestMergingWindowsDropsWeakEdges(t *testing.T) {
+func TestMergingWindowsDropsSmallWaitsAtBothEnds(t *testing.T) {
 	merged := func(waits ...float64) waitEpisode {
 		var windows []waitEpisode
 		for i, ns := range waits {
@@ -170,47 +170,47 @@ func TestMergingWindowsDropsWeakEdges(t *testing.T) {
 }
 
 // The old leader's measurements must also move to the new leader.
-func TestTypicalAccountIgnoresUnknownValuesAndFollowsLeader(t *testing.T) {
-	var accounts []*timeAccount
+func TestTypicalBreakdownIgnoresUnknownValues(t *testing.T) {
+	var accounts []*timeBreakdown
 	for _, v := range []float64{0, 0, 1, 2, 3, 4} {
-		a := sketchAccount(v, waitAt("n1", fsyncMeter, v)...)
+		a := buildBreakdown(v, waitAt("n1", fsyncMeter, v)...)
 		a.hostFsyncLatency = v
 		a.otherProcessCPUs = v
 		accounts = append(accounts, a)
 	}
-	accounts[0].nodes["n1"].readings[indexOfMeter(fsyncMeter)].known = false
-	base := typicalAccount(accounts, "n2")
+	accounts[0].nodes["n1"].measurements[indexOfMeter(fsyncMeter)].known = false
+	base := typicalBreakdown(accounts, "n2")
 	wantSame(t, "latency", base.latency, 2)
 	wantSame(t, "fsync latency of the host", base.hostFsyncLatency, 3)
 	wantSame(t, "CPUs of other processes", base.otherProcessCPUs, 2)
 	wantSame(t, "allowed CPUs", base.nodes["n1"].allowedCPUs, 4)
-	wantSame(t, "the new leader", base.reading("n2", indexOfMeter(fsyncMeter)), meterReading{known: true, wait: 1})
-	wantSame(t, "the old leader", base.reading("n1", indexOfMeter(fsyncMeter)), meterReading{})
+	wantSame(t, "the new leader", base.measurementAt("n2", indexOfMeter(fsyncMeter)), measurement{known: true, wait: 1})
+	wantSame(t, "the old leader", base.measurementAt("n1", indexOfMeter(fsyncMeter)), measurement{})
 }
 
-func TestEvidenceOfExactlyOneAndHalfSecondsIsWeak(t *testing.T) {
+func TestSlowdownOfMinimumLengthHasWeakEvidence(t *testing.T) {
 	g := slowdownCandidate{span: span{0, minSlowdownLength}, episodes: []waitEpisode{{}}}
 	wantSame(t, "weak", g.hasWeakEvidence(), true)
 }
 
-// A candidateOutline describes a [slowdownCandidate] by the waits of its episodes.
-type candidateOutline struct {
+// A candidateSummary describes a [slowdownCandidate] by the waits of its episodes.
+type candidateSummary struct {
 	span
 	severe bool
 	waits  []float64
 }
 
-func severeOutline(from, to float64, waits ...float64) candidateOutline {
-	return candidateOutline{secs(from, to), true, waits}
+func severeCandidate(from, to float64, waits ...float64) candidateSummary {
+	return candidateSummary{secs(from, to), true, waits}
 }
 
-func mildOutline(from, to float64, waits ...float64) candidateOutline {
-	return candidateOutline{secs(from, to), false, waits}
+func mildCandidate(from, to float64, waits ...float64) candidateSummary {
+	return candidateSummary{secs(from, to), false, waits}
 }
 
-func outlinesOf(all []*slowdownCandidate) (out []candidateOutline) {
+func summarizeCandidates(all []*slowdownCandidate) (out []candidateSummary) {
 	for _, g := range all {
-		outline := candidateOutline{span: g.span, severe: g.severe}
+		outline := candidateSummary{span: g.span, severe: g.severe}
 		for _, e := range g.episodes {
 			outline.waits = append(outline.waits, e.ns)
 		}
@@ -219,9 +219,9 @@ func outlinesOf(all []*slowdownCandidate) (out []candidateOutline) {
 	return out
 }
 
-func TestEpisodesAndSlowPeriodsAreGroupedIntoCandidates(t *testing.T) {
+func TestRaisedWaitsAndSlowPeriodsAreGroupedIntoSlowdowns(t *testing.T) {
 	type episodes = []waitEpisode
-	type outlines = []candidateOutline
+	type outlines = []candidateSummary
 	wait := func(from, to, ns float64) waitEpisode { return waitEpisode{span: secs(from, to), ns: ns} }
 	at := func(from, to float64) []span { return []span{secs(from, to)} }
 	twice := []span{secs(0, 1), secs(2.5, 3.5)}
@@ -235,47 +235,47 @@ func TestEpisodesAndSlowPeriodsAreGroupedIntoCandidates(t *testing.T) {
 			"episodes overlap by a third",
 			episodes{wait(4, 10, 3), wait(0, 6, 2)},
 			nil, nil,
-			outlines{mildOutline(0, 6, 2), mildOutline(4, 10, 3)},
+			outlines{mildCandidate(0, 6, 2), mildCandidate(4, 10, 3)},
 		},
-		{"episodes overlap more", episodes{wait(0, 6, 3), wait(3, 9, 2)}, nil, nil, outlines{mildOutline(0, 9, 3, 2)}},
-		{"a weak episode", episodes{wait(0, 6, 3), wait(3, 9, 1)}, nil, nil, outlines{mildOutline(0, 6, 3, 1)}},
-		{"mostly severe", episodes{wait(0, 6, 1)}, at(2, 6), at(0, 6), outlines{severeOutline(0, 6, 1)}},
-		{"half severe", episodes{wait(0, 6, 1)}, at(3, 6), at(0, 6), outlines{mildOutline(0, 6, 1)}},
-		{"an episode covers half", episodes{wait(0, 5, 1)}, at(0, 10), nil, outlines{severeOutline(0, 5, 1)}},
+		{"episodes overlap more", episodes{wait(0, 6, 3), wait(3, 9, 2)}, nil, nil, outlines{mildCandidate(0, 9, 3, 2)}},
+		{"a weak episode", episodes{wait(0, 6, 3), wait(3, 9, 1)}, nil, nil, outlines{mildCandidate(0, 6, 3, 1)}},
+		{"mostly severe", episodes{wait(0, 6, 1)}, at(2, 6), at(0, 6), outlines{severeCandidate(0, 6, 1)}},
+		{"half severe", episodes{wait(0, 6, 1)}, at(3, 6), at(0, 6), outlines{mildCandidate(0, 6, 1)}},
+		{"an episode covers half", episodes{wait(0, 5, 1)}, at(0, 10), nil, outlines{severeCandidate(0, 5, 1)}},
 		{
 			"episodes cover less, and an outage is elsewhere",
 			episodes{wait(20, 24, 9e8), wait(1, 2, 1), wait(8, 12, 2)},
 			at(0, 10), nil,
-			outlines{severeOutline(0, 12, 2, 1), mildOutline(20, 24, 9e8)},
+			outlines{severeCandidate(0, 12, 2, 1), mildCandidate(20, 24, 9e8)},
 		},
-		{"an outage", episodes{wait(4, 6, 251e6)}, at(0, 10), nil, outlines{severeOutline(4, 6, 251e6)}},
-		{"nearly an outage", episodes{wait(4, 6, 250e6)}, at(0, 10), nil, outlines{severeOutline(0, 10, 250e6)}},
-		{"inside a moderate period", episodes{wait(4, 6, 1)}, nil, at(0, 10), outlines{mildOutline(0, 10, 1)}},
-		{"at the edge of a moderate period", episodes{wait(8, 12, 1)}, nil, at(0, 10), outlines{mildOutline(8, 12, 1)}},
-		{"severe inside a moderate period", nil, at(4, 6), at(0, 10), outlines{severeOutline(4, 6)}},
-		{"severe periods 1.5 s apart", nil, twice, nil, outlines{severeOutline(0, 3.5)}},
-		{"moderate periods 1.5 s apart", nil, nil, twice, outlines{mildOutline(0, 1), mildOutline(2.5, 3.5)}},
-		{"an episode between severe periods", episodes{wait(1, 2.5, 1)}, twice, nil, outlines{mildOutline(1, 2.5, 1)}},
+		{"an outage", episodes{wait(4, 6, 251e6)}, at(0, 10), nil, outlines{severeCandidate(4, 6, 251e6)}},
+		{"nearly an outage", episodes{wait(4, 6, 250e6)}, at(0, 10), nil, outlines{severeCandidate(0, 10, 250e6)}},
+		{"inside a moderate period", episodes{wait(4, 6, 1)}, nil, at(0, 10), outlines{mildCandidate(0, 10, 1)}},
+		{"at the edge of a moderate period", episodes{wait(8, 12, 1)}, nil, at(0, 10), outlines{mildCandidate(8, 12, 1)}},
+		{"severe inside a moderate period", nil, at(4, 6), at(0, 10), outlines{severeCandidate(4, 6)}},
+		{"severe periods 1.5 s apart", nil, twice, nil, outlines{severeCandidate(0, 3.5)}},
+		{"moderate periods 1.5 s apart", nil, nil, twice, outlines{mildCandidate(0, 1), mildCandidate(2.5, 3.5)}},
+		{"an episode between severe periods", episodes{wait(1, 2.5, 1)}, twice, nil, outlines{mildCandidate(1, 2.5, 1)}},
 	} {
-		wantSame(t, tt.name, outlinesOf(groupIntoCandidates(tt.episodes, tt.severe, tt.moderate)), tt.want)
+		wantSame(t, tt.name, summarizeCandidates(groupIntoCandidates(tt.episodes, tt.severe, tt.moderate)), tt.want)
 	}
 }
 
 // The backlog that follows a slowdown counts as one of its fragments.
-func TestSevereFragmentsAndBacklogsAreMerged(t *testing.T) {
+func TestFragmentsOfOneSevereSlowdownAreMerged(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
-		first, second candidateOutline
+		first, second candidateSummary
 		merged        bool
 	}{
-		{"a backlog without an episode", severeOutline(0, 4, 2), severeOutline(4.5, 9), true},
-		{"a second apart", severeOutline(0, 4, 2), severeOutline(5, 9), false},
-		{"the first is mild", mildOutline(0, 4, 2), severeOutline(4.5, 9), false},
-		{"the second is mild", severeOutline(0, 4, 2), mildOutline(4.5, 9), false},
-		{"both are long and have episodes", severeOutline(0, 4, 2), severeOutline(4.5, 9, 1), false},
-		{"one lasts only 2.5 s", severeOutline(0, 4, 2), severeOutline(4.5, 7, 1), true},
+		{"a backlog without an episode", severeCandidate(0, 4, 2), severeCandidate(4.5, 9), true},
+		{"a second apart", severeCandidate(0, 4, 2), severeCandidate(5, 9), false},
+		{"the first is mild", mildCandidate(0, 4, 2), severeCandidate(4.5, 9), false},
+		{"the second is mild", severeCandidate(0, 4, 2), mildCandidate(4.5, 9), false},
+		{"both are long and have episodes", severeCandidate(0, 4, 2), severeCandidate(4.5, 9, 1), false},
+		{"one lasts only 2.5 s", severeCandidate(0, 4, 2), severeCandidate(4.5, 7, 1), true},
 	} {
-		want := []candidateOutline{tt.first, tt.second}
+		want := []candidateSummary{tt.first, tt.second}
 		var all []*slowdownCandidate
 		for _, outline := range want {
 			g := &slowdownCandidate{span: outline.span, severe: outline.severe}
@@ -285,8 +285,8 @@ func TestSevereFragmentsAndBacklogsAreMerged(t *testing.T) {
 			all = append(all, g)
 		}
 		if tt.merged {
-			want = []candidateOutline{{span{0, tt.second.to}, true, slices.Concat(tt.first.waits, tt.second.waits)}}
+			want = []candidateSummary{{span{0, tt.second.to}, true, slices.Concat(tt.first.waits, tt.second.waits)}}
 		}
-		wantSame(t, tt.name, outlinesOf(mergeFragments(all)), want)
+		wantSame(t, tt.name, summarizeCandidates(mergeFragments(all)), want)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// culpritByState maps each state to the name of the cause that a diagnosis reports for it.
-var culpritByState = map[run.State]string{
+// rootCauseByState maps each state to the name of the cause that a diagnosis reports for it.
+var rootCauseByState = map[run.State]string{
 	run.OnCPU: run.CulpritCPU, run.Runnable: run.CulpritCPU, run.Throttled: run.CulpritThrottling,
 	run.InDisk: run.CulpritDisk, run.InGC: run.CulpritGC, run.InCodec: run.CulpritSerialization,
 	run.OnLocks: run.CulpritLocks, run.OnMemory: run.CulpritMemory, run.NotRunning: run.CulpritPause,
@@ -95,9 +95,9 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 
 // buildSuspect returns the suspected cause to report for the wait w, which explains a part of total ns of latency. base
 // is the baseline to compare with, and may be nil. hidden is true if the wait had no client impact.
-func (f *finding) buildSuspect(w stateWait, base *timeAccount, total float64, hidden bool) run.Suspect {
+func (f *finding) buildSuspect(w stateWait, base *timeBreakdown, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
-		Culprit: culpritByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
+		Culprit: rootCauseByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
 		Shared: w.causedByHost && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to,
 		Evidence: []string{},
 	}
@@ -112,15 +112,15 @@ func (f *finding) buildSuspect(w stateWait, base *timeAccount, total float64, hi
 			s.Confidence = min(s.Confidence, confidencePossible)
 		}
 	}
-	s.Signals = f.now.signals(w.cause(), base)
+	s.Signals = f.now.evidenceMetrics(w.cause(), base)
 	if len(s.Signals) == 1 && s.Signals[0].Name == clientRTTName {
 		s.Peer = clientEnd
 	}
-	if sig, ok := f.functionSignals[w.cause()]; ok && base != nil {
+	if sig, ok := f.functionEvidence[w.cause()]; ok && base != nil {
 		s.Signals = append(s.Signals, sig)
 	}
 	for _, sig := range s.Signals {
-		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, base), sig.Why))
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatMetric(sig, base), sig.Why))
 	}
 	if w.state == run.Runnable && w.node == f.now.cpuLimitedNode(base) {
 		cpus := f.now.nodes[w.node].allowedCPUs
@@ -133,12 +133,14 @@ func (f *finding) buildSuspect(w stateWait, base *timeAccount, total float64, hi
 	return s.WithRemedy()
 }
 
-// signals returns the measurements that are evidence for a cause, with the largest increase over base first.
-func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
+// evidenceMetrics returns the measurements that are evidence for a cause, with the largest increase over base first.
+func (a *timeBreakdown) evidenceMetrics(c cause, base *timeBreakdown) (out []run.Signal) {
 	var found []int
-	rise := func(i int) float64 { return stateMeters[i].waitIncrease(a.reading(c.node, i), base.reading(c.node, i)) }
+	rise := func(i int) float64 {
+		return stateMeters[i].waitIncrease(a.measurementAt(c.node, i), base.measurementAt(c.node, i))
+	}
 	for i, m := range stateMeters {
-		if m.state == c.state && a.reading(c.node, i).known && (base != nil || !m.needsBaseline) {
+		if m.state == c.state && a.measurementAt(c.node, i).known && (base != nil || !m.needsBaseline) {
 			found = append(found, i)
 		}
 	}
@@ -147,7 +149,7 @@ func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
 		if m := &stateMeters[i]; i == found[0] || rise(i) > minShare*rise(found[0]) {
 			out = append(out, run.Signal{
 				Name: m.name, Node: c.node, Unit: m.unit, Why: m.explanation,
-				Before: base.reading(c.node, i).value, Now: a.reading(c.node, i).value,
+				Before: base.measurementAt(c.node, i).value, Now: a.measurementAt(c.node, i).value,
 			})
 		}
 	}
@@ -155,7 +157,7 @@ func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
 }
 
 // sharedDiskEvidence returns a sentence that compares the nodes' disks with the host's own fsync probe.
-func (a *timeAccount) sharedDiskEvidence(base *timeAccount) string {
+func (a *timeBreakdown) sharedDiskEvidence(base *timeBreakdown) string {
 	const all = "all nodes waited for their disks alike"
 	if a.hostFsyncLatency == 0 {
 		return all
@@ -164,11 +166,11 @@ func (a *timeAccount) sharedDiskEvidence(base *timeAccount) string {
 	if base != nil {
 		probe.Before = base.hostFsyncLatency
 	}
-	return all + "; a probe beside them on the host's disk had " + formatSignal(probe, base)
+	return all + "; a probe beside them on the host's disk had " + formatMetric(probe, base)
 }
 
-// formatSignal formats a metric's name and value, preceded by its baseline value if base is not nil.
-func formatSignal(s run.Signal, base *timeAccount) string {
+// formatMetric formats a metric's name and value, preceded by its baseline value if base is not nil.
+func formatMetric(s run.Signal, base *timeBreakdown) string {
 	if base == nil {
 		return s.Name + " " + formatValue(s.Now, s.Unit)
 	}
@@ -282,9 +284,9 @@ func (f *finding) ruledOutCauses(suspects []run.Suspect) (out []run.RuledOut) {
 		unchanged := !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
 		for i, m := range stateMeters {
 			for _, node := range f.now.nodeNames {
-				now := f.now.reading(node, i)
-				before := f.before.reading(node, i)
-				if culpritByState[m.state] != culprit || !now.known {
+				now := f.now.measurementAt(node, i)
+				before := f.before.measurementAt(node, i)
+				if rootCauseByState[m.state] != culprit || !now.known {
 					continue
 				}
 				unchanged = unchanged && now.utilization < saturatedUtilization &&
@@ -296,7 +298,7 @@ func (f *finding) ruledOutCauses(suspects []run.Suspect) (out []run.RuledOut) {
 			}
 		}
 		if unchanged && maxWait >= 0 {
-			because := formatSignal(highest, f.before) + " at most, on " + highest.Node
+			because := formatMetric(highest, f.before) + " at most, on " + highest.Node
 			out = append(out, run.RuledOut{Culprit: culprit, Because: because})
 		}
 	}

@@ -16,8 +16,8 @@ func TestConfidenceGrowsWithShareOfLatency(t *testing.T) {
 	}
 }
 
-func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
-	type sketch = sketchedFinding
+func TestSlowdownReportHasVerdictMethodAndSummary(t *testing.T) {
+	type sketch = findingSpec
 	disk := waitAt("n1", fsyncMeter, 4e6)
 	for _, tt := range []struct {
 		name    string
@@ -48,7 +48,7 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 			"two causes",
 			sketch{
 				before: 1e6, now: 9e6, waits: slices.Concat(disk, waitAt("n1", linkMeter, 3e6)),
-				episodes: raisedAllAlong(run.OnLink, ""),
+				episodes: raisedForEntireRun(run.OnLink, ""),
 			},
 			run.AnswerSeveralCauses, run.MethodNodeMetrics,
 			"disk on n1 (leader) and network on n1 (leader): fsync latency 0s → 4ms; p50(put) 1ms → 9ms",
@@ -56,7 +56,7 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 		{
 			"a slow follower, and a brief wait of the leader",
 			sketch{
-				before: 1e6, now: 1e6, noImpact: true, episodes: raisedAllAlong(run.InDisk, "n2"),
+				before: 1e6, now: 1e6, noImpact: true, episodes: raisedForEntireRun(run.InDisk, "n2"),
 				waits: slices.Concat(waitAt("n2", fsyncMeter, 4e6), waitAt("n1", lockMeter, 2e6)),
 			},
 			run.AnswerNoClientImpact, run.MethodNodeMetrics,
@@ -73,19 +73,19 @@ func TestSlowdownIsExplainedWithAnswerMethodAndSummary(t *testing.T) {
 	}
 }
 
-func TestTracedRequestsSupplySuspectAndItsRole(t *testing.T) {
-	got := (&Observations{}).explainFinding(sketchedFinding{before: 1e6, now: 9e6, traced: run.OnLocks}.build())
+func TestCauseFromTracedRequestsIncludesNodeRole(t *testing.T) {
+	got := (&Observations{}).explainFinding(findingSpec{before: 1e6, now: 9e6, tracedState: run.OnLocks}.build())
 	wantSame(t, "method", got.Method, run.MethodRequestTracing)
 	wantSame(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
 }
 
-func TestSuspectHasTimeShareSignalsAndRemedyOfItsWait(t *testing.T) {
-	f := sketchedFinding{
-		before: 1e6, now: 9e6, usual: waitAt("n1", fsyncMeter, 1e6), waits: waitAt("n1", fsyncMeter, 7e6),
-		episodes: slices.Concat(raisedDuring(run.InDisk, "n1", secs(11, 13)), raisedAllAlong(run.InDisk, "n2")),
+func TestSuspectedCauseHasEvidenceAndRemedy(t *testing.T) {
+	f := findingSpec{
+		before: 1e6, now: 9e6, baselineWaits: waitAt("n1", fsyncMeter, 1e6), waits: waitAt("n1", fsyncMeter, 7e6),
+		episodes: slices.Concat(raisedDuring(run.InDisk, "n1", secs(11, 13)), raisedForEntireRun(run.InDisk, "n2")),
 	}.build()
 	function := run.Signal{Name: "threads blocked in save", Node: "n1", Now: 2, Unit: "count", Why: "stacks"}
-	f.functionSignals = map[cause]run.Signal{{run.InDisk, "n1"}: function}
+	f.functionEvidence = map[cause]run.Signal{{run.InDisk, "n1"}: function}
 	w := stateWait{state: run.InDisk, node: "n1", reportedNS: 6e6}
 	why := stateMeters[indexOfMeter(fsyncMeter)].explanation
 	wantSame(t, "suspect", f.buildSuspect(w, f.before, 8e6, false), run.Suspect{
@@ -97,7 +97,7 @@ func TestSuspectHasTimeShareSignalsAndRemedyOfItsWait(t *testing.T) {
 	wantSame(t, "signals without a baseline", len(f.buildSuspect(w, nil, 8e6, false).Signals), 1)
 }
 
-func TestSuspectIsQualifiedByKindOfItsWait(t *testing.T) {
+func TestConfidenceAndEvidenceDependOnKindOfWait(t *testing.T) {
 	type qualities struct {
 		confidence float64
 		shared     bool
@@ -128,7 +128,7 @@ func TestSuspectIsQualifiedByKindOfItsWait(t *testing.T) {
 			qualities{confidencePossible, true, []string{"all nodes waited for their disks alike"}},
 		},
 	} {
-		f := sketchedFinding{before: 1e6, now: 9e6, confined: "n2"}.build()
+		f := findingSpec{before: 1e6, now: 9e6, cpuLimitedNode: "n2"}.build()
 		tt.wait.reportedNS = 8e6
 		if tt.wait.node == "" {
 			tt.wait.node = "n1"
@@ -138,8 +138,8 @@ func TestSuspectIsQualifiedByKindOfItsWait(t *testing.T) {
 	}
 }
 
-func TestSuspectWithSmallShareIsDoubtful(t *testing.T) {
-	f := sketchedFinding{before: 1e6, now: 9e6}.build()
+func TestSmallShareOfLatencyGivesLowConfidence(t *testing.T) {
+	f := findingSpec{before: 1e6, now: 9e6}.build()
 	s := f.buildSuspect(stateWait{state: run.InDisk, node: "n1", reportedNS: 1e6}, f.before, 8e6, false)
 	wantSame(t, "confidence", s.Confidence, confidenceDoubtful)
 }
@@ -148,43 +148,43 @@ func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
 	toClients := waitAt("n1", clientRTTName, 4e6)
 	toPeers := waitAt("n1", linkMeter, 3e6)
 	for _, tt := range []struct {
-		waits []sketchedWait
+		waits []waitSpec
 		peer  string
 	}{{toClients, clientEnd}, {toPeers, ""}, {slices.Concat(toClients, toPeers), ""}} {
-		f := sketchedFinding{now: 9e6, waits: tt.waits}.build()
+		f := findingSpec{now: 9e6, waits: tt.waits}.build()
 		wantSame(t, "peer", f.buildSuspect(stateWait{state: run.OnLink, node: "n1"}, nil, 9e6, false).Peer, tt.peer)
 	}
 }
 
-func TestSuspectCitesStageOfTracedRequests(t *testing.T) {
-	f := sketchedFinding{now: 9e6}.build()
-	f.now.stages = &stageAccount{Path: trace.Path{Latency: 9e6, Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 5e6}}}
+func TestEvidenceCitesSlowStageFromTraceRecords(t *testing.T) {
+	f := findingSpec{now: 9e6}.build()
+	f.now.stages = &stageTimes{Path: trace.Path{Latency: 9e6, Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 5e6}}}
 	w := stateWait{state: run.InDisk, node: "n1"}
 	wantSame(t, "evidence", f.buildSuspect(w, nil, 9e6, false).Evidence, []string{
 		`traced requests spent 5ms of 9ms in "` + trace.StageLabel("fsync") + `", queueing included`,
 	})
 }
 
-func TestSignalsAreLargestRiseAndThoseNearIt(t *testing.T) {
+func TestEvidenceListsMetricsThatRoseMost(t *testing.T) {
 	const blocked, writes = "threads blocked in file I/O", "time in file writes" // the second needs a baseline
-	names := func(base *timeAccount, fsync, inFiles, inWrites float64) (out []string) {
-		a := sketchAccount(1, slices.Concat(waitAt("n1", fsyncMeter, fsync), waitAt("n1", blocked, inFiles),
+	names := func(base *timeBreakdown, fsync, inFiles, inWrites float64) (out []string) {
+		a := buildBreakdown(1, slices.Concat(waitAt("n1", fsyncMeter, fsync), waitAt("n1", blocked, inFiles),
 			waitAt("n1", writes, inWrites), waitAt("n1", lockMeter, 9))...)
-		for _, s := range a.signals(cause{run.InDisk, "n1"}, base) {
+		for _, s := range a.evidenceMetrics(cause{run.InDisk, "n1"}, base) {
 			out = append(out, s.Name)
 		}
 		return out
 	}
-	wantSame(t, "with a baseline", names(sketchAccount(1), minShare, 0.16, 1), []string{writes, blocked})
+	wantSame(t, "with a baseline", names(buildBreakdown(1), minShare, 0.16, 1), []string{writes, blocked})
 	wantSame(t, "without a baseline", names(nil, minShare, 0.16, 1), []string{blocked, fsyncMeter})
 	wantSame(t, "nothing rose", names(nil, 0, 0, 0), []string{fsyncMeter})
 }
 
-func TestSharedDiskEvidenceCitesProbeOfHost(t *testing.T) {
+func TestSharedDiskEvidenceCitesHostFsyncLatency(t *testing.T) {
 	const text = "all nodes waited for their disks alike; a probe beside them on the host's disk had fsync latency "
-	now := &timeAccount{hostFsyncLatency: 5e6}
+	now := &timeBreakdown{hostFsyncLatency: 5e6}
 	wantSame(t, "no baseline", now.sharedDiskEvidence(nil), text+"5ms")
-	wantSame(t, "a baseline", now.sharedDiskEvidence(&timeAccount{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
+	wantSame(t, "a baseline", now.sharedDiskEvidence(&timeBreakdown{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
 }
 
 func TestSuspectIsDescribedWithNodeRoleAndPeer(t *testing.T) {
@@ -215,11 +215,11 @@ func TestClientImpactIsSummarizedByWorstMetric(t *testing.T) {
 }
 
 func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
-	disk := func(ns float64) []sketchedWait { return waitAt("n1", fsyncMeter, ns) }
+	disk := func(ns float64) []waitSpec { return waitAt("n1", fsyncMeter, ns) }
 	because := func(text string) []run.RuledOut { return []run.RuledOut{{Culprit: run.CulpritDisk, Because: text}} }
 	for _, tt := range []struct {
 		name    string
-		waits   []sketchedWait // n1's fsyncs usually take 0.5 ms
+		waits   []waitSpec // n1's fsyncs usually take 0.5 ms
 		suspect string
 		sampled bool
 		want    []run.RuledOut
@@ -231,26 +231,26 @@ func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
 			because("fsync latency 0s → 200µs at most, on n2"),
 		},
 		{"a larger rise", slices.Concat(disk(76e4), waitAt("n2", fsyncMeter, 0)), "", false, nil},
-		{"saturated", []sketchedWait{{"n1", fsyncMeter, 5e5, saturatedUtilization}}, "", false, nil},
+		{"saturated", []waitSpec{{"n1", fsyncMeter, 5e5, saturatedUtilization}}, "", false, nil},
 		{"it is a suspect", disk(5e5), run.CulpritDisk, false, nil},
 		{"only sampled", disk(5e5), "", true, nil},
 		{"only a meter that can miss it", waitAt("n1", "time in file writes", 0), "", false, nil},
 	} {
-		f := sketchedFinding{before: 1e6, now: 9e6, usual: disk(5e5), waits: tt.waits}.build()
-		f.now.nodes["n1"].readings[indexOfMeter(fsyncMeter)].sampled = tt.sampled
+		f := findingSpec{before: 1e6, now: 9e6, baselineWaits: disk(5e5), waits: tt.waits}.build()
+		f.now.nodes["n1"].measurements[indexOfMeter(fsyncMeter)].sampled = tt.sampled
 		wantSame(t, tt.name, f.ruledOutCauses([]run.Suspect{{Culprit: tt.suspect}}), tt.want)
 	}
 }
 
 // The store is slow and also returns errors. Package causes blames the errors unless the suspected disk has a share of
 // 30 %, or accounts for that much of all measured waiting.
-func TestSmallSuspectSurvivesStoreErrorsIfItsWaitLeadsClearly(t *testing.T) {
-	type sketch = sketchedFinding
+func TestSlowDiskIsBlamedDespiteStoreErrors(t *testing.T) {
+	type sketch = findingSpec
 	r := slowLeaderDisk(20, secs(10, 14))
-	r.failing = secs(10, 14)
+	r.failureSpan = secs(10, 14)
 	r.failure = "internal error"
-	o := r.observedWithCauses(t)
-	disk := func(ns float64) []sketchedWait { return waitAt("n1", fsyncMeter, ns) }
+	o := r.observationsWithCauses(t)
+	disk := func(ns float64) []waitSpec { return waitAt("n1", fsyncMeter, ns) }
 	fourWaits := slices.Concat(disk(15e5), waitAt("n1", linkMeter, 15e5), waitAt("n1", lockMeter, 22e5),
 		waitAt("n1", cpuMeter, 26e5))
 	for _, tt := range []struct {
@@ -261,7 +261,7 @@ func TestSmallSuspectSurvivesStoreErrorsIfItsWaitLeadsClearly(t *testing.T) {
 		{"the only wait has 15 % of the latency", sketch{before: 1e6, waits: disk(12e5)}, run.CulpritDisk},
 		{"the only wait has less", sketch{before: 1e6, waits: disk(11e5)}, run.CulpritRefused},
 		{"four similar waits", sketch{before: 1e6, waits: fourWaits}, run.CulpritRefused},
-		{"requests were traced", sketch{before: 1e6, waits: disk(4e6), traced: run.InDisk}, run.CulpritRefused},
+		{"requests were traced", sketch{before: 1e6, waits: disk(4e6), tracedState: run.InDisk}, run.CulpritRefused},
 		{"without a baseline the store is not slow", sketch{waits: disk(4e6)}, run.CulpritRefused},
 	} {
 		tt.finding.now = 9e6

@@ -14,15 +14,15 @@ type finding struct {
 	*slowdownCandidate
 	baselines    []span
 	baselineSpan span // the baseline period that the before field describes
-	now, before  *timeAccount
+	now, before  *timeBreakdown
 	impact       []run.Felt
 	impactFactor float64 // factor by which clients were slowed down; 1 if they were not
 	failing      bool    // whether requests were refused, or queued without bound
 	// a follower's long wait, which is reported if there was no client impact; may be nil
 	followerWait *stateWait
 	// further causes, each of which dominated the latency while no stronger cause was active
-	secondaryCauses []stateWait
-	functionSignals map[cause]run.Signal // for each cause, the function to which the stack samples attribute it
+	secondaryCauses  []stateWait
+	functionEvidence map[cause]run.Signal // for each cause, the function to which the stack samples attribute it
 	// scheduled and successful requests per second: index 0 is the period, index 1 its baseline
 	offeredRate, servedRate [2]float64
 	outerThrottledShare     float64 // fraction of the time in which an outer CPU quota throttled brownout itself
@@ -43,22 +43,22 @@ const (
 
 // analyzePeriod measures a candidate slowdown and compares it with the nearest of the baselines.
 func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *finding {
-	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionSignals: map[cause]run.Signal{}}
+	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionEvidence: map[cause]run.Signal{}}
 	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.from, g.to)
 	leader := o.leaderIn(span{g.from - 3*scanWindow, g.from - scanWindow})
 	f.targetIsInstrumented = !o.blackbox && o.nodes[leader]["runtime.lock_apply_wait_ns"] != nil
 	base := o.fasterBaseline(baselines, g.span)
 	f.offeredRate[0], f.servedRate[0] = o.offeredAndServedRates(g.span)
 	if base.length() == 0 {
-		f.now = o.accountPerSecond(g.span, o.dominantRequestClass(g.span), o.leaderIn(g.span), median)
+		f.now = o.breakdownPerSecond(g.span, o.dominantRequestClass(g.span), o.leaderIn(g.span), median)
 		f.impact = o.metricsWithoutBaseline(g.span)
 		o.addRequestAnalysis(f)
 		return f
 	}
 	f.baselineSpan = base
 	class := o.mostSlowedRequestClass(g.span, base)
-	f.now = o.accountPerSecond(g.span, class, leader, average)
-	f.before = o.accountPerSecond(base, class, cmp.Or(o.leaderIn(base), leader), median).withLeader(leader)
+	f.now = o.breakdownPerSecond(g.span, class, leader, average)
+	f.before = o.breakdownPerSecond(base, class, cmp.Or(o.leaderIn(base), leader), median).withLeader(leader)
 	f.offeredRate[1], f.servedRate[1] = o.offeredAndServedRates(base)
 	o.addRequestAnalysis(f)
 	sigmas := f.requiredSigmas()
@@ -79,8 +79,8 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *fi
 		}
 	}
 	for _, w := range f.now.addedWaits(f.before) {
-		if sig, ok := o.functionSignal(w.cause(), g.span, f.baselines); ok {
-			f.functionSignals[w.cause()] = sig
+		if sig, ok := o.functionEvidence(w.cause(), g.span, f.baselines); ok {
+			f.functionEvidence[w.cause()] = sig
 		}
 	}
 	return f
@@ -90,10 +90,10 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *fi
 // their largest delays.
 func (o *Observations) addRequestAnalysis(f *finding) {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
-	for _, c := range f.requests.mainCosts() {
+	for _, c := range f.requests.mainDelays() {
 		at := cause{c.state, c.node}
-		if sig, ok := o.functionSignal(at, f.span, f.baselines); ok {
-			f.functionSignals[at] = sig
+		if sig, ok := o.functionEvidence(at, f.span, f.baselines); ok {
+			f.functionEvidence[at] = sig
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (o *Observations) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait
 		if s.length() < minSoloDuration {
 			continue
 		}
-		a := o.readAccount(s, f.now.requestClass, f.now.leader)
+		a := o.measureBreakdown(s, f.now.requestClass, f.now.leader)
 		added := a.latency - f.before.latency
 		waits, _ := a.divideLatency(a.addedWaits(f.before), added, f.before)
 		if len(waits) == 0 || waits[0].episodeCause() != e.cause || waits[0].ns < minMainShare*added {
@@ -195,7 +195,7 @@ func (f *finding) divideAddedLatency() (waits []stateWait, unexplained, total fl
 	if f.topWaitExplains(waits, total) {
 		return waits, unexplained, total
 	}
-	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].utilization >= saturatedUtilization &&
+	if all, _, latency := f.now.divideMeanLatency(); len(all) > 0 && all[0].utilization >= saturatedUtilization &&
 		all[0].ns > minMainShare*latency &&
 		!all[0].mayBeNoise() && total > 0 {
 		all[0].ns *= total / latency

@@ -27,8 +27,8 @@ func writeMetrics(before, now float64) []run.Felt {
 	}
 }
 
-func TestPeriodIsMeasuredWithOrWithoutBaseline(t *testing.T) {
-	o := slowLeaderDisk(20, secs(8, 12)).observed()
+func TestSlowdownIsAnalyzedWithAndWithoutBaseline(t *testing.T) {
+	o := slowLeaderDisk(20, secs(8, 12)).observations()
 	o.nodes[hostNode] = nodeMetrics{"host.outer_throttled_ns": rampDuring(secs(8, 9), 1)}
 	g := &slowdownCandidate{span: secs(8, 12)}
 	f := o.analyzePeriod(g, []span{secs(0, 7)})
@@ -46,20 +46,20 @@ func TestPeriodIsMeasuredWithOrWithoutBaseline(t *testing.T) {
 	wantSame(t, "reason without a baseline", f.fallbackReason, reasonNotTraced)
 }
 
-func TestTargetIsInstrumentedIfLeaderTimesItsLocks(t *testing.T) {
-	o := scriptedRun{seconds: 4}.observed()
+func TestLockMetricsMarkTargetAsInstrumented(t *testing.T) {
+	o := scriptedRun{seconds: 4}.observations()
 	instrumented := func() bool { return o.analyzeWithoutBaseline(secs(2, 4)).targetIsInstrumented }
 	wantSame(t, "no lock metric", instrumented(), false)
 	o.nodes["n1"]["runtime.lock_apply_wait_ns"] = &series{}
 	wantSame(t, "a lock metric", instrumented(), true)
 	o.blackbox = true
-	o.nodes["n1"]["tcp.peer_sent_bytes"] = rampDuring(allAlong, 1)
-	o.nodes["n1"]["tcp.peer_received_bytes"] = rampDuring(allAlong, 0)
+	o.nodes["n1"]["tcp.peer_sent_bytes"] = rampDuring(entireRun, 1)
+	o.nodes["n1"]["tcp.peer_received_bytes"] = rampDuring(entireRun, 0)
 	wantSame(t, "a black box", instrumented(), false)
 }
 
-func TestTracedCostIsAttributedToFunctionInStackSamples(t *testing.T) {
-	o := scriptedRun{seconds: 4}.observed()
+func TestTracedDelayIsAttributedToSampledFunction(t *testing.T) {
+	o := scriptedRun{seconds: 4}.observations()
 	computing := clientFlow()
 	computing.count = 12 // about as many as there are writes
 	o.requests = requestSamplesOf(secs(0, 4), computing)
@@ -67,11 +67,11 @@ func TestTracedCostIsAttributedToFunctionInStackSamples(t *testing.T) {
 		s.OnCPU[0].Frames = "main.hash"
 		o.addStacks(s, map[stackKey]codeLocation{})
 	}
-	signals := o.analyzeWithoutBaseline(secs(0, 4)).functionSignals
+	signals := o.analyzeWithoutBaseline(secs(0, 4)).functionEvidence
 	wantSame(t, "signal", signals[cause{run.OnCPU, "n1"}].Name, "CPU time in main.hash")
 }
 
-func TestClearCauseLowersBarForClientImpact(t *testing.T) {
+func TestKnownCauseLowersClientImpactThreshold(t *testing.T) {
 	fault := secs(8, 12)
 	staysSlow := []scriptedDelay{{fault, 8e6}, {secs(12, 20), 7e6}}
 	oneWrite := func(ns int64) []scriptedDelay { return []scriptedDelay{{secs(9, 9.01), ns}} }
@@ -89,7 +89,7 @@ func TestClearCauseLowersBarForClientImpact(t *testing.T) {
 		{"with a cause, the mean counts", oneWrite(400e6), 2e6, append(writeMetrics(1e6, 1e6), mean), 3},
 		{"the mean rose by only 30 %", oneWrite(60e6), 3e5, writeMetrics(1e6, 1e6), 1},
 	} {
-		o := scriptedRun{delays: tt.delays, calls: []scriptedCalls{{fault, "n1", fsyncCalls, tt.fsync}}}.observed()
+		o := scriptedRun{delays: tt.delays, calls: []scriptedCalls{{fault, "n1", fsyncCalls, tt.fsync}}}.observations()
 		f := o.analyzePeriod(&slowdownCandidate{span: fault, severe: true}, []span{secs(0, 7), secs(13, 20)})
 		wantSame(t, tt.name+": metrics", f.impact, tt.impact)
 		wantSame(t, tt.name+": factor", f.impactFactor, tt.factor)
@@ -97,22 +97,22 @@ func TestClearCauseLowersBarForClientImpact(t *testing.T) {
 }
 
 func TestLatencyRatioIsOneIfBaselineHadNoRequests(t *testing.T) {
-	f := sketchedFinding{before: 1, now: 5}.build()
+	f := findingSpec{before: 1, now: 5}.build()
 	f.before.latency = 0
 	wantSame(t, "ratio", f.latencyRatio(), 1)
 }
 
-func TestEvidenceFromNodesLowersRequiredSigmas(t *testing.T) {
-	type sketch = sketchedFinding
-	disk := func(node string, ns float64) []sketchedWait { return waitAt(node, fsyncMeter, ns) }
-	lasting := raisedAllAlong(run.InDisk, "n1")
+func TestNodeMetricsLowerSignificanceThreshold(t *testing.T) {
+	type sketch = findingSpec
+	disk := func(node string, ns float64) []waitSpec { return waitAt(node, fsyncMeter, ns) }
+	lasting := raisedForEntireRun(run.InDisk, "n1")
 	for _, tt := range []struct {
 		name    string
 		finding sketch
 		want    float64
 	}{
 		{"no wait rose", sketch{before: 1e6, now: 3e6, severe: true}, 3},
-		{"traced requests prove it", sketch{before: 1e6, now: 9e6, traced: run.OnLocks}, 0},
+		{"traced requests prove it", sketch{before: 1e6, now: 9e6, tracedState: run.OnLocks}, 0},
 		{"a tiny wait", sketch{before: 1e6, now: 2e6, waits: disk("n1", 249e3), severe: true}, 3},
 		{"a small wait in a severe period", sketch{before: 1e6, now: 2e6, waits: disk("n1", 250e3), severe: true}, 0},
 		{"the latency doubled", sketch{before: 1e6, now: 2e6, waits: disk("n1", 1e6)}, 2},
@@ -127,7 +127,7 @@ func TestEvidenceFromNodesLowersRequiredSigmas(t *testing.T) {
 }
 
 // A raised wait is lasting if it covers over half of the period, or lasts longer than host noise does.
-func TestEpisodeLastsIfItCoversOverHalfOfPeriodOrOutlastsNoise(t *testing.T) {
+func TestLastingWaitThresholds(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		seconds float64
@@ -141,14 +141,14 @@ func TestEpisodeLastsIfItCoversOverHalfOfPeriodOrOutlastsNoise(t *testing.T) {
 		{"3 s of a long period", 20, "n1", 13, true},
 	} {
 		episodes := raisedDuring(run.InDisk, tt.node, secs(10, tt.until))
-		f := sketchedFinding{seconds: tt.seconds, episodes: episodes}.build()
+		f := findingSpec{seconds: tt.seconds, episodes: episodes}.build()
 		wantSame(t, tt.name, f.hasLastingEpisode(stateWait{state: run.InDisk, node: "n1"}), tt.want)
 	}
 }
 
 // The strongest cause is slow serialization, from 8 s to 12 s. The second cause is therefore evaluated only from 12.5 s
 // on.
-func TestSecondEpisodeIsCauseIfItAloneSlowsClients(t *testing.T) {
+func TestSecondCauseIsReportedIfItAloneSlowsClients(t *testing.T) {
 	late := secs(12, 16)
 	lock := func(ns float64) []scriptedCalls { return []scriptedCalls{{late, "n1", lockCalls, ns}} }
 	for _, tt := range []struct {
@@ -172,7 +172,7 @@ func TestSecondEpisodeIsCauseIfItAloneSlowsClients(t *testing.T) {
 		{"a run queue may be a backlog", run.Runnable, 16e9, nil, 4e6, false, false},
 		{"a run queue on fewer CPUs", run.Runnable, 16e9, nil, 4e6, true, true},
 	} {
-		o := scriptedRun{calls: tt.calls, delays: []scriptedDelay{{late, tt.delay}}}.observed()
+		o := scriptedRun{calls: tt.calls, delays: []scriptedDelay{{late, tt.delay}}}.observations()
 		if tt.state == run.Runnable {
 			o.nodes[hostNode] = nodeMetrics{"host.busy_ns": rampDuring(late, 1)}
 			o.nodes["n1"]["sched.wait_ns"] = rampDuring(late, 0.2)
@@ -203,13 +203,13 @@ func describeWaitParts(waits []stateWait) (text string) {
 }
 
 // If no wait rose enough, the latency is attributed to a resource that was already saturated.
-func TestAddedLatencyGoesToRisenWaitsOrSaturatedResource(t *testing.T) {
-	type sketch = sketchedFinding
+func TestAddedLatencyIsDividedAmongWaits(t *testing.T) {
+	type sketch = findingSpec
 	disk := waitAt("n1", fsyncMeter, 1e6)
 	// busyDisk has a wait of 1 ms that did not rise. Queueing multiplies it by 1/(1-utilization).
-	busyDisk := func(node string, utilization, now float64, more ...sketchedWait) sketch {
-		usual := []sketchedWait{{node, fsyncMeter, 1e6, utilization}}
-		return sketch{before: 2e6, now: now, usual: usual, waits: slices.Concat(usual, more)}
+	busyDisk := func(node string, utilization, now float64, more ...waitSpec) sketch {
+		usual := []waitSpec{{node, fsyncMeter, 1e6, utilization}}
+		return sketch{before: 2e6, now: now, baselineWaits: usual, waits: slices.Concat(usual, more)}
 	}
 	for _, tt := range []struct {
 		name               string
@@ -236,7 +236,7 @@ func TestAddedLatencyGoesToRisenWaitsOrSaturatedResource(t *testing.T) {
 }
 
 // The wait must be a large enough share of the added latency, or must double the latency of every request.
-func TestTopWaitExplainsByItsShareOrByDoublingLatency(t *testing.T) {
+func TestLargestWaitExplainsSlowdownIfLargeEnough(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		before float64
@@ -251,21 +251,21 @@ func TestTopWaitExplainsByItsShareOrByDoublingLatency(t *testing.T) {
 		{"a link's fixed delay", 8, stateWait{state: run.OnLink, node: "n1", rawWait: 8, utilization: 0.4}, false},
 		{"a link with a queue", 8, stateWait{state: run.OnLink, node: "n1", rawWait: 8, utilization: 0.5}, true},
 	} {
-		f := sketchedFinding{before: tt.before}.build()
+		f := findingSpec{before: tt.before}.build()
 		wantSame(t, tt.name, f.topWaitExplains([]stateWait{tt.wait}, 1), tt.want)
 	}
 }
 
 // The latency rose by 10 ms.
 func TestMainWaitsAreLargestWaitAndOtherLastingOnes(t *testing.T) {
-	diskAndLink := func(diskNode string, link float64) []sketchedWait {
+	diskAndLink := func(diskNode string, link float64) []waitSpec {
 		return slices.Concat(waitAt(diskNode, fsyncMeter, 5e6), waitAt("n1", linkMeter, link))
 	}
-	link := raisedAllAlong(run.OnLink, "")
-	both := slices.Concat(link, raisedAllAlong(run.InDisk, "n1"))
+	link := raisedForEntireRun(run.OnLink, "")
+	both := slices.Concat(link, raisedForEntireRun(run.InDisk, "n1"))
 	for _, tt := range []struct {
 		name      string
-		waits     []sketchedWait
+		waits     []waitSpec
 		episodes  []waitEpisode
 		secondary []run.State
 		want      string
@@ -281,7 +281,7 @@ func TestMainWaitsAreLargestWaitAndOtherLastingOnes(t *testing.T) {
 		{
 			"more noise does not beat drift", // half of the disk's wait is subtracted from the CPU time
 			slices.Concat(waitAt("", fsyncMeter, 5e6), waitAt("", cpuMeter, 45e5)),
-			raisedAllAlong(run.OnCPU, "n1"), nil, "disk 5/5; on_cpu 2/2; ",
+			raisedForEntireRun(run.OnCPU, "n1"), nil, "disk 5/5; on_cpu 2/2; ",
 		},
 		{
 			"secondary causes are added once, with their part of the whole period", diskAndLink("n1", 1e6), nil,
@@ -289,7 +289,7 @@ func TestMainWaitsAreLargestWaitAndOtherLastingOnes(t *testing.T) {
 			"disk 5/5; network 1/1; gc 0/0; ",
 		},
 	} {
-		f := sketchedFinding{before: 2e6, now: 12e6, waits: tt.waits, episodes: tt.episodes}.build()
+		f := findingSpec{before: 2e6, now: 12e6, waits: tt.waits, episodes: tt.episodes}.build()
 		for _, state := range tt.secondary {
 			f.secondaryCauses = append(f.secondaryCauses, stateWait{state: state, node: "n1", ns: 9e6, reportedNS: 9e6})
 		}
@@ -299,7 +299,7 @@ func TestMainWaitsAreLargestWaitAndOtherLastingOnes(t *testing.T) {
 }
 
 // The follower's wait must last, and must be far longer than a request takes.
-func TestFollowerIsSlowIfItsLastingWaitFarExceedsLatency(t *testing.T) {
+func TestSlowFollowerIsDetected(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		node     string
@@ -319,27 +319,27 @@ func TestFollowerIsSlowIfItsLastingWaitFarExceedsLatency(t *testing.T) {
 		{"a short run queue on fewer CPUs", "n2", runQueueMeter, 0, 1e6, true, "n2", true},
 		{"slight throttling", "n2", quotaMeter, 0, 1e6, true, "", false},
 	} {
-		k := sketchedFinding{
-			before: 1e6, now: 1e6, confined: tt.confined,
-			usual: waitAt(tt.node, tt.meter, tt.usual), waits: waitAt(tt.node, tt.meter, tt.usual+tt.rise),
+		k := findingSpec{
+			before: 1e6, now: 1e6, cpuLimitedNode: tt.confined,
+			baselineWaits: waitAt(tt.node, tt.meter, tt.usual), waits: waitAt(tt.node, tt.meter, tt.usual+tt.rise),
 		}
 		if tt.lasting {
-			k.episodes = raisedAllAlong(stateMeters[indexOfMeter(tt.meter)].state, tt.node)
+			k.episodes = raisedForEntireRun(stateMeters[indexOfMeter(tt.meter)].state, tt.node)
 		}
 		wantSame(t, tt.name, k.build().slowFollowerWait() != nil, tt.want)
 	}
 }
 
 // The latency in the baseline is 1 ms.
-func TestSlowdownThatResemblesNoiseMustBeLongerAndStronger(t *testing.T) {
-	type sketch = sketchedFinding
+func TestNoiseLikeSlowdownNeedsStrongerEvidence(t *testing.T) {
+	type sketch = findingSpec
 	disk := waitAt("n1", fsyncMeter, 2e6)
 	lock := waitAt("n1", lockMeter, 2e6)
-	lasting := raisedAllAlong(run.InDisk, "n1")
+	lasting := raisedForEntireRun(run.InDisk, "n1")
 	brief := func(node string) []waitEpisode { return raisedDuring(run.InDisk, node, secs(10, 11)) }
 	allDisks := waitAt("", fsyncMeter, 2e6)
 	slowFollower := waitAt("n2", fsyncMeter, 9e6)
-	lastingAtFollower := raisedAllAlong(run.InDisk, "n2")
+	lastingAtFollower := raisedForEntireRun(run.InDisk, "n2")
 	for _, tt := range []struct {
 		name    string
 		finding sketch
@@ -351,7 +351,7 @@ func TestSlowdownThatResemblesNoiseMustBeLongerAndStronger(t *testing.T) {
 		{"a brief outage", sketch{seconds: 1, now: 251e6, severe: true}, true},
 		{"nearly an outage", sketch{seconds: 1, now: 250e6, severe: true}, false},
 		{"high latency that is not severe", sketch{seconds: 1, now: 251e6}, false},
-		{"traced requests prove it", sketch{seconds: 2, now: 4e6, traced: run.OnLocks}, true},
+		{"traced requests prove it", sketch{seconds: 2, now: 4e6, tracedState: run.OnLocks}, true},
 		{"a lock for 1.75 s", sketch{seconds: 1.75, now: 2e6, waits: lock}, true},
 		{"a lock for 1.5 s", sketch{seconds: 1.5, now: 2e6, waits: lock}, false},
 		{"a disk with a lasting episode", sketch{seconds: 2, now: 2e6, waits: disk, episodes: lasting}, true},
@@ -361,8 +361,8 @@ func TestSlowdownThatResemblesNoiseMustBeLongerAndStronger(t *testing.T) {
 		{"six times the latency", sketch{now: 6e6}, true},
 		{"six times the latency for 2.5 s", sketch{seconds: 2.5, now: 6e6}, false},
 		{"a disk doubles the latency", sketch{now: 2e6, waits: disk}, false},
-		{"the disk's wait doubled", sketch{now: 3e6, usual: waitAt("n1", fsyncMeter, 1e6), waits: disk}, true},
-		{"the disk's wait rose less", sketch{now: 3e6, usual: waitAt("n1", fsyncMeter, 12e5), waits: disk}, false},
+		{"the disk's wait doubled", sketch{now: 3e6, baselineWaits: waitAt("n1", fsyncMeter, 1e6), waits: disk}, true},
+		{"the disk's wait rose less", sketch{now: 3e6, baselineWaits: waitAt("n1", fsyncMeter, 12e5), waits: disk}, false},
 		{"a brief episode of the same disk", sketch{now: 2e6, waits: disk, episodes: brief("n1")}, true},
 		{"a brief episode of another disk", sketch{now: 2e6, waits: disk, episodes: brief("n2")}, false},
 	} {
@@ -372,7 +372,7 @@ func TestSlowdownThatResemblesNoiseMustBeLongerAndStronger(t *testing.T) {
 }
 
 // The later baseline is chosen only if it is clearly faster, or if the earlier one is short.
-func TestLaterBaselineIsChosenOnlyIfClearlyFasterOrEarlierIsShort(t *testing.T) {
+func TestEarlierBaselineIsPreferred(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		earlier, later span
@@ -386,13 +386,13 @@ func TestLaterBaselineIsChosenOnlyIfClearlyFasterOrEarlierIsShort(t *testing.T) 
 		{"the earlier is shorter", secs(5.5, 7), secs(13, 20), 20e6, true},
 		{"the earlier is unusable", secs(6.75, 7), secs(13, 14), 20e6, true},
 	} {
-		o := scriptedRun{delays: []scriptedDelay{{secs(0, 12), 19e6}, {secs(12, 20), tt.laterLatency - 1e6}}}.observed()
+		o := scriptedRun{delays: []scriptedDelay{{secs(0, 12), 19e6}, {secs(12, 20), tt.laterLatency - 1e6}}}.observations()
 		baselines := []span{tt.earlier, tt.later}
 		wantSame(t, tt.name, o.fasterBaseline(baselines, secs(8, 12)), baselines[btoi(tt.wantLater)])
 	}
 }
 
-func TestNearestBaselineWeighsLengthAgainstDistance(t *testing.T) {
+func TestNearestLongEnoughBaselineIsChosen(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		baselines []span

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Names of the meters that a [sketchedFinding] uses.
+// Names of the meters that a [findingSpec] uses.
 const (
 	fsyncMeter = "fsync latency"
 	lockMeter  = "state lock wait and hold time per batch"
@@ -16,13 +16,13 @@ const (
 )
 
 // A waitSpec is a wait that one [stateMeter] measures at one node, or at every node if node is empty.
-type sketchedWait struct {
+type waitSpec struct {
 	node, meter     string
 	ns, utilization float64
 }
 
-func waitAt(node, meter string, ns float64) []sketchedWait {
-	return []sketchedWait{{node, meter, ns, 0}}
+func waitAt(node, meter string, ns float64) []waitSpec {
+	return []waitSpec{{node, meter, ns, 0}}
 }
 
 func indexOfMeter(name string) int {
@@ -31,16 +31,16 @@ func indexOfMeter(name string) int {
 
 // buildBreakdown returns a time breakdown of the leader n1, which serves all requests, and the followers n2 and n3.
 // Only the given waits are known.
-func sketchAccount(latency float64, waits ...sketchedWait) *timeAccount {
-	a := &timeAccount{
+func buildBreakdown(latency float64, waits ...waitSpec) *timeBreakdown {
+	a := &timeBreakdown{
 		period: period{leader: "n1", latency: latency}, meanLatency: latency,
-		nodeNames: scriptedNodes, nodes: map[string]*nodeAccount{},
+		nodeNames: scriptedNodes, nodes: map[string]*nodeBreakdown{},
 	}
 	for _, name := range scriptedNodes {
-		n := &nodeAccount{role: roleFollower, allowedCPUs: 4, readings: make([]meterReading, len(stateMeters))}
+		n := &nodeBreakdown{role: roleFollower, allowedCPUs: 4, measurements: make([]measurement, len(stateMeters))}
 		for _, w := range waits {
 			if w.node == name || w.node == "" {
-				n.readings[indexOfMeter(w.meter)] = meterReading{
+				n.measurements[indexOfMeter(w.meter)] = measurement{
 					known: true, value: w.ns, wait: w.ns, utilization: w.utilization,
 				}
 			}
@@ -53,45 +53,45 @@ func sketchAccount(latency float64, waits ...sketchedWait) *timeAccount {
 }
 
 // A findingSpec holds the values from which a test builds a [finding]. Its period starts at 10 s.
-type sketchedFinding struct {
-	seconds      float64 // length of the period; 4 if 0
-	before, now  float64 // mean latency in ns; there is no baseline if before is 0
-	usual, waits []sketchedWait
-	episodes     []waitEpisode
-	confined     string    // a node that may use only one CPU in the period
-	traced       run.State // if set, traced requests show all added latency in this state at n1
-	severe       bool
-	failing      bool
-	noImpact     bool
+type findingSpec struct {
+	seconds              float64 // length of the period; 4 if 0
+	before, now          float64 // mean latency in ns; there is no baseline if before is 0
+	baselineWaits, waits []waitSpec
+	episodes             []waitEpisode
+	cpuLimitedNode       string    // a node that may use only one CPU in the period
+	tracedState          run.State // if set, traced requests show all added latency in this state at n1
+	severe               bool
+	failing              bool
+	noImpact             bool
 }
 
-func (s sketchedFinding) build() *finding {
+func (s findingSpec) build() *finding {
 	period := secs(10, 10+cmp.Or(s.seconds, 4))
 	f := &finding{
 		slowdownCandidate: &slowdownCandidate{span: period, episodes: s.episodes, severe: s.severe},
-		now:               sketchAccount(s.now, s.waits...), failing: s.failing, impactFactor: 1,
+		now:               buildBreakdown(s.now, s.waits...), failing: s.failing, impactFactor: 1,
 		impact: []run.Felt{{What: "p50(put)", Before: s.before, Now: s.now, Unit: "ns"}},
 	}
 	f.now.otherProcessCPUs = 1 // without competing processes, a run-queue wait would be ignored
-	if s.confined != "" {
-		f.now.nodes[s.confined].allowedCPUs = 1
+	if s.cpuLimitedNode != "" {
+		f.now.nodes[s.cpuLimitedNode].allowedCPUs = 1
 	}
 	if s.before > 0 {
-		f.before = sketchAccount(s.before, s.usual...)
+		f.before = buildBreakdown(s.before, s.baselineWaits...)
 		f.baselines = []span{secs(0, 9)}
 		f.followerWait = f.slowFollowerWait()
 	}
 	if !s.noImpact {
 		f.impactFactor = 2
 	}
-	if s.traced != "" {
+	if s.tracedState != "" {
 		walk := &callGraphWalk{clusterTraffic: &clusterTraffic{}}
-		cost := siteCost{
-			costSite: costSite{state: s.traced, node: "n1"}, ns: s.now - s.before,
+		cost := siteDelay{
+			delaySite: delaySite{state: s.tracedState, node: "n1"}, ns: s.now - s.before,
 			waits: []measuredWait{{}}, callPath: []string{clientEnd, "n1"},
 		}
 		f.requests = &requestAnalysis{
-			now: walk, before: walk, latency: [2]float64{s.now, s.before}, costs: []siteCost{cost},
+			now: walk, before: walk, latency: [2]float64{s.now, s.before}, delays: []siteDelay{cost},
 		}
 	}
 	return f
@@ -102,7 +102,7 @@ func raisedDuring(state run.State, node string, s span) []waitEpisode {
 	return []waitEpisode{{cause: cause{state, node}, span: s}}
 }
 
-// raisedAllAlong returns a list of one episode, which covers the period of any [sketchedFinding].
-func raisedAllAlong(state run.State, node string) []waitEpisode {
-	return raisedDuring(state, node, allAlong)
+// raisedForEntireRun returns a list of one episode, which covers the period of any [findingSpec].
+func raisedForEntireRun(state run.State, node string) []waitEpisode {
+	return raisedDuring(state, node, entireRun)
 }

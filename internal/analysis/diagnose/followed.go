@@ -12,8 +12,8 @@ type requestAnalysis struct {
 	now, before *callGraphWalk // before is nil without a baseline
 	// latency is the mean request latency seen by the clients, in ns. Index 0 is the period, and index 1 its baseline.
 	latency          [2]float64
-	costs            []siteCost // sorted by increase over the baseline, largest first
-	droppedLongPolls bool       // whether an [Inspection] excluded long polls
+	delays           []siteDelay // sorted by increase over the baseline, largest first
+	droppedLongPolls bool        // whether an [Inspection] excluded long polls
 }
 
 // Reasons why a diagnosis used node metrics instead of the traced requests.
@@ -40,7 +40,7 @@ func (s span) withoutEdges() span {
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
-	read := func(s span, a *timeAccount) *clusterTraffic {
+	read := func(s span, a *timeBreakdown) *clusterTraffic {
 		t := collectTraffic(o.requests, s.withoutEdges())
 		t.codecShare = codecShares(a.export())
 		t.links = (&period{observed: o, span: s}).readLinks()
@@ -58,13 +58,13 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		now.dropLongPolls(before)
 		before.dropLongPolls(before)
 	}
-	r := &requestAnalysis{now: now.walkCallGraph(serverLoads(now, before), isFromClient)}
+	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
 	if before != nil && 2*r.now.latency*r.now.requestRate < o.meanOpsInFlight(now.span) {
 		now.addHangingRequests(isResourceWait)
-		r.now = now.walkCallGraph(serverLoads(now, before), isFromClient)
+		r.now = now.walkCallGraph(nodeLoads(now, before), isFromClient)
 	}
 	if before != nil {
-		r.before = before.walkCallGraph(r.now.servers, isFromClient)
+		r.before = before.walkCallGraph(r.now.loads, isFromClient)
 	}
 	for i, d := range []*callGraphWalk{r.now, r.before} {
 		if d == nil {
@@ -87,7 +87,7 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		}
 		r.latency[i] = max(seen, d.latency)
 	}
-	r.costs = r.now.costsComparedWith(r.before)
+	r.delays = r.now.delaysComparedWith(r.before)
 	return r, reasonMetricsExplainMore
 }
 
@@ -111,28 +111,28 @@ func (o *Observations) meanOpsInFlight(s span) (n float64) {
 // baseline.
 func (r *requestAnalysis) addedLatency() float64 {
 	risen := 0.0
-	for _, c := range r.costs {
+	for _, c := range r.delays {
 		risen += max(c.increase(), 0)
 	}
 	return max(r.latency[0]-r.latency[1], risen)
 }
 
-func (r *requestAnalysis) latencyShare(c siteCost) float64 {
+func (r *requestAnalysis) latencyShare(c siteDelay) float64 {
 	return safeDiv(c.increase(), r.addedLatency())
 }
 
 // mainDelays returns the delays that explain a large part of the latency, merged so that there is one for each
 // combination of cause, node and peer. r may be nil.
-func (r *requestAnalysis) mainCosts() (out []siteCost) {
+func (r *requestAnalysis) mainDelays() (out []siteDelay) {
 	if r == nil || r.latency[0] < (1+minImpact/2)*r.latency[1] {
 		return nil
 	}
-	for _, c := range r.costs {
+	for _, c := range r.delays {
 		if c.state == run.Unexplained || c.increase() <= 0 {
 			continue
 		}
-		i := slices.IndexFunc(out, func(x siteCost) bool {
-			return culpritOf(x.state) == culpritOf(c.state) && x.node == c.node && x.peer == c.peer
+		i := slices.IndexFunc(out, func(x siteDelay) bool {
+			return rootCauseOf(x.state) == rootCauseOf(c.state) && x.node == c.node && x.peer == c.peer
 		})
 		if i < 0 {
 			out = append(out, c)
@@ -143,28 +143,28 @@ func (r *requestAnalysis) mainCosts() (out []siteCost) {
 		out[i].inferredNS += c.inferredNS
 		out[i].waits = slices.Concat(out[i].waits, c.waits)
 	}
-	slices.SortStableFunc(out, func(a, b siteCost) int { return cmp.Compare(b.increase(), a.increase()) })
+	slices.SortStableFunc(out, func(a, b siteDelay) int { return cmp.Compare(b.increase(), a.increase()) })
 	// If the same cause delays requests at many nodes, report it at the worst node, even if that node's share alone is
 	// small.
 	sameStateShare := 0.0
 	for _, c := range out {
 		sameStateShare += r.latencyShare(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
 	}
-	return slices.DeleteFunc(slices.Clone(out), func(c siteCost) bool {
-		return r.latencyShare(c) < minMainShare && (c.costSite != out[0].costSite || sameStateShare < 2*minMainShare)
+	return slices.DeleteFunc(slices.Clone(out), func(c siteDelay) bool {
+		return r.latencyShare(c) < minMainShare && (c.delaySite != out[0].delaySite || sameStateShare < 2*minMainShare)
 	})
 }
 
-// culpritOf returns the name of the cause to report for a state. It extends [culpritByState] with the states that only
+// rootCauseOf returns the name of the cause to report for a state. It extends [rootCauseByState] with the states that only
 // traced requests show.
-func culpritOf(state run.State) string {
+func rootCauseOf(state run.State) string {
 	switch state {
 	case run.AsleepInProgram:
 		return run.CulpritBlocked
 	case run.Queued:
 		return run.CulpritOverload
 	}
-	return culpritByState[state]
+	return rootCauseByState[state]
 }
 
 // statesHiddenFromRequests are the states that traced requests cannot identify. GC and codecs appear as CPU time,
@@ -174,7 +174,7 @@ var statesHiddenFromRequests = []run.State{run.Exited, run.NotRunning, run.OnMem
 // usesTracedRequests reports whether the slowdown is explained from the traced requests. Node metrics are used instead
 // if they show a cause that the requests cannot show.
 func (f *finding) usesTracedRequests() bool {
-	named := f.requests.mainCosts()
+	named := f.requests.mainDelays()
 	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {
 		return false
 	}
@@ -196,7 +196,7 @@ func (f *finding) usesTracedRequests() bool {
 		return w.state == run.OnMemory && !w.isReclaim()
 	case lead.state == run.OnDownstream: // the peer's requests were not traced
 		return w.node != lead.peer && (w.state != run.OnLink || w.ns < total/2)
-	case culpritByState[w.state] == culpritOf(lead.state) && sameNode:
+	case rootCauseByState[w.state] == rootCauseOf(lead.state) && sameNode:
 		return true
 	case w.cannotBeNoise && w.state != run.OnLink && sameNode && slices.Contains(hostStates, lead.state):
 		return false
@@ -213,7 +213,7 @@ func (f *finding) requestsProveSlowdown() bool {
 	if f.before == nil || !f.usesTracedRequests() || f.latencyRatio() < 1+minImpact {
 		return false
 	}
-	lead := f.requests.mainCosts()[0]
+	lead := f.requests.mainDelays()[0]
 	if lead.increase() < 2*minAddedWait || f.requests.latencyShare(lead) < 0.5 || lead.state == run.Runnable {
 		return false
 	}
@@ -232,8 +232,8 @@ func (r *requestAnalysis) filterRuledOut(byMeters []run.RuledOut, suspects []run
 	const small = 0.05
 	shares := map[string]float64{}
 	attributed := 0.0
-	for _, c := range r.costs {
-		shares[culpritOf(c.state)] += max(r.latencyShare(c), 0)
+	for _, c := range r.delays {
+		shares[rootCauseOf(c.state)] += max(r.latencyShare(c), 0)
 		if c.state != run.Unexplained && 2*c.inferredNS < c.ns {
 			attributed += max(r.latencyShare(c), 0)
 		}
@@ -251,7 +251,7 @@ func (r *requestAnalysis) filterRuledOut(byMeters []run.RuledOut, suspects []run
 
 // replaceEstimatedBreakdowns replaces each estimated time breakdown of the report with the breakdown measured from the
 // traced requests.
-func (r *requestAnalysis) fillAccounts(accounts []run.Account, selects requestSelector) {
+func (r *requestAnalysis) replaceEstimatedBreakdowns(accounts []run.Account, selects requestSelector) {
 	for i, d := range []*callGraphWalk{r.now, r.before}[:len(accounts)] {
 		a := &accounts[i]
 		a.Source = run.FromSockets

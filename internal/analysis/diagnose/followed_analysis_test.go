@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSpanLosesItsEdgesFromSixScanWindowsOn(t *testing.T) {
+func TestOnlyLongSpanIsTrimmedAtBothEnds(t *testing.T) {
 	assertAlike(t, "3 s", span{0, 3e9}.withoutEdges(), span{0.5e9, 2.5e9})
 	assertAlike(t, "less", span{1, 3e9}.withoutEdges(), span{1, 3e9})
 }
@@ -22,7 +22,7 @@ func TestResourceWaitsExcludeSleeps(t *testing.T) {
 	}
 }
 
-func TestOpsInFlightCountInTheSpanInWhichTheyWereSent(t *testing.T) {
+func TestOperationsInFlightAreCountedBySendTime(t *testing.T) {
 	o := &Observations{maxLatency: 1e9, ops: []packedOp{
 		timedOp(history.Put, 0.9e9, 0.9e9, 1.4e9), // sent before the span
 		timedOp(history.Put, 1e9, 1e9, 1.25e9),
@@ -52,7 +52,7 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 	work := flowOf(4, 4, "disk")
 	poll := flowOf(1, 5, "blocked/message")
 	hanging := during(work)
-	hanging[0].Unfinished = []run.RequestTotals{clientGroup(8, 1000, "disk")}
+	hanging[0].Unfinished = []run.RequestTotals{requestsFromClients(8, 1000, "disk")}
 	first := func(samples int) []run.RequestSample { return during(flowOf(1, 4, "disk"))[:3*samples] } // 3 nodes
 	for _, tt := range []struct {
 		name       string
@@ -107,7 +107,7 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 			}
 			o.ops = append(o.ops, timedOp(history.Put, at, at, at+latency))
 		}
-		f := findingBetween(clusterAccount(1, nil), clusterAccount(1, nil))
+		f := findingBetween(clusterBreakdown(1, nil), clusterBreakdown(1, nil))
 		f.baselineSpan = baseline
 		if tt.noBaseline {
 			f.before = nil
@@ -122,54 +122,54 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 	}
 }
 
-func TestRequestAnalysisIncludesLinksAndCodecs(t *testing.T) {
-	f := findingBetween(nil, clusterAccount(1, readingsAt{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
+func TestRequestAnalysisIncludesLinksAndSerialization(t *testing.T) {
+	f := findingBetween(nil, clusterBreakdown(1, measurementsByMeter{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
 	o := &Observations{
 		requests: requestSamplesOf(f.span, flowOf(4, 4, "cpu")),
 		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6)}},
 	}
 	r, _ := o.analyzeRequests(f)
-	assertAlike(t, "costs", timesOfWalk(r.now),
+	assertAlike(t, "costs", timeBySiteOf(r.now),
 		timeBySite{{run.InCodec, "n1", ""}: 4e6, {run.OnLink, "n1", clientEnd}: 1e6})
 }
 
 // delayAt returns a delay that consists of one wait of ns, and that the baseline did not have.
-func costAt(state run.State, node, peer string, ns float64) siteCost {
-	return siteCost{costSite: costSite{state, node, peer}, ns: ns, waits: []measuredWait{{ns: ns}}}
+func delayAt(state run.State, node, peer string, ns float64) siteDelay {
+	return siteDelay{delaySite: delaySite{state, node, peer}, ns: ns, waits: []measuredWait{{ns: ns}}}
 }
 
 // inferredDelay returns c with the given fraction of its time marked as a guess.
-func inferredCost(c siteCost, share float64) siteCost {
+func inferredDelay(c siteDelay, share float64) siteDelay {
 	c.inferredNS = share * c.ns
 	return c
 }
 
 // tenMillisecondsAdded returns an analysis in which the latency rose from 1 ms to 11 ms.
-func tenMillisecondsAdded(costs ...siteCost) *requestAnalysis {
-	return &requestAnalysis{latency: [2]float64{11e6, 1e6}, costs: costs}
+func tenMillisecondsAdded(costs ...siteDelay) *requestAnalysis {
+	return &requestAnalysis{latency: [2]float64{11e6, 1e6}, delays: costs}
 }
 
 // A delay that fell must not offset the delays that rose.
-func TestAddedLatencyIsAtLeastTheSumOfTheRisenCosts(t *testing.T) {
-	fallen := siteCost{baselineNS: 5e6}
-	assertAlike(t, "costs explain a part", tenMillisecondsAdded(siteCost{ns: 4e6}).addedLatency(), 10e6)
-	assertAlike(t, "another cost fell", tenMillisecondsAdded(siteCost{ns: 15e6}, fallen).addedLatency(), 15e6)
+func TestAddedLatencyCoversAllIncreasedDelays(t *testing.T) {
+	fallen := siteDelay{baselineNS: 5e6}
+	assertAlike(t, "costs explain a part", tenMillisecondsAdded(siteDelay{ns: 4e6}).addedLatency(), 10e6)
+	assertAlike(t, "another cost fell", tenMillisecondsAdded(siteDelay{ns: 15e6}, fallen).addedLatency(), 15e6)
 }
 
-func TestMainCostsExplainAQuarterOfTheAddedLatency(t *testing.T) {
-	disk := func(node string, ns float64) siteCost { return costAt(run.InDisk, node, "", ns) }
-	runnable := func(node string, ns float64) siteCost { return costAt(run.Runnable, node, "", ns) }
-	link := func(peer string, ns float64) siteCost { return costAt(run.OnLink, "n1", peer, ns) }
-	lock := costAt(run.OnLocks, "n1", "", 2e6)
-	unchangedCPU := costAt(run.OnCPU, "n1", "", 1e6)
+func TestMainDelayMustExplainQuarterOfAddedLatency(t *testing.T) {
+	disk := func(node string, ns float64) siteDelay { return delayAt(run.InDisk, node, "", ns) }
+	runnable := func(node string, ns float64) siteDelay { return delayAt(run.Runnable, node, "", ns) }
+	link := func(peer string, ns float64) siteDelay { return delayAt(run.OnLink, "n1", peer, ns) }
+	lock := delayAt(run.OnLocks, "n1", "", 2e6)
+	unchangedCPU := delayAt(run.OnCPU, "n1", "", 1e6)
 	unchangedCPU.baselineNS = 1e6
-	type costs = []siteCost
+	type costs = []siteDelay
 	for _, tt := range []struct {
 		name      string
 		all, want costs
 	}{
 		{"a quarter", costs{disk("n1", 2.5e6), lock}, costs{disk("n1", 2.5e6)}},
-		{"unexplained time", costs{costAt(run.Unexplained, "n1", "", 10e6)}, nil},
+		{"unexplained time", costs{delayAt(run.Unexplained, "n1", "", 10e6)}, nil},
 		{"an unchanged cost is not merged", costs{runnable("n1", 5e6), unchangedCPU}, costs{runnable("n1", 5e6)}},
 		{"two nodes", costs{disk("n1", 5e6), disk("n2", 4e6)}, costs{disk("n1", 5e6), disk("n2", 4e6)}},
 		{"two peers", costs{link("n2", 5e6), link("n3", 4e6)}, costs{link("n2", 5e6), link("n3", 4e6)}},
@@ -181,25 +181,25 @@ func TestMainCostsExplainAQuarterOfTheAddedLatency(t *testing.T) {
 		{"they add up only with another state", costs{disk("n1", 2e6), disk("n2", 2e6), lock}, nil},
 		{"run queues do not add up", costs{runnable("n1", 2e6), runnable("n2", 2e6), runnable("n3", 2e6)}, nil},
 	} {
-		assertAlike(t, tt.name, tenMillisecondsAdded(tt.all...).mainCosts(), tt.want)
+		assertAlike(t, tt.name, tenMillisecondsAdded(tt.all...).mainDelays(), tt.want)
 	}
 }
 
 func TestMainCostsMergeTheStatesOfOneCause(t *testing.T) {
-	disk := costAt(run.InDisk, "n1", "", 4e6)
-	cpu := siteCost{costSite: costSite{run.OnCPU, "n1", ""}, ns: 4e6, baselineNS: 1e6, inferredNS: 1e6}
-	runnable := costAt(run.Runnable, "n1", "", 2.5e6)
+	disk := delayAt(run.InDisk, "n1", "", 4e6)
+	cpu := siteDelay{delaySite: delaySite{run.OnCPU, "n1", ""}, ns: 4e6, baselineNS: 1e6, inferredNS: 1e6}
+	runnable := delayAt(run.Runnable, "n1", "", 2.5e6)
 	runnable.baselineNS, runnable.inferredNS = 0.5e6, 2e6
-	merged := siteCost{costSite: cpu.costSite, ns: 6.5e6, baselineNS: 1.5e6, inferredNS: 3e6, waits: runnable.waits}
-	assertAlike(t, "costs", tenMillisecondsAdded(disk, cpu, runnable).mainCosts(), []siteCost{merged, disk})
-	assertAlike(t, "the only cause", tenMillisecondsAdded(cpu, runnable).mainCosts(), []siteCost{merged})
+	merged := siteDelay{delaySite: cpu.delaySite, ns: 6.5e6, baselineNS: 1.5e6, inferredNS: 3e6, waits: runnable.waits}
+	assertAlike(t, "costs", tenMillisecondsAdded(disk, cpu, runnable).mainDelays(), []siteDelay{merged, disk})
+	assertAlike(t, "the only cause", tenMillisecondsAdded(cpu, runnable).mainDelays(), []siteDelay{merged})
 }
 
 // The latency must rise by at least 15 %.
 func TestMainCostsNeedARiseOfFifteenPercent(t *testing.T) {
 	for latency, want := range map[float64]int{1.14: 0, 1.15: 1} {
-		r := &requestAnalysis{latency: [2]float64{latency, 1}, costs: []siteCost{costAt(run.InDisk, "n1", "", 1)}}
-		if got := len(r.mainCosts()); got != want {
+		r := &requestAnalysis{latency: [2]float64{latency, 1}, delays: []siteDelay{delayAt(run.InDisk, "n1", "", 1)}}
+		if got := len(r.mainDelays()); got != want {
 			t.Errorf("%v times the latency: got %d costs, want %d", latency, got, want)
 		}
 	}
@@ -207,37 +207,39 @@ func TestMainCostsNeedARiseOfFifteenPercent(t *testing.T) {
 
 // tracedSlowdown returns a slowdown from 1 ms to 11 ms, with the given node measurements and one delay in the traced
 // requests.
-func tracedSlowdown(readings readingsAt, lead siteCost) *finding {
-	f := findingBetween(clusterAccount(1e6, nil), clusterAccount(11e6, readings))
+func tracedSlowdown(measured measurementsByMeter, lead siteDelay) *finding {
+	f := findingBetween(clusterBreakdown(1e6, nil), clusterBreakdown(11e6, measured))
 	f.requests = tenMillisecondsAdded(lead)
 	return f
 }
 
 // Node metrics are used if they show a cause that the traced requests cannot show.
-func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
-	at := func(state run.State, node string) siteCost { return costAt(state, node, "", 10e6) }
-	meter := func(name string) readingsAt { return leaderWait(name, 8e6) }
-	busy := func(name string) readingsAt { return readingsAt{{"n1", name}: busyReading(8e6, 0.9)} }
+func TestChoiceBetweenNodeMetricsAndTracedRequests(t *testing.T) {
+	at := func(state run.State, node string) siteDelay { return delayAt(state, node, "", 10e6) }
+	meter := func(name string) measurementsByMeter { return leaderWait(name, 8e6) }
+	busy := func(name string) measurementsByMeter {
+		return measurementsByMeter{{"n1", name}: busyMeasurement(8e6, 0.9)}
+	}
 	asleep, cpu, disk := at(run.AsleepInProgram, "n1"), at(run.OnCPU, "n1"), at(run.InDisk, "n1")
-	callToDB := costAt(run.OnDownstream, "n1", "db", 10e6)
-	guessed := inferredCost(asleep, 0.75)
+	callToDB := delayAt(run.OnDownstream, "n1", "db", 10e6)
+	guessed := inferredDelay(asleep, 0.75)
 	lockHeldForClient := at(run.OnLocks, "n1")
 	lockHeldForClient.waits[0].WakerWhy = run.WhyClient
-	allDisks := readingsAt{
-		{"n1", fsyncCallMeter}: waitReading(8e6),
-		{"n2", fsyncCallMeter}: waitReading(8e6),
-		{"n3", fsyncCallMeter}: waitReading(8e6),
+	allDisks := measurementsByMeter{
+		{"n1", fsyncCallMeter}: waitMeasurement(8e6),
+		{"n2", fsyncCallMeter}: waitMeasurement(8e6),
+		{"n3", fsyncCallMeter}: waitMeasurement(8e6),
 	}
 	const requests, metrics = true, false
 	// The metrics are those of n1.
 	for _, tt := range []struct {
 		name     string
-		readings readingsAt
-		lead     siteCost
+		readings measurementsByMeter
+		lead     siteDelay
 		want     bool
 	}{
 		{"no metric shows a wait", nil, asleep, requests},
-		{"no main cost", nil, costAt(run.AsleepInProgram, "n1", "", 1e6), metrics},
+		{"no main cost", nil, delayAt(run.AsleepInProgram, "n1", "", 1e6), metrics},
 		{"a flood loads the host", busy(floodMeter), asleep, metrics},
 		{"the node exited", meter(exitMeter), asleep, metrics},
 		{"another node exited", meter(exitMeter), at(run.AsleepInProgram, "n2"), requests},
@@ -256,19 +258,19 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 		{"a codec does not look like a link", meter(codecStackMeter), at(run.OnLink, "n1"), requests},
 
 		{"the node was stopped", meter(stopMeter), asleep, metrics},
-		{"the other end of the link was stopped", meter(stopMeter), costAt(run.OnLink, "n2", "n1", 10e6), metrics},
+		{"the other end of the link was stopped", meter(stopMeter), delayAt(run.OnLink, "n2", "n1", 10e6), metrics},
 		{"another node was stopped", meter(stopMeter), at(run.AsleepInProgram, "n2"), requests},
 
 		{
-			"the untraced peer has a slow disk", meter(fsyncCallMeter), costAt(run.OnDownstream, "n2", "n1", 10e6),
+			"the untraced peer has a slow disk", meter(fsyncCallMeter), delayAt(run.OnDownstream, "n2", "n1", 10e6),
 			metrics,
 		},
 		{"its caller has a slow disk", meter(fsyncCallMeter), callToDB, requests},
 		{"the caller's link explains half", leaderWait(peerRTTMeter, 5e6), callToDB, metrics},
 		{"the caller's link explains less", leaderWait(peerRTTMeter, 4e6), callToDB, requests},
 
-		{"both show the same disk", meter(fsyncCallMeter), inferredCost(disk, 1), requests},
-		{"they show different disks", meter(fsyncCallMeter), inferredCost(at(run.InDisk, "n2"), 1), metrics},
+		{"both show the same disk", meter(fsyncCallMeter), inferredDelay(disk, 1), requests},
+		{"they show different disks", meter(fsyncCallMeter), inferredDelay(at(run.InDisk, "n2"), 1), metrics},
 
 		{"a quota looks like CPU time", meter(quotaMeter), cpu, metrics},
 		{"a quota on another node", meter(quotaMeter), at(run.OnCPU, "n2"), requests},
@@ -277,9 +279,9 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 		{"a disk does not look like CPU time", meter(fsyncCallMeter), cpu, requests},
 
 		{"the traced state is mostly a guess", meter(fsyncCallMeter), guessed, metrics},
-		{"half of it is a guess", meter(fsyncCallMeter), inferredCost(asleep, 0.5), requests},
-		{"requests explain half", meter(fsyncCallMeter), costAt(run.AsleepInProgram, "n1", "", 5e6), requests},
-		{"requests explain less", meter(fsyncCallMeter), costAt(run.AsleepInProgram, "n1", "", 4e6), metrics},
+		{"half of it is a guess", meter(fsyncCallMeter), inferredDelay(asleep, 0.5), requests},
+		{"requests explain half", meter(fsyncCallMeter), delayAt(run.AsleepInProgram, "n1", "", 5e6), requests},
+		{"requests explain less", meter(fsyncCallMeter), delayAt(run.AsleepInProgram, "n1", "", 4e6), metrics},
 		{"a slow link makes clients hold locks longer", meter(peerRTTMeter), lockHeldForClient, metrics},
 		{"a slow disk does not", meter(fsyncCallMeter), lockHeldForClient, requests},
 		{"a guess against possible noise", allDisks, guessed, requests},
@@ -291,29 +293,29 @@ func TestNodeMetricsOverrideTracedRequestsIfTheyShowMore(t *testing.T) {
 }
 
 // The store's own timings are better evidence, and so is a node that is down while requests fail.
-func TestTracedRequestsYieldToTheStoresOwnTimingAndToOutages(t *testing.T) {
+func TestKernelTracingIsIgnoredIfBetterEvidenceExists(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*finding)
 	}{
-		{"the store has trace records", func(f *finding) { f.now.stages = &stageAccount{} }},
+		{"the store has trace records", func(f *finding) { f.now.stages = &stageTimes{} }},
 		{"the store times itself", func(f *finding) { f.targetIsInstrumented = true }},
 		{"requests fail while another node is down", func(f *finding) { f.failing = true }},
 	} {
-		f := tracedSlowdown(leaderWait(exitMeter, 8e6), costAt(run.AsleepInProgram, "n2", "", 10e6))
+		f := tracedSlowdown(leaderWait(exitMeter, 8e6), delayAt(run.AsleepInProgram, "n2", "", 10e6))
 		tt.change(f)
 		assertAlike(t, tt.name, f.usesTracedRequests(), false)
 	}
 }
 
-func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
-	sleep := func(ns float64) siteCost { return costAt(run.AsleepInProgram, "n1", "", ns) }
-	disk := func(before, now float64) siteCost {
-		return siteCost{costSite: costSite{run.InDisk, "n1", ""}, ns: now, baselineNS: before}
+func TestTracedSlowdownMustExceedHostNoise(t *testing.T) {
+	sleep := func(ns float64) siteDelay { return delayAt(run.AsleepInProgram, "n1", "", ns) }
+	disk := func(before, now float64) siteDelay {
+		return siteDelay{delaySite: delaySite{run.InDisk, "n1", ""}, ns: now, baselineNS: before}
 	}
 	for _, tt := range []struct {
 		name string
-		lead siteCost
+		lead siteDelay
 		// added latency in ns, factor by which client latency rose, and length of the slowdown
 		added, ratio, seconds float64
 		want                  bool
@@ -329,9 +331,9 @@ func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
 		{"a sleep of 0.5 ms", sleep(0.5e6), 0.5e6, 11, 2, false},
 		{"the same for longer than noise lasts", sleep(0.5e6), 0.5e6, 11, 3, true},
 		{"a still shorter sleep", sleep(0.4e6), 0.4e6, 11, 3, false},
-		{"half of the sleep is a guess", inferredCost(sleep(10e6), 0.5), 10e6, 11, 2, true},
-		{"most of it is a guess", inferredCost(sleep(10e6), 0.75), 10e6, 11, 2, false},
-		{"the run queue", costAt(run.Runnable, "n1", "", 10e6), 10e6, 11, 3, false},
+		{"half of the sleep is a guess", inferredDelay(sleep(10e6), 0.5), 10e6, 11, 2, true},
+		{"most of it is a guess", inferredDelay(sleep(10e6), 0.75), 10e6, 11, 2, false},
+		{"the run queue", delayAt(run.Runnable, "n1", "", 10e6), 10e6, 11, 3, false},
 		{"a disk", disk(2e6, 12e6), 10e6, 11, 3, true},
 		{"a disk for as long as noise lasts", disk(2e6, 12e6), 10e6, 11, 2.5, false},
 		{"a disk that is only four times slower", disk(3e6, 12e6), 10e6, 11, 3, false},
@@ -350,7 +352,7 @@ func TestRequestsProveASlowdownOnlyIfNoiseCannotExplainIt(t *testing.T) {
 
 func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 	const network, disk = run.CulpritNetwork, run.CulpritDisk
-	sleep := func(ns float64) siteCost { return costAt(run.AsleepInProgram, "n1", "", ns) }
+	sleep := func(ns float64) siteDelay { return delayAt(run.AsleepInProgram, "n1", "", ns) }
 	for _, tt := range []struct {
 		name     string
 		requests *requestAnalysis
@@ -361,12 +363,12 @@ func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 		{"a sleep explains everything", tenMillisecondsAdded(sleep(10e6)), nil, []string{network, disk}},
 		{"the disk is a suspect", tenMillisecondsAdded(sleep(10e6)), []run.Suspect{{Culprit: disk}}, []string{network}},
 		{
-			"the disk has 5 %", tenMillisecondsAdded(sleep(9e6), costAt(run.InDisk, "n1", "", 0.5e6)), nil,
+			"the disk has 5 %", tenMillisecondsAdded(sleep(9e6), delayAt(run.InDisk, "n1", "", 0.5e6)), nil,
 			[]string{network},
 		},
 		{"only 90 % is attributed", tenMillisecondsAdded(sleep(9e6)), nil, []string{disk}},
-		{"half is a guess", tenMillisecondsAdded(inferredCost(sleep(10e6), 0.5)), nil, []string{disk}},
-		{"the time is unexplained", tenMillisecondsAdded(costAt(run.Unexplained, "n1", "", 10e6)), nil, []string{disk}},
+		{"half is a guess", tenMillisecondsAdded(inferredDelay(sleep(10e6), 0.5)), nil, []string{disk}},
+		{"the time is unexplained", tenMillisecondsAdded(delayAt(run.Unexplained, "n1", "", 10e6)), nil, []string{disk}},
 	} {
 		var got []string
 		for _, x := range tt.requests.filterRuledOut([]run.RuledOut{{Culprit: network}, {Culprit: disk}}, tt.suspects) {
@@ -376,12 +378,12 @@ func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 	}
 }
 
-func TestTracedBreakdownReplacesTheEstimateInEachAccount(t *testing.T) {
-	r := analysisOf(oneSecondOf(servedAt{"n1": {clientGroup(4, 1, "cpu")}}),
-		oneSecondOf(servedAt{"n1": {clientGroup(3, 1, "disk"), clientGroup(1, 9, "disk")}}))
+func TestTracedBreakdownReplacesEstimatedBreakdown(t *testing.T) {
+	r := analysisOf(oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(4, 1, "cpu")}}),
+		oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(3, 1, "disk"), requestsFromClients(1, 9, "disk")}}))
 	r.latency[0] = 4e6
 	got := []run.Account{{Source: run.FromKernel, Of: "writes"}, {}}
-	r.fillAccounts(got, isFromClient)
+	r.replaceEstimatedBreakdowns(got, isFromClient)
 	assertAlike(t, "accounts", got, []run.Account{
 		{
 			Source: run.FromSockets, Of: "round trips", Latency: 4e6,

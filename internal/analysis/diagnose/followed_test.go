@@ -313,7 +313,7 @@ func TestStackSamplesSplitRequestCPUIntoCodecAndOther(t *testing.T) {
 	seen := collectTraffic(requestSamplesOf(all, clientFlow(parsePart(39, "unread cpu"))), all)
 	node := run.NodeAccount{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.6, run.OnCPU: 0.2}}
 	seen.codecShare = codecShares(run.Account{Nodes: []run.NodeAccount{node}})
-	costs := seen.walkCallGraph(serverLoads(seen, nil), isFromClient).costsComparedWith(nil)
+	costs := seen.walkCallGraph(nodeLoads(seen, nil), isFromClient).delaysComparedWith(nil)
 	if len(costs) != 2 || costs[0].state != run.InCodec || math.Abs(costs[0].ns-30e6)+math.Abs(costs[1].ns-10e6) > 1 {
 		t.Errorf("got %+v, want 30 ms of serialization and 10 ms of other CPU time", costs)
 	}

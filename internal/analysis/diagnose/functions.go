@@ -20,7 +20,7 @@ func (l codeLocation) onCPU() bool { return strings.HasPrefix(l.kind, "on.") }
 
 // specificWaitKinds are the kinds of off-CPU stack that name a specific wait. Any other off-CPU stack of a thread that
 // is handling a request gets the kind "off.request".
-var kindsKeptInRequest = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
+var specificWaitKinds = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
 // classifyStack returns the kind of a stack and the function to report for it. For GC or a codec, that is the outermost
 // function of that work. Otherwise it is the innermost function of the program itself, which took the lock, called
@@ -30,7 +30,7 @@ func classifyStack(frames string, onCPU bool) codeLocation {
 	p := codeLocation{kind: "off." + kind}
 	if onCPU {
 		p.kind = "on." + kind
-	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(kindsKeptInRequest, p.kind) {
+	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(specificWaitKinds, p.kind) {
 		p.kind = "off.request"
 	} else if kind == run.StackIdle || kind == run.StackNetwork {
 		return p
@@ -114,7 +114,7 @@ func (o *Observations) largestIncrease(
 		for _, c := range baselines {
 			r.before += sumOf(line.valuesIn(c.from, c.to)) / before
 		}
-		numSamples := now * threadCountsPerSecond
+		numSamples := now * threadPollsPerSecond
 		if p.onCPU() {
 			numSamples = now * stacksPerSecond
 		}
@@ -130,9 +130,9 @@ func (o *Observations) largestIncrease(
 	return best, ok
 }
 
-// functionSignal returns evidence that names the function in which most of a cause's time is spent. It returns false if
+// functionEvidence returns evidence that names the function in which most of a cause's time is spent. It returns false if
 // the stack samples show no such function.
-func (o *Observations) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
+func (o *Observations) functionEvidence(c cause, s span, baselines []span) (run.Signal, bool) {
 	r, ok := o.largestIncrease(c.node, s, baselines,
 		func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
 	sig := run.Signal{

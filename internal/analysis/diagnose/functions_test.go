@@ -100,7 +100,7 @@ func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
 }
 
 // Kernel frames and marker frames are skipped.
-func TestStackOfARequestOrOfTheKernelIsNamedAfterTheProgram(t *testing.T) {
+func TestStackIsAttributedToFunctionOfProgram(t *testing.T) {
 	const condition = ";__x64_sys_futex;futex_wait;[condition]"
 	for _, tt := range []struct {
 		on     bool
@@ -128,7 +128,7 @@ func stackSeries(locations map[codeLocation]*series) *Observations {
 }
 
 // The function's thread time must double, and must rise by more than the sampling noise.
-func TestFunctionMustDoubleAndRiseByMoreThanSamplingNoise(t *testing.T) {
+func TestFunctionIsBlamedOnlyForSignificantIncrease(t *testing.T) {
 	first, second, unsampled := span{0, 0.1e9}, span{0.1e9, 0.2e9}, span{1e9, 2e9}
 	// Each stack sample polls the threads five times, so the sampling noise of a mean of 1.25 blocked threads is
 	// 2*sqrt(1.25/5) = 1.
@@ -150,12 +150,12 @@ func TestFunctionMustDoubleAndRiseByMoreThanSamplingNoise(t *testing.T) {
 		{"no samples in the period", codeLocation{"n1", "off.lock", "f"}, 0, 20, first, unsampled, false},
 	} {
 		o := stackSeries(map[codeLocation]*series{tt.at: gaugeFrom(0, tt.before, tt.now)})
-		_, ok := o.functionSignal(cause{run.OnLocks, "n1"}, tt.period, []span{tt.baseline})
+		_, ok := o.functionEvidence(cause{run.OnLocks, "n1"}, tt.period, []span{tt.baseline})
 		assertAlike(t, tt.name, ok, tt.want)
 	}
 }
 
-func TestFunctionSignalNamesTheLargestIncrease(t *testing.T) {
+func TestEvidenceNamesFunctionWithLargestIncrease(t *testing.T) {
 	o := stackSeries(map[codeLocation]*series{
 		{"n1", "off.lock", "a"}: gaugeFrom(0, 0, 4),
 		{"n1", "off.lock", "b"}: gaugeFrom(0, 1, 9),
@@ -165,13 +165,13 @@ func TestFunctionSignalNamesTheLargestIncrease(t *testing.T) {
 	now := span{0.1e9, 0.2e9}
 	// Repeat, so that a result that depends on the order of the map is noticed.
 	for i := 0; i < 20 && !t.Failed(); i++ {
-		got, _ := o.functionSignal(cause{run.OnLocks, "n1"}, now, []span{{0, 0.1e9}})
+		got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, []span{{0, 0.1e9}})
 		assertAlike(t, "with a baseline", got, run.Signal{
 			Name: "threads blocked in b", Node: "n1", Before: 1, Now: 9, Unit: "count",
 			Why: "the function with the largest increase in stack samples",
 		})
 	}
-	got, _ := o.functionSignal(cause{run.OnLocks, "n1"}, now, nil)
+	got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, nil)
 	assertAlike(t, "without a baseline", got, run.Signal{
 		Name: "CPU time in d", Node: "n1", Now: 10, Unit: "share", Why: "the function with the most stack samples",
 	})

@@ -48,48 +48,48 @@ const (
 	cpuTimeMeter    = "CPU time per request"
 )
 
-func meterCalled(name string) int {
+func meterIndexByName(name string) int {
 	return slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == name })
 }
 
 // measurementsByMeter holds measurements, keyed by node name and [stateMeter] name.
-type readingsAt map[[2]string]meterReading
+type measurementsByMeter map[[2]string]measurement
 
 // waitMeasurement returns a measurement that shows a wait of ns.
-func waitReading(ns float64) meterReading { return busyReading(ns, 0) }
+func waitMeasurement(ns float64) measurement { return busyMeasurement(ns, 0) }
 
-func busyReading(ns, utilization float64) meterReading {
-	return meterReading{known: true, value: ns, wait: ns, utilization: utilization}
+func busyMeasurement(ns, utilization float64) measurement {
+	return measurement{known: true, value: ns, wait: ns, utilization: utilization}
 }
 
 // leaderWait returns the measurements of a cluster whose only wait is on n1, and is measured by the named [stateMeter].
-func leaderWait(meter string, ns float64) readingsAt {
-	return readingsAt{{"n1", meter}: waitReading(ns)}
+func leaderWait(meter string, ns float64) measurementsByMeter {
+	return measurementsByMeter{{"n1", meter}: waitMeasurement(ns)}
 }
 
 // clusterBreakdown returns the time breakdown of writes from 2 s to 4 s that did not queue in the client. n1 is the
 // leader and gets all requests. n2 and n3 are followers.
-func clusterAccount(latency float64, readings readingsAt) *timeAccount {
-	a := &timeAccount{
+func clusterBreakdown(latency float64, measured measurementsByMeter) *timeBreakdown {
+	a := &timeBreakdown{
 		period: period{
 			span: span{2e9, 4e9}, leader: "n1", requestClass: 1, latency: latency, serviceTime: latency,
 		},
 		meanLatency: latency, meanServiceTime: latency,
-		nodeNames: []string{"n1", "n2", "n3"}, nodes: map[string]*nodeAccount{},
+		nodeNames: []string{"n1", "n2", "n3"}, nodes: map[string]*nodeBreakdown{},
 	}
 	for _, name := range a.nodeNames {
-		a.nodes[name] = &nodeAccount{role: roleFollower, readings: make([]meterReading, len(stateMeters))}
+		a.nodes[name] = &nodeBreakdown{role: roleFollower, measurements: make([]measurement, len(stateMeters))}
 	}
 	a.nodes["n1"].role = roleLeader
 	a.nodes["n1"].requestShare = 1
-	for at, r := range readings {
-		a.nodes[at[0]].readings[meterCalled(at[1])] = r
+	for at, r := range measured {
+		a.nodes[at[0]].measurements[meterIndexByName(at[1])] = r
 	}
 	return a
 }
 
 // findingBetween returns the finding for the period of now. before may be nil.
-func findingBetween(before, now *timeAccount) *finding {
+func findingBetween(before, now *timeBreakdown) *finding {
 	return &finding{slowdownCandidate: &slowdownCandidate{span: now.span}, before: before, now: now}
 }
 
@@ -111,8 +111,8 @@ func counterBySecond(growth ...float64) *series {
 	return s
 }
 
-// evenCounter returns a counter that grows at a fixed rate from 0 s to 10 s.
-func evenCounter(perSecond float64) *series {
+// constantRateCounter returns a counter that grows at a fixed rate from 0 s to 10 s.
+func constantRateCounter(perSecond float64) *series {
 	return counterBySecond(slices.Repeat([]float64{perSecond}, 10)...)
 }
 
@@ -130,8 +130,8 @@ func timedOp(kind history.Kind, due, call, end int64) packedOp {
 // parseWait returns the wait that text describes, in the syntax of [parsePart].
 func parseWait(text string) run.RequestWait { return parsePart(0, text).RequestWait }
 
-// servedGroup returns count equal requests to port 80. parts is the breakdown of one request.
-func servedGroup(caller string, count int64, parts ...run.RequestPart) run.RequestTotals {
+// requestsFromCaller returns count equal requests to port 80. parts is the breakdown of one request.
+func requestsFromCaller(caller string, count int64, parts ...run.RequestPart) run.RequestTotals {
 	g := run.RequestTotals{Port: "80", Caller: run.Endpoint{Node: caller}, Count: count, BucketLimitNS: 250e3}
 	for _, p := range parts {
 		g.Max += p.NS
@@ -145,16 +145,16 @@ func servedGroup(caller string, count int64, parts ...run.RequestPart) run.Reque
 	return g
 }
 
-// clientGroup returns count requests from the clients, each of which spends ms milliseconds in one wait.
-func clientGroup(count int64, ms float64, wait string) run.RequestTotals {
-	return servedGroup(clientEnd, count, parsePart(ms, wait))
+// requestsFromClients returns count requests from the clients, each of which spends ms milliseconds in one wait.
+func requestsFromClients(count int64, ms float64, wait string) run.RequestTotals {
+	return requestsFromCaller(clientEnd, count, parsePart(ms, wait))
 }
 
-// servedAt holds requests by the node that served them.
-type servedAt map[string][]run.RequestTotals
+// requestsByNode holds requests by the node that served them.
+type requestsByNode map[string][]run.RequestTotals
 
-// oneSecondOf returns the traffic of one second in which the given requests were served.
-func oneSecondOf(served servedAt) *clusterTraffic {
+// oneSecondOfTraffic returns the traffic of one second in which the given requests were served.
+func oneSecondOfTraffic(served requestsByNode) *clusterTraffic {
 	t := &clusterTraffic{span: span{0, 1e9}, nodes: map[string]*nodeTraffic{}}
 	for name, groups := range served {
 		t.nodes[name] = &nodeTraffic{tracedNS: 1e9, served: slices.Clone(groups)}
@@ -164,22 +164,22 @@ func oneSecondOf(served servedAt) *clusterTraffic {
 
 // analysisOf follows the clients' requests down the call graph. before may be nil.
 func analysisOf(before, now *clusterTraffic) *requestAnalysis {
-	r := &requestAnalysis{now: now.walkCallGraph(serverLoads(now, before), isFromClient)}
+	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
 	r.latency[0] = r.now.latency
 	if before != nil {
-		r.before = before.walkCallGraph(r.now.servers, isFromClient)
+		r.before = before.walkCallGraph(r.now.loads, isFromClient)
 		r.latency[1] = r.before.latency
 	}
-	r.costs = r.now.costsComparedWith(r.before)
+	r.delays = r.now.delaysComparedWith(r.before)
 	return r
 }
 
 // timeBySite holds the mean time of a client's request at each site, in ns.
-type timeBySite map[costSite]float64
+type timeBySite map[delaySite]float64
 
-func timesOfWalk(d *callGraphWalk) timeBySite {
+func timeBySiteOf(d *callGraphWalk) timeBySite {
 	out := timeBySite{}
-	for at, c := range d.costs {
+	for at, c := range d.delays {
 		out[at] = c.ns
 	}
 	return out

@@ -25,7 +25,7 @@ func TestLatencyMetricsAreNamedAfterWorkloadOperations(t *testing.T) {
 	}
 }
 
-func TestRequestClassPrefersWrites(t *testing.T) {
+func TestWritesAreAnalyzedUnlessReadsAreClearlyWorse(t *testing.T) {
 	reads := func(at, latency int64) []packedOp { return opsTaking(history.Get, 1, at, latency) }
 	writes := func(at, latency int64) []packedOp { return opsTaking(history.Put, 1, at, latency) }
 	for _, tt := range []struct {
@@ -44,14 +44,14 @@ func TestRequestClassPrefersWrites(t *testing.T) {
 	}
 }
 
-func TestRequestsOfLoadToolHaveNoClass(t *testing.T) {
+func TestLoadToolRequestsAreNeitherReadsNorWrites(t *testing.T) {
 	wantSame(t, "no operations", observedOps().className(0), "reads")
 	wantSame(t, "puts", observedOps(opsTaking(history.Put, 1, 0, 1)).className(1), "writes")
 	wantSame(t, "a load tool", observedOps(opsTaking(history.ToolRequest, 1, 0, 1)).className(1), "requests")
 }
 
 // An operation counts as offered when it is due, and as served when it succeeds.
-func TestOperationIsOfferedWhenDueAndServedWhenItSucceeds(t *testing.T) {
+func TestOfferedAndServedRates(t *testing.T) {
 	put := func(due, latency int64) []packedOp { return opsTaking(history.Put, 1, due, latency) }
 	failed := put(12e8, 1)
 	failed[0].bits &^= flagOK
@@ -70,7 +70,7 @@ func TestClientStatsAreComputedOnceForEachSpan(t *testing.T) {
 	wantSame(t, "second call", o.clientStatsIn(secs(0, 1)), want)
 }
 
-func TestClientMetricsSuitFirstListWithOperations(t *testing.T) {
+func TestClientMetricsDependOnWorkload(t *testing.T) {
 	for kind, want := range map[history.Kind][]string{
 		history.ToolRequest:  {"p50", "p99", "throughput"},
 		history.IntervalMean: {"mean", "throughput"},
@@ -126,7 +126,7 @@ func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
 }
 
 // The result is the median of the three nearest windows before the period or after it, whichever is worse.
-func TestTypicalValueIsWorseMedianOfThreeWindowsOnEachSide(t *testing.T) {
+func TestTypicalValueComesFromNearbyBaselineWindows(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		values []float64 // the fifth window is the period itself; 0 is an unknown value
@@ -155,7 +155,7 @@ func TestTypicalValueIsWorseMedianOfThreeWindowsOnEachSide(t *testing.T) {
 }
 
 // The windows are shortened until three fit, down to a minimum length.
-func TestComparisonWindowsShrinkUntilThreeFit(t *testing.T) {
+func TestShortBaselineIsSplitIntoShorterWindows(t *testing.T) {
 	for baseline, want := range map[span][]span{
 		secs(0, 12):   {secs(0, 4), secs(4, 8), secs(8, 12)},
 		secs(0, 7):    {secs(1, 3), secs(3, 5), secs(5, 7)},

@@ -137,8 +137,8 @@ func (e linkEnds) otherEnd(node string) (string, bool) {
 	return e[0], e[1] == node
 }
 
-func delayReading(l linkStats, known bool) meterReading {
-	return meterReading{
+func linkDelayMeasurement(l linkStats, known bool) measurement {
+	return measurement{
 		known: known, value: l.rtt(), wait: l.rtt(),
 		utilization: l.queueDelay / (l.rtt() + significantWait),
 	}
@@ -164,8 +164,8 @@ func (p nodePeriod) quorumLink(cost func(linkStats) float64) (linkStats, bool) {
 	return all[(len(all)-1)/2], true
 }
 
-func readPeerRTT(w nodePeriod) meterReading {
-	r := delayReading(w.quorumLink(linkStats.rtt))
+func readPeerRTT(w nodePeriod) measurement {
+	r := linkDelayMeasurement(w.quorumLink(linkStats.rtt))
 	if w.node == w.leader && w.latency > 0 && !w.fitsInLatency(r.wait) && w.observed.leaderIn(w.span) == w.leader {
 		r.wait = 0 // the leader responds without waiting for its peers, as with asynchronous replication
 	}
@@ -198,35 +198,35 @@ func (p *period) lostSegmentTimeShare(from, to string) float64 {
 
 // readBlackholed measures connections that lose segments although no probe packets are lost. If the leader loses
 // segments to a majority, its followers are not blamed.
-func readBlackholed(w nodePeriod) meterReading {
+func readBlackholed(w nodePeriod) measurement {
 	stuck := func(node string) float64 {
 		l, _ := nodePeriod{w.period, node}.quorumLink(func(l linkStats) float64 { return l.lostSegmentTimeShare })
 		return max(l.lostSegmentTimeShare, w.links[newLinkEnds(node, clientEnd)].lostSegmentTimeShare)
 	}
 	for _, l := range w.links {
 		if l.probesLost > 0 {
-			return meterReading{}
+			return measurement{}
 		}
 	}
 	share := stuck(w.node)
 	if share == 0 || (w.node != w.leader && w.leader != "" && stuck(w.leader) > 0) {
-		return meterReading{known: len(w.links) > 0}
+		return measurement{known: len(w.links) > 0}
 	}
-	return meterReading{known: true, value: share, utilization: 1, wait: share * minRetransmitTimeout}
+	return measurement{known: true, value: share, utilization: 1, wait: share * minRetransmitTimeout}
 }
 
-func readClientRTT(w nodePeriod) meterReading {
+func readClientRTT(w nodePeriod) measurement {
 	l, ok := w.links[newLinkEnds(w.node, clientEnd)]
-	return delayReading(l, ok)
+	return linkDelayMeasurement(l, ok)
 }
 
 // readCacheLink measures the link to the downstream cache and the cache's stalls. It applies only to the leader, which
 // writes through to the cache.
-func readCacheLink(w nodePeriod) meterReading {
+func readCacheLink(w nodePeriod) measurement {
 	if w.observed.nodes[cacheNode] == nil || w.node != w.leader {
-		return meterReading{}
+		return measurement{}
 	}
-	r := delayReading(w.links[newLinkEnds(w.node, cacheNode)], true)
+	r := linkDelayMeasurement(w.links[newLinkEnds(w.node, cacheNode)], true)
 	stalls := readStopped(nodePeriod{w.period, cacheNode})
 	r.wait += stalls.wait
 	r.utilization = max(r.utilization, stalls.utilization)
@@ -261,9 +261,9 @@ func (p nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) 
 
 // readPacketLoss measures the loss of probe packets. The wait is doubled because either packet of a request's round
 // trip may be lost.
-func readPacketLoss(w nodePeriod) meterReading {
+func readPacketLoss(w nodePeriod) measurement {
 	share, n := w.attributedLoss(func(l linkStats) (float64, float64) { return l.probesSent, l.probesLost })
-	return meterReading{
+	return measurement{
 		known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout,
 		utilization: min(0.5+2*share, 1),
 	}
@@ -271,25 +271,25 @@ func readPacketLoss(w nodePeriod) meterReading {
 
 // readRetransmissions measures retransmissions on the store's own connections, which reveal loss that is too rare for
 // the probes. Most segments are retransmitted long before the timeout.
-func readRetransmissions(w nodePeriod) meterReading {
+func readRetransmissions(w nodePeriod) measurement {
 	share, n := w.attributedLoss(func(l linkStats) (float64, float64) { return l.segments, l.retransmits })
 	if n == 0 {
-		return meterReading{}
+		return measurement{}
 	}
-	r := readingFromSamples(share, n, func(share float64) float64 { return share * minRetransmitTimeout / 2 })
+	r := measurementFromSamples(share, n, func(share float64) float64 { return share * minRetransmitTimeout / 2 })
 	r.utilization = 0.5
 	return r
 }
 
 // readReconnects measures how often a node reopened its connections to peers. Each reconnect counts as a short stall.
-func readReconnects(w nodePeriod) meterReading {
+func readReconnects(w nodePeriod) measurement {
 	opened := w.readRate("tcp.peer_opened")
 	conns, _ := w.series("tcp.peer_conns").mean(w.from, w.to)
 	if !opened.known || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
-		return meterReading{}
+		return measurement{}
 	}
 	stalled := opened.threadTime / max(conns, 1) * float64(sampleInterval)
-	return meterReading{
+	return measurement{
 		known: true, sampled: true, value: 1e9 * opened.threadTime, utilization: 0.5,
 		wait: stallWait(stalled),
 	}
@@ -297,13 +297,13 @@ func readReconnects(w nodePeriod) meterReading {
 
 // readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before
 // they reconnect, so the count of new connections would miss such a period.
-func readDisconnected(w nodePeriod) meterReading {
+func readDisconnected(w nodePeriod) measurement {
 	conns := w.series("tcp.peer_conns").valuesIn(w.from, w.to)
 	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
-		return meterReading{}
+		return measurement{}
 	}
 	share := 1 - fractionPositive(conns)
-	return meterReading{known: true, value: share, utilization: share, wait: stallWait(share)}
+	return measurement{known: true, value: share, utilization: share, wait: stallWait(share)}
 }
 
 // nsPerByte is the time to transmit one byte on a link of 10 Gbit/s, in ns.
@@ -312,26 +312,26 @@ const nsPerByte = 0.8
 // readOtherTraffic measures the bytes on the node's interfaces that are not the store's own. Like lost packets, they
 // are attributed only to the node with the most. The result is unknown if the links were not probed, because the node
 // may then share its interfaces with the whole host.
-func readOtherTraffic(w nodePeriod) meterReading {
+func readOtherTraffic(w nodePeriod) measurement {
 	bytes := func(node string) (foreign, own float64, ok bool) {
 		v := nodePeriod{w.period, node}
-		all := addReadings(v.readRate("tcp.interface_sent_bytes"), v.readRate("tcp.interface_received_bytes"))
-		own = addReadings(addReadings(v.readRate("tcp.peer_sent_bytes"), v.readRate("tcp.peer_received_bytes")),
-			addReadings(v.readRate("tcp.client_sent_bytes"), v.readRate("tcp.client_received_bytes"))).threadTime
+		all := addMeasurements(v.readRate("tcp.interface_sent_bytes"), v.readRate("tcp.interface_received_bytes"))
+		own = addMeasurements(addMeasurements(v.readRate("tcp.peer_sent_bytes"), v.readRate("tcp.peer_received_bytes")),
+			addMeasurements(v.readRate("tcp.client_sent_bytes"), v.readRate("tcp.client_received_bytes"))).threadTime
 		// the factor 4 allows for the headers and acknowledgements of small messages
 		return max(0, all.threadTime-4*own), own, all.known
 	}
 	foreign, own, ok := bytes(w.node)
 	if !ok || len(w.observed.probeSeries()) == 0 {
-		return meterReading{}
+		return measurement{}
 	}
 	for _, n := range w.observed.storeNodes() {
 		if more, _, _ := bytes(n); foreign > 0 && more > 1.2*foreign {
-			return meterReading{known: true}
+			return measurement{known: true}
 		}
 	}
 	load := foreign / (foreign + 10*own + 1e-3)
-	return meterReading{
+	return measurement{
 		known: true, value: 1e9 * foreign, utilization: load,
 		wait: w.workPerRequest(foreign * nsPerByte),
 	}

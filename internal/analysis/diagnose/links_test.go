@@ -21,7 +21,7 @@ func linkedPeriod(metrics metricsByNode, links statsByLink) *period {
 	return &period{observed: o, span: span{1e9, 3e9}, leader: "n1", links: links}
 }
 
-func TestProbeDestinationIsTakenOnlyFromDelayMetrics(t *testing.T) {
+func TestProbeDestinationIsParsedFromMetricName(t *testing.T) {
 	for name, want := range map[string]bool{"link.to_n2_ns": true, "link.to_n2_sent": false, "host.busy_ns": false} {
 		if to, ok := probeDestination(name); ok != want || (ok && to != "n2") {
 			t.Errorf("%s: got %q, %v, want %v", name, to, ok, want)
@@ -73,7 +73,7 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 		want   linkStats
 	}{
 		{name: "a lossy link", want: lossy},
-		{name: "all probes arrive", change: nodeMetrics{"link.to_n2_arrived": evenCounter(10)}, want: noProbeLost},
+		{name: "all probes arrive", change: nodeMetrics{"link.to_n2_arrived": constantRateCounter(10)}, want: noProbeLost},
 		{
 			name:   "probes from before the period arrive late",
 			change: nodeMetrics{"link.to_n2_arrived": counterBySecond(0, 20, 10, 10)}, want: noProbeLost,
@@ -86,7 +86,7 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 		{name: "the receiver was down", down: "n2", want: linkStats{probesSent: 20}},
 		{
 			name:   "one probe, and arrivals are not counted",
-			change: nodeMetrics{"link.to_n2_sent": evenCounter(0.5), "link.to_n2_arrived": nil},
+			change: nodeMetrics{"link.to_n2_sent": constantRateCounter(0.5), "link.to_n2_arrived": nil},
 			want:   linkStats{probesSent: 1},
 		},
 		{
@@ -96,8 +96,8 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 		},
 	} {
 		n1 := nodeMetrics{
-			"link.to_n2_sent": evenCounter(10), "link.to_n2_arrived": evenCounter(8),
-			"tcp.to_n2_segments": evenCounter(100), "tcp.to_n2_retrans": evenCounter(5),
+			"link.to_n2_sent": constantRateCounter(10), "link.to_n2_arrived": constantRateCounter(8),
+			"tcp.to_n2_segments": constantRateCounter(100), "tcp.to_n2_retrans": constantRateCounter(5),
 			"tcp.peer_lost": gaugeFrom(1e9, 1, 1, 1, 0),
 		}
 		maps.Copy(n1, tt.change)
@@ -107,10 +107,10 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 	}
 }
 
-func TestLinkToTheClientsUsesTheClientSockets(t *testing.T) {
+func TestClientLinkIsMeasuredFromClientSockets(t *testing.T) {
 	p := linkedPeriod(metricsByNode{"n1": {
-		"link.to_client_sent": evenCounter(10), "link.to_client_arrived": evenCounter(10),
-		"tcp.client_segments": evenCounter(100), "tcp.client_retrans": evenCounter(5),
+		"link.to_client_sent": constantRateCounter(10), "link.to_client_arrived": constantRateCounter(10),
+		"tcp.client_segments": constantRateCounter(100), "tcp.client_retrans": constantRateCounter(5),
 		"tcp.client_lost": gaugeFrom(1e9, 1, 1, 0, 0),
 	}}, nil)
 	assertAlike(t, "links", p.readLinks(), statsByLink{
@@ -118,7 +118,7 @@ func TestLinkToTheClientsUsesTheClientSockets(t *testing.T) {
 	})
 }
 
-func TestNodeCountsAsDownWithinAScanWindowOfThePeriod(t *testing.T) {
+func TestNodeCountsAsDownShortlyAfterItsDowntime(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		how  run.StallKind
@@ -135,17 +135,17 @@ func TestNodeCountsAsDownWithinAScanWindowOfThePeriod(t *testing.T) {
 	}
 }
 
-func TestLostSegmentsCountOnlyForAPeerThatIsAffected(t *testing.T) {
+func TestLostSegmentsAreAttributedToAffectedPeer(t *testing.T) {
 	lasting := gaugeFrom(1e9, 1, 1, 1, 0)
 	for _, tt := range []struct {
 		name                     string
 		lost, resent, lostAtPeer *series
 		want                     float64
 	}{
-		{"segments to the peer were retransmitted", lasting, evenCounter(5), nil, 0.5},
-		{"each loss was repaired before the next sample", gaugeFrom(1e9, 1, 0, 1, 0), evenCounter(5), nil, 0},
-		{"the loss lasts to the end", gaugeFrom(1e9, 0, 0, 1, 1), evenCounter(5), nil, 0.25},
-		{"none to this peer was retransmitted", lasting, evenCounter(0), lasting, 0},
+		{"segments to the peer were retransmitted", lasting, constantRateCounter(5), nil, 0.5},
+		{"each loss was repaired before the next sample", gaugeFrom(1e9, 1, 0, 1, 0), constantRateCounter(5), nil, 0},
+		{"the loss lasts to the end", gaugeFrom(1e9, 0, 0, 1, 1), constantRateCounter(5), nil, 0.25},
+		{"none to this peer was retransmitted", lasting, constantRateCounter(0), lasting, 0},
 		{"no counter, and the peer lost segments too", lasting, nil, lasting, 0.5},
 		{"no counter, and the peer lost none", lasting, nil, nil, 0},
 	} {
@@ -157,7 +157,7 @@ func TestLostSegmentsCountOnlyForAPeerThatIsAffected(t *testing.T) {
 	}
 }
 
-func TestQuorumLinkCompletesAMajority(t *testing.T) {
+func TestSlowestLinkNeededForQuorumIsChosen(t *testing.T) {
 	links := statsByLink{
 		{"n1", "n2"}: {baseRTT: 40}, {"n1", "n3"}: {baseRTT: 10}, {"n1", "n4"}: {baseRTT: 30},
 		{"n1", "n5"}: {baseRTT: 20}, {"n2", "n3"}: {baseRTT: 1},
@@ -186,7 +186,7 @@ func TestQuorumLinkCompletesAMajority(t *testing.T) {
 	}
 }
 
-func TestPeerRTTIsNoWaitIfTheLeaderRepliesSooner(t *testing.T) {
+func TestPeerRTTIsIgnoredIfLeaderRepliesFaster(t *testing.T) {
 	for _, tt := range []struct {
 		name, node, leaderDuring string
 		latency, wantWait        float64
@@ -200,7 +200,7 @@ func TestPeerRTTIsNoWaitIfTheLeaderRepliesSooner(t *testing.T) {
 		p := linkedPeriod(metricsByNode{tt.leaderDuring: {"runtime.raft_role": gaugeFrom(1e9, 2)}},
 			statsByLink{{"n1", "n2"}: {baseRTT: 4e6, queueDelay: 5e6}})
 		p.latency = tt.latency
-		want := meterReading{known: true, value: 9e6, wait: tt.wantWait, utilization: 0.5}
+		want := measurement{known: true, value: 9e6, wait: tt.wantWait, utilization: 0.5}
 		assertAlike(t, tt.name, readPeerRTT(nodePeriod{p, tt.node}), want)
 	}
 }
@@ -209,53 +209,53 @@ func TestBlackholeIsBlamedOnTheLeaderBeforeItsFollowers(t *testing.T) {
 	stuck := linkStats{lostSegmentTimeShare: 0.5}
 	oneFollower := statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {}}
 	majority := statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: stuck}
-	blamed := meterReading{known: true, value: 0.5, utilization: 1, wait: 100e6}
-	healthy := meterReading{known: true}
+	blamed := measurement{known: true, value: 0.5, utilization: 1, wait: 100e6}
+	healthy := measurement{known: true}
 	for _, tt := range []struct {
 		name, node string
 		links      statsByLink
-		want       meterReading
+		want       measurement
 	}{
 		{"the only follower that loses segments", "n2", oneFollower, blamed},
 		{"the leader of that follower", "n1", oneFollower, healthy},
 		{"a leader that loses segments to a majority", "n1", majority, blamed},
 		{"a follower of that leader", "n2", majority, healthy},
 		{"the link to the clients", "n1", statsByLink{{clientEnd, "n1"}: stuck}, blamed},
-		{"probes are lost too", "n2", statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {probesLost: 1}}, meterReading{}},
-		{"no links were measured", "n1", nil, meterReading{}},
+		{"probes are lost too", "n2", statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {probesLost: 1}}, measurement{}},
+		{"no links were measured", "n1", nil, measurement{}},
 	} {
 		assertAlike(t, tt.name, readBlackholed(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
 	}
 }
 
-func TestCacheLinkAddsTheCachesStallsAtTheLeader(t *testing.T) {
+func TestStalledCacheDelaysOnlyLeader(t *testing.T) {
 	links := statsByLink{{cacheNode, "n1"}: {baseRTT: 2e6}, {cacheNode, "n2"}: {baseRTT: 2e6}}
 	p := linkedPeriod(metricsByNode{cacheNode: {"sched.stopped": gaugeFrom(1e9, 1, 0)}}, links)
 	// The cache is stopped half of the time. A request that arrives while it is stopped waits for a quarter of a sample
 	// interval.
-	want := meterReading{known: true, value: 14.5e6, wait: 14.5e6, utilization: 0.5}
+	want := measurement{known: true, value: 14.5e6, wait: 14.5e6, utilization: 0.5}
 	assertAlike(t, "the leader", readCacheLink(nodePeriod{p, "n1"}), want)
-	assertAlike(t, "a follower", readCacheLink(nodePeriod{p, "n2"}), meterReading{})
-	assertAlike(t, "no cache", readCacheLink(nodePeriod{linkedPeriod(nil, links), "n1"}), meterReading{})
+	assertAlike(t, "a follower", readCacheLink(nodePeriod{p, "n2"}), measurement{})
+	assertAlike(t, "no cache", readCacheLink(nodePeriod{linkedPeriod(nil, links), "n1"}), measurement{})
 }
 
 func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 	lost := func(n float64) linkStats { return linkStats{probesSent: 100, probesLost: n} }
 	aroundN2 := statsByLink{{"n1", "n2"}: lost(10), {"n2", "n3"}: lost(30), {"n1", "n3"}: lost(0)}
 	toLeader := statsByLink{{"n1", "n2"}: lost(20), {cacheNode, "n2"}: lost(50)}
-	blamed := meterReading{known: true, value: 0.2, wait: 80e6, utilization: 0.9}
-	healthy := meterReading{known: true, utilization: 0.5}
+	blamed := measurement{known: true, value: 0.2, wait: 80e6, utilization: 0.9}
+	healthy := measurement{known: true, utilization: 0.5}
 	for _, tt := range []struct {
 		name, node string
 		links      statsByLink
-		want       meterReading
+		want       measurement
 	}{
 		{"the common end of two lossy links", "n2", aroundN2, blamed},
 		{"the leader at the other end", "n1", aroundN2, healthy},
 		{"the leader in a tie", "n1", toLeader, blamed},
 		{"the follower in a tie, whose link to the cache is ignored", "n2", toLeader, healthy},
 		{"a tie between followers", "n2", statsByLink{{"n2", "n3"}: lost(20)}, blamed},
-		{"no probes", "n3", toLeader, meterReading{utilization: 0.5}},
+		{"no probes", "n3", toLeader, measurement{utilization: 0.5}},
 	} {
 		assertAlike(t, tt.name, readPacketLoss(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
 	}
@@ -264,51 +264,51 @@ func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 func TestRetransmissionWaitUsesALowerConfidenceBound(t *testing.T) {
 	p := linkedPeriod(nil, statsByLink{{"n1", "n2"}: {segments: 100, retransmits: 25}})
 	// The bound is 0.25 - 2*sqrt(0.25/100) = 0.15, and a retransmission takes 100 ms.
-	want := meterReading{known: true, sampled: true, value: 0.25, threadTime: 0.25, utilization: 0.5, wait: 15e6}
+	want := measurement{known: true, sampled: true, value: 0.25, threadTime: 0.25, utilization: 0.5, wait: 15e6}
 	assertAlike(t, "a quarter of the segments", readRetransmissions(nodePeriod{p, "n1"}), want)
-	assertAlike(t, "no segments", readRetransmissions(nodePeriod{p, "n3"}), meterReading{})
+	assertAlike(t, "no segments", readRetransmissions(nodePeriod{p, "n3"}), measurement{})
 }
 
 // Time without any connection is ignored too.
-func TestConnectionMetersAreUnknownWhileANodeIsDown(t *testing.T) {
-	n1 := nodeMetrics{"tcp.peer_opened": evenCounter(3), "tcp.peer_conns": gaugeFrom(1e9, 4, 4, 4, 0)}
+func TestReconnectsAreIgnoredWhileNodeIsDown(t *testing.T) {
+	n1 := nodeMetrics{"tcp.peer_opened": constantRateCounter(3), "tcp.peer_conns": gaugeFrom(1e9, 4, 4, 4, 0)}
 	p := linkedPeriod(metricsByNode{"n1": n1}, nil)
 	// Each of three connections is reopened once a second, and stalls for 100 ms.
 	assertAlike(t, "reconnects", readReconnects(nodePeriod{p, "n1"}),
-		meterReading{known: true, sampled: true, value: 3, utilization: 0.5, wait: 2.5e6})
+		measurement{known: true, sampled: true, value: 3, utilization: 0.5, wait: 2.5e6})
 	assertAlike(t, "time without connections", readDisconnected(nodePeriod{p, "n1"}),
-		meterReading{known: true, value: 0.25, utilization: 0.25, wait: 6.25e6})
-	assertAlike(t, "reconnects without metrics", readReconnects(nodePeriod{p, "n2"}), meterReading{})
-	assertAlike(t, "connections without metrics", readDisconnected(nodePeriod{p, "n2"}), meterReading{})
+		measurement{known: true, value: 0.25, utilization: 0.25, wait: 6.25e6})
+	assertAlike(t, "reconnects without metrics", readReconnects(nodePeriod{p, "n2"}), measurement{})
+	assertAlike(t, "connections without metrics", readDisconnected(nodePeriod{p, "n2"}), measurement{})
 
 	p.observed.stalls = downDuring("n3", p.span)
-	assertAlike(t, "reconnects while a peer is down", readReconnects(nodePeriod{p, "n1"}), meterReading{})
-	assertAlike(t, "connections while a peer is down", readDisconnected(nodePeriod{p, "n1"}), meterReading{})
+	assertAlike(t, "reconnects while a peer is down", readReconnects(nodePeriod{p, "n1"}), measurement{})
+	assertAlike(t, "connections while a peer is down", readDisconnected(nodePeriod{p, "n1"}), measurement{})
 
 	p.observed = &Observations{nodes: metricsByNode{"n1": n1}}
-	assertAlike(t, "connections of the only node", readDisconnected(nodePeriod{p, "n1"}), meterReading{})
+	assertAlike(t, "connections of the only node", readDisconnected(nodePeriod{p, "n1"}), measurement{})
 }
 
-func TestOtherTrafficIsAttributedToTheNodeWithTheMost(t *testing.T) {
+func TestUnrelatedTrafficIsBlamedOnNodeThatHasMost(t *testing.T) {
 	// Rates are in bytes per ns. n1's own traffic of 0.25 is multiplied by 4 to allow for headers, so it explains 1
 	// byte per ns on the interface.
-	blamed := meterReading{known: true, value: 5e9, utilization: 5 / (5 + 2.5 + 1e-3), wait: 4e6}
+	blamed := measurement{known: true, value: 5e9, utilization: 5 / (5 + 2.5 + 1e-3), wait: 4e6}
 	for _, tt := range []struct {
 		name       string
 		onN1, onN2 *series
 		probed     bool
-		want       meterReading
+		want       measurement
 	}{
-		{"only n1 has other traffic", evenCounter(6e9), nil, true, blamed},
-		{"n2 has a fifth more", evenCounter(6e9), evenCounter(6e9), true, blamed},
-		{"n2 has clearly more", evenCounter(6e9), evenCounter(7e9), true, meterReading{known: true}},
-		{"only n2 has other traffic", evenCounter(1e9), evenCounter(7e9), true, meterReading{known: true}},
-		{"only the store's own traffic", evenCounter(1e9), nil, true, meterReading{known: true}},
-		{"the links were not probed", evenCounter(6e9), nil, false, meterReading{}},
-		{"the interface was not measured", nil, nil, true, meterReading{}},
+		{"only n1 has other traffic", constantRateCounter(6e9), nil, true, blamed},
+		{"n2 has a fifth more", constantRateCounter(6e9), constantRateCounter(6e9), true, blamed},
+		{"n2 has clearly more", constantRateCounter(6e9), constantRateCounter(7e9), true, measurement{known: true}},
+		{"only n2 has other traffic", constantRateCounter(1e9), constantRateCounter(7e9), true, measurement{known: true}},
+		{"only the store's own traffic", constantRateCounter(1e9), nil, true, measurement{known: true}},
+		{"the links were not probed", constantRateCounter(6e9), nil, false, measurement{}},
+		{"the interface was not measured", nil, nil, true, measurement{}},
 	} {
 		p := linkedPeriod(metricsByNode{
-			"n1": {"tcp.interface_sent_bytes": tt.onN1, "tcp.peer_sent_bytes": evenCounter(0.25e9)},
+			"n1": {"tcp.interface_sent_bytes": tt.onN1, "tcp.peer_sent_bytes": constantRateCounter(0.25e9)},
 			"n2": {"tcp.interface_received_bytes": tt.onN2},
 		}, nil)
 		p.requestRate = 1e-6

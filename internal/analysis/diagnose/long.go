@@ -13,17 +13,17 @@ import (
 // Durations for the diagnosis of a long run, in ns.
 const (
 	longRunThreshold      = int64(300e9) // a longer run is diagnosed in chunks
-	firstStepLength       = int64(20e9)
-	minStepLength         = int64(5e9)
+	firstChunkLength      = int64(20e9)
+	minChunkLength        = int64(5e9)
 	carriedBaselineLength = int64(60e9) // how much baseline data is carried over from one chunk to the next
-	stepOverlap           = int64(5e9)  // the time at the end of a chunk that is diagnosed again with the next chunk
+	chunkOverlap          = int64(5e9)  // the time at the end of a chunk that is diagnosed again with the next chunk
 	sampleLookahead       = int64(3e9)  // how far beyond the end of a chunk samples are read
 )
 
 // A chunkedDiagnosis diagnoses a long run in consecutive chunks of time, in memory that does not grow with the run.
 // Each chunk is appended to the latest baseline, from which earlier slowdowns were removed. A chunk is kept short
 // relative to that baseline, so a slowdown that lasts for hours never becomes the baseline.
-type steppedDiagnosis struct {
+type chunkedDiagnosis struct {
 	*LiveBuffer
 	table             *history.Table
 	opt               Options
@@ -32,15 +32,15 @@ type steppedDiagnosis struct {
 	nextStackSample   func() (run.StackSample, bool)
 	nextRequestSample func() (run.RequestSample, bool)
 	stackCache        map[stackKey]codeLocation
-	nextStepEnd       int64 // time at which the next chunk ends
+	nextChunkEnd      int64 // time at which the next chunk ends
 	diagnosedUntil    int64 // slowdowns that start before this time are already in the slowdowns field
 	slowdowns         []*finding
-	lastStep          *finding // analysis of the last chunk; it gives the bottleneck if the run has no slowdown
+	lastChunk         *finding // analysis of the last chunk; it gives the bottleneck if the run has no slowdown
 }
 
 // diagnoseLongRun diagnoses a run in chunks of time. load is the span in which the run's operations were scheduled.
 func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
-	s := &steppedDiagnosis{
+	s := &chunkedDiagnosis{
 		LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load,
 		wholeRun: &Observations{fsys: fsys},
 	}
@@ -48,7 +48,7 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 	s.observed.start = load.from + warmUpTime
 	s.observed.end = load.from
 	s.diagnosedUntil = load.from
-	s.nextStepEnd = load.from + firstStepLength
+	s.nextChunkEnd = load.from + firstChunkLength
 	if err := s.wholeRun.readEvents(fsys); err != nil {
 		s.wholeRun.recordMissingData("events", err)
 	}
@@ -63,8 +63,8 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 			return nil
 		}
 		return func(t int64, v float64) {
-			for t > s.nextStepEnd+sampleLookahead && s.observed.end < load.to {
-				s.step()
+			for t > s.nextChunkEnd+sampleLookahead && s.observed.end < load.to {
+				s.diagnoseNextChunk()
 			}
 			line.add(t, v)
 		}
@@ -73,7 +73,7 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 		s.wholeRun.recordMissingData("telemetry", err)
 	}
 	for s.observed.end < load.to {
-		s.step()
+		s.diagnoseNextChunk()
 	}
 	s.wholeRun.ops = s.observed.ops
 	s.wholeRun.table = table
@@ -89,21 +89,21 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 		f.baselineSpan = nearestBaseline(baselines, f.span)
 		f.baselines = []span{f.baselineSpan}
 	}
-	return s.wholeRun.report(s.slowdowns, s.lastStep)
+	return s.wholeRun.report(s.slowdowns, s.lastChunk)
 }
 
 // diagnoseNextChunk diagnoses the data up to s.nextChunkEnd, and keeps the baseline for the following chunk.
-func (s *steppedDiagnosis) step() {
+func (s *chunkedDiagnosis) diagnoseNextChunk() {
 	o := s.observed
-	s.readNextStep()
-	w := s.stepObservations()
+	s.readNextChunk()
+	w := s.chunkObservations()
 	found := w.findSlowdowns()
 	if o.end >= s.loadSpan.to {
-		s.lastStep = w.analyzeWithoutBaseline(span{s.diagnosedUntil, o.end})
+		s.lastChunk = w.analyzeWithoutBaseline(span{s.diagnosedUntil, o.end})
 	}
 	diagnosedUntil := o.end
 	if o.end < s.loadSpan.to {
-		diagnosedUntil -= stepOverlap
+		diagnosedUntil -= chunkOverlap
 		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next chunk
 			if t.from < diagnosedUntil && t.to+baselineMargin > diagnosedUntil && t.from > s.diagnosedUntil &&
 				o.end-t.from < (s.diagnosedUntil-o.start)/2 {
@@ -121,21 +121,21 @@ func (s *steppedDiagnosis) step() {
 	}
 	s.keepBaseline(subtractSpans(span{o.start, diagnosedUntil}, busy), diagnosedUntil)
 	s.diagnosedUntil = diagnosedUntil
-	s.nextStepEnd = o.end + max(13*(diagnosedUntil-o.start)/10-(o.end-diagnosedUntil), minStepLength)
-	if s.nextStepEnd > s.loadSpan.to-minStepLength {
-		s.nextStepEnd = s.loadSpan.to
+	s.nextChunkEnd = o.end + max(13*(diagnosedUntil-o.start)/10-(o.end-diagnosedUntil), minChunkLength)
+	if s.nextChunkEnd > s.loadSpan.to-minChunkLength {
+		s.nextChunkEnd = s.loadSpan.to
 	}
 }
 
 // readNextChunk adds the operations, stacks, requests and leader changes of the next chunk.
-func (s *steppedDiagnosis) readNextStep() {
+func (s *chunkedDiagnosis) readNextChunk() {
 	o := s.observed
-	to := s.nextStepEnd
+	to := s.nextChunkEnd
 	if to == s.loadSpan.to {
 		to++
 	}
 	o.addOps(s.table, span{o.end, to})
-	o.end = s.nextStepEnd
+	o.end = s.nextChunkEnd
 	for sample, ok := s.nextStackSample(); ok; sample, ok = s.nextStackSample() {
 		o.addStacks(sample, s.stackCache)
 		if sample.T > o.end+sampleLookahead {
@@ -156,7 +156,7 @@ func (s *steppedDiagnosis) readNextStep() {
 
 // chunkObservations returns the data of the current chunk. It omits the nodes' earlier stalls, because the baseline
 // data has been shifted forward in time and would seem to overlap those stalls.
-func (s *steppedDiagnosis) stepObservations() *Observations {
+func (s *chunkedDiagnosis) chunkObservations() *Observations {
 	o := s.observed.withoutCaches()
 	o.nonReplicaGroups = s.wholeRun.nonReplicaGroups
 	o.blackbox = s.opt.BlackBox
@@ -176,7 +176,7 @@ func (s *steppedDiagnosis) stepObservations() *Observations {
 
 // recordSlowdown adds f to the slowdowns. If f continues a slowdown from the previous chunk, it extends that slowdown
 // instead.
-func (s *steppedDiagnosis) recordSlowdown(f *finding) {
+func (s *chunkedDiagnosis) recordSlowdown(f *finding) {
 	for i := len(s.slowdowns) - 1; i >= 0 && s.slowdowns[i].to > s.diagnosedUntil; i-- {
 		was := s.slowdowns[i]
 		if f.from > was.to || (was.mainCause() != f.mainCause() && f.to > was.to+mergeGap) {
@@ -204,7 +204,7 @@ func (f *finding) mainCause() cause {
 
 // keepBaseline removes all data before the time diagnosedUntil except the latest baseline. If there is too little
 // baseline, the slowdown is kept and becomes the baseline.
-func (s *steppedDiagnosis) keepBaseline(baselines []span, diagnosedUntil int64) {
+func (s *chunkedDiagnosis) keepBaseline(baselines []span, diagnosedUntil int64) {
 	var length int64
 	for i, c := range baselines {
 		baselines[i].to = max(min(c.to, diagnosedUntil), c.from)

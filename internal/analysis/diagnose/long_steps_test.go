@@ -18,8 +18,8 @@ func pullFrom[T any](t *testing.T, values ...T) func() (T, bool) {
 }
 
 // chunkedDiagnosisOf returns a chunkedDiagnosis that has read all telemetry of r, and none of its operations.
-func stepperOver(t *testing.T, r scriptedRun) *steppedDiagnosis {
-	s := &steppedDiagnosis{
+func chunkedDiagnosisOf(t *testing.T, r scriptedRun) *chunkedDiagnosis {
+	s := &chunkedDiagnosis{
 		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()},
 		wholeRun:        &Observations{},
 		nextStackSample: pullFrom[run.StackSample](t), nextRequestSample: pullFrom[run.RequestSample](t),
@@ -39,7 +39,7 @@ func spansOfFindings(all []*finding) (out []span) {
 
 // The chunk ends at 30 s, and is normally diagnosed up to 25 s. A slowdown ends 250 ms (scanStep) after its fault. The
 // next chunk ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
-func TestStepRecordsSlowdownsOrLeavesThemToNextStep(t *testing.T) {
+func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
 	type state struct {
 		slowdowns                          []span
 		start, diagnosedUntil, nextStepEnd int64
@@ -67,14 +67,14 @@ func TestStepRecordsSlowdownsOrLeavesThemToNextStep(t *testing.T) {
 		{"the last step", secs(24, 30), 22e9, 30e9, state{[]span{secs(24, 30)}, 6.5e9, 30e9, 30e9, secs(22, 30)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := stepperOver(t, slowLeaderDisk(30, tt.fault))
+			s := chunkedDiagnosisOf(t, slowLeaderDisk(30, tt.fault))
 			s.loadSpan.to = tt.loadEnd
 			s.diagnosedUntil = tt.diagnosed
-			s.nextStepEnd = 30e9
-			s.step()
-			got := state{spansOfFindings(s.slowdowns), s.observed.start, s.diagnosedUntil, s.nextStepEnd, span{}}
-			if s.lastStep != nil {
-				got.lastStep = s.lastStep.span
+			s.nextChunkEnd = 30e9
+			s.diagnoseNextChunk()
+			got := state{spansOfFindings(s.slowdowns), s.observed.start, s.diagnosedUntil, s.nextChunkEnd, span{}}
+			if s.lastChunk != nil {
+				got.lastStep = s.lastChunk.span
 			}
 			wantSame(t, "state", got, tt.want)
 		})
@@ -82,8 +82,8 @@ func TestStepRecordsSlowdownsOrLeavesThemToNextStep(t *testing.T) {
 }
 
 // Reading stops at the first sample beyond sampleLookahead.
-func TestStepReadsItsDataAndOneSampleBeyondLookahead(t *testing.T) {
-	s := stepperOver(t, scriptedRun{seconds: 2})
+func TestLongRunIsReadOneChunkAtATime(t *testing.T) {
+	s := chunkedDiagnosisOf(t, scriptedRun{seconds: 2})
 	s.table = tableWithOps(t, history.Op{Kind: history.Get}, history.Op{Kind: history.Get, Due: 1e9, Call: 1e9},
 		history.Op{Kind: history.Get, Due: 2e9, Call: 2e9})
 	s.nextStackSample = pullFrom(t, gcStackSamples(secs(2, 7), 1)...)
@@ -93,28 +93,28 @@ func TestStepReadsItsDataAndOneSampleBeyondLookahead(t *testing.T) {
 	s.wholeRun.leaderEvents = leaders
 	o := s.observed
 
-	s.nextStepEnd = 1e9
-	s.readNextStep()
+	s.nextChunkEnd = 1e9
+	s.readNextChunk()
 	wantSame(t, "operations", dueTimesOf(o.ops), []int64{0})
 	wantSame(t, "stack samples", len(o.nodes["n1"]["on.gc"].times), 3)
 	wantSame(t, "request samples", o.requests, requests[:3])
 	wantSame(t, "leaders", o.leaderEvents, leaders[:1])
 
-	s.nextStepEnd = 2e9
-	s.readNextStep()
+	s.nextChunkEnd = 2e9
+	s.readNextChunk()
 	wantSame(t, "operations after the last step", dueTimesOf(o.ops), []int64{0, 1e9, 2e9})
 	wantSame(t, "leaders after the last step", o.leaderEvents, leaders)
 }
 
-func TestStepSeesOnlyStallsThatAreNotYetDiagnosed(t *testing.T) {
-	s := &steppedDiagnosis{LiveBuffer: NewLiveBuffer(), diagnosedUntil: 10e9, wholeRun: &Observations{}}
+func TestChunkOmitsStallsThatWereAlreadyDiagnosed(t *testing.T) {
+	s := &chunkedDiagnosis{LiveBuffer: NewLiveBuffer(), diagnosedUntil: 10e9, wholeRun: &Observations{}}
 	s.opt.BlackBox = true
 	s.observed.end = 20e9
-	wantSame(t, "stalls are unknown", s.stepObservations().stalls == nil, true)
+	wantSame(t, "stalls are unknown", s.chunkObservations().stalls == nil, true)
 	down := func(from, to float64) run.StallData { return stallOf(run.NodeDown, secs(from, to)) }
 	s.wholeRun.stalls = map[string][]run.StallData{"n1": {down(5, 10), down(8, 12), down(22, 25), down(23, 25)}}
 	s.wholeRun.nonReplicaGroups = map[string]string{"n3": "proxy"}
-	o := s.stepObservations()
+	o := s.chunkObservations()
 	wantSame(t, "stalls", o.stalls, map[string][]run.StallData{"n1": {down(10, 12), down(22, 25)}})
 	wantSame(t, "groups", o.nonReplicaGroups, s.wholeRun.nonReplicaGroups)
 	wantSame(t, "black box", o.blackbox, true)
@@ -126,7 +126,7 @@ func findingWithEpisodes(s span, episodes ...waitEpisode) *finding {
 }
 
 // The previous chunk was diagnosed up to 20 s, and had a slow disk.
-func TestSlowdownThatContinuesFromPreviousStepIsExtended(t *testing.T) {
+func TestSlowdownIsJoinedAcrossChunks(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		was, next span
@@ -140,7 +140,7 @@ func TestSlowdownThatContinuesFromPreviousStepIsExtended(t *testing.T) {
 		{"no cause", secs(10, 25), secs(18, 28), "", []span{secs(10, 25), secs(20, 28)}},
 		{"the earlier one was over", secs(10, 20), secs(19, 40), run.InDisk, []span{secs(10, 20), secs(20, 40)}},
 	} {
-		s := &steppedDiagnosis{diagnosedUntil: 20e9}
+		s := &chunkedDiagnosis{diagnosedUntil: 20e9}
 		s.slowdowns = []*finding{findingWithEpisodes(tt.was, raisedDuring(run.InDisk, "n1", tt.was)...)}
 		next := findingWithEpisodes(tt.next)
 		if tt.state != "" {
@@ -151,14 +151,14 @@ func TestSlowdownThatContinuesFromPreviousStepIsExtended(t *testing.T) {
 	}
 }
 
-func TestExtendingSlowdownExtendsOnlyItsUnfinishedEpisodes(t *testing.T) {
+func TestContinuedSlowdownExtendsOnlyOngoingWaits(t *testing.T) {
 	was := findingWithEpisodes(secs(10, 25), waitEpisode{span: secs(10, 25)}, waitEpisode{span: secs(10, 20)})
-	s := &steppedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
+	s := &chunkedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
 	s.recordSlowdown(findingWithEpisodes(secs(20, 40)))
 	wantSame(t, "episodes", spansOfEpisodes(was.episodes), []span{secs(10, 40), secs(10, 20)})
 }
 
-func TestOnlyLatestBaselineIsCarriedOver(t *testing.T) {
+func TestOnlyLatestBaselineIsKeptForNextChunk(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		baselines []span
@@ -171,7 +171,7 @@ func TestOnlyLatestBaselineIsCarriedOver(t *testing.T) {
 		{"two slowdowns", []span{secs(0, 3), secs(10, 12)}, 20e9, []removedInterval{{20e9, 8e9}, {18e9, 7e9}}, 15e9},
 		{"too little baseline before the limit", []span{secs(16, 30)}, 20e9, nil, 0},
 	} {
-		s := &steppedDiagnosis{LiveBuffer: NewLiveBuffer()}
+		s := &chunkedDiagnosis{LiveBuffer: NewLiveBuffer()}
 		s.observed.start = 0
 		s.keepBaseline(tt.baselines, tt.until)
 		wantSame(t, tt.name+": removed", s.removedIntervals, tt.removed)
@@ -179,9 +179,9 @@ func TestOnlyLatestBaselineIsCarriedOver(t *testing.T) {
 	}
 }
 
-func TestSteppedDiagnosisReportsSlowdownInRealTime(t *testing.T) {
+func TestLongRunReportsOriginalTimesOfSlowdown(t *testing.T) {
 	r := slowLeaderDisk(50, secs(24, 44))
-	r.failing = secs(30, 40)
+	r.failureSpan = secs(30, 40)
 	r.failure = "quota exceeded"
 	// The last sample was taken long after the load, and has a metric that a diagnosis does not use.
 	values := map[string]float64{"cpu_ns": 1, "memory_bytes": 1}
@@ -199,7 +199,7 @@ func TestSteppedDiagnosisReportsSlowdownInRealTime(t *testing.T) {
 	wantSame(t, "black box", d.BlackBox, true)
 }
 
-func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
+func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
 	ops := scriptedRun{seconds: 130}.ops()[5000:] // from 100 s on
 	for i := range ops {
 		ops[i].Kind = history.ToolRequest
@@ -213,9 +213,9 @@ func TestSteppedDiagnosisWithoutTelemetryCoversLoadToItsEnd(t *testing.T) {
 
 // The baseline of the second slowdown has been shifted to the time of the first slowdown, in which the key was also
 // hot. The comparison must use the baseline's original time.
-func TestSteppedDiagnosisComparesLoadWithBaselineInRealTime(t *testing.T) {
+func TestLongRunComparesLoadWithTrueBaseline(t *testing.T) {
 	hot := []span{secs(8, 30), secs(37, 50)}
-	r := scriptedRun{seconds: 50, hotKey: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
+	r := scriptedRun{seconds: 50, hotKeySpans: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
 	wantSame(t, "suspects", len(d.Suspects), 2)
 	for _, s := range d.Suspects {
@@ -225,8 +225,8 @@ func TestSteppedDiagnosisComparesLoadWithBaselineInRealTime(t *testing.T) {
 	}
 }
 
-func TestSteppedDiagnosisIsNotCheckedIfClientFailed(t *testing.T) {
-	r := scriptedRun{seconds: 30, failing: secs(8, 12), failure: string(history.ClientExited)}
+func TestLongRunIsNotDiagnosedIfClientFailed(t *testing.T) {
+	r := scriptedRun{seconds: 30, failureSpan: secs(8, 12), failure: string(history.ClientExited)}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 30), Options{})
 	wantSame(t, "answer", d.Answer, run.NotChecked)
 }

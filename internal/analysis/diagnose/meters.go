@@ -14,12 +14,12 @@ type stateMeter struct {
 	loadsHost       bool   // whether the measured cause also loads the host's CPUs
 	mayBeSideEffect bool   // whether the value also rises when another state delays the node, possibly by more than that state
 	mayMissState    bool   // whether the meter can miss time in its state, so that a low value rules nothing out
-	read            func(nodePeriod) meterReading
+	read            func(nodePeriod) measurement
 }
 
 // waitIncrease returns how much the measured wait rose between two measurements, in ns. More calls with the same
 // latency do not count as an increase.
-func (m *stateMeter) waitIncrease(now, before meterReading) float64 {
+func (m *stateMeter) waitIncrease(now, before measurement) float64 {
 	if m.unit == "ns" && !now.sampled {
 		return min(now.wait-before.wait, now.value-before.value)
 	}
@@ -33,7 +33,7 @@ const clientRTTName = "round-trip time to the clients"
 var stateMeters = []stateMeter{
 	{
 		state: run.Exited, name: "process down", unit: "share", explanation: "its process exited or was killed",
-		read: func(w nodePeriod) meterReading { return w.readRecordedStalls(run.NodeDown) },
+		read: func(w nodePeriod) measurement { return w.readRecordedStalls(run.NodeDown) },
 	},
 	{
 		state: run.NotRunning, name: "stopped or frozen", unit: "share",
@@ -55,8 +55,8 @@ var stateMeters = []stateMeter{
 	},
 	{
 		state: run.InGC, name: "GC pause time", unit: "share", explanation: "GC stopped the world",
-		read: func(w nodePeriod) meterReading {
-			return firstKnownReading(w.readStall("runtime.gc_pause_ns"), w.readStacks("off.gc", stallWait))
+		read: func(w nodePeriod) measurement {
+			return firstKnown(w.readStall("runtime.gc_pause_ns"), w.readStacks("off.gc", stallWait))
 		},
 	},
 	{
@@ -66,8 +66,8 @@ var stateMeters = []stateMeter{
 	{
 		state: run.InDisk, name: "fsync latency", unit: "ns",
 		explanation: "mean duration of one fsync call, without queueing",
-		read: func(w nodePeriod) meterReading {
-			return firstKnownReading(w.readTimedCalls("device.fsync"), w.readTimedCalls("kernel.fsync"),
+		read: func(w nodePeriod) measurement {
+			return firstKnown(w.readTimedCalls("device.fsync"), w.readTimedCalls("kernel.fsync"),
 				w.readSampledThreads("threads.in_fsync").withWaitPerRequest(w))
 		},
 	},
@@ -78,7 +78,7 @@ var stateMeters = []stateMeter{
 	{
 		state: run.InDisk, name: "time in file writes", unit: "share", explanation: "long writes blocked it",
 		needsBaseline: true, mayMissState: true,
-		read: func(w nodePeriod) meterReading { return w.readStall("kernel.file_write_ns") },
+		read: func(w nodePeriod) measurement { return w.readStall("kernel.file_write_ns") },
 	},
 	{
 		state: run.InCodec, name: "codec time per log entry", unit: "ns",
@@ -93,15 +93,15 @@ var stateMeters = []stateMeter{
 		state: run.OnDownstream, name: "cache write latency", unit: "ns",
 		explanation:     "it waited for its downstream dependency",
 		mayBeSideEffect: true,
-		read: func(w nodePeriod) meterReading {
-			return firstKnownReading(w.readTimedCalls("runtime.downstream_wait"), readCacheLink(w))
+		read: func(w nodePeriod) measurement {
+			return firstKnown(w.readTimedCalls("runtime.downstream_wait"), readCacheLink(w))
 		},
 	},
 	{
 		state: run.OnLocks, name: "state lock wait and hold time per batch", unit: "ns",
 		explanation: "requests waited for a lock in the process",
-		read: func(w nodePeriod) meterReading {
-			return largestWait(addReadings(w.readTimedCalls("runtime.lock_apply_wait"),
+		read: func(w nodePeriod) measurement {
+			return largestWait(addMeasurements(w.readTimedCalls("runtime.lock_apply_wait"),
 				w.readTimedCalls("runtime.lock_apply_hold")),
 				w.readTimedCalls("runtime.lock_read_wait"))
 		},
@@ -110,17 +110,17 @@ var stateMeters = []stateMeter{
 		state: run.OnLocks, name: "threads blocked on locks", unit: "count",
 		explanation:  "its threads contended for a lock",
 		mayMissState: true, mayBeSideEffect: true,
-		read: func(w nodePeriod) meterReading { return w.readRate("kernel.lock_ns").withWaitPerRequest(w) },
+		read: func(w nodePeriod) measurement { return w.readRate("kernel.lock_ns").withWaitPerRequest(w) },
 	},
 	{
 		state: run.OnLocks, name: "threads in lock functions", unit: "count",
 		explanation:   "its threads contended for a lock",
 		needsBaseline: true, mayBeSideEffect: true,
-		read: func(w nodePeriod) meterReading {
+		read: func(w nodePeriod) measurement {
 			if w.series("runtime.lock_apply_wait_ns") != nil {
-				return meterReading{}
+				return measurement{}
 			}
-			return addReadings(w.readStacks("off.lock", w.workPerRequest), w.readStacks("on.lock", w.workPerRequest))
+			return addMeasurements(w.readStacks("off.lock", w.workPerRequest), w.readStacks("on.lock", w.workPerRequest))
 		},
 	},
 	{
@@ -164,7 +164,7 @@ var stateMeters = []stateMeter{
 	{
 		state: run.OnLink, name: "unreachable", unit: "share",
 		explanation: "its link was down or its address was removed",
-		read:        func(w nodePeriod) meterReading { return w.readRecordedStalls(run.NodeUnreachable) },
+		read:        func(w nodePeriod) measurement { return w.readRecordedStalls(run.NodeUnreachable) },
 	},
 	{
 		state: run.OnCPU, name: "CPU time per request", unit: "ns", explanation: "the process computed for that long",
@@ -172,20 +172,20 @@ var stateMeters = []stateMeter{
 	},
 }
 
-func readStopped(w nodePeriod) meterReading {
+func readStopped(w nodePeriod) measurement {
 	r := largestWait(w.readRecordedStalls(run.NodeStopped, run.NodeFrozen), w.readStall("cgroup.frozen_ns"))
 	for _, name := range []string{"sched.stopped", "cgroup.frozen"} {
 		if v := w.series(name).valuesIn(w.from, w.to); len(v) > 0 && r.threadTime == 0 {
 			share := fractionPositive(v)
-			r = meterReading{known: true, value: share, threadTime: share, utilization: share, wait: stallWait(share)}
+			r = measurement{known: true, value: share, threadTime: share, utilization: share, wait: stallWait(share)}
 		}
 	}
 	return r
 }
 
-func readMemoryStalls(w nodePeriod) meterReading {
+func readMemoryStalls(w nodePeriod) measurement {
 	reclaim := largestWait(w.readStall("cgroup.memory_some_ns"), w.readStall("kernel.reclaim_ns"))
-	r := firstKnownReading(largestWait(reclaim, w.readStall("kernel.fault_ns")),
+	r := firstKnown(largestWait(reclaim, w.readStall("kernel.fault_ns")),
 		w.readSampledThreads("threads.in_fault"))
 	if reclaim.known {
 		// page faults alone do not prove a memory shortage, because a slow disk also makes them long
@@ -194,7 +194,7 @@ func readMemoryStalls(w nodePeriod) meterReading {
 	return r
 }
 
-func readThrottled(w nodePeriod) meterReading {
+func readThrottled(w nodePeriod) measurement {
 	r := w.readStall("cgroup.throttled_ns")
 	r.value = min(r.value, 1) // the kernel sums the time over the CPUs
 	hit, _ := w.series("cgroup.throttled").growth(w.from, w.to)
@@ -207,42 +207,42 @@ func readThrottled(w nodePeriod) meterReading {
 	return r
 }
 
-func readFileIO(w nodePeriod) meterReading {
+func readFileIO(w nodePeriod) measurement {
 	blocked := w.readRate("kernel.disk_blocked_ns")
 	if !blocked.known {
 		r := w.readSampledThreads("threads.in_file")
 		r.wait = w.workPerRequest(r.utilization)
 		return r
 	}
-	calls := addReadings(addReadings(w.readRate("kernel.file_read_ns"), w.readRate("kernel.file_write_ns")),
+	calls := addMeasurements(addMeasurements(w.readRate("kernel.file_read_ns"), w.readRate("kernel.file_write_ns")),
 		w.readRate("kernel.file_other_ns"))
 	asleep := calls.threadTime * blocked.threadTime / max(calls.threadTime+w.readRate("kernel.fsync_ns").threadTime,
 		blocked.threadTime, 1e-9)
-	return meterReading{
+	return measurement{
 		known: true, value: asleep, threadTime: asleep,
 		utilization: min(asleep, 1),
 	}.withWaitPerRequest(w)
 }
 
-func readGCCPU(w nodePeriod) meterReading {
-	return w.withCPUUtilization(firstKnownReading(w.readStall("runtime.gc_cpu_ns"), w.readStall("sched.gc_run_ns"),
+func readGCCPU(w nodePeriod) measurement {
+	return w.withCPUUtilization(firstKnown(w.readStall("runtime.gc_cpu_ns"), w.readStall("sched.gc_run_ns"),
 		w.readStacks("on.gc", stallWait)))
 }
 
-func readCodecCalls(w nodePeriod) meterReading {
-	return w.withCPUUtilization(addReadings(w.readTimedCalls("runtime.codec_encode"),
+func readCodecCalls(w nodePeriod) measurement {
+	return w.withCPUUtilization(addMeasurements(w.readTimedCalls("runtime.codec_encode"),
 		w.readTimedCalls("runtime.codec_decode")))
 }
 
-func readCodecStacks(w nodePeriod) meterReading {
+func readCodecStacks(w nodePeriod) measurement {
 	if w.series("runtime.codec_decode_ns") != nil {
-		return meterReading{}
+		return measurement{}
 	}
 	return w.withCPUUtilization(w.readStacks("on.serialization", w.workPerRequest))
 }
 
 // readOtherCPU measures the CPU time outside GC and codecs.
-func readOtherCPU(w nodePeriod) meterReading {
+func readOtherCPU(w nodePeriod) measurement {
 	r := w.cpuUsage()
 	r.threadTime = max(0, r.threadTime-readGCCPU(w).threadTime-readCodecCalls(w).threadTime-readCodecStacks(w).threadTime)
 	r = w.withCPUUtilization(r.withWaitPerRequest(w))
@@ -252,14 +252,14 @@ func readOtherCPU(w nodePeriod) meterReading {
 
 // cpuUsage returns the node's CPU usage. It prefers the cgroup's counter, which includes processes that exited between
 // two samples.
-func (p nodePeriod) cpuUsage() meterReading {
-	return firstKnownReading(p.readRate("cgroup.cpu_ns"), p.readRate("sched.run_ns"))
+func (p nodePeriod) cpuUsage() measurement {
+	return firstKnown(p.readRate("cgroup.cpu_ns"), p.readRate("sched.run_ns"))
 }
 
 // runQueueWait returns the node's run-queue wait without throttled time, and the fraction of that wait spent behind
 // processes other than the nodes. Without tracepoints, the fraction is estimated as those processes' share of the
 // host's CPU time.
-func (p nodePeriod) runQueueWait() (r meterReading, foreign float64) {
+func (p nodePeriod) runQueueWait() (r measurement, otherProcessShare float64) {
 	r = p.readRate("kernel.runnable_ns")
 	if r.known {
 		others := p.readRate("kernel.behind_others_ns").threadTime + p.readRate("kernel.behind_idle_ns").threadTime
@@ -268,7 +268,7 @@ func (p nodePeriod) runQueueWait() (r meterReading, foreign float64) {
 	}
 	r = p.readRate("sched.wait_ns")
 	if p.readRate("cgroup.throttled_ns").threadTime > minStallShare {
-		return meterReading{}, 0 // sched.wait_ns includes throttled time, so it is unusable while the node is throttled
+		return measurement{}, 0 // sched.wait_ns includes throttled time, so it is unusable while the node is throttled
 	}
 	if p.hostBusyCPUs <= 0 {
 		return r, 1
@@ -276,7 +276,7 @@ func (p nodePeriod) runQueueWait() (r meterReading, foreign float64) {
 	return r, p.otherProcessCPUs / p.hostBusyCPUs
 }
 
-func readRunQueueWait(w nodePeriod) meterReading {
+func readRunQueueWait(w nodePeriod) measurement {
 	r, foreign := w.runQueueWait()
 	r.threadTime *= foreign
 	r.value = r.threadTime
@@ -287,7 +287,7 @@ func readRunQueueWait(w nodePeriod) meterReading {
 // withCPUUtilization returns r with its utilization raised to that of the CPU. The CPU utilization is the highest of
 // three values: that of the busiest thread, that of the node's CPUs, and the value implied by the run-queue wait behind
 // the store's own threads.
-func (p nodePeriod) withCPUUtilization(r meterReading) meterReading {
+func (p nodePeriod) withCPUUtilization(r measurement) measurement {
 	used := p.cpuUsage().threadTime
 	cpus, _ := p.series("sched.cpus").mean(p.from, p.to)
 	queue, foreign := p.runQueueWait()

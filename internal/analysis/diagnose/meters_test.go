@@ -6,9 +6,9 @@ import (
 	"brownout/internal/run"
 )
 
-func TestMoreCallsOfSameLatencyAreNoIncreaseInWait(t *testing.T) {
-	before := meterReading{value: 4, wait: 1}
-	now := meterReading{value: 5, wait: 4}
+func TestHigherCallRateAloneDoesNotIncreaseWait(t *testing.T) {
+	before := measurement{value: 4, wait: 1}
+	now := measurement{value: 5, wait: 4}
 	wantSame(t, "timed calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 1)
 	wantSame(t, "a share", (&stateMeter{unit: "share"}).waitIncrease(now, before), 3)
 	now.sampled = true
@@ -17,63 +17,63 @@ func TestMoreCallsOfSameLatencyAreNoIncreaseInWait(t *testing.T) {
 
 // If a node is stalled for a fraction x of each 100 ms interval, a request waits x²·50 ms on average. If the node works
 // for a fraction x of the second, each of the 100 requests takes x·10 ms of that work.
-func TestMetersDeriveWaitFromBestAvailableMetric(t *testing.T) {
+func TestWaitIsDerivedFromBestAvailableMetric(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		read  func(nodePeriod) meterReading
+		read  func(nodePeriod) measurement
 		rates metricRates
-		want  meterReading
+		want  measurement
 	}{
-		{"stopped: nothing measured", readStopped, nil, meterReading{}},
-		{"stopped: polled state", readStopped, metricRates{"sched.stopped": 3}, timeShareReading(1, 25e6)},
-		{"stopped: never", readStopped, metricRates{"sched.stopped": 0}, timeShareReading(0, 0)},
+		{"stopped: nothing measured", readStopped, nil, measurement{}},
+		{"stopped: polled state", readStopped, metricRates{"sched.stopped": 3}, timeShareMeasurement(1, 25e6)},
+		{"stopped: never", readStopped, metricRates{"sched.stopped": 0}, timeShareMeasurement(0, 0)},
 		{
 			"stopped: the timer takes precedence over polling", readStopped,
 			metricRates{"cgroup.frozen_ns": 2e8, "cgroup.frozen": 1},
-			timeShareReading(0.2, 2e6),
+			timeShareMeasurement(0.2, 2e6),
 		},
-		{"memory: only page faults", readMemoryStalls, metricRates{"kernel.fault_ns": 4e8}, timeShareReading(0.4, 8e6)},
+		{"memory: only page faults", readMemoryStalls, metricRates{"kernel.fault_ns": 4e8}, timeShareMeasurement(0.4, 8e6)},
 		{
 			"memory: page faults with little reclaim", readMemoryStalls,
 			metricRates{"kernel.fault_ns": 4e8, "kernel.reclaim_ns": 1e8},
-			meterReading{known: true, value: 0.4, threadTime: 0.4, utilization: 0.1, wait: 8e6},
+			measurement{known: true, value: 0.4, threadTime: 0.4, utilization: 0.1, wait: 8e6},
 		},
 		{
 			"throttled: never", readThrottled,
 			metricRates{"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.periods": 0},
-			timeShareReading(0, 0),
+			timeShareMeasurement(0, 0),
 		},
 		{
 			"throttled: 20 stalls of 25 ms in 25 periods", readThrottled,
 			metricRates{"cgroup.throttled_ns": 5e8, "cgroup.throttled": 20, "cgroup.periods": 25},
-			meterReading{known: true, value: 0.5, threadTime: 0.5, utilization: 0.8, wait: 0.5 * 25e6 / 2},
+			measurement{known: true, value: 0.5, threadTime: 0.5, utilization: 0.8, wait: 0.5 * 25e6 / 2},
 		},
 		{
 			"throttled: on two CPUs all the time", readThrottled,
 			metricRates{"cgroup.throttled_ns": 2e9},
-			meterReading{known: true, value: 1, threadTime: 2, utilization: 1, wait: 5e8},
+			measurement{known: true, value: 1, threadTime: 2, utilization: 1, wait: 5e8},
 		},
-		{"files: sampled threads", readFileIO, metricRates{"threads.in_file": 0.9}, sampledReading(0.9, 0.3, 3e6)},
+		{"files: sampled threads", readFileIO, metricRates{"threads.in_file": 0.9}, sampledMeasurement(0.9, 0.3, 3e6)},
 		{
 			"files: half of the blocked time belongs to fsync", readFileIO,
 			metricRates{"kernel.disk_blocked_ns": 4e8, "kernel.file_read_ns": 3e8, "kernel.fsync_ns": 3e8},
-			timeShareReading(0.2, 2e6),
+			timeShareMeasurement(0.2, 2e6),
 		},
-		{"codec: stacks", readCodecStacks, metricRates{"on.serialization": 0}, sampledReading(0, 0, 0)},
+		{"codec: stacks", readCodecStacks, metricRates{"on.serialization": 0}, sampledMeasurement(0, 0, 0)},
 		{
 			"codec: stacks are ignored if the target times its codec", readCodecStacks,
 			metricRates{"on.serialization": 0.4, "runtime.codec_decode_ns": 0},
-			meterReading{},
+			measurement{},
 		},
 		{
 			"CPU: time in GC is subtracted", readOtherCPU,
 			metricRates{"cgroup.cpu_ns": 5e8, "runtime.gc_cpu_ns": 2e8},
-			meterReading{known: true, value: 3e6, threadTime: 0.3, utilization: 0.5, wait: 3e6},
+			measurement{known: true, value: 3e6, threadTime: 0.3, utilization: 0.5, wait: 3e6},
 		},
 		{
 			"CPU: a queue behind the node's own threads implies high utilization", readOtherCPU,
 			metricRates{"cgroup.cpu_ns": 5e8, "kernel.runnable_ns": 3e9, "kernel.behind_own_ns": 3e9},
-			meterReading{known: true, value: 5e6, threadTime: 0.5, utilization: 0.75, wait: 5e6},
+			measurement{known: true, value: 5e6, threadTime: 0.5, utilization: 0.75, wait: 5e6},
 		},
 		{
 			"run queue: a quarter of the wait is behind other processes", readRunQueueWait,
@@ -81,33 +81,33 @@ func TestMetersDeriveWaitFromBestAvailableMetric(t *testing.T) {
 				"kernel.runnable_ns": 8e8, "kernel.behind_others_ns": 2e8, "kernel.behind_own_ns": 6e8,
 				"cgroup.cpu_ns": 2e8,
 			},
-			meterReading{known: true, value: 0.2, threadTime: 0.2, utilization: 0.1, wait: 2e6},
+			measurement{known: true, value: 0.2, threadTime: 0.2, utilization: 0.1, wait: 2e6},
 		},
 		{
 			"run queue: the scheduler's counter with negligible throttling", readRunQueueWait,
 			metricRates{"sched.wait_ns": 2e8, "cgroup.throttled_ns": minStallShare * 1e9},
-			timeShareReading(0.2, 2e6),
+			timeShareMeasurement(0.2, 2e6),
 		},
 		{
 			"run queue: the scheduler's counter is unusable during throttling", readRunQueueWait,
 			metricRates{"sched.wait_ns": 2e8, "cgroup.throttled_ns": 4e6},
-			meterReading{},
+			measurement{},
 		},
 	} {
-		wantSame(t, tt.name, tt.read(steadySecond(tt.rates)), tt.want)
+		wantSame(t, tt.name, tt.read(nodeWithConstantMetrics(tt.rates)), tt.want)
 	}
 }
 
 // The wait behind other processes is estimated from their share of the host's CPU use.
-func TestRunQueueWaitIsSplitByCPUUseOfHostWithoutTracepoints(t *testing.T) {
-	w := steadySecond(metricRates{"sched.wait_ns": 8e8})
+func TestRunQueueWaitIsEstimatedWithoutTracepoints(t *testing.T) {
+	w := nodeWithConstantMetrics(metricRates{"sched.wait_ns": 8e8})
 	w.hostBusyCPUs = 4
 	w.otherProcessCPUs = 1
-	wantSame(t, "reading", readRunQueueWait(w), timeShareReading(0.2, 2e6))
+	wantSame(t, "reading", readRunQueueWait(w), timeShareMeasurement(0.2, 2e6))
 }
 
 func TestRecordedFreezeCountsAsStopped(t *testing.T) {
-	w := steadySecond(metricRates{"sched.stopped": 1})
+	w := nodeWithConstantMetrics(metricRates{"sched.stopped": 1})
 	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
-	wantSame(t, "reading", readStopped(w), timeShareReading(0.5, 125e6))
+	wantSame(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6))
 }

@@ -38,7 +38,7 @@ func TestOpPackerCachesAtMostSixteenKinds(t *testing.T) {
 }
 
 // Background kinds of operation are never used as labels.
-func TestClassNamesIgnoreBackgroundKindsAndOtherWorkloads(t *testing.T) {
+func TestReadAndWriteLabelsDependOnWorkload(t *testing.T) {
 	for kind, want := range map[history.Kind][2]string{
 		history.Range: {"get", "put"}, history.Query: {"query", "transact"}, history.Inspect: {"inspect", ""},
 		history.Publish: {"", "publish"},

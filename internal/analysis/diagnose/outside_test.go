@@ -8,7 +8,7 @@ import (
 )
 
 // A crash, a pause or a memory shortage is still reported, because throttling cannot cause it.
-func TestOuterQuotaDistortsAllButCertainCauses(t *testing.T) {
+func TestThrottlingOfBrownoutInvalidatesDiagnosis(t *testing.T) {
 	const distorted = "an outer CPU quota throttled brownout for 25 % of the time"
 	for _, tt := range []struct {
 		name      string
@@ -33,7 +33,7 @@ func TestOuterQuotaDistortsAllButCertainCauses(t *testing.T) {
 }
 
 // The failure must take up more than a tenth of the requests' time.
-func TestClientFailuresDistortIfTheyCostOverATenthOfTheTime(t *testing.T) {
+func TestClientCrashInvalidatesDiagnosis(t *testing.T) {
 	// The failed operation takes 0.5 s, and a restart of the client takes another 0.5 s.
 	for _, tt := range []struct {
 		name      string

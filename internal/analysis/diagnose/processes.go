@@ -69,7 +69,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	account.Parts = nil
 	account.Links = nil
 	requests, why := in.analyzeRequests(&d)
-	var overLimit, withinLimit []resourceCost
+	var overLimit, withinLimit []resourceDelay
 	var stolen float64
 	for _, p := range in.Processes {
 		u := in.usageOf(p)
@@ -89,22 +89,22 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		}
 		u.gcCPUs = node.Time[run.InGC]
 		node.Saturated = nil
-		for _, w := range u.resourceCosts() {
+		for _, w := range u.resourceDelays() {
 			if !w.exceedsLimit {
 				withinLimit = append(withinLimit, w)
 				continue
 			}
 			overLimit = append(overLimit, w)
-			node.Saturated = append(node.Saturated, w.culprit)
+			node.Saturated = append(node.Saturated, w.rootCause)
 		}
 		for _, path := range p.Paths[:min(len(p.Paths), maxLinksPerProcess)] {
-			if l := u.linkAccount(path); path.Segments > 0 {
+			if l := u.exportLink(path); path.Segments > 0 {
 				account.Links = append(account.Links, l)
 			}
 		}
 		d.Missing = append(d.Missing, u.ambiguousRTTNotes()...)
 	}
-	slices.SortStableFunc(overLimit, func(a, b resourceCost) int { return cmp.Compare(b.delayNS, a.delayNS) })
+	slices.SortStableFunc(overLimit, func(a, b resourceDelay) int { return cmp.Compare(b.delayNS, a.delayNS) })
 	d.Suspects = append(d.Suspects, mergeSuspects(requests.suspectsBeyondLimits(recent.observed, stolen), overLimit)...)
 	if requests != nil && len(d.Suspects) == 0 && stolen > slowWaitersLimit {
 		d.Missing = append(d.Missing,
@@ -121,7 +121,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.MethodWhy = why
 	}
 	if requests != nil {
-		requests.fillAccounts(d.Accounts[:1], isFromUninspectedCaller)
+		requests.replaceEstimatedBreakdowns(d.Accounts[:1], isFromUninspectedCaller)
 		d.Graph = requests.callGraph(isFromUninspectedCaller)
 	}
 	d.Bottleneck = &run.Bottleneck{Window: account.Window, Start: account.Start, End: account.End, NoBaseline: true}
@@ -132,7 +132,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 
 // concludeInspection fills in the verdict and the bottleneck of d. withinLimit holds the resources that did not exceed
 // their limits.
-func concludeInspection(d *run.Diagnosis, withinLimit []resourceCost) {
+func concludeInspection(d *run.Diagnosis, withinLimit []resourceDelay) {
 	b := d.Bottleneck
 	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
 	if len(d.Suspects) == 0 {

@@ -41,7 +41,7 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 	}
 	t.addHangingRequests(isResourceWait)
 	t.codecShare = codecShares(d.Accounts[0])
-	r := &requestAnalysis{now: t.walkCallGraph(serverLoads(t, nil), isFromUninspectedCaller)}
+	r := &requestAnalysis{now: t.walkCallGraph(nodeLoads(t, nil), isFromUninspectedCaller)}
 	streams := 0.0
 	for _, n := range t.nodes {
 		streams += n.streamMessages[""] + n.streamMessages[clientEnd]
@@ -53,7 +53,7 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 		return nil, reasonFewRequests
 	}
 	r.latency[0] = r.now.latency
-	r.costs = r.now.costsComparedWith(nil)
+	r.delays = r.now.delaysComparedWith(nil)
 	r.droppedLongPolls = polling > 0
 	return r, reasonMetricsExplainMore
 }
@@ -123,21 +123,21 @@ func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
 
 // meanWaitingRequests returns the mean number of requests that are waiting in the given state and node at any time. It
 // counts only requests of at least the given latency in ns, and returns 0 if there were very few.
-func (r *requestAnalysis) meanWaitingRequests(at costSite, latency float64) float64 {
-	slow := r.now.walkCallGraph(r.now.servers, func(node string, g run.RequestTotals) bool {
+func (r *requestAnalysis) meanWaitingRequests(at delaySite, latency float64) float64 {
+	slow := r.now.walkCallGraph(r.now.loads, func(node string, g run.RequestTotals) bool {
 		return isFromUninspectedCaller(node, g) && float64(g.NS) >= latency*float64(g.Count)
 	})
-	if slow.costs[at] == nil || slow.requestCount < minTracedRequests {
+	if slow.delays[at] == nil || slow.requestCount < minTracedRequests {
 		return 0
 	}
-	return slow.costs[at].ns * slow.requestRate
+	return slow.delays[at].ns * slow.requestRate
 }
 
 // suspectsBeyondLimits returns the causes for which the traced requests exceed the fixed limits. Run-queue wait counts
 // as CPU time here, because it is checked against separate limits elsewhere. stolen is the CPU steal in CPUs. Steal can
 // delay a request in any state, so it raises the limit. r may be nil.
 func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) (out []run.Suspect) {
-	for _, c := range r.mainCosts() {
+	for _, c := range r.mainDelays() {
 		if r.droppedLongPolls && 2*c.inferredNS > c.ns && c.peer == "" {
 			// skip an inferred delay: an event loop's other work and timers are attributed to any long poll that is
 			// open
@@ -146,8 +146,8 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 		if c.state == run.Runnable {
 			c.state = run.OnCPU
 		}
-		contended := c.state == run.OnLocks && r.meanWaitingRequests(c.costSite, significantWait) >= lockWaitersLimit
-		slow := r.meanWaitingRequests(c.costSite, slowRequestLatency)
+		contended := c.state == run.OnLocks && r.meanWaitingRequests(c.delaySite, significantWait) >= lockWaitersLimit
+		slow := r.meanWaitingRequests(c.delaySite, slowRequestLatency)
 		if !contended && slow < max(slowWaitersLimit+stolen, minShare*r.now.latency*r.now.requestRate) {
 			continue
 		}
@@ -156,8 +156,8 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 			s.Confidence = min(s.Confidence, confidencePossible)
 			s.Evidence = append(s.Evidence, "long polls that wait on a condition variable look the same")
 		}
-		if sig, ok := o.functionSignal(cause{c.state, c.node}, r.now.span, nil); ok {
-			s.Evidence = append(s.Evidence, formatSignal(sig, nil))
+		if sig, ok := o.functionEvidence(cause{c.state, c.node}, r.now.span, nil); ok {
+			s.Evidence = append(s.Evidence, formatMetric(sig, nil))
 		}
 		out = append(out, s)
 	}
@@ -166,17 +166,17 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 
 // mergeSuspects merges the suspects from the traced requests with the resources that exceed their limits. A resource is
 // listed first if request tracing cannot detect it, or if it is more certain than the suspects from the requests.
-func mergeSuspects(measured []run.Suspect, found []resourceCost) []run.Suspect {
+func mergeSuspects(measured []run.Suspect, found []resourceDelay) []run.Suspect {
 	outer := []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritPause, run.CulpritGC}
 	var first, last []run.Suspect
 	for _, w := range found {
-		s := run.Suspect{Culprit: w.culprit, Node: w.node, Peer: w.peer, Evidence: w.evidence}.WithRemedy()
+		s := run.Suspect{Culprit: w.rootCause, Node: w.node, Peer: w.peer, Evidence: w.evidence}.WithRemedy()
 		i := slices.IndexFunc(measured, func(m run.Suspect) bool { return m.Culprit == s.Culprit && m.Node == s.Node })
 		if i >= 0 {
 			measured[i].Evidence = append(measured[i].Evidence, s.Evidence...)
 			continue
 		}
-		if len(measured) == 0 || w.culprit == run.CulpritDown {
+		if len(measured) == 0 || w.rootCause == run.CulpritDown {
 			last = append(last, s)
 			continue
 		}
@@ -184,11 +184,11 @@ func mergeSuspects(measured []run.Suspect, found []resourceCost) []run.Suspect {
 		vague := lead.Confidence < confidenceLikely &&
 			(lead.Culprit == run.CulpritBlocked || lead.Culprit == run.CulpritLocks)
 		switch {
-		case w.culprit == run.CulpritLocks:
-		case slices.Contains(outer, w.culprit) && w.node == lead.Node,
+		case w.rootCause == run.CulpritLocks:
+		case slices.Contains(outer, w.rootCause) && w.node == lead.Node,
 			lead.Culprit == run.CulpritDownstream && w.node == cmp.Or(lead.Peer, lead.Node),
-			w.culprit == run.CulpritNetwork && lead.Remedy == remedyCommitSooner,
-			vague && w.culprit != run.CulpritCPU:
+			w.rootCause == run.CulpritNetwork && lead.Remedy == remedyCommitSooner,
+			vague && w.rootCause != run.CulpritCPU:
 			first = append(first, s)
 		default:
 			last = append(last, s)

@@ -13,7 +13,7 @@ import (
 const conditionWait = "blocked/thread blocked in=futex"
 
 func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
-	work := clientGroup(3, 4, "disk")
+	work := requestsFromClients(3, 4, "disk")
 	stream := func(caller string, count int64) run.RequestTotals {
 		return run.RequestTotals{Caller: run.Endpoint{Node: caller}, Count: count, Stream: true}
 	}
@@ -27,10 +27,10 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 		wantDropped  bool
 	}{
 		{name: "three requests", served: groups{work}, wantLatency: 4e6},
-		{name: "two requests", served: groups{clientGroup(2, 4, "disk")}, wantReason: reasonFewRequests},
-		{name: "an unknown caller", served: groups{servedGroup("", 3, parsePart(4, "disk"))}, wantLatency: 4e6},
+		{name: "two requests", served: groups{requestsFromClients(2, 4, "disk")}, wantReason: reasonFewRequests},
+		{name: "an unknown caller", served: groups{requestsFromCaller("", 3, parsePart(4, "disk"))}, wantLatency: 4e6},
 		{
-			name: "an inspected caller", served: groups{servedGroup("n2", 3, parsePart(4, "disk"))},
+			name: "an inspected caller", served: groups{requestsFromCaller("n2", 3, parsePart(4, "disk"))},
 			wantReason: reasonFewRequests,
 		},
 		{
@@ -40,15 +40,15 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 		{name: "as many messages", served: groups{work, stream("", 3), stream("n2", 9)}, wantLatency: 4e6},
 		{
 			name:        "long polls",
-			served:      groups{work, clientGroup(2, 50, "blocked/message"), clientGroup(5, 50, conditionWait)},
+			served:      groups{work, requestsFromClients(2, 50, "blocked/message"), requestsFromClients(5, 50, conditionWait)},
 			wantLatency: 4e6, wantMissing: "the reason why 7 requests waited for a timeout", wantDropped: true,
 		},
 		{
-			name: "requests that are still asleep", served: groups{work}, open: groups{clientGroup(2, 2000, "blocked")},
+			name: "requests that are still asleep", served: groups{work}, open: groups{requestsFromClients(2, 2000, "blocked")},
 			wantLatency: 4e6, wantMissing: "the end of 2 requests that were unanswered",
 		},
 		{
-			name: "a request that hangs on the disk", served: groups{work}, open: groups{clientGroup(1, 1000, "disk")},
+			name: "a request that hangs on the disk", served: groups{work}, open: groups{requestsFromClients(1, 1000, "disk")},
 			wantLatency: (3*4e6 + 1000e6) / 4,
 		},
 	} {
@@ -69,12 +69,12 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 	}
 }
 
-func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
+func TestInspectionMatchesPeerAddressIgnoringPort(t *testing.T) {
 	in := &Inspection{
 		Processes: []Process{{Name: "n1", Paths: []TCPPath{
 			{Peer: "10.0.0.2", Least: []float64{1e6}}, {Peer: "db", Least: []float64{9e6, 2e6, 1e6}},
 		}}},
-		Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: []run.RequestTotals{servedGroup(clientEnd, 4,
+		Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: []run.RequestTotals{requestsFromCaller(clientEnd, 4,
 			parsePart(8, "cpu"), parsePart(8, "peer peer=udp:10.0.0.2:53"), parsePart(8, "peer peer=db"),
 			parsePart(8, "peer peer=10.0.0.3:80"),
 		)}}},
@@ -83,7 +83,7 @@ func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
 		Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{{Node: "n1", Time: map[run.State]float64{run.InCodec: 1}}},
 	}}})
 	assertAlike(t, "span", r.now.span, span{1e9, 2e9})
-	assertAlike(t, "costs", timesOfWalk(r.now), timeBySite{
+	assertAlike(t, "costs", timeBySiteOf(r.now), timeBySite{
 		{run.InCodec, "n1", ""}:               8e6,
 		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDownstream, "n1", "udp:10.0.0.2:53"}: 7e6,
 		{run.OnLink, "n1", "db"}: 2e6, {run.OnDownstream, "n1", "db"}: 6e6,
@@ -92,7 +92,7 @@ func TestInspectionMatchesPeersWithPathsWithoutTheirPort(t *testing.T) {
 }
 
 // A thread counts as waiting for an event if a thread that was idle wakes it.
-func TestThreadAwaitsAnEventIfAnIdleThreadWakesIt(t *testing.T) {
+func TestWaitForEventIsRecognized(t *testing.T) {
 	for wait, want := range map[string]bool{
 		conditionWait: true,
 		"blocked/request blocked/client in=futex":  true,
@@ -107,25 +107,25 @@ func TestThreadAwaitsAnEventIfAnIdleThreadWakesIt(t *testing.T) {
 }
 
 // They must be about half of the node's requests or more.
-func TestEventWaitersAreDroppedIfTheyAreAboutHalfOfTheRequests(t *testing.T) {
+func TestRequestsWaitingForEventsAreIgnoredIfCommon(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		waiters run.RequestTotals
 		want    int64
 	}{
-		{"46 % wait 10 ms", clientGroup(46, 10, conditionWait), 46},
-		{"45 %", clientGroup(45, 10, conditionWait), 0},
-		{"a shorter wait", clientGroup(46, 9, conditionWait), 0},
-		{"a wait for the disk", clientGroup(46, 10, "disk"), 0},
+		{"46 % wait 10 ms", requestsFromClients(46, 10, conditionWait), 46},
+		{"45 %", requestsFromClients(45, 10, conditionWait), 0},
+		{"a shorter wait", requestsFromClients(46, 9, conditionWait), 0},
+		{"a wait for the disk", requestsFromClients(46, 10, "disk"), 0},
 	} {
-		traffic := oneSecondOf(servedAt{"n1": {tt.waiters, {Count: 100 - tt.waiters.Count}}})
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.waiters, {Count: 100 - tt.waiters.Count}}})
 		assertAlike(t, tt.name, traffic.dropEventWaiters(), tt.want)
 		assertAlike(t, tt.name+": left", sumRequests(traffic.node("n1").served, anyRequest).count, float64(100-tt.want))
 	}
 }
 
 // Only each node's last sample counts.
-func TestUnansweredRequestsAreThoseLongAsleepInTheLastSample(t *testing.T) {
+func TestLongBlockedRequestsCountAsUnanswered(t *testing.T) {
 	asleep := []run.RequestPart{parsePart(1, "blocked")}
 	in := &Inspection{Requests: []run.RequestSample{
 		{Node: "n1", Unfinished: []run.RequestTotals{{Count: 100, BucketLimitNS: 4e9, Parts: asleep}}},
@@ -141,7 +141,7 @@ func TestUnansweredRequestsAreThoseLongAsleepInTheLastSample(t *testing.T) {
 	assertAlike(t, "requests", in.countUnanswered(), 1+2)
 }
 
-func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
+func TestInspectionBlamesOnlyWaitsAboveFixedLimits(t *testing.T) {
 	const lock = "blocked/request"
 	type groups = []run.RequestTotals
 	// All requests are served in one second, so 4 requests of 12.5 ms mean that 0.05 wait at a time.
@@ -152,40 +152,40 @@ func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
 		droppedPolls bool
 		want         string
 	}{
-		{name: "slow waiters at the limit", served: groups{clientGroup(4, 12.5, "disk")}, want: "disk n1"},
-		{name: "below the limit", served: groups{clientGroup(4, 12, "disk")}},
-		{name: "steal raises the limit", served: groups{clientGroup(4, 20, "disk")}, stolen: 0.05},
-		{name: "requests of exactly 10 ms", served: groups{clientGroup(8, 10, "disk")}, want: "disk n1"},
-		{name: "three slow requests", served: groups{clientGroup(3, 99, "disk")}, want: "disk n1"},
-		{name: "two slow requests", served: groups{clientGroup(2, 99, "disk"), clientGroup(9, 1, "disk")}},
+		{name: "slow waiters at the limit", served: groups{requestsFromClients(4, 12.5, "disk")}, want: "disk n1"},
+		{name: "below the limit", served: groups{requestsFromClients(4, 12, "disk")}},
+		{name: "steal raises the limit", served: groups{requestsFromClients(4, 20, "disk")}, stolen: 0.05},
+		{name: "requests of exactly 10 ms", served: groups{requestsFromClients(8, 10, "disk")}, want: "disk n1"},
+		{name: "three slow requests", served: groups{requestsFromClients(3, 99, "disk")}, want: "disk n1"},
+		{name: "two slow requests", served: groups{requestsFromClients(2, 99, "disk"), requestsFromClients(9, 1, "disk")}},
 		{
 			name:   "slow requests of an inspected caller",
-			served: groups{clientGroup(8, 1, "disk"), servedGroup("n2", 8, parsePart(99, "disk"))},
+			served: groups{requestsFromClients(8, 1, "disk"), requestsFromCaller("n2", 8, parsePart(99, "disk"))},
 		},
 		{
 			name:   "slow requests are a minor part",
-			served: groups{clientGroup(4, 20, "disk"), clientGroup(500, 1, "disk")},
+			served: groups{requestsFromClients(4, 20, "disk"), requestsFromClients(500, 1, "disk")},
 		},
-		{name: "short lock waits at the limit", served: groups{clientGroup(128, 500.0/128, lock)}, want: "locks n1"},
-		{name: "fewer short lock waits", served: groups{clientGroup(127, 500.0/128, lock)}},
-		{name: "as many short disk waits", served: groups{clientGroup(128, 500.0/128, "disk")}},
-		{name: "the run queue has its own limits", served: groups{clientGroup(8, 20, "runnable")}},
-		{name: "a guessed state", served: groups{clientGroup(8, 20, "queued disk")}, want: "disk n1"},
+		{name: "short lock waits at the limit", served: groups{requestsFromClients(128, 500.0/128, lock)}, want: "locks n1"},
+		{name: "fewer short lock waits", served: groups{requestsFromClients(127, 500.0/128, lock)}},
+		{name: "as many short disk waits", served: groups{requestsFromClients(128, 500.0/128, "disk")}},
+		{name: "the run queue has its own limits", served: groups{requestsFromClients(8, 20, "runnable")}},
+		{name: "a guessed state", served: groups{requestsFromClients(8, 20, "queued disk")}, want: "disk n1"},
 		{
-			name: "a guessed state among long polls", served: groups{clientGroup(8, 20, "queued disk")},
+			name: "a guessed state among long polls", served: groups{requestsFromClients(8, 20, "queued disk")},
 			droppedPolls: true,
 		},
 		{
 			name:         "half is guessed among long polls",
-			served:       groups{clientGroup(4, 20, "queued disk"), clientGroup(4, 20, "disk")},
+			served:       groups{requestsFromClients(4, 20, "queued disk"), requestsFromClients(4, 20, "disk")},
 			droppedPolls: true, want: "disk n1",
 		},
 		{
-			name: "a guessed call among long polls", served: groups{clientGroup(8, 20, "queued peer peer=db")},
+			name: "a guessed call among long polls", served: groups{requestsFromClients(8, 20, "queued peer peer=db")},
 			droppedPolls: true, want: "downstream n1 db",
 		},
 	} {
-		r := analysisOf(nil, oneSecondOf(servedAt{"n1": tt.served}))
+		r := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": tt.served}))
 		r.droppedLongPolls = tt.droppedPolls
 		got := ""
 		for _, s := range r.suspectsBeyondLimits(&Observations{}, tt.stolen) {
@@ -195,13 +195,13 @@ func TestInspectedRequestsAreSuspectOnlyBeyondFixedLimits(t *testing.T) {
 	}
 }
 
-func TestInspectedWaitForAnEventIsOnlyAPossibleCause(t *testing.T) {
+func TestConditionVariableWaitGetsLowerConfidence(t *testing.T) {
 	o := &Observations{
 		nodes:     metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0)}},
 		locations: map[codeLocation]*series{{"n1", "off.lock", "take"}: gaugeFrom(0, 4)},
 	}
 	r := analysisOf(nil, eightRequests(parsePart(20, conditionWait)))
-	want := leadSuspect(r)
+	want := topSuspect(r)
 	want.Confidence = confidencePossible
 	want.Evidence = append(want.Evidence,
 		"long polls that wait on a condition variable look the same", "threads blocked in take 4")
@@ -209,7 +209,7 @@ func TestInspectedWaitForAnEventIsOnlyAPossibleCause(t *testing.T) {
 }
 
 // A resource comes first if request tracing cannot detect it.
-func TestResourceComesFirstIfRequestsCannotIdentifyIt(t *testing.T) {
+func TestResourcesAndTracedCausesAreOrdered(t *testing.T) {
 	sure := func(culprit string) run.Suspect {
 		return run.Suspect{Culprit: culprit, Node: "n1", Confidence: confidenceLikely}
 	}
@@ -246,14 +246,14 @@ func TestResourceComesFirstIfRequestsCannotIdentifyIt(t *testing.T) {
 		if tt.want == first {
 			slices.Reverse(want)
 		}
-		got := mergeSuspects([]run.Suspect{tt.lead}, []resourceCost{{culprit: tt.culprit, node: tt.node}})
+		got := mergeSuspects([]run.Suspect{tt.lead}, []resourceDelay{{rootCause: tt.culprit, node: tt.node}})
 		assertAlike(t, tt.name, got, want)
 	}
 }
 
-func TestResourceThatRequestsAlsoShowAddsOnlyItsEvidence(t *testing.T) {
+func TestCauseFoundTwiceIsReportedOnceWithAllEvidence(t *testing.T) {
 	got := mergeSuspects([]run.Suspect{{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"traced"}}},
-		[]resourceCost{{culprit: run.CulpritDisk, node: "n1", evidence: []string{"counted"}}})
+		[]resourceDelay{{rootCause: run.CulpritDisk, node: "n1", evidence: []string{"counted"}}})
 	assertAlike(t, "suspects", got, []run.Suspect{
 		{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"traced", "counted"}},
 	})
@@ -261,7 +261,7 @@ func TestResourceThatRequestsAlsoShowAddsOnlyItsEvidence(t *testing.T) {
 
 func TestLockCountersAreIgnoredIfRequestsShowAnotherCause(t *testing.T) {
 	traced := []run.Suspect{{Culprit: run.CulpritDisk, Node: "n1"}}
-	locks := []resourceCost{{culprit: run.CulpritLocks, node: "n1"}}
+	locks := []resourceDelay{{rootCause: run.CulpritLocks, node: "n1"}}
 	assertAlike(t, "with a traced cause", mergeSuspects(traced, locks), traced)
 	assertAlike(t, "without one", mergeSuspects(nil, locks),
 		[]run.Suspect{run.Suspect{Culprit: run.CulpritLocks, Node: "n1"}.WithRemedy()})

@@ -32,35 +32,35 @@ const (
 // Assumptions for estimating how long each cause delays one request. The estimates only order the suspects, and are not
 // reported as shares of the latency.
 const (
-	wakeupsPerRequest  = 3     // thread wake-ups while a server handles one request
-	assumedStallLength = 50e6  // mean remainder of a quota period in ns; also assumed for other stalls
-	retransmissionCost = 200e6 // Linux's lowest retransmission timeout, in ns
+	wakeupsPerRequest   = 3     // thread wake-ups while a server handles one request
+	assumedStallLength  = 50e6  // mean remainder of a quota period in ns; also assumed for other stalls
+	retransmissionDelay = 200e6 // Linux's lowest retransmission timeout, in ns
 )
 
 // A resourceDelay is one resource as a possible cause, with an estimate of how long it delays a process's requests.
-type resourceCost struct {
-	culprit, node, peer string
-	delayNS             float64 // estimated delay of one request, in ns
-	exceedsLimit        bool    // whether the resource exceeds its limit
-	evidence            []string
+type resourceDelay struct {
+	rootCause, node, peer string
+	delayNS               float64 // estimated delay of one request, in ns
+	exceedsLimit          bool    // whether the resource exceeds its limit
+	evidence              []string
 }
 
-func (c *resourceCost) addEvidence(format string, a ...any) {
+func (c *resourceDelay) addEvidence(format string, a ...any) {
 	c.evidence = append(c.evidence, fmt.Sprintf(format, a...))
 }
 
 // resourceDelays estimates how long each resource delays the process.
-func (u *processUsage) resourceCosts() []resourceCost {
-	var all []resourceCost
+func (u *processUsage) resourceDelays() []resourceDelay {
+	var all []resourceDelay
 	if u.observedNS >= float64(minInspectionTime) {
-		all = []resourceCost{
-			u.throttlingCost(), u.cpuCost(), u.diskCost(), u.memoryCost(), u.networkCost(),
-			u.pauseCost(),
+		all = []resourceDelay{
+			u.throttlingDelay(), u.cpuDelay(), u.diskDelay(), u.memoryDelay(), u.networkDelay(),
+			u.pauseDelay(),
 		}
-		locks := u.lockCost()
+		locks := u.lockDelay()
 		// Blame locks only if nothing else exceeds its limit, because threads also queue for a lock whose holder waits
 		// for another resource.
-		if !slices.ContainsFunc(all, func(w resourceCost) bool { return w.exceedsLimit }) {
+		if !slices.ContainsFunc(all, func(w resourceDelay) bool { return w.exceedsLimit }) {
 			all = append(all, locks)
 		}
 	}
@@ -68,7 +68,7 @@ func (u *processUsage) resourceCosts() []resourceCost {
 		all[i].node = u.Name
 	}
 	if u.Exited > 0 { // an exit adds no delay, so it ranks after the resources that delayed the process while it ran
-		w := resourceCost{culprit: run.CulpritDown, node: u.Name, exceedsLimit: true}
+		w := resourceDelay{rootCause: run.CulpritDown, node: u.Name, exceedsLimit: true}
 		w.addEvidence("the last process exited after %s", quantity.Time(u.Exited))
 		all = append(all, w)
 	}
@@ -94,10 +94,10 @@ func (u *processUsage) throttledShare() float64 {
 	return min(threads, v["cgroup.throttled_ns"], 1) // the cgroup may hold other processes too
 }
 
-func (u *processUsage) throttlingCost() resourceCost {
+func (u *processUsage) throttlingDelay() resourceDelay {
 	v, share := u.values, u.throttledShare()
-	w := resourceCost{
-		culprit: run.CulpritThrottling, delayNS: share * assumedStallLength,
+	w := resourceDelay{
+		rootCause: run.CulpritThrottling, delayNS: share * assumedStallLength,
 		exceedsLimit: share >= stallShareLimit,
 	}
 	if share > 0 {
@@ -112,7 +112,7 @@ func (u *processUsage) throttlingCost() resourceCost {
 	return w
 }
 
-func (u *processUsage) cpuCost() resourceCost {
+func (u *processUsage) cpuDelay() resourceDelay {
 	v := u.values
 	running := v["sched.run_ns"] - v["kernel.reclaim_ns"]
 	runnable := v["kernel.runnable_ns"]
@@ -129,8 +129,8 @@ func (u *processUsage) cpuCost() resourceCost {
 	// period.
 	queued := runnable - v["kernel.behind_own_ns"]
 	saturated := busiest >= utilizationLimit || running >= utilizationLimit*cpus
-	w := resourceCost{
-		culprit: run.CulpritCPU, delayNS: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
+	w := resourceDelay{
+		rootCause: run.CulpritCPU, delayNS: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
 		exceedsLimit: saturated || (queued >= waitShareLimit && waitPerWakeup >= runQueueWaitLimit) ||
 			(queued >= 0.5 && queued >= 2*running),
 	}
@@ -154,7 +154,7 @@ func (u *processUsage) cpuCost() resourceCost {
 			formatPrecisePercent(v["host.steal_ns"]/total))
 	}
 	if u.gcCPUs >= waitShareLimit && u.gcCPUs >= running/2 {
-		w.culprit = run.CulpritGC
+		w.rootCause = run.CulpritGC
 		w.exceedsLimit = true
 		w.evidence = slices.Insert(w.evidence, 0,
 			"the garbage collector uses "+formatPrecisePercent(u.gcCPUs)+" of a CPU")
@@ -176,9 +176,9 @@ func (u *processUsage) formatCPUCompetitors(runnable float64) string {
 	return strings.Join(names, ", ")
 }
 
-func (u *processUsage) diskCost() resourceCost {
+func (u *processUsage) diskDelay() resourceDelay {
 	v := u.values
-	w := resourceCost{culprit: run.CulpritDisk}
+	w := resourceDelay{rootCause: run.CulpritDisk}
 	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.memoryStallShare())
 	blocked := v["kernel.disk_blocked_ns"]
 	syncs := v["kernel.fsync_count"]
@@ -231,17 +231,17 @@ func (u *processUsage) memoryStallShare() float64 {
 	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], faults)
 }
 
-func (u *processUsage) memoryCost() resourceCost {
+func (u *processUsage) memoryDelay() resourceDelay {
 	v, share := u.values, u.memoryStallShare()
-	w := resourceCost{
-		culprit: run.CulpritMemory, delayNS: min(share, 1) * assumedStallLength,
+	w := resourceDelay{
+		rootCause: run.CulpritMemory, delayNS: min(share, 1) * assumedStallLength,
 		exceedsLimit: share >= stallShareLimit,
 	}
 	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", formatPrecisePercent(share),
 		quantity.ThreeDigits(v["io.major_faults"]*1e9))
 	if pressure := v["cgroup.memory_some_ns"]; !w.exceedsLimit && share > 0 && pressure >= memoryPressureLimit {
 		// Reclaim writes pages out and reads them again, so add the disk wait to the delay from memory.
-		w.delayNS = pressure*assumedStallLength + u.diskCost().delayNS
+		w.delayNS = pressure*assumedStallLength + u.diskDelay().delayNS
 		w.exceedsLimit = true
 		w.evidence = slices.Insert(w.evidence, 0,
 			"its cgroup is under memory pressure "+formatPrecisePercent(pressure)+" of the time")
@@ -253,11 +253,11 @@ func (u *processUsage) memoryCost() resourceCost {
 	return w
 }
 
-func (u *processUsage) pauseCost() resourceCost {
+func (u *processUsage) pauseDelay() resourceDelay {
 	v := u.values
 	share := max(safeDiv(v["sched.stopped"], v["io.processes"]), v["cgroup.frozen"])
-	w := resourceCost{
-		culprit: run.CulpritPause, delayNS: share * u.observedNS / 2,
+	w := resourceDelay{
+		rootCause: run.CulpritPause, delayNS: share * u.observedNS / 2,
 		exceedsLimit: share >= stallShareLimit,
 	}
 	if share > 0 {
@@ -266,10 +266,10 @@ func (u *processUsage) pauseCost() resourceCost {
 	return w
 }
 
-func (u *processUsage) lockCost() resourceCost {
+func (u *processUsage) lockDelay() resourceDelay {
 	waiting := u.values["kernel.lock_ns"]
 	count := u.values["kernel.lock_count"]
-	w := resourceCost{culprit: run.CulpritLocks, exceedsLimit: waiting >= 0.5 && count*1e9 >= 2}
+	w := resourceDelay{rootCause: run.CulpritLocks, exceedsLimit: waiting >= 0.5 && count*1e9 >= 2}
 	if w.exceedsLimit {
 		w.delayNS = waiting / count
 		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.ThreeDigits(waiting),
@@ -278,8 +278,8 @@ func (u *processUsage) lockCost() resourceCost {
 	return w
 }
 
-// linkAccount returns the delay, loss and queueing time of the connections to one peer.
-func (u *processUsage) linkAccount(p TCPPath) run.LinkAccount {
+// exportLink returns the delay, loss and queueing time of the connections to one peer.
+func (u *processUsage) exportLink(p TCPPath) run.LinkAccount {
 	return run.LinkAccount{
 		Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(safeDiv(max(p.Lost, 0), p.Segments), 1),
 		// by Little's law, the queueing time is the queue length divided by the throughput
@@ -308,12 +308,12 @@ func (u *processUsage) isCutOff(p TCPPath) bool {
 	return p.Stuck >= max(minLostSegments, waitShareLimit*sum)
 }
 
-func (u *processUsage) networkCost() resourceCost {
-	var slow []resourceCost
-	worst := resourceCost{culprit: run.CulpritNetwork}
+func (u *processUsage) networkDelay() resourceDelay {
+	var slow []resourceDelay
+	worst := resourceDelay{rootCause: run.CulpritNetwork}
 	for _, p := range u.busyPaths() {
-		l := u.linkAccount(p)
-		w := resourceCost{culprit: run.CulpritNetwork, peer: p.Peer, delayNS: l.Delay + l.Queue}
+		l := u.exportLink(p)
+		w := resourceDelay{rootCause: run.CulpritNetwork, peer: p.Peer, delayNS: l.Delay + l.Queue}
 		w.exceedsLimit = w.delayNS >= rttLimit
 		text := fmt.Sprintf("RTT to %s is %s", p.Peer, formatNS(l.Delay))
 		if upper := median(p.Most); upper > 2*l.Delay {
@@ -323,12 +323,12 @@ func (u *processUsage) networkCost() resourceCost {
 			text += ", and data wait " + formatNS(l.Queue) + " in the send queue"
 		}
 		if l.Loss >= lossLimit && p.Lost >= minLostSegments {
-			w.delayNS += l.Loss * retransmissionCost
+			w.delayNS += l.Loss * retransmissionDelay
 			w.exceedsLimit = true
 			text += ", and " + formatPrecisePercent(l.Loss) + " of the segments are lost"
 		}
 		if u.isCutOff(p) {
-			w.delayNS += retransmissionCost
+			w.delayNS += retransmissionDelay
 			w.exceedsLimit = true
 			text = p.Peer + " does not acknowledge data: retransmissions time out"
 		}
@@ -342,7 +342,7 @@ func (u *processUsage) networkCost() resourceCost {
 	if len(slow) == 0 {
 		return worst
 	}
-	slices.SortStableFunc(slow, func(a, b resourceCost) int { return cmp.Compare(b.delayNS, a.delayNS) })
+	slices.SortStableFunc(slow, func(a, b resourceDelay) int { return cmp.Compare(b.delayNS, a.delayNS) })
 	worst = slow[0]
 	for _, w := range slow[1:] {
 		worst.peer = ""

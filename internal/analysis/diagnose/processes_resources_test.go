@@ -23,15 +23,15 @@ func withTracepoints(values usageValues) usageValues {
 	return out
 }
 
-// A costCase is a usage with the expected delay of a request, and whether the resource exceeds its limit.
-type costCase struct {
+// A resourceDelayCase is a usage with the expected delay of a request, and whether the resource exceeds its limit.
+type resourceDelayCase struct {
 	name    string
 	values  usageValues
 	delayNS float64
 	exceeds bool
 }
 
-func checkCostCases(t *testing.T, cost func(*processUsage) resourceCost, cases []costCase) {
+func checkResourceDelays(t *testing.T, cost func(*processUsage) resourceDelay, cases []resourceDelayCase) {
 	t.Helper()
 	for _, tt := range cases {
 		got := cost(usageOverSecond(tt.values))
@@ -40,7 +40,7 @@ func checkCostCases(t *testing.T, cost func(*processUsage) resourceCost, cases [
 	}
 }
 
-func TestResourceCostsListLocksOnlyIfNothingElseExceedsItsLimit(t *testing.T) {
+func TestLocksAreSuspectedOnlyIfNoOtherResourceIs(t *testing.T) {
 	const resources = "throttling@p cpu@p disk@p memory@p network@p pause@p "
 	for _, tt := range []struct {
 		name       string
@@ -57,15 +57,15 @@ func TestResourceCostsListLocksOnlyIfNothingElseExceedsItsLimit(t *testing.T) {
 		u.observedNS = tt.observedNS
 		u.Exited = tt.exited
 		got := ""
-		for _, w := range u.resourceCosts() {
-			got += w.culprit + "@" + w.node + " "
+		for _, w := range u.resourceDelays() {
+			got += w.rootCause + "@" + w.node + " "
 		}
 		wantSame(t, tt.name, got, tt.want)
 	}
 }
 
-func TestThrottlingCostNeedsWaitingThreads(t *testing.T) {
-	checkCostCases(t, (*processUsage).throttlingCost, []costCase{
+func TestThrottlingIsSuspectedOnlyIfThreadsWait(t *testing.T) {
+	checkResourceDelays(t, (*processUsage).throttlingDelay, []resourceDelayCase{
 		{"threads wait without a quota", usageValues{"sched.wait_ns": 0.5}, 0, false},
 		{"at the limit", usageValues{"sched.wait_ns": 0.5, "cgroup.throttled_ns": 0.05}, 2.5e6, true},
 		{"mostly other processes", usageValues{"sched.wait_ns": 0.04, "cgroup.throttled_ns": 0.5}, 2e6, false},
@@ -77,9 +77,9 @@ func TestThrottlingCostNeedsWaitingThreads(t *testing.T) {
 	})
 }
 
-func TestCPUCostExceedsLimitIfSaturatedOrQueued(t *testing.T) {
+func TestCPUIsSuspectedIfSaturatedOrContended(t *testing.T) {
 	const wakeups = 1.0 / (1 << 22) // wake-ups per ns; a power of two avoids rounding errors in the wait per wake-up
-	checkCostCases(t, (*processUsage).cpuCost, []costCase{
+	checkResourceDelays(t, (*processUsage).cpuDelay, []resourceDelayCase{
 		{"one thread at the limit", usageValues{"sched.busiest_run_ns": 0.85}, 2e6, true},
 		{"one thread below the limit", usageValues{"sched.busiest_run_ns": 0.84}, 0, false},
 		{"one thread runs or waits", usageValues{"sched.busiest_run_ns": 0.5, "sched.busiest_wait_ns": 0.4}, 2e6, true},
@@ -117,16 +117,16 @@ func TestGarbageCollectorIsBlamedIfItUsesHalfOfCPUTime(t *testing.T) {
 	} {
 		u := usageOverSecond(usageValues{"sched.run_ns": tt.running})
 		u.gcCPUs = tt.gc
-		got := u.cpuCost()
+		got := u.cpuDelay()
 		isGC := tt.culprit == run.CulpritGC
-		wantSame(t, tt.name, got.culprit, tt.culprit)
+		wantSame(t, tt.name, got.rootCause, tt.culprit)
 		wantSame(t, tt.name+": exceeds its limit", got.exceedsLimit, isGC)
 		wantSame(t, tt.name+": evidence", got.evidence[0] == "the garbage collector uses 10 % of a CPU", isGC)
 	}
 }
 
 // A task is listed only if it caused at least a tenth of the run-queue wait.
-func TestCPUCompetitorsAreTopThreeWithTenthOfWait(t *testing.T) {
+func TestTopThreeCPUCompetitorsAreListed(t *testing.T) {
 	const ms = time.Millisecond
 	u := usageOverSecond(nil)
 	u.Neighbours = map[string]time.Duration{"a": 100 * ms, "b": 99 * ms}
@@ -144,7 +144,7 @@ func blockedInFsync(share, count float64) usageValues {
 	})
 }
 
-func TestDiskCostExceedsLimitIfCallsAreSlowOrDiskIsBusy(t *testing.T) {
+func TestDiskIsSuspectedIfSlowOrBusy(t *testing.T) {
 	const calls = 1.0 / (1 << 24) // calls per ns; a power of two avoids rounding errors in their latency
 	reading := func(share float64) usageValues {
 		v := blockedInFsync(0.2, 1e-7)
@@ -152,7 +152,7 @@ func TestDiskCostExceedsLimitIfCallsAreSlowOrDiskIsBusy(t *testing.T) {
 		v["kernel.disk_count"] = 1e-8
 		return v
 	}
-	checkCostCases(t, (*processUsage).diskCost, []costCase{
+	checkResourceDelays(t, (*processUsage).diskDelay, []resourceDelayCase{
 		{"sampled at the limit", usageValues{"threads.in_fsync": 0.25, "threads.in_file": 0.25}, 4e6, true},
 		{"sampled below the limit", usageValues{"threads.in_file": 0.25}, 2e6, false},
 		{
@@ -169,8 +169,8 @@ func TestDiskCostExceedsLimitIfCallsAreSlowOrDiskIsBusy(t *testing.T) {
 	})
 }
 
-func TestMemoryCostExceedsLimitIfProcessStalls(t *testing.T) {
-	checkCostCases(t, (*processUsage).memoryCost, []costCase{
+func TestMemoryIsSuspectedIfProcessStalls(t *testing.T) {
+	checkResourceDelays(t, (*processUsage).memoryDelay, []resourceDelayCase{
 		{"stalls at the limit", withTracepoints(usageValues{"kernel.fault_ns": 0.05}), 2.5e6, true},
 		{"stalls below the limit", withTracepoints(usageValues{"kernel.fault_ns": 0.04}), 2e6, false},
 		{
@@ -191,12 +191,12 @@ func TestMemoryCostExceedsLimitIfProcessStalls(t *testing.T) {
 	})
 }
 
-func TestPauseAndLockCostsHaveLimits(t *testing.T) {
-	checkCostCases(t, (*processUsage).pauseCost, []costCase{
+func TestPauseAndLockContentionThresholds(t *testing.T) {
+	checkResourceDelays(t, (*processUsage).pauseDelay, []resourceDelayCase{
 		{"frozen at the limit", usageValues{"cgroup.frozen": 0.05}, 25e6, true},
 		{"one of 25 processes is stopped", usageValues{"sched.stopped": 1, "io.processes": 25}, 20e6, false},
 	})
-	checkCostCases(t, (*processUsage).lockCost, []costCase{
+	checkResourceDelays(t, (*processUsage).lockDelay, []resourceDelayCase{
 		{"at both limits", usageValues{"kernel.lock_ns": 0.5, "kernel.lock_count": 2e-9}, 250e6, true},
 		{"short waits", usageValues{"kernel.lock_ns": 0.4, "kernel.lock_count": 2e-9}, 0, false},
 		{"one parked thread", usageValues{"kernel.lock_ns": 1, "kernel.lock_count": 1e-9}, 0, false},
@@ -224,40 +224,40 @@ func TestResourceEvidenceStatesOnlyWhatWasMeasured(t *testing.T) {
 	reading["kernel.file_read_ns"] = 0.6
 	for _, tt := range []struct {
 		name string
-		cost resourceCost
+		cost resourceDelay
 		want []string
 	}{
-		{"not throttled", idle.throttlingCost(), nil},
-		{"throttled", busy.throttlingCost(), []string{
+		{"not throttled", idle.throttlingDelay(), nil},
+		{"throttled", busy.throttlingDelay(), []string{
 			"throttled 2.5 % of the time", "uses 90 % of a CPU with a quota of 150 %; throttled in 25 % of the periods",
 		}},
-		{"idle CPU", idle.cpuCost(), []string{idleCPU}},
-		{"busy CPU", busy.cpuCost(), []string{
+		{"idle CPU", idle.cpuDelay(), []string{idleCPU}},
+		{"busy CPU", busy.cpuDelay(), []string{
 			"on a CPU 90 % and runnable 20 % of the time, with 2ms of run-queue wait for each wake-up",
 			"the busiest thread is on a CPU or runnable 90 % of the time; the process may use 2 CPUs",
 			"short-lived processes are included; sh used the most CPU time",
 			"the CPU was taken by gcc (50 % of the wait)",
 			"the host's CPUs are 75 % busy, with 2.5 % steal",
 		}},
-		{"no memory limit", idle.memoryCost(), []string{noStalls}},
-		{"unknown memory use", limited.memoryCost(), []string{noStalls}},
-		{"memory pressure", busy.memoryCost(), []string{
+		{"no memory limit", idle.memoryDelay(), []string{noStalls}},
+		{"unknown memory use", limited.memoryDelay(), []string{noStalls}},
+		{"memory pressure", busy.memoryDelay(), []string{
 			"its cgroup is under memory pressure 2 % of the time",
 			"stalled on memory 1 % of the time, with 7 major page faults a second",
 			"the cgroup uses 25 % of its limit of 1KiB",
 		}},
-		{"never paused", idle.pauseCost(), nil},
-		{"paused", busy.pauseCost(), []string{"stopped or frozen 50 % of the time"}},
-		{"idle disk", idle.diskCost(), []string{
+		{"never paused", idle.pauseDelay(), nil},
+		{"paused", busy.pauseDelay(), []string{"stopped or frozen 50 % of the time"}},
+		{"idle disk", idle.diskDelay(), []string{
 			"blocked on files 0 % of the time (in calls: fsync 0 %, read 0 %, write 0 %, other 0 %)",
 		}},
-		{"fsyncs", usageOverSecond(blockedInFsync(0.5, 1e-7)).diskCost(), []string{
+		{"fsyncs", usageOverSecond(blockedInFsync(0.5, 1e-7)).diskDelay(), []string{
 			"fsync takes 5ms on average, 100 times a second", inFsync,
 		}},
-		{"a hanging fsync", usageOverSecond(blockedInFsync(0.5, 0)).diskCost(), []string{
+		{"a hanging fsync", usageOverSecond(blockedInFsync(0.5, 0)).diskDelay(), []string{
 			"an fsync has not returned for 500ms", inFsync,
 		}},
-		{"mostly reads", usageOverSecond(reading).diskCost(), []string{
+		{"mostly reads", usageOverSecond(reading).diskDelay(), []string{
 			"blocked on files 50 % of the time (in calls: fsync 50 %, read 60 %, write 0 %, other 0 %)",
 		}},
 	} {
@@ -273,7 +273,7 @@ func pathWithRTT(peer string, least, most float64) TCPPath {
 // The evidence describes the slow links or, if there are none, the slowest link. The delay of a slow link is raised by
 // 10 % for each path with a long RTT and by 20 % for each further slow link. It is lowered by 5 % for each path with a
 // short RTT.
-func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
+func TestNetworkDelayIsEstimatedFromTCPPaths(t *testing.T) {
 	fast := pathWithRTT("a", 1e5, 2e5)
 	queued := fast
 	queued.Unsent = []float64{1000}
@@ -283,14 +283,14 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 		p.Segments = segments
 		return []TCPPath{p}
 	}
-	cost := func(peer string, delayNS float64, exceeds bool, evidence ...string) resourceCost {
-		return resourceCost{run.CulpritNetwork, "", peer, delayNS, exceeds, evidence}
+	cost := func(peer string, delayNS float64, exceeds bool, evidence ...string) resourceDelay {
+		return resourceDelay{run.CulpritNetwork, "", peer, delayNS, exceeds, evidence}
 	}
 	const fastRTT = "RTT to a is 100µs"
 	for _, tt := range []struct {
 		name  string
 		paths []TCPPath
-		want  resourceCost
+		want  resourceDelay
 	}{
 		{"no paths", nil, cost("", 0, false)},
 		{"two fast paths", []TCPPath{fast, pathWithRTT("b", 5e4, 5e4)}, cost("a", 1e5, false, fastRTT)},
@@ -318,12 +318,12 @@ func TestNetworkCostDescribesSlowLinksOrSlowestFastLink(t *testing.T) {
 	} {
 		u := usageOverSecond(nil)
 		u.Paths = tt.paths
-		wantSame(t, tt.name, u.networkCost(), tt.want)
+		wantSame(t, tt.name, u.networkDelay(), tt.want)
 	}
 }
 
 // The RTT to a remote peer is ambiguous if its upper bound is long and its lower bound is short.
-func TestRTTIsAmbiguousIfOnlyUpperBoundToRemotePeerIsLong(t *testing.T) {
+func TestAmbiguousRTTIsNoted(t *testing.T) {
 	local := pathWithRTT("local", 1e5, 4e6)
 	local.Local = true
 	u := usageOverSecond(nil)

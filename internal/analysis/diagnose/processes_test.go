@@ -121,7 +121,7 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 	}
 }
 
-func TestSlowLinkIsBlamedOnProcessThatHasNoFastLinks(t *testing.T) {
+func TestSlowLinkIsBlamedOnEndWithOnlySlowLinks(t *testing.T) {
 	link := func(peer string, rtt float64) TCPPath {
 		return TCPPath{Peer: peer, Least: []float64{rtt}, Most: []float64{rtt}, Segments: 100}
 	}
@@ -149,7 +149,7 @@ func mustDiagnoseInspection(t *testing.T, in *Inspection) run.Diagnosis {
 	return d
 }
 
-func TestInspectionReportsResourcesOverLimitByCost(t *testing.T) {
+func TestInspectionRanksResourcesByDelay(t *testing.T) {
 	paths := []TCPPath{pathWithRTT("a", 1e5, 4e6), {Peer: "idle"}}
 	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []UnansweredRequest{{Port: 80, Age: time.Second}}},
 		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1, "link.to_n2_ns": 5e4})
@@ -168,7 +168,7 @@ func TestInspectionReportsResourcesOverLimitByCost(t *testing.T) {
 	wantSame(t, "parts", a.Parts, nil)
 }
 
-func TestInspectionNeedsEachRunningProcessForMinimumTime(t *testing.T) {
+func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		length int64
@@ -200,7 +200,7 @@ func TestInspectionBlamesGarbageCollectorSeenInStacks(t *testing.T) {
 }
 
 // The traced CPU time is used only if polling missed much of it.
-func TestInspectionUsesTracedCPUTimeOnlyIfPollingMissedMuch(t *testing.T) {
+func TestInspectionFallsBackToTracedCPUTime(t *testing.T) {
 	for traced, want := range map[float64]float64{0.1: 0, 0.2: 0.2} {
 		in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 0})
 		cpu := map[string]int64{"sh": int64(traced * 5e9)}
@@ -253,7 +253,7 @@ func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
 
 func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}}
-	concludeInspection(&d, []resourceCost{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
+	concludeInspection(&d, []resourceDelay{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
 	wantSame(t, "diagnosis", d, run.Diagnosis{
 		Answer: run.AnswerNoSlowdown, Text: "no bottleneck found (observed for 2s, no baseline)",
 		Bottleneck: &run.Bottleneck{
@@ -266,7 +266,7 @@ func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 }
 
 // The usage includes the host's metrics, but not those of other processes.
-func TestProcessUsageCoversOwnAndHostSamplesUntilExit(t *testing.T) {
+func TestProcessUsageIsMeasuredUntilExit(t *testing.T) {
 	sample := func(at int64, node, source string, values usageValues) run.Sample {
 		return run.Sample{T: at, Node: node, Source: source, Values: values}
 	}

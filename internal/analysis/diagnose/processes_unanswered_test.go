@@ -21,7 +21,7 @@ func TestUnansweredRequestsAreReportedButNotBlamed(t *testing.T) {
 	}
 }
 
-func TestUnansweredRequestsLeadTheEvidenceOnlyIfNoCauseWasFound(t *testing.T) {
+func TestUnansweredRequestsAreListedFirstIfNoCauseIsFound(t *testing.T) {
 	in := &Inspection{Processes: []Process{{Name: "db", Unanswered: []UnansweredRequest{{Port: 80, Age: 5e9, Unread: true}}}}}
 	const (
 		line = "db: on port 80, 1 request has had no reply for 5s; the server has not read the data"

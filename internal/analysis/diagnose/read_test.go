@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlyUsedMetricsThatOperatorCouldSeeAreKept(t *testing.T) {
+func TestUnusedAndInternalMetricsAreDropped(t *testing.T) {
 	for key, want := range map[string]*series{
 		"cgroup.cpu_ns":       {isCounter: true, resolution: 7},
 		"sched.cpus":          {resolution: 7},
@@ -71,7 +71,7 @@ func TestMissingDataIsDescribed(t *testing.T) {
 	wantSame(t, "notes", o.missingData, []string{"events: not recorded in this run", "stacks: permission denied"})
 }
 
-func TestAddOpsSortsOperationsDueInSpan(t *testing.T) {
+func TestAddedOperationsAreFilteredAndSortedByDueTime(t *testing.T) {
 	var ops []history.Op
 	for _, due := range []int64{9, 15, 10, 20, 19} {
 		ops = append(ops, history.Op{Kind: history.Get, Due: due, Call: due, Return: due + 5})
@@ -116,7 +116,7 @@ func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
 }
 
 // Other kinds of stall are kept even for a node that is not a member.
-func TestOnlyDownTimeIsLimitedToMembership(t *testing.T) {
+func TestDowntimeIsIgnoredWhileNodeIsNotMember(t *testing.T) {
 	type stalls = map[string][]run.StallData
 	started := run.Event{T: 10, Type: run.NodeStarted, Node: "n1"}
 	for _, tt := range []struct {

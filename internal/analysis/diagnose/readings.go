@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A meterReading is the result of one [stateMeter] for one node and period. The zero value means that the result is
+// A measurement is the result of one [stateMeter] for one node and period. The zero value means that the result is
 // unknown.
-type meterReading struct {
+type measurement struct {
 	known       bool
 	sampled     bool    // whether it is estimated from sampled stacks or thread states, which can miss the state
 	value       float64 // the measured value, in the meter's unit
@@ -34,9 +34,9 @@ func (p nodePeriod) series(name string) *series {
 }
 
 // readRate reads the growth of a counter per ns. For a counter of time, the result is a fraction of the period.
-func (p nodePeriod) readRate(name string) meterReading {
+func (p nodePeriod) readRate(name string) measurement {
 	busy, ok := p.series(name).rate(p.from, p.to)
-	return meterReading{known: ok, value: busy, threadTime: busy, utilization: min(busy, 1)}
+	return measurement{known: ok, value: busy, threadTime: busy, utilization: min(busy, 1)}
 }
 
 // A state delays a request in one of three ways, which are modelled by workPerRequest, readTimedCalls and readStall.
@@ -44,7 +44,7 @@ func (p nodePeriod) readRate(name string) meterReading {
 // workPerRequest divides busy time evenly among the requests. It models work that the requests themselves cause.
 func (p nodePeriod) workPerRequest(busy float64) float64 { return busy / p.requestRate }
 
-func (r meterReading) withWaitPerRequest(w nodePeriod) meterReading {
+func (r measurement) withWaitPerRequest(w nodePeriod) measurement {
 	r.wait = w.workPerRequest(r.threadTime)
 	return r
 }
@@ -52,11 +52,11 @@ func (r meterReading) withWaitPerRequest(w nodePeriod) meterReading {
 // readTimedCalls measures calls, such as fsync, from the metrics name_ns and name_count. Each request is assumed to
 // wait for one call if there are as many calls as requests, or if calls are so frequent that one starts during every
 // request, as with group commit. Rarer calls are background work.
-func (p nodePeriod) readTimedCalls(name string) meterReading {
+func (p nodePeriod) readTimedCalls(name string) measurement {
 	r := p.readRate(name + "_ns")
 	calls, ok := p.series(name+"_count").rate(p.from, p.to)
 	if !r.known || !ok {
-		return meterReading{}
+		return measurement{}
 	}
 	calls = max(calls, 1/float64(p.length())) // assume at least one call, because a call that hangs is never counted
 	r.value = r.threadTime / calls
@@ -66,7 +66,7 @@ func (p nodePeriod) readTimedCalls(name string) meterReading {
 
 // readStall reads a counter of time in which the node serves no requests. On average, a request that arrives during a
 // stall waits for half of the stall.
-func (p nodePeriod) readStall(name string) meterReading {
+func (p nodePeriod) readStall(name string) measurement {
 	r := p.readRate(name)
 	r.wait = r.utilization * p.series(name).typicalStallLength(p.from, p.to) / max(r.threadTime, 1) / 2
 	return r
@@ -80,8 +80,8 @@ func stallWait(busy float64) float64 { return min(busy, 1) * float64(sampleInter
 const sampleInterval = int64(100e6)
 
 // readRecordedStalls reads the stalls of the given kinds that the supervisor timed.
-func (p nodePeriod) readRecordedStalls(how ...run.StallKind) meterReading {
-	r := meterReading{known: p.observed.stalls != nil}
+func (p nodePeriod) readRecordedStalls(how ...run.StallKind) measurement {
+	r := measurement{known: p.observed.stalls != nil}
 	for _, d := range p.observed.stalls[p.node] {
 		if slices.Contains(how, d.Kind) {
 			ns := float64(p.overlap(span{d.Start, d.End}))
@@ -96,49 +96,49 @@ func (p nodePeriod) readRecordedStalls(how ...run.StallKind) meterReading {
 }
 
 // readSampledThreads reads a gauge that counts the threads in some state.
-func (p nodePeriod) readSampledThreads(name string) meterReading {
+func (p nodePeriod) readSampledThreads(name string) measurement {
 	v := p.series(name).valuesIn(p.from, p.to)
 	if len(v) == 0 {
-		return meterReading{}
+		return measurement{}
 	}
-	return readingFromSamples(sumOf(v)/float64(len(v)), float64(len(v)), stallWait)
+	return measurementFromSamples(sumOf(v)/float64(len(v)), float64(len(v)), stallWait)
 }
 
 // readStacks reads the thread time in one kind of stack. Stacks are recorded once a second.
-func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) meterReading {
+func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) measurement {
 	v := p.series(kind).valuesIn(p.from-scanWindow, p.to+scanWindow)
 	if len(v) == 0 {
-		return meterReading{}
+		return measurement{}
 	}
-	perSecond := threadCountsPerSecond
+	perSecond := threadPollsPerSecond
 	if strings.HasPrefix(kind, "on.") {
 		perSecond = stacksPerSecond
 	}
-	return readingFromSamples(sumOf(v)/float64(len(v)), float64(len(v)*perSecond), wait)
+	return measurementFromSamples(sumOf(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }
 
 // measurementFromSamples returns the measurement for a mean of n random samples. Its wait is based on a lower
 // confidence bound, so that sampling noise is not reported as a cause.
-func readingFromSamples(mean, n float64, wait func(busy float64) float64) meterReading {
+func measurementFromSamples(mean, n float64, wait func(busy float64) float64) measurement {
 	lowerBound := max(0, mean-2*math.Sqrt(mean/n))
-	return meterReading{
+	return measurement{
 		known: true, sampled: true, value: mean, threadTime: mean, utilization: min(lowerBound, 1),
 		wait: wait(lowerBound),
 	}
 }
 
 // firstKnown returns the first measurement that is known, or the zero value if there is none.
-func firstKnownReading(all ...meterReading) meterReading {
+func firstKnown(all ...measurement) measurement {
 	for _, r := range all {
 		if r.known {
 			return r
 		}
 	}
-	return meterReading{}
+	return measurement{}
 }
 
 // largestWait returns the known measurement with the largest wait.
-func largestWait(all ...meterReading) (best meterReading) {
+func largestWait(all ...measurement) (best measurement) {
 	for _, r := range all {
 		if r.known && (!best.known || r.wait > best.wait) {
 			best = r
@@ -147,7 +147,7 @@ func largestWait(all ...meterReading) (best meterReading) {
 	return best
 }
 
-func addReadings(a, b meterReading) meterReading {
+func addMeasurements(a, b measurement) measurement {
 	a.known = a.known || b.known
 	a.sampled = a.sampled || b.sampled
 	a.utilization = max(a.utilization, b.utilization)

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// steadySecond returns one second of a node that serves 100 requests. Each metric is constant, and a gauge has ten
+// nodeWithConstantMetrics returns one second of a node that serves 100 requests. Each metric is constant, and a gauge has ten
 // samples.
-func steadySecond(rates metricRates) nodePeriod {
+func nodeWithConstantMetrics(rates metricRates) nodePeriod {
 	metrics := nodeMetrics{}
 	for key, v := range rates {
 		source, name, _ := strings.Cut(key, ".")
@@ -29,13 +29,13 @@ func steadySecond(rates metricRates) nodePeriod {
 }
 
 // timeShareMeasurement returns the measurement of a state in which one thread spends a share of its time.
-func timeShareReading(share, wait float64) meterReading {
-	return meterReading{known: true, value: share, threadTime: share, utilization: share, wait: wait}
+func timeShareMeasurement(share, wait float64) measurement {
+	return measurement{known: true, value: share, threadTime: share, utilization: share, wait: wait}
 }
 
 // sampledMeasurement returns the measurement of a sampled mean whose lower confidence bound is lowerBound.
-func sampledReading(mean, lowerBound, wait float64) meterReading {
-	return meterReading{known: true, sampled: true, value: mean, threadTime: mean, utilization: lowerBound, wait: wait}
+func sampledMeasurement(mean, lowerBound, wait float64) measurement {
+	return measurement{known: true, sampled: true, value: mean, threadTime: mean, utilization: lowerBound, wait: wait}
 }
 
 func stallOf(how run.StallKind, s span) run.StallData {
@@ -43,7 +43,7 @@ func stallOf(how run.StallKind, s span) run.StallData {
 }
 
 func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
-	w := steadySecond(metricRates{"runtime.gc_cpu_ns": 1, "cgroup.cpu_ns": 1})
+	w := nodeWithConstantMetrics(metricRates{"runtime.gc_cpu_ns": 1, "cgroup.cpu_ns": 1})
 	visible := func() [2]bool { return [2]bool{w.series("runtime.gc_cpu_ns") != nil, w.series("cgroup.cpu_ns") != nil} }
 	wantSame(t, "white box", visible(), [2]bool{true, true})
 	w.observed.blackbox = true
@@ -51,31 +51,31 @@ func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
 }
 
 // A request waits for a whole call, unless calls are rare.
-func TestRequestWaitsForTimedCallUnlessCallsAreRare(t *testing.T) {
+func TestFsyncWaitDependsOnCallRate(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		rates metricRates
-		want  meterReading
+		want  measurement
 	}{
-		{"no count", metricRates{"device.fsync_ns": 2e8}, meterReading{}},
-		{"no time", metricRates{"device.fsync_count": 100}, meterReading{}},
+		{"no count", metricRates{"device.fsync_ns": 2e8}, measurement{}},
+		{"no time", metricRates{"device.fsync_count": 100}, measurement{}},
 		{
 			"a call for each request",
 			metricRates{"device.fsync_ns": 2e8, "device.fsync_count": 100},
-			meterReading{known: true, value: 2e6, threadTime: 0.2, utilization: 0.2, wait: 2e6},
+			measurement{known: true, value: 2e6, threadTime: 0.2, utilization: 0.2, wait: 2e6},
 		},
 		{
 			"one request in ten makes a call, and one in fifty arrives during a call",
 			metricRates{"device.fsync_ns": 2e7, "device.fsync_count": 10},
-			meterReading{known: true, value: 2e6, threadTime: 0.02, utilization: 0.02, wait: 0.12 * 2e6},
+			measurement{known: true, value: 2e6, threadTime: 0.02, utilization: 0.02, wait: 0.12 * 2e6},
 		},
 		{
 			"a call that hangs",
 			metricRates{"device.fsync_ns": 1e9, "device.fsync_count": 0},
-			meterReading{known: true, value: 1e9, threadTime: 1, utilization: 1, wait: 1e9},
+			measurement{known: true, value: 1e9, threadTime: 1, utilization: 1, wait: 1e9},
 		},
 	} {
-		wantSame(t, tt.name, steadySecond(tt.rates).readTimedCalls("device.fsync"), tt.want)
+		wantSame(t, tt.name, nodeWithConstantMetrics(tt.rates).readTimedCalls("device.fsync"), tt.want)
 	}
 }
 
@@ -86,42 +86,42 @@ func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		stalls stalls
-		want   meterReading
+		want   measurement
 	}{
-		{"stalls were not recorded", nil, meterReading{}},
-		{"another kind", stalls{"n1": {stallOf(run.NodeFrozen, secs(0, 1))}}, timeShareReading(0, 0)},
-		{"half of the requests meet a stall of 2 s", stalls{"n1": {half}}, timeShareReading(0.5, 5e8)},
-		{"stalls overlap", stalls{"n1": {half, whole}}, timeShareReading(1, 1e9)},
+		{"stalls were not recorded", nil, measurement{}},
+		{"another kind", stalls{"n1": {stallOf(run.NodeFrozen, secs(0, 1))}}, timeShareMeasurement(0, 0)},
+		{"half of the requests meet a stall of 2 s", stalls{"n1": {half}}, timeShareMeasurement(0.5, 5e8)},
+		{"stalls overlap", stalls{"n1": {half, whole}}, timeShareMeasurement(1, 1e9)},
 	} {
-		w := steadySecond(nil)
+		w := nodeWithConstantMetrics(nil)
 		w.observed.stalls = tt.stalls
 		wantSame(t, tt.name, w.readRecordedStalls(run.NodeDown), tt.want)
 	}
 }
 
 // The lower bound of a mean of n samples is mean - 2·√(mean/n).
-func TestSampledReadingUsesLowerBoundForItsSamplingRate(t *testing.T) {
-	w := steadySecond(metricRates{"threads.in_file": 0.9, "off.lock": 0.5, "on.lock": 0.4})
+func TestSampledMetricsUseLowerConfidenceBound(t *testing.T) {
+	w := nodeWithConstantMetrics(metricRates{"threads.in_file": 0.9, "off.lock": 0.5, "on.lock": 0.4})
 	same := func(busy float64) float64 { return busy }
-	wantSame(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledReading(0.9, 0.3, 7.5e6))
-	wantSame(t, "50 waiting stacks", w.readStacks("off.lock", same), sampledReading(0.5, 0.3, 0.3))
-	wantSame(t, "490 running stacks", w.readStacks("on.lock", same), sampledReading(0.4, 0.4-4.0/70, 0.4-4.0/70))
-	wantSame(t, "no thread states", w.readSampledThreads("threads.in_fsync"), meterReading{})
-	wantSame(t, "no stacks", w.readStacks("on.gc", same), meterReading{})
+	wantSame(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledMeasurement(0.9, 0.3, 7.5e6))
+	wantSame(t, "50 waiting stacks", w.readStacks("off.lock", same), sampledMeasurement(0.5, 0.3, 0.3))
+	wantSame(t, "490 running stacks", w.readStacks("on.lock", same), sampledMeasurement(0.4, 0.4-4.0/70, 0.4-4.0/70))
+	wantSame(t, "no thread states", w.readSampledThreads("threads.in_fsync"), measurement{})
+	wantSame(t, "no stacks", w.readStacks("on.gc", same), measurement{})
 }
 
-func TestReadingsAreCombined(t *testing.T) {
-	unknown := meterReading{wait: 9}
-	idle := timeShareReading(0, 0)
-	short := timeShareReading(0.25, 1)
-	long := sampledReading(0.5, 0.125, 2)
-	sum := meterReading{known: true, sampled: true, value: 0.75, threadTime: 0.75, utilization: 0.25, wait: 3}
-	wantSame(t, "first known", firstKnownReading(unknown, short, long), short)
+func TestMeasurementsAreSelectedAndSummed(t *testing.T) {
+	unknown := measurement{wait: 9}
+	idle := timeShareMeasurement(0, 0)
+	short := timeShareMeasurement(0.25, 1)
+	long := sampledMeasurement(0.5, 0.125, 2)
+	sum := measurement{known: true, sampled: true, value: 0.75, threadTime: 0.75, utilization: 0.25, wait: 3}
+	wantSame(t, "first known", firstKnown(unknown, short, long), short)
 	wantSame(t, "largest", largestWait(short, long, unknown, short), long)
-	wantSame(t, "largest of equals", largestWait(short, timeShareReading(1, 1)), short)
+	wantSame(t, "largest of equals", largestWait(short, timeShareMeasurement(1, 1)), short)
 	wantSame(t, "largest without a wait", largestWait(unknown, idle), idle)
-	wantSame(t, "sum", addReadings(short, long), sum)
-	wantSame(t, "sum in the other order", addReadings(long, short), sum)
-	wantSame(t, "unknown plus known", addReadings(meterReading{}, short), short)
-	wantSame(t, "known plus unknown", addReadings(short, meterReading{}), short)
+	wantSame(t, "sum", addMeasurements(short, long), sum)
+	wantSame(t, "sum in the other order", addMeasurements(long, short), sum)
+	wantSame(t, "unknown plus known", addMeasurements(measurement{}, short), short)
+	wantSame(t, "known plus unknown", addMeasurements(short, measurement{}), short)
 }

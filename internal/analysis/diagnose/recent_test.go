@@ -80,7 +80,7 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	}
 }
 
-func TestRecentSortsOperationsAndTracksTheirTimeRange(t *testing.T) {
+func TestLiveBufferSortsOperationsAndTracksTimeRange(t *testing.T) {
 	r := NewLiveBuffer()
 	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
 	wantSame(t, "series of an unused metric", r.allSeries(), nil)
@@ -91,7 +91,7 @@ func TestRecentSortsOperationsAndTracksTheirTimeRange(t *testing.T) {
 	wantSame(t, "range after a late operation", span{r.observed.start, r.observed.end}, span{0, 9})
 }
 
-func TestRecentRecordsOnlyChangesOfLeader(t *testing.T) {
+func TestLiveBufferRecordsOnlyLeaderChanges(t *testing.T) {
 	r := NewLiveBuffer()
 	for at, node := range []string{"", "n1", "n1", "", "n2"} {
 		r.RecordLeader(node, int64(at))
@@ -101,7 +101,7 @@ func TestRecentRecordsOnlyChangesOfLeader(t *testing.T) {
 
 func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 	for seconds, want := range map[int64]bool{4: false, 5: true} {
-		d, ok := scriptedRun{seconds: seconds}.buffered().Now(Options{BlackBox: true})
+		d, ok := scriptedRun{seconds: seconds}.liveBuffer().Now(Options{BlackBox: true})
 		wantSame(t, "known", ok, want)
 		wantSame(t, "black box", d.BlackBox, want)
 	}
@@ -110,7 +110,7 @@ func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 // The last scan window that overlaps the fault ends at 12.25 s.
 func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 	for now, want := range map[int64]run.Answer{14.25e9: run.AnswerSingleCause, 14.5e9: run.AnswerNoSlowdown} {
-		r := slowLeaderDisk(15, secs(8, 12)).buffered()
+		r := slowLeaderDisk(15, secs(8, 12)).liveBuffer()
 		r.observed.end = now
 		d, _ := r.Now(Options{})
 		wantSame(t, "answer", d.Answer, want)
@@ -118,7 +118,7 @@ func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 }
 
 func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
-	r := slowLeaderDisk(30, secs(16, 30)).buffered()
+	r := slowLeaderDisk(30, secs(16, 30)).liveBuffer()
 	for range 2 {
 		d, _ := r.Now(Options{})
 		starts := []int64{d.Slow[0].Start, d.Slow[0].Suspects[0].Onset, d.Suspects[0].Onset, d.Bottleneck.Start}
@@ -173,9 +173,9 @@ func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
 	}
 }
 
-// recentWithDataEveryTen returns a buffer with a sample, an operation, a request sample and a new leader at each of the
+// bufferWithFiveSamples returns a buffer with a sample, an operation, a request sample and a new leader at each of the
 // times 0, 10, 20, 30 and 40.
-func recentWithDataEveryTen() *LiveBuffer {
+func bufferWithFiveSamples() *LiveBuffer {
 	r := NewLiveBuffer()
 	o := r.observed
 	o.start = 0
@@ -190,7 +190,7 @@ func recentWithDataEveryTen() *LiveBuffer {
 }
 
 func TestDroppingOldDataKeepsCurrentLeader(t *testing.T) {
-	r := recentWithDataEveryTen()
+	r := bufferWithFiveSamples()
 	o := r.observed
 	o.locations[codeLocation{function: "old"}] = seriesEvery(10, 1)
 	o.locations[codeLocation{function: "new"}] = seriesEvery(30, 1, 2)
@@ -209,7 +209,7 @@ func TestDroppingOldDataKeepsCurrentLeader(t *testing.T) {
 }
 
 func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
-	r := recentWithDataEveryTen()
+	r := bufferWithFiveSamples()
 	o := r.observed
 	r.removedIntervals = []removedInterval{{35, 1}, {5, 2}}
 	r.removeInterval(10, 30)
@@ -223,13 +223,13 @@ func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
 	wantSame(t, "start", o.start, 20)
 }
 
-func TestOriginalTimeUndoesShiftOfEarlierData(t *testing.T) {
-	r := recentWithDataEveryTen()
+func TestShiftedTimesAreConvertedBackToOriginalTimes(t *testing.T) {
+	r := bufferWithFiveSamples()
 	r.removeInterval(10, 30)
 	wantSame(t, "times", []int64{r.originalTime(29), r.originalTime(30)}, []int64{9, 30})
 }
 
-func TestRemovingIntervalRemovesGrowthOfCounter(t *testing.T) {
+func TestRemovedIntervalIsSubtractedFromCounter(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		removed span

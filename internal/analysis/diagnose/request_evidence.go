@@ -14,7 +14,7 @@ import (
 // node metrics and stack samples.
 func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 	waits := f.now.addedWaits(f.before)
-	for _, c := range f.requests.mainCosts() {
+	for _, c := range f.requests.mainDelays() {
 		s := f.requests.buildSuspect(c)
 		s.Onset = f.from
 		s.End = f.to
@@ -27,13 +27,13 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 				s.Node, s.Peer = s.Peer, s.Node // blame the follower, because the leader's other links are fast
 			}
 			s.Shared = w.causedByHost && w.state != run.OnCPU
-			signals = f.now.signals(w.cause(), f.before)
+			signals = f.now.evidenceMetrics(w.cause(), f.before)
 		}
-		if sig, ok := f.functionSignals[cause{c.state, c.node}]; ok {
+		if sig, ok := f.functionEvidence[cause{c.state, c.node}]; ok {
 			signals = append(signals, sig)
 		}
 		for _, sig := range signals {
-			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, f.before), sig.Why))
+			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatMetric(sig, f.before), sig.Why))
 		}
 		// Put the node metrics first, because package causes takes a device's latency from the first entry of Signals.
 		s.Signals = append(signals, s.Signals...)
@@ -43,15 +43,15 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 }
 
 // buildSuspect returns the suspected cause to report for the delay c, with its evidence and remedy.
-func (r *requestAnalysis) buildSuspect(c siteCost) run.Suspect {
+func (r *requestAnalysis) buildSuspect(c siteDelay) run.Suspect {
 	share := min(r.latencyShare(c), 1)
 	s := run.Suspect{
-		Culprit: culpritOf(c.state), Node: c.node, Peer: c.peer, Share: &share, Confidence: confidenceOf(share),
+		Culprit: rootCauseOf(c.state), Node: c.node, Peer: c.peer, Share: &share, Confidence: confidenceOf(share),
 	}
 	if 2*c.inferredNS > c.ns || c.state == run.Runnable {
 		s.Confidence = min(s.Confidence, confidencePossible)
 	}
-	name := "time of a request " + siteText(c.costSite)
+	name := "time of a request " + siteText(c.delaySite)
 	s.Signals = []run.Signal{
 		{Name: name, Node: c.node, Before: c.baselineNS, Now: c.ns, Unit: "ns", Why: "the kernel timed each request"},
 	}
@@ -79,7 +79,7 @@ func (r *requestAnalysis) buildSuspect(c siteCost) run.Suspect {
 	if (s.Culprit == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
 		note("threads named %s used %s of a CPU together", name, formatPrecisePercent(ns/n.tracedNS))
 	}
-	if demand := r.now.servers[c.node].requestRateRatio; demand > growthThreshold {
+	if demand := r.now.loads[c.node].requestRateRatio; demand > growthThreshold {
 		note("%s got %s times as many requests as in the baseline", c.node, quantity.ThreeDigits(demand))
 	}
 	s.Remedy = cmp.Or(s.Remedy, remedyFor(c))
@@ -97,7 +97,7 @@ func (r *requestAnalysis) formatChange(before, now float64) string {
 
 // callEvidence describes the calls that lead to the node or link where the delay c occurred. Those calls may have
 // become slower or more frequent.
-func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
+func (r *requestAnalysis) callEvidence(c siteDelay) (out []string) {
 	from := c.node
 	to := c.peer
 	if to == "" {
@@ -115,7 +115,7 @@ func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 		text += fmt.Sprintf("; %d of %d got no reply", now.Failed, now.Count)
 	}
 	out = append(out, text)
-	s := r.now.servers[from]
+	s := r.now.loads[from]
 	each := safeDiv(float64(now.Count), s.now.count)
 	if usual := safeDiv(float64(before.Count), s.before.count); each > growthThreshold*max(usual, 1) {
 		out = append(out, fmt.Sprintf("%s made %s such calls for each request", from, quantity.ThreeDigits(each)))
@@ -125,7 +125,7 @@ func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 
 // expensiveRequestEvidence describes the request with the most CPU time, if a few requests far above the mean used much
 // of the CPU time. Otherwise it returns "".
-func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
+func (r *requestAnalysis) expensiveRequestEvidence(c siteDelay) string {
 	if c.state != run.OnCPU {
 		return ""
 	}
@@ -143,7 +143,7 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
 			maxCPU = ns
 		}
 	}
-	all := r.now.servers[c.node].now
+	all := r.now.loads[c.node].now
 	usual := all.meanBlockingWorkTime(run.RequestWait{WakerState: run.StateCPU})
 	times = slices.DeleteFunc(times, func(ns float64) bool { return ns < max(slowRequestLatency, 5*usual) })
 	if len(times) == 0 || sumOf(times) < minShare*usual*all.count {
@@ -153,7 +153,7 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
 		formatNS(maxCPU), cmp.Or(worst.Caller.Addr, worst.Caller.Node))
 }
 
-func siteText(s costSite) string {
+func siteText(s delaySite) string {
 	switch s.state {
 	case run.OnLink:
 		return "between " + s.node + " and " + s.peer
@@ -227,7 +227,7 @@ const remedyCommitSooner = "commit sooner: the lock is held while its holder wai
 
 // remedyFor returns advice for the delay c that is more specific than the general advice for its cause, or "" if there
 // is none.
-func remedyFor(c siteCost) string {
+func remedyFor(c siteDelay) string {
 	w := c.waits[0]
 	switch why := rootWaitReason(w.RequestWait); {
 	case why == run.WhyNagle:

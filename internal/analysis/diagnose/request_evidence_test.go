@@ -10,15 +10,15 @@ import (
 
 // eightRequests returns one second in which n1 served eight requests that consist of parts.
 func eightRequests(parts ...run.RequestPart) *clusterTraffic {
-	return oneSecondOf(servedAt{"n1": {servedGroup(clientEnd, 8, parts...)}})
+	return oneSecondOfTraffic(requestsByNode{"n1": {requestsFromCaller(clientEnd, 8, parts...)}})
 }
 
-func leadSuspect(r *requestAnalysis) run.Suspect { return r.buildSuspect(r.mainCosts()[0]) }
+func topSuspect(r *requestAnalysis) run.Suspect { return r.buildSuspect(r.mainDelays()[0]) }
 
-func TestTracedSuspectHasItsSignalEvidenceAndRemedy(t *testing.T) {
+func TestTracedCauseHasEvidenceAndRemedy(t *testing.T) {
 	const timed = "the kernel timed each request"
 	slowDisk := analysisOf(webAndDatabase(1, 1), webAndDatabase(10, 2))
-	assertAlike(t, "a slow disk behind a web server", leadSuspect(slowDisk),
+	assertAlike(t, "a slow disk behind a web server", topSuspect(slowDisk),
 		run.Suspect{
 			Culprit: run.CulpritDisk, Node: "db", Share: new(0.9), Confidence: confidenceLikely,
 			Signals: []run.Signal{
@@ -36,14 +36,14 @@ func TestTracedSuspectHasItsSignalEvidenceAndRemedy(t *testing.T) {
 			Remedy: run.RemedyFor(run.CulpritDisk).Action, Command: run.RemedyFor(run.CulpritDisk).Command,
 		})
 
-	s := leadSuspect(analysisOf(nil, eightRequests(parsePart(9, "unsent/nagle"))))
+	s := topSuspect(analysisOf(nil, eightRequests(parsePart(9, "unsent/nagle"))))
 	assertAlike(t, "a specific remedy keeps the general command", []string{s.Remedy, s.Command}, []string{
 		"set TCP_NODELAY on the socket, or send each message with one write", run.RemedyFor(run.CulpritNetwork).Command,
 	})
 }
 
 // A cause is uncertain if most of its time is a guess, or if it is run-queue wait.
-func TestTracedSuspectIsOnlyPossibleIfItIsAGuessOrTheRunQueue(t *testing.T) {
+func TestUncertainTracedCauseGetsLowerConfidence(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		traffic *clusterTraffic
@@ -53,11 +53,11 @@ func TestTracedSuspectIsOnlyPossibleIfItIsAGuessOrTheRunQueue(t *testing.T) {
 		{"most is a guess", eightRequests(parsePart(4, "disk"), parsePart(5, "queued disk")), confidencePossible},
 		{"the run queue", eightRequests(parsePart(4, "runnable")), confidencePossible},
 	} {
-		assertAlike(t, tt.name, leadSuspect(analysisOf(nil, tt.traffic)).Confidence, tt.want)
+		assertAlike(t, tt.name, topSuspect(analysisOf(nil, tt.traffic)).Confidence, tt.want)
 	}
 }
 
-func TestTracedEvidenceListsOnlyWhatMatters(t *testing.T) {
+func TestTracedEvidenceOmitsMinorDetails(t *testing.T) {
 	withThreads := func(wait string) *clusterTraffic {
 		traffic := eightRequests(parsePart(4, wait))
 		traffic.nodes["n1"].cpuByThread = map[string]float64{"worker": 0.5e9, "main": 0.1e9}
@@ -102,8 +102,8 @@ func TestTracedEvidenceListsOnlyWhatMatters(t *testing.T) {
 		},
 	} {
 		r := analysisOf(nil, tt.traffic)
-		r.now.servers["n1"] = server{requestRateRatio: tt.demand}
-		assertAlike(t, tt.name, leadSuspect(r).Evidence[1:], tt.want)
+		r.now.loads["n1"] = server{requestRateRatio: tt.demand}
+		assertAlike(t, tt.name, topSuspect(r).Evidence[1:], tt.want)
 	}
 }
 
@@ -126,12 +126,12 @@ func TestCallEvidenceReportsFailedAndMoreFrequentCalls(t *testing.T) {
 		{"two calls for each request", nil, calling(20, 0), []string{took, "web made 2 such calls for each request"}},
 		{"as many calls as before", calling(20, 0), calling(20, 0), []string{took + " → 2ms"}},
 	} {
-		link := siteCost{costSite: costSite{run.OnLink, "web", "db"}, callPath: []string{clientEnd, "web"}}
+		link := siteDelay{delaySite: delaySite{run.OnLink, "web", "db"}, callPath: []string{clientEnd, "web"}}
 		assertAlike(t, tt.name, analysisOf(tt.before, tt.now).callEvidence(link), tt.want)
 	}
 }
 
-func TestExpensiveRequestsAreNamedIfTheyUseMuchOfTheCPUTime(t *testing.T) {
+func TestEvidenceNamesCPUHeavyRequests(t *testing.T) {
 	slow := func(caller string, ms float64) run.SlowRequest {
 		return run.SlowRequest{Caller: endpoint(caller), Steps: []run.RequestStep{
 			{RequestPart: parsePart(ms, "cpu")}, {RequestPart: parsePart(500, "disk")},
@@ -146,34 +146,34 @@ func TestExpensiveRequestsAreNamedIfTheyUseMuchOfTheCPUTime(t *testing.T) {
 		want  string
 	}{
 		{
-			"the first of the longest", clientGroup(100, 1, "cpu"),
+			"the first of the longest", requestsFromClients(100, 1, "cpu"),
 			requests{slow("a:1", 12), slow("b:1", 20), slow("c:1", 20)},
 			prefix + "20ms each, the longest from b:1",
 		},
 		{
-			"15 % of the CPU time", clientGroup(100, 1, "cpu"),
+			"15 % of the CPU time", requestsFromClients(100, 1, "cpu"),
 			requests{slow("a:1", 15)},
 			prefix + "15ms each, the longest from a:1",
 		},
-		{"less of the CPU time", clientGroup(100, 1, "cpu"), requests{slow("a:1", 14)}, ""},
-		{"10 ms", clientGroup(20, 1, "cpu"), requests{slow("a:1", 10)}, prefix + "10ms each, the longest from a:1"},
-		{"less than 10 ms", clientGroup(20, 1, "cpu"), requests{slow("a:1", 9)}, ""},
-		{"less than five times the mean", clientGroup(20, 4, "cpu"), requests{slow("a:1", 19)}, ""},
-		{"no slow requests, and no CPU time of their own", clientGroup(20, 4, "unread cpu"), nil, ""},
+		{"less of the CPU time", requestsFromClients(100, 1, "cpu"), requests{slow("a:1", 14)}, ""},
+		{"10 ms", requestsFromClients(20, 1, "cpu"), requests{slow("a:1", 10)}, prefix + "10ms each, the longest from a:1"},
+		{"less than 10 ms", requestsFromClients(20, 1, "cpu"), requests{slow("a:1", 9)}, ""},
+		{"less than five times the mean", requestsFromClients(20, 4, "cpu"), requests{slow("a:1", 19)}, ""},
+		{"no slow requests, and no CPU time of their own", requestsFromClients(20, 4, "unread cpu"), nil, ""},
 	} {
-		traffic := oneSecondOf(servedAt{"n1": {tt.usual}})
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.usual}})
 		traffic.nodes["n1"].slowRequests = tt.slow
 		r := analysisOf(nil, traffic)
-		assertAlike(t, tt.name, r.expensiveRequestEvidence(r.costs[0]), tt.want)
-		assertAlike(t, tt.name+": for a disk", r.expensiveRequestEvidence(costAt(run.InDisk, "n1", "", 1)), "")
-		if s := leadSuspect(r); tt.want != "" && (s.Evidence[0] != tt.want || !strings.Contains(s.Remedy, "slow log")) {
+		assertAlike(t, tt.name, r.expensiveRequestEvidence(r.delays[0]), tt.want)
+		assertAlike(t, tt.name+": for a disk", r.expensiveRequestEvidence(delayAt(run.InDisk, "n1", "", 1)), "")
+		if s := topSuspect(r); tt.want != "" && (s.Evidence[0] != tt.want || !strings.Contains(s.Remedy, "slow log")) {
 			t.Errorf("%s: got %+v, want this evidence first, and a remedy with the slow log", tt.name, s)
 		}
 	}
 }
 
-func TestSiteTextNamesThePeer(t *testing.T) {
-	for site, want := range map[costSite]string{
+func TestDelayDescriptionNamesPeer(t *testing.T) {
+	for site, want := range map[delaySite]string{
 		{run.OnLink, "n1", "n2"}:                    "between n1 and n2",
 		{run.OnDownstream, "n1", "db"}:              "waiting for db",
 		{run.OnDownstream, "n1", ""}:                "waiting for a peer",
@@ -183,7 +183,7 @@ func TestSiteTextNamesThePeer(t *testing.T) {
 	}
 }
 
-func TestMeasuredWaitDescribesItsChainAndDetails(t *testing.T) {
+func TestWaitDescriptionNamesBlockingThreadAndPeer(t *testing.T) {
 	for wait, want := range map[string]string{
 		"peer/connect peer=db": "in a TCP handshake (peer db)",
 		"blocked/request disk/sync in=futex by=writer": "blocked by another request, " +
@@ -196,7 +196,7 @@ func TestMeasuredWaitDescribesItsChainAndDetails(t *testing.T) {
 	}
 }
 
-func TestSpecificRemedyFitsTheLargestWait(t *testing.T) {
+func TestRemedyDependsOnLargestWait(t *testing.T) {
 	for _, tt := range []struct {
 		state     run.State
 		wait      string
@@ -220,7 +220,7 @@ func TestSpecificRemedyFitsTheLargestWait(t *testing.T) {
 		{run.OnCPU, "blocked/thread cpu in=pipe", "profile the program"},
 		{run.OnCPU, "unread cpu in=futex", "profile the program"},
 	} {
-		c := costAt(tt.state, "n1", "", 1)
+		c := delayAt(tt.state, "n1", "", 1)
 		c.waits[0].RequestWait = parseWait(tt.wait)
 		got := remedyFor(c)
 		if !strings.HasPrefix(got, tt.wantStart) || (tt.wantStart == "" && got != "") {
@@ -229,11 +229,13 @@ func TestSpecificRemedyFitsTheLargestWait(t *testing.T) {
 	}
 }
 
-func TestTracedSuspectGetsSupportFromMetricsOfTheSameCause(t *testing.T) {
-	on := func(node, meter string) readingsAt { return readingsAt{{node, meter}: waitReading(8e6)} }
-	onAll := func(meter string) readingsAt {
-		r := waitReading(8e6)
-		return readingsAt{{"n1", meter}: r, {"n2", meter}: r, {"n3", meter}: r}
+func TestTracedCauseCitesMatchingNodeMetrics(t *testing.T) {
+	on := func(node, meter string) measurementsByMeter {
+		return measurementsByMeter{{node, meter}: waitMeasurement(8e6)}
+	}
+	onAll := func(meter string) measurementsByMeter {
+		r := waitMeasurement(8e6)
+		return measurementsByMeter{{"n1", meter}: r, {"n2", meter}: r, {"n3", meter}: r}
 	}
 	type blame struct {
 		node, peer string
@@ -242,7 +244,7 @@ func TestTracedSuspectGetsSupportFromMetricsOfTheSameCause(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name, node, wait string
-		readings         readingsAt
+		readings         measurementsByMeter
 		want             blame
 	}{
 		{"the same disk", "n1", "disk", on("n1", fsyncCallMeter), blame{node: "n1", support: fsyncCallMeter}},
@@ -268,8 +270,8 @@ func TestTracedSuspectGetsSupportFromMetricsOfTheSameCause(t *testing.T) {
 			blame{"n3", "n2", false, peerRTTMeter},
 		},
 	} {
-		f := findingBetween(nil, clusterAccount(10e6, tt.readings))
-		f.requests = analysisOf(nil, oneSecondOf(servedAt{tt.node: {clientGroup(8, 10, tt.wait)}}))
+		f := findingBetween(nil, clusterBreakdown(10e6, tt.readings))
+		f.requests = analysisOf(nil, oneSecondOfTraffic(requestsByNode{tt.node: {requestsFromClients(8, 10, tt.wait)}}))
 		s := f.suspectsFromRequests()[0]
 		got := blame{node: s.Node, peer: s.Peer, shared: s.Shared}
 		if len(s.Signals) > 1 {
@@ -279,19 +281,19 @@ func TestTracedSuspectGetsSupportFromMetricsOfTheSameCause(t *testing.T) {
 	}
 }
 
-func TestLeaderKeepsTheBlameForItsLinkToANodeThatIsNoFollower(t *testing.T) {
-	f := findingBetween(nil, clusterAccount(10e6, readingsAt{{"n2", peerRTTMeter}: waitReading(8e6)}))
+func TestSlowLinkToProxyIsBlamedOnLeader(t *testing.T) {
+	f := findingBetween(nil, clusterBreakdown(10e6, measurementsByMeter{{"n2", peerRTTMeter}: waitMeasurement(8e6)}))
 	f.now.nodes["n2"].role = "proxy"
 	f.requests = analysisOf(nil, eightRequests(parsePart(10, "unsent peer=n2")))
 	assertAlike(t, "suspect", formatSuspect(f.suspectsFromRequests()[0]), "network n1 n2")
 }
 
-func TestTracedSuspectCoversThePeriodAndNamesTheFunction(t *testing.T) {
-	f := findingBetween(nil, clusterAccount(10e6, nil))
+func TestTracedCauseIncludesPeriodAndFunction(t *testing.T) {
+	f := findingBetween(nil, clusterBreakdown(10e6, nil))
 	f.requests = analysisOf(nil, eightRequests(parsePart(10, "disk")))
 	sig := run.Signal{Name: "threads blocked in flush", Node: "n1", Now: 2, Unit: "count", Why: "most samples"}
-	f.functionSignals = map[cause]run.Signal{{run.InDisk, "n1"}: sig}
-	want := leadSuspect(f.requests)
+	f.functionEvidence = map[cause]run.Signal{{run.InDisk, "n1"}: sig}
+	want := topSuspect(f.requests)
 	want.Onset, want.End = 2e9, 4e9
 	want.Signals = []run.Signal{sig, want.Signals[0]}
 	want.Evidence = append(want.Evidence, "n1: threads blocked in flush 2; most samples")

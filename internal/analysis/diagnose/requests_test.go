@@ -29,7 +29,7 @@ func TestOnlyADamagedRequestFileIsReportedAsMissingData(t *testing.T) {
 	}
 }
 
-func TestAddedRequestSamplesAccumulate(t *testing.T) {
+func TestLiveBufferKeepsAllRequestSamples(t *testing.T) {
 	r := NewLiveBuffer()
 	r.AddRequests([]run.RequestSample{{T: 1}})
 	r.AddRequests([]run.RequestSample{{T: 2}})
@@ -37,9 +37,9 @@ func TestAddedRequestSamplesAccumulate(t *testing.T) {
 }
 
 // Streams are counted separately from requests.
-func TestTrafficSumsTheSamplesOfANodeAndSetsStreamsApart(t *testing.T) {
-	done, open := clientGroup(2, 1, "cpu"), clientGroup(1, 100, "disk")
-	stream := clientGroup(5, 1, "unread")
+func TestRequestSamplesAreSummedPerNode(t *testing.T) {
+	done, open := requestsFromClients(2, 1, "cpu"), requestsFromClients(1, 100, "disk")
+	stream := requestsFromClients(5, 1, "unread")
 	stream.Stream = true
 	db := endpoint("db")
 	sample := run.RequestSample{
@@ -63,7 +63,7 @@ func TestTrafficSumsTheSamplesOfANodeAndSetsStreamsApart(t *testing.T) {
 	}})
 }
 
-func TestRequestsAndCallsCountInTheSpanInWhichTheyBegan(t *testing.T) {
+func TestRequestsAndCallsAreCountedByStartTime(t *testing.T) {
 	// The middle of the sample is at 2.5 s, and the span is from 1 s to 2 s.
 	for _, tt := range []struct {
 		name string
@@ -79,7 +79,7 @@ func TestRequestsAndCallsCountInTheSpanInWhichTheyBegan(t *testing.T) {
 			{T: 2e9, IntervalNS: 1e9, TracedNS: 1e9, Node: "n1"},
 			{
 				T: 3e9, IntervalNS: 1e9, TracedNS: 1e9, Node: "n1",
-				Served: []run.RequestTotals{clientGroup(2, float64(tt.ms), "cpu")},
+				Served: []run.RequestTotals{requestsFromClients(2, float64(tt.ms), "cpu")},
 				Calls:  []run.CallTotals{{Peer: endpoint("db"), Count: 2, NS: 2 * tt.ms * 1e6}},
 				Slow:   []run.SlowRequest{{NS: tt.ms * 1e6}},
 			},
@@ -126,17 +126,17 @@ func TestLongPollWaitsForAnEventAndNotForAResource(t *testing.T) {
 		{199, "blocked/timer in=futex", false},
 		{200, "blocked/timer in=sleep", false},
 	} {
-		if got := looksLikeLongPoll(clientGroup(2, tt.ms, tt.wait)); got != tt.want {
+		if got := looksLikeLongPoll(requestsFromClients(2, tt.ms, tt.wait)); got != tt.want {
 			t.Errorf("%v ms in %q: got %v, want %v", tt.ms, tt.wait, got, tt.want)
 		}
 	}
-	if looksLikeLongPoll(servedGroup(clientEnd, 1, parsePart(5, "blocked/message"), parsePart(5, "cpu"))) {
+	if looksLikeLongPoll(requestsFromCaller(clientEnd, 1, parsePart(5, "blocked/message"), parsePart(5, "cpu"))) {
 		t.Error("a request that is idle for only half of its time looks like a long poll")
 	}
 }
 
-func TestLongPollsAreDroppedOnlyForCallersThatUsuallyPoll(t *testing.T) {
-	poll, work := clientGroup(3, 50, "blocked/message"), clientGroup(7, 50, "cpu")
+func TestLongPollsAreIgnoredIfCallerUsuallyPolls(t *testing.T) {
+	poll, work := requestsFromClients(3, 50, "blocked/message"), requestsFromClients(7, 50, "cpu")
 	both := []run.RequestTotals{poll, work}
 	for _, tt := range []struct {
 		name        string
@@ -144,20 +144,20 @@ func TestLongPollsAreDroppedOnlyForCallersThatUsuallyPoll(t *testing.T) {
 		dropped     int64
 	}{
 		{"the caller usually polls and works", both, []run.RequestTotals{work}, 3},
-		{"its usual polls last 1 ms", []run.RequestTotals{clientGroup(1, 1, "blocked/message")}, []run.RequestTotals{work}, 3},
-		{"its usual polls are shorter", []run.RequestTotals{clientGroup(1, 0.5, "blocked/message")}, both, 0},
+		{"its usual polls last 1 ms", []run.RequestTotals{requestsFromClients(1, 1, "blocked/message")}, []run.RequestTotals{work}, 3},
+		{"its usual polls are shorter", []run.RequestTotals{requestsFromClients(1, 0.5, "blocked/message")}, both, 0},
 		{"it usually only works", []run.RequestTotals{work}, both, 0},
-		{"another caller usually polls", []run.RequestTotals{servedGroup("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
+		{"another caller usually polls", []run.RequestTotals{requestsFromCaller("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
 	} {
-		now := oneSecondOf(servedAt{"n1": both})
-		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOf(servedAt{"n1": tt.usual})), tt.dropped)
+		now := oneSecondOfTraffic(requestsByNode{"n1": both})
+		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOfTraffic(requestsByNode{"n1": tt.usual})), tt.dropped)
 		assertAlike(t, tt.name, now.node("n1").served, tt.want)
 	}
 }
 
 // Their total time must be more than twice that of the finished requests.
-func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
-	hanging := clientGroup(2, 1000, "disk")
+func TestHangingRequestsAreCountedIfTheyDominate(t *testing.T) {
+	hanging := requestsFromClients(2, 1000, "disk")
 	young := hanging
 	young.BucketLimitNS = longPollTime
 	for _, tt := range []struct {
@@ -167,13 +167,13 @@ func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
 	}{
 		{"two hanging requests", []run.RequestTotals{hanging}, 3, 2.5},
 		{"later samples list the same two again", []run.RequestTotals{hanging, hanging, hanging}, 3, 6.5},
-		{"a third request joins them", []run.RequestTotals{hanging, clientGroup(3, 1000, "disk")}, 4, 5.5},
-		{"only twice the finished time", []run.RequestTotals{clientGroup(1, 1000, "disk")}, 1, 0.5},
+		{"a third request joins them", []run.RequestTotals{hanging, requestsFromClients(3, 1000, "disk")}, 4, 5.5},
+		{"only twice the finished time", []run.RequestTotals{requestsFromClients(1, 1000, "disk")}, 1, 0.5},
 		{"the requests are too young", []run.RequestTotals{young}, 1, 0.5},
-		{"they wait for no resource", []run.RequestTotals{clientGroup(2, 1000, "blocked/message")}, 1, 0.5},
+		{"they wait for no resource", []run.RequestTotals{requestsFromClients(2, 1000, "blocked/message")}, 1, 0.5},
 		{"their wait is unknown", []run.RequestTotals{{Count: 2, NS: 2e9, BucketLimitNS: 4e9}}, 1, 0.5},
 	} {
-		traffic := oneSecondOf(servedAt{"n1": {clientGroup(1, 500, "cpu")}})
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(1, 500, "cpu")}})
 		traffic.nodes["n1"].unfinished = tt.unfinished
 		traffic.addHangingRequests(isResourceWait)
 		got := sumRequests(traffic.node("n1").served, anyRequest)
@@ -182,9 +182,9 @@ func TestHangingRequestsCountIfTheyFarOutweighTheFinishedOnes(t *testing.T) {
 }
 
 func TestRequestTotalsMergeEqualWaits(t *testing.T) {
-	pooled := servedGroup(clientEnd, 2, parsePart(1, "cpu"), parsePart(2, "disk"))
+	pooled := requestsFromCaller(clientEnd, 2, parsePart(1, "cpu"), parsePart(2, "disk"))
 	pooled.HandedOff = 1
-	all := []run.RequestTotals{pooled, servedGroup("n2", 9, parsePart(9, "cpu")), clientGroup(1, 3, "disk")}
+	all := []run.RequestTotals{pooled, requestsFromCaller("n2", 9, parsePart(9, "cpu")), requestsFromClients(1, 3, "disk")}
 	got := sumRequests(all, func(g run.RequestTotals) bool { return g.Caller.Node == clientEnd })
 	assertAlike(t, "totals", got, requestTotals{
 		count: 3, ns: 9e6, handedOff: 1, parts: []run.RequestPart{parsePart(2, "cpu"), parsePart(7, "disk")},
@@ -192,8 +192,8 @@ func TestRequestTotalsMergeEqualWaits(t *testing.T) {
 }
 
 // The estimate is the time that the requests themselves spend on the same kind of work.
-func TestBlockingWorkIsTheRequestsOwnTimeInThatState(t *testing.T) {
-	totals := sumRequests([]run.RequestTotals{servedGroup(clientEnd, 2,
+func TestTimeOfWorkAheadInQueueIsEstimated(t *testing.T) {
+	totals := sumRequests([]run.RequestTotals{requestsFromCaller(clientEnd, 2,
 		parsePart(1, "disk"), parsePart(2, "disk/sync"), parsePart(4, "peer peer=n2"), parsePart(8, "peer peer=n3"),
 		parsePart(16, "blocked/timer"), parsePart(32, "blocked/request disk"),
 	)}, anyRequest)

@@ -7,7 +7,7 @@ import (
 )
 
 // The sources are, best first: the role metric, the leader events and the traffic.
-func TestLeaderComesFromRoleMetricThenEventsThenTraffic(t *testing.T) {
+func TestLeaderIsInferredFromBestAvailableSource(t *testing.T) {
 	role := func(v float64) nodeMetrics { return nodeMetrics{"runtime.raft_role": seriesEvery(10, v)} }
 	traffic := func(sent, received float64) nodeMetrics {
 		return nodeMetrics{
@@ -38,7 +38,7 @@ func TestLeaderComesFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 	}
 }
 
-func TestRoleMetricTakesPrecedenceExceptInBlackBox(t *testing.T) {
+func TestRoleMetricIsIgnoredInBlackBoxMode(t *testing.T) {
 	o := &Observations{nodes: map[string]nodeMetrics{
 		"n1": {"runtime.raft_role": seriesEvery(10, 2)},
 		"n2": {"runtime.raft_role": seriesEvery(10, 2)},

@@ -69,15 +69,15 @@ func tableWithOps(t *testing.T, ops ...history.Op) *history.Table {
 // A scriptedRun is a run without noise of the nodes n1 (the leader), n2 and n3. A write is due every 20 ms, and the
 // nodes are sampled every 250 ms.
 type scriptedRun struct {
-	seconds int64 // length of the run; 20 if 0
-	latency int64 // usual latency of a write, in ns; 1 ms if 0
-	delays  []scriptedDelay
-	calls   []scriptedCalls
-	failing span   // the writes that are due in this span fail
-	failure string // the error message of the failing writes
-	spared  int64  // number of writes that succeed after each one that fails
-	queued  int64  // the part of each latency that is spent waiting for a free client, in ns
-	hotKey  []span // the writes that are due in these spans all have the same key
+	seconds             int64 // length of the run; 20 if 0
+	latency             int64 // usual latency of a write, in ns; 1 ms if 0
+	delays              []scriptedDelay
+	calls               []scriptedCalls
+	failureSpan         span   // the writes that are due in this span fail
+	failure             string // the error message of the failing writes
+	successesPerFailure int64  // number of writes that succeed after each one that fails
+	clientQueueTime     int64  // the part of each latency that is spent waiting for a free client, in ns
+	hotKeySpans         []span // the writes that are due in these spans all have the same key
 }
 
 // A scriptedDelay adds ns to the latency of the writes that are due in its span.
@@ -102,7 +102,7 @@ const (
 
 var (
 	scriptedNodes = []string{"n1", "n2", "n3"}
-	allAlong      = secs(0, 1000)
+	entireRun     = secs(0, 1000)
 )
 
 // onEveryNode returns the same calls for all three nodes.
@@ -134,7 +134,7 @@ func (s span) includes(at int64) bool { return s.from <= at && at < s.to }
 
 func (r scriptedRun) ops() (ops []history.Op) {
 	for at := int64(0); at < r.end(); at += 20e6 {
-		op := history.Op{ID: at/20e6 + 1, Kind: history.Put, Outcome: history.OK, Due: at, Call: at + r.queued}
+		op := history.Op{ID: at/20e6 + 1, Kind: history.Put, Outcome: history.OK, Due: at, Call: at + r.clientQueueTime}
 		op.Return = at + max(r.latency, 1e6)
 		for _, d := range r.delays {
 			if d.includes(at) {
@@ -142,10 +142,10 @@ func (r scriptedRun) ops() (ops []history.Op) {
 			}
 		}
 		op.Key = fmt.Sprint("k", op.ID)
-		if slices.ContainsFunc(r.hotKey, func(s span) bool { return s.includes(at) }) {
+		if slices.ContainsFunc(r.hotKeySpans, func(s span) bool { return s.includes(at) }) {
 			op.Key = "hot"
 		}
-		if r.failing.includes(at) && (op.ID-1)%(r.spared+1) == 0 {
+		if r.failureSpan.includes(at) && (op.ID-1)%(r.successesPerFailure+1) == 0 {
 			op.Outcome = history.Fail
 			op.Error = r.failure
 		}
@@ -179,19 +179,19 @@ func (r scriptedRun) samples() (out []run.Sample) {
 	return out
 }
 
-// buffered returns a live buffer that holds the whole run.
-func (r scriptedRun) buffered() *LiveBuffer {
+// liveBuffer returns a live buffer that holds the whole run.
+func (r scriptedRun) liveBuffer() *LiveBuffer {
 	recent := NewLiveBuffer()
 	recent.Add(r.samples(), r.ops())
 	recent.observed.end = r.end()
 	return recent
 }
 
-func (r scriptedRun) observed() *Observations { return r.buffered().observed }
+func (r scriptedRun) observations() *Observations { return r.liveBuffer().observed }
 
-// observedWithCauses is like observed, but also lets package causes read the operations and the given events.
-func (r scriptedRun) observedWithCauses(t *testing.T, events ...run.Event) *Observations {
-	o := r.observed()
+// observationsWithCauses is like observed, but also lets package causes read the operations and the given events.
+func (r scriptedRun) observationsWithCauses(t *testing.T, events ...run.Event) *Observations {
+	o := r.observations()
 	o.causes = causes.NewEvidence(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}, tableWithOps(t, r.ops()...))
 	return o
 }

@@ -89,7 +89,7 @@ func TestCounterIsInterpolatedOnlyAcrossShortGaps(t *testing.T) {
 	}
 }
 
-func TestCounterGrowthAndRateAreLimitedToSampledTime(t *testing.T) {
+func TestCounterGrowthIsNotExtrapolatedBeyondSamples(t *testing.T) {
 	unknown := math.NaN()
 	for _, tt := range []struct {
 		name         string

@@ -32,18 +32,18 @@ func (o *Observations) slowPeriods() (severe, moderate []span) {
 		}
 	}
 	usual := min(stats.UpperQuantile(mean, 0.35), 2*lowestSustainedLatency(mean))
-	around := make([]float64, numWindows) // number of late requests in and around each scan window
+	lateNearby := make([]float64, numWindows) // number of late requests in and around each scan window
 	for i := range late {
 		for j := max(0, i-lateCountRadius); j <= min(numWindows-1, i+lateCountRadius); j += 2 {
-			around[i] += late[j]
+			lateNearby[i] += late[j]
 		}
 	}
-	typicalLate := stats.UpperQuantile(around, 0.5)
+	typicalLate := stats.UpperQuantile(lateNearby, 0.5)
 	mild := o.mildlySlowWindows(numWindows)
 	severe = o.spansWhere(numWindows,
 		func(i int) bool { return failed[i] || mean[i] >= max(3*usual, usual+2*minAddedWait) })
 	moderate = o.spansWhere(numWindows, func(i int) bool {
-		return mild[i] || (late[i] > 0 && around[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
+		return mild[i] || (late[i] > 0 && lateNearby[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
 	})
 	return o.extendWhileMildlySlow(severe, mild), moderate
 }

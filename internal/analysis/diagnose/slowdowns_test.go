@@ -97,7 +97,7 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 		{"a little less", delayed(19e5, fault), nil, []span{secs(7.75, 12)}},
 		{"31 % more latency", delayed(31e4, fault), nil, []span{secs(7.75, 12)}},
 		{"29 % more latency", delayed(29e4, fault), nil, nil},
-		{"failures", scriptedRun{failing: fault}, []span{secs(7.75, 12)}, nil},
+		{"failures", scriptedRun{failureSpan: fault}, []span{secs(7.75, 12)}, nil},
 		{"six very late writes", delayed(21e5, secs(10, 10.11)), nil, []span{secs(9.75, 10.5)}},
 		{"five very late writes", delayed(21e5, secs(10, 10.09)), nil, nil},
 		{"six writes that are not quite late", delayed(2e6, secs(10, 10.11)), nil, nil},
@@ -110,7 +110,7 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 		for _, class := range []string{"writes", "reads"} {
 			o := observedOps()
 			o.end = tt.run.end()
-			o.addOps(tableWithOps(t, tt.run.ops()...), allAlong)
+			o.addOps(tableWithOps(t, tt.run.ops()...), entireRun)
 			for i := range o.ops {
 				o.ops[i].bits &^= int64(flagWrite * btoi(class == "reads"))
 			}
@@ -122,28 +122,28 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 }
 
 // A run must be at least scanWindow long to have a slow period.
-func TestSlowPeriodsNeedOneScanWindow(t *testing.T) {
+func TestEmptyRunHasNoSlowPeriods(t *testing.T) {
 	for end, want := range map[int64][]span{0: nil, scanWindow: {{0, scanWindow}}} {
-		o := scriptedRun{seconds: 1, failing: allAlong}.observed()
+		o := scriptedRun{seconds: 1, failureSpan: entireRun}.observations()
 		o.end = end
 		severe, _ := o.slowPeriods()
 		wantSame(t, "severe", severe, want)
 	}
 }
 
-func TestLowestSustainedLatencyNeedsTwoSecondsWithOperations(t *testing.T) {
+func TestLowestSustainedLatencyIgnoresIdlePeriods(t *testing.T) {
 	wantSame(t, "eight windows", lowestSustainedLatency([]float64{0, 1, 2, 3, 4, 5, 6, 7, 8}), 5)
 	wantSame(t, "an idle window", lowestSustainedLatency([]float64{1, 2, 3, 0, 5, 6, 7, 8}), math.Inf(1))
 }
 
-func TestSeverePeriodContinuesWhileMildlySlow(t *testing.T) {
+func TestSevereSlowdownExtendsWhileLatencyStaysRaised(t *testing.T) {
 	mild := []bool{false, false, true, true, false, false, false, true}
 	got := (&Observations{}).extendWhileMildlySlow([]span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
 	wantSame(t, "periods", got, []span{secs(0, 1), secs(1.25, 2)})
 }
 
 // Reads and writes are judged separately, and at least five operations are needed.
-func TestMostlyFailedNeedsMajorityOfFiveOperationsOfOneClass(t *testing.T) {
+func TestPeriodCountsAsFailingIfMostWritesFail(t *testing.T) {
 	for _, tt := range []struct {
 		writes, failed int
 		want           bool
@@ -164,7 +164,7 @@ func TestNearbySpansAreMergedAndThoseUnderOneSecondDropped(t *testing.T) {
 }
 
 // The operations must be in the same second.
-func TestLateThresholdNeedsTwentyOperationsInOneSecond(t *testing.T) {
+func TestTailLatencyThresholdNeedsTwentyOperations(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 20, 0, 7))
 	o.end = 1e9
 	wantSame(t, "thresholds", o.lateThresholds(), [2]float64{math.Inf(1), 21})

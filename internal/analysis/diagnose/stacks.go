@@ -89,6 +89,6 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 
 // Sampling rates: how often each CPU's stack is sampled, and how often the waiting threads are counted.
 const (
-	stacksPerSecond       = 49
-	threadCountsPerSecond = 5
+	stacksPerSecond      = 49
+	threadPollsPerSecond = 5
 )

@@ -38,7 +38,7 @@ func TestAbsentOrDamagedStacksAreReportedAsMissingData(t *testing.T) {
 }
 
 // There is a series for each kind of stack and for each function.
-func TestStackSamplesBecomeSeriesByKindAndFunction(t *testing.T) {
+func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 	sample := run.StackSample{
 		T: 2e9, IntervalNS: 2e9, Node: "n1",
 		OnCPU: []run.Stack{

@@ -13,9 +13,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A stageAccount holds the mean time that requests spent in each processing stage, according to the store's own trace
+// A stageTimes holds the mean time that requests spent in each processing stage, according to the store's own trace
 // records.
-type stageAccount struct {
+type stageTimes struct {
 	trace.Path
 	// quorum holds, for each node, how often its acknowledgement completed a quorum.
 	quorum map[string]trace.QuorumCompletions
@@ -71,7 +71,7 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 	}
 	slow = slices.Clone(slow)
 	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.severity(), a.severity()) })
-	accounts := []*timeAccount{whole.now}
+	accounts := []*timeBreakdown{whole.now}
 	spans := []trace.Span{{Start: whole.from, End: whole.to}}
 	for _, f := range slow[:min(len(slow), maxTracedSlowdowns)] {
 		accounts = append(accounts, f.now)
@@ -94,15 +94,15 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 	}
 	for i, a := range accounts {
 		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.requestClass]]; path.N >= minTraceSamples {
-			a.stages = &stageAccount{path, all[i].Quorum}
+			a.stages = &stageTimes{path, all[i].Quorum}
 		}
 	}
 }
 
 // stageIncrease returns how much longer the stages of a state took than in base: the total, and the name and increase
 // of the stage that rose most. ok is false without trace records.
-func (a *timeAccount) stageIncrease(
-	state run.State, base *timeAccount,
+func (a *timeBreakdown) stageIncrease(
+	state run.State, base *timeBreakdown,
 ) (sum float64, stage string, maxRise float64, ok bool) {
 	if a.stages == nil || (base != nil && base.stages == nil) {
 		return 0, "", 0, false
@@ -131,7 +131,7 @@ func (a *timeAccount) stageIncrease(
 
 // withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
 // delayed for another reason, so the stage's time is capped according to the wait that the node's metrics show.
-func (a *timeAccount) withStages(all []stateWait, base *timeAccount) []stateWait {
+func (a *timeBreakdown) withStages(all []stateWait, base *timeBreakdown) []stateWait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageIncrease(w.state, base)
 		// Cap the time at twice the measured wait: once for the request itself, and once for the batch ahead of it.
@@ -150,7 +150,7 @@ func (a *timeAccount) withStages(all []stateWait, base *timeAccount) []stateWait
 
 // stageEvidence returns evidence from the trace records for the wait w. The evidence either names the processing stage
 // in which requests waited, or states that most quorums formed without w's node.
-func (a *timeAccount) stageEvidence(w stateWait, base *timeAccount) []string {
+func (a *timeBreakdown) stageEvidence(w stateWait, base *timeBreakdown) []string {
 	_, stage, ns, ok := a.stageIncrease(w.state, base)
 	switch {
 	case !ok:

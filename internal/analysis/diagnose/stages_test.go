@@ -63,33 +63,33 @@ func runWithStageRecords(t *testing.T) (*Observations, fstest.MapFS) {
 
 // findingInMilliseconds returns a finding about writes with client impact and no baseline.
 func findingInMilliseconds(from, to int64) *finding {
-	a := clusterAccount(1e6, nil)
+	a := clusterBreakdown(1e6, nil)
 	a.span = span{from * 1e6, to * 1e6}
 	return findingBetween(nil, a)
 }
 
-func tracedWrites(a *timeAccount) int {
+func tracedWrites(a *timeBreakdown) int {
 	if a.stages == nil {
 		return 0
 	}
 	return a.stages.N
 }
 
-func TestEachAccountGetsTheStagesOfItsOwnSpan(t *testing.T) {
+func TestEachPeriodUsesItsOwnTraceRecords(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	whole, compared := findingInMilliseconds(0, 100), findingInMilliseconds(70, 100)
-	compared.before, compared.baselineSpan = clusterAccount(1e6, nil), span{0, 40e6}
+	compared.before, compared.baselineSpan = clusterBreakdown(1e6, nil), span{0, 40e6}
 	enough, tooFew := findingInMilliseconds(40, 60), findingInMilliseconds(40, 59)
 	o.addStages([]*finding{compared, enough, tooFew}, whole)
 	var got []int
-	for _, a := range []*timeAccount{whole.now, compared.now, compared.before, enough.now, tooFew.now} {
+	for _, a := range []*timeBreakdown{whole.now, compared.now, compared.before, enough.now, tooFew.now} {
 		got = append(got, tracedWrites(a))
 	}
 	assertAlike(t, "traced writes", got, []int{100, 30, 40, 20, 0})
 	assertAlike(t, "missing data", o.missingData, nil)
 }
 
-func TestStagesAreReadOnlyForTheWorstSlowdowns(t *testing.T) {
+func TestOnlyWorstSlowdownsUseTraceRecords(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	var slow []*finding
 	for range maxTracedSlowdowns + 1 {
@@ -107,7 +107,7 @@ func TestStagesAreReadOnlyForTheWorstSlowdowns(t *testing.T) {
 }
 
 // They are not read for an empty run either.
-func TestStagesAreNotReadForABlackBoxOrAnEmptyRun(t *testing.T) {
+func TestTraceRecordsAreNotReadInBlackBoxMode(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	f := findingInMilliseconds(0, 100)
 	o.addStages([]*finding{f}, nil)
@@ -116,8 +116,8 @@ func TestStagesAreNotReadForABlackBoxOrAnEmptyRun(t *testing.T) {
 	assertAlike(t, "traced writes", tracedWrites(f.now), 0)
 }
 
-func TestMissingStagesAreReportedOnlyIfASlowdownNeedsThem(t *testing.T) {
-	traced := tracedSlowdown(nil, costAt(run.AsleepInProgram, "n1", "", 10e6))
+func TestMissingTraceRecordsAreReportedOnlyIfNeeded(t *testing.T) {
+	traced := tracedSlowdown(nil, delayAt(run.AsleepInProgram, "n1", "", 10e6))
 	for _, tt := range []struct {
 		name string
 		slow []*finding
@@ -138,7 +138,7 @@ func TestMissingStagesAreReportedOnlyIfASlowdownNeedsThem(t *testing.T) {
 	}
 }
 
-func TestStageCountsTowardTheFirstMatchingState(t *testing.T) {
+func TestTraceStageIsMappedToWaitState(t *testing.T) {
 	for stage, want := range map[string]run.State{
 		"follower: fsync": run.InDisk, trace.StageGCPause: run.InGC, "apply": run.OnLocks,
 		"apply queue": "", "wake": "",
@@ -149,9 +149,9 @@ func TestStageCountsTowardTheFirstMatchingState(t *testing.T) {
 
 // breakdownWithStages returns the time breakdown of 10 ms requests that spent the given times, in ms, in processing
 // stages on n1.
-func stagedAccount(stages map[string]float64) *timeAccount {
-	a := clusterAccount(10e6, nil)
-	a.stages = &stageAccount{Path: trace.Path{Stages: map[trace.NodeStage]float64{}}}
+func breakdownWithStages(stages map[string]float64) *timeBreakdown {
+	a := clusterBreakdown(10e6, nil)
+	a.stages = &stageTimes{Path: trace.Path{Stages: map[trace.NodeStage]float64{}}}
 	for stage, ms := range stages {
 		a.stages.Stages[trace.NodeStage{Stage: stage, Node: "n1"}] = ms * 1e6
 		a.stages.Latency += ms * 1e6
@@ -160,26 +160,26 @@ func stagedAccount(stages map[string]float64) *timeAccount {
 }
 
 // The result also names the stage that slowed down most.
-func TestStageIncreaseSumsAStatesStagesAndNamesTheLargest(t *testing.T) {
+func TestSlowerTraceStagesAreSummed(t *testing.T) {
 	type increase struct {
 		sum     float64
 		stage   string
 		largest float64
 		ok      bool
 	}
-	now := stagedAccount(map[string]float64{"fsync": 5, "index": 3, "write": 3, "network": 9})
+	now := breakdownWithStages(map[string]float64{"fsync": 5, "index": 3, "write": 3, "network": 9})
 	for _, tt := range []struct {
 		name      string
-		now, base *timeAccount
+		now, base *timeBreakdown
 		want      increase
 	}{
 		{"no baseline", now, nil, increase{11e6, "fsync", 5e6, true}},
 		{
-			"the first of two equal rises", now, stagedAccount(map[string]float64{"fsync": 4}),
+			"the first of two equal rises", now, breakdownWithStages(map[string]float64{"fsync": 4}),
 			increase{7e6, "index", 3e6, true},
 		},
-		{"no records", clusterAccount(1, nil), nil, increase{}},
-		{"no records in the baseline", now, clusterAccount(1, nil), increase{}},
+		{"no records", clusterBreakdown(1, nil), nil, increase{}},
+		{"no records in the baseline", now, clusterBreakdown(1, nil), increase{}},
 	} {
 		var got increase
 		got.sum, got.stage, got.largest, got.ok = tt.now.stageIncrease(run.InDisk, tt.base)
@@ -188,8 +188,8 @@ func TestStageIncreaseSumsAStatesStagesAndNamesTheLargest(t *testing.T) {
 }
 
 // If the trace stages cover a state only in part, they can raise its estimate but not lower it.
-func TestStagesReplaceAnEstimateOnlyForFullyTracedStates(t *testing.T) {
-	a := stagedAccount(map[string]float64{"fsync": 3, "network": 3, "lock wait": 3})
+func TestTraceRecordsReplaceEstimatedWaits(t *testing.T) {
+	a := breakdownWithStages(map[string]float64{"fsync": 3, "network": 3, "lock wait": 3})
 	for _, tt := range []struct {
 		name       string
 		wait       stateWait
@@ -213,38 +213,38 @@ func TestStagesReplaceAnEstimateOnlyForFullyTracedStates(t *testing.T) {
 }
 
 // The evidence names the slow stage, or states that most quorums did not wait for the slow node.
-func TestStageEvidenceNamesTheStageOrTheQuorumsThatDidNotWait(t *testing.T) {
+func TestEvidenceFromTraceRecords(t *testing.T) {
 	// breakdown returns the time breakdown of requests that spend 1 ms on a link. Of the given number of quorums, n2
 	// sent the last acknowledgement for the given share.
-	account := func(fsyncMS, share float64, quorums int) *timeAccount {
-		a := stagedAccount(map[string]float64{"fsync": fsyncMS, "network": 1})
+	breakdown := func(fsyncMS, share float64, quorums int) *timeBreakdown {
+		a := breakdownWithStages(map[string]float64{"fsync": fsyncMS, "network": 1})
 		a.stages.quorum = map[string]trace.QuorumCompletions{"n2": {Share: share, Of: quorums}}
 		return a
 	}
-	base := account(1, 0.5, 20)
+	base := breakdown(1, 0.5, 20)
 	bypassed := []string{"n2: share of quorums completed 50 % → 25 %; most writes did not wait for it"}
 	// The wait delays requests by 10 ms, so a stage must explain 1.5 ms.
 	for _, tt := range []struct {
 		name      string
-		now, base *timeAccount
+		now, base *timeBreakdown
 		rawWait   float64
 		want      []string
 	}{
-		{"no records", clusterAccount(10e6, nil), base, 10e6, nil},
+		{"no records", clusterBreakdown(10e6, nil), base, 10e6, nil},
 		{
-			"no baseline", account(1.5, 0, 20), nil, 10e6,
+			"no baseline", breakdown(1.5, 0, 20), nil, 10e6,
 			[]string{`traced requests spent 1.5ms of 2.5ms in "fsync", queueing included`},
 		},
-		{"no baseline and a short stage", account(1, 0, 20), nil, 10e6, nil},
-		{"no baseline and a wait that does not fit", account(5, 0, 20), nil, 40e6, nil},
+		{"no baseline and a short stage", breakdown(1, 0, 20), nil, 10e6, nil},
+		{"no baseline and a wait that does not fit", breakdown(5, 0, 20), nil, 40e6, nil},
 		{
-			"the stage rose", account(2.5, 0, 20), base, 10e6,
+			"the stage rose", breakdown(2.5, 0, 20), base, 10e6,
 			[]string{`traced requests took 1.5ms longer, with 1.5ms more in "fsync", queueing included`},
 		},
-		{"the node completes half as many quorums", account(2, 0.25, 20), base, 10e6, bypassed},
-		{"the same with a wait that does not fit", account(5, 0.25, 20), base, 40e6, bypassed},
-		{"it completes more than half as many", account(2, 0.3, 20), base, 10e6, nil},
-		{"too few quorums", account(2, 0.25, 19), base, 10e6, nil},
+		{"the node completes half as many quorums", breakdown(2, 0.25, 20), base, 10e6, bypassed},
+		{"the same with a wait that does not fit", breakdown(5, 0.25, 20), base, 40e6, bypassed},
+		{"it completes more than half as many", breakdown(2, 0.3, 20), base, 10e6, nil},
+		{"too few quorums", breakdown(2, 0.25, 19), base, 10e6, nil},
 	} {
 		w := stateWait{state: run.InDisk, node: "n2", rawWait: tt.rawWait, ns: 10e6}
 		assertAlike(t, tt.name, tt.now.stageEvidence(w, tt.base), tt.want)

@@ -26,7 +26,7 @@ func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	}
 	var out []run.Account
 	for s := (span{0, step}); s.to <= o.loadEndTime; s = (span{s.to, s.to + step}) {
-		out = append(out, o.readAccount(s, 0, o.leaderIn(s)).export())
+		out = append(out, o.measureBreakdown(s, 0, o.leaderIn(s)).export())
 	}
 	return out, nil
 }

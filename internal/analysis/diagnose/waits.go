@@ -21,11 +21,11 @@ type stateWait struct {
 	fromTraceRecords bool    // whether ns comes from trace records
 	baseline         float64 // the wait in the baseline, in ns
 	rawWait          float64 // the wait as measured at the node, in ns
-	// ns is the part of rawWait that delays requests. [timeAccount.divideLatency] adds an estimate of the queueing that
+	// ns is the part of rawWait that delays requests. [timeBreakdown.divideLatency] adds an estimate of the queueing that
 	// the utilization implies.
 	ns float64
 	// reportedNS is the part of the latency that the report attributes to this wait. It is set by
-	// [timeAccount.divideLatency]. The ns field only ranks the waits.
+	// [timeBreakdown.divideLatency]. The ns field only ranks the waits.
 	reportedNS  float64
 	utilization float64 // utilization of the resource, 0..1
 }
@@ -53,7 +53,7 @@ const nestedOverlap = 0.5
 
 // addedWaits returns how much longer a request waits in each state than it did in base, largest first and without
 // queueing. If base is nil, it returns the full waits.
-func (a *timeAccount) addedWaits(base *timeAccount) (out []stateWait) {
+func (a *timeBreakdown) addedWaits(base *timeBreakdown) (out []stateWait) {
 	byState := map[run.State][]stateWait{}
 	for _, name := range a.nodeNames {
 		own := a.nodeWaits(name, base)
@@ -81,12 +81,12 @@ func (a *timeAccount) addedWaits(base *timeAccount) (out []stateWait) {
 }
 
 // nodeWaits returns, for each state, how much longer one node's waits are than in base, summed over the state's meters.
-func (a *timeAccount) nodeWaits(name string, base *timeAccount) map[run.State]stateWait {
+func (a *timeBreakdown) nodeWaits(name string, base *timeBreakdown) map[run.State]stateWait {
 	out := map[run.State]stateWait{}
-	for i, r := range a.nodes[name].readings {
-		m, before := &stateMeters[i], base.reading(name, i)
+	for i, r := range a.nodes[name].measurements {
+		m, before := &stateMeters[i], base.measurementAt(name, i)
 		if m.needsBaseline && base == nil {
-			before = a.reference.reading(name, i)
+			before = a.reference.measurementAt(name, i)
 		}
 		if !r.known || (m.needsBaseline && !before.known) {
 			continue
@@ -130,7 +130,7 @@ const minCompetingCPUs = 0.2
 // criticalPathWait returns how much of a node's wait delays the clients, in ns. The replication protocol is unknown, so
 // the decision is based on latency: commits can have waited for a replica only if they took about as long as the
 // replica's wait. Otherwise another replica completed the quorum, which adds at most the baseline's latency.
-func (a *timeAccount) criticalPathWait(w stateWait, base *timeAccount) float64 {
+func (a *timeBreakdown) criticalPathWait(w stateWait, base *timeBreakdown) float64 {
 	requestShare := a.nodes[w.node].requestShare
 	ns := requestShare * w.rawWait
 	if requestShare < 1 && ns > a.latency && a.latency > 0 {
@@ -159,7 +159,7 @@ const similarWaitShare = 0.4
 // mergeAtOrigin merges the waits of one state on all nodes into one wait, at the node where it originates. Nodes share
 // CPUs and a disk, and replicas repeat the leader's work, so the origin is the leader unless another node waits far
 // longer.
-func (a *timeAccount) mergeAtOrigin(all []stateWait, base *timeAccount) stateWait {
+func (a *timeBreakdown) mergeAtOrigin(all []stateWait, base *timeBreakdown) stateWait {
 	largest := slices.MaxFunc(all, func(x, y stateWait) int { return cmp.Compare(x.rawWait, y.rawWait) })
 	needed := slices.MaxFunc(all, func(x, y stateWait) int { return cmp.Compare(x.ns, y.ns) })
 	origin := largest
@@ -206,7 +206,7 @@ var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
 
 // cpuLimitedNode returns the node that may use fewer CPUs than another node, or than it could in base. It returns "" if
 // there is none.
-func (a *timeAccount) cpuLimitedNode(base *timeAccount) (node string) {
+func (a *timeBreakdown) cpuLimitedNode(base *timeBreakdown) (node string) {
 	maxCPUs := 0.0
 	if base != nil {
 		for _, n := range base.nodes {
@@ -238,7 +238,7 @@ const minStallShare = 0.003
 // mergeHostEffects looks for a cause that loads the whole host, and merges into it the disk and run-queue waits that it
 // explains. Memory reclaim saturates the disk, CPU contention also delays the kernel's I/O threads, and packet floods
 // cost CPU time.
-func (a *timeAccount) mergeHostEffects(all []stateWait, base *timeAccount) []stateWait {
+func (a *timeBreakdown) mergeHostEffects(all []stateWait, base *timeBreakdown) []stateWait {
 	i := slices.IndexFunc(all, func(w stateWait) bool {
 		return w.isReclaim() || w.loadsHost || (w.state == run.Runnable && w.cannotBeNoise && base != nil)
 	})
@@ -283,8 +283,8 @@ func mergeSideEffects(all []stateWait) (out []stateWait) {
 // Requests also queue for a free client, and that time is measured. It is added to a wait if the service time rose, if
 // the wait is on a link, or if the wait's resource is busy. Otherwise it is attributed to the load. The queue inside a
 // node is not measured. It can grow as 1/(1-utilization), and this estimate is used only to rank the waits.
-func (a *timeAccount) divideLatency(
-	waits []stateWait, total float64, base *timeAccount,
+func (a *timeBreakdown) divideLatency(
+	waits []stateWait, total float64, base *timeBreakdown,
 ) (out []stateWait, unexplained float64) {
 	base = cmp.Or(base, a.reference)
 	out = slices.Clone(waits)

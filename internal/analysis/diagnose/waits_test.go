@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlyASignificantMemoryStallIsReclaim(t *testing.T) {
+func TestMinorMemoryStallDoesNotCountAsReclaim(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		wait stateWait
@@ -20,18 +20,18 @@ func TestOnlyASignificantMemoryStallIsReclaim(t *testing.T) {
 	}
 }
 
-func TestWaitMayBeASideEffectOnlyIfNoDirectMeterShowsIt(t *testing.T) {
+func TestDirectlyMeasuredWaitIsNotSideEffect(t *testing.T) {
 	assertAlike(t, "seen indirectly", stateWait{seenIndirectly: true}.mayBeSideEffect(), true)
 	assertAlike(t, "seen both ways", stateWait{seenIndirectly: true, seenDirectly: true}.mayBeSideEffect(), false)
 	assertAlike(t, "too small to be seen", stateWait{}.mayBeSideEffect(), false)
 }
 
 // Throttling also lengthens the measured fsyncs. That overlap is subtracted only if there is a baseline.
-func TestAddedWaitsDiscountInnerStatesOnlyAgainstABaseline(t *testing.T) {
-	a := clusterAccount(100e6, readingsAt{
-		{"n1", quotaMeter}:     waitReading(8e6),
-		{"n1", fsyncCallMeter}: waitReading(10e6),
-		{"n1", cpuTimeMeter}:   waitReading(3e6),
+func TestOverlappingWaitsAreNotCountedTwice(t *testing.T) {
+	a := clusterBreakdown(100e6, measurementsByMeter{
+		{"n1", quotaMeter}:     waitMeasurement(8e6),
+		{"n1", fsyncCallMeter}: waitMeasurement(10e6),
+		{"n1", cpuTimeMeter}:   waitMeasurement(3e6),
 	})
 	throttled := stateWait{
 		state: run.Throttled, node: "n1", rawWait: 8e6, ns: 8e6, seenDirectly: true, cannotBeNoise: true,
@@ -43,21 +43,21 @@ func TestAddedWaitsDiscountInnerStatesOnlyAgainstABaseline(t *testing.T) {
 	})
 	// Half of the throttled time is subtracted from the disk wait. Half of the disk wait is subtracted from the CPU
 	// time, which leaves none.
-	assertAlike(t, "with a baseline", a.addedWaits(clusterAccount(1e6, nil)), []stateWait{
+	assertAlike(t, "with a baseline", a.addedWaits(clusterBreakdown(1e6, nil)), []stateWait{
 		throttled,
 		{state: run.InDisk, node: "n1", rawWait: 6e6, ns: 6e6, seenDirectly: true},
 	})
 }
 
-func TestAddedWaitsLeaveOutStatesWithoutAWait(t *testing.T) {
+func TestResourcesWithoutWaitAreNotBlamed(t *testing.T) {
 	// If the run queue, which has no wait, were kept, the node with fewer CPUs would be blamed for the shared disk.
-	a := clusterAccount(10e6, readingsAt{
-		{"n1", fsyncCallMeter}: waitReading(4e6),
-		{"n2", fsyncCallMeter}: waitReading(4e6),
-		{"n3", fsyncCallMeter}: waitReading(4e6),
+	a := clusterBreakdown(10e6, measurementsByMeter{
+		{"n1", fsyncCallMeter}: waitMeasurement(4e6),
+		{"n2", fsyncCallMeter}: waitMeasurement(4e6),
+		{"n3", fsyncCallMeter}: waitMeasurement(4e6),
 	})
 	allowCPUs(a, 4, 4, 1)
-	assertAlike(t, "a shared disk", a.addedWaits(clusterAccount(1e6, nil)), []stateWait{
+	assertAlike(t, "a shared disk", a.addedWaits(clusterBreakdown(1e6, nil)), []stateWait{
 		{
 			state: run.InDisk, node: "n1", rawWait: 4e6, ns: 4e6, seenDirectly: true, onAllNodes: true,
 			causedByHost: true,
@@ -66,30 +66,30 @@ func TestAddedWaitsLeaveOutStatesWithoutAWait(t *testing.T) {
 }
 
 // allowCPUs sets the numbers of CPUs that the nodes of a may use, and returns a.
-func allowCPUs(a *timeAccount, cpus ...float64) *timeAccount {
+func allowCPUs(a *timeBreakdown, cpus ...float64) *timeBreakdown {
 	for i, n := range cpus {
 		a.nodes[a.nodeNames[i]].allowedCPUs = n
 	}
 	return a
 }
 
-func TestNodeWaitsSumTheRiseOfEachStatesMeters(t *testing.T) {
+func TestWaitIncreasesAreSummedPerResource(t *testing.T) {
 	type waits = map[run.State]stateWait
-	baseline := func(meter string, ns float64) *timeAccount { return clusterAccount(1e6, leaderWait(meter, ns)) }
+	baseline := func(meter string, ns float64) *timeBreakdown { return clusterBreakdown(1e6, leaderWait(meter, ns)) }
 	// blocked returns a baseline of 1 ms requests in which a meter counted the given number of waiting threads.
-	blocked := func(meter string, threads, ns float64) *timeAccount {
-		return clusterAccount(1e6, readingsAt{{"n1", meter}: {known: true, threadTime: threads, value: ns, wait: ns}})
+	blocked := func(meter string, threads, ns float64) *timeBreakdown {
+		return clusterBreakdown(1e6, measurementsByMeter{{"n1", meter}: {known: true, threadTime: threads, value: ns, wait: ns}})
 	}
 	for _, tt := range []struct {
 		name            string
-		now             readingsAt
-		base, reference *timeAccount
+		now             measurementsByMeter
+		base, reference *timeBreakdown
 		want            waits
 	}{
 		{
 			name: "a long and a short wait for the disk",
-			now: readingsAt{
-				{"n1", fsyncCallMeter}: busyReading(4e6, 0.9), {"n1", fileIOMeter}: busyReading(1e3, 0.25),
+			now: measurementsByMeter{
+				{"n1", fsyncCallMeter}: busyMeasurement(4e6, 0.9), {"n1", fileIOMeter}: busyMeasurement(1e3, 0.25),
 			},
 			want: waits{run.InDisk: {rawWait: 4001e3, utilization: 0.9, seenDirectly: true}},
 		},
@@ -98,7 +98,7 @@ func TestNodeWaitsSumTheRiseOfEachStatesMeters(t *testing.T) {
 			want: waits{run.InDisk: {rawWait: minAddedWait / 2}},
 		},
 		{
-			name: "an unchanged wait", now: readingsAt{{"n1", quotaMeter}: busyReading(1e6, 0.5)},
+			name: "an unchanged wait", now: measurementsByMeter{{"n1", quotaMeter}: busyMeasurement(1e6, 0.5)},
 			base: baseline(quotaMeter, 1e6), want: waits{run.Throttled: {baseline: 1e6}},
 		},
 		{name: "a meter that is known only in the baseline", base: baseline(quotaMeter, 1e6)},
@@ -140,10 +140,10 @@ func TestNodeWaitsSumTheRiseOfEachStatesMeters(t *testing.T) {
 		},
 		{
 			name: "a saturating flood among other link meters",
-			now: readingsAt{
-				{"n1", resendMeter}:   waitReading(1e6),
-				{"n1", floodMeter}:    busyReading(2e6, 0.8),
-				{"n1", linkDownMeter}: waitReading(4e6),
+			now: measurementsByMeter{
+				{"n1", resendMeter}:   waitMeasurement(1e6),
+				{"n1", floodMeter}:    busyMeasurement(2e6, 0.8),
+				{"n1", linkDownMeter}: waitMeasurement(4e6),
 			},
 			base: baseline(resendMeter, 0),
 			want: waits{
@@ -151,7 +151,7 @@ func TestNodeWaitsSumTheRiseOfEachStatesMeters(t *testing.T) {
 			},
 		},
 		{
-			name: "a flood below saturation", now: readingsAt{{"n1", floodMeter}: busyReading(2e6, 0.75)},
+			name: "a flood below saturation", now: measurementsByMeter{{"n1", floodMeter}: busyMeasurement(2e6, 0.75)},
 			want: waits{run.OnLink: {rawWait: 2e6, utilization: 0.75, seenDirectly: true}},
 		},
 		{name: "a disk that drifts", now: leaderWait(fsyncCallMeter, 5e6), base: baseline(fsyncCallMeter, 4e6)},
@@ -165,14 +165,14 @@ func TestNodeWaitsSumTheRiseOfEachStatesMeters(t *testing.T) {
 			want: waits{run.OnLink: {rawWait: 1e6, baseline: 4e6, seenDirectly: true}},
 		},
 	} {
-		a := clusterAccount(10e6, tt.now)
+		a := clusterBreakdown(10e6, tt.now)
 		a.reference = tt.reference
 		assertAlike(t, tt.name, a.nodeWaits("n1", tt.base), tt.want)
 	}
 }
 
 // The external cause is a competing process, or a node that may use fewer CPUs.
-func TestRunQueueWaitCountsOnlyWithCompetitionOrFewerCPUs(t *testing.T) {
+func TestRunQueueWaitIsIgnoredWithoutExternalCause(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		meter      string
@@ -188,10 +188,10 @@ func TestRunQueueWaitCountsOnlyWithCompetitionOrFewerCPUs(t *testing.T) {
 		{"a small rise while another node is confined", runQueueMeter, 5e6, 0, []float64{4, 1, 4}, 0},
 		{"the disk of a confined node drifts", fsyncCallMeter, 5e6, 0, []float64{1, 4, 4}, 0},
 	} {
-		a := allowCPUs(clusterAccount(20e6, leaderWait(tt.meter, tt.ns)), tt.cpus...)
+		a := allowCPUs(clusterBreakdown(20e6, leaderWait(tt.meter, tt.ns)), tt.cpus...)
 		a.otherProcessCPUs = tt.competitor
-		base := allowCPUs(clusterAccount(5e6, leaderWait(tt.meter, 4e6)), 4, 4, 4)
-		got := a.nodeWaits("n1", base)[stateMeters[meterCalled(tt.meter)].state]
+		base := allowCPUs(clusterBreakdown(5e6, leaderWait(tt.meter, 4e6)), 4, 4, 4)
+		got := a.nodeWaits("n1", base)[stateMeters[meterIndexByName(tt.meter)].state]
 		assertAlike(t, tt.name, got.rawWait, tt.wantRise)
 	}
 }
@@ -200,7 +200,7 @@ func TestCriticalPathWaitDependsOnWhetherRequestsNeedTheNode(t *testing.T) {
 	for _, tt := range []struct {
 		name                 string
 		share, wait, latency float64
-		base                 *timeAccount
+		base                 *timeBreakdown
 		want                 float64
 	}{
 		{"the leader", 1, 4, 10, nil, 4},
@@ -208,19 +208,19 @@ func TestCriticalPathWaitDependsOnWhetherRequestsNeedTheNode(t *testing.T) {
 		{"a follower", 0, 5, 10, nil, 3},
 		{"a follower waits as long as can fit", 0, 15, 10, nil, 6},
 		{"a follower waits too long", 0, 16, 10, nil, 0},
-		{"another follower completes the quorum", 0, 16, 10, clusterAccount(2, nil), 2},
+		{"another follower completes the quorum", 0, 16, 10, clusterBreakdown(2, nil), 2},
 		{"half of the requests explain all of the latency", 0.5, 20, 10, nil, 10},
 		{"half of the requests would exceed the latency", 0.5, 22, 10, nil, 0},
 		{"the latency is unknown", 0.5, 22, 0, nil, 11},
 	} {
-		a := clusterAccount(tt.latency, nil)
+		a := clusterBreakdown(tt.latency, nil)
 		a.nodes["n2"].requestShare = tt.share
 		got := a.criticalPathWait(stateWait{state: run.InDisk, node: "n2", rawWait: tt.wait}, tt.base)
 		assertAlike(t, tt.name, got, tt.want)
 	}
 }
 
-func TestDisplayedAccountOmitsWaitsThatRequestsCannotHaveHad(t *testing.T) {
+func TestReportOmitsWaitsThatDidNotDelayRequests(t *testing.T) {
 	const reads, writes = 0, 1
 	for _, tt := range []struct {
 		name             string
@@ -241,7 +241,7 @@ func TestDisplayedAccountOmitsWaitsThatRequestsCannotHaveHad(t *testing.T) {
 		{"a link at the limit", true, false, writes, run.OnLink, 150, 10, 150},
 		{"a disk far slower than the requests", true, false, writes, run.InDisk, 160, 10, 160},
 	} {
-		a := clusterAccount(tt.latency, nil)
+		a := clusterBreakdown(tt.latency, nil)
 		a.isForDisplay = tt.display
 		a.requestClass = tt.class
 		a.nodes["n1"].isStandby = tt.standby
@@ -251,23 +251,23 @@ func TestDisplayedAccountOmitsWaitsThatRequestsCannotHaveHad(t *testing.T) {
 }
 
 // waitsOnNodes returns one copy of the template for each raw wait, on the nodes n1, n2 and so on.
-func waitsOnNodes(like stateWait, rawWaits ...float64) (out []stateWait) {
+func waitsOnNodes(template stateWait, rawWaits ...float64) (out []stateWait) {
 	for i, ns := range rawWaits {
-		like.node = []string{"n1", "n2", "n3"}[i]
-		like.rawWait = ns
-		out = append(out, like)
+		template.node = []string{"n1", "n2", "n3"}[i]
+		template.rawWait = ns
+		out = append(out, template)
 	}
 	return out
 }
 
 // Among the nodes with similarly long waits, the node that most requests need is blamed.
-func TestMergedWaitOriginatesAtTheMostNeededOfTheSlowNodes(t *testing.T) {
+func TestWaitOnSeveralNodesIsBlamedOnOneNode(t *testing.T) {
 	type perNode = [3]float64
 	for _, tt := range []struct {
 		name                  string
 		leader                string
 		shares, waits, delays perNode
-		base                  *timeAccount
+		base                  *timeBreakdown
 		want                  string
 	}{
 		{name: "a follower waits far longer", leader: "n1", shares: perNode{1}, waits: perNode{3, 10, 1}, want: "n2"},
@@ -286,10 +286,10 @@ func TestMergedWaitOriginatesAtTheMostNeededOfTheSlowNodes(t *testing.T) {
 		},
 		{
 			name: "the same with a baseline", leader: "n1", shares: perNode{1}, waits: perNode{1, 10, 1},
-			delays: perNode{1}, base: clusterAccount(1, nil), want: "n2",
+			delays: perNode{1}, base: clusterBreakdown(1, nil), want: "n2",
 		},
 	} {
-		a := clusterAccount(10, nil)
+		a := clusterBreakdown(10, nil)
 		a.leader = tt.leader
 		all := waitsOnNodes(stateWait{state: run.OnLocks}, tt.waits[:]...)
 		for i, name := range a.nodeNames {
@@ -300,7 +300,7 @@ func TestMergedWaitOriginatesAtTheMostNeededOfTheSlowNodes(t *testing.T) {
 	}
 }
 
-func TestMergedWaitRecordsWhetherTheHostMayHaveCausedIt(t *testing.T) {
+func TestWaitOnAllNodesCanBeBlamedOnHost(t *testing.T) {
 	everywhere := func(state run.State) []stateWait { return waitsOnNodes(stateWait{state: state}, 8, 8, 8) }
 	type verdict struct {
 		node                              string
@@ -337,9 +337,9 @@ func TestMergedWaitRecordsWhetherTheHostMayHaveCausedIt(t *testing.T) {
 		},
 		{name: "reclaim", waits: waitsOnNodes(stateWait{state: run.OnMemory, utilization: 0.5}, 8), want: certain},
 	} {
-		a := allowCPUs(clusterAccount(10, nil), tt.cpus...)
+		a := allowCPUs(clusterBreakdown(10, nil), tt.cpus...)
 		a.hostFsyncLatency = tt.probe
-		base := allowCPUs(clusterAccount(1, nil), 4, 4, 4)
+		base := allowCPUs(clusterBreakdown(1, nil), 4, 4, 4)
 		base.hostFsyncLatency = tt.probeBefore
 		w := a.mergeAtOrigin(tt.waits, base)
 		assertAlike(t, tt.name, verdict{w.node, w.onAllNodes, w.causedByHost, w.cannotBeNoise}, tt.want)
@@ -347,7 +347,7 @@ func TestMergedWaitRecordsWhetherTheHostMayHaveCausedIt(t *testing.T) {
 }
 
 // This applies only to a follower that serves no clients.
-func TestSlowLinkOfAFollowerWithoutClientsLeadsToTheLeader(t *testing.T) {
+func TestSlowFollowerLinkNamesLeaderAsPeer(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		state run.State
@@ -360,7 +360,7 @@ func TestSlowLinkOfAFollowerWithoutClientsLeadsToTheLeader(t *testing.T) {
 		{"a follower with clients", run.OnLink, "n2", 0.5, ""},
 		{"the leader", run.OnLink, "n1", 0, ""},
 	} {
-		a := clusterAccount(10, nil)
+		a := clusterBreakdown(10, nil)
 		a.nodes[tt.node].requestShare = tt.share
 		got := a.mergeAtOrigin([]stateWait{{state: tt.state, node: tt.node, rawWait: 8}}, nil)
 		assertAlike(t, tt.name, got.peer, tt.want)
@@ -368,12 +368,12 @@ func TestSlowLinkOfAFollowerWithoutClientsLeadsToTheLeader(t *testing.T) {
 }
 
 // A node is compared with the other nodes, and with its own baseline.
-func TestCPULimitedNodeHasFewerCPUsThanOthersOrThanBefore(t *testing.T) {
-	before := func(cpus ...float64) *timeAccount { return allowCPUs(clusterAccount(1, nil), cpus...) }
+func TestNodeWithFewerCPUsIsDetected(t *testing.T) {
+	before := func(cpus ...float64) *timeBreakdown { return allowCPUs(clusterBreakdown(1, nil), cpus...) }
 	for _, tt := range []struct {
 		name string
 		cpus []float64
-		base *timeAccount
+		base *timeBreakdown
 		want string
 	}{
 		{"equal nodes", []float64{4, 4, 4}, nil, ""},
@@ -385,14 +385,14 @@ func TestCPULimitedNodeHasFewerCPUsThanOthersOrThanBefore(t *testing.T) {
 		{"all nodes have fewer than before", []float64{2, 2, 2}, before(4, 4, 4), "n1"},
 		{"a node always had fewer", []float64{4, 2, 4}, before(4, 2, 4), ""},
 		{"the first node always had fewer", []float64{2, 4, 4}, before(2, 4, 4), ""},
-		{"the baseline lacks the nodes", []float64{4, 1, 4}, &timeAccount{}, "n2"},
+		{"the baseline lacks the nodes", []float64{4, 1, 4}, &timeBreakdown{}, "n2"},
 	} {
-		a := allowCPUs(clusterAccount(1, nil), tt.cpus...)
+		a := allowCPUs(clusterBreakdown(1, nil), tt.cpus...)
 		assertAlike(t, tt.name, a.cpuLimitedNode(tt.base), tt.want)
 	}
 }
 
-func TestCauseThatLoadsTheHostAbsorbsTheWaitsItExplains(t *testing.T) {
+func TestHostWideSideEffectsAreMergedIntoTheirCause(t *testing.T) {
 	reclaim := stateWait{state: run.OnMemory, node: "n1", utilization: 0.25}
 	flood := stateWait{state: run.OnLink, node: "n1", loadsHost: true}
 	confined := stateWait{state: run.Runnable, node: "n1", cannotBeNoise: true}
@@ -400,12 +400,12 @@ func TestCauseThatLoadsTheHostAbsorbsTheWaitsItExplains(t *testing.T) {
 	allDisks := stateWait{state: run.InDisk, node: "n2", onAllNodes: true}
 	ownDisk := stateWait{state: run.InDisk, node: "n1"}
 	otherDisk := stateWait{state: run.InDisk, node: "n2"}
-	probed := func(ns float64) *timeAccount { return &timeAccount{hostFsyncLatency: ns} }
+	probed := func(ns float64) *timeBreakdown { return &timeBreakdown{hostFsyncLatency: ns} }
 	// The second wait is 8 ns, and the host's fsync probe now takes 5 ns.
 	for _, tt := range []struct {
 		name          string
 		cause, second stateWait
-		base          *timeAccount
+		base          *timeBreakdown
 		merged        bool
 	}{
 		{"reclaim and all disks", reclaim, allDisks, nil, true},
@@ -436,7 +436,7 @@ func TestCauseThatLoadsTheHostAbsorbsTheWaitsItExplains(t *testing.T) {
 }
 
 // The likely cause is the largest other wait.
-func TestSideEffectIsAddedToTheLargestOtherWait(t *testing.T) {
+func TestSecondaryWaitIsMergedIntoItsLikelyCause(t *testing.T) {
 	wait := func(state run.State, ns float64) stateWait { return stateWait{state: state, rawWait: 1, ns: ns} }
 	lock := stateWait{state: run.OnLocks, rawWait: 1, ns: 8, seenIndirectly: true}
 	type waits = []stateWait
@@ -463,19 +463,19 @@ func TestSideEffectIsAddedToTheLargestOtherWait(t *testing.T) {
 	}
 }
 
-func TestClientQueueingIsAddedOnlyToAWaitThatCanExplainIt(t *testing.T) {
+func TestClientQueueingIsAttributedToPlausibleCause(t *testing.T) {
 	disk := func(utilization float64) stateWait {
 		return stateWait{state: run.InDisk, rawWait: 4, ns: 4, utilization: utilization}
 	}
 	link := stateWait{state: run.OnLink, rawWait: 4, ns: 4}
-	served := func(ns float64) *timeAccount { return &timeAccount{period: period{serviceTime: ns}} }
+	served := func(ns float64) *timeBreakdown { return &timeBreakdown{period: period{serviceTime: ns}} }
 	// Requests take 26 ns. With a service time of 13 ns, queueing for a free client therefore doubles each wait. The
 	// latency to divide among the waits is 20 ns.
 	for _, tt := range []struct {
 		name                 string
 		wait                 stateWait
 		serviceTime          float64
-		base, reference      *timeAccount
+		base, reference      *timeBreakdown
 		wantReported, wantNS float64
 	}{
 		{"an idle disk", disk(0), 13, nil, nil, 4, 4},
@@ -490,7 +490,7 @@ func TestClientQueueingIsAddedOnlyToAWaitThatCanExplainIt(t *testing.T) {
 		{"a traced time is exact", stateWait{rawWait: 5, ns: 3, fromTraceRecords: true}, 13, nil, nil, 3, 3},
 		{"a wait that does not fit in the latency", stateWait{rawWait: 50, ns: 3}, 13, nil, nil, 3, 3},
 	} {
-		a := &timeAccount{period: period{latency: 26, serviceTime: tt.serviceTime}, reference: tt.reference}
+		a := &timeBreakdown{period: period{latency: 26, serviceTime: tt.serviceTime}, reference: tt.reference}
 		want := tt.wait
 		want.reportedNS, want.ns = tt.wantReported, tt.wantNS
 		got, unexplained := a.divideLatency([]stateWait{tt.wait}, 20, tt.base)
@@ -500,7 +500,7 @@ func TestClientQueueingIsAddedOnlyToAWaitThatCanExplainIt(t *testing.T) {
 }
 
 func TestWaitsThatExceedTheLatencyAreScaledDown(t *testing.T) {
-	got, unexplained := clusterAccount(20, nil).divideLatency([]stateWait{
+	got, unexplained := clusterBreakdown(20, nil).divideLatency([]stateWait{
 		{state: run.InGC, rawWait: 10, ns: 10},
 		{state: run.OnLink, rawWait: 5}, // no request waits for it
 		{state: run.InDisk, rawWait: 30, ns: 30},
