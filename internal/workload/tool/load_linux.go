@@ -59,7 +59,7 @@ type Options struct {
 	Shell          Shell
 	Nodes          map[netip.Addr]string
 	Emit           func(run.Event)
-	// Command returns the command for each start of the tool. remaining is the time until the end of the timeline.
+	// Command returns the command for each start of the tool. Its argument is the time until the end of the timeline.
 	Command func(left time.Duration) Command
 }
 
