@@ -160,7 +160,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 func znodePath(key string) string { return parentPath + "/=" + url.PathEscape(key) }
 
 // An operation is a client operation in progress, which may take several requests. After an error, result holds its
-// outcome, and broken reports whether the node failed to respond.
+// outcome, and nodeUnresponsive reports whether the node failed to respond.
 type operation struct {
 	caller           *caller
 	ctx              context.Context

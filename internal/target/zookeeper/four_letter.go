@@ -43,7 +43,7 @@ func sendFourLetterCommand(
 	return string(b), nil
 }
 
-// A srvrStats holds the mode and statistics that a node reports in its reply to the srvr command.
+// A server is a node's parsed reply to the srvr command. It holds the node's mode and statistics.
 type server struct {
 	mode                             string // "leader", "follower", "observer" or "standalone"
 	zxid                             uint64 // the last applied transaction; its upper 32 bits are the epoch
