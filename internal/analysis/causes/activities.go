@@ -114,7 +114,7 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []sto
 			recovering = false
 		}
 		begun, isOpen := open[m.kind]
-		isRecovery := m.kind.culprit == run.CulpritRecovery
+		isRecovery := m.kind.rootCause == run.CulpritRecovery
 		switch {
 		case m.boundary == workBegins:
 			if isOpen && m.at-begun.at > second && !isRecovery {

@@ -91,7 +91,7 @@ func TestLogLinesArePairedIntoActivities(t *testing.T) {
 }
 
 // The activities are sorted, and an end that was logged only to the second is rounded up.
-func TestActivitiesOfAllLogsAreSortedAndCoarseEndsAreRoundedUp(t *testing.T) {
+func TestActivitiesAreReadFromAllNodeLogs(t *testing.T) {
 	file := func(lines ...string) *fstest.MapFile {
 		return &fstest.MapFile{Data: []byte(strings.Join(lines, "\n") + "\n")}
 	}
@@ -154,7 +154,7 @@ func TestDurationAndErrorsAreFoundInTheDetailsOfAJSONLine(t *testing.T) {
 }
 
 // The work must use at least 15 % of a CPU.
-func TestStackSamplesShowWorkThatUses15PercentOfACPU(t *testing.T) {
+func TestBackgroundWorkIsFoundInStackSamples(t *testing.T) {
 	sample := func(node string, endMS int64, stacks ...run.Stack) run.StackSample {
 		return run.StackSample{T: endMS * millisecond, IntervalNS: second, Node: node, OnCPU: stacks}
 	}

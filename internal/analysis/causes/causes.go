@@ -91,7 +91,7 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 		}
 		out := []run.Suspect{found.WithRemedy()}
 		for _, s := range w.Suspects {
-			if slices.Contains(outageCulprits, s.Culprit) {
+			if slices.Contains(outageCauses, s.Culprit) {
 				out = append(out, s)
 			}
 		}
@@ -103,13 +103,13 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 // These are groups of the root causes that package diagnose reports for slow resources.
 var (
 	// outageCauses cannot result from the load or from the store's own work.
-	outageCulprits = []string{run.CulpritDown, run.CulpritPause}
+	outageCauses = []string{run.CulpritDown, run.CulpritPause}
 	// externalCauses are limits and delays imposed from outside the store's processes.
-	externalCulprits = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
+	externalCauses = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
 	// deviceCauses are devices, which are slow either by themselves or because the store keeps them busy.
-	deviceCulprits = []string{run.CulpritDisk, run.CulpritNetwork}
+	deviceCauses = []string{run.CulpritDisk, run.CulpritNetwork}
 	// internalCauses are specific bottlenecks inside the store's processes.
-	internalCulprits = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
+	internalCauses = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
 )
 
 // These are the values of a suspect's confidence.

@@ -27,17 +27,17 @@ func secondsToNS(seconds float64) int64 { return int64(math.Round(seconds * 1e9)
 
 // A simulation models one node that serves the requests of 16 clients in arrival order.
 type simulation struct {
-	rate    func(t int64) int64        // requests per second at time t; 200 if nil
-	service func(op *history.Op) int64 // service time of an operation in ns; 1 ms if nil
-	change  func(op *history.Op)       // if not nil, modifies an operation's key or outcome
-	// size returns the bytes that the node receives and writes to disk for one write at time t.
-	size      func(t int64) (received, kept int)
-	stalls    []Span
-	log       map[float64]string // log messages by their time in seconds
-	logNode   string             // the node that wrote the log; n1 if empty
-	events    []run.Event
-	stacks    []run.StackSample
-	valueSize int
+	rate        func(t int64) int64        // requests per second at time t; 200 if nil
+	serviceTime func(op *history.Op) int64 // service time of an operation in ns; 1 ms if nil
+	modifyOp    func(op *history.Op)       // if not nil, modifies an operation's key or outcome
+	// bytesPerWrite returns the bytes that the node receives and writes to disk for one write at time t.
+	bytesPerWrite func(t int64) (received, kept int)
+	stalls        []Span
+	log           map[float64]string // log messages by their time in seconds
+	logNode       string             // the node that wrote the log; n1 if empty
+	events        []run.Event
+	stacks        []run.StackSample
+	valueSize     int
 	// cpus is the number of CPUs that the node keeps busy.
 	cpus float64
 }
@@ -69,8 +69,8 @@ func (s simulation) newEvidence(t *testing.T) *Evidence {
 		if len(ops) >= 16 {
 			op.Call = max(due, ops[len(ops)-16].Return)
 		}
-		if s.change != nil {
-			s.change(&op)
+		if s.modifyOp != nil {
+			s.modifyOp(&op)
 		}
 		free = max(free, due)
 		for _, stall := range s.stalls {
@@ -79,15 +79,15 @@ func (s simulation) newEvidence(t *testing.T) *Evidence {
 			}
 		}
 		op.Return = free + millisecond
-		if s.service != nil {
-			op.Return = free + s.service(&op)
+		if s.serviceTime != nil {
+			op.Return = free + s.serviceTime(&op)
 		}
 		if free = op.Return; op.Key == "hot" { // The hot key's extra latency does not delay other requests.
 			op.Return += 30 * millisecond
 		}
 		ops = append(ops, op)
-		if s.size != nil && op.Kind == history.Put {
-			in, kept := s.size(due)
+		if s.bytesPerWrite != nil && op.Kind == history.Put {
+			in, kept := s.bytesPerWrite(due)
 			received, written = received+float64(in), written+float64(kept)
 		}
 		for ; sampled <= due; sampled += second / 5 {
@@ -184,8 +184,8 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			name: "a burst of requests", simulation: simulation{rate: stepDuringSlowdown(200, 2000)},
 			blamed: "cpu", want: "overload", wantEvidence: "from 200/s to 2000/s",
 		},
-		{name: "lost capacity", simulation: simulation{service: slowServiceTime(1e7)}, blamed: "disk", want: "disk"},
-		{name: "lost capacity without a suspect", simulation: simulation{service: slowServiceTime(1e7), cpus: 1}},
+		{name: "lost capacity", simulation: simulation{serviceTime: slowServiceTime(1e7)}, blamed: "disk", want: "disk"},
+		{name: "lost capacity without a suspect", simulation: simulation{serviceTime: slowServiceTime(1e7), cpus: 1}},
 		{
 			name: "the load is always above the capacity", simulation: simulation{rate: always(2000), cpus: 1},
 			window: wholeRun,
@@ -198,28 +198,28 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 		},
 		{name: "a long outage", simulation: simulation{stalls: []Span{{secondsToNS(2), secondsToNS(9)}}, cpus: 1}, window: wholeRun},
 		{
-			name: "a key becomes hot", simulation: simulation{change: hotKeyDuring(slowdownSpan)},
+			name: "a key becomes hot", simulation: simulation{modifyOp: hotKeyDuring(slowdownSpan)},
 			blamed: "disk", want: "hot_key", wantEvidence: "key hot had 71 %",
 		},
 		{
-			name: "always a hot key", simulation: simulation{change: hotKeyDuring(wholeRun)}, window: wholeRun,
+			name: "always a hot key", simulation: simulation{modifyOp: hotKeyDuring(wholeRun)}, window: wholeRun,
 			blamed: "locks", want: "hot_key",
 		},
 		{
 			name:       "a slow disk while a key is always hot",
-			simulation: simulation{change: hotKeyDuring(wholeRun), service: slowServiceTime(4e6)},
+			simulation: simulation{modifyOp: hotKeyDuring(wholeRun), serviceTime: slowServiceTime(4e6)},
 			blamed:     "disk", want: "disk",
 		},
 		{
 			name: "values grow", blamed: "serialization", want: "large_values", wantEvidence: "from 256B to 256KiB",
-			simulation: simulation{service: slowServiceTime(4e6), size: func(t int64) (int, int) {
+			simulation: simulation{serviceTime: slowServiceTime(4e6), bytesPerWrite: func(t int64) (int, int) {
 				n := int(stepDuringSlowdown(256, 256<<10)(t - 1))
 				return n, n
 			}},
 		},
 		{
 			name: "unrelated traffic on the clients' link", blamed: "network", want: "network",
-			simulation: simulation{service: slowServiceTime(4e6), size: func(t int64) (int, int) {
+			simulation: simulation{serviceTime: slowServiceTime(4e6), bytesPerWrite: func(t int64) (int, int) {
 				return int(stepDuringSlowdown(256, 256<<10)(t)), 256
 			}},
 		},
@@ -268,8 +268,8 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 		{
 			name: "a snapshot during a fault", blamed: "disk", want: "disk",
 			simulation: simulation{
-				service: slowServiceTime(45e5),
-				log:     map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
+				serviceTime: slowServiceTime(45e5),
+				log:         map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
 			},
 		},
 		{
@@ -341,14 +341,14 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 		{
 			name: "writes are refused at a quota", blamed: "locks", want: "refused",
 			wantEvidence: "n1 refused 300 writes: database space exceeded",
-			simulation:   simulation{change: failWrites(slowdownSpan, "n1: database space exceeded")},
+			simulation:   simulation{modifyOp: failWrites(slowdownSpan, "n1: database space exceeded")},
 		},
-		{name: "writes are refused with an unknown error", simulation: simulation{change: failWrites(slowdownSpan, "ERR no")}, want: "refused"},
+		{name: "writes are refused with an unknown error", simulation: simulation{modifyOp: failWrites(slowdownSpan, "ERR no")}, want: "refused"},
 		{
 			name: "load shedding caused by a slow disk", blamed: "disk", want: "disk",
-			simulation: simulation{change: failWrites(slowdownSpan, "UNAVAIL overloaded"), service: slowServiceTime(1e7)},
+			simulation: simulation{modifyOp: failWrites(slowdownSpan, "UNAVAIL overloaded"), serviceTime: slowServiceTime(1e7)},
 		},
-		{name: "timeouts", simulation: simulation{change: failWrites(slowdownSpan, "no answer from n1: i/o timeout")}},
+		{name: "timeouts", simulation: simulation{modifyOp: failWrites(slowdownSpan, "no answer from n1: i/o timeout")}},
 	} {
 		w := Window{Span: cmp.Or(tt.window, slowdownSpan), Leader: "n1"}
 		if w.Span != wholeRun {
@@ -369,7 +369,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 
 func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 	t.Parallel()
-	e := simulation{rate: func(int64) int64 { return 400 }, service: func(*history.Op) int64 { return 1e7 }}.newEvidence(t)
+	e := simulation{rate: func(int64) int64 { return 400 }, serviceTime: func(*history.Op) int64 { return 1e7 }}.newEvidence(t)
 	for fsync, want := range map[float64]string{1e6: "overload", 2e7: "disk"} {
 		disk := run.Suspect{Culprit: "disk", Node: "n1", Share: new(0.8), Signals: []run.Signal{{Unit: "ns", Now: fsync}}}
 		if got := e.Explain(Window{Span: wholeRun, Leader: "n1", Suspects: []run.Suspect{disk}})[0].Culprit; got != want {
@@ -380,18 +380,18 @@ func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 
 func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T) {
 	t.Parallel()
-	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.newEvidence(t).RefusalPeriods()
+	got := simulation{modifyOp: failWrites(slowdownSpan, "OOM command not allowed")}.newEvidence(t).RefusalPeriods()
 	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 ||
 		got[0].length() > slowdownSpan.length() {
 		t.Errorf("refusals %v, want %v", got, slowdownSpan)
 	}
-	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).newEvidence(t).RefusalPeriods(); got != nil {
+	if got := (simulation{modifyOp: failWrites(slowdownSpan, "no node is the leader")}).newEvidence(t).RefusalPeriods(); got != nil {
 		t.Errorf("an election counts as refusals: %v", got)
 	}
 }
 
 // A leader change counts as a handover only if writes waited for it and no node was down.
-func TestLeaderHandoverIsDetectedOnlyIfWritesWaitAndNoNodeIsDown(t *testing.T) {
+func TestLeaderHandoverIsDetected(t *testing.T) {
 	t.Parallel()
 	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderChangeEvent(4.2, "n2", 2)
 	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.newEvidence(t).LeaderHandovers()

@@ -39,7 +39,7 @@ func (w *windowAnalysis) onsetPeriod() Span {
 // detectRateIncrease finds a request rate above any that the store served without a slowdown. If a store falls behind
 // at a rate that it served before, it has lost capacity, which is not overload.
 func (w *windowAnalysis) detectRateIncrease() *run.Suspect {
-	if w.baselineLoad == nil || w.events().closedLoop || w.topSuspectIsIn(0.3, outageCulprits) {
+	if w.baselineLoad == nil || w.events().closedLoop || w.topSuspectIsIn(0.3, outageCauses) {
 		return nil
 	}
 	before := w.baselineLoad.rate(w.baselineLoad.offered)
@@ -48,7 +48,7 @@ func (w *windowAnalysis) detectRateIncrease() *run.Suspect {
 	if rise < 1.5 || now.peakRate < 1.15*w.baselineLoad.peakRate || now.offered < 5*minSampleOps {
 		return nil
 	}
-	if rise < 3 && !w.load.hasBacklog() && w.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+	if rise < 3 && !w.load.hasBacklog() && w.topSuspectIsIn(0.5, deviceCauses, externalCauses, internalCauses) {
 		return nil
 	}
 	s := w.newSuspect(run.CulpritOverload, confidenceLikely, w.latencyShareOfLoad(), fmt.Sprintf(
@@ -68,7 +68,7 @@ func (w *windowAnalysis) detectRateIncrease() *run.Suspect {
 func (w *windowAnalysis) detectSaturation() *run.Suspect {
 	l := w.load
 	if l.backlogSeconds < 0.75*l.seconds || w.events().closedLoop ||
-		w.topSuspectIsIn(0.3, outageCulprits, externalCulprits) {
+		w.topSuspectIsIn(0.3, outageCauses, externalCauses) {
 		return nil
 	}
 	offered := l.rate(l.offered)
@@ -76,7 +76,7 @@ func (w *windowAnalysis) detectSaturation() *run.Suspect {
 	if w.baselineLoad != nil {
 		before := w.baselineLoad.rate(w.baselineLoad.offered + w.baselineLoad.retries)
 		sent := l.rate(l.offered + l.retries)
-		if sent < 1.5*before || l.retries < l.offered/2 || w.topSuspectIsIn(0.5, deviceCulprits, internalCulprits) {
+		if sent < 1.5*before || l.retries < l.offered/2 || w.topSuspectIsIn(0.5, deviceCauses, internalCauses) {
 			return nil
 		}
 		s := w.newSuspect(run.CulpritOverload, confidencePossible, w.latencyShareOfLoad(), fmt.Sprintf(
@@ -85,7 +85,7 @@ func (w *windowAnalysis) detectSaturation() *run.Suspect {
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := w.metrics().nodesCPU(w.Span)
-	if w.topSuspectIsIn(0.5, internalCulprits) || (!busy && len(w.Suspects) > 0 && !w.isSuspectedDeviceFast()) {
+	if w.topSuspectIsIn(0.5, internalCauses) || (!busy && len(w.Suspects) > 0 && !w.isSuspectedDeviceFast()) {
 		return nil
 	}
 	s := w.newSuspect(run.CulpritOverload, confidencePossible, w.latencyShareOfLoad(),
@@ -110,7 +110,7 @@ func (w *windowAnalysis) addDroppedRequestsEvidence(s *run.Suspect) {
 // isSuspectedDeviceFast reports whether the strongest suspect is a disk or link whose own latency is a small part of
 // the store's service time. In that case requests queue in the store because there are too many of them.
 func (w *windowAnalysis) isSuspectedDeviceFast() bool {
-	if !w.topSuspectIsIn(0, deviceCulprits) || len(w.Suspects[0].Signals) == 0 {
+	if !w.topSuspectIsIn(0, deviceCauses) || len(w.Suspects[0].Signals) == 0 {
 		return false
 	}
 	latency := w.Suspects[0].Signals[0]
@@ -133,7 +133,7 @@ func (w *windowAnalysis) detectHotKey() *run.Suspect {
 	key, count := now.keys.mostFrequent()
 	share := count / max(now.offered, 1)
 	before := 0.0
-	if count < minSampleOps || share < 0.15 || w.topSuspectIsIn(0.3, outageCulprits) {
+	if count < minSampleOps || share < 0.15 || w.topSuspectIsIn(0.3, outageCauses) {
 		return nil
 	}
 	if w.baselineLoad != nil {
@@ -146,11 +146,11 @@ func (w *windowAnalysis) detectHotKey() *run.Suspect {
 	hot, others := w.serviceTimes(key)
 	slower := others > 0 && hot >= 2*others
 	// rose is true if the key's share rose with the slowdown while the request rate did not.
-	rose := w.baselineLoad != nil && now.rate(now.offered) < 1.5*w.baselineLoad.rate(w.baselineLoad.offered)
+	shareRose := w.baselineLoad != nil && now.rate(now.offered) < 1.5*w.baselineLoad.rate(w.baselineLoad.offered)
 	confidence := confidenceLikely
 	switch {
 	case slower:
-	case rose && !w.topSuspectIsIn(0.5, externalCulprits, []string{run.CulpritNetwork}),
+	case shareRose && !w.topSuspectIsIn(0.5, externalCauses, []string{run.CulpritNetwork}),
 		share > 0.5 && w.baselineLoad == nil && w.topSuspectIsIn(0.3, []string{run.CulpritLocks}) && others == 0:
 		confidence = confidencePossible
 	default:
@@ -210,7 +210,7 @@ const (
 // them from the bytes that the nodes received from clients. The nodes must also have written at least half as many
 // bytes, which rules out unrelated traffic.
 func (w *windowAnalysis) detectValueGrowth() *run.Suspect {
-	if w.baselineLoad == nil || w.topSuspectIsIn(0.3, outageCulprits) {
+	if w.baselineLoad == nil || w.topSuspectIsIn(0.3, outageCauses) {
 		return nil
 	}
 	m := w.metrics()
@@ -239,8 +239,8 @@ func (w *windowAnalysis) detectValueGrowth() *run.Suspect {
 // detectLargeValues finds values that were large from the start, unless a fixed link delay explains the latency.
 func (w *windowAnalysis) detectLargeValues() *run.Suspect {
 	// changed is true if a resource became slower while the values stayed the same size.
-	changed := w.baselineLoad != nil && len(w.Suspects) > 0
-	if changed || w.topSuspectIsIn(0.3, outageCulprits, externalCulprits) ||
+	resourceSlowed := w.baselineLoad != nil && len(w.Suspects) > 0
+	if resourceSlowed || w.topSuspectIsIn(0.3, outageCauses, externalCauses) ||
 		w.topSuspectIsIn(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}

@@ -36,8 +36,8 @@ func TestLoadIsAClosedLoopIfItHasClientsAndNoRate(t *testing.T) {
 }
 
 // Leader changes are tracked separately for each shard.
-func TestEventsGiveTheStallsAndTheLeaderChangesOfEachShard(t *testing.T) {
-	stood := func(how run.StallKind, start int64) run.Event {
+func TestReadEventsFindsStallsAndLeaderChanges(t *testing.T) {
+	stall := func(how run.StallKind, start int64) run.Event {
 		data := run.StallData{TimeRange: run.TimeRange{Start: start, End: start + 1}, Kind: how}
 		return run.Event{T: start + 1, Type: run.NodeStalled, Node: "n1", Data: run.Pack(data)}
 	}
@@ -47,7 +47,7 @@ func TestEventsGiveTheStallsAndTheLeaderChangesOfEachShard(t *testing.T) {
 	}
 	got := readEvents(jsonLinesFile(t, run.EventsFile,
 		run.Event{T: 1, Type: run.NodeStarted, Node: "n1"},
-		stood(run.NodeDown, 2), stood(run.NodeStopped, 4), stood(run.NodeThrottled, 6), stood(run.SupervisorStalled, 8),
+		stall(run.NodeDown, 2), stall(run.NodeStopped, 4), stall(run.NodeThrottled, 6), stall(run.SupervisorStalled, 8),
 		leader(10, "n1", 1, nil), leader(11, "n2", 1, new(1)), leader(12, "", 1, nil), leader(13, "n1", 1, new(0)),
 		leader(14, "n1", 2, new(0)), leader(15, "n3", 1, new(1)),
 		run.Event{T: 16, Type: run.LoadEnded, Data: run.Pack(run.LoadData{Dropped: 7})},

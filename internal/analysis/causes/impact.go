@@ -10,9 +10,9 @@ import (
 // due times.
 type clientImpact struct {
 	Span
-	step  int64
-	steps []impactSum
-	total impactSum
+	bucketWidth int64
+	buckets     []impactSum
+	total       impactSum
 }
 
 // An impactSum holds the summed latencies of a set of operations.
@@ -39,8 +39,8 @@ const minFailureLatency = 100 * millisecond
 
 func (w *windowAnalysis) measureImpact() *clientImpact {
 	const maxSteps = 20_000
-	m := &clientImpact{Span: w.Span, step: max(5*millisecond, w.length()/maxSteps)}
-	m.steps = make([]impactSum, w.length()/m.step+1)
+	m := &clientImpact{Span: w.Span, bucketWidth: max(5*millisecond, w.length()/maxSteps)}
+	m.buckets = make([]impactSum, w.length()/m.bucketWidth+1)
 	var typicalLatency [2]float64
 	for class := range typicalLatency {
 		from := w.load
@@ -58,7 +58,7 @@ func (w *windowAnalysis) measureImpact() *clientImpact {
 			latency = max(latency, float64(minFailureLatency))
 		}
 		h := impactSum{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
-		m.steps[(op.Due-w.From)/m.step].add(h)
+		m.buckets[(op.Due-w.From)/m.bucketWidth].add(h)
 		m.total.add(h)
 	}
 	return m
@@ -67,33 +67,33 @@ func (w *windowAnalysis) measureImpact() *clientImpact {
 // affectedBy returns the summed latencies of the operations that were due during the spans, or while the queue that
 // built up in a span drained. It excludes operations that were due long before a span began.
 func (c *clientImpact) affectedBy(spans []Span) (sum impactSum) {
-	counted := make([]bool, len(c.steps))
+	counted := make([]bool, len(c.buckets))
 	for _, s := range spans {
 		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
 		// and files to delete.
 		margin := min(max(s.length()/5, 20*millisecond), second/2)
-		from, to := c.indices(Span{s.From - margin, max(c.drainedAt(s.To), s.To+margin)})
+		from, to := c.bucketRange(Span{s.From - margin, max(c.drainedAt(s.To), s.To+margin)})
 		for i := from; i < to; i++ {
 			if !counted[i] {
 				counted[i] = true
-				sum.add(c.steps[i])
+				sum.add(c.buckets[i])
 			}
 		}
 	}
 	return sum
 }
 
-// indices returns the half-open range of indices into c.buckets that s touches.
-func (c *clientImpact) indices(s Span) (from, to int64) {
+// bucketRange returns the half-open range of indices into c.buckets that s touches.
+func (c *clientImpact) bucketRange(s Span) (from, to int64) {
 	if !s.touches(c.Span) {
 		return 0, 0
 	}
-	return max(s.From-c.From, 0) / c.step, (min(s.To, c.To)-c.From)/c.step + 1
+	return max(s.From-c.From, 0) / c.bucketWidth, (min(s.To, c.To)-c.From)/c.bucketWidth + 1
 }
 
-func (c *clientImpact) during(s Span) (sum impactSum) {
-	from, to := c.indices(s)
-	for _, h := range c.steps[from:to] {
+func (c *clientImpact) sumDuring(s Span) (sum impactSum) {
+	from, to := c.bucketRange(s)
+	for _, h := range c.buckets[from:to] {
 		sum.add(h)
 	}
 	return sum
@@ -104,10 +104,10 @@ func (c *clientImpact) during(s Span) (sum impactSum) {
 // another cause.
 func (c *clientImpact) drainedAt(t int64) int64 {
 	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
-	queue := c.during(Span{t - stride, t})
+	queue := c.sumDuring(Span{t - stride, t})
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
 	for ; t < min(queue.lastReturn, c.To); t += stride {
-		next := c.during(Span{t, t + stride})
+		next := c.sumDuring(Span{t, t + stride})
 		limit -= minFall * float64(stride)
 		if next.latency > limit*next.ops {
 			break

@@ -8,10 +8,10 @@ import (
 )
 
 // Reads and writes each have their own typical latency.
-func TestImpactIsTheLatencyAboveTheTypicalLatencyOfReadsOrWrites(t *testing.T) {
+func TestClientImpactSumsLatencyAboveTypical(t *testing.T) {
 	// A typical read takes 25 ms. The baseline has no writes, so a typical write takes the window's median of 2 ms.
 	q := newAnalysis(slices.Concat(
-		evenOps(history.Get, 10, baselineSpan, 25*millisecond),
+		evenlySpacedOps(history.Get, 10, baselineSpan, 25*millisecond),
 		opAt(history.Get, 3990, 3990, 4500),
 		opAt(history.Get, 4000, 4100, 4200),
 		opAt(history.Get, 4004, 4004, 4005, failedWith("no")),
@@ -26,21 +26,21 @@ func TestImpactIsTheLatencyAboveTheTypicalLatencyOfReadsOrWrites(t *testing.T) {
 		{ops: 3, latency: 36e6, excessLatency: 30e6, logSlowdown: 3, lastReturn: 4044e6},
 		{},
 	}
-	if got := q.impact.steps[:4]; !slices.Equal(got, want) {
+	if got := q.impact.buckets[:4]; !slices.Equal(got, want) {
 		t.Errorf("the first steps of 5 ms are %+v, want %+v", got, want)
 	}
 	if total := (impactSum{6, 337e6, 280e6, 6, 4200e6}); q.impact.total != total {
 		t.Errorf("the total is %+v, want %+v", q.impact.total, total)
 	}
 	long := q.analyzeWindow(Window{Span: Span{0, 200 * second}}).impact
-	if long.step != 10*millisecond || len(long.steps) != 20_001 {
-		t.Errorf("a long window has %d steps of %d ns", len(long.steps), long.step)
+	if long.bucketWidth != 10*millisecond || len(long.buckets) != 20_001 {
+		t.Errorf("a long window has %d steps of %d ns", len(long.buckets), long.bucketWidth)
 	}
 }
 
 // impactOfLatencies returns the impact in slowWindow of operations with the given due times and latencies, in ms.
 func impactOfLatencies(latencies map[int64]int64) *clientImpact {
-	ops := evenOps(history.Get, 10, baselineSpan, 1)
+	ops := evenlySpacedOps(history.Get, 10, baselineSpan, 1)
 	for due, latency := range latencies {
 		ops = append(ops, opAt(history.Get, due, due, due+latency)...)
 	}
@@ -48,7 +48,7 @@ func impactOfLatencies(latencies map[int64]int64) *clientImpact {
 }
 
 // The queue lasts while operations overlap and their latency keeps falling.
-func TestQueueDrainsWhileOperationsOverlapAndTheirLatencyFalls(t *testing.T) {
+func TestQueueDrainTimeIsEstimatedFromLatency(t *testing.T) {
 	// The queue counts as draining while latency stays below a limit. That limit starts 10 % above the mean latency
 	// before 4.5 s, and falls by 10 ms every 100 ms.
 	for _, tt := range []struct {
@@ -70,10 +70,10 @@ func TestQueueDrainsWhileOperationsOverlapAndTheirLatencyFalls(t *testing.T) {
 }
 
 // The work also affects operations within a margin around it, which is a fifth of its length.
-func TestWorkAffectsTheOperationsWithinAMarginOfAFifthOfItsLength(t *testing.T) {
+func TestBackgroundWorkAffectsNearbyOperations(t *testing.T) {
 	// One operation is due in each time bucket of 5 ms, and both ends of a period count.
 	window := msSpan(1000, 11_000)
-	m := newEvidenceOf(evenOps(history.Get, 2000, window, 0)).analyzeWindow(Window{Span: window}).impact
+	m := newEvidenceOf(evenlySpacedOps(history.Get, 2000, window, 0)).analyzeWindow(Window{Span: window}).impact
 	for _, tt := range []struct {
 		name  string
 		spans []Span
@@ -97,7 +97,7 @@ func TestWorkAffectsTheOperationsWithinAMarginOfAFifthOfItsLength(t *testing.T) 
 }
 
 // The operations must have at least half of the added latency, and the other operations must be few or fast.
-func TestSlowdownIsConfinedToOperationsThatHaveMostOfItIfTheOthersAreFewOrFast(t *testing.T) {
+func TestSlowdownIsConfinedToSomeOperations(t *testing.T) {
 	q := &windowAnalysis{
 		baselineLoad: &loadStats{},
 		impact:       &clientImpact{total: impactSum{ops: 100, latency: 400, excessLatency: 100, logSlowdown: 70}},
@@ -126,7 +126,7 @@ func TestSlowdownIsConfinedToOperationsThatHaveMostOfItIfTheOthersAreFewOrFast(t
 // arrive inside a stall arrives at its end, so each stall is exactly a period without a successful write.
 func writesWithStalls(intervalMS int64, stalls ...Span) []history.Op {
 	dueTimes := msSpan(intervalMS-2, 12_000+intervalMS-2)
-	return evenOps(history.Put, 12_000/intervalMS, dueTimes, 2*millisecond, func(op *history.Op) {
+	return evenlySpacedOps(history.Put, 12_000/intervalMS, dueTimes, 2*millisecond, func(op *history.Op) {
 		for _, s := range stalls {
 			if s.From < op.Return && op.Return < s.To {
 				op.Return = s.To
@@ -136,7 +136,7 @@ func writesWithStalls(intervalMS int64, stalls ...Span) []history.Op {
 }
 
 // An outage is a period in which no operation succeeded.
-func TestOutageIsTheLongestNearbyPeriodWithoutASuccess(t *testing.T) {
+func TestLongestNearbyOutageIsFound(t *testing.T) {
 	e := newEvidenceOf(
 		writesWithStalls(10, msSpan(1000, 2000), msSpan(2050, 2550), msSpan(2560, 3060)),
 		opAt(history.Put, 1500, 1500, 1502, failedWith("no")),

@@ -9,7 +9,7 @@ import (
 
 // opAt returns a successful operation on n1. The times are in ms.
 func opAt(kind history.Kind, due, call, returned int64, changes ...func(*history.Op)) []history.Op {
-	ops := evenOps(kind, 1, msSpan(due, due), (returned-due)*millisecond, changes...)
+	ops := evenlySpacedOps(kind, 1, msSpan(due, due), (returned-due)*millisecond, changes...)
 	ops[0].Call = call * millisecond
 	return ops
 }
@@ -19,7 +19,7 @@ func withID(id int64) func(*history.Op) { return func(op *history.Op) { op.ID = 
 func withKey(key string) func(*history.Op) { return func(op *history.Op) { op.Key = key } }
 
 // Depending on the statistic, an operation counts at the time it was due, was sent or was answered.
-func TestLoadCountsOperationsByTheirDueSendAndReplyTimes(t *testing.T) {
+func TestLoadStatisticsCountOperationsInPeriod(t *testing.T) {
 	l := newEvidenceOf(
 		opAt(history.Put, 900, 900, 1200),                                // only its reply is in the period
 		opAt(history.Get, 1000, 1000, 1001, withKey("a")),                // due at the start
@@ -57,11 +57,11 @@ func TestLoadCountsOperationsByTheirDueSendAndReplyTimes(t *testing.T) {
 func TestBacklogLastsOnlyWhileTheStoreServesRequests(t *testing.T) {
 	queued := func(op *history.Op) { op.Call += 30 * millisecond }
 	e := newEvidenceOf(
-		evenOps(history.Get, 10, msSpan(1000, 1100), 40*millisecond, queued),
-		evenOps(history.Get, 10, msSpan(1500, 1600), 40*millisecond, queued, failedWith("no")),
-		evenOps(history.Get, 10, msSpan(2000, 2100), 40*millisecond),
-		evenOps(history.Get, 9, msSpan(2500, 2600), 40*millisecond, queued, failedWith("no")),
-		evenOps(history.Get, 1, msSpan(2600, 2600), 40*millisecond),
+		evenlySpacedOps(history.Get, 10, msSpan(1000, 1100), 40*millisecond, queued),
+		evenlySpacedOps(history.Get, 10, msSpan(1500, 1600), 40*millisecond, queued, failedWith("no")),
+		evenlySpacedOps(history.Get, 10, msSpan(2000, 2100), 40*millisecond),
+		evenlySpacedOps(history.Get, 9, msSpan(2500, 2600), 40*millisecond, queued, failedWith("no")),
+		evenlySpacedOps(history.Get, 1, msSpan(2600, 2600), 40*millisecond),
 	)
 	if got := e.measureLoad(msSpan(1000, 2750)).backlogSeconds; got != 0.75 {
 		t.Errorf("a backlog for %v s, want the first half second and the last quarter", got)
@@ -81,7 +81,7 @@ func TestBacklogLastsOnlyWhileTheStoreServesRequests(t *testing.T) {
 }
 
 // A store has a backlog if it serves too few of the offered operations, or if most of them wait for a free client.
-func TestStoreHasBacklogIfItServesTooLittleOrMostOperationsQueue(t *testing.T) {
+func TestBacklogDetectionThresholds(t *testing.T) {
 	for counts, want := range map[opCounts]bool{
 		{offered: 9, queued: 9}:                 false,
 		{offered: 10, served: 2}:                true,

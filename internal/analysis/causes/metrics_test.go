@@ -26,7 +26,7 @@ func TestCounterIsInterpolatedDownsampledAndCorrectedForResets(t *testing.T) {
 }
 
 // Counters are summed over the nodes. The link delay is the idle delay of the slowest link.
-func TestMetricsSumTheCountersOfNodesAndKeepTheIdleDelayOfTheSlowestLink(t *testing.T) {
+func TestReadMetricsCollectsCountersAndLinkDelay(t *testing.T) {
 	var samples []run.Sample
 	add := func(node, source, name string, values ...float64) {
 		for i, v := range values {
@@ -57,7 +57,7 @@ func TestMetricsSumTheCountersOfNodesAndKeepTheIdleDelayOfTheSlowestLink(t *test
 }
 
 // The nodes are busy if one of them uses nearly a whole CPU, or if together they use a third of the host.
-func TestNodesAreBusyIfOneUsesNearlyACPUOrAllUseAThirdOfTheHost(t *testing.T) {
+func TestNodesCountAsBusyAtHighCPUUse(t *testing.T) {
 	using := func(cpus float64) *counter { return linearCounter(0, 1e9, 1e9, 1e9+cpus*2e9) }
 	for _, tt := range []struct {
 		n1, n2, host float64

@@ -29,8 +29,8 @@ const (
 
 // A workKind is a kind of work that stores log, with the patterns that recognize it.
 type workKind struct {
-	culprit, name string
-	words         []string // a line must contain one of these words before the slower patterns are tried
+	rootCause, name string
+	words           []string // a line must contain one of these words before the slower patterns are tried
 	// patterns for the beginning and end of the work, matched against lower-case text
 	begin, end func() *regexp.Regexp
 }
@@ -83,10 +83,10 @@ var workKinds = []workKind{
 // matches if it contains any of their words.
 var failureKinds = []workKind{
 	{
-		culprit: run.CulpritDisk, name: "I/O error",
+		rootCause: run.CulpritDisk, name: "I/O error",
 		words: []string{"input/output error", "read-only file system", "no space left on device"},
 	},
-	{culprit: run.CulpritNetwork, name: "lost quorum", words: []string{"contact quorum", "quorum is not active"}},
+	{rootCause: run.CulpritNetwork, name: "lost quorum", words: []string{"contact quorum", "quorum is not active"}},
 }
 
 var (

@@ -54,7 +54,7 @@ func TestStartupLogLinesAreConvertedToTimedRecoverySteps(t *testing.T) {
 }
 
 // An error is a refusal because of a limit, another refusal, or not a refusal.
-func TestErrorMessagesAreClassifiedAsLimitOtherRefusalOrNoRefusal(t *testing.T) {
+func TestStoreErrorMessagesAreClassified(t *testing.T) {
 	for text, want := range map[string]refusalKind{
 		"rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded":   refusedByLimit,
 		"OOM command not allowed when used memory > 'maxmemory'.":                                refusedByLimit,

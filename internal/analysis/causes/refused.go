@@ -144,7 +144,7 @@ func (e *Evidence) countRefused(s Span, minKind refusalKind) *refusalStats {
 // detectRefusalsAtLimit finds a store that rejects operations because of a limit. When clients retry those operations,
 // requests queue up, which looks like any other bottleneck.
 func (w *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
-	if w.topSuspectIsIn(0.5, outageCulprits) {
+	if w.topSuspectIsIn(0.5, outageCauses) {
 		return nil
 	}
 	return w.findRefusalSuspect(refusedByLimit, confidenceLikely)
@@ -154,8 +154,8 @@ func (w *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
 // resource takes precedence.
 func (w *windowAnalysis) detectOtherRefusals() *run.Suspect {
 	slow := w.baselineLoad != nil && w.load.latency[1].Quantile(0.5) > 2*w.baselineLoad.latency[1].Quantile(0.5)
-	if w.topSuspectIsIn(0.3, outageCulprits) ||
-		(slow && w.topSuspectIsIn(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU})) {
+	if w.topSuspectIsIn(0.3, outageCauses) ||
+		(slow && w.topSuspectIsIn(0.3, externalCauses, deviceCauses, internalCauses, []string{run.CulpritCPU})) {
 		return nil
 	}
 	return w.findRefusalSuspect(refusedOther, confidencePossible)

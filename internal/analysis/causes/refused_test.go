@@ -10,7 +10,7 @@ import (
 )
 
 // The error of a successful operation is ignored.
-func TestOnlyTheBeginningOfAFailedOperationsErrorIsClassified(t *testing.T) {
+func TestRefusalClassifierReadsOnlyStartOfError(t *testing.T) {
 	var c refusalClassifier
 	for _, tt := range []struct {
 		outcome history.Outcome
@@ -32,9 +32,9 @@ func TestOnlyTheBeginningOfAFailedOperationsErrorIsClassified(t *testing.T) {
 func TestRefusalsWithinASecondOfEachOtherFormOnePeriod(t *testing.T) {
 	// refused returns writes that are refused after 10 ms, one after the other.
 	refused := func(n, from int64) []history.Op {
-		return evenOps(history.Put, n, msSpan(from, from+10*n), 10*millisecond, failedWith("no"))
+		return evenlySpacedOps(history.Put, n, msSpan(from, from+10*n), 10*millisecond, failedWith("no"))
 	}
-	accepted := func(n int64) []history.Op { return evenOps(history.Put, n, msSpan(1000, 1090), 1) }
+	accepted := func(n int64) []history.Op { return evenlySpacedOps(history.Put, n, msSpan(1000, 1090), 1) }
 	for _, tt := range []struct {
 		name string
 		ops  [][]history.Op
@@ -61,9 +61,9 @@ func TestRefusalsWithinASecondOfEachOtherFormOnePeriod(t *testing.T) {
 }
 
 // The result describes whichever had the larger fraction refused.
-func TestRefusalsAreCountedForTheClassWithTheLargerShare(t *testing.T) {
+func TestRefusedReadsAndWritesAreCountedSeparately(t *testing.T) {
 	refused := func(kind history.Kind, n int64) []history.Op {
-		return evenOps(kind, n, slowWindow, millisecond, failedWith("quota"))
+		return evenlySpacedOps(kind, n, slowWindow, millisecond, failedWith("quota"))
 	}
 	for _, tt := range []struct {
 		name      string
@@ -74,9 +74,9 @@ func TestRefusalsAreCountedForTheClassWithTheLargerShare(t *testing.T) {
 		{"few operations count as ten", refused(history.Get, 5), refused(history.Put, 4), "reads", 0.5},
 		{"a tie", refused(history.Get, 5), refused(history.Put, 5), "writes", 0.5},
 		{"not a key-value operation", refused(history.Publish, 10), nil, "requests", 1},
-		{"unsent writes", refused(history.Put, 10), evenOps(history.Put, 10, slowWindow, 0), "writes", 1},
+		{"unsent writes", refused(history.Put, 10), evenlySpacedOps(history.Put, 10, slowWindow, 0), "writes", 1},
 		{
-			"other errors", refused(history.Put, 10), evenOps(history.Put, 30, slowWindow, 1, failedWith("no")),
+			"other errors", refused(history.Put, 10), evenlySpacedOps(history.Put, 30, slowWindow, 1, failedWith("no")),
 			"writes", 0.25,
 		},
 	} {
@@ -87,46 +87,46 @@ func TestRefusalsAreCountedForTheClassWithTheLargerShare(t *testing.T) {
 	}
 }
 
-// newRefusals returns a window in which some writes are refused at a quota. Writes take 1 ms in the baseline, where
+// newRefusalWindow returns a window in which some writes are refused at a quota. Writes take 1 ms in the baseline, where
 // refusedBefore of 100 are refused.
-func newRefusals(refusedBefore, refused, accepted, latency int64) *windowAnalysis {
+func newRefusalWindow(refusedBefore, refused, accepted, latency int64) *windowAnalysis {
 	return newAnalysis(slices.Concat(
-		evenOps(history.Put, 100-refusedBefore, baselineSpan, millisecond),
-		evenOps(history.Put, refusedBefore, baselineSpan, millisecond, failedWith("quota")),
-		evenOps(history.Put, refused, msSpan(4500, 5500), latency, failedWith("quota")),
-		evenOps(history.Put, accepted, msSpan(4500, 5500), latency),
+		evenlySpacedOps(history.Put, 100-refusedBefore, baselineSpan, millisecond),
+		evenlySpacedOps(history.Put, refusedBefore, baselineSpan, millisecond, failedWith("quota")),
+		evenlySpacedOps(history.Put, refused, msSpan(4500, 5500), latency, failedWith("quota")),
+		evenlySpacedOps(history.Put, accepted, msSpan(4500, 5500), latency),
 	))
 }
 
-func TestRefusalsAreTheCauseIfTheyAreTwiceAsFrequentAsInTheBaseline(t *testing.T) {
+func TestRefusalsAreBlamedIfTheirRateDoubles(t *testing.T) {
 	detect := (*windowAnalysis).detectRefusalsAtLimit
 	const likely = "refused n1 likely"
 	checkDetections(t, detect, []detectionCase{
-		{"ten of a hundred", newRefusals(0, 10, 90, 1), likely, "that is 10 % of the writes that were sent"},
-		{"less than a tenth", newRefusals(0, 10, 91, 1), "", ""},
-		{"nine", newRefusals(0, 9, 1, 1), "", ""},
-		{"twice the baseline", newRefusals(10, 20, 80, 1), likely, ""},
-		{"less than twice the baseline", newRefusals(11, 20, 80, 1), "", ""},
-		{"no baseline", changed(newRefusals(11, 20, 80, 1), withoutBaseline), likely, ""},
+		{"ten of a hundred", newRefusalWindow(0, 10, 90, 1), likely, "that is 10 % of the writes that were sent"},
+		{"less than a tenth", newRefusalWindow(0, 10, 91, 1), "", ""},
+		{"nine", newRefusalWindow(0, 9, 1, 1), "", ""},
+		{"twice the baseline", newRefusalWindow(10, 20, 80, 1), likely, ""},
+		{"less than twice the baseline", newRefusalWindow(11, 20, 80, 1), "", ""},
+		{"no baseline", applyChanges(newRefusalWindow(11, 20, 80, 1), withoutBaseline), likely, ""},
 		{
 			"no node is known",
-			newAnalysis(evenOps(history.Put, 10, slowWindow, 1, failedWith("quota"), servedByNode(""))),
+			newAnalysis(evenlySpacedOps(history.Put, 10, slowWindow, 1, failedWith("quota"), servedByNode(""))),
 			likely, "n1 refused 10 writes: quota",
 		},
 	})
-	checkPrecedence(t, detect, newRefusals(0, 10, 0, 1), precedence{0.5: {outageCulprits}})
+	checkPrecedence(t, detect, newRefusalWindow(0, 10, 0, 1), overridingCauses{0.5: {outageCauses}})
 }
 
 func servedByNode(node string) func(*history.Op) { return func(op *history.Op) { op.Node = node } }
 
 // The reported period is that of the refusals, clipped to the slowdown.
-func TestRefusalSuspectQuotesTheStoreAndSpansTheRefusalsInTheWindow(t *testing.T) {
+func TestRefusalReportQuotesStoreError(t *testing.T) {
 	refusal := failedWith("n2: rpc error: code = Unknown desc = quota\ndetails")
 	refused := func(s Span, latency int64) *run.Suspect {
 		return newAnalysis(slices.Concat(
-			evenOps(history.Put, 30, baselineSpan, millisecond),
-			evenOps(history.Put, 10, s, latency, refusal, servedByNode("n2")),
-			evenOps(history.Put, 10, slowWindow, millisecond),
+			evenlySpacedOps(history.Put, 30, baselineSpan, millisecond),
+			evenlySpacedOps(history.Put, 10, s, latency, refusal, servedByNode("n2")),
+			evenlySpacedOps(history.Put, 10, slowWindow, millisecond),
 		)).detectRefusalsAtLimit()
 	}
 	// Half of the writes are refused, but they account for all of the added latency.
@@ -141,12 +141,12 @@ func TestRefusalSuspectQuotesTheStoreAndSpansTheRefusalsInTheWindow(t *testing.T
 }
 
 // This applies to refusals without a known limit, and only if the writes became slow.
-func TestSlowResourceOverridesOtherRefusalsOnlyIfWritesBecameSlow(t *testing.T) {
+func TestSlowResourceTakesPrecedenceOverRefusals(t *testing.T) {
 	detect := (*windowAnalysis).detectOtherRefusals
-	checkDetections(t, detect, []detectionCase{{"refusals", newRefusals(0, 10, 0, 1), "refused n1 possible", ""}})
-	onlyOutages := precedence{0.3: {outageCulprits}}
-	checkPrecedence(t, detect, newRefusals(0, 10, 0, 2*millisecond), onlyOutages)
-	checkPrecedence(t, detect, changed(newRefusals(0, 10, 0, 3*millisecond), withoutBaseline), onlyOutages)
-	checkPrecedence(t, detect, newRefusals(0, 10, 0, 2*millisecond+1),
-		precedence{0.3: {outageCulprits, externalCulprits, deviceCulprits, internalCulprits, {run.CulpritCPU}}})
+	checkDetections(t, detect, []detectionCase{{"refusals", newRefusalWindow(0, 10, 0, 1), "refused n1 possible", ""}})
+	onlyOutages := overridingCauses{0.3: {outageCauses}}
+	checkPrecedence(t, detect, newRefusalWindow(0, 10, 0, 2*millisecond), onlyOutages)
+	checkPrecedence(t, detect, applyChanges(newRefusalWindow(0, 10, 0, 3*millisecond), withoutBaseline), onlyOutages)
+	checkPrecedence(t, detect, newRefusalWindow(0, 10, 0, 2*millisecond+1),
+		overridingCauses{0.3: {outageCauses, externalCauses, deviceCauses, internalCauses, {run.CulpritCPU}}})
 }

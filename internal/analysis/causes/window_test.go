@@ -20,8 +20,8 @@ var slowWindow = msSpan(4000, 6000)
 
 func msSpan(from, to int64) Span { return Span{from * millisecond, to * millisecond} }
 
-// evenOps returns n successful operations on n1 that are due at equal intervals during s.
-func evenOps(kind history.Kind, n int64, s Span, latency int64, changes ...func(*history.Op)) (ops []history.Op) {
+// evenlySpacedOps returns n successful operations on n1 that are due at equal intervals during s.
+func evenlySpacedOps(kind history.Kind, n int64, s Span, latency int64, changes ...func(*history.Op)) (ops []history.Op) {
 	for i := range n {
 		due := s.From + i*s.length()/n
 		op := history.Op{Kind: kind, Outcome: history.OK, Node: "n1", Due: due, Call: due, Return: due + latency}
@@ -61,10 +61,10 @@ type windowChange = func(*windowAnalysis)
 // newAnalysis analyzes slowWindow in a run with the leader n1, and then applies the changes.
 func newAnalysis(ops []history.Op, changes ...windowChange) *windowAnalysis {
 	q := newEvidenceOf(ops).analyzeWindow(Window{Span: slowWindow, Baseline: []Span{baselineSpan}, Leader: "n1"})
-	return changed(q, changes...)
+	return applyChanges(q, changes...)
 }
 
-func changed(q *windowAnalysis, changes ...windowChange) *windowAnalysis {
+func applyChanges(q *windowAnalysis, changes ...windowChange) *windowAnalysis {
 	for _, change := range changes {
 		change(q)
 	}
@@ -77,7 +77,7 @@ func withoutBaseline(q *windowAnalysis) {
 }
 
 // withSuspect makes a slow resource of n1 the only suspect.
-func blaming(culprit string, share float64) windowChange {
+func withSuspect(culprit string, share float64) windowChange {
 	return func(q *windowAnalysis) { q.Suspects = []run.Suspect{{Culprit: culprit, Node: "n1", Share: &share}} }
 }
 
@@ -124,11 +124,11 @@ func checkSuspects[T *run.Suspect | []run.Suspect](t *testing.T, name string, go
 
 // overridingCauses lists the slow resources that take precedence over a detector's cause. The key is the share of the
 // slowdown that such a resource must explain.
-type precedence map[float64][][]string
+type overridingCauses map[float64][][]string
 
 // checkPrecedence checks that the detector finds its cause in q, unless a slow resource that is listed in overrides
 // explains the required share of the slowdown.
-func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides precedence) {
+func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides overridingCauses) {
 	t.Helper()
 	for _, culprit := range run.Culprits {
 		threshold := math.Inf(1)
@@ -137,17 +137,17 @@ func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides
 				threshold = min(threshold, share)
 			}
 		}
-		if threshold <= 1 && detect(changed(q, blaming(culprit, threshold))) != nil {
+		if threshold <= 1 && detect(applyChanges(q, withSuspect(culprit, threshold))) != nil {
 			t.Errorf("%s with a share of %v does not take precedence", culprit, threshold)
 		}
-		if below := min(threshold-0.001, 1); below > 0 && detect(changed(q, blaming(culprit, below))) == nil {
+		if below := min(threshold-0.001, 1); below > 0 && detect(applyChanges(q, withSuspect(culprit, below))) == nil {
 			t.Errorf("%s with a share of %v takes precedence", culprit, below)
 		}
 	}
 }
 
 // A span contains its start but not its end. It touches another span at either end.
-func TestSpanContainsItsStartButNotItsEndAndTouchesAtBoth(t *testing.T) {
+func TestSpanBoundaries(t *testing.T) {
 	s := Span{10, 20}
 	if s.contains(9) || !s.contains(10) || s.contains(20) {
 		t.Errorf("%v is not half-open", s)
@@ -170,7 +170,7 @@ func TestSpanContainsItsStartButNotItsEndAndTouchesAtBoth(t *testing.T) {
 }
 
 // At most 30 s are taken from either side of the slowdown.
-func TestNearestBaselineIsAtMostThirtySecondsAndPrefersThePast(t *testing.T) {
+func TestNearestBaselinePrefersEarlierPeriods(t *testing.T) {
 	window := msSpan(100_000, 110_000)
 	later := msSpan(110_000, 200_000)
 	for _, tt := range []struct {
@@ -198,16 +198,16 @@ func TestNearestBaselineIsAtMostThirtySecondsAndPrefersThePast(t *testing.T) {
 	}
 }
 
-func TestBaselineIsUsableWithTenOperationsAndNoBacklog(t *testing.T) {
+func TestBaselineNeedsTenOperationsAndNoBacklog(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		ops    []history.Op
 		usable bool
 	}{
-		{"ten operations", evenOps(history.Get, 10, baselineSpan, 1), true},
-		{"nine operations", evenOps(history.Get, 9, baselineSpan, 1), false},
-		{"too long ago", evenOps(history.Get, 10, msSpan(-40_000, -30_000), 1), false},
-		{"nothing is served", evenOps(history.Get, 10, baselineSpan, 5*second), false},
+		{"ten operations", evenlySpacedOps(history.Get, 10, baselineSpan, 1), true},
+		{"nine operations", evenlySpacedOps(history.Get, 9, baselineSpan, 1), false},
+		{"too long ago", evenlySpacedOps(history.Get, 10, msSpan(-40_000, -30_000), 1), false},
+		{"nothing is served", evenlySpacedOps(history.Get, 10, baselineSpan, 5*second), false},
 	} {
 		w := Window{Span: slowWindow, Baseline: []Span{msSpan(-40_000, 4000)}}
 		if got := newEvidenceOf(tt.ops).analyzeWindow(w).baselineLoad != nil; got != tt.usable {
@@ -217,7 +217,7 @@ func TestBaselineIsUsableWithTenOperationsAndNoBacklog(t *testing.T) {
 }
 
 // The suspect must explain half of the slowdown, or half of all measured waiting time.
-func TestTopSuspectCountsByItsShareOrItsLead(t *testing.T) {
+func TestTopSuspectOnOtherNodeIsRecognized(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		suspect run.Suspect
@@ -240,12 +240,12 @@ func TestTopSuspectCountsByItsShareOrItsLead(t *testing.T) {
 }
 
 // If no request was served, the suspect names the leader. Its share is clamped between 0 and 1.
-func TestNewSuspectIsOnTheServingNodeOrTheLeaderWithAShareUpToOne(t *testing.T) {
+func TestNewSuspectNamesNodeThatServedRequests(t *testing.T) {
 	want := &run.Suspect{Culprit: "a", Node: "n1", Confidence: 0.5, Onset: 4e9, End: 6e9, Share: new(0.0)}
 	checkSuspects(t, "nothing was served", newAnalysis(nil).newSuspect("a", 0.5, -1), want)
 	want.Node = "n2"
 	want.Share = new(1.0)
-	q := newAnalysis(evenOps(history.Get, 1, slowWindow, 1, func(op *history.Op) { op.Node = "n2" }))
+	q := newAnalysis(evenlySpacedOps(history.Get, 1, slowWindow, 1, func(op *history.Op) { op.Node = "n2" }))
 	checkSuspects(t, "n2 served", q.newSuspect("a", 0.5, 2), want)
 }
 
@@ -253,7 +253,7 @@ func TestDetectedCauseReplacesAllSuspectsExceptOutages(t *testing.T) {
 	suspects := []run.Suspect{{Culprit: run.CulpritCPU}, {Culprit: run.CulpritPause}, {Culprit: run.CulpritDisk}}
 	w := Window{Span: slowWindow, Suspects: suspects}
 	explain := func(operations int64) []run.Suspect {
-		e := newEvidenceOf(evenOps(history.Put, operations, slowWindow, millisecond))
+		e := newEvidenceOf(evenlySpacedOps(history.Put, operations, slowWindow, millisecond))
 		e.events().valueSize = 1 << 20
 		return e.Explain(w)
 	}
@@ -276,7 +276,7 @@ func TestNilEvidenceFindsNothing(t *testing.T) {
 }
 
 // The kill must have started the slowdown, or taken down a node whose outage is suspected.
-func TestOutOfMemoryKillExplainsTheWindowThatItBeganOrTheOutageOfItsNode(t *testing.T) {
+func TestOOMKillIsReportedAsCause(t *testing.T) {
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n2"}
 	otherNodeDown := run.Suspect{Culprit: run.CulpritDown, Node: "n1"}
 	down := run.Suspect{

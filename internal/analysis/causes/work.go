@@ -13,7 +13,7 @@ import (
 // activities returns the activities in the nodes' logs that overlap s and belong to the given root cause.
 func (e *Evidence) activities(culprit string, s Span) (out []storeActivity) {
 	for _, a := range e.loggedActivities() {
-		if a.culprit == culprit && a.touches(s) {
+		if a.rootCause == culprit && a.touches(s) {
 			out = append(out, a)
 		}
 	}
@@ -31,7 +31,7 @@ func spansOf(all []storeActivity) (spans []Span) {
 // before the slow requests were due, and requests at other times in the window must not have been slow. Work that only
 // coincides with a slowdown fails one of these tests.
 func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
-	if w.topSuspectIsIn(0.3, outageCulprits, []string{run.CulpritDownstream}) {
+	if w.topSuspectIsIn(0.3, outageCauses, []string{run.CulpritDownstream}) {
 		return nil
 	}
 	// Work that ran mostly outside the window, such as a checkpoint that is spread over a long time, is not the cause.
@@ -42,7 +42,7 @@ func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 	if !w.isSlowdownConfinedTo(w.impact.affectedBy(spansOf(timed))) {
 		// Fall back to less precise evidence. Stack samples give the time of the work only to the second. For work with
 		// a single log line, the stall around that line is taken as its duration.
-		if w.topSuspectIsIn(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
+		if w.topSuspectIsIn(0.3, externalCauses, internalCauses, []string{run.CulpritNetwork}) {
 			return nil
 		}
 		if len(work)-len(timed) <= minSampleOps {
@@ -61,11 +61,11 @@ func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 		return nil
 	}
 	main := w.mostHarmfulActivity(timed)
-	if baselineRuns := w.countInBaseline(main); baselineRuns > 0 || w.topSuspectIsIn(0.5, externalCulprits) {
+	if baselineRuns := w.countInBaseline(main); baselineRuns > 0 || w.topSuspectIsIn(0.5, externalCauses) {
 		// A slow resource can prolong routine work until it covers the whole window. The resource is then the cause.
 		covers := affected.ops > 0.8*w.impact.total.ops
 		if covers && baselineRuns > 1 && len(timed) > 2 &&
-			w.topSuspectIsIn(0.5, deviceCulprits, externalCulprits, internalCulprits) {
+			w.topSuspectIsIn(0.5, deviceCauses, externalCauses, internalCauses) {
 			return nil
 		}
 		confidence = confidencePossible
@@ -81,7 +81,7 @@ func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 // countInBaseline returns how often the same kind of work ran on the same node in the baseline.
 func (w *windowAnalysis) countInBaseline(a storeActivity) (n int) {
 	for _, b := range w.Baseline {
-		for _, other := range w.activities(a.culprit, b) {
+		for _, other := range w.activities(a.rootCause, b) {
 			if other.workKind == a.workKind && other.node == a.node && !other.touches(w.Span) {
 				n++
 			}
@@ -107,7 +107,7 @@ func (w *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity 
 // newActivitySuspect returns the suspect for an activity. The first line of its evidence gives the activity's duration
 // and start.
 func (w *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
-	s := w.newSuspect(a.culprit, confidence, w.latencyShareOf(affected),
+	s := w.newSuspect(a.rootCause, confidence, w.latencyShareOf(affected),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.TimeOffset(a.From)),
 		a.evidenceText,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
@@ -126,7 +126,7 @@ func (w *windowAnalysis) detectDiskError() *run.Suspect {
 	}
 	for _, a := range w.activities(run.CulpritDisk, Span{w.From - second, w.onsetPeriod().To}) {
 		if (crashed && a.node == w.Suspects[0].Node) || (!crashed && a.node == w.Leader) {
-			s := w.newSuspect(a.culprit, confidencePossible, w.latencyShareOfLoad(),
+			s := w.newSuspect(a.rootCause, confidencePossible, w.latencyShareOfLoad(),
 				a.name+" at "+quantity.TimeOffset(a.From), a.evidenceText)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
@@ -212,8 +212,8 @@ const maxShutdownTime = 2 * second
 // slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
 func (w *windowAnalysis) detectElection() *run.Suspect {
 	won := w.elections(Span{w.From, w.To + second/4})
-	if len(won) == 0 || w.topSuspectIsIn(0, outageCulprits) ||
-		w.topSuspectIsIn(0.3, externalCulprits, internalCulprits) {
+	if len(won) == 0 || w.topSuspectIsIn(0, outageCauses) ||
+		w.topSuspectIsIn(0.3, externalCauses, internalCauses) {
 		return nil
 	}
 	var waits []Span
@@ -231,7 +231,7 @@ func (w *windowAnalysis) detectElection() *run.Suspect {
 	unstable := w.baselineLoad == nil && len(won) >= 3
 	// failed is true if the old leader failed instead of handing over its leadership.
 	failed := longest > maxHandoverTime && !unstable
-	if failed && w.topSuspectIsIn(0.1, deviceCulprits, []string{run.CulpritCPU}) {
+	if failed && w.topSuspectIsIn(0.1, deviceCauses, []string{run.CulpritCPU}) {
 		return nil
 	}
 	affected := w.impact.affectedBy(waits)
@@ -252,7 +252,7 @@ func (w *windowAnalysis) detectElection() *run.Suspect {
 	}
 	for _, a := range w.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
 		if failed && a.node == s.Node {
-			s.Culprit = a.culprit
+			s.Culprit = a.rootCause
 			s.Evidence = []string{a.name + ", and then an election", a.evidenceText, s.Evidence[0]}
 			break
 		}
@@ -269,7 +269,7 @@ func (w *windowAnalysis) detectElection() *run.Suspect {
 // suspectsWithFailoverEvidence returns the window's suspects. If the strongest suspect is a node's outage, it adds the
 // election that followed to that suspect's evidence.
 func (w *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
-	if !w.topSuspectIsIn(0, outageCulprits) {
+	if !w.topSuspectIsIn(0, outageCauses) {
 		return w.Suspects
 	}
 	for _, a := range w.elections(w.Span) {
