@@ -37,9 +37,9 @@ type RunInfo struct {
 // These are durations, as numbers of bins of 100 ms.
 const (
 	// binsPerHalfSecond is the length of the periods that are each judged as healthy or unhealthy.
-	binsPerSlot   = 5
-	binsPerSecond = 10 // binsPerSecond is one second. A service that is healthy for that long counts as recovered.
-	minTrendBins  = 30 // minTrendBins is the shortest time that can show a trend.
+	binsPerHalfSecond = 5
+	binsPerSecond     = 10 // binsPerSecond is one second. A service that is healthy for that long counts as recovered.
+	minTrendBins      = 30 // minTrendBins is the shortest time that can show a trend.
 	// maxRateBins bounds the final period over which the reported rates are averaged.
 	maxRateBins = 100
 )
@@ -88,7 +88,7 @@ func (tc *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	case recovered:
 		c.result.Time = since.start() - r.Start
 		c.setClass(run.Recovered, "goodput and backlog were back at the baseline's level within %s",
-			quantity.Time(since.start()-c.observed.start()+binsPerSlot*binWidthNanos))
+			quantity.Time(since.start()-c.observed.start()+binsPerHalfSecond*binWidthNanos))
 	default:
 		c.classifyUnrecovered(since)
 	}
@@ -146,28 +146,28 @@ func (c *classifier) abortsDominate(r rates) bool {
 // are tolerated, because hosts stall occasionally.
 func (c *classifier) findRecovery() (since binWindow, recovered bool) {
 	n := len(c.observed.bins)
-	slots := make([]bool, n/binsPerSlot) // whether each half second is healthy, latest first
-	for i := range slots {
-		slots[i] = c.isHealthy(c.observed.slice(n-(i+1)*binsPerSlot, n-i*binsPerSlot))
+	healthy := make([]bool, n/binsPerHalfSecond) // whether each half second is healthy, latest first
+	for i := range healthy {
+		healthy[i] = c.isHealthy(c.observed.slice(n-(i+1)*binsPerHalfSecond, n-i*binsPerHalfSecond))
 	}
 	since = c.observed
 	unhealthy := 0
-	for i, ok := range slots {
+	for i, ok := range healthy {
 		if !ok {
 			unhealthy++
 		}
-		if i == 0 || !ok || !slots[i-1] {
+		if i == 0 || !ok || !healthy[i-1] {
 			continue
 		}
-		if !recovered && unhealthy > binsPerSecond/binsPerSlot {
-			return c.observed.last((i - 1) * binsPerSlot), false
+		if !recovered && unhealthy > binsPerSecond/binsPerHalfSecond {
+			return c.observed.last((i - 1) * binsPerHalfSecond), false
 		}
 		if 4*unhealthy <= i+1 {
-			since = c.observed.last((i + 1) * binsPerSlot)
+			since = c.observed.last((i + 1) * binsPerHalfSecond)
 			recovered = true
 		}
 	}
-	if recovered && n-len(since.bins) < binsPerSlot {
+	if recovered && n-len(since.bins) < binsPerHalfSecond {
 		since = c.observed
 	}
 	return since, recovered
@@ -234,19 +234,19 @@ func (c *classifier) isOutage(r rates) bool {
 
 // longestOutage returns the longest part of the observed window in which no request succeeded, and the window after
 // that part.
-func (c *classifier) longestOutage() (silent, after binWindow) {
-	silent = c.observed.slice(0, 0)
+func (c *classifier) longestOutage() (outage, after binWindow) {
+	outage = c.observed.slice(0, 0)
 	after = c.observed
 	from := 0
 	for i, counts := range c.observed.bins {
 		if counts.ok > 0 {
 			from = i + 1
-		} else if i+1-from > len(silent.bins) {
-			silent = c.observed.slice(from, i+1)
+		} else if i+1-from > len(outage.bins) {
+			outage = c.observed.slice(from, i+1)
 			after = c.observed.slice(i+1, len(c.observed.bins))
 		}
 	}
-	return silent, after
+	return outage, after
 }
 
 // resumedAfterOutage reports whether the store served nothing for most of the time, and then immediately served as much
@@ -385,7 +385,7 @@ func (c *classifier) queuePersists(down binWindow, seconds float64) bool {
 // peakThroughput returns the highest number of requests that the store completed in any one second of the run.
 func (c *classifier) peakThroughput() (peak float64) {
 	all := c.counter.window(0, c.End)
-	for i := 0; i+binsPerSecond <= len(all.bins); i += binsPerSlot {
+	for i := 0; i+binsPerSecond <= len(all.bins); i += binsPerHalfSecond {
 		peak = max(peak, all.slice(i, i+binsPerSecond).rates().ok)
 	}
 	return peak

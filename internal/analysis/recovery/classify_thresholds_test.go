@@ -22,7 +22,7 @@ func windowOfPattern(pattern string, n int) binWindow {
 	for _, state := range pattern {
 		bin := healthyBin
 		if state == '.' {
-			bin = refusing(0, 100)
+			bin = binWithRefusals(0, 100)
 		}
 		bins = append(bins, slices.Repeat([]binCounts{bin}, n)...)
 	}
@@ -30,7 +30,7 @@ func windowOfPattern(pattern string, n int) binWindow {
 }
 
 // A baseline is overloaded if most of its requests fail, or if its backlog keeps growing.
-func TestBaselineIsOverloadedIfMostRequestsFailOrTheBacklogKeepsGrowing(t *testing.T) {
+func TestOverloadedBaselineIsDetected(t *testing.T) {
 	growing := [3]float64{60, 120, 251}
 	for _, tt := range []struct {
 		name       string
@@ -40,19 +40,19 @@ func TestBaselineIsOverloadedIfMostRequestsFailOrTheBacklogKeepsGrowing(t *testi
 		want       bool
 	}{
 		{name: "all requests succeed", secondHalf: healthyBin},
-		{name: "half of the requests succeed", secondHalf: refusing(50, 100)},
-		{name: "most requests fail", secondHalf: refusing(49, 100), want: true},
+		{name: "half of the requests succeed", secondHalf: binWithRefusals(50, 100)},
+		{name: "most requests fail", secondHalf: binWithRefusals(49, 100), want: true},
 		{name: "no requests", secondHalf: binCounts{}},
-		{name: "all transactions abort", secondHalf: aborting(100), want: true},
-		{name: "one transaction commits", secondHalf: aborting(99)},
-		{name: "the backlog keeps growing", secondHalf: refusing(94, 100), backlog: growing, want: true},
-		{name: "a closed loop", secondHalf: refusing(94, 100), backlog: growing, closed: true},
-		{name: "the store completes 95 % of the load", secondHalf: refusing(95, 100), backlog: growing},
-		{name: "the backlog grows only at first", secondHalf: refusing(94, 100), backlog: [3]float64{60, 300, 300}},
-		{name: "the backlog grows only at last", secondHalf: refusing(94, 100), backlog: [3]float64{60, 60, 300}},
-		{name: "the backlog stays within 250 ms", secondHalf: refusing(94, 100), backlog: [3]float64{60, 120, 250}},
+		{name: "all transactions abort", secondHalf: binWithAborts(100), want: true},
+		{name: "one transaction commits", secondHalf: binWithAborts(99)},
+		{name: "the backlog keeps growing", secondHalf: binWithRefusals(94, 100), backlog: growing, want: true},
+		{name: "a closed loop", secondHalf: binWithRefusals(94, 100), backlog: growing, closed: true},
+		{name: "the store completes 95 % of the load", secondHalf: binWithRefusals(95, 100), backlog: growing},
+		{name: "the backlog grows only at first", secondHalf: binWithRefusals(94, 100), backlog: [3]float64{60, 300, 300}},
+		{name: "the backlog grows only at last", secondHalf: binWithRefusals(94, 100), backlog: [3]float64{60, 60, 300}},
+		{name: "the backlog stays within 250 ms", secondHalf: binWithRefusals(94, 100), backlog: [3]float64{60, 120, 250}},
 	} {
-		w := windowOf(seconds(0.5, refusing(0, 100)), seconds(0.5, tt.secondHalf))
+		w := windowOf(repeatForSeconds(0.5, binWithRefusals(0, 100)), repeatForSeconds(0.5, tt.secondHalf))
 		a, b, c := tt.backlog[0], tt.backlog[1], tt.backlog[2]
 		w.backlog = []float64{a, a, a, b, b, b, c, c, c, c}
 		if got := (&classifier{RunInfo: RunInfo{ClosedLoop: tt.closed}}).wasBaselineOverloaded(w); got != tt.want {
@@ -61,7 +61,7 @@ func TestBaselineIsOverloadedIfMostRequestsFailOrTheBacklogKeepsGrowing(t *testi
 	}
 }
 
-func TestHealthIsJudgedRelativeToTheBaselineAndTheLoad(t *testing.T) {
+func TestHealthThresholdsScaleWithBaselineAndLoad(t *testing.T) {
 	lossy := rates{due: 1000, goodput: 800}
 	contended := rates{due: 1000, goodput: 600, aborted: 400}
 	queueing := rates{due: 1000, goodput: 1000, backlog: 30}
@@ -73,18 +73,18 @@ func TestHealthIsJudgedRelativeToTheBaselineAndTheLoad(t *testing.T) {
 		closed   bool
 		want     bool
 	}{
-		{name: "90 % of the goodput", baseline: usualRates, bin: refusing(90, 100), want: true},
-		{name: "less goodput", baseline: usualRates, bin: refusing(89, 100)},
-		{name: "90 % of a lossy baseline at twice the load", baseline: lossy, bin: refusing(144, 200), want: true},
-		{name: "less than that", baseline: lossy, bin: refusing(143, 200)},
+		{name: "90 % of the goodput", baseline: usualRates, bin: binWithRefusals(90, 100), want: true},
+		{name: "less goodput", baseline: usualRates, bin: binWithRefusals(89, 100)},
+		{name: "90 % of a lossy baseline at twice the load", baseline: lossy, bin: binWithRefusals(144, 200), want: true},
+		{name: "less than that", baseline: lossy, bin: binWithRefusals(143, 200)},
 		// The limit is twice the baseline's backlog, 100 ms of load and one request.
 		{name: "the largest tolerated backlog", baseline: queueing, bin: healthyBin, backlog: 161, want: true},
 		{name: "a larger backlog", baseline: queueing, bin: healthyBin, backlog: 162},
-		{name: "half as many commits", baseline: contended, bin: aborting(70), want: true},
-		{name: "fewer commits", baseline: contended, bin: aborting(71)},
-		{name: "a closed loop at 70 %", baseline: usualRates, bin: refusing(70, 100), closed: true, want: true},
-		{name: "a slower closed loop", baseline: usualRates, bin: refusing(69, 69), closed: true},
-		{name: "a closed loop with few commits", baseline: contended, bin: aborting(71), closed: true},
+		{name: "half as many commits", baseline: contended, bin: binWithAborts(70), want: true},
+		{name: "fewer commits", baseline: contended, bin: binWithAborts(71)},
+		{name: "a closed loop at 70 %", baseline: usualRates, bin: binWithRefusals(70, 100), closed: true, want: true},
+		{name: "a slower closed loop", baseline: usualRates, bin: binWithRefusals(69, 69), closed: true},
+		{name: "a closed loop with few commits", baseline: contended, bin: binWithAborts(71), closed: true},
 	} {
 		c := classifier{RunInfo: RunInfo{ClosedLoop: tt.closed}, baselineRates: tt.baseline}
 		w := binWindow{bins: []binCounts{tt.bin}, backlog: []float64{tt.backlog}}
@@ -95,7 +95,7 @@ func TestHealthIsJudgedRelativeToTheBaselineAndTheLoad(t *testing.T) {
 }
 
 // The recovery starts with a healthy second, after which few half seconds may be unhealthy.
-func TestRecoveryIsAHealthySecondAfterWhichFewSlotsAreUnhealthy(t *testing.T) {
+func TestRecoveryToleratesShortRelapses(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		slots     string // half a second for each character
@@ -115,9 +115,9 @@ func TestRecoveryIsAHealthySecondAfterWhichFewSlotsAreUnhealthy(t *testing.T) {
 		{"the last three slots are unhealthy", "HHHHHHHHHHHH...", "...", false},
 		{"three of the last four slots are unhealthy", "HHHHHHHHHHHH.H..", ".H..", false},
 	} {
-		c := classifier{baselineRates: usualRates, observed: windowOfPattern(tt.slots, binsPerSlot)}
+		c := classifier{baselineRates: usualRates, observed: windowOfPattern(tt.slots, binsPerHalfSecond)}
 		since, recovered := c.findRecovery()
-		if want := len(tt.since) * binsPerSlot; len(since.bins) != want || recovered != tt.recovered {
+		if want := len(tt.since) * binsPerHalfSecond; len(since.bins) != want || recovered != tt.recovered {
 			t.Errorf("%s: recovered = %t for %d bins, want %t for %d", tt.name, recovered, len(since.bins),
 				tt.recovered, want)
 		}
@@ -125,9 +125,9 @@ func TestRecoveryIsAHealthySecondAfterWhichFewSlotsAreUnhealthy(t *testing.T) {
 }
 
 // At most a quarter of the time after a recovery may be unhealthy.
-func TestServiceHasNotRecoveredIfMoreThanAQuarterOfTheSlotsSinceAreUnhealthy(t *testing.T) {
+func TestFrequentRelapsesDoNotCountAsRecovery(t *testing.T) {
 	for _, slots := range []string{"HH.", ".HHHHH.."} {
-		c := classifier{baselineRates: usualRates, observed: windowOfPattern(slots, binsPerSlot)}
+		c := classifier{baselineRates: usualRates, observed: windowOfPattern(slots, binsPerHalfSecond)}
 		if _, recovered := c.findRecovery(); recovered {
 			t.Errorf("%s counts as recovered", slots)
 		}
@@ -135,7 +135,7 @@ func TestServiceHasNotRecoveredIfMoreThanAQuarterOfTheSlotsSinceAreUnhealthy(t *
 }
 
 // Health is judged in half seconds, counted from the end. The 400 ms that are left at the start are not judged.
-func TestBinsBeforeTheFirstWholeSlotDoNotDelayTheRecovery(t *testing.T) {
+func TestRecoveryWithinHalfSecondCountsAsImmediate(t *testing.T) {
 	c := classifier{baselineRates: usualRates, observed: windowOfPattern("....HHHHHHHHHH", 1)}
 	if since, recovered := c.findRecovery(); !recovered || since.start() != c.observed.start() {
 		t.Errorf("recovered = %t since %d ns, want true since %d ns", recovered, since.start(), c.observed.start())
@@ -143,7 +143,7 @@ func TestBinsBeforeTheFirstWholeSlotDoNotDelayTheRecovery(t *testing.T) {
 }
 
 // In an outage no request succeeds, for a visible reason other than load.
-func TestOutageNeedsNoSuccessAndACauseOtherThanLoad(t *testing.T) {
+func TestOutageCriteria(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		r          rates
@@ -164,7 +164,7 @@ func TestOutageNeedsNoSuccessAndACauseOtherThanLoad(t *testing.T) {
 }
 
 // An outage is a period without a successful request. A tie goes to the earlier outage.
-func TestLongestOutageIsTheFirstLongestStretchWithoutASuccess(t *testing.T) {
+func TestLongestOutageIsFound(t *testing.T) {
 	for _, tt := range []struct {
 		bins     string
 		from, to int
@@ -190,22 +190,22 @@ func TestLongestOutageIsTheFirstLongestStretchWithoutASuccess(t *testing.T) {
 }
 
 // The store must serve about as much as in the baseline, for less time than the outage lasted.
-func TestStoreResumedIfItServesAsUsualAfterALongerOutage(t *testing.T) {
+func TestResumptionAfterLongOutageIsDetected(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		outage float64 // in seconds
 		after  []binCounts
 		want   bool
 	}{
-		{"90 % of the usual rate", 3, seconds(1, refusing(90, 100)), true},
-		{"a lower rate", 3, seconds(1, refusing(89, 100)), false},
-		{"a short outage", 2.9, seconds(1, healthyBin), false},
-		{"the outage lasts most of the time", 3, seconds(2.9, healthyBin), true},
-		{"the outage lasts half of the time", 3, seconds(3, healthyBin), false},
-		{"the outage ends in the last bin", 3, seconds(0.1, healthyBin), true},
+		{"90 % of the usual rate", 3, repeatForSeconds(1, binWithRefusals(90, 100)), true},
+		{"a lower rate", 3, repeatForSeconds(1, binWithRefusals(89, 100)), false},
+		{"a short outage", 2.9, repeatForSeconds(1, healthyBin), false},
+		{"the outage lasts most of the time", 3, repeatForSeconds(2.9, healthyBin), true},
+		{"the outage lasts half of the time", 3, repeatForSeconds(3, healthyBin), false},
+		{"the outage ends in the last bin", 3, repeatForSeconds(0.1, healthyBin), true},
 		{"the outage does not end", 3, nil, false},
 	} {
-		c := classifier{baselineRates: usualRates, observed: windowOf(seconds(tt.outage, timingOut(0, 100)), tt.after)}
+		c := classifier{baselineRates: usualRates, observed: windowOf(repeatForSeconds(tt.outage, binWithTimeouts(0, 100)), tt.after)}
 		if got := c.resumedAfterOutage(); got != tt.want {
 			t.Errorf("%s: resumed = %t, want %t", tt.name, got, tt.want)
 		}
@@ -213,8 +213,8 @@ func TestStoreResumedIfItServesAsUsualAfterALongerOutage(t *testing.T) {
 }
 
 // This holds even if the baseline completed no request either.
-func TestOutageToTheEndIsNoResumptionEvenIfTheBaselineCompletedNothing(t *testing.T) {
-	c := classifier{observed: windowOf(seconds(3, timingOut(0, 100)))}
+func TestUnendingOutageDoesNotCountAsResumed(t *testing.T) {
+	c := classifier{observed: windowOf(repeatForSeconds(3, binWithTimeouts(0, 100)))}
 	if c.resumedAfterOutage() {
 		t.Error("resumed = true, want false")
 	}
@@ -223,7 +223,7 @@ func TestOutageToTheEndIsNoResumptionEvenIfTheBaselineCompletedNothing(t *testin
 // trendWindow returns the window from 5 s to 9 s. The given counts and backlogs fill its last three seconds, because
 // extrapolateRecovery ignores the first. The last sample is therefore centered half a second before the end.
 func trendWindow(bins [3]binCounts, backlog [3]float64) binWindow {
-	w := windowOf(seconds(1, heldBin), seconds(1, bins[0]), seconds(1, bins[1]), seconds(1, bins[2]))
+	w := windowOf(repeatForSeconds(1, stalledBin), repeatForSeconds(1, bins[0]), repeatForSeconds(1, bins[1]), repeatForSeconds(1, bins[2]))
 	for i := binsPerSecond; i < len(w.backlog); i++ {
 		w.backlog[i] = backlog[i/binsPerSecond-1]
 	}
@@ -239,7 +239,7 @@ func checkTrend(t *testing.T, c *classifier, down binWindow, wantMillis int64, w
 }
 
 func TestSteadilyFallingBacklogIsExtrapolatedToTheBaseline(t *testing.T) {
-	slow := refusing(99, 100)
+	slow := binWithRefusals(99, 100)
 	for _, tt := range []struct {
 		name       string
 		bin        binCounts
@@ -283,7 +283,7 @@ func TestSteadilyFallingBacklogIsExtrapolatedToTheBaseline(t *testing.T) {
 
 func TestSteadilyRisingGoodputIsExtrapolatedToNinetyPercent(t *testing.T) {
 	open := func(due, a, b, c int32) [3]binCounts {
-		return [3]binCounts{refusing(a, due), refusing(b, due), refusing(c, due)}
+		return [3]binCounts{binWithRefusals(a, due), binWithRefusals(b, due), binWithRefusals(c, due)}
 	}
 	lossy := rates{due: 1000, goodput: 800}
 	for _, tt := range []struct {
@@ -296,7 +296,7 @@ func TestSteadilyRisingGoodputIsExtrapolatedToNinetyPercent(t *testing.T) {
 	}{
 		{"an even rise", usualRates, open(100, 20, 40, 60), false, 1000, "20"},
 		{"a lossy baseline at twice the load", lossy, open(200, 32, 64, 96), false, 1000, "20"},
-		{"a closed loop", lossy, [3]binCounts{refusing(16, 16), refusing(32, 32), refusing(48, 48)}, true, 1000, "20"},
+		{"a closed loop", lossy, [3]binCounts{binWithRefusals(16, 16), binWithRefusals(32, 32), binWithRefusals(48, 48)}, true, 1000, "20"},
 		{"a rise by 9 %", usualRates, open(100, 50, 55, 59), false, 0, ""},
 		{"a rise by 11 %", usualRates, open(100, 50, 55, 61), false, 4773, "5.5"},
 		{"a sudden rise", usualRates, open(100, 20, 27, 60), false, 0, ""},
@@ -314,7 +314,7 @@ func TestSteadilyRisingGoodputIsExtrapolatedToNinetyPercent(t *testing.T) {
 	}
 }
 
-func TestFallingQueueOfTheStoreIsExtrapolatedToZero(t *testing.T) {
+func TestShrinkingStoreQueuePredictsRecoveryTime(t *testing.T) {
 	const falling = "the store's queue of 800 shrinks by 100/s"
 	for _, tt := range []struct {
 		name       string
@@ -345,17 +345,17 @@ func TestFallingQueueOfTheStoreIsExtrapolatedToZero(t *testing.T) {
 			c.Queue = func(start, end int64) (float64, bool) {
 				return tt.queue[start/second-6], start != tt.unknownAt && end == start+second
 			}
-			silent := timingOut(0, 100)
+			silent := binWithTimeouts(0, 100)
 			checkTrend(t, &c, trendWindow([3]binCounts{silent, silent, silent}, [3]float64{}), tt.leftMillis, tt.trend)
 		})
 	}
 }
 
 // The store either reports the queue, or stays busy after the load has ended.
-func TestQueuePersistsIfTheStoreReportsItOrStaysBusy(t *testing.T) {
-	down := windowOf(seconds(4, heldBin))
+func TestPersistentStoreQueueIsDetected(t *testing.T) {
+	down := windowOf(repeatForSeconds(4, stalledBin))
 	// reportedQueue returns a RunInfo.Queue function that knows the queue length only for the second half of down.
-	reports := func(length float64, known bool) func(start, end int64) (float64, bool) {
+	reportedQueue := func(length float64, known bool) func(start, end int64) (float64, bool) {
 		return func(start, end int64) (float64, bool) { return length, known && start == 7*second && end == 9*second }
 	}
 	for _, tt := range []struct {
@@ -364,12 +364,12 @@ func TestQueuePersistsIfTheStoreReportsItOrStaysBusy(t *testing.T) {
 		want  bool
 	}{
 		{"no evidence", RunInfo{}, false},
-		{"a queue of 20", RunInfo{Queue: reports(20, true)}, true},
-		{"a queue of 19", RunInfo{Queue: reports(19, true)}, false},
-		{"a queue of unknown length", RunInfo{Queue: reports(20, false)}, false},
+		{"a queue of 20", RunInfo{Queue: reportedQueue(20, true)}, true},
+		{"a queue of 19", RunInfo{Queue: reportedQueue(19, true)}, false},
+		{"a queue of unknown length", RunInfo{Queue: reportedQueue(20, false)}, false},
 		{"busy for the initial queue and the delay of the first read", RunInfo{Busy: 3500 * millisecond}, false},
 		{"busy for longer", RunInfo{Busy: 3501 * millisecond}, true},
-		{"busy for longer with a short queue", RunInfo{Busy: 3501 * millisecond, Queue: reports(19, true)}, true},
+		{"busy for longer with a short queue", RunInfo{Busy: 3501 * millisecond, Queue: reportedQueue(19, true)}, true},
 	} {
 		const initialQueueSeconds = 2
 		if got := (&classifier{RunInfo: tt.facts}).queuePersists(down, initialQueueSeconds); got != tt.want {
@@ -379,7 +379,7 @@ func TestQueuePersistsIfTheStoreReportsItOrStaysBusy(t *testing.T) {
 }
 
 // Requests that complete after the end of the run do not count.
-func TestPeakThroughputIsTheBestSecondBeforeTheEnd(t *testing.T) {
+func TestPeakThroughputIsThatOfBestSecond(t *testing.T) {
 	for _, tt := range []struct {
 		slots string // half a second for each character; the run ends after 2 s
 		want  float64
@@ -392,7 +392,7 @@ func TestPeakThroughputIsTheBestSecondBeforeTheEnd(t *testing.T) {
 		{"....", 0},
 	} {
 		m := NewTrafficCounter(time.Second, 3*second)
-		m.bins = windowOfPattern(tt.slots, binsPerSlot).bins
+		m.bins = windowOfPattern(tt.slots, binsPerHalfSecond).bins
 		if got := (&classifier{RunInfo: RunInfo{End: 2 * second}, counter: m}).peakThroughput(); got != tt.want {
 			t.Errorf("%s: peak = %v, want %v", tt.slots, got, tt.want)
 		}

@@ -25,7 +25,7 @@ func nonEmptyBins(m *TrafficCounter) map[int]binCounts {
 	return bins
 }
 
-func TestAttemptIsCountedInTheBinsOfItsDueSendAndReturnTimes(t *testing.T) {
+func TestAttemptIsCountedAtDueSendAndReturnTimes(t *testing.T) {
 	// attempt returns a first attempt that is due at 150 ms. The other times are in ms.
 	attempt := func(outcome history.Outcome, call, ret int64) history.Op {
 		return history.Op{Outcome: outcome, Due: 150 * millisecond, Call: call * millisecond, Return: ret * millisecond}
@@ -115,7 +115,7 @@ func TestAttemptIsCountedInTheBinsOfItsDueSendAndReturnTimes(t *testing.T) {
 	}
 }
 
-func TestSuccessIsNeverLateWithoutATimeout(t *testing.T) {
+func TestSlowSuccessCountsAsGoodputWithoutTimeout(t *testing.T) {
 	m := NewTrafficCounter(0, 10*second)
 	m.Add(&history.Op{Outcome: history.OK, Return: 9 * second})
 	want := map[int]binCounts{0: {due: 1, succeededInTime: 1, sent: 1}, 90: {returned: 1, ok: 1}}
@@ -124,7 +124,7 @@ func TestSuccessIsNeverLateWithoutATimeout(t *testing.T) {
 	}
 }
 
-func TestMeterCoversAtMostALeapYear(t *testing.T) {
+func TestTrafficCounterIsLimitedToOneYear(t *testing.T) {
 	const binsPerDay = 24 * 60 * 60 * 10
 	if got, want := NewTrafficCounter(time.Second, 1<<62).maxBins, 366*binsPerDay+1; got != want {
 		t.Errorf("maxBins = %d, want %d", got, want)
@@ -132,7 +132,7 @@ func TestMeterCoversAtMostALeapYear(t *testing.T) {
 }
 
 // Counts are kept for each 100 ms. The backlog includes the requests from before the window.
-func TestWindowHoldsWholeBinsAndTheBacklogSinceTimeZero(t *testing.T) {
+func TestWindowIsRoundedInwardToTenthsOfSecond(t *testing.T) {
 	counted := []binCounts{{due: 5, returned: 1}, {due: 2, retries: 3, returned: 1}, {returned: 6}}
 	for _, tt := range []struct {
 		name       string
@@ -160,7 +160,7 @@ func TestWindowHoldsWholeBinsAndTheBacklogSinceTimeZero(t *testing.T) {
 	}
 }
 
-func TestWindowOfAMeterWithoutOperationsHasEmptyBins(t *testing.T) {
+func TestCounterWithoutOperationsReturnsZeroCounts(t *testing.T) {
 	for n := range 3 {
 		m := NewTrafficCounter(time.Second, second)
 		want := binWindow{0, make([]binCounts, n), make([]float64, n)}
@@ -171,7 +171,7 @@ func TestWindowOfAMeterWithoutOperationsHasEmptyBins(t *testing.T) {
 	}
 }
 
-func TestPartsOfAWindowKeepTheirTimesAndBacklog(t *testing.T) {
+func TestSplittingWindowPreservesTimesAndBacklog(t *testing.T) {
 	w := binWindow{10, []binCounts{{due: 1}, {due: 2}, {due: 3}, {due: 4}, {due: 5}}, []float64{1, 3, 6, 10, 15}}
 	for _, tt := range []struct {
 		name      string
@@ -193,7 +193,7 @@ func TestPartsOfAWindowKeepTheirTimesAndBacklog(t *testing.T) {
 }
 
 // The backlog is averaged instead.
-func TestRatesAreCountsPerSecondAndTheMeanBacklog(t *testing.T) {
+func TestCountsAreConvertedToRatesPerSecond(t *testing.T) {
 	c := binCounts{
 		due: 1, succeededInTime: 2, aborted: 3, queued: 4, sent: 5, retries: 6, returned: 7, ok: 8, timedOut: 9,
 		unanswered: 10,
