@@ -52,7 +52,7 @@ func equalCPUUse(a, b *run.CPUUse) bool {
 }
 
 // The usage is computed for all CPUs, and separately for the CPU capacity to which brownout is confined.
-func TestCPUUsageIsComputedForAllCPUsAndForPinnedOrQuotaLimitedCPUs(t *testing.T) {
+func TestCPUUsageAccountsForPinningAndQuotas(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		name            string

@@ -84,7 +84,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 	}
 	if n.Pids != nil { // frozen is up to date, because the same goroutine reads the cgroup source first
 		p := newProcessPoller(files, n.Pids, func() bool { return frozen })
-		p.traced = n.Tracepoints
+		p.tracepoints = n.Tracepoints
 		if n.Tracepoints.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
 			p.roundTicks = counters + 1
 		} else {

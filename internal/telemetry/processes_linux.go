@@ -31,7 +31,7 @@ type processPoller struct {
 	listPids func() ([]int, error)
 	isFrozen func() bool // reports whether the processes are frozen; nil if that is unknown
 
-	traced TracepointGroup
+	tracepoints TracepointGroup
 
 	roundTicks          int // sampler ticks in one polling round
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
@@ -80,7 +80,7 @@ func (p *processPoller) source(node string) Source {
 		{run.ThreadsSource, func() map[string]float64 { return p.stateCounts }},
 	}}
 	s.SkipTicks = p.roundTicks - 1
-	if p.traced.Threads != nil {
+	if p.tracepoints.Threads != nil {
 		s.ExtraSources = append(s.ExtraSources,
 			ExtraSource{run.KernelSource, func() map[string]float64 { return p.kernel }})
 	}
@@ -113,12 +113,12 @@ func (p *processPoller) readCounters() (err error) {
 		if p.pids, err = p.listPids(); err != nil {
 			return err
 		}
-		if err := p.traced.addPids(p.pids); err != nil {
+		if err := p.tracepoints.addPids(p.pids); err != nil {
 			return err
 		}
 		p.nextListRound = p.round + p.ticksToRounds(processListIntervalTicks)
 	}
-	p.kernel = p.traced.metrics()
+	p.kernel = p.tracepoints.metrics()
 	var sum proc.IO
 	var faults uint64
 	alive := 0
