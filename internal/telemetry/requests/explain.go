@@ -83,11 +83,11 @@ func (q *stateQuery) findState(r *request) {
 		return
 	}
 	unsent := q.isWithin(r.unsent)
-	next := sort.Search(len(r.holds), func(i int) bool { return r.holds[i].to > q.at })
+	next := sort.Search(len(r.workIntervals), func(i int) bool { return r.workIntervals[i].to > q.at })
 	var holder *thread
 	own := &span{}
-	if next < len(r.holds) && q.isWithin(r.holds[next].timeRange) && (r.end == 0 || q.isBefore(r.end)) {
-		holder = r.holds[next].thread
+	if next < len(r.workIntervals) && q.isWithin(r.workIntervals[next].timeRange) && (r.end == 0 || q.isBefore(r.end)) {
+		holder = r.workIntervals[next].thread
 		own = q.currentSpanOf(holder)
 	}
 	busy := own.state == threadRunning || own.waitKind == tracepoint.InSleep || own.waitKind >= tracepoint.InFile
@@ -99,13 +99,13 @@ func (q *stateQuery) findState(r *request) {
 		q.explainCall(c)
 	case unsent:
 		q.State = run.StateUnsent
-		q.Why = r.unsentWhy
+		q.Why = r.unsentReason
 	case holder != nil:
-		q.explainHeld(r, holder, own)
-	case following != nil && (next == len(r.holds) || following.start < r.holds[next].from):
+		q.explainInProgress(r, holder, own)
+	case following != nil && (next == len(r.workIntervals) || following.start < r.workIntervals[next].from):
 		q.explainQueued(following.caller, following.start)
-	case next < len(r.holds):
-		q.explainQueued(r.holds[next].thread, r.holds[next].from)
+	case next < len(r.workIntervals):
+		q.explainQueued(r.workIntervals[next].thread, r.workIntervals[next].from)
 	default:
 		q.explainQueued(r.reader, never)
 	}
@@ -154,7 +154,7 @@ func (q *stateQuery) explainCall(c *call) {
 	switch {
 	case q.isWithin(c.unsent):
 		q.State = run.StateUnsent
-		q.Why = c.unsentWhy
+		q.Why = c.unsentReason
 	case c.isConnect:
 		q.Why = run.WhyConnect
 	case c.failed || c.end == 0:
@@ -164,7 +164,7 @@ func (q *stateQuery) explainCall(c *call) {
 
 // explainInProgress sets the query's result for a time in which the thread t was working on r. s is the span of t at
 // that time.
-func (q *stateQuery) explainHeld(r *request, t *thread, s *span) {
+func (q *stateQuery) explainInProgress(r *request, t *thread, s *span) {
 	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
 		return

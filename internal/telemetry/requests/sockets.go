@@ -51,8 +51,8 @@ type exchange struct {
 	// order.
 	lost bool
 	// unsent is the interval in which written data waited in the socket's send queue.
-	unsent    timeRange
-	unsentWhy string
+	unsent       timeRange
+	unsentReason string
 }
 
 // A request is an exchange on an accepted socket: an incoming message and the node's reply.
@@ -68,13 +68,13 @@ type request struct {
 	// handedOff is set if a thread other than the reader wrote the reply.
 	handedOff     bool
 	addedToSample bool // whether the request has been added to a sample; it then no longer changes
-	holds         []hold
+	workIntervals []workInterval
 	calls         []*call // calls made for the request, sorted by start time
 }
 
 // A workInterval is an interval in which a thread worked on a request, or slept while it was responsible for the
 // request.
-type hold struct {
+type workInterval struct {
 	timeRange
 	thread *thread
 }
@@ -93,7 +93,7 @@ type call struct {
 }
 
 // maxRecordsPerRequest bounds the number of work intervals, and of calls, that are recorded for one request.
-const maxHoldsOrCalls = 1 << 13
+const maxRecordsPerRequest = 1 << 13
 
 func (e *exchange) awaitsReply() bool { return e.end == 0 && !e.lost }
 
@@ -113,12 +113,12 @@ func (e *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 		e.markDrained(now)
 		return
 	}
-	if e.unsentWhy == "" {
+	if e.unsentReason == "" {
 		e.unsent.from = now
 	}
 	e.unsent.to = never
-	if e.unsentWhy != run.WhyWindow { // keep WhyWindow, because a slow reader's window opens briefly after each read
-		e.unsentWhy = why
+	if e.unsentReason != run.WhyWindow { // keep WhyWindow, because a slow reader's window opens briefly after each read
+		e.unsentReason = why
 	}
 }
 
@@ -332,7 +332,7 @@ func (tracker *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags)
 	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
-	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentWhy == "" &&
+	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentReason == "" &&
 		tracker.now-r.end > minMessageGap) {
 		s.countOutOfOrder()
 		return
@@ -383,7 +383,7 @@ func (r *request) adoptCall(c *call) {
 func (tracker *Tracker) startCall(s *socket, t *thread) *call {
 	c := &call{exchange: exchange{socket: s, start: tracker.now, countsInSamples: tracker.isTracing()}, caller: t}
 	if r := t.currentRequest; r != nil && !r.addedToSample && (r.awaitsReply() || !t.isEventLoop) &&
-		len(r.calls) < maxHoldsOrCalls {
+		len(r.calls) < maxRecordsPerRequest {
 		c.parent = r
 		r.calls = append(r.calls, c)
 	}
@@ -415,7 +415,7 @@ func (tracker *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) 
 		}
 	case c.awaitsReply() && tracker.now-c.lastWrite > minMessageGap &&
 		(c.parent == nil || c.parent != t.currentRequest) &&
-		c.unsentWhy == "":
+		c.unsentReason == "":
 		s.countOutOfOrder()
 		c.lost = true
 	}

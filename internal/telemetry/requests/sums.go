@@ -160,7 +160,7 @@ func (tracker *Tracker) sumRequests(end int64) (oldest int64) {
 
 // replyMayContinue reports whether the thread that has written a part of the reply is still busy with the request.
 func (r *request) replyMayContinue(now int64) bool {
-	t := r.holds[len(r.holds)-1].thread
+	t := r.workIntervals[len(r.workIntervals)-1].thread
 	return t.currentRequest == r && r.socket.request == r && !r.socket.closed && !t.isEventLoop &&
 		t.lastSpan().waitKind != tracepoint.InFutex && now-r.end < timelineRetention
 }

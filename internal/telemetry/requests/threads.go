@@ -325,11 +325,11 @@ func (t *thread) switchToRequest(r *request, now int64) {
 		return
 	}
 	t.leaveRequest(now)
-	if r == nil || r.addedToSample || len(r.holds) >= maxHoldsOrCalls {
+	if r == nil || r.addedToSample || len(r.workIntervals) >= maxRecordsPerRequest {
 		return
 	}
-	if n := len(r.holds); n > 0 && r.holds[n-1].thread != t {
-		other := r.holds[n-1].thread
+	if n := len(r.workIntervals); n > 0 && r.workIntervals[n-1].thread != t {
+		other := r.workIntervals[n-1].thread
 		for _, both := range []*thread{t, other} {
 			both.sharesRequests = true
 			both.isEventLoop = true
@@ -339,14 +339,14 @@ func (t *thread) switchToRequest(r *request, now int64) {
 		}
 	}
 	t.currentRequest = r
-	r.holds = append(r.holds, hold{timeRange{now, never}, t})
+	r.workIntervals = append(r.workIntervals, workInterval{timeRange{now, never}, t})
 }
 
 // leaveRequest ends t's work on its current request, because t has turned to other work. If the request is unanswered,
 // the work is taken to have ended when t first waited for new work.
 func (t *thread) leaveRequest(now int64) {
 	if r := t.currentRequest; r != nil && r.awaitsReply() && !r.addedToSample {
-		for i := max(t.spanIndexAt(r.holds[len(r.holds)-1].from), 0); i < len(t.spans); i++ {
+		for i := max(t.spanIndexAt(r.workIntervals[len(r.workIntervals)-1].from), 0); i < len(t.spans); i++ {
 			if t.mayBeIdle(&t.spans[i]) {
 				now = t.spans[i].from
 				t.isEventLoop = true
@@ -361,7 +361,7 @@ func (t *thread) leaveRequest(now int64) {
 // request, so the request's last work interval belongs to this thread.
 func (t *thread) releaseRequest(at int64) {
 	if r := t.currentRequest; r != nil && !r.addedToSample {
-		r.holds[len(r.holds)-1].to = at
+		r.workIntervals[len(r.workIntervals)-1].to = at
 	}
 	t.currentRequest = nil
 }
