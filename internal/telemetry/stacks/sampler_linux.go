@@ -56,7 +56,7 @@ type Sampler struct {
 	perf              *perf.Sampler
 	clock             clock.Clock
 	nodes             []Node
-	finder            *symbols.Symbolizer
+	symbolizer        *symbols.Symbolizer
 	seed              maphash.Seed
 	procs             map[int]*process
 	leafIsEnoughCache map[string]bool // cached results of [isLeafFunctionEnough], by kernel function
@@ -118,7 +118,7 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer) (*Sampler, err
 		files = append(files, proc.NewReader())
 	}
 	return &Sampler{
-		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
+		perf: p, clock: c, nodes: nodes, symbolizer: names, seed: maphash.MakeSeed(),
 		procs: map[int]*process{}, leafIsEnoughCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
 		IsServingRequest: func(int) (bool, bool) { return false, false }, unwoundWaits: map[sleepSite]wait{},
 	}, nil
@@ -214,7 +214,7 @@ func (s *Sampler) listProcesses() {
 			p := s.procs[pid]
 			if p == nil {
 				p = &process{
-					nodeIndex: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{},
+					nodeIndex: i, symbols: s.symbolizer.Process(pid), stacks: map[uint64]*stack{},
 					threads: map[int]*polledThread{},
 				}
 				s.procs[pid] = p
@@ -398,7 +398,7 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 		}
 		innermost = false
 		if kernel {
-			names = append(names, s.finder.Kernel(a))
+			names = append(names, s.symbolizer.Kernel(a))
 		} else {
 			names = append(names, p.symbols.FunctionName(a))
 		}
