@@ -26,7 +26,7 @@ const socketPollInterval = 250 * time.Millisecond
 type inspection struct {
 	diagnose.Inspection
 	processes []*Process
-	subjects  []Subject
+	nodes     []Subject
 	clock     clock.Clock
 	tracer    *requests.Tracer // nil if the host does not support request tracing
 }
@@ -62,7 +62,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return sampleWithThreads(ctx, telemetry.Sampler{Clock: in.clock}, in.subjects, threads, host,
+		return sampleWithThreads(ctx, telemetry.Sampler{Clock: in.clock}, in.nodes, threads, host,
 			func(s run.Sample) error {
 				if s.Source == run.CgroupSource {
 					delete(s.Values, run.CgroupCPU) // the cgroup may hold other processes too
@@ -74,7 +74,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	})
 	if in.tracer != nil {
 		g.Go(func() error {
-			return TraceRequests(ctx, in.clock, in.subjects, in.tracer, func(s run.RequestSample) error {
+			return TraceRequests(ctx, in.clock, in.nodes, in.tracer, func(s run.RequestSample) error {
 				in.Requests = append(in.Requests, s)
 				return nil
 			})
@@ -116,7 +116,7 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 	var all []run.StackSample
 	done := make(chan error, 1)
 	go func() {
-		_, err := SampleStacks(ctx, in.clock, in.subjects, LoadSymbols(nil), in.tracer, func(s run.StackSample) error {
+		_, err := SampleStacks(ctx, in.clock, in.nodes, LoadSymbols(nil), in.tracer, func(s run.StackSample) error {
 			all = append(all, s)
 			return nil
 		})
@@ -154,7 +154,7 @@ func (in *inspection) resolveCgroups(throttle *tracingThrottle) {
 					"Without tracepoints, only uninterruptible sleep shows a slow disk")
 			}
 		}
-		in.subjects = append(in.subjects, s)
+		in.nodes = append(in.nodes, s)
 		in.Processes = append(in.Processes, facts)
 	}
 }

@@ -154,9 +154,9 @@ func TestSlowPeerIsNotMistakenForNetworkDelay(t *testing.T) {
 	var lowerBounds, upperBounds []float64
 	for range 7 {
 		exchange(6)
-		var b pathReading
-		b.near, _ = ends.ReadAndReset(f.local, f.remote)
-		b.far, _ = ends.ReadAndReset(f.remote, f.local)
+		var b pathMeasurement
+		b.localEnd, _ = ends.ReadAndReset(f.local, f.remote)
+		b.remoteEnd, _ = ends.ReadAndReset(f.remote, f.local)
 		low, high := b.rttBounds()
 		lowerBounds, upperBounds = append(lowerBounds, float64(low)), append(upperBounds, float64(high))
 	}

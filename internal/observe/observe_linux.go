@@ -47,20 +47,20 @@ func (s Subject) pidLister(files *proc.Reader) func() ([]int, error) {
 
 // SampleTelemetry emits telemetry of the nodes, the host and the extra sources until ctx ends.
 func SampleTelemetry(
-	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, host *telemetry.HostMonitor,
+	ctx context.Context, sampler telemetry.Sampler, nodes []Subject, host *telemetry.HostMonitor,
 	emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
-	threads, noTracing := tracepoint.OpenThreads(len(subjects))
+	threads, noTracing := tracepoint.OpenThreads(len(nodes))
 	if noTracing == nil { // without tracepoints, the sampled thread states are still available
 		defer func() { err = errors.Join(err, threads.Close()) }()
 	}
-	return sampleWithThreads(ctx, sampler, subjects, threads, host, emit, extra...)
+	return sampleWithThreads(ctx, sampler, nodes, threads, host, emit, extra...)
 }
 
 // sampleWithThreads is like [SampleTelemetry], but uses the given tracepoint counters, which have one group for each
 // node. threads may be nil.
 func sampleWithThreads(
-	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.ThreadTracer,
+	ctx context.Context, sampler telemetry.Sampler, nodes []Subject, threads *tracepoint.ThreadTracer,
 	host *telemetry.HostMonitor, emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	sampler.NewTicker = beat.NewTickChannel
@@ -69,7 +69,7 @@ func sampleWithThreads(
 	peers := map[netip.Addr]string{}
 	groups := map[string]string{}
 	var endpoints []telemetry.LinkEndpoint
-	for i, s := range subjects {
+	for i, s := range nodes {
 		groups[s.Name] = s.Group
 		for _, addr := range s.Peer {
 			peers[addr] = s.Name
@@ -109,19 +109,19 @@ func sampleWithThreads(
 }
 
 // LoadSymbols loads the symbol tables of the nodes' programs. Loading is slow, so call LoadSymbols before measuring.
-func LoadSymbols(subjects []Subject) *symbols.Symbolizer {
-	return stacks.LoadSymbols(toStackNodes(subjects, nil))
+func LoadSymbols(nodes []Subject) *symbols.Symbolizer {
+	return stacks.LoadSymbols(toStackNodes(nodes, nil))
 }
 
 // SampleStacks emits stack samples of the nodes until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
 func SampleStacks(
-	ctx context.Context, c clock.Clock, subjects []Subject, names *symbols.Symbolizer, tracer *requests.Tracer,
+	ctx context.Context, c clock.Clock, nodes []Subject, names *symbols.Symbolizer, tracer *requests.Tracer,
 	emit func(run.StackSample) error,
 ) (lost uint64, err error) {
 	files := proc.NewReader()
 	defer files.Close()
-	sampler, err := stacks.Open(c, toStackNodes(subjects, files), names)
+	sampler, err := stacks.Open(c, toStackNodes(nodes, files), names)
 	if err != nil {
 		return 0, err
 	}
@@ -130,8 +130,8 @@ func SampleStacks(
 	return sampler.Lost(), errors.Join(err, sampler.Close())
 }
 
-func toStackNodes(subjects []Subject, files *proc.Reader) (nodes []stacks.Node) {
-	for _, s := range subjects {
+func toStackNodes(observed []Subject, files *proc.Reader) (nodes []stacks.Node) {
+	for _, s := range observed {
 		if pids := s.pidLister(files); pids != nil {
 			nodes = append(nodes, stacks.Node{Name: s.Name, Pids: pids})
 		}

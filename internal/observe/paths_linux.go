@@ -80,11 +80,11 @@ func (p *pathMeter) totalSegments() (n float64) {
 	return n
 }
 
-// A pathReading holds what one poll measured on a path, at the process's own end and at the far end.
-type pathReading struct {
-	near, far   tracepoint.TCPEndpointStats
-	minRTT      time.Duration
-	unsentBytes float64
+// A pathMeasurement holds what one poll measured on a path, at the process's own end and at the far end.
+type pathMeasurement struct {
+	localEnd, remoteEnd tracepoint.TCPEndpointStats
+	minRTT              time.Duration
+	unsentBytes         float64
 }
 
 // poll reads all sockets once and updates the paths.
@@ -108,7 +108,7 @@ func (p *pathMeter) poll() {
 		e.Spurious = uint64(s.SpuriousRetrans)
 		ends[f] = e
 	}
-	round := map[*diagnose.TCPPath]*pathReading{}
+	round := map[*diagnose.TCPPath]*pathMeasurement{}
 	acked := map[flow]uint64{}
 	for f, s := range sockets {
 		acked[f] = s.BytesSent
@@ -124,13 +124,13 @@ func (p *pathMeter) poll() {
 		}
 		path := p.pathsByKey[key]
 		if round[path] == nil {
-			round[path] = &pathReading{}
+			round[path] = &pathMeasurement{}
 		}
 		b := round[path]
-		addEndDelta(&b.near, ends[f], p.lastTotals[f])
+		addEndDelta(&b.localEnd, ends[f], p.lastTotals[f])
 		// Without an earlier reading, the far end's totals may include traffic from before the observation.
 		if was := p.lastTotals[f.reverse()]; was.Segments > 0 {
-			addEndDelta(&b.far, ends[f.reverse()], was)
+			addEndDelta(&b.remoteEnd, ends[f.reverse()], was)
 		}
 		b.minRTT = minNonZero(b.minRTT, s.MinRTT)
 		path.Bytes += float64(s.BytesSent - min(p.lastBytesSent[f], s.BytesSent))
@@ -162,10 +162,10 @@ func addEndDelta(sum *tracepoint.TCPEndpointStats, now, was tracepoint.TCPEndpoi
 	}
 }
 
-func (r *pathReading) addTo(path *diagnose.TCPPath) {
-	path.Segments += float64(r.near.Segments + r.far.Segments)
-	path.Lost += float64(r.near.Retrans+r.far.Retrans) - float64(r.near.Spurious+r.far.Spurious)
-	path.Local = path.Local || r.far.Hold > 0
+func (r *pathMeasurement) addTo(path *diagnose.TCPPath) {
+	path.Segments += float64(r.localEnd.Segments + r.remoteEnd.Segments)
+	path.Lost += float64(r.localEnd.Retrans+r.remoteEnd.Retrans) - float64(r.localEnd.Spurious+r.remoteEnd.Spurious)
+	path.Local = path.Local || r.remoteEnd.Hold > 0
 	path.Unsent = append(path.Unsent, r.unsentBytes)
 	if lower, upper := r.rttBounds(); upper > 0 {
 		path.Least = append(path.Least, float64(lower))
@@ -174,14 +174,14 @@ func (r *pathReading) addTo(path *diagnose.TCPPath) {
 }
 
 // rttBounds returns a lower and an upper bound of the path's RTT. Both are 0 if no data was acknowledged.
-func (r *pathReading) rttBounds() (lower, upper time.Duration) {
-	upper = minNonZero(r.near.RTT, r.far.RTT)
-	lower = max(r.minRTT, r.near.Overlap, r.far.Overlap)
-	if r.far.Hold > 0 {
-		lower = max(lower, r.near.RTT-r.far.Hold)
+func (r *pathMeasurement) rttBounds() (lower, upper time.Duration) {
+	upper = minNonZero(r.localEnd.RTT, r.remoteEnd.RTT)
+	lower = max(r.minRTT, r.localEnd.Overlap, r.remoteEnd.Overlap)
+	if r.remoteEnd.Hold > 0 {
+		lower = max(lower, r.localEnd.RTT-r.remoteEnd.Hold)
 	}
-	if r.near.Hold > 0 {
-		lower = max(lower, r.far.RTT-r.near.Hold)
+	if r.localEnd.Hold > 0 {
+		lower = max(lower, r.remoteEnd.RTT-r.localEnd.Hold)
 	}
 	return min(lower, upper), upper
 }

@@ -12,13 +12,13 @@ import (
 
 // TraceRequests emits request samples of the nodes until ctx ends.
 func TraceRequests(
-	ctx context.Context, c clock.Clock, subjects []Subject, tracer *requests.Tracer, emit func(run.RequestSample) error,
+	ctx context.Context, c clock.Clock, observed []Subject, tracer *requests.Tracer, emit func(run.RequestSample) error,
 ) error {
 	files := proc.NewReader()
 	defer files.Close()
 	var nodes []requests.Node
 	names := map[netip.Addr]string{}
-	for _, s := range subjects {
+	for _, s := range observed {
 		names[s.Addr] = s.Name
 		for _, addr := range s.Peer {
 			names[addr] = s.Name
