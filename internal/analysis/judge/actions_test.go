@@ -74,12 +74,12 @@ func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
 func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 	rec := newBareRecord(t,
 		ackedPut(0, 0, ms),
-		punctualOp(history.Put, history.Fail, 2*s-1, 2*s+ms), // due before the action
-		punctualOp(history.Put, history.Fail, 2*s, 2*s+ms),
+		opSentWhenDue(history.Put, history.Fail, 2*s-1, 2*s+ms), // due before the action
+		opSentWhenDue(history.Put, history.Fail, 2*s, 2*s+ms),
 		ackedPut(3*s, 3*s, 3*s+ms),
 		ackedPut(3*s, 3*s, 3*s+2*ms),
-		ackedPut(3*s, 3*s, 3500*ms),                        // succeeds, but only after the timeout
-		punctualOp(history.Put, history.Fail, 4*s, 4*s+ms), // due after the action
+		ackedPut(3*s, 3*s, 3500*ms),                           // succeeds, but only after the timeout
+		opSentWhenDue(history.Put, history.Fail, 4*s, 4*s+ms), // due after the action
 	)
 	rec.plan.Load.Timeout = 100 * time.Millisecond
 	rec.plan.Actions = []plan.Action{
@@ -108,7 +108,7 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 	})
 }
 
-func TestPerformanceCoversOperationsOfPeriod(t *testing.T) {
+func TestPerformanceIgnoresOperationsOutsideThePeriod(t *testing.T) {
 	rec := newBareRecord(t, ackedPut(0, 0, 5), ackedPut(s, s, s+5), ackedPut(2*s, 2*s, 3*s))
 	checkSame(t, "two seconds", rec.performanceIn(0, 2*s), &run.Pace{P50: 5, P99: 5, Throughput: 1, N: 2})
 	checkSame(t, "an empty period", rec.performanceIn(s, s), nil)
@@ -134,7 +134,7 @@ func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
 }
 
 // The store may stall while a node is down, an action is running, or the membership is changing.
-func TestStoreMayStallWhileNodeIsDownOrActionOrMembershipChangeRuns(t *testing.T) {
+func TestPeriodsInWhichTheStoreMayBeUnavailable(t *testing.T) {
 	node := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Node: "n1"} }
 	action := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Fix: "a1"} }
 	member := func(at int64, kind string) run.Event {

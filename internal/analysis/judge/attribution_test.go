@@ -69,8 +69,8 @@ func withLatencyDuringFault(latency int64) func(*fakeRun) {
 	}
 }
 
-// refuseLatePuts replays the load against a store that, from 7.5 s on, refuses each put after 900 ms.
-func refuseLatePuts(st *fakeRun) {
+// refusePutsSlowly replays the load against a store that, from 7.5 s on, refuses each put after 900 ms.
+func refusePutsSlowly(st *fakeRun) {
 	st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
 		if o.Call >= 7500*ms && o.Kind == history.Put {
 			return o.Call + 900*ms, history.Fail
@@ -140,8 +140,8 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		{"too few clients hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.LoadNotSent, ""},
 		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
 		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.AllChecksPassed, ""},
-		{"refused writes", "errors(put) in recovery < 10%", refuseLatePuts, run.ExpectationMissed, ""},
-		{"reads queue behind refused writes", "errors(get) in recovery < 10%", refuseLatePuts, run.LoadNotSent, ""},
+		{"refused writes", "errors(put) in recovery < 10%", refusePutsSlowly, run.ExpectationMissed, ""},
+		{"reads queue behind refused writes", "errors(get) in recovery < 10%", refusePutsSlowly, run.LoadNotSent, ""},
 
 		{"a backlog has drained", safe, withStalledSingleQueueStore(17200_000, 4*s), run.AllChecksPassed, ""},
 		{"a backlog still drains", safe, withStalledSingleQueueStore(19*ms, 4*s), run.TooLittleData, "lengthen timeline.recovery"},

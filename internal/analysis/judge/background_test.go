@@ -9,7 +9,7 @@ import (
 )
 
 // The deliveries are not in the history file. The checker derives them from the watcher's polls.
-func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T) {
+func TestBackgroundOperationsIncludeEventDeliveries(t *testing.T) {
 	file := opLine(1, "watch", `"phase":"background","data":{"request":{"from":1,"watcher":"live"}}`) +
 		opLine(2, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(3, "poll", `"phase":"background","data":{"reply":{"events":[{"key":"k1","value":"v1","revision":1}]}}`)
@@ -30,7 +30,7 @@ func TestEachBackgroundVisitsWatcherOperationsAndDerivedDeliveries(t *testing.T)
 	}
 }
 
-func TestEachBackgroundReturnsErrorForEmptyDirectory(t *testing.T) {
+func TestReadingBackgroundOperationsFailsInAnEmptyDirectory(t *testing.T) {
 	if err := ForEachBackgroundOp(t.Context(), fstest.MapFS{}, func(*history.Op) {}); err == nil {
 		t.Error("no error")
 	}

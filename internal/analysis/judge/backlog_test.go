@@ -12,16 +12,16 @@ import (
 )
 
 // A request counts as timed out if its outcome is unknown and it took at least half of the timeout.
-func TestRequestCountsAsTimedOutAfterHalfTheTimeoutWithoutOutcome(t *testing.T) {
+func TestCountTimedOutRequests(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		op   history.Op
 		want int
 	}{
-		{"half the timeout", punctualOp(history.Put, history.Unknown, s, 1500*ms), 1},
-		{"less than half", punctualOp(history.Put, history.Unknown, s, 1499*ms), 0},
-		{"a refusal", punctualOp(history.Put, history.Fail, s, 2*s), 0},
-		{"sent before the period", punctualOp(history.Put, history.Unknown, s-1, 2*s), 0},
+		{"half the timeout", opSentWhenDue(history.Put, history.Unknown, s, 1500*ms), 1},
+		{"less than half", opSentWhenDue(history.Put, history.Unknown, s, 1499*ms), 0},
+		{"a refusal", opSentWhenDue(history.Put, history.Fail, s, 2*s), 0},
+		{"sent before the period", opSentWhenDue(history.Put, history.Unknown, s-1, 2*s), 0},
 	} {
 		rec := newBareRecord(t, tt.op)
 		rec.plan.Load.Timeout = time.Second
@@ -34,7 +34,7 @@ func TestRequestCountsAsTimedOutAfterHalfTheTimeoutWithoutOutcome(t *testing.T) 
 //
 // No write is acknowledged from 3 s to 7 s. In the base case 20 requests time out, and then a reply arrives every 100
 // ms. At that rate the 20 requests take 2 s, which is exactly half of the gap.
-func TestGapIsBacklogIfServingTimedOutRequestsTakesHalfOfIt(t *testing.T) {
+func TestBacklogIsDetectedFromTheReplyRate(t *testing.T) {
 	type gap struct {
 		faultAt, loadEnd, baselineService int64
 		lastAck                           history.Op
@@ -76,7 +76,7 @@ func TestGapIsBacklogIfServingTimedOutRequestsTakesHalfOfIt(t *testing.T) {
 		tt.edit(&g)
 		ops := append(slices.Repeat([]history.Op{reply(s, g.baselineService)}, 3), g.lastAck)
 		for _, at := range g.timedOutAt {
-			ops = append(ops, punctualOp(history.Put, history.Unknown, at, at+s))
+			ops = append(ops, opSentWhenDue(history.Put, history.Unknown, at, at+s))
 		}
 		rec := newBareRecord(t, append(ops, g.replies...)...)
 		rec.plan.Load.Timeout = time.Second

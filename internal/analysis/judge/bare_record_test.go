@@ -35,14 +35,14 @@ func newBareRecord(t *testing.T, ops ...history.Op) *record {
 	return rec
 }
 
-// punctualOp returns an operation that was sent when it was due.
-func punctualOp(kind history.Kind, outcome history.Outcome, call, ret int64) history.Op {
+// opSentWhenDue returns an operation that was sent when it was due.
+func opSentWhenDue(kind history.Kind, outcome history.Outcome, call, ret int64) history.Op {
 	return history.Op{Key: "k", Kind: kind, Outcome: outcome, Due: call, Call: call, Return: ret, Node: "n1"}
 }
 
 // ackedPut returns a successful put.
 func ackedPut(due, call, ret int64) history.Op {
-	o := punctualOp(history.Put, history.OK, call, ret)
+	o := opSentWhenDue(history.Put, history.OK, call, ret)
 	o.Due = due
 	return o
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A node is listed with its first unexpected exit. Expected exits are ignored.
-func TestOnlyFirstUnexpectedExitMakesAFailedNode(t *testing.T) {
+func TestCrashedNodeIsListedOnce(t *testing.T) {
 	exit := func(at int64, node string, expected bool) run.Event {
 		data := run.Pack(run.ExitData{Expected: expected, Cause: "exit code 2", LogError: "panic"})
 		return run.Event{T: at, Type: run.NodeExited, Node: node, Data: data}
@@ -36,7 +36,7 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 
 // Older runs did not measure the host while they waited for a recovery, so the measurements from the end of the load
 // are used.
-func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
+func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
 	wait := run.TimeRange{Start: 12 * s, End: 27 * s}
 	checkSame(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
@@ -56,7 +56,7 @@ func TestLegacyFailureUsesHostMeasurementsFromEndOfLoad(t *testing.T) {
 }
 
 // A node counts only if it has two samples of its run-queue wait.
-func TestCPUWaitShareIsThatOfWorstNodeWithTwoSamples(t *testing.T) {
+func TestCPUWaitComesFromTheWorstNode(t *testing.T) {
 	first := schedWaitSample("n1", s, s)
 	otherSource := schedWaitSample("n1", 2*s, 2*s)
 	otherSource.Source = run.RuntimeSource
@@ -82,7 +82,7 @@ func TestCPUWaitShareIsThatOfWorstNodeWithTwoSamples(t *testing.T) {
 }
 
 // A failure of the store adds its nodes to the list of failed nodes, unless the failure is discarded.
-func TestConfirmedStoreFailureAddsItsNodesOnce(t *testing.T) {
+func TestFailedNodesAreNotListedTwice(t *testing.T) {
 	exited := run.FailedNode{Node: "n1", State: "exited"}
 	failure := &run.FailureData{Stage: run.StageReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
 	rec := &record{failedNodes: []run.FailedNode{exited}, testbed: testbedEvents{storeFailure: failure}}
@@ -98,7 +98,7 @@ func TestConfirmedStoreFailureAddsItsNodesOnce(t *testing.T) {
 }
 
 // A store with keys must have acknowledged a write earlier, and none since the last fault.
-func TestFailureToWriteCountsOnlyIfWritesWorkedBeforeButNotAfterLastFault(t *testing.T) {
+func TestWhenFailingWritesCountAsAFailedRecovery(t *testing.T) {
 	faults := []run.Fault{{Start: 2, End: 5}}
 	before := ackedPut(0, 0, 1)
 	for _, tt := range []struct {
@@ -110,7 +110,7 @@ func TestFailureToWriteCountsOnlyIfWritesWorkedBeforeButNotAfterLastFault(t *tes
 		{"a write only before", "", faults, []history.Op{before}, true},
 		{"a write after", "", faults, []history.Op{before, ackedPut(6, 6, 7)}, false},
 		{"a write sent as the fault ends", "", faults, []history.Op{before, ackedPut(5, 5, 7)}, true},
-		{"a read after", "", faults, []history.Op{before, punctualOp(history.Get, history.OK, 6, 7)}, true},
+		{"a read after", "", faults, []history.Op{before, opSentWhenDue(history.Get, history.OK, 6, 7)}, true},
 		{"no write ever", "", faults, nil, false},
 		{"no fault", "", nil, []history.Op{before}, false},
 		{"an HTTP load", plan.HTTPKind, nil, nil, true},
@@ -213,7 +213,7 @@ func TestFailureMessageNamesFailedNodesAndFirstError(t *testing.T) {
 }
 
 // The store is still blamed if another node is not ready, or if the damaged node does not catch up.
-func TestDamagedFilesExcuseOnlyTheDamagedNodeForNotBeingReady(t *testing.T) {
+func TestNodeMayRefuseToStartOnDamagedFiles(t *testing.T) {
 	excuse := finding{run.FaultNotHealed, "f1 damaged the files of n1, and a store may refuse to run on damaged data"}
 	for _, tt := range []struct {
 		name, kind, node string
@@ -231,7 +231,7 @@ func TestDamagedFilesExcuseOnlyTheDamagedNodeForNotBeingReady(t *testing.T) {
 	}
 }
 
-func TestHostExcusesStoreFailureOnlyAboveLimits(t *testing.T) {
+func TestThresholdsForBlamingAFailedRecoveryOnTheHost(t *testing.T) {
 	const overHalf = " for 51 % of that time (limit 50 %)"
 	for _, tt := range []struct {
 		name    string
@@ -316,7 +316,7 @@ func TestLastFaultIsTheLatestToEndOnGivenNodes(t *testing.T) {
 }
 
 // The last fault on a failed node is marked, and so is every fault that was active after that fault started.
-func TestFaultsFromLastOneOnFailedNodeAreMarkedNotRecovered(t *testing.T) {
+func TestFaultsAreMarkedIfANodeDidNotRecover(t *testing.T) {
 	n1 := []run.FailedNode{{Node: "n1"}}
 	for _, tt := range []struct {
 		name    string

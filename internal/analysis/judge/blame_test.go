@@ -44,7 +44,7 @@ func refuseWrites(st *fakeRun, from, to int64) {
 
 // The same holds for a store that does not start. The run is inconclusive instead if the testbed may have caused the
 // failure.
-func TestStoreThatDoesNotStartOrRecoverFailsRunUnlessTestbedIsAtFault(t *testing.T) {
+func TestStoreThatDoesNotRecoverFailsTheRun(t *testing.T) {
 	type data = run.FailureData
 	killed := func(st *fakeRun) { // The killed node never came back, so no heal is recorded.
 		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil

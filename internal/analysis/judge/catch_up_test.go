@@ -13,11 +13,11 @@ func positionSample(node string, at int64, leader, position float64) run.Sample 
 	return run.Sample{T: at, Node: node, Source: run.ReplicationSource, Values: values}
 }
 
-func caughtUpAfter(node string, took int64) metric.Reading {
+func caughtUpResult(node string, took int64) metric.Reading {
 	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: float64(took)}
 }
 
-func stillBehindAfter(node string, took int64) metric.Reading {
+func stillBehindResult(node string, took int64) metric.Reading {
 	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: math.Inf(1)}
 }
 
@@ -34,16 +34,16 @@ func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 		samples []run.Sample
 		want    metric.Reading
 	}{
-		{"level with the leader", []run.Sample{n1(3*s, 10, 10)}, caughtUpAfter("n1", s)},
-		{"level at the heal", []run.Sample{n1(2*s, 10, 10)}, caughtUpAfter("n1", 0)},
-		{"one sample behind", []run.Sample{n1(3*s, 10, 5), n1(4*s, 20, 10)}, caughtUpAfter("n1", 2*s)},
-		{"further behind", []run.Sample{n1(3*s, 10, 5), n1(4*s, 20, 9)}, stillBehindAfter("n1", 2*s)},
-		{"level only before the heal", []run.Sample{n1(s, 10, 10), n1(3*s, 20, 5)}, stillBehindAfter("n1", s)},
-		{"a sample without the leader", []run.Sample{n1(3*s, 10, 5), withoutLeader}, stillBehindAfter("n1", s)},
+		{"level with the leader", []run.Sample{n1(3*s, 10, 10)}, caughtUpResult("n1", s)},
+		{"level at the heal", []run.Sample{n1(2*s, 10, 10)}, caughtUpResult("n1", 0)},
+		{"one sample behind", []run.Sample{n1(3*s, 10, 5), n1(4*s, 20, 10)}, caughtUpResult("n1", 2*s)},
+		{"further behind", []run.Sample{n1(3*s, 10, 5), n1(4*s, 20, 9)}, stillBehindResult("n1", 2*s)},
+		{"level only before the heal", []run.Sample{n1(s, 10, 10), n1(3*s, 20, 5)}, stillBehindResult("n1", s)},
+		{"a sample without the leader", []run.Sample{n1(3*s, 10, 5), withoutLeader}, stillBehindResult("n1", s)},
 		{
 			"a node without a fault is behind",
 			[]run.Sample{n1(3*s, 10, 10), positionSample("n2", 3*s, 10, 5)},
-			caughtUpAfter("n1", s),
+			caughtUpResult("n1", s),
 		},
 		{
 			"no sample after the heal",
@@ -69,11 +69,11 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 		samples     []run.Sample
 		want        metric.Reading
 	}{
-		{"n1 is slower", "n1,n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpAfter("n1", 2*s)},
-		{"n2 is slower", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 4*s)}, caughtUpAfter("n2", 2*s)},
-		{"a tie", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 3*s)}, caughtUpAfter("n1", s)},
-		{"only n2 is selected", "n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpAfter("n2", s)},
-		{"both are behind", "n1,n2", []run.Sample{behind("n1", 3*s), behind("n2", 4*s)}, stillBehindAfter("n2", 2*s)},
+		{"n1 is slower", "n1,n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpResult("n1", 2*s)},
+		{"n2 is slower", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 4*s)}, caughtUpResult("n2", 2*s)},
+		{"a tie", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 3*s)}, caughtUpResult("n1", s)},
+		{"only n2 is selected", "n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpResult("n2", s)},
+		{"both are behind", "n1,n2", []run.Sample{behind("n1", 3*s), behind("n2", 4*s)}, stillBehindResult("n2", 2*s)},
 		{
 			"n1 is behind when its samples end, and n2 takes long", "n1,n2",
 			[]run.Sample{behind("n1", 3*s), level("n2", 5*s)},
@@ -93,11 +93,11 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 func TestCorrectedCatchUpTimeExcludesStalls(t *testing.T) {
 	rec := &record{fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
 	rec.correction = &correction{stalls: []span{{3 * s, 4 * s}}}
-	checkSame(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpAfter("n1", 2*s))
+	checkSame(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", 2*s))
 }
 
 // A node that had no fault of its own uses the heal times of all faults.
-func TestHealTimesAreThoseOfNodesOwnFaultsOrElseOfAllFaults(t *testing.T) {
+func TestHealTimesOfANode(t *testing.T) {
 	faults := []metric.Fault{
 		{Fault: run.Fault{Nodes: []string{"n1"}, Start: 1, End: 3}},
 		{Fault: run.Fault{Nodes: []string{"n2"}, Start: 2, End: 4}},

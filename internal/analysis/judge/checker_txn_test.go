@@ -11,7 +11,7 @@ import (
 )
 
 // The checker uses the levels that the expectations name, or else the default level.
-func TestTxnCheckerUsesExpectedOrElseDefaultIsolationLevel(t *testing.T) {
+func TestTxnCheckerSelectsItsIsolationLevels(t *testing.T) {
 	for _, tt := range []struct {
 		requested, documented string
 		expect                []string
@@ -64,7 +64,7 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 }
 
 // This applies if the run recorded no guarantees of the store.
-func TestDefaultIsolationLevelIsRequestedOneIfRunHasNoGuarantees(t *testing.T) {
+func TestIsolationLevelDefaultsToTheRequestedLevel(t *testing.T) {
 	r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}
 	checkSame(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)

@@ -68,7 +68,7 @@ func TestLightPacketLossDisconnectsClientsOnlyIfItComesInBursts(t *testing.T) {
 }
 
 // The clients of both nodes count as disconnected until the fault's first heal event.
-func TestFaultThatMovesDisconnectsClientsOfItsNewNodeUntilFirstHeal(t *testing.T) {
+func TestMovedFaultDisconnectsClientsOfItsNewNode(t *testing.T) {
 	events := []run.Event{
 		{T: 1, Type: run.FaultFired, Fault: "f1", Kind: "net.loss", Nodes: []string{"client>n1"}},
 		{T: 2, Type: run.FaultChanged, Fault: "f1", Nodes: []string{"client>n2"}},

@@ -44,7 +44,7 @@ func violatedChecks(t *testing.T, workload string, r CheckerInput, file string) 
 }
 
 // At other times, and under a skewed wall clock, an early or late expiry is a violation.
-func TestWrongLeaseExpiryIsToleratedOnlyDuringRelevantFaultOrElection(t *testing.T) {
+func TestFaultsAndElectionsMayShiftLeaseExpiry(t *testing.T) {
 	acquired := opLine(1, "acquire", `"data":{"request":{"holder":"a","ttl_ms":500},"reply":{"acquired":true}}`)
 	early := acquired + opLine(100, "inspect", `"data":{"reply":{"holder":null}}`)
 	late := acquired
@@ -101,7 +101,7 @@ func TestWatchWorkloadChecksLinearizabilityOnlyIfPlanExpectsIt(t *testing.T) {
 }
 
 // Actions and other services may write to the store or compact it without appearing in the history.
-func TestWatchCheckerAssumesLessIfPlanHasOtherWritersOrCompactions(t *testing.T) {
+func TestWatchCheckerAllowsForUnrecordedChanges(t *testing.T) {
 	var m run.Manifest
 	m.Target.Guarantees = &run.Guarantees{Consecutive: true}
 	for _, tt := range []struct {
@@ -121,7 +121,7 @@ func TestWatchCheckerAssumesLessIfPlanHasOtherWritersOrCompactions(t *testing.T)
 	}
 }
 
-func TestSilentDisconnectAppliesToAllNodesWhenClientChoosesEndpoints(t *testing.T) {
+func TestDisconnectAffectsAllNodesIfTheClientPicksTheNode(t *testing.T) {
 	lost := run.Event{Type: run.FaultFired, Fault: "f1", Kind: "power.loss", Nodes: []string{"n2"}}
 	got := findSilentDisconnects(CheckerInput{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
 	if len(got) != 1 || got[0].Node != "" {
@@ -205,7 +205,7 @@ func TestUnknownWorkloadHasNoChecker(t *testing.T) {
 }
 
 // Operations on keys that no get reads are not passed to the linearizability checker.
-func TestRegistersOfWatchWorkloadAreOnlyKeysThatGetsRead(t *testing.T) {
+func TestWatchWorkloadChecksOnlyReadKeysAsRegisters(t *testing.T) {
 	ops := []history.Op{
 		{Kind: history.Put},
 		{Kind: history.Txn},
@@ -236,7 +236,7 @@ func TestRegistersOfWatchWorkloadAreOnlyKeysThatGetsRead(t *testing.T) {
 }
 
 // A finding without evidence does not pass.
-func TestCheckVerdictFollowsFindingAndItsEvidence(t *testing.T) {
+func TestCheckerFindingIsConvertedToAVerdict(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		finding    checker.Finding

@@ -81,7 +81,7 @@ func TestRevisionCheckIsListedBesideKeyValueChecks(t *testing.T) {
 }
 
 func TestOperationOfAnotherWorkloadIsAnError(t *testing.T) {
-	rec := newBareRecord(t, punctualOp(history.Acquire, history.OK, 1, 2))
+	rec := newBareRecord(t, opSentWhenDue(history.Acquire, history.OK, 1, 2))
 	_, err := rec.runChecks(t.Context(), Options{})
 	checkSame(t, "error", fmt.Sprint(err), `line 1: workload kv has no operation "acquire"`)
 }
@@ -112,7 +112,7 @@ func TestConsistencyRatiosAreZeroWithoutOperations(t *testing.T) {
 }
 
 // A conflict in a history from another tool keeps that tool's wording, so its Overtaken field is not set.
-func TestConflictInAnotherToolsTermsHasNoOvertakenWrite(t *testing.T) {
+func TestImportedHistoryOmitsTheMissedWrite(t *testing.T) {
 	conflict := checker.Conflict{Text: "process 1's read is stale", Overtaken: &checker.Overtaken{Op: 2, Write: 1}}
 	got := convertConsistency(checker.Result{Conflicts: []checker.Conflict{conflict}})
 	checkSame(t, "conflicts", got.Violations, []run.Conflict{{Text: conflict.Text}})
@@ -158,7 +158,7 @@ func TestReadIsLabelledByRoleIfAnyShardHasLeader(t *testing.T) {
 	checkSame(t, "label", rec.newReadModeLabeler()(&history.Op{Node: "n1"}), "by others")
 }
 
-func TestOnlyFirstLostWriteKeepsItsBriefText(t *testing.T) {
+func TestOnlyTheFirstLostWriteHasAShortDescription(t *testing.T) {
 	got := convertDurability(checker.DurabilityResult{
 		Verdict: checker.Lost, Acknowledged: 9, Kept: 4, Unlisted: 3,
 		Lost: []checker.LostWrite{{Op: 1, Key: "a", Text: "long", Brief: "short"}, {Op: 2, Brief: "short"}},

@@ -9,12 +9,12 @@ import (
 )
 
 func opWithClientFailure(kind history.Kind, failure history.ClientFailure, ret int64) history.Op {
-	o := punctualOp(kind, history.Unknown, s, ret)
+	o := opSentWhenDue(kind, history.Unknown, s, ret)
 	o.Error = string(failure)
 	return o
 }
 
-func TestClientCrashesKeepTheOneThatReturnedFirst(t *testing.T) {
+func TestEarliestClientCrashIsRecorded(t *testing.T) {
 	rec := newBareRecord(t,
 		opWithClientFailure(history.Put, history.ClientNoReply, 2*s), // the store may be the cause
 		opWithClientFailure(history.Put, history.ClientExited, 5*s),
@@ -55,7 +55,7 @@ func TestClientFailureThatEndedRunInvalidatesIt(t *testing.T) {
 	}
 }
 
-func TestClientIsBlamedForGapIfItFailedHalfOfWrites(t *testing.T) {
+func TestClientIsBlamedIfItCrashedOnHalfOfTheWrites(t *testing.T) {
 	rec := newBareRecord(t,
 		opWithClientFailure(history.Put, history.ClientExited, 2*s),
 		opWithClientFailure(history.Get, history.ClientExited, 2*s),

@@ -9,7 +9,7 @@ import (
 )
 
 // Two waits are merged if they are at most clientTurnaroundNanos apart.
-func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
+func TestNearbyWaitsForAClientAreMerged(t *testing.T) {
 	wait := func(due, call int64) history.Op { return ackedPut(due*ms, call*ms, (call+1)*ms) }
 	retry := wait(10, 20)
 	retry.ID = history.RetryIDStep
@@ -38,7 +38,7 @@ func TestQueuedSpansJoinWaitsThatAreAtMostATurnaroundApart(t *testing.T) {
 }
 
 // The load must also have a pool of clients, and must have recorded when the load generator stalled.
-func TestOnlyOpenLoopWithClientsAndStallTimesHasQueuedSpans(t *testing.T) {
+func TestQueueingIsTrackedOnlyForAnOpenLoop(t *testing.T) {
 	for name, edit := range map[string]func(*record){
 		"a closed loop":  func(rec *record) { rec.plan.Load.Closed = true },
 		"no clients":     func(rec *record) { rec.plan.Load.Clients = 0 },
@@ -53,14 +53,14 @@ func TestOnlyOpenLoopWithClientsAndStallTimesHasQueuedSpans(t *testing.T) {
 }
 
 // A period counts if requests were queued for more than half of it.
-func TestPeriodIsMostlyQueuedAboveHalfOfItsTime(t *testing.T) {
+func TestThresholdForMostlyQueuedPeriods(t *testing.T) {
 	periods, share := mostlyQueuedPeriods([]span{{0, 7}, {10, 14}, {20, 25}}, []span{{0, 8}, {10, 18}, {20, 28}})
 	checkSame(t, "periods", periods, []span{{0, 8}, {20, 28}})
 	checkSame(t, "largest share", share, 0.875)
 }
 
 // A phase counts if requests were queued for most of it, or if too many operations were never sent.
-func TestPhaseIsClientLimitedIfMostlyQueuedOrOperationsWereNeverSent(t *testing.T) {
+func TestPhasesWithTooFewClientsAreDetected(t *testing.T) {
 	phase := run.Phase{Name: "fault", Start: s, End: 2 * s}
 	unsent := history.Op{Kind: history.Put, Outcome: history.Fail, Error: "not sent", Due: s, Call: s, Return: s}
 	punctual := func(n int) []history.Op { return slices.Repeat([]history.Op{ackedPut(s, s, s+ms)}, n) }
@@ -146,7 +146,7 @@ func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
 }
 
 // With several shards the result is false, because one shard may have used up its part of the pool.
-func TestPoolIsKnownToHaveSpareClientsOnlyIfMeasuredForOneShard(t *testing.T) {
+func TestPoolWasNeverFullNeedsMeasurements(t *testing.T) {
 	measured := &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{0, 1}}}
 	for _, tt := range []struct {
 		name, shards string
@@ -167,7 +167,7 @@ func TestPoolIsKnownToHaveSpareClientsOnlyIfMeasuredForOneShard(t *testing.T) {
 }
 
 // While requests were queued, the model multiplies the replies by the ratio of due to sent operations.
-func TestMoreClientsModelScalesRepliesByDueOverSentWhileQueued(t *testing.T) {
+func TestThroughputIsEstimatedForMoreClients(t *testing.T) {
 	rec := newBareRecord(t,
 		ackedPut(s, 3*s, 3*s+ms), // due and sent while requests were queued
 		ackedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
@@ -182,7 +182,7 @@ func TestMoreClientsModelScalesRepliesByDueOverSentWhileQueued(t *testing.T) {
 }
 
 // While requests were queued, the model counts an operation's service time from its due time.
-func TestMoreClientsModelCountsServiceTimeFromDueTimeWithinItsSpans(t *testing.T) {
+func TestServiceTimeIsEstimatedForMoreClients(t *testing.T) {
 	model := &moreClientsModel{spans: []span{{10, 20}}}
 	for _, tt := range []struct {
 		name            string
@@ -207,7 +207,7 @@ func sendAtHalfRateFrom10s(o *history.Op) {
 }
 
 // The same holds for service times. Response times stay valid, because they include the wait for a client.
-func TestTooFewClientsExcuseOnlyThroughputAndServiceTimes(t *testing.T) {
+func TestTooFewClientsMakeThroughputInconclusive(t *testing.T) {
 	const (
 		busy   = "all 4 clients were busy for 99 % of the time from 10s to 20s: "
 		advice = "; use more clients or a lower rate"
@@ -228,7 +228,7 @@ func TestTooFewClientsExcuseOnlyThroughputAndServiceTimes(t *testing.T) {
 }
 
 // A missed latency limit is excused only if the store did not cause the queueing.
-func TestQueueingExcusesMissedLatencyLimitOnlyIfStoreDidNotCauseIt(t *testing.T) {
+func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 	const (
 		limit      = "max in recovery < 50ms"
 		shardLimit = "max of shard 0 in recovery < 50ms"

@@ -9,7 +9,7 @@ import (
 )
 
 // An operation is late if it succeeds more than one timeout after it was due.
-func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
+func TestTimeoutCountsFromTheDueTime(t *testing.T) {
 	const timeout = 10
 	retry := ackedPut(0, 15, 20)
 	retry.ID = history.RetryIDStep
@@ -27,8 +27,8 @@ func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
 		{"late because it waited for a client", timeout, ackedPut(0, 1, 11), true, true},
 		{"a late retry", timeout, retry, true, false},
 		{"no timeout", 0, ackedPut(0, 11, 11), false, false},
-		{"a slow failure", timeout, punctualOp(history.Put, history.Fail, 0, 11), false, false},
-		{"the mean of an interval", timeout, punctualOp(history.IntervalMean, history.OK, 0, 11), false, false},
+		{"a slow failure", timeout, opSentWhenDue(history.Put, history.Fail, 0, 11), false, false},
+		{"the mean of an interval", timeout, opSentWhenDue(history.IntervalMean, history.OK, 0, 11), false, false},
 		{"never sent", timeout, unsent(history.Put), false, true},
 		{"an instant failure of a load tool", timeout, unsent(history.ToolRequest), false, false},
 	} {
@@ -39,7 +39,7 @@ func TestOperationIsLateIfItSucceedsAfterTimeoutOfItsDueTime(t *testing.T) {
 }
 
 // An outage of writes does not affect reads, and vice versa.
-func TestUnsentOperationWouldHaveFailedOnlyInOutageOfItsKind(t *testing.T) {
+func TestUnsentOperationWouldHaveFailedDuringAnOutage(t *testing.T) {
 	type outages = map[shardReadsOrWrites][]outage
 	reads := shardReadsOrWrites{reads: true}
 	writes := shardReadsOrWrites{}
@@ -71,8 +71,8 @@ func TestUnsentOperationWouldHaveFailedOnlyInOutageOfItsKind(t *testing.T) {
 
 // A failure starts an outage. The time before the next success counts only if that success had no reply one timeout
 // later.
-func TestOutageLastsFromFailureUntilSuccessIsInReach(t *testing.T) {
-	failed := func(call int64) history.Op { return punctualOp(history.Put, history.Fail, call, call+1) }
+func TestOutagesAreDerivedFromFailedOperations(t *testing.T) {
+	failed := func(call int64) history.Op { return opSentWhenDue(history.Put, history.Fail, call, call+1) }
 	served := func(call, ret int64) history.Op { return ackedPut(call, call, ret) }
 	refusing := func(start, end int64) outage { return outage{span{start, end}, history.Fail} }
 	unsent := history.Op{Key: "k", Kind: history.Put, Outcome: history.Fail, Error: "not sent", Call: 200, Return: 200}
@@ -87,7 +87,7 @@ func TestOutageLastsFromFailureUntilSuccessIsInReach(t *testing.T) {
 		{"two failures", []history.Op{failed(100), failed(200)}, []outage{refusing(100, forever)}},
 		{
 			"two different outcomes",
-			[]history.Op{failed(100), punctualOp(history.Put, history.Unknown, 200, 210)},
+			[]history.Op{failed(100), opSentWhenDue(history.Put, history.Unknown, 200, 210)},
 			[]outage{refusing(100, 200), {span{200, forever}, history.Unknown}},
 		},
 		{"a quick success follows", []history.Op{failed(100), served(105, 106)}, nil},

@@ -223,9 +223,9 @@ type correction struct {
 	// slowdowns holds the periods of partial CPU loss, sorted and disjoint. Only the lost fraction of their length is
 	// subtracted from latencies.
 	slowdowns []disturbance
-	// throttles holds the periods in which a CPU quota throttled brownout. Throttling comes in bursts, so one operation
+	// throttledPeriods holds the periods in which a CPU quota throttled brownout. Throttling comes in bursts, so one operation
 	// may have been delayed by all the time that such a period lost.
-	throttles []disturbance
+	throttledPeriods []disturbance
 	// afterNodeStalls holds the periods in which a node stall may have caused a leader change.
 	afterNodeStalls []span
 	// afterOtherDisturbances holds the periods in which any other disturbance may have caused a leader change.
@@ -254,7 +254,7 @@ func newCorrection(ds []disturbance, closedLoop bool) *correction {
 	for _, d := range ds {
 		switch {
 		case d.source == sourceQuota:
-			c.throttles = append(c.throttles, d)
+			c.throttledPeriods = append(c.throttledPeriods, d)
 		case d.lostCPUShare > 0:
 			c.slowdowns = append(c.slowdowns, d)
 		default:
@@ -301,10 +301,10 @@ func (c *correction) lostTime(start, end int64) int64 {
 		sum += c.slowdowns[i].lostCPUShare * float64(max(0,
 			min(c.slowdowns[i].end, end)-max(c.slowdowns[i].start, start)))
 	}
-	i, _ = slices.BinarySearchFunc(c.throttles, start,
+	i, _ = slices.BinarySearchFunc(c.throttledPeriods, start,
 		func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
-	for ; i < len(c.throttles) && c.throttles[i].start < end; i++ {
-		d := &c.throttles[i]
+	for ; i < len(c.throttledPeriods) && c.throttledPeriods[i].start < end; i++ {
+		d := &c.throttledPeriods[i]
 		sum += min(d.lostCPUShare*float64(d.end-d.start), float64(min(d.end, end)-max(d.start, start)))
 	}
 	return min(int64(sum), end-start)
@@ -437,9 +437,9 @@ func reasonForDisturbance(source disturbanceSource) run.Reason {
 	return run.TestbedLate
 }
 
-// excuseIfDisturbed makes an expectation inconclusive if the host or the testbed may have changed its verdict during
+// markInconclusiveIfDisturbed makes an expectation inconclusive if the host or the testbed may have changed its verdict during
 // its periods, and reports whether it did so.
-func (j *judgement) excuseIfDisturbed(p expectation, e *run.Expectation) bool {
+func (j *judgement) markInconclusiveIfDisturbed(p expectation, e *run.Expectation) bool {
 	markHost := func(n noiseMeasurement) {
 		n.Expectation = e.Text
 		n.markNoisy(&j.res.Host)

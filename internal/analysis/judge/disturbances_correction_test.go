@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestCorrectionSortsDisturbancesByTheirEffect(t *testing.T) {
+func TestCorrectionGroupsDisturbancesByKind(t *testing.T) {
 	const election = int64(hangThreshold)
 	slowdown := disturbance{span: span{40 * s, 41 * s}, source: sourceHostCPU, lostCPUShare: 0.5}
 	throttle := disturbance{span: span{50 * s, 51 * s}, source: sourceQuota, lostCPUShare: 0.25}
@@ -24,10 +24,10 @@ func TestCorrectionSortsDisturbancesByTheirEffect(t *testing.T) {
 	checkSame(t, "correction", got, &correction{
 		closedLoop: true,
 		// The backlog of a stall takes as long to drain as the stall and its election.
-		stalls:          []span{{10 * s, 12 * s}, {20 * s, 24 * s}, {30 * s, 32 * s}},
-		slowdowns:       []disturbance{slowdown},
-		throttles:       []disturbance{throttle},
-		afterNodeStalls: []span{{20 * s, 21*s + election}},
+		stalls:           []span{{10 * s, 12 * s}, {20 * s, 24 * s}, {30 * s, 32 * s}},
+		slowdowns:        []disturbance{slowdown},
+		throttledPeriods: []disturbance{throttle},
+		afterNodeStalls:  []span{{20 * s, 21*s + election}},
 		afterOtherDisturbances: []span{
 			{30 * s, 31*s + election}, {40 * s, 41*s + election}, {50 * s, 51*s + election},
 		},
@@ -35,7 +35,7 @@ func TestCorrectionSortsDisturbancesByTheirEffect(t *testing.T) {
 	checkSame(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.end)
 }
 
-func TestLostTimeDependsOnKindOfDisturbance(t *testing.T) {
+func TestTimeLostToStallsSlowdownsAndThrottling(t *testing.T) {
 	quarters := []disturbance{{span: span{100, 200}, lostCPUShare: 0.25}, {span: span{300, 400}, lostCPUShare: 0.25}}
 	stalls := []span{{100, 200}, {300, 400}}
 	for _, tt := range []struct {
@@ -47,23 +47,23 @@ func TestLostTimeDependsOnKindOfDisturbance(t *testing.T) {
 		{"between two stalls", correction{stalls: stalls}, 210, 290, 0},
 		{"parts of two slowdowns", correction{slowdowns: quarters}, 180, 340, 15},
 		// An operation may have suffered all 25 ns of each period, as far as it overlaps the period.
-		{"parts of two throttled periods", correction{throttles: quarters}, 180, 340, 20 + 25},
-		{"before any throttling", correction{throttles: quarters}, 0, 50, 0},
-		{"only the second throttled period", correction{throttles: quarters}, 250, 500, 25},
+		{"parts of two throttled periods", correction{throttledPeriods: quarters}, 180, 340, 20 + 25},
+		{"before any throttling", correction{throttledPeriods: quarters}, 0, 50, 0},
+		{"only the second throttled period", correction{throttledPeriods: quarters}, 250, 500, 25},
 		{"a stall during a slowdown", correction{stalls: stalls, slowdowns: quarters}, 100, 200, 100},
 	} {
 		checkSame(t, tt.name, tt.c.lostTime(tt.start, tt.end), tt.want)
 	}
 }
 
-func TestCorrectionShortensOperationByLostTime(t *testing.T) {
+func TestStallTimeIsSubtractedFromLatency(t *testing.T) {
 	o := ackedPut(100, 150, 300)
 	times := func(c *correction) []int64 { return []int64{c.callTime(&o), c.returnTime(&o)} }
 	checkSame(t, "no correction", times(nil), []int64{150, 300})
 	checkSame(t, "a stall", times(&correction{stalls: []span{{120, 200}}}), []int64{120, 220})
 }
 
-func TestCorrectionExcusesOnlyFailuresDuringDisturbance(t *testing.T) {
+func TestFailureDuringAStallIsCorrectedToASuccess(t *testing.T) {
 	stall := []span{{100, 200}}
 	always := func(*history.Op) bool { return true }
 	never := func(*history.Op) bool { return false }
@@ -80,13 +80,13 @@ func TestCorrectionExcusesOnlyFailuresDuringDisturbance(t *testing.T) {
 		{"a custom rule excuses it", &correction{excusesFailure: always}, 200, 210, history.OK},
 		{"a custom rule does not", &correction{stalls: stall, excusesFailure: never}, 150, 160, history.Fail},
 	} {
-		o := punctualOp(history.Put, history.Fail, tt.call, tt.ret)
+		o := opSentWhenDue(history.Put, history.Fail, tt.call, tt.ret)
 		checkSame(t, tt.name, tt.c.outcome(&o), tt.want)
 	}
 }
 
 // The host is not blamed if a fault explains the change.
-func TestSlowHostExplainsLeaderChangeOnlyIfNoFaultDoes(t *testing.T) {
+func TestLeaderChangeMayBeBlamedOnASlowHost(t *testing.T) {
 	c := &correction{afterNodeStalls: []span{{10, 20}}, afterOtherDisturbances: []span{{30, 40}}}
 	for _, tt := range []struct {
 		name          string
@@ -105,7 +105,7 @@ func TestSlowHostExplainsLeaderChangeOnlyIfNoFaultDoes(t *testing.T) {
 }
 
 // An open loop keeps scheduling operations during a stall, so all of its time counts.
-func TestOnlyClosedLoopLosesMeasurableTime(t *testing.T) {
+func TestClosedLoopRateExcludesStallTime(t *testing.T) {
 	spans := []metric.Span{{Start: 0, End: 100}, {Start: 200, End: 300}}
 	stall := []span{{90, 220}}
 	checkSame(t, "no correction", (*correction)(nil).measurableTime(spans), 200)
@@ -124,7 +124,7 @@ func slowPutAt(due int64) func(*history.Op) {
 
 // If several sources of disturbances could change the verdict, the first in the order of [disturbanceSource] is
 // reported.
-func TestDecisiveDisturbanceIsOfFirstSourceThatChangesVerdict(t *testing.T) {
+func TestFindDisturbanceThatChangesTheVerdict(t *testing.T) {
 	stall := func(source disturbanceSource, why string, start, length int64) disturbance {
 		return disturbance{span: span{start, start + length}, source: source, why: why}
 	}
@@ -155,7 +155,7 @@ func TestDecisiveDisturbanceIsOfFirstSourceThatChangesVerdict(t *testing.T) {
 }
 
 // If a disturbance makes an expectation inconclusive, the result marks the host as noisy or the load as starved.
-func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
+func TestDisturbedExpectationNamesItsCause(t *testing.T) {
 	type outcome struct {
 		Verdict    run.Verdict
 		Reason     run.Reason
@@ -237,7 +237,7 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 			edit(j.rec)
 		}
 		e, _ := j.evaluate(p)
-		excused := j.excuseIfDisturbed(p, &e)
+		excused := j.markInconclusiveIfDisturbed(p, &e)
 		got := outcome{Verdict: e.Verdict, Load: j.res.Load.Verdict}
 		if excused {
 			got.Reason = e.Reason
@@ -253,7 +253,7 @@ func TestExcusedExpectationMarksHostOrLoadAsItsCause(t *testing.T) {
 	}
 }
 
-func TestCorrectionAppliesToRecoveryTimeOfFault(t *testing.T) {
+func TestStallTimeIsSubtractedFromRecoveryTime(t *testing.T) {
 	j, p := newTwoPhaseJudgement(t, "time_to_recover(f1) < 1s", func(o *history.Op) {
 		if o.Due >= 11*s && o.Due < 14*s {
 			o.Outcome = history.Fail

@@ -103,7 +103,7 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 }
 
 // The stalls must be of the same kind, and must overlap for most of their time.
-func TestNodesThatStallInSameWayForMostlySameTimeAreOneDisturbance(t *testing.T) {
+func TestSimultaneousNodeStallsAreMerged(t *testing.T) {
 	stall := func(node string, how run.StallKind, from, to int64) nodeStall {
 		return nodeStall{node, run.StallData{TimeRange: run.TimeRange{Start: from * s, End: to * s}, Kind: how}}
 	}
@@ -133,7 +133,7 @@ func TestNodesThatStallInSameWayForMostlySameTimeAreOneDisturbance(t *testing.T)
 }
 
 // The election must end within hangThreshold of the end of the stall.
-func TestNodeStallIncludesElectionThatFollowsSoon(t *testing.T) {
+func TestNodeStallIncludesTheFollowingElection(t *testing.T) {
 	const end = 2 * s
 	for _, tt := range []struct {
 		name  string

@@ -9,7 +9,7 @@ import (
 )
 
 // The warning needs a replica that served requests before its last fault, and none afterwards.
-func TestReplicaIsUnexercisedIfItServedBeforeButNotAfterItsLastFault(t *testing.T) {
+func TestWarnsAboutReplicaThatStoppedServing(t *testing.T) {
 	before := ackedPut(1, 1, 2)
 	elsewhere := ackedPut(8, 8, 9)
 	elsewhere.Node = "n2"
@@ -32,7 +32,7 @@ func TestReplicaIsUnexercisedIfItServedBeforeButNotAfterItsLastFault(t *testing.
 		{"a request at the heal", anyNode, []history.Op{before, ackedPut(7, 7, 8)}, false},
 		{"a request just before the heal", anyNode, []history.Op{before, ackedPut(6, 6, 8)}, true},
 		{"a request to another node", anyNode, []history.Op{before, elsewhere}, true},
-		{"a failed request", anyNode, []history.Op{before, punctualOp(history.Put, history.Fail, 8, 9)}, true},
+		{"a failed request", anyNode, []history.Op{before, opSentWhenDue(history.Put, history.Fail, 8, 9)}, true},
 		{"a background request", anyNode, []history.Op{before, background(ackedPut(8, 8, 9))}, false},
 		{"a background request to another node", anyNode, []history.Op{before, background(elsewhere)}, true},
 		{"requests to both nodes", anyNode, []history.Op{before, ackedPut(7, 7, 8), background(elsewhere)}, false},
@@ -51,7 +51,7 @@ func TestReplicaIsUnexercisedIfItServedBeforeButNotAfterItsLastFault(t *testing.
 }
 
 // The warning appears only if the run used the user's own client program, and had no fault or action.
-func TestUsersClientProgramIsSuspectedOnlyInRunWithoutFaultsOrActions(t *testing.T) {
+func TestViolationWithoutFaultsPointsToTheClientProgram(t *testing.T) {
 	const warning = "no fault was injected, so check the outcomes of the client program (python3 client.py): " +
 		"it may report ok only for a request that the store acknowledged"
 	own := &plan.Program{Client: []string{"python3", "client.py"}}

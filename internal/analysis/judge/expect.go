@@ -12,12 +12,12 @@ import (
 
 // An expectationCategory classifies an expectation by what it measures. It determines which disturbances can make the
 // expectation inconclusive.
-type expectationSubject int
+type expectationCategory int
 
 const (
-	subjectHistory        expectationSubject = iota // linearizability or durability, which do not depend on timing
-	subjectMetric                                   // a latency or a count, compared with a fixed limit
-	subjectRelativeMetric                           // a latency or a count that needs the baseline
+	categoryHistory        expectationCategory = iota // linearizability or durability, which do not depend on timing
+	categoryMetric                                    // a latency or a count, compared with a fixed limit
+	categoryRelativeMetric                            // a latency or a count that needs the baseline
 )
 
 // An expectation is one line of the plan's expect section, together with its parsed form.
@@ -37,15 +37,15 @@ func parseExpectations(pl *plan.Plan) []expectation {
 }
 
 // evaluate judges one expectation against the run's metrics. An expectation that could not be parsed is inconclusive.
-func (j *judgement) evaluate(p expectation) (run.Expectation, expectationSubject) {
+func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategory) {
 	if p.err != nil {
 		return run.Expectation{
 			Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive,
 			Reason: run.ExpectationUnsupported, Why: oneLine(p.err.Error()),
-		}, subjectMetric
+		}, categoryMetric
 	}
 	if e, ok := j.evaluateNamedCheck(p); ok {
-		return e, subjectHistory
+		return e, categoryHistory
 	}
 	e := expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
 	e.Text = p.Text
@@ -53,11 +53,11 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationSubject
 	e.Line = p.Line
 	switch {
 	case p.Kind == expect.Linearizable || p.Kind == expect.Durable:
-		return e, subjectHistory
+		return e, categoryHistory
 	case p.NeedsBaseline():
-		return e, subjectRelativeMetric
+		return e, categoryRelativeMetric
 	}
-	return e, subjectMetric
+	return e, categoryMetric
 }
 
 // evaluateNamedCheck evaluates an expectation that refers to a check by name. It returns false for any other

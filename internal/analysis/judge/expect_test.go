@@ -11,24 +11,24 @@ import (
 	"brownout/internal/run"
 )
 
-func TestEvaluatedExpectationHasItsLocationAndSubject(t *testing.T) {
-	for text, want := range map[string]expectationSubject{
-		"linearizable":                  subjectHistory,
-		"no acknowledged write is lost": subjectHistory,
-		"serializable":                  subjectHistory,
-		" MAX  in recovery<1s ":         subjectMetric,
-		"max in recovery < 2x baseline": subjectRelativeMetric,
-		"max in recovery <":             subjectMetric,
+func TestEvaluateReturnsLocationAndCategory(t *testing.T) {
+	for text, want := range map[string]expectationCategory{
+		"linearizable":                  categoryHistory,
+		"no acknowledged write is lost": categoryHistory,
+		"serializable":                  categoryHistory,
+		" MAX  in recovery<1s ":         categoryMetric,
+		"max in recovery < 2x baseline": categoryRelativeMetric,
+		"max in recovery <":             categoryMetric,
 	} {
 		j, p := newTwoPhaseJudgement(t, text, nil)
 		j.rec.checker = registerChecker{}
-		e, subject := j.evaluate(p)
-		checkSame(t, text, subject, want)
+		e, category := j.evaluate(p)
+		checkSame(t, text, category, want)
 		checkSame(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
 	}
 }
 
-func TestExpectationOnHistoryUsesCheckOfWorkload(t *testing.T) {
+func TestConsistencyExpectationUsesTheWorkloadsCheck(t *testing.T) {
 	const durable = "no acknowledged write is lost"
 	for _, tt := range []struct {
 		workload, text string
@@ -56,7 +56,7 @@ func TestExpectationOnHistoryUsesCheckOfWorkload(t *testing.T) {
 }
 
 // A violation still fails its expectation in an interrupted run.
-func TestOnlyFailedCheckCommandIsExcusedByInterruptedRun(t *testing.T) {
+func TestInterruptMakesAFailedCheckCommandInconclusive(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		check      run.Verdict
@@ -80,7 +80,7 @@ func TestOnlyFailedCheckCommandIsExcusedByInterruptedRun(t *testing.T) {
 }
 
 // A slow host can only raise the value, so a value below the limit needs no correction for disturbances.
-func TestTelemetryBelowItsLimitIsEvaluatedWithoutCorrection(t *testing.T) {
+func TestTelemetryIsCorrectedOnlyAboveItsLimit(t *testing.T) {
 	var samples []run.Sample
 	for at := s / 2; at < 20*s; at += s {
 		values := map[string]float64{run.ReplicationLag: 5}
@@ -102,7 +102,7 @@ func TestTelemetryBelowItsLimitIsEvaluatedWithoutCorrection(t *testing.T) {
 }
 
 // An action's recovery time is computed only if an expectation needs it.
-func TestActionsArePeriodsWhoseRecoveryTimeIsComputedOnlyIfExpected(t *testing.T) {
+func TestExpectationCanReferToAnAction(t *testing.T) {
 	for text, wantComputed := range map[string]bool{"time_to_recover(a1) < 1s": true, "errors = 0": false} {
 		j, _ := newTwoPhaseJudgement(t, text, func(o *history.Op) {
 			if o.Due >= 11*s && o.Due < 14*s {
@@ -127,5 +127,5 @@ func TestCatchUpTimeIsMeasuredFromTelemetry(t *testing.T) {
 	j := &judgement{rec: &record{fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10))}, res: &run.Result{}}
 	var source metric.Source
 	j.addTelemetryAndEntries(&source)
-	checkSame(t, "reading", source.CatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpAfter("n1", s))
+	checkSame(t, "reading", source.CatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", s))
 }

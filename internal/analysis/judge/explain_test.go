@@ -12,7 +12,7 @@ import (
 
 func TestConflictContextListsFaultsAndLeadersDuringItsOperations(t *testing.T) {
 	op := func(id int64, outcome history.Outcome, call, ret int64) history.Op {
-		o := punctualOp(history.Put, outcome, call, ret)
+		o := opSentWhenDue(history.Put, outcome, call, ret)
 		o.ID = id
 		return o
 	}
@@ -75,7 +75,7 @@ func newSplitBrain() (*record, *checker.Conflict) {
 }
 
 // A conflict is a split brain only if the old leader acknowledges a write after the new leader has acknowledged one.
-func TestConflictIsSplitBrainOnlyIfOldLeaderAcknowledgesAfterNewOne(t *testing.T) {
+func TestSplitBrainDetection(t *testing.T) {
 	type conflict = checker.Conflict
 	for _, tt := range []struct {
 		name string
@@ -118,7 +118,7 @@ func TestConflictIsSplitBrainOnlyIfOldLeaderAcknowledgesAfterNewOne(t *testing.T
 	}
 }
 
-func TestSplitBrainIsNamedAfterKeyInBothTexts(t *testing.T) {
+func TestSplitBrainAppearsInLongAndShortMessages(t *testing.T) {
 	const prefix = "k: two leaders acknowledged writes at the same time: "
 	for brief, want := range map[string]string{"": "", "k: short": prefix + "short"} {
 		rec, c := newSplitBrain()

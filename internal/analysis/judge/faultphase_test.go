@@ -9,7 +9,7 @@ import (
 )
 
 // A restart has no planned duration, so the plan has no fault phase for it.
-func TestRestartFaultWithoutPlannedDurationIsNotCountedInBaselinePhase(t *testing.T) {
+func TestRestartTimeIsExcludedFromTheBaseline(t *testing.T) {
 	// seconds returns consecutive baseline, fault and recovery phases that end at the given seconds. Empty phases are
 	// omitted.
 	seconds := func(ends ...int64) (out []run.Phase) {

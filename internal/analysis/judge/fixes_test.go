@@ -85,7 +85,7 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 	}
 }
 
-func TestMetricCountsAsDegradedFromItsThresholdOn(t *testing.T) {
+func TestThresholdsForADegradedMetric(t *testing.T) {
 	pace := func(p50, p99 int64, throughput float64, n int64) *run.Pace {
 		return &run.Pace{P50: p50, P99: p99, Throughput: throughput, N: n}
 	}
@@ -136,7 +136,7 @@ func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
 }
 
 // With several fixes, the neighbouring fixes limit the periods.
-func TestFixEffectComparesPeriodsBetweenNeighbouringFixes(t *testing.T) {
+func TestPeriodsBeforeAndAfterAFix(t *testing.T) {
 	var ops []history.Op
 	for due := int64(0); due < 20*s; due += 40 * ms {
 		ops = append(ops, ackedPut(due, due, due+ms+due/1000)) // latency grows, so that no two periods are alike
@@ -205,7 +205,7 @@ func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
 }
 
 // The load must fall by at least half of the requested reduction.
-func TestLoadReductionIsVerifiedIfLoadFellAtLeastHalfAsFarAsRequested(t *testing.T) {
+func TestLoadReductionIsVerifiedFromTheHistory(t *testing.T) {
 	scheduled := func(percent float64, bit run.Bit) run.Fix {
 		why := fmt.Sprintf("%.0f %% of the full load was scheduled", percent)
 		return run.Fix{TookHold: bit, Why: why, Measured: map[string]any{"percent": percent}}
@@ -241,7 +241,7 @@ func TestLoadReductionIsVerifiedIfLoadFellAtLeastHalfAsFarAsRequested(t *testing
 	}
 }
 
-func TestCountsOfPeriodIncludeItsStartButNotItsEnd(t *testing.T) {
+func TestOperationsAreCountedInHalfOpenPeriods(t *testing.T) {
 	for call, want := range map[int64]int{9: 0, 10: 1, 19: 1, 20: 0} {
 		rec := newBareRecord(t, ackedPut(call, call, 30))
 		checkSame(t, fmt.Sprint("operations due at ", call), rec.countDue(10, 20), want)
@@ -253,7 +253,7 @@ func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
 	for outcome, want := range map[history.Outcome]int{history.OK: 2, history.Fail: 2, history.Unknown: 1} {
 		next := ackedPut(3, 3, 4)
 		next.Client = 1
-		rec := newBareRecord(t, punctualOp(history.Put, outcome, 1, 2), next)
+		rec := newBareRecord(t, opSentWhenDue(history.Put, outcome, 1, 2), next)
 		checkSame(t, string(outcome), rec.countActiveClients(0, 10), want)
 	}
 }

@@ -141,7 +141,7 @@ func emptiesDisk(e run.Event) bool {
 // isWipeBeforeLoad reports whether t precedes the first request, and all nodes exited and lost their data before that
 // request. The load then runs against a new cluster, to which all guarantees apply.
 func (rec *record) isWipeBeforeLoad(t int64) bool {
-	first := rec.firstOp()
+	first := rec.firstMeasuredOp()
 	warmsUp := func(p plan.Phase) bool { return !isJudgedPhase(p.Name) && p.End > p.Start }
 	if first == nil || t >= first.Due || rec.plan.Load.Preload || slices.ContainsFunc(rec.plan.Phases, warmsUp) {
 		return false

@@ -17,7 +17,7 @@ func failedRangeLine(at int) string {
 }
 
 // The first operation that belongs to only one workload decides the model.
-func TestHistoryFileTakesModelFromFirstOperationThatOnlyOneWorkloadHas(t *testing.T) {
+func TestDataModelIsInferredFromTheOperations(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		selected    historyformat.Model
@@ -44,7 +44,7 @@ func TestHistoryFileTakesModelFromFirstOperationThatOnlyOneWorkloadHas(t *testin
 }
 
 // The file's last line is in order and has no revision, which must not disable the check.
-func TestRevisionsOfUnsortedFileAreCheckedWhateverItsLastLinesAre(t *testing.T) {
+func TestRevisionsAreCheckedInAnUnsortedFile(t *testing.T) {
 	put := func(at, revision int) string {
 		return opLine(at, "put", fmt.Sprintf(`"value":"v%d","data":{"reply":{"revision":%d}}`, at, revision))
 	}
@@ -55,7 +55,7 @@ func TestRevisionsOfUnsortedFileAreCheckedWhateverItsLastLinesAre(t *testing.T) 
 	}
 }
 
-func TestRangeReadOfUnsortedFileIsChecked(t *testing.T) {
+func TestStaleRangeReadIsFoundInAnUnsortedFile(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1","data":{"reply":{"revision":5}}`)
 	stale := opLine(2, "range", `"data":{"request":{"end":"l"},"reply":{"revision":4}}`)
 	c := mustCheckHistory(t, stale+put, historyformat.Options{}, Assumptions{})
@@ -63,7 +63,7 @@ func TestRangeReadOfUnsortedFileIsChecked(t *testing.T) {
 }
 
 // Range reads are stored apart from the other operations, but their lines must still be counted.
-func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
+func TestErrorLineNumberAccountsForRangeReads(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
 	file := put + failedRangeLine(2) + put + failedRangeLine(4) + failedRangeLine(5)
 	for _, model := range []historyformat.Model{historyformat.KV, historyformat.Watch} {
@@ -75,7 +75,7 @@ func TestErrorInHistoryFileNamesLineDespiteRangeReads(t *testing.T) {
 }
 
 // The same history passes if the model is inferred instead of selected by the user.
-func TestWatchHistoryNeedsEventsOnlyIfUserSelectsItsModel(t *testing.T) {
+func TestSelectedWatchModelIsInconclusiveWithoutEvents(t *testing.T) {
 	file := opLine(1, "txn", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":2}}`) + failedRangeLine(3)
 	for model, want := range map[historyformat.Model]run.Verdict{"": run.Pass, historyformat.Watch: run.Inconclusive} {
@@ -86,7 +86,7 @@ func TestWatchHistoryNeedsEventsOnlyIfUserSelectsItsModel(t *testing.T) {
 	}
 }
 
-func TestConsistencyHasVerdictAndReasonOfWorstCheck(t *testing.T) {
+func TestWorstCheckDecidesTheConsistencyVerdict(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		check   run.Check
@@ -112,7 +112,7 @@ func TestConsistencyHasVerdictAndReasonOfWorstCheck(t *testing.T) {
 	}
 }
 
-func TestWorkloadHistoryIsNotJudgedIfOperationsWereNotKept(t *testing.T) {
+func TestCheckFailsIfTheTemporaryFileLostOperations(t *testing.T) {
 	f := newHistoryFile(checker.NewKeyValue(), historyformat.Lease, Assumptions{})
 	defer f.kv.Close()
 	f.numOps = 1 // an operation was read, but the checker does not hold it

@@ -14,7 +14,7 @@ import (
 )
 
 // A history with too few operations is inconclusive.
-func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *testing.T) {
+func TestCheckHistoryDetectsTheWorkload(t *testing.T) {
 	line := func(ms int, kind, key, rest string) string {
 		return fmt.Sprintf(`{"op":%d,"client":0,"key":%q,"kind":%q,"outcome":"ok","due_ns":0,"call_ns":%[1]d000000,`+
 			`"return_ns":%[1]d000001,"node":"n1",%[4]s}`+"\n", ms, key, kind, rest)
@@ -55,7 +55,7 @@ func TestHistoryCheckDetectsWorkloadAndIsInconclusiveWithTooFewOperations(t *tes
 }
 
 // The test also verifies that [expect.ChecksOf] lists every check.
-func TestEveryCheckIsKnownToExpectationParserAndDoesNotPassOnEmptyHistory(t *testing.T) {
+func TestNoCheckPassesOnAnEmptyHistory(t *testing.T) {
 	p := &plan.Plan{Load: plan.Load{Settings: map[string]string{"watchers": "1"}}}
 	for workload, open := range Checkers {
 		checks, err := runChecksAndClose(t.Context(), open(CheckerInput{Plan: p, Manifest: &run.Manifest{}}))
@@ -90,7 +90,7 @@ func mustCheckHistory(t *testing.T, file string, format historyformat.Options, a
 	return c
 }
 
-func TestViolationHasWeakerLevelsOnlyIfHistoryHasTimes(t *testing.T) {
+func TestWeakerConsistencyLevelsNeedTimestamps(t *testing.T) {
 	type summary struct {
 		Format, Model            string
 		Untimed, UntimedConflict bool
@@ -115,7 +115,7 @@ func TestViolationHasWeakerLevelsOnlyIfHistoryHasTimes(t *testing.T) {
 }
 
 // The result counts range reads and reads of nil, and does not report weaker consistency levels.
-func TestLinearizableHistoryCountsRangeAndNilReadsAndHasNoWeakerLevels(t *testing.T) {
+func TestResultOfALinearizableHistory(t *testing.T) {
 	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "get", `"result":"v1"`) + failedRangeLine(3)
 	c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
 	checkSame(t, "operations", c.Ops, 3)
@@ -126,7 +126,7 @@ func TestLinearizableHistoryCountsRangeAndNilReadsAndHasNoWeakerLevels(t *testin
 }
 
 // The hint applies only to a register history from another tool, and only if its initial value is unknown.
-func TestInitFlagIsSuggestedOnlyForUnwrittenValueOfForeignRegister(t *testing.T) {
+func TestUnwrittenValueSuggestsTheInitFlag(t *testing.T) {
 	unwritten := ednOp(0, "write", "1", "1") + ednOp(0, "read", "nil", "7")
 	stale := ednOp(0, "write", "1", "1") + ednOp(0, "write", "2", "2") + ednOp(0, "read", "nil", "1")
 	list := ednOp(0, "append", "1", "1") + ednOp(0, "read", "nil", "[1 7]")
@@ -148,7 +148,7 @@ func TestInitFlagIsSuggestedOnlyForUnwrittenValueOfForeignRegister(t *testing.T)
 	}
 }
 
-func TestConflictOfMutexHistorySpeaksOfLock(t *testing.T) {
+func TestMutexViolationMentionsTheLock(t *testing.T) {
 	file := ednOp(0, "acquire", "nil", "nil") + ednOp(0, "acquire", "nil", "nil")
 	text := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).Violations[0].Text
 	if !strings.Contains(text, "the lock") {
@@ -156,7 +156,7 @@ func TestConflictOfMutexHistorySpeaksOfLock(t *testing.T) {
 	}
 }
 
-func TestOverdraftViolatesBankHistoryUnlessAssumed(t *testing.T) {
+func TestNegativeBalanceIsAViolationByDefault(t *testing.T) {
 	file := ednOp(0, "read", "nil", "{0 5 1 5}") + ednOp(0, "read", "nil", "{0 -1 1 11}")
 	format := historyformat.Options{Model: historyformat.Bank}
 	checkSame(t, "by default", ConsistencyVerdict(mustCheckHistory(t, file, format, Assumptions{})), run.Violation)

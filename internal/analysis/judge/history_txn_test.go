@@ -68,7 +68,7 @@ func TestTransactionsCannotBeMixedWithOtherOperations(t *testing.T) {
 	}
 }
 
-func TestIsolationFlagIsRejectedForHistoryOfOtherOperations(t *testing.T) {
+func TestIsolationFlagRequiresTransactions(t *testing.T) {
 	own := &historyformat.DedicatedCheck{}
 	for _, tt := range []struct {
 		name      string
@@ -87,7 +87,7 @@ func TestIsolationFlagIsRejectedForHistoryOfOtherOperations(t *testing.T) {
 	}
 }
 
-func TestDedicatedCheckSuggestsFlagThatMayHelp(t *testing.T) {
+func TestBankCheckSuggestsHelpfulFlags(t *testing.T) {
 	violated := func(label string) checker.Finding {
 		return checker.Finding{Verdict: checker.Illegal, Why: "why", Conflicts: []checker.Conflict{{Label: label}}}
 	}
@@ -123,7 +123,7 @@ func TestDedicatedCheckSuggestsFlagThatMayHelp(t *testing.T) {
 }
 
 // The history in this test comes with its own checker.
-func TestInvalidOperationOfDedicatedCheckIsReportedWithItsLine(t *testing.T) {
+func TestInvalidOperationIsReportedWithItsLine(t *testing.T) {
 	findings := func(context.Context) ([]checker.Finding, error) {
 		return nil, &checker.InvalidError{Index: 1, Why: "no steps"}
 	}

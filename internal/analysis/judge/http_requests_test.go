@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRequestKeptFailingIfStreakIsLongEnoughInCountAndTime(t *testing.T) {
+func TestThresholdsForARequestThatKeepsFailing(t *testing.T) {
 	const long = int64(loadResumeTimeout) / 2
 	for _, tt := range []struct {
 		name           string
@@ -37,11 +37,11 @@ func newShopRecord(t *testing.T, ops ...history.Op) *record {
 }
 
 func servedRequest(kind history.Kind, at int64) history.Op {
-	return punctualOp(kind, history.OK, at, at+ms)
+	return opSentWhenDue(kind, history.OK, at, at+ms)
 }
 
 func failedPayment(at int64) history.Op {
-	o := punctualOp("pay", history.Fail, at, at+ms)
+	o := opSentWhenDue("pay", history.Fail, at, at+ms)
 	o.Error = "pay: HTTP 500"
 	return o
 }
@@ -78,7 +78,7 @@ func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
 }
 
 // It is enough that one kind of request never succeeds, or keeps failing until the end.
-func TestHTTPLoadIsStalledIfOneRequestNeverSucceedsOrKeepsFailing(t *testing.T) {
+func TestFailingRequestStallsAnHTTPLoad(t *testing.T) {
 	stalled := func(start int64, why string) run.Progress {
 		return run.Progress{Verdict: progressStalled, Start: start, End: 20 * s, Why: why}
 	}

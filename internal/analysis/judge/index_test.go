@@ -21,7 +21,7 @@ func TestIndexOrdersEventsByTimeAndIsBuiltOnce(t *testing.T) {
 }
 
 // A fault counts as active from faultTimeSlackNanos before its start event until the same time after its end event.
-func TestFaultIsActiveOnItsNodesFromShortlyBeforeUntilShortlyAfterItsEvents(t *testing.T) {
+func TestFaultActivityByNodeAndTime(t *testing.T) {
 	const slack = faultTimeSlackNanos
 	rec := &record{events: []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "long", Nodes: []string{"n1>n2"}},

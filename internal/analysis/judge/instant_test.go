@@ -29,7 +29,7 @@ func TestNextOperationCountsAsOverlappingInstantaneousFault(t *testing.T) {
 }
 
 // That operation counts as answered only if it succeeded.
-func TestInstantaneousFaultTakesOutcomeOfNextOperation(t *testing.T) {
+func TestInstantFaultOverlapsTheNextOperation(t *testing.T) {
 	for _, tt := range []struct {
 		name                      string
 		provider                  string
@@ -38,7 +38,7 @@ func TestInstantaneousFaultTakesOutcomeOfNextOperation(t *testing.T) {
 		wantOverlap, wantAnswered int
 	}{
 		{"a success at the fault's end", "wire", 0, ackedPut(5, 5, 6), 1, 1},
-		{"a failure", "wire", 0, punctualOp(history.Put, history.Fail, 6, 7), 1, 0},
+		{"a failure", "wire", 0, opSentWhenDue(history.Put, history.Fail, 6, 7), 1, 0},
 		{"only an earlier operation", "wire", 0, ackedPut(4, 4, 6), 0, 0},
 		{"operations were in flight", "wire", 3, ackedPut(6, 6, 7), 3, 0},
 		{"the fault was never injected", "", 0, ackedPut(6, 6, 7), 0, 0},
@@ -49,7 +49,7 @@ func TestInstantaneousFaultTakesOutcomeOfNextOperation(t *testing.T) {
 	}
 }
 
-func TestLastingFaultDoesNotOverlapNextOperation(t *testing.T) {
+func TestFaultWithADurationDoesNotOverlapLaterOperations(t *testing.T) {
 	faults := []run.Fault{{Kind: "net.delay", Provider: "wire", End: 5}}
 	newBareRecord(t, ackedPut(6, 6, 7)).countInstantFaultOverlaps(faults)
 	checkSame(t, "overlap", faults[0].Overlap, 0)

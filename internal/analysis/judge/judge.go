@@ -65,9 +65,9 @@ type record struct {
 
 	// dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
 	// They have only estimated times and a failed outcome.
-	dropped        *history.Table
-	assumeServedIn []span     // periods whose operations count as having succeeded instantly
-	unsentMode     unsentMode // how operations that were never sent are counted
+	dropped            *history.Table
+	assumeSuccessSpans []span     // periods whose operations count as having succeeded instantly
+	unsentMode         unsentMode // how operations that were never sent are counted
 }
 
 // Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error

@@ -42,7 +42,7 @@ func TestRunInWhichBrownoutCrashedIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestHistoryMustBeCompleteOnlyIfRunEndedNormally(t *testing.T) {
+func TestIncompleteHistoryIsAcceptedOnlyFromAnAbortedRun(t *testing.T) {
 	ended := []run.Event{{Type: run.RunEnded}}
 	for _, tt := range []struct {
 		name     string
@@ -61,7 +61,7 @@ func TestHistoryMustBeCompleteOnlyIfRunEndedNormally(t *testing.T) {
 }
 
 // The manifest of an older run has no settings, so those of the scenario are used.
-func TestTargetHasManifestsSettingsOrElseScenarios(t *testing.T) {
+func TestTargetSettingsComeFromTheManifest(t *testing.T) {
 	rec := &record{}
 	rec.plan.Target.Kind = "etcd"
 	rec.plan.Target.Nodes = 3

@@ -54,12 +54,12 @@ func (rec *record) withRecoveryTimes(entries []run.LoadEntry, phases []run.Phase
 		return nil
 	}
 	entries = slices.Clone(entries)
-	var ended []recoveryTimeTarget
+	var ended []pendingRecoveryTime
 	for i := range entries {
 		e := &entries[i]
 		e.Recovery = -1
 		if e.End > e.Start {
-			ended = append(ended, recoveryTimeTarget{e.End, &e.Recovery})
+			ended = append(ended, pendingRecoveryTime{e.End, &e.Recovery})
 		}
 	}
 	rec.setRecoveryTimes(ended, phases)

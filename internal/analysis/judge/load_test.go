@@ -18,11 +18,11 @@ const starvationMessage = "the CPUs were saturated for 4s from 0s to 4s: brownou
 // newStarvedRecord returns a run of 4 s in which the testbed saturated the CPUs and the only operation timed out.
 func newStarvedRecord() *record {
 	rec := recordEndingAt(4*s, timedOutPutsAt(s)...)
-	rec.testbed.hostPhases = hostPhaseOfParts("baseline", saturatedHostPart(0, 4*s))
+	rec.testbed.hostPhases = hostPhaseWithIntervals("baseline", saturatedCPUInterval(0, 4*s))
 	return rec
 }
 
-func TestLoadIsStarvedIfGeneratorWasLateOrDroppedOperations(t *testing.T) {
+func TestLateOrDroppedOperationsMarkTheLoadAsStarved(t *testing.T) {
 	late := func(p99 int64) run.LoadData { return run.LoadData{Lateness: run.Lateness{P99: p99, N: 1}} }
 	withStallTimes := func(l run.LoadData) run.LoadData {
 		l.MinStallNS = ms
@@ -90,7 +90,7 @@ func TestLatenessIsEstimatedFromBaselineIfGeneratorDidNotReport(t *testing.T) {
 	checkWholeValue(t, "without a baseline", rec.assessLoad(nil), run.Load{Verdict: loadOK})
 }
 
-func TestLoadThatWaitedForClientsSaysSo(t *testing.T) {
+func TestLoadResultReportsWaitingForClients(t *testing.T) {
 	queued := ackedPutOp(0, 4*s)
 	queued.Call = 3 * s
 	rec := recordEndingAt(4*s, queued)
@@ -103,7 +103,7 @@ func TestLoadThatWaitedForClientsSaysSo(t *testing.T) {
 }
 
 // The result marks the load as starved and the host as noisy.
-func TestSaturatedBaselineStarvesLoadAndMakesHostNoisy(t *testing.T) {
+func TestCPUSaturationInTheBaselineIsReported(t *testing.T) {
 	const why = starvationMessage + "the baseline's operations timed out"
 	phases := []run.Phase{phaseBetween("baseline", 0, 4*s)}
 	checkWholeValue(t, "load", newStarvedRecord().assessLoad(phases),
@@ -115,7 +115,7 @@ func TestSaturatedBaselineStarvesLoadAndMakesHostNoisy(t *testing.T) {
 }
 
 // A stall counts only if it made the limit harder to meet.
-func TestDiskStallExcusesOnlyComparisonsThatItMadeHarder(t *testing.T) {
+func TestHostDiskStallMayExplainAMissedLimit(t *testing.T) {
 	const slowRecovery = "p99(put) in recovery < 20ms"
 	excuse := finding{
 		run.HostBusy,
@@ -160,7 +160,7 @@ func TestDiskStallExcusesOnlyComparisonsThatItMadeHarder(t *testing.T) {
 	}
 }
 
-func TestSlowPhaseMattersOnlyIfComparisonDependsOnIt(t *testing.T) {
+func TestSlowPhaseIsIrrelevantToUnrelatedLimits(t *testing.T) {
 	for _, tt := range []struct {
 		text, phase string
 		harder      bool
@@ -182,7 +182,7 @@ func TestSlowPhaseMattersOnlyIfComparisonDependsOnIt(t *testing.T) {
 }
 
 // The phase must affect the verdict, and no planned fault may be able to slow the host in it.
-func TestHostIsBlamedOnlyInJudgedPhasesThatNoFaultCanSlow(t *testing.T) {
+func TestPhasesInWhichTheHostCanBeBlamed(t *testing.T) {
 	for _, tt := range []struct {
 		phase, fault string
 		want         bool
@@ -246,7 +246,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 	}
 }
 
-func TestStarvationAroundUnverifiedFaultStarvesLoad(t *testing.T) {
+func TestCPUSaturationExplainsAnUnverifiedFault(t *testing.T) {
 	const why = starvationMessage + "the operations around f1 timed out"
 	faults := []run.Fault{{ID: "f1", Start: s, End: 3 * s, Bit: run.EffectAbsent}}
 	res := run.Result{Faults: faults, Load: run.Load{Verdict: loadOK}}

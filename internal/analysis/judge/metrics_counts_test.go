@@ -40,7 +40,7 @@ func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
 }
 
 // Latency counts from the due time, and service time from the call.
-func TestLatencyCountsFromDueTimeOrCall(t *testing.T) {
+func TestLatencyAndServiceTimeHaveDifferentStarts(t *testing.T) {
 	resent := history.Op{
 		Kind: history.Put, Outcome: history.OK, Due: 10, Call: 30, Return: 100,
 		Resent: &history.Resent{Sends: 2, FirstAnswer: 35},
@@ -68,7 +68,7 @@ func TestLatencyCountsFromDueTimeOrCall(t *testing.T) {
 	}
 }
 
-func TestOutcomesAreCountedWithLateAndQueuedOperations(t *testing.T) {
+func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
 	// The timeout is 1 s.
 	queued := ackedPutOp(0, 2*s)
 	queued.Call = 2*s - ms
@@ -117,7 +117,7 @@ func TestOutcomesAreCountedWithLateAndQueuedOperations(t *testing.T) {
 }
 
 // A dropped operation has no kind, so it does not count as an error of puts.
-func TestDroppedOperationsAreErrorsOnlyOfAllKinds(t *testing.T) {
+func TestDroppedOperationsCountOnlyInTheTotal(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
 	rec.dropped.Add(&history.Op{Outcome: history.Fail})
 	period := []metric.Span{{End: s}}
@@ -153,7 +153,7 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 }
 
 // A new leader or a new term counts, once the load has started. The first election does not.
-func TestLeaderChangeIsNewNodeOrTermAfterLoadStarted(t *testing.T) {
+func TestWhichEventsCountAsLeaderChanges(t *testing.T) {
 	type events = []leaderEvent
 	first := leaderEvent{at: -s, node: "n1", term: 1}
 	several := func(at int64, nodes ...string) leaderEvent {
@@ -198,7 +198,7 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 }
 
 // If the tool prints interval summaries, only those that lie wholly within the period count.
-func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
+func TestMetricsDependOnTheLoadToolsOutput(t *testing.T) {
 	type outcome struct {
 		interval, completed int64
 		latencies           []int64
@@ -231,7 +231,7 @@ func TestMetricSourceUsesWholeSummariesOnlyForToolThatPrintsThem(t *testing.T) {
 	}
 }
 
-func TestMetricSourceHasRecoveryAndMarksFaultsOfFailedStore(t *testing.T) {
+func TestMetricSourceReportsAFailedRecovery(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired, Fault: "f1"})
 	rec.testbed.storeFailure = &run.FailureData{}

@@ -12,7 +12,7 @@ func hostCPUInPhase(phase string, otherPrograms, stolen float64) hostPhaseData {
 	return hostPhaseData{phase, run.HostData{ForeignCPU: &otherPrograms, StolenCPU: &stolen}}
 }
 
-func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
+func TestHostNoiseComesFromTheWorstPhase(t *testing.T) {
 	type host = []hostPhaseData
 	phases := []run.Phase{phaseBetween("baseline", 0, 4*s), phaseBetween("fault", 4*s, 8*s)}
 	inFault := func(metric string, share, limit float64) *run.NoiseCause {
@@ -20,7 +20,7 @@ func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
 	}
 	testbedUses := func(share float64) host {
 		use := run.CPUUse{Testbed: share, Idle: 0.5}
-		return hostPhaseOfParts("fault", run.HostCPUInterval{TimeRange: run.TimeRange{End: s}, Use: &use})
+		return hostPhaseWithIntervals("fault", run.HostCPUInterval{TimeRange: run.TimeRange{End: s}, Use: &use})
 	}
 	disk := func(phase string, p50, slowest int64, stalled, pressure float64) hostPhaseData {
 		return hostPhaseData{phase, run.HostData{
@@ -91,7 +91,7 @@ func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
 			want: run.Noise{Noise: hostQuiet, FsyncP50: ms, FsyncMax: 9 * ms, DiskStalled: 0.25, CPUPressure: 0.5},
 		},
 		{
-			name: "a CPU quota", host: hostPhaseOfParts("fault", throttledHostPart(0, 8*s, 0.25)),
+			name: "a CPU quota", host: hostPhaseWithIntervals("fault", throttledCPUInterval(0, 8*s, 0.25)),
 			want: run.Noise{
 				Noise: hostNoisy, Throttled: 0.25,
 				Cause: &run.NoiseCause{
@@ -109,7 +109,7 @@ func TestHostIsJudgedByWorstPhaseOfEachMeasurement(t *testing.T) {
 }
 
 // Only the phases that affect the verdict need measurements.
-func TestHostIsUnknownIfJudgedPhaseWasNotMeasured(t *testing.T) {
+func TestHostNoiseIsUnknownIfNotMeasured(t *testing.T) {
 	fault := phaseBetween("fault", 4*s, 8*s)
 	quiet := run.Noise{Noise: hostQuiet}
 	unknown := run.Noise{
@@ -144,7 +144,7 @@ func TestNoisyHostNamesExpectationThatNoiseMayHaveChanged(t *testing.T) {
 	})
 }
 
-func TestBusyHostExcusesMissedExpectationAboveLowerLimit(t *testing.T) {
+func TestThresholdsForBlamingAMissedLimitOnTheHost(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		host  hostPhaseData
@@ -182,28 +182,28 @@ func TestCPUContentionIsMeanOverPeriod(t *testing.T) {
 		why       string
 		contended bool
 	}{
-		{"not measured in the period", parts{contendedHostPart(4*s, 5*s, 1, 1)}, "", false},
+		{"not measured in the period", parts{contendedCPUInterval(4*s, 5*s, 1, 1)}, "", false},
 		{
 			"other programs in a quarter of the period",
-			parts{contendedHostPart(0, s, 1, 1), contendedHostPart(s, 9*s, 0, 0)},
+			parts{contendedCPUInterval(0, s, 1, 1), contendedCPUInterval(s, 9*s, 0, 0)},
 			"other programs used 25 % of the host's CPU time from 0s to 4s (more than 15 %)", true,
 		},
 		{
 			"other programs at the limit, and CPU steal",
-			parts{contendedHostPart(0, s, 0.15, 0.5)},
+			parts{contendedCPUInterval(0, s, 0.15, 0.5)},
 			"CPU steal was 50 % of the demanded CPU time from 0s to 4s (more than 15 %)", true,
 		},
-		{"CPU steal at the limit", parts{contendedHostPart(0, s, 0, 0.15)}, "", false},
-		{"CPU steal during the fault", parts{contendedHostPart(3*s, 4*s, 0, 0.5)}, "", false},
+		{"CPU steal at the limit", parts{contendedCPUInterval(0, s, 0, 0.15)}, "", false},
+		{"CPU steal during the fault", parts{contendedCPUInterval(3*s, 4*s, 0, 0.5)}, "", false},
 		{
 			"a CPU quota",
-			parts{throttledHostPart(0, 4*s, 0.25)},
+			parts{throttledCPUInterval(0, 4*s, 0.25)},
 			"a quota of 1 CPU throttled brownout for 1s from 0s to 4s (25 % of the time)", true,
 		},
 	} {
 		rec := &record{events: []run.Event{{T: 3 * s, Type: run.FaultFired, Fault: "f1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.limit"}}
-		rec.testbed.hostPhases = hostPhaseOfParts("fault", tt.parts...)
+		rec.testbed.hostPhases = hostPhaseWithIntervals("fault", tt.parts...)
 		n, contended := rec.measureCPUContention([]span{{0, 4 * s}})
 		if contended != tt.contended || (contended && n.why != tt.why) {
 			t.Errorf("%s: contended = %v: %s; want %v: %s", tt.name, contended, n.why, tt.contended, tt.why)
@@ -212,7 +212,7 @@ func TestCPUContentionIsMeanOverPeriod(t *testing.T) {
 }
 
 func TestNoCPUContentionIsMeasuredInEmptyPeriod(t *testing.T) {
-	rec := &record{testbed: testbedEvents{hostPhases: hostPhaseOfParts("fault", contendedHostPart(0, s, 1, 1))}}
+	rec := &record{testbed: testbedEvents{hostPhases: hostPhaseWithIntervals("fault", contendedCPUInterval(0, s, 1, 1))}}
 	if n, contended := rec.measureCPUContention(nil); contended || n != (noiseMeasurement{}) {
 		t.Errorf("contended = %v: %+v", contended, n)
 	}

@@ -90,13 +90,13 @@ func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
 	} {
 		rec := &record{plan: plan.Plan{Target: tt.target}}
 		rec.manifest.Host.FileLimit = tt.limit
-		(&judgement{rec: rec, res: &tt.res}).excuseFileLimit()
+		(&judgement{rec: rec, res: &tt.res}).markInconclusiveIfOutOfFiles()
 		checkWholeValue(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
 	}
 }
 
 // The progress verdict "stalled" stays as it is.
-func TestOpenFileLimitMakesOnlyHangUnknown(t *testing.T) {
+func TestOpenFileLimitTurnsAHangIntoUnknown(t *testing.T) {
 	const why = "a process ran out of open files under the host's limit of 1024"
 	for verdict, want := range map[string]run.Progress{
 		progressHang:    {Verdict: verdictUnknown, Why: "no writes; but " + why},
@@ -108,7 +108,7 @@ func TestOpenFileLimitMakesOnlyHangUnknown(t *testing.T) {
 			Verdict: run.Fail, Reason: run.NodeEnded, HiddenReason: run.ExpectationMissed, Why: "too many open files",
 			Progress: run.Progress{Verdict: verdict, Why: "no writes"},
 		}
-		(&judgement{rec: rec, res: &res}).excuseFileLimit()
+		(&judgement{rec: rec, res: &res}).markInconclusiveIfOutOfFiles()
 		checkWholeValue(t, verdict, res, run.Result{
 			Verdict: run.Inconclusive, ExitCode: run.Inconclusive.ExitCode(), Reason: run.FileLimit,
 			Why: why + ", which may explain this: too many open files", Progress: want,

@@ -43,7 +43,7 @@ func TestEachTimelineEntryThatStartedHasOnePeriod(t *testing.T) {
 }
 
 // The planned time counts from the end of the baseline.
-func TestFaultShowsItsSelectorAndPlannedTimeAfterBaseline(t *testing.T) {
+func TestFaultResultHasItsSelectorAndPlannedTime(t *testing.T) {
 	const start = 7 * time.Second
 	warmup := plan.Phase{Name: "warmup", End: time.Second}
 	all := []plan.Phase{warmup, {Name: "baseline", End: 5 * time.Second}, {Name: "fault", End: 9 * time.Second}}

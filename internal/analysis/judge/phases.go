@@ -270,7 +270,7 @@ func findPhase(phases []run.Phase, name string) (run.Phase, bool) {
 // faultResults returns the outcome of each planned fault, in the plan's order.
 func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 	out := make([]run.Fault, 0, len(rec.plan.Faults))
-	var ended []recoveryTimeTarget
+	var ended []pendingRecoveryTime
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
 			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOrEmpty(p.Params), Measured: map[string]any{},
@@ -289,7 +289,7 @@ func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 		out = append(out, f)
 		if fired && healed {
 			// The pointer stays valid, because out was allocated with its final capacity.
-			ended = append(ended, recoveryTimeTarget{f.End, &out[len(out)-1].Recovery})
+			ended = append(ended, pendingRecoveryTime{f.End, &out[len(out)-1].Recovery})
 		}
 	}
 	rec.setRecoveryTimes(ended, phases)

@@ -71,7 +71,7 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 }
 
 // The phase covers the time in which the recovery phase waited for a fault or an action.
-func TestFaultPhaseIsInsertedIfRecoveryWaitedForFaultOrAction(t *testing.T) {
+func TestMissingFaultPhaseIsInserted(t *testing.T) {
 	warmup := phaseBetween("warmup", 0, s)
 	baseline := phaseBetween("baseline", s, 8*s)
 	recovery := phaseBetween("recovery", 8*s, 12*s)
@@ -102,7 +102,7 @@ func TestFaultPhaseIsInsertedIfRecoveryWaitedForFaultOrAction(t *testing.T) {
 }
 
 // It ends earlier if another fault, action or load entry starts first.
-func TestBaselineLastsUntilTriggerFiresOrAnotherEntryStarts(t *testing.T) {
+func TestBaselineLastsUntilTheTriggerFires(t *testing.T) {
 	splitAt := func(at int64) []run.Phase {
 		return []run.Phase{phaseBetween("baseline", s, at), phaseBetween("fault", at, 8*s)}
 	}
@@ -147,7 +147,7 @@ func TestBaselineLastsUntilTriggerFiresOrAnotherEntryStarts(t *testing.T) {
 }
 
 // Without an event that ends or delays the load, the planned end applies.
-func TestLoadEndsAsPlannedUnlessAnEventEndsOrDelaysIt(t *testing.T) {
+func TestLoadEndTimeFollowsEvents(t *testing.T) {
 	planned := []plan.Phase{{Name: "recovery", Start: 8 * time.Second, End: 12 * time.Second}}
 	for _, tt := range []struct {
 		name   string
@@ -174,7 +174,7 @@ func TestLoadEndsAsPlannedUnlessAnEventEndsOrDelaysIt(t *testing.T) {
 }
 
 // Counts and latencies use an operation's due time, and the rate uses its completion time.
-func TestNumbersCountOperationWhereItWasDueAndRateWhereItCompleted(t *testing.T) {
+func TestWhichOperationsCountInAPeriod(t *testing.T) {
 	took := func(ns int64) run.Quantiles { return run.Quantiles{P50: ns, P90: ns, P99: ns, P999: ns, Max: ns, N: 1} }
 	timed := func(ns int64, ops run.Ops) run.Ops {
 		ops.Response = took(ns)
@@ -218,7 +218,7 @@ func TestNumbersCountOperationWhereItWasDueAndRateWhereItCompleted(t *testing.T)
 	}
 }
 
-func TestIntervalSummariesGiveMeanLatencyAndNoQuantiles(t *testing.T) {
+func TestLoadToolSummariesGiveOnlyAMeanLatency(t *testing.T) {
 	var tally opTally
 	for _, latency := range []int64{2 * ms, 6 * ms} {
 		tally.add(new(onTimeOp(history.IntervalMean, history.OK, s, s+latency)), Deadline{})
@@ -226,7 +226,7 @@ func TestIntervalSummariesGiveMeanLatencyAndNoQuantiles(t *testing.T) {
 	checkWholeValue(t, "metrics of an empty interval", tally.metrics(0), run.Ops{OK: 2, Mean: 4 * ms})
 }
 
-func TestNumbersAreSplitByShard(t *testing.T) {
+func TestMetricsAreSplitByShard(t *testing.T) {
 	ops := slices.Concat(
 		opsOnKey(keyOfFirstShard, ackedPutOp(0, ms)),
 		opsOnKey(keyOfSecondShard, ackedPutOp(0, ms), ackedPutOp(ms, 2*ms)))
@@ -378,7 +378,7 @@ func TestOnlyInjectedAndHealedFaultHasRecoveryTime(t *testing.T) {
 	}
 }
 
-func TestRestartTimeIsLongestStartOfFaultsNodes(t *testing.T) {
+func TestRestartTimeComesFromTheSlowestNode(t *testing.T) {
 	started := func(node string, at int64) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
 	ready := func(node string, at int64) run.Event { return run.Event{T: at, Type: run.NodeReady, Node: node} }
 	restart := []run.Event{started("n1", 3*s), ready("n1", 4*s)}

@@ -6,9 +6,9 @@ import (
 	"brownout/internal/run"
 )
 
-// excuseHostPolicy makes a run inconclusive if an access that the host's security policy denied may explain why it did
+// markInconclusiveIfAccessDenied makes a run inconclusive if an access that the host's security policy denied may explain why it did
 // not pass. Otherwise the first denial is a warning.
-func (j *judgement) excuseHostPolicy() {
+func (j *judgement) markInconclusiveIfAccessDenied() {
 	var denials []run.Event
 	for _, e := range j.rec.events {
 		if e.Type == run.PolicyDenied {

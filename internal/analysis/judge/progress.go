@@ -110,7 +110,7 @@ func (rec *record) shardProgress(
 			continue
 		}
 		stallTime := rec.generatorStallTime(span{p.Start, p.End})
-		starved := rec.starvedWriteTime(span{p.Start, p.End})
+		starved := rec.timeWritesWereStarved(span{p.Start, p.End})
 		quota, _ := rec.measureQuotaThrottling([]span{{p.Start, p.End}}, 0)
 		starved = max(starved, int64(quota.Share*float64(gapLength)))
 		if gapLength-stallTime-starved < int64(hangThreshold) {

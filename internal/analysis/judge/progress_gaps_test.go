@@ -18,7 +18,7 @@ func writeGapOf(start, end int64, tried int) writeGapTracker {
 }
 
 // progressWithVerdict returns the tracker's longest gap, with the given verdict and message.
-func judgedGap(gap writeGapTracker, verdict, why string) run.Progress {
+func progressWithVerdict(gap writeGapTracker, verdict, why string) run.Progress {
 	p := gap.longest
 	p.Verdict = verdict
 	p.Why = why
@@ -38,7 +38,7 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 	equallyLong := writeGapOf(20*s, 25*s, 3)
 	longer := writeGapOf(30*s, 36*s, 4)
 	neverAcked := writeGapTracker{longest: run.Progress{Start: s, End: 2 * s, Tried: 1}}
-	hang := judgedGap(atThreshold, progressHang, hangMessage("no write", "5s", "10s", 3))
+	hang := progressWithVerdict(atThreshold, progressHang, hangMessage("no write", "5s", "10s", 3))
 	for _, tt := range []struct {
 		name      string
 		wholeRun  writeGapTracker
@@ -46,21 +46,21 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 		want      run.Progress
 	}{
 		{"5 s and three writes", atThreshold, gaps{atThreshold}, hang},
-		{"less than 5 s", tooShort, gaps{tooShort}, judgedGap(tooShort, verdictOK, "")},
-		{"two writes", tooFewWrites, gaps{tooFewWrites}, judgedGap(tooFewWrites, verdictOK, "")},
+		{"less than 5 s", tooShort, gaps{tooShort}, progressWithVerdict(tooShort, verdictOK, "")},
+		{"two writes", tooFewWrites, gaps{tooFewWrites}, progressWithVerdict(tooFewWrites, verdictOK, "")},
 		{"the first of equal gaps", atThreshold, gaps{atThreshold, equallyLong}, hang},
 		{
 			"the longest of several gaps", longer,
 			gaps{atThreshold, longer, equallyLong},
-			judgedGap(longer, progressHang, hangMessage("no write", "6s", "30s", 4)),
+			progressWithVerdict(longer, progressHang, hangMessage("no write", "6s", "30s", 4)),
 		},
 		{
 			"during a fault", atThreshold, nil,
-			judgedGap(atThreshold, progressStalled, "no write was acknowledged for 5s starting at 10s"),
+			progressWithVerdict(atThreshold, progressStalled, "no write was acknowledged for 5s starting at 10s"),
 		},
 		{
 			"a short run without any acknowledgement", neverAcked, nil,
-			judgedGap(neverAcked, progressStalled, "no write was acknowledged for 1s starting at 1s"),
+			progressWithVerdict(neverAcked, progressStalled, "no write was acknowledged for 1s starting at 1s"),
 		},
 	} {
 		checkWholeValue(t, tt.name, recordEndingAt(60*s).shardProgress(tt.wholeRun, tt.faultFree, "no write"), tt.want)
@@ -68,7 +68,7 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 }
 
 // The same holds for an outage that the client caused.
-func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
+func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 	gap := writeGapOf(10*s, 16*s, 6)
 	timeouts := timedOutPutsAt(10*s, 11*s, 12*s, 13*s, 14*s, 15*s)
 	failures := func(text string) (ops []history.Op) {
@@ -80,9 +80,9 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 	stallUntil := func(end int64) *run.LoadData {
 		return &run.LoadData{Stalls: []run.TimeRange{{Start: 10 * s, End: end}}}
 	}
-	hang := judgedGap(gap, progressHang, hangMessage("no write", "6s", "10s", 6))
+	hang := progressWithVerdict(gap, progressHang, hangMessage("no write", "6s", "10s", 6))
 	excused := func(excuse string) run.Progress {
-		return judgedGap(gap, verdictUnknown,
+		return progressWithVerdict(gap, verdictUnknown,
 			"no write was acknowledged for 6s starting at 10s, but "+excuse+" of that time")
 	}
 	for _, tt := range []struct {
@@ -98,49 +98,49 @@ func TestWriteGapIsNoHangIfTestbedOrClientExplainsIt(t *testing.T) {
 			want: excused("the load generator itself stalled for 2s"),
 		},
 		{
-			name: "saturated CPUs", ops: timeouts, host: saturatedHostPart(10*s, 12*s),
+			name: "saturated CPUs", ops: timeouts, host: saturatedCPUInterval(10*s, 12*s),
 			want: excused("the testbed starved the nodes of CPU time for 2s"),
 		},
 		{
-			name: "a CPU quota", ops: timeouts, host: throttledHostPart(10*s, 16*s, 0.25),
+			name: "a CPU quota", ops: timeouts, host: throttledCPUInterval(10*s, 16*s, 0.25),
 			want: excused("the testbed starved the nodes of CPU time for 1.5s"),
 		},
 		{
 			name: "a stall and equally long starvation", ops: timeouts,
-			load: stallUntil(11 * s), host: saturatedHostPart(12*s, 13*s),
+			load: stallUntil(11 * s), host: saturatedCPUInterval(12*s, 13*s),
 			want: excused("the load generator itself stalled for 1s"),
 		},
 		{
 			name: "the client crashed", ops: failures(string(history.ClientExited)),
-			want: judgedGap(gap, verdictUnknown, "the client failed on most writes from 10s to 16s"),
+			want: progressWithVerdict(gap, verdictUnknown, "the client failed on most writes from 10s to 16s"),
 		},
 		{
 			name: "the store is full", ops: failures("no space left"),
-			want: judgedGap(gap, progressStalled, "no write was acknowledged for 6s starting at 10s"),
+			want: progressWithVerdict(gap, progressStalled, "no write was acknowledged for 6s starting at 10s"),
 		},
 	} {
 		rec := recordEndingAt(60*s, tt.ops...)
 		rec.testbed.load = tt.load
-		rec.testbed.hostPhases = hostPhaseOfParts("recovery", tt.host)
+		rec.testbed.hostPhases = hostPhaseWithIntervals("recovery", tt.host)
 		checkWholeValue(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write"), tt.want)
 	}
 }
 
 // A hang takes precedence. Among the outages that the testbed explains, the first of the longest is reported.
-func TestFirstOfLongestExcusedGapsIsReportedUnlessAnotherIsHang(t *testing.T) {
+func TestWhichWriteOutageIsReported(t *testing.T) {
 	rec := recordEndingAt(60 * s)
 	rec.testbed.load = &run.LoadData{Stalls: []run.TimeRange{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
 	checkWholeValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
-		judgedGap(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
+		progressWithVerdict(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
 			"but the load generator itself stalled for 6s of that time"))
 
 	hang := writeGapOf(50*s, 55*s, 3)
 	checkWholeValue(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
-		judgedGap(hang, progressHang, hangMessage("no write", "5s", "50s", 3)))
+		progressWithVerdict(hang, progressHang, hangMessage("no write", "5s", "50s", 3)))
 }
 
-func TestWriteGapWhileBacklogDrainsIsStall(t *testing.T) {
+func TestDrainingABacklogIsNotAHang(t *testing.T) {
 	// After the gap, queued requests complete at 2/s, so the six that timed out took half of the gap.
 	ops := timedOutPutsAt(10*s, 11*s, 12*s, 13*s, 14*s, 15*s)
 	for at := 16 * s; at < 18*s; at += 500 * ms {
@@ -151,11 +151,11 @@ func TestWriteGapWhileBacklogDrainsIsStall(t *testing.T) {
 	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired})
 	gap := writeGapOf(10*s, 16*s, 6)
 	checkWholeValue(t, "the longest gap", rec.shardProgress(gap, []writeGapTracker{gap}, "no write"),
-		judgedGap(gap, progressStalled, "no write was acknowledged from 10s to 16s, while a backlog drained"))
+		progressWithVerdict(gap, progressStalled, "no write was acknowledged from 10s to 16s, while a backlog drained"))
 
 	longer := writeGapOf(30*s, 40*s, 9)
 	checkWholeValue(t, "a longer gap during a fault", rec.shardProgress(longer, []writeGapTracker{gap}, "no write"),
-		judgedGap(longer, progressStalled, "no write was acknowledged for 10s starting at 30s"))
+		progressWithVerdict(longer, progressStalled, "no write was acknowledged for 10s starting at 30s"))
 }
 
 func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
@@ -180,11 +180,11 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 		},
 		{
 			"a write times out after the load ended", 5 * s, timedOutPutsAt(4 * s),
-			judgedGap(writeGapOf(4*s, 5*s, 1), progressStalled, "no write was acknowledged for 1s starting at 4s"),
+			progressWithVerdict(writeGapOf(4*s, 5*s, 1), progressStalled, "no write was acknowledged for 1s starting at 4s"),
 		},
 		{
 			"a run of exactly 5 s hangs throughout", 5 * s, timedOutPutsAt(0, s, 2*s),
-			judgedGap(writeGapOf(0, 5*s, 3), progressHang, hangMessage("no write", "5s", "0s", 3)),
+			progressWithVerdict(writeGapOf(0, 5*s, 3), progressHang, hangMessage("no write", "5s", "0s", 3)),
 		},
 	} {
 		checkWholeValue(t, tt.name, recordEndingAt(tt.loadEnd, tt.ops...).assessProgress(nil), tt.want)
@@ -192,14 +192,14 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 }
 
 // A fault that starts after the load must not extend the outage so that it counts as a hang.
-func TestFaultAfterTheLoadDoesNotExtendAWriteGapToAHang(t *testing.T) {
+func TestWriteOutageEndsWithTheLoad(t *testing.T) {
 	rec := recordEndingAt(10*s, append([]history.Op{ackedPutOp(s, 2*s)}, timedOutPutsAt(7*s, 8*s, 9*s)...)...)
 	checkWholeValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
-		judgedGap(writeGapOf(7*s, 10*s, 3), verdictOK, ""))
+		progressWithVerdict(writeGapOf(7*s, 10*s, 3), verdictOK, ""))
 }
 
 // Among shards with the same verdict, the longest time without an acknowledged write decides.
-func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
+func TestProgressReportsTheWorstShard(t *testing.T) {
 	type ops = []history.Op
 	type outcome struct {
 		shard   int
@@ -233,7 +233,7 @@ func TestProgressReportsShardWithWorstVerdictAndThenLongestGap(t *testing.T) {
 }
 
 // An outage lasts from the first unanswered write to the next acknowledgement.
-func TestWriteGapLastsFromFirstUnansweredCallToNextAcknowledgement(t *testing.T) {
+func TestStartAndEndOfAWriteOutage(t *testing.T) {
 	type ops = []history.Op
 	gap := func(start, end int64, tried int, firstAck int64) writeGapTracker {
 		return writeGapTracker{
@@ -298,7 +298,7 @@ func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 }
 
 // Two replicas are compared only if they belong to the same replica set and are at the same log index.
-func TestReplicasAreComparedWithinTheirSetAtEqualLogIndex(t *testing.T) {
+func TestWhichReplicasAreCompared(t *testing.T) {
 	state := func(node string, applied uint64, sum string) replicaState {
 		return replicaState{node: node, ReplicaData: run.ReplicaData{Applied: applied, SHA256: sum}}
 	}
@@ -382,7 +382,7 @@ func TestHangNamesItsShardIfThereAreSeveral(t *testing.T) {
 	checkWholeValue(t, "message", rec.assessProgress(nil).Why, hangMessage("no write to shard 1", "5s", "0s", 3))
 }
 
-func TestTimeInWhichNodeIsDownIsNotFaultFree(t *testing.T) {
+func TestFaultFreeTimeExcludesNodeDowntime(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.events = append(rec.events,
 		run.Event{T: 2 * s, Type: run.NodeExited, Node: "n1"}, run.Event{T: 4 * s, Type: run.NodeReady, Node: "n1"})
@@ -390,7 +390,7 @@ func TestTimeInWhichNodeIsDownIsNotFaultFree(t *testing.T) {
 }
 
 // The history is so long that it is processed in several parts.
-func TestWriteGapContinuesAcrossPartsOfLongHistory(t *testing.T) {
+func TestWriteOutageIsMeasuredInALongHistory(t *testing.T) {
 	// One put per millisecond for 30 s. Only those of the first second are acknowledged.
 	rec := recordEndingAt(30 * s)
 	defer rec.measuredOps.Close()

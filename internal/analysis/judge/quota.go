@@ -33,12 +33,12 @@ func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMea
 	if lost == 0 {
 		return noiseMeasurement{}, false
 	}
-	n := newQuotaNoise(quota, span{spans[0].start, spans[len(spans)-1].end}, lost, all)
+	n := newThrottlingMeasurement(quota, span{spans[0].start, spans[len(spans)-1].end}, lost, all)
 	n.Limit = limit
 	return n, n.Share > limit
 }
 
-func newQuotaNoise(quota string, s span, lost, all float64) noiseMeasurement {
+func newThrottlingMeasurement(quota string, s span, lost, all float64) noiseMeasurement {
 	n := newNoiseMeasurement(run.OuterQuota, spanText(s), s, lost/all, maxThrottledShare)
 	n.why = fmt.Sprintf("%s throttled brownout for %s %s (%.0f %% of the time)",
 		quota, quantity.Time(int64(lost)), n.Period, 100*n.Share)
@@ -52,7 +52,7 @@ func (rec *record) quotaStalls() (out []disturbance) {
 			if p.Throttled > maxThrottledShare {
 				s := span{p.Start, p.End}
 				length := float64(p.End - p.Start)
-				n := newQuotaNoise(p.Quota, s, p.Throttled*length, length)
+				n := newThrottlingMeasurement(p.Quota, s, p.Throttled*length, length)
 				out = append(out, disturbance{
 					span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled,
 					cause: n.NoiseCause,

@@ -7,11 +7,11 @@ import (
 )
 
 func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
-	later := throttledHostPart(4*s, 8*s, 1)
+	later := throttledCPUInterval(4*s, 8*s, 1)
 	later.Quota = "another quota"
 	rec := &record{}
-	rec.testbed.hostPhases = hostPhaseOfParts("fault",
-		throttledHostPart(0, 2*s, 0.5), contendedHostPart(2*s, 4*s, 0, 0), later)
+	rec.testbed.hostPhases = hostPhaseWithIntervals("fault",
+		throttledCPUInterval(0, 2*s, 0.5), contendedCPUInterval(2*s, 4*s, 0, 0), later)
 	for _, tt := range []struct {
 		name     string
 		limit    float64
@@ -32,9 +32,9 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 	}
 }
 
-func TestIntervalThrottledAboveLimitIsDisturbance(t *testing.T) {
+func TestCPUThrottlingAboveTheLimitIsADisturbance(t *testing.T) {
 	rec := &record{}
-	rec.testbed.hostPhases = hostPhaseOfParts("fault", throttledHostPart(0, s, 0.01), throttledHostPart(s, 3*s, 0.5))
+	rec.testbed.hostPhases = hostPhaseWithIntervals("fault", throttledCPUInterval(0, s, 0.01), throttledCPUInterval(s, 3*s, 0.5))
 	checkWholeValue(t, "disturbances", rec.quotaStalls(), []disturbance{{
 		span: span{s, 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
 		why: "a quota of 1 CPU throttled brownout for 1s from 1s to 3s (50 % of the time)",

@@ -69,19 +69,19 @@ func phaseBetween(name string, start, end int64) run.Phase {
 }
 
 // hostPhaseWithIntervals returns the host measurements of one phase, which consist of the given CPU intervals.
-func hostPhaseOfParts(phase string, parts ...run.HostCPUInterval) []hostPhaseData {
+func hostPhaseWithIntervals(phase string, parts ...run.HostCPUInterval) []hostPhaseData {
 	return []hostPhaseData{{phase, run.HostData{Parts: parts}}}
 }
 
-// saturatedHostPart returns an interval in which brownout used three quarters of the CPU time, and none was idle.
-func saturatedHostPart(start, end int64) run.HostCPUInterval {
+// saturatedCPUInterval returns an interval in which brownout used three quarters of the CPU time, and none was idle.
+func saturatedCPUInterval(start, end int64) run.HostCPUInterval {
 	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, Use: &run.CPUUse{Testbed: 0.75}}
 }
 
-func throttledHostPart(start, end int64, share float64) run.HostCPUInterval {
+func throttledCPUInterval(start, end int64, share float64) run.HostCPUInterval {
 	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, Throttled: share, Quota: "a quota of 1 CPU"}
 }
 
-func contendedHostPart(start, end int64, otherPrograms, stolen float64) run.HostCPUInterval {
+func contendedCPUInterval(start, end int64, otherPrograms, stolen float64) run.HostCPUInterval {
 	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, ForeignCPU: otherPrograms, StolenCPU: stolen}
 }

@@ -26,7 +26,7 @@ func mustOpenRecording(t *testing.T, st *fakeRun, res run.Result, queries ...met
 	return r
 }
 
-func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
+func TestRecordingExcludesTheOtherLoadsTimeSlices(t *testing.T) {
 	type outcome struct{ ok, completed, latencies, means, length, recoveryShown int64 }
 	// The run has 50 operations per second and ends at 12 s.
 	for _, tt := range []struct {
@@ -56,7 +56,7 @@ func TestRecordingCountsOnlyItsOwnTimeSlices(t *testing.T) {
 	}
 }
 
-func TestRecordingCountsDroppedOperationsAndLoadEntries(t *testing.T) {
+func TestRecordingIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
 	st := newHealthyRun()
 	st.ops = slices.Delete(st.ops, 3, 4)
 	st.event(run.LoadEnded).Data = run.Pack(run.LoadData{Dropped: 1, MinStallNS: ms})
@@ -72,7 +72,7 @@ func TestRecordingCountsDroppedOperationsAndLoadEntries(t *testing.T) {
 }
 
 // The latencies of the load tool come from the packet capture.
-func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.T) {
+func TestRecordingAcceptsPartialSummaryIntervals(t *testing.T) {
 	tool := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true}
 	st := newLoadToolRun(tool)
 	st.ops = append(st.ops, history.Op{
@@ -85,7 +85,7 @@ func TestRecordingOfLoadToolUsesCapturedLatenciesAndPartsOfIntervals(t *testing.
 }
 
 // The workload's checker derives some metrics, such as delivery latency, and the checker needs the manifest.
-func TestRecordingNeedsManifestOnlyForOperationsThatCheckerDerives(t *testing.T) {
+func TestOnlyDerivedMetricsNeedTheManifest(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		metric  metric.Metric
@@ -111,7 +111,7 @@ func TestRecordingNeedsManifestOnlyForOperationsThatCheckerDerives(t *testing.T)
 	}
 }
 
-func TestRecordingYieldsSelectedOperationsOfLoadOrBackground(t *testing.T) {
+func TestRecordingFiltersOperationsByKind(t *testing.T) {
 	rec := recordEndingAt(s, ackedPutOp(1, 2), onTimeOp(history.Get, history.OK, 2, 9), ackedPutOp(3, 6))
 	rec.backgroundOps.Add(new(onTimeOp(history.Watch, history.OK, 4, 5)))
 	r := &Recording{rec: rec}
@@ -137,7 +137,7 @@ func TestRecordingYieldsSelectedOperationsOfLoadOrBackground(t *testing.T) {
 	}
 }
 
-func TestRecordedFailureTakesAtLeastTimeout(t *testing.T) {
+func TestFailureCountsAsTakingAtLeastTheTimeout(t *testing.T) {
 	r := &Recording{rec: &record{plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
 	for _, tt := range []struct {
 		name    string
@@ -155,7 +155,7 @@ func TestRecordedFailureTakesAtLeastTimeout(t *testing.T) {
 	}
 }
 
-func TestOwnTimeSlicesStartAfterHandover(t *testing.T) {
+func TestStartOfEachTimeSliceIsNotMeasured(t *testing.T) {
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: &plan.Turns{Slice: time.Second, Second: true}}}}
 	for _, tt := range []struct {
 		name   string

@@ -23,7 +23,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	base, hasBaseline := findPhase(res.Phases, "baseline")
 	if !hasBaseline {
-		base = run.Phase{Start: faultPhase.Start, End: firstEntryStart(res, faultPhase.End)}
+		base = run.Phase{Start: faultPhase.Start, End: firstTimelineEntryStart(res, faultPhase.End)}
 	}
 	load := rec.plan.Load
 	meter := recovery.NewTrafficCounter(load.Timeout, after.End)
@@ -124,8 +124,8 @@ func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
 	return since, leaderless && since <= s.start && rec.testbed.numShards == 1
 }
 
-// firstEntryStart returns the start of the first fault, load entry or action, but no later than the time latest.
-func firstEntryStart(res *run.Result, latest int64) int64 {
+// firstTimelineEntryStart returns the start of the first fault, load entry or action, but no later than the time latest.
+func firstTimelineEntryStart(res *run.Result, latest int64) int64 {
 	for _, f := range res.Faults {
 		latest = min(latest, f.Start)
 	}

@@ -86,7 +86,7 @@ func TestRecoveryIsClassifiedOnlyAfterFaultPhase(t *testing.T) {
 	}
 }
 
-func TestFixSplitsRecoveryPhase(t *testing.T) {
+func TestRecoveryIsClassifiedBeforeAndAfterAFix(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		fixes []run.Fix
@@ -106,7 +106,7 @@ func TestFixSplitsRecoveryPhase(t *testing.T) {
 
 // A store that stays busy long after the load has ended proves that its queue did not shrink. That says nothing about
 // the time before a fix.
-func TestSlowFinalReadProvesRetryStormOnlyAtEndOfRun(t *testing.T) {
+func TestSlowFinalReadIndicatesARetryStorm(t *testing.T) {
 	rec, res := newOutageRun(16*s, retriedTimedOutAttempt)
 	rec.history.firstFinalReadAt = 60 * s
 	res.Progress = run.Progress{Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400}
@@ -122,7 +122,7 @@ func TestSlowFinalReadProvesRetryStormOnlyAtEndOfRun(t *testing.T) {
 	checkWholeValue(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
 }
 
-func TestRecoveryClassUsesStateOfStoreAndClients(t *testing.T) {
+func TestRecoveryClassDependsOnStoreAndClientFailures(t *testing.T) {
 	const (
 		servedNothing = "the store served nothing from 6s to 16s"
 		stuck         = "did not recover without load either: it was not serving when the run ended"
@@ -193,7 +193,7 @@ func TestRecoveryClassUsesStateOfStoreAndClients(t *testing.T) {
 }
 
 // The queue must keep shrinking until the store has recovered.
-func TestHangIsStallIfStoresQueueShrankUntilItRecovered(t *testing.T) {
+func TestShrinkingStoreQueueRulesOutAHang(t *testing.T) {
 	// The queue shrinks by 100 requests per second until 11 s, and then grows again.
 	shrinking := sampledTelemetry(t, run.RuntimeSource, 16*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.KVQueued: float64(max(11*s-at, at-11*s) / (10 * ms))}
@@ -224,7 +224,7 @@ func TestHangIsStallIfStoresQueueShrankUntilItRecovered(t *testing.T) {
 	}
 }
 
-func TestOutageIsExplainedByCommonestErrorAndItsEnd(t *testing.T) {
+func TestOutageMessageGivesCommonestErrorAndEndTime(t *testing.T) {
 	type ops = []history.Op
 	const lengthen = "; lengthen timeline.recovery"
 	servedAfter := func(d string) string {
@@ -282,7 +282,7 @@ func TestStoreIsLeaderlessOnlyIfItHadNoLeaderThroughout(t *testing.T) {
 	}
 }
 
-func TestFirstEntryIsEarliestFaultLoadEntryOrAction(t *testing.T) {
+func TestEarliestTimelineEntryIsFound(t *testing.T) {
 	for _, tt := range []struct {
 		name                      string
 		fault, load, action, want int64
@@ -296,11 +296,11 @@ func TestFirstEntryIsEarliestFaultLoadEntryOrAction(t *testing.T) {
 			Faults: []run.Fault{{Start: tt.fault}}, LoadEntries: []run.LoadEntry{{Start: tt.load}},
 			Actions: []run.Action{{Start: tt.action}},
 		}
-		checkWholeValue(t, tt.name, firstEntryStart(res, 6), tt.want)
+		checkWholeValue(t, tt.name, firstTimelineEntryStart(res, 6), tt.want)
 	}
 }
 
-func TestLostCapacityIsUnknownIfHostBecameBusy(t *testing.T) {
+func TestBusyHostMakesACapacityLossInconclusive(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		sustainedBy string
@@ -316,8 +316,8 @@ func TestLostCapacityIsUnknownIfHostBecameBusy(t *testing.T) {
 		{"retries sustain the overload", run.SustainedByRetries, 0, 0.5, false},
 	} {
 		rec := &record{}
-		rec.testbed.hostPhases = hostPhaseOfParts("",
-			contendedHostPart(0, 4*s, tt.before, tt.before), contendedHostPart(8*s, 12*s, tt.now, 0))
+		rec.testbed.hostPhases = hostPhaseWithIntervals("",
+			contendedCPUInterval(0, 4*s, tt.before, tt.before), contendedCPUInterval(8*s, 12*s, tt.now, 0))
 		r := run.Recovery{Class: run.Metastable, SustainedBy: tt.sustainedBy, Why: "slow", Start: 4 * s, End: 12 * s}
 		want := r
 		if tt.excused {
@@ -330,7 +330,7 @@ func TestLostCapacityIsUnknownIfHostBecameBusy(t *testing.T) {
 	}
 }
 
-func TestHangIsReclassifiedByRecoveryClass(t *testing.T) {
+func TestHangVerdictDependsOnHowTheStoreRecovered(t *testing.T) {
 	const gap = "no write was acknowledged from 6s to 12s: "
 	classified := func(class run.RecoveryClass) run.Recovery {
 		return run.Recovery{Class: class, Why: "details", Start: 6 * s, End: 12 * s}
@@ -411,7 +411,7 @@ func TestHangIsReclassifiedByRecoveryClass(t *testing.T) {
 	}
 }
 
-func TestStoreQueueLengthIsMeanOfLongestQueue(t *testing.T) {
+func TestStoreQueueLengthComesFromTheLongestQueue(t *testing.T) {
 	sample := func(at int64, node, source, name string, v int) string {
 		return fmt.Sprintf(`{"t_ns":%d,"node":%q,"source":%q,"values":{%q:%d}}`+"\n", at, node, source, name, v)
 	}

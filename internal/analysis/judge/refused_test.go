@@ -61,7 +61,7 @@ func TestWarnsIfMostWritesFailedOverallOrUntilTheEnd(t *testing.T) {
 	}
 }
 
-func TestWarningOnRefusedWritesOmitsMissingErrorText(t *testing.T) {
+func TestRefusedWritesAreReportedWithoutAnErrorText(t *testing.T) {
 	ops := opsFromPattern(strings.Repeat("x", 10))
 	for i := range ops {
 		ops[i].Error = ""
@@ -71,7 +71,7 @@ func TestWarningOnRefusedWritesOmitsMissingErrorText(t *testing.T) {
 }
 
 // The store must have accepted a write, and then refused most writes for lack of space.
-func TestStoreIsFullIfItAcceptedWritesAndThenRefusedMostForLackOfSpace(t *testing.T) {
+func TestFullStoreIsDetectedFromRefusedWrites(t *testing.T) {
 	// The gap has the four operations from 1 s to 4 s.
 	for _, tt := range []struct {
 		name, pattern string

@@ -50,7 +50,7 @@ func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
 		finding{run.ResourceNotSeen, "resource cpu of n2 was not verified: details"})
 }
 
-func TestLinkDelaysMustBeMeasured(t *testing.T) {
+func TestUnmeasuredLinkDelayIsReported(t *testing.T) {
 	rec := &record{}
 	rec.plan.Network.Topology = &plan.Topology{}
 	checkWholeValue(t, "a topology without delays", rec.findUnverifiedResource(), finding{})

@@ -22,7 +22,7 @@ func TestRunWithAutomaticNodeRestartPassesOnlyIfExitWasExpected(t *testing.T) {
 }
 
 // The nodes stay down because of "restart: never".
-func TestStoreIsNotBlamedIfNodesLeftDownCostItsQuorum(t *testing.T) {
+func TestStoreIsNotBlamedForAPlannedLossOfQuorum(t *testing.T) {
 	sharded := map[string]string{"shards": "3"}
 	for _, tt := range []struct {
 		target  plan.Target
@@ -98,7 +98,7 @@ func TestRestartsDuringLoadAreCountedForEachNode(t *testing.T) {
 }
 
 // A program that is not known to fail over is not blamed.
-func TestOneNodeLeftDownExcusesOnlyStoreThatMayNotFailOver(t *testing.T) {
+func TestStoreWithFailoverMustSurviveOneNodeDown(t *testing.T) {
 	down := run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: "n1"}
 	events := []run.Event{
 		down, down,

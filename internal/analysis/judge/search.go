@@ -36,10 +36,10 @@ func markDiskErrorExitsExpected(events []run.Event) {
 
 // exitedDuringDiskError reports whether a disk.error fault may have affected the process that exited.
 func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
-	reaches := map[string]bool{} // ids of the disk.error faults on the exited node
+	affectsNode := map[string]bool{} // ids of the disk.error faults on the exited node
 	for _, e := range events {
 		if e.Kind == diskErrorFaultKind && (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) {
-			reaches[e.Fault] = true
+			affectsNode[e.Fault] = true
 		}
 	}
 	var failing, healed, started int64
@@ -48,7 +48,7 @@ func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 		case e.T > exit.T:
 		case e.Type == run.NodeStarted && e.Node == exit.Node:
 			started = max(started, e.T)
-		case e.Kind != diskErrorFaultKind || !reaches[e.Fault]:
+		case e.Kind != diskErrorFaultKind || !affectsNode[e.Fault]:
 		// The trigger's event counts too, because the failed system call can end the process before FaultFired is
 		// recorded.
 		case e.Type == run.TriggerFired, e.Type == run.FaultFired:
@@ -99,16 +99,16 @@ func (rec *record) stalledTooLong(p run.Progress) bool {
 // timeUntilLastNodeStart returns the time from the start of a stall until the testbed last started a node during the
 // stall. The store is not to blame for that time: a node that exits after a failed system call stays down until the
 // plan restarts it, and a crash during a recovery makes the recovery start over.
-func (rec *record) timeUntilLastNodeStart(stall run.Progress) (held int64) {
+func (rec *record) timeUntilLastNodeStart(stall run.Progress) (elapsed int64) {
 	for _, e := range rec.events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangThreshold {
 			break // The store should have recovered before this trial began, so later node starts do not count.
 		}
 		if e.Type == run.NodeStarted && e.T <= stall.End {
-			held = max(held, e.T-stall.Start)
+			elapsed = max(elapsed, e.T-stall.Start)
 		}
 	}
-	return held
+	return elapsed
 }
 
 // longStallVerdict returns the verdict on a stall that exceeds the limit of a search. With a load tool the verdict is

@@ -105,7 +105,7 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 }
 
 // The fault must have affected the very process that exited.
-func TestExitIsAttributedToADiskErrorThatReachedTheSameProcess(t *testing.T) {
+func TestWhichExitsADiskErrorExplains(t *testing.T) {
 	diskError := func(at int64, kind run.EventType) run.Event {
 		return run.Event{T: at, Type: kind, Fault: "f1", Kind: diskErrorFaultKind, Nodes: []string{"n2"}}
 	}
@@ -143,7 +143,7 @@ func TestExitIsAttributedToADiskErrorThatReachedTheSameProcess(t *testing.T) {
 }
 
 // On a busy host, the verdict on a longer hang becomes unknown.
-func TestSearchLimitsDowngradeShortHangsAndGapsOnABusyHost(t *testing.T) {
+func TestBugSearchToleratesShortHangs(t *testing.T) {
 	const busy = "gap; but other programs used 90 % of the host's CPU time from 10s to 16s (more than 15 %)"
 	gap := func(verdict string, end int64) run.Progress {
 		return run.Progress{Verdict: verdict, Start: 10 * s, End: end, Why: "gap"}
@@ -175,7 +175,7 @@ func TestSearchLimitsDowngradeShortHangsAndGapsOnABusyHost(t *testing.T) {
 	}
 }
 
-func TestStallIsCountedFromTheLastNodeStartWithinIt(t *testing.T) {
+func TestStallTimeExcludesTheWaitForANodeStart(t *testing.T) {
 	start := func(at int64) run.Event { return run.Event{T: at, Type: run.NodeStarted} }
 	trial := func(at int64) run.Event { return run.Event{T: at, Type: run.TrialStarted} }
 	for _, tt := range []struct {
@@ -196,7 +196,7 @@ func TestStallIsCountedFromTheLastNodeStartWithinIt(t *testing.T) {
 }
 
 // With a load tool the verdict is inconclusive instead, and with an HTTP load the stall is ignored.
-func TestLongStallFailsASearchOnlyWithABuiltInKeyedLoad(t *testing.T) {
+func TestLongStallFailsABugSearch(t *testing.T) {
 	const why = "gap, longer than any plan and its recovery timeout of 6s"
 	for _, tt := range []struct {
 		name, progress string

@@ -74,7 +74,7 @@ func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Re
 	for _, f := range scan.finishFuncs {
 		f()
 	}
-	return scan.combineReadings()
+	return scan.combineNodeStatistics()
 }
 
 // selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
@@ -322,9 +322,9 @@ func (s *seriesScan) newPrometheusSink(
 	return nil, false
 }
 
-// combineReadings returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest
+// combineNodeStatistics returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest
 // value for min, and takes the highest value for all other statistics.
-func (s *seriesScan) combineReadings() metric.Reading {
+func (s *seriesScan) combineNodeStatistics() metric.Reading {
 	out := metric.Reading{What: "samples"}
 	var all int64
 	merge := func(label string, r metric.Reading) {
@@ -350,12 +350,12 @@ func (s *seriesScan) combineReadings() metric.Reading {
 		out.Low, out.High = low, high
 	}
 	for _, label := range slices.Sorted(maps.Keys(s.gauges)) {
-		merge(label, s.gaugeReading(s.gauges[label]))
+		merge(label, s.gaugeStatistic(s.gauges[label]))
 	}
 	// Use histograms only if no gauge has data, because a gauge may share its name with _count or _sum series.
 	if out.N == 0 {
 		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
-			merge(node, s.hists[node].reading(s.Series))
+			merge(node, s.hists[node].computeStatistic(s.Series))
 		}
 	}
 	for _, g := range s.increases {
@@ -386,7 +386,7 @@ func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
 	return max(g.duration, overlapWith(s.spans, math.MinInt64/2, math.MaxInt64/2))
 }
 
-func (s *seriesScan) gaugeReading(g *gauge) metric.Reading {
+func (s *seriesScan) gaugeStatistic(g *gauge) metric.Reading {
 	if g.n == 0 {
 		return metric.Reading{}
 	}
@@ -452,9 +452,9 @@ type histogram struct {
 	lastSampleAt, minInterval int64
 }
 
-// reading computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does. The
+// computeStatistic computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does. The
 // result's Low and High are the bounds of that bucket.
-func (h *histogram) reading(s metric.Series) metric.Reading {
+func (h *histogram) computeStatistic(s metric.Series) metric.Reading {
 	r := metric.Reading{What: "observations of a histogram"}
 	if s.Name == metric.Fsync {
 		r.What = "fsyncs"

@@ -42,7 +42,7 @@ func exactReadingOf(value float64, n int64, of string) metric.Reading {
 	return metric.Reading{Value: value, Low: value, High: value, N: n, Of: of, What: "samples"}
 }
 
-func TestNodeSelectorsOfASeriesResolveRolesAtTheTimeOfTheSample(t *testing.T) {
+func TestRolesAreResolvedAtTheTimeOfEachSample(t *testing.T) {
 	rec := &record{nodes: plan.Layout{
 		{Name: "n1", Serves: true},
 		{Name: "n2", Serves: true},
@@ -154,7 +154,7 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 
 // Samples of durations and of replication lag are dropped if they were taken during a disturbance. Counts and totals
 // keep them.
-func TestDisturbedSamplesAreDroppedOnlyFromDurationsAndLag(t *testing.T) {
+func TestCorrectionDropsOnlyTimingSamples(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		series metric.Series
@@ -178,7 +178,7 @@ func TestDisturbedSamplesAreDroppedOnlyFromDurationsAndLag(t *testing.T) {
 }
 
 // An fsync that may have started before the period does not count.
-func TestFsyncCountsInThePeriodInWhichItCertainlyStarted(t *testing.T) {
+func TestFsyncIsAttributedToItsStartTime(t *testing.T) {
 	// sample returns a sample with one fsync in each of the buckets that start at the given lower bounds.
 	sample := func(at int64, lows ...int64) run.Sample {
 		values := map[string]float64{}
@@ -236,7 +236,7 @@ func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
 	}
 }
 
-func TestBoundsOfAReadingCoverTheBucketsOfAllNodes(t *testing.T) {
+func TestPercentileBoundsCoverAllNodes(t *testing.T) {
 	fsync := func(node string, low, high int64) run.Sample {
 		values := map[string]float64{run.FsyncBucketName(low, high): 2}
 		return run.Sample{T: s, Node: node, Source: run.DeviceSource, Values: values}
@@ -261,7 +261,7 @@ func TestHistogramInterpolatesWithinTheBucketOfAPercentile(t *testing.T) {
 			counts:     map[bucket]float64{},
 			cumulative: map[float64]float64{2: 0, 4: 4, 8: 4, 16: 8, math.Inf(1): 8},
 		}
-		checkWholeValue(t, stat, h.reading(metric.Series{Stat: stat}),
+		checkWholeValue(t, stat, h.computeStatistic(metric.Series{Stat: stat}),
 			metric.Reading{Value: want[0], Low: want[1], High: want[2], N: 8, What: "observations of a histogram"})
 	}
 }
@@ -370,7 +370,7 @@ func TestPrometheusHistogramOfAnUnselectedNodeIsIgnored(t *testing.T) {
 	checkWholeValue(t, "observations", got.N, 0)
 }
 
-func TestCounterStartsAtZeroAfterAScrapeWithoutAnyMetrics(t *testing.T) {
+func TestCounterThatAppearsLateStartsAtZero(t *testing.T) {
 	scrape := func(at int64, values map[string]float64) run.Sample {
 		return run.Sample{T: at, Node: "n1", Source: run.PrometheusSource, Values: values}
 	}

@@ -51,9 +51,9 @@ func okPutsEvery10ms(from, to, latency int64) (ops []history.Op) {
 	return ops
 }
 
-// bulkyPutsEvery10ms returns 70 puts that are due from 10 ms on. Their keys are so long that
+// longKeyPutsEvery10ms returns 70 puts that are due from 10 ms on. Their keys are so long that
 // [record.splitForSorting] divides them into two parts, at 650 ms.
-func bulkyPutsEvery10ms(latency int64) []history.Op {
+func longKeyPutsEvery10ms(latency int64) []history.Op {
 	key := strings.Repeat("k", 16<<10)
 	ops := okPutsEvery10ms(10*ms, 710*ms, latency)
 	for i := range ops {

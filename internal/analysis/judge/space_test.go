@@ -128,7 +128,7 @@ func TestFullDiskExcusesOnlyFailuresThatItCanExplain(t *testing.T) {
 		data := run.Pack(run.SpaceData{Stopped: tt.stoppedRun})
 		rec := &record{events: []run.Event{{T: 10 * s, Type: run.DiskSpaceLow, Text: "full", Data: data}}}
 		rec.testbed.firstFailure = tt.crash
-		(&judgement{rec: rec, res: &tt.res}).excuseFullDisk()
+		(&judgement{rec: rec, res: &tt.res}).markInconclusiveIfDiskFull()
 		checkWholeValue(t, tt.name, tt.res, tt.want)
 	}
 }

@@ -196,8 +196,8 @@ func (rec *record) starvationFailureShare(s span, starved []span, selected func(
 	return float64(failed) / float64(max(all, 1))
 }
 
-// starvedWriteTime returns the time in s in which most writes timed out because the testbed was starved of CPU time.
-func (rec *record) starvedWriteTime(s span) (sum int64) {
+// timeWritesWereStarved returns the time in s in which most writes timed out because the testbed was starved of CPU time.
+func (rec *record) timeWritesWereStarved(s span) (sum int64) {
 	starved := spansOf(rec.starvedIntervalsIn([]span{s}))
 	for _, part := range starved {
 		part = span{max(part.start, s.start), min(part.end, s.end)}
@@ -242,7 +242,7 @@ func (rec *record) findStarvationIn(s span, opsText string) (noiseMeasurement, b
 		return noiseMeasurement{}, false
 	}
 	share := rec.starvationFailureShare(s, spansOf(parts), func(*history.Op) bool { return true })
-	n := newStarvationNoise(parts)
+	n := newStarvationMeasurement(parts)
 	n.why += fmt.Sprintf(", and %.0f %% of %s timed out", share*100, opsText)
 	return n, share > maxStarvedOpsShare
 }
@@ -283,11 +283,11 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasure
 		}
 	}
 	if j.verdictWithCorrection(p, c) != v {
-		return newStarvationNoise(parts), true
+		return newStarvationMeasurement(parts), true
 	}
 	// Without starvation, an open loop's throughput would equal the rate of its due operations.
-	return newStarvationNoise(parts), !closed && p.Metric.Name == "throughput" &&
-		j.verdictWithChange(p, func(rec *record) { rec.assumeServedIn = starved }) != v
+	return newStarvationMeasurement(parts), !closed && p.Metric.Name == "throughput" &&
+		j.verdictWithChange(p, func(rec *record) { rec.assumeSuccessSpans = starved }) != v
 }
 
 // extendByBacklogDrainTime extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
@@ -299,16 +299,16 @@ func extendByBacklogDrainTime(spans []span) []span {
 	return mergeSpans(all)
 }
 
-// opsAsIfServed yields the operations in [from, to], including the dropped operations. An operation that was due in one
+// opsAssumingSuccess yields the operations in [from, to], including the dropped operations. An operation that was due in one
 // of the spans in rec.assumeServedIn is changed to have succeeded instantly, unless the store refused it.
-func (rec *record) opsAsIfServed(from, to int64) iter.Seq[*history.Op] {
+func (rec *record) opsAssumingSuccess(from, to int64) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		var o history.Op
 		for _, t := range []*history.Table{rec.measuredOps, rec.dropped} {
 			for recorded := range t.During(from, to) {
 				o = *recorded
-				starved := overlapWith(rec.assumeServedIn, o.Due, o.Due+1) > 0
-				if starved && (o.Outcome == history.OK || rec.failedByStarvation(&o, rec.assumeServedIn)) {
+				starved := overlapWith(rec.assumeSuccessSpans, o.Due, o.Due+1) > 0
+				if starved && (o.Outcome == history.OK || rec.failedByStarvation(&o, rec.assumeSuccessSpans)) {
 					o.Outcome = history.OK
 					o.Call = o.Due
 					o.Return = o.Due
@@ -329,7 +329,7 @@ func (u cpuUsage) cpuLabel() string {
 	return "the CPUs"
 }
 
-func newStarvationNoise(parts []cpuUsage) noiseMeasurement {
+func newStarvationMeasurement(parts []cpuUsage) noiseMeasurement {
 	m := meanCPUUsage(parts)
 	n := newNoiseMeasurement(testbedCPUMetric, spanText(m.span), m.span, m.testbedAndStealShare(), maxTestbedCPUShare)
 	n.why = fmt.Sprintf("%s were saturated for %s %s: brownout itself used %.0f %% of their time "+

@@ -12,12 +12,12 @@ import (
 // saturatedByTestbed is the CPU use of a starved testbed, under which a closed-loop load loses half of its time.
 var saturatedByTestbed = run.CPUUse{Testbed: 0.375, Stolen: 0.125}
 
-func hostPartUsing(from, to int64, use run.CPUUse) run.HostCPUInterval {
+func cpuIntervalWithUse(from, to int64, use run.CPUUse) run.HostCPUInterval {
 	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: from, End: to}, Use: &use}
 }
 
-// addPhaseWithParts adds the host's measurements of one phase to rec, and returns rec.
-func addPhaseWithParts(rec *record, parts ...run.HostCPUInterval) *record {
+// addHostPhase adds the host's measurements of one phase to rec, and returns rec.
+func addHostPhase(rec *record, parts ...run.HostCPUInterval) *record {
 	rec.testbed.hostPhases = append(rec.testbed.hostPhases, hostPhaseData{HostData: run.HostData{Parts: parts}})
 	return rec
 }
@@ -34,7 +34,7 @@ func putsWithTimeouts(from, n int64, timeouts int) []history.Op {
 }
 
 // The CPUs must be saturated, mostly by the testbed and not by other programs.
-func TestCPUsAreStarvedIfSaturatedMostlyByTheTestbed(t *testing.T) {
+func TestThresholdsForCPUStarvation(t *testing.T) {
 	for _, tt := range []struct {
 		name                         string
 		idle, testbed, otherPrograms float64
@@ -51,23 +51,23 @@ func TestCPUsAreStarvedIfSaturatedMostlyByTheTestbed(t *testing.T) {
 	}
 }
 
-func TestConfinedTestbedLosesAtMostNineTenthsOfItsTime(t *testing.T) {
+func TestLostTimeIsCappedIfTheTestbedHasFewerCPUs(t *testing.T) {
 	all := run.CPUUse{Testbed: 0.75, Stolen: 0.25}
 	checkWholeValue(t, "not confined", cpuUsage{CPUUse: all}.lostShare(), 1)
 	checkWholeValue(t, "confined", cpuUsage{CPUUse: all, confined: true}.lostShare(), 0.9)
 }
 
 // CPU steal is ignored while a CPU fault is active.
-func TestCPUUsagePrefersTheTestbedsCPUsAndIgnoresStealDuringACPUFault(t *testing.T) {
+func TestCPUUsageDescribesTheTestbedsCPUs(t *testing.T) {
 	own := run.CPUUse{Testbed: 1}
-	confined := hostPartUsing(s, 2*s, saturatedByTestbed)
+	confined := cpuIntervalWithUse(s, 2*s, saturatedByTestbed)
 	confined.ConfinedCPUUse = &own
 	confined.ForeignCPU = 0.25
 	rec := newSmallRecord(t)
 	rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.contend"}}
 	rec.events = []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1"}}
 	got := rec.cpuUsages(hostPhaseData{HostData: run.HostData{Parts: []run.HostCPUInterval{
-		{}, hostPartUsing(0, s, saturatedByTestbed), confined, hostPartUsing(5*s, 6*s, saturatedByTestbed),
+		{}, cpuIntervalWithUse(0, s, saturatedByTestbed), confined, cpuIntervalWithUse(5*s, 6*s, saturatedByTestbed),
 	}}})
 	checkWholeValue(t, "usages", got, []cpuUsage{
 		{span: span{0, s}, CPUUse: saturatedByTestbed, host: saturatedByTestbed},
@@ -97,7 +97,7 @@ func TestMeanCPUUsageIsWeightedByTime(t *testing.T) {
 	checkWholeValue(t, "no intervals", meanCPUUsage(nil), cpuUsage{})
 }
 
-func TestWorkFitsOnOneCPUIfThatCPUWouldNotBeSaturated(t *testing.T) {
+func TestFitsOnOneCPUThresholds(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		cpus int
@@ -109,21 +109,21 @@ func TestWorkFitsOnOneCPUIfThatCPUWouldNotBeSaturated(t *testing.T) {
 		{"idle time at the limit", 1, 0.2, false},
 		{"an unknown number of CPUs", 0, 0.875, false},
 	} {
-		rec := addPhaseWithParts(newSmallRecord(t),
-			hostPartUsing(0, s, run.CPUUse{Idle: tt.idle}), hostPartUsing(s, 2*s, saturatedByTestbed))
+		rec := addHostPhase(newSmallRecord(t),
+			cpuIntervalWithUse(0, s, run.CPUUse{Idle: tt.idle}), cpuIntervalWithUse(s, 2*s, saturatedByTestbed))
 		rec.manifest.Host.CPUs = tt.cpus
 		checkWholeValue(t, tt.name, rec.fitsOnOneCPU([]span{{0, s}}), tt.want)
 	}
 }
 
 // It is enough that the phase was starved of CPU time on average.
-func TestAllIntervalsOfAPhaseCountIfItWasStarvedOnAverage(t *testing.T) {
+func TestSaturatedPhaseMarksAllItsIntervals(t *testing.T) {
 	full := run.CPUUse{Testbed: 1}
 	idle := run.CPUUse{Idle: 1}
 	almostFull := run.CPUUse{Idle: 0.25}
 	rec := newSmallRecord(t)
-	addPhaseWithParts(rec, hostPartUsing(2*s, 3*s, full), hostPartUsing(3*s, 4*s, almostFull))
-	addPhaseWithParts(rec, hostPartUsing(0, s, full), hostPartUsing(s, 2*s, idle))
+	addHostPhase(rec, cpuIntervalWithUse(2*s, 3*s, full), cpuIntervalWithUse(3*s, 4*s, almostFull))
+	addHostPhase(rec, cpuIntervalWithUse(0, s, full), cpuIntervalWithUse(s, 2*s, idle))
 	checkWholeValue(t, "intervals", rec.findStarvedIntervals(), []cpuUsage{
 		{span: span{0, s}, CPUUse: full, host: full},
 		{span: span{2 * s, 3 * s}, CPUUse: full, host: full},
@@ -132,8 +132,8 @@ func TestAllIntervalsOfAPhaseCountIfItWasStarvedOnAverage(t *testing.T) {
 }
 
 // The overlap must be at least half of the starved interval, or half of the period.
-func TestStarvedIntervalCountsIfItOverlapsHalfOfItselfOrOfThePeriod(t *testing.T) {
-	rec := addPhaseWithParts(newSmallRecord(t), hostPartUsing(2*s, 4*s, saturatedByTestbed))
+func TestMinimumOverlapWithCPUStarvation(t *testing.T) {
+	rec := addHostPhase(newSmallRecord(t), cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
 	for period, want := range map[span]int{
 		{3 * s, 9 * s}:         1,
 		{3*s + 1, 9 * s}:       0,
@@ -145,7 +145,7 @@ func TestStarvedIntervalCountsIfItOverlapsHalfOfItselfOrOfThePeriod(t *testing.T
 }
 
 // More than half of the operation's time must lie within the starvation.
-func TestFailureIsAttributedToStarvationOnlyIfItMostlyOverlapsIt(t *testing.T) {
+func TestWhichFailuresCPUStarvationExplains(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		outcome      history.Outcome
@@ -168,7 +168,7 @@ func TestFailureIsAttributedToStarvationOnlyIfItMostlyOverlapsIt(t *testing.T) {
 	}
 }
 
-func TestStarvedWriteTimeCountsIntervalsInWhichMostWritesTimedOut(t *testing.T) {
+func TestStarvedIntervalsCountIfMostWritesTimedOut(t *testing.T) {
 	read := okPutAt(3*s, ms)
 	read.Kind = history.Get
 	for _, tt := range []struct {
@@ -183,15 +183,15 @@ func TestStarvedWriteTimeCountsIntervalsInWhichMostWritesTimedOut(t *testing.T) 
 		{"earlier writes do not count", append(putsWithTimeouts(3*s, 3, 2), okPutAt(s, 2*s)), span{0, 8 * s}, 2 * s},
 		{"the period starts during the starvation", putsWithTimeouts(3*s, 3, 2), span{3 * s, 8 * s}, s},
 	} {
-		rec := addPhaseWithParts(newSmallRecord(t, tt.ops...), hostPartUsing(2*s, 4*s, saturatedByTestbed))
-		checkWholeValue(t, tt.name, rec.starvedWriteTime(tt.period), tt.want)
+		rec := addHostPhase(newSmallRecord(t, tt.ops...), cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
+		checkWholeValue(t, tt.name, rec.timeWritesWereStarved(tt.period), tt.want)
 	}
 }
 
 func TestBaselineIsStarvedIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
 	find := func(timeouts int, phase string) (noiseMeasurement, bool) {
 		rec := newSmallRecord(t, putsWithTimeouts(3*s, 10, timeouts)...)
-		addPhaseWithParts(rec, hostPartUsing(2*s, 4*s, run.CPUUse{Testbed: 0.5, Stolen: 0.25}))
+		addHostPhase(rec, cpuIntervalWithUse(2*s, 4*s, run.CPUUse{Testbed: 0.5, Stolen: 0.25}))
 		return rec.findStarvationInBaseline([]run.Phase{{Name: phase, End: 4 * s}})
 	}
 	got, ok := find(2, "baseline")
@@ -212,7 +212,7 @@ func TestBaselineIsStarvedIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
 	checkWholeValue(t, "no starvation", got, noiseMeasurement{})
 }
 
-func TestStarvationIsSearchedForOnlyAroundUnverifiedFaults(t *testing.T) {
+func TestCPUStarvationIsDetectedNearUnverifiedFaults(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		fault run.Fault
@@ -224,14 +224,14 @@ func TestStarvationIsSearchedForOnlyAroundUnverifiedFaults(t *testing.T) {
 		{"a fault that was never active", run.Fault{Start: 3 * s, End: 3 * s}, false},
 	} {
 		rec := newSmallRecord(t, putsWithTimeouts(3*s, 2, 2)...)
-		addPhaseWithParts(rec, hostPartUsing(2*s, 4*s, saturatedByTestbed))
+		addHostPhase(rec, cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
 		_, got := rec.findStarvationAtUnverifiedFault([]run.Fault{tt.fault})
 		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }
 
 // The limit must be met once the time lost to the starvation has been subtracted.
-func TestStarvationExcusesOnlyMissesThatDisappearWithoutIt(t *testing.T) {
+func TestWhichMissedLimitsCPUStarvationExplains(t *testing.T) {
 	const open, closed = false, true
 	baseline := okPutsEvery10ms(0, 4*s, ms)
 	slow := okPutsEvery10ms(4*s, 8*s, 10*ms)
@@ -262,7 +262,7 @@ func TestStarvationExcusesOnlyMissesThatDisappearWithoutIt(t *testing.T) {
 	} {
 		rec := newSmallRecord(t, slices.Concat(baseline, tt.recovery)...)
 		rec.plan.Load.Closed = tt.closedLoop
-		addPhaseWithParts(rec, hostPartUsing(tt.starved.start, tt.starved.end, saturatedByTestbed))
+		addHostPhase(rec, cpuIntervalWithUse(tt.starved.start, tt.starved.end, saturatedByTestbed))
 		j := newSmallJudgement(rec)
 		p := parsedExpectationOf(t, tt.expect)
 		if e, _ := j.evaluate(p); e.Verdict != run.Fail {
@@ -276,7 +276,7 @@ func TestStarvationExcusesOnlyMissesThatDisappearWithoutIt(t *testing.T) {
 }
 
 // An operation that the store refused keeps its outcome.
-func TestOperationsDueDuringStarvationCountAsServedUnlessRefused(t *testing.T) {
+func TestStarvedOperationsAreAssumedToSucceed(t *testing.T) {
 	op := func(due int64, outcome history.Outcome, message string) history.Op {
 		return history.Op{Kind: history.Put, Outcome: outcome, Error: message, Due: due, Call: due + 1, Return: due + 9}
 	}
@@ -293,7 +293,7 @@ func TestOperationsDueDuringStarvationCountAsServedUnlessRefused(t *testing.T) {
 	dropped := history.Op{Outcome: history.Fail, Due: 40, Call: 40, Return: 40}
 	rec := newSmallRecord(t, ok, timeout, refused, later)
 	rec.dropped.Add(&dropped)
-	rec.assumeServedIn = []span{{0, 100}}
+	rec.assumeSuccessSpans = []span{{0, 100}}
 	var got []history.Op
 	for o := range rec.opsDuring(0, 200) {
 		got = append(got, *o)
@@ -303,7 +303,7 @@ func TestOperationsDueDuringStarvationCountAsServedUnlessRefused(t *testing.T) {
 }
 
 // The busier of the host's CPUs and the testbed's CPUs decide.
-func TestAdviceForWaitingOperationsFollowsTheBusierCPUs(t *testing.T) {
+func TestAdviceOnClientsDependsOnIdleCPUTime(t *testing.T) {
 	const more = "use more clients or a lower rate"
 	for _, tt := range []struct {
 		name          string
@@ -315,9 +315,9 @@ func TestAdviceForWaitingOperationsFollowsTheBusierCPUs(t *testing.T) {
 		{"the testbed's CPUs are busier", 0.5, 0.25, "use a lower rate, as the testbed's CPUs were 75 % busy"},
 		{"both are equally busy", 0.25, 0.25, "use a lower rate, as the testbed's CPUs were 75 % busy"},
 	} {
-		part := hostPartUsing(0, 1, run.CPUUse{Idle: tt.host})
+		part := cpuIntervalWithUse(0, 1, run.CPUUse{Idle: tt.host})
 		part.ConfinedCPUUse = &run.CPUUse{Idle: tt.testbed}
-		rec := addPhaseWithParts(newSmallRecord(t), part, hostPartUsing(1, 2, saturatedByTestbed))
+		rec := addHostPhase(newSmallRecord(t), part, cpuIntervalWithUse(1, 2, saturatedByTestbed))
 		checkWholeValue(t, tt.name, rec.clientWaitAdvice([]span{{0, 1}}), tt.want)
 		checkWholeValue(t, tt.name+", in an unmeasured period", rec.clientWaitAdvice([]span{{5, 6}}), more)
 	}
@@ -333,7 +333,7 @@ func TestMoreClientsHelpOnlyIfOperationsWaitedAndCPUsWereIdle(t *testing.T) {
 		{"no operation waited", 0, func(*record) {}, false},
 		{"an operation waited", s, func(*record) {}, true},
 		{"the pool was never full", s, func(rec *record) { rec.testbed.load.Pool = &run.PoolData{} }, false},
-		{"busy CPUs", s, func(rec *record) { addPhaseWithParts(rec, hostPartUsing(0, s, saturatedByTestbed)) }, false},
+		{"busy CPUs", s, func(rec *record) { addHostPhase(rec, cpuIntervalWithUse(0, s, saturatedByTestbed)) }, false},
 		{"an unsent operation", 0, func(rec *record) { rec.history.anyUnsent = true }, true},
 		{"a dropped operation", 0, func(rec *record) { rec.dropped.Add(&history.Op{}) }, true},
 	} {

@@ -88,8 +88,8 @@ func (rec *record) dueOpsOfKind(ops metric.Ops, spans []metric.Span) iter.Seq[*h
 
 // opsDuring yields the measured operations that were due or in flight at some time in [from, to], without their values.
 func (rec *record) opsDuring(from, to int64) iter.Seq[*history.Op] {
-	if rec.assumeServedIn != nil {
-		return rec.opsAsIfServed(from, to)
+	if rec.assumeSuccessSpans != nil {
+		return rec.opsAssumingSuccess(from, to)
 	}
 	return rec.measuredOps.During(from, to)
 }
@@ -104,8 +104,8 @@ func (rec *record) findOp(s span, match func(*history.Op) bool) *history.Op {
 	return nil
 }
 
-// firstOp returns the first measured operation, or nil.
-func (rec *record) firstOp() *history.Op {
+// firstMeasuredOp returns the first measured operation, or nil.
+func (rec *record) firstMeasuredOp() *history.Op {
 	return rec.findOp(allTime, func(*history.Op) bool { return true })
 }
 

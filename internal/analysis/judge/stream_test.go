@@ -65,7 +65,7 @@ func TestErrorNamesTheFirstOperationThatTheWorkloadLacks(t *testing.T) {
 	}
 }
 
-func TestDueOperationsComeFromTheTableThatHoldsTheirKind(t *testing.T) {
+func TestBackgroundOperationsAreReadFromTheirOwnTable(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
 	rec.backgroundOps = history.NewTable([]history.Op{okPutAt(6, 10), okPutAt(13, 1), okPutAt(14, 1)})
 	for kind, want := range map[string][]int64{
@@ -80,7 +80,7 @@ func TestDueOperationsComeFromTheTableThatHoldsTheirKind(t *testing.T) {
 }
 
 // Spans are grouped if they are less than one second apart.
-func TestSpansLessThanOneSecondApartAreReadTogether(t *testing.T) {
+func TestNearbySpansAreReadInOnePass(t *testing.T) {
 	groups := groupNearbySpans([]metric.Span{
 		{Start: s, End: 2 * s}, {Start: 3*s - 1, End: 4 * s}, {Start: 5 * s, End: 6 * s},
 	})
@@ -100,13 +100,13 @@ func TestSpansLessThanOneSecondApartAreReadTogether(t *testing.T) {
 }
 
 func TestLargeHistoryIsSplitIntoAdjacentParts(t *testing.T) {
-	parts := newSmallRecord(t, bulkyPutsEvery10ms(ms)...).splitForSorting(span{0, s})
+	parts := newSmallRecord(t, longKeyPutsEvery10ms(ms)...).splitForSorting(span{0, s})
 	checkWholeValue(t, "parts", slices.Collect(parts), []span{{0, 650 * ms}, {650 * ms, s}})
 	checkStopsAfterFirst(t, parts)
 }
 
 func TestUnsortedHistoryYieldsEachOperationOnceInCallOrder(t *testing.T) {
-	ops := bulkyPutsEvery10ms(50 * ms) // Several operations are in flight where the history is split.
+	ops := longKeyPutsEvery10ms(50 * ms) // Several operations are in flight where the history is split.
 	want := collectDueTimes(newSmallRecord(t, ops...).measuredOps.All())
 	ops[3], ops[68] = ops[68], ops[3]
 	rec := newSmallRecord(t, ops...)

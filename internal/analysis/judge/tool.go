@@ -102,7 +102,7 @@ func (j *judgement) firstCommandWithVerdict(v run.Verdict, runProblem finding) f
 
 // hasIntervalSummaries reports whether the history was derived from a load tool's interval summaries.
 func (rec *record) hasIntervalSummaries() bool {
-	o := rec.firstOp()
+	o := rec.firstMeasuredOp()
 	return o != nil && o.Kind == history.IntervalMean
 }
 
@@ -214,7 +214,7 @@ func (j *judgement) assessTool() {
 		t = &run.Tool{Command: strings.Join(planned.Command, " "), Source: run.FromLink}
 		if rec.hasIntervalSummaries() {
 			t.Source = run.FromIntervals
-		} else if o := rec.firstOp(); o != nil && o.Node == "" {
+		} else if o := rec.firstMeasuredOp(); o != nil && o.Node == "" {
 			t.Source = run.FromRequests
 		}
 	}

@@ -59,7 +59,7 @@ func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
 	})
 }
 
-func TestSummariesThatCrossABoundaryOfThePeriodAreLeftOut(t *testing.T) {
+func TestPartlyCoveredToolSummariesAreIgnored(t *testing.T) {
 	var ops []history.Op
 	// Summary 0 covers 100 to 200, summary 1 covers 300 to 400, and summary 2 covers 500 to 600.
 	for i, at := range []int64{200, 100, 300, 400, 500, 600} {
@@ -88,7 +88,7 @@ func TestSummariesThatCrossABoundaryOfThePeriodAreLeftOut(t *testing.T) {
 }
 
 // The tool's report states whether the capture also replaces the mean.
-func TestCapturedLatenciesReplaceThoseOfTheToolIfItsReportSaysSo(t *testing.T) {
+func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
 	type latencies struct {
 		single, means           []int64
 		response, service, mean int64
@@ -136,7 +136,7 @@ func newToolJudgement(t *testing.T, report *run.Tool, ops ...history.Op) *judgem
 	return newSmallJudgement(rec)
 }
 
-func TestSourceOfAToolWithoutAReportIsInferredFromItsHistory(t *testing.T) {
+func TestMissingLoadToolReportIsInferredFromTheHistory(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -156,7 +156,7 @@ func TestSourceOfAToolWithoutAReportIsInferredFromItsHistory(t *testing.T) {
 	}
 }
 
-func TestProblemsOfALoadToolAreReportedByTheirSeverity(t *testing.T) {
+func TestLoadToolErrorsAndWarnings(t *testing.T) {
 	type report struct {
 		load     run.Load // the load's result, with its Tool field cleared
 		problem  finding
@@ -234,7 +234,7 @@ func TestProblemsOfALoadToolAreReportedByTheirSeverity(t *testing.T) {
 	}
 }
 
-func TestPassIsDoubtedIfTheToolWasDownDuringThePeriod(t *testing.T) {
+func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 	const noErrors = "errors in recovery = 0" // The recovery phase lasts from 4 s to 8 s.
 	down := func(from, until string) string {
 		return "the load tool exited with code 2 at " + from + " and completed nothing until " + until +
@@ -267,7 +267,7 @@ func TestPassIsDoubtedIfTheToolWasDownDuringThePeriod(t *testing.T) {
 }
 
 // A tool is stalled if it completes no requests, or keeps exiting with errors, at the end of the load.
-func TestToolIsStalledIfSilentOrFailingAtTheEndOfTheLoad(t *testing.T) {
+func TestStalledLoadToolIsDetected(t *testing.T) {
 	const end = 20 * s
 	until := func(last int64) []history.Op { return toolRequestsReturning(100*ms, last) }
 	// pause returns requests until 17.1 s, without any between from and to.
@@ -287,7 +287,7 @@ func TestToolIsStalledIfSilentOrFailingAtTheEndOfTheLoad(t *testing.T) {
 	reversed := until(end)
 	slices.Reverse(reversed)
 	failure := history.Op{Kind: history.ToolRequest, Outcome: history.Fail, Due: 19 * s, Call: 19 * s, Return: 19 * s}
-	large := slices.Concat([]history.Op{okPutAt(0, 3*s)}, bulkyPutsEvery10ms(ms), until(18*s))
+	large := slices.Concat([]history.Op{okPutAt(0, 3*s)}, longKeyPutsEvery10ms(ms), until(18*s))
 	for _, tt := range []struct {
 		name     string
 		ops      []history.Op
@@ -319,7 +319,7 @@ func TestToolIsStalledIfSilentOrFailingAtTheEndOfTheLoad(t *testing.T) {
 	}
 }
 
-func TestToolProgressWhenTheRunEndsWithoutAFaultFreePeriod(t *testing.T) {
+func TestLoadToolProgressIfAFaultLastsToTheEnd(t *testing.T) {
 	unfinished := run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	faulty := run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	stalled := run.Progress{
@@ -346,7 +346,7 @@ func TestToolProgressWhenTheRunEndsWithoutAFaultFreePeriod(t *testing.T) {
 	}
 }
 
-func TestStallOfALoadWithoutKeysIsBlamedOnTheLoad(t *testing.T) {
+func TestStalledHTTPLoadOrToolIsNotBlamedOnTheStore(t *testing.T) {
 	for _, tt := range []struct {
 		name, progress string
 		load           plan.Load
@@ -364,7 +364,7 @@ func TestStallOfALoadWithoutKeysIsBlamedOnTheLoad(t *testing.T) {
 }
 
 // The tool counts as active if it completed a request at most one summary interval and 100 ms before the fault.
-func TestToolWasActiveIfItCompletedARequestWithinOneSummaryBeforeAFault(t *testing.T) {
+func TestLoadToolActivityJustBeforeAFault(t *testing.T) {
 	summaries := &run.Tool{Interval: s}
 	for _, tt := range []struct {
 		name     string

@@ -56,9 +56,9 @@ func (rec *record) measurableTime(spans []metric.Span) int64 {
 	return int64(float64(length) * float64(offered) / float64(all))
 }
 
-// samples yields the measured operations in [from, to], as a [stats.Samples] function. Its arguments and the times that
+// latencySamples yields the measured operations in [from, to], as a [stats.Samples] function. Its arguments and the times that
 // it yields count only the time in which the load was offered; see [record.offeredTime].
-func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
+func (rec *record) latencySamples(from, to int64) iter.Seq[stats.Sample] {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		to = int64(turns.When(time.Duration(max(to, 0))))
 		if from > 0 {
@@ -84,10 +84,10 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 // baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
 // result is cached, unless the record has been modified to correct for disturbances.
 func (rec *record) baselineBand(base span) stats.BaselineBand {
-	measured := rec.correction == nil && rec.assumeServedIn == nil
+	measured := rec.correction == nil && rec.assumeSuccessSpans == nil
 	band, known := rec.index().baselineBands[base]
 	if !known || !measured {
-		band = stats.NewBaselineBand(rec.samples, rec.offeredTime(base.start), rec.offeredTime(base.end))
+		band = stats.NewBaselineBand(rec.latencySamples, rec.offeredTime(base.start), rec.offeredTime(base.end))
 	}
 	if measured {
 		rec.index().baselineBands[base] = band
@@ -100,36 +100,36 @@ func (rec *record) baselineBand(base span) stats.BaselineBand {
 // linear in a run with many repeated faults.
 const maxHealsSearched = 32
 
-// A recoveryTimeTarget holds the end of a fault or load entry, and a pointer to the field that receives its recovery
+// A pendingRecoveryTime holds the end of a fault or load entry, and a pointer to the field that receives its recovery
 // time.
-type recoveryTimeTarget struct {
-	end    int64
-	result *int64
+type pendingRecoveryTime struct {
+	end          int64
+	recoveryTime *int64
 }
 
 // setRecoveryTimes stores, for each element of all, the time from its end until the clients were back at the baseline,
 // or -1 if no recovery was observed.
-func (rec *record) setRecoveryTimes(all []recoveryTimeTarget, phases []run.Phase) {
+func (rec *record) setRecoveryTimes(all []pendingRecoveryTime, phases []run.Phase) {
 	base, ok := findPhase(phases, "baseline")
 	if !ok || all == nil {
 		return
 	}
 	band := rec.baselineBand(span{base.Start, base.End})
-	slices.SortStableFunc(all, func(a, b recoveryTimeTarget) int { return cmp.Compare(b.end, a.end) })
+	slices.SortStableFunc(all, func(a, b pendingRecoveryTime) int { return cmp.Compare(b.end, a.end) })
 	for i, r := range all {
 		from := rec.offeredTime(r.end)
 		until := rec.offeredTime(rec.loadEnd())
-		var later recoveryTimeTarget
+		var later pendingRecoveryTime
 		if i >= maxHealsSearched {
 			later = all[i-maxHealsSearched]
 			until = min(until, rec.offeredTime(later.end)+stats.RecoveryDetectionTime)
 		}
-		*r.result = band.Recovery(rec.samples, from, until)
-		if turns := rec.plan.Load.Turns; turns != nil && *r.result > 0 {
-			*r.result = int64(turns.When(time.Duration(from+*r.result))) - r.end
+		*r.recoveryTime = band.Recovery(rec.latencySamples, from, until)
+		if turns := rec.plan.Load.Turns; turns != nil && *r.recoveryTime > 0 {
+			*r.recoveryTime = int64(turns.When(time.Duration(from+*r.recoveryTime))) - r.end
 		}
-		if *r.result < 0 && later.result != nil && *later.result >= 0 {
-			*r.result = later.end + *later.result - r.end
+		if *r.recoveryTime < 0 && later.recoveryTime != nil && *later.recoveryTime >= 0 {
+			*r.recoveryTime = later.end + *later.recoveryTime - r.end
 		}
 	}
 }

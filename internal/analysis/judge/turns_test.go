@@ -34,7 +34,7 @@ func TestGapsBetweenLoadTimeSlicesDoNotAffectBaselineOrThroughput(t *testing.T) 
 		t.Errorf("%v of two seconds count, want one", time.Duration(got))
 	}
 	got := int64(-1)
-	if rec.setRecoveryTimes([]recoveryTimeTarget{{4e9, &got}}, []run.Phase{{Name: "baseline", End: 4e9}}); got != 0 {
+	if rec.setRecoveryTimes([]pendingRecoveryTime{{4e9, &got}}, []run.Phase{{Name: "baseline", End: 4e9}}); got != 0 {
 		t.Errorf("recovered %v after a fault that did nothing", time.Duration(got))
 	}
 }
@@ -46,7 +46,7 @@ func newTimeSlicedRecord(t *testing.T, ops ...history.Op) *record {
 	return rec
 }
 
-func TestRatesCountOnlyTheTimeSlicesOfTheLoad(t *testing.T) {
+func TestRatesExcludeTheOtherLoadsTimeSlices(t *testing.T) {
 	ops := slices.Concat(okPutsEvery10ms(0, s, 10*ms), okPutsEvery10ms(3*s, 4*s, ms))
 	rec := newTimeSlicedRecord(t, ops...)
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
@@ -66,7 +66,7 @@ func TestRatesCountOnlyTheTimeSlicesOfTheLoad(t *testing.T) {
 	checkWholeValue(t, "measurable time of no period", rec.measurableTime(nil), 0)
 }
 
-func TestSamplesAreTimedByTheClockOfTheLoadsOwnSlices(t *testing.T) {
+func TestSampleTimesSkipTheOtherLoadsTimeSlices(t *testing.T) {
 	failed := okPutAt(3500*ms, ms)
 	failed.Outcome = history.Fail
 	rec := newTimeSlicedRecord(t, okPutAt(-5*ms, ms), okPutAt(900*ms, s), failed, okPutAt(7*s, ms))
@@ -75,21 +75,21 @@ func TestSamplesAreTimedByTheClockOfTheLoadsOwnSlices(t *testing.T) {
 		{Due: 900 * ms, Done: s, Latency: s, OK: true},
 		{Due: 1500 * ms, Done: 1501 * ms, Latency: ms},
 	}
-	checkWholeValue(t, "from the start", slices.Collect(rec.samples(0, 2*s)), all)
-	checkWholeValue(t, "from the end of a slice", slices.Collect(rec.samples(s, 2*s)), all[1:])
-	checkWholeValue(t, "from within a slice", slices.Collect(rec.samples(1200*ms, 2*s)), all[2:])
-	checkStopsAfterFirst(t, rec.samples(0, 2*s))
+	checkWholeValue(t, "from the start", slices.Collect(rec.latencySamples(0, 2*s)), all)
+	checkWholeValue(t, "from the end of a slice", slices.Collect(rec.latencySamples(s, 2*s)), all[1:])
+	checkWholeValue(t, "from within a slice", slices.Collect(rec.latencySamples(1200*ms, 2*s)), all[2:])
+	checkStopsAfterFirst(t, rec.latencySamples(0, 2*s))
 }
 
-func TestCorrectedBaselineBandIsNotMixedUpWithTheMeasuredOne(t *testing.T) {
+func TestCorrectedBaselineBypassesTheCache(t *testing.T) {
 	base := span{0, 2 * s}
 	for name, correct := range map[string]func(*record){
 		"a stall is subtracted":      func(rec *record) { rec.correction = &correction{stalls: []span{{0, 3 * s}}} },
-		"operations count as served": func(rec *record) { rec.assumeServedIn = []span{{0, 3 * s}} },
+		"operations count as served": func(rec *record) { rec.assumeSuccessSpans = []span{{0, 3 * s}} },
 	} {
 		rec := newSmallRecord(t, okPutsEvery10ms(0, 2*s, 5*ms)...)
 		measured := rec.baselineBand(base)
-		checkWholeValue(t, name+": measured", measured, stats.NewBaselineBand(rec.samples, base.start, base.end))
+		checkWholeValue(t, name+": measured", measured, stats.NewBaselineBand(rec.latencySamples, base.start, base.end))
 		corrected := *rec
 		correct(&corrected)
 		if corrected.baselineBand(base) == measured {
@@ -111,7 +111,7 @@ func putsSlowIn(slow ...span) []history.Op {
 }
 
 // If the clients have not recovered within maxHealsSearched later heals, their recovery from the later heal is used.
-func TestRecoveryFromAnEarlyHealFallsBackOnThatOfALaterHeal(t *testing.T) {
+func TestRecoverySearchIsBoundedForRepeatedFaults(t *testing.T) {
 	// The search from the first heal, at 4.05 s, ends soon after the last, at 7.2 s. It moves in steps of 100 ms.
 	for _, tt := range []struct {
 		name        string
@@ -127,9 +127,9 @@ func TestRecoveryFromAnEarlyHealFallsBackOnThatOfALaterHeal(t *testing.T) {
 		rec := newSmallRecord(t, putsSlowIn(tt.slow...)...)
 		rec.plan.Phases[0].End = 12 * time.Second
 		results := make([]int64, maxHealsSearched+1)
-		heals := []recoveryTimeTarget{{4050 * ms, &results[0]}}
+		heals := []pendingRecoveryTime{{4050 * ms, &results[0]}}
 		for i := int64(1); i <= maxHealsSearched; i++ {
-			heals = append(heals, recoveryTimeTarget{4*s + i*100*ms, &results[i]})
+			heals = append(heals, pendingRecoveryTime{4*s + i*100*ms, &results[i]})
 		}
 		rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 4 * s}})
 		checkWholeValue(t, tt.name, []int64{results[0], results[maxHealsSearched]}, []int64{tt.first, tt.last})
@@ -137,7 +137,7 @@ func TestRecoveryFromAnEarlyHealFallsBackOnThatOfALaterHeal(t *testing.T) {
 }
 
 // If two loads take turns, the recovery time includes the time slices of the other load.
-func TestRecoveryTimeIncludesTheTimeSlicesOfTheOtherLoad(t *testing.T) {
+func TestRecoveryTimeIsElapsedTime(t *testing.T) {
 	ops := putsSlowIn(span{4 * s, 5500 * ms}) // from 8 s to 11.5 s on the run's clock
 	for i, o := range ops {
 		ops[i] = okPutAt(int64(plan.Turns{Slice: time.Second}.When(time.Duration(o.Due))), o.Return-o.Due)
@@ -145,7 +145,7 @@ func TestRecoveryTimeIncludesTheTimeSlicesOfTheOtherLoad(t *testing.T) {
 	rec := newTimeSlicedRecord(t, ops...)
 	rec.plan.Phases[0].End = 24 * time.Second
 	got := []int64{-1, -1, -1}
-	heals := []recoveryTimeTarget{{8 * s, &got[0]}, {13500 * ms, &got[1]}, {23900 * ms, &got[2]}}
+	heals := []pendingRecoveryTime{{8 * s, &got[0]}, {13500 * ms, &got[1]}, {23900 * ms, &got[2]}}
 	rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 8 * s}})
 	checkWholeValue(t, "recovery times", got, []int64{3500 * ms, 0, -1})
 }

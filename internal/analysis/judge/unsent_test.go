@@ -10,7 +10,7 @@ import (
 )
 
 // An operation was never sent if it was dropped, or if it failed with a message and took no time.
-func TestOperationIsUnsentIfDroppedOrFailedInNoTime(t *testing.T) {
+func TestUnsentOperationsAreRecognized(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		op   history.Op
@@ -27,7 +27,7 @@ func TestOperationIsUnsentIfDroppedOrFailedInNoTime(t *testing.T) {
 }
 
 // They are included only in the mode unsentAsSlowest.
-func TestDroppedOperationsAreYieldedOnlyIfTheyCountAsSlowest(t *testing.T) {
+func TestDroppedOperationsAreHiddenByDefault(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
 	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
 	period := []metric.Span{{Start: 10, End: 20}}
@@ -39,7 +39,7 @@ func TestDroppedOperationsAreYieldedOnlyIfTheyCountAsSlowest(t *testing.T) {
 	checkWholeValue(t, "no table", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12})
 }
 
-func TestDroppedOperationsAreSpreadOverGapsInTheIDs(t *testing.T) {
+func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {
 	op := func(id, due int64) history.Op {
 		o := okPutAt(due, ms)
 		o.ID = id
@@ -66,8 +66,8 @@ func TestDroppedOperationsAreSpreadOverGapsInTheIDs(t *testing.T) {
 	}
 }
 
-func TestEachGapInTheIDsOfALargeHistoryCountsOnce(t *testing.T) {
-	ops := bulkyPutsEvery10ms(50 * ms)
+func TestMissingIDsCountOnceInALargeHistory(t *testing.T) {
+	ops := longKeyPutsEvery10ms(50 * ms)
 	var want []int64
 	for i := range ops { // Every second operation was dropped.
 		ops[i].ID = int64(2*i + 2)
@@ -80,7 +80,7 @@ func TestEachGapInTheIDsOfALargeHistoryCountsOnce(t *testing.T) {
 }
 
 // They matter if they could have changed the expectation's verdict.
-func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T) {
+func TestUnsentOperationsAreReportedOnlyIfTheyMatter(t *testing.T) {
 	const (
 		noErrors = "errors in recovery = 0"
 		fastest  = "max in recovery < 2s"

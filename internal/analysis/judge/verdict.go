@@ -132,9 +132,9 @@ func (j *judgement) decideVerdict() {
 		res.FailedStep = e.Kind
 	}
 	res.Load.MoreClients = found.reason == run.LoadNotSent && j.rec.moreClientsWouldHelp()
-	j.excuseFullDisk()
-	j.excuseFileLimit()
-	j.excuseHostPolicy()
+	j.markInconclusiveIfDiskFull()
+	j.markInconclusiveIfOutOfFiles()
+	j.markInconclusiveIfAccessDenied()
 }
 
 // writeGapExcuse handles a period without acknowledged writes that was long enough to be a hang. It returns a finding
@@ -380,18 +380,18 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 	}
 	j.res.Expectations = []run.Expectation{}
 	for _, p := range j.rec.expectations {
-		e, about := j.evaluate(p)
-		j.needsTiming = j.needsTiming || about != subjectHistory
+		e, category := j.evaluate(p)
+		j.needsTiming = j.needsTiming || category != categoryHistory
 		why := cmp.Or(excuse, j.rec.diskStallExcuse(p))
 		switch {
-		case about == subjectHistory || e.Verdict == run.Inconclusive:
+		case category == categoryHistory || e.Verdict == run.Inconclusive:
 		case e.Verdict == run.Fail && why.why != "":
 			markInconclusive(&e, why)
-		case j.excuseIfDisturbed(p, &e):
-		case about == subjectRelativeMetric && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
+		case j.markInconclusiveIfDisturbed(p, &e):
+		case category == categoryRelativeMetric && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
 			e.Why = joinReasons(e.Why,
 				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
-		case about == subjectRelativeMetric && unsteady != "":
+		case category == categoryRelativeMetric && unsteady != "":
 			e.Verdict = run.Inconclusive
 			e.Reason = run.BaselineUnstable
 			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
@@ -442,6 +442,6 @@ func (j *judgement) unsteadyBaselineReason() string {
 	if !ok {
 		return "the run has no baseline phase"
 	}
-	_, why := stats.CheckSteadyState(j.rec.samples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
+	_, why := stats.CheckSteadyState(j.rec.latencySamples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
 	return why
 }

@@ -23,12 +23,12 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		j.rec.measuredOps = history.NewTable(slices.Concat(okPutsEvery10ms(0, s, ms), okPutsEvery10ms(s, 2*s, 2*ms),
 			okPutsEvery10ms(2*s, 3*s, 4*ms), okPutsEvery10ms(4*s, 8*s, 10*ms)))
 	}
-	busyHost := judgingEvent(run.Event{
+	busyHost := withRecordedEvent(run.Event{
 		Type: run.HostNoise, Phase: "baseline", Data: run.Pack(run.HostData{ForeignCPU: new(0.2)}),
 	})
 	busyAtKnownTimes := func(j *judgement) {
 		busyHost(j)
-		judgingEvent(run.Event{T: 8 * s, Type: run.LoadEnded, Data: run.Pack(run.LoadData{MinStallNS: ms})})(j)
+		withRecordedEvent(run.Event{T: 8 * s, Type: run.LoadEnded, Data: run.Pack(run.LoadData{MinStallNS: ms})})(j)
 	}
 	violation := func(j *judgement) {
 		j.checks[0].Verdict = run.Violation
@@ -42,10 +42,10 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		mentions     string // the expected remark about the baseline in the explanation
 	}{
 		{"a miss", missed, unchanged, run.Fail, "", ""},
-		{"a miss with a write gap", missed, judgingProgress(verdictUnknown, ""), run.Inconclusive, run.TestbedLate, ""},
+		{"a miss with a write gap", missed, withProgressVerdict(verdictUnknown, ""), run.Inconclusive, run.TestbedLate, ""},
 		{
 			"a miss with the store's own backlog",
-			missed, judgingProgress(verdictUnknown, run.TooLittleData), run.Fail, "", "",
+			missed, withProgressVerdict(verdictUnknown, run.TooLittleData), run.Fail, "", "",
 		},
 		{"a miss on a busy host", missed, busyHost, run.Inconclusive, run.HostBusy, ""},
 		{"a miss on a host that was busy at another time", missed, busyAtKnownTimes, run.Fail, "", ""},
@@ -71,7 +71,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 			"p50 in recovery > 4x baseline", drift, run.Inconclusive, run.BaselineUnstable, unsteady,
 		},
 	} {
-		j := newPassingJudgement(t, tt.edit, judgingExpectation(t, tt.expect))
+		j := newPassingJudgement(t, tt.edit, withParsedExpectation(t, tt.expect))
 		j.evaluateExpectations(finding{})
 		e := j.res.Expectations[0]
 		if e.Verdict != tt.verdict || e.Reason != tt.reason || !strings.Contains(e.Why, tt.mentions) ||
@@ -82,8 +82,8 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 	}
 }
 
-func TestTimingMattersIfAnyExpectationIsAboutAMetric(t *testing.T) {
-	j := newPassingJudgement(t, judgingExpectation(t, "p50 in recovery < 1s"), judgingExpectation(t, "linearizable"))
+func TestMetricExpectationRequiresReliableTiming(t *testing.T) {
+	j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 1s"), withParsedExpectation(t, "linearizable"))
 	j.evaluateExpectations(finding{})
 	checkWholeValue(t, "needs timing", j.needsTiming, true)
 }
@@ -97,7 +97,7 @@ func TestRunWithoutExpectationsHasAnEmptyListOfThem(t *testing.T) {
 }
 
 // The recovery time is measured again with each third of the baseline as the reference.
-func TestRecoveryTimeIsMeasuredAgainAgainstEachThirdOfTheBaseline(t *testing.T) {
+func TestUnsteadyBaselineCanChangeTheRecoveryTime(t *testing.T) {
 	// After the heal at 4 s, puts take 4 ms. That is normal only if the first third of the baseline was as slow.
 	for firstThird, want := range map[int64]bool{4 * ms: true, ms: false} {
 		j := newPassingJudgement(t)
@@ -117,7 +117,7 @@ func TestRecoveryTimeIsMeasuredAgainAgainstEachThirdOfTheBaseline(t *testing.T) 
 	}
 }
 
-func TestRunWithoutABaselineIsNotSteady(t *testing.T) {
+func TestMissingBaselineCountsAsUnsteady(t *testing.T) {
 	j := newPassingJudgement(t)
 	j.res.Phases = j.res.Phases[1:]
 	checkWholeValue(t, "reason", j.unsteadyBaselineReason(), "the run has no baseline phase")

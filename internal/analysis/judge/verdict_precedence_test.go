@@ -32,19 +32,19 @@ func newPassingJudgement(t *testing.T, edits ...judgementEdit) *judgement {
 	return j
 }
 
-func judgingEvent(e run.Event) judgementEdit {
+func withRecordedEvent(e run.Event) judgementEdit {
 	return func(j *judgement) { j.rec.events = append(j.rec.events, e) }
 }
 
-func judgingExpectation(t *testing.T, text string) judgementEdit {
+func withParsedExpectation(t *testing.T, text string) judgementEdit {
 	return func(j *judgement) { j.rec.expectations = append(j.rec.expectations, parsedExpectationOf(t, text)) }
 }
 
-func judgingCheck(c run.Check) judgementEdit {
+func withCheckResult(c run.Check) judgementEdit {
 	return func(j *judgement) { j.checks = append(j.checks, c) }
 }
 
-func judgingProgress(verdict string, reason run.Reason) judgementEdit {
+func withProgressVerdict(verdict string, reason run.Reason) judgementEdit {
 	return func(j *judgement) {
 		j.res.Progress = run.Progress{
 			Verdict: verdict, Reason: reason, Start: s, End: 7 * s, Tried: 2,
@@ -54,7 +54,7 @@ func judgingProgress(verdict string, reason run.Reason) judgementEdit {
 }
 
 // withHealedFault returns an edit that adds a fault on n1, which lasts from 2 s to 3 s and is healed.
-func judgingFault(kind string, effect run.Bit, measured map[string]any) judgementEdit {
+func withHealedFault(kind string, effect run.Bit, measured map[string]any) judgementEdit {
 	return func(j *judgement) {
 		j.res.Faults = append(j.res.Faults, run.Fault{
 			ID: "f1", Kind: kind, Nodes: []string{"n1"}, Provider: "fuse", Start: 2 * s, End: 3 * s, Overlap: 1,
@@ -64,28 +64,28 @@ func judgingFault(kind string, effect run.Bit, measured map[string]any) judgemen
 }
 
 // addClientCrash adds a crash of the client program at 5 s.
-func judgingClientCrash(j *judgement) {
+func addClientCrash(j *judgement) {
 	j.rec.history.numOps = 800
 	j.rec.history.clientCrashes = clientCrashes{1, 5 * s, "the client exited", history.ClientExited}
 }
 
 // These are the expected messages after the edits [addClientCrash], [addNodeCrash] and [addHostOOMKill].
 const (
-	judgedClientCrash = "the client exited (1 of 800 requests ended that way)"
-	judgedNodeCrash   = "n1 exited unexpectedly at 2s: exit 1; its log is in nodes/n1/"
-	judgedHostOOM     = "a process of n1 was OOM-killed at 2s because the host, or a cgroup around brownout, " +
+	clientCrashMessage = "the client exited (1 of 800 requests ended that way)"
+	nodeCrashMessage   = "n1 exited unexpectedly at 2s: exit 1; its log is in nodes/n1/"
+	hostOOMKillMessage = "a process of n1 was OOM-killed at 2s because the host, or a cgroup around brownout, " +
 		"ran out of memory"
 )
 
 var (
-	judgingNodeCrash = judgingEvent(run.Event{
+	addNodeCrash = withRecordedEvent(run.Event{
 		T: 2 * s, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{ExitCode: 1}),
 	})
-	judgingHostOOM   = judgingEvent(run.Event{T: 2 * s, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{})})
-	judgingInterrupt = judgingEvent(run.Event{T: 8 * s, Type: run.Interrupted})
-	judgingViolation = judgingCheck(run.Check{Verdict: run.Violation, Reason: run.WriteLost, Why: "lost"})
+	addHostOOMKill = withRecordedEvent(run.Event{T: 2 * s, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{})})
+	addInterrupt   = withRecordedEvent(run.Event{T: 8 * s, Type: run.Interrupted})
+	addViolation   = withCheckResult(run.Check{Verdict: run.Violation, Reason: run.WriteLost, Why: "lost"})
 	// addFaultEvent adds the start of a fault at 1 s. A client crash after a fault does not invalidate the run.
-	judgingFaultEvent = judgingEvent(run.Event{T: s, Type: run.FaultFired})
+	addFaultEvent = withRecordedEvent(run.Event{T: s, Type: run.FaultFired})
 )
 
 func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
@@ -98,20 +98,20 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		noEffect = "fault f1 net.delay did not take effect as requested: late"
 	)
 	var (
-		hang        = judgingProgress(progressHang, "")
-		stall       = judgingProgress(progressStalled, "")
-		met         = judgingExpectation(t, "leader_changes in recovery = 0")
+		hang        = withProgressVerdict(progressHang, "")
+		stall       = withProgressVerdict(progressStalled, "")
+		met         = withParsedExpectation(t, "leader_changes in recovery = 0")
 		search      = func(j *judgement) { j.rec.plan.Search = &plan.Search{Recover: time.Second} }
 		http        = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
 		starved     = func(j *judgement) { j.res.Load = run.Load{Verdict: loadStarved, Why: "late"} }
 		brokenTool  = func(j *judgement) { j.toolProblem = finding{run.ToolBroken, "broken"} }
-		ineffective = judgingFault("net.delay", run.EffectAbsent, nil)
-		lateStart   = judgingFault("net.delay", run.EffectAbsent, map[string]any{run.OnlyRestartLateKey: true})
-		overLimit   = judgingEvent(run.Event{
+		ineffective = withHealedFault("net.delay", run.EffectAbsent, nil)
+		lateStart   = withHealedFault("net.delay", run.EffectAbsent, map[string]any{run.OnlyRestartLateKey: true})
+		overLimit   = withRecordedEvent(run.Event{
 			T: 2 * s, Type: run.NodeOOM, Node: "n1",
 			Data: run.Pack(run.OOMData{Limit: 1 << 20}),
 		})
-		notStarted = judgingEvent(run.Event{
+		notStarted = withRecordedEvent(run.Event{
 			Type: run.StoreFailed,
 			Data: run.Pack(run.FailureData{Stage: run.StageStart}),
 		})
@@ -134,7 +134,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			run.Pass, run.AllChecksPassed, passed + ", 1 of 1 checks passed",
 		},
 		{"a check has no data", []judgementEdit{
-			judgingCheck(run.Check{Name: "revisions", Verdict: run.NotChecked, Reason: run.NothingObserved}),
+			withCheckResult(run.Check{Name: "revisions", Verdict: run.NotChecked, Reason: run.NothingObserved}),
 		}, run.Pass, run.AllChecksPassed, passed + ", revisions not checked"},
 		{"an HTTP load", []judgementEdit{
 			func(j *judgement) { j.res.Load.HTTP = true },
@@ -142,7 +142,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 
 		{
 			"a violation in an interrupted run",
-			[]judgementEdit{judgingViolation, judgingInterrupt},
+			[]judgementEdit{addViolation, addInterrupt},
 			run.Violation, run.WriteLost, "lost",
 		},
 		{"replicas differ", []judgementEdit{
@@ -157,15 +157,15 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		},
 		{
 			"a hang after the host ran out of memory",
-			[]judgementEdit{hang, judgingHostOOM},
-			run.Inconclusive, run.NodeEnded, judgedHostOOM,
+			[]judgementEdit{hang, addHostOOMKill},
+			run.Inconclusive, run.NodeEnded, hostOOMKillMessage,
 		},
-		{"a crash", []judgementEdit{judgingNodeCrash}, run.Fail, run.NodeEnded, judgedNodeCrash},
+		{"a crash", []judgementEdit{addNodeCrash}, run.Fail, run.NodeEnded, nodeCrashMessage},
 		{"the store does not start", []judgementEdit{notStarted}, run.Fail, run.NeverReady, "the store did not start"},
 		{"a long stall in a search", []judgementEdit{search, stall}, run.Fail, run.NotRecovered, tooLong},
 		{
 			"an interrupted search",
-			[]judgementEdit{search, stall, judgingInterrupt},
+			[]judgementEdit{search, stall, addInterrupt},
 			run.Inconclusive, run.WasInterrupted, "interrupted",
 		},
 		{
@@ -174,7 +174,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			run.Fail, run.CheckFailed, "check sum",
 		},
 		{"a command fails in an interrupted run", []judgementEdit{
-			command(run.Fail, run.CheckFailed), judgingInterrupt,
+			command(run.Fail, run.CheckFailed), addInterrupt,
 		}, run.Inconclusive, run.WasInterrupted, "interrupted"},
 
 		{
@@ -185,12 +185,12 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		},
 		{
 			"a missed expectation",
-			[]judgementEdit{judgingExpectation(t, "leader_changes in recovery = 1")},
+			[]judgementEdit{withParsedExpectation(t, "leader_changes in recovery = 1")},
 			run.Fail, run.ExpectationMissed, "leader_changes in recovery = 1: 0 leader changes in recovery, limit = 1",
 		},
 		{
 			"no completed read",
-			[]judgementEdit{judgingExpectation(t, "linearizable")},
+			[]judgementEdit{withParsedExpectation(t, "linearizable")},
 			run.Inconclusive, run.NothingObserved,
 			"nothing observed: none of the workload's 800 operations was a completed read, " +
 				"and the final reads check only the end state",
@@ -203,7 +203,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		},
 		{
 			"a write gap on a busy host",
-			[]judgementEdit{judgingProgress(verdictUnknown, run.HostBusy)},
+			[]judgementEdit{withProgressVerdict(verdictUnknown, run.HostBusy)},
 			run.Inconclusive, run.HostBusy, "no writes",
 		},
 		{"a starved testbed when timing does not matter", []judgementEdit{starved}, run.Pass, run.AllChecksPassed, passed},
@@ -213,7 +213,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			run.Inconclusive, run.TestbedLate, "testbed starved: late",
 		},
 		{"an undecided check", []judgementEdit{
-			judgingCheck(run.Check{Verdict: run.Inconclusive, Reason: run.Undecided, Why: "out of time"}),
+			withCheckResult(run.Check{Verdict: run.Inconclusive, Reason: run.Undecided, Why: "out of time"}),
 		}, run.Inconclusive, run.Undecided, "out of time"},
 		{"an unmeasured resource limit", []judgementEdit{
 			func(j *judgement) { j.rec.plan.Target.Resources = plan.ResourceMap{"n1": {}} },
@@ -235,32 +235,32 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 			func(j *judgement) { j.res.Fixes = []run.Fix{{ID: "fix1", Kind: "load.thin"}} },
 		}, run.Inconclusive, run.FixNotSeen, "a fix could not be verified: fix1 load.thin"},
 		{"an inconclusive expectation", []judgementEdit{
-			judgingExpectation(t, "p99 during f9 < 1s"),
+			withParsedExpectation(t, "p99 during f9 < 1s"),
 		}, run.Inconclusive, run.FaultNotFired, "p99 during f9 < 1s: there was no fault f9"},
 
 		{
 			"a crash under the host's limit of open files",
-			[]judgementEdit{judgingNodeCrash, func(j *judgement) {
+			[]judgementEdit{addNodeCrash, func(j *judgement) {
 				j.rec.manifest.Host.FileLimit = 64
 				j.res.ClientErrors = []run.ClientError{{Text: "too many open files"}}
 			}},
 			run.Inconclusive, run.FileLimit,
-			"a process ran out of open files under the host's limit of 64, which may explain this: " + judgedNodeCrash,
+			"a process ran out of open files under the host's limit of 64, which may explain this: " + nodeCrashMessage,
 		},
 		{"a crash on a full host disk", []judgementEdit{
-			judgingNodeCrash, judgingEvent(run.Event{Type: run.DiskSpaceLow, Text: "full"}),
-		}, run.Inconclusive, run.DiskFull, "full, which may explain this: " + judgedNodeCrash},
+			addNodeCrash, withRecordedEvent(run.Event{Type: run.DiskSpaceLow, Text: "full"}),
+		}, run.Inconclusive, run.DiskFull, "full, which may explain this: " + nodeCrashMessage},
 		{"a tool that the host's policy blocked", []judgementEdit{
-			brokenTool, judgingEvent(run.Event{Type: run.PolicyDenied, Text: "denied"}),
+			brokenTool, withRecordedEvent(run.Event{Type: run.PolicyDenied, Text: "denied"}),
 		}, run.Inconclusive, run.HostPolicy, "denied, which may explain this: broken"},
-		{"a crash with ignored compose keys", []judgementEdit{judgingNodeCrash, func(j *judgement) {
+		{"a crash with ignored compose keys", []judgementEdit{addNodeCrash, func(j *judgement) {
 			container := &plan.Container{Service: "db", Ignored: []string{"sysctls"}}
 			j.rec.plan.Target.Groups = []plan.Group{{Program: &plan.Program{Container: container}}}
-		}}, run.Fail, run.NodeEnded, judgedNodeCrash + "; possible cause: brownout ignores sysctls of db"},
+		}}, run.Fail, run.NodeEnded, nodeCrashMessage + "; possible cause: brownout ignores sysctls of db"},
 		{
 			"a violation after a power loss",
 			[]judgementEdit{
-				judgingViolation, judgingFault("power.loss", run.EffectVerified,
+				addViolation, withHealedFault("power.loss", run.EffectVerified,
 					map[string]any{"strict_only_n": 0.0, "default_lost_n": 1.0}),
 			},
 			run.Violation, run.WriteLost,
@@ -288,11 +288,11 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		}
 	}
 	lateStart := func(effect run.Bit) judgementEdit {
-		return judgingFault("process.kill", effect, map[string]any{run.OnlyRestartLateKey: true})
+		return withHealedFault("process.kill", effect, map[string]any{run.OnlyRestartLateKey: true})
 	}
 	var (
-		timed      = judgingExpectation(t, "p50 in recovery < 1s")
-		failedStep = judgingEvent(run.Event{Type: run.StepFailed, Kind: "init", Text: "init failed"})
+		timed      = withParsedExpectation(t, "p50 in recovery < 1s")
+		failedStep = withRecordedEvent(run.Event{Type: run.StepFailed, Kind: "init", Text: "init failed"})
 		unsent     = func(j *judgement) { j.rec.history.anyUnsent = true }
 		tooSlow    = func(j *judgement) { j.rec.loadEntries = []run.LoadEntry{{ID: "l1"}} }
 		http       = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
@@ -308,7 +308,7 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		j.rec.plan.Load.Endpoints = plan.RouteAny
 		j.rec.nodes = plan.Layout{{Name: "n1", Serves: true}}
 		j.rec.measuredOps.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Node: "n1"})
-		judgingFault("net.delay", run.EffectVerified, nil)(j)
+		withHealedFault("net.delay", run.EffectVerified, nil)(j)
 	}
 	for _, tt := range []struct {
 		name  string
@@ -316,17 +316,17 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		want  details
 	}{
 		{"nothing is wrong", []judgementEdit{ownClient, promised}, details{}},
-		{"a crash is the reason", []judgementEdit{judgingNodeCrash}, details{}},
+		{"a crash is the reason", []judgementEdit{addNodeCrash}, details{}},
 		{
 			"a hang outranks a crash",
-			[]judgementEdit{judgingNodeCrash, judgingProgress(progressHang, "")},
-			details{warnings: []string{judgedNodeCrash}, hidden: run.NodeEnded},
+			[]judgementEdit{addNodeCrash, withProgressVerdict(progressHang, "")},
+			details{warnings: []string{nodeCrashMessage}, hidden: run.NodeEnded},
 		},
-		{"a client crash is the reason", []judgementEdit{judgingClientCrash}, details{}},
+		{"a client crash is the reason", []judgementEdit{addClientCrash}, details{}},
 		{
 			"a client crash after a fault",
-			[]judgementEdit{judgingClientCrash, judgingFaultEvent},
-			warning(judgedClientCrash),
+			[]judgementEdit{addClientCrash, addFaultEvent},
+			warning(clientCrashMessage),
 		},
 		{"a CPU quota is the reason", []judgementEdit{noise(run.OuterQuota), timed}, details{}},
 		{"a CPU quota does not matter", []judgementEdit{noise(run.OuterQuota)}, warning("throttled")},
@@ -338,11 +338,11 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		},
 		{"refused HTTP requests", []judgementEdit{refusals, http}, details{}},
 		{"notes", []judgementEdit{
-			judgingEvent(run.Event{Type: run.Note, Kind: run.WarningNote, Text: "old\nkernel"}),
-			judgingEvent(run.Event{Type: run.Note, Text: "a plain note"}),
-			judgingEvent(run.Event{Type: run.NodeReady, Kind: run.WarningNote, Text: "no note"}),
+			withRecordedEvent(run.Event{Type: run.Note, Kind: run.WarningNote, Text: "old\nkernel"}),
+			withRecordedEvent(run.Event{Type: run.Note, Text: "a plain note"}),
+			withRecordedEvent(run.Event{Type: run.NodeReady, Kind: run.WarningNote, Text: "no note"}),
 		}, warning("old kernel")},
-		{"a restart by policy", []judgementEdit{judgingEvent(run.Event{
+		{"a restart by policy", []judgementEdit{withRecordedEvent(run.Event{
 			T: s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true, Restarted: true}),
 		})}, warning("n1 exited once, and its restart policy started it again")},
 		{
@@ -363,9 +363,9 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 			warning("n1 served no request after f1 net.delay " +
 				"was healed, so the checks say nothing about its state; lengthen timeline.recovery"),
 		},
-		{"an interrupt with an idle replica", []judgementEdit{idleAfterFault, judgingInterrupt}, details{}},
+		{"an interrupt with an idle replica", []judgementEdit{idleAfterFault, addInterrupt}, details{}},
 		{"a failed setup step", []judgementEdit{failedStep}, details{failedStep: "init"}},
-		{"an interrupted setup step", []judgementEdit{failedStep, judgingInterrupt}, details{}},
+		{"an interrupted setup step", []judgementEdit{failedStep, addInterrupt}, details{}},
 		{"the load was not sent for lack of clients", []judgementEdit{tooSlow, unsent}, details{moreClients: true}},
 		{"the load was not sent for another reason", []judgementEdit{tooSlow}, details{}},
 		{"unsent operations do not matter", []judgementEdit{unsent}, details{}},
@@ -378,14 +378,14 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 	}
 }
 
-func TestRunProblemNamesTheRootCause(t *testing.T) {
-	toolFailed := judgingEvent(run.Event{Type: run.ToolFailed, Text: "bench failed", Tail: []string{"usage"}})
-	testbedFailed := judgingEvent(run.Event{Type: run.TestbedFailed, Text: "no link\nlog"})
+func TestAbnormalRunReportsItsRootCause(t *testing.T) {
+	toolFailed := withRecordedEvent(run.Event{Type: run.ToolFailed, Text: "bench failed", Tail: []string{"usage"}})
+	testbedFailed := withRecordedEvent(run.Event{Type: run.TestbedFailed, Text: "no link\nlog"})
 	step := func(kind string) judgementEdit {
-		return judgingEvent(run.Event{Type: run.StepFailed, Kind: kind, Text: "failed", Tail: []string{"usage"}})
+		return withRecordedEvent(run.Event{Type: run.StepFailed, Kind: kind, Text: "failed", Tail: []string{"usage"}})
 	}
 	broken := finding{run.TestbedBroken, "the testbed failed: no link"}
-	clientCrash := finding{run.ClientBroken, judgedClientCrash}
+	clientCrash := finding{run.ClientBroken, clientCrashMessage}
 	for _, tt := range []struct {
 		name  string
 		edits []judgementEdit
@@ -399,26 +399,26 @@ func TestRunProblemNamesTheRootCause(t *testing.T) {
 		},
 		{
 			"a fault that the user healed",
-			[]judgementEdit{judgingEvent(run.Event{T: s, Type: run.FaultRemoved, Fault: "f1", Kind: "net.delay"})},
+			[]judgementEdit{withRecordedEvent(run.Event{T: s, Type: run.FaultRemoved, Fault: "f1", Kind: "net.delay"})},
 			finding{run.ChangedByHand, "changed by hand: the user healed f1 net.delay early, at 1s"},
 		},
 		{
 			"a held phase",
-			[]judgementEdit{judgingEvent(run.Event{T: s, Type: run.PhaseHeld, Phase: "fault"})},
+			[]judgementEdit{withRecordedEvent(run.Event{T: s, Type: run.PhaseHeld, Phase: "fault"})},
 			finding{run.ChangedByHand, "changed by hand: the user held the phase fault at 1s"},
 		},
 		{"a failed tool", []judgementEdit{toolFailed}, finding{run.ToolBroken, "bench failed; its output ends: usage"}},
 		{"a failed tool on a broken testbed", []judgementEdit{toolFailed, testbedFailed}, broken},
 		{"a refused login", []judgementEdit{step(string(run.LoginRefused))}, finding{run.LoginRefused, "failed"}},
 		{"a failed step", []judgementEdit{step("init")}, finding{run.SetupFailed, "failed; its output ends: usage"}},
-		{"the host ran out of memory", []judgementEdit{judgingHostOOM}, finding{run.NodeEnded, judgedHostOOM}},
-		{"a client crash", []judgementEdit{judgingClientCrash}, clientCrash},
-		{"a client crash after a fault", []judgementEdit{judgingClientCrash, judgingFaultEvent}, finding{}},
-		{"a client crash on a broken testbed", []judgementEdit{judgingClientCrash, testbedFailed}, clientCrash},
+		{"the host ran out of memory", []judgementEdit{addHostOOMKill}, finding{run.NodeEnded, hostOOMKillMessage}},
+		{"a client crash", []judgementEdit{addClientCrash}, clientCrash},
+		{"a client crash after a fault", []judgementEdit{addClientCrash, addFaultEvent}, finding{}},
+		{"a client crash on a broken testbed", []judgementEdit{addClientCrash, testbedFailed}, clientCrash},
 		{
 			"a client crash and a node crash",
-			[]judgementEdit{judgingClientCrash, judgingNodeCrash},
-			finding{run.NodeEnded, judgedNodeCrash},
+			[]judgementEdit{addClientCrash, addNodeCrash},
+			finding{run.NodeEnded, nodeCrashMessage},
 		},
 		{
 			"one lost packet",
@@ -439,33 +439,33 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 			}}
 		}
 	}
-	overLimit := judgingEvent(run.Event{
+	overLimit := withRecordedEvent(run.Event{
 		T: 2 * s, Type: run.NodeOOM, Node: "n1",
 		Data: run.Pack(run.OOMData{Limit: 1 << 20}),
 	})
-	crash := finding{run.NodeEnded, judgedNodeCrash}
+	crash := finding{run.NodeEnded, nodeCrashMessage}
 	for _, tt := range []struct {
 		name string
 		edit judgementEdit // n1 crashes at 2 s
 		want finding
 	}{
-		{"an ordinary fault on the node", judgingFault("net.delay", run.EffectVerified, nil), crash},
+		{"an ordinary fault on the node", withHealedFault("net.delay", run.EffectVerified, nil), crash},
 		{"a reverted fault that began at the crash", reverted("n1", 2*s), finding{}},
 		{"a reverted fault on another node", reverted("n2", s), crash},
 		{"a reverted fault that began later", reverted("n1", 2*s+1), crash},
-		{"the host ran out of memory", judgingHostOOM, finding{}},
+		{"the host ran out of memory", addHostOOMKill, finding{}},
 		{"the node exceeded its memory limit", overLimit, finding{
 			run.MemoryExceeded,
 			"n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s and was OOM-killed",
 		}},
 	} {
-		checkWholeValue(t, tt.name, newPassingJudgement(t, judgingNodeCrash, tt.edit).findNodeCrash(), tt.want)
+		checkWholeValue(t, tt.name, newPassingJudgement(t, addNodeCrash, tt.edit).findNodeCrash(), tt.want)
 	}
 }
 
 // The client program must have crashed on at least half of the writes.
-func TestUnexplainedWriteGapIsBlamedOnTheClientOnlyIfItFailedMostWrites(t *testing.T) {
-	gap := judgingProgress(verdictUnknown, "")
+func TestWriteOutageMayBeBlamedOnAClientCrash(t *testing.T) {
+	gap := withProgressVerdict(verdictUnknown, "")
 	failedWrite := func(j *judgement) {
 		j.rec.measuredOps.Add(&history.Op{
 			Kind: history.Put, Outcome: history.Unknown, Due: 2 * s, Call: 2 * s, Return: 3 * s,
@@ -479,21 +479,21 @@ func TestUnexplainedWriteGapIsBlamedOnTheClientOnlyIfItFailedMostWrites(t *testi
 		edits []judgementEdit
 		want  finding
 	}{
-		{"a hang", []judgementEdit{judgingProgress(progressHang, "")}, finding{}},
+		{"a hang", []judgementEdit{withProgressVerdict(progressHang, "")}, finding{}},
 		{"an empty period", []judgementEdit{gap, func(j *judgement) { j.res.Progress.End = s }}, finding{}},
 		{"no client crash", []judgementEdit{gap, noAttempts}, late},
-		{"a client crash at another time", []judgementEdit{gap, judgingClientCrash}, late},
+		{"a client crash at another time", []judgementEdit{gap, addClientCrash}, late},
 		{
 			"a client crash on half of the writes",
-			[]judgementEdit{gap, judgingClientCrash, failedWrite},
-			finding{run.ClientBroken, judgedClientCrash},
+			[]judgementEdit{gap, addClientCrash, failedWrite},
+			finding{run.ClientBroken, clientCrashMessage},
 		},
 	} {
 		checkWholeValue(t, tt.name, newPassingJudgement(t, tt.edits...).writeGapExcuse(), tt.want)
 	}
 }
 
-func TestUndecidedCheckIsReportedBeforeACheckWithoutData(t *testing.T) {
+func TestUndecidedCheckOutranksACheckWithoutData(t *testing.T) {
 	check := func(name string, reason run.Reason) run.Check {
 		return run.Check{Name: name, Verdict: run.Inconclusive, Reason: reason, Why: name}
 	}
@@ -530,7 +530,7 @@ func TestUndecidedCheckIsReportedBeforeACheckWithoutData(t *testing.T) {
 }
 
 // This applies only to the key-value workload.
-func TestLinearizabilityOfKeysNeedsACompletedRead(t *testing.T) {
+func TestLinearizabilityNeedsACompletedRead(t *testing.T) {
 	const none = "nothing observed: none of the workload's 1 operations was a completed read, " +
 		"and the final reads check only the end state"
 	for _, tt := range []struct {
@@ -549,15 +549,15 @@ func TestLinearizabilityOfKeysNeedsACompletedRead(t *testing.T) {
 	} {
 		j := newSmallJudgement(newSmallRecord(t, history.Op{Kind: tt.kind, Outcome: tt.outcome}))
 		j.rec.plan.Load.Kind = tt.workload
-		judgingExpectation(t, tt.expect)(j)
+		withParsedExpectation(t, tt.expect)(j)
 		checkWholeValue(t, tt.name, j.noReadsReason(), tt.want)
 	}
 }
 
 // Nothing is appended to a reason that already explains the fault, or that ends with a command's output or a remedy.
-func TestUnverifiedFaultIsAppendedOnlyToReasonsThatDoNotExplainIt(t *testing.T) {
+func TestInconclusiveReasonMentionsAnUnverifiedFault(t *testing.T) {
 	const appended = "x; fault f1 net.delay did not take effect as requested: late"
-	faults := []judgementEdit{judgingFault("disk.delay", run.EffectVerified, nil), judgingFault("net.delay", run.EffectAbsent, nil)}
+	faults := []judgementEdit{withHealedFault("disk.delay", run.EffectVerified, nil), withHealedFault("net.delay", run.EffectAbsent, nil)}
 	j := newPassingJudgement(t, faults...)
 	for reason, want := range map[run.Reason]string{
 		run.TestbedLate: appended, run.SetupFailed: "x", run.ToolBroken: "x",
@@ -567,11 +567,11 @@ func TestUnverifiedFaultIsAppendedOnlyToReasonsThatDoNotExplainIt(t *testing.T) 
 	}
 	checkWholeValue(t, "no reason", j.withUnverifiedFault(finding{}), finding{})
 	interrupt := finding{run.WasInterrupted, "interrupted"}
-	j = newPassingJudgement(t, append(faults, judgingInterrupt)...)
+	j = newPassingJudgement(t, append(faults, addInterrupt)...)
 	checkWholeValue(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
 }
 
-func TestFaultWasInjectedIfItHasAProviderOrATime(t *testing.T) {
+func TestInjectedFaultIsRecognizedByProviderOrTimes(t *testing.T) {
 	unmeasured := finding{run.FaultUnmeasured, "fault f1 net.delay could not be verified"}
 	for _, tt := range []struct {
 		name  string

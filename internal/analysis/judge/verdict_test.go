@@ -158,7 +158,7 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 }
 
 // It counts only as a stall if the scenario expects it, or if a fix ended it.
-func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
+func TestMetastableFailureCountsAsAHang(t *testing.T) {
 	metastable := run.Recovery{Class: run.Metastable, SustainedBy: run.SustainedByRetries, Start: 4 * s, End: 9 * s}
 	for _, tt := range []struct {
 		name, expect string
@@ -180,7 +180,7 @@ func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
 }
 
 // A limit above the offered rate would be missed on an idle host too.
-func TestCPUStarvationDoesNotExplainMissingThroughputAboveOfferedRate(t *testing.T) {
+func TestUnreachableThroughputIsNotBlamedOnCPUStarvation(t *testing.T) {
 	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.ExpectationMissed} {
 		st := newHealthyRun()
 		st.enableStallRecording()
@@ -305,7 +305,7 @@ func TestEachKindOfViolationIsComparedWithMatchingStoreGuarantee(t *testing.T) {
 }
 
 // A fault must be injected, take effect, overlap an operation and be healed.
-func TestFaultCountsAsVerifiedOnlyIfItTookEffectUnderLoadAndWasHealed(t *testing.T) {
+func TestConditionsForAVerifiedFault(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*run.Fault)
