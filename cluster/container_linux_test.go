@@ -204,7 +204,7 @@ func TestContainerSettingsAreApplied(t *testing.T) {
 }
 
 // The container's volume is on an ext4 on a loop device. A power loss must drop its unsynced data and keep the rest.
-func TestContainerVolumeOnALoopDeviceLosesOnlyUnsyncedDataAtPowerLoss(t *testing.T) {
+func TestSyncedDataInContainerVolumeSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, errors.Join(checkContainerSupport(), ProbeLoop()))

@@ -144,7 +144,7 @@ func TestRestartPolicyRestartsACrashedNodeButNotAStoppedOne(t *testing.T) {
 	}
 }
 
-func TestNextRestartDelayFollowsPolicyAndExponentialBackoff(t *testing.T) {
+func TestNodeRestartDelayFollowsTheRestartPolicy(t *testing.T) {
 	const never = time.Duration(0)
 	for _, tt := range []struct {
 		cmd          Command
