@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestScopeListsEachTimelineEntryOnce(t *testing.T) {
+func TestRepeatedFaultIsListedOnce(t *testing.T) {
 	p := newTestPlan()
 	p.Faults = append(p.Faults, plan.Fault{ID: "f2.1", Kind: "net.loss"}, plan.Fault{ID: "f2.2", Kind: "net.loss"})
 	p.Actions = []plan.Action{{ID: "a1", Kind: plan.LeaderMove}}
@@ -52,7 +52,7 @@ func withoutPhase(name string) func(*plan.Plan) {
 }
 
 // This also applies to the phase that a relative limit refers to.
-func TestPeriodAndReferenceMustExistInTheTimeline(t *testing.T) {
+func TestConditionOnAMissingPeriodIsRejected(t *testing.T) {
 	const (
 		fields     = " | timeline.faults timeline.load timeline.actions"
 		entries    = "; the timeline has f1 disk.delay, l1 burst" + fields
@@ -203,7 +203,7 @@ func TestSeriesMustBeReportedByTheSelectedNodes(t *testing.T) {
 	})
 }
 
-func TestQueryIsRefusedForAUseThatCannotMeasureIt(t *testing.T) {
+func TestCommandsRejectUnsuitableQueries(t *testing.T) {
 	const (
 		oneCluster  = "trials on one cluster have only a baseline and a fault phase"
 		notARequest = "whatif divides the time of a request among resources, and "

@@ -126,7 +126,7 @@ func TestInvalidLimitIsReportedWithAnExample(t *testing.T) {
 }
 
 // The test covers whether a condition needs the baseline, and whether its limit is a percentage of the operations.
-func TestConditionReportsWhetherItNeedsTheBaselineAndWhetherItIsAShare(t *testing.T) {
+func TestConditionProperties(t *testing.T) {
 	for _, tt := range []struct {
 		text                   string
 		needsBaseline, isShare bool
@@ -146,7 +146,7 @@ func TestConditionReportsWhetherItNeedsTheBaselineAndWhetherItIsAShare(t *testin
 	}
 }
 
-func TestHoldsComparesBelowAtAndAboveTheLimit(t *testing.T) {
+func TestComparisonOperators(t *testing.T) {
 	for comparison, want := range map[string][4]bool{
 		"<":  {true, false, false, false},
 		"<=": {true, true, false, false},

@@ -71,7 +71,7 @@ func TestGateAcceptsAnAbsoluteDifferenceInTheUnitOfTheQuery(t *testing.T) {
 }
 
 // The example is in the unit of the query.
-func TestInvalidGateLimitIsReportedWithAnExampleInTheUnitOfTheQuery(t *testing.T) {
+func TestInvalidRegressionLimitShowsAnExample(t *testing.T) {
 	const expected = "; expected a change from a to b, as in +10% or "
 	checkSyntaxErrors(t, ParseGate, []syntaxCase{
 		{"p50 < ", "$", "the gate is incomplete" + expected + "+5ms", ""},

@@ -57,11 +57,11 @@ func mustParse(t *testing.T, text string) Query {
 	return q
 }
 
-func tooLittle(problem string) Measurement {
+func missingDataMeasurement(problem string) Measurement {
 	return Measurement{Reason: run.TooLittleData, Problem: problem}
 }
 
-func tooFew(n int64, problem string) Measurement {
+func tooFewOpsResult(n int64, problem string) Measurement {
 	return Measurement{Reason: run.TooLittleData, Problem: problem, N: n, TooFew: true}
 }
 
@@ -120,15 +120,15 @@ func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
 		},
 		{
 			name: "one operation too few", query: "fails(put) of shard 1", policy: SamplePolicy{MinOutcomes: 101},
-			want: tooFew(100, "only 100 put operations of shard 1 during faults; fails needs 101"),
+			want: tooFewOpsResult(100, "only 100 put operations of shard 1 during faults; fails needs 101"),
 		},
 		{
 			name: "no operations", query: "errors", change: noOperations,
-			want: tooLittle("no operation was due during faults"),
+			want: missingDataMeasurement("no operation was due during faults"),
 		},
 		{
 			name: "no operations", query: "errors(get) of shard 0", change: noOperations,
-			want: tooLittle("no get operation of shard 0 was due during faults"),
+			want: missingDataMeasurement("no get operation of shard 0 was due during faults"),
 		},
 		{query: "leader_changes in run", want: Measurement{Value: 2, Text: "2 leader changes in run"}},
 		{
@@ -139,7 +139,7 @@ func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
 }
 
 // Only the time that [Source.MeasurableTime] returns counts.
-func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
+func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 	usual := Measurement{Value: 42.5, N: 85, Text: "42.5/s during faults (n=85)"}
 	length := func(ns int64) func(*Source) {
 		return func(s *Source) { s.MeasurableTime = func([]Span) int64 { return ns } }
@@ -152,17 +152,17 @@ func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 		},
 		{
 			name: "no time counts", query: "throughput", change: length(0),
-			want: tooLittle("no measurable time during faults"),
+			want: missingDataMeasurement("no measurable time during faults"),
 		},
 		{name: "just enough were due", query: "throughput", policy: SamplePolicy{MinDueOps: 100}, want: usual},
 		{
 			name: "too few were due", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
-			want: tooLittle("only 100 operations due during faults"),
+			want: missingDataMeasurement("only 100 operations due during faults"),
 		},
 		{
 			name: "none were due", query: "throughput", policy: SamplePolicy{MinDueOps: 1},
 			change: func(s *Source) { s.Count = countsOf(Counts{}) },
-			want:   tooLittle("only 0 operations due during faults"),
+			want:   missingDataMeasurement("only 0 operations due during faults"),
 		},
 		{
 			name: "a load tool has no schedule", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
@@ -173,7 +173,7 @@ func TestThroughputDividesSuccessesByTheMeasurableTime(t *testing.T) {
 }
 
 // [SamplePolicy.AllowUnverifiedRun] exempts a query over the whole run.
-func TestQueryOnUnverifiedFaultHasNoValueUnlessThePolicyExemptsTheWholeRun(t *testing.T) {
+func TestUnverifiedFaultGivesNoMeasurement(t *testing.T) {
 	noEffect := func(s *Source) { s.Faults[0].Bit = run.EffectAbsent }
 	unproven := Measurement{Reason: run.FaultNotSeen, Problem: "f1 disk.delay had no verified effect"}
 	exempt := SamplePolicy{AllowUnverifiedRun: true}
@@ -188,7 +188,7 @@ func TestQueryOnUnverifiedFaultHasNoValueUnlessThePolicyExemptsTheWholeRun(t *te
 }
 
 // Summaries give only means and counts, and only over a period that is long compared with their interval.
-func TestSummariesOfALoadToolGiveOnlyMeansAndCountsOverLongPeriods(t *testing.T) {
+func TestLoadToolSummariesLimitWhatCanBeMeasured(t *testing.T) {
 	summaries := func(interval int64) func(*Source) {
 		return func(s *Source) {
 			s.Load.PerRequest = false
@@ -219,12 +219,12 @@ func TestSummariesOfALoadToolGiveOnlyMeansAndCountsOverLongPeriods(t *testing.T)
 				s.Load.PerRequest = false
 				s.Phases = s.Phases[1:]
 			},
-			want: tooLittle("the run has no such period (in warmup)"),
+			want: missingDataMeasurement("the run has no such period (in warmup)"),
 		},
 	})
 }
 
-func TestLatencyStatisticsUseTheSourceAndRoundingThatApply(t *testing.T) {
+func TestMeasureLatencyStatistics(t *testing.T) {
 	latencies := func(values ...int64) func(*Source) {
 		return func(s *Source) { s.Latencies = latenciesOf(values...) }
 	}
@@ -249,17 +249,17 @@ func TestLatencyStatisticsUseTheSourceAndRoundingThatApply(t *testing.T) {
 		},
 		{
 			name: "no operation", query: "trimmed_mean", change: latencies(),
-			want: tooFew(0, "only 0 operations during faults; trimmed_mean needs 1"),
+			want: tooFewOpsResult(0, "only 0 operations during faults; trimmed_mean needs 1"),
 		},
 		{
 			name: "an operation was never sent", query: "mean", change: latencies(1, math.MaxInt64, 1),
 			want: value(math.MaxInt64, 3, "9223372037s during faults (n=3)"),
 		},
-		{query: "p75", policy: SamplePolicy{MinTailOps: 2}, want: tooFew(3, "only 3 operations during faults; p75 needs 8")},
-		{query: "p25", policy: SamplePolicy{MinTailOps: 2}, want: tooFew(3, "only 3 operations during faults; p25 needs 8")},
+		{query: "p75", policy: SamplePolicy{MinTailOps: 2}, want: tooFewOpsResult(3, "only 3 operations during faults; p75 needs 8")},
+		{query: "p25", policy: SamplePolicy{MinTailOps: 2}, want: tooFewOpsResult(3, "only 3 operations during faults; p25 needs 8")},
 		{
 			name: "the larger minimum applies", query: "p50", policy: SamplePolicy{MinTailOps: 1, MinLatencies: 4},
-			want: tooFew(3, "only 3 operations during faults; p50 needs 4"),
+			want: tooFewOpsResult(3, "only 3 operations during faults; p50 needs 4"),
 		},
 		{query: "max", policy: SamplePolicy{MinTailOps: 9, MinLatencies: 3}, want: value(6e6, 3, "6ms during faults (n=3)")},
 	})
@@ -279,9 +279,9 @@ func TestExactQuantileOfManyLatenciesIsNotEstimated(t *testing.T) {
 func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 	// recoveries returns an edit that gives the run one fault for each of the recovery times. All faults are healed 5 s
 	// before the run ends. confirmTime becomes [Source.RecoveryConfirmTime].
-	recoveries := func(shown int64, times ...int64) func(*Source) {
+	recoveries := func(confirmTime int64, times ...int64) func(*Source) {
 		return func(s *Source) {
-			s.RecoveryConfirmTime = shown
+			s.RecoveryConfirmTime = confirmTime
 			s.Faults = nil
 			for i, ns := range times {
 				f := verifiedFault([]string{"f1", "f2", "f3"}[i], "disk.delay", 3e9, 5e9)
@@ -327,21 +327,23 @@ func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 		},
 		{
 			name: "no baseline", query: query, change: func(s *Source) { s.Phases = s.Phases[2:] },
-			want: tooLittle("the run has no baseline to measure recovery against"),
+			want: missingDataMeasurement("the run has no baseline to measure recovery against"),
 		},
 	})
 }
 
-func TestReadingOfASeriesIsScaledWithItsBounds(t *testing.T) {
+func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
 	reads := func(r Reading) func(*Source) {
 		r.N = 4
 		r.What = "samples"
 		return func(s *Source) { s.Series = func(Series, []Span) Reading { return r } }
 	}
 	const share, samples = "max(hit_ratio)", " during faults (4 samples)"
-	noData := func(why string) Measurement { return tooLittle("no data for max(hit_ratio) during faults: " + why) }
+	noData := func(why string) Measurement {
+		return missingDataMeasurement("no data for max(hit_ratio) during faults: " + why)
+	}
 	checkMeasurements(t, []measureCase{
-		{name: "no telemetry", query: share, want: tooLittle("the run's telemetry was not read")},
+		{name: "no telemetry", query: share, want: missingDataMeasurement("the run's telemetry was not read")},
 		{
 			name: "exact", query: "max(memory)", change: reads(Reading{Value: 2048, Low: 2048, High: 2048, Of: "n2"}),
 			want: Measurement{Value: 2048, N: 4, Text: "2KiB on n2" + samples},
@@ -371,7 +373,7 @@ func TestReadingOfASeriesIsScaledWithItsBounds(t *testing.T) {
 	})
 }
 
-func TestTimeToCatchUpCountsFromTheFaultsThatEnded(t *testing.T) {
+func TestTimeToCatchUpIgnoresUnhealedFaults(t *testing.T) {
 	reads := func(r Reading) func(*Source) {
 		return func(s *Source) {
 			s.Faults = append(s.Faults, verifiedFault("f2", "process.kill", 4e9, 0))
@@ -401,7 +403,7 @@ func TestTimeToCatchUpCountsFromTheFaultsThatEnded(t *testing.T) {
 		},
 		{
 			name: "no positions", query: query, change: reads(Reading{Problem: "no samples"}),
-			want: tooLittle("no samples"),
+			want: missingDataMeasurement("no samples"),
 		},
 	})
 }
@@ -419,7 +421,7 @@ func TestBoundsOfAMeasurementContainTheTrueValue(t *testing.T) {
 	}
 }
 
-func TestShareConvertsCountsToPercent(t *testing.T) {
+func TestErrorCountIsConvertedToPercent(t *testing.T) {
 	for m, want := range map[Measurement]Measurement{
 		{Value: 2, Queued: 1, N: 8}: {Value: 25, Queued: 12.5, N: 8},
 		{Value: 1, N: 1}:            {Value: 100, N: 1},
@@ -431,7 +433,7 @@ func TestShareConvertsCountsToPercent(t *testing.T) {
 	}
 }
 
-func TestShowFormatsAValueInItsUnit(t *testing.T) {
+func TestFormatValueUsesTheUnit(t *testing.T) {
 	for _, tt := range []struct {
 		v          float64
 		unit, want string

@@ -120,7 +120,7 @@ func TestInvalidQueryOnOperationsIsReportedAtTheOffendingWord(t *testing.T) {
 	})
 }
 
-func TestUnknownOperationIsComparedWithTheOperationsOfTheLoad(t *testing.T) {
+func TestMisspelledOperationGetsASuggestion(t *testing.T) {
 	_, err := Parse("errors(brose)", "browse", "buy")
 	want := &Error{
 		Text: "errors(brose)", Start: 7, Width: 5, Msg: `unexpected "brose"; expected browse, buy or all`,
@@ -131,7 +131,7 @@ func TestUnknownOperationIsComparedWithTheOperationsOfTheLoad(t *testing.T) {
 	}
 }
 
-func TestOperationsOfALoadIncludeTheBackgroundOperationsOfItsWorkload(t *testing.T) {
+func TestOperationNamesIncludeBackgroundOperations(t *testing.T) {
 	got := OpNames(plan.Load{Kind: "stream", Mix: []plan.Share{{Kind: "publish"}}})
 	if want := []string{"publish", "delivery", "consume"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -139,7 +139,7 @@ func TestOperationsOfALoadIncludeTheBackgroundOperationsOfItsWorkload(t *testing
 }
 
 // Reserved words and malformed words are not valid names.
-func TestReservedAndMalformedWordsCannotNameATimelineEntry(t *testing.T) {
+func TestValidNamesOfTimelineEntries(t *testing.T) {
 	for _, word := range []string{"f1", "l9999", "a2", "baseline", "disk.delay", "is", "load"} {
 		if !IsReservedWord(word) || isEntryName(word) {
 			t.Errorf("%q is not reserved", word)
@@ -157,7 +157,7 @@ func TestReservedAndMalformedWordsCannotNameATimelineEntry(t *testing.T) {
 	}
 }
 
-func TestUnitOfAQueryAndWhetherZeroIsACommonValue(t *testing.T) {
+func TestQueryUnitAndMayBeZero(t *testing.T) {
 	for _, tt := range []struct {
 		query, unit string
 		mayBeZero   bool
@@ -181,7 +181,7 @@ func TestUnitOfAQueryAndWhetherZeroIsACommonValue(t *testing.T) {
 	}
 }
 
-func TestQueryInAnotherPhaseSelectsTheSameOperations(t *testing.T) {
+func TestChangingThePhaseKeepsTheOperationFilter(t *testing.T) {
 	q := mustParse(t, "first_answer p99(put) of shard 1 during f1").In("baseline")
 	if want := (Ops{Kind: "put", Shard: "1", FirstReply: true}); q.Ops() != want || q.Period != Phase("baseline") {
 		t.Errorf("%+v %s, want %+v in baseline", q.Ops(), q.Period, want)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPrecisionIsSplitIntoQueryReferenceAndWidth(t *testing.T) {
+func TestParsePrecisionReturnsAllItsParts(t *testing.T) {
 	for _, tt := range []struct {
 		text, query, reference string
 		within                 float64

@@ -23,7 +23,7 @@ func newTestPlan() *plan.Plan {
 }
 
 // Each example must parse on its own, and as part of a condition, a gate and a precision.
-func TestEveryStatisticParsesWithAbsoluteRelativeAndPrecisionSuffix(t *testing.T) {
+func TestExampleOfEveryStatisticParses(t *testing.T) {
 	listed := map[string]bool{"response": true}
 	for _, s := range Statistics {
 		q, err := Parse(s.Example)

@@ -101,7 +101,7 @@ func TestSyntaxErrorPutsCaretsUnderTheWord(t *testing.T) {
 	}
 }
 
-func TestPhraseConsumesItsWordsOrSuggestsTheMissingOne(t *testing.T) {
+func TestExpectPhraseSuggestsTheExpectedWord(t *testing.T) {
 	p := mustScan(t, "no lost Writes  At all ")
 	if err := p.ExpectPhrase("no", "lost"); err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func TestPhraseConsumesItsWordsOrSuggestsTheMissingOne(t *testing.T) {
 	}
 }
 
-func TestOneOfJoinsWordsWithCommasAndOr(t *testing.T) {
+func TestJoinWithOr(t *testing.T) {
 	for n, want := range []string{"", "a", "a or b", "a, b or c"} {
 		if got := JoinWithOr([]string{"a", "b", "c"}[:n]); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -44,7 +44,7 @@ func TestSeriesNameGivesItsSourceUnitAndScale(t *testing.T) {
 	}
 }
 
-func TestNodesAndFaultOfASeriesAreParsedAndPrinted(t *testing.T) {
+func TestTelemetryQueryCanNameNodesAndAFault(t *testing.T) {
 	for _, tt := range []struct{ text, nodes, entry, printed string }{
 		{"max(lag)", "", "", "max(lag)"},
 		{"max(lag of n1, n2)", "n1,n2", "", "max(lag) of n1,n2"},
@@ -67,7 +67,7 @@ func TestNodesAndFaultOfASeriesAreParsedAndPrinted(t *testing.T) {
 }
 
 // A name that is only similar does not shadow the series.
-func TestOperationOfTheLoadHidesASeriesOfTheSameNameButNotASimilarOne(t *testing.T) {
+func TestOperationNameShadowsASeriesName(t *testing.T) {
 	for _, tt := range []struct {
 		text, op string
 		isSeries bool

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestQueryIsUnprovenIfAFaultThatItDependsOnWasNotVerified(t *testing.T) {
+func TestQueryNeedsItsFaultsToBeVerified(t *testing.T) {
 	asIs := func(*Fault) {}
 	notFired := func(f *Fault) { f.Fired = false }
 	notHealed := func(f *Fault) { f.Healed = run.HealedNo }
@@ -47,7 +47,7 @@ func TestQueryIsUnprovenIfAFaultThatItDependsOnWasNotVerified(t *testing.T) {
 	}
 }
 
-func TestFixedPhaseIsUnprovenUnlessEveryFixTookEffect(t *testing.T) {
+func TestQueryAfterAFixNeedsAllFixesToBeVerified(t *testing.T) {
 	fix := func(bit run.Bit) run.Fix { return run.Fix{ID: "x1", Kind: "heal", TookHold: bit, Why: "why"} }
 	for want, fixes := range map[string][]run.Fix{
 		"":                                 {fix(run.EffectVerified)},
@@ -62,7 +62,7 @@ func TestFixedPhaseIsUnprovenUnlessEveryFixTookEffect(t *testing.T) {
 	}
 }
 
-func TestSpansOfAQueryCoverItsPhaseOrItsFaults(t *testing.T) {
+func TestQueryPeriodResolvesToTimeSpans(t *testing.T) {
 	asIs := func(*Source) {}
 	noFaultPhase := func(s *Source) { s.Phases = s.Phases[:2] }
 	moreFaults := func(s *Source) {
@@ -124,7 +124,7 @@ func TestUnionSortsAndMergesSpansThatTouch(t *testing.T) {
 	}
 }
 
-func TestLoadEntryCountsAsInjectedOnlyIfItLasted(t *testing.T) {
+func TestZeroLengthLoadChangeCountsAsNotStarted(t *testing.T) {
 	got := LoadEntriesAsFaults([]run.LoadEntry{
 		{ID: "l1", Name: "burst", Start: 1, End: 2, Verified: run.EffectVerified, Why: "why", Recovery: 3},
 		{ID: "l2", Start: 5, End: 5, Verified: run.EffectAbsent},
