@@ -10,7 +10,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestSettingsDistinguishesOwnLimitChangesFromExternalOnes(t *testing.T) {
+func TestLimitChangesByOtherProgramsAreDetected(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	before, own := g.Settings("cpu")
 	if len(before) == 0 {
