@@ -26,7 +26,7 @@ func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 	}
 }
 
-func TestObservedSampleOmitsInternalAndUnknownMetrics(t *testing.T) {
+func TestInternalAndUnknownMetricsAreFilteredOut(t *testing.T) {
 	for _, tt := range []struct {
 		source string
 		names  string
