@@ -11,10 +11,10 @@ import (
 	"syscall"
 )
 
-// adoptedDirs maps the absolute path of each directory passed to [RegisterOutputDir] to its open *os.Root.
+// registeredOutputDirs maps the absolute path of each directory passed to [RegisterOutputDir] to its open *os.Root.
 // [ChownOutputDir] works on the open directory, even if the path has since been made to refer to another directory. The
 // code that removes an entry must close the entry's root.
-var adoptedDirs sync.Map
+var registeredOutputDirs sync.Map
 
 // RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later transfers
 // its ownership to the user who ran sudo.
@@ -30,7 +30,7 @@ func RegisterOutputDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	if earlier, ok := adoptedDirs.Swap(path, root); ok {
+	if earlier, ok := registeredOutputDirs.Swap(path, root); ok {
 		return earlier.(*os.Root).Close()
 	}
 	return nil
@@ -38,7 +38,7 @@ func RegisterOutputDir(dir string) error {
 
 // PendingOutputDirs returns the directories that were passed to [RegisterOutputDir] and not yet to [ChownOutputDir].
 func PendingOutputDirs() (dirs []string) {
-	for dir := range adoptedDirs.Range {
+	for dir := range registeredOutputDirs.Range {
 		dirs = append(dirs, dir.(string))
 	}
 	return dirs
@@ -50,7 +50,7 @@ func PendingOutputDirs() (dirs []string) {
 // hard link outside dir.
 func ChownOutputDir(dir string) error {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in RegisterOutputDir
-	openRoot, ok := adoptedDirs.LoadAndDelete(path)
+	openRoot, ok := registeredOutputDirs.LoadAndDelete(path)
 	if !ok {
 		return nil
 	}
