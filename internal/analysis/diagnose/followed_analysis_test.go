@@ -185,7 +185,7 @@ func TestMainDelayMustExplainQuarterOfAddedLatency(t *testing.T) {
 	}
 }
 
-func TestMainCostsMergeTheStatesOfOneCause(t *testing.T) {
+func TestMainDelaysWithSameCauseAreMerged(t *testing.T) {
 	disk := delayAt(run.InDisk, "n1", "", 4e6)
 	cpu := siteDelay{delaySite: delaySite{run.OnCPU, "n1", ""}, ns: 4e6, baselineNS: 1e6, inferredNS: 1e6}
 	runnable := delayAt(run.Runnable, "n1", "", 2.5e6)
@@ -196,7 +196,7 @@ func TestMainCostsMergeTheStatesOfOneCause(t *testing.T) {
 }
 
 // The latency must rise by at least 15 %.
-func TestMainCostsNeedARiseOfFifteenPercent(t *testing.T) {
+func TestMainDelaysAreEmptyIfLatencyBarelyRose(t *testing.T) {
 	for latency, want := range map[float64]int{1.14: 0, 1.15: 1} {
 		r := &requestAnalysis{latency: [2]float64{latency, 1}, delays: []siteDelay{delayAt(run.InDisk, "n1", "", 1)}}
 		if got := len(r.mainDelays()); got != want {
