@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A nodeLoad holds the totals of all requests at one node, in a period and in its baseline. The totals show whether
+// A server holds the totals of all requests at one node, in a period and in its baseline. The totals show whether
 // requests queue because the work ahead of them became slower, or whether the queue itself causes the slowdown.
 type server struct {
 	now, before      requestTotals
