@@ -266,7 +266,7 @@ func TestThresholdsForBlamingAFailedRecoveryOnTheHost(t *testing.T) {
 }
 
 // A restart counts as proof only if no probe could have verified the heal.
-func TestRestartProvesHealOnlyIfNoProbeCouldVerifyIt(t *testing.T) {
+func TestRestartCanProveThatAFaultWasHealed(t *testing.T) {
 	fired := run.Event{T: s, Type: run.FaultFired, Fault: "f1"}
 	probed := run.Event{T: 3 * s, Type: run.FaultHealVerified, Fault: "f1"}
 	started := func(at int64, node string) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }

@@ -113,7 +113,7 @@ func TestPOSIXCaveatNeedsABrokenGuarantee(t *testing.T) {
 	checkWholeValue(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
 }
 
-func TestPowerLossModelIsDescribedOverAllPowerLosses(t *testing.T) {
+func TestPowerLossesAreDescribedTogether(t *testing.T) {
 	const (
 		gap     = "a POSIX compliance gap, not data loss on common file systems"
 		common  = "the power loss discarded only what common file systems can lose (names: ordered)"
