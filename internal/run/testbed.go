@@ -38,9 +38,10 @@ type TrialData struct {
 // ViolationData is the data of a [ViolationFound] event.
 type ViolationData struct {
 	Op int64 `json:"op"` // id of the operation that revealed the violation
-	// Returned is the time when that operation returned, and Found is the time when the violation was detected.
+	// Returned is the time when that operation returned.
 	Returned int64 `json:"returned_ns"`
-	Found    int64 `json:"found_ns"`
+	// Found is the time when the violation was detected.
+	Found int64 `json:"found_ns"`
 }
 
 // CacheData is the data of a [CacheReport] event. It holds the metrics of the writes to the downstream cache, summed
