@@ -189,7 +189,7 @@ func (r scriptedRun) liveBuffer() *LiveBuffer {
 
 func (r scriptedRun) observations() *Observations { return r.liveBuffer().observed }
 
-// observationsWithCauses is like observed, but also lets package causes read the operations and the given events.
+// observationsWithCauses is like observations, but also lets package causes read the operations and the given events.
 func (r scriptedRun) observationsWithCauses(t *testing.T, events ...run.Event) *Observations {
 	o := r.observations()
 	o.causes = causes.NewEvidence(fstest.MapFS{run.EventsFile: asJSONLines(t, events...)}, tableWithOps(t, r.ops()...))
