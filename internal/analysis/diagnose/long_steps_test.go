@@ -41,13 +41,13 @@ func spansOfFindings(all []*finding) (out []span) {
 // next chunk ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
 func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
 	type state struct {
-		slowdowns                          []span
-		start, diagnosedUntil, nextStepEnd int64
-		lastStep                           span
+		slowdowns                           []span
+		start, diagnosedUntil, nextChunkEnd int64
+		lastChunk                           span
 	}
 	quiet := state{nil, 0, 25e9, 57.5e9, span{}}
-	recorded := func(s span, removed, nextStepEnd int64) state {
-		return state{[]span{s}, removed, 25e9, nextStepEnd, span{}}
+	recorded := func(s span, removed, nextChunkEnd int64) state {
+		return state{[]span{s}, removed, 25e9, nextChunkEnd, span{}}
 	}
 	for _, tt := range []struct {
 		name               string
@@ -74,7 +74,7 @@ func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
 			s.diagnoseNextChunk()
 			got := state{spansOfFindings(s.slowdowns), s.observed.start, s.diagnosedUntil, s.nextChunkEnd, span{}}
 			if s.lastChunk != nil {
-				got.lastStep = s.lastChunk.span
+				got.lastChunk = s.lastChunk.span
 			}
 			wantSame(t, "state", got, tt.want)
 		})
