@@ -103,7 +103,7 @@ const (
 // Values of [RequestWait.Why] and [RequestWait.WakerWhy], which give details of a [RequestState]. A state can also
 // occur without any of these values.
 const (
-	WhyAccept = "accept" // WhyAccept refines [StateUnread]: the data arrived before the connection was accepted.
+	WhyAccept = "accept" // refines [StateUnread]: the data arrived before the connection was accepted
 	// WhyChild refines [StateCPU] if a child process of the request ran, and [StateBlocked] if the request waits for a
 	// child process.
 	WhyChild     = "child"
