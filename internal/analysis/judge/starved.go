@@ -299,8 +299,8 @@ func extendByBacklogDrainTime(spans []span) []span {
 	return mergeSpans(all)
 }
 
-// opsAssumingSuccess yields the operations in [from, to], including the dropped operations. An operation that was due in one
-// of the spans in rec.assumeServedIn is changed to have succeeded instantly, unless the store refused it.
+// opsAssumingSuccess yields the operations in [from, to], including the dropped operations. An operation that was due
+// in one of rec.assumeSuccessSpans is changed to have succeeded instantly, unless the store refused it.
 func (rec *record) opsAssumingSuccess(from, to int64) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		var o history.Op
