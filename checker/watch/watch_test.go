@@ -90,7 +90,7 @@ func applyScriptWord(op *history.Op, request *history.Data, a *Answer, word stri
 }
 
 func watchRequest(id int64, kind history.Kind, key string) history.Request {
-	return workload.Stream(id, kind, key)
+	return workload.BuildRequest(id, kind, key)
 }
 
 var workload, _ = catalog.ByName("watch")

@@ -63,8 +63,8 @@ func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
 		e.Pairs = logged
 		e.End()
 		fmt.Fprintf(stdout, "all %d pairs\n", len(logged))
-		for _, a := range e.Answers {
-			fmt.Fprintf(stdout, "  %s: %s\n", a.Question, a.Text(e.Margin))
+		for _, a := range e.Results {
+			fmt.Fprintf(stdout, "  %s: %s\n", a.MetricName, a.Text(e.Margin))
 		}
 	}
 	sizes := []int{4, 8, 16}
@@ -121,7 +121,7 @@ func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Write
 		if err != nil {
 			return logged, err
 		}
-		for _, arm := range []compare.Arm{p.A, p.B} {
+		for _, arm := range []compare.TargetRun{p.A, p.B} {
 			if err := os.RemoveAll(filepath.Join(dir, arm.Dir)); err != nil {
 				return logged, err
 			}
@@ -138,7 +138,7 @@ func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Write
 // printAnswerRates splits the logged pairs of runs into consecutive comparisons that share no pair. It prints how often
 // the comparisons reached each conclusion, such as "no difference".
 func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, logged []compare.Pair) error {
-	var all [][]compare.Answer
+	var all [][]compare.MetricResult
 	used := 0
 	for left := logged; ; {
 		e, err := opt.NewExperiment(scenario)
@@ -154,7 +154,7 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 		if !done {
 			break
 		}
-		all = append(all, e.Answers)
+		all = append(all, e.Results)
 		used += len(e.Pairs)
 	}
 	if len(all) == 0 {
@@ -163,7 +163,7 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 	fmt.Fprintf(w, "%d comparisons of %d pairs at most, %.1f on average\n",
 		len(all), opt.Pairs, float64(used)/float64(len(all)))
 	for i, q := range all[0] {
-		fmt.Fprintf(w, "  %s:", q.Question)
+		fmt.Fprintf(w, "  %s:", q.MetricName)
 		for _, f := range []compare.Finding{
 			compare.Increased, compare.Decreased, compare.Equivalent, compare.Inconclusive, compare.GatePassed,
 			compare.GateFailed,
@@ -180,7 +180,7 @@ func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, log
 	}
 	var found stats.Ratio
 	for _, answers := range all {
-		found.Add(slices.ContainsFunc(answers, func(a compare.Answer) bool {
+		found.Add(slices.ContainsFunc(answers, func(a compare.MetricResult) bool {
 			return slices.Contains([]compare.Finding{compare.Increased, compare.Decreased, compare.GateFailed},
 				a.Finding)
 		}))

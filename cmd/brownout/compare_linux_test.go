@@ -22,16 +22,16 @@ func TestCompareCommandMeasuresAddedDelayAndStoresResults(t *testing.T) {
 	if err := json.Unmarshal([]byte(stdout), &e); err != nil {
 		t.Fatalf("stdout is no comparison: %v\n%s\n%s", err, stdout, stderr)
 	}
-	if code != e.ExitCode || len(e.Pairs) != 2 || len(e.Answers) != 2 {
+	if code != e.ExitCode || len(e.Pairs) != 2 || len(e.Results) != 2 {
 		t.Fatalf("exit %d: %+v\n%s", code, e, stderr)
 	}
-	for _, a := range e.Answers {
+	for _, a := range e.Results {
 		if a.Change == nil || *a.Change <= 0 {
-			t.Errorf("%s: %+v; want more with links of 20 ms", a.Question, a)
+			t.Errorf("%s: %+v; want more with links of 20 ms", a.MetricName, a)
 		}
 	}
 	for _, p := range e.Pairs {
-		for _, arm := range []compare.Arm{p.A, p.B} {
+		for _, arm := range []compare.TargetRun{p.A, p.B} {
 			if out, stderr, code := runBrownoutIn(t, dir, "check",
 				filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
 				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, stderr)

@@ -17,7 +17,7 @@ func TestCrashtestCommandRecordsFileOperationsAndInjectsOneCrash(t *testing.T) {
 		"--set", "workload.load.rate=100/s", "-o", "json")
 	var got crashtest.Report
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 ||
-		len(got.Found)+len(got.FailedRecoveries) > 0 {
+		len(got.Violations)+len(got.FailedRecoveries) > 0 {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
 	syncs := map[crashtest.Phase]bool{}

@@ -16,7 +16,7 @@ func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Gener
 	if s.plan.NeedsDNS() || (s.baseScenario.Target.Compose != nil && len(s.Like.Nodes) > 1) {
 		g.UseDNSFaults(s.plan.ChangesAddresses())
 	}
-	g.UseAddedFaults(r)
+	g.UseExtraFaults(r)
 	for _, name := range s.processNames() {
 		g.UseProcessFaults(name)
 	}

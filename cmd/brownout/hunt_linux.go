@@ -46,7 +46,7 @@ func newHostUsageSampler() func() hunt.HostUsage {
 		free := float64(len(cpus)) * float64(spent.Idle+spent.IOWait) / float64(max(spent.Total(), 1))
 		busy := float64(len(cpus)) - free
 		free = min(free, float64(runtime.GOMAXPROCS(0))-busy) // GOMAXPROCS reflects a container's CPU quota
-		return hunt.HostUsage{Idle: max(free, 0), Busy: busy, MemoryShort: memory.Available < atStart.Available/2}
+		return hunt.HostUsage{Idle: max(free, 0), Busy: busy, IsLowOnMemory: memory.Available < atStart.Available/2}
 	}
 }
 

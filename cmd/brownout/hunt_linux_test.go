@@ -24,10 +24,10 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 		"--shrink", "5s", "--jobs", "2", "-o", "json",
 		"--set", "target.config.bug=cas-ignores-expected", "--set", "target.config.allow_bugs=true")
 	var got hunt.Report
-	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 3 || len(got.Found) != 1 {
+	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 3 || len(got.Violations) != 1 {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
-	f := got.Found[0]
+	f := got.Violations[0]
 	if f.Property != hunt.Safety || f.File == "" || f.Tries != 1 {
 		t.Errorf("%+v\n%s", f, stderr)
 	}

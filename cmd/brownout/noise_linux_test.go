@@ -28,7 +28,7 @@ func hostWasBusy(res run.Result) bool {
 // do not depend on timing.
 func expectPass(t *testing.T, res run.Result) {
 	t.Helper()
-	overshot := res.Reason == run.FaultNotSeen &&
+	overshot := res.Reason == run.FaultHadNoEffect &&
 		!slices.ContainsFunc(res.Faults, func(f run.Fault) bool { return !faultTookEffect(f) })
 	switch {
 	case res.Verdict == run.Pass:

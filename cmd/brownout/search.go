@@ -124,7 +124,7 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 		Lab: hunt.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-			Like:     hunt.NewBaseCase(p, opt.recoverTimeout), NotChecked: hunt.DescribeUnchecked(p),
+			Like:     hunt.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: hunt.DescribeUnchecked(p),
 			Files:  possibleRelativePaths(base),
 			Status: live.setStatus, Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
 			Log: func(after time.Duration, line string) {
@@ -305,7 +305,7 @@ func (s *faultSearch) printResumeNote(o *output, runs int, before hunt.Findings)
 	if runs > 0 {
 		fmt.Fprintf(o.errOut, "resuming after run %d\n", runs)
 	}
-	if len(before.Found) > 0 && !s.ContinueAfterFinding {
+	if len(before.Violations) > 0 && !s.ContinueAfterFinding {
 		fmt.Fprintf(o.errOut, "%s already has a finding; add --collect to continue\n", s.Dir)
 	}
 }

@@ -17,10 +17,10 @@ const (
 	ClientBadReply ClientFailure = "the client program replied" // the reply violated the client program's protocol
 	// ClientNoReply means that an external client program did not reply in time.
 	ClientNoReply ClientFailure = "the client program did not reply"
-	// ClientLate is like ClientNoReply, for a client program that chooses the node itself.
-	ClientLate        ClientFailure = "no answer from the client program"
-	ClientStartFailed ClientFailure = "start the client program"
-	ReplyUnreadable   ClientFailure = "brownout cannot represent the reply"
+	// ClientNoReplyAnyNode is like ClientNoReply, for a client program that chooses the node itself.
+	ClientNoReplyAnyNode ClientFailure = "no answer from the client program"
+	ClientStartFailed    ClientFailure = "start the client program"
+	ReplyUnreadable      ClientFailure = "brownout cannot represent the reply"
 )
 
 // ErrUnreadable is wrapped by a built-in client that cannot decode a reply, or that receives a reply beyond one of its
@@ -28,7 +28,7 @@ const (
 var ErrUnreadable = errors.New(string(ReplyUnreadable))
 
 var clientFailures = []ClientFailure{
-	ClientExited, ClientBadReply, ClientNoReply, ClientLate, ClientStartFailed, ReplyUnreadable,
+	ClientExited, ClientBadReply, ClientNoReply, ClientNoReplyAnyNode, ClientStartFailed, ReplyUnreadable,
 }
 
 // ClientFailureOf returns the client failure that the stored error of an operation reports.

@@ -267,7 +267,7 @@ func serveCluster(
 	if !o.Blind {
 		h.prober = &latencyProber{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
 		h.watcher = &observe.Watcher{
-			Subjects: testbed.MonitoredSubjects(cl), Clock: c, Clients: h.prober.run,
+			Nodes: testbed.MonitoredSubjects(cl), Clock: c, Clients: h.prober.run,
 			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.ClusterCPUTime(cl) },
 			Leader: func() string { return cl.Leaders()[0] },
 		}

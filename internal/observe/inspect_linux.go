@@ -26,7 +26,7 @@ const socketPollInterval = 250 * time.Millisecond
 type inspection struct {
 	diagnose.Inspection
 	processes []*Process
-	nodes     []Subject
+	nodes     []Node
 	clock     clock.Clock
 	tracer    *requests.Tracer // nil if the host does not support request tracing
 }
@@ -136,7 +136,7 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 func (in *inspection) resolveCgroups(throttle *tracingThrottle) {
 	cgroups, noCgroups := cgroup.Discover()
 	for _, p := range in.processes {
-		s := Subject{Name: p.Name, Pids: throttle.pidLister(p)}
+		s := Node{Name: p.Name, Pids: throttle.pidLister(p)}
 		facts := diagnose.Process{Name: p.Name}
 		if pids, _ := p.listPids(); len(pids) > 0 {
 			var limits cgroup.Limits

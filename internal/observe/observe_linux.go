@@ -18,12 +18,12 @@ import (
 	"brownout/internal/telemetry/stacks"
 )
 
-// A Subject is a set of processes to observe, such as one node. Only Name is required. If another field is nil, the
+// A Node is a set of processes to observe, such as one node. Only Name is required. If another field is nil, the
 // metrics that depend on it are omitted.
-type Subject struct {
+type Node struct {
 	Name  string
 	Group string // the node's group; "" if all nodes are in the same group
-	// Pids lists the processes. It may be called concurrently. The default lists the members of [Subject.Cgroup].
+	// Pids lists the processes. It may be called concurrently. The default lists the members of [Node.Cgroup].
 	Pids   func() ([]int, error)
 	Cgroup *cgroup.Reader
 	NetNS  *os.File     // network namespace, for TCP statistics and link probes
@@ -32,13 +32,13 @@ type Subject struct {
 
 	Metrics telemetry.MetricsFunc     // the program's own metrics
 	Disk    telemetry.DiskMetricsFunc // slowfs metrics
-	// DeriveFsyncMetrics derives fsync metrics from the result of [Subject.Metrics].
+	// DeriveFsyncMetrics derives fsync metrics from the result of [Node.Metrics].
 	DeriveFsyncMetrics func(metrics map[string]float64) map[string]float64
 }
 
 // pidLister returns a function that lists the processes of s, or nil if s has no processes. Only the goroutine that
 // owns files may call the function.
-func (s Subject) pidLister(files *proc.Reader) func() ([]int, error) {
+func (s Node) pidLister(files *proc.Reader) func() ([]int, error) {
 	if s.Pids != nil || s.Cgroup == nil {
 		return s.Pids
 	}
@@ -47,7 +47,7 @@ func (s Subject) pidLister(files *proc.Reader) func() ([]int, error) {
 
 // SampleTelemetry emits telemetry of the nodes, the host and the extra sources until ctx ends.
 func SampleTelemetry(
-	ctx context.Context, sampler telemetry.Sampler, nodes []Subject, host *telemetry.HostMonitor,
+	ctx context.Context, sampler telemetry.Sampler, nodes []Node, host *telemetry.HostMonitor,
 	emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	threads, noTracing := tracepoint.OpenThreads(len(nodes))
@@ -60,7 +60,7 @@ func SampleTelemetry(
 // sampleWithThreads is like [SampleTelemetry], but uses the given tracepoint counters, which have one group for each
 // node. threads may be nil.
 func sampleWithThreads(
-	ctx context.Context, sampler telemetry.Sampler, nodes []Subject, threads *tracepoint.ThreadTracer,
+	ctx context.Context, sampler telemetry.Sampler, nodes []Node, threads *tracepoint.ThreadTracer,
 	host *telemetry.HostMonitor, emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	sampler.NewTicker = beat.NewTickChannel
@@ -81,7 +81,7 @@ func sampleWithThreads(
 		defer files.Close()
 		n := telemetry.Node{
 			Name: s.Name, Pids: s.pidLister(files), NetNS: s.NetNS, Peers: peers,
-			TargetMetrics: s.Metrics, Disk: s.Disk, Device: s.DeriveFsyncMetrics, SampleInterval: sampler.Interval,
+			TargetMetrics: s.Metrics, Disk: s.Disk, DeriveFsyncMetrics: s.DeriveFsyncMetrics, SampleInterval: sampler.Interval,
 			Tracepoints: telemetry.TracepointGroup{Threads: threads, Group: i},
 		}
 		if n.Pids == nil {
@@ -109,14 +109,14 @@ func sampleWithThreads(
 }
 
 // LoadSymbols loads the symbol tables of the nodes' programs. Loading is slow, so call LoadSymbols before measuring.
-func LoadSymbols(nodes []Subject) *symbols.Symbolizer {
+func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	return stacks.LoadSymbols(toStackNodes(nodes, nil))
 }
 
 // SampleStacks emits stack samples of the nodes until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
 func SampleStacks(
-	ctx context.Context, c clock.Clock, nodes []Subject, names *symbols.Symbolizer, tracer *requests.Tracer,
+	ctx context.Context, c clock.Clock, nodes []Node, names *symbols.Symbolizer, tracer *requests.Tracer,
 	emit func(run.StackSample) error,
 ) (lost uint64, err error) {
 	files := proc.NewReader()
@@ -130,7 +130,7 @@ func SampleStacks(
 	return sampler.Lost(), errors.Join(err, sampler.Close())
 }
 
-func toStackNodes(observed []Subject, files *proc.Reader) (nodes []stacks.Node) {
+func toStackNodes(observed []Node, files *proc.Reader) (nodes []stacks.Node) {
 	for _, s := range observed {
 		if pids := s.pidLister(files); pids != nil {
 			nodes = append(nodes, stacks.Node{Name: s.Name, Pids: pids})

@@ -37,7 +37,7 @@ func newSinglePidLister(pid int) func() ([]int, error) {
 }
 
 // awaitCounterGrowth samples one node until the named counter of a telemetry source has grown.
-func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
+func awaitCounterGrowth(t *testing.T, s Node, source, counter string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -48,7 +48,7 @@ func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
 	grown := errors.New("the counter has grown")
 	first := math.Inf(1)
 	sampler := telemetry.Sampler{Clock: clock.NewWithZero(clock.MonotonicNow()), Interval: 20 * time.Millisecond}
-	err = SampleTelemetry(ctx, sampler, []Subject{s}, host, func(sm run.Sample) error {
+	err = SampleTelemetry(ctx, sampler, []Node{s}, host, func(sm run.Sample) error {
 		if sm.Source == run.LinkSource {
 			t.Errorf("a subject without an address has link probes: %+v", sm)
 		}
@@ -65,16 +65,16 @@ func awaitCounterGrowth(t *testing.T, s Subject, source, counter string) {
 }
 
 func TestTelemetryIsSampledForProcessWithoutCgroup(t *testing.T) {
-	awaitCounterGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: newSinglePidLister(startBusyProcess(t))},
+	awaitCounterGrowth(t, Node{Name: "busy", Group: "proxy", Pids: newSinglePidLister(startBusyProcess(t))},
 		run.SchedSource,
-		run.SchedRun)
+		run.SchedOnCPUTime)
 }
 
 func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	subjects := []Subject{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
+	subjects := []Node{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
 	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil,
 		func(s run.StackSample) error {
@@ -121,9 +121,9 @@ func TestTelemetryIsSampledForCgroupCreatedByAnotherProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitCounterGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
+	awaitCounterGrowth(t, Node{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
 	// The cgroup's member processes must be sampled too.
-	awaitCounterGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun)
+	awaitCounterGrowth(t, Node{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedOnCPUTime)
 }
 
 func TestWatcherDiagnoseReturnsErrorThatStoppedObservation(t *testing.T) {

@@ -188,9 +188,9 @@ func (l *serverLoad) isSaturated(traffic float64) bool {
 	l.wasSaturated = false
 	for node, sched := range l.sched {
 		io := l.io[node]
-		events := traffic + sched.rate(run.SchedSlices) + io.rate(run.IOReadCalls) + io.rate(run.IOWriteCalls)
-		busiest := (sched.rate(run.SchedBusiestRun) + sched.rate(run.SchedBusiestWait)) / 1e9
-		used := sched.rate(run.SchedRun) / 1e9 / max(sched.latest.Values[run.SchedCPUs], 1)
+		events := traffic + sched.rate(run.SchedTimeSlices) + io.rate(run.IOReadCalls) + io.rate(run.IOWriteCalls)
+		busiest := (sched.rate(run.SchedBusiestThreadCPUTime) + sched.rate(run.SchedBusiestThreadWaitTime)) / 1e9
+		used := sched.rate(run.SchedOnCPUTime) / 1e9 / max(sched.latest.Values[run.SchedAllowedCPUs], 1)
 		if events >= bound*busyEventsPerSec && (busiest >= bound*0.6 || used >= bound*0.5) {
 			l.wasSaturated = true
 		}

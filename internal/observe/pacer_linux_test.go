@@ -25,8 +25,8 @@ func TestServerIsSaturatedOnlyWithCPUShortageAndHighEventRate(t *testing.T) {
 				t.Errorf("%s: saturated without a rate", tt.name)
 			}
 			l.add(run.Sample{T: int64(n * 1e9), Source: run.SchedSource, Values: map[string]float64{
-				run.SchedBusiestRun: n * tt.busiest * 1e9, run.SchedRun: n * tt.cpus * 1e9,
-				run.SchedSlices: n * tt.slices, run.SchedCPUs: 4,
+				run.SchedBusiestThreadCPUTime: n * tt.busiest * 1e9, run.SchedOnCPUTime: n * tt.cpus * 1e9,
+				run.SchedTimeSlices: n * tt.slices, run.SchedAllowedCPUs: 4,
 			}})
 		}
 		if got := l.isSaturated(tt.traffic); got != tt.want {

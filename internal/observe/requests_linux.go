@@ -12,7 +12,7 @@ import (
 
 // TraceRequests emits request samples of the nodes until ctx ends.
 func TraceRequests(
-	ctx context.Context, c clock.Clock, observed []Subject, tracer *requests.Tracer, emit func(run.RequestSample) error,
+	ctx context.Context, c clock.Clock, observed []Node, tracer *requests.Tracer, emit func(run.RequestSample) error,
 ) error {
 	files := proc.NewReader()
 	defer files.Close()

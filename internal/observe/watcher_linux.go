@@ -27,10 +27,10 @@ const (
 // A Watcher observes nodes continuously and diagnoses current slowdowns. The diagnosis runs in the process that holds
 // the samples, because copying megabytes of samples to another process would itself slow a small host down.
 type Watcher struct {
-	Subjects []Subject
-	Clock    clock.Clock
-	OwnCPU   func() time.Duration // CPU time used by the nodes and the observer; the rest is host noise
-	Leader   func() string        // returns the name of the leader, or "" if there is none; may be nil
+	Nodes  []Node
+	Clock  clock.Clock
+	OwnCPU func() time.Duration // CPU time used by the nodes and the observer; the rest is host noise
+	Leader func() string        // returns the name of the leader, or "" if there is none; may be nil
 	// Clients records client operations until ctx ends. If it is nil, client impact is unknown.
 	Clients func(ctx context.Context, record func(history.Op)) error
 
@@ -51,7 +51,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	tracer, openErr := requests.Open()
 	if openErr == nil { // without request tracing, the other measurements still work
 		defer tracer.Close()
-		g.Go(func() error { return TraceRequests(ctx, w.Clock, w.Subjects, tracer, appendTo(w, &w.requests)) })
+		g.Go(func() error { return TraceRequests(ctx, w.Clock, w.Nodes, tracer, appendTo(w, &w.requests)) })
 	}
 	g.Go(func() error {
 		host, err := telemetry.NewHostMonitor(w.OwnCPU)
@@ -59,10 +59,10 @@ func (w *Watcher) Run(ctx context.Context) {
 			return err
 		}
 		sampler := telemetry.Sampler{Clock: w.Clock, Interval: watcherSampleInterval}
-		return SampleTelemetry(ctx, sampler, w.Subjects, host, appendTo(w, &w.samples))
+		return SampleTelemetry(ctx, sampler, w.Nodes, host, appendTo(w, &w.samples))
 	})
 	g.Go(func() error {
-		_, err := SampleStacks(ctx, w.Clock, w.Subjects, LoadSymbols(w.Subjects), tracer, appendTo(w, &w.stacks))
+		_, err := SampleStacks(ctx, w.Clock, w.Nodes, LoadSymbols(w.Nodes), tracer, appendTo(w, &w.stacks))
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil
 		}

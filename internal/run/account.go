@@ -16,7 +16,7 @@ type Account struct {
 	Offered float64 `json:"offered_per_s,omitempty"`
 	Served  float64 `json:"served_per_s,omitempty"` // rate of successful responses, counted at the time of the response
 
-	Source string `json:"source,omitempty"` // source of Parts: [FromSockets], [FromStages] or [FromKernel]
+	Source string `json:"source,omitempty"` // source of Parts: [FromSockets], [FromTraceRecords] or [FromKernel]
 	// the shares of a request's time, largest first; they sum to Latency, if Latency is known
 	Parts []Part `json:"parts,omitempty"`
 
@@ -43,9 +43,9 @@ const (
 
 // Values of [Account.Source], which states how the latency breakdown was obtained.
 const (
-	FromSockets = "sockets" // measured: the kernel timed each request
-	FromStages  = "stages"  // measured: taken from the target's trace records
-	FromKernel  = "kernel"  // estimated from kernel counters, socket statistics and probes
+	FromSockets      = "sockets" // measured: the kernel timed each request
+	FromTraceRecords = "stages"  // measured: taken from the target's trace records
+	FromKernel       = "kernel"  // estimated from kernel counters, socket statistics and probes
 )
 
 // A State is an activity or a wait on which a request or a thread spends time.

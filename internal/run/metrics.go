@@ -71,9 +71,9 @@ type Metric struct {
 	Doc    string
 }
 
-// ReadingsFailed is the name of the counter of failed readings. It can appear in a sample of any source, and is then
+// FailedSamples is the name of the counter of failed readings. It can appear in a sample of any source, and is then
 // the sample's only value.
-const ReadingsFailed = "failed"
+const FailedSamples = "failed"
 
 // Names of metrics that several sources report. "Some" and "full" are the two kinds of Linux pressure stall information
 // (PSI). [Metrics] describes each metric.
@@ -90,50 +90,50 @@ const (
 
 // Names of the host's metrics.
 const (
-	HostBusyTime   = "busy_ns"
-	HostTotalTime  = "total_ns"
-	HostIOWait     = "iowait_ns"
-	HostSteal      = "steal_ns"
-	HostRunning    = "running"
-	HostBlocked    = "blocked"
-	HostCPUs       = "cpus"
-	HostLoad       = "loadavg"
-	HostOwnCPUTime = "own_ns"
-	HostForeignCPU = "foreign_cpu"
-	HostThrottled  = "outer_throttled_ns"
-	HostFsync      = "fsync_ns"
-	HostTimerLate  = "timer_late_ns"
+	HostBusyTime           = "busy_ns"
+	HostTotalTime          = "total_ns"
+	HostIOWait             = "iowait_ns"
+	HostSteal              = "steal_ns"
+	HostRunnableTasks      = "running"
+	HostBlockedTasks       = "blocked"
+	HostCPUs               = "cpus"
+	HostLoad               = "loadavg"
+	HostOwnCPUTime         = "own_ns"
+	HostForeignCPU         = "foreign_cpu"
+	HostQuotaThrottledTime = "outer_throttled_ns"
+	HostFsyncLatency       = "fsync_ns"
+	HostTimerDelay         = "timer_late_ns"
 )
 
 // Names of the metrics of a node's cgroup.
 const (
-	CgroupCPU           = "cpu_ns"
-	CgroupCPUUser       = "cpu_user_ns"
-	CgroupCPUSystem     = "cpu_system_ns"
-	CgroupPeriods       = "periods"
-	CgroupThrottled     = "throttled"
-	CgroupThrottledTime = "throttled_ns"
-	CgroupMemory        = "memory_bytes"
-	CgroupOOMKills      = "oom_kills"
-	CgroupReads         = "read_ops"
-	CgroupWrites        = "write_ops"
-	CgroupFrozen        = "frozen"
-	CgroupFrozenTime    = "frozen_ns"
+	CgroupCPU              = "cpu_ns"
+	CgroupCPUUser          = "cpu_user_ns"
+	CgroupCPUSystem        = "cpu_system_ns"
+	CgroupQuotaPeriods     = "periods"
+	CgroupThrottledPeriods = "throttled"
+	CgroupThrottledTime    = "throttled_ns"
+	CgroupMemory           = "memory_bytes"
+	CgroupOOMKills         = "oom_kills"
+	CgroupReads            = "read_ops"
+	CgroupWrites           = "write_ops"
+	CgroupFrozen           = "frozen"
+	CgroupFrozenTime       = "frozen_ns"
 )
 
 // Names of the metrics of a node's processes. [Metrics] describes each metric.
 const (
-	IOProcesses  = "processes"
-	IOReadChars  = "rchar_bytes"
-	IOWriteChars = "wchar_bytes"
-	IOReadCalls  = "read_calls"
-	IOWriteCalls = "write_calls"
-	MajorFaults  = "major_faults"
-	SchedRun     = "run_ns"
-	SchedWait    = "wait_ns"
-	SchedSlices  = "slices"
-	SchedStopped = "stopped"
-	SchedCPUs    = "cpus"
+	IOProcesses           = "processes"
+	IOReadChars           = "rchar_bytes"
+	IOWriteChars          = "wchar_bytes"
+	IOReadCalls           = "read_calls"
+	IOWriteCalls          = "write_calls"
+	MajorFaults           = "major_faults"
+	SchedOnCPUTime        = "run_ns"
+	SchedRunQueueWait     = "wait_ns"
+	SchedTimeSlices       = "slices"
+	SchedStoppedProcesses = "stopped"
+	SchedAllowedCPUs      = "cpus"
 )
 
 // Names of the metrics of a node's thread states.
@@ -141,11 +141,11 @@ const (
 	Threads                = "threads"
 	ThreadsRunning         = "running"
 	ThreadsInFsync         = "in_fsync"
-	ThreadsInFile          = "in_file"
+	ThreadsInFileCall      = "in_file"
 	ThreadsInFutex         = "in_futex"
 	ThreadsInPoll          = "in_poll"
-	ThreadsInNet           = "in_net"
-	ThreadsInFault         = "in_fault"
+	ThreadsInSocketCall    = "in_net"
+	ThreadsInPageFault     = "in_fault"
 	ThreadsUninterruptible = "uninterruptible"
 	ThreadsStopped         = "stopped"
 )
@@ -153,11 +153,11 @@ const (
 // Names of the metrics of links, and of disk latency as the node sees it. The placeholder {box} stands for a link's
 // destination: a node, the clients or the cache.
 const (
-	LinkTime    = "to_{box}_ns"
-	LinkSent    = "to_{box}_sent"
-	LinkArrived = "to_{box}_arrived"
-	DeviceSyncs = "fsync_count"
-	DeviceSync  = "fsync_ns"
+	LinkProbeLatency  = "to_{box}_ns"
+	LinkProbesSent    = "to_{box}_sent"
+	LinkProbesArrived = "to_{box}_arrived"
+	DeviceFsyncCount  = "fsync_count"
+	DeviceFsyncTime   = "fsync_ns"
 
 	DeviceFsyncBucket = "fsyncs_{bucket}_ns" // a histogram bucket; see [ParseFsyncBucketName]
 )
@@ -170,30 +170,30 @@ const (
 
 // Names of the metrics of replication.
 const (
-	ReplicationPosition = "position"
-	ReplicationLag      = "lag"
-	ReplicationLeader   = "leader_position"
+	ReplicationPosition       = "position"
+	ReplicationLag            = "lag"
+	ReplicationLeaderPosition = "leader_position"
 )
 
 // Names of the metrics that describe a scrape.
 const (
-	ScrapeUp   = "up"
-	ScrapeFull = "scrape_full"
+	ScrapeUp           = "up"
+	ScrapeHasAllSeries = "scrape_full"
 )
 
 // Names of the metrics of a node's TCP connections. The placeholder {side} is "peer" for connections to other nodes,
 // and "client" for all others.
 const (
-	TCPConns     = "{side}_conns"
-	TCPMaxRTT    = "{side}_rtt_max_ns"
-	TCPUnacked   = "{side}_unacked"
-	TCPLost      = "{side}_lost"
-	TCPNotSent   = "{side}_notsent_bytes"
-	TCPRecvQueue = "{side}_recv_queue_bytes"
-	TCPRetrans   = "{side}_retrans"
-	TCPSent      = "{side}_sent_bytes"
-	TCPReceived  = "{side}_received_bytes"
-	TCPPeerRTT   = "rtt_{node}_ns"
+	TCPConns        = "{side}_conns"
+	TCPMaxRTT       = "{side}_rtt_max_ns"
+	TCPUnacked      = "{side}_unacked"
+	TCPLostSegments = "{side}_lost"
+	TCPNotSent      = "{side}_notsent_bytes"
+	TCPRecvQueue    = "{side}_recv_queue_bytes"
+	TCPRetrans      = "{side}_retrans"
+	TCPSent         = "{side}_sent_bytes"
+	TCPReceived     = "{side}_received_bytes"
+	TCPPeerRTT      = "rtt_{node}_ns"
 )
 
 // Names of the metrics of kvserver and its Go runtime. [Metrics] describes each metric, and [MetricPlaceholders]
@@ -202,17 +202,17 @@ const (
 	KVClients            = "clients"
 	KVCommands           = "commands"
 	KVFailures           = "failures"
-	KVEntries            = "entries"
+	KVLogEntries         = "entries"
 	KVEntryCommands      = "entry_commands"
-	KVQueued             = "queued"
+	KVQueuedWrites       = "queued"
 	LogFsyncs            = "log_fsyncs"
 	LogFsyncTime         = "log_fsync_ns"
-	KVStoreBytes         = "store_bytes"
+	KVLogBytesWritten    = "store_bytes"
 	KVReadsConfirmed     = "reads_confirmed"
-	KVPeerFailed         = "peer_failed"
+	KVFailedPeerRequests = "peer_failed"
 	KVShedAbandoned      = "shed_abandoned"
 	KVShedOverdue        = "shed_overdue"
-	KVHandOvers          = "hand_overs"
+	KVLeaderHandovers    = "hand_overs"
 	KVStepDowns          = "step_downs"
 	KVGoroutines         = "goroutines"
 	KVHeap               = "heap_bytes"
@@ -220,10 +220,10 @@ const (
 	KVGCCycles           = "gc_cycles"
 	KVGCCPU              = "gc_cpu_ns"
 	KVMutexWait          = "mutex_wait_ns"
-	KVAllocated          = "alloc_total_bytes"
+	KVTotalAllocBytes    = "alloc_total_bytes"
 	KVGCAssist           = "gc_assist_ns"
 	KVGCPause            = "gc_pause_ns"
-	KVRunnable           = "goroutines_runnable"
+	KVRunnableGoroutines = "goroutines_runnable"
 	KVPauseCount         = "{pause}_count"
 	KVPauseP99           = "{pause}_p99_ns"
 	KVPauseMax           = "{pause}_max_ns"
@@ -237,12 +237,12 @@ const (
 	KVDownstreamFailed   = "downstream_failed"
 	KVDownstreamRetried  = "downstream_retried"
 	KVDownstreamDropped  = "downstream_dropped"
-	KVDownstreamLate     = "downstream_late"
+	KVDownstreamTimeouts = "downstream_late"
 	KVRaftCommitIndex    = "{raft}_commit_index"
 	KVRaftAppliedIndex   = "{raft}_applied_index"
 	KVRaftLastLogIndex   = "{raft}_last_log_index"
 	KVRaftTerm           = "{raft}_term"
-	KVRaftPending        = "{raft}_fsm_pending"
+	KVRaftPendingApplies = "{raft}_fsm_pending"
 	KVRaftLastContact    = "{raft}_last_contact"
 	KVRaftRole           = "{raft}_role"
 	KVShardEntries       = "{shard}_entries"
@@ -266,50 +266,50 @@ const (
 
 // Names of the metrics that only ZooKeeper and its JVM report. ZooKeeper also reports some of kvserver's metrics.
 const (
-	ZKRequests     = "requests"
-	ZKReceived     = "received_packets"
-	ZKSent         = "sent_packets"
-	ZKZnodes       = "znodes"
-	ZKLatencyAvg   = "latency_avg_ns"
-	ZKLatencyMax   = "latency_max_ns"
-	ZKEpoch        = "epoch"
-	ZKTransactions = "epoch_transactions"
-	ZKIsLeader     = "leads"
-	ZKStageCount   = "{stage}_count"
-	ZKStageTime    = "{stage}_ns"
-	ZKGCPauseCount = "{collection}_count"
-	ZKGCPauseTime  = "{collection}_ns"
-	ZKStallCount   = "gc_stall_count"
-	ZKStallTime    = "gc_stall_ns"
-	ZKHeapBefore   = "gc_before_bytes"
-	ZKHeapAfter    = "gc_after_bytes"
+	ZKOutstandingRequests = "requests"
+	ZKReceived            = "received_packets"
+	ZKSent                = "sent_packets"
+	ZKZnodes              = "znodes"
+	ZKLatencyAvg          = "latency_avg_ns"
+	ZKLatencyMax          = "latency_max_ns"
+	ZKEpoch               = "epoch"
+	ZKTransactions        = "epoch_transactions"
+	ZKIsLeader            = "leads"
+	ZKStageCount          = "{stage}_count"
+	ZKStageTime           = "{stage}_ns"
+	ZKGCPauseCount        = "{collection}_count"
+	ZKGCPauseTime         = "{collection}_ns"
+	ZKAllocStallCount     = "gc_stall_count"
+	ZKAllocStallTime      = "gc_stall_ns"
+	ZKHeapBeforeGC        = "gc_before_bytes"
+	ZKHeapAfterGC         = "gc_after_bytes"
 )
 
 // Names of the metrics that only Redis and Valkey report. They also report some of kvserver's metrics.
 const (
-	RedisMemory          = "used_memory_bytes"
-	RedisBlockedClients  = "clients_blocked"
-	RedisOffset          = "replicated_bytes"
-	RedisReplicas        = "replicas"
-	RedisReplicaLagBytes = "replicas_behind_bytes"
-	RedisFullResyncs     = "replica_copies"
-	RedisFsyncWait       = "file_fsync_pending"
-	RedisFsyncLate       = "file_fsyncs_late"
-	RedisAOFBytes        = "file_bytes"
-	RedisForkTime        = "fork_ns"
+	RedisMemory            = "used_memory_bytes"
+	RedisBlockedClients    = "clients_blocked"
+	RedisReplicationOffset = "replicated_bytes"
+	RedisReplicas          = "replicas"
+	RedisReplicaLagBytes   = "replicas_behind_bytes"
+	RedisFullResyncs       = "replica_copies"
+	RedisPendingFsyncs     = "file_fsync_pending"
+	RedisDelayedAOFWrites  = "file_fsyncs_late"
+	RedisAOFBytes          = "file_bytes"
+	RedisForkTime          = "fork_ns"
 )
 
 // Names of the metrics of a node's disk.
 const (
-	DiskWaiting       = "waiting"
-	DiskCount         = "{op}_count"
-	DiskBytes         = "{op}_bytes"
-	DiskErrors        = "{op}_errors"
-	DiskBackingFSTime = "{op}_backing_ns"
-	DiskDelay         = "{op}_delay_ns"
-	DiskDelayed       = "{op}_delayed_count"
-	DiskOwnCount      = "{op}_own_count"
-	DiskOwnErrors     = "{op}_own_errors"
+	DiskOpsBeingDelayed = "waiting"
+	DiskCount           = "{op}_count"
+	DiskBytes           = "{op}_bytes"
+	DiskErrors          = "{op}_errors"
+	DiskBackingFSTime   = "{op}_backing_ns"
+	DiskDelay           = "{op}_delay_ns"
+	DiskDelayedOps      = "{op}_delayed_count"
+	DiskNodeOps         = "{op}_own_count"
+	DiskNodeErrors      = "{op}_own_errors"
 )
 
 // AllMetrics returns the definitions of all metrics: [Metrics], and the kernel, ZooKeeper and overhead metrics.

@@ -104,8 +104,8 @@ func EachFilledValue(fsys fs.FS, want func(source, name string) bool, visit func
 		case v.Source == PrometheusSource:
 			scrape = v
 			up = up || (v.Name == ScrapeUp && v.V == 1)
-			full = full || v.Name == ScrapeFull
-			if v.Name != ScrapeFull && want(v.Source, v.Name) {
+			full = full || v.Name == ScrapeHasAllSeries
+			if v.Name != ScrapeHasAllSeries && want(v.Source, v.Name) {
 				changed[v.Name] = v.V
 			}
 		case want(v.Source, v.Name):

@@ -37,14 +37,14 @@ const (
 	NodesWereStalled     Reason = "nodes_stood_still"
 	LoadNotSent          Reason = "load_not_sent" // too few clients, or too slow a target, to send the requested rate
 	FaultNotFired        Reason = "fault_not_fired"
-	FaultNotSeen         Reason = "fault_not_seen" // the probe saw no effect of a fault
+	FaultHadNoEffect     Reason = "fault_not_seen" // the probe saw no effect of a fault
 	FaultUnmeasured      Reason = "fault_not_measured"
 	FaultOverlappedNoOps Reason = "fault_not_met" // no operation overlapped the fault
 	// FaultNotHealed means that the removal of a fault was not verified.
 	FaultNotHealed Reason = "fault_not_healed"
-	FixNotSeen     Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
-	// ActionNotSeen means that an operator action was not verified to have taken effect.
-	ActionNotSeen    Reason = "action_not_seen"
+	FixUnverified  Reason = "fix_not_seen" // a fix had no effect, or its effect was not measured
+	// ActionUnverified means that an operator action was not verified to have taken effect.
+	ActionUnverified Reason = "action_not_seen"
 	ActionRejected   Reason = "action_rejected" // the store refused an operator action
 	BaselineUnstable Reason = "baseline_unsteady"
 	Undecided        Reason = "undecided" // a check could not decide
@@ -68,11 +68,11 @@ func Reasons() []Reason {
 		AllChecksPassed, NotLinearizable, WriteLost, ReplicasDiffer, CheckFailed, Hang, ExpectationMissed,
 		NotRecovered, NeverReady,
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostNoiseUnmeasured,
-		NodesWereStalled, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultOverlappedNoOps,
+		NodesWereStalled, LoadNotSent, FaultNotFired, FaultHadNoEffect, FaultUnmeasured, FaultOverlappedNoOps,
 		FaultNotHealed,
-		FixNotSeen, ActionNotSeen, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData,
+		FixUnverified, ActionUnverified, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData,
 		ExpectationUnsupported,
-		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
+		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy,
 		RequestFailing,

@@ -5,8 +5,8 @@ package run
 // replaces an earlier one.
 const ResourceMeasured EventType = "resource.measured"
 
-// ResourceNotSeen is the [Reason] for a run in which a [Resource] was not verified.
-const ResourceNotSeen Reason = "resource_not_seen"
+// ResourceUnverified is the [Reason] for a run in which a [Resource] was not verified.
+const ResourceUnverified Reason = "resource_not_seen"
 
 // A Resource is a resource limit or a link delay that is in place for the whole run, baseline included, together with
 // the result of its verification. It comes from the scenario's target.resources or network.delays.

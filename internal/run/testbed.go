@@ -38,10 +38,10 @@ type TrialData struct {
 // ViolationData is the data of a [ViolationFound] event.
 type ViolationData struct {
 	Op int64 `json:"op"` // id of the operation that revealed the violation
-	// Returned is the time when that operation returned.
-	Returned int64 `json:"returned_ns"`
-	// Found is the time when the violation was detected.
-	Found int64 `json:"found_ns"`
+	// OpReturnedAt is the time when that operation returned.
+	OpReturnedAt int64 `json:"returned_ns"`
+	// DetectedAt is the time when the violation was detected.
+	DetectedAt int64 `json:"found_ns"`
 }
 
 // CacheData is the data of a [CacheReport] event. It holds the metrics of the writes to the downstream cache, summed
@@ -170,8 +170,8 @@ type HostData struct {
 	FsyncMax    *int64   `json:"fsync_max_ns,omitempty"`
 	DiskStalled *float64 `json:"disk_stalled,omitempty"`
 
-	// Parts splits the phase's CPU use into short intervals. It is nil in older runs.
-	Parts []HostCPUInterval `json:"parts,omitempty"`
+	// CPUIntervals splits the phase's CPU use into short intervals. It is nil in older runs.
+	CPUIntervals []HostCPUInterval `json:"parts,omitempty"`
 	// DiskStalls lists the intervals in which an fsync took far longer than usual. It is nil in older runs.
 	DiskStalls []TimeRange `json:"disk_still,omitempty"`
 }

@@ -12,7 +12,7 @@ import (
 
 func TestPackAndUnpackRoundTripEventData(t *testing.T) {
 	foreign := 0.0
-	want := HostData{ForeignCPU: &foreign, Parts: []HostCPUInterval{{TimeRange: TimeRange{1, 2}, StolenCPU: 0.5}}}
+	want := HostData{ForeignCPU: &foreign, CPUIntervals: []HostCPUInterval{{TimeRange: TimeRange{1, 2}, StolenCPU: 0.5}}}
 	got, err := Unpack[HostData](Event{Type: HostNoise, Data: Pack(want)})
 	if d := cmp.Diff(want, got); d != "" || err != nil {
 		t.Errorf("Unpack: %v (-want +got)\n%s", err, d)
@@ -36,7 +36,7 @@ func TestReadEventsRejectsMalformedEventData(t *testing.T) {
 		return data
 	}
 	load := func(change func(map[string]any)) map[string]any { return modified(Pack(LoadData{}), change) }
-	parts := HostData{Parts: []HostCPUInterval{{ForeignCPU: 0.9}}}
+	parts := HostData{CPUIntervals: []HostCPUInterval{{ForeignCPU: 0.9}}}
 	for _, tt := range []struct {
 		name      string
 		eventType EventType

@@ -26,15 +26,15 @@ type Source string
 
 // Values of [Source].
 const (
-	FromLink      Source = "link"      // requests and replies captured on the clients' network link
-	FromRequests  Source = "output"    // the tool's output, which has one line for each request
-	FromIntervals Source = "intervals" // the tool's output, one line per interval; percentiles are unknown
+	FromLink         Source = "link"      // requests and replies captured on the clients' network link
+	FromRequestLines Source = "output"    // the tool's output, which has one line for each request
+	FromIntervals    Source = "intervals" // the tool's output, one line per interval; percentiles are unknown
 )
 
 // String describes the source in a phrase.
 func (s Source) String() string {
 	switch s {
-	case FromRequests:
+	case FromRequestLines:
 		return "the tool's output, one line per request"
 	case FromIntervals:
 		return "the tool's output, one summary per interval (percentiles unknown)"

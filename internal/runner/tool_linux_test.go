@@ -102,7 +102,7 @@ workload:
 timeline: {baseline: 1s}
 `)
 	got := time.Duration(res.Phases[0].Ops["all"].Response.P50)
-	if res.Load.Tool.Source != run.FromRequests || got.Round(time.Millisecond) != 7*time.Millisecond {
+	if res.Load.Tool.Source != run.FromRequestLines || got.Round(time.Millisecond) != 7*time.Millisecond {
 		t.Errorf("p50 %v from %+v", got, res.Load.Tool)
 	}
 }

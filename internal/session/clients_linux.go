@@ -109,7 +109,7 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 		return nil
 	}
 	g.SetLeaderLookup(nil) // proxies have no roles
-	if g.workload.Final != nil {
+	if g.workload.FinalRead != nil {
 		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(
 			"durability was read only through %s, which may hide a loss: the clients cannot read the same data "+
 				"from one leader of the replicas", s.Plan.Load.Endpoints)})

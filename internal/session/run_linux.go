@@ -575,7 +575,7 @@ func (s *session) awaitViolation(ctx context.Context) error {
 		return nil
 	case v := <-a.Violated():
 		s.events.Emit(run.Event{Type: run.ViolationFound, Text: v.Text, Data: run.Pack(run.ViolationData{
-			Op: v.Op, Returned: int64(v.ReturnedAt), Found: int64(v.FoundAt),
+			Op: v.Op, OpReturnedAt: int64(v.ReturnedAt), DetectedAt: int64(v.FoundAt),
 		})})
 		return errStoppedAtViolation
 	}

@@ -137,7 +137,7 @@ func (s *session) reportCacheStats(ctx context.Context) {
 		d.Failed += v[run.KVDownstreamFailed]
 		d.Dropped += v[run.KVDownstreamDropped]
 		d.Retried += v[run.KVDownstreamRetried]
-		d.Late += v[run.KVDownstreamLate]
+		d.Late += v[run.KVDownstreamTimeouts]
 		d.WaitMax = max(d.WaitMax, v[run.MetricName(run.KVStepMax, run.KVStepDownstreamWait)])
 		waits += v[run.MetricName(run.KVStepCount, run.KVStepDownstreamWait)]
 		wait += v[run.MetricName(run.KVStepTime, run.KVStepDownstreamWait)]

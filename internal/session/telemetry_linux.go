@@ -161,7 +161,7 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.HostMonitor, p 
 		return err
 	}
 	d := newHostData(n)
-	d.Parts = parts
+	d.CPUIntervals = parts
 	if diskErr != nil {
 		s.emitNote("%v", diskErr)
 	} else {
@@ -170,8 +170,8 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.HostMonitor, p 
 		d.DiskStalled = &disk.Share
 		d.DiskStalls = []run.TimeRange{}
 		for _, w := range disk.Fsyncs {
-			began := s.clock.Now() - time.Since(w.Began)
-			d.DiskStalls = append(d.DiskStalls, run.TimeRange{Start: int64(began), End: int64(began + w.Took)})
+			began := s.clock.Now() - time.Since(w.Start)
+			d.DiskStalls = append(d.DiskStalls, run.TimeRange{Start: int64(began), End: int64(began + w.Duration)})
 		}
 	}
 	s.emitHostNoise(p.Name, d)

@@ -76,7 +76,7 @@ func (t *toolLoad) Finish(ctx context.Context) error {
 }
 
 func isLoadToolFailure(err error) bool {
-	_, ok := errors.AsType[*tool.FailedError](err)
+	_, ok := errors.AsType[*tool.StartupError](err)
 	return ok
 }
 

@@ -77,7 +77,7 @@ func (g *generatedLoad) readBackAllKeys(
 	switch {
 	case !settled || ctx.Err() != nil:
 	case len(back.Missing) > 0:
-		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageReads, g.workload.Final(back.Missing[0]))
+		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageReads, g.workload.FinalRead(back.Missing[0]))
 		record(failed)
 		// the store serves a single client, so use a single client to read the remaining keys
 		if failed == nil && err == nil {

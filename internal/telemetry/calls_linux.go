@@ -20,16 +20,16 @@ var metricByClass = map[syscalls.Class]string{
 	syscalls.Writeback:   run.ThreadsInFsync, // a thread that blocks in this call waits for the disk
 	syscalls.Read:        dependsOnFD,
 	syscalls.Write:       dependsOnFD,
-	syscalls.File:        run.ThreadsInFile,
-	syscalls.Metadata:    run.ThreadsInFile,
+	syscalls.File:        run.ThreadsInFileCall,
+	syscalls.Metadata:    run.ThreadsInFileCall,
 	syscalls.Futex:       run.ThreadsInFutex,
 	syscalls.FutexVector: run.ThreadsInFutex,
 	syscalls.Epoll:       run.ThreadsInPoll,
 	syscalls.Poll:        run.ThreadsInPoll,
 	syscalls.AsyncIO:     run.ThreadsInPoll,
-	syscalls.Receive:     run.ThreadsInNet,
-	syscalls.Sendto:      run.ThreadsInNet,
-	syscalls.Sendmsg:     run.ThreadsInNet,
+	syscalls.Receive:     run.ThreadsInSocketCall,
+	syscalls.Sendto:      run.ThreadsInSocketCall,
+	syscalls.Sendmsg:     run.ThreadsInSocketCall,
 }
 
 // canReadThreadSyscalls reports whether the kernel exposes the system call that a thread waits in, and the call numbers

@@ -89,14 +89,14 @@ func (h *HostMonitor) Source() Source {
 			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()),
 			run.HostIOWait: float64(st.CPU.IOWait),
 			run.HostSteal:  float64(st.CPU.Steal), run.HostOwnCPUTime: float64(r.ownCPU),
-			run.CPUPressureSome: float64(r.cpuPressure),
-			run.HostRunning:     float64(st.Running), run.HostBlocked: float64(st.Blocked),
+			run.CPUPressureSome:   float64(r.cpuPressure),
+			run.HostRunnableTasks: float64(st.Running), run.HostBlockedTasks: float64(st.Blocked),
 			run.HostCPUs:       float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
 		}
 		if h.quotas != nil {
 			_, throttled := mostThrottledQuota(h.firstReading.quotas, r.quotas)
-			v[run.HostThrottled] = float64(throttled)
+			v[run.HostQuotaThrottledTime] = float64(throttled)
 		}
 		if load, ok := loadAverage(); ok {
 			v[run.HostLoad] = load

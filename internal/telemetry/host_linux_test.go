@@ -26,7 +26,7 @@ func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var all fsyncTally
 			for _, took := range tt.waits {
-				all.add(FsyncTiming{Took: took})
+				all.add(FsyncTiming{Duration: took})
 			}
 			got := all.stalls(5 * time.Second)
 			if got.Share != tt.share || got.Longest != tt.longest {

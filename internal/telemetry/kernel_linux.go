@@ -7,19 +7,19 @@ import (
 
 // kernelMetricNames maps each tracepoint counter to its metric in [run.KernelSource].
 var kernelMetricNames = map[tracepoint.Counter]string{
-	tracepoint.NumRuns: run.KernelRuns, tracepoint.RunnableTime: run.KernelRunnable,
-	tracepoint.ThrottledTime:         run.KernelThrottled,
+	tracepoint.NumRuns: run.KernelTimesScheduled, tracepoint.RunnableTime: run.KernelRunQueueWait,
+	tracepoint.ThrottledTime:         run.KernelThrottledTime,
 	tracepoint.WaitBehindOwnGroup:    run.KernelWaitBehindOwnThreads,
 	tracepoint.WaitBehindOtherGroups: run.KernelWaitBehindOtherNodes,
 	tracepoint.WaitBehindExternal:    run.KernelWaitBehindOtherTasks, tracepoint.WaitOnIdleCPU: run.KernelWaitOnIdleCPU,
-	tracepoint.NumSyncs: run.KernelSyncs, tracepoint.SyncTime: run.KernelSync,
-	tracepoint.NumReads: run.KernelFileReads, tracepoint.ReadTime: run.KernelFileRead,
-	tracepoint.NumWrites: run.KernelFileWrites, tracepoint.WriteTime: run.KernelFileWrite,
-	tracepoint.NumFileCalls: run.KernelFileOthers, tracepoint.FileCallTime: run.KernelFileOther,
-	tracepoint.DiskWaitTime: run.KernelDiskBlocked, tracepoint.NumLockWaits: run.KernelLockWaits,
-	tracepoint.LockWaitTime: run.KernelLock,
-	tracepoint.NumDiskWaits: run.KernelDiskSleeps, tracepoint.PageFaultTime: run.KernelPageFaultTime,
-	tracepoint.ReclaimTime: run.KernelReclaim,
+	tracepoint.NumSyncs: run.KernelFsyncCount, tracepoint.SyncTime: run.KernelFsyncTime,
+	tracepoint.NumReads: run.KernelFileReadCount, tracepoint.ReadTime: run.KernelFileReadTime,
+	tracepoint.NumWrites: run.KernelFileWriteCount, tracepoint.WriteTime: run.KernelFileWriteTime,
+	tracepoint.NumFileCalls: run.KernelOtherFileCallCount, tracepoint.FileCallTime: run.KernelOtherFileCallTime,
+	tracepoint.DiskWaitTime: run.KernelDiskSleepTime, tracepoint.NumLockWaits: run.KernelLockWaitCount,
+	tracepoint.LockWaitTime: run.KernelLockWaitTime,
+	tracepoint.NumDiskWaits: run.KernelDiskSleepCount, tracepoint.PageFaultTime: run.KernelPageFaultTime,
+	tracepoint.ReclaimTime: run.KernelReclaimTime,
 }
 
 // A TracepointGroup identifies the group under which the kernel tracepoints count a node's processes. The zero value

@@ -30,11 +30,11 @@ type Node struct {
 	TargetMetrics MetricsFunc           // returns the metrics that the target program exports itself
 	// returns the metrics of slowfs, the FUSE file system that injects disk faults; nil without slowfs
 	Disk DiskMetricsFunc
-	// Device derives fsync metrics from the metrics that the target exports, for nodes without slowfs. It may be nil.
-	Device         func(admin map[string]float64) map[string]float64
-	Tracepoints    TracepointGroup        // tracepoint counters of the processes
-	Extra          map[string]MetricsFunc // further sources, by name
-	SampleInterval time.Duration          // sampling interval of the [Sampler]; the default is [DefaultInterval]
+	// DeriveFsyncMetrics derives fsync metrics from the metrics that the target exports, for nodes without slowfs. It may be nil.
+	DeriveFsyncMetrics func(admin map[string]float64) map[string]float64
+	Tracepoints        TracepointGroup        // tracepoint counters of the processes
+	Extra              map[string]MetricsFunc // further sources, by name
+	SampleInterval     time.Duration          // sampling interval of the [Sampler]; the default is [DefaultInterval]
 }
 
 // DiskMetricsFunc reads the disk metrics of a node that runs on slowfs. disk builds slowfs's own metrics when it is
@@ -107,14 +107,14 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		var device map[string]float64
 		add(run.RuntimeSource, true, counters, func(ctx context.Context) (v map[string]float64, err error) {
 			v, err = n.TargetMetrics(ctx)
-			if n.Device != nil && err == nil {
-				device = n.Device(v)
+			if n.DeriveFsyncMetrics != nil && err == nil {
+				device = n.DeriveFsyncMetrics(v)
 				fsyncs.setDeltas(v, device)
 			}
 			maps.DeleteFunc(v, isFsyncBucket)
 			return v, err
 		})
-		if n.Device != nil {
+		if n.DeriveFsyncMetrics != nil {
 			sources[len(sources)-1].ExtraSources = []ExtraSource{{run.DeviceSource, func() map[string]float64 { return device }}}
 		}
 	}
@@ -189,8 +189,8 @@ func cgroupMetrics(st cgroup.Stat) map[string]float64 {
 		v[run.CgroupCPUSystem] = float64(st.System)
 	}
 	if st.Has.Throttling {
-		v[run.CgroupPeriods] = float64(st.Periods)
-		v[run.CgroupThrottled] = float64(st.Throttled)
+		v[run.CgroupQuotaPeriods] = float64(st.Periods)
+		v[run.CgroupThrottledPeriods] = float64(st.Throttled)
 		v[run.CgroupThrottledTime] = float64(st.ThrottledTime)
 	}
 	if st.Has.Memory {

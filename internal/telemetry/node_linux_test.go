@@ -120,7 +120,7 @@ func TestSourcesEmitTheDocumentedMetricNames(t *testing.T) {
 	h.quotas = make([]cgroup.AncestorQuota, 1) // few hosts have an outer quota, so fake one
 	h.firstReading.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}
-	for v[run.HostTimerLate] == 0 { // wait until the probe's timer has fired
+	for v[run.HostTimerDelay] == 0 { // wait until the probe's timer has fired
 		time.Sleep(2 * timerInterval)
 		sample, err := h.Source().Read(t.Context())
 		if err != nil {

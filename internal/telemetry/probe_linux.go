@@ -56,7 +56,7 @@ func (p *Probe) MeasureDiskStalls(ctx context.Context) (DiskStalls, error) {
 // addMetrics adds to v the longest fsync and the longest timer delay since the previous call.
 func (p *Probe) addMetrics(v map[string]float64) {
 	if late, ok := p.timer.Late(); ok {
-		v[run.HostTimerLate] = float64(late)
+		v[run.HostTimerDelay] = float64(late)
 	}
 	if p.startErr != nil {
 		return
@@ -70,6 +70,6 @@ func (p *Probe) addMetrics(v map[string]float64) {
 		longest = max(longest, time.Since(s.pendingSince))
 	}
 	if longest > 0 {
-		v[run.HostFsync] = float64(longest)
+		v[run.HostFsyncLatency] = float64(longest)
 	}
 }

@@ -166,17 +166,17 @@ func (p *processPoller) readCounters() (err error) {
 	p.allStopped = alive > 0 && (stopped == alive || (p.isFrozen != nil && p.isFrozen()))
 	p.pollThreads(p.allStopped)
 	p.sched = map[string]float64{
-		run.SchedRun: float64(p.totalSched.Run), run.SchedWait: float64(p.totalSched.Wait),
-		run.SchedSlices: float64(p.totalSched.Slices), run.SchedStopped: float64(stopped),
-		run.SchedBusiestRun:  float64(p.busiestThreadSched.Run),
-		run.SchedBusiestWait: float64(p.busiestThreadSched.Wait),
+		run.SchedOnCPUTime: float64(p.totalSched.Run), run.SchedRunQueueWait: float64(p.totalSched.Wait),
+		run.SchedTimeSlices: float64(p.totalSched.Slices), run.SchedStoppedProcesses: float64(stopped),
+		run.SchedBusiestThreadCPUTime:  float64(p.busiestThreadSched.Run),
+		run.SchedBusiestThreadWaitTime: float64(p.busiestThreadSched.Wait),
 	}
 	if p.sawGCThread {
-		p.sched[run.SchedGC] = float64(p.gcTime)
+		p.sched[run.SchedGCThreadCPUTime] = float64(p.gcTime)
 	}
 	var cpus unix.CPUSet
 	if len(p.pids) > 0 && unix.SchedGetaffinity(p.pids[0], &cpus) == nil {
-		p.sched[run.SchedCPUs] = float64(cpus.Count())
+		p.sched[run.SchedAllowedCPUs] = float64(cpus.Count())
 	}
 	return nil
 }
@@ -217,8 +217,8 @@ func (p *processPoller) pollThreads(stopped bool) {
 	p.stateCounts[run.ThreadsStopped] = 0
 	if canReadThreadSyscalls() {
 		for _, name := range []string{
-			run.ThreadsInFsync, run.ThreadsInFile, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInNet,
-			run.ThreadsInFault,
+			run.ThreadsInFsync, run.ThreadsInFileCall, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInSocketCall,
+			run.ThreadsInPageFault,
 		} {
 			p.stateCounts[name] = 0
 		}
@@ -339,9 +339,9 @@ func (p *processPoller) classifyThread(t *thread) {
 	}
 	if nr < 0 {
 		if state, worker := p.readState(t); worker {
-			t.states = append(t.states, run.ThreadsInFile)
+			t.states = append(t.states, run.ThreadsInFileCall)
 		} else if state == 'D' {
-			t.states = append(t.states, run.ThreadsInFault)
+			t.states = append(t.states, run.ThreadsInPageFault)
 		}
 		return
 	}
@@ -394,9 +394,9 @@ func (p *processPoller) metricForFD(t *thread, descriptor string) string {
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFREG, unix.S_IFBLK:
-		return run.ThreadsInFile
+		return run.ThreadsInFileCall
 	case unix.S_IFSOCK:
-		return run.ThreadsInNet
+		return run.ThreadsInSocketCall
 	}
 	return ""
 }

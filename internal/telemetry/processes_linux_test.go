@@ -42,7 +42,7 @@ func TestThreadsAreClassifiedByBlockingSyscall(t *testing.T) {
 		what       string
 		wait, wake func()
 	}{
-		{run.ThreadsInNet, func() { _, _ = unix.Read(pair[0], make([]byte, 1)) }, func() { _, _ = unix.Write(pair[1], one) }},
+		{run.ThreadsInSocketCall, func() { _, _ = unix.Read(pair[0], make([]byte, 1)) }, func() { _, _ = unix.Write(pair[1], one) }},
 		{"", func() { _, _ = unix.Read(pipe[0], make([]byte, 1)) }, func() { _, _ = unix.Write(pipe[1], one) }},
 		{
 			run.ThreadsInPoll, func() { _, _ = unix.Poll([]unix.PollFd{{Fd: int32(pair[0]), Events: unix.POLLIN}}, -1) },
@@ -123,10 +123,10 @@ func TestTotalCPUTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
 		if err := p.poll(); err != nil {
 			t.Fatal(err)
 		}
-		if now := p.sched[run.SchedRun]; now < last {
+		if now := p.sched[run.SchedOnCPUTime]; now < last {
 			t.Fatalf("threads ran for %g ns, and before for %g", now, last)
 		}
-		last = p.sched[run.SchedRun]
+		last = p.sched[run.SchedOnCPUTime]
 	}
 	for range 3 {
 		busy, end := make(chan int), make(chan struct{})

@@ -161,7 +161,7 @@ func (r *sourceReader) sample(ctx context.Context) {
 		r.failedReads++
 	}
 	emit := func(source string, numbers func() map[string]float64) {
-		v := map[string]float64{run.ReadingsFailed: r.failedReads}
+		v := map[string]float64{run.FailedSamples: r.failedReads}
 		if err == nil {
 			v = numbers()
 		}

@@ -49,8 +49,8 @@ const (
 
 // An FsyncTiming is the start time and duration of one fsync.
 type FsyncTiming struct {
-	Began time.Time
-	Took  time.Duration
+	Start    time.Time
+	Duration time.Duration
 }
 
 // DiskStalls describes the stalls of a disk.
@@ -69,11 +69,11 @@ type fsyncTally struct {
 
 // add records an fsync. If the fsync began before t.start, only the time after t.start counts.
 func (t *fsyncTally) add(w FsyncTiming) {
-	if w.Began.Before(t.start) {
-		w = FsyncTiming{t.start, w.Took - t.start.Sub(w.Began)}
+	if w.Start.Before(t.start) {
+		w = FsyncTiming{t.start, w.Duration - t.start.Sub(w.Start)}
 	}
-	t.latencies.Record(int64(w.Took))
-	if w.Took > minStallThreshold {
+	t.latencies.Record(int64(w.Duration))
+	if w.Duration > minStallThreshold {
 		t.slowFsyncs = append(t.slowFsyncs, w)
 	}
 }
@@ -84,8 +84,8 @@ func (t *fsyncTally) stalls(interval time.Duration) DiskStalls {
 	limit := min(stallLatencyFactor*time.Duration(t.latencies.Quantile(0.25)), maxStallThreshold)
 	var stalledTime time.Duration
 	for _, w := range t.slowFsyncs {
-		if w.Took > limit {
-			stalledTime += w.Took
+		if w.Duration > limit {
+			stalledTime += w.Duration
 			s.Fsyncs = append(s.Fsyncs, w)
 		}
 	}
@@ -166,7 +166,7 @@ func (l *fsyncLoop) appendAndSync(f *os.File, block []byte, offset int64) bool {
 		return false
 	}
 	w := FsyncTiming{began, time.Since(began)}
-	l.longestFsync = max(l.longestFsync, w.Took)
+	l.longestFsync = max(l.longestFsync, w.Duration)
 	for _, t := range l.tallies {
 		t.add(w)
 	}

@@ -136,10 +136,10 @@ func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {
 		set(run.TCPConns, p.conns)
 		set(run.TCPOpened, float64(p.opened))
 		set(run.TCPMaxRTT, p.maxRTT)
-		known(run.TCPLowRTT, p.lowRTT)
+		known(run.TCPMinSmoothedRTT, p.lowRTT)
 		known(run.TCPMinRTT, p.minRTT)
 		set(run.TCPUnacked, p.unacked)
-		set(run.TCPLost, p.lost)
+		set(run.TCPLostSegments, p.lost)
 		set(run.TCPNotSent, p.notSent)
 		set(run.TCPSendQueue, p.sendQueue)
 		set(run.TCPRecvQueue, p.recvQueue)
@@ -154,7 +154,7 @@ func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {
 			continue
 		}
 		set(run.TCPPeerRTT, p.maxRTT)
-		known(run.TCPToLowRTT, p.lowRTT)
+		known(run.TCPToMinSmoothedRTT, p.lowRTT)
 		known(run.TCPToMinRTT, p.minRTT)
 		set(run.TCPToSendQueue, p.sendQueue)
 		set(run.TCPToRetrans, float64(p.retrans))

@@ -77,7 +77,7 @@ func (r *replicationTracker) update(shards [][]cluster.Status, leaders []string)
 				continue
 			}
 			v := values[s.Node]
-			v[run.ReplicationLeader] += head
+			v[run.ReplicationLeaderPosition] += head
 			v[run.ReplicationLag] += max(head-log.position(s.Node), 0)
 			if hasPosition(s) {
 				v[run.ReplicationPosition] += log.position(s.Node)

@@ -14,11 +14,11 @@ import (
 
 // MonitoredSubjects returns the parts of a cluster for package observe to monitor: first the clients' network
 // namespace, then each node.
-func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
+func MonitoredSubjects(c *cluster.Cluster) []observe.Node {
 	groups := GroupsByNode(c.Boxes())
-	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
+	all := []observe.Node{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
 	for _, n := range c.Boxes() {
-		s := observe.Subject{
+		s := observe.Node{
 			Name: n.Name(), Group: groups[n.Name()], Cgroup: n.Group().Reader(), NetNS: n.NetNS(),
 			Addr: c.ProbeAddr(n.Name()),
 		}
@@ -36,7 +36,7 @@ func MonitoredSubjects(c *cluster.Cluster) []observe.Subject {
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
 			s.DeriveFsyncMetrics = func(metrics map[string]float64) map[string]float64 {
 				if n, ns, ok := t.Syncs(metrics); ok {
-					return map[string]float64{run.DeviceSyncs: n, run.DeviceSync: ns}
+					return map[string]float64{run.DeviceFsyncCount: n, run.DeviceFsyncTime: ns}
 				}
 				return nil
 			}
@@ -63,7 +63,7 @@ func GroupsByNode(all []*cluster.Node) map[string]string {
 // slowfs sees those only in runs with a fault that needs them.
 func fsyncMetrics(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
-	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
+	v := map[string]float64{run.DeviceFsyncCount: float64(syncs.Own.N), run.DeviceFsyncTime: float64(syncs.OwnTook)}
 	for _, b := range syncs.OwnTooks {
 		// Compute the bucket's width: the histogram has eight buckets for each power of two.
 		width := int64(1) << max(bits.Len64(uint64(b.Below-1))-4, 0)
@@ -74,13 +74,13 @@ func fsyncMetrics(st faultfs.Stats) map[string]float64 {
 
 // diskMetrics converts slowfs's statistics to telemetry metrics for each kind of file operation.
 func diskMetrics(st faultfs.Stats) map[string]float64 {
-	v := map[string]float64{run.DiskWaiting: float64(st.Waiting)}
+	v := map[string]float64{run.DiskOpsBeingDelayed: float64(st.Waiting)}
 	for op, o := range st.Ops {
 		for name, x := range map[string]float64{
 			run.DiskCount: float64(o.N), run.DiskBytes: float64(o.Bytes), run.DiskErrors: float64(o.Errors),
 			run.DiskBackingFSTime: float64(o.Backing), run.DiskDelay: float64(o.Delay),
-			run.DiskDelayed:  float64(o.Delayed),
-			run.DiskOwnCount: float64(o.Own.N), run.DiskOwnErrors: float64(o.Own.Failed),
+			run.DiskDelayedOps: float64(o.Delayed),
+			run.DiskNodeOps:    float64(o.Own.N), run.DiskNodeErrors: float64(o.Own.Failed),
 		} {
 			v[run.MetricName(name, string(op))] = x
 		}

@@ -92,7 +92,7 @@ func (l *load) readBeforeWrite(slot int, key string, until time.Duration) histor
 // readKey sends an audit read. It records the read in the history if the read succeeded and is not known to be stale.
 func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply {
 	epoch := l.audit.epoch.Load()
-	req := l.workload.Final(key)
+	req := l.workload.FinalRead(key)
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
 	ctx := &deadlineContext{deadline: l.clock.Time(until), audit: l.audit}
 	defer ctx.stop()

@@ -80,7 +80,7 @@ var payloadKeyPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.Mus
 func (p *pool) calibrationRequest(row plan.Row) history.Request {
 	kind := history.Kind(row.Kind)
 	if !p.spec.Load.Source().Keyed {
-		req := p.workload.Stream(calibrationBaseID+row.Op, kind, row.Key)
+		req := p.workload.BuildRequest(calibrationBaseID+row.Op, kind, row.Key)
 		req.Value = p.spec.padding().Pad(req.Value)
 		return req
 	}

@@ -124,7 +124,7 @@ func (c *caller) initialValue(key string) string {
 	if !c.preloaded || err != nil {
 		return neverWritten
 	}
-	return c.workload.Stream(history.PreloadIDBase+n, history.Put, key).Value
+	return c.workload.BuildRequest(history.PreloadIDBase+n, history.Put, key).Value
 }
 
 // begin sets the call time of an attempt that is about to be sent, and counts it as in flight.

@@ -85,7 +85,7 @@ func (p *pool) finalReads(
 	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(LoadUpdate),
 ) (missing []string, err error) {
 	defer p.drain(ctx, d, timeout)
-	if p.workload.Final == nil {
+	if p.workload.FinalRead == nil {
 		return nil, nil
 	}
 	var seen sync.Map // maps a key to the payload of its latest final read
@@ -121,7 +121,7 @@ func (p *pool) readKeys(
 	}
 	convergeDeadline := p.clock.Now() + min(convergeTimeout, timeout/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
-		req := p.workload.Final(keys[n])
+		req := p.workload.FinalRead(keys[n])
 		op := history.Op{ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: keys[n], Kind: req.Kind, Phase: pass.phase}
 		op.Data = history.Payload(req.Kind, req.Data, "")
 		defer c.record(&op)

@@ -68,11 +68,11 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 	case p.workload.FirstWrite != nil:
 		ok = p.sendFirstMessage(limited, w)
 	case p.spec.Replicas != nil:
-		ok = p.writeThroughProxy(limited, w, write, p.workload.Final(key))
+		ok = p.writeThroughProxy(limited, w, write, p.workload.FinalRead(key))
 		out.VisibleAtReplicas = p.bypassProxy
 	default:
 		if _, ok = w.sendUntilOK(limited, write); ok {
-			_, ok = w.sendUntilOK(limited, p.workload.Final(key))
+			_, ok = w.sendUntilOK(limited, p.workload.FinalRead(key))
 		}
 	}
 	if !ok {
@@ -160,7 +160,7 @@ func (p *pool) sendFirstMessage(ctx context.Context, w *firstWriter) bool {
 // firstWriteRequest returns a test write like the load's writes, and a key that it writes. The key is "" if the load
 // has no writes, or if the workload has no read with which to read the key back.
 func (p *pool) firstWriteRequest() (write history.Request, key string) {
-	if p.workload.Final == nil || !p.spec.Load.Source().Keyed {
+	if p.workload.FinalRead == nil || !p.spec.Load.Source().Keyed {
 		return write, ""
 	}
 	load := p.spec.Load

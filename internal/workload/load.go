@@ -98,7 +98,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.clientNumbers = make([]int, len(p.clients))
 	// Leave room for the spare keys, which get the writes of keys whose reads are stale; see [versionTracker].
 	p.writtenBitmap = newKeyBitmap(2 * spec.Load.Keys)
-	p.audit = newLossAudit(spec, w.Final)
+	p.audit = newLossAudit(spec, w.FinalRead)
 	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
 		p.lastSeen.values = map[string]*string{}

@@ -86,7 +86,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) e
 
 // newOp returns the workload's operation with the given id, and its request with the value padded for sending.
 func (p *pool) newOp(id int64, kind history.Kind, key string) (history.Op, history.Request) {
-	req := p.workload.Stream(id, kind, key)
+	req := p.workload.BuildRequest(id, kind, key)
 	op := history.Op{ID: id, Key: key, Kind: kind, Data: history.Payload(kind, req.Data, "")}
 	if req.Value != "" {
 		op.Value, req.Value = new(req.Value), p.spec.padding().PadForKind(kind, req.Value)

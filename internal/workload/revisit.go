@@ -29,7 +29,7 @@ func (p *pool) readFromEachNode(ctx context.Context, d Dialer, keys []string) er
 		_ = warmUp(ctx, []Client{client}) // if the client is not ready, its first read fails
 		c := &passClient{client, p, p.rec.Log(), p.newClientNumber()}
 		for _, key := range keys[:min(len(keys), keysReadPerNode)] {
-			req := p.workload.Final(key)
+			req := p.workload.FinalRead(key)
 			op := history.Op{
 				ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: key, Kind: req.Kind,
 				Phase: history.Background,

@@ -30,14 +30,14 @@ import (
 var setWorkload = catalog.Workload{
 	Name: "set",
 	Ops:  []string{"add", "members"},
-	Stream: func(id int64, kind history.Kind, key string) history.Request {
+	BuildRequest: func(id int64, kind history.Kind, key string) history.Request {
 		req := history.Request{Kind: kind, Key: key}
 		if kind == "add" {
 			req.Data = history.Data(strconv.FormatInt(id, 10))
 		}
 		return req
 	},
-	Final: func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
+	FinalRead: func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
 }
 
 // A setChecker checks the set workload. It keeps a copy of every operation in memory, which is acceptable in a short

@@ -69,7 +69,7 @@ func (s Spec) routedToReplicas() Spec {
 // regardless of the load's routing.
 func (s Spec) leaderCluster() Cluster {
 	to := s.cluster("leader")
-	to.Final = true
+	to.OutsideLoad = true
 	return to
 }
 

@@ -122,8 +122,8 @@ func NewStream(l plan.Load, runSeed uint64) *Stream {
 		mixRand:     seed.Stream(runSeed, "mix"),
 	}
 	s.workload, _ = catalog.ForLoad(l) // checked above
-	if s.workload.Compose != nil {
-		s.buildMultiKeyRequest = s.workload.Compose(l, seed.Stream(runSeed, "steps"))
+	if s.workload.NewMultiKeyBuilder != nil {
+		s.buildMultiKeyRequest = s.workload.NewMultiKeyBuilder(l, seed.Stream(runSeed, "steps"))
 	}
 	s.buildZipfTable(l.Zipf)
 	if l.Entries != nil && !l.NeedsMax() {
@@ -193,7 +193,7 @@ func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 
 // buildRow returns an operation with the workload's payload, without its due time.
 func (s *Stream) buildRow(id int64, kind, key string) plan.Row {
-	req := s.workload.Stream(id, history.Kind(kind), key)
+	req := s.workload.BuildRequest(id, history.Kind(kind), key)
 	return plan.Row{Op: id, Kind: kind, Key: key, Value: req.Value, Data: string(req.Data)}
 }
 

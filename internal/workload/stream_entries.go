@@ -101,7 +101,7 @@ func (s *Stream) nextShaped() plan.Row {
 func (s *Stream) retryRow(row plan.Row, id int64) plan.Row {
 	if s.buildMultiKeyRequest != nil {
 		req := history.Request{Kind: history.Kind(row.Kind), Key: row.Key, Data: history.Data(row.Data)}
-		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Data: string(s.workload.Retry(req, id).Data)}
+		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Data: string(s.workload.RetryRequest(req, id).Data)}
 	}
 	again := s.buildRow(id, row.Kind, row.Key)
 	if size, ok := history.ParseSizeSuffix(row.Value); ok {

@@ -39,7 +39,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  500 * time.Millisecond,
-			Doses: fault.DurationDoses("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffsetRow,
+			Doses: fault.DurationParamSets("add", 10, 1000, 60_000, 3_600_000, 86_400_000), Print: printOffsetRow,
 		},
 	},
 })

@@ -146,7 +146,7 @@ func (b *Bench) startBurners(list string, w burnerSettings) (_ *burnerProcess, e
 		return nil, err
 	}
 	f := &burnerProcess{b: b, cpuCount: len(cpus)}
-	if f.group, err = tenant.LoadGroupsAt(b.Bench).NewGroup(b.Bench, list); err != nil {
+	if f.group, err = tenant.LoadGroupsOf(b.Bench).NewGroup(b.Bench, list); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -225,7 +225,7 @@ func (p *burnerProcess) stop(ctx context.Context) error {
 	if p.process != nil {
 		p.process.End()
 	}
-	return errors.Join(err, tenant.LoadGroupsAt(p.b.Bench).Delete(ctx, p.group))
+	return errors.Join(err, tenant.LoadGroupsOf(p.b.Bench).Delete(ctx, p.group))
 }
 
 // A contendInjection is an active cpu.contend or cpu.steal fault. It holds the processes that run the busy loops

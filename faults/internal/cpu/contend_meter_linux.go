@@ -140,7 +140,7 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for _, n := range m.nodes {
 		m.otherPinCounts[n.Name()] = m.b.pins.NumFaults(n.Name())
 	}
-	m.earlierLoadGroups = tenant.LoadGroupsAt(m.b.Bench).Count()
+	m.earlierLoadGroups = tenant.LoadGroupsOf(m.b.Bench).Count()
 	was, err := m.sampleNonNodeUsage()
 	if err != nil {
 		return fault.Reading{}, err
@@ -207,7 +207,7 @@ func (m *contendMeter) sampleNonNodeUsage() ([]nonNodeUsage, error) {
 // faults started, load that is not CPU load, and load on CPUs that n does not use.
 func (m *contendMeter) nonNodeCPUTime(n *cluster.Node) (time.Duration, error) {
 	sum, err := m.b.Cluster.Group().CPUUsage()
-	sum -= tenant.LoadGroupsAt(m.b.Bench).UnrelatedCPUTime(m.cpus[n.Name()], m.earlierLoadGroups)
+	sum -= tenant.LoadGroupsOf(m.b.Bench).UnrelatedCPUTime(m.cpus[n.Name()], m.earlierLoadGroups)
 	for _, o := range m.b.Cluster.Boxes() {
 		used, e := o.Group().CPUUsage()
 		sum -= used

@@ -43,7 +43,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: append(fault.CgroupProviders((*Bench).probeQuota, (*Bench).injectQuota, nil),
 			fault.NewProviderSpec("freezer2", newFreezerQuotaProvider("freezer2"))),
 		Calibration: fault.Calibration[Bench]{
-			Hold: 3 * time.Second, Doses: fault.PercentDoses(5, 10, 20, 50, 80),
+			Hold: 3 * time.Second, Doses: fault.PercentParamSets(5, 10, 20, 50, 80),
 			Busy: startPingLoad, Print: fault.PrintPercent,
 		},
 	},
@@ -68,7 +68,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("cgroup1", newStealProvider(1)),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: fault.PercentDoses(10, 30, 50, 70, 90),
+			Hold: 2 * time.Second, Doses: fault.PercentParamSets(10, 30, 50, 70, 90),
 			Print: printCPULossRow,
 		},
 	},

@@ -62,7 +62,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  1500 * time.Millisecond,
-			Doses: fault.DurationDoses("add", 1, 2, 5, 20, 100),
+			Doses: fault.DurationParamSets("add", 1, 2, 5, 20, 100),
 		},
 	},
 	{
@@ -136,7 +136,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", newBitFlipMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.corrupt")).WithDisk(needsSlowFS)},
-		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.PercentDoses(5, 10, 25, 50,
+		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.PercentParamSets(5, 10, 25, 50,
 			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
@@ -154,7 +154,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("ext4", newExt4ShutdownProvider).WithDisk(needsLoopDevice),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: time.Second, Doses: slices.Repeat(fault.DurationDoses("restart", 200), 5),
+			Hold: time.Second, Doses: slices.Repeat(fault.DurationParamSets("restart", 200), 5),
 			Print: printPowerLossRow,
 		},
 	},
@@ -178,7 +178,7 @@ func integerParamSets(name string, ns ...int64) (out []fault.Dose) {
 }
 
 func diskErrorParamSets(ps ...float64) []fault.Dose {
-	out := fault.PercentDoses(ps...)
+	out := fault.PercentParamSets(ps...)
 	for _, d := range out {
 		d["op"] = "fsync"
 		d["errno"] = "EIO"

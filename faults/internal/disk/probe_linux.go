@@ -474,7 +474,7 @@ func (ps diskProbers) measureBaseline(ctx context.Context) (fault.Spans, error) 
 		p.start()
 	}
 	minOps := minBaselineOps
-	if fault.IsHurried(ctx) {
+	if fault.IsFastMode(ctx) {
 		minOps = 1
 	}
 	enough := func() bool { return ps.allCompleted(from, minOps) }

@@ -39,9 +39,9 @@ func newBench(base *fault.Bench) *Bench {
 // Mechanisms is the table of DNS faults.
 var Mechanisms = fault.ToCommonBench(benchOf, []fault.Mechanism[Bench]{
 	newMechanism(plan.DNSDelay,
-		fault.Calibration[Bench]{Hold: time.Second, Doses: fault.DurationDoses("add", 20, 50, 100, 200, 500)}),
+		fault.Calibration[Bench]{Hold: time.Second, Doses: fault.DurationParamSets("add", 20, 50, 100, 200, 500)}),
 	newMechanism(plan.DNSError, fault.Calibration[Bench]{
-		Hold: 2 * time.Second, Doses: fault.PercentDoses(30, 50, 70, 90, 100), Print: printPercentRow,
+		Hold: 2 * time.Second, Doses: fault.PercentParamSets(30, 50, 70, 90, 100), Print: printPercentRow,
 	}),
 	newMechanism(plan.DNSStale, fault.Calibration[Bench]{
 		Hold: time.Second, Doses: []fault.Dose{{}}, Busy: startChangingRecord, Print: printPercentRow,

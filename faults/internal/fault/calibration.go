@@ -172,9 +172,9 @@ var (
 	PrintPercent  = NewRowPrinter("percent", "percent", UnitFormatter("%", 1))
 )
 
-// DurationDoses returns one set of fault parameters for each value in millis. In each set, the duration parameter
+// DurationParamSets returns one set of fault parameters for each value in millis. In each set, the duration parameter
 // called name has that many milliseconds. A fault with a "length" is also set to repeat every 600 ms.
-func DurationDoses(name string, millis ...int64) (out []Dose) {
+func DurationParamSets(name string, millis ...int64) (out []Dose) {
 	for _, ms := range millis {
 		d := Dose{name + "_ns": ms * int64(time.Millisecond)}
 		if name == "length" {
@@ -185,8 +185,8 @@ func DurationDoses(name string, millis ...int64) (out []Dose) {
 	return out
 }
 
-// PercentDoses returns one set of fault parameters for each percentage, with only the parameter "percent" set.
-func PercentDoses(ps ...float64) (out []Dose) {
+// PercentParamSets returns one set of fault parameters for each percentage, with only the parameter "percent" set.
+func PercentParamSets(ps ...float64) (out []Dose) {
 	for _, p := range ps {
 		out = append(out, Dose{"percent": p})
 	}

@@ -8,38 +8,38 @@ import (
 
 type fastModeContextKey struct{}
 
-// A HurrySettings holds the settings of a run in fast mode. Fast mode saves time in runs that do not measure latency:
+// A FastModeSettings holds the settings of a run in fast mode. Fast mode saves time in runs that do not measure latency:
 // meters verify the same facts as usual, but take as few samples as possible before and after a fault.
-type HurrySettings struct {
+type FastModeSettings struct {
 	HealWithin   time.Duration         // the timeout for healing a fault; 0 selects the default
 	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires
 }
 
-// WithHurry returns a context that enables fast mode with the settings h. Meters that get this context take as few
-// samples as possible; see [HurrySettings].
-func WithHurry(ctx context.Context, h HurrySettings) context.Context {
+// WithFastMode returns a context that enables fast mode with the settings h. Meters that get this context take as few
+// samples as possible; see [FastModeSettings].
+func WithFastMode(ctx context.Context, h FastModeSettings) context.Context {
 	return context.WithValue(ctx, fastModeContextKey{}, h)
 }
 
-// HurryFromContext returns the settings that [WithHurry] stored in ctx. ok is false if there are none.
-func HurryFromContext(ctx context.Context) (h HurrySettings, ok bool) {
-	h, ok = ctx.Value(fastModeContextKey{}).(HurrySettings)
+// FastModeFromContext returns the settings that [WithFastMode] stored in ctx. ok is false if there are none.
+func FastModeFromContext(ctx context.Context) (h FastModeSettings, ok bool) {
+	h, ok = ctx.Value(fastModeContextKey{}).(FastModeSettings)
 	return h, ok
 }
 
-// HealTimeout returns the timeout for healing a fault: the one that [WithHurry] stored in ctx, or else the default.
+// HealTimeout returns the timeout for healing a fault: the one that [WithFastMode] stored in ctx, or else the default.
 func HealTimeout(ctx context.Context) time.Duration {
-	h, _ := HurryFromContext(ctx)
+	h, _ := FastModeFromContext(ctx)
 	return cmp.Or(h.HealWithin, DefaultHealTimeout)
 }
 
-// IsHurried reports whether ctx enables fast mode, in which meters take as few samples as possible; see [WithHurry].
-func IsHurried(ctx context.Context) bool { return ctx.Value(fastModeContextKey{}) != nil }
+// IsFastMode reports whether ctx enables fast mode, in which meters take as few samples as possible; see [WithFastMode].
+func IsFastMode(ctx context.Context) bool { return ctx.Value(fastModeContextKey{}) != nil }
 
 // WaitForSamples waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from
-// [WithHurry], it stops waiting as soon as enough reports true.
+// [WithFastMode], it stops waiting as soon as enough reports true.
 func WaitForSamples(ctx context.Context, d time.Duration, enough func() bool) bool {
-	if !IsHurried(ctx) {
+	if !IsFastMode(ctx) {
 		return Sleep(ctx, d)
 	}
 	const poll = 2 * time.Millisecond

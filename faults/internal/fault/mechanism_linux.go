@@ -42,7 +42,7 @@ type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error
 // ProviderFromFuncs returns the description of a stateless provider that consists of the given functions. If probe is
 // nil, the provider supports every host. If checkParams is nil, it accepts every intensity; see [BoundedProvider].
 func ProviderFromFuncs[B any](
-	name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkParams DoseCheck,
+	name string, probe func(*B, context.Context) error, inject InjectFunc[B], checkParams ParamsCheck,
 ) ProviderSpec[B] {
 	return NewProviderSpec(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, checkParams} })
 }
@@ -50,7 +50,7 @@ func ProviderFromFuncs[B any](
 // CgroupProviders returns the descriptions of the two providers "cgroup2" and "cgroup1", which differ only in the
 // cgroup version that they pass to probe.
 func CgroupProviders[B any](
-	probe func(b *B, version int) error, inject InjectFunc[B], checkDose DoseCheck,
+	probe func(b *B, version int) error, inject InjectFunc[B], checkDose ParamsCheck,
 ) []ProviderSpec[B] {
 	return []ProviderSpec[B]{
 		ProviderFromFuncs("cgroup2", func(b *B, _ context.Context) error { return probe(b, 2) }, inject, checkDose),
@@ -58,11 +58,11 @@ func CgroupProviders[B any](
 	}
 }
 
-// A DoseCheck returns an error if this host cannot inject a fault with the given parameters.
-type DoseCheck func(Dose) error
+// A ParamsCheck returns an error if this host cannot inject a fault with the given parameters.
+type ParamsCheck func(Dose) error
 
-// CheckByParsing returns a [DoseCheck] that rejects all fault parameters for which parse returns an error.
-func CheckByParsing[T any](parse func(Dose) (T, error)) DoseCheck {
+// CheckByParsing returns a [ParamsCheck] that rejects all fault parameters for which parse returns an error.
+func CheckByParsing[T any](parse func(Dose) (T, error)) ParamsCheck {
 	return func(d Dose) error { _, err := parse(d); return err }
 }
 
@@ -71,7 +71,7 @@ type funcProvider[B any] struct {
 	bench       *B
 	probe       func(*B, context.Context) error
 	inject      InjectFunc[B]
-	checkParams DoseCheck
+	checkParams ParamsCheck
 }
 
 func (f *funcProvider[B]) Probe(ctx context.Context) error {

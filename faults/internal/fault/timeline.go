@@ -34,16 +34,16 @@ func (t *Timeline[V]) add(c Change[V]) {
 // clone returns a snapshot of t that later changes do not affect.
 func (t *Timeline[V]) clone() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.knownSince} }
 
-// A Stretch is a time range in which the fault requests for a node or link did not change.
-type Stretch[V any] struct {
+// A StablePeriod is a time range in which the fault requests for a node or link did not change.
+type StablePeriod[V any] struct {
 	From, To time.Time
 	Requests []V // the active requests, oldest first; empty if there was no fault
 }
 
 // Between splits the time from..to into ranges in which the requests did not change, oldest first. The ranges leave out
 // the time of each update, during which the state is unknown.
-func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
-	current := Stretch[V]{From: Latest(from, t.knownSince)}
+func (t Timeline[V]) Between(from, to time.Time) (out []StablePeriod[V]) {
+	current := StablePeriod[V]{From: Latest(from, t.knownSince)}
 	add := func(end time.Time) {
 		current.To = Earliest(end, to)
 		if current.To.After(current.From) {
@@ -55,7 +55,7 @@ func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 			break
 		}
 		add(c.Begun)
-		current = Stretch[V]{From: Latest(c.Done, from), Requests: c.Asked}
+		current = StablePeriod[V]{From: Latest(c.Done, from), Requests: c.Asked}
 	}
 	add(to)
 	return out
@@ -72,11 +72,11 @@ func (t Timeline[V]) At(when time.Time) []V {
 	return nil
 }
 
-// MergeStretches merges the histories a and b of two fault mechanisms on the same node or link. It intersects their
+// MergeStablePeriods merges the histories a and b of two fault mechanisms on the same node or link. It intersects their
 // time ranges, and combines the requests in each intersection.
-func MergeStretches[V any](a, b []Stretch[V]) (out []Stretch[V]) {
+func MergeStablePeriods[V any](a, b []StablePeriod[V]) (out []StablePeriod[V]) {
 	for len(a) > 0 && len(b) > 0 {
-		s := Stretch[V]{
+		s := StablePeriod[V]{
 			Latest(a[0].From, b[0].From), Earliest(a[0].To, b[0].To),
 			slices.Concat(a[0].Requests, b[0].Requests),
 		}
@@ -92,9 +92,9 @@ func MergeStretches[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 	return out
 }
 
-// LongestStretch returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all
+// LongestStablePeriod returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all
 // is empty.
-func LongestStretch[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
+func LongestStablePeriod[V any](all []StablePeriod[V]) (s StablePeriod[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {
 			s = x

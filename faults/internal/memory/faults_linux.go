@@ -51,7 +51,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: fault.CgroupProviders(newLimitProbe("memory.oom"), (*Bench).injectOOM, nil),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond,
-			Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
+			Doses: fault.DurationParamSets("restart", 300, 400, 500, 750,
 				1000), Print: fault.PrintDowntime,
 		},
 	},
@@ -62,7 +62,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("cgroup2", newStallProvider(2)),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: fault.DurationDoses("length", 50, 100, 200, 300,
+			Hold: 2 * time.Second, Doses: fault.DurationParamSets("length", 50, 100, 200, 300,
 				500), Busy: StartAllocationLoad,
 			Other: map[string]fault.Calibration[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
 				"cgroup2": {

@@ -30,14 +30,14 @@ func (s *Step) Err() error {
 
 // StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed.
 //
-// If trials.Hurry is set, the step runs in fast mode; see [fault.HurrySettings]. Meters then end their baselines as
+// If trials.Hurry is set, the step runs in fast mode; see [fault.FastModeSettings]. Meters then end their baselines as
 // soon as they have enough samples, and a store maintenance action is abandoned once the step's faults have ended.
 func (n *Nemesis) StartStep(
 	ctx context.Context, trials *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {
 	fs := entries.Faults
 	if trials.Hurry {
-		ctx = fault.WithHurry(ctx, fault.HurrySettings{HealWithin: trials.Heal, AwaitServing: awaitServing})
+		ctx = fault.WithFastMode(ctx, fault.FastModeSettings{HealWithin: trials.Heal, AwaitServing: awaitServing})
 	}
 	runs := n.startFaults(ctx, fs)
 	triggered, ended, verified := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -86,10 +86,10 @@ func (n *Nemesis) StartStep(
 }
 
 // awaitDependentTriggers waits until the triggered faults that have r as their prerequisite have taken their baselines
-// and are armed. It waits only in fast mode (see [fault.HurrySettings]), in which the plan leaves no time for these
+// and are armed. It waits only in fast mode (see [fault.FastModeSettings]), in which the plan leaves no time for these
 // baselines.
 func (r *faultRun) awaitDependentTriggers(ctx context.Context) {
-	if !fault.IsHurried(ctx) {
+	if !fault.IsFastMode(ctx) {
 		return
 	}
 	for _, g := range r.dependentTriggers {

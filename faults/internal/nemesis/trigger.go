@@ -231,12 +231,12 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 // triggerDeadline returns when a trigger stops waiting for its event. Normally the timeout counts from the fault's
 // planned start.
 //
-// A run in fast mode (see [fault.HurrySettings]) shares the host and may be behind its plan. Its timeout counts from
+// A run in fast mode (see [fault.FastModeSettings]) shares the host and may be behind its plan. Its timeout counts from
 // when the trigger was armed or, if the trigger has a prerequisite fault, from when the store recovered from that
 // fault.
 func (n *Nemesis) triggerDeadline(ctx context.Context, l *faultRun) dueTimeFunc {
 	start := n.plannedTime(l.Start)
-	settings, fastMode := fault.HurryFromContext(ctx)
+	settings, fastMode := fault.FastModeFromContext(ctx)
 	if !fastMode {
 		return func() time.Duration { return start() + l.When.Within }
 	}

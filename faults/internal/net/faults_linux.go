@@ -42,7 +42,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Kind: "net.reset", Meter: withConnFilter(newResetMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 2 * time.Second, Doses: fault.DurationDoses("every", 50, 100, 200, 500),
+			Hold: 2 * time.Second, Doses: fault.DurationParamSets("every", 50, 100, 200, 500),
 			Links: calibrationLinks, Print: printResets,
 		},
 	},
@@ -91,7 +91,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("netem", netemProviderFor(duplicateImpairment)),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 3200 * time.Millisecond, Doses: fault.PercentDoses(1, 2, 5, 10, 50),
+			Hold: 3200 * time.Millisecond, Doses: fault.PercentParamSets(1, 2, 5, 10, 50),
 			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
 		},
 	},
@@ -113,7 +113,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("netem", netemProviderFor(corruptImpairment)),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 3200 * time.Millisecond, Doses: fault.PercentDoses(1, 2, 5, 10, 50),
+			Hold: 3200 * time.Millisecond, Doses: fault.PercentParamSets(1, 2, 5, 10, 50),
 			Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect,
 		},
 	},
@@ -148,7 +148,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 
 // The parameter sets with which network faults are calibrated.
 var (
-	delayCalibrationParams = append(fault.DurationDoses("add", 1, 5, 10, 50, 100),
+	delayCalibrationParams = append(fault.DurationParamSets("add", 1, 5, 10, 50, 100),
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "uniform"},
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "normal"},
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "pareto"})

@@ -25,21 +25,21 @@ func (i linkImpairments) partitionedByOthers() bool { return i.others.Partition 
 
 // impairmentHistory returns the impairments that faults requested on a link between from and to, as a list of periods
 // in which they did not change.
-func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
-	return fault.MergeStretches(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
+func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.StablePeriod[wire.Impairment] {
+	return fault.MergeStablePeriods(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
 }
 
 // longestStablePeriod returns the longest period between from and to in which the impairments of a link did not change,
 // and those impairments.
 func (b *Bench) longestStablePeriod(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
-	if s, ok := fault.LongestStretch(b.impairmentHistory(l, from, to)); ok {
+	if s, ok := fault.LongestStablePeriod(b.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Requests
 	}
 	return from, from, slices.Concat(b.linkFaults.Timeline(l).At(from), b.netemFaults.Timeline(l).At(from))
 }
 
 // impairmentHistory is like [Bench.impairmentHistory], but only for the faults whose filters select the meter's probes.
-func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
+func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.StablePeriod[wire.Impairment] {
 	return m.keepAffectingProbes(m.b.impairmentHistory(l, from, to))
 }
 
@@ -48,15 +48,15 @@ func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.
 func (m *linkMeter) longestStablePeriod(
 	l fault.Link, from, to time.Time,
 ) (start, end time.Time, asked []wire.Impairment) {
-	if s, ok := fault.LongestStretch(m.impairmentHistory(l, from, to)); ok {
+	if s, ok := fault.LongestStablePeriod(m.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Requests
 	}
 	_, _, asked = m.b.longestStablePeriod(l, from, from)
-	return from, from, m.keepAffectingProbes([]fault.Stretch[wire.Impairment]{{Requests: asked}})[0].Requests
+	return from, from, m.keepAffectingProbes([]fault.StablePeriod[wire.Impairment]{{Requests: asked}})[0].Requests
 }
 
 // keepAffectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
-func (m *linkMeter) keepAffectingProbes(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
+func (m *linkMeter) keepAffectingProbes(all []fault.StablePeriod[wire.Impairment]) []fault.StablePeriod[wire.Impairment] {
 	all = omitRequests(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
 		for i := range s.Requests {
@@ -68,7 +68,7 @@ func (m *linkMeter) keepAffectingProbes(all []fault.Stretch[wire.Impairment]) []
 
 // omitRequests returns a copy of the periods without the requested values for which omit returns true. Adjacent periods
 // that differ only in those values are merged.
-func omitRequests[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fault.Stretch[V]) {
+func omitRequests[V comparable](all []fault.StablePeriod[V], omit func(V) bool) (out []fault.StablePeriod[V]) {
 	for i, s := range all {
 		omitted := i > 0 && (slices.ContainsFunc(s.Requests, omit) || slices.ContainsFunc(all[i-1].Requests, omit))
 		s.Requests = slices.DeleteFunc(slices.Clone(s.Requests), omit)

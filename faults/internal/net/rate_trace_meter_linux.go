@@ -149,7 +149,7 @@ func (t *rateTraceMeter) otherImpairments(l fault.Link, traceStart time.Time) (f
 		own[limit] = true
 	}
 	all := t.rate.impairmentHistory(l, traceStart, time.Now())
-	s, _ := fault.LongestStretch(omitRequests(all, func(imp wire.Impairment) bool { return own[imp] }))
+	s, _ := fault.LongestStablePeriod(omitRequests(all, func(imp wire.Impairment) bool { return own[imp] }))
 	others, _ := t.rate.b.composeImpairments(l, s.Requests, wire.Impairment{})
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }

@@ -56,7 +56,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
-			Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500),
+			Doses: fault.DurationParamSets("length", 20, 50, 100, 200, 500),
 		},
 	},
 	{
@@ -64,7 +64,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("signal", killProviderFor(syscall.SIGKILL))},
 		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond,
-			Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
+			Doses: fault.DurationParamSets("restart", 300, 400, 500, 750,
 				1000), Print: fault.PrintDowntime,
 		},
 	},
@@ -73,7 +73,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("signal", killProviderFor(syscall.SIGTERM))},
 		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond,
-			Doses: fault.DurationDoses("restart", 300, 400, 500, 750,
+			Doses: fault.DurationParamSets("restart", 300, 400, 500, 750,
 				1000), Print: fault.PrintDowntime,
 		},
 	},
@@ -95,7 +95,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Kind: "process.crashloop", Meter: newCrashLoopMeter,
 		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("signal", nil, (*Bench).injectCrashloop, nil)},
 		Calibration: fault.Calibration[Bench]{
-			Hold: 3 * time.Second, Doses: fault.DurationDoses("every", 200, 300, 500, 750, 1000),
+			Hold: 3 * time.Second, Doses: fault.DurationParamSets("every", 200, 300, 500, 750, 1000),
 			Print: printCrashloop,
 		},
 	},

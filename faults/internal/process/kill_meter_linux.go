@@ -67,7 +67,7 @@ const (
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	const minGap = 10 * liveness.DefaultSampleInterval
 	interval := liveness.DefaultSampleInterval
-	if fault.IsHurried(ctx) { // a run that is optimized for speed does not need the exact length of the outage
+	if fault.IsFastMode(ctx) { // a run that is optimized for speed does not need the exact length of the outage
 		interval = minGap
 	}
 	if err := m.Start(ctx, m.B.Bench, m.nodeNames, interval, minGap); err != nil {

@@ -41,7 +41,7 @@ func newBench(base *fault.Bench) *Bench {
 }
 
 // agentProviders returns the provider named "agent" for a kind of fault that the target injects itself on request.
-func agentProviders(kind string, inject fault.InjectFunc[Bench], bound fault.DoseCheck) []fault.ProviderSpec[Bench] {
+func agentProviders(kind string, inject fault.InjectFunc[Bench], bound fault.ParamsCheck) []fault.ProviderSpec[Bench] {
 	probe := func(b *Bench, ctx context.Context) error { return b.probeAdminSocket(ctx, kind) }
 	return []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("agent", probe, inject, bound)}
 }
@@ -54,7 +54,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Providers: agentProviders("lock.hold", (*Bench).injectLockHold, nil),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
-			Doses: append(fault.DurationDoses("add", 1, 2, 5, 20, 100),
+			Doses: append(fault.DurationParamSets("add", 1, 2, 5, 20, 100),
 				fault.Dose{"add_ns": int64(5 * time.Millisecond), "which": "read"},
 				fault.Dose{"add_ns": int64(5 * time.Millisecond), "busy": true}),
 		},
@@ -97,7 +97,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 				fault.CheckByParsing(externalSkewOf))),
 		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Print: printSkew,
-			Doses: append(fault.DurationDoses("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
+			Doses: append(fault.DurationParamSets("add", 10, 1000, 60_000, 3_600_000, 86_400_000),
 				fault.Dose{"rate": 0.5}, fault.Dose{"rate": 1.0}, fault.Dose{"rate": 10.0}, fault.Dose{
 					"rate":      10.0,
 					"direction": "back",
@@ -110,7 +110,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider)),
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
-			Doses: fault.DurationDoses("length", 20, 50, 100, 200, 500),
+			Doses: fault.DurationParamSets("length", 20, 50, 100, 200, 500),
 		},
 	},
 	{

@@ -458,8 +458,8 @@ type loadGroups struct {
 	groups []*loadGroup // includes deleted cgroups, whose CPU time stays in the run's total
 }
 
-// LoadGroupsAt returns the registry of the load processes' cgroups that is stored in b, and creates it on first use.
-func LoadGroupsAt(b *fault.Bench) *loadGroups {
+// LoadGroupsOf returns the registry of the load processes' cgroups that is stored in b, and creates it on first use.
+func LoadGroupsOf(b *fault.Bench) *loadGroups {
 	return fault.FamilyState(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
 }
 

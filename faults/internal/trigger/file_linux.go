@@ -34,7 +34,7 @@ func armFileTrigger(
 	if err != nil {
 		return nil, err
 	}
-	if !fault.IsHurried(ctx) {
+	if !fault.IsFastMode(ctx) {
 		t.countsWhenArmed, _ = n.FileOps(ctx) // after an error, Similar treats all calls as made after the trigger was armed
 	}
 	return t, nil
@@ -50,7 +50,7 @@ func describeCall(op, file, to string) string {
 func (t *fileTrigger) Release(ctx context.Context) { t.matchCount = t.release(ctx) }
 
 func (t *fileTrigger) Similar(ctx context.Context) []string {
-	if fault.IsHurried(ctx) {
+	if fault.IsFastMode(ctx) {
 		return describeTooFew(t.matchCount, t.spec.Nth)
 	}
 	now, _ := t.node.FileOps(ctx) // the error is ignored, because an unresponsive sandbox is reported elsewhere

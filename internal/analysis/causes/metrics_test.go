@@ -43,7 +43,7 @@ func TestReadMetricsCollectsCountersAndLinkDelay(t *testing.T) {
 	add("n1", run.LinkSource, "n2_ns", 9, 4, 8)
 	add("n2", run.LinkSource, "n1_ns", 2, 20)
 	add("n1", run.LinkSource, "n2_sent", 50)
-	add("n1", run.SchedSource, run.SchedRun, 60)
+	add("n1", run.SchedSource, run.SchedOnCPUTime, 60)
 	m := readMetrics(jsonLinesFile(t, run.TelemetryFile, samples...))
 	if got := m.counterIncrease(writtenBytesMetric, msSpan(0, 1000), msSpan(2000, 3000)); got != 55 {
 		t.Errorf("the nodes wrote %v bytes, want 55", got)

@@ -151,7 +151,7 @@ func (o *Observations) exportBreakdowns(f *finding, isWholeRun bool) (out []run.
 		x.Source = run.FromKernel
 		x.Parts = a.exportParts(a.divideMeanLatency())
 		if a.stages != nil {
-			x.Source = run.FromStages
+			x.Source = run.FromTraceRecords
 		}
 		out = append(out, x)
 	}

@@ -206,7 +206,7 @@ func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 		},
 		{
 			Window: run.BaselineWindow, End: 2e9, Of: "writes", Latency: 2e6, Offered: 50, Served: 49,
-			Source: run.FromStages, Nodes: nodes, Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 2e6, Share: 1}},
+			Source: run.FromTraceRecords, Nodes: nodes, Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 2e6, Share: 1}},
 		},
 	})
 	assertAlike(t, "a whole run without a history",

@@ -92,12 +92,12 @@ func TestSummaryFindsBottleneckFromNodeMetricsAlone(t *testing.T) {
 	for culprit, perSecond := range map[string]map[run.Series]float64{
 		run.CulpritThrottling: {{Source: run.CgroupSource, Name: run.CgroupThrottledTime}: 8e8},
 		run.CulpritDisk: {
-			{Source: run.KernelSource, Name: run.KernelSync}:  9e8,
-			{Source: run.KernelSource, Name: run.KernelSyncs}: 45,
+			{Source: run.KernelSource, Name: run.KernelFsyncTime}:  9e8,
+			{Source: run.KernelSource, Name: run.KernelFsyncCount}: 45,
 		},
 		run.CulpritCPU: {},
 	} {
-		perSecond[run.Series{Source: run.SchedSource, Name: run.SchedRun}] = 1e8
+		perSecond[run.Series{Source: run.SchedSource, Name: run.SchedOnCPUTime}] = 1e8
 		r := NewLiveBuffer()
 		for at := int64(0); at <= 3e9; at += 1e8 {
 			for id, rate := range perSecond {

@@ -28,7 +28,7 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 				syncs[node] += 5
 				took[node] += 5 * one
 				samples = append(samples,
-					run.Sample{T: at, Node: node, Source: run.DeviceSource, Values: map[string]float64{run.DeviceSyncs: syncs[node], run.DeviceSync: took[node]}})
+					run.Sample{T: at, Node: node, Source: run.DeviceSource, Values: map[string]float64{run.DeviceFsyncCount: syncs[node], run.DeviceFsyncTime: took[node]}})
 			}
 		}
 		for at := now; at < now+second; at += second / 40 {

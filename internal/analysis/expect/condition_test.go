@@ -20,14 +20,14 @@ func parseAndEval(t *testing.T, text string, source metric.Source) run.Expectati
 }
 
 func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T) {
-	bucket := func(low, high float64) metric.Reading {
-		return metric.Reading{Value: (low + high) / 2, Low: low, High: high, N: 1000, What: "fsyncs"}
+	bucket := func(low, high float64) metric.SeriesValue {
+		return metric.SeriesValue{Value: (low + high) / 2, Low: low, High: high, N: 1000, What: "fsyncs"}
 	}
 	fast := bucket(1e6, 2e6)
 	slow := bucket(8e6, 16e6) // This is between 4 and 16 times as slow as fast.
 	for _, tt := range []struct {
 		expectation string
-		baseline    metric.Reading
+		baseline    metric.SeriesValue
 		want        run.Verdict
 	}{
 		{"p99(fsync) during f1 < 20ms", fast, run.Pass},
@@ -41,7 +41,7 @@ func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T)
 		{"p99(fsync) during f1 > 3x baseline", bucket(0, 0), run.Inconclusive},
 	} {
 		source := newFakeSource()
-		source.Series = func(_ metric.Series, spans []metric.Span) metric.Reading {
+		source.Series = func(_ metric.Series, spans []metric.Span) metric.SeriesValue {
 			if spans[0].Start < 10*sec {
 				return tt.baseline
 			}
@@ -91,10 +91,10 @@ func checkOutcome(t *testing.T, text string, source metric.Source, want outcome)
 
 // sourceWithReading returns a source in which every series and catch-up time has the given value and bounds.
 func sourceWithReading(value, low, high float64) metric.Source {
-	r := metric.Reading{Value: value, Low: low, High: high, N: 9, Of: "n1", What: "samples"}
+	r := metric.SeriesValue{Value: value, Low: low, High: high, N: 9, Of: "n1", What: "samples"}
 	source := newFakeSource()
-	source.Series = func(metric.Series, []metric.Span) metric.Reading { return r }
-	source.CatchUp = func(metric.Series, []metric.Fault) metric.Reading { return r }
+	source.Series = func(metric.Series, []metric.Span) metric.SeriesValue { return r }
+	source.CatchUp = func(metric.Series, []metric.Fault) metric.SeriesValue { return r }
 	return source
 }
 
@@ -196,7 +196,7 @@ func TestExpectationsOnARunWithoutAFaultPhase(t *testing.T) {
 	source := sourceWithReading(4, 4, 4)
 	source.Phases = source.Phases[:2]
 	checkOutcome(t, "time_to_recover(f1) < 2s", source, passOutcome("f1: back to baseline 1.5s after the heal, limit < 2s"))
-	unverified := outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"}
+	unverified := outcome{run.Inconclusive, run.FaultHadNoEffect, "f1 disk.delay had no verified effect"}
 	source.Faults[0].Bit = run.EffectAbsent
 	checkOutcome(t, "p50 < 1s", source, unverified)
 	source.Faults = nil

@@ -63,7 +63,7 @@ func (e *evaluation) evalRecovery() {
 	if r != nil && e.expr.BeforeFix {
 		r = r.BeforeFix
 		if r == nil {
-			e.setInconclusive(run.FixNotSeen, "no fix was applied after the last trigger had ended")
+			e.setInconclusive(run.FixUnverified, "no fix was applied after the last trigger had ended")
 			return
 		}
 	}

@@ -43,8 +43,8 @@ func TestRecoveryExpectationIsInconclusiveWithoutEvidence(t *testing.T) {
 	checkOutcome(t, beforeFix, source, inconclusiveOutcome("the run has no recovery phase after a fault, load entry or action"))
 	source.Recovery = &run.Recovery{Class: run.Recovered}
 	checkOutcome(t, beforeFix, source,
-		outcome{run.Inconclusive, run.FixNotSeen, "no fix was applied after the last trigger had ended"})
+		outcome{run.Inconclusive, run.FixUnverified, "no fix was applied after the last trigger had ended"})
 	source.Faults[0].Bit = run.EffectAbsent
 	checkOutcome(t, "recovers", source,
-		outcome{run.Inconclusive, run.FaultNotSeen, "f1 disk.delay had no verified effect"})
+		outcome{run.Inconclusive, run.FaultHadNoEffect, "f1 disk.delay had no verified effect"})
 }

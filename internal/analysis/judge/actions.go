@@ -71,9 +71,9 @@ func findUnverifiedAction(all []run.Action) finding {
 		case a.Rejected != "":
 			return finding{run.ActionRejected, "the store rejected an action: " + name + a.Rejected}
 		case a.Verified == run.EffectAbsent:
-			return finding{run.ActionNotSeen, "an action had no effect: " + name + a.Why}
+			return finding{run.ActionUnverified, "an action had no effect: " + name + a.Why}
 		default:
-			return finding{run.ActionNotSeen, "an action could not be verified: " + name + a.Why}
+			return finding{run.ActionUnverified, "an action could not be verified: " + name + a.Why}
 		}
 	}
 	return finding{}

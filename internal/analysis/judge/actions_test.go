@@ -20,8 +20,8 @@ func TestRunPassesOnlyIfPlannedActionTookEffect(t *testing.T) {
 		why    string
 	}{
 		{"verified", run.Event{Bit: run.EffectVerified}, run.AllChecksPassed, ""},
-		{"no effect", run.Event{Bit: run.EffectAbsent, Text: "n2 is the leader already"}, run.ActionNotSeen, "already"},
-		{"unknown", run.Event{Bit: run.EffectUnmeasured, Text: "timed out"}, run.ActionNotSeen, "timed out"},
+		{"no effect", run.Event{Bit: run.EffectAbsent, Text: "n2 is the leader already"}, run.ActionUnverified, "already"},
+		{"unknown", run.Event{Bit: run.EffectUnmeasured, Text: "timed out"}, run.ActionUnverified, "timed out"},
 		{
 			"rejected",
 			run.Event{Bit: run.EffectAbsent, Measured: map[string]any{run.RejectedKey: "unhealthy cluster"}},
@@ -122,8 +122,8 @@ func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
 	}{
 		{run.EffectVerified, "", finding{}},
 		{run.EffectAbsent, "busy", finding{run.ActionRejected, "the store rejected an action: a2 exec: busy"}},
-		{run.EffectAbsent, "", finding{run.ActionNotSeen, "an action had no effect: a2 exec: exit 1"}},
-		{run.EffectUnmeasured, "", finding{run.ActionNotSeen, "an action could not be verified: a2 exec: exit 1"}},
+		{run.EffectAbsent, "", finding{run.ActionUnverified, "an action had no effect: a2 exec: exit 1"}},
+		{run.EffectUnmeasured, "", finding{run.ActionUnverified, "an action could not be verified: a2 exec: exit 1"}},
 	} {
 		got := findUnverifiedAction([]run.Action{
 			{ID: "a1", Verified: run.EffectVerified},

@@ -124,7 +124,7 @@ func withClientCrashAtOp(op int) func(*fakeRun) {
 func withCPUThrottlingFrom(start int64, share float64) func(*fakeRun) {
 	return func(st *fakeRun) {
 		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
-		st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{part}})
+		st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{part}})
 	}
 }
 
@@ -178,7 +178,7 @@ func TestDiagnosisTextMentionsCPUQuotaClientCrashOrOOMKill(t *testing.T) {
 	throttled := ""
 	for at := int64(0); at <= 12*s; at += 100 * ms {
 		throttled += fmt.Sprintf(`{"t_ns":%d,"node":"host","source":"host","values":{%q:%d}}`+"\n", at,
-			run.HostThrottled, at/2)
+			run.HostQuotaThrottledTime, at/2)
 	}
 	for _, tt := range []struct {
 		want, telemetry string
@@ -215,7 +215,7 @@ func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 		st.plan.Expect = st.plan.Expect[:1]
 		st.plan.Expect[0].Text = tt.expect
 		st.setOutcomes(5*s, 7*s, history.Fail, 100*ms, "refused")
-		st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{{
+		st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{{
 			TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4,
 			Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
 		}}})

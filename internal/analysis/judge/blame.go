@@ -92,14 +92,14 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 		if err != nil {
 			return nil
 		}
-		wait, ok := sample.Values[run.SchedWait]
+		wait, ok := sample.Values[run.SchedRunQueueWait]
 		if !ok || sample.Source != run.SchedSource || sample.T < from {
 			continue
 		}
 		if earlier, ok := first[sample.Node]; !ok {
 			first[sample.Node] = sample
 		} else if sample.T > earlier.T {
-			shares[sample.Node] = (wait - earlier.Values[run.SchedWait]) / float64(sample.T-earlier.T)
+			shares[sample.Node] = (wait - earlier.Values[run.SchedRunQueueWait]) / float64(sample.T-earlier.T)
 		}
 	}
 	for _, share := range shares {

@@ -30,7 +30,7 @@ func TestCrashedNodeIsListedOnce(t *testing.T) {
 }
 
 func schedWaitSample(node string, at, waited int64) run.Sample {
-	values := map[string]float64{run.SchedWait: float64(waited)}
+	values := map[string]float64{run.SchedRunQueueWait: float64(waited)}
 	return run.Sample{T: at, Node: node, Source: run.SchedSource, Values: values}
 }
 

@@ -24,7 +24,7 @@ type catchUpTracker struct {
 
 // measureCatchUp returns the longest time that any of the nodes selected by s took to catch up with the leader after a
 // fault was healed. For each node it considers the faults on that node, or all faults if none was on the node.
-func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.Reading {
+func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.SeriesValue {
 	if s.Nodes == "" {
 		for _, f := range faults {
 			for _, node := range f.Nodes {
@@ -47,7 +47,7 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 		}
 		// Within a telemetry sample, the leader's position comes before the node's position.
 		switch c := nodes[series.Node]; series.Name {
-		case run.ReplicationLeader:
+		case run.ReplicationLeaderPosition:
 			return func(t int64, v float64) {
 				c.prevLeaderPos = c.leaderPos
 				c.leaderPos = v
@@ -65,20 +65,20 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 		return nil
 	})
 	if err != nil {
-		return metric.Reading{Problem: oneLine(err.Error())}
+		return metric.SeriesValue{Problem: oneLine(err.Error())}
 	}
 	for _, w := range selected.Words {
 		if w.Kind == selector.Node && nodes[w.Name] == nil {
-			return metric.Reading{Problem: "telemetry has no replication position of " + w.Name}
+			return metric.SeriesValue{Problem: "telemetry has no replication position of " + w.Name}
 		}
 	}
-	out := metric.Reading{Problem: "telemetry has no replication position of these nodes after a heal"}
+	out := metric.SeriesValue{Problem: "telemetry has no replication position of these nodes after a heal"}
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		c := nodes[node]
 		high := float64(c.maxCatchUpTime)
 		if len(c.pendingHeals) > 0 {
 			if c.sampledAt <= c.pendingHeals[0] {
-				return metric.Reading{Problem: "telemetry has no position of the leader after the heal"}
+				return metric.SeriesValue{Problem: "telemetry has no position of the leader after the heal"}
 			}
 			c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], c.sampledAt))
 			high = math.Inf(1)

@@ -9,16 +9,16 @@ import (
 )
 
 func positionSample(node string, at int64, leader, position float64) run.Sample {
-	values := map[string]float64{run.ReplicationLeader: leader, run.ReplicationPosition: position}
+	values := map[string]float64{run.ReplicationLeaderPosition: leader, run.ReplicationPosition: position}
 	return run.Sample{T: at, Node: node, Source: run.ReplicationSource, Values: values}
 }
 
-func caughtUpResult(node string, took int64) metric.Reading {
-	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: float64(took)}
+func caughtUpResult(node string, took int64) metric.SeriesValue {
+	return metric.SeriesValue{Of: node, Value: float64(took), Low: float64(took), High: float64(took)}
 }
 
-func stillBehindResult(node string, took int64) metric.Reading {
-	return metric.Reading{Of: node, Value: float64(took), Low: float64(took), High: math.Inf(1)}
+func stillBehindResult(node string, took int64) metric.SeriesValue {
+	return metric.SeriesValue{Of: node, Value: float64(took), Low: float64(took), High: math.Inf(1)}
 }
 
 var faultOnN1HealedAt2s = []metric.Fault{{Fault: run.Fault{Nodes: []string{"n1"}, Start: s, End: 2 * s}}}
@@ -26,13 +26,13 @@ var faultOnN1HealedAt2s = []metric.Fault{{Fault: run.Fault{Nodes: []string{"n1"}
 func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 	n1 := func(at int64, leader, position float64) run.Sample { return positionSample("n1", at, leader, position) }
 	withoutLeader := n1(4*s, 0, 10)
-	delete(withoutLeader.Values, run.ReplicationLeader)
+	delete(withoutLeader.Values, run.ReplicationLeaderPosition)
 	otherSource := n1(3*s, 10, 10)
 	otherSource.Source = run.RuntimeSource
 	for _, tt := range []struct {
 		name    string
 		samples []run.Sample
-		want    metric.Reading
+		want    metric.SeriesValue
 	}{
 		{"level with the leader", []run.Sample{n1(3*s, 10, 10)}, caughtUpResult("n1", s)},
 		{"level at the heal", []run.Sample{n1(2*s, 10, 10)}, caughtUpResult("n1", 0)},
@@ -48,12 +48,12 @@ func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 		{
 			"no sample after the heal",
 			[]run.Sample{n1(2*s, 10, 5)},
-			metric.Reading{Problem: "telemetry has no position of the leader after the heal"},
+			metric.SeriesValue{Problem: "telemetry has no position of the leader after the heal"},
 		},
 		{
 			"only another source",
 			[]run.Sample{otherSource},
-			metric.Reading{Problem: "telemetry has no replication position of n1"},
+			metric.SeriesValue{Problem: "telemetry has no replication position of n1"},
 		},
 	} {
 		rec := &record{fsys: telemetryOf(t, tt.samples...)}
@@ -67,7 +67,7 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 	for _, tt := range []struct {
 		name, nodes string
 		samples     []run.Sample
-		want        metric.Reading
+		want        metric.SeriesValue
 	}{
 		{"n1 is slower", "n1,n2", []run.Sample{level("n2", 3*s), level("n1", 4*s)}, caughtUpResult("n1", 2*s)},
 		{"n2 is slower", "n1,n2", []run.Sample{level("n1", 3*s), level("n2", 4*s)}, caughtUpResult("n2", 2*s)},
@@ -77,12 +77,12 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 		{
 			"n1 is behind when its samples end, and n2 takes long", "n1,n2",
 			[]run.Sample{behind("n1", 3*s), level("n2", 5*s)},
-			metric.Reading{Of: "n1", Value: 1e9, Low: 3e9, High: math.Inf(1)},
+			metric.SeriesValue{Of: "n1", Value: 1e9, Low: 3e9, High: math.Inf(1)},
 		},
 		{
 			"no node has the role", "leader",
 			[]run.Sample{level("n1", 3*s)},
-			metric.Reading{Problem: "telemetry has no replication position of these nodes after a heal"},
+			metric.SeriesValue{Problem: "telemetry has no replication position of these nodes after a heal"},
 		},
 	} {
 		rec := &record{fsys: telemetryOf(t, tt.samples...)}

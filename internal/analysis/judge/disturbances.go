@@ -96,7 +96,7 @@ const maxCPUBurstNanos = int64(1e9)
 func (rec *record) cpuDisturbances() (out []disturbance) {
 	var parts []disturbance
 	for _, h := range rec.testbed.hostPhases {
-		for _, p := range h.Parts {
+		for _, p := range h.CPUIntervals {
 			s := span{p.Start, p.End}
 			var n noiseMeasurement
 			switch {

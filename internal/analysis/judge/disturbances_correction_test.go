@@ -166,7 +166,7 @@ func TestDisturbedExpectationNamesItsCause(t *testing.T) {
 		part.TimeRange = run.TimeRange{Start: 10 * s, End: 20 * s}
 		return func(rec *record) {
 			rec.manifest.Host.CPUs = 2
-			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{Parts: []run.HostCPUInterval{part}}}}
+			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
 		}
 	}
 	stall := run.TimeRange{Start: 12 * s, End: 12100 * ms}
@@ -208,7 +208,7 @@ func TestDisturbedExpectationNamesItsCause(t *testing.T) {
 		{
 			"a quota takes precedence over saturated CPUs", limit,
 			[]func(*record){throttled},
-			outcome{run.Inconclusive, run.HostBusy, run.OuterQuota, ""},
+			outcome{run.Inconclusive, run.HostBusy, run.BrownoutCPUQuota, ""},
 		},
 		{"a limit is met despite a quota", "max in recovery < 1s", []func(*record){throttled}, met},
 		{"a quota cannot make a store too fast", "max in recovery > 1s", []func(*record){throttled}, missed},

@@ -31,7 +31,7 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 			why: "brownout itself stalled for 1s at 4s and could not monitor the nodes",
 		},
 	})
-	rec.testbed.hostPhases[0].Parts = []run.HostCPUInterval{
+	rec.testbed.hostPhases[0].CPUIntervals = []run.HostCPUInterval{
 		{TimeRange: second(6), ForeignCPU: 0.5},
 		{TimeRange: second(5), Throttled: 0.5},
 	}
@@ -66,7 +66,7 @@ func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
 		rec := &record{events: []run.Event{{Type: run.FaultFired, Fault: "f1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.fault}}
 		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: s, End: 3 * s}, ForeignCPU: tt.foreign, StolenCPU: tt.stolen}
-		rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{Parts: []run.HostCPUInterval{part}}}}
+		rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
 		var got []string
 		for _, d := range rec.cpuDisturbances() {
 			got = append(got, d.why)
@@ -90,7 +90,7 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 	} {
 		var host run.HostData
 		for _, p := range tt.periods {
-			host.Parts = append(host.Parts,
+			host.CPUIntervals = append(host.CPUIntervals,
 				run.HostCPUInterval{TimeRange: run.TimeRange{Start: p.start, End: p.end}, ForeignCPU: 0.5})
 		}
 		rec := &record{testbed: testbedEvents{hostPhases: []hostPhaseData{{"fault", host}}}}

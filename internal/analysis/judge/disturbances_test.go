@@ -58,7 +58,7 @@ func (r *fakeRun) addHostData(phase string, d run.HostData) {
 
 // addForeignCPU records that other programs used a share of the host's CPU time in [from, to).
 func (r *fakeRun) addForeignCPU(from, to int64, share float64) {
-	r.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: from, End: to}, ForeignCPU: share}}})
+	r.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: from, End: to}, ForeignCPU: share}}})
 }
 
 // limitClients replays the load with a fixed number of clients, so that an operation is sent only when a client is
@@ -146,7 +146,7 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 		{"other programs briefly used the CPUs", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.delayReplies(6*s, 6300*ms)
-			st.addHostData("fault", run.HostData{Parts: []run.HostCPUInterval{
+			st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{
 				{TimeRange: run.TimeRange{Start: 5 * s, End: 6 * s}},
 				{TimeRange: run.TimeRange{Start: 6 * s, End: 6500 * ms}, ForeignCPU: 0.8},
 				{TimeRange: run.TimeRange{Start: 6500 * ms, End: 8 * s}},
@@ -172,7 +172,7 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			func(st *fakeRun) {
 				share := 0.4
 				st.addHostData("recovery",
-					run.HostData{ForeignCPU: &share, Parts: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
+					run.HostData{ForeignCPU: &share, CPUIntervals: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
 			}, run.Pass, "",
 		},
 		{"the host's disk stalled", "p99(put) in recovery < 10ms", func(st *fakeRun) {

@@ -198,7 +198,7 @@ func unverifiedFixFinding(f *run.Fix) finding {
 	case run.EffectVerified:
 		return finding{}
 	case run.EffectAbsent:
-		return finding{run.FixNotSeen, "a fix had no effect: " + name}
+		return finding{run.FixUnverified, "a fix had no effect: " + name}
 	}
-	return finding{run.FixNotSeen, "a fix could not be verified: " + name}
+	return finding{run.FixUnverified, "a fix could not be verified: " + name}
 }

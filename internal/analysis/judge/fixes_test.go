@@ -74,7 +74,7 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 		}
 		f, e := res.Fixes[0], res.Expectations[len(res.Expectations)-1]
 		if f.TookHold != tt.tookEffect || e.Verdict != tt.want || res.Verdict != tt.want ||
-			(tt.want != run.Pass && (res.Reason != run.FixNotSeen || e.Reason != run.FixNotSeen)) {
+			(tt.want != run.Pass && (res.Reason != run.FixUnverified || e.Reason != run.FixUnverified)) {
 			t.Errorf("%s: took hold %s; %s: %s; run %s: %s (%s), want %s", tt.name, f.TookHold, e.Verdict, e.Why,
 				res.Verdict, res.Why, res.Reason, tt.want)
 		}
@@ -261,11 +261,11 @@ func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
 func TestUnverifiedFixIsReportedWithItsCause(t *testing.T) {
 	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.EffectUnmeasured}
 	checkSame(t, "unmeasured", unverifiedFixFinding(&fix),
-		finding{run.FixNotSeen, "a fix could not be verified: fix1 leader.move"})
+		finding{run.FixUnverified, "a fix could not be verified: fix1 leader.move"})
 	fix.TookHold = run.EffectAbsent
 	fix.Why = "n2 still leads"
 	checkSame(t, "without effect", unverifiedFixFinding(&fix),
-		finding{run.FixNotSeen, "a fix had no effect: fix1 leader.move: n2 still leads"})
+		finding{run.FixUnverified, "a fix had no effect: fix1 leader.move: n2 still leads"})
 }
 
 func TestLoadReductionIsVerifiedEvenIfRunFilesAreIncomplete(t *testing.T) {

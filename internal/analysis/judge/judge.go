@@ -265,8 +265,8 @@ func (rec *record) earlyStop() *run.Stopped {
 	}
 	v := rec.testbed.violation
 	return &run.Stopped{
-		Why: e.Text, Op: v.Op, Returned: v.Returned, Found: v.Found - v.Returned,
-		StoppedIn: e.T - v.Returned,
+		Why: e.Text, Op: v.Op, Returned: v.OpReturnedAt, Found: v.DetectedAt - v.OpReturnedAt,
+		StoppedIn: e.T - v.OpReturnedAt,
 	}
 }
 

@@ -235,7 +235,7 @@ var wantReasons = map[string]run.Reason{
 	"an interrupted run":                                  run.WasInterrupted,
 	"a fault that the user healed early":                  run.ChangedByHand,
 	"a run that ended early":                              run.EndedEarly,
-	"a fault that did not take effect as requested":       run.FaultNotSeen,
+	"a fault that did not take effect as requested":       run.FaultHadNoEffect,
 	"a fault without a measurement":                       run.FaultUnmeasured,
 	"a fault that was never injected":                     run.FaultNotFired,
 	"a fault that was not verified as healed":             run.FaultNotHealed,

@@ -178,7 +178,7 @@ func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
 	}
 	var all, foreign, stolen float64
 	for _, h := range rec.testbed.hostPhases {
-		for _, p := range h.Parts {
+		for _, p := range h.CPUIntervals {
 			d := float64(overlapWith(spans, p.Start, p.End))
 			if d == 0 {
 				continue

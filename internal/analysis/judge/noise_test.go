@@ -95,7 +95,7 @@ func TestHostNoiseComesFromTheWorstPhase(t *testing.T) {
 			want: run.Noise{
 				Noise: hostNoisy, Throttled: 0.25,
 				Cause: &run.NoiseCause{
-					Metric: run.OuterQuota, Period: "from 0s to 8s", End: 8 * s, Share: 0.25, Limit: 0.01,
+					Metric: run.BrownoutCPUQuota, Period: "from 0s to 8s", End: 8 * s, Share: 0.25, Limit: 0.01,
 				},
 				Why: "a quota of 1 CPU throttled brownout for 2s from 0s to 8s (25 % of the time)",
 			},

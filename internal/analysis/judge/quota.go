@@ -21,7 +21,7 @@ func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMea
 	var all, lost float64
 	quota := ""
 	for _, h := range rec.testbed.hostPhases {
-		for _, p := range h.Parts {
+		for _, p := range h.CPUIntervals {
 			d := float64(overlapWith(spans, p.Start, p.End))
 			all += d
 			if d > 0 && p.Throttled > 0 {
@@ -39,7 +39,7 @@ func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMea
 }
 
 func newThrottlingMeasurement(quota string, s span, lost, all float64) noiseMeasurement {
-	n := newNoiseMeasurement(run.OuterQuota, spanText(s), s, lost/all, maxThrottledShare)
+	n := newNoiseMeasurement(run.BrownoutCPUQuota, spanText(s), s, lost/all, maxThrottledShare)
 	n.why = fmt.Sprintf("%s throttled brownout for %s %s (%.0f %% of the time)",
 		quota, quantity.Time(int64(lost)), n.Period, 100*n.Share)
 	return n
@@ -48,7 +48,7 @@ func newThrottlingMeasurement(quota string, s span, lost, all float64) noiseMeas
 // quotaStalls returns the periods in which a CPU quota on brownout throttled it.
 func (rec *record) quotaStalls() (out []disturbance) {
 	for _, h := range rec.testbed.hostPhases {
-		for _, p := range h.Parts {
+		for _, p := range h.CPUIntervals {
 			if p.Throttled > maxThrottledShare {
 				s := span{p.Start, p.End}
 				length := float64(p.End - p.Start)

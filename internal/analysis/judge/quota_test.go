@@ -23,7 +23,7 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 		got, exceeded := rec.measureQuotaThrottling([]span{{0, 4 * s}}, tt.limit)
 		checkWholeValue(t, tt.name, exceeded, tt.exceeded)
 		checkWholeValue(t, tt.name, got, noiseMeasurement{
-			run.NoiseCause{Metric: run.OuterQuota, Period: "from 0s to 4s", End: 4 * s, Share: 0.25, Limit: tt.limit},
+			run.NoiseCause{Metric: run.BrownoutCPUQuota, Period: "from 0s to 4s", End: 4 * s, Share: 0.25, Limit: tt.limit},
 			"a quota of 1 CPU throttled brownout for 1s from 0s to 4s (25 % of the time)",
 		})
 	}
@@ -39,7 +39,7 @@ func TestCPUThrottlingAboveTheLimitIsADisturbance(t *testing.T) {
 		span: span{s, 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
 		why: "a quota of 1 CPU throttled brownout for 1s from 1s to 3s (50 % of the time)",
 		cause: run.NoiseCause{
-			Metric: run.OuterQuota, Period: "from 1s to 3s", Start: s, End: 3 * s, Share: 0.5, Limit: 0.01,
+			Metric: run.BrownoutCPUQuota, Period: "from 1s to 3s", Start: s, End: 3 * s, Share: 0.5, Limit: 0.01,
 		},
 	}})
 }

@@ -70,7 +70,7 @@ func phaseBetween(name string, start, end int64) run.Phase {
 
 // hostPhaseWithIntervals returns the host measurements of one phase, which consist of the given CPU intervals.
 func hostPhaseWithIntervals(phase string, parts ...run.HostCPUInterval) []hostPhaseData {
-	return []hostPhaseData{{phase, run.HostData{Parts: parts}}}
+	return []hostPhaseData{{phase, run.HostData{CPUIntervals: parts}}}
 }
 
 // saturatedCPUInterval returns an interval in which brownout used three quarters of the CPU time, and none was idle.

@@ -201,7 +201,7 @@ func newStoreQueueLengthFunc(fsys fs.FS, p run.Phase) func(start, end int64) (fl
 	type sum struct{ total, n float64 }
 	var series []map[int64]sum
 	subscribe := func(s run.Series) run.Sink {
-		if s.Source != run.RuntimeSource || (s.Name != run.KVQueued && s.Name != run.EtcdProposalsPending) {
+		if s.Source != run.RuntimeSource || (s.Name != run.KVQueuedWrites && s.Name != run.EtcdProposalsPending) {
 			return nil
 		}
 		steps := map[int64]sum{}

@@ -196,7 +196,7 @@ func TestRecoveryClassDependsOnStoreAndClientFailures(t *testing.T) {
 func TestShrinkingStoreQueueRulesOutAHang(t *testing.T) {
 	// The queue shrinks by 100 requests per second until 11 s, and then grows again.
 	shrinking := sampledTelemetry(t, run.RuntimeSource, 16*s, func(at int64) map[string]float64 {
-		return map[string]float64{run.KVQueued: float64(max(11*s-at, at-11*s) / (10 * ms))}
+		return map[string]float64{run.KVQueuedWrites: float64(max(11*s-at, at-11*s) / (10 * ms))}
 	})
 	gap := func(verdict, why string) run.Progress {
 		return run.Progress{Verdict: verdict, Why: why, Start: 6 * s, End: 11 * s, Tried: 100}
@@ -415,7 +415,9 @@ func TestStoreQueueLengthComesFromTheLongestQueue(t *testing.T) {
 	sample := func(at int64, node, source, name string, v int) string {
 		return fmt.Sprintf(`{"t_ns":%d,"node":%q,"source":%q,"values":{%q:%d}}`+"\n", at, node, source, name, v)
 	}
-	queued := func(at int64, node string, v int) string { return sample(at, node, run.RuntimeSource, run.KVQueued, v) }
+	queued := func(at int64, node string, v int) string {
+		return sample(at, node, run.RuntimeSource, run.KVQueuedWrites, v)
+	}
 	n1 := []string{queued(s, "n1", 10), queued(s+ms, "n1", 20), queued(1500*ms, "n1", 60)}
 	with := func(lines ...string) []string { return slices.Concat(n1, lines) }
 	// The phase is [1 s, 3 s), and the mean is requested from 0 to end.
@@ -431,7 +433,7 @@ func TestStoreQueueLengthComesFromTheLongestQueue(t *testing.T) {
 		{"a shorter queue", with(queued(s, "n2", 5)), 2 * s, 30},
 		{"a longer queue of etcd", with(sample(s, "n2", run.RuntimeSource, run.EtcdProposalsPending, 50)), 2 * s, 50},
 		{"another metric", with(sample(s, "n2", run.RuntimeSource, run.LogFsyncs, 50)), 2 * s, 30},
-		{"another source", with(sample(s, "n2", run.DiskSource, run.KVQueued, 50)), 2 * s, 30},
+		{"another source", with(sample(s, "n2", run.DiskSource, run.KVQueuedWrites, 50)), 2 * s, 30},
 		{"a node stopped reporting", with(queued(0, "n2", 5)), 2 * s, 0},
 		{"no queue is reported", nil, 2 * s, 0},
 		{"corrupt telemetry", with("{\n"), 2 * s, 0},

@@ -36,11 +36,11 @@ func (rec *record) findUnverifiedResource() finding {
 	all := rec.resourceResults()
 	top := rec.plan.Network.Topology
 	if all == nil && (len(rec.plan.Target.Resources) > 0 || (top != nil && len(top.Delays) > 0)) {
-		return finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"}
+		return finding{run.ResourceUnverified, "the scenario's resources and link delays were never measured"}
 	}
 	for _, r := range all {
 		if r.Verified != run.EffectVerified {
-			return finding{run.ResourceNotSeen, fmt.Sprintf("resource %s of %s was not verified: %s", r.Name,
+			return finding{run.ResourceUnverified, fmt.Sprintf("resource %s of %s was not verified: %s", r.Name,
 				strings.Join(r.Nodes, ", "), r.Why)}
 		}
 	}

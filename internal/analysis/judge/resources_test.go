@@ -26,7 +26,7 @@ func TestUnverifiedResourceLimitMakesRunInconclusive(t *testing.T) {
 			})
 		}
 		res := mustJudge(t, st.files(t))
-		if res.Verdict != tt.want || (res.Reason == run.ResourceNotSeen) != (tt.want != run.Pass) ||
+		if res.Verdict != tt.want || (res.Reason == run.ResourceUnverified) != (tt.want != run.Pass) ||
 			len(res.Resources) != min(1, len(tt.bits)) {
 			t.Errorf("%s: %s (%s), resources %+v", tt.name, res.Verdict, res.Why, res.Resources)
 		}
@@ -47,7 +47,7 @@ func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
 		{Name: "memory", Nodes: []string{"n1"}, Verified: run.EffectAbsent, Why: "details"},
 	})
 	checkWholeValue(t, "finding", rec.findUnverifiedResource(),
-		finding{run.ResourceNotSeen, "resource cpu of n2 was not verified: details"})
+		finding{run.ResourceUnverified, "resource cpu of n2 was not verified: details"})
 }
 
 func TestUnmeasuredLinkDelayIsReported(t *testing.T) {
@@ -56,5 +56,5 @@ func TestUnmeasuredLinkDelayIsReported(t *testing.T) {
 	checkWholeValue(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
 	rec.plan.Network.Topology.Delays = []plan.LinkDelay{{Between: []string{"all"}}}
 	checkWholeValue(t, "a delay", rec.findUnverifiedResource(),
-		finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"})
+		finding{run.ResourceUnverified, "the scenario's resources and link delays were never measured"})
 }

@@ -53,7 +53,7 @@ type seriesIncrease struct {
 }
 
 // measureSeries computes a statistic of a telemetry series over spans.
-func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Reading {
+func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.SeriesValue {
 	scan := &seriesScan{
 		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: mergeSpans(spans),
 		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seenNodes: map[string]bool{},
@@ -69,7 +69,7 @@ func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Re
 		err = run.ReadSeries(rec.fsys, scan.subscribe)
 	}
 	if err != nil {
-		return metric.Reading{Problem: oneLine(err.Error())}
+		return metric.SeriesValue{Problem: oneLine(err.Error())}
 	}
 	for _, f := range scan.finishFuncs {
 		f()
@@ -213,9 +213,9 @@ func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
 		return func(t int64, n float64) { add(t, b, n) }
 	}
 	switch series.Name { // Within a telemetry sample, the number of fsyncs comes before their total time.
-	case run.DeviceSyncs:
+	case run.DeviceFsyncCount:
 		return newDifferenceSink(true, func(_, _ int64, delta float64) { h.fsyncCompleted = delta > 0 })
-	case run.DeviceSync:
+	case run.DeviceFsyncTime:
 		// An fsync that never completes is in no histogram bucket, but it makes the total fsync time grow.
 		var pending, until int64
 		s.finishFuncs = append(s.finishFuncs, func() {
@@ -324,10 +324,10 @@ func (s *seriesScan) newPrometheusSink(
 
 // combineNodeStatistics returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest
 // value for min, and takes the highest value for all other statistics.
-func (s *seriesScan) combineNodeStatistics() metric.Reading {
-	out := metric.Reading{What: "samples"}
+func (s *seriesScan) combineNodeStatistics() metric.SeriesValue {
+	out := metric.SeriesValue{What: "samples"}
 	var all int64
-	merge := func(label string, r metric.Reading) {
+	merge := func(label string, r metric.SeriesValue) {
 		all += r.N
 		if r.N == 0 {
 			return
@@ -386,11 +386,11 @@ func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
 	return max(g.duration, overlapWith(s.spans, math.MinInt64/2, math.MaxInt64/2))
 }
 
-func (s *seriesScan) gaugeStatistic(g *gauge) metric.Reading {
+func (s *seriesScan) gaugeStatistic(g *gauge) metric.SeriesValue {
 	if g.n == 0 {
-		return metric.Reading{}
+		return metric.SeriesValue{}
 	}
-	r := metric.Reading{N: g.n, What: "samples"}
+	r := metric.SeriesValue{N: g.n, What: "samples"}
 	switch q, _ := s.Quantile(); {
 	case s.Stat == metric.Min:
 		r.Value = g.min
@@ -454,8 +454,8 @@ type histogram struct {
 
 // computeStatistic computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does. The
 // result's Low and High are the bounds of that bucket.
-func (h *histogram) computeStatistic(s metric.Series) metric.Reading {
-	r := metric.Reading{What: "observations of a histogram"}
+func (h *histogram) computeStatistic(s metric.Series) metric.SeriesValue {
+	r := metric.SeriesValue{What: "observations of a histogram"}
 	if s.Name == metric.Fsync {
 		r.What = "fsyncs"
 	}

@@ -38,8 +38,8 @@ func runtimeSamplesOf(node, name string, values ...float64) (samples []run.Sampl
 }
 
 // exactReadingOf returns a reading of n samples whose value is not an estimate.
-func exactReadingOf(value float64, n int64, of string) metric.Reading {
-	return metric.Reading{Value: value, Low: value, High: value, N: n, Of: of, What: "samples"}
+func exactReadingOf(value float64, n int64, of string) metric.SeriesValue {
+	return metric.SeriesValue{Value: value, Low: value, High: value, N: n, Of: of, What: "samples"}
 }
 
 func TestRolesAreResolvedAtTheTimeOfEachSample(t *testing.T) {
@@ -94,14 +94,14 @@ func TestStatisticOfAGaugeComesFromTheMostExtremeNode(t *testing.T) {
 	)...)
 	missingNode := exactReadingOf(9, 4, "n1")
 	missingNode.Problem = "telemetry has no such sample of n3"
-	noData := metric.Reading{
+	noData := metric.SeriesValue{
 		What:    "samples",
 		Problem: "telemetry has no such sample; the target may not report this series",
 	}
 	for _, tt := range []struct {
 		name, stat, nodes string
 		from, to          int64
-		want              metric.Reading
+		want              metric.SeriesValue
 	}{
 		{"the maximum", metric.Max, "", 0, 5 * s, exactReadingOf(9, 4, "n1")},
 		{"the minimum", metric.Min, "", 0, 5 * s, exactReadingOf(1, 4, "n1")},
@@ -130,7 +130,7 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		series metric.Series
-		want   metric.Reading
+		want   metric.SeriesValue
 	}{
 		{"an increase", metric.Series{Stat: metric.Increase, Counter: true, Scale: 1}, exactReadingOf(30, 4, "")},
 		{"a scaled increase", metric.Series{Stat: metric.Increase, Counter: true, Scale: 2}, exactReadingOf(60, 4, "")},
@@ -158,7 +158,7 @@ func TestCorrectionDropsOnlyTimingSamples(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		series metric.Series
-		want   metric.Reading
+		want   metric.SeriesValue
 	}{
 		{"a duration", metric.Series{Stat: metric.Max, Name: "x", Unit: run.Nanoseconds}, exactReadingOf(2, 2, "n1")},
 		{"lag", metric.Series{Stat: metric.Max, Name: run.ReplicationLag}, exactReadingOf(2, 2, "n1")},
@@ -208,13 +208,13 @@ func TestFsyncIsAttributedToItsStartTime(t *testing.T) {
 func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
 	// totals returns a sample of the number of completed fsyncs and the total time spent in fsyncs.
 	totals := func(at int64, completed float64, spent int64) run.Sample {
-		values := map[string]float64{run.DeviceSyncs: completed, run.DeviceSync: float64(spent), "other": 1}
+		values := map[string]float64{run.DeviceFsyncCount: completed, run.DeviceFsyncTime: float64(spent), "other": 1}
 		return run.Sample{T: at, Node: "n1", Source: run.DeviceSource, Values: values}
 	}
-	atLeast := func(ns int64) metric.Reading {
-		return metric.Reading{Value: float64(ns), Low: float64(ns), High: math.Inf(1), N: 1, Of: "n1", What: "fsyncs"}
+	atLeast := func(ns int64) metric.SeriesValue {
+		return metric.SeriesValue{Value: float64(ns), Low: float64(ns), High: math.Inf(1), N: 1, Of: "n1", What: "fsyncs"}
 	}
-	none := metric.Reading{What: "samples", Problem: "no fsync was recorded"}
+	none := metric.SeriesValue{What: "samples", Problem: "no fsync was recorded"}
 	lastBucket := run.Sample{
 		T: 3 * s, Node: "n1", Source: run.DeviceSource, Values: map[string]float64{run.FsyncBucketName(s,
 			math.MaxInt64): 1},
@@ -222,7 +222,7 @@ func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		samples []run.Sample
-		want    metric.Reading
+		want    metric.SeriesValue
 	}{
 		{"pending over two samples", []run.Sample{totals(2*s, 5, s), totals(3*s, 5, 2*s)}, atLeast(2 * s)},
 		{"two are pending at once", []run.Sample{totals(2*s, 5, 2*s)}, atLeast(s)},
@@ -244,7 +244,7 @@ func TestPercentileBoundsCoverAllNodes(t *testing.T) {
 	rec := recordWithSamples(t, fsync("n1", 0, 8), fsync("n2", 4, 6))
 	series := metric.Series{Stat: "p50", Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
 	checkWholeValue(t, "median", rec.measureSeries(series, []metric.Span{{End: 2 * s}}),
-		metric.Reading{Value: 5, Low: 4, High: 8, N: 2, Of: "n2", What: "fsyncs"})
+		metric.SeriesValue{Value: 5, Low: 4, High: 8, N: 2, Of: "n2", What: "fsyncs"})
 }
 
 func TestHistogramInterpolatesWithinTheBucketOfAPercentile(t *testing.T) {
@@ -262,7 +262,7 @@ func TestHistogramInterpolatesWithinTheBucketOfAPercentile(t *testing.T) {
 			cumulative: map[float64]float64{2: 0, 4: 4, 8: 4, 16: 8, math.Inf(1): 8},
 		}
 		checkWholeValue(t, stat, h.computeStatistic(metric.Series{Stat: stat}),
-			metric.Reading{Value: want[0], Low: want[1], High: want[2], N: 8, What: "observations of a histogram"})
+			metric.SeriesValue{Value: want[0], Low: want[1], High: want[2], N: 8, What: "observations of a histogram"})
 	}
 }
 
@@ -306,10 +306,10 @@ func recordWithScrapes(t *testing.T) *record {
 }
 
 func TestPrometheusSeriesIsReadAccordingToItsType(t *testing.T) {
-	observed := func(value, low, high float64, n int64) metric.Reading {
-		return metric.Reading{Value: value, Low: low, High: high, N: n, Of: "n1", What: "observations of a histogram"}
+	observed := func(value, low, high float64, n int64) metric.SeriesValue {
+		return metric.SeriesValue{Value: value, Low: low, High: high, N: n, Of: "n1", What: "observations of a histogram"}
 	}
-	problem := func(text string) metric.Reading { return metric.Reading{What: "samples", Problem: text} }
+	problem := func(text string) metric.SeriesValue { return metric.SeriesValue{What: "samples", Problem: text} }
 	unobserved := problem("no series with these labels has an observation between two scrapes in that period")
 	summary := exactReadingOf(6, 3, `n1{quantile="0.5"}`)
 	summary.What = "scrapes of a summary; its highest value, over the program's own window"
@@ -317,7 +317,7 @@ func TestPrometheusSeriesIsReadAccordingToItsType(t *testing.T) {
 	for _, tt := range []struct {
 		name, stat, series string
 		from               int64
-		want               metric.Reading
+		want               metric.SeriesValue
 	}{
 		{"a percentile of a histogram", "p75", "wal", 0, observed(1.5, 1, 2, 8)},
 		{"a histogram named by its buckets", "p75", "wal_bucket", 0, observed(1.5, 1, 2, 8)},

@@ -35,7 +35,7 @@ func fakeStoreTelemetry(t *testing.T) *fstest.MapFile {
 		for node, behind := range map[string]bool{"n1": false, "n2": at > 5*s && at < 10*s, "n3": at > 5*s} {
 			lag := map[bool]float64{false: 3, true: 500}[behind]
 			add(node, run.ReplicationSource, map[string]float64{
-				run.ReplicationLeader: float64(1000 + 10*i), run.ReplicationPosition: float64(1000+10*i) - lag,
+				run.ReplicationLeaderPosition: float64(1000 + 10*i), run.ReplicationPosition: float64(1000+10*i) - lag,
 				run.ReplicationLag: lag,
 			})
 			// This counter resets to 0 every 50 samples.

@@ -65,7 +65,7 @@ func (u cpuUsage) isStarved() bool {
 // cpuUsages returns the CPU usage in each of the short intervals into which a phase is divided, or nil if the run did
 // not measure it.
 func (rec *record) cpuUsages(h hostPhaseData) (out []cpuUsage) {
-	for _, p := range h.Parts {
+	for _, p := range h.CPUIntervals {
 		if p.Use == nil {
 			continue
 		}

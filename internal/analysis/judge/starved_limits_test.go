@@ -18,7 +18,7 @@ func cpuIntervalWithUse(from, to int64, use run.CPUUse) run.HostCPUInterval {
 
 // addHostPhase adds the host's measurements of one phase to rec, and returns rec.
 func addHostPhase(rec *record, parts ...run.HostCPUInterval) *record {
-	rec.testbed.hostPhases = append(rec.testbed.hostPhases, hostPhaseData{HostData: run.HostData{Parts: parts}})
+	rec.testbed.hostPhases = append(rec.testbed.hostPhases, hostPhaseData{HostData: run.HostData{CPUIntervals: parts}})
 	return rec
 }
 
@@ -66,7 +66,7 @@ func TestCPUUsageDescribesTheTestbedsCPUs(t *testing.T) {
 	rec := newSmallRecord(t)
 	rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.contend"}}
 	rec.events = []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1"}}
-	got := rec.cpuUsages(hostPhaseData{HostData: run.HostData{Parts: []run.HostCPUInterval{
+	got := rec.cpuUsages(hostPhaseData{HostData: run.HostData{CPUIntervals: []run.HostCPUInterval{
 		{}, cpuIntervalWithUse(0, s, saturatedByTestbed), confined, cpuIntervalWithUse(5*s, 6*s, saturatedByTestbed),
 	}}})
 	checkWholeValue(t, "usages", got, []cpuUsage{

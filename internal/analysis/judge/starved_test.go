@@ -16,7 +16,7 @@ func (r *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
 	for at := from; at < to; at += 500 * ms {
 		parts = append(parts, run.HostCPUInterval{TimeRange: run.TimeRange{Start: at, End: at + 500*ms}, Use: &use})
 	}
-	r.addHostData(phase, run.HostData{Parts: parts})
+	r.addHostData(phase, run.HostData{CPUIntervals: parts})
 }
 
 // setOutcomes sets the outcome, latency and error of the operations that are due in [from, to). It then updates the
@@ -132,7 +132,7 @@ func TestBusyHostReportNamesPeriodAndCPUThreshold(t *testing.T) {
 		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
 		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
-		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, Parts: []run.HostCPUInterval{part}})
+		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, CPUIntervals: []run.HostCPUInterval{part}})
 		h := mustJudge(t, st.files(t)).Host
 		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) ||
 			(h.Why == "") != (tt.why == "") {

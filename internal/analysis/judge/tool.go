@@ -215,7 +215,7 @@ func (j *judgement) assessTool() {
 		if rec.hasIntervalSummaries() {
 			t.Source = run.FromIntervals
 		} else if o := rec.firstMeasuredOp(); o != nil && o.Node == "" {
-			t.Source = run.FromRequests
+			t.Source = run.FromRequestLines
 		}
 	}
 	res.Load.Tool = t

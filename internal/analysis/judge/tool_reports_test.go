@@ -144,7 +144,7 @@ func TestMissingLoadToolReportIsInferredFromTheHistory(t *testing.T) {
 	}{
 		{"no requests", nil, run.FromLink},
 		{"requests to a known node", []history.Op{{Kind: history.ToolRequest, Node: "n1"}}, run.FromLink},
-		{"requests without a node", []history.Op{{Kind: history.ToolRequest}}, run.FromRequests},
+		{"requests without a node", []history.Op{{Kind: history.ToolRequest}}, run.FromRequestLines},
 		{"summaries", []history.Op{{Kind: history.IntervalMean}}, run.FromIntervals},
 	} {
 		j := newToolJudgement(t, nil, tt.ops...)
@@ -250,13 +250,13 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 		exit         int64
 		want         string
 	}{
-		{"errors", noErrors, run.Pass, run.FromRequests, 5 * s, down("5s", "6s")},
-		{"latency", "p99 in recovery < 1s", run.Pass, run.FromRequests, 5 * s, down("5s", "6s")},
-		{"the tool never resumes", noErrors, run.Pass, run.FromRequests, 7 * s, down("7s", "8s")},
-		{"the tool resumes when the period starts", noErrors, run.Pass, run.FromRequests, 3 * s, ""},
-		{"throughput shows the outage", "throughput in recovery > 1/s", run.Pass, run.FromRequests, 5 * s, ""},
-		{"a lower limit", "errors in recovery > 0", run.Pass, run.FromRequests, 5 * s, ""},
-		{"a missed expectation", noErrors, run.Fail, run.FromRequests, 5 * s, ""},
+		{"errors", noErrors, run.Pass, run.FromRequestLines, 5 * s, down("5s", "6s")},
+		{"latency", "p99 in recovery < 1s", run.Pass, run.FromRequestLines, 5 * s, down("5s", "6s")},
+		{"the tool never resumes", noErrors, run.Pass, run.FromRequestLines, 7 * s, down("7s", "8s")},
+		{"the tool resumes when the period starts", noErrors, run.Pass, run.FromRequestLines, 3 * s, ""},
+		{"throughput shows the outage", "throughput in recovery > 1/s", run.Pass, run.FromRequestLines, 5 * s, ""},
+		{"a lower limit", "errors in recovery > 0", run.Pass, run.FromRequestLines, 5 * s, ""},
+		{"a missed expectation", noErrors, run.Fail, run.FromRequestLines, 5 * s, ""},
 		{"the packet capture shows the outage", noErrors, run.Pass, run.FromLink, 5 * s, ""},
 	} {
 		j := newToolJudgement(t, nil, ops...)

@@ -105,7 +105,7 @@ func (j *judgement) decideVerdict() {
 	if crash.why != "" && found.reason != crash.reason {
 		res.Warnings = append(res.Warnings, oneLine(crash.why))
 	}
-	if c := res.Host.Cause; c != nil && c.Metric == run.OuterQuota && !strings.Contains(found.why, res.Host.Why) {
+	if c := res.Host.Cause; c != nil && c.Metric == run.BrownoutCPUQuota && !strings.Contains(found.why, res.Host.Why) {
 		res.Warnings = append(res.Warnings, res.Host.Why)
 	}
 	if refused := j.rec.refusedWritesWarning(); refused != "" && j.rec.plan.Load.Source().Keyed {
@@ -322,7 +322,7 @@ func unverifiedFaultFinding(f *run.Fault) finding {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
 		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
 	case f.Bit == run.EffectAbsent:
-		return finding{run.FaultNotSeen, fmt.Sprintf("fault %s did not take effect as requested%s", name, because)}
+		return finding{run.FaultHadNoEffect, fmt.Sprintf("fault %s did not take effect as requested%s", name, because)}
 	case f.Bit != run.EffectVerified:
 		return finding{run.FaultUnmeasured, fmt.Sprintf("fault %s could not be verified%s", name, because)}
 	case f.Overlap == 0:

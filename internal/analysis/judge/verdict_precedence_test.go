@@ -217,23 +217,23 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 		}, run.Inconclusive, run.Undecided, "out of time"},
 		{"an unmeasured resource limit", []judgementEdit{
 			func(j *judgement) { j.rec.plan.Target.Resources = plan.ResourceMap{"n1": {}} },
-		}, run.Inconclusive, run.ResourceNotSeen, "the scenario's resources and link delays were never measured"},
-		{"a fault without effect", []judgementEdit{ineffective}, run.Inconclusive, run.FaultNotSeen, noEffect},
+		}, run.Inconclusive, run.ResourceUnverified, "the scenario's resources and link delays were never measured"},
+		{"a fault without effect", []judgementEdit{ineffective}, run.Inconclusive, run.FaultHadNoEffect, noEffect},
 		{"a late restart when timing does not matter", []judgementEdit{lateStart}, run.Pass, run.AllChecksPassed, passed},
 		{
 			"a late restart when timing matters",
 			[]judgementEdit{lateStart, met},
-			run.Inconclusive, run.FaultNotSeen, noEffect,
+			run.Inconclusive, run.FaultHadNoEffect, noEffect,
 		},
 		{"an unverified load entry", []judgementEdit{
 			func(j *judgement) { j.rec.loadEntries = []run.LoadEntry{{ID: "l1", Why: "too slow"}} },
 		}, run.Inconclusive, run.LoadNotSent, run.LoadEntry{ID: "l1"}.Label() + " was not verified: too slow"},
 		{"an unverified action", []judgementEdit{
 			func(j *judgement) { j.res.Actions = []run.Action{{ID: "a1", Kind: "member.add", Why: "timeout"}} },
-		}, run.Inconclusive, run.ActionNotSeen, "an action could not be verified: a1 member.add: timeout"},
+		}, run.Inconclusive, run.ActionUnverified, "an action could not be verified: a1 member.add: timeout"},
 		{"an unverified fix", []judgementEdit{
 			func(j *judgement) { j.res.Fixes = []run.Fix{{ID: "fix1", Kind: "load.thin"}} },
-		}, run.Inconclusive, run.FixNotSeen, "a fix could not be verified: fix1 load.thin"},
+		}, run.Inconclusive, run.FixUnverified, "a fix could not be verified: fix1 load.thin"},
 		{"an inconclusive expectation", []judgementEdit{
 			withParsedExpectation(t, "p99 during f9 < 1s"),
 		}, run.Inconclusive, run.FaultNotFired, "p99 during f9 < 1s: there was no fault f9"},
@@ -328,8 +328,8 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 			[]judgementEdit{addClientCrash, addFaultEvent},
 			warning(clientCrashMessage),
 		},
-		{"a CPU quota is the reason", []judgementEdit{noise(run.OuterQuota), timed}, details{}},
-		{"a CPU quota does not matter", []judgementEdit{noise(run.OuterQuota)}, warning("throttled")},
+		{"a CPU quota is the reason", []judgementEdit{noise(run.BrownoutCPUQuota), timed}, details{}},
+		{"a CPU quota does not matter", []judgementEdit{noise(run.BrownoutCPUQuota)}, warning("throttled")},
 		{"other noise does not matter", []judgementEdit{noise(stolenCPUMetric)}, details{}},
 		{
 			"refused writes",

@@ -132,10 +132,10 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 
 		{"an open loop is halved", []runEdit{withHalvedLoad(4)}, run.AllChecksPassed},
 		{"an open loop with a planned load change is halved", []runEdit{withLoadEntry(5*time.Second, 8*time.Second), withHalvedLoad(4)}, run.AllChecksPassed},
-		{"an open loop is not halved", []runEdit{withHalvedLoad(8)}, run.FixNotSeen},
-		{"an open loop stops", []runEdit{withHalvedLoad(0)}, run.FixNotSeen},
+		{"an open loop is not halved", []runEdit{withHalvedLoad(8)}, run.FixUnverified},
+		{"an open loop stops", []runEdit{withHalvedLoad(0)}, run.FixUnverified},
 		{"a closed loop is halved", []runEdit{closed, withHalvedLoad(4)}, run.AllChecksPassed},
-		{"a closed loop is not halved", []runEdit{closed, withHalvedLoad(6)}, run.FixNotSeen},
+		{"a closed loop is not halved", []runEdit{closed, withHalvedLoad(6)}, run.FixUnverified},
 
 		{"a load entry ends", []runEdit{withLoadEntry(5*time.Second, 12*time.Second)}, run.AllChecksPassed},
 		{"the run ends before a load entry does", []runEdit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
@@ -211,7 +211,7 @@ func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 	fsyncs := func(hangsAt int64) *fstest.MapFile {
 		return sampledTelemetry(t, run.DeviceSource, 12*s, func(at int64) map[string]float64 {
 			done := min(at, hangsAt) / (100 * ms)
-			values := map[string]float64{run.DeviceSyncs: float64(done), run.DeviceSync: float64(done*ms + max(at-hangsAt, 0))}
+			values := map[string]float64{run.DeviceFsyncCount: float64(done), run.DeviceFsyncTime: float64(done*ms + max(at-hangsAt, 0))}
 			if at < hangsAt {
 				values[run.FsyncBucketName(ms, 2*ms)] = 1
 			}
@@ -220,7 +220,7 @@ func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 	}
 	positions := func(until int64) *fstest.MapFile {
 		return sampledTelemetry(t, run.ReplicationSource, until, func(at int64) map[string]float64 {
-			return map[string]float64{run.ReplicationLeader: 9, run.ReplicationPosition: 9, run.ReplicationLag: float64(at / s)}
+			return map[string]float64{run.ReplicationLeaderPosition: 9, run.ReplicationPosition: 9, run.ReplicationLag: float64(at / s)}
 		})
 	}
 	for _, tt := range []struct {
@@ -254,7 +254,7 @@ func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 
 func TestCPUWaitShareIgnoresSamplesBeforeStartTime(t *testing.T) {
 	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.SchedSource, 12*s, func(at int64) map[string]float64 {
-		return map[string]float64{run.SchedWait: float64(max(at-8*s, 0) / 2)}
+		return map[string]float64{run.SchedRunQueueWait: float64(max(at-8*s, 0) / 2)}
 	})}
 	if got := valueOrZero(maxCPUWaitShare(files, 8*s)); got != 0.5 {
 		t.Errorf("share %v, want 0.5", got)
@@ -263,7 +263,7 @@ func TestCPUWaitShareIgnoresSamplesBeforeStartTime(t *testing.T) {
 
 func TestStoreQueueLengthIsUnknownAfterNodeStopsReporting(t *testing.T) {
 	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.RuntimeSource, 10*s, func(at int64) map[string]float64 {
-		return map[string]float64{run.KVQueued: float64(at / s)}
+		return map[string]float64{run.KVQueuedWrites: float64(at / s)}
 	})}
 	queue := newStoreQueueLengthFunc(files, run.Phase{Start: 8 * s, End: 12 * s})
 	if length, known := queue(8*s, 10*s); !known || length != 8.5 {
@@ -313,7 +313,7 @@ func TestConditionsForAVerifiedFault(t *testing.T) {
 	}{
 		{"verified and healed", func(*run.Fault) {}, ""},
 		{"never injected", func(f *run.Fault) { *f = run.Fault{} }, run.FaultNotFired},
-		{"no effect", func(f *run.Fault) { f.Bit = run.EffectAbsent }, run.FaultNotSeen},
+		{"no effect", func(f *run.Fault) { f.Bit = run.EffectAbsent }, run.FaultHadNoEffect},
 		{"not measured", func(f *run.Fault) { f.Bit = run.EffectUnmeasured }, run.FaultUnmeasured},
 		{"no operation in flight", func(f *run.Fault) { f.Overlap = 0 }, run.FaultOverlappedNoOps},
 		{"not healed", func(f *run.Fault) { f.Healed = run.HealedNo }, run.FaultNotHealed},

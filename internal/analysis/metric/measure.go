@@ -254,7 +254,7 @@ func (q Query) measureSeries(src Source, spans []Span, periodText string) Measur
 }
 
 // toMeasurement converts r to a Measurement, multiplying its value and bounds by scale.
-func (r Reading) toMeasurement(scale float64) Measurement {
+func (r SeriesValue) toMeasurement(scale float64) Measurement {
 	out := Measurement{Value: r.Value * scale, N: r.N, IsLowerBound: math.IsInf(r.High, 1)}
 	if r.Low == r.High {
 		return out

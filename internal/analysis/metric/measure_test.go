@@ -175,7 +175,7 @@ func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 // [SamplePolicy.AllowUnverifiedRun] exempts a query over the whole run.
 func TestUnverifiedFaultGivesNoMeasurement(t *testing.T) {
 	noEffect := func(s *Source) { s.Faults[0].Bit = run.EffectAbsent }
-	unproven := Measurement{Reason: run.FaultNotSeen, Problem: "f1 disk.delay had no verified effect"}
+	unproven := Measurement{Reason: run.FaultHadNoEffect, Problem: "f1 disk.delay had no verified effect"}
 	exempt := SamplePolicy{AllowUnverifiedRun: true}
 	checkMeasurements(t, []measureCase{
 		{name: "not exempt", query: "max in run", change: noEffect, want: unproven},
@@ -333,10 +333,10 @@ func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 }
 
 func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
-	reads := func(r Reading) func(*Source) {
+	reads := func(r SeriesValue) func(*Source) {
 		r.N = 4
 		r.What = "samples"
-		return func(s *Source) { s.Series = func(Series, []Span) Reading { return r } }
+		return func(s *Source) { s.Series = func(Series, []Span) SeriesValue { return r } }
 	}
 	const share, samples = "max(hit_ratio)", " during faults (4 samples)"
 	noData := func(why string) Measurement {
@@ -345,41 +345,41 @@ func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
 	checkMeasurements(t, []measureCase{
 		{name: "no telemetry", query: share, want: missingDataMeasurement("the run's telemetry was not read")},
 		{
-			name: "exact", query: "max(memory)", change: reads(Reading{Value: 2048, Low: 2048, High: 2048, Of: "n2"}),
+			name: "exact", query: "max(memory)", change: reads(SeriesValue{Value: 2048, Low: 2048, High: 2048, Of: "n2"}),
 			want: Measurement{Value: 2048, N: 4, Text: "2KiB on n2" + samples},
 		},
 		{
-			name: "estimated", query: share, change: reads(Reading{Value: 0.5, Low: 0.25, High: 0.75}),
+			name: "estimated", query: share, change: reads(SeriesValue{Value: 0.5, Low: 0.25, High: 0.75}),
 			want: Measurement{Value: 50, Low: 25, High: 75, N: 4, Text: "50 %" + samples},
 		},
 		{
-			name: "no upper bound", query: share, change: reads(Reading{Value: 0.5, Low: 0.25, High: math.Inf(1)}),
+			name: "no upper bound", query: share, change: reads(SeriesValue{Value: 0.5, Low: 0.25, High: math.Inf(1)}),
 			want: Measurement{Value: 50, Low: 25, IsLowerBound: true, N: 4, Text: "50 %" + samples},
 		},
-		{name: "no samples", query: share, change: reads(Reading{Problem: "no samples"}), want: noData("no samples")},
-		{name: "NaN", query: share, change: reads(Reading{Value: math.NaN()}), want: noData("its value is not finite")},
+		{name: "no samples", query: share, change: reads(SeriesValue{Problem: "no samples"}), want: noData("no samples")},
+		{name: "NaN", query: share, change: reads(SeriesValue{Value: math.NaN()}), want: noData("its value is not finite")},
 		{
-			name: "infinite", query: share, change: reads(Reading{Value: math.Inf(1)}),
+			name: "infinite", query: share, change: reads(SeriesValue{Value: math.Inf(1)}),
 			want: noData("its value is not finite"),
 		},
 		{
-			name: "no lower bound", query: share, change: reads(Reading{Low: math.Inf(-1)}),
+			name: "no lower bound", query: share, change: reads(SeriesValue{Low: math.Inf(-1)}),
 			want: noData("its value is not finite"),
 		},
 		{
-			name: "NaN with a reason", query: share, change: reads(Reading{Value: math.NaN(), Problem: "no samples"}),
+			name: "NaN with a reason", query: share, change: reads(SeriesValue{Value: math.NaN(), Problem: "no samples"}),
 			want: noData("no samples"),
 		},
 	})
 }
 
 func TestTimeToCatchUpIgnoresUnhealedFaults(t *testing.T) {
-	reads := func(r Reading) func(*Source) {
+	reads := func(r SeriesValue) func(*Source) {
 		return func(s *Source) {
 			s.Faults = append(s.Faults, verifiedFault("f2", "process.kill", 4e9, 0))
 			s.Faults = append(s.Faults, verifiedFault("f3", "process.kill", 5e9, 0))
-			s.Series = func(Series, []Span) Reading { return Reading{} }
-			s.CatchUp = func(_ Series, faults []Fault) Reading {
+			s.Series = func(Series, []Span) SeriesValue { return SeriesValue{} }
+			s.CatchUp = func(_ Series, faults []Fault) SeriesValue {
 				r.N = int64(len(faults))
 				return r
 			}
@@ -388,11 +388,11 @@ func TestTimeToCatchUpIgnoresUnhealedFaults(t *testing.T) {
 	const query = "time_to_catch_up(n3)"
 	checkMeasurements(t, []measureCase{
 		{
-			name: "caught up", query: query, change: reads(Reading{Value: 2e9, Low: 1e9, High: 2e9, Of: "n3"}),
+			name: "caught up", query: query, change: reads(SeriesValue{Value: 2e9, Low: 1e9, High: 2e9, Of: "n3"}),
 			want: Measurement{Value: 2e9, Low: 1e9, High: 2e9, N: 1, Text: "2s on n3"},
 		},
 		{
-			name: "still behind", query: query, change: reads(Reading{
+			name: "still behind", query: query, change: reads(SeriesValue{
 				Value: 5e9, Low: 5e9, High: math.Inf(1),
 				Of: "n3",
 			}),
@@ -402,7 +402,7 @@ func TestTimeToCatchUpIgnoresUnhealedFaults(t *testing.T) {
 			},
 		},
 		{
-			name: "no positions", query: query, change: reads(Reading{Problem: "no samples"}),
+			name: "no positions", query: query, change: reads(SeriesValue{Problem: "no samples"}),
 			want: missingDataMeasurement("no samples"),
 		},
 	})

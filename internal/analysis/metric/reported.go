@@ -23,12 +23,12 @@ var reportedMetricsByStore = map[string]reportedMetrics{
 	"nats":     {},
 	"redis":    {[]string{"Redis"}, []string{run.KVClients, run.KVCommands, run.KVFailures}},
 	"etcd": {[]string{"etcd"}, []string{
-		run.KVAllocated, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory, run.KVStoreBytes,
+		run.KVTotalAllocBytes, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory, run.KVLogBytesWritten,
 		run.KVRaftAppliedIndex, run.KVRaftCommitIndex, run.KVRaftRole, run.KVRaftTerm,
 		run.LogFsyncs, run.LogFsyncTime,
 	}},
 	"zookeeper": {[]string{"ZooKeeper", "Java"}, []string{
-		run.KVAllocated, run.KVClients, run.KVGCCPU, run.KVGCCycles, run.KVGCPause,
+		run.KVTotalAllocBytes, run.KVClients, run.KVGCCPU, run.KVGCCycles, run.KVGCPause,
 		run.KVPauseCount, run.KVPauseMax, run.KVPauseP99,
 	}},
 }
@@ -37,7 +37,7 @@ var reportedMetricsByStore = map[string]reportedMetrics{
 // known to lack the series.
 func mayReportSeries(store, name string) bool {
 	r, known := reportedMetricsByStore[store]
-	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
+	return !known || name == run.FailedSamples || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
 		label, _, labelled := strings.Cut(m.Doc, ": ")
 		if !labelled {
 			label = ""

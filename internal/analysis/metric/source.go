@@ -42,10 +42,10 @@ type Source struct {
 	LeaderChanges func(shard string, spans []Span) int
 
 	// Series returns a statistic of a telemetry series over spans.
-	Series func(s Series, spans []Span) Reading
+	Series func(s Series, spans []Span) SeriesValue
 
 	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
-	CatchUp func(s Series, faults []Fault) Reading
+	CatchUp func(s Series, faults []Fault) SeriesValue
 
 	// Load describes the load. If its PerRequest field is false, only the mean latency and the counts are known.
 	Load plan.Source
@@ -114,8 +114,8 @@ func Union(spans []Span) []Span {
 	return out
 }
 
-// A Reading is the value of a statistic of a telemetry [Series], in the unit of the series. A rate is per second.
-type Reading struct {
+// A SeriesValue is the value of a statistic of a telemetry [Series], in the unit of the series. A rate is per second.
+type SeriesValue struct {
 	Value     float64 // the value; it is an estimate unless Low and High are equal
 	Low, High float64 // bounds of the true value; High may be infinite
 	N         int64   // number of observations

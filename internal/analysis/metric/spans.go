@@ -34,7 +34,7 @@ func (q Query) UnverifiedReason(src Source) (r run.Reason, why string) {
 			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind,
 				reasonSuffix(f.Explanation()))
 		case f.Bit == run.EffectAbsent:
-			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind,
+			return run.FaultHadNoEffect, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind,
 				reasonSuffix(f.Explanation()))
 		case f.Bit != run.EffectVerified:
 			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind,
@@ -48,15 +48,15 @@ func (q Query) UnverifiedReason(src Source) (r run.Reason, why string) {
 		return "", ""
 	}
 	if len(src.Fixes) == 0 {
-		return run.FixNotSeen, "there was no fix"
+		return run.FixUnverified, "there was no fix"
 	}
 	for _, f := range src.Fixes {
 		switch f.TookHold {
 		case run.EffectVerified:
 		case run.EffectAbsent:
-			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, reasonSuffix(f.Why))
+			return run.FixUnverified, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, reasonSuffix(f.Why))
 		default:
-			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind,
+			return run.FixUnverified, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind,
 				reasonSuffix(f.Why))
 		}
 	}

@@ -27,7 +27,7 @@ func TestQueryNeedsItsFaultsToBeVerified(t *testing.T) {
 		{"p99 during f1", notFired, "", ""},
 		{"p99 in baseline", notFired, "", ""},
 		{"p99 in warmup", notFired, "", ""},
-		{"p99", func(f *Fault) { f.Bit = run.EffectAbsent }, run.FaultNotSeen, "f2 net.loss had no verified effect: why"},
+		{"p99", func(f *Fault) { f.Bit = run.EffectAbsent }, run.FaultHadNoEffect, "f2 net.loss had no verified effect: why"},
 		{"p99", func(f *Fault) { f.Bit = "" }, run.FaultUnmeasured, "f2 net.loss was not measured: why"},
 		{"p99", notHealed, "", ""},
 		{"p99 in recovery", asIs, "", ""},
@@ -56,7 +56,7 @@ func TestQueryAfterAFixNeedsAllFixesToBeVerified(t *testing.T) {
 		"the effect of x1 heal was not measured: why": {fix(run.EffectVerified), fix("")},
 	} {
 		reason, why := mustParse(t, "p99 in fixed").UnverifiedReason(Source{Fixes: fixes})
-		if why != want || (reason == run.FixNotSeen) != (want != "") {
+		if why != want || (reason == run.FixUnverified) != (want != "") {
 			t.Errorf("%q, %q; want %q", reason, why, want)
 		}
 	}

@@ -36,7 +36,7 @@ func (n *Records) readTelemetry(fsys fs.FS) error {
 					n.hostCPU = append(n.hostCPU, cpuSample{t, used, total})
 				}
 			}
-		case id.Source != run.CgroupSource || id.Name != run.CgroupThrottled:
+		case id.Source != run.CgroupSource || id.Name != run.CgroupThrottledPeriods:
 			return nil
 		}
 		at := int64(0)

@@ -53,18 +53,18 @@ const (
 	Inconclusive Finding = "unclear" // the measurements support no conclusion
 )
 
-// Answer is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent of
+// MetricResult is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent of
 // a, or in percentage points for error rates.
-type Answer struct {
-	Question string   `json:"question"`
-	Finding  Finding  `json:"finding"`
-	A        string   `json:"a,omitempty"` // A and B are the formatted medians of the two targets.
-	B        string   `json:"b,omitempty"`
-	Change   *float64 `json:"change_pct,omitempty"`
-	Low      *float64 `json:"low_pct,omitempty"` // Low and High are the bounds of the change's confidence interval.
-	High     *float64 `json:"high_pct,omitempty"`
-	Risk     float64  `json:"risk"`  // 1 minus the confidence level
-	Pairs    int      `json:"pairs"` // number of pairs of runs in which both runs have a value
+type MetricResult struct {
+	MetricName string   `json:"question"`
+	Finding    Finding  `json:"finding"`
+	A          string   `json:"a,omitempty"` // A and B are the formatted medians of the two targets.
+	B          string   `json:"b,omitempty"`
+	Change     *float64 `json:"change_pct,omitempty"`
+	Low        *float64 `json:"low_pct,omitempty"` // Low and High are the bounds of the change's confidence interval.
+	High       *float64 `json:"high_pct,omitempty"`
+	Risk       float64  `json:"risk"`  // 1 minus the confidence level
+	Pairs      int      `json:"pairs"` // number of pairs of runs in which both runs have a value
 	// estimated number of further pairs needed, if the finding is [Inconclusive]
 	ExtraPairsNeeded int    `json:"more_pairs,omitempty"`
 	Why              string `json:"why,omitempty"` // why some pairs of runs had no usable value
@@ -81,12 +81,12 @@ type Answer struct {
 	SummaryB       *Summary `json:"b_summary,omitempty"`
 }
 
-// maxExtraPairs is the upper limit of [Answer.ExtraPairsNeeded].
+// maxExtraPairs is the upper limit of [MetricResult.ExtraPairsNeeded].
 const maxExtraPairs = 1000
 
 // compareMetric compares the metric q between targets a and b, given their measurements in each pair of runs. margin is
 // the equivalence margin in percent, which applies to metrics without a gate.
-func compareMetric(q metric.Gate, a, b []metric.Measurement, risk, margin float64) Answer {
+func compareMetric(q metric.Gate, a, b []metric.Measurement, risk, margin float64) MetricResult {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stallCounts
 	for i := range a {
@@ -100,8 +100,8 @@ func compareMetric(q metric.Gate, a, b []metric.Measurement, risk, margin float6
 
 // estimateChange computes the change of the metric q, its confidence interval and the finding. It uses only the pairs
 // in which both a and b have a value.
-func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercent float64) Answer {
-	out := Answer{Question: q.String(), Finding: Inconclusive, Risk: risk, Unit: unitOf(q.Query)}
+func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercent float64) MetricResult {
+	out := MetricResult{MetricName: q.String(), Finding: Inconclusive, Risk: risk, Unit: unitOf(q.Query)}
 	out.HigherIsBetter = q.IsSeries() && q.Cmp == ">"
 	var as, bs []float64
 	for i := range a {

@@ -128,7 +128,7 @@ func simulateExperiment(rng *rand.Rand, pairs int, risk, change, sd float64) *Ex
 			noise *= 3
 		}
 		a, b := pairsWithRatios((1 + change) * math.Exp(noise))
-		e.Pairs = append(e.Pairs, Pair{A: Arm{Measurements: a}, B: Arm{Measurements: b}})
+		e.Pairs = append(e.Pairs, Pair{A: TargetRun{Measurements: a}, B: TargetRun{Measurements: b}})
 	}
 	return e
 }
@@ -142,10 +142,10 @@ func TestFalseAlarmRateStaysWithinConfiguredProbability(t *testing.T) {
 	for _, pairs := range []int{10, 20} {
 		alarms, found := 0, 0
 		for range tries {
-			if f := simulateExperiment(rng, pairs, 0.05, 0, 0.1).Answers[0].Finding; f == Increased || f == Decreased {
+			if f := simulateExperiment(rng, pairs, 0.05, 0, 0.1).Results[0].Finding; f == Increased || f == Decreased {
 				alarms++
 			}
-			if simulateExperiment(rng, pairs, 0.01, 0.2, 0.05).Answers[0].Finding == Increased {
+			if simulateExperiment(rng, pairs, 0.01, 0.2, 0.05).Results[0].Finding == Increased {
 				found++
 			}
 		}
@@ -163,7 +163,7 @@ func TestDefaultComparedMetricsAreMedianLatencyAndThroughput(t *testing.T) {
 		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline"}, {Name: "fault"}, {Name: "recovery"}},
 		Load:   plan.Load{Closed: true, Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.45}, {Kind: "cas", P: 0.05}}},
 	}
-	asked, details := DefaultQuestions(p)
+	asked, details := DefaultMetrics(p)
 	var got []string
 	for _, q := range asked {
 		got = append(got, q.String())

@@ -27,11 +27,11 @@ type Experiment struct {
 	B        []string `json:"b"`
 	Risk     float64  `json:"risk"` // allowed probability of any wrong conclusion
 	// equivalence margin: the largest change, in percent, that counts as no difference
-	Margin          float64           `json:"within_pct"`
-	InterimAnalyses []InterimAnalysis `json:"looks"` // interim analyses; the last one ends the experiment
-	Pairs           []Pair            `json:"pairs"`
-	Answers         []Answer          `json:"answers"`
-	Details         []Answer          `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
+	Margin           float64           `json:"within_pct"`
+	InterimAnalyses  []InterimAnalysis `json:"looks"` // interim analyses; the last one ends the experiment
+	Pairs            []Pair            `json:"pairs"`
+	Results          []MetricResult    `json:"answers"`
+	SecondaryResults []MetricResult    `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
@@ -44,32 +44,32 @@ type Experiment struct {
 
 // A Pair is two concurrent runs, one for each target, whose loads take turns in short time slices.
 type Pair struct {
-	First string `json:"first"` // the side whose load started first: "a" or "b"
-	A     Arm    `json:"a"`
-	B     Arm    `json:"b"`
+	First string    `json:"first"` // the side whose load started first: "a" or "b"
+	A     TargetRun `json:"a"`
+	B     TargetRun `json:"b"`
 }
 
-// Arm is the run of one of the two targets in a [Pair].
-type Arm struct {
+// TargetRun is the run of one of the two targets in a [Pair].
+type TargetRun struct {
 	Dir     string      `json:"dir"` // the run's directory, relative to the experiment's directory
 	Verdict run.Verdict `json:"verdict"`
 	Reason  run.Reason  `json:"reason,omitempty"`
 	Why     string      `json:"why"`
-	// Measurements holds the run's measurements: one for each of [Experiment.Answers], followed by one for each of
-	// [Experiment.Details].
+	// Measurements holds the run's measurements: one for each of [Experiment.Results], followed by one for each of
+	// [Experiment.SecondaryResults].
 	Measurements []metric.Measurement `json:"figures"`
 }
 
 // storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
 // not count, since a comparison applies its --gate conditions instead of the scenario's expectations.
-func (a Arm) storeFailed() bool {
+func (a TargetRun) storeFailed() bool {
 	failures := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.Hang, run.NotRecovered, run.NeverReady}
 	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
 }
 
 // New returns an experiment that evaluates the given gates. Without gates, it compares the plan's default metrics.
 func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
-	defaults, details := DefaultQuestions(p)
+	defaults, details := DefaultMetrics(p)
 	if len(gates) > 0 {
 		details = append(defaults, details...)
 	} else {
@@ -89,9 +89,9 @@ func New(p *plan.Plan, gates []metric.Gate, risk, margin float64) *Experiment {
 // minOpShare is the fraction of the load that an operation kind needs for its latency to be compared by default.
 const minOpShare = 0.2
 
-// DefaultQuestions returns the primary metrics, which decide a comparison of the plan by default, and the secondary
+// DefaultMetrics returns the primary metrics, which decide a comparison of the plan by default, and the secondary
 // metrics, which it only reports.
-func DefaultQuestions(p *plan.Plan) (primary, details []metric.Gate) {
+func DefaultMetrics(p *plan.Plan) (primary, details []metric.Gate) {
 	for _, phase := range p.Phases {
 		if phase.Name == "warmup" {
 			continue
@@ -120,8 +120,8 @@ func DefaultQuestions(p *plan.Plan) (primary, details []metric.Gate) {
 	return primary, details
 }
 
-// Measure sets [Arm.Measurements] of arm from the finished run in dir.
-func (e *Experiment) Measure(dir string, arm *Arm) error {
+// Measure sets [TargetRun.Measurements] of arm from the finished run in dir.
+func (e *Experiment) Measure(dir string, arm *TargetRun) error {
 	figures, err := MeasureRun(run.FS(dir), slices.Concat(e.primaryMetrics, e.secondaryMetrics))
 	arm.Measurements = figures
 	return err
@@ -141,7 +141,7 @@ func (e *Experiment) AnalyzeIfDue() (done bool) {
 	}
 	e.updateResults(e.InterimAnalyses[n].Risk)
 	return n == len(e.InterimAnalyses)-1 ||
-		!slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Inconclusive })
+		!slices.ContainsFunc(e.Results, func(a MetricResult) bool { return a.Finding == Inconclusive })
 }
 
 // End computes the final results and the verdict, even if the experiment stopped before its last planned analysis.
@@ -150,8 +150,8 @@ func (e *Experiment) End() {
 		e.SetMaxPairs(max(1, len(e.Pairs)))
 	}
 	if last := e.InterimAnalyses[len(e.InterimAnalyses)-1]; (len(e.Pairs) < last.Pairs &&
-		slices.ContainsFunc(e.Answers, isInconclusive)) ||
-		e.Answers == nil {
+		slices.ContainsFunc(e.Results, isInconclusive)) ||
+		e.Results == nil {
 		e.updateResults(last.Risk)
 	}
 	e.markUnreliableResults()
@@ -159,18 +159,18 @@ func (e *Experiment) End() {
 	e.setVerdict()
 }
 
-func isInconclusive(a Answer) bool { return a.Finding == Inconclusive }
+func isInconclusive(a MetricResult) bool { return a.Finding == Inconclusive }
 
 // updateResults compares each primary metric that is still undecided. risk is the allowed probability of a wrong
 // conclusion.
 func (e *Experiment) updateResults(risk float64) {
-	if e.Answers == nil {
-		e.Answers = make([]Answer, len(e.primaryMetrics))
+	if e.Results == nil {
+		e.Results = make([]MetricResult, len(e.primaryMetrics))
 	}
 	for i, q := range e.primaryMetrics {
-		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Inconclusive {
+		if e.Results[i].Finding == "" || e.Results[i].Finding == Inconclusive {
 			a, b := e.measurements(i)
-			e.Answers[i] = compareMetric(q, a, b, risk, e.Margin)
+			e.Results[i] = compareMetric(q, a, b, risk, e.Margin)
 		}
 	}
 	e.markUnreliableResults()
@@ -178,14 +178,14 @@ func (e *Experiment) updateResults(risk float64) {
 
 // compareSecondaryMetrics compares the secondary metrics, each at 95 % confidence.
 func (e *Experiment) compareSecondaryMetrics() {
-	e.Details = make([]Answer, len(e.secondaryMetrics))
+	e.SecondaryResults = make([]MetricResult, len(e.secondaryMetrics))
 	for i, q := range e.secondaryMetrics {
 		a, b := e.measurements(len(e.primaryMetrics) + i)
-		e.Details[i] = compareMetric(q, a, b, 0.05, e.Margin)
+		e.SecondaryResults[i] = compareMetric(q, a, b, 0.05, e.Margin)
 	}
 }
 
-// measurements returns element i of [Arm.Measurements] from each pair, for a and for b.
+// measurements returns element i of [TargetRun.Measurements] from each pair, for a and for b.
 func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
 		// Skip a pair that was stored by a version of brownout that measured fewer secondary metrics.
@@ -210,8 +210,8 @@ func (e *Experiment) setVerdict() {
 			why = text
 		}
 	}
-	for _, a := range e.Answers {
-		switch text := a.Question + ": " + a.Text(e.Margin); a.Finding {
+	for _, a := range e.Results {
+		switch text := a.MetricName + ": " + a.Text(e.Margin); a.Finding {
 		case GateFailed:
 			note(run.Fail, text)
 		case Inconclusive:
@@ -237,7 +237,7 @@ func (e *Experiment) setVerdict() {
 		why = text
 	}
 	for i, p := range e.Pairs {
-		for _, arm := range []Arm{p.A, p.B} {
+		for _, arm := range []TargetRun{p.A, p.B} {
 			if arm.Verdict == run.Violation {
 				note(run.Violation, fmt.Sprintf("pair %d, %s: %s", i+1, arm.Dir, arm.Why))
 			}

@@ -139,7 +139,7 @@ func (e *Experiment) whyLatencyIsUnreliable(q metric.Gate) string {
 func (e *Experiment) markUnreliableResults() {
 	bFails := e.describeHigherErrorRate("b")
 	for i, q := range e.primaryMetrics {
-		a := &e.Answers[i]
+		a := &e.Results[i]
 		if why := e.whyClientsBusy(i); why != "" {
 			a.markInconclusive(why)
 			continue
@@ -157,7 +157,7 @@ func (e *Experiment) markUnreliableResults() {
 
 // markInconclusive changes the finding to [Inconclusive], whatever the confidence interval shows, and records the
 // reason.
-func (a *Answer) markInconclusive(why string) {
+func (a *MetricResult) markInconclusive(why string) {
 	a.Finding = Inconclusive
 	a.InconclusiveReason = why
 	a.ExtraPairsNeeded = 0
@@ -202,7 +202,7 @@ func (s *stallCounts) recordPair(q metric.Gate, a, b metric.Measurement) (metric
 
 // markInconclusiveIfStalled marks a metric's result as inconclusive if a target stalled, unless the result already
 // rates that target as the worse one.
-func (s stallCounts) markInconclusiveIfStalled(q metric.Gate, out *Answer) {
+func (s stallCounts) markInconclusiveIfStalled(q metric.Gate, out *MetricResult) {
 	if s.a+s.b == 0 {
 		return
 	}

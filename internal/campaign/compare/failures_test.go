@@ -58,7 +58,7 @@ func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 	}, gates, 0.05, 10)
 	e.SetMaxPairs(8)
 	rng := rand.New(rand.NewPCG(3, 4))
-	arm := func(s store) (out Arm) {
+	arm := func(s store) (out TargetRun) {
 		var ops []history.Op
 		for i := range 1000 {
 			kind, at := []history.Kind{history.Get, history.Put}[i%2], int64(i)*1e6
@@ -138,8 +138,8 @@ func TestRefusedRequestsCountAsErrorsNotLatency(t *testing.T) {
 }
 
 func TestComparisonFailsIfOnlyTheSecondTargetCrashed(t *testing.T) {
-	passed := Arm{Verdict: run.Pass}
-	crashed := Arm{Verdict: run.Fail, Reason: run.NodeEnded}
+	passed := TargetRun{Verdict: run.Pass}
+	crashed := TargetRun{Verdict: run.Fail, Reason: run.NodeEnded}
 	for _, tt := range []struct {
 		name string
 		pair Pair
@@ -148,7 +148,7 @@ func TestComparisonFailsIfOnlyTheSecondTargetCrashed(t *testing.T) {
 		{"b crashed", Pair{A: passed, B: crashed}, run.Fail},
 		{"a crashed", Pair{A: crashed, B: passed}, run.Pass},
 		{"both crashed", Pair{A: crashed, B: crashed}, run.Pass},
-		{"b missed an expectation", Pair{A: passed, B: Arm{Verdict: run.Fail, Reason: run.ExpectationMissed}}, run.Pass},
+		{"b missed an expectation", Pair{A: passed, B: TargetRun{Verdict: run.Fail, Reason: run.ExpectationMissed}}, run.Pass},
 	} {
 		e := Experiment{Pairs: []Pair{tt.pair}}
 		if e.setVerdict(); e.Verdict != tt.want {

@@ -19,7 +19,7 @@ type Preview struct {
 	A         []string      `json:"a"`
 	B         []string      `json:"b"`
 	SamePlans bool          `json:"same"` // whether the plans of a and b are identical
-	Questions []string      `json:"questions"`
+	Metrics   []string      `json:"questions"`
 	Load      time.Duration `json:"load_ns"` // duration of one pair's load, without setup and judging
 }
 
@@ -27,7 +27,7 @@ type Preview struct {
 func (e *Experiment) Preview(a, b *plan.Plan) Preview {
 	o := Preview{Scenario: e.Scenario, A: e.A, B: e.B, SamePlans: bytes.Equal(encodeSettings(*a), encodeSettings(*b))}
 	for _, q := range e.primaryMetrics {
-		o.Questions = append(o.Questions, q.String())
+		o.Metrics = append(o.Metrics, q.String())
 	}
 	for _, phase := range a.Phases {
 		o.Load = phase.End
@@ -50,7 +50,7 @@ func (p Preview) Text(w io.Writer) error {
 	line("a", cmp.Or(strings.Join(p.A, ", "), "the unchanged scenario"))
 	line("b", cmp.Or(strings.Join(p.B, ", "), "the unchanged scenario"))
 	label := "Metrics"
-	for _, q := range p.Questions {
+	for _, q := range p.Metrics {
 		line(label, q)
 		label = ""
 	}

@@ -9,7 +9,7 @@ import (
 
 // markInconclusiveIfImprecise marks a gate's finding as inconclusive if it depends on values for which only bounds are
 // known. Examples are two percentiles in one bucket of a histogram, and a recovery that outlasted its run.
-func markInconclusiveIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float64, out *Answer) {
+func markInconclusiveIfImprecise(q metric.Gate, a, b []metric.Measurement, margin float64, out *MetricResult) {
 	unbounded := func(m metric.Measurement) bool { return m.IsLowerBound }
 	if out.Finding == Inconclusive && out.InconclusiveReason == "" && q.CountsFromHeal() &&
 		slices.ContainsFunc(slices.Concat(a, b), unbounded) {

@@ -21,7 +21,7 @@ func TestTooFewClientsMakeErrorRateInconclusive(t *testing.T) {
 	} {
 		e := Experiment{
 			primaryMetrics: []metric.Gate{{Limit: 5}},
-			Pairs:          []Pair{{A: Arm{Measurements: []metric.Measurement{tt.a}}, B: Arm{Measurements: []metric.Measurement{tt.b}}}},
+			Pairs:          []Pair{{A: TargetRun{Measurements: []metric.Measurement{tt.a}}, B: TargetRun{Measurements: []metric.Measurement{tt.b}}}},
 		}
 		if why := e.whyClientsBusy(0); (why != "") != tt.withheld {
 			t.Errorf("%s: %q, want withheld = %v", tt.name, why, tt.withheld)

@@ -60,9 +60,9 @@ func (e *Experiment) Report(dir string) *Report {
 	main.Legend = "a, b: geometric mean ± standard deviation between runs (error rates: arithmetic mean). " +
 		"n: pairs of runs.\n~: no significant difference. CI: confidence interval of the change; " +
 		"all of them hold together with " + formatConfidence(e.Risk) + " confidence."
-	for _, a := range e.Answers {
+	for _, a := range e.Results {
 		main.Rows = append(main.Rows, a.tableRow(a.resultText(e.Margin)))
-		c := ciCase{name: a.Question, text: a.Text(e.Margin), verdict: run.Pass, warn: a.direction() == regression}
+		c := ciCase{name: a.MetricName, text: a.Text(e.Margin), verdict: run.Pass, warn: a.direction() == regression}
 		switch a.Finding {
 		case GateFailed:
 			c.verdict = run.Fail
@@ -73,17 +73,17 @@ func (e *Experiment) Report(dir string) *Report {
 		}
 		r.ciCases = append(r.ciCases, c)
 		if a.Absolute {
-			r.notes = append(r.notes, a.Question+" shows arithmetic means and their difference")
+			r.notes = append(r.notes, a.MetricName+" shows arithmetic means and their difference")
 		}
 		if a.Pairs > 0 && a.Why != "" {
-			r.notes = append(r.notes, fmt.Sprintf("%s excludes some pairs: %s", a.Question, a.Why))
+			r.notes = append(r.notes, fmt.Sprintf("%s excludes some pairs: %s", a.MetricName, a.Why))
 		}
 	}
 	other := table{Title: "Other metrics", Columns: slices.Clone(main.Columns)}
 	other.Columns[4] = "95% CI"
 	const uncorrected = "These intervals are not corrected for multiple comparisons."
 	other.Legend = uncorrected
-	for _, a := range e.Details {
+	for _, a := range e.SecondaryResults {
 		if a.Unit == Percent && a.SummaryA != nil && a.SummaryB != nil && a.SummaryA.Mean+a.SummaryB.Mean == 0 {
 			other.Legend = uncorrected + "\nError rates that are 0 on both sides are not shown."
 			continue
@@ -101,13 +101,13 @@ func (e *Experiment) Report(dir string) *Report {
 }
 
 // tableRow returns the metric's row in the report. result is the text of the last cell.
-func (a Answer) tableRow(result string) row {
+func (a MetricResult) tableRow(result string) row {
 	change := "~"
 	if a.isSignificant() || a.SummaryA == nil {
 		change = a.formatChange()
 	}
 	r := row{Cells: []string{
-		a.Question, a.metricFormat().formatSummary(a.SummaryA, a.Pairs), a.metricFormat().formatSummary(a.SummaryB,
+		a.MetricName, a.metricFormat().formatSummary(a.SummaryA, a.Pairs), a.metricFormat().formatSummary(a.SummaryB,
 			a.Pairs),
 		change, a.formatInterval(), strconv.Itoa(a.Pairs), result,
 	}}
@@ -136,15 +136,15 @@ const maxListedRuns = 5
 // addPairs fills the table of runs with each run's values, and adds notes about the runs that did not pass.
 func (r *Report) addPairs(e *Experiment, dir string) {
 	r.runs = table{Title: "Runs", Columns: []string{"run"}}
-	for _, a := range e.Answers {
-		r.runs.Columns = append(r.runs.Columns, a.Question)
+	for _, a := range e.Results {
+		r.runs.Columns = append(r.runs.Columns, a.MetricName)
 	}
 	r.runs.Columns = append(r.runs.Columns, "verdict")
 	failed := 0
 	for _, p := range e.Pairs {
-		for _, arm := range []Arm{p.A, p.B} {
+		for _, arm := range []TargetRun{p.A, p.B} {
 			runRow := row{Cells: []string{arm.Dir}, Dirs: map[int]string{0: filepath.Join(dir, arm.Dir)}}
-			for i, a := range e.Answers {
+			for i, a := range e.Results {
 				value := "-"
 				if i < len(arm.Measurements) && arm.Measurements[i].Problem == "" {
 					value = a.Unit.format(arm.Measurements[i].Value)

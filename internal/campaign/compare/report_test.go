@@ -144,7 +144,7 @@ func TestJUnitAndGitHubReportsShowResultsAndEscapeInput(t *testing.T) {
 				} `xml:"testsuite"`
 			}
 			err := xml.Unmarshal(junit.Bytes(), &got)
-			if s := got.Suite; err != nil || s.Tests != len(e.Answers)+1 || s.Cases[0] == s.Cases[1] ||
+			if s := got.Suite; err != nil || s.Tests != len(e.Results)+1 || s.Cases[0] == s.Cases[1] ||
 				s.Failures != tt.failures || strings.Count(junit.String(), "<failure ") != tt.failures ||
 				s.Errors != tt.errors || strings.Count(junit.String(), "<error ") != tt.errors {
 				t.Errorf("%v\n%s", err, &junit)
@@ -184,8 +184,8 @@ func TestReadsComparisonStoredByAnOlderVersion(t *testing.T) {
 			}
 			return slowPutStore(pair, kind, rng)
 		}, "p50(put) in baseline < +10%", "throughput > -0.001%", "p50(get) in baseline < +0%")
-	if e.Answers[0].Pairs != 4 || len(e.Pairs) != 8 {
-		t.Fatalf("%d of %d pairs", e.Answers[0].Pairs, len(e.Pairs))
+	if e.Results[0].Pairs != 4 || len(e.Pairs) != 8 {
+		t.Fatalf("%d of %d pairs", e.Results[0].Pairs, len(e.Pairs))
 	}
 	b, err := json.Marshal(e)
 	if err != nil {
@@ -196,7 +196,7 @@ func TestReadsComparisonStoredByAnOlderVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(slices.Concat(e.Answers, e.Details), slices.Concat(old.Answers, old.Details)); diff != "" {
+	if diff := cmp.Diff(slices.Concat(e.Results, e.SecondaryResults), slices.Concat(old.Results, old.SecondaryResults)); diff != "" {
 		t.Errorf("(-written +read):\n%s", diff)
 	}
 }

@@ -47,12 +47,12 @@ type metricFormat struct {
 	absolute bool // whether changes are in Unit instead of percent
 }
 
-func (a Answer) metricFormat() metricFormat { return metricFormat{a.Unit, a.Absolute} }
+func (a MetricResult) metricFormat() metricFormat { return metricFormat{a.Unit, a.Absolute} }
 
 // usesDifferences reports whether changes are differences and not ratios.
 func (f metricFormat) usesDifferences() bool { return f.absolute || f.Unit == Percent }
 
-// A Summary describes one target's values of a metric over the usable pairs of runs. [Answer.Change] is the change
+// A Summary describes one target's values of a metric over the usable pairs of runs. [MetricResult.Change] is the change
 // between the means of the two targets' summaries.
 type Summary struct {
 	Mean float64 `json:"mean"`   // geometric mean; arithmetic mean for error rates
@@ -172,12 +172,12 @@ const (
 )
 
 // isSignificant reports whether the confidence interval excludes 0.
-func (a Answer) isSignificant() bool {
+func (a MetricResult) isSignificant() bool {
 	return (a.Low != nil && *a.Low > 0) || (a.High != nil && *a.High < 0)
 }
 
 // direction returns regression or improvement, or "" without a significant change that can be trusted.
-func (a Answer) direction() string {
+func (a MetricResult) direction() string {
 	switch {
 	case !a.isSignificant() || a.InconclusiveReason != "":
 		return ""
@@ -187,14 +187,14 @@ func (a Answer) direction() string {
 	return regression
 }
 
-func (a Answer) formatChange() string {
+func (a MetricResult) formatChange() string {
 	if a.SummaryA == nil || a.SummaryB == nil {
 		return "-"
 	}
 	return a.metricFormat().formatSigned(a.metricFormat().printedChange(a.SummaryA.Mean, a.SummaryB.Mean))
 }
 
-func (a Answer) formatInterval() string {
+func (a MetricResult) formatInterval() string {
 	if a.Low == nil {
 		return "-"
 	}
@@ -202,7 +202,7 @@ func (a Answer) formatInterval() string {
 }
 
 // resultText returns the finding in a few words. margin is the equivalence margin in percent.
-func (a Answer) resultText(margin float64) string {
+func (a MetricResult) resultText(margin float64) string {
 	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
 	case Increased, Decreased:
@@ -219,7 +219,7 @@ func (a Answer) resultText(margin float64) string {
 }
 
 // whyInconclusive explains why the finding is inconclusive.
-func (a Answer) whyInconclusive() string {
+func (a MetricResult) whyInconclusive() string {
 	switch {
 	case a.InconclusiveReason != "":
 		return a.InconclusiveReason
@@ -236,7 +236,7 @@ func (a Answer) whyInconclusive() string {
 }
 
 // Text returns the result as a phrase. margin is the equivalence margin in percent.
-func (a Answer) Text(margin float64) string {
+func (a MetricResult) Text(margin float64) string {
 	if a.Low == nil || a.InconclusiveReason != "" {
 		return a.resultText(margin)
 	}
@@ -247,11 +247,11 @@ func (a Answer) Text(margin float64) string {
 // restoreSummaries computes the summaries of an experiment that was stored by a version of brownout that did not write
 // them.
 func (e *Experiment) restoreSummaries() {
-	for i := range len(e.Answers) + len(e.Details) {
+	for i := range len(e.Results) + len(e.SecondaryResults) {
 		out := e.resultAt(i)
-		q, err := metric.ParseGate(out.Question)
+		q, err := metric.ParseGate(out.MetricName)
 		if err != nil {
-			q.Query, err = metric.Parse(out.Question)
+			q.Query, err = metric.Parse(out.MetricName)
 		}
 		if err != nil || out.Unit != "" {
 			continue
@@ -275,10 +275,10 @@ func (e *Experiment) restoreSummaries() {
 	}
 }
 
-// resultAt returns the result for the metric at index i of [Arm.Measurements].
-func (e *Experiment) resultAt(i int) *Answer {
-	if i < len(e.Answers) {
-		return &e.Answers[i]
+// resultAt returns the result for the metric at index i of [TargetRun.Measurements].
+func (e *Experiment) resultAt(i int) *MetricResult {
+	if i < len(e.Results) {
+		return &e.Results[i]
 	}
-	return &e.Details[i-len(e.Answers)]
+	return &e.SecondaryResults[i-len(e.Results)]
 }

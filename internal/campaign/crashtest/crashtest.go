@@ -67,7 +67,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.Campaign = t.Campaign
 	t.Report.Seed = t.Seed
 	t.Report.Resume()
-	t.Report.NotChecked = t.NotChecked
+	t.Report.UncheckedNote = t.UncheckedNote
 	t.runsStarted = t.Report.Runs
 	t.assignedPoints = map[pointID]crashPoint{}
 	err := t.RunSearch(ctx, t, &t.Report.Findings, t.maxParallelRuns())

@@ -183,8 +183,8 @@ func TestParallelRunsShareTheCrashPoints(t *testing.T) {
 				three.Coverage)
 		}
 		m := fakeTestbed{jobs: 3, losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
-		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Found) != 1 || r.Found[0].Failed != 3 {
-			t.Errorf("%+v", r.Found)
+		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Violations) != 1 || r.Violations[0].Failed != 3 {
+			t.Errorf("%+v", r.Violations)
 		}
 	})
 }
@@ -278,11 +278,11 @@ func TestSavedScenarioHasOnlyTheFailedCrashPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
 		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
-		if len(r.Found) != 1 || r.Found[0].CrashPoint != "disk.torn after at write wal, in load" ||
-			r.Found[0].Failed != 3 {
-			t.Fatalf("%+v", r.Found)
+		if len(r.Violations) != 1 || r.Violations[0].CrashPoint != "disk.torn after at write wal, in load" ||
+			r.Violations[0].Failed != 3 {
+			t.Fatalf("%+v", r.Violations)
 		}
-		file, err := os.ReadFile(r.Found[0].File)
+		file, err := os.ReadFile(r.Violations[0].File)
 		if err != nil || bytes.Count(file, []byte("{at: ")) != 1 ||
 			!bytes.Contains(file, []byte(`op: write, file: "wal"`)) {
 			t.Errorf("%v:\n%s", err, file)

@@ -58,7 +58,7 @@ func (t *Tester) initialCrashSlots() []slot {
 	withoutTrigger := func(f hunt.Finding) bool {
 		return f.CrashPoint == atRecordingRun || f.CrashPoint == atUntriggeredPowerLoss
 	}
-	if slices.ContainsFunc(slices.Concat(t.Report.Found, t.Report.UnconfirmedOrPending()), withoutTrigger) {
+	if slices.ContainsFunc(slices.Concat(t.Report.Violations, t.Report.UnconfirmedOrPending()), withoutTrigger) {
 		if _, err := t.Testbed.Source(newBatch(t.Like, synced, t.Report.RecoveryTime).Case); err == nil {
 			return synced
 		}

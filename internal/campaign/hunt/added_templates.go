@@ -27,9 +27,9 @@ var extraTemplates = []faultTemplate{
 // extraPlansPerRun is the number of fault plans in each run that are generated from extraTemplates.
 const extraPlansPerRun = 2
 
-// UseAddedFaults enables the faults in extraTemplates, and records that in the hunt's report r. It does nothing if r
+// UseExtraFaults enables the faults in extraTemplates, and records that in the hunt's report r. It does nothing if r
 // belongs to a resumed hunt that began without those faults.
-func (d *Generator) UseAddedFaults(r *Report) {
+func (d *Generator) UseExtraFaults(r *Report) {
 	if r.Runs == 0 {
 		r.FaultSet = extraFaultSet
 	}

@@ -19,7 +19,7 @@ func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
 		{"resumed from a report without the added faults", Report{Runs: 1}, 0},
 	} {
 		d := NewGenerator(7, NumberedLayout(3), supportsAll)
-		d.UseAddedFaults(&tt.report)
+		d.UseExtraFaults(&tt.report)
 		got := d.Draw(1, plansPerRun, Coverage{})
 		if len(got) != len(want)+tt.added || (tt.report.FaultSet > 0) != (tt.added > 0) {
 			t.Errorf("%s: %d plans of fault set %d", tt.name, len(got), tt.report.FaultSet)

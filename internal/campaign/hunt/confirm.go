@@ -166,9 +166,9 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		st.Reproduced = true
 		return l.AddFailedRecovery(all, st, r.smallest, findingSeed)
 	}
-	name := fmt.Sprint("found-", len(all.Found)+1)
-	all.Found = append(all.Found, f.Finding)
-	r.finding = &all.Found[len(all.Found)-1]
+	name := fmt.Sprint("found-", len(all.Violations)+1)
+	all.Violations = append(all.Violations, f.Finding)
+	r.finding = &all.Violations[len(all.Violations)-1]
 	if err := r.writeScenario(name); err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Report.Campaign = h.Campaign
 	h.Report.Seed = h.Generator.Seed
 	h.Report.Resume()
-	h.Report.NotChecked = h.NotChecked
+	h.Report.UncheckedNote = h.UncheckedNote
 	h.Generator.FileOps = h.Report.FileOps
 	h.runsStarted = h.Report.Runs
 	h.firstRun = h.runsStarted
@@ -151,7 +151,7 @@ func (h *Hunter) newJob(s Session) *Job {
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	return fmt.Sprintf("%s, %d in progress; %d of %d combinations",
-		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.Uncovered), r.Cells), 0
+		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells), r.Cells), 0
 }
 
 // Dismiss implements [Search]. It does nothing, because a hunt has no crash points.

@@ -223,7 +223,7 @@ func TestViolationIsReproducedWhileTheSearchContinues(t *testing.T) {
 		h.ContinueAfterFinding, h.Jobs, h.ShrinkTimeout = true, 2, 0
 		began := time.Now()
 		r, err := h.Run(t.Context())
-		if paused := time.Since(began) - time.Duration(r.SearchTime); err != nil || len(r.Found) != 1 || paused > 0 {
+		if paused := time.Since(began) - time.Duration(r.SearchTime); err != nil || len(r.Violations) != 1 || paused > 0 {
 			t.Errorf("%v; paused for %v: %+v", err, paused, r.Findings)
 		}
 	})
@@ -241,8 +241,8 @@ func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
 		h.TimeLimit, h.ShrinkTimeout = time.Hour, 0
-		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.Unconfirmed) != maxDismissals+1 {
-			t.Errorf("%v: %d found, %d unconfirmed", err, len(r.Found), len(r.Unconfirmed))
+		if r, err := h.Run(t.Context()); err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != maxDismissals+1 {
+			t.Errorf("%v: %d found, %d unconfirmed", err, len(r.Violations), len(r.Unconfirmed))
 		}
 	})
 }

@@ -69,8 +69,8 @@ type Lab struct {
 	// plans of a search.
 	MaxClusters int
 
-	Files      []string // file names in the scenario that are relative paths even without a leading ./
-	NotChecked string   // note on the violations that the search cannot detect with its load; see [Findings.NotChecked]
+	Files         []string // file names in the scenario that are relative paths even without a leading ./
+	UncheckedNote string   // note on the violations that the search cannot detect with its load; see [Findings.UncheckedNote]
 
 	startedAt       time.Time
 	pausedAt        time.Time     // when the search paused to reproduce a failure; zero while it is not paused

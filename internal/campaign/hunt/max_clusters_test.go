@@ -39,8 +39,8 @@ func TestSearchRunsAtMostMaxClustersAtATime(t *testing.T) {
 		h.ShrinkTimeout = 0
 		h.MaxClusters = 2
 		report, err := h.Run(t.Context())
-		if err != nil || len(report.Found) == 0 || testbed.peak != h.MaxClusters {
-			t.Errorf("%d findings with %d clusters at a time, %v; want some with 2", len(report.Found),
+		if err != nil || len(report.Violations) == 0 || testbed.peak != h.MaxClusters {
+			t.Errorf("%d findings with %d clusters at a time, %v; want some with 2", len(report.Violations),
 				testbed.peak, err)
 		}
 	})

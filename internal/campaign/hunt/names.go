@@ -22,7 +22,7 @@ var (
 )
 
 // UseDNSFaults enables DNS faults and, if newAddresses is set, restarts that change a node's address. Call it before
-// [Generator.UseAddedFaults].
+// [Generator.UseExtraFaults].
 func (d *Generator) UseDNSFaults(newAddresses bool) {
 	d.dnsAndAddressTemplates = dnsTemplates
 	if newAddresses {

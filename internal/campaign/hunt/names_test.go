@@ -11,7 +11,7 @@ func TestDNSFaultPlansForceNameLookups(t *testing.T) {
 	for _, newAddresses := range []bool{false, true} {
 		d := NewGenerator(7, NumberedLayout(3), supportsAll)
 		d.UseDNSFaults(newAddresses)
-		d.UseAddedFaults(&Report{})
+		d.UseExtraFaults(&Report{})
 		drawn := map[string]bool{}
 		for run := range 100 {
 			for _, p := range d.Draw(run, plansPerRun, Coverage{}) {

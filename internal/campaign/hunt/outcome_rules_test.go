@@ -196,9 +196,9 @@ func TestClassifiesInconclusiveRuns(t *testing.T) {
 		{"nothing was observed", cleanInconclusiveResult(run.NothingObserved), false},
 		{"the load tool broke", cleanInconclusiveResult(run.ToolBroken), false},
 		{"the load tool broke after a stall", stalled(run.ToolBroken, false), true},
-		{"a stall", stalled(run.FaultNotSeen, false), true},
+		{"a stall", stalled(run.FaultHadNoEffect, false), true},
 		{"an HTTP load", overHTTP, true},
-		{"a stall under an HTTP load", stalled(run.FaultNotSeen, true), false},
+		{"a stall under an HTTP load", stalled(run.FaultHadNoEffect, true), false},
 		{"too little was observed", cleanInconclusiveResult(run.TooLittleData), true},
 		{"a stall of which too little was observed", stalled(run.TooLittleData, false), false},
 	} {

@@ -10,7 +10,7 @@ import (
 const second = int64(time.Second)
 
 // cleanResult is the result of a run whose history has no violation.
-var cleanResult = run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}}
+var cleanResult = run.Result{Verdict: run.Inconclusive, Reason: run.FaultHadNoEffect, Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}}
 
 func exitEvent(at int64, expected bool) run.Event {
 	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{Expected: expected})}

@@ -44,8 +44,8 @@ func TestFailureIsRetriedWithDefaultPowerLossModel(t *testing.T) {
 					var text strings.Builder
 					r.WriteText(&text)
 					needs := ""
-					if len(r.Found) > 0 && r.Found[0].Model != nil {
-						needs = r.Found[0].Model.RequiredModel
+					if len(r.Violations) > 0 && r.Violations[0].Model != nil {
+						needs = r.Violations[0].Model.RequiredModel
 					}
 					if err != nil || needs != tt.needs || !strings.Contains(text.String(), tt.text) {
 						t.Errorf("needs %q, %v; want %q and %q in:\n%s", needs, err, tt.needs, tt.text, &text)

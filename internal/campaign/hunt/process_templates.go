@@ -6,7 +6,7 @@ import (
 )
 
 // UseProcessFaults adds faults that target only the process with the given name on a replica. Call it after
-// [Generator.UseAddedFaults].
+// [Generator.UseExtraFaults].
 func (d *Generator) UseProcessFaults(name string) {
 	if strings.ContainsAny(name, "{}") { // Braces in the name would be parsed as a template placeholder.
 		return

@@ -32,15 +32,15 @@ type Report struct {
 	Findings
 	ClusterStates []StateCoverage `json:"moments"`
 	// Cells is the total number of coverage cells; see [Cell].
-	Cells     int    `json:"combinations"`
-	Uncovered []Cell `json:"never"` // coverage cells that were never run or whose cluster state was not reached
+	Cells          int    `json:"combinations"`
+	UncoveredCells []Cell `json:"never"` // coverage cells that were never run or whose cluster state was not reached
 
-	Covered []CellCount            `json:"covered,omitempty"`
-	Actions map[string]ActionCount `json:"actions,omitempty"` // action counts, by kind
+	CoveredCells []CellCount            `json:"covered,omitempty"`
+	Actions      map[string]ActionCount `json:"actions,omitempty"` // action counts, by kind
 
-	// Unverified maps each kind of fault that was injected but never verified to an example of the reason.
-	Unverified map[string]string `json:"unverified,omitempty"`
-	Verified   map[string]int    `json:"verified,omitempty"` // number of verified faults, by kind
+	// UnverifiedReasons maps each kind of fault that was injected but never verified to an example of the reason.
+	UnverifiedReasons map[string]string `json:"unverified,omitempty"`
+	VerifiedFaults    map[string]int    `json:"verified,omitempty"` // number of verified faults, by kind
 
 	Triggers TriggerCount `json:"triggers,omitzero"`
 	// number of plans by workload, not counting the scenario's own workload
@@ -48,21 +48,21 @@ type Report struct {
 	FileOps   []FileOp       `json:"file_ops,omitempty"`
 	Time      TimeSplit      `json:"time,omitzero"` // wall time breakdown, summed over all runs
 	// FaultSet is extraFaultSet if the hunt also uses the extra fault templates, and otherwise 0; see
-	// [Generator.UseAddedFaults].
+	// [Generator.UseExtraFaults].
 	FaultSet int `json:"fault_set,omitempty"`
 }
 
 // Findings are the runs of a search that did not pass.
 type Findings struct {
-	Found            []Finding         `json:"found"`
+	Violations       []Finding         `json:"found"`
 	FailedRecoveries []FailedRecovery  `json:"stuck"`
 	InconclusiveRuns []InconclusiveRun `json:"unjudged"`
 	StopReason       string            `json:"stopped,omitempty"` // why the search ended early, or which shards are missing
 
 	Pending     []Failure `json:"pending,omitempty"`     // failures that await reproduction
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
-	// NotChecked describes the violations that the search could not have detected with its load.
-	NotChecked string `json:"not_checked,omitempty"`
+	// UncheckedNote describes the violations that the search could not have detected with its load.
+	UncheckedNote string `json:"not_checked,omitempty"`
 
 	Started []StartedRun `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 }
@@ -76,15 +76,15 @@ type StartedRun struct {
 
 // HasRunsOrFailures reports whether a search has a run in progress or a failure, even if no run has ended.
 func (f Findings) HasRunsOrFailures() bool {
-	return len(f.Started)+len(f.Found)+len(f.UnconfirmedOrPending()) > 0
+	return len(f.Started)+len(f.Violations)+len(f.UnconfirmedOrPending()) > 0
 }
 
 // Resume prepares the findings for a search that starts or continues. It replaces nil lists with empty ones, which JSON
 // encodes as [].
 func (f *Findings) Resume() {
 	*f = Findings{
-		Found: append([]Finding{}, f.Found...), FailedRecoveries: append([]FailedRecovery{}, f.FailedRecoveries...),
-		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), NotChecked: f.NotChecked,
+		Violations: append([]Finding{}, f.Violations...), FailedRecoveries: append([]FailedRecovery{}, f.FailedRecoveries...),
+		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), UncheckedNote: f.UncheckedNote,
 		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started,
 	}
 }
@@ -104,7 +104,7 @@ func (f *Findings) hasKind(found Finding, c Case) bool {
 	// A finding that needs the strict power-loss model differs from a failure of the same kind under the default model.
 	strict := slices.ContainsFunc(c.Faults, Fault.UsesStrictModel)
 	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrictModel()) }
-	return slices.ContainsFunc(f.Found, same)
+	return slices.ContainsFunc(f.Violations, same)
 }
 
 // A Finding is a violation and the minimal plan that reproduces it.
@@ -164,7 +164,7 @@ func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Plans) }
 // VerdictOf returns the verdict of a search with the given numbers of runs and tested plans.
 func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	switch {
-	case len(f.Found) > 0:
+	case len(f.Violations) > 0:
 		return run.Violation
 	case len(f.FailedRecoveries) > 0:
 		return run.Fail
@@ -176,7 +176,7 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 
 // coverageSummary returns a short description of the coverage for progress messages.
 func (r Report) coverageSummary() string {
-	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.Uncovered), r.Cells)
+	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.UncoveredCells), r.Cells)
 	var missed []string
 	for _, m := range r.ClusterStates {
 		if m.Met == 0 {
@@ -222,7 +222,7 @@ func (r Report) WriteText(w io.Writer) {
 	if r.PlansWithEqualReplicas > 0 {
 		line("", "replicas were compared after %d of them", r.PlansWithEqualReplicas)
 	}
-	line("Coverage", "%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.Uncovered), r.Cells)
+	line("Coverage", "%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.UncoveredCells), r.Cells)
 	for _, m := range r.ClusterStates {
 		switch {
 		case m.Plans == 0:
@@ -245,15 +245,15 @@ func (r Report) WriteText(w io.Writer) {
 	for i, kind := range slices.Sorted(maps.Keys(r.Workloads)) {
 		line(HeadingForLine(i, "Workloads"), "%-17s %d of the plans", kind, r.Workloads[kind])
 	}
-	if len(r.Uncovered) <= maxListedCells {
-		for i, c := range r.Uncovered {
+	if len(r.UncoveredCells) <= maxListedCells {
+		for i, c := range r.UncoveredCells {
 			line(HeadingForLine(i, "Missed"), "%s, %s, %s", c.Family, c.Role, displayStateName(c.ClusterState))
 		}
 	} else if r.Runs > 0 {
-		line("Missed", "%d combinations, listed in %s", len(r.Uncovered), ReportFile)
+		line("Missed", "%d combinations, listed in %s", len(r.UncoveredCells), ReportFile)
 	}
-	for i, kind := range slices.Sorted(maps.Keys(r.Unverified)) {
-		line(HeadingForLine(i, "Scope"), "%s was never verified, and covers nothing: %s", kind, r.Unverified[kind])
+	for i, kind := range slices.Sorted(maps.Keys(r.UnverifiedReasons)) {
+		line(HeadingForLine(i, "Scope"), "%s was never verified, and covers nothing: %s", kind, r.UnverifiedReasons[kind])
 	}
 	r.Print(line, "plan")
 }
@@ -261,8 +261,8 @@ func (r Report) WriteText(w io.Writer) {
 // Print prints the findings. unit is the noun for the items that [Finding.Plans] counts, such as "plan" or "crash
 // point".
 func (f Findings) Print(line Printer, unit string) {
-	if f.NotChecked != "" {
-		line("Scope", "%s", f.NotChecked)
+	if f.UncheckedNote != "" {
+		line("Scope", "%s", f.UncheckedNote)
 	}
 	if f.StopReason != "" {
 		line("Incomplete", "%s", f.StopReason)
@@ -284,12 +284,12 @@ func (f Findings) Print(line Printer, unit string) {
 		}
 		line("", "%s; see %s", u.ShrinkSummary, u.Run)
 	}
-	if len(f.Found) == 0 && len(f.UnconfirmedOrPending()) > 0 {
+	if len(f.Violations) == 0 && len(f.UnconfirmedOrPending()) > 0 {
 		line("Found", "no violation that an ordinary run confirms")
-	} else if len(f.Found) == 0 {
+	} else if len(f.Violations) == 0 {
 		line("Found", "no violation")
 	}
-	for i, f := range f.Found {
+	for i, f := range f.Violations {
 		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
 		if f.CrashPoint != "" {
 			line("", "fault: %s", f.CrashPoint)

@@ -20,9 +20,9 @@ import (
 // A CellCount is the stored coverage of one combination of fault family, node role and cluster state.
 type CellCount struct {
 	Cell
-	Plans      int `json:"plans"`
-	Reached    int `json:"reached"`
-	Unverified int `json:"unverified,omitempty"` // number of plans whose main fault was not verified
+	Plans              int `json:"plans"`
+	PlansReachingState int `json:"reached"`
+	Unverified         int `json:"unverified,omitempty"` // number of plans whose main fault was not verified
 }
 
 // Read returns the report in a hunt's directory, with paths that are valid from the working directory.
@@ -125,10 +125,10 @@ func exists(path string) bool {
 // reached.
 func newTallyFromReport(r Report, cells []Cell) *CoverageTally {
 	t := NewCoverageTally()
-	if r.Covered == nil && r.Plans > 0 {
+	if r.CoveredCells == nil && r.Plans > 0 {
 		for _, c := range cells {
-			if !slices.Contains(r.Uncovered, c) {
-				r.Covered = append(r.Covered, CellCount{Cell: c, Plans: 1, Reached: 1})
+			if !slices.Contains(r.UncoveredCells, c) {
+				r.CoveredCells = append(r.CoveredCells, CellCount{Cell: c, Plans: 1, PlansReachingState: 1})
 			}
 		}
 	}
@@ -144,15 +144,15 @@ func (t *CoverageTally) addReport(r Report) {
 	for kind, plans := range r.Workloads {
 		t.Workloads[kind] += plans
 	}
-	for _, c := range r.Covered {
+	for _, c := range r.CoveredCells {
 		t.InjectedPlans[c.Cell] += c.Plans
-		t.PlansReachingState[c.Cell] += c.Reached
+		t.PlansReachingState[c.Cell] += c.PlansReachingState
 		t.UnverifiedPlans[c.Cell] += c.Unverified
 	}
-	for kind, n := range r.Verified {
+	for kind, n := range r.VerifiedFaults {
 		t.VerifiedFaults[kind] += n
 	}
-	maps.Copy(t.UnverifiedReasons, r.Unverified)
+	maps.Copy(t.UnverifiedReasons, r.UnverifiedReasons)
 	for _, m := range r.ClusterStates {
 		if i := slices.IndexFunc(t.ClusterStates,
 			func(o StateCoverage) bool { return o.ClusterState == m.ClusterState }); i >= 0 {
@@ -174,13 +174,13 @@ func (t *CoverageTally) writeTo(r *Report, cells []Cell) {
 	r.Actions = t.Actions
 	r.Triggers = t.Triggers
 	r.Workloads = t.Workloads
-	r.Verified = t.VerifiedFaults
-	r.Unverified = maps.Clone(t.UnverifiedReasons)
-	maps.DeleteFunc(r.Unverified, func(kind, _ string) bool { return t.VerifiedFaults[kind] > 0 })
-	r.ClusterStates, r.Cells, r.Uncovered, r.Covered = t.ClusterStates, len(cells), t.UncoveredCells(cells), nil
+	r.VerifiedFaults = t.VerifiedFaults
+	r.UnverifiedReasons = maps.Clone(t.UnverifiedReasons)
+	maps.DeleteFunc(r.UnverifiedReasons, func(kind, _ string) bool { return t.VerifiedFaults[kind] > 0 })
+	r.ClusterStates, r.Cells, r.UncoveredCells, r.CoveredCells = t.ClusterStates, len(cells), t.UncoveredCells(cells), nil
 	for _, c := range cells {
 		if t.InjectedPlans[c] > 0 {
-			r.Covered = append(r.Covered,
+			r.CoveredCells = append(r.CoveredCells,
 				CellCount{c, t.InjectedPlans[c], t.PlansReachingState[c], t.UnverifiedPlans[c]})
 		}
 	}
@@ -202,8 +202,8 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.Runs += r.Runs
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
 		parts = append(parts, r.Findings)
-		own := slices.Clone(r.Uncovered)
-		for _, c := range r.Covered {
+		own := slices.Clone(r.UncoveredCells)
+		for _, c := range r.CoveredCells {
 			own = append(own, c.Cell)
 		}
 		for _, c := range own {
@@ -234,8 +234,8 @@ func (f *Findings) MoveTo(dir string) {
 			}
 		}
 	}
-	for i := range f.Found {
-		move(&f.Found[i].Run, &f.Found[i].File)
+	for i := range f.Violations {
+		move(&f.Violations[i].Run, &f.Violations[i].File)
 	}
 	for i := range f.Pending {
 		move(&f.Pending[i].Run)
@@ -255,11 +255,11 @@ func (f *Findings) MoveTo(dir string) {
 func MergeFindings(parts []Findings, missing []string, dir string) (all Findings, err error) {
 	stopped := slices.Clone(missing)
 	for _, p := range parts {
-		all.Found = append(all.Found, p.Found...)
+		all.Violations = append(all.Violations, p.Violations...)
 		all.Unconfirmed = append(all.Unconfirmed, p.UnconfirmedOrPending()...)
 		all.FailedRecoveries = append(all.FailedRecoveries, p.FailedRecoveries...)
 		all.InconclusiveRuns = append(all.InconclusiveRuns, p.InconclusiveRuns...)
-		all.NotChecked = cmp.Or(all.NotChecked, p.NotChecked)
+		all.UncheckedNote = cmp.Or(all.UncheckedNote, p.UncheckedNote)
 		if p.StopReason != "" {
 			stopped = append(stopped, p.StopReason)
 		}
@@ -275,8 +275,8 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))
 		err = cmp.Or(err, run.WriteFile(*file, source))
 	}
-	for i := range all.Found {
-		copyAs(&all.Found[i].File, "found", i+1)
+	for i := range all.Violations {
+		copyAs(&all.Violations[i].File, "found", i+1)
 	}
 	for i := range all.Unconfirmed {
 		copyAs(&all.Unconfirmed[i].File, "unconfirmed", i+1)

@@ -31,7 +31,7 @@ func TestResumedSearchDoesNotReuseSeeds(t *testing.T) {
 				t.Fatal(err)
 			}
 			if old {
-				first.Campaign, first.Covered = shard.Identity{}, nil
+				first.Campaign, first.CoveredCells = shard.Identity{}, nil
 				h.Save(ReportFile, first, true)
 			}
 			h = newTestHunter(testbed, dir)
@@ -162,7 +162,7 @@ func TestResumedSearchReproducesPendingFailure(t *testing.T) {
 		}
 		h := newTestHunter(testbed, dir)
 		h.Report, _, _ = Read(dir)
-		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.UnconfirmedOrPending()) > 0 ||
+		if r, err := h.Run(t.Context()); err != nil || len(r.Violations) != 1 || len(r.UnconfirmedOrPending()) > 0 ||
 			r.Runs != 1 {
 			t.Errorf("%v after %d runs: %+v", err, r.Runs, r.Findings)
 		}

@@ -4,8 +4,8 @@ import "math"
 
 // HostUsage is one sample of the host's resource usage, covering the time since the previous sample.
 type HostUsage struct {
-	Idle, Busy  float64 // average numbers of idle and busy CPUs
-	MemoryShort bool
+	Idle, Busy    float64 // average numbers of idle and busy CPUs
+	IsLowOnMemory bool
 }
 
 const (
@@ -39,7 +39,7 @@ func (e *capacityEstimator) addSample(u HostUsage, running int) {
 	e.Idle += weight * (u.Idle - e.Idle)
 	e.Busy += weight * (u.Busy - e.Busy)
 	e.runs += weight * (float64(running) - e.runs)
-	e.MemoryShort = u.MemoryShort
+	e.IsLowOnMemory = u.IsLowOnMemory
 	e.busySum += u.Busy
 	e.runsSum += float64(running)
 	e.saturatedSamples++
@@ -63,5 +63,5 @@ func (e *capacityEstimator) shouldShedRun(runs int) bool {
 func (e *capacityEstimator) hasCapacityFor(runs int) bool {
 	cpusPerRun := min(e.busySum/max(e.runsSum, 1), maxCPUsPerRun)
 	busy := max(e.Busy+cpusPerRun*(float64(runs)-e.runs), cpusPerRun*float64(runs))
-	return !e.MemoryShort && busy < (1-minIdleShare)*(e.Idle+e.Busy)
+	return !e.IsLowOnMemory && busy < (1-minIdleShare)*(e.Idle+e.Busy)
 }

@@ -19,7 +19,7 @@ func TestCapacityEstimatorAllowsMoreRunsWhileCPUsAreIdle(t *testing.T) {
 		running := 1
 		for range 200 {
 			busy := min(2, tt.others+tt.each*float64(running))
-			r.addSample(HostUsage{Idle: 2 - busy, Busy: busy, MemoryShort: tt.memoryShort}, running)
+			r.addSample(HostUsage{Idle: 2 - busy, Busy: busy, IsLowOnMemory: tt.memoryShort}, running)
 			if r.hasCapacityFor(running + 1) {
 				running++
 			}

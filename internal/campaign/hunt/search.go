@@ -177,7 +177,7 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 
 // hasFinalFinding reports whether the search has a finding and, without [Options.ContinueAfterFinding], must end.
 func (l *Lab) hasFinalFinding(all *Findings) bool {
-	return !l.ContinueAfterFinding && len(all.Found) > 0
+	return !l.ContinueAfterFinding && len(all.Violations) > 0
 }
 
 // removeStarted removes a job from the report's list of runs in progress.

@@ -161,7 +161,7 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 	if err := cmp.Or(outcomes[0].Err, outcomes[1].Err); err != nil {
 		return out, err
 	}
-	for i, arm := range []*compare.Arm{&out.A, &out.B} {
+	for i, arm := range []*compare.TargetRun{&out.A, &out.B} {
 		arm.Dir = filepath.Base(outcomes[i].Dir)
 		arm.Verdict = outcomes[i].Result.Verdict
 		arm.Reason = outcomes[i].Result.Reason

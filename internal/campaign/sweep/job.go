@@ -351,7 +351,7 @@ func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
 // perTrialReasons are the reasons for an inconclusive verdict that may concern only some trials of a run. The run's
 // other trials stay valid.
 var perTrialReasons = []run.Reason{
-	run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultOverlappedNoOps,
+	run.HostBusy, run.FaultHadNoEffect, run.FaultUnmeasured, run.FaultOverlappedNoOps,
 	run.FaultNotHealed, run.FaultNotFired, run.BaselineUnstable, run.LoadNotSent,
 }
 

@@ -163,7 +163,7 @@ func (d *Design) reportedThreshold(l Limit, points []Point) Crossing {
 		c.Low = low
 		c.High = high
 		c.Dose = min(max(c.Dose, low), high)
-		c.Certain = l.isOutsideInterval(a) && l.isOutsideInterval(b)
+		c.WithinTestedRange = l.isOutsideInterval(a) && l.isOutsideInterval(b)
 	}
 	return c
 }

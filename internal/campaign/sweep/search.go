@@ -103,7 +103,7 @@ func (d *Design) settingsAroundThreshold(c Crossing, points []Point) (out []Sett
 		}
 	}
 	straight := c.bracket[1].Dose/c.bracket[0].Dose <= c.linearRange*reuseRatio
-	if straight && ((c.Certain && c.High/c.Low <= targetPrecision*targetPrecision) || spent >= 3*d.Sweep.Repeats.Most) {
+	if straight && ((c.WithinTestedRange && c.High/c.Low <= targetPrecision*targetPrecision) || spent >= 3*d.Sweep.Repeats.Most) {
 		return nil
 	}
 	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {

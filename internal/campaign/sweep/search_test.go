@@ -123,7 +123,7 @@ func TestThresholdIsFoundOnlyWhereTheMetricCrossesTheLimit(t *testing.T) {
 			func(ms float64) float64 { return 1 + 8*math.Exp(-math.Pow(math.Log(ms/10), 2)) },
 			"throughput(put) < 50% of baseline",
 			func(c Crossing) bool {
-				return c.Found && c.Certain && len(c.NonMonotonicValues) > 0 && c.NonMonotonicValues[0] > 20e6
+				return c.Found && c.WithinTestedRange && len(c.NonMonotonicValues) > 0 && c.NonMonotonicValues[0] > 20e6
 			},
 		},
 		{
@@ -177,8 +177,8 @@ func TestConfidenceIntervalIncludesNoiseOfRepeatedTrials(t *testing.T) {
 		}
 		return out
 	}
-	if c := FindThreshold(l, curve(0.6, 0.601, 0.599, 0.6, 0.601, 0.599)); !c.Certain || c.High/c.Low > 1.2 {
-		t.Errorf("without noise: %v to %v, sure: %v", c.Low, c.High, c.Certain)
+	if c := FindThreshold(l, curve(0.6, 0.601, 0.599, 0.6, 0.601, 0.599)); !c.WithinTestedRange || c.High/c.Low > 1.2 {
+		t.Errorf("without noise: %v to %v, sure: %v", c.Low, c.High, c.WithinTestedRange)
 	}
 	if c := FindThreshold(l, curve(0.6, 0.66, 0.6, 0.55, 0.6, 0.66)); c.High/c.Low < 1.5 || c.High > 10 {
 		t.Errorf("with 9 %% of noise: %v to %v; want a wide interval that ends by 10", c.Low, c.High)

@@ -18,7 +18,7 @@ type Crossing struct {
 	Low  float64 `json:"dose_low,omitempty"`
 	High float64 `json:"dose_high,omitempty"`
 	// whether the confidence interval lies within the range of the tested values
-	Certain bool `json:"sure,omitempty"`
+	WithinTestedRange bool `json:"sure,omitempty"`
 	// swept values beyond the threshold at which the condition does not hold
 	NonMonotonicValues []float64 `json:"turns_back,omitempty"`
 	Runs               int       `json:"runs"` // number of trials on the curve
@@ -99,7 +99,7 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	a, b := c.bracket[0], c.bracket[1]
 	c.isDiscontinuous = l.isJump(a.Mid, b.Mid)
 	if c.isDiscontinuous {
-		c.Dose, c.Low, c.High, c.Certain = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.isOutsideInterval(a) &&
+		c.Dose, c.Low, c.High, c.WithinTestedRange = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.isOutsideInterval(a) &&
 			l.isOutsideInterval(b)
 		return c
 	}
@@ -115,7 +115,7 @@ func (l Limit) findRisingThreshold(points []Point) Crossing {
 	}
 	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/minIntervalRatio),
 		minSweptValue), min(max(high, line.root()*minIntervalRatio), maxSweptValue)
-	c.Certain = low >= minSweptValue && high <= maxSweptValue
+	c.WithinTestedRange = low >= minSweptValue && high <= maxSweptValue
 	c.linearRange = line.linearRange()
 	return c
 }

@@ -22,7 +22,7 @@ func ReadExternalCPUUsage(events []run.Event) (out ExternalCPUUsage, err error) 
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, d.Parts...)
+		out = append(out, d.CPUIntervals...)
 	}
 	return out, nil
 }

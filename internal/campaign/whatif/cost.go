@@ -45,7 +45,7 @@ func (r *recordedRun) resourceCost(subject plan.Subject, timeSlices []*recordedS
 func (r *recordedRun) linkLatency(from, to string, timeSlices []*recordedSlice) (float64, bool) {
 	var all []float64
 	for _, s := range timeSlices {
-		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s.from, s.to) {
+		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkProbeLatency, to)}, s.from, s.to) {
 			// A sample holds the latency of a probe packet that was sent one tick earlier. Skip it if that may have
 			// been in the previous time slice.
 			if p.t-int64(p.v) >= s.from+int64(settleTime)/2 {
@@ -60,11 +60,11 @@ func (r *recordedRun) linkLatency(from, to string, timeSlices []*recordedSlice) 
 // tracepoints, which time the whole call. The fallback is slowfs, which does not see the time in which the kernel
 // flushes pages to it and wakes the caller.
 func (r *recordedRun) fsyncLatency(node string, timeSlices []*recordedSlice) (float64, bool) {
-	calls := seriesKey{node, run.KernelSource, run.KernelSyncs}
-	total := seriesKey{node, run.KernelSource, run.KernelSync}
+	calls := seriesKey{node, run.KernelSource, run.KernelFsyncCount}
+	total := seriesKey{node, run.KernelSource, run.KernelFsyncTime}
 	if all := r.series[calls]; len(all) == 0 || all[len(all)-1].v == 0 {
-		calls = seriesKey{node, run.DeviceSource, run.DeviceSyncs}
-		total = seriesKey{node, run.DeviceSource, run.DeviceSync}
+		calls = seriesKey{node, run.DeviceSource, run.DeviceFsyncCount}
+		total = seriesKey{node, run.DeviceSource, run.DeviceFsyncTime}
 	}
 	var all []float64
 	for _, s := range timeSlices {

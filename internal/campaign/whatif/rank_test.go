@@ -68,12 +68,12 @@ func (m latencyModel) simulateRun(t *testing.T, scenario string) fstest.MapFS {
 				counters["cpu "+node] += 1e6 * cost("cpu "+node)
 				links := map[string]float64{}
 				for _, to := range []string{"n1", "n2", "client"} {
-					links[run.MetricName(run.LinkTime, to)] = 1e6 * cost("network "+node+">"+to)
+					links[run.MetricName(run.LinkProbeLatency, to)] = 1e6 * cost("network "+node+">"+to)
 				}
 				for source, values := range map[string]map[string]float64{
 					run.LinkSource:   links,
 					run.CgroupSource: {run.CgroupCPU: counters["cpu "+node]},
-					run.DeviceSource: {run.DeviceSyncs: float64(id), run.DeviceSync: counters["disk "+node]},
+					run.DeviceSource: {run.DeviceFsyncCount: float64(id), run.DeviceFsyncTime: counters["disk "+node]},
 				} {
 					if id%5 == 0 {
 						write(&samples, run.Sample{T: at - 1e6, Node: node, Source: source, Values: values})
@@ -202,10 +202,10 @@ func TestFsyncLatencyPrefersKernelTracepoints(t *testing.T) {
 	for traced, want := range map[float64]float64{0: 200, 1: 300} {
 		counter := func(by float64) []seriesPoint { return []seriesPoint{{1e9, 0}, {2e9, by}} }
 		r := recordedRun{series: map[seriesKey][]seriesPoint{
-			{"n1", run.DeviceSource, run.DeviceSyncs}: counter(1),
-			{"n1", run.DeviceSource, run.DeviceSync}:  counter(200),
-			{"n1", run.KernelSource, run.KernelSyncs}: counter(traced),
-			{"n1", run.KernelSource, run.KernelSync}:  counter(300 * traced),
+			{"n1", run.DeviceSource, run.DeviceFsyncCount}: counter(1),
+			{"n1", run.DeviceSource, run.DeviceFsyncTime}:  counter(200),
+			{"n1", run.KernelSource, run.KernelFsyncCount}: counter(traced),
+			{"n1", run.KernelSource, run.KernelFsyncTime}:  counter(300 * traced),
 		}}
 		if got, ok := r.fsyncLatency("n1", []*recordedSlice{{from: 1e9, to: 2e9}}); !ok || got != want {
 			t.Errorf("%v traced calls: %v ns, want %v", traced, got, want)

@@ -95,13 +95,13 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 func (r *recordedRun) readTelemetry(fsys fs.FS) error {
 	r.series = map[seriesKey][]seriesPoint{}
 	names := []string{
-		run.KernelSyncs, run.KernelSync, run.DeviceSyncs, run.DeviceSync, run.CgroupCPU, run.CgroupThrottledTime,
+		run.KernelFsyncCount, run.KernelFsyncTime, run.DeviceFsyncCount, run.DeviceFsyncTime, run.CgroupCPU, run.CgroupThrottledTime,
 	}
 	for _, s := range r.plan.WhatIf.Resources {
 		// The clients' links reach every endpoint, so they yield the names of all link metrics.
 		if s.Node == selector.Client {
 			for _, l := range s.Links {
-				names = append(names, run.MetricName(run.LinkTime, l[1]))
+				names = append(names, run.MetricName(run.LinkProbeLatency, l[1]))
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 		if m.Origin == run.FromTestbed {
 			m.Doc += "†"
 		}
-		if m.Name != run.ReadingsFailed {
+		if m.Name != run.FailedSamples {
 			lists[m.Source][string(m.Kind)] += ListItem(m.Name, m.Doc)
 		}
 	}

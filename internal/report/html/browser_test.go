@@ -159,7 +159,7 @@ func addTelemetry(t *testing.T, files fstest.MapFS) {
 			}
 			sample(at, node, run.CgroupSource, map[string]float64{run.CgroupCPU: float64(at) / 4})
 			sample(at, node, run.DeviceSource,
-				map[string]float64{run.DeviceSyncs: float64(10 * i), run.DeviceSync: float64(10*i) * slow})
+				map[string]float64{run.DeviceFsyncCount: float64(10 * i), run.DeviceFsyncTime: float64(10*i) * slow})
 			sample(at, node, run.LinkSource, map[string]float64{"to_n9_ns": 2e5 + float64(i)})
 		}
 	}

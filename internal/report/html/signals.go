@@ -34,7 +34,7 @@ var healthSignals = []healthSignal{
 	{"cpu", "CPU usage", "100 % is one core", "share", run.CgroupSource, deriveRate, run.CgroupCPU, "", 0.02},
 	{
 		"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, deriveRate,
-		run.SchedWait,
+		run.SchedRunQueueWait,
 		"", 0.15,
 	},
 	{
@@ -45,7 +45,7 @@ var healthSignals = []healthSignal{
 	{
 		"fsync", "fsync latency", "mean duration of one fsync call, without queueing", "ns", run.DeviceSource,
 		deriveRatio,
-		run.DeviceSync, run.DeviceSyncs, 1e5,
+		run.DeviceFsyncTime, run.DeviceFsyncCount, 1e5,
 	},
 	{
 		"way", "Link latency", "one-way delay of probe packets on the slowest link", "ns", run.LinkSource, deriveMax,

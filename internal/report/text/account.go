@@ -20,7 +20,7 @@ func printLatencyBreakdown(b *printer, breakdowns []run.Account) {
 	}
 	source := "estimated from kernel data"
 	switch a.Source {
-	case run.FromStages:
+	case run.FromTraceRecords:
 		source = "from trace records and kernel data"
 	case run.FromSockets:
 		source = "measured in the kernel"

@@ -22,9 +22,9 @@ var adviceByReason = map[run.Reason]string{
 	run.NodesWereStalled:    "find out what stalled the nodes, and run it again without that",
 	run.LoadNotSent:         "use a lower rate (workload.load.rate)",
 	run.FaultNotFired:       "increase the fault's duration (for), or select a node instead of a role",
-	run.FaultNotSeen: "see the probe's measurement in the verdict; " +
+	run.FaultHadNoEffect: "see the probe's measurement in the verdict; " +
 		"brownout calibrate shows which faults this host can inject accurately",
-	run.ResourceNotSeen: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
+	run.ResourceUnverified: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
 		"or run it on a quieter host",
 	run.FileLimit: "raise the hard limit: ulimit -n 65536 in a root shell, or --ulimit nofile=65536 for a container",
 	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
@@ -34,8 +34,8 @@ var adviceByReason = map[run.Reason]string{
 	run.FaultOverlappedNoOps: "increase the fault's duration (for) or the load",
 	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +
 		"/, and reduce the load if the store was catching up",
-	run.FixNotSeen:       "apply the fix earlier, or keep the fault active for longer after it",
-	run.ActionNotSeen:    "give the action more time (for), and check that it changes something",
+	run.FixUnverified:    "apply the fix earlier, or keep the fault active for longer after it",
+	run.ActionUnverified: "give the action more time (for), and check that it changes something",
 	run.ActionRejected:   "see the store's message in the verdict; change the action or its time",
 	run.BaselineUnstable: "use a longer warmup and baseline",
 	run.Undecided:        "check it again with more time (--budget), or use more keys or less load",
@@ -96,7 +96,7 @@ func NextStepAdvice(r run.Result) string {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
 				"node logs in " + run.NodesDir + "/"
 		}
-		if c := r.Host.Cause; c != nil && c.Metric == run.OuterQuota &&
+		if c := r.Host.Cause; c != nil && c.Metric == run.BrownoutCPUQuota &&
 			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.BaselineUnstable) {
 			return "raise the CPU quota of the job or container, or limit it with a cpuset instead"
 		}

@@ -18,7 +18,7 @@ func adviseOnFault(r run.Result) string {
 		switch r.Reason {
 		case run.FaultNotFired:
 			return wasNeverTriggered(f) || (f.Remedy != "" && !WasInjected(f))
-		case run.FaultNotSeen:
+		case run.FaultHadNoEffect:
 			return f.Bit == run.EffectAbsent
 		case run.FaultUnmeasured:
 			return f.Bit != run.EffectVerified && f.Bit != run.EffectAbsent
@@ -59,7 +59,7 @@ func adviseOnFault(r run.Result) string {
 	case cause == run.CauseProbeStarved || hostWasBusy(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
 			"(brownout doctor shows the current noise)", f.ID)
-	case r.Reason != run.FaultNotSeen:
+	case r.Reason != run.FaultHadNoEffect:
 		return ""
 	case other != "":
 		return adviseSeparatingFaults(f, other)

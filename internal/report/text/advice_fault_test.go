@@ -53,7 +53,7 @@ func TestAdviceForUnverifiedFault(t *testing.T) {
 			ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}, Requested: tt.requested, Measured: tt.measured,
 			Bit: run.EffectAbsent, End: int64(8 * time.Second),
 		}
-		r := run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Host: run.Noise{StolenCPU: tt.stolen}}
+		r := run.Result{Verdict: run.Inconclusive, Reason: run.FaultHadNoEffect, Host: run.Noise{StolenCPU: tt.stolen}}
 		if tt.reason == run.FaultNotHealed {
 			r.Reason, f.Bit = tt.reason, run.EffectVerified
 		} else if run.CauseOf(tt.measured) == run.CauseTooShort {

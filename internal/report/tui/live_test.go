@@ -105,8 +105,8 @@ func feedNodeSamples(m *Model, i int, at time.Duration, fsyncNS float64) {
 		m.AddSample(run.Sample{T: int64(at) + 1, Node: name, Source: source, Values: values})
 	}
 	send(run.CgroupSource, map[string]float64{run.CgroupCPU: s * 3e8, run.CgroupMemory: 40 << 20, run.CgroupThrottledTime: 0, run.CgroupFrozen: 0})
-	send(run.SchedSource, map[string]float64{run.SchedWait: s * 1e7})
-	send(run.DeviceSource, map[string]float64{run.DeviceSyncs: s * 400, run.DeviceSync: fsyncNS})
+	send(run.SchedSource, map[string]float64{run.SchedRunQueueWait: s * 1e7})
+	send(run.DeviceSource, map[string]float64{run.DeviceFsyncCount: s * 400, run.DeviceFsyncTime: fsyncNS})
 	send(run.RuntimeSource, map[string]float64{"raft_applied_index": float64(int(s*200) - i), run.KVGCPause: s * 1e5})
 	to := map[string]float64{}
 	for j := range m.nodes {

@@ -93,7 +93,7 @@ var positionMetrics = []struct {
 	unit func(float64) string
 }{
 	{run.MetricName(run.KVRaftAppliedIndex, "raft"), func(v float64) string { return fmt.Sprintf("%.0f", v) }},
-	{run.RedisOffset, func(v float64) string { return fmt.Sprintf("%.0fKiB", v/1024) }},
+	{run.RedisReplicationOffset, func(v float64) string { return fmt.Sprintf("%.0fKiB", v/1024) }},
 	{run.ZKTransactions, func(v float64) string { return fmt.Sprintf("%.0f", v) }},
 }
 
@@ -113,10 +113,10 @@ func (n *node) addSample(s run.Sample) {
 			n.frozen = s.Values[run.CgroupFrozen] > 0
 		}
 	case run.SchedSource:
-		count(&n.runQueueWait, run.SchedWait)
+		count(&n.runQueueWait, run.SchedRunQueueWait)
 	case run.DeviceSource:
-		if v, ok := s.Values[run.DeviceSyncs]; ok {
-			n.fsyncs.add(s.T, v, s.Values[run.DeviceSync])
+		if v, ok := s.Values[run.DeviceFsyncCount]; ok {
+			n.fsyncs.add(s.T, v, s.Values[run.DeviceFsyncTime])
 		}
 	case run.TCPSource:
 		count(&n.retransmits, run.MetricName(run.TCPRetrans, "peer"))

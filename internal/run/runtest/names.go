@@ -19,7 +19,7 @@ var (
 // [run.Metrics] lists for that source. Target-specific metrics may be absent.
 func CheckMetricNames(t testing.TB, source string, values map[string]float64) {
 	t.Helper()
-	written := map[string]bool{run.ReadingsFailed: true} // the sampler writes this metric for every source
+	written := map[string]bool{run.FailedSamples: true} // the sampler writes this metric for every source
 	for name := range values {
 		if _, ok := run.LookupMetric(source, name); !ok {
 			t.Errorf("%s reports %q, which is not in run.Metrics", source, name)

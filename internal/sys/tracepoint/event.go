@@ -80,21 +80,21 @@ const (
 	InPoll
 	// InSleep is a wait for a timer.
 	InSleep
-	// InChild is a wait for a child process.
-	InChild
+	// InChildWait is a wait for a child process.
+	InChildWait
 	// InPipe is a read or write on a pipe, or on another descriptor that is neither a file nor a socket.
 	InPipe
 	InReceive // waiting to receive from a socket, or in accept or connect
 	// InSend is a wait to send on a socket.
 	InSend
-	// InFile is a wait for file I/O other than a sync.
-	InFile
+	// InFileIO is a wait for file I/O other than a sync.
+	InFileIO
 	// InSync is a wait in fsync or a similar call, or in a synchronous write.
 	InSync
-	// InMemory is a wait in a page fault or a memory stall.
-	InMemory
-	// InStop means that the thread is stopped by a signal or a tracer, or is frozen.
-	InStop
+	// InMemoryStall is a wait in a page fault or a memory stall.
+	InMemoryStall
+	// InStoppedState means that the thread is stopped by a signal or a tracer, or is frozen.
+	InStoppedState
 )
 
 // Flags is a bit set that adds details to an [Event].
@@ -102,7 +102,7 @@ type Flags uint16
 
 // Flags of events.
 const (
-	OverQuota           Flags = 1 << iota // in Preempted and Woken events: the thread's cgroup is throttled
+	CgroupThrottled     Flags = 1 << iota // in Preempted and Woken events: the thread's cgroup is throttled
 	WokenByTimer                          // in Woken events: a timer woke the thread
 	Accepted                              // the socket is the server's end of a connection
 	ArrivedBeforeAccept                   // in Received events: the data arrived while the connection was in the accept queue
@@ -120,9 +120,9 @@ type Protocol uint8
 
 // Protocols of the sockets that are traced.
 const (
-	OverTCP Protocol = iota + 1
-	OverUDP
-	OverUnix
+	ProtocolTCP Protocol = iota + 1
+	ProtocolUDP
+	ProtocolUnix
 )
 
 // Name returns a thread's name, or the start of a Unix socket's path. The result shares memory with e.

@@ -29,7 +29,7 @@ var scrapedSeries = map[string]metricMapping{
 	"etcd_disk_wal_fsync_duration_seconds_sum":        {run.LogFsyncTime, 1e9},
 	"etcd_disk_backend_commit_duration_seconds_count": {run.EtcdCommits, 1},
 	"etcd_disk_backend_commit_duration_seconds_sum":   {run.EtcdCommitTime, 1e9},
-	"etcd_disk_wal_write_bytes_total":                 {run.KVStoreBytes, 1},
+	"etcd_disk_wal_write_bytes_total":                 {run.KVLogBytesWritten, 1},
 	"etcd_server_proposals_pending":                   {run.EtcdProposalsPending, 1},
 	"etcd_server_proposals_failed_total":              {run.EtcdProposalsFailed, 1},
 	"etcd_server_leader_changes_seen_total":           {run.EtcdLeaderChanges, 1},
@@ -41,7 +41,7 @@ var scrapedSeries = map[string]metricMapping{
 	"go_goroutines":                                   {run.KVGoroutines, 1},
 	"go_memstats_heap_alloc_bytes":                    {run.KVHeap, 1},
 	"go_memstats_sys_bytes":                           {run.KVMemory, 1},
-	"go_memstats_alloc_bytes_total":                   {run.KVAllocated, 1},
+	"go_memstats_alloc_bytes_total":                   {run.KVTotalAllocBytes, 1},
 	"go_gc_duration_seconds_count":                    {run.KVGCCycles, 1},
 	"go_gc_duration_seconds_sum":                      {run.KVGCPause, 1e9},
 }

@@ -336,17 +336,17 @@ func (server *Server) adminClient(socket, requestKind string) *kvserver.Asker {
 func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 	v := map[string]float64{
 		run.KVClients: float64(m.Clients), run.KVCommands: float64(m.Commands), run.KVFailures: float64(m.Failures),
-		run.KVEntries: float64(m.Entries), run.KVEntryCommands: float64(m.EntryCommands),
-		run.KVQueued:     float64(m.Queued),
-		run.KVStoreBytes: float64(m.StoreBytes), run.KVReadsConfirmed: float64(m.ReadsConfirmed),
-		run.KVPeerFailed: float64(m.PeerFailed),
-		run.KVGoroutines: float64(m.Runtime.Goroutines), run.KVHeap: float64(m.Runtime.HeapBytes),
+		run.KVLogEntries: float64(m.Entries), run.KVEntryCommands: float64(m.EntryCommands),
+		run.KVQueuedWrites:    float64(m.Queued),
+		run.KVLogBytesWritten: float64(m.StoreBytes), run.KVReadsConfirmed: float64(m.ReadsConfirmed),
+		run.KVFailedPeerRequests: float64(m.PeerFailed),
+		run.KVGoroutines:         float64(m.Runtime.Goroutines), run.KVHeap: float64(m.Runtime.HeapBytes),
 		run.KVMemory:   float64(m.Runtime.TotalBytes),
 		run.KVGCCycles: float64(m.Runtime.GCCycles), run.KVGCCPU: float64(m.Runtime.GCCPUNS),
-		run.KVMutexWait: float64(m.Runtime.MutexWaitNS),
-		run.KVAllocated: float64(m.Runtime.AllocBytes), run.KVGCAssist: float64(m.Runtime.GCAssistNS),
-		run.KVGCPause:  float64(m.Runtime.GCPauses.SumNS),
-		run.KVRunnable: float64(m.Runtime.Runnable),
+		run.KVMutexWait:       float64(m.Runtime.MutexWaitNS),
+		run.KVTotalAllocBytes: float64(m.Runtime.AllocBytes), run.KVGCAssist: float64(m.Runtime.GCAssistNS),
+		run.KVGCPause:            float64(m.Runtime.GCPauses.SumNS),
+		run.KVRunnableGoroutines: float64(m.Runtime.Runnable),
 	}
 	v[run.LogFsyncs] = float64(m.Fsync.Count)
 	v[run.LogFsyncTime] = float64(m.Fsync.SumNS)
@@ -355,7 +355,7 @@ func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 	}
 	v[run.KVShedAbandoned] = float64(m.Defences.Abandoned)
 	v[run.KVShedOverdue] = float64(m.Defences.Overdue)
-	v[run.KVHandOvers] = float64(m.Defences.HandOvers)
+	v[run.KVLeaderHandovers] = float64(m.Defences.HandOvers)
 	v[run.KVStepDowns] = float64(m.Defences.StepDowns)
 	set := func(name, word string, x float64) { v[run.MetricName(name, word)] = x }
 	for pause, h := range map[string]kvserver.RuntimeH{
@@ -376,7 +376,7 @@ func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 		v[run.KVDownstreamFailed] = float64(d.Failed)
 		v[run.KVDownstreamRetried] = float64(d.Retried)
 		v[run.KVDownstreamDropped] = float64(d.Dropped)
-		v[run.KVDownstreamLate] = float64(d.Late)
+		v[run.KVDownstreamTimeouts] = float64(d.Late)
 		steps[run.KVStepDownstreamWait] = d.Wait
 	}
 	for step, l := range steps {
@@ -404,7 +404,7 @@ func addRaftMetrics(v map[string]float64, group string, stats map[string]string)
 	for name, stat := range map[string]string{
 		run.KVRaftCommitIndex: "commit_index", run.KVRaftAppliedIndex: "applied_index",
 		run.KVRaftLastLogIndex: "last_log_index",
-		run.KVRaftTerm:         "term", run.KVRaftPending: "fsm_pending", run.KVRaftLastContact: "last_contact",
+		run.KVRaftTerm:         "term", run.KVRaftPendingApplies: "fsm_pending", run.KVRaftLastContact: "last_contact",
 	} {
 		if x, err := strconv.ParseFloat(stats[stat], 64); err == nil {
 			v[run.MetricName(name, group)] = x

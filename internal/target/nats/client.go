@@ -64,7 +64,7 @@ func newCaller(to workload.Cluster) *caller {
 		conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints,
 		hasDurableConsumer: map[string]bool{},
 	}
-	c.directReads = to.Options[settingReads] == readsFromAnyReplica && !to.Final
+	c.directReads = to.Options[settingReads] == readsFromAnyReplica && !to.OutsideLoad
 	return c
 }
 

@@ -86,7 +86,7 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 	for _, e := range to.Endpoints {
 		c.nodeAddrs = append(c.nodeAddrs, e.Addr)
 	}
-	c.replicaReads = leader && to.Options[optReads] == readsFromReplica && !to.Final
+	c.replicaReads = leader && to.Options[optReads] == readsFromReplica && !to.OutsideLoad
 	if n := to.Options[optWait]; n != "" && n != "0" {
 		var err error
 		if c.waitTimeout, err = time.ParseDuration(to.Options[optWaitTimeout]); err != nil {

@@ -25,8 +25,8 @@ var infoMetrics = []infoMetric{
 	{"blocked_clients", run.RedisBlockedClients, 1},
 	{"connected_slaves", run.RedisReplicas, 1},
 	{"sync_full", run.RedisFullResyncs, 1},
-	{"aof_pending_bio_fsync", run.RedisFsyncWait, 1},
-	{"aof_delayed_fsync", run.RedisFsyncLate, 1},
+	{"aof_pending_bio_fsync", run.RedisPendingFsyncs, 1},
+	{"aof_delayed_fsync", run.RedisDelayedAOFWrites, 1},
 	{"aof_current_size", run.RedisAOFBytes, 1},
 	{"latest_fork_usec", run.RedisForkTime, 1e3},
 }
@@ -62,9 +62,9 @@ func parseInfoMetrics(info string) map[string]float64 {
 		offset = "slave_repl_offset"
 	}
 	if x, err := strconv.ParseFloat(fields[offset], 64); err == nil {
-		v[run.RedisOffset] = x
+		v[run.RedisReplicationOffset] = x
 	}
-	if behind, ok := maxReplicaLag(fields, v[run.RedisOffset]); ok {
+	if behind, ok := maxReplicaLag(fields, v[run.RedisReplicationOffset]); ok {
 		v[run.RedisReplicaLagBytes] = behind
 	}
 	return v

@@ -34,9 +34,9 @@ func TestInfoReplyIsParsedIntoMetrics(t *testing.T) {
 	want := map[string]float64{
 		run.KVClients: 3, run.KVCommands: 70, run.KVFailures: 4, run.RedisMemory: 1000, run.RedisBlockedClients: 1,
 		run.RedisReplicas: 2, run.RedisFullResyncs: 2,
-		run.RedisFsyncWait: 0, run.RedisFsyncLate: 2, run.RedisAOFBytes: 900, run.RedisForkTime: 250_000,
-		run.RedisOffset:          500,
-		run.RedisReplicaLagBytes: 20,
+		run.RedisPendingFsyncs: 0, run.RedisDelayedAOFWrites: 2, run.RedisAOFBytes: 900, run.RedisForkTime: 250_000,
+		run.RedisReplicationOffset: 500,
+		run.RedisReplicaLagBytes:   20,
 	}
 	got := parseInfoMetrics(infoReply)
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -47,7 +47,7 @@ func TestInfoReplyIsParsedIntoMetrics(t *testing.T) {
 			t.Errorf("%s is not in run.Metrics", name)
 		}
 	}
-	if v := parseInfoMetrics("role:slave\nslave_repl_offset:480\nmaster_repl_offset:470\n"); v[run.RedisOffset] != 480 || len(v) != 1 {
+	if v := parseInfoMetrics("role:slave\nslave_repl_offset:480\nmaster_repl_offset:470\n"); v[run.RedisReplicationOffset] != 480 || len(v) != 1 {
 		t.Errorf("a replica: %v", v)
 	}
 }

@@ -60,7 +60,7 @@ func newCaller(protocol string, to workload.Cluster) *caller {
 		leaderOnly:     cmp.Or(to.Routing, "leader") == "leader",
 		sessions:       map[string]*session{},
 	}
-	if to.Final { // Use repeatable read for the final reads: it takes no locks and returns only committed data.
+	if to.OutsideLoad { // Use repeatable read for the final reads: it takes no locks and returns only committed data.
 		c.isolationLevel = catalog.RepeatableRead
 	}
 	return c
@@ -89,7 +89,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	defer s.applyDeadline(ctx, deadline)()
 	role, err := s.queryRole()
 	if err == nil {
-		err = s.prepare(c.to.Final)
+		err = s.prepare(c.to.OutsideLoad)
 	}
 	if err != nil {
 		s.close()
@@ -111,7 +111,7 @@ func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 // Start implements [client.Starter]. It does a read, which creates the table if necessary. It returns only access
 // refusals and "too many connections"; later operations report any other error.
 func (c *caller) Start(ctx context.Context, addr string) error {
-	if c.to.Final {
+	if c.to.OutsideLoad {
 		return nil
 	}
 	a := c.Call(ctx, addr, time.Now().Add(startTimeout), history.Request{Kind: history.Get})

@@ -99,7 +99,7 @@ func (m *processMetrics) readLog(path string) error {
 func addServerMetrics(v map[string]float64, s server, mntrValues map[string]float64) {
 	if s.mode != "" {
 		v[run.KVClients] = max(0, s.connections-1) // Exclude the connection of this query.
-		v[run.ZKRequests] = s.outstandingRequests
+		v[run.ZKOutstandingRequests] = s.outstandingRequests
 		v[run.ZKReceived] = s.packetsReceived
 		v[run.ZKSent] = s.packetsSent
 		v[run.ZKZnodes] = s.znodeCount
@@ -134,11 +134,11 @@ func addGCMetrics(v map[string]float64, l *gcLog) {
 	}
 	v[run.KVGCPause] = float64(l.gcPauses.ns)
 	v[run.KVGCCycles] = float64(l.collections)
-	v[run.KVAllocated] = float64(l.allocatedBytes)
-	v[run.ZKHeapBefore] = float64(l.heapBytesBefore)
-	v[run.ZKHeapAfter] = float64(l.heapBytesAfter)
-	v[run.ZKStallCount] = float64(l.allocationStalls.count)
-	v[run.ZKStallTime] = float64(l.allocationStalls.ns)
+	v[run.KVTotalAllocBytes] = float64(l.allocatedBytes)
+	v[run.ZKHeapBeforeGC] = float64(l.heapBytesBefore)
+	v[run.ZKHeapAfterGC] = float64(l.heapBytesAfter)
+	v[run.ZKAllocStallCount] = float64(l.allocationStalls.count)
+	v[run.ZKAllocStallTime] = float64(l.allocationStalls.ns)
 	for _, kind := range []string{pauseYoung, pauseFull, pauseMark} {
 		s := l.pausesByKind[kind]
 		if s == nil {

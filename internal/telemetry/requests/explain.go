@@ -20,9 +20,9 @@ const (
 )
 
 // waitNames maps each kind of sleep to the name of its system call in samples.
-var waitNames = [tracepoint.InStop + 1]string{
+var waitNames = [tracepoint.InStoppedState + 1]string{
 	tracepoint.InFutex: "futex", tracepoint.InLock: "lock", tracepoint.InEpoll: "epoll", tracepoint.InPoll: "poll",
-	tracepoint.InSleep: "sleep", tracepoint.InChild: "child", tracepoint.InPipe: "pipe", tracepoint.InReceive: "socket",
+	tracepoint.InSleep: "sleep", tracepoint.InChildWait: "child", tracepoint.InPipe: "pipe", tracepoint.InReceive: "socket",
 }
 
 // splitIntoSteps divides the time of a request between from and to into steps of one state each. The result is valid
@@ -90,7 +90,7 @@ func (q *stateQuery) findState(r *request) {
 		holder = r.workIntervals[next].thread
 		own = q.currentSpanOf(holder)
 	}
-	busy := own.state == threadRunning || own.waitKind == tracepoint.InSleep || own.waitKind >= tracepoint.InFile
+	busy := own.state == threadRunning || own.waitKind == tracepoint.InSleep || own.waitKind >= tracepoint.InFileIO
 	c, following := q.findCalls(r)
 	switch {
 	case busy:
@@ -138,7 +138,7 @@ func (q *stateQuery) findCalls(r *request) (during, following *call) {
 		// A request that was answered before its call ended did not wait for the call. If the client gave up on the
 		// request instead, the request did wait.
 		awaited := (r.failed || end-minMessageGap <= r.finishTime()) &&
-			(c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
+			(c.end != 0 || c.socket.protocol != tracepoint.ProtocolUDP)
 		if c.parent == r && !c.lost && !c.socket.isStream() && awaited && q.isBefore(end) && end > latest {
 			during = c
 			latest = end
@@ -262,15 +262,15 @@ func (q *stateQuery) describeSpan(s *span) (run.RequestState, string) {
 		return run.StateRunnable, run.WhyThrottled
 	}
 	switch s.waitKind {
-	case tracepoint.InFile:
+	case tracepoint.InFileIO:
 		return run.StateDisk, ""
 	case tracepoint.InSync:
 		return run.StateDisk, run.WhySync
 	case tracepoint.InSend:
 		return run.StateUnsent, run.WhyWindow
-	case tracepoint.InMemory:
+	case tracepoint.InMemoryStall:
 		return run.StateBlocked, run.WhyMemory
-	case tracepoint.InStop:
+	case tracepoint.InStoppedState:
 		return run.StateBlocked, run.WhyStopped
 	}
 	if s.socket != nil {
@@ -285,14 +285,14 @@ func (q *stateQuery) describeSpan(s *span) (run.RequestState, string) {
 	if q.Syscall == "" {
 		q.Syscall = waitNames[s.waitKind]
 	}
-	if s.waker != nil && (q.WakerName == "" || s.waitKind == tracepoint.InChild) {
+	if s.waker != nil && (q.WakerName == "" || s.waitKind == tracepoint.InChildWait) {
 		q.WakerName = s.waker.name
 		q.PID = int(s.waker.pid)
 	}
 	switch s.waitKind {
 	case tracepoint.InSleep:
 		return run.StateBlocked, run.WhyTimer
-	case tracepoint.InChild:
+	case tracepoint.InChildWait:
 		return run.StateBlocked, run.WhyChild
 	}
 	return run.StateBlocked, causeNames[s.cause]

@@ -226,12 +226,12 @@ func (tracker *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.
 // identifySocket fills in a socket's addresses and peer from an event, and returns the socket. If a UDP socket has
 // switched to another peer, it returns a new socket that replaces the old one.
 func (tracker *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
-	if s.node != nil && e.LocalPort == s.key.local.Port() && (e.Protocol != tracepoint.OverUDP || e.RemotePort == 0) {
+	if s.node != nil && e.LocalPort == s.key.local.Port() && (e.Protocol != tracepoint.ProtocolUDP || e.RemotePort == 0) {
 		return s
 	}
 	s.node = tracker.nodes[e.Group]
 	s.protocol = e.Protocol
-	if e.Protocol == tracepoint.OverUnix {
+	if e.Protocol == tracepoint.ProtocolUnix {
 		s.port = "unix:" + string(e.Name())
 		s.peer.Addr = s.port
 		if s.accepted {
@@ -251,7 +251,7 @@ func (tracker *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
 	}
 	s.peer = run.Endpoint{Node: tracker.nodeNamesByAddr[remote.Addr()], Addr: remote.String()}
 	switch {
-	case e.Protocol == tracepoint.OverUDP:
+	case e.Protocol == tracepoint.ProtocolUDP:
 		s.peer.Addr = "udp:" + s.peer.Addr
 		return s
 	case s.accepted:

@@ -150,7 +150,7 @@ func (tracker *Tracker) sumRequests(end int64) (oldest int64) {
 		return true
 	})
 	for _, s := range tracker.sockets {
-		if s.accepted && s.protocol == tracepoint.OverTCP && !s.closed && s.unreadSince != 0 && s.reader != nil {
+		if s.accepted && s.protocol == tracepoint.ProtocolTCP && !s.closed && s.unreadSince != 0 && s.reader != nil {
 			unread := exchange{socket: s, start: s.unreadSince, countsInSamples: s.arrivedWhileTracing}
 			tracker.sumUnfinishedRequest(&request{exchange: unread, reader: s.reader, firstRead: never}, end)
 		}
@@ -169,7 +169,7 @@ func (r *request) replyMayContinue(now int64) bool {
 func (tracker *Tracker) sumUnfinishedRequest(r *request, end int64) {
 	// Closing a Unix socket causes no event, so a request on such a socket may be gone unless a thread is working on
 	// it.
-	gone := r.socket.protocol == tracepoint.OverUnix && r.awaitsReply() && r.reader.currentRequest != r
+	gone := r.socket.protocol == tracepoint.ProtocolUnix && r.awaitsReply() && r.reader.currentRequest != r
 	if r.countsInSamples && r.start < end && r.finishTime() > end && !gone {
 		r.socket.node.unfinished.add(r, end-r.start, tracker.splitIntoSteps(r, max(r.start, tracker.lastFlush), end))
 	}
@@ -276,7 +276,7 @@ func (tracker *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest 
 		Start: r.start - tracker.runZero, NS: r.finishTime() - r.start,
 	}
 	slow.Steps = mergeSteps(tracker.splitIntoSteps(r, r.start, r.finishTime()), slow.NS)
-	if s.protocol == tracepoint.OverTCP {
+	if s.protocol == tracepoint.ProtocolTCP {
 		slow.Caller.Addr = s.key.remote.String()
 	}
 	calls := slices.DeleteFunc(slices.Clone(r.calls), func(c *call) bool {

@@ -160,7 +160,7 @@ func (tracker *Tracker) handleThreadEvent(e *tracepoint.Event) {
 		t.setName(e.Name())
 	}
 	ready := threadRunnable
-	if e.Flags&tracepoint.OverQuota != 0 {
+	if e.Flags&tracepoint.CgroupThrottled != 0 {
 		ready = threadThrottled
 	}
 	switch e.Kind {
@@ -222,7 +222,7 @@ func (tracker *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
 	s := span{from: tracker.now, state: threadAsleep, waitKind: e.WaitKind, futex: uint32(e.Arg)}
 	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.waitKind != tracepoint.InEpoll {
 		// The sleep counts as a wait for the call's reply, unless the thread may be an event loop that uses poll.
-		if !t.isEventLoop || t.sharesRequests || c.socket.protocol == tracepoint.OverUDP {
+		if !t.isEventLoop || t.sharesRequests || c.socket.protocol == tracepoint.ProtocolUDP {
 			s.wakeup = wakeup{cause: wokenWithoutReply, socket: c.socket}
 		}
 	}

@@ -55,7 +55,7 @@ func (s *eventScript) addEvent(e tp.Event) *eventScript {
 		remote := netip.AddrFrom4([4]byte{10, 0, 0, byte(e.Socket)}).As16()
 		copy(e.Data[16:], remote[:])
 		e.RemotePort = 80
-		e.Protocol = tp.OverTCP
+		e.Protocol = tp.ProtocolTCP
 		if e.Socket < 10 {
 			e.Flags |= tp.Accepted
 		}
@@ -214,7 +214,7 @@ func FuzzTracker(f *testing.F) {
 		for ; len(b) >= 5; b = b[5:] {
 			e := tp.Event{
 				Kind: tp.Kind(1 + b[0]%uint8(tp.Resumed)), TID: uint32(1 + b[1]%3), Other: uint32(b[2] % 4),
-				WaitKind: tp.Wait(b[2]) % (tp.InStop + 1), Flags: tp.Flags(b[3]) &^ tp.Accepted,
+				WaitKind: tp.Wait(b[2]) % (tp.InStoppedState + 1), Flags: tp.Flags(b[3]) &^ tp.Accepted,
 				Arg: s.time - int64(b[3]),
 			}
 			if e.Kind >= tp.DataArrived && e.Kind <= tp.SocketTraceEnded {

@@ -101,7 +101,7 @@ func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err
 		}
 		return kept
 	})
-	for _, own := range []string{run.ScrapeUp, run.ScrapeFull} {
+	for _, own := range []string{run.ScrapeUp, run.ScrapeHasAllSeries} {
 		if x, ok := values[own]; ok {
 			values["exported_"+own] = x
 			delete(values, own)
@@ -132,7 +132,7 @@ func (r *Recorder) parseAll(text []byte) (map[string]float64, error) {
 	}
 	if r.lastValues == nil || common < len(r.lastValues) { // only a full sample shows that a series has disappeared
 		maps.Copy(sample, now)
-		sample[run.ScrapeFull] = 1
+		sample[run.ScrapeHasAllSeries] = 1
 	}
 	r.lastValues = now
 	return sample, nil

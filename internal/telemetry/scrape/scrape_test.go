@@ -46,7 +46,7 @@ func TestFirstScrapeRecordsAllSelectedSeries(t *testing.T) {
 		{Recorder{Keep: []string{"j*", "up"}}, values{`jobs_total{code="200",queue="a\"b"}`: 7, "exported_up": 0}},
 		{Recorder{Keep: []string{"x"}, Required: []string{"gc_seconds"}}, values{`gc_seconds{quantile="0.5"}`: 0.001}},
 	} {
-		tt.want[run.ScrapeUp], tt.want[run.ScrapeFull] = 1, 1
+		tt.want[run.ScrapeUp], tt.want[run.ScrapeHasAllSeries] = 1, 1
 		got, err := tt.recorder.Sample([]byte(sampleResponse))
 		if diff := cmp.Diff(tt.want, got); err != nil || diff != "" {
 			t.Errorf("keep %v: %v\n%s", tt.recorder.Keep, err, diff)
@@ -63,7 +63,7 @@ func TestUnchangedSeriesAreOmittedAndFilledInOnRead(t *testing.T) {
 		if text != "" {
 			sample, _ = r.Sample([]byte(text))
 		}
-		stored += len(sample) - int(sample[run.ScrapeFull]) - 1
+		stored += len(sample) - int(sample[run.ScrapeHasAllSeries]) - 1
 		line := run.Sample{T: int64(i), Node: "n1", Source: run.PrometheusSource, Values: sample}
 		if err := json.NewEncoder(&file).Encode(line); err != nil {
 			t.Fatal(err)

@@ -44,21 +44,21 @@ type Workload struct {
 	// Actors returns the clients that run concurrently with the scheduled operations; it may be nil.
 	Actors func(l plan.Load, seed uint64) []Actor
 
-	// Stream returns the request for operation number id. The generator chooses the kind, the key and the time. The
+	// BuildRequest returns the request for operation number id. The generator chooses the kind, the key and the time. The
 	// function must be pure, and the value that it writes must be unique to id, because retries and crash recovery call
 	// it too.
-	Stream func(id int64, kind history.Kind, key string) history.Request
-	// Compose is set only for a workload whose requests have several keys. It returns a function that builds the load's
-	// requests, and that is called once for each operation, in order. [Workload.Stream] then builds only probe
+	BuildRequest func(id int64, kind history.Kind, key string) history.Request
+	// NewMultiKeyBuilder is set only for a workload whose requests have several keys. It returns a function that builds the load's
+	// requests, and that is called once for each operation, in order. [Workload.BuildRequest] then builds only probe
 	// requests.
-	Compose func(l plan.Load, random *rand.Rand) func(ChosenOp) history.Request
-	// Retry returns a copy of a multi-key request that writes the values of operation id instead. It must be a pure
+	NewMultiKeyBuilder func(l plan.Load, random *rand.Rand) func(ChosenOp) history.Request
+	// RetryRequest returns a copy of a multi-key request that writes the values of operation id instead. It must be a pure
 	// function.
-	Retry func(req history.Request, id int64) history.Request
+	RetryRequest func(req history.Request, id int64) history.Request
 	// WrittenKeys returns the keys that a multi-key request writes, so that the final reads can include them.
 	WrittenKeys func(req history.Request) []string
-	// Final returns the request that reads a written key after all faults are healed; it may be nil.
-	Final func(key string) history.Request
+	// FinalRead returns the request that reads a written key after all faults are healed; it may be nil.
+	FinalRead func(key string) history.Request
 	// FirstWrite returns the test write that is sent before the timeline starts. It is used by workloads that have no
 	// final reads, and may be nil. Each attempt has a different id.
 	FirstWrite func(l plan.Load, id int64) history.Request
@@ -68,9 +68,9 @@ type Workload struct {
 	// MarkerWrite returns the marker: one more write after the final reads, which tells the Actors to stop reading when
 	// they receive it. try counts the attempts to write it. MarkerWrite may be nil.
 	MarkerWrite func(l plan.Load, try int) history.Request
-	// Exchange sends a sequence of operations that depend on each other, such as a write and its read. [Workload.Try]
+	// TryOperations sends a sequence of operations that depend on each other, such as a write and its read. [Workload.Try]
 	// calls it to test whether a store supports the workload. It may be nil.
-	Exchange func(l plan.Load, send SendFunc)
+	TryOperations func(l plan.Load, send SendFunc)
 	// NewOnlineChecker returns a checker that runs during the load; it may be nil.
 	NewOnlineChecker func() OnlineChecker
 }
@@ -155,5 +155,5 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 // returns a read request.
 func (w Workload) Write(key string) history.Request {
 	i := slices.IndexFunc(w.Ops, func(op string) bool { return !history.Kind(op).IsRead() })
-	return w.Stream(1, history.Kind(w.Ops[max(i, 0)]), key)
+	return w.BuildRequest(1, history.Kind(w.Ops[max(i, 0)]), key)
 }

@@ -47,7 +47,7 @@ func (s *simulation) Stage() catalog.Stage {
 	switch {
 	case s.now < 3*time.Second:
 		id := int64(len(s.writes) + 1)
-		s.Do(context.Background(), s.workload.Stream(id, s.workload.Write("k0").Kind, "k0"), 0)
+		s.Do(context.Background(), s.workload.BuildRequest(id, s.workload.Write("k0").Kind, "k0"), 0)
 	case s.stage != catalog.Draining && s.workload.MarkerWrite != nil:
 		op, _ := s.Send(context.Background(), s.workload.MarkerWrite(s.load, 0), 0)
 		op.Phase = history.Final

@@ -12,7 +12,7 @@ import (
 var httpWorkload = Workload{
 	Name: plan.HTTPKind,
 	Rate: 100,
-	Stream: func(id int64, kind history.Kind, key string) history.Request {
+	BuildRequest: func(id int64, kind history.Kind, key string) history.Request {
 		return history.Request{Kind: kind, Key: key, Value: "v" + strconv.FormatInt(id, 10)}
 	},
 }

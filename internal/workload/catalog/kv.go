@@ -14,9 +14,9 @@ var kvWorkload = Workload{
 	Ops:              []string{"get", "put", "cas", "append", "delete", string(Range)},
 	OptionalOps:      []string{string(Range)},
 	Mix:              []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
-	Stream:           keyValueRequest,
-	Exchange:         writeAndGet,
-	Final:            func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
+	BuildRequest:     keyValueRequest,
+	TryOperations:    writeAndGet,
+	FinalRead:        func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
 	NewOnlineChecker: func() OnlineChecker { return checker.NewOnline() },
 }
 

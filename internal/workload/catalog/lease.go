@@ -48,10 +48,10 @@ var leaseWorkload = Workload{
 		},
 		{Name: "abandon", Type: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
 	},
-	Stream:         func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
+	BuildRequest:   func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
 	FirstWrite:     acquireUnusedKey,
 	ReadFirstWrite: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
-	Exchange:       acquireAndRelease,
+	TryOperations:  acquireAndRelease,
 	Actors:         newLeaseActors,
 }
 

@@ -47,10 +47,10 @@ var queueWorkload = Workload{
 			Doc: "time after which the store delivers an unacknowledged message again",
 		},
 	},
-	Stream:     enqueueRequest,
-	FirstWrite: func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
-	Exchange:   enqueueAndDequeue,
-	Actors:     newQueueActors,
+	BuildRequest:  enqueueRequest,
+	FirstWrite:    func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
+	TryOperations: enqueueAndDequeue,
+	Actors:        newQueueActors,
 }
 
 func enqueueRequest(id int64, _ history.Kind, key string) history.Request {

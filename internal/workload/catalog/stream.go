@@ -31,10 +31,10 @@ var streamWorkload = Workload{
 		Name: "consumers", Type: Count, Default: "4", Max: 256,
 		Doc: "clients that each follow one stream from its start; they take the keys in turn",
 	}},
-	Stream:         publishRequest,
+	BuildRequest:   publishRequest,
 	FirstWrite:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },
 	ReadFirstWrite: consumeFromPublished,
-	Exchange:       publishAndConsume,
+	TryOperations:  publishAndConsume,
 	Actors:         newStreamActors,
 }
 

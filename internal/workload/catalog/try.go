@@ -19,10 +19,10 @@ const FirstKey = "k0"
 // has given up on one request, it sends no further requests and returns the zero reply.
 type SendFunc func(req history.Request, want string) history.Reply
 
-// Probe returns the nth test request, which is not recorded in the history. Unlike [Workload.Stream], it sets the
+// Probe returns the nth test request, which is not recorded in the history. Unlike [Workload.BuildRequest], it sets the
 // expected value of a compare-and-swap, so the request is ready to send.
 func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
-	req := w.Stream(firstProbeID+int64(n), kind, key)
+	req := w.BuildRequest(firstProbeID+int64(n), kind, key)
 	if kind == history.CAS {
 		req.Expect = "v0" // no operation writes this value
 	}
@@ -50,8 +50,8 @@ func (w Workload) Try(l plan.Load, send SendFunc) {
 		sent = append(sent, req.Kind)
 		return send(req, want)
 	}
-	if w.Exchange != nil {
-		w.Exchange(l, sendAndTrack)
+	if w.TryOperations != nil {
+		w.TryOperations(l, sendAndTrack)
 	}
 	for _, name := range l.Kinds() {
 		if kind := history.Kind(name); !slices.Contains(sent, kind) {

@@ -50,12 +50,12 @@ var txnWorkload = Workload{
 			Doc: "planned appends after which a key continues with a new list",
 		},
 	},
-	Stream:      singleStepProbe,
-	Compose:     newTxnSource,
-	Retry:       func(req history.Request, id int64) history.Request { return txnRequest(id, req.Key, StepsOf(req)) },
-	WrittenKeys: appendedLists,
-	Exchange:    appendAndRead,
-	Final:       readList,
+	BuildRequest:       singleStepProbe,
+	NewMultiKeyBuilder: newTxnSource,
+	RetryRequest:       func(req history.Request, id int64) history.Request { return txnRequest(id, req.Key, StepsOf(req)) },
+	WrittenKeys:        appendedLists,
+	TryOperations:      appendAndRead,
+	FinalRead:          readList,
 }
 
 // StepsOf decodes the steps of a transaction request that this package built.

@@ -54,11 +54,11 @@ var watchWorkload = Workload{
 			Doc: "interval of each watcher's progress requests; 0s for none",
 		},
 	},
-	Actors:      newWatchActors,
-	Stream:      watchRequest,
-	Final:       kvWorkload.Final,
-	Exchange:    putAndWatch,
-	MarkerWrite: watchMarker,
+	Actors:        newWatchActors,
+	BuildRequest:  watchRequest,
+	FinalRead:     kvWorkload.FinalRead,
+	TryOperations: putAndWatch,
+	MarkerWrite:   watchMarker,
 }
 
 // watcherSettingName returns the name of the setting that holds the number of watchers with a role.

@@ -63,13 +63,13 @@ type Options struct {
 	Command func(left time.Duration) Command
 }
 
-// A FailedError reports that the load tool failed to start: it never completed a request.
-type FailedError struct{ Why, Output string }
+// A StartupError reports that the load tool failed to start: it never completed a request.
+type StartupError struct{ Why, Output string }
 
-func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
+func (e *StartupError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
 
 // Excerpt returns the end of the tool's output, which the error message quotes.
-func (e *FailedError) Excerpt() run.Excerpt {
+func (e *StartupError) Excerpt() run.Excerpt {
 	return run.Excerpt{Source: run.ExcerptFromOutput, Tail: e.Output}
 }
 
@@ -112,7 +112,7 @@ type Load struct {
 }
 
 // Start starts the tool and returns once the tool completes requests, so that its start-up is not part of the timeline.
-// If the tool never completes a request, the error is a [*FailedError]. The caller must call [Load.Finish] unless the
+// If the tool never completes a request, the error is a [*StartupError]. The caller must call [Load.Finish] unless the
 // returned load is nil.
 func Start(ctx context.Context, o Options) (*Load, error) {
 	l := &Load{Options: o, createdAt: time.Now(), ready: make(chan struct{}), done: make(chan struct{})}
@@ -209,7 +209,7 @@ func (l *Load) supervise(ctx context.Context) {
 		p.stop(stopGracePeriod)
 		l.lines.flush()
 	}
-	if e, ok := errors.AsType[*FailedError](err); ok {
+	if e, ok := errors.AsType[*StartupError](err); ok {
 		e.Output = l.tail.String()
 	}
 	l.failure = err
@@ -224,7 +224,7 @@ func (l *Load) isFinished(now time.Duration) bool {
 // readCapturedPackets passes the packets that were captured since the last call to the link tracker. If the tool prints
 // a line for each request, the capture is not needed, and is stopped instead.
 func (l *Load) readCapturedPackets() error {
-	if l.source == run.FromRequests {
+	if l.source == run.FromRequestLines {
 		l.stopCapture()
 		return nil
 	}
@@ -298,7 +298,7 @@ func (l *Load) startupError(why string) error {
 	if l.lastError != "" {
 		why += " (last error: " + l.lastError + ")"
 	}
-	return &FailedError{Why: why}
+	return &StartupError{Why: why}
 }
 
 // markWorking records that the current process completes requests. If the previous process exited cleanly, it also

@@ -121,7 +121,7 @@ func (rr *requestRecorder) addLine(p *outputParser, text []byte, at time.Duratio
 	interval := p.parseLine(text, at, time.Now(), func(r request) {
 		switch {
 		case !r.fromSummary:
-			rr.add(run.FromRequests, r)
+			rr.add(run.FromRequestLines, r)
 		case final:
 		case !r.noLatency:
 			rr.add(run.FromIntervals, r)

@@ -123,7 +123,7 @@ func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 		default:
 			text += " holds at no tested value"
 		}
-		if z.Found && !z.Certain {
+		if z.Found && !z.WithinTestedRange {
 			text += ", uncertain: the metric is too noisy near the threshold"
 		}
 		if len(z.NonMonotonicValues) > 0 {
