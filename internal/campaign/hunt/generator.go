@@ -58,7 +58,7 @@ type Generator struct {
 	replicas               []string // names of the nodes in the first replica set, to which roles refer
 	otherGroups            []otherGroup
 	templates              []faultTemplate
-	extraTemplates         []faultTemplate // templates that UseAddedFaults and UseProcessFaults have enabled
+	extraTemplates         []faultTemplate // templates that UseExtraFaults and UseProcessFaults have enabled
 	dnsAndAddressTemplates []faultTemplate // DNS and address templates that UseDNSFaults has enabled
 	roles                  []string        // the roles that can be targeted; the last one is roleAll
 	clusterStates          []clusterState
