@@ -43,7 +43,8 @@ func newCheckBudget(ctx context.Context, opt Options) *checkBudget {
 	return l
 }
 
-// withClock returns a budget that shares cb's limits, for a key whose times have been converted to the ticks of clock c.
+// withClock returns a budget that shares cb's limits, for a key whose times have been converted to the ticks of clock
+// c.
 func (cb *checkBudget) withClock(c *fineClock) *checkBudget {
 	same := *cb
 	same.clock = c

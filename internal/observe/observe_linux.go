@@ -81,8 +81,9 @@ func sampleWithThreads(
 		defer files.Close()
 		n := telemetry.Node{
 			Name: s.Name, Pids: s.pidLister(files), NetNS: s.NetNS, Peers: peers,
-			TargetMetrics: s.Metrics, Disk: s.Disk, DeriveFsyncMetrics: s.DeriveFsyncMetrics, SampleInterval: sampler.Interval,
-			Tracepoints: telemetry.TracepointGroup{Threads: threads, Group: i},
+			TargetMetrics: s.Metrics, Disk: s.Disk, DeriveFsyncMetrics: s.DeriveFsyncMetrics,
+			SampleInterval: sampler.Interval,
+			Tracepoints:    telemetry.TracepointGroup{Threads: threads, Group: i},
 		}
 		if n.Pids == nil {
 			continue // the node has no processes, and is only an endpoint of link probes

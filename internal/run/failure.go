@@ -4,7 +4,7 @@ package run
 type FailureData struct {
 	// The embedded interval is the period in which brownout waited for the store. It is zero if Stage is [StageStart],
 	// because the run's clock has not started at that stage.
-	TimeRange
+	Span
 	Stage Stage        `json:"stage"`
 	Nodes []FailedNode `json:"nodes,omitempty"`
 	// RequestError is the error of the request that the store did not serve, for [StageReads] and [StageWrites].

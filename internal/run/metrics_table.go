@@ -52,7 +52,10 @@ var Metrics = []Metric{
 	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "total CPU time, idle time included"},
 	{HostSource, HostIOWait, Nanoseconds, Counter, FromHost, "iowait: idle CPU time while tasks waited for disk I/O"},
 	{HostSource, HostSteal, Nanoseconds, Counter, FromHost, "CPU steal: time that the hypervisor gave to other guests"},
-	{HostSource, HostQuotaThrottledTime, Nanoseconds, Counter, FromHost, "throttled time, if a CPU quota applies to brownout"},
+	{
+		HostSource, HostQuotaThrottledTime, Nanoseconds, Counter, FromHost,
+		"throttled time, if a CPU quota applies to brownout",
+	},
 	{HostSource, HostCPUs, Count, Gauge, FromHost, "online CPUs"},
 	{HostSource, HostRunnableTasks, Count, Gauge, FromHost, "running or runnable tasks"},
 	{HostSource, HostBlockedTasks, Count, Gauge, FromHost, "tasks blocked on disk I/O"},
@@ -77,8 +80,11 @@ var Metrics = []Metric{
 		HostSource, MemoryPressureFull, Nanoseconds, Counter, FromHost,
 		"memory pressure (PSI full): time in which all tasks waited for memory",
 	},
-	{HostSource, HostFsyncLatency, Nanoseconds, Gauge, FromProbe, "highest fsync latency since the last sample, of a small " +
-		"file on the run directory's device; an unfinished fsync counts with its time so far"},
+	{
+		HostSource, HostFsyncLatency, Nanoseconds, Gauge, FromProbe,
+		"highest fsync latency since the last sample, of a small " +
+			"file on the run directory's device; an unfinished fsync counts with its time so far",
+	},
 	{HostSource, HostTimerDelay, Nanoseconds, Gauge, FromProbe, "highest timer wake-up delay of brownout since the " +
 		"last sample; the host adds this to every timeout and CPU wait"},
 	{
@@ -95,7 +101,10 @@ var Metrics = []Metric{
 	{CgroupSource, CgroupCPUUser, Nanoseconds, Counter, FromNode, "user CPU time, as estimated by the kernel"},
 	{CgroupSource, CgroupCPUSystem, Nanoseconds, Counter, FromNode, "system CPU time, as estimated by the kernel"},
 	{CgroupSource, CgroupQuotaPeriods, Count, Counter, FromNode, "CPU quota periods in which the node ran"},
-	{CgroupSource, CgroupThrottledPeriods, Count, Counter, FromNode, "CPU quota periods in which the node was throttled"},
+	{
+		CgroupSource, CgroupThrottledPeriods, Count, Counter, FromNode,
+		"CPU quota periods in which the node was throttled",
+	},
 	{CgroupSource, CgroupThrottledTime, Nanoseconds, Counter, FromNode, "throttled time, summed over CPUs"},
 	{CgroupSource, CgroupMemory, Bytes, Gauge, FromNode, "memory in use, page cache included"},
 	{CgroupSource, CgroupOOMKills, Count, Counter, FromNode, "processes killed by the OOM killer"},
@@ -202,7 +211,10 @@ var Metrics = []Metric{
 		ReplicationSource, ReplicationPosition, Count, Gauge, FromTarget,
 		"applied log entries, summed over shards; Redis: bytes. Missing while the node does not respond",
 	},
-	{ReplicationSource, ReplicationLeaderPosition, Count, Gauge, FromTarget, "the leader's `position` at the same time"},
+	{
+		ReplicationSource, ReplicationLeaderPosition, Count, Gauge, FromTarget,
+		"the leader's `position` at the same time",
+	},
 	{
 		ReplicationSource, ReplicationLag, Count, Gauge, FromTarget,
 		"replication lag: `leader_position` minus the node's last known `position`, at least 0",
@@ -314,7 +326,10 @@ var Metrics = []Metric{
 
 	{RuntimeSource, RedisMemory, Bytes, Gauge, FromTarget, "Redis: allocated memory"},
 	{RuntimeSource, RedisBlockedClients, Count, Gauge, FromTarget, "Redis: blocked clients, for example in WAIT"},
-	{RuntimeSource, RedisReplicationOffset, Bytes, Counter, FromTarget, "Redis: replication offset; a failover may reset it"},
+	{
+		RuntimeSource, RedisReplicationOffset, Bytes, Counter, FromTarget,
+		"Redis: replication offset; a failover may reset it",
+	},
 	{RuntimeSource, RedisReplicas, Count, Gauge, FromTarget, "Redis: connected replicas"},
 	{
 		RuntimeSource, RedisReplicaLagBytes, Bytes, Gauge, FromTarget,

@@ -4,12 +4,6 @@ package run
 // it use the same structs, so a missing number is an error and is never read as 0; see [Unpack]. The JSON names are
 // those in events.jsonl. Optional fields are tagged omitempty or omitzero.
 
-// A TimeRange is a time interval, in ns on the run's clock. It usually describes a stall.
-type TimeRange struct {
-	Start int64 `json:"start_ns"`
-	End   int64 `json:"end_ns"`
-}
-
 // LoadStartData is the data of a [LoadStarted] event.
 type LoadStartData struct {
 	RatePerS        float64 `json:"rate_per_s"` // offered rate; 0 for a closed-loop load
@@ -141,7 +135,7 @@ type LoadData struct {
 	// SpoolBytes is the size of [SpoolFile], the compact form of the history.
 	SpoolBytes int64 `json:"spool_bytes"`
 	// Stalls lists the stalls of the load generator itself, in time order. It is nil if stalls were not recorded.
-	Stalls []TimeRange `json:"still,omitzero"`
+	Stalls []Span `json:"still,omitzero"`
 	// MinStallNS is the minimum length of a stall that [LoadData.Stalls] records. It is 0 in older runs, which recorded
 	// only long stalls, and recorded the scheduling delay only for the whole run.
 	MinStallNS int64 `json:"still_least_ns,omitempty"`
@@ -173,12 +167,12 @@ type HostData struct {
 	// CPUIntervals splits the phase's CPU use into short intervals. It is nil in older runs.
 	CPUIntervals []HostCPUInterval `json:"parts,omitempty"`
 	// DiskStalls lists the intervals in which an fsync took far longer than usual. It is nil in older runs.
-	DiskStalls []TimeRange `json:"disk_still,omitempty"`
+	DiskStalls []Span `json:"disk_still,omitempty"`
 }
 
 // A HostCPUInterval is the host's CPU use in a short interval of a phase.
 type HostCPUInterval struct {
-	TimeRange
+	Span
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
@@ -208,14 +202,14 @@ type WireData struct {
 	CPU   int64 `json:"cpu_ns"`
 	Links any   `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
 	// Stalls lists the periods in which the link emulator did not deliver packets that were due.
-	Stalls []TimeRange `json:"still,omitempty"`
+	Stalls []Span `json:"still,omitempty"`
 	// MinStallNS is the minimum length of a recorded stall. It is 0 in older runs, which recorded no stalls.
 	MinStallNS int64 `json:"still_least_ns,omitempty"`
 }
 
 // StallData is the data of a [NodeStalled] event: the interval and the kind of a stall.
 type StallData struct {
-	TimeRange
+	Span
 	Kind StallKind `json:"how"`
 }
 

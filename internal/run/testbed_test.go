@@ -12,7 +12,7 @@ import (
 
 func TestPackAndUnpackRoundTripEventData(t *testing.T) {
 	foreign := 0.0
-	want := HostData{ForeignCPU: &foreign, CPUIntervals: []HostCPUInterval{{TimeRange: TimeRange{1, 2}, StolenCPU: 0.5}}}
+	want := HostData{ForeignCPU: &foreign, CPUIntervals: []HostCPUInterval{{Span: Span{Start: 1, End: 2}, StolenCPU: 0.5}}}
 	got, err := Unpack[HostData](Event{Type: HostNoise, Data: Pack(want)})
 	if d := cmp.Diff(want, got); d != "" || err != nil {
 		t.Errorf("Unpack: %v (-want +got)\n%s", err, d)
@@ -20,7 +20,7 @@ func TestPackAndUnpackRoundTripEventData(t *testing.T) {
 	if got.StolenCPU != nil {
 		t.Error("a share that was not measured is there")
 	}
-	load := Pack(LoadData{Lateness: Lateness{P99: 7}, Stalls: []TimeRange{{3, 4}}})
+	load := Pack(LoadData{Lateness: Lateness{P99: 7}, Stalls: []Span{{Start: 3, End: 4}}})
 	// Stored runs contain these keys, so the keys must not change.
 	for _, key := range []string{"offered", "lateness_p99_ns", "still", "max_in_flight", "spool_bytes"} {
 		if _, ok := load[key]; !ok {

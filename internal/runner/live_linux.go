@@ -27,8 +27,8 @@ func RequireRoot(what string) error {
 	}
 }
 
-// maxSearchRunDuration caps the run duration that the disk space check assumes for a run with [Options.MinimalTelemetry].
-// Such a run is part of a search for bugs, and skips most of its timeline.
+// maxSearchRunDuration caps the run duration that the disk space check assumes for a run with
+// [Options.MinimalTelemetry]. Such a run is part of a search for bugs, and skips most of its timeline.
 const maxSearchRunDuration = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.

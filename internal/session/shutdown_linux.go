@@ -180,7 +180,7 @@ func (s *session) reportLinkEmulatorStats(ctx context.Context) {
 	}
 	for _, w := range st.Still {
 		d.Stalls = append(d.Stalls,
-			run.TimeRange{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
+			run.Span{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
 	}
 	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
 }

@@ -168,10 +168,10 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.HostMonitor, p 
 		longest := int64(disk.Longest)
 		d.FsyncMax = &longest
 		d.DiskStalled = &disk.Share
-		d.DiskStalls = []run.TimeRange{}
+		d.DiskStalls = []run.Span{}
 		for _, w := range disk.Fsyncs {
 			began := s.clock.Now() - time.Since(w.Start)
-			d.DiskStalls = append(d.DiskStalls, run.TimeRange{Start: int64(began), End: int64(began + w.Duration)})
+			d.DiskStalls = append(d.DiskStalls, run.Span{Start: int64(began), End: int64(began + w.Duration)})
 		}
 	}
 	s.emitHostNoise(p.Name, d)

@@ -120,9 +120,9 @@ func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*s
 	return nil
 }
 
-// findOperationsThatStoppedWorking finds the kinds of operation that have stopped working: they succeeded earlier in the run, but
-// their last attempt did not. It maps each kind to the key of its last successful operation. spool is the path of the
-// load's operation log.
+// findOperationsThatStoppedWorking finds the kinds of operation that have stopped working: they succeeded earlier in
+// the run, but their last attempt did not. It maps each kind to the key of its last successful operation. spool is the
+// path of the load's operation log.
 func findOperationsThatStoppedWorking(spool string) (map[history.Kind]string, error) {
 	f, err := os.Open(spool)
 	if err != nil {

@@ -213,7 +213,7 @@ func (h *HostMonitor) MeasureIntervals(
 			n := now.noiseSince(last)
 			quota, _ := mostThrottledQuota(last.quotas, now.quotas)
 			parts = append(parts, run.HostCPUInterval{
-				TimeRange: run.TimeRange{
+				Span: run.Span{
 					Start: int64(c.Now() - time.Since(last.at)),
 					End:   int64(c.Now() - time.Since(now.at)),
 				},

@@ -58,7 +58,10 @@ func NewLinkProber(endpoints []LinkEndpoint) (l *LinkProber, err error) {
 	var names []linkMetricNames
 	for _, b := range endpoints {
 		name := func(metric string) string { return run.MetricName(metric, b.Name) }
-		names = append(names, linkMetricNames{name(run.LinkProbesSent), name(run.LinkProbesArrived), name(run.LinkProbeLatency)})
+		names = append(names, linkMetricNames{
+			name(run.LinkProbesSent), name(run.LinkProbesArrived),
+			name(run.LinkProbeLatency),
+		})
 	}
 	for i, b := range endpoints {
 		s, err := stamp.Open(b.NetNS, b.Addr, linkBufferSize)

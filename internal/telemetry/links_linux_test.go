@@ -50,7 +50,8 @@ func TestLinkDelayIsMeasuredBetweenEveryPairOfEndpoints(t *testing.T) {
 				continue
 			}
 			took, ok := v[run.MetricName(run.LinkProbeLatency, other.Name)]
-			if !ok || took <= 0 || took > float64(time.Second) || v[run.MetricName(run.LinkProbesSent, other.Name)] != 2 ||
+			if !ok || took <= 0 || took > float64(time.Second) ||
+				v[run.MetricName(run.LinkProbesSent, other.Name)] != 2 ||
 				v[run.MetricName(run.LinkProbesArrived, other.Name)] != 1 {
 				t.Errorf("%s to %s: %v", b.Name, other.Name, v)
 			}

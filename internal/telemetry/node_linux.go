@@ -30,7 +30,8 @@ type Node struct {
 	TargetMetrics MetricsFunc           // returns the metrics that the target program exports itself
 	// returns the metrics of slowfs, the FUSE file system that injects disk faults; nil without slowfs
 	Disk DiskMetricsFunc
-	// DeriveFsyncMetrics derives fsync metrics from the metrics that the target exports, for nodes without slowfs. It may be nil.
+	// DeriveFsyncMetrics derives fsync metrics from the metrics that the target exports, for nodes without slowfs. It
+	// may be nil.
 	DeriveFsyncMetrics func(admin map[string]float64) map[string]float64
 	Tracepoints        TracepointGroup        // tracepoint counters of the processes
 	Extra              map[string]MetricsFunc // further sources, by name

@@ -74,8 +74,8 @@ func WatchStalls(
 		now := c.Now()
 		if now-last > interval+maxPollLateness {
 			report("", run.StallData{
-				TimeRange: run.TimeRange{Start: int64(last), End: int64(now)},
-				Kind:      run.SupervisorStalled,
+				Span: run.Span{Start: int64(last), End: int64(now)},
+				Kind: run.SupervisorStalled,
 			})
 		}
 		// A state change happened at some time between two polls, so assume the midpoint.
@@ -119,8 +119,8 @@ func (n *watchedNode) recordState(kind run.StallKind, at time.Duration, report f
 	}
 	if n.stallKind != "" {
 		report(n.Name, run.StallData{
-			TimeRange: run.TimeRange{Start: int64(n.stallStart), End: int64(at)},
-			Kind:      n.stallKind,
+			Span: run.Span{Start: int64(n.stallStart), End: int64(at)},
+			Kind: n.stallKind,
 		})
 	}
 	n.stallKind = kind

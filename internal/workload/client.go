@@ -100,8 +100,8 @@ type Cluster struct {
 	LeaderOf LeaderOf
 	// Nodes returns all nodes with their latest known roles; it may be nil.
 	Nodes func() []Node
-	// OutsideLoad is set for clients outside the measured load, such as the clients that read the keys back at the end. These
-	// clients ignore settings that send reads to replicas.
+	// OutsideLoad is set for clients outside the measured load, such as the clients that read the keys back at the end.
+	// These clients ignore settings that send reads to replicas.
 	OutsideLoad bool
 
 	Workload string            // the workload's kind; "" for kv

@@ -173,7 +173,7 @@ type load struct {
 	latenessMu                      sync.Mutex
 	// lateness is the distribution of the generator's own delay in sending operations.
 	lateness stats.Hist
-	stalls   []run.TimeRange
+	stalls   []run.Span
 }
 
 // run offers the load until spec.End, until ctx ends or until the recorder fails. It returns when no operation is in
@@ -423,7 +423,7 @@ func (l *load) noteStall(from, to time.Duration) {
 		l.stalls[n-1].End = int64(to) // the list is full: extend the last stall over the gap
 		return
 	}
-	l.stalls = append(l.stalls, run.TimeRange{Start: int64(from), End: int64(to)})
+	l.stalls = append(l.stalls, run.Span{Start: int64(from), End: int64(to)})
 }
 
 // nextClosedLoopOp returns the next operation of a closed loop. ok is false if the load has ended.
@@ -552,7 +552,7 @@ func (l *load) report() Report {
 		Offered: l.offeredOps, Sent: l.sent.Load(), OK: l.ok.Load(), Fail: l.fail.Load(), Unknown: l.unknown.Load(),
 		Dropped: l.dispatcher.dropped, Unsent: l.unsent.Load(), MaxInFlight: l.maxInFlight.Load(),
 		MaxQueued: l.dispatcher.maxQueued, Pool: &l.dispatcher.usage.PoolData,
-		SpoolBytes: l.rec.Bytes(), Stalls: append([]run.TimeRange{}, l.stalls...), MinStallNS: int64(l.minStall()),
+		SpoolBytes: l.rec.Bytes(), Stalls: append([]run.Span{}, l.stalls...), MinStallNS: int64(l.minStall()),
 		Lateness: run.Lateness{
 			P50: l.lateness.Quantile(0.5), P90: l.lateness.Quantile(0.9), P99: l.lateness.Quantile(0.99),
 			P999: l.lateness.Quantile(0.999), Max: l.lateness.Max(), N: l.lateness.N(),

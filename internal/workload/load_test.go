@@ -618,7 +618,7 @@ func TestLoadReportsStallWhenGeneratorOversleeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := slices.IndexFunc(rep.Stalls,
-		func(s run.TimeRange) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
+		func(s run.Span) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
 	if i < 0 {
 		t.Errorf("still = %+v, want one from %v to %v", rep.Stalls, at, at+long)
 	}

@@ -194,7 +194,8 @@ func TestCustomWorkloadRunsEndToEnd(t *testing.T) {
 			if err != nil || res.Verdict != tt.verdict || res.Reason != tt.reason || len(res.Checks) != 1 {
 				t.Fatalf("%s (%s): %s; checks %+v, error %v", res.Verdict, res.Reason, res.Why, res.Checks, err)
 			}
-			if lost := string(tt.store.droppedElement); lost != "" && !strings.HasSuffix(res.Why, "lost element "+lost) {
+			if lost := string(tt.store.droppedElement); lost != "" &&
+				!strings.HasSuffix(res.Why, "lost element "+lost) {
 				t.Errorf("why = %q, want element %s", res.Why, lost)
 			}
 			for _, op := range setWorkload.Ops {

@@ -181,13 +181,16 @@ func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 		return s.buildRow(s.lastOpID, kind, keyName(first))
 	}
 	last := first
-	req := s.buildMultiKeyRequest(catalog.ChosenOp{ID: s.lastOpID, Kind: history.Kind(kind), Key: keyName(first), NextKey: func() string {
-		if space.dist != "sequential" {
-			return keyName(s.drawKey(space))
-		}
-		last++
-		return keyName(last % space.count)
-	}})
+	req := s.buildMultiKeyRequest(catalog.ChosenOp{
+		ID: s.lastOpID, Kind: history.Kind(kind), Key: keyName(first),
+		NextKey: func() string {
+			if space.dist != "sequential" {
+				return keyName(s.drawKey(space))
+			}
+			last++
+			return keyName(last % space.count)
+		},
+	})
 	return plan.Row{Op: s.lastOpID, Kind: kind, Key: req.Key, Data: string(req.Data)}
 }
 

@@ -86,8 +86,9 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 				newThrottleProvider("disk.rate", "blkio.throttle")).WithDisk(needsLoopDevice),
 		},
 		Calibration: fault.Calibration[Bench]{
-			Hold:  2 * time.Second,
-			Doses: integerParamSets("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRateRow,
+			Hold: 2 * time.Second,
+			Doses: integerParamSets("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20,
+				64<<20), Print: printDiskRateRow,
 		},
 	},
 	{
@@ -193,8 +194,8 @@ func tornWriteParamSets(ps ...float64) (out []fault.Dose) {
 	return out
 }
 
-// bitFlipParamSets returns fault parameters that flip each number of bits in [calibrationFile], because calibration must leave
-// the node's own data intact.
+// bitFlipParamSets returns fault parameters that flip each number of bits in [calibrationFile], because calibration
+// must leave the node's own data intact.
 func bitFlipParamSets(bits ...int64) (out []fault.Dose) {
 	for _, n := range bits {
 		out = append(out, fault.Dose{"how": "flip", "file": calibrationFile, "bits": n})

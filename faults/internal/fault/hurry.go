@@ -8,8 +8,8 @@ import (
 
 type fastModeContextKey struct{}
 
-// A FastModeSettings holds the settings of a run in fast mode. Fast mode saves time in runs that do not measure latency:
-// meters verify the same facts as usual, but take as few samples as possible before and after a fault.
+// A FastModeSettings holds the settings of a run in fast mode. Fast mode saves time in runs that do not measure
+// latency: meters verify the same facts as usual, but take as few samples as possible before and after a fault.
 type FastModeSettings struct {
 	HealWithin   time.Duration         // the timeout for healing a fault; 0 selects the default
 	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires
@@ -33,7 +33,8 @@ func HealTimeout(ctx context.Context) time.Duration {
 	return cmp.Or(h.HealWithin, DefaultHealTimeout)
 }
 
-// IsFastMode reports whether ctx enables fast mode, in which meters take as few samples as possible; see [WithFastMode].
+// IsFastMode reports whether ctx enables fast mode, in which meters take as few samples as possible; see
+// [WithFastMode].
 func IsFastMode(ctx context.Context) bool { return ctx.Value(fastModeContextKey{}) != nil }
 
 // WaitForSamples waits for d while a meter collects samples, and returns false if ctx ends first. If ctx comes from

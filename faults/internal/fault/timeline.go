@@ -92,8 +92,8 @@ func MergeStablePeriods[V any](a, b []StablePeriod[V]) (out []StablePeriod[V]) {
 	return out
 }
 
-// LongestStablePeriod returns the longest of the time ranges, or the first such range if there is a tie. ok is false if all
-// is empty.
+// LongestStablePeriod returns the longest of the time ranges, or the first such range if there is a tie. ok is false if
+// all is empty.
 func LongestStablePeriod[V any](all []StablePeriod[V]) (s StablePeriod[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {

@@ -34,7 +34,8 @@ func TestTimelineReportsTheFaultsActiveInEachTimeRange(t *testing.T) {
 		{"empty range", line(set(10, "x")), line(), 20, 20, ""},
 	} {
 		var got []string
-		for _, s := range MergeStablePeriods(tt.a.Between(at(tt.from), at(tt.to)), tt.b.Between(at(tt.from), at(tt.to))) {
+		for _, s := range MergeStablePeriods(tt.a.Between(at(tt.from), at(tt.to)),
+			tt.b.Between(at(tt.from), at(tt.to))) {
 			got = append(got, fmt.Sprintf("%d-%d:%s", s.From.Sub(zero).Milliseconds(), s.To.Sub(zero).Milliseconds(),
 				strings.Join(s.Requests, ",")))
 		}

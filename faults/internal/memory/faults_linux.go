@@ -77,8 +77,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 })
 
-// sizeParamSets returns one set of fault parameters for each size in MiB. In each set, the parameter called name has that
-// size.
+// sizeParamSets returns one set of fault parameters for each size in MiB. In each set, the parameter called name has
+// that size.
 func sizeParamSets(name string, mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})

@@ -26,7 +26,8 @@ func (i linkImpairments) partitionedByOthers() bool { return i.others.Partition 
 // impairmentHistory returns the impairments that faults requested on a link between from and to, as a list of periods
 // in which they did not change.
 func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.StablePeriod[wire.Impairment] {
-	return fault.MergeStablePeriods(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
+	return fault.MergeStablePeriods(b.linkFaults.Timeline(l).Between(from, to),
+		b.netemFaults.Timeline(l).Between(from, to))
 }
 
 // longestStablePeriod returns the longest period between from and to in which the impairments of a link did not change,
@@ -56,7 +57,9 @@ func (m *linkMeter) longestStablePeriod(
 }
 
 // keepAffectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
-func (m *linkMeter) keepAffectingProbes(all []fault.StablePeriod[wire.Impairment]) []fault.StablePeriod[wire.Impairment] {
+func (m *linkMeter) keepAffectingProbes(
+	all []fault.StablePeriod[wire.Impairment],
+) []fault.StablePeriod[wire.Impairment] {
 	all = omitRequests(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
 		for i := range s.Requests {

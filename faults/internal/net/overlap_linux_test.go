@@ -11,8 +11,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// TestBaselineUsesTheLongestPeriodWithoutFaultChanges checks that, if another fault changes during a baseline, the longest
-// unchanged part is returned together with its impairments.
+// TestBaselineUsesTheLongestPeriodWithoutFaultChanges checks that, if another fault changes during a baseline, the
+// longest unchanged part is returned together with its impairments.
 func TestBaselineUsesTheLongestPeriodWithoutFaultChanges(t *testing.T) {
 	l, begin := fault.Link{From: "n1", To: "n2"}, time.Now()
 	at := func(ms int) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }

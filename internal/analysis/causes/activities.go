@@ -16,7 +16,7 @@ import (
 // A storeActivity is a period of the store's own work, such as a snapshot or an election, as seen in a node's log or
 // stack samples.
 type storeActivity struct {
-	Span
+	run.Span
 	*workKind
 	node          string
 	evidenceText  string // a sentence that cites the log message or the function that shows the work
@@ -66,7 +66,7 @@ func readActivitiesFromLogs(fsys fs.FS, ev *runEvents) (all []storeActivity) {
 		slices.SortStableFunc(logEvents, func(a, b logEvent) int { return cmp.Compare(a.at, b.at) })
 		all = append(all, pairLogEvents(node.Name(), logEvents, ev.starts[node.Name()])...)
 	}
-	slices.SortStableFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.Start, b.Start) })
 	return all
 }
 
@@ -93,7 +93,11 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []sto
 	lastEnd := map[*workKind]int64{}
 	add := func(m logEvent, from int64, instant bool) {
 		source := fmt.Sprintf("%s logged %q", node, m.quote)
-		out = append(out, storeActivity{Span{from, m.at}, m.kind, node, source, instant, m.boundary != workBegins})
+		out = append(out, storeActivity{
+			run.Span{Start: from, End: m.at},
+			m.kind, node, source, instant,
+			m.boundary != workBegins,
+		})
 	}
 	flushUnfinished := func() {
 		for _, m := range slices.SortedFunc(maps.Values(open), func(a, b logEvent) int {

@@ -17,7 +17,7 @@ import (
 func describeActivities(all []storeActivity) string {
 	var texts []string
 	for _, a := range all {
-		text := fmt.Sprintf("%s %d-%d", a.name, a.From/millisecond, a.To/millisecond)
+		text := fmt.Sprintf("%s %d-%d", a.name, a.Start/millisecond, a.End/millisecond)
 		if a.lengthUnknown {
 			text += " untimed"
 		}

@@ -15,26 +15,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A Span is a time interval of a run, in ns.
-type Span struct{ From, To int64 }
-
 // Units of time, in ns.
 const (
 	millisecond = int64(1e6)
 	second      = int64(1e9)
 )
 
-func (s Span) length() int64         { return s.To - s.From }
-func (s Span) seconds() float64      { return float64(s.length()) / 1e9 }
-func (s Span) contains(t int64) bool { return s.From <= t && t < s.To }
-func (s Span) overlap(t Span) int64  { return max(0, min(s.To, t.To)-max(s.From, t.From)) }
-func (s Span) widen(by int64) Span   { return Span{s.From - by, s.To + by} }
-func (s Span) touches(t Span) bool   { return s.From <= t.To && t.From <= s.To }
-
 // A Window is a period of slowdown whose cause is to be found.
 type Window struct {
-	Span
-	Baseline []Span        // periods without a slowdown; empty if the run has none
+	run.Span
+	Baseline []run.Span    // periods without a slowdown; empty if the run has none
 	Leader   string        // the leader at the start of the window, if known
 	Suspects []run.Suspect // the resources that package diagnose blames, strongest first
 	// TopSuspectWaitShare is the fraction of all measured waiting time that the first suspect accounts for. It
@@ -74,7 +64,7 @@ var detectors = []func(*windowAnalysis) *run.Suspect{
 // Explain returns the suspected causes of the slowdown in w. If a detector finds a cause, the result is that cause,
 // followed by those suspects in w.Suspects that cannot be its effects. Otherwise the result is w.Suspects.
 func (e *Evidence) Explain(w Window) []run.Suspect {
-	if e == nil || w.length() <= 0 {
+	if e == nil || w.Length() <= 0 {
 		return w.Suspects
 	}
 	if suspects := e.outOfMemorySuspects(w); suspects != nil {
@@ -141,18 +131,18 @@ func (e *Evidence) analyzeWindow(w Window) *windowAnalysis {
 
 // nearestBaseline returns up to 30 s of the baseline periods that precede w. If those total less than half a second, it
 // adds up to 30 s from after w.
-func nearestBaseline(baseline []Span, w Span) (out []Span) {
+func nearestBaseline(baseline []run.Span, w run.Span) (out []run.Span) {
 	const maxLength = 30 * second
-	var after []Span
+	var after []run.Span
 	before := int64(0)
 	for _, b := range slices.Backward(baseline) {
-		if b.From >= w.To {
-			after = []Span{{b.From, min(b.To, b.From+maxLength)}}
+		if b.Start >= w.End {
+			after = []run.Span{{Start: b.Start, End: min(b.End, b.Start+maxLength)}}
 		} else {
-			b.To = min(b.To, w.From)
-			if b.length() > 0 && before < maxLength {
-				b.From = max(b.From, b.To-(maxLength-before))
-				out, before = append(out, b), before+b.length()
+			b.End = min(b.End, w.Start)
+			if b.Length() > 0 && before < maxLength {
+				b.Start = max(b.Start, b.End-(maxLength-before))
+				out, before = append(out, b), before+b.Length()
 			}
 		}
 	}
@@ -187,7 +177,7 @@ func (w *windowAnalysis) newSuspect(culprit string, confidence, share float64, e
 	}
 	share = min(max(share, 0), 1)
 	return &run.Suspect{
-		Culprit: culprit, Node: node, Confidence: confidence, Onset: w.From, End: w.To, Share: &share,
+		Culprit: culprit, Node: node, Confidence: confidence, Onset: w.Start, End: w.End, Share: &share,
 		Evidence: evidence,
 	}
 }

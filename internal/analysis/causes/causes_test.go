@@ -17,9 +17,9 @@ import (
 
 // Every simulated run has a baseline of 4 s. In most runs, the slowdown occurs in the next 3 s.
 var (
-	baselineSpan = Span{0, 4 * second}
-	slowdownSpan = Span{4 * second, 7 * second}
-	wholeRun     = Span{0, 10 * second}
+	baselineSpan = run.Span{Start: 0, End: 4 * second}
+	slowdownSpan = run.Span{Start: 4 * second, End: 7 * second}
+	wholeRun     = run.Span{Start: 0, End: 10 * second}
 	runStart     = time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)
 )
 
@@ -32,7 +32,7 @@ type simulation struct {
 	modifyOp    func(op *history.Op)       // if not nil, modifies an operation's key or outcome
 	// bytesPerWrite returns the bytes that the node receives and writes to disk for one write at time t.
 	bytesPerWrite func(t int64) (received, kept int)
-	stalls        []Span
+	stalls        []run.Span
 	log           map[float64]string // log messages by their time in seconds
 	logNode       string             // the node that wrote the log; n1 if empty
 	events        []run.Event
@@ -61,7 +61,7 @@ func (s simulation) newEvidence(t *testing.T) *Evidence {
 	var ops []history.Op
 	var received, written float64
 	sampled := int64(0)
-	for due, free := int64(0), int64(0); due < wholeRun.To; {
+	for due, free := int64(0), int64(0); due < wholeRun.End; {
 		op := history.Op{
 			ID: int64(len(ops) + 1), Kind: []history.Kind{history.Get, history.Put}[len(ops)%2], Outcome: history.OK,
 			Key: fmt.Sprint("k", len(ops)%499), Due: due, Call: due, Node: "n1",
@@ -74,8 +74,8 @@ func (s simulation) newEvidence(t *testing.T) *Evidence {
 		}
 		free = max(free, due)
 		for _, stall := range s.stalls {
-			if stall.contains(free) {
-				free = stall.To
+			if stall.Contains(free) {
+				free = stall.End
 			}
 		}
 		op.Return = free + millisecond
@@ -109,7 +109,7 @@ func (s simulation) newEvidence(t *testing.T) *Evidence {
 		{T: -second, Type: run.NodeStarted, Node: "n1"},
 		leaderChangeEvent(-1, "n1", 1),
 		{Type: run.LoadStarted, Data: run.Pack(started)},
-	}, s.events, []run.Event{{T: wholeRun.To, Type: run.Note}}) {
+	}, s.events, []run.Event{{T: wholeRun.End, Type: run.Note}}) {
 		addJSON(run.EventsFile, e)
 	}
 	for _, sample := range s.stacks {
@@ -127,11 +127,11 @@ func leaderChangeEvent(seconds float64, node string, term uint64) run.Event {
 }
 
 // nodeDownEvents returns the events that show n1 as down during s and as restarted at the end of s.
-func nodeDownEvents(s Span) []run.Event {
+func nodeDownEvents(s run.Span) []run.Event {
 	d := run.StallData{Kind: run.NodeDown}
-	d.Start, d.End = s.From, s.To
+	d.Start, d.End = s.Start, s.End
 	return []run.Event{
-		{T: s.To, Type: run.NodeStalled, Node: "n1", Data: run.Pack(d)}, {T: s.To, Type: run.NodeStarted, Node: "n1"},
+		{T: s.End, Type: run.NodeStalled, Node: "n1", Data: run.Pack(d)}, {T: s.End, Type: run.NodeStarted, Node: "n1"},
 	}
 }
 
@@ -139,7 +139,7 @@ func nodeDownEvents(s Span) []run.Event {
 // argument at all other times.
 func stepDuringSlowdown(normal, during int64) func(int64) int64 {
 	return func(t int64) int64 {
-		if slowdownSpan.contains(t) {
+		if slowdownSpan.Contains(t) {
 			return during
 		}
 		return normal
@@ -150,17 +150,17 @@ func slowServiceTime(service int64) func(*history.Op) int64 {
 	return func(op *history.Op) int64 { return stepDuringSlowdown(millisecond, service)(op.Due) }
 }
 
-func failWrites(during Span, text string) func(*history.Op) {
+func failWrites(during run.Span, text string) func(*history.Op) {
 	return func(op *history.Op) {
-		if op.Kind == history.Put && during.contains(op.Due) {
+		if op.Kind == history.Put && during.Contains(op.Due) {
 			op.Outcome, op.Error = history.Unknown, text
 		}
 	}
 }
 
-func hotKeyDuring(during Span) func(*history.Op) {
+func hotKeyDuring(during run.Span) func(*history.Op) {
 	return func(op *history.Op) {
-		if during.contains(op.Due) && op.ID%7 > 1 {
+		if during.Contains(op.Due) && op.ID%7 > 1 {
 			op.Key = "hot"
 		}
 	}
@@ -168,13 +168,13 @@ func hotKeyDuring(during Span) func(*history.Op) {
 
 func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 	t.Parallel()
-	stall := Span{secondsToNS(4.1), secondsToNS(5.1)}
-	afterStall := Span{secondsToNS(4), secondsToNS(5.5)}
+	stall := run.Span{Start: secondsToNS(4.1), End: secondsToNS(5.1)}
+	afterStall := run.Span{Start: secondsToNS(4), End: secondsToNS(5.5)}
 	always := func(v int64) func(int64) int64 { return func(int64) int64 { return v } }
 	for _, tt := range []struct {
 		name string
 		simulation
-		window Span // the period to explain; the default is slowdownSpan, and wholeRun has no baseline
+		window run.Span // the period to explain; the default is slowdownSpan, and wholeRun has no baseline
 		// blamed is the root cause that is passed in as the suspected resource, and want is the expected root cause.
 		blamed, want string
 		wantEvidence string
@@ -196,7 +196,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			window: wholeRun,
 			blamed: "disk", want: "disk",
 		},
-		{name: "a long outage", simulation: simulation{stalls: []Span{{secondsToNS(2), secondsToNS(9)}}, cpus: 1}, window: wholeRun},
+		{name: "a long outage", simulation: simulation{stalls: []run.Span{{Start: secondsToNS(2), End: secondsToNS(9)}}, cpus: 1}, window: wholeRun},
 		{
 			name: "a key becomes hot", simulation: simulation{modifyOp: hotKeyDuring(slowdownSpan)},
 			blamed: "disk", want: "hot_key", wantEvidence: "key hot had 71 %",
@@ -231,37 +231,38 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 			name: "a snapshot", window: afterStall, blamed: "gc", want: "background",
 			wantEvidence: "snapshot for 1s from 4.1s",
 			simulation: simulation{
-				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
+				stalls: []run.Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
 			},
 		},
 		{
 			name: "a save that logs only its end", window: afterStall, blamed: "disk", want: "background",
-			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}},
+			simulation: simulation{stalls: []run.Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}},
 		},
 		{
 			name: "another node's save during a hung disk", window: afterStall, blamed: "disk", want: "disk",
-			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}, logNode: "n2"},
+			simulation: simulation{stalls: []run.Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}, logNode: "n2"},
 		},
 		{
 			name: "the cache's snapshot", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{
-				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
+				stalls: []run.Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
 				logNode: "cache",
 			},
 		},
 		{
-			name: "a handover before a shutdown", window: Span{secondsToNS(4), secondsToNS(4.5)}, want: "down",
+			name: "a handover before a shutdown", window: run.Span{Start: secondsToNS(4), End: secondsToNS(4.5)},
+			want:         "down",
 			wantEvidence: "exited at 5.3s",
 			simulation: simulation{
-				stalls: []Span{{secondsToNS(4.1), secondsToNS(4.3)}},
+				stalls: []run.Span{{Start: secondsToNS(4.1), End: secondsToNS(4.3)}},
 				events: append([]run.Event{leaderChangeEvent(4.3, "n2", 2)},
-					nodeDownEvents(Span{secondsToNS(5.3), secondsToNS(8)})...),
+					nodeDownEvents(run.Span{Start: secondsToNS(5.3), End: secondsToNS(8)})...),
 			},
 		},
 		{
 			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background",
 			wantEvidence: "ExecVacuum",
-			simulation: simulation{stalls: []Span{stall}, stacks: []run.StackSample{
+			simulation: simulation{stalls: []run.Span{stall}, stacks: []run.StackSample{
 				{T: secondsToNS(5), IntervalNS: second, Node: "n1", OnCPU: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
 			}},
 		},
@@ -275,67 +276,70 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 		{
 			name: "a snapshot after a stall", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{
-				stalls: []Span{stall}, log: map[float64]string{5.05: "starting snapshot", 5.2: "snapshot complete"},
+				stalls: []run.Span{stall}, log: map[float64]string{5.05: "starting snapshot", 5.2: "snapshot complete"},
 			},
 		},
 		{
 			name: "a checkpoint spread over the whole run", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{
-				stalls: []Span{stall}, log: map[float64]string{0.5: "checkpoint starting", 14: "checkpoint complete"},
+				stalls: []run.Span{stall},
+				log:    map[float64]string{0.5: "checkpoint starting", 14: "checkpoint complete"},
 			},
 		},
 		{
 			name: "an election", window: afterStall, want: "election", wantEvidence: "n2 became leader at 5.1s",
-			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)}},
+			simulation: simulation{stalls: []run.Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)}},
 		},
 		{
 			name: "an election after a crash", window: afterStall,
-			simulation: simulation{stalls: []Span{stall}, events: append(nodeDownEvents(stall), leaderChangeEvent(5.1, "n2", 2))},
+			simulation: simulation{stalls: []run.Span{stall}, events: append(nodeDownEvents(stall), leaderChangeEvent(5.1, "n2", 2))},
 		},
 		{
 			name: "an election after a failed write", window: afterStall, want: "disk",
 			wantEvidence: "input/output error",
 			simulation: simulation{
-				stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)},
+				stalls: []run.Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)},
 				log: map[float64]string{4.1: "failed to commit logs: input/output error"},
 			},
 		},
 		{
 			name: "a crash after a failed write", window: afterStall, blamed: "down", want: "disk",
-			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{4.1: "write: no space left on device"}},
+			simulation: simulation{stalls: []run.Span{stall}, log: map[float64]string{4.1: "write: no space left on device"}},
 		},
 		{
 			name: "an election after a lost quorum", window: afterStall, want: "network",
 			simulation: simulation{
-				stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)},
+				stalls: []run.Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)},
 				log: map[float64]string{4.6: "failed to contact quorum of nodes, stepping down"},
 			},
 		},
 		{
 			name: "a failover", window: afterStall, blamed: "down", want: "down",
 			wantEvidence: "n2 won the election at 5.1s",
-			simulation:   simulation{stalls: []Span{stall}, events: append(nodeDownEvents(stall), leaderChangeEvent(5.1, "n2", 2))},
+			simulation:   simulation{stalls: []run.Span{stall}, events: append(nodeDownEvents(stall), leaderChangeEvent(5.1, "n2", 2))},
 		},
 		{
 			name: "an election after a hung disk", window: afterStall, blamed: "disk", want: "disk",
-			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)}},
+			simulation: simulation{stalls: []run.Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n2", 2)}},
 		},
 		{
 			name: "a leader that missed a poll", window: afterStall,
-			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n1", 1)}},
+			simulation: simulation{stalls: []run.Span{stall}, events: []run.Event{leaderChangeEvent(5.1, "n1", 1)}},
 		},
 		{
 			name: "a long log replay", window: afterStall, blamed: "down", want: "recovery", wantEvidence: "took 800ms",
 			simulation: simulation{
-				stalls: []Span{stall}, events: nodeDownEvents(Span{secondsToNS(4.1), secondsToNS(4.2)}),
-				log: map[float64]string{4.3: "redo starts at 0/1", 5.1: "redo done at 0/2"},
+				stalls: []run.Span{stall},
+				events: nodeDownEvents(run.Span{Start: secondsToNS(4.1), End: secondsToNS(4.2)}),
+				log:    map[float64]string{4.3: "redo starts at 0/1", 5.1: "redo done at 0/2"},
 			},
 		},
 		{
 			name: "a short replay after a long downtime", window: afterStall, blamed: "down", want: "down",
 			simulation: simulation{
-				stalls: []Span{stall}, events: nodeDownEvents(Span{secondsToNS(4.1), secondsToNS(4.7)}),
-				log: map[float64]string{4.7: "redo starts at 0/1", 5.1: "redo done at 0/2"},
+				stalls: []run.Span{stall},
+				events: nodeDownEvents(run.Span{Start: secondsToNS(4.1), End: secondsToNS(4.7)}),
+				log:    map[float64]string{4.7: "redo starts at 0/1", 5.1: "redo done at 0/2"},
 			},
 		},
 		{
@@ -352,7 +356,7 @@ func TestExplainFindsRootCauseOfSimulatedSlowdown(t *testing.T) {
 	} {
 		w := Window{Span: cmp.Or(tt.window, slowdownSpan), Leader: "n1"}
 		if w.Span != wholeRun {
-			w.Baseline = []Span{baselineSpan}
+			w.Baseline = []run.Span{baselineSpan}
 		}
 		if tt.blamed != "" {
 			w.Suspects = []run.Suspect{{Culprit: tt.blamed, Node: "n1", Share: new(0.8)}}
@@ -381,8 +385,8 @@ func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T) {
 	t.Parallel()
 	got := simulation{modifyOp: failWrites(slowdownSpan, "OOM command not allowed")}.newEvidence(t).RefusalPeriods()
-	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 ||
-		got[0].length() > slowdownSpan.length() {
+	if len(got) != 1 || got[0].Overlap(slowdownSpan) < slowdownSpan.Length()*99/100 ||
+		got[0].Length() > slowdownSpan.Length() {
 		t.Errorf("refusals %v, want %v", got, slowdownSpan)
 	}
 	if got := (simulation{modifyOp: failWrites(slowdownSpan, "no node is the leader")}).newEvidence(t).RefusalPeriods(); got != nil {
@@ -393,13 +397,13 @@ func TestPeriodsOfRejectedWritesAreFoundButElectionErrorsAreIgnored(t *testing.T
 // A leader change counts as a handover only if writes waited for it and no node was down.
 func TestLeaderHandoverIsDetected(t *testing.T) {
 	t.Parallel()
-	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderChangeEvent(4.2, "n2", 2)
-	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.newEvidence(t).LeaderHandovers()
-	if len(got) != 1 || got[0].overlap(stall) != stall.length() || got[0].length() > 2*stall.length() {
+	stall, elected := run.Span{Start: secondsToNS(4), End: secondsToNS(4.2)}, leaderChangeEvent(4.2, "n2", 2)
+	got := simulation{stalls: []run.Span{stall}, events: []run.Event{elected}}.newEvidence(t).LeaderHandovers()
+	if len(got) != 1 || got[0].Overlap(stall) != stall.Length() || got[0].Length() > 2*stall.Length() {
 		t.Errorf("handovers %v, want %v", got, stall)
 	}
 	for _, s := range []simulation{
-		{events: []run.Event{elected}}, {stalls: []Span{stall}, events: append(nodeDownEvents(stall), elected)},
+		{events: []run.Event{elected}}, {stalls: []run.Span{stall}, events: append(nodeDownEvents(stall), elected)},
 	} {
 		if got := s.newEvidence(t).LeaderHandovers(); got != nil {
 			t.Errorf("with stalls %v: handovers %v", s.stalls, got)

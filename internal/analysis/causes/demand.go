@@ -32,8 +32,8 @@ func maxOfReadAndWriteMedian(h *[2]stats.Hist) int64 {
 
 // onsetPeriod returns the first part of the window, in which a change in the load that caused the slowdown is visible.
 // In the later part, the load may be back to normal while the queue drains.
-func (w *windowAnalysis) onsetPeriod() Span {
-	return Span{w.From, w.From + min(w.length(), max(w.length()/2, second))}
+func (w *windowAnalysis) onsetPeriod() run.Span {
+	return run.Span{Start: w.Start, End: w.Start + min(w.Length(), max(w.Length()/2, second))}
 }
 
 // detectRateIncrease finds a request rate above any that the store served without a slowdown. If a store falls behind
@@ -179,8 +179,8 @@ func (w *windowAnalysis) detectHotKey() *run.Suspect {
 // Both results are 0 if there are too few operations.
 func (w *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 	var ofKey, ofOthers [2]stats.Hist
-	for op := range w.table.During(w.From, w.To) {
-		if !w.contains(op.Due) || op.Outcome == history.Fail {
+	for op := range w.table.During(w.Start, w.End) {
+		if !w.Contains(op.Due) || op.Outcome == history.Fail {
 			continue
 		}
 		into := &ofOthers
@@ -232,7 +232,7 @@ func (w *windowAnalysis) detectValueGrowth() *run.Suspect {
 	}
 	s := w.newSuspect(run.CulpritLargeValues, confidenceLikely, w.latencyShareOfLoad(), fmt.Sprintf(
 		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size),
-		formatBytes(received/onset.seconds())))
+		formatBytes(received/onset.Seconds())))
 	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
 }
 

@@ -70,13 +70,14 @@ func TestRateIncreaseIsOverloadIfTheStoreNeverServedThatRate(t *testing.T) {
 	})
 	onlyOutages := overridingCauses{0.3: {outageCauses}}
 	checkPrecedence(t, detect, newRateChangeWindow(100, 300), onlyOutages)
-	checkPrecedence(t, detect, newRateChangeWindow(100, 200, func(q *windowAnalysis) { q.load.served = 0 }), onlyOutages)
+	checkPrecedence(t, detect, newRateChangeWindow(100, 200, func(q *windowAnalysis) { q.load.served = 0 }),
+		onlyOutages)
 	checkPrecedence(t, detect, newRateChangeWindow(100, 299),
 		overridingCauses{0.3: {outageCauses}, 0.5: {deviceCauses, externalCauses, internalCauses}})
 }
 
-// newBacklogWindow returns a window without a baseline that has a backlog for three quarters of its length. A request takes
-// 40 ms, of which 10 ms are service time.
+// newBacklogWindow returns a window without a baseline that has a backlog for three quarters of its length. A request
+// takes 40 ms, of which 10 ms are service time.
 func newBacklogWindow(changes ...windowChange) *windowAnalysis {
 	q := newAnalysis(nil)
 	q.load = &loadStats{opCounts: opCounts{offered: 400, served: 200, queued: 300}, seconds: 2, backlogSeconds: 1.5}
@@ -168,8 +169,8 @@ func TestRetryStormIsReportedAsOverload(t *testing.T) {
 		overridingCauses{0.3: {outageCauses, externalCauses}, 0.5: {deviceCauses, internalCauses}})
 }
 
-// newHotKeyWindow returns a window with the given reads per second of the key "hot" and of other keys. The other keys take
-// 2 ms. The baseline has 100 reads per second, of which topBefore are for its top key.
+// newHotKeyWindow returns a window with the given reads per second of the key "hot" and of other keys. The other keys
+// take 2 ms. The baseline has 100 reads per second, of which topBefore are for its top key.
 func newHotKeyWindow(topBefore, hot, others, hotLatency int64, changes ...windowChange) *windowAnalysis {
 	return newAnalysis(slices.Concat(
 		evenlySpacedOps(history.Get, 4*topBefore, baselineSpan, millisecond, withKey("old")),
@@ -331,9 +332,9 @@ func TestGrowthOfValueSizeIsDetected(t *testing.T) {
 		},
 		{
 			"a short window", least.analyze(func(q *windowAnalysis) {
-				q.To = 4900 * millisecond
-				q.metrics().counters[clientBytesMetric][0].times[2] = q.To
-				q.metrics().counters[writtenBytesMetric][0].times[2] = q.To
+				q.End = 4900 * millisecond
+				q.metrics().counters[clientBytesMetric][0].times[2] = q.End
+				q.metrics().counters[writtenBytesMetric][0].times[2] = q.End
 			}),
 			likely, "the size of a write rose from 2KiB to 8KiB (44.4KiB/s)",
 		},

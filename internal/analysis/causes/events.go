@@ -17,7 +17,7 @@ type runEvents struct {
 	starts        map[string][]int64 // start times of each node's process, ascending
 	exits         map[string][]int64 // exit times of each node's process, ascending
 	leaderChanges []storeActivity    // instants at which a node became the leader
-	stalls        []Span             // periods in which a node was down, stopped or unreachable
+	stalls        []run.Span         // periods in which a node was down, stopped or unreachable
 	oomKills      []run.Event
 }
 
@@ -43,7 +43,7 @@ func readEvents(fsys fs.FS) *runEvents {
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
 			// Count each start as a stall, because a quick restart has no event for its downtime.
-			out.stalls = append(out.stalls, Span{e.T, e.T})
+			out.stalls = append(out.stalls, run.Span{Start: e.T, End: e.T})
 		case run.LeaderChanged:
 			d, err := run.Unpack[run.LeaderData](e)
 			if err != nil || e.Node == "" {
@@ -53,13 +53,14 @@ func readEvents(fsys fs.FS) *runEvents {
 			now := leader{e.Node, d.Term}
 			// If the leader and the term are unchanged, the leader only missed a poll, and there was no election.
 			if before, known := leaders[shard]; known && before != now {
-				out.leaderChanges = append(out.leaderChanges, storeActivity{Span: Span{e.T, e.T}, node: e.Node})
+				out.leaderChanges = append(out.leaderChanges,
+					storeActivity{Span: run.Span{Start: e.T, End: e.T}, node: e.Node})
 			}
 			leaders[shard] = now
 		case run.NodeStalled:
 			d, err := run.Unpack[run.StallData](e)
 			if err == nil && d.Kind != run.SupervisorStalled && d.Kind != run.NodeThrottled {
-				out.stalls = append(out.stalls, Span{d.Start, d.End})
+				out.stalls = append(out.stalls, d.Span)
 			}
 			if err == nil && d.Kind == run.NodeDown {
 				out.exits[e.Node] = append(out.exits[e.Node], d.Start)

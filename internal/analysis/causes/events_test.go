@@ -38,7 +38,7 @@ func TestLoadIsAClosedLoopIfItHasClientsAndNoRate(t *testing.T) {
 // Leader changes are tracked separately for each shard.
 func TestReadEventsFindsStallsAndLeaderChanges(t *testing.T) {
 	stall := func(how run.StallKind, start int64) run.Event {
-		data := run.StallData{TimeRange: run.TimeRange{Start: start, End: start + 1}, Kind: how}
+		data := run.StallData{Span: run.Span{Start: start, End: start + 1}, Kind: how}
 		return run.Event{T: start + 1, Type: run.NodeStalled, Node: "n1", Data: run.Pack(data)}
 	}
 	leader := func(at int64, node string, term uint64, shard *int) run.Event {
@@ -56,8 +56,8 @@ func TestReadEventsFindsStallsAndLeaderChanges(t *testing.T) {
 	want := &runEvents{
 		dropped: 7, clock: got.clock,
 		starts: map[string][]int64{"n1": {1}}, exits: map[string][]int64{"n1": {2}},
-		stalls:        []Span{{1, 1}, {2, 3}, {4, 5}},
-		leaderChanges: []storeActivity{{Span: Span{14, 14}, node: "n1"}, {Span: Span{15, 15}, node: "n3"}},
+		stalls:        []run.Span{{Start: 1, End: 1}, {Start: 2, End: 3}, {Start: 4, End: 5}},
+		leaderChanges: []storeActivity{{Span: run.Span{Start: 14, End: 14}, node: "n1"}, {Span: run.Span{Start: 15, End: 15}, node: "n3"}},
 		oomKills:      []run.Event{{T: 17, Type: run.NodeOOM, Node: "n2", Data: map[string]any{"limit_bytes": 0.0}}},
 	}
 	if !reflect.DeepEqual(got, want) {

@@ -4,12 +4,13 @@ import (
 	"math"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 // A clientImpact holds the latency that clients suffered in a window. Operations are grouped into time buckets by their
 // due times.
 type clientImpact struct {
-	Span
+	run.Span
 	bucketWidth int64
 	buckets     []impactSum
 	total       impactSum
@@ -39,8 +40,8 @@ const minFailureLatency = 100 * millisecond
 
 func (w *windowAnalysis) measureImpact() *clientImpact {
 	const maxSteps = 20_000
-	m := &clientImpact{Span: w.Span, bucketWidth: max(5*millisecond, w.length()/maxSteps)}
-	m.buckets = make([]impactSum, w.length()/m.bucketWidth+1)
+	m := &clientImpact{Span: w.Span, bucketWidth: max(5*millisecond, w.Length()/maxSteps)}
+	m.buckets = make([]impactSum, w.Length()/m.bucketWidth+1)
 	var typicalLatency [2]float64
 	for class := range typicalLatency {
 		from := w.load
@@ -49,8 +50,8 @@ func (w *windowAnalysis) measureImpact() *clientImpact {
 		}
 		typicalLatency[class] = max(float64(from.latency[class].Quantile(0.5)), 1)
 	}
-	for op := range w.table.During(w.From, w.To) {
-		if !w.contains(op.Due) {
+	for op := range w.table.During(w.Start, w.End) {
+		if !w.Contains(op.Due) {
 			continue
 		}
 		latency, typical := float64(op.Return-op.Due), typicalLatency[readWriteIndex(op)]
@@ -58,7 +59,7 @@ func (w *windowAnalysis) measureImpact() *clientImpact {
 			latency = max(latency, float64(minFailureLatency))
 		}
 		h := impactSum{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
-		m.buckets[(op.Due-w.From)/m.bucketWidth].add(h)
+		m.buckets[(op.Due-w.Start)/m.bucketWidth].add(h)
 		m.total.add(h)
 	}
 	return m
@@ -66,13 +67,13 @@ func (w *windowAnalysis) measureImpact() *clientImpact {
 
 // affectedBy returns the summed latencies of the operations that were due during the spans, or while the queue that
 // built up in a span drained. It excludes operations that were due long before a span began.
-func (c *clientImpact) affectedBy(spans []Span) (sum impactSum) {
+func (c *clientImpact) affectedBy(spans []run.Span) (sum impactSum) {
 	counted := make([]bool, len(c.buckets))
 	for _, s := range spans {
 		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
 		// and files to delete.
-		margin := min(max(s.length()/5, 20*millisecond), second/2)
-		from, to := c.bucketRange(Span{s.From - margin, max(c.drainedAt(s.To), s.To+margin)})
+		margin := min(max(s.Length()/5, 20*millisecond), second/2)
+		from, to := c.bucketRange(run.Span{Start: s.Start - margin, End: max(c.drainedAt(s.End), s.End+margin)})
 		for i := from; i < to; i++ {
 			if !counted[i] {
 				counted[i] = true
@@ -84,14 +85,14 @@ func (c *clientImpact) affectedBy(spans []Span) (sum impactSum) {
 }
 
 // bucketRange returns the half-open range of indices into c.buckets that s touches.
-func (c *clientImpact) bucketRange(s Span) (from, to int64) {
-	if !s.touches(c.Span) {
+func (c *clientImpact) bucketRange(s run.Span) (from, to int64) {
+	if !s.Touches(c.Span) {
 		return 0, 0
 	}
-	return max(s.From-c.From, 0) / c.bucketWidth, (min(s.To, c.To)-c.From)/c.bucketWidth + 1
+	return max(s.Start-c.Start, 0) / c.bucketWidth, (min(s.End, c.End)-c.Start)/c.bucketWidth + 1
 }
 
-func (c *clientImpact) sumDuring(s Span) (sum impactSum) {
+func (c *clientImpact) sumDuring(s run.Span) (sum impactSum) {
 	from, to := c.bucketRange(s)
 	for _, h := range c.buckets[from:to] {
 		sum.add(h)
@@ -104,10 +105,10 @@ func (c *clientImpact) sumDuring(s Span) (sum impactSum) {
 // another cause.
 func (c *clientImpact) drainedAt(t int64) int64 {
 	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
-	queue := c.sumDuring(Span{t - stride, t})
+	queue := c.sumDuring(run.Span{Start: t - stride, End: t})
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
-	for ; t < min(queue.lastReturn, c.To); t += stride {
-		next := c.sumDuring(Span{t, t + stride})
+	for ; t < min(queue.lastReturn, c.End); t += stride {
+		next := c.sumDuring(run.Span{Start: t, End: t + stride})
 		limit -= minFall * float64(stride)
 		if next.latency > limit*next.ops {
 			break
@@ -138,27 +139,28 @@ func (w *windowAnalysis) isSlowdownConfinedTo(h impactSum) bool {
 }
 
 // outageAround returns the longest period near t in which no read (class 0) or no write (class 1) succeeded.
-func (e *Evidence) outageAround(t int64, class int) Span {
+func (e *Evidence) outageAround(t int64, class int) run.Span {
 	const reach, step, slack = 60 * second, 2 * millisecond, 100 * millisecond
-	near := Span{t - reach, t + reach}
-	answered := make([]bool, near.length()/step)
-	load := Span{near.To, near.From}
-	for op := range e.table.During(near.From, near.To) {
+	near := run.Span{Start: t - reach, End: t + reach}
+	answered := make([]bool, near.Length()/step)
+	load := run.Span{Start: near.End, End: near.Start}
+	for op := range e.table.During(near.Start, near.End) {
 		if readWriteIndex(op) != class {
 			continue
 		}
-		load = Span{min(load.From, op.Due), max(load.To, op.Return)}
-		if near.contains(op.Return) && op.Outcome == history.OK {
-			answered[(op.Return-near.From)/step] = true
+		load = run.Span{Start: min(load.Start, op.Due), End: max(load.End, op.Return)}
+		if near.Contains(op.Return) && op.Outcome == history.OK {
+			answered[(op.Return-near.Start)/step] = true
 		}
 	}
-	longest := Span{t, t}
-	from := max(load.From, near.From)
-	for at := from; at <= min(load.To, near.To); at += step {
-		if at+step <= min(load.To, near.To) && !answered[(at-near.From)/step] {
+	longest := run.Span{Start: t, End: t}
+	from := max(load.Start, near.Start)
+	for at := from; at <= min(load.End, near.End); at += step {
+		if at+step <= min(load.End, near.End) && !answered[(at-near.Start)/step] {
 			continue
 		}
-		if gap := (Span{from, at}); gap.touches(Span{t, t}.widen(slack)) && gap.length() > longest.length() {
+		if gap := (run.Span{Start: from, End: at}); gap.Touches(run.Span{Start: t, End: t}.Widen(slack)) &&
+			gap.Length() > longest.Length() {
 			longest = gap
 		}
 		from = at
@@ -168,7 +170,7 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 
 // clientOutageAround returns the longest period near t in which no write succeeded. If the load has hardly any writes,
 // it considers the reads instead.
-func (w *windowAnalysis) clientOutageAround(t int64) Span {
+func (w *windowAnalysis) clientOutageAround(t int64) run.Span {
 	if w.load.writes < 0.05*w.load.offered {
 		return w.outageAround(t, 0)
 	}

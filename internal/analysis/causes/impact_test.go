@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 // Reads and writes each have their own typical latency.
@@ -32,7 +33,7 @@ func TestClientImpactSumsLatencyAboveTypical(t *testing.T) {
 	if total := (impactSum{6, 337e6, 280e6, 6, 4200e6}); q.impact.total != total {
 		t.Errorf("the total is %+v, want %+v", q.impact.total, total)
 	}
-	long := q.analyzeWindow(Window{Span: Span{0, 200 * second}}).impact
+	long := q.analyzeWindow(Window{Span: run.Span{Start: 0, End: 200 * second}}).impact
 	if long.bucketWidth != 10*millisecond || len(long.buckets) != 20_001 {
 		t.Errorf("a long window has %d steps of %d ns", len(long.buckets), long.bucketWidth)
 	}
@@ -76,22 +77,22 @@ func TestBackgroundWorkAffectsNearbyOperations(t *testing.T) {
 	m := newEvidenceOf(evenlySpacedOps(history.Get, 2000, window, 0)).analyzeWindow(Window{Span: window}).impact
 	for _, tt := range []struct {
 		name  string
-		spans []Span
+		spans []run.Span
 		want  float64
 	}{
-		{"at least 20 ms", []Span{msSpan(2000, 2000)}, 40/5 + 1},
-		{"a fifth", []Span{msSpan(2000, 2500)}, 700/5 + 1},
-		{"at most 500 ms", []Span{msSpan(2000, 7000)}, 6000/5 + 1},
-		{"overlapping work counts once", []Span{msSpan(2000, 2000), msSpan(2010, 2010)}, 50/5 + 1},
-		{"before the window", []Span{msSpan(900, 900)}, 0},
-		{"longer than the window", []Span{msSpan(0, 20_000)}, 2000},
+		{"at least 20 ms", []run.Span{msSpan(2000, 2000)}, 40/5 + 1},
+		{"a fifth", []run.Span{msSpan(2000, 2500)}, 700/5 + 1},
+		{"at most 500 ms", []run.Span{msSpan(2000, 7000)}, 6000/5 + 1},
+		{"overlapping work counts once", []run.Span{msSpan(2000, 2000), msSpan(2010, 2010)}, 50/5 + 1},
+		{"before the window", []run.Span{msSpan(900, 900)}, 0},
+		{"longer than the window", []run.Span{msSpan(0, 20_000)}, 2000},
 	} {
 		if got := m.affectedBy(tt.spans).ops; got != tt.want {
 			t.Errorf("%s: %v operations, want %v", tt.name, got, tt.want)
 		}
 	}
 	queue := impactOfLatencies(map[int64]int64{4450: 400, 4750: 100, 4950: 1})
-	if got := queue.affectedBy([]Span{msSpan(4400, 4500)}).ops; got != 2 {
+	if got := queue.affectedBy([]run.Span{msSpan(4400, 4500)}).ops; got != 2 {
 		t.Errorf("%v operations, want the one during the work and the one in its queue", got)
 	}
 }
@@ -124,12 +125,12 @@ func TestSlowdownIsConfinedToSomeOperations(t *testing.T) {
 
 // writesWithStalls returns 12 s of writes that take 2 ms and return at the multiples of an interval. A reply that would
 // arrive inside a stall arrives at its end, so each stall is exactly a period without a successful write.
-func writesWithStalls(intervalMS int64, stalls ...Span) []history.Op {
+func writesWithStalls(intervalMS int64, stalls ...run.Span) []history.Op {
 	dueTimes := msSpan(intervalMS-2, 12_000+intervalMS-2)
 	return evenlySpacedOps(history.Put, 12_000/intervalMS, dueTimes, 2*millisecond, func(op *history.Op) {
 		for _, s := range stalls {
-			if s.From < op.Return && op.Return < s.To {
-				op.Return = s.To
+			if s.Start < op.Return && op.Return < s.End {
+				op.Return = s.End
 			}
 		}
 	})
@@ -148,7 +149,7 @@ func TestLongestNearbyOutageIsFound(t *testing.T) {
 		name  string
 		at    int64
 		class int
-		want  Span
+		want  run.Span
 	}{
 		{"inside", 1500, 1, msSpan(1000, 2000)},
 		{"100 ms before", 900, 1, msSpan(1000, 2000)},
@@ -164,7 +165,7 @@ func TestLongestNearbyOutageIsFound(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
-	for writes, want := range map[float64]Span{5: msSpan(1000, 2000), 4: msSpan(1200, 1600)} {
+	for writes, want := range map[float64]run.Span{5: msSpan(1000, 2000), 4: msSpan(1200, 1600)} {
 		q := windowAnalysis{Evidence: e, load: &loadStats{opCounts: opCounts{offered: 100}, writes: writes}}
 		if got := q.clientOutageAround(1300 * millisecond); got != want {
 			t.Errorf("with %v %% of writes: %v, want %v", writes, got, want)

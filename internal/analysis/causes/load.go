@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -33,38 +34,38 @@ type opCounts struct {
 const queuedThreshold = 20 * millisecond
 
 // measureLoad returns the statistics of the load in the given periods.
-func (e *Evidence) measureLoad(spans ...Span) *loadStats {
+func (e *Evidence) measureLoad(spans ...run.Span) *loadStats {
 	const step = second / 2
 	l := &loadStats{}
 	for _, s := range spans {
-		l.seconds += s.seconds()
-		steps := make([]opCounts, s.length()/step+1)
-		for op := range e.table.During(s.From, s.To) {
-			if s.contains(op.Return) && op.Outcome == history.OK {
-				steps[(op.Return-s.From)/step].served++
+		l.seconds += s.Seconds()
+		steps := make([]opCounts, s.Length()/step+1)
+		for op := range e.table.During(s.Start, s.End) {
+			if s.Contains(op.Return) && op.Outcome == history.OK {
+				steps[(op.Return-s.Start)/step].served++
 				l.nodes.add(op.Node)
 				l.service[readWriteIndex(op)].Record(op.Return - op.Call)
 			}
-			if s.contains(op.Call) && op.Return > op.Call {
+			if s.Contains(op.Call) && op.Return > op.Call {
 				l.writesSent += float64(readWriteIndex(op))
 				l.retries += float64(min(op.ID/history.RetryIDStep, 1))
 			}
-			if !s.contains(op.Due) || op.ID >= history.RetryIDStep {
+			if !s.Contains(op.Due) || op.ID >= history.RetryIDStep {
 				continue
 			}
 			l.writes += float64(readWriteIndex(op))
-			steps[(op.Due-s.From)/step].offered++
+			steps[(op.Due-s.Start)/step].offered++
 			if op.Call-op.Due > queuedThreshold {
-				steps[(op.Due-s.From)/step].queued++
+				steps[(op.Due-s.Start)/step].queued++
 			}
 			l.latency[readWriteIndex(op)].Record(op.Return - op.Due)
 			l.keys.add(op.Key)
 		}
 		for i, f := range steps {
 			l.opCounts = opCounts{l.offered + f.offered, l.served + f.served, l.queued + f.queued}
-			l.peakRate = max(l.peakRate, f.offered/Span{0, min(step, s.length())}.seconds())
+			l.peakRate = max(l.peakRate, f.offered/run.Span{Start: 0, End: min(step, s.Length())}.Seconds())
 			if f.served > 0 && f.hasBacklog() {
-				l.backlogSeconds += Span{0, min(step, s.length()-int64(i)*step)}.seconds()
+				l.backlogSeconds += run.Span{Start: 0, End: min(step, s.Length()-int64(i)*step)}.Seconds()
 			}
 		}
 	}
@@ -87,8 +88,8 @@ func (c opCounts) hasBacklog() bool {
 }
 
 // Rates returns the operations per second that were due in a period, and those that succeeded in it.
-func (e *Evidence) Rates(s Span) (offered, served float64) {
-	if e == nil || s.length() <= 0 {
+func (e *Evidence) Rates(s run.Span) (offered, served float64) {
+	if e == nil || s.Length() <= 0 {
 		return 0, 0
 	}
 	l := e.measureLoad(s)
@@ -96,8 +97,8 @@ func (e *Evidence) Rates(s Span) (offered, served float64) {
 }
 
 // HasBacklog reports whether the store served clearly less than it was offered in a period.
-func (e *Evidence) HasBacklog(s Span) bool {
-	return e != nil && s.length() > 0 && e.measureLoad(s).hasBacklog()
+func (e *Evidence) HasBacklog(s run.Span) bool {
+	return e != nil && s.Length() > 0 && e.measureLoad(s).hasBacklog()
 }
 
 // A frequencyCounter finds the most frequent string in a stream with the Misra-Gries algorithm. Each count

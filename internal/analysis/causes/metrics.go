@@ -44,10 +44,10 @@ func readMetrics(fsys fs.FS) *nodeMetrics {
 }
 
 // counterIncrease returns the increase of a counter in some periods, summed over the nodes.
-func (m *nodeMetrics) counterIncrease(name string, spans ...Span) (sum float64) {
+func (m *nodeMetrics) counterIncrease(name string, spans ...run.Span) (sum float64) {
 	for _, c := range m.counters[name] {
 		for _, s := range spans {
-			sum += c.totalAt(s.To) - c.totalAt(s.From)
+			sum += c.totalAt(s.End) - c.totalAt(s.Start)
 		}
 	}
 	return sum
@@ -55,13 +55,13 @@ func (m *nodeMetrics) counterIncrease(name string, spans ...Span) (sum float64) 
 
 // nodesCPU returns how many CPUs the nodes used during s. busy is true if one node used nearly a whole CPU, or if the
 // nodes together used a third of the host, which is about what the load generator leaves for a store.
-func (m *nodeMetrics) nodesCPU(s Span) (cpus float64, busy bool) {
+func (m *nodeMetrics) nodesCPU(s run.Span) (cpus float64, busy bool) {
 	for _, c := range m.counters[nodeCPUMetric] {
-		used := (c.totalAt(s.To) - c.totalAt(s.From)) / float64(s.length())
+		used := (c.totalAt(s.End) - c.totalAt(s.Start)) / float64(s.Length())
 		cpus += used
 		busy = busy || used >= 0.7
 	}
-	host := m.counterIncrease(hostCPUMetric, s) / float64(s.length())
+	host := m.counterIncrease(hostCPUMetric, s) / float64(s.Length())
 	return cpus, busy || (host > 0 && cpus >= host/3)
 }
 

@@ -13,10 +13,10 @@ func (e *Evidence) outOfMemorySuspects(w Window) []run.Suspect {
 		effect := func(s run.Suspect) bool {
 			return s.Node == kill.Node && (s.Culprit == run.CulpritDown || s.Culprit == run.CulpritMemory)
 		}
-		s := run.Suspect{Node: kill.Node, Onset: kill.T, End: w.To}
-		if i := slices.IndexFunc(w.Suspects, effect); i >= 0 && w.widen(second).contains(kill.T) {
+		s := run.Suspect{Node: kill.Node, Onset: kill.T, End: w.End}
+		if i := slices.IndexFunc(w.Suspects, effect); i >= 0 && w.Widen(second).Contains(kill.T) {
 			s = w.Suspects[i]
-		} else if !(Span{w.From, w.From}).widen(second).contains(kill.T) {
+		} else if !(run.Span{Start: w.Start, End: w.Start}).Widen(second).Contains(kill.T) {
 			continue
 		}
 		s.Culprit = run.CulpritMemory

@@ -23,7 +23,8 @@ func TestLogLinesOfRealStoresAreClassifiedByKindOfWork(t *testing.T) {
 		}
 		got := "nothing"
 		if l, ok := classifyLogMessage(splitMessage(line)); ok {
-			got = l.kind.name + " " + map[workBoundary]string{workBegins: "begins", workEnds: "ends", nodeBecomesReady: "ready"}[l.boundary]
+			got = l.kind.name + " " +
+				map[workBoundary]string{workBegins: "begins", workEnds: "ends", nodeBecomesReady: "ready"}[l.boundary]
 			if l.duration > 0 {
 				got += " after " + time.Duration(l.duration).Round(time.Millisecond).String()
 			}
@@ -45,7 +46,7 @@ func TestStartupLogLinesAreConvertedToTimedRecoverySteps(t *testing.T) {
 	}
 	var got []string
 	for _, a := range pairLogEvents("n1", marks, []int64{second}) {
-		got = append(got, fmt.Sprint(a.name, " ", a.From/second, "-", a.To/second))
+		got = append(got, fmt.Sprint(a.name, " ", a.Start/second, "-", a.End/second))
 	}
 	const want = "recovery 1-2, recovery 2-3, election 4-5, recovery 5-6, snapshot 8-9"
 	if strings.Join(got, ", ") != want {

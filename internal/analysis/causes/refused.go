@@ -67,12 +67,12 @@ func classifyRefusal(text string) refusalKind {
 const minRefusedShare = 0.1
 
 // RefusalPeriods returns the periods in which the store refused operations.
-func (e *Evidence) RefusalPeriods() (spans []Span) {
+func (e *Evidence) RefusalPeriods() (spans []run.Span) {
 	if e == nil {
 		return nil
 	}
 	type period struct {
-		Span
+		run.Span
 		refused int
 	}
 	var periods []period
@@ -81,9 +81,12 @@ func (e *Evidence) RefusalPeriods() (spans []Span) {
 		if errs.classify(op) == notRefused {
 			continue
 		}
-		s := Span{op.Call, op.Return}
-		if n := len(periods) - 1; n >= 0 && periods[n].widen(second).touches(s) {
-			periods[n] = period{Span{min(periods[n].From, s.From), max(periods[n].To, s.To)}, periods[n].refused + 1}
+		s := run.Span{Start: op.Call, End: op.Return}
+		if n := len(periods) - 1; n >= 0 && periods[n].Widen(second).Touches(s) {
+			periods[n] = period{
+				run.Span{Start: min(periods[n].Start, s.Start), End: max(periods[n].End, s.End)},
+				periods[n].refused + 1,
+			}
 		} else if n >= 0 && periods[n].refused < minSampleOps {
 			periods[n] = period{s, 1}
 		} else {
@@ -100,7 +103,7 @@ func (e *Evidence) RefusalPeriods() (spans []Span) {
 
 // refusalStats describes either the reads or the writes that a store refused.
 type refusalStats struct {
-	Span
+	run.Span
 	count, share    float64 // share is count as a fraction of the operations sent
 	className       string
 	messages, nodes frequencyCounter
@@ -108,11 +111,11 @@ type refusalStats struct {
 
 // countRefused counts the operations in s whose refusal is of kind minKind or higher. It returns the statistics of the
 // reads or of the writes, whichever had the larger fraction refused.
-func (e *Evidence) countRefused(s Span, minKind refusalKind) *refusalStats {
+func (e *Evidence) countRefused(s run.Span, minKind refusalKind) *refusalStats {
 	all := [2]*refusalStats{{className: "reads"}, {className: "writes"}}
 	var sent [2]float64
 	var errs refusalClassifier
-	for op := range e.table.During(s.From, s.To) {
+	for op := range e.table.During(s.Start, s.End) {
 		if op.Return == op.Call {
 			continue
 		}
@@ -123,9 +126,9 @@ func (e *Evidence) countRefused(s Span, minKind refusalKind) *refusalStats {
 		}
 		r.count++
 		if r.count == 1 {
-			r.Span = Span{op.Call, op.Return}
+			r.Span = run.Span{Start: op.Call, End: op.Return}
 		}
-		r.Span = Span{min(r.From, op.Call), max(r.To, op.Return)}
+		r.Span = run.Span{Start: min(r.Start, op.Call), End: max(r.End, op.Return)}
 		r.messages.add(strings.TrimPrefix(op.Error, op.Node+": "))
 		r.nodes.add(op.Node)
 		if !op.Kind.KeyValue() {
@@ -172,14 +175,14 @@ func (w *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence floa
 		return nil // the baseline had a similar share of refusals
 	}
 	s := w.newSuspect(run.CulpritRefused, confidence,
-		max(r.share, w.latencyShareOf(w.impact.affectedBy([]Span{r.Span}))))
+		max(r.share, w.latencyShareOf(w.impact.affectedBy([]run.Span{r.Span}))))
 	if node, _ := r.nodes.mostFrequent(); node != "" {
 		s.Node = node
 	}
 	message, _ := r.messages.mostFrequent()
 	message, _, _ = strings.Cut(clientErrorPrefixPattern().ReplaceAllString(message, ""), "\n")
-	s.Onset = max(r.From, w.From)
-	s.End = min(r.To, w.To)
+	s.Onset = max(r.Start, w.Start)
+	s.End = min(r.End, w.End)
 	s.Evidence = []string{
 		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.className, message),
 		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.className),

@@ -38,20 +38,20 @@ func TestRefusalsWithinASecondOfEachOtherFormOnePeriod(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  [][]history.Op
-		want []Span
+		want []run.Span
 	}{
-		{"ten", [][]history.Op{refused(10, 1000)}, []Span{msSpan(1000, 1100)}},
+		{"ten", [][]history.Op{refused(10, 1000)}, []run.Span{msSpan(1000, 1100)}},
 		{"nine", [][]history.Op{refused(9, 1000)}, nil},
-		{"a tenth of the writes", [][]history.Op{refused(10, 1000), accepted(90)}, []Span{msSpan(1000, 1100)}},
+		{"a tenth of the writes", [][]history.Op{refused(10, 1000), accepted(90)}, []run.Span{msSpan(1000, 1100)}},
 		{"less than a tenth", [][]history.Op{refused(10, 1000), accepted(91)}, nil},
-		{"a second apart", [][]history.Op{refused(5, 1000), refused(5, 2050)}, []Span{msSpan(1000, 2100)}},
+		{"a second apart", [][]history.Op{refused(5, 1000), refused(5, 2050)}, []run.Span{msSpan(1000, 2100)}},
 		{"further apart", [][]history.Op{refused(9, 1000), refused(9, 2091)}, nil},
-		{"nine, then ten", [][]history.Op{refused(9, 1000), refused(10, 5000)}, []Span{msSpan(5000, 5100)}},
-		{"ten, then nine", [][]history.Op{refused(10, 1000), refused(9, 5000)}, []Span{msSpan(1000, 1100)}},
+		{"nine, then ten", [][]history.Op{refused(9, 1000), refused(10, 5000)}, []run.Span{msSpan(5000, 5100)}},
+		{"ten, then nine", [][]history.Op{refused(10, 1000), refused(9, 5000)}, []run.Span{msSpan(1000, 1100)}},
 		{
 			"twice ten",
 			[][]history.Op{refused(10, 1000), refused(10, 5000)},
-			[]Span{msSpan(1000, 1100), msSpan(5000, 5100)},
+			[]run.Span{msSpan(1000, 1100), msSpan(5000, 5100)},
 		},
 	} {
 		if got := newEvidenceOf(tt.ops...).RefusalPeriods(); !slices.Equal(got, tt.want) {
@@ -87,8 +87,8 @@ func TestRefusedReadsAndWritesAreCountedSeparately(t *testing.T) {
 	}
 }
 
-// newRefusalWindow returns a window in which some writes are refused at a quota. Writes take 1 ms in the baseline, where
-// refusedBefore of 100 are refused.
+// newRefusalWindow returns a window in which some writes are refused at a quota. Writes take 1 ms in the baseline,
+// where refusedBefore of 100 are refused.
 func newRefusalWindow(refusedBefore, refused, accepted, latency int64) *windowAnalysis {
 	return newAnalysis(slices.Concat(
 		evenlySpacedOps(history.Put, 100-refusedBefore, baselineSpan, millisecond),
@@ -122,7 +122,7 @@ func servedByNode(node string) func(*history.Op) { return func(op *history.Op) {
 // The reported period is that of the refusals, clipped to the slowdown.
 func TestRefusalReportQuotesStoreError(t *testing.T) {
 	refusal := failedWith("n2: rpc error: code = Unknown desc = quota\ndetails")
-	refused := func(s Span, latency int64) *run.Suspect {
+	refused := func(s run.Span, latency int64) *run.Suspect {
 		return newAnalysis(slices.Concat(
 			evenlySpacedOps(history.Put, 30, baselineSpan, millisecond),
 			evenlySpacedOps(history.Put, 10, s, latency, refusal, servedByNode("n2")),
@@ -135,7 +135,7 @@ func TestRefusalReportQuotesStoreError(t *testing.T) {
 		Share:    new(1.0),
 		Evidence: []string{"n2 refused 10 writes: quota", "that is 50 % of the writes that were sent"},
 	})
-	if s := refused(msSpan(3900, 5900), second); s.Onset != slowWindow.From || s.End != slowWindow.To {
+	if s := refused(msSpan(3900, 5900), second); s.Onset != slowWindow.Start || s.End != slowWindow.End {
 		t.Errorf("refusals beyond the window last from %d to %d", s.Onset, s.End)
 	}
 }

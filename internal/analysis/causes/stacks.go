@@ -51,10 +51,10 @@ func readActivitiesFromStacks(fsys fs.FS) (all []storeActivity) {
 			if ns == 0 || float64(ns) < minCPUShare*float64(sample.IntervalNS) {
 				continue
 			}
-			record := Span{sample.T - sample.IntervalNS, sample.T}
+			record := run.Span{Start: sample.T - sample.IntervalNS, End: sample.T}
 			k := key{sample.Node, kind}
-			if i, ok := latest[k]; ok && all[i].widen(second/4).touches(record) {
-				all[i].To = record.To
+			if i, ok := latest[k]; ok && all[i].Widen(second/4).Touches(record) {
+				all[i].End = record.End
 				continue
 			}
 			i := slices.IndexFunc(workKinds, func(t workKind) bool { return t.name == workFunctions[kind].kindName })

@@ -18,12 +18,16 @@ import (
 // slowWindow is the period that [newAnalysis] examines. It follows baselineSpan.
 var slowWindow = msSpan(4000, 6000)
 
-func msSpan(from, to int64) Span { return Span{from * millisecond, to * millisecond} }
+func msSpan(from, to int64) run.Span {
+	return run.Span{Start: from * millisecond, End: to * millisecond}
+}
 
 // evenlySpacedOps returns n successful operations on n1 that are due at equal intervals during s.
-func evenlySpacedOps(kind history.Kind, n int64, s Span, latency int64, changes ...func(*history.Op)) (ops []history.Op) {
+func evenlySpacedOps(
+	kind history.Kind, n int64, s run.Span, latency int64, changes ...func(*history.Op),
+) (ops []history.Op) {
 	for i := range n {
-		due := s.From + i*s.length()/n
+		due := s.Start + i*s.Length()/n
 		op := history.Op{Kind: kind, Outcome: history.OK, Node: "n1", Due: due, Call: due, Return: due + latency}
 		for _, change := range changes {
 			change(&op)
@@ -60,7 +64,7 @@ type windowChange = func(*windowAnalysis)
 
 // newAnalysis analyzes slowWindow in a run with the leader n1, and then applies the changes.
 func newAnalysis(ops []history.Op, changes ...windowChange) *windowAnalysis {
-	q := newEvidenceOf(ops).analyzeWindow(Window{Span: slowWindow, Baseline: []Span{baselineSpan}, Leader: "n1"})
+	q := newEvidenceOf(ops).analyzeWindow(Window{Span: slowWindow, Baseline: []run.Span{baselineSpan}, Leader: "n1"})
 	return applyChanges(q, changes...)
 }
 
@@ -148,23 +152,23 @@ func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides
 
 // A span contains its start but not its end. It touches another span at either end.
 func TestSpanBoundaries(t *testing.T) {
-	s := Span{10, 20}
-	if s.contains(9) || !s.contains(10) || s.contains(20) {
+	s := run.Span{Start: 10, End: 20}
+	if s.Contains(9) || !s.Contains(10) || s.Contains(20) {
 		t.Errorf("%v is not half-open", s)
 	}
 	for _, tt := range []struct {
-		other   Span
+		other   run.Span
 		touches bool
 		overlap int64
 	}{
-		{Span{0, 9}, false, 0},
-		{Span{0, 10}, true, 0},
-		{Span{15, 30}, true, 5},
-		{Span{20, 30}, true, 0},
-		{Span{21, 30}, false, 0},
+		{run.Span{Start: 0, End: 9}, false, 0},
+		{run.Span{Start: 0, End: 10}, true, 0},
+		{run.Span{Start: 15, End: 30}, true, 5},
+		{run.Span{Start: 20, End: 30}, true, 0},
+		{run.Span{Start: 21, End: 30}, false, 0},
 	} {
-		if s.touches(tt.other) != tt.touches || s.overlap(tt.other) != tt.overlap {
-			t.Errorf("%v: touches %v, overlap %d", tt.other, s.touches(tt.other), s.overlap(tt.other))
+		if s.Touches(tt.other) != tt.touches || s.Overlap(tt.other) != tt.overlap {
+			t.Errorf("%v: touches %v, overlap %d", tt.other, s.Touches(tt.other), s.Overlap(tt.other))
 		}
 	}
 }
@@ -175,22 +179,22 @@ func TestNearestBaselinePrefersEarlierPeriods(t *testing.T) {
 	later := msSpan(110_000, 200_000)
 	for _, tt := range []struct {
 		name           string
-		baseline, want []Span
+		baseline, want []run.Span
 	}{
-		{"cut at the window", []Span{msSpan(0, 105_000)}, []Span{msSpan(70_000, 100_000)}},
-		{"inside the window", []Span{msSpan(100_000, 105_000)}, nil},
+		{"cut at the window", []run.Span{msSpan(0, 105_000)}, []run.Span{msSpan(70_000, 100_000)}},
+		{"inside the window", []run.Span{msSpan(100_000, 105_000)}, nil},
 		{
 			"several periods",
-			[]Span{msSpan(0, 1000), msSpan(2000, 50_000), msSpan(80_000, 90_000)},
-			[]Span{msSpan(80_000, 90_000), msSpan(30_000, 50_000)},
+			[]run.Span{msSpan(0, 1000), msSpan(2000, 50_000), msSpan(80_000, 90_000)},
+			[]run.Span{msSpan(80_000, 90_000), msSpan(30_000, 50_000)},
 		},
-		{"half a second suffices", []Span{msSpan(0, 500), later}, []Span{msSpan(0, 500)}},
+		{"half a second suffices", []run.Span{msSpan(0, 500), later}, []run.Span{msSpan(0, 500)}},
 		{
 			"too short",
-			[]Span{msSpan(0, 499), later, msSpan(300_000, 301_000)},
-			[]Span{msSpan(0, 499), msSpan(110_000, 140_000)},
+			[]run.Span{msSpan(0, 499), later, msSpan(300_000, 301_000)},
+			[]run.Span{msSpan(0, 499), msSpan(110_000, 140_000)},
 		},
-		{"only a short later period", []Span{msSpan(120_000, 121_000)}, []Span{msSpan(120_000, 121_000)}},
+		{"only a short later period", []run.Span{msSpan(120_000, 121_000)}, []run.Span{msSpan(120_000, 121_000)}},
 	} {
 		if got := nearestBaseline(tt.baseline, window); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
@@ -209,7 +213,7 @@ func TestBaselineNeedsTenOperationsAndNoBacklog(t *testing.T) {
 		{"too long ago", evenlySpacedOps(history.Get, 10, msSpan(-40_000, -30_000), 1), false},
 		{"nothing is served", evenlySpacedOps(history.Get, 10, baselineSpan, 5*second), false},
 	} {
-		w := Window{Span: slowWindow, Baseline: []Span{msSpan(-40_000, 4000)}}
+		w := Window{Span: slowWindow, Baseline: []run.Span{msSpan(-40_000, 4000)}}
 		if got := newEvidenceOf(tt.ops).analyzeWindow(w).baselineLoad != nil; got != tt.usable {
 			t.Errorf("%s: usable is %v", tt.name, got)
 		}
@@ -293,7 +297,7 @@ func TestOOMKillIsReportedAsCause(t *testing.T) {
 	type suspects = []run.Suspect
 	for _, tt := range []struct {
 		name           string
-		window         Span
+		window         run.Span
 		suspects, want suspects
 	}{
 		{"a second before the window", msSpan(6000, 9000), suspects{disk}, suspects{killed(5e9, 9e9), disk}},

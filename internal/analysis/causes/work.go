@@ -11,16 +11,16 @@ import (
 )
 
 // activities returns the activities in the nodes' logs that overlap s and belong to the given root cause.
-func (e *Evidence) activities(culprit string, s Span) (out []storeActivity) {
+func (e *Evidence) activities(culprit string, s run.Span) (out []storeActivity) {
 	for _, a := range e.loggedActivities() {
-		if a.rootCause == culprit && a.touches(s) {
+		if a.rootCause == culprit && a.Touches(s) {
 			out = append(out, a)
 		}
 	}
 	return out
 }
 
-func spansOf(all []storeActivity) (spans []Span) {
+func spansOf(all []storeActivity) (spans []run.Span) {
 	for _, a := range all {
 		spans = append(spans, a.Span)
 	}
@@ -35,7 +35,7 @@ func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 		return nil
 	}
 	// Work that ran mostly outside the window, such as a checkpoint that is spread over a long time, is not the cause.
-	outsideWindow := func(a storeActivity) bool { return !a.touches(w.Span) || a.overlap(w.widen(second)) < a.length()/3 }
+	outsideWindow := func(a storeActivity) bool { return !a.Touches(w.Span) || a.Overlap(w.Widen(second)) < a.Length()/3 }
 	work := slices.DeleteFunc(w.activities(run.CulpritBackground, w.Span), outsideWindow)
 	timed := slices.DeleteFunc(slices.Clone(work), func(a storeActivity) bool { return a.lengthUnknown })
 	confidence := confidenceLikely
@@ -48,7 +48,7 @@ func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 		if len(work)-len(timed) <= minSampleOps {
 			for _, a := range work {
 				if a.lengthUnknown && w.countInBaseline(a) == 0 && !w.topSuspectIsOnOtherNode(a.node) {
-					a.Span = w.clientOutageAround(a.From)
+					a.Span = w.clientOutageAround(a.Start)
 					timed = append(timed, a)
 				}
 			}
@@ -82,7 +82,7 @@ func (w *windowAnalysis) detectBackgroundWork() *run.Suspect {
 func (w *windowAnalysis) countInBaseline(a storeActivity) (n int) {
 	for _, b := range w.Baseline {
 		for _, other := range w.activities(a.rootCause, b) {
-			if other.workKind == a.workKind && other.node == a.node && !other.touches(w.Span) {
+			if other.workKind == a.workKind && other.node == a.node && !other.Touches(w.Span) {
 				n++
 			}
 		}
@@ -95,7 +95,7 @@ func (w *windowAnalysis) countInBaseline(a storeActivity) (n int) {
 func (w *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity {
 	serving, _ := w.load.nodes.mostFrequent()
 	harm := func(a storeActivity) float64 {
-		excess := w.impact.affectedBy([]Span{a.Span}).excessLatency
+		excess := w.impact.affectedBy([]run.Span{a.Span}).excessLatency
 		if a.node == serving {
 			return 3 * excess
 		}
@@ -108,12 +108,12 @@ func (w *windowAnalysis) mostHarmfulActivity(all []storeActivity) storeActivity 
 // and start.
 func (w *windowAnalysis) newActivitySuspect(a storeActivity, confidence float64, affected impactSum) *run.Suspect {
 	s := w.newSuspect(a.rootCause, confidence, w.latencyShareOf(affected),
-		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.TimeOffset(a.From)),
+		fmt.Sprintf("for %s from %s", quantity.Time(a.Length()), quantity.TimeOffset(a.Start)),
 		a.evidenceText,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
 			affected.ops, quantity.Time(int64(affected.latency/max(affected.ops, 1)))))
 	s.Node = a.node
-	s.Onset = min(max(a.From, w.From), w.To)
+	s.Onset = min(max(a.Start, w.Start), w.End)
 	return s
 }
 
@@ -124,10 +124,10 @@ func (w *windowAnalysis) detectDiskError() *run.Suspect {
 	if w.baselineLoad == nil || (!crashed && w.topSuspectIsIn(0.3, run.Culprits)) {
 		return nil
 	}
-	for _, a := range w.activities(run.CulpritDisk, Span{w.From - second, w.onsetPeriod().To}) {
+	for _, a := range w.activities(run.CulpritDisk, run.Span{Start: w.Start - second, End: w.onsetPeriod().End}) {
 		if (crashed && a.node == w.Suspects[0].Node) || (!crashed && a.node == w.Leader) {
 			s := w.newSuspect(a.rootCause, confidencePossible, w.latencyShareOfLoad(),
-				a.name+" at "+quantity.TimeOffset(a.From), a.evidenceText)
+				a.name+" at "+quantity.TimeOffset(a.Start), a.evidenceText)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
 			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
@@ -148,43 +148,46 @@ func (w *windowAnalysis) detectRecovery() *run.Suspect {
 		return nil
 	}
 	if last := &all[len(all)-1]; !last.ended {
-		if outage := w.clientOutageAround(last.From); outage.To >= w.To &&
-			w.countNodeStarts(last.node, Span{last.From, outage.To}) == 0 {
-			last.To = outage.To // the node was still recovering when the load ended
+		if outage := w.clientOutageAround(last.Start); outage.End >= w.End &&
+			w.countNodeStarts(last.node, run.Span{Start: last.Start, End: outage.End}) == 0 {
+			last.End = outage.End // the node was still recovering when the load ended
 		}
 	}
-	main := slices.MaxFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.length(), b.length()) })
-	outage := w.clientOutageAround(main.From + main.length()/2)
-	all = slices.DeleteFunc(all, func(a storeActivity) bool { return a.node != main.node || !a.touches(outage) })
+	main := slices.MaxFunc(all, func(a, b storeActivity) int { return cmp.Compare(a.Length(), b.Length()) })
+	outage := w.clientOutageAround(main.Start + main.Length()/2)
+	all = slices.DeleteFunc(all, func(a storeActivity) bool { return a.node != main.node || !a.Touches(outage) })
 	var replay, down, until int64
 	for _, a := range all {
-		replay += Span{max(a.From, until), a.To}.overlap(outage)
-		until = max(until, a.To)
+		replay += run.Span{Start: max(a.Start, until), End: a.End}.Overlap(outage)
+		until = max(until, a.End)
 	}
 	for _, s := range w.events().stalls {
-		down = max(down, s.overlap(outage))
+		down = max(down, s.Overlap(outage))
 	}
 	// If the node did not restart, it is a new leader that applies its log, and a slow disk or link is the better
 	// explanation. If it restarted several times, it is in a crash loop, which counts as downtime.
-	starts := w.countNodeStarts(main.node, outage.widen(second/4))
-	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || (starts == 0 && len(w.Suspects) > 0) {
+	starts := w.countNodeStarts(main.node, outage.Widen(second/4))
+	if replay < max(minRecoveryTime, down, outage.Length()*2/5) || starts > 1 || (starts == 0 && len(w.Suspects) > 0) {
 		return nil
 	}
 	// If another node ended the outage, clients waited for a failover.
-	failover := func(a storeActivity) bool { return a.node != main.node && outage.widen(second/4).contains(a.To) }
-	if next, _ := w.measureLoad(Span{outage.To, outage.To + second/4}).nodes.mostFrequent(); next != "" &&
+	failover := func(a storeActivity) bool { return a.node != main.node && outage.Widen(second/4).Contains(a.End) }
+	if next, _ := w.measureLoad(run.Span{
+		Start: outage.End,
+		End:   outage.End + second/4,
+	}).nodes.mostFrequent(); next != "" &&
 		next != main.node &&
-		(outage.To < until || slices.ContainsFunc(w.events().leaderChanges, failover)) {
+		(outage.End < until || slices.ContainsFunc(w.events().leaderChanges, failover)) {
 		return nil
 	}
-	affected := w.impact.affectedBy([]Span{outage})
+	affected := w.impact.affectedBy([]run.Span{outage})
 	if w.latencyShareOf(affected) < 0.5 {
 		return nil
 	}
 	s := w.newActivitySuspect(main, confidenceLikely, affected)
-	*s.Share *= float64(replay) / float64(outage.length())
+	*s.Share *= float64(replay) / float64(outage.Length())
 	s.Evidence[0] = fmt.Sprintf("log replay and loading took %s of an outage of %s",
-		quantity.Time(replay), quantity.Time(outage.length()))
+		quantity.Time(replay), quantity.Time(outage.Length()))
 	if down > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s had been down for %s", main.node, quantity.Time(down)))
 	}
@@ -192,9 +195,9 @@ func (w *windowAnalysis) detectRecovery() *run.Suspect {
 }
 
 // countNodeStarts counts the starts of a node's process in a period.
-func (e *Evidence) countNodeStarts(node string, s Span) (n int) {
+func (e *Evidence) countNodeStarts(node string, s run.Span) (n int) {
 	for _, t := range e.events().starts[node] {
-		if s.contains(t) {
+		if s.Contains(t) {
 			n++
 		}
 	}
@@ -211,20 +214,20 @@ const maxShutdownTime = 2 * second
 // detectElection finds leader changes that clients waited for. An election that follows the leader's crash, stall or
 // slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
 func (w *windowAnalysis) detectElection() *run.Suspect {
-	won := w.elections(Span{w.From, w.To + second/4})
+	won := w.elections(run.Span{Start: w.Start, End: w.End + second/4})
 	if len(won) == 0 || w.topSuspectIsIn(0, outageCauses) ||
 		w.topSuspectIsIn(0.3, externalCauses, internalCauses) {
 		return nil
 	}
-	var waits []Span
+	var waits []run.Span
 	var leaderless, longest int64
 	for _, a := range won[:min(len(won), maxElections)] {
-		wait := w.clientOutageAround(a.To)
+		wait := w.clientOutageAround(a.End)
 		if w.anyNodeStalled(wait) {
 			return nil
 		}
 		if !slices.Contains(waits, wait) {
-			waits, leaderless, longest = append(waits, wait), leaderless+wait.length(), max(longest, wait.length())
+			waits, leaderless, longest = append(waits, wait), leaderless+wait.Length(), max(longest, wait.Length())
 		}
 	}
 	// unstable is true if the election timeouts appear to be too short for the cluster's normal delays.
@@ -239,18 +242,18 @@ func (w *windowAnalysis) detectElection() *run.Suspect {
 		return nil
 	}
 	first := won[0]
-	text := fmt.Sprintf("%s became leader at %s", first.node, quantity.TimeOffset(first.To))
+	text := fmt.Sprintf("%s became leader at %s", first.node, quantity.TimeOffset(first.End))
 	if len(won) > 1 {
-		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.TimeOffset(first.To))
+		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.TimeOffset(first.End))
 	}
 	s := w.newSuspect(run.CulpritElection, confidencePossible, w.latencyShareOf(affected),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
 	s.Node = cmp.Or(w.Leader, first.node)
-	s.Onset = max(waits[0].From, w.From)
+	s.Onset = max(waits[0].Start, w.Start)
 	if first.evidenceText != "" {
 		s.Evidence = append(s.Evidence, first.evidenceText)
 	}
-	for _, a := range w.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
+	for _, a := range w.activities(run.CulpritNetwork, waits[0].Widen(second/4)) {
 		if failed && a.node == s.Node {
 			s.Culprit = a.rootCause
 			s.Evidence = []string{a.name + ", and then an election", a.evidenceText, s.Evidence[0]}
@@ -258,7 +261,7 @@ func (w *windowAnalysis) detectElection() *run.Suspect {
 		}
 	}
 	for _, exit := range w.events().exits[s.Node] {
-		if !failed && (Span{first.To, first.To + maxShutdownTime}).contains(exit) {
+		if !failed && (run.Span{Start: first.End, End: first.End + maxShutdownTime}).Contains(exit) {
 			s.Culprit = run.CulpritDown
 			s.Evidence[1] = fmt.Sprintf("%s handed over, and exited at %s", s.Node, quantity.TimeOffset(exit))
 		}
@@ -273,11 +276,11 @@ func (w *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
 		return w.Suspects
 	}
 	for _, a := range w.elections(w.Span) {
-		if wait := w.clientOutageAround(a.To); a.node != w.Suspects[0].Node && w.anyNodeStalled(wait) {
+		if wait := w.clientOutageAround(a.End); a.node != w.Suspects[0].Node && w.anyNodeStalled(wait) {
 			out := slices.Clone(w.Suspects)
 			out[0].Evidence = append(slices.Clip(out[0].Evidence), fmt.Sprintf(
 				"%s won the election at %s; no write succeeded for %s",
-				a.node, quantity.TimeOffset(a.To), quantity.Time(wait.length())))
+				a.node, quantity.TimeOffset(a.End), quantity.Time(wait.Length())))
 			return out
 		}
 	}
@@ -288,24 +291,24 @@ func (w *windowAnalysis) suspectsWithFailoverEvidence() []run.Suspect {
 const maxElections = 100
 
 // anyNodeStalled reports whether a node was down, stopped or unreachable during s or within 250 ms of it.
-func (e *Evidence) anyNodeStalled(s Span) bool {
-	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
+func (e *Evidence) anyNodeStalled(s run.Span) bool {
+	return slices.ContainsFunc(e.events().stalls, s.Widen(second/4).Touches)
 }
 
 // LeaderHandovers returns the short periods in which writes waited for a new leader although no node was down. Such
 // periods are too short to show in a latency percentile over a longer time.
-func (e *Evidence) LeaderHandovers() (spans []Span) {
+func (e *Evidence) LeaderHandovers() (spans []run.Span) {
 	if e == nil {
 		return nil
 	}
-	won := e.elections(Span{second, math.MaxInt64})
+	won := e.elections(run.Span{Start: second, End: math.MaxInt64})
 	for _, a := range won[:min(len(won), maxElections)] {
-		wait := e.outageAround(a.To, 1)
-		before := e.measureLoad(Span{wait.From - second, wait.From - second/4})
+		wait := e.outageAround(a.End, 1)
+		before := e.measureLoad(run.Span{Start: wait.Start - second, End: wait.Start - second/4})
 		during := e.measureLoad(wait)
-		impact := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
-			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.length()/3
-		if impact && wait.length() <= 2*maxHandoverTime && !e.anyNodeStalled(wait) {
+		impact := before.rate(before.writes)*wait.Seconds() > 4 && wait.Length() > 40*millisecond &&
+			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.Length()/3
+		if impact && wait.Length() <= 2*maxHandoverTime && !e.anyNodeStalled(wait) {
 			spans = append(spans, wait)
 		}
 	}
@@ -313,15 +316,15 @@ func (e *Evidence) LeaderHandovers() (spans []Span) {
 }
 
 // elections returns the elections that ended in a period, from the logs and from the roles that the nodes reported.
-func (e *Evidence) elections(near Span) []storeActivity {
+func (e *Evidence) elections(near run.Span) []storeActivity {
 	won := slices.DeleteFunc(e.activities(run.CulpritElection, near), func(a storeActivity) bool { return !a.ended })
 	for _, reported := range e.events().leaderChanges {
-		if near.contains(reported.To) && !slices.ContainsFunc(won, func(a storeActivity) bool {
-			return a.node == reported.node && a.widen(second).contains(reported.To)
+		if near.Contains(reported.End) && !slices.ContainsFunc(won, func(a storeActivity) bool {
+			return a.node == reported.node && a.Widen(second).Contains(reported.End)
 		}) {
 			won = append(won, reported)
 		}
 	}
-	slices.SortFunc(won, func(a, b storeActivity) int { return cmp.Compare(a.To, b.To) })
+	slices.SortFunc(won, func(a, b storeActivity) int { return cmp.Compare(a.End, b.End) })
 	return won
 }

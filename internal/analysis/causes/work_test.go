@@ -15,14 +15,14 @@ var oneStall = msSpan(4500, 5500)
 const stalledWritesEvidence = "140 requests that were due meanwhile took 356ms on average"
 
 // newStalledWindow returns a window in which 100 writes are due per second, and none succeeds during s.
-func newStalledWindow(s Span, changes ...windowChange) *windowAnalysis {
+func newStalledWindow(s run.Span, changes ...windowChange) *windowAnalysis {
 	return newAnalysis(writesWithStalls(10, s), changes...)
 }
 
 // newWindowWithTwoStalls returns a window of 6 s that has oneStall and a second stall from 7 s to endMS.
 func newWindowWithTwoStalls(endMS int64, changes ...windowChange) *windowAnalysis {
 	q := newAnalysis(writesWithStalls(10, oneStall, msSpan(7000, endMS)))
-	q.To = 10 * second
+	q.End = 10 * second
 	return applyChanges(q.analyzeWindow(q.Window), changes...)
 }
 
@@ -90,8 +90,9 @@ func TestLoggedBackgroundWorkIsBlamedForSlowdown(t *testing.T) {
 		{"some throttling", newStalledWindow(oneStall, snapshot, withSuspect(run.CulpritThrottling, 0.49)), likely, ""},
 		{"mostly throttling", newStalledWindow(oneStall, snapshot, withSuspect(run.CulpritThrottling, 0.5)), possible, ""},
 	})
-	checkPrecedence(t, detect, newStalledWindow(oneStall, snapshot), overridingCauses{0.3: {outageCauses, {run.CulpritDownstream}}})
-	if got := detect(newStalledWindow(oneStall, withLoggedSnapshot(3900, 5500))).Onset; got != slowWindow.From {
+	checkPrecedence(t, detect, newStalledWindow(oneStall, snapshot),
+		overridingCauses{0.3: {outageCauses, {run.CulpritDownstream}}})
+	if got := detect(newStalledWindow(oneStall, withLoggedSnapshot(3900, 5500))).Onset; got != slowWindow.Start {
 		t.Errorf("work that began before the window has its onset at %d", got)
 	}
 }
@@ -140,7 +141,8 @@ func TestRoutineWorkIsNotBlamedIfResourceIsSlow(t *testing.T) {
 		{"one run in the baseline", newStalledWindow(oneStall, once, threeTasks(5460), disk), possible, ""},
 		{
 			"two tasks",
-			newStalledWindow(oneStall, once, again, withLoggedSnapshot(4000, 5000), withLoggedSnapshot(5000, 6000), disk), possible,
+			newStalledWindow(oneStall, once, again, withLoggedSnapshot(4000, 5000), withLoggedSnapshot(5000, 6000),
+				disk), possible,
 			"",
 		},
 	})
@@ -244,7 +246,8 @@ func TestSlowLogReplayIsBlamedForOutage(t *testing.T) {
 		{"half of the added latency", newWindowWithTwoStalls(8000, replay), likely, ""},
 		{"less of the added latency", newWindowWithTwoStalls(8010, replay), "", ""},
 		{
-			"unfinished when the window ends", newStalledWindow(msSpan(4500, 6000), withLogReplay(4500, 4600), withLoggedWork(unfinished)),
+			"unfinished when the window ends", newStalledWindow(msSpan(4500, 6000), withLogReplay(4500, 4600),
+				withLoggedWork(unfinished)),
 			likely, took + "1.4s of an outage of 1.5s",
 		},
 		{"unfinished, but the outage ends", newStalledWindow(msSpan(4500, 5990), withLoggedWork(unfinished)), "", ""},
@@ -258,7 +261,7 @@ func TestRecoveryIsNotTheCauseIfAFailoverEndedTheOutage(t *testing.T) {
 	servedBy := func(node string, changes ...windowChange) *windowAnalysis {
 		ops := writesWithStalls(10, oneStall)
 		for i, op := range ops {
-			if msSpan(5500, 5750).contains(op.Return) {
+			if msSpan(5500, 5750).Contains(op.Return) {
 				ops[i].Node = node
 			}
 		}
@@ -291,7 +294,8 @@ func TestElectionIsBlamedForStalledWrites(t *testing.T) {
 	}
 	checkSuspects(t, "reported", detect(newStalledWindow(oneStall, elected)), want)
 	want.Evidence = []string{waited, noneDown, "a log line"}
-	checkSuspects(t, "logged", detect(newStalledWindow(oneStall, withLoggedWork(activity("election", "n2", 5000, 5500)))), want)
+	checkSuspects(t, "logged",
+		detect(newStalledWindow(oneStall, withLoggedWork(activity("election", "n2", 5000, 5500)))), want)
 	lostQuorum := func(node string, at int64) windowChange { return withLoggedWork(activity("lost quorum", node, at, at)) }
 	want.Culprit = run.CulpritNetwork
 	want.Evidence = []string{"lost quorum, and then an election", "a log line", waited}
@@ -339,7 +343,7 @@ func TestElectionIsBlamedForStalledWrites(t *testing.T) {
 		{"an exit 2 s after a handover", newStalledWindow(handover, elected, exited(7500)), election, ""},
 		{"an exit after a long election", newStalledWindow(oneStall, elected, exited(6000)), election, ""},
 	})
-	if got := detect(newStalledWindow(msSpan(3500, 5500), elected)).Onset; got != slowWindow.From {
+	if got := detect(newStalledWindow(msSpan(3500, 5500), elected)).Onset; got != slowWindow.Start {
 		t.Errorf("an election that began before the window has its onset at %d", got)
 	}
 }
@@ -359,7 +363,7 @@ func TestElectionThatIsBothLoggedAndReportedCountsOnce(t *testing.T) {
 	lost.ended = false
 	q := newAnalysis(nil, withLoggedWork(lost, activity("election", "n2", 4500, 4600)),
 		withElections("n2", 3999, 5599, 5600), withElections("n3", 4400))
-	want := []Span{msSpan(4400, 4400), msSpan(4500, 4600), msSpan(5600, 5600)}
+	want := []run.Span{msSpan(4400, 4400), msSpan(4500, 4600), msSpan(5600, 5600)}
 	if got := spansOf(q.elections(slowWindow)); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -393,14 +397,14 @@ func TestLeaderHandoverDetectionThresholds(t *testing.T) {
 	// oneWriteWaits returns writes that pause for 300 ms. During the pause, a single write fails after the given
 	// latency.
 	oneWriteWaits := func(latency int64) []history.Op {
-		inPause := func(op history.Op) bool { return msSpan(5001, 5300).contains(op.Return) }
+		inPause := func(op history.Op) bool { return msSpan(5001, 5300).Contains(op.Return) }
 		ops := slices.DeleteFunc(writesWithStalls(10), inPause)
 		return append(ops, opAt(history.Put, 5010, 5010, 5010+latency, failedWith("no"))...)
 	}
 	for _, tt := range []struct {
 		name  string
 		ops   []history.Op
-		stall Span
+		stall run.Span
 		found bool
 	}{
 		{"40 ms", writesWithStalls(2, msSpan(5000, 5040)), msSpan(5000, 5040), false},
@@ -413,11 +417,11 @@ func TestLeaderHandoverDetectionThresholds(t *testing.T) {
 		{"a write is delayed by a third of the gap", oneWriteWaits(102), msSpan(5000, 5300), false},
 		{"a write is delayed by more", oneWriteWaits(103), msSpan(5000, 5300), true},
 	} {
-		var want []Span
+		var want []run.Span
 		if tt.found {
-			want = []Span{tt.stall}
+			want = []run.Span{tt.stall}
 		}
-		end := tt.stall.To / millisecond
+		end := tt.stall.End / millisecond
 		got := newAnalysis(tt.ops, withElections("n2", end-2), withElections("n3", end)).LeaderHandovers()
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", tt.name, got, want)

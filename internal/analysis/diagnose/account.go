@@ -10,7 +10,7 @@ import (
 // A period is a time span of a run, together with the measurements of that span that are not specific to one node.
 type period struct {
 	observed *Observations
-	span
+	run.Span
 	leader string
 
 	requestClass int // class of the requests whose time is broken down: 0 for reads, 1 for writes
@@ -58,11 +58,11 @@ type nodeBreakdown struct {
 // attributed to the few requests.
 const minRequestRate = 20e-9
 
-// measureBreakdown measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s. leader
-// is the node that was the leader when s began.
-func (o *Observations) measureBreakdown(s span, class int, leader string) *timeBreakdown {
+// measureBreakdown measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s.
+// leader is the node that was the leader when s began.
+func (o *Observations) measureBreakdown(s run.Span, class int, leader string) *timeBreakdown {
 	a := &timeBreakdown{
-		period: period{observed: o, span: s, requestClass: class, leader: leader},
+		period: period{observed: o, Span: s, requestClass: class, leader: leader},
 		nodes:  map[string]*nodeBreakdown{},
 	}
 	a.nodeNames = o.storeNodes()
@@ -70,8 +70,8 @@ func (o *Observations) measureBreakdown(s span, class int, leader string) *timeB
 	a.meanLatency = a.latency
 	a.meanServiceTime = a.serviceTime
 	a.links = a.readLinks()
-	a.hostBusyCPUs, _ = o.nodes[hostNode]["host.busy_ns"].rate(s.from, s.to)
-	a.hostFsyncLatency = median(o.nodes[hostNode]["host.fsync_ns"].valuesIn(s.from, s.to))
+	a.hostBusyCPUs, _ = o.nodes[hostNode]["host.busy_ns"].rate(s.Start, s.End)
+	a.hostFsyncLatency = median(o.nodes[hostNode]["host.fsync_ns"].valuesIn(s.Start, s.End))
 	a.otherProcessCPUs = a.hostBusyCPUs
 	traffic := map[string]float64{}
 	all := 0.0
@@ -79,14 +79,14 @@ func (o *Observations) measureBreakdown(s span, class int, leader string) *timeB
 		w := nodePeriod{&a.period, name}
 		a.otherProcessCPUs = max(0, a.otherProcessCPUs-w.cpuUsage().threadTime)
 		if name != cacheNode {
-			traffic[name], _ = w.series("tcp.client_received_bytes").growth(s.from, s.to)
+			traffic[name], _ = w.series("tcp.client_received_bytes").growth(s.Start, s.End)
 			all += traffic[name]
 		}
 	}
 	for _, name := range a.nodeNames {
 		w := nodePeriod{&a.period, name}
 		n := &nodeBreakdown{role: o.role(name, s), measurements: make([]measurement, len(stateMeters))}
-		n.allowedCPUs, _ = w.series("sched.cpus").mean(s.from, s.to)
+		n.allowedCPUs, _ = w.series("sched.cpus").mean(s.Start, s.End)
 		queue, _ := w.runQueueWait()
 		n.runQueueWait = queue.threadTime
 		switch {
@@ -122,16 +122,19 @@ func (a *timeBreakdown) markStandbys(traffic map[string]float64, all float64) {
 // Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
 // hide the few slow calls of a bad second.
 func (o *Observations) breakdownPerSecond(
-	s span, class int, leader string, statistic func([]float64) float64,
+	s run.Span, class int, leader string, statistic func([]float64) float64,
 ) *timeBreakdown {
 	a := o.measureBreakdown(s, class, leader)
-	n := min(s.length()/minStatsWindow, 60)
+	n := min(s.Length()/minStatsWindow, 60)
 	if n < 3 {
 		return a
 	}
 	var parts []*timeBreakdown
 	for i := range n {
-		parts = append(parts, o.measureBreakdown(span{s.from + s.length()*i/n, s.from + s.length()*(i+1)/n}, class, leader))
+		parts = append(parts, o.measureBreakdown(run.Span{
+			Start: s.Start + s.Length()*i/n,
+			End:   s.Start + s.Length()*(i+1)/n,
+		}, class, leader))
 	}
 	all := func(of func(*timeBreakdown) (float64, bool)) []float64 { return collectValues(parts, of) }
 	a.latency = statistic(all(func(p *timeBreakdown) (float64, bool) { return p.latency, p.latency > 0 }))
@@ -204,7 +207,7 @@ func collectValues(all []*timeBreakdown, get func(*timeBreakdown) (float64, bool
 // readRequests sets the period's latencies and request rates. Without a history, the TCP segments sent to clients count
 // as requests.
 func (p *period) readRequests() {
-	ops := p.observed.opsDue(p.span)
+	ops := p.observed.opsDue(p.Span)
 	n := 0.0
 	for _, op := range ops {
 		if op.class() == p.requestClass {
@@ -213,10 +216,10 @@ func (p *period) readRequests() {
 	}
 	p.latency = p.latency / max(n, 1)
 	p.serviceTime = p.serviceTime / max(n, 1)
-	p.requestRate, p.classRequestRate = float64(len(ops))/float64(p.length()), n/float64(p.length())
+	p.requestRate, p.classRequestRate = float64(len(ops))/float64(p.Length()), n/float64(p.Length())
 	if len(p.observed.ops) == 0 {
 		for _, n := range p.observed.nodes {
-			responses, _ := n["tcp.client_segments"].rate(p.from, p.to)
+			responses, _ := n["tcp.client_segments"].rate(p.Start, p.End)
 			p.requestRate = max(p.requestRate, responses)
 		}
 		p.classRequestRate = p.requestRate

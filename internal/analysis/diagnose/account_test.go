@@ -55,7 +55,7 @@ func TestNodeRequestShareDependsOnRoleAndTraffic(t *testing.T) {
 		if tt.leads != "" {
 			o.nodes[tt.leads]["runtime.raft_role"] = gaugeFrom(0, 2)
 		}
-		a := o.measureBreakdown(span{0, 1e9}, 1, tt.leaderBefore)
+		a := o.measureBreakdown(run.Span{Start: 0, End: 1e9}, 1, tt.leaderBefore)
 		var got []node
 		for _, name := range a.nodeNames {
 			got = append(got, node{a.nodes[name].role, a.nodes[name].requestShare, a.nodes[name].isStandby})
@@ -73,14 +73,15 @@ func TestTimeBreakdownIncludesRequestsHostAndLinks(t *testing.T) {
 			hostNode:  {"host.busy_ns": constantRateCounter(2e9), "host.fsync_ns": gaugeFrom(0, 7e6)},
 			cacheNode: {"cgroup.cpu_ns": constantRateCounter(0.25e9)},
 			"n1": {
-				"cgroup.cpu_ns": constantRateCounter(0.5e9), "sched.cpus": gaugeFrom(0, 4), "sched.wait_ns": constantRateCounter(0.1e9),
+				"cgroup.cpu_ns": constantRateCounter(0.5e9), "sched.cpus": gaugeFrom(0,
+					4), "sched.wait_ns": constantRateCounter(0.1e9),
 				"link.to_client_ns": gaugeFrom(0, 5e4), "tcp.client_segments": constantRateCounter(1000),
 			},
 		},
 	}
-	a := o.measureBreakdown(span{0, 50e6}, 1, "n1")
+	a := o.measureBreakdown(run.Span{Start: 0, End: 50e6}, 1, "n1")
 	assertAlike(t, "period", a.period, period{
-		span: span{0, 50e6}, leader: "n1", requestClass: 1, latency: 3e6, serviceTime: 3e6,
+		Span: run.Span{Start: 0, End: 50e6}, leader: "n1", requestClass: 1, latency: 3e6, serviceTime: 3e6,
 		requestRate: 60e-9, classRequestRate: 40e-9, hostBusyCPUs: 2, otherProcessCPUs: 1.25,
 		links: statsByLink{{clientEnd, "n1"}: {baseRTT: 5e4}},
 	})
@@ -103,7 +104,8 @@ func TestRequestRateFallsBackToBusiestNode(t *testing.T) {
 		{"nearly idle nodes get the minimum rate", 1, 3, 20},
 	} {
 		p := linkedPeriod(metricsByNode{
-			"n1": {"tcp.client_segments": constantRateCounter(tt.n1)}, "n2": {"tcp.client_segments": constantRateCounter(tt.n2)},
+			"n1": {"tcp.client_segments": constantRateCounter(tt.n1)},
+			"n2": {"tcp.client_segments": constantRateCounter(tt.n2)},
 		}, nil)
 		p.readRequests()
 		assertAlike(t, tt.name, []float64{1e9 * p.requestRate, 1e9 * p.classRequestRate}, []float64{tt.want, tt.want})
@@ -115,7 +117,7 @@ func TestPerSecondBreakdownWeighsSecondsEqually(t *testing.T) {
 	o := &Observations{ops: []packedOp{
 		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
 	}}
-	a := o.breakdownPerSecond(span{0, 3e9}, 1, "", average)
+	a := o.breakdownPerSecond(run.Span{Start: 0, End: 3e9}, 1, "", average)
 	assertAlike(t, "per second", []float64{a.latency, a.serviceTime}, []float64{4e6, 4e6})
 	assertAlike(t, "per request", []float64{a.meanLatency, a.meanServiceTime}, []float64{3e6, 3e6})
 }
@@ -149,26 +151,27 @@ func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
 		},
 	} {
 		o := &Observations{nodes: metricsByNode{"n1": {"device.fsync_ns": tt.ns, "device.fsync_count": tt.calls}}}
-		a := o.breakdownPerSecond(span{0, tt.seconds * 1e9}, 1, "n1", average)
+		a := o.breakdownPerSecond(run.Span{Start: 0, End: tt.seconds * 1e9}, 1, "n1", average)
 		assertAlike(t, tt.name, a.measurementAt("n1", meterIndexByName(fsyncCallMeter)), tt.want)
 	}
 }
 
 func TestSparseMetricsAreNotSplitIntoSeconds(t *testing.T) {
-	firstSecond := run.TimeRange{End: 1e9}
+	firstSecond := run.Span{End: 1e9}
 	o := &Observations{
 		nodes: metricsByNode{"n1": {
 			"threads.in_fsync":  gaugeFrom(0.9e9, 40, 0, 4, 8),
 			"link.to_client_ns": {times: []int64{0.5e9, 1.5e9, 2.4e9}, values: []float64{1e6, 2e6, 9e6}},
 		}},
 		stalls: map[string][]run.StallData{
-			"n1": {{TimeRange: firstSecond, Kind: run.NodeUnreachable}, {TimeRange: firstSecond, Kind: run.NodeStopped}},
+			"n1": {{Span: firstSecond, Kind: run.NodeUnreachable}, {Span: firstSecond, Kind: run.NodeStopped}},
 		},
 	}
-	whole := o.measureBreakdown(span{0, 3e9}, 1, "n1")
-	split := o.breakdownPerSecond(span{0, 3e9}, 1, "n1", median)
+	whole := o.measureBreakdown(run.Span{Start: 0, End: 3e9}, 1, "n1")
+	split := o.breakdownPerSecond(run.Span{Start: 0, End: 3e9}, 1, "n1", median)
 	for _, meter := range []string{fsyncCallMeter, linkDownMeter} {
-		assertAlike(t, meter, split.measurementAt("n1", meterIndexByName(meter)), whole.measurementAt("n1", meterIndexByName(meter)))
+		assertAlike(t, meter, split.measurementAt("n1", meterIndexByName(meter)),
+			whole.measurementAt("n1", meterIndexByName(meter)))
 	}
 	assertAlike(t, "the median second's RTT", split.measurementAt("n1", meterIndexByName(clientRTTName)).wait, 2e6)
 	assertAlike(t, "the median second has no stop", split.measurementAt("n1", meterIndexByName(stopMeter)),
@@ -179,9 +182,9 @@ func TestSparseMetricsAreNotSplitIntoSeconds(t *testing.T) {
 func TestUnknownMeasurementFallsBackToMiddleSecond(t *testing.T) {
 	o := &Observations{
 		nodes:  metricsByNode{"n1": {"tcp.peer_opened": counterBySecond(9, 2, 9)}},
-		stalls: downDuring("n1", span{0, 0.1e9}),
+		stalls: downDuring("n1", run.Span{Start: 0, End: 0.1e9}),
 	}
-	a := o.breakdownPerSecond(span{0, 3e9}, 1, "n1", median)
+	a := o.breakdownPerSecond(run.Span{Start: 0, End: 3e9}, 1, "n1", median)
 	assertAlike(t, "reconnects", a.measurementAt("n1", meterIndexByName(reconnectMeter)),
 		measurement{known: true, sampled: true, value: 2, utilization: 0.5, wait: 5e6})
 }

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// divideMeanLatency divides the mean latency of a request among the measured waits. If the clients' latency is unknown because
-// there is no history, total is the sum of the waits.
+// divideMeanLatency divides the mean latency of a request among the measured waits. If the clients' latency is unknown
+// because there is no history, total is the sum of the waits.
 func (a *timeBreakdown) divideMeanLatency() (waits []stateWait, unexplained, total float64) {
 	waits = a.addedWaits(nil)
 	total = a.latency
@@ -78,11 +78,11 @@ func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 	if f.usesTracedRequests() {
 		suspects = f.suspectsFromRequests()
 	}
-	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
-	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.TimeOffset(f.from), quantity.TimeOffset(f.to))
+	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.Start, End: f.End, NoBaseline: f.before == nil}
+	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.TimeOffset(f.Start), quantity.TimeOffset(f.End))
 	if isWholeRun {
 		b.Window = run.WholeRun
-		when = "over " + quantity.Time(f.length())
+		when = "over " + quantity.Time(f.Length())
 	}
 	if b.NoBaseline {
 		when += " (no faster period to compare)"
@@ -183,7 +183,7 @@ const saturatedUtilization = 0.8
 
 // export converts the breakdown's nodes and links into the report's format.
 func (a *timeBreakdown) export() run.Account {
-	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
+	out := run.Account{Start: a.Start, End: a.End, Nodes: []run.NodeAccount{}}
 	for _, name := range a.nodeNames {
 		n := a.nodes[name]
 		x := run.NodeAccount{Node: name, Role: n.role, Time: map[run.State]float64{}}

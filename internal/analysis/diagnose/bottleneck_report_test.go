@@ -192,7 +192,7 @@ func TestOOMKillIsReportedWithoutLatencyShare(t *testing.T) {
 func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 	f := findingBetween(diskAndQuota(2, 2, 0), diskAndQuota(10, 6, 0))
 	f.now.meanLatency, f.now.meanServiceTime = 8e6, 8e6
-	f.before.span = span{0, 2e9}
+	f.before.Span = run.Span{Start: 0, End: 2e9}
 	f.before.stages = &stageTimes{Path: trace.Path{Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 2e6}}}
 	f.offeredRate, f.servedRate = [2]float64{100, 50}, [2]float64{90, 49}
 	nodes := f.now.export().Nodes
@@ -206,7 +206,8 @@ func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 		},
 		{
 			Window: run.BaselineWindow, End: 2e9, Of: "writes", Latency: 2e6, Offered: 50, Served: 49,
-			Source: run.FromTraceRecords, Nodes: nodes, Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 2e6, Share: 1}},
+			Source: run.FromTraceRecords, Nodes: nodes,
+			Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 2e6, Share: 1}},
 		},
 	})
 	assertAlike(t, "a whole run without a history",

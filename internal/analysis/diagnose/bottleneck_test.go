@@ -32,7 +32,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 		{"a slow fsync once a second", syntheticRun{faultRates: rareSlowFsync, faultGauges: distantPeers, writeDelay: 45e6}, run.CulpritNetwork, "n1"},
 		{"no metric explains the latency", syntheticRun{writeDelay: 50e6}, run.CulpritUnknown, ""},
 	} {
-		d := tt.world.observations().limitTo(span{faultStart, faultEnd}).Diagnose(Options{})
+		d := tt.world.observations().limitTo(run.Span{Start: faultStart, End: faultEnd}).Diagnose(Options{})
 		b := d.Bottleneck
 		if d.Answer != run.AnswerNoSlowdown || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
 			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
@@ -71,7 +71,7 @@ func TestSlowdownAndBaselineLatencyAreBrokenDownSeparately(t *testing.T) {
 		for _, p := range a.Parts {
 			sum += p.NS
 		}
-		alone := o.measureBreakdown(span{a.Start, a.End}, btoi(a.Of == "writes"), "n1")
+		alone := o.measureBreakdown(run.Span{Start: a.Start, End: a.End}, btoi(a.Of == "writes"), "n1")
 		if math.Abs(sum/a.Latency-1) > 0.002 || a.Latency != alone.latency {
 			t.Errorf("%s: the parts sum to %v of %v, and writes took %v", a.Window, sum, a.Latency, alone.latency)
 		}

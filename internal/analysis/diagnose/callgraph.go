@@ -21,7 +21,7 @@ func (r *requestAnalysis) baselineTraffic() *clusterTraffic {
 
 // callGraph returns the part of the call graph that is reachable from the clients.
 func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
-	g := &run.CallGraph{Start: r.now.from, End: r.now.to, NoBaseline: r.before == nil}
+	g := &run.CallGraph{Start: r.now.Start, End: r.now.End, NoBaseline: r.before == nil}
 	g.Nodes = []run.CallNode{{Name: clientEnd}}
 	for i := 0; i < len(g.Nodes); i++ {
 		from := g.Nodes[i]

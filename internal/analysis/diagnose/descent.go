@@ -220,8 +220,8 @@ func (gw *callGraphWalk) addDelay(path []string, state run.State, peer string, w
 	}
 }
 
-// delaysComparedWith returns the time spent at each site, together with the time at the same site in base. The site with
-// the largest increase comes first. base may be nil.
+// delaysComparedWith returns the time spent at each site, together with the time at the same site in base. The site
+// with the largest increase comes first. base may be nil.
 func (gw *callGraphWalk) delaysComparedWith(base *callGraphWalk) (out []siteDelay) {
 	for _, c := range gw.delays {
 		x := *c

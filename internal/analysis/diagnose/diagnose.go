@@ -20,7 +20,6 @@ import (
 	"math"
 	"slices"
 
-	"brownout/internal/analysis/causes"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -43,18 +42,18 @@ func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
 // RunWithTable is like [Run], for a caller that has already read the measured operations into table.
 func RunWithTable(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 	fsys = OperatorView(fsys)
-	load := span{math.MaxInt64, math.MinInt64}
+	load := run.Span{Start: math.MaxInt64, End: math.MinInt64}
 	for op := range table.All() {
-		load = span{min(load.from, op.Due), max(load.to, op.Due)}
+		load = run.Span{Start: min(load.Start, op.Due), End: max(load.End, op.Due)}
 	}
 	if table.Len() == 0 {
-		load = span{}
+		load = run.Span{}
 	}
 	if timed := readTimedRoundTrips(fsys, table, load); timed != nil {
 		defer timed.Close()
 		table = timed
 	}
-	if load.length() > longRunThreshold {
+	if load.Length() > longRunThreshold {
 		return diagnoseLongRun(fsys, table, load, opt)
 	}
 	return readRun(fsys, table, load).Diagnose(opt)
@@ -63,61 +62,61 @@ func RunWithTable(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 // Diagnose returns the bottleneck of a run, its slowdowns and their causes.
 func (o *Observations) Diagnose(opt Options) run.Diagnosis {
 	o.blackbox = opt.BlackBox
-	return o.report(o.findSlowdowns(), o.analyzeWithoutBaseline(span{o.start, o.end}))
+	return o.report(o.findSlowdowns(), o.analyzeWithoutBaseline(run.Span{Start: o.start, End: o.end}))
 }
 
 // analyzeWithoutBaseline analyzes all of s as one period, without comparing it with a baseline. It returns nil if s is
 // empty.
-func (o *Observations) analyzeWithoutBaseline(s span) *finding {
-	if s.length() <= 0 {
+func (o *Observations) analyzeWithoutBaseline(s run.Span) *finding {
+	if s.Length() <= 0 {
 		return nil
 	}
-	return o.analyzePeriod(&slowdownCandidate{span: s}, nil)
+	return o.analyzePeriod(&slowdownCandidate{Span: s}, nil)
 }
 
 // findSlowdowns finds and analyzes the periods in which the clients or a node were slow.
 func (o *Observations) findSlowdowns() (out []*finding) {
 	severe, moderate := o.slowPeriods()
 	// periods in which the store refused operations; they are detected without a baseline
-	failing := importSpans(o.causes.RefusalPeriods())
+	failing := o.causes.RefusalPeriods()
 	severe = unionSpans(slices.Concat(severe, failing))
 	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
 	busy := mergeAndDropShort(severe, mergeGap)
 	for _, e := range episodes {
 		if e.ns >= significantWait/2 {
-			busy = append(busy, e.span)
+			busy = append(busy, e.Span)
 		}
 	}
-	all := span{o.start, o.end}
+	all := run.Span{Start: o.start, End: o.end}
 	baselines := subtractSpans(all, slices.Concat(busy, mergeAndDropShort(moderate, mergeGap/2)))
 	// If no baseline is long enough, accept a noisy one or the start of the run.
 	if len(o.ops) > 0 && len(splitIntoWindows(baselines, minStatsWindow)) == 0 {
-		baselines = subtractSpans(span{o.ops[0].due, o.end}, busy)
+		baselines = subtractSpans(run.Span{Start: o.ops[0].due, End: o.end}, busy)
 	}
-	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.HasBacklog(s.export()) })
+	baselines = slices.DeleteFunc(baselines, func(s run.Span) bool { return o.causes.HasBacklog(s) })
 	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 &&
-		(mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all.export())) {
+		(mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all)) {
 		f := o.analyzeWithoutBaseline(all)
 		f.failing = true
 		return []*finding{f}
 	}
 	found := groupIntoCandidates(episodes, severe, moderate)
-	for _, s := range slices.Concat(failing, importSpans(o.causes.LeaderHandovers())) {
+	for _, s := range slices.Concat(failing, o.causes.LeaderHandovers()) {
 		if i := slices.IndexFunc(found,
-			func(candidate *slowdownCandidate) bool { return candidate.overlap(s) > 0 }); i < 0 && s.length() > 0 {
-			found = append(found, &slowdownCandidate{span: s, severe: true})
+			func(candidate *slowdownCandidate) bool { return candidate.Overlap(s) > 0 }); i < 0 && s.Length() > 0 {
+			found = append(found, &slowdownCandidate{Span: s, severe: true})
 		} else if i >= 0 && found[i].hasWeakEvidence() {
-			*found[i] = slowdownCandidate{span: s, severe: true}
+			*found[i] = slowdownCandidate{Span: s, severe: true}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b *slowdownCandidate) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(found, func(a, b *slowdownCandidate) int { return cmp.Compare(a.Start, b.Start) })
 	for _, candidate := range found {
-		f := o.analyzePeriod(candidate, excludeSpan(baselines, candidate.span))
+		f := o.analyzePeriod(candidate, excludeSpan(baselines, candidate.Span))
 		if f.usesTracedRequests() && candidate.widen(severe, found) {
-			f = o.analyzePeriod(candidate, excludeSpan(baselines, candidate.span))
+			f = o.analyzePeriod(candidate, excludeSpan(baselines, candidate.Span))
 		}
-		f.failing = mostlyFailed(o.opsDue(candidate.span)) || slices.ContainsFunc(failing, func(s span) bool {
-			return 2*s.overlap(candidate.span) > min(candidate.length(), s.length())
+		f.failing = mostlyFailed(o.opsDue(candidate.Span)) || slices.ContainsFunc(failing, func(s run.Span) bool {
+			return 2*s.Overlap(candidate.Span) > min(candidate.Length(), s.Length())
 		})
 		if f.failing || f.isReportable() || o.explainedByLoadOrWork(f) {
 			out = append(out, f)
@@ -129,21 +128,21 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 // widen extends c to cover each slow period that overlaps c and no other candidate, and reports whether c grew. This is
 // needed because c can start out as a wait that is only a side effect of the real cause, and that ends before the
 // slowdown does.
-func (c *slowdownCandidate) widen(slow []span, all []*slowdownCandidate) bool {
-	was := c.span
+func (c *slowdownCandidate) widen(slow []run.Span, all []*slowdownCandidate) bool {
+	was := c.Span
 	for _, s := range slow {
-		if was.overlap(s) > 0 &&
-			!slices.ContainsFunc(all, func(x *slowdownCandidate) bool { return x != c && x.overlap(s) > 0 }) {
-			c.span = span{min(c.from, s.from+scanStep), max(c.to, s.to-scanStep)}
+		if was.Overlap(s) > 0 &&
+			!slices.ContainsFunc(all, func(x *slowdownCandidate) bool { return x != c && x.Overlap(s) > 0 }) {
+			c.Span = run.Span{Start: min(c.Start, s.Start+scanStep), End: max(c.End, s.End-scanStep)}
 		}
 	}
-	return c.span != was
+	return c.Span != was
 }
 
 // explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
 // work.
 func (o *Observations) explainedByLoadOrWork(f *finding) bool {
-	if f.before == nil || (!f.severe && f.length() <= maxNoiseDuration) ||
+	if f.before == nil || (!f.severe && f.Length() <= maxNoiseDuration) ||
 		(f.impactFactor == 1 && f.latencyRatio() < 3) {
 		return false
 	}
@@ -156,15 +155,6 @@ func (o *Observations) explainedByLoadOrWork(f *finding) bool {
 	return !slices.Contains(slices.Collect(maps.Values(rootCauseByState)), culprit) &&
 		!slices.ContainsFunc(f.requests.mainDelays(), func(c siteDelay) bool { return rootCauseOf(c.state) == culprit })
 }
-
-func importSpans(all []causes.Span) (out []span) {
-	for _, s := range all {
-		out = append(out, span{s.From, s.To})
-	}
-	return out
-}
-
-func (s span) export() causes.Span { return causes.Span{From: s.from, To: s.to} }
 
 // report builds the diagnosis from the analyzed slowdowns. whole is the analysis of all observed time, and may be nil.
 func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
@@ -203,7 +193,7 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 		d.Text = "no slowdown (" + formatHighestMedian(whole.impact) + ")"
 	}
 	if f := chooseBottleneckPeriod(worst, whole); f != nil {
-		isWhole := whole != nil && f.span == whole.span
+		isWhole := whole != nil && f.Span == whole.Span
 		d.Bottleneck = o.bottleneck(f, isWhole)
 		d.Accounts = o.exportBreakdowns(f, isWhole)
 		d.Method = f.method()
@@ -227,7 +217,7 @@ func chooseBottleneckPeriod(worst, whole *finding) *finding {
 	}
 	named, _ := worst.mainWaits()
 	if whole != nil && !worst.failing && !worst.requestsProveSlowdown() && (len(named) == 0 || named[0].mayBeNoise()) &&
-		worst.addedLatency()*float64(worst.length()) < minMainShare*whole.now.latency*float64(whole.length()) {
+		worst.addedLatency()*float64(worst.Length()) < minMainShare*whole.now.latency*float64(whole.Length()) {
 		return whole
 	}
 	return worst
@@ -237,7 +227,7 @@ func chooseBottleneckPeriod(worst, whole *finding) *finding {
 // client impact.
 func (f *finding) severity() float64 {
 	if f.impactFactor == 1 && !f.failing {
-		return -1 / float64(f.length()+1)
+		return -1 / float64(f.Length()+1)
 	}
 	factor := 1.0
 	if f.before != nil && len(f.impact) > 0 {
@@ -247,5 +237,5 @@ func (f *finding) severity() float64 {
 	if f.failing {
 		factor = max(factor, 100)
 	}
-	return math.Log(max(factor, 1)) * float64(f.length())
+	return math.Log(max(factor, 1)) * float64(f.Length())
 }

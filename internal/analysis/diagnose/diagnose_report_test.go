@@ -39,13 +39,13 @@ func TestDiagnosisOfRunIgnoresFaultEvents(t *testing.T) {
 
 // A slowdownSummary holds the fields of a [finding] that show how it was found.
 type slowdownSummary struct {
-	span, baseline  span
+	span, baseline  run.Span
 	severe, failing bool
 }
 
 func summarizeSlowdowns(all []*finding) (out []slowdownSummary) {
 	for _, f := range all {
-		out = append(out, slowdownSummary{f.span, f.baselineSpan, f.severe, f.failing})
+		out = append(out, slowdownSummary{f.Span, f.baselineSpan, f.severe, f.failing})
 	}
 	return out
 }
@@ -72,7 +72,7 @@ func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
 		{"a mild rise without a cause", scriptedRun{delays: doubled}, nil},
 		{
 			"a mild rise with a hot key",
-			scriptedRun{delays: doubled, hotKeySpans: []span{fault}},
+			scriptedRun{delays: doubled, hotKeySpans: []run.Span{fault}},
 			outlines{{secs(7.75, 12), quiet, false, false}},
 		},
 		{
@@ -95,7 +95,7 @@ func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
 	type outlines = []slowdownSummary
 	fault := secs(8, 12)
 	quiet := secs(0, 7.25)
-	refusing := func(s span, spared int64, slowDisk ...span) scriptedRun {
+	refusing := func(s run.Span, spared int64, slowDisk ...run.Span) scriptedRun {
 		r := slowLeaderDisk(20, slowDisk...)
 		r.failureSpan = s
 		r.failure = "quota exceeded"
@@ -108,15 +108,15 @@ func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
 		want outlines
 	}{
 		{"timeouts", scriptedRun{failureSpan: fault, failure: "timeout"}, outlines{{secs(7.75, 12), quiet, true, true}}},
-		{"refusals", refusing(fault, 0), outlines{{span{8e9, 11.981e9}, quiet, true, true}}},
+		{"refusals", refusing(fault, 0), outlines{{run.Span{Start: 8e9, End: 11.981e9}, quiet, true, true}}},
 		{"refusals during a slow disk", refusing(fault, 0, fault), outlines{{secs(8, 12.25), quiet, true, true}}},
 		{
 			"a quarter of the writes are refused, and later the disk is slow", refusing(fault, 3, secs(16, 20)),
-			outlines{{span{8e9, 11.921e9}, secs(0, 7.5), true, true}, {secs(16, 20), secs(0, 7.5), true, false}},
+			outlines{{run.Span{Start: 8e9, End: 11.921e9}, secs(0, 7.5), true, true}, {secs(16, 20), secs(0, 7.5), true, false}},
 		},
 		{
 			"brief refusals, and later the disk is slow", refusing(secs(4, 4.25), 0, secs(12, 20)),
-			outlines{{span{4e9, 4.241e9}, secs(0, 3.5), true, true}, {secs(12, 20), secs(1.25, 11.25), true, false}},
+			outlines{{run.Span{Start: 4e9, End: 4.241e9}, secs(0, 3.5), true, true}, {secs(12, 20), secs(1.25, 11.25), true, false}},
 		},
 		{
 			"all writes wait for a free client",
@@ -135,7 +135,7 @@ func TestRunInWhichAllWritesFailIsOneSlowdown(t *testing.T) {
 
 // The warm-up is used only if no other baseline is long enough.
 func TestWarmUpIsUsedAsBaselineOfLastResort(t *testing.T) {
-	for fault, want := range map[span]span{secs(2.5, 10): secs(0, 1.75), secs(2.75, 10): secs(1, 2)} {
+	for fault, want := range map[run.Span]run.Span{secs(2.5, 10): secs(0, 1.75), secs(2.75, 10): secs(1, 2)} {
 		r := slowLeaderDisk(10, fault)
 		// large enough that a window counts as severely slow even if only half of it overlaps the fault
 		r.delays[0].ns = 20e6
@@ -152,10 +152,10 @@ func TestTracedSlowdownEndsWhenClientsRecover(t *testing.T) {
 	slow := clientFlow(parsePart(8, "disk"))
 	fast.count, slow.count = 12, 12 // about as many as there are writes
 	o := r.observations()
-	wantSame(t, "from node metrics", o.findSlowdowns()[0].now.span, secs(8, 12.25))
+	wantSame(t, "from node metrics", o.findSlowdowns()[0].now.Span, secs(8, 12.25))
 	o.requests = slices.Concat(requestSamplesOf(secs(0, 8), fast), requestSamplesOf(secs(8, 14), slow),
 		requestSamplesOf(secs(14, 20), fast))
-	wantSame(t, "from traced requests", o.findSlowdowns()[0].now.span, secs(8, 14))
+	wantSame(t, "from traced requests", o.findSlowdowns()[0].now.Span, secs(8, 14))
 }
 
 func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
@@ -168,15 +168,15 @@ func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
 func TestSlowdownIsExtendedOverOverlappingSlowPeriod(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
-		slow, want span
+		slow, want run.Span
 	}{
 		{"a longer slow period", secs(2, 9), secs(2.25, 8.75)},
 		{"the slow period also has another candidate", secs(2, 11), secs(4, 6)},
 		{"a slow period elsewhere", secs(6, 9), secs(4, 6)},
 	} {
-		g := &slowdownCandidate{span: secs(4, 6)}
-		grew := g.widen([]span{tt.slow}, []*slowdownCandidate{g, {span: secs(10, 12)}})
-		wantSame(t, tt.name, g.span, tt.want)
+		g := &slowdownCandidate{Span: secs(4, 6)}
+		grew := g.widen([]run.Span{tt.slow}, []*slowdownCandidate{g, {Span: secs(10, 12)}})
+		wantSame(t, tt.name, g.Span, tt.want)
 		wantSame(t, tt.name+": grew", grew, tt.want != secs(4, 6))
 	}
 }

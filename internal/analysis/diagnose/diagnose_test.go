@@ -115,8 +115,8 @@ func (sr syntheticRun) observations() *Observations {
 }
 
 // limitTo restricts the observations to s, and returns o.
-func (o *Observations) limitTo(s span) *Observations {
-	o.ops, o.start, o.end = o.opsDue(s), s.from, s.to
+func (o *Observations) limitTo(s run.Span) *Observations {
+	o.ops, o.start, o.end = o.opsDue(s), s.Start, s.End
 	return o
 }
 
@@ -175,7 +175,8 @@ func TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling(t *testing.T) {
 // not hide the fault.
 func TestBriefDiskFaultIsFoundInLongSlowdown(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6}.observations()
-	f := o.analyzePeriod(&slowdownCandidate{span: span{faultStart, runEnd}}, []span{{0, faultStart}})
+	f := o.analyzePeriod(&slowdownCandidate{Span: run.Span{Start: faultStart, End: runEnd}},
+		[]run.Span{{Start: 0, End: faultStart}})
 	if named, _ := f.mainWaits(); len(named) == 0 || named[0].state != run.InDisk {
 		t.Errorf("causes %+v, want the disk", named)
 	}
@@ -183,7 +184,7 @@ func TestBriefDiskFaultIsFoundInLongSlowdown(t *testing.T) {
 
 // The fault starts just after the run does.
 func TestCauseIsFoundWithLessThanOneSecondOfBaseline(t *testing.T) {
-	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6, readDelay: 60e6}.observations().limitTo(span{faultStart - 13e8, faultStart + 17e8})
+	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6, readDelay: 60e6}.observations().limitTo(run.Span{Start: faultStart - 13e8, End: faultStart + 17e8})
 	if d := o.Diagnose(Options{}); d.Answer != run.AnswerSingleCause {
 		t.Errorf("%s: %s, want the disk", d.Answer, d.Text)
 	}
@@ -278,7 +279,7 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 		"none":                 {},
 		"named disk@n2 leader": {faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6},
 	} {
-		o := w.observations().limitTo(span{0, 2 * faultStart})
+		o := w.observations().limitTo(run.Span{Start: 0, End: 2 * faultStart})
 		o.leaderEvents = []run.Event{{Node: "n1"}, {T: handover, Node: "n2"}}
 		for _, node := range []string{"n1", "n2", "n3"} {
 			delete(o.nodes[node], "runtime.raft_role")
@@ -286,7 +287,7 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 			for at := int64(0); at <= runEnd; at += 1e8 {
 				waited.add(at, n*1e6)
 				calls.add(at, n)
-				n += 25 * float64(btoi(node == o.leaderIn(span{at, at})))
+				n += 25 * float64(btoi(node == o.leaderIn(run.Span{Start: at, End: at})))
 			}
 			o.nodes[node]["runtime.downstream_wait_ns"], o.nodes[node]["runtime.downstream_wait_count"] = waited, calls
 		}
@@ -294,7 +295,7 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 			t.Errorf("%s, want %s: %s", formatDiagnosis(d), want, d.Text)
 		}
 		for _, e := range o.findEpisodes(nil) {
-			if e.state == run.OnDownstream && e.length() > maxNoiseDuration {
+			if e.state == run.OnDownstream && e.Length() > maxNoiseDuration {
 				t.Errorf("%s: the new leader's writes to the cache are an episode: %+v", want, e)
 			}
 		}
@@ -336,7 +337,7 @@ func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
 
 // The first seconds of the run must serve as the baseline.
 func TestCauseIsFoundWhenSlowdownCoversMostOfRun(t *testing.T) {
-	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().limitTo(span{faultStart - 25e8, faultEnd})
+	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().limitTo(run.Span{Start: faultStart - 25e8, End: faultEnd})
 	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n1 leader" {
 		t.Error(got)
 	}

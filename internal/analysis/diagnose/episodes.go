@@ -28,7 +28,7 @@ const (
 // usually does.
 type waitEpisode struct {
 	cause
-	span
+	run.Span
 	rawWait, ns float64 // means of stateWait.rawWait and stateWait.ns over the episode, in ns
 }
 
@@ -56,14 +56,14 @@ func (w stateWait) mayBeNoise() bool {
 
 // findEpisodes returns the periods in which some wait was longer than usual, largest increase first. The usual values
 // come from the time outside the spans in slow.
-func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
+func (o *Observations) findEpisodes(slow []run.Span) (out []waitEpisode) {
 	var windows, usual []*timeBreakdown
-	class := o.dominantRequestClass(span{o.start, o.end})
+	class := o.dominantRequestClass(run.Span{Start: o.start, End: o.end})
 	for at := o.start; at+scanWindow <= o.end; at += scanStep {
-		s := span{at, at + scanWindow}
-		a := o.measureBreakdown(s, class, o.leaderIn(span{at - scanWindow, at}))
+		s := run.Span{Start: at, End: at + scanWindow}
+		a := o.measureBreakdown(s, class, o.leaderIn(run.Span{Start: at - scanWindow, End: at}))
 		windows = append(windows, a)
-		if !slices.ContainsFunc(slow, func(x span) bool { return x.overlap(s) > 0 }) {
+		if !slices.ContainsFunc(slow, func(x run.Span) bool { return x.Overlap(s) > 0 }) {
 			usual = append(usual, a)
 		}
 	}
@@ -74,7 +74,7 @@ func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 	open := map[cause][]waitEpisode{}    // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := mergeWindows(open[c])
-		if e.length() >= minSlowdownLength || (e.length() > minEpisodeLength && e.rawWait >= significantWait) ||
+		if e.Length() >= minSlowdownLength || (e.Length() > minEpisodeLength && e.rawWait >= significantWait) ||
 			e.state == run.NotRunning {
 			out = append(out, e)
 		}
@@ -95,17 +95,17 @@ func (o *Observations) findEpisodes(slow []span) (out []waitEpisode) {
 				continue
 			}
 			c := w.episodeCause()
-			if n := len(open[c]); n > 0 && a.from-open[c][n-1].to > mergeGap {
+			if n := len(open[c]); n > 0 && a.Start-open[c][n-1].End > mergeGap {
 				finish(c)
 			}
-			open[c] = append(open[c], waitEpisode{c, a.span, w.rawWait, w.ns})
+			open[c] = append(open[c], waitEpisode{c, a.Span, w.rawWait, w.ns})
 		}
 	}
 	for c := range open {
 		finish(c)
 	}
 	slices.SortFunc(out, func(a, b waitEpisode) int {
-		return cmp.Or(cmp.Compare(b.ns, a.ns), cmp.Compare(a.from, b.from), cmp.Compare(a.state, b.state),
+		return cmp.Or(cmp.Compare(b.ns, a.ns), cmp.Compare(a.Start, b.Start), cmp.Compare(a.state, b.state),
 			cmp.Compare(a.node, b.node))
 	})
 	return out
@@ -125,9 +125,12 @@ func mergeWindows(windows []waitEpisode) waitEpisode {
 	for weak(windows[len(windows)-1]) {
 		windows = windows[:len(windows)-1]
 	}
-	e := waitEpisode{cause: windows[0].cause, span: span{windows[0].from + scanStep, windows[len(windows)-1].to}}
+	e := waitEpisode{
+		cause: windows[0].cause,
+		Span:  run.Span{Start: windows[0].Start + scanStep, End: windows[len(windows)-1].End},
+	}
 	for _, l := range windows {
-		part := float64(scanStep) / float64(e.length())
+		part := float64(scanStep) / float64(e.Length())
 		e.rawWait += l.rawWait * part
 		e.ns += l.ns * part
 	}
@@ -163,9 +166,10 @@ func typicalBreakdown(accounts []*timeBreakdown, leader string) *timeBreakdown {
 		n.allowedCPUs, _ = quantile(1-typicalQuantile,
 			func(a *timeBreakdown) (float64, bool) { return a.nodes[name].allowedCPUs, true })
 		for i := range stateMeters {
-			n.measurements[i].wait, n.measurements[i].known = quantile(typicalQuantile, func(a *timeBreakdown) (float64, bool) {
-				return a.measurementAt(name, i).wait, a.measurementAt(name, i).known
-			})
+			n.measurements[i].wait, n.measurements[i].known = quantile(typicalQuantile,
+				func(a *timeBreakdown) (float64, bool) {
+					return a.measurementAt(name, i).wait, a.measurementAt(name, i).known
+				})
 		}
 		base.nodes[name] = n
 	}
@@ -175,13 +179,13 @@ func typicalBreakdown(accounts []*timeBreakdown, leader string) *timeBreakdown {
 // A slowdownCandidate is a period that may be a slowdown. It holds the episodes that overlap in that period, strongest
 // first.
 type slowdownCandidate struct {
-	span
+	run.Span
 	episodes []waitEpisode
 	severe   bool // whether the clients' mean latency alone shows a slowdown
 }
 
 func (c *slowdownCandidate) merge(other *slowdownCandidate) {
-	c.span = span{min(c.from, other.from), max(c.to, other.to)}
+	c.Span = run.Span{Start: min(c.Start, other.Start), End: max(c.End, other.End)}
 	c.episodes = append(c.episodes, other.episodes...)
 	slices.SortStableFunc(c.episodes, func(a, b waitEpisode) int { return cmp.Compare(b.ns, a.ns) })
 }
@@ -196,37 +200,37 @@ func (c *slowdownCandidate) strongestWait() float64 {
 
 // hasWeakEvidence reports whether c has no episode, or is short and not severe.
 func (c *slowdownCandidate) hasWeakEvidence() bool {
-	return len(c.episodes) == 0 || (!c.severe && c.length() <= minSlowdownLength)
+	return len(c.episodes) == 0 || (!c.severe && c.Length() <= minSlowdownLength)
 }
 
 // groupIntoCandidates combines overlapping episodes and periods of severely or moderately raised latency into candidate
 // slowdowns. A weak episode joins a candidate without extending it, so that a chain of minor episodes cannot connect
 // two slowdowns.
-func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out []*slowdownCandidate) {
-	find := func(s span) int {
+func groupIntoCandidates(episodes []waitEpisode, severe, moderate []run.Span) (out []*slowdownCandidate) {
+	find := func(s run.Span) int {
 		return slices.IndexFunc(out,
-			func(g *slowdownCandidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
+			func(g *slowdownCandidate) bool { return 3*g.Overlap(s) > min(g.Length(), s.Length()) })
 	}
 	for _, e := range episodes {
-		i := find(e.span)
+		i := find(e.Span)
 		if i < 0 {
-			out = append(out, &slowdownCandidate{span: e.span, episodes: []waitEpisode{e}})
+			out = append(out, &slowdownCandidate{Span: e.Span, episodes: []waitEpisode{e}})
 			continue
 		}
 		g := out[i]
 		g.episodes = append(g.episodes, e)
 		if 3*e.ns > g.episodes[0].ns {
-			g.span = span{min(g.from, e.from), max(g.to, e.to)}
+			g.Span = run.Span{Start: min(g.Start, e.Start), End: max(g.End, e.End)}
 		}
 	}
-	for i, spans := range [][]span{severe, moderate} {
-		var rest []span
+	for i, spans := range [][]run.Span{severe, moderate} {
+		var rest []run.Span
 		for _, s := range spans {
-			touches := func(g *slowdownCandidate) bool { return g.overlap(s) > 0 }
+			touches := func(g *slowdownCandidate) bool { return g.Overlap(s) > 0 }
 			covered := int64(0)
 			for _, g := range out {
-				covered += g.overlap(s)
-				g.severe = g.severe || (i == 0 && 2*g.overlap(s) > g.length())
+				covered += g.Overlap(s)
+				g.severe = g.severe || (i == 0 && 2*g.Overlap(s) > g.Length())
 			}
 			switch k := slices.IndexFunc(out, touches); {
 			case k < 0:
@@ -234,8 +238,8 @@ func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out [
 			case slices.ContainsFunc(out,
 				func(g *slowdownCandidate) bool { return touches(g) && g.strongestWait() > outageLatency }):
 				// The candidate is an outage. The rest of s is noise before the outage, or the backlog after it.
-			case 2*covered < s.length() && (i == 0 || (covered == out[k].length() && !out[k].severe)):
-				all := &slowdownCandidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
+			case 2*covered < s.Length() && (i == 0 || (covered == out[k].Length() && !out[k].severe)):
+				all := &slowdownCandidate{Span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
 				for _, g := range out {
 					if touches(g) {
 						all.merge(g)
@@ -246,11 +250,11 @@ func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out [
 		}
 		for _, s := range mergeAndDropShort(rest, mergeGap>>i) {
 			if find(s) < 0 {
-				out = append(out, &slowdownCandidate{span: s, severe: i == 0})
+				out = append(out, &slowdownCandidate{Span: s, severe: i == 0})
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *slowdownCandidate) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(out, func(a, b *slowdownCandidate) int { return cmp.Compare(a.Start, b.Start) })
 	return mergeFragments(out)
 }
 
@@ -260,8 +264,8 @@ func groupIntoCandidates(episodes []waitEpisode, severe, moderate []span) (out [
 func mergeFragments(all []*slowdownCandidate) (out []*slowdownCandidate) {
 	for _, g := range all {
 		n := len(out) - 1
-		if n < 0 || g.from-out[n].to >= minStatsWindow || !g.severe || !out[n].severe ||
-			(len(g.episodes) > 0 && min(g.length(), out[n].length()) > maxNoiseDuration) {
+		if n < 0 || g.Start-out[n].End >= minStatsWindow || !g.severe || !out[n].severe ||
+			(len(g.episodes) > 0 && min(g.Length(), out[n].Length()) > maxNoiseDuration) {
 			out = append(out, g)
 			continue
 		}

@@ -27,9 +27,9 @@ func TestBaselineReconnectRateStaysValidIfNodeCrashesLater(t *testing.T) {
 		opened.add(at, 0)
 	}
 	o.nodes["n1"]["tcp.peer_opened"] = opened
-	o.stalls = map[string][]run.StallData{"n2": {{Kind: run.NodeDown, TimeRange: run.TimeRange{Start: faultStart + 1e8, End: faultEnd}}}}
+	o.stalls = map[string][]run.StallData{"n2": {{Kind: run.NodeDown, Span: run.Span{Start: faultStart + 1e8, End: faultEnd}}}}
 	i := slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == "new connections to its peers" })
-	for s, want := range map[span]bool{{0, faultStart}: true, {faultStart, faultEnd}: false} {
+	for s, want := range map[run.Span]bool{{Start: 0, End: faultStart}: true, {Start: faultStart, End: faultEnd}: false} {
 		if got := o.breakdownPerSecond(s, 1, "n1", median).measurementAt("n1", i).known; got != want {
 			t.Errorf("%v: the reading is known: %v, want %v", s, got, want)
 		}
@@ -44,10 +44,10 @@ func TestBriefMildSlowdownHasWeakEvidence(t *testing.T) {
 		group slowdownCandidate
 		want  bool
 	}{
-		{"no raised wait", slowdownCandidate{span: span{faultStart, faultEnd}, severe: true}, true},
-		{"briefly raised wait", slowdownCandidate{span: span{0, minStatsWindow}, episodes: one}, true},
-		{"a short outage", slowdownCandidate{span: span{0, minStatsWindow}, episodes: one, severe: true}, false},
-		{"wait raised for a long time", slowdownCandidate{span: span{faultStart, faultEnd}, episodes: one}, false},
+		{"no raised wait", slowdownCandidate{Span: run.Span{Start: faultStart, End: faultEnd}, severe: true}, true},
+		{"briefly raised wait", slowdownCandidate{Span: run.Span{Start: 0, End: minStatsWindow}, episodes: one}, true},
+		{"a short outage", slowdownCandidate{Span: run.Span{Start: 0, End: minStatsWindow}, episodes: one, severe: true}, false},
+		{"wait raised for a long time", slowdownCandidate{Span: run.Span{Start: faultStart, End: faultEnd}, episodes: one}, false},
 	} {
 		if got := tt.group.hasWeakEvidence(); got != tt.want {
 			t.Errorf("%s: faint is %v", tt.name, got)
@@ -76,9 +76,9 @@ func TestRaisedLinkWaitIsNotAssignedToOneNode(t *testing.T) {
 	wantSame(t, "disk", stateWait{state: run.InDisk, node: "n1"}.episodeCause(), cause{run.InDisk, "n1"})
 }
 
-func spansOfEpisodes(all []waitEpisode) (out []span) {
+func spansOfEpisodes(all []waitEpisode) (out []run.Span) {
 	for _, e := range all {
-		out = append(out, e.span)
+		out = append(out, e.Span)
 	}
 	return out
 }
@@ -86,15 +86,15 @@ func spansOfEpisodes(all []waitEpisode) (out []span) {
 // In each case the rise is at a threshold or just below it. A window that straddles the start of the fault sees only
 // half of the rise, so an episode starts 250 ms (scanStep) after its fault.
 func TestWaitIncreaseDetectionThresholds(t *testing.T) {
-	fault := []span{secs(4, 6)}
-	found := []span{secs(4.25, 6)}
+	fault := []run.Span{secs(4, 6)}
+	found := []run.Span{secs(4.25, 6)}
 	for _, tt := range []struct {
 		name        string
 		latency     int64
 		usual, rise float64 // fsync latency
 		allNodes    bool
-		faults      []span
-		want        []span
+		faults      []run.Span
+		want        []run.Span
 	}{
 		{"ten times a small wait", 20e6, 1e5, 1e6, false, fault, found},
 		{"nine times a small wait", 20e6, 1e5, 9e5, false, fault, nil},
@@ -105,15 +105,15 @@ func TestWaitIncreaseDetectionThresholds(t *testing.T) {
 		{"14 % of the latency", 20e6, 1e6, 28e5, false, fault, nil},
 		{"three times the usual wait on all nodes", 1e6, 1e6, 3e6, true, fault, found},
 		{"less on all nodes", 1e6, 1e6, 29e5, true, fault, nil},
-		{"a small rise for 1.5 s", 1e6, 25e4, 5e5, false, []span{secs(4, 5.75)}, []span{secs(4.25, 5.75)}},
-		{"a small rise for less", 1e6, 25e4, 5e5, false, []span{secs(4, 5.5)}, nil},
-		{"a significant rise for 1 s", 1e6, 5e5, 1e6, false, []span{secs(4, 5.25)}, []span{secs(4.25, 5.25)}},
-		{"a significant rise for 0.5 s", 1e6, 5e5, 1e6, false, []span{secs(4, 4.75)}, nil},
-		{"the cause returns after 2 s", 1e6, 1e6, 2e6, false, []span{secs(1, 2), secs(4, 5)}, []span{secs(1.25, 5)}},
+		{"a small rise for 1.5 s", 1e6, 25e4, 5e5, false, []run.Span{secs(4, 5.75)}, []run.Span{secs(4.25, 5.75)}},
+		{"a small rise for less", 1e6, 25e4, 5e5, false, []run.Span{secs(4, 5.5)}, nil},
+		{"a significant rise for 1 s", 1e6, 5e5, 1e6, false, []run.Span{secs(4, 5.25)}, []run.Span{secs(4.25, 5.25)}},
+		{"a significant rise for 0.5 s", 1e6, 5e5, 1e6, false, []run.Span{secs(4, 4.75)}, nil},
+		{"the cause returns after 2 s", 1e6, 1e6, 2e6, false, []run.Span{secs(1, 2), secs(4, 5)}, []run.Span{secs(1.25, 5)}},
 		{
 			"the cause returns later, until the end", 1e6, 1e6, 2e6, false,
-			[]span{secs(4.5, 5.75), secs(8.75, 10)},
-			[]span{secs(4.75, 5.75), secs(9, 10)},
+			[]run.Span{secs(4.5, 5.75), secs(8.75, 10)},
+			[]run.Span{secs(4.75, 5.75), secs(9, 10)},
 		},
 	} {
 		r := scriptedRun{seconds: 10, latency: tt.latency, calls: onEveryNode(entireRun, fsyncCalls, tt.usual)}
@@ -126,7 +126,7 @@ func TestWaitIncreaseDetectionThresholds(t *testing.T) {
 
 // Host noise cannot raise a link's delay, so a smaller rise suffices than for other waits.
 func TestSmallRiseInLinkDelayIsDetected(t *testing.T) {
-	for rise, want := range map[float64][]span{5e5: {secs(4.25, 6)}, 4e5: nil} {
+	for rise, want := range map[float64][]run.Span{5e5: {secs(4.25, 6)}, 4e5: nil} {
 		o := scriptedRun{seconds: 10, latency: 20e6}.observations()
 		rtts := slices.Repeat([]float64{1e6}, 41)
 		for i := 16; i < 24; i++ { // from 4 s to 6 s
@@ -140,20 +140,22 @@ func TestSmallRiseInLinkDelayIsDetected(t *testing.T) {
 func TestBriefProcessPauseIsDetected(t *testing.T) {
 	o := scriptedRun{seconds: 10}.observations()
 	o.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeStopped, secs(4, 4.25))}}
-	wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []span{secs(4, 4.5)})
+	wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []run.Span{secs(4, 4.5)})
 }
 
 func TestUsualWaitIsTakenFromOutsideSlowPeriods(t *testing.T) {
 	o := slowLeaderDisk(10, secs(1, 10)).observations()
-	wantSame(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]span{secs(1, 10)})), []span{secs(1, 10)})
+	wantSame(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]run.Span{secs(1, 10)})),
+		[]run.Span{secs(1, 10)})
 	wantSame(t, "the fault counts as usual", o.findEpisodes(nil), nil)
-	wantSame(t, "all time was slow", o.findEpisodes([]span{entireRun}), nil)
+	wantSame(t, "all time was slow", o.findEpisodes([]run.Span{entireRun}), nil)
 }
 
 func TestRaisedWaitsAreSortedLargestFirst(t *testing.T) {
 	r := slowLeaderDisk(20, secs(2, 4), secs(12, 14))
 	r.calls = append(r.calls, scriptedCalls{secs(12, 14), "n1", fsyncCalls, 1e6})
-	wantSame(t, "episodes", spansOfEpisodes(r.observations().findEpisodes(nil)), []span{secs(12, 14.25), secs(2, 4.25)})
+	wantSame(t, "episodes", spansOfEpisodes(r.observations().findEpisodes(nil)),
+		[]run.Span{secs(12, 14.25), secs(2, 4.25)})
 }
 
 func TestMergingWindowsDropsSmallWaitsAtBothEnds(t *testing.T) {
@@ -161,12 +163,13 @@ func TestMergingWindowsDropsSmallWaitsAtBothEnds(t *testing.T) {
 		var windows []waitEpisode
 		for i, ns := range waits {
 			from := int64(i) * scanStep
-			windows = append(windows, waitEpisode{span: span{from, from + scanWindow}, rawWait: ns, ns: ns / 2})
+			windows = append(windows,
+				waitEpisode{Span: run.Span{Start: from, End: from + scanWindow}, rawWait: ns, ns: ns / 2})
 		}
 		return mergeWindows(windows)
 	}
-	wantSame(t, "weak edges", merged(1, 30, 50, 1), waitEpisode{span: secs(0.5, 1), rawWait: 40, ns: 20})
-	wantSame(t, "an eighth of the mean", merged(1, 15), waitEpisode{span: secs(0.25, 0.75), rawWait: 8, ns: 4})
+	wantSame(t, "weak edges", merged(1, 30, 50, 1), waitEpisode{Span: secs(0.5, 1), rawWait: 40, ns: 20})
+	wantSame(t, "an eighth of the mean", merged(1, 15), waitEpisode{Span: secs(0.25, 0.75), rawWait: 8, ns: 4})
 }
 
 // The old leader's measurements must also move to the new leader.
@@ -189,13 +192,13 @@ func TestTypicalBreakdownIgnoresUnknownValues(t *testing.T) {
 }
 
 func TestSlowdownOfMinimumLengthHasWeakEvidence(t *testing.T) {
-	g := slowdownCandidate{span: span{0, minSlowdownLength}, episodes: []waitEpisode{{}}}
+	g := slowdownCandidate{Span: run.Span{Start: 0, End: minSlowdownLength}, episodes: []waitEpisode{{}}}
 	wantSame(t, "weak", g.hasWeakEvidence(), true)
 }
 
 // A candidateSummary describes a [slowdownCandidate] by the waits of its episodes.
 type candidateSummary struct {
-	span
+	run.Span
 	severe bool
 	waits  []float64
 }
@@ -210,7 +213,7 @@ func mildCandidate(from, to float64, waits ...float64) candidateSummary {
 
 func summarizeCandidates(all []*slowdownCandidate) (out []candidateSummary) {
 	for _, g := range all {
-		outline := candidateSummary{span: g.span, severe: g.severe}
+		outline := candidateSummary{Span: g.Span, severe: g.severe}
 		for _, e := range g.episodes {
 			outline.waits = append(outline.waits, e.ns)
 		}
@@ -222,13 +225,13 @@ func summarizeCandidates(all []*slowdownCandidate) (out []candidateSummary) {
 func TestRaisedWaitsAndSlowPeriodsAreGroupedIntoSlowdowns(t *testing.T) {
 	type episodes = []waitEpisode
 	type outlines = []candidateSummary
-	wait := func(from, to, ns float64) waitEpisode { return waitEpisode{span: secs(from, to), ns: ns} }
-	at := func(from, to float64) []span { return []span{secs(from, to)} }
-	twice := []span{secs(0, 1), secs(2.5, 3.5)}
+	wait := func(from, to, ns float64) waitEpisode { return waitEpisode{Span: secs(from, to), ns: ns} }
+	at := func(from, to float64) []run.Span { return []run.Span{secs(from, to)} }
+	twice := []run.Span{secs(0, 1), secs(2.5, 3.5)}
 	for _, tt := range []struct {
 		name             string
 		episodes         episodes
-		severe, moderate []span
+		severe, moderate []run.Span
 		want             outlines
 	}{
 		{
@@ -278,14 +281,14 @@ func TestFragmentsOfOneSevereSlowdownAreMerged(t *testing.T) {
 		want := []candidateSummary{tt.first, tt.second}
 		var all []*slowdownCandidate
 		for _, outline := range want {
-			g := &slowdownCandidate{span: outline.span, severe: outline.severe}
+			g := &slowdownCandidate{Span: outline.Span, severe: outline.severe}
 			for _, ns := range outline.waits {
 				g.episodes = append(g.episodes, waitEpisode{ns: ns})
 			}
 			all = append(all, g)
 		}
 		if tt.merged {
-			want = []candidateSummary{{span{0, tt.second.to}, true, slices.Concat(tt.first.waits, tt.second.waits)}}
+			want = []candidateSummary{{run.Span{Start: 0, End: tt.second.End}, true, slices.Concat(tt.first.waits, tt.second.waits)}}
 		}
 		wantSame(t, tt.name, summarizeCandidates(mergeFragments(all)), want)
 	}

@@ -42,7 +42,7 @@ func confidenceOf(share float64) float64 {
 // summary.
 func (o *Observations) explainFinding(f *finding) run.SlowTime {
 	t := run.SlowTime{
-		Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{},
+		Start: f.Start, End: f.End, Felt: f.impact, Suspects: []run.Suspect{},
 		Method: run.MethodNodeMetrics,
 	}
 	named, total := f.mainWaits()
@@ -69,7 +69,7 @@ func (o *Observations) explainFinding(f *finding) run.SlowTime {
 // withStoreCauses asks package causes whether the load or the store's own work explains the suspected causes. It
 // returns the suspects, with the explained ones replaced.
 func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
-	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
+	w := causes.Window{Span: f.Span, Leader: f.now.leader, Suspects: suspects}
 	if waits, _, total := f.divideAddedLatency(); !f.usesTracedRequests() && len(waits) > 0 &&
 		waits[0].ns >= minShare*total {
 		all := 0.0
@@ -80,7 +80,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 	}
 	if f.before != nil {
 		for _, s := range f.baselines {
-			w.Baseline = append(w.Baseline, s.export())
+			w.Baseline = append(w.Baseline, s)
 		}
 	}
 	out := []run.Suspect{}
@@ -98,12 +98,12 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 func (f *finding) buildSuspect(w stateWait, base *timeBreakdown, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
 		Culprit: rootCauseByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
-		Shared: w.causedByHost && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to,
+		Shared: w.causedByHost && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.Start, End: f.End,
 		Evidence: []string{},
 	}
 	if i := slices.IndexFunc(f.episodes, func(e waitEpisode) bool { return e.cause == w.episodeCause() }); i >= 0 {
-		s.Onset = max(f.episodes[i].from, f.from)
-		s.End = min(f.episodes[i].to, f.to)
+		s.Onset = max(f.episodes[i].Start, f.Start)
+		s.End = min(f.episodes[i].End, f.End)
 	}
 	if !hidden {
 		s.Share = new(min(w.reportedNS/max(total, 1), 1))

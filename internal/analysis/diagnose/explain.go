@@ -12,8 +12,8 @@ import (
 // clients were affected.
 type finding struct {
 	*slowdownCandidate
-	baselines    []span
-	baselineSpan span // the baseline period that the before field describes
+	baselines    []run.Span
+	baselineSpan run.Span // the baseline period that the before field describes
 	now, before  *timeBreakdown
 	impact       []run.Felt
 	impactFactor float64 // factor by which clients were slowed down; 1 if they were not
@@ -42,30 +42,30 @@ const (
 )
 
 // analyzePeriod measures a candidate slowdown and compares it with the nearest of the baselines.
-func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *finding {
+func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []run.Span) *finding {
 	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionEvidence: map[cause]run.Signal{}}
-	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.from, g.to)
-	leader := o.leaderIn(span{g.from - 3*scanWindow, g.from - scanWindow})
+	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.Start, g.End)
+	leader := o.leaderIn(run.Span{Start: g.Start - 3*scanWindow, End: g.Start - scanWindow})
 	f.targetIsInstrumented = !o.blackbox && o.nodes[leader]["runtime.lock_apply_wait_ns"] != nil
-	base := o.fasterBaseline(baselines, g.span)
-	f.offeredRate[0], f.servedRate[0] = o.offeredAndServedRates(g.span)
-	if base.length() == 0 {
-		f.now = o.breakdownPerSecond(g.span, o.dominantRequestClass(g.span), o.leaderIn(g.span), median)
-		f.impact = o.metricsWithoutBaseline(g.span)
+	base := o.fasterBaseline(baselines, g.Span)
+	f.offeredRate[0], f.servedRate[0] = o.offeredAndServedRates(g.Span)
+	if base.Length() == 0 {
+		f.now = o.breakdownPerSecond(g.Span, o.dominantRequestClass(g.Span), o.leaderIn(g.Span), median)
+		f.impact = o.metricsWithoutBaseline(g.Span)
 		o.addRequestAnalysis(f)
 		return f
 	}
 	f.baselineSpan = base
-	class := o.mostSlowedRequestClass(g.span, base)
-	f.now = o.breakdownPerSecond(g.span, class, leader, average)
+	class := o.mostSlowedRequestClass(g.Span, base)
+	f.now = o.breakdownPerSecond(g.Span, class, leader, average)
 	f.before = o.breakdownPerSecond(base, class, cmp.Or(o.leaderIn(base), leader), median).withLeader(leader)
 	f.offeredRate[1], f.servedRate[1] = o.offeredAndServedRates(base)
 	o.addRequestAnalysis(f)
 	sigmas := f.requiredSigmas()
 	if sigmas == 0 {
-		baselines = []span{base}
+		baselines = []run.Span{base}
 	}
-	f.impact, f.impactFactor = o.clientImpact(g.span, baselines, sigmas)
+	f.impact, f.impactFactor = o.clientImpact(g.Span, baselines, sigmas)
 	if sigmas == 0 && f.impactFactor == 1 && f.latencyRatio() > 1+minImpact {
 		// A closed-loop client sends so few requests during a stall that no percentile shows the stall, so use the
 		// mean.
@@ -79,7 +79,7 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []span) *fi
 		}
 	}
 	for _, w := range f.now.addedWaits(f.before) {
-		if sig, ok := o.functionEvidence(w.cause(), g.span, f.baselines); ok {
+		if sig, ok := o.functionEvidence(w.cause(), g.Span, f.baselines); ok {
 			f.functionEvidence[w.cause()] = sig
 		}
 	}
@@ -92,7 +92,7 @@ func (o *Observations) addRequestAnalysis(f *finding) {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	for _, c := range f.requests.mainDelays() {
 		at := cause{c.state, c.node}
-		if sig, ok := o.functionEvidence(at, f.span, f.baselines); ok {
+		if sig, ok := o.functionEvidence(at, f.Span, f.baselines); ok {
 			f.functionEvidence[at] = sig
 		}
 	}
@@ -138,7 +138,7 @@ func (f *finding) requiredSigmas() float64 {
 // can last.
 func (f *finding) hasLastingEpisode(w stateWait) bool {
 	return slices.ContainsFunc(f.episodes, func(e waitEpisode) bool {
-		return e.cause == w.episodeCause() && 2*e.overlap(f.span) > min(f.length(), 2*maxNoiseDuration)
+		return e.cause == w.episodeCause() && 2*e.Overlap(f.Span) > min(f.Length(), 2*maxNoiseDuration)
 	})
 }
 
@@ -149,12 +149,12 @@ const minSoloDuration = int64(12e8)
 // waitIfDominantAlone checks the time in which episode e is active and no stronger episode is. If clients were slow in
 // that time, mainly because of e's wait, it returns that wait and true.
 func (o *Observations) waitIfDominantAlone(f *finding, e waitEpisode) (stateWait, bool) {
-	var stronger []span
+	var stronger []run.Span
 	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
-		stronger = append(stronger, x.span)
+		stronger = append(stronger, x.Span)
 	}
-	for _, s := range subtractSpans(e.span, stronger) {
-		if s.length() < minSoloDuration {
+	for _, s := range subtractSpans(e.Span, stronger) {
+		if s.Length() < minSoloDuration {
 			continue
 		}
 		a := o.measureBreakdown(s, f.now.requestClass, f.now.leader)
@@ -278,11 +278,11 @@ func (f *finding) isReportable() bool {
 		return true
 	case len(named) > 0 && !named[0].mayBeNoise() &&
 		(f.hasLastingEpisode(named[0]) || !slices.Contains(hostStates, named[0].state)):
-		return f.length() > minSlowdownLength
+		return f.Length() > minSlowdownLength
 	}
 	hasClearCause := len(named) > 0 && ((f.latencyRatio() > 2 && named[0].rawWait >= named[0].baseline) ||
 		slices.ContainsFunc(f.episodes, func(e waitEpisode) bool { return e.cause == named[0].cause() }))
-	return f.length() > maxNoiseDuration && (f.latencyRatio() > 5 || hasClearCause)
+	return f.Length() > maxNoiseDuration && (f.latencyRatio() > 5 || hasClearCause)
 }
 
 // outageLatency is the mean latency above which even a short period counts as a slowdown, in ns.
@@ -293,13 +293,14 @@ const maxComparedBaseline = int64(10e9)
 
 // fasterBaseline returns the nearest baseline before s, or the nearest one after s if that was clearly faster. A
 // baseline may contain a fault that was too mild to be detected.
-func (o *Observations) fasterBaseline(baselines []span, s span) span {
-	i, _ := slices.BinarySearchFunc(baselines, s.from, func(b span, t int64) int { return cmp.Compare(b.from, t) })
+func (o *Observations) fasterBaseline(baselines []run.Span, s run.Span) run.Span {
+	i, _ := slices.BinarySearchFunc(baselines, s.Start,
+		func(b run.Span, t int64) int { return cmp.Compare(b.Start, t) })
 	before := nearestBaseline(baselines[:i], s)
 	after := nearestBaseline(baselines[i:], s)
 	class := o.dominantRequestClass(s)
-	if before.length() == 0 || (after.length() >= 2*minStatsWindow &&
-		(before.length() < 2*minStatsWindow ||
+	if before.Length() == 0 || (after.Length() >= 2*minStatsWindow &&
+		(before.Length() < 2*minStatsWindow ||
 			o.medianLatencies(after)[class] < 0.85*o.medianLatencies(before)[class])) {
 		return after
 	}
@@ -307,18 +308,18 @@ func (o *Observations) fasterBaseline(baselines []span, s span) span {
 }
 
 // nearestBaseline returns the baseline that is nearest to s and long enough, or an empty span if there is none.
-func nearestBaseline(baselines []span, s span) span {
-	best := span{}
+func nearestBaseline(baselines []run.Span, s run.Span) run.Span {
+	best := run.Span{}
 	bestScore := math.Inf(-1)
 	for _, c := range baselines {
-		if c.to <= s.from {
-			c.from = max(c.from, c.to-maxComparedBaseline)
+		if c.End <= s.Start {
+			c.Start = max(c.Start, c.End-maxComparedBaseline)
 		} else {
-			c.to = min(c.to, c.from+maxComparedBaseline)
+			c.End = min(c.End, c.Start+maxComparedBaseline)
 		}
-		distance := max(c.from-s.to, s.from-c.to, 0)
-		if w := float64(min(c.length(), int64(4e9))) - 0.1*float64(distance); w > bestScore &&
-			c.length() >= minStatsWindow/2 {
+		distance := max(c.Start-s.End, s.Start-c.End, 0)
+		if w := float64(min(c.Length(), int64(4e9))) - 0.1*float64(distance); w > bestScore &&
+			c.Length() >= minStatsWindow/2 {
 			best = c
 			bestScore = w
 		}

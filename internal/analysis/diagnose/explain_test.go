@@ -9,10 +9,10 @@ import (
 )
 
 // rampDuring returns a counter of 20 s that grows by rate per ns during s.
-func rampDuring(s span, rate float64) *series {
+func rampDuring(s run.Span, rate float64) *series {
 	var totals []float64
 	for at := int64(0); at <= 20e9; at += scanStep {
-		totals = append(totals, rate*float64(s.overlap(span{0, at})))
+		totals = append(totals, rate*float64(s.Overlap(run.Span{Start: 0, End: at})))
 	}
 	return seriesEvery(scanStep, totals...)
 }
@@ -30,8 +30,8 @@ func writeMetrics(before, now float64) []run.Felt {
 func TestSlowdownIsAnalyzedWithAndWithoutBaseline(t *testing.T) {
 	o := slowLeaderDisk(20, secs(8, 12)).observations()
 	o.nodes[hostNode] = nodeMetrics{"host.outer_throttled_ns": rampDuring(secs(8, 9), 1)}
-	g := &slowdownCandidate{span: secs(8, 12)}
-	f := o.analyzePeriod(g, []span{secs(0, 7)})
+	g := &slowdownCandidate{Span: secs(8, 12)}
+	f := o.analyzePeriod(g, []run.Span{secs(0, 7)})
 	wantSame(t, "baseline", f.baselineSpan, secs(0, 7))
 	wantSame(t, "latencies", []float64{f.before.latency, f.now.latency}, []float64{1e6, 9e6})
 	wantSame(t, "offered and served", [][2]float64{f.offeredRate, f.servedRate}, [][2]float64{{50, 50}, {50, 50}})
@@ -90,7 +90,7 @@ func TestKnownCauseLowersClientImpactThreshold(t *testing.T) {
 		{"the mean rose by only 30 %", oneWrite(60e6), 3e5, writeMetrics(1e6, 1e6), 1},
 	} {
 		o := scriptedRun{delays: tt.delays, calls: []scriptedCalls{{fault, "n1", fsyncCalls, tt.fsync}}}.observations()
-		f := o.analyzePeriod(&slowdownCandidate{span: fault, severe: true}, []span{secs(0, 7), secs(13, 20)})
+		f := o.analyzePeriod(&slowdownCandidate{Span: fault, severe: true}, []run.Span{secs(0, 7), secs(13, 20)})
 		wantSame(t, tt.name+": metrics", f.impact, tt.impact)
 		wantSame(t, tt.name+": factor", f.impactFactor, tt.factor)
 	}
@@ -180,11 +180,11 @@ func TestSecondCauseIsReportedIfItAloneSlowsClients(t *testing.T) {
 		if tt.confined {
 			o.nodes["n1"]["sched.cpus"] = seriesEvery(3e9, 4, 4, 4, 4, 1, 1)
 		}
-		second := raisedDuring(tt.state, "n1", span{10e9, tt.until})
+		second := raisedDuring(tt.state, "n1", run.Span{Start: 10e9, End: tt.until})
 		first := raisedDuring(run.InCodec, "n1", secs(8, 12))
-		g := &slowdownCandidate{span: secs(8, 16), episodes: slices.Concat(first, second)}
+		g := &slowdownCandidate{Span: secs(8, 16), episodes: slices.Concat(first, second)}
 		var got, want []cause
-		for _, w := range o.analyzePeriod(g, []span{secs(0, 7)}).secondaryCauses {
+		for _, w := range o.analyzePeriod(g, []run.Span{secs(0, 7)}).secondaryCauses {
 			got = append(got, w.cause())
 		}
 		if tt.want {
@@ -375,7 +375,7 @@ func TestNoiseLikeSlowdownNeedsStrongerEvidence(t *testing.T) {
 func TestEarlierBaselineIsPreferred(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
-		earlier, later span
+		earlier, later run.Span
 		laterLatency   int64 // latency in the later baseline; the earlier baseline has 20 ms
 		wantLater      bool
 	}{
@@ -387,7 +387,7 @@ func TestEarlierBaselineIsPreferred(t *testing.T) {
 		{"the earlier is unusable", secs(6.75, 7), secs(13, 14), 20e6, true},
 	} {
 		o := scriptedRun{delays: []scriptedDelay{{secs(0, 12), 19e6}, {secs(12, 20), tt.laterLatency - 1e6}}}.observations()
-		baselines := []span{tt.earlier, tt.later}
+		baselines := []run.Span{tt.earlier, tt.later}
 		wantSame(t, tt.name, o.fasterBaseline(baselines, secs(8, 12)), baselines[btoi(tt.wantLater)])
 	}
 }
@@ -395,16 +395,16 @@ func TestEarlierBaselineIsPreferred(t *testing.T) {
 func TestNearestLongEnoughBaselineIsChosen(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
-		baselines []span
-		want      span
+		baselines []run.Span
+		want      run.Span
 	}{
-		{"the last 10 s before", []span{secs(0, 30)}, secs(20, 30)},
-		{"the first 10 s after", []span{secs(40, 70)}, secs(40, 50)},
-		{"the nearer of two long ones", []span{secs(0, 10), secs(41, 46), secs(60, 70)}, secs(41, 46)},
-		{"a long one beats a nearer short one", []span{secs(10, 20), secs(28, 29)}, secs(10, 20)},
-		{"a tie goes to the earlier", []span{secs(25, 29), secs(41, 45)}, secs(25, 29)},
-		{"half a second suffices", []span{secs(29, 29.5)}, secs(29, 29.5)},
-		{"less does not", []span{secs(29, 29.25)}, span{}},
+		{"the last 10 s before", []run.Span{secs(0, 30)}, secs(20, 30)},
+		{"the first 10 s after", []run.Span{secs(40, 70)}, secs(40, 50)},
+		{"the nearer of two long ones", []run.Span{secs(0, 10), secs(41, 46), secs(60, 70)}, secs(41, 46)},
+		{"a long one beats a nearer short one", []run.Span{secs(10, 20), secs(28, 29)}, secs(10, 20)},
+		{"a tie goes to the earlier", []run.Span{secs(25, 29), secs(41, 45)}, secs(25, 29)},
+		{"half a second suffices", []run.Span{secs(29, 29.5)}, secs(29, 29.5)},
+		{"less does not", []run.Span{secs(29, 29.25)}, run.Span{}},
 	} {
 		wantSame(t, tt.name, nearestBaseline(tt.baselines, secs(30, 40)), tt.want)
 	}

@@ -68,7 +68,7 @@ type findingSpec struct {
 func (s findingSpec) build() *finding {
 	period := secs(10, 10+cmp.Or(s.seconds, 4))
 	f := &finding{
-		slowdownCandidate: &slowdownCandidate{span: period, episodes: s.episodes, severe: s.severe},
+		slowdownCandidate: &slowdownCandidate{Span: period, episodes: s.episodes, severe: s.severe},
 		now:               buildBreakdown(s.now, s.waits...), failing: s.failing, impactFactor: 1,
 		impact: []run.Felt{{What: "p50(put)", Before: s.before, Now: s.now, Unit: "ns"}},
 	}
@@ -78,7 +78,7 @@ func (s findingSpec) build() *finding {
 	}
 	if s.before > 0 {
 		f.before = buildBreakdown(s.before, s.baselineWaits...)
-		f.baselines = []span{secs(0, 9)}
+		f.baselines = []run.Span{secs(0, 9)}
 		f.followerWait = f.slowFollowerWait()
 	}
 	if !s.noImpact {
@@ -98,8 +98,8 @@ func (s findingSpec) build() *finding {
 }
 
 // raisedDuring returns a single episode in which a node's wait in the given state was longer than usual during s.
-func raisedDuring(state run.State, node string, s span) []waitEpisode {
-	return []waitEpisode{{cause: cause{state, node}, span: s}}
+func raisedDuring(state run.State, node string, s run.Span) []waitEpisode {
+	return []waitEpisode{{cause: cause{state, node}, Span: s}}
 }
 
 // raisedForEntireRun returns a list of one episode, which covers the period of any [findingSpec].

@@ -30,23 +30,23 @@ const minTracedRequests = 3
 
 // withoutEdges returns s without one scan window at each end, because its edges are known only that precisely. A short
 // span is returned unchanged.
-func (s span) withoutEdges() span {
-	if s.length() < 6*scanWindow {
+func withoutEdges(s run.Span) run.Span {
+	if s.Length() < 6*scanWindow {
 		return s
 	}
-	return span{s.from + scanWindow, s.to - scanWindow}
+	return run.Span{Start: s.Start + scanWindow, End: s.End - scanWindow}
 }
 
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
-	read := func(s span, a *timeBreakdown) *clusterTraffic {
-		t := collectTraffic(o.requests, s.withoutEdges())
+	read := func(s run.Span, a *timeBreakdown) *clusterTraffic {
+		t := collectTraffic(o.requests, withoutEdges(s))
 		t.codecShare = codecShares(a.export())
-		t.links = (&period{observed: o, span: s}).readLinks()
+		t.links = (&period{observed: o, Span: s}).readLinks()
 		return t
 	}
-	now := read(f.span, f.now)
+	now := read(f.Span, f.now)
 	if len(now.nodes) == 0 {
 		return nil, reasonNotTraced
 	}
@@ -59,7 +59,7 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		before.dropLongPolls(before)
 	}
 	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
-	if before != nil && 2*r.now.latency*r.now.requestRate < o.meanOpsInFlight(now.span) {
+	if before != nil && 2*r.now.latency*r.now.requestRate < o.meanOpsInFlight(now.Span) {
 		now.addHangingRequests(isResourceWait)
 		r.now = now.walkCallGraph(nodeLoads(now, before), isFromClient)
 	}
@@ -81,7 +81,7 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 			return nil, reasonFewRequests
 		}
 		// One operation can consist of several requests, so compare clients and nodes by their total time in flight.
-		seen := o.meanOpsInFlight(d.span) / d.requestRate
+		seen := o.meanOpsInFlight(d.Span) / d.requestRate
 		if len(o.ops) > 0 && d.latency > 3*seen+minAddedWait {
 			return nil, reasonMismatch
 		}
@@ -98,13 +98,13 @@ func isResourceWait(w run.RequestWait) bool {
 
 // meanOpsInFlight returns the mean number of operations in flight: the total service time of the operations sent in s,
 // divided by the length of s.
-func (o *Observations) meanOpsInFlight(s span) (n float64) {
-	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
-		if sent := op.due + op.latency() - int64(op.serviceTime()); s.from <= sent && sent < s.to {
+func (o *Observations) meanOpsInFlight(s run.Span) (n float64) {
+	for _, op := range o.opsDue(run.Span{Start: s.Start - o.maxLatency, End: s.End}) {
+		if sent := op.due + op.latency() - int64(op.serviceTime()); s.Start <= sent && sent < s.End {
 			n += op.serviceTime()
 		}
 	}
-	return n / float64(s.length())
+	return n / float64(s.Length())
 }
 
 // addedLatency returns the latency to explain, in ns: the rise over the baseline, or all of the latency if there is no
@@ -155,8 +155,8 @@ func (r *requestAnalysis) mainDelays() (out []siteDelay) {
 	})
 }
 
-// rootCauseOf returns the name of the cause to report for a state. It extends [rootCauseByState] with the states that only
-// traced requests show.
+// rootCauseOf returns the name of the cause to report for a state. It extends [rootCauseByState] with the states that
+// only traced requests show.
 func rootCauseOf(state run.State) string {
 	switch state {
 	case run.AsleepInProgram:
@@ -218,9 +218,9 @@ func (f *finding) requestsProveSlowdown() bool {
 		return false
 	}
 	if slices.Contains(hostStates, lead.state) || 2*lead.inferredNS > lead.ns || lead.increase() < 2*significantWait {
-		return f.length() > maxNoiseDuration && lead.ns > 4*lead.baselineNS && f.latencyRatio() > 2
+		return f.Length() > maxNoiseDuration && lead.ns > 4*lead.baselineNS && f.latencyRatio() > 2
 	}
-	return f.length() > minSlowdownLength
+	return f.Length() > minSlowdownLength
 }
 
 // filterRuledOut narrows the list of causes that node metrics ruled out. Probe packets bypass the store's sockets, so

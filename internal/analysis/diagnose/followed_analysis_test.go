@@ -10,8 +10,8 @@ import (
 )
 
 func TestOnlyLongSpanIsTrimmedAtBothEnds(t *testing.T) {
-	assertAlike(t, "3 s", span{0, 3e9}.withoutEdges(), span{0.5e9, 2.5e9})
-	assertAlike(t, "less", span{1, 3e9}.withoutEdges(), span{1, 3e9})
+	assertAlike(t, "3 s", withoutEdges(run.Span{Start: 0, End: 3e9}), run.Span{Start: 0.5e9, End: 2.5e9})
+	assertAlike(t, "less", withoutEdges(run.Span{Start: 1, End: 3e9}), run.Span{Start: 1, End: 3e9})
 }
 
 func TestResourceWaitsExcludeSleeps(t *testing.T) {
@@ -28,12 +28,12 @@ func TestOperationsInFlightAreCountedBySendTime(t *testing.T) {
 		timedOp(history.Put, 1e9, 1e9, 1.25e9),
 		timedOp(history.Put, 1.9e9, 2.2e9, 2.5e9), // due in the span, but sent after it
 	}}
-	assertAlike(t, "operations", o.meanOpsInFlight(span{1e9, 2e9}), 0.25)
+	assertAlike(t, "operations", o.meanOpsInFlight(run.Span{Start: 1e9, End: 2e9}), 0.25)
 
 	// A packedOp stores its send time only approximately, so compute that time and end the span there.
 	o.ops = []packedOp{timedOp(history.Put, 0, 204e6, 510e6)}
 	sent := 510e6 - int64(o.ops[0].serviceTime())
-	assertAlike(t, "sent at the end", o.meanOpsInFlight(span{0, sent}), 0)
+	assertAlike(t, "sent at the end", o.meanOpsInFlight(run.Span{Start: 0, End: sent}), 0)
 }
 
 // flowOf returns the clients' requests to n1: count in each sample, each with ms milliseconds in one wait.
@@ -46,7 +46,7 @@ func streamOf(caller string, count int64) requestFlow {
 }
 
 func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
-	baseline, slowdown := span{0, 2e9}, span{2e9, 4e9}
+	baseline, slowdown := run.Span{Start: 0, End: 2e9}, run.Span{Start: 2e9, End: 4e9}
 	// Each period has 32 operations, and 32 requests in 8 samples. The baseline's requests take 1 ms.
 	during := func(flows ...requestFlow) []run.RequestSample { return requestSamplesOf(slowdown, flows...) }
 	work := flowOf(4, 4, "disk")
@@ -100,9 +100,9 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 		},
 	} {
 		o := &Observations{requests: slices.Concat(requestSamplesOf(baseline, flowOf(4, 1, "disk"), poll), tt.requests)}
-		for at := int64(0); at < slowdown.to && tt.opLatency > 0; at += 62.5e6 {
+		for at := int64(0); at < slowdown.End && tt.opLatency > 0; at += 62.5e6 {
 			latency := tt.opLatency
-			if at < baseline.to {
+			if at < baseline.End {
 				latency = 2e6
 			}
 			o.ops = append(o.ops, timedOp(history.Put, at, at, at+latency))
@@ -123,9 +123,10 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 }
 
 func TestRequestAnalysisIncludesLinksAndSerialization(t *testing.T) {
-	f := findingBetween(nil, clusterBreakdown(1, measurementsByMeter{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
+	f := findingBetween(nil,
+		clusterBreakdown(1, measurementsByMeter{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
 	o := &Observations{
-		requests: requestSamplesOf(f.span, flowOf(4, 4, "cpu")),
+		requests: requestSamplesOf(f.Span, flowOf(4, 4, "cpu")),
 		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6)}},
 	}
 	r, _ := o.analyzeRequests(f)
@@ -342,7 +343,7 @@ func TestTracedSlowdownMustExceedHostNoise(t *testing.T) {
 		f := tracedSlowdown(nil, tt.lead)
 		f.requests.latency[0] = 1e6 + tt.added
 		f.now.latency = 1e6 * tt.ratio
-		f.span = span{0, int64(tt.seconds * 1e9)}
+		f.Span = run.Span{Start: 0, End: int64(tt.seconds * 1e9)}
 		assertAlike(t, tt.name, f.requestsProveSlowdown(), tt.want)
 	}
 	f := tracedSlowdown(nil, sleep(10e6))

@@ -65,8 +65,8 @@ func nodeFlow(caller, node string, network int64, parts ...run.RequestPart) requ
 }
 
 // requestSamplesOf returns the request samples that the flows produce during s.
-func requestSamplesOf(s span, flows ...requestFlow) (out []run.RequestSample) {
-	for at := s.from + 250e6; at <= s.to; at += 250e6 {
+func requestSamplesOf(s run.Span, flows ...requestFlow) (out []run.RequestSample) {
+	for at := s.Start + 250e6; at <= s.End; at += 250e6 {
 		for _, node := range []string{"n1", "n2", "n3"} {
 			sample := run.RequestSample{T: at, IntervalNS: 250e6, TracedNS: 250e6, Node: node}
 			for _, f := range flows {
@@ -108,9 +108,9 @@ func diagnoseWithFlows(w syntheticRun, baseline, duringFault []requestFlow) run.
 	if baseline == nil {
 		baseline = []requestFlow{clientFlow()}
 	}
-	o.requests = slices.Concat(requestSamplesOf(span{0, faultStart}, baseline...),
-		requestSamplesOf(span{faultStart, faultEnd}, duringFault...),
-		requestSamplesOf(span{faultEnd, runEnd}, baseline...))
+	o.requests = slices.Concat(requestSamplesOf(run.Span{Start: 0, End: faultStart}, baseline...),
+		requestSamplesOf(run.Span{Start: faultStart, End: faultEnd}, duringFault...),
+		requestSamplesOf(run.Span{Start: faultEnd, End: runEnd}, baseline...))
 	return o.Diagnose(Options{BlackBox: true})
 }
 
@@ -248,7 +248,7 @@ func TestProcessDiagnosisBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 		some := clientFlow(tt.part)
 		some.count = 5
 		in := newInspection(Process{Name: "n1"}, nil)
-		in.Requests = requestSamplesOf(span{0, 5e9}, clientFlow(), some)
+		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, clientFlow(), some)
 		d, err := in.Diagnose()
 		if err != nil {
 			t.Fatal(err)
@@ -275,7 +275,7 @@ func TestProcessDiagnosisDoesNotBlamePeerForCPUSteal(t *testing.T) {
 		calls := clientFlow(parsePart(tt.ms, "peer peer=10.0.0.2:80"))
 		calls.count = 5
 		in := newInspection(Process{Name: "n1"}, metricRates{"host.steal_ns": tt.steal})
-		in.Requests = requestSamplesOf(span{0, 5e9}, calls)
+		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, calls)
 		if d, err := in.Diagnose(); err != nil || len(d.Suspects) != tt.suspects {
 			t.Errorf("%+v: got %+v, %v", tt, d.Suspects, err)
 		}
@@ -301,7 +301,7 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 		others := clientFlow()
 		others.count = fast
 		in := newInspection(Process{Name: "n1"}, nil)
-		in.Requests = requestSamplesOf(span{0, 5e9}, waiting, others)
+		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, waiting, others)
 		if d, err := in.Diagnose(); err != nil || d.Answer != want {
 			t.Errorf("%d fast requests for 6 that wait: %s, %v; want %s", fast, d.Text, err, want)
 		}
@@ -309,7 +309,7 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 }
 
 func TestStackSamplesSplitRequestCPUIntoCodecAndOther(t *testing.T) {
-	all := span{0, 2e9}
+	all := run.Span{Start: 0, End: 2e9}
 	seen := collectTraffic(requestSamplesOf(all, clientFlow(parsePart(39, "unread cpu"))), all)
 	node := run.NodeAccount{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.6, run.OnCPU: 0.2}}
 	seen.codecShare = codecShares(run.Account{Nodes: []run.NodeAccount{node}})

@@ -91,13 +91,13 @@ type locationIncrease struct {
 // largestIncrease returns the code location of a node whose thread time rose most over the baselines, among the
 // locations for which wanted returns true. ok is false if none rose by more than sampling noise.
 func (o *Observations) largestIncrease(
-	node string, s span, baselines []span, wanted func(codeLocation) bool,
+	node string, s run.Span, baselines []run.Span, wanted func(codeLocation) bool,
 ) (best locationIncrease, ok bool) {
 	// To count the stack samples, use the series "on.gc", which has a value in every sample. The series of a code
 	// location has a value only while a thread is at that location.
-	samples := func(spans ...span) (n float64) {
+	samples := func(spans ...run.Span) (n float64) {
 		for _, s := range spans {
-			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.from, s.to)))
+			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.Start, s.End)))
 		}
 		return n
 	}
@@ -110,9 +110,9 @@ func (o *Observations) largestIncrease(
 		if p.node != node || !wanted(p) {
 			continue
 		}
-		r := locationIncrease{codeLocation: p, now: sumOf(line.valuesIn(s.from, s.to)) / now}
+		r := locationIncrease{codeLocation: p, now: sumOf(line.valuesIn(s.Start, s.End)) / now}
 		for _, c := range baselines {
-			r.before += sumOf(line.valuesIn(c.from, c.to)) / before
+			r.before += sumOf(line.valuesIn(c.Start, c.End)) / before
 		}
 		numSamples := now * threadPollsPerSecond
 		if p.onCPU() {
@@ -130,9 +130,9 @@ func (o *Observations) largestIncrease(
 	return best, ok
 }
 
-// functionEvidence returns evidence that names the function in which most of a cause's time is spent. It returns false if
-// the stack samples show no such function.
-func (o *Observations) functionEvidence(c cause, s span, baselines []span) (run.Signal, bool) {
+// functionEvidence returns evidence that names the function in which most of a cause's time is spent. It returns false
+// if the stack samples show no such function.
+func (o *Observations) functionEvidence(c cause, s run.Span, baselines []run.Span) (run.Signal, bool) {
 	r, ok := o.largestIncrease(c.node, s, baselines,
 		func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
 	sig := run.Signal{

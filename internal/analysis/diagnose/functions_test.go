@@ -129,14 +129,14 @@ func stackSeries(locations map[codeLocation]*series) *Observations {
 
 // The function's thread time must double, and must rise by more than the sampling noise.
 func TestFunctionIsBlamedOnlyForSignificantIncrease(t *testing.T) {
-	first, second, unsampled := span{0, 0.1e9}, span{0.1e9, 0.2e9}, span{1e9, 2e9}
+	first, second, unsampled := run.Span{Start: 0, End: 0.1e9}, run.Span{Start: 0.1e9, End: 0.2e9}, run.Span{Start: 1e9, End: 2e9}
 	// Each stack sample polls the threads five times, so the sampling noise of a mean of 1.25 blocked threads is
 	// 2*sqrt(1.25/5) = 1.
 	for _, tt := range []struct {
 		name             string
 		at               codeLocation
 		before, now      float64
-		baseline, period span
+		baseline, period run.Span
 		want             bool
 	}{
 		{"more than the noise", codeLocation{"n1", "off.lock", "f"}, 0, 1.25, first, second, true},
@@ -150,7 +150,7 @@ func TestFunctionIsBlamedOnlyForSignificantIncrease(t *testing.T) {
 		{"no samples in the period", codeLocation{"n1", "off.lock", "f"}, 0, 20, first, unsampled, false},
 	} {
 		o := stackSeries(map[codeLocation]*series{tt.at: gaugeFrom(0, tt.before, tt.now)})
-		_, ok := o.functionEvidence(cause{run.OnLocks, "n1"}, tt.period, []span{tt.baseline})
+		_, ok := o.functionEvidence(cause{run.OnLocks, "n1"}, tt.period, []run.Span{tt.baseline})
 		assertAlike(t, tt.name, ok, tt.want)
 	}
 }
@@ -162,10 +162,10 @@ func TestEvidenceNamesFunctionWithLargestIncrease(t *testing.T) {
 		{"n1", "off.lock", "c"}: gaugeFrom(0, 0, 8), // a tie goes to the first name
 		{"n1", "on.other", "d"}: gaugeFrom(0, 5, 10),
 	})
-	now := span{0.1e9, 0.2e9}
+	now := run.Span{Start: 0.1e9, End: 0.2e9}
 	// Repeat, so that a result that depends on the order of the map is noticed.
 	for i := 0; i < 20 && !t.Failed(); i++ {
-		got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, []span{{0, 0.1e9}})
+		got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, []run.Span{{Start: 0, End: 0.1e9}})
 		assertAlike(t, "with a baseline", got, run.Signal{
 			Name: "threads blocked in b", Node: "n1", Before: 1, Now: 9, Unit: "count",
 			Why: "the function with the largest increase in stack samples",

@@ -16,7 +16,7 @@ func TestNonReplicaNodeHasItsGroupNameAsRole(t *testing.T) {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]string{"db-1": roleLeader, "db-2": roleFollower, "n3": "pool", "client": ""} {
-		if got := o.role(node, span{1, 2}); got != want {
+		if got := o.role(node, run.Span{Start: 1, End: 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)
 		}
 	}
@@ -28,7 +28,7 @@ func TestLeaderOfAnyShardHasLeaderRole(t *testing.T) {
 	}
 	o := &Observations{leaderEvents: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
 	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": roleFollower} {
-		if got := o.role(node, span{1, 2}); got != want {
+		if got := o.role(node, run.Span{Start: 1, End: 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)
 		}
 	}

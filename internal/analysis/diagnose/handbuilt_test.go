@@ -72,7 +72,7 @@ func leaderWait(meter string, ns float64) measurementsByMeter {
 func clusterBreakdown(latency float64, measured measurementsByMeter) *timeBreakdown {
 	a := &timeBreakdown{
 		period: period{
-			span: span{2e9, 4e9}, leader: "n1", requestClass: 1, latency: latency, serviceTime: latency,
+			Span: run.Span{Start: 2e9, End: 4e9}, leader: "n1", requestClass: 1, latency: latency, serviceTime: latency,
 		},
 		meanLatency: latency, meanServiceTime: latency,
 		nodeNames: []string{"n1", "n2", "n3"}, nodes: map[string]*nodeBreakdown{},
@@ -90,7 +90,7 @@ func clusterBreakdown(latency float64, measured measurementsByMeter) *timeBreakd
 
 // findingBetween returns the finding for the period of now. before may be nil.
 func findingBetween(before, now *timeBreakdown) *finding {
-	return &finding{slowdownCandidate: &slowdownCandidate{span: now.span}, before: before, now: now}
+	return &finding{slowdownCandidate: &slowdownCandidate{Span: now.Span}, before: before, now: now}
 }
 
 // gaugeFrom returns a series with one value every 100 ms.
@@ -117,8 +117,8 @@ func constantRateCounter(perSecond float64) *series {
 }
 
 // downDuring returns the stalls of a cluster in which one node had no process during s.
-func downDuring(node string, s span) map[string][]run.StallData {
-	return map[string][]run.StallData{node: {{TimeRange: run.TimeRange{Start: s.from, End: s.to}, Kind: run.NodeDown}}}
+func downDuring(node string, s run.Span) map[string][]run.StallData {
+	return map[string][]run.StallData{node: {{Span: s, Kind: run.NodeDown}}}
 }
 
 // timedOp returns a successful operation.
@@ -155,7 +155,7 @@ type requestsByNode map[string][]run.RequestTotals
 
 // oneSecondOfTraffic returns the traffic of one second in which the given requests were served.
 func oneSecondOfTraffic(served requestsByNode) *clusterTraffic {
-	t := &clusterTraffic{span: span{0, 1e9}, nodes: map[string]*nodeTraffic{}}
+	t := &clusterTraffic{Span: run.Span{Start: 0, End: 1e9}, nodes: map[string]*nodeTraffic{}}
 	for name, groups := range served {
 		t.nodes[name] = &nodeTraffic{tracedNS: 1e9, served: slices.Clone(groups)}
 	}

@@ -14,15 +14,9 @@ import (
 // same factor.
 const minImpact = 0.3
 
-// A span is a time interval of the run, in ns.
-type span struct{ from, to int64 }
-
-func (s span) length() int64        { return s.to - s.from }
-func (s span) overlap(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
-
 // opsDue returns the operations that were scheduled to start in s.
-func (o *Observations) opsDue(s span) []packedOp {
-	return o.ops[o.countDueBefore(s.from):o.countDueBefore(s.to)]
+func (o *Observations) opsDue(s run.Span) []packedOp {
+	return o.ops[o.countDueBefore(s.Start):o.countDueBefore(s.End)]
 }
 
 // countDueBefore returns the number of operations that were scheduled to start before t.
@@ -31,7 +25,7 @@ func (o *Observations) countDueBefore(t int64) int {
 }
 
 // meanLatencies returns the mean latency of reads and of writes in s, in ns, and the number of each.
-func (o *Observations) meanLatencies(s span) (mean, n [2]float64) {
+func (o *Observations) meanLatencies(s run.Span) (mean, n [2]float64) {
 	for _, op := range o.opsDue(s) {
 		mean[op.class()] += float64(op.latency())
 		n[op.class()]++
@@ -40,14 +34,14 @@ func (o *Observations) meanLatencies(s span) (mean, n [2]float64) {
 }
 
 // dominantRequestClass returns the class of requests (0 for reads, 1 for writes) with the largest total latency in s.
-func (o *Observations) dominantRequestClass(s span) int {
+func (o *Observations) dominantRequestClass(s run.Span) int {
 	mean, n := o.meanLatencies(s)
 	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
 // mostSlowedRequestClass returns the class of requests whose latency rose most in s compared with base. Writes pass
 // through more states than reads, so it prefers writes unless reads slowed down clearly more.
-func (o *Observations) mostSlowedRequestClass(s, base span) int {
+func (o *Observations) mostSlowedRequestClass(s, base run.Span) int {
 	now, n := o.meanLatencies(s)
 	before, _ := o.meanLatencies(base)
 	return btoi(n[1] > 0 && (n[0] == 0 || 2*(now[1]-before[1]) >= now[0]-before[0]))
@@ -62,17 +56,17 @@ func (o *Observations) className(class int) string {
 
 // offeredAndServedRates returns the number of operations per second that were scheduled to start in s, and the number
 // per second that succeeded in s.
-func (o *Observations) offeredAndServedRates(s span) (offered, served float64) {
+func (o *Observations) offeredAndServedRates(s run.Span) (offered, served float64) {
 	if o.maxLatency == 0 {
 		for _, op := range o.ops {
 			o.maxLatency = max(o.maxLatency, op.latency())
 		}
 	}
-	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
+	for _, op := range o.opsDue(run.Span{Start: s.Start - o.maxLatency, End: s.End}) {
 		at := op.due + op.latency()
-		served += float64(btoi(op.hasFlag(flagOK) && s.from <= at && at < s.to))
+		served += float64(btoi(op.hasFlag(flagOK) && s.Start <= at && at < s.End))
 	}
-	seconds := float64(s.length()) / 1e9
+	seconds := float64(s.Length()) / 1e9
 	return float64(len(o.opsDue(s))) / seconds, served / seconds
 }
 
@@ -85,7 +79,7 @@ type clientStats struct {
 // minQuantileOps is the smallest number of operations for which quantiles are reported.
 const minQuantileOps = 20
 
-func (o *Observations) clientStatsIn(s span) clientStats {
+func (o *Observations) clientStatsIn(s run.Span) clientStats {
 	if m, ok := o.statsCache[s]; ok {
 		return m
 	}
@@ -96,7 +90,7 @@ func (o *Observations) clientStatsIn(s span) clientStats {
 		m.p99[c] = nthSmallest(v, len(v)*99/100)
 	}
 	if o.statsCache == nil {
-		o.statsCache = map[span]clientStats{}
+		o.statsCache = map[run.Span]clientStats{}
 	}
 	o.statsCache[s] = m
 	return m
@@ -154,15 +148,17 @@ const (
 // clientImpact compares the client metrics in s with those of nearby baseline windows of the same length. factor is how
 // many times worse the clients fared. It is 1 if no metric changed by more than minImpact and by more than sigmas
 // standard deviations of the baseline's own variation.
-func (o *Observations) clientImpact(s span, baselines []span, sigmas float64) (impact []run.Felt, factor float64) {
+func (o *Observations) clientImpact(
+	s run.Span, baselines []run.Span, sigmas float64,
+) (impact []run.Felt, factor float64) {
 	now := o.clientStatsIn(s)
-	all := comparisonWindows(baselines, s.length())
+	all := comparisonWindows(baselines, s.Length())
 	windowStats := make([]clientStats, len(all))
 	for i, c := range all {
 		windowStats[i] = o.clientStatsIn(c)
 	}
 	factor = 1
-	for _, n := range clientMetricsFor(o.opsDue(s), o.opsDue(span{0, s.from})) {
+	for _, n := range clientMetricsFor(o.opsDue(s), o.opsDue(run.Span{Start: 0, End: s.Start})) {
 		current := n.value(now)
 		usual := n.typicalNear(windowStats, all, s, -1)
 		if math.IsNaN(current) || math.IsNaN(usual) {
@@ -188,7 +184,7 @@ func (o *Observations) clientImpact(s span, baselines []span, sigmas float64) (i
 }
 
 // metricsWithoutBaseline returns the client metrics of a span that has no baseline to compare with.
-func (o *Observations) metricsWithoutBaseline(s span) (out []run.Felt) {
+func (o *Observations) metricsWithoutBaseline(s run.Span) (out []run.Felt) {
 	for _, n := range clientMetricsFor(o.opsDue(s)) {
 		if v := n.value(o.clientStatsIn(s)); !math.IsNaN(v) {
 			out = append(out, run.Felt{What: n.name, Now: v, Unit: n.unit})
@@ -200,15 +196,15 @@ func (o *Observations) metricsWithoutBaseline(s span) (out []run.Felt) {
 // typicalNear returns the metric's typical value around s: the median of the nearest baseline windows before s or after
 // it, whichever is worse. It ignores the window at index skip. Taking the worse side keeps drift in the host's speed
 // from being reported as a slowdown.
-func (m clientMetric) typicalNear(windowStats []clientStats, windows []span, s span, skip int) float64 {
+func (m clientMetric) typicalNear(windowStats []clientStats, windows []run.Span, s run.Span, skip int) float64 {
 	var before, after []float64
 	for i := len(windows) - 1; i >= 0 && len(before) < numNearbyWindows; i-- {
-		if x := m.value(windowStats[i]); i != skip && windows[i].to <= s.from && x > 0 {
+		if x := m.value(windowStats[i]); i != skip && windows[i].End <= s.Start && x > 0 {
 			before = append(before, x)
 		}
 	}
 	for i := 0; i < len(windows) && len(after) < numNearbyWindows; i++ {
-		if x := m.value(windowStats[i]); i != skip && windows[i].to > s.from && x > 0 {
+		if x := m.value(windowStats[i]); i != skip && windows[i].End > s.Start && x > 0 {
 			after = append(after, x)
 		}
 	}
@@ -226,7 +222,7 @@ const (
 )
 
 // comparisonWindows cuts baselines into windows of the given length, or into shorter ones if that yields too few.
-func comparisonWindows(baselines []span, length int64) (out []span) {
+func comparisonWindows(baselines []run.Span, length int64) (out []run.Span) {
 	for length = min(max(length, minStatsWindow), maxStatsWindow); ; length = max(length/2, minStatsWindow) {
 		out = splitIntoWindows(baselines, length)
 		if len(out) >= numNearbyWindows || length == minStatsWindow {
@@ -240,46 +236,46 @@ func comparisonWindows(baselines []span, length int64) (out []span) {
 }
 
 // splitIntoWindows cuts baselines into as many windows of the given length as fit, in time order.
-func splitIntoWindows(baselines []span, length int64) (out []span) {
+func splitIntoWindows(baselines []run.Span, length int64) (out []run.Span) {
 	for _, c := range baselines {
-		for at := c.to - length; at >= c.from; at -= length {
-			out = append(out, span{at, at + length})
+		for at := c.End - length; at >= c.Start; at -= length {
+			out = append(out, run.Span{Start: at, End: at + length})
 		}
 	}
-	slices.SortFunc(out, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	slices.SortFunc(out, func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })
 	return out
 }
 
 // subtractSpans returns the parts of all that lie outside the busy spans and a margin around them.
-func subtractSpans(all span, busy []span) (out []span) {
-	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	at := all.from
+func subtractSpans(all run.Span, busy []run.Span) (out []run.Span) {
+	slices.SortFunc(busy, func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })
+	at := all.Start
 	for _, b := range busy {
-		if to := min(b.from-baselineMargin, all.to); to > at {
-			out = append(out, span{at, to})
+		if to := min(b.Start-baselineMargin, all.End); to > at {
+			out = append(out, run.Span{Start: at, End: to})
 		}
-		at = max(at, b.to+baselineMargin)
+		at = max(at, b.End+baselineMargin)
 	}
-	if at < all.to {
-		out = append(out, span{at, all.to})
+	if at < all.End {
+		out = append(out, run.Span{Start: at, End: all.End})
 	}
 	return out
 }
 
 // excludeSpan returns the parts of the spans in all that lie outside s and a margin around it.
-func excludeSpan(all []span, s span) (out []span) {
+func excludeSpan(all []run.Span, s run.Span) (out []run.Span) {
 	for _, x := range all {
-		out = append(out, subtractSpans(x, []span{s})...)
+		out = append(out, subtractSpans(x, []run.Span{s})...)
 	}
 	return out
 }
 
 // unionSpans joins spans that overlap.
-func unionSpans(all []span) (out []span) {
-	slices.SortFunc(all, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+func unionSpans(all []run.Span) (out []run.Span) {
+	slices.SortFunc(all, func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })
 	for _, s := range all {
-		if n := len(out); n > 0 && s.from <= out[n-1].to {
-			out[n-1].to = max(out[n-1].to, s.to)
+		if n := len(out); n > 0 && s.Start <= out[n-1].End {
+			out[n-1].End = max(out[n-1].End, s.End)
 		} else {
 			out = append(out, s)
 		}

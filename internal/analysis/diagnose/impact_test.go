@@ -19,7 +19,8 @@ func TestLatencyMetricsAreNamedAfterWorkloadOperations(t *testing.T) {
 		for due := range int64(minQuantileOps) {
 			o.ops = append(o.ops, packer.pack(&history.Op{Kind: kind, Due: due, Call: due, Return: due + 7}))
 		}
-		if got := o.metricsWithoutBaseline(span{0, minQuantileOps})[0]; got.What != want || got.Now != 7 {
+		if got := o.metricsWithoutBaseline(run.Span{Start: 0, End: minQuantileOps})[0]; got.What != want ||
+			got.Now != 7 {
 			t.Errorf("%s: got %+v, want %s of 7 ns", kind, got, want)
 		}
 	}
@@ -39,8 +40,9 @@ func TestWritesAreAnalyzedUnlessReadsAreClearlyWorse(t *testing.T) {
 		{"only reads, unchanged", observedOps(reads(0, 10), reads(1, 10)), 0, 0},
 		{"only writes, faster", observedOps(writes(0, 10), writes(1, 5)), 1, 1},
 	} {
-		wantSame(t, tt.name+": dominant", tt.o.dominantRequestClass(span{1, 2}), tt.dominant)
-		wantSame(t, tt.name+": most slowed", tt.o.mostSlowedRequestClass(span{1, 2}, span{0, 1}), tt.slowed)
+		wantSame(t, tt.name+": dominant", tt.o.dominantRequestClass(run.Span{Start: 1, End: 2}), tt.dominant)
+		wantSame(t, tt.name+": most slowed",
+			tt.o.mostSlowedRequestClass(run.Span{Start: 1, End: 2}, run.Span{Start: 0, End: 1}), tt.slowed)
 	}
 }
 
@@ -119,7 +121,7 @@ func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
 			o.ops = append(o.ops, opsTaking(history.Put, s.writes, int64(i)*1e9, s.latency)...)
 		}
 		last := float64(len(tt.seconds) - 1)
-		impact, factor := o.clientImpact(secs(last, last+1), []span{secs(0, last)}, tt.sigmas)
+		impact, factor := o.clientImpact(secs(last, last+1), []run.Span{secs(0, last)}, tt.sigmas)
 		wantSame(t, tt.name+": metrics", impact, tt.impact)
 		wantSame(t, tt.name+": factor", factor, tt.factor)
 	}
@@ -144,37 +146,37 @@ func TestTypicalValueComesFromNearbyBaselineWindows(t *testing.T) {
 		{"a lower value is worse", []float64{8, 8, 8, 8, 99, 7}, -1, 4, 7},
 	} {
 		var stats []clientStats
-		var windows []span
+		var windows []run.Span
 		for i, v := range tt.values {
 			stats = append(stats, clientStats{throughput: v})
-			windows = append(windows, span{int64(i), int64(i + 1)})
+			windows = append(windows, run.Span{Start: int64(i), End: int64(i + 1)})
 		}
 		m := clientMetric{value: func(s clientStats) float64 { return s.throughput }, sign: tt.sign}
-		wantSame(t, tt.name, m.typicalNear(stats, windows, span{4, 5}, tt.skip), tt.want)
+		wantSame(t, tt.name, m.typicalNear(stats, windows, run.Span{Start: 4, End: 5}, tt.skip), tt.want)
 	}
 }
 
 // The windows are shortened until three fit, down to a minimum length.
 func TestShortBaselineIsSplitIntoShorterWindows(t *testing.T) {
-	for baseline, want := range map[span][]span{
+	for baseline, want := range map[run.Span][]run.Span{
 		secs(0, 12):   {secs(0, 4), secs(4, 8), secs(8, 12)},
 		secs(0, 7):    {secs(1, 3), secs(3, 5), secs(5, 7)},
 		secs(0, 2.5):  {secs(0.5, 1.5), secs(1.5, 2.5)},
 		secs(0, 0.75): {secs(0.25, 0.75)},
 	} {
-		wantSame(t, "windows", comparisonWindows([]span{baseline}, 9e9), want)
+		wantSame(t, "windows", comparisonWindows([]run.Span{baseline}, 9e9), want)
 	}
 }
 
 func TestSubtractSpansLeavesHalfSecondMargin(t *testing.T) {
 	all := secs(0, 10)
-	wantSame(t, "unsorted", subtractSpans(all, []span{secs(6, 7), secs(2, 3)}),
-		[]span{secs(0, 1.5), secs(3.5, 5.5), secs(7.5, 10)})
-	wantSame(t, "only margins remain", subtractSpans(all, []span{secs(0.5, 9.5)}), nil)
-	wantSame(t, "from two spans", excludeSpan([]span{secs(0, 3), secs(4, 9)}, secs(2, 5)),
-		[]span{secs(0, 1.5), secs(5.5, 9)})
+	wantSame(t, "unsorted", subtractSpans(all, []run.Span{secs(6, 7), secs(2, 3)}),
+		[]run.Span{secs(0, 1.5), secs(3.5, 5.5), secs(7.5, 10)})
+	wantSame(t, "only margins remain", subtractSpans(all, []run.Span{secs(0.5, 9.5)}), nil)
+	wantSame(t, "from two spans", excludeSpan([]run.Span{secs(0, 3), secs(4, 9)}, secs(2, 5)),
+		[]run.Span{secs(0, 1.5), secs(5.5, 9)})
 }
 
 func TestUnionSpansJoinsSpansThatTouch(t *testing.T) {
-	wantSame(t, "union", unionSpans([]span{{7, 8}, {3, 6}, {0, 3}, {4, 5}}), []span{{0, 6}, {7, 8}})
+	wantSame(t, "union", unionSpans([]run.Span{{Start: 7, End: 8}, {Start: 3, End: 6}, {Start: 0, End: 3}, {Start: 4, End: 5}}), []run.Span{{Start: 0, End: 6}, {Start: 7, End: 8}})
 }

@@ -85,11 +85,11 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 		l := links[newLinkEnds(k.from, k.to)]
 		// Skip the edges of the period: probe packets from before a delay began would make the delay look like
 		// queueing.
-		v := k.delay.valuesIn(p.withoutEdges().from, p.withoutEdges().to)
+		v := k.delay.valuesIn(withoutEdges(p.Span).Start, withoutEdges(p.Span).End)
 		if len(v) == 0 {
-			v = k.delay.valuesIn(p.from, p.to)
+			v = k.delay.valuesIn(p.Start, p.End)
 		}
-		sent, _ := k.sent.growth(p.from, p.to)
+		sent, _ := k.sent.growth(p.Start, p.End)
 		if len(v) == 0 && sent < 1 {
 			continue // a large cluster probes its links in rotation, so this one may have no probes
 		}
@@ -101,7 +101,7 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 		}
 		l.probesSent += sent
 		if k.sent != nil && k.arrived != nil && !p.wasDown(k.from) && !p.wasDown(k.to) {
-			if lost := k.missingPackets(p.to) - k.missingPackets(p.from); lost > 0 && !math.IsInf(lost, 0) {
+			if lost := k.missingPackets(p.End) - k.missingPackets(p.Start); lost > 0 && !math.IsInf(lost, 0) {
 				l.probesLost += min(math.Round(lost), sent)
 			}
 			l.lostSegmentTimeShare = max(l.lostSegmentTimeShare, p.lostSegmentTimeShare(k.from, k.to))
@@ -109,8 +109,8 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 			if k.to == clientEnd {
 				own = "tcp.client"
 			}
-			segments, _ := p.observed.nodes[k.from][own+"_segments"].growth(p.from, p.to)
-			resent, _ := p.observed.nodes[k.from][own+"_retrans"].growth(p.from, p.to)
+			segments, _ := p.observed.nodes[k.from][own+"_segments"].growth(p.Start, p.End)
+			resent, _ := p.observed.nodes[k.from][own+"_retrans"].growth(p.Start, p.End)
 			l.segments += segments
 			l.retransmits = l.retransmits + min(resent, segments)
 		}
@@ -122,7 +122,7 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 // wasDown reports whether a node had no process during or close to the period. A node without power also loses packets.
 func (p *period) wasDown(node string) bool {
 	return slices.ContainsFunc(p.observed.stalls[node], func(d run.StallData) bool {
-		return d.Kind == run.NodeDown && p.overlap(span{d.Start - scanWindow, d.End + scanWindow}) > 0
+		return d.Kind == run.NodeDown && p.Overlap(run.Span{Start: d.Start - scanWindow, End: d.End + scanWindow}) > 0
 	})
 }
 
@@ -166,7 +166,7 @@ func (p nodePeriod) quorumLink(cost func(linkStats) float64) (linkStats, bool) {
 
 func readPeerRTT(w nodePeriod) measurement {
 	r := linkDelayMeasurement(w.quorumLink(linkStats.rtt))
-	if w.node == w.leader && w.latency > 0 && !w.fitsInLatency(r.wait) && w.observed.leaderIn(w.span) == w.leader {
+	if w.node == w.leader && w.latency > 0 && !w.fitsInLatency(r.wait) && w.observed.leaderIn(w.Span) == w.leader {
 		r.wait = 0 // the leader responds without waiting for its peers, as with asynchronous replication
 	}
 	return r
@@ -178,7 +178,7 @@ func readPeerRTT(w nodePeriod) measurement {
 // too.
 func (p *period) lostSegmentTimeShare(from, to string) float64 {
 	share := func(node, name string) float64 {
-		v := p.observed.nodes[node][name].valuesIn(p.from-scanWindow, p.to+scanWindow)
+		v := p.observed.nodes[node][name].valuesIn(p.Start-scanWindow, p.End+scanWindow)
 		n := 0
 		for i := 1; i < len(v); i++ {
 			// require two samples in a row, because an ordinary loss is repaired before the next sample
@@ -189,7 +189,7 @@ func (p *period) lostSegmentTimeShare(from, to string) float64 {
 	if to == clientEnd {
 		return share(from, "tcp.client_lost")
 	}
-	resent, known := p.observed.nodes[from]["tcp.to_"+to+"_retrans"].growth(p.from-int64(maxSampleGap), p.to)
+	resent, known := p.observed.nodes[from]["tcp.to_"+to+"_retrans"].growth(p.Start-int64(maxSampleGap), p.End)
 	if (known && resent == 0) || (!known && share(to, "tcp.peer_lost") == 0) {
 		return 0
 	}
@@ -284,7 +284,7 @@ func readRetransmissions(w nodePeriod) measurement {
 // readReconnects measures how often a node reopened its connections to peers. Each reconnect counts as a short stall.
 func readReconnects(w nodePeriod) measurement {
 	opened := w.readRate("tcp.peer_opened")
-	conns, _ := w.series("tcp.peer_conns").mean(w.from, w.to)
+	conns, _ := w.series("tcp.peer_conns").mean(w.Start, w.End)
 	if !opened.known || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
 		return measurement{}
 	}
@@ -298,7 +298,7 @@ func readReconnects(w nodePeriod) measurement {
 // readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before
 // they reconnect, so the count of new connections would miss such a period.
 func readDisconnected(w nodePeriod) measurement {
-	conns := w.series("tcp.peer_conns").valuesIn(w.from, w.to)
+	conns := w.series("tcp.peer_conns").valuesIn(w.Start, w.End)
 	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
 		return measurement{}
 	}

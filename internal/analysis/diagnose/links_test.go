@@ -18,7 +18,7 @@ type (
 func linkedPeriod(metrics metricsByNode, links statsByLink) *period {
 	o := &Observations{nodes: metricsByNode{"n1": {}, "n2": {}, "n3": {}}}
 	maps.Copy(o.nodes, metrics)
-	return &period{observed: o, span: span{1e9, 3e9}, leader: "n1", links: links}
+	return &period{observed: o, Span: run.Span{Start: 1e9, End: 3e9}, leader: "n1", links: links}
 }
 
 func TestProbeDestinationIsParsedFromMetricName(t *testing.T) {
@@ -38,10 +38,10 @@ func TestPacketIsMissingIfItHasNotArrivedThreeSamplesLater(t *testing.T) {
 }
 
 func TestLinkDelayIsSplitIntoBaseAndQueueing(t *testing.T) {
-	short, long := span{1e9, 3e9}, span{1e9, 5e9}
+	short, long := run.Span{Start: 1e9, End: 3e9}, run.Span{Start: 1e9, End: 5e9}
 	for _, tt := range []struct {
 		name        string
-		span        span
+		span        run.Span
 		there, back *series
 		want        statsByLink
 	}{
@@ -57,7 +57,7 @@ func TestLinkDelayIsSplitIntoBaseAndQueueing(t *testing.T) {
 		{"no probes in the period", short, gaugeFrom(0, 1, 1), nil, nil},
 	} {
 		p := linkedPeriod(metricsByNode{"n1": {"link.to_n2_ns": tt.there}, "n2": {"link.to_n1_ns": tt.back}}, nil)
-		p.span = tt.span
+		p.Span = tt.span
 		assertAlike(t, tt.name, p.readLinks(), tt.want)
 	}
 }
@@ -102,7 +102,7 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 		}
 		maps.Copy(n1, tt.change)
 		p := linkedPeriod(metricsByNode{"n1": n1}, nil)
-		p.observed.stalls = downDuring(tt.down, p.span)
+		p.observed.stalls = downDuring(tt.down, p.Span)
 		assertAlike(t, tt.name, p.readLinks(), statsByLink{{"n1", "n2"}: tt.want})
 	}
 }
@@ -130,7 +130,7 @@ func TestNodeCountsAsDownShortlyAfterItsDowntime(t *testing.T) {
 		{"only stopped", run.NodeStopped, 2e9, false},
 	} {
 		p := linkedPeriod(nil, nil)
-		p.observed.stalls = map[string][]run.StallData{"n1": {{TimeRange: run.TimeRange{End: tt.end}, Kind: tt.how}}}
+		p.observed.stalls = map[string][]run.StallData{"n1": {{Span: run.Span{End: tt.end}, Kind: tt.how}}}
 		assertAlike(t, tt.name, p.wasDown("n1"), tt.want)
 	}
 }
@@ -281,7 +281,7 @@ func TestReconnectsAreIgnoredWhileNodeIsDown(t *testing.T) {
 	assertAlike(t, "reconnects without metrics", readReconnects(nodePeriod{p, "n2"}), measurement{})
 	assertAlike(t, "connections without metrics", readDisconnected(nodePeriod{p, "n2"}), measurement{})
 
-	p.observed.stalls = downDuring("n3", p.span)
+	p.observed.stalls = downDuring("n3", p.Span)
 	assertAlike(t, "reconnects while a peer is down", readReconnects(nodePeriod{p, "n1"}), measurement{})
 	assertAlike(t, "connections while a peer is down", readDisconnected(nodePeriod{p, "n1"}), measurement{})
 

@@ -27,7 +27,7 @@ type chunkedDiagnosis struct {
 	*LiveBuffer
 	table             *history.Table
 	opt               Options
-	loadSpan          span
+	loadSpan          run.Span
 	wholeRun          *Observations // holds the whole run's events and the list of missing data
 	nextStackSample   func() (run.StackSample, bool)
 	nextRequestSample func() (run.RequestSample, bool)
@@ -39,16 +39,16 @@ type chunkedDiagnosis struct {
 }
 
 // diagnoseLongRun diagnoses a run in chunks of time. load is the span in which the run's operations were scheduled.
-func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
+func diagnoseLongRun(fsys fs.FS, table *history.Table, load run.Span, opt Options) run.Diagnosis {
 	s := &chunkedDiagnosis{
 		LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load,
 		wholeRun: &Observations{fsys: fsys},
 	}
 	s.stackCache = map[stackKey]codeLocation{}
-	s.observed.start = load.from + warmUpTime
-	s.observed.end = load.from
-	s.diagnosedUntil = load.from
-	s.nextChunkEnd = load.from + firstChunkLength
+	s.observed.start = load.Start + warmUpTime
+	s.observed.end = load.Start
+	s.diagnosedUntil = load.Start
+	s.nextChunkEnd = load.Start + firstChunkLength
 	if err := s.wholeRun.readEvents(fsys); err != nil {
 		s.wholeRun.recordMissingData("events", err)
 	}
@@ -63,7 +63,7 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 			return nil
 		}
 		return func(t int64, v float64) {
-			for t > s.nextChunkEnd+sampleLookahead && s.observed.end < load.to {
+			for t > s.nextChunkEnd+sampleLookahead && s.observed.end < load.End {
 				s.diagnoseNextChunk()
 			}
 			line.add(t, v)
@@ -72,22 +72,22 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load span, opt Options) r
 	if err != nil {
 		s.wholeRun.recordMissingData("telemetry", err)
 	}
-	for s.observed.end < load.to {
+	for s.observed.end < load.End {
 		s.diagnoseNextChunk()
 	}
 	s.wholeRun.ops = s.observed.ops
 	s.wholeRun.table = table
 	s.wholeRun.blackbox = opt.BlackBox
 	s.wholeRun.causes = causes.NewEvidence(fsys, table)
-	var busy []span
+	var busy []run.Span
 	for _, f := range s.slowdowns {
-		busy = append(busy, f.span)
+		busy = append(busy, f.Span)
 	}
 	baselines := subtractSpans(load, busy)
 	// the buffer shifted the baselines in time, so find them again at their original times
 	for _, f := range s.slowdowns {
-		f.baselineSpan = nearestBaseline(baselines, f.span)
-		f.baselines = []span{f.baselineSpan}
+		f.baselineSpan = nearestBaseline(baselines, f.Span)
+		f.baselines = []run.Span{f.baselineSpan}
 	}
 	return s.wholeRun.report(s.slowdowns, s.lastChunk)
 }
@@ -98,32 +98,35 @@ func (s *chunkedDiagnosis) diagnoseNextChunk() {
 	s.readNextChunk()
 	w := s.chunkObservations()
 	found := w.findSlowdowns()
-	if o.end >= s.loadSpan.to {
-		s.lastChunk = w.analyzeWithoutBaseline(span{s.diagnosedUntil, o.end})
+	if o.end >= s.loadSpan.End {
+		s.lastChunk = w.analyzeWithoutBaseline(run.Span{Start: s.diagnosedUntil, End: o.end})
 	}
 	diagnosedUntil := o.end
-	if o.end < s.loadSpan.to {
+	if o.end < s.loadSpan.End {
 		diagnosedUntil -= chunkOverlap
 		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next chunk
-			if t.from < diagnosedUntil && t.to+baselineMargin > diagnosedUntil && t.from > s.diagnosedUntil &&
-				o.end-t.from < (s.diagnosedUntil-o.start)/2 {
-				diagnosedUntil = max(t.from-2*baselineMargin, s.diagnosedUntil)
+			if t.Start < diagnosedUntil && t.End+baselineMargin > diagnosedUntil && t.Start > s.diagnosedUntil &&
+				o.end-t.Start < (s.diagnosedUntil-o.start)/2 {
+				diagnosedUntil = max(t.Start-2*baselineMargin, s.diagnosedUntil)
 			}
 		}
 	}
-	var busy []span
+	var busy []run.Span
 	for _, t := range found {
-		if t.from < diagnosedUntil && t.to > s.diagnosedUntil+scanWindow { // otherwise the slowdown lies in the carried-over baseline
+		if t.Start < diagnosedUntil && t.End > s.diagnosedUntil+scanWindow { // otherwise the slowdown lies in the carried-over baseline
 			s.recordSlowdown(t)
 			// Start after s.diagnosedUntil, so that the baseline that is carried over does not shrink.
-			busy = append(busy, span{max(t.from, s.diagnosedUntil+baselineMargin), t.to + baselineMargin})
+			busy = append(busy, run.Span{
+				Start: max(t.Start, s.diagnosedUntil+baselineMargin),
+				End:   t.End + baselineMargin,
+			})
 		}
 	}
-	s.keepBaseline(subtractSpans(span{o.start, diagnosedUntil}, busy), diagnosedUntil)
+	s.keepBaseline(subtractSpans(run.Span{Start: o.start, End: diagnosedUntil}, busy), diagnosedUntil)
 	s.diagnosedUntil = diagnosedUntil
 	s.nextChunkEnd = o.end + max(13*(diagnosedUntil-o.start)/10-(o.end-diagnosedUntil), minChunkLength)
-	if s.nextChunkEnd > s.loadSpan.to-minChunkLength {
-		s.nextChunkEnd = s.loadSpan.to
+	if s.nextChunkEnd > s.loadSpan.End-minChunkLength {
+		s.nextChunkEnd = s.loadSpan.End
 	}
 }
 
@@ -131,10 +134,10 @@ func (s *chunkedDiagnosis) diagnoseNextChunk() {
 func (s *chunkedDiagnosis) readNextChunk() {
 	o := s.observed
 	to := s.nextChunkEnd
-	if to == s.loadSpan.to {
+	if to == s.loadSpan.End {
 		to++
 	}
-	o.addOps(s.table, span{o.end, to})
+	o.addOps(s.table, run.Span{Start: o.end, End: to})
 	o.end = s.nextChunkEnd
 	for sample, ok := s.nextStackSample(); ok; sample, ok = s.nextStackSample() {
 		o.addStacks(sample, s.stackCache)
@@ -177,20 +180,20 @@ func (s *chunkedDiagnosis) chunkObservations() *Observations {
 // recordSlowdown adds f to the slowdowns. If f continues a slowdown from the previous chunk, it extends that slowdown
 // instead.
 func (s *chunkedDiagnosis) recordSlowdown(f *finding) {
-	for i := len(s.slowdowns) - 1; i >= 0 && s.slowdowns[i].to > s.diagnosedUntil; i-- {
+	for i := len(s.slowdowns) - 1; i >= 0 && s.slowdowns[i].End > s.diagnosedUntil; i-- {
 		was := s.slowdowns[i]
-		if f.from > was.to || (was.mainCause() != f.mainCause() && f.to > was.to+mergeGap) {
+		if f.Start > was.End || (was.mainCause() != f.mainCause() && f.End > was.End+mergeGap) {
 			continue
 		}
 		for k := range was.episodes {
-			if e := &was.episodes[k]; e.to > s.diagnosedUntil {
-				e.to = max(e.to, f.to)
+			if e := &was.episodes[k]; e.End > s.diagnosedUntil {
+				e.End = max(e.End, f.End)
 			}
 		}
-		was.to = max(was.to, f.to)
+		was.End = max(was.End, f.End)
 		return
 	}
-	f.from = max(f.from, s.diagnosedUntil)
+	f.Start = max(f.Start, s.diagnosedUntil)
 	s.slowdowns = append(s.slowdowns, f)
 }
 
@@ -204,19 +207,19 @@ func (f *finding) mainCause() cause {
 
 // keepBaseline removes all data before the time diagnosedUntil except the latest baseline. If there is too little
 // baseline, the slowdown is kept and becomes the baseline.
-func (s *chunkedDiagnosis) keepBaseline(baselines []span, diagnosedUntil int64) {
+func (s *chunkedDiagnosis) keepBaseline(baselines []run.Span, diagnosedUntil int64) {
 	var length int64
 	for i, c := range baselines {
-		baselines[i].to = max(min(c.to, diagnosedUntil), c.from)
-		length += baselines[i].length()
+		baselines[i].End = max(min(c.End, diagnosedUntil), c.Start)
+		length += baselines[i].Length()
 	}
 	if length >= minBaselineLength {
 		at := s.observed.start
-		for _, c := range append(baselines, span{diagnosedUntil, diagnosedUntil}) {
-			if from := min(c.from, diagnosedUntil); from > at {
+		for _, c := range append(baselines, run.Span{Start: diagnosedUntil, End: diagnosedUntil}) {
+			if from := min(c.Start, diagnosedUntil); from > at {
 				s.removeInterval(at, from)
 			}
-			at = c.to
+			at = c.End
 		}
 	}
 	s.dropBefore(max(diagnosedUntil-carriedBaselineLength, s.observed.start))

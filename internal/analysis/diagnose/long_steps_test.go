@@ -20,7 +20,7 @@ func pullFrom[T any](t *testing.T, values ...T) func() (T, bool) {
 // chunkedDiagnosisOf returns a chunkedDiagnosis that has read all telemetry of r, and none of its operations.
 func chunkedDiagnosisOf(t *testing.T, r scriptedRun) *chunkedDiagnosis {
 	s := &chunkedDiagnosis{
-		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: span{0, r.end()},
+		LiveBuffer: NewLiveBuffer(), table: tableWithOps(t, r.ops()...), loadSpan: run.Span{Start: 0, End: r.end()},
 		wholeRun:        &Observations{},
 		nextStackSample: pullFrom[run.StackSample](t), nextRequestSample: pullFrom[run.RequestSample](t),
 		stackCache: map[stackKey]codeLocation{},
@@ -30,9 +30,9 @@ func chunkedDiagnosisOf(t *testing.T, r scriptedRun) *chunkedDiagnosis {
 	return s
 }
 
-func spansOfFindings(all []*finding) (out []span) {
+func spansOfFindings(all []*finding) (out []run.Span) {
 	for _, f := range all {
-		out = append(out, f.span)
+		out = append(out, f.Span)
 	}
 	return out
 }
@@ -41,40 +41,40 @@ func spansOfFindings(all []*finding) (out []span) {
 // next chunk ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
 func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
 	type state struct {
-		slowdowns                           []span
+		slowdowns                           []run.Span
 		start, diagnosedUntil, nextChunkEnd int64
-		lastChunk                           span
+		lastChunk                           run.Span
 	}
-	quiet := state{nil, 0, 25e9, 57.5e9, span{}}
-	recorded := func(s span, removed, nextChunkEnd int64) state {
-		return state{[]span{s}, removed, 25e9, nextChunkEnd, span{}}
+	quiet := state{nil, 0, 25e9, 57.5e9, run.Span{}}
+	recorded := func(s run.Span, removed, nextChunkEnd int64) state {
+		return state{[]run.Span{s}, removed, 25e9, nextChunkEnd, run.Span{}}
 	}
 	for _, tt := range []struct {
 		name               string
-		fault              span
+		fault              run.Span
 		diagnosed, loadEnd int64
 		want               state
 	}{
-		{"no fault", span{}, 22e9, 99e9, quiet},
-		{"the minimum step remains after the next", span{}, 22e9, 62.5e9, quiet},
-		{"less remains", span{}, 22e9, 62e9, state{nil, 0, 25e9, 62e9, span{}}},
+		{"no fault", run.Span{}, 22e9, 99e9, quiet},
+		{"the minimum step remains after the next", run.Span{}, 22e9, 62.5e9, quiet},
+		{"less remains", run.Span{}, 22e9, 62e9, state{nil, 0, 25e9, 62e9, run.Span{}}},
 		{"a fault of the previous step", secs(18, 22.25), 22e9, 99e9, quiet},
 		{"a fault of the next step", secs(25, 30), 22e9, 99e9, quiet},
-		{"a fault has just begun", secs(24, 30), 22e9, 99e9, state{nil, 0, 23e9, 52.9e9, span{}}},
+		{"a fault has just begun", secs(24, 30), 22e9, 99e9, state{nil, 0, 23e9, 52.9e9, run.Span{}}},
 		{"the baseline is too short to wait", secs(24, 30), 12e9, 99e9, recorded(secs(24, 30), 1.5e9, 55.55e9)},
 		{"a fault ends in time", secs(22.5, 24.25), 22e9, 99e9, recorded(secs(22.5, 24.5), 3e9, 53.6e9)},
 		{"a fault begins with the step", secs(22, 30), 22e9, 99e9, recorded(secs(22, 30), 3e9, 53.6e9)},
-		{"the last step", secs(24, 30), 22e9, 30e9, state{[]span{secs(24, 30)}, 6.5e9, 30e9, 30e9, secs(22, 30)}},
+		{"the last step", secs(24, 30), 22e9, 30e9, state{[]run.Span{secs(24, 30)}, 6.5e9, 30e9, 30e9, secs(22, 30)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := chunkedDiagnosisOf(t, slowLeaderDisk(30, tt.fault))
-			s.loadSpan.to = tt.loadEnd
+			s.loadSpan.End = tt.loadEnd
 			s.diagnosedUntil = tt.diagnosed
 			s.nextChunkEnd = 30e9
 			s.diagnoseNextChunk()
-			got := state{spansOfFindings(s.slowdowns), s.observed.start, s.diagnosedUntil, s.nextChunkEnd, span{}}
+			got := state{spansOfFindings(s.slowdowns), s.observed.start, s.diagnosedUntil, s.nextChunkEnd, run.Span{}}
 			if s.lastChunk != nil {
-				got.lastChunk = s.lastChunk.span
+				got.lastChunk = s.lastChunk.Span
 			}
 			wantSame(t, "state", got, tt.want)
 		})
@@ -121,24 +121,24 @@ func TestChunkOmitsStallsThatWereAlreadyDiagnosed(t *testing.T) {
 }
 
 // findingWithEpisodes returns a finding that has only a span and episodes.
-func findingWithEpisodes(s span, episodes ...waitEpisode) *finding {
-	return &finding{slowdownCandidate: &slowdownCandidate{span: s, episodes: episodes}}
+func findingWithEpisodes(s run.Span, episodes ...waitEpisode) *finding {
+	return &finding{slowdownCandidate: &slowdownCandidate{Span: s, episodes: episodes}}
 }
 
 // The previous chunk was diagnosed up to 20 s, and had a slow disk.
 func TestSlowdownIsJoinedAcrossChunks(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
-		was, next span
+		was, next run.Span
 		state     run.State // the state that the next slowdown waits in; "" if no wait rose
-		want      []span
+		want      []run.Span
 	}{
-		{"the same cause", secs(10, 25), secs(25, 40), run.InDisk, []span{secs(10, 40)}},
-		{"after a gap", secs(10, 25), secs(26, 40), run.InDisk, []span{secs(10, 25), secs(26, 40)}},
-		{"another cause ends soon", secs(10, 25), secs(18, 27), run.OnLocks, []span{secs(10, 27)}},
-		{"another cause lasts", secs(10, 25), secs(18, 28), run.OnLocks, []span{secs(10, 25), secs(20, 28)}},
-		{"no cause", secs(10, 25), secs(18, 28), "", []span{secs(10, 25), secs(20, 28)}},
-		{"the earlier one was over", secs(10, 20), secs(19, 40), run.InDisk, []span{secs(10, 20), secs(20, 40)}},
+		{"the same cause", secs(10, 25), secs(25, 40), run.InDisk, []run.Span{secs(10, 40)}},
+		{"after a gap", secs(10, 25), secs(26, 40), run.InDisk, []run.Span{secs(10, 25), secs(26, 40)}},
+		{"another cause ends soon", secs(10, 25), secs(18, 27), run.OnLocks, []run.Span{secs(10, 27)}},
+		{"another cause lasts", secs(10, 25), secs(18, 28), run.OnLocks, []run.Span{secs(10, 25), secs(20, 28)}},
+		{"no cause", secs(10, 25), secs(18, 28), "", []run.Span{secs(10, 25), secs(20, 28)}},
+		{"the earlier one was over", secs(10, 20), secs(19, 40), run.InDisk, []run.Span{secs(10, 20), secs(20, 40)}},
 	} {
 		s := &chunkedDiagnosis{diagnosedUntil: 20e9}
 		s.slowdowns = []*finding{findingWithEpisodes(tt.was, raisedDuring(run.InDisk, "n1", tt.was)...)}
@@ -152,24 +152,24 @@ func TestSlowdownIsJoinedAcrossChunks(t *testing.T) {
 }
 
 func TestContinuedSlowdownExtendsOnlyOngoingWaits(t *testing.T) {
-	was := findingWithEpisodes(secs(10, 25), waitEpisode{span: secs(10, 25)}, waitEpisode{span: secs(10, 20)})
+	was := findingWithEpisodes(secs(10, 25), waitEpisode{Span: secs(10, 25)}, waitEpisode{Span: secs(10, 20)})
 	s := &chunkedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
 	s.recordSlowdown(findingWithEpisodes(secs(20, 40)))
-	wantSame(t, "episodes", spansOfEpisodes(was.episodes), []span{secs(10, 40), secs(10, 20)})
+	wantSame(t, "episodes", spansOfEpisodes(was.episodes), []run.Span{secs(10, 40), secs(10, 20)})
 }
 
 func TestOnlyLatestBaselineIsKeptForNextChunk(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
-		baselines []span
+		baselines []run.Span
 		until     int64
 		removed   []removedInterval
 		start     int64
 	}{
-		{"all baseline", []span{secs(0, 20)}, 20e9, nil, 0},
-		{"over a minute of baseline", []span{secs(0, 70)}, 70e9, nil, 10e9},
-		{"two slowdowns", []span{secs(0, 3), secs(10, 12)}, 20e9, []removedInterval{{20e9, 8e9}, {18e9, 7e9}}, 15e9},
-		{"too little baseline before the limit", []span{secs(16, 30)}, 20e9, nil, 0},
+		{"all baseline", []run.Span{secs(0, 20)}, 20e9, nil, 0},
+		{"over a minute of baseline", []run.Span{secs(0, 70)}, 70e9, nil, 10e9},
+		{"two slowdowns", []run.Span{secs(0, 3), secs(10, 12)}, 20e9, []removedInterval{{20e9, 8e9}, {18e9, 7e9}}, 15e9},
+		{"too little baseline before the limit", []run.Span{secs(16, 30)}, 20e9, nil, 0},
 	} {
 		s := &chunkedDiagnosis{LiveBuffer: NewLiveBuffer()}
 		s.observed.start = 0
@@ -207,14 +207,14 @@ func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), secs(100, 130), Options{})
 	wantSame(t, "answer", d.Answer, run.AnswerNoSlowdown)
 	// The first chunk ends after 20 s, and its last 5 s are left to the second chunk.
-	wantSame(t, "last step", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(115, 130))
+	wantSame(t, "last step", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(115, 130))
 	wantSame(t, "name of the requests", d.Accounts[0].Of, "requests")
 }
 
 // The baseline of the second slowdown has been shifted to the time of the first slowdown, in which the key was also
 // hot. The comparison must use the baseline's original time.
 func TestLongRunComparesLoadWithTrueBaseline(t *testing.T) {
-	hot := []span{secs(8, 30), secs(37, 50)}
+	hot := []run.Span{secs(8, 30), secs(37, 50)}
 	r := scriptedRun{seconds: 50, hotKeySpans: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
 	wantSame(t, "suspects", len(d.Suspects), 2)

@@ -16,11 +16,11 @@ import (
 )
 
 // longRunWithSlowDisk returns a run in which the leader, n1, has a slow disk during the spans in slow.
-func longRunWithSlowDisk(length int64, slow []span) (fstest.MapFS, *history.Table) {
+func longRunWithSlowDisk(length int64, slow []run.Span) (fstest.MapFS, *history.Table) {
 	const second = int64(1e9)
 	rng := rand.New(rand.NewPCG(1, 2))
 	in := func(at int64) bool {
-		return slices.ContainsFunc(slow, func(s span) bool { return s.from <= at && at < s.to })
+		return slices.ContainsFunc(slow, func(s run.Span) bool { return s.Start <= at && at < s.End })
 	}
 	var telemetry []byte
 	var took [3]int64
@@ -52,12 +52,12 @@ func longRunWithSlowDisk(length int64, slow []span) (fstest.MapFS, *history.Tabl
 // that a long slowdown never becomes the baseline.
 func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 	const length = longRunThreshold + 30e9
-	var repeated []span
+	var repeated []run.Span
 	for at := int64(10e9); at < length-15e9; at += 13e9 {
-		repeated = append(repeated, span{at, at + 4e9})
+		repeated = append(repeated, run.Span{Start: at, End: at + 4e9})
 	}
-	for name, want := range map[string][]span{
-		"none": nil, "repeated": repeated, "most of the run": {{12e9, length - 20e9}},
+	for name, want := range map[string][]run.Span{
+		"none": nil, "repeated": repeated, "most of the run": {{Start: 12e9, End: length - 20e9}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -69,7 +69,7 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 			}
 			near := func(a, b int64) bool { return max(a-b, b-a) <= 1e9 }
 			for i, s := range got[:min(len(got), len(want))] {
-				if !near(s.Start, want[i].from) || !near(s.End, want[i].to) || s.Answer != run.AnswerSingleCause ||
+				if !near(s.Start, want[i].Start) || !near(s.End, want[i].End) || s.Answer != run.AnswerSingleCause ||
 					s.Suspects[0].Culprit != run.CulpritDisk || s.Suspects[0].Node != "n1" {
 					t.Fatalf("from %d to %d: %s; want the disk of n1 in %v", s.Start, s.End, s.Text, want[i])
 				}
@@ -126,14 +126,14 @@ func TestNonMemberNodeDoesNotCountAsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
-		if got := (nodePeriod{&period{observed: &o, span: span{0, 100}}, node}).readRecordedStalls(run.NodeDown).threadTime; got != want {
+		if got := (nodePeriod{&period{observed: &o, Span: run.Span{Start: 0, End: 100}}, node}).readRecordedStalls(run.NodeDown).threadTime; got != want {
 			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
 		}
 	}
 }
 
 func TestTimelineShowsDiskWaitOnlyWhileDiskIsSlow(t *testing.T) {
-	files, table := longRunWithSlowDisk(100e9, []span{{40e9, 60e9}})
+	files, table := longRunWithSlowDisk(100e9, []run.Span{{Start: 40e9, End: 60e9}})
 	defer table.Close()
 	files[run.EventsFile].Data = append(files[run.EventsFile].Data,
 		`{"t_ns":100000000000,"type":"node.started","node":"n9"}`+"\n"...)

@@ -120,7 +120,8 @@ var stateMeters = []stateMeter{
 			if w.series("runtime.lock_apply_wait_ns") != nil {
 				return measurement{}
 			}
-			return addMeasurements(w.readStacks("off.lock", w.workPerRequest), w.readStacks("on.lock", w.workPerRequest))
+			return addMeasurements(w.readStacks("off.lock", w.workPerRequest),
+				w.readStacks("on.lock", w.workPerRequest))
 		},
 	},
 	{
@@ -175,7 +176,7 @@ var stateMeters = []stateMeter{
 func readStopped(w nodePeriod) measurement {
 	r := largestWait(w.readRecordedStalls(run.NodeStopped, run.NodeFrozen), w.readStall("cgroup.frozen_ns"))
 	for _, name := range []string{"sched.stopped", "cgroup.frozen"} {
-		if v := w.series(name).valuesIn(w.from, w.to); len(v) > 0 && r.threadTime == 0 {
+		if v := w.series(name).valuesIn(w.Start, w.End); len(v) > 0 && r.threadTime == 0 {
 			share := fractionPositive(v)
 			r = measurement{known: true, value: share, threadTime: share, utilization: share, wait: stallWait(share)}
 		}
@@ -197,11 +198,11 @@ func readMemoryStalls(w nodePeriod) measurement {
 func readThrottled(w nodePeriod) measurement {
 	r := w.readStall("cgroup.throttled_ns")
 	r.value = min(r.value, 1) // the kernel sums the time over the CPUs
-	hit, _ := w.series("cgroup.throttled").growth(w.from, w.to)
+	hit, _ := w.series("cgroup.throttled").growth(w.Start, w.End)
 	if hit >= 1 {
-		r.wait = min(r.wait, r.utilization*r.threadTime*float64(w.length())/hit/2) // a stall ends no later than its quota period
+		r.wait = min(r.wait, r.utilization*r.threadTime*float64(w.Length())/hit/2) // a stall ends no later than its quota period
 	}
-	if periods, ok := w.series("cgroup.periods").growth(w.from, w.to); ok && periods > 0 {
+	if periods, ok := w.series("cgroup.periods").growth(w.Start, w.End); ok && periods > 0 {
 		r.utilization = max(r.utilization, min(hit/periods, 1))
 	}
 	return r
@@ -289,7 +290,7 @@ func readRunQueueWait(w nodePeriod) measurement {
 // the store's own threads.
 func (p nodePeriod) withCPUUtilization(r measurement) measurement {
 	used := p.cpuUsage().threadTime
-	cpus, _ := p.series("sched.cpus").mean(p.from, p.to)
+	cpus, _ := p.series("sched.cpus").mean(p.Start, p.End)
 	queue, foreign := p.runQueueWait()
 	own := queue.threadTime * (1 - foreign)
 	r.utilization = min(max(r.utilization, p.readRate("sched.busiest_run_ns").threadTime, used/max(cpus, 1),

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 // A packedOp is an operation packed into 16 bytes, with only the fields that a diagnosis needs.
@@ -109,7 +110,7 @@ func (o *Observations) latencies(ops []packedOp) [2][]int64 {
 
 // medianLatencies returns the median latency of reads and of writes in s. A median is NaN if there were too few
 // operations.
-func (o *Observations) medianLatencies(s span) (p50 [2]float64) {
+func (o *Observations) medianLatencies(s run.Span) (p50 [2]float64) {
 	for c, v := range o.latencies(o.opsDue(s)) {
 		p50[c] = nthSmallest(v, len(v)/2)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 func TestPackedOpKeepsLatencyOutcomeAndKind(t *testing.T) {
@@ -62,7 +63,7 @@ func TestSortByDueIsStable(t *testing.T) {
 func TestMedianLatencyNeedsTwentyOperationsOfItsClass(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 10, 0, 9),
 		opsTaking(history.Put, 10, 0, 7))
-	wantSame(t, "medians", o.medianLatencies(span{0, 99}), [2]float64{math.NaN(), 9})
+	wantSame(t, "medians", o.medianLatencies(run.Span{Start: 0, End: 99}), [2]float64{math.NaN(), 9})
 }
 
 func TestNthSmallestFindsEveryRankAmongRepeatedValues(t *testing.T) {

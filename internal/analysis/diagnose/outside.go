@@ -27,7 +27,7 @@ func (o *Observations) externalDistortion(f *finding, suspects []run.Suspect) st
 		return ""
 	}
 	var all, lost, crashes int64
-	for op := range o.table.During(f.from, f.to) {
+	for op := range o.table.During(f.Start, f.End) {
 		all += op.Return - op.Call
 		if op.ClientFailure().Certain() {
 			crashes++

@@ -23,11 +23,11 @@ const (
 // the requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead. Requests
 // that are excluded from the analysis are described in d.Missing.
 func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, string) {
-	t := collectTraffic(in.Requests, span{math.MinInt64, math.MaxInt64})
+	t := collectTraffic(in.Requests, run.Span{Start: math.MinInt64, End: math.MaxInt64})
 	if len(t.nodes) == 0 {
 		return nil, reasonNotTraced
 	}
-	t.span = span{d.Accounts[0].Start, d.Accounts[0].End}
+	t.Span = run.Span{Start: d.Accounts[0].Start, End: d.Accounts[0].End}
 	t.links = in.links(t)
 	polling := t.dropLongPolls(t) + t.dropEventWaiters()
 	if polling > 0 {
@@ -156,7 +156,7 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 			s.Confidence = min(s.Confidence, confidencePossible)
 			s.Evidence = append(s.Evidence, "long polls that wait on a condition variable look the same")
 		}
-		if sig, ok := o.functionEvidence(cause{c.state, c.node}, r.now.span, nil); ok {
+		if sig, ok := o.functionEvidence(cause{c.state, c.node}, r.now.Span, nil); ok {
 			s.Evidence = append(s.Evidence, formatMetric(sig, nil))
 		}
 		out = append(out, s)
@@ -200,7 +200,7 @@ func mergeSuspects(measured []run.Suspect, found []resourceDelay) []run.Suspect 
 // tracedCPU returns the number of CPUs that a process used, including children that exited between two samples, and the
 // name of the threads that used the most.
 func (in *Inspection) tracedCPU(name string) (cpus float64, busiest string) {
-	n := collectTraffic(in.Requests, span{math.MinInt64, math.MaxInt64}).node(name)
+	n := collectTraffic(in.Requests, run.Span{Start: math.MinInt64, End: math.MaxInt64}).node(name)
 	for _, ns := range n.cpuByThread {
 		cpus += ns
 	}

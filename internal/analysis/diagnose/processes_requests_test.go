@@ -44,11 +44,13 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 			wantLatency: 4e6, wantMissing: "the reason why 7 requests waited for a timeout", wantDropped: true,
 		},
 		{
-			name: "requests that are still asleep", served: groups{work}, open: groups{requestsFromClients(2, 2000, "blocked")},
+			name: "requests that are still asleep", served: groups{work},
+			open:        groups{requestsFromClients(2, 2000, "blocked")},
 			wantLatency: 4e6, wantMissing: "the end of 2 requests that were unanswered",
 		},
 		{
-			name: "a request that hangs on the disk", served: groups{work}, open: groups{requestsFromClients(1, 1000, "disk")},
+			name: "a request that hangs on the disk", served: groups{work},
+			open:        groups{requestsFromClients(1, 1000, "disk")},
 			wantLatency: (3*4e6 + 1000e6) / 4,
 		},
 	} {
@@ -82,7 +84,7 @@ func TestInspectionMatchesPeerAddressIgnoringPort(t *testing.T) {
 	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{
 		Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{{Node: "n1", Time: map[run.State]float64{run.InCodec: 1}}},
 	}}})
-	assertAlike(t, "span", r.now.span, span{1e9, 2e9})
+	assertAlike(t, "span", r.now.Span, run.Span{Start: 1e9, End: 2e9})
 	assertAlike(t, "costs", timeBySiteOf(r.now), timeBySite{
 		{run.InCodec, "n1", ""}:               8e6,
 		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDownstream, "n1", "udp:10.0.0.2:53"}: 7e6,

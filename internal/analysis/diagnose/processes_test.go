@@ -188,7 +188,8 @@ func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 		if !errors.Is(err, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, err, tt.want)
 		} else if err == nil {
-			wantSame(t, "time of the suspect", span{d.Suspects[0].Onset, d.Suspects[0].End}, span{1e9, 13e8})
+			wantSame(t, "time of the suspect", run.Span{Start: d.Suspects[0].Onset, End: d.Suspects[0].End},
+				run.Span{Start: 1e9, End: 13e8})
 		}
 	}
 }

@@ -37,7 +37,7 @@ type Observations struct {
 	// The remaining fields are caches.
 	nodeNames      []string
 	probePaths     []probePath
-	statsCache     map[span]clientStats
+	statsCache     map[run.Span]clientStats
 	maxLatency     int64      // highest latency of any operation, in ns
 	latencyBuffers [2][]int64 // buffers that the latencies method reuses
 }
@@ -85,13 +85,13 @@ func (o *Observations) seriesOf(id run.Series) *series {
 
 // readRun reads a whole run whose operations were scheduled in the span load. Missing or damaged files are listed in
 // the diagnosis.
-func readRun(fsys fs.FS, table *history.Table, load span) *Observations {
-	o := &Observations{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.from, end: load.to}
-	if load.length() > 8*warmUpTime {
+func readRun(fsys fs.FS, table *history.Table, load run.Span) *Observations {
+	o := &Observations{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.Start, end: load.End}
+	if load.Length() > 8*warmUpTime {
 		o.start += warmUpTime
 	}
 	o.ops = make([]packedOp, 0, table.Len())
-	o.addOps(table, span{load.from, load.to + 1})
+	o.addOps(table, run.Span{Start: load.Start, End: load.End + 1})
 	o.causes = causes.NewEvidence(fsys, table)
 	if err := o.readTelemetry(fsys); err != nil {
 		o.recordMissingData("telemetry", err)
@@ -117,11 +117,11 @@ func (o *Observations) readTelemetry(fsys fs.FS) error {
 }
 
 // addOps appends the operations that were scheduled to start in s, which must lie after the operations already in o.
-func (o *Observations) addOps(table *history.Table, s span) {
+func (o *Observations) addOps(table *history.Table, s run.Span) {
 	n := len(o.ops)
 	var packer opPacker
-	for op := range table.During(s.from, s.to) {
-		if s.from <= op.Due && op.Due < s.to {
+	for op := range table.During(s.Start, s.End) {
+		if s.Start <= op.Due && op.Due < s.End {
 			o.ops = append(o.ops, packer.pack(op))
 		}
 	}
@@ -170,8 +170,8 @@ func (o *Observations) readEvents(fsys fs.FS) error {
 			continue
 		}
 		for _, m := range members[e.Node] { // a spare or removed node is not a member, so it does not count as down
-			if part := d; m.overlap(span{d.Start, d.End}) > 0 {
-				part.Start, part.End = max(d.Start, m.from), min(d.End, m.to)
+			if part := d; m.Overlap(d.Span) > 0 {
+				part.Start, part.End = max(d.Start, m.Start), min(d.End, m.End)
 				o.stalls[e.Node] = append(o.stalls[e.Node], part)
 			}
 		}
@@ -193,7 +193,7 @@ func restartPeriods(events []run.Event) map[string][]run.StallData {
 		case e.Type == run.NodeReady:
 			served[e.Node] = true
 			if waiting {
-				down := run.StallData{TimeRange: run.TimeRange{Start: start, End: e.T}, Kind: run.NodeDown}
+				down := run.StallData{Span: run.Span{Start: start, End: e.T}, Kind: run.NodeDown}
 				out[e.Node] = append(out[e.Node], down)
 				delete(since, e.Node)
 			}
@@ -203,17 +203,17 @@ func restartPeriods(events []run.Event) map[string][]run.StallData {
 }
 
 // memberships returns, for each node, the periods from its start until it left the cluster.
-func memberships(events []run.Event) map[string][]span {
+func memberships(events []run.Event) map[string][]run.Span {
 	const never = math.MaxInt64
-	members := map[string][]span{}
+	members := map[string][]run.Span{}
 	for _, e := range events {
 		times := members[e.Node]
-		member := len(times) > 0 && times[len(times)-1].to == never
+		member := len(times) > 0 && times[len(times)-1].End == never
 		switch changed := e.Type == run.MemberChanged; {
 		case !member && (e.Type == run.NodeStarted || (changed && e.Kind == run.MemberJoined)):
-			members[e.Node] = append(times, span{e.T, never})
+			members[e.Node] = append(times, run.Span{Start: e.T, End: never})
 		case member && changed && (e.Kind == run.MemberLeaving || e.Kind == run.MemberRemoved):
-			times[len(times)-1].to = e.T
+			times[len(times)-1].End = e.T
 		}
 	}
 	return members

@@ -54,12 +54,12 @@ func TestReadRunLoadsEverySource(t *testing.T) {
 	wantSame(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
 	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
 	wantSame(t, "leader events", len(o.leaderEvents), 1)
-	offered, _ := o.causes.Rates(secs(0, 2).export())
+	offered, _ := o.causes.Rates(secs(0, 2))
 	wantSame(t, "rate that package causes sees", offered, 50)
 }
 
 func TestWarmUpIsSkippedOnlyInRunsOverEightSeconds(t *testing.T) {
-	for load, want := range map[span]int64{secs(1, 9): 1e9, secs(1, 9.5): 2e9} {
+	for load, want := range map[run.Span]int64{secs(1, 9): 1e9, secs(1, 9.5): 2e9} {
 		wantSame(t, "start", readRun(fstest.MapFS{}, tableWithOps(t), load).start, want)
 	}
 }
@@ -77,7 +77,7 @@ func TestAddedOperationsAreFilteredAndSortedByDueTime(t *testing.T) {
 		ops = append(ops, history.Op{Kind: history.Get, Due: due, Call: due, Return: due + 5})
 	}
 	var o Observations
-	o.addOps(tableWithOps(t, ops...), span{10, 20})
+	o.addOps(tableWithOps(t, ops...), run.Span{Start: 10, End: 20})
 	wantSame(t, "due times", dueTimesOf(o.ops), []int64{10, 15, 19})
 }
 
@@ -89,8 +89,8 @@ func loadEndedAt(at int64) run.Event {
 	return run.Event{T: at, Type: run.LoadEnded, Data: run.Pack(run.LoadData{})}
 }
 
-func stallEvent(node string, how run.StallKind, s span) run.Event {
-	return run.Event{T: s.to, Type: run.NodeStalled, Node: node, Data: run.Pack(stallOf(how, s))}
+func stallEvent(node string, how run.StallKind, s run.Span) run.Event {
+	return run.Event{T: s.End, Type: run.NodeStalled, Node: node, Data: run.Pack(stallOf(how, s))}
 }
 
 func observedEvents(t *testing.T, events ...run.Event) *Observations {
@@ -109,7 +109,7 @@ func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
 		run.Event{T: 3, Type: run.NonReplica, Node: "n3", Group: "proxy"}, loadEndedAt(5), ready)
 	wantSame(t, "end of the load", o.loadEndTime, 5)
 	wantSame(t, "leader events", len(o.leaderEvents), 1)
-	wantSame(t, "leader", o.leaderIn(span{3, 9}), "n1")
+	wantSame(t, "leader", o.leaderIn(run.Span{Start: 3, End: 9}), "n1")
 	wantSame(t, "groups", o.nonReplicaGroups, map[string]string{"n3": "proxy"})
 	wantSame(t, "end of the last of two loads", observedEvents(t, loadEndedAt(5), loadEndedAt(7), ready).loadEndTime, 7)
 	wantSame(t, "end of an interrupted load", observedEvents(t, leader, ready).loadEndTime, 9)
@@ -127,24 +127,25 @@ func TestDowntimeIsIgnoredWhileNodeIsNotMember(t *testing.T) {
 		{
 			"down before and after its start",
 			[]run.Event{
-				started, stallEvent("n1", run.NodeDown, span{0, 10}), stallEvent("n1", run.NodeDown, span{5, 20}),
+				started, stallEvent("n1", run.NodeDown, run.Span{Start: 0, End: 10}), stallEvent("n1", run.NodeDown,
+					run.Span{Start: 5, End: 20}),
 			},
-			stalls{"n1": {stallOf(run.NodeDown, span{10, 20})}},
+			stalls{"n1": {stallOf(run.NodeDown, run.Span{Start: 10, End: 20})}},
 		},
 		{
 			"frozen although not a member",
-			[]run.Event{started, stallEvent("n2", run.NodeFrozen, span{5, 20})},
-			stalls{"n2": {stallOf(run.NodeFrozen, span{5, 20})}},
+			[]run.Event{started, stallEvent("n2", run.NodeFrozen, run.Span{Start: 5, End: 20})},
+			stalls{"n2": {stallOf(run.NodeFrozen, run.Span{Start: 5, End: 20})}},
 		},
 		{
 			"no starts were recorded",
-			[]run.Event{stallEvent("n2", run.NodeDown, span{5, 20})},
-			stalls{"n2": {stallOf(run.NodeDown, span{5, 20})}},
+			[]run.Event{stallEvent("n2", run.NodeDown, run.Span{Start: 5, End: 20})},
+			stalls{"n2": {stallOf(run.NodeDown, run.Span{Start: 5, End: 20})}},
 		},
 		{
 			"the event names no node",
-			[]run.Event{started, stallEvent("", run.NodeDown, span{5, 20})},
-			stalls{"": {stallOf(run.NodeDown, span{5, 20})}},
+			[]run.Event{started, stallEvent("", run.NodeDown, run.Span{Start: 5, End: 20})},
+			stalls{"": {stallOf(run.NodeDown, run.Span{Start: 5, End: 20})}},
 		},
 	} {
 		wantSame(t, tt.name, observedEvents(t, tt.events...).stalls, tt.want)
@@ -160,7 +161,7 @@ func TestRestartedNodeIsDownUntilReady(t *testing.T) {
 	} {
 		events = append(events, run.Event{T: int64(at), Type: kind, Node: "n1"})
 	}
-	want := []run.StallData{stallOf(run.NodeDown, span{3, 6}), stallOf(run.NodeDown, span{8, 9})}
+	want := []run.StallData{stallOf(run.NodeDown, run.Span{Start: 3, End: 6}), stallOf(run.NodeDown, run.Span{Start: 8, End: 9})}
 	wantSame(t, "periods", restartPeriods(events), map[string][]run.StallData{"n1": want})
 }
 
@@ -183,5 +184,6 @@ func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {
 		events[at].T = int64(at)
 		events[at].Node = "n1"
 	}
-	wantSame(t, "memberships", memberships(events), map[string][]span{"n1": {{2, 6}, {8, 10}}})
+	wantSame(t, "memberships", memberships(events),
+		map[string][]run.Span{"n1": {{Start: 2, End: 6}, {Start: 8, End: 10}}})
 }

@@ -35,7 +35,7 @@ func (p nodePeriod) series(name string) *series {
 
 // readRate reads the growth of a counter per ns. For a counter of time, the result is a fraction of the period.
 func (p nodePeriod) readRate(name string) measurement {
-	busy, ok := p.series(name).rate(p.from, p.to)
+	busy, ok := p.series(name).rate(p.Start, p.End)
 	return measurement{known: ok, value: busy, threadTime: busy, utilization: min(busy, 1)}
 }
 
@@ -54,11 +54,11 @@ func (r measurement) withWaitPerRequest(w nodePeriod) measurement {
 // request, as with group commit. Rarer calls are background work.
 func (p nodePeriod) readTimedCalls(name string) measurement {
 	r := p.readRate(name + "_ns")
-	calls, ok := p.series(name+"_count").rate(p.from, p.to)
+	calls, ok := p.series(name+"_count").rate(p.Start, p.End)
 	if !r.known || !ok {
 		return measurement{}
 	}
-	calls = max(calls, 1/float64(p.length())) // assume at least one call, because a call that hangs is never counted
+	calls = max(calls, 1/float64(p.Length())) // assume at least one call, because a call that hangs is never counted
 	r.value = r.threadTime / calls
 	r.wait = r.value * min(1, calls/p.classRequestRate+calls*max(p.serviceTime, r.value))
 	return r
@@ -68,7 +68,7 @@ func (p nodePeriod) readTimedCalls(name string) measurement {
 // stall waits for half of the stall.
 func (p nodePeriod) readStall(name string) measurement {
 	r := p.readRate(name)
-	r.wait = r.utilization * p.series(name).typicalStallLength(p.from, p.to) / max(r.threadTime, 1) / 2
+	r.wait = r.utilization * p.series(name).typicalStallLength(p.Start, p.End) / max(r.threadTime, 1) / 2
 	return r
 }
 
@@ -84,9 +84,9 @@ func (p nodePeriod) readRecordedStalls(how ...run.StallKind) measurement {
 	r := measurement{known: p.observed.stalls != nil}
 	for _, d := range p.observed.stalls[p.node] {
 		if slices.Contains(how, d.Kind) {
-			ns := float64(p.overlap(span{d.Start, d.End}))
-			r.threadTime += ns / float64(p.length())
-			r.wait += ns / float64(p.length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
+			ns := float64(p.Overlap(d.Span))
+			r.threadTime += ns / float64(p.Length())
+			r.wait += ns / float64(p.Length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
 		}
 	}
 	r.threadTime = min(r.threadTime, 1)
@@ -97,7 +97,7 @@ func (p nodePeriod) readRecordedStalls(how ...run.StallKind) measurement {
 
 // readSampledThreads reads a gauge that counts the threads in some state.
 func (p nodePeriod) readSampledThreads(name string) measurement {
-	v := p.series(name).valuesIn(p.from, p.to)
+	v := p.series(name).valuesIn(p.Start, p.End)
 	if len(v) == 0 {
 		return measurement{}
 	}
@@ -106,7 +106,7 @@ func (p nodePeriod) readSampledThreads(name string) measurement {
 
 // readStacks reads the thread time in one kind of stack. Stacks are recorded once a second.
 func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) measurement {
-	v := p.series(kind).valuesIn(p.from-scanWindow, p.to+scanWindow)
+	v := p.series(kind).valuesIn(p.Start-scanWindow, p.End+scanWindow)
 	if len(v) == 0 {
 		return measurement{}
 	}

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// nodeWithConstantMetrics returns one second of a node that serves 100 requests. Each metric is constant, and a gauge has ten
-// samples.
+// nodeWithConstantMetrics returns one second of a node that serves 100 requests. Each metric is constant, and a gauge
+// has ten samples.
 func nodeWithConstantMetrics(rates metricRates) nodePeriod {
 	metrics := nodeMetrics{}
 	for key, v := range rates {
@@ -25,7 +25,7 @@ func nodeWithConstantMetrics(rates metricRates) nodePeriod {
 		metrics[key] = seriesEvery(sampleInterval, totals...)
 	}
 	o := &Observations{nodes: map[string]nodeMetrics{"n1": metrics}}
-	return nodePeriod{&period{observed: o, span: secs(0, 1), requestRate: 100e-9, classRequestRate: 100e-9}, "n1"}
+	return nodePeriod{&period{observed: o, Span: secs(0, 1), requestRate: 100e-9, classRequestRate: 100e-9}, "n1"}
 }
 
 // timeShareMeasurement returns the measurement of a state in which one thread spends a share of its time.
@@ -38,8 +38,8 @@ func sampledMeasurement(mean, lowerBound, wait float64) measurement {
 	return measurement{known: true, sampled: true, value: mean, threadTime: mean, utilization: lowerBound, wait: wait}
 }
 
-func stallOf(how run.StallKind, s span) run.StallData {
-	return run.StallData{Kind: how, TimeRange: run.TimeRange{Start: s.from, End: s.to}}
+func stallOf(how run.StallKind, s run.Span) run.StallData {
+	return run.StallData{Kind: how, Span: s}
 }
 
 func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {

@@ -100,8 +100,8 @@ func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
 	o := l.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := o.findSlowdowns()
-	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.to > slowdownEndGap })
-	d = o.report(ongoing, o.analyzeWithoutBaseline(span{o.end - minBaselineLength, o.end}))
+	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.End > slowdownEndGap })
+	d = o.report(ongoing, o.analyzeWithoutBaseline(run.Span{Start: o.end - minBaselineLength, End: o.end}))
 	for i := range d.Slow {
 		t := &d.Slow[i]
 		t.Start, t.End = l.originalTime(t.Start), l.originalTime(t.End)
@@ -124,10 +124,10 @@ func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
 func (l *LiveBuffer) Summary(opt Options) run.Diagnosis {
 	o := l.observed.withoutCaches()
 	o.blackbox = opt.BlackBox
-	all := span{math.MaxInt64, 0}
+	all := run.Span{Start: math.MaxInt64, End: 0}
 	for _, s := range l.allSeries() {
 		if len(s.times) > 0 {
-			all = span{min(all.from, s.times[0]), max(all.to, s.times[len(s.times)-1])}
+			all = run.Span{Start: min(all.Start, s.times[0]), End: max(all.End, s.times[len(s.times)-1])}
 		}
 	}
 	return o.report(nil, o.analyzeWithoutBaseline(all))
@@ -148,16 +148,16 @@ func (l *LiveBuffer) compact(slow []*finding) {
 	o := l.observed
 	baseline := o.end - o.start
 	for _, t := range slow {
-		baseline -= t.length()
+		baseline -= t.Length()
 	}
 	done := o.start
 	// removing an interval shifts only earlier data, so the times of later slowdowns stay valid
 	for _, t := range slow {
 		keep := minKeptSlowdown
-		if o.end-t.to <= slowdownEndGap {
+		if o.end-t.End <= slowdownEndGap {
 			keep = min(max(baseline/2, minKeptSlowdown), maxKeptSlowdown)
 		}
-		if from, to := max(t.from+keptOnsetLength, done), t.to-(keep-keptOnsetLength); to-from >= int64(1e9) {
+		if from, to := max(t.Start+keptOnsetLength, done), t.End-(keep-keptOnsetLength); to-from >= int64(1e9) {
 			l.removeInterval(from, to)
 			done = to
 		}

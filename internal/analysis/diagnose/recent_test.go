@@ -85,10 +85,11 @@ func TestLiveBufferSortsOperationsAndTracksTimeRange(t *testing.T) {
 	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
 	wantSame(t, "series of an unused metric", r.allSeries(), nil)
 	r.Add(nil, []history.Op{{Due: 7}, {Due: 0}})
-	wantSame(t, "range", span{r.observed.start, r.observed.end}, span{0, 7})
+	wantSame(t, "range", run.Span{Start: r.observed.start, End: r.observed.end}, run.Span{Start: 0, End: 7})
 	r.Add(nil, []history.Op{{Due: 9}, {Due: -1}})
 	wantSame(t, "due times", dueTimesOf(r.observed.ops), []int64{-1, 0, 7, 9})
-	wantSame(t, "range after a late operation", span{r.observed.start, r.observed.end}, span{0, 9})
+	wantSame(t, "range after a late operation", run.Span{Start: r.observed.start, End: r.observed.end},
+		run.Span{Start: 0, End: 9})
 }
 
 func TestLiveBufferRecordsOnlyLeaderChanges(t *testing.T) {
@@ -135,7 +136,7 @@ func TestSummaryCoversTimeOfAllSamples(t *testing.T) {
 	r.dropBefore(1e9)
 	r.observed.nodes["n1"]["sched.cpus"] = &series{}
 	d := r.Summary(Options{BlackBox: true})
-	wantSame(t, "window", span{d.Bottleneck.Start, d.Bottleneck.End}, secs(1, 3))
+	wantSame(t, "window", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(1, 3))
 	wantSame(t, "black box", d.BlackBox, true)
 }
 
@@ -143,19 +144,19 @@ func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		end     int64
-		slow    []span
+		slow    []run.Span
 		removed []removedInterval
 		start   int64
 	}{
 		{"a full buffer", 80e9, nil, nil, 0},
 		{"one second too much", 81e9, nil, nil, 1e9},
-		{"a past slowdown keeps 6 s", 40e9, []span{secs(10, 30)}, []removedInterval{{26e9, 14e9}}, 14e9},
-		{"an ongoing one keeps half the baseline", 40e9, []span{secs(20, 38)}, []removedInterval{{29e9, 7e9}}, 7e9},
-		{"one second can be removed", 40e9, []span{secs(10, 17)}, []removedInterval{{13e9, 1e9}}, 1e9},
-		{"less is not worth removing", 40e9, []span{secs(10, 16.5)}, nil, 0},
+		{"a past slowdown keeps 6 s", 40e9, []run.Span{secs(10, 30)}, []removedInterval{{26e9, 14e9}}, 14e9},
+		{"an ongoing one keeps half the baseline", 40e9, []run.Span{secs(20, 38)}, []removedInterval{{29e9, 7e9}}, 7e9},
+		{"one second can be removed", 40e9, []run.Span{secs(10, 17)}, []removedInterval{{13e9, 1e9}}, 1e9},
+		{"less is not worth removing", 40e9, []run.Span{secs(10, 16.5)}, nil, 0},
 		{
 			"overlapping slowdowns", 60e9,
-			[]span{secs(10, 30), secs(20, 40)},
+			[]run.Span{secs(10, 30), secs(20, 40)},
 			[]removedInterval{{36e9, 10e9}, {36e9, 14e9}},
 			24e9,
 		},
@@ -165,7 +166,7 @@ func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
 		r.observed.end = tt.end
 		var slow []*finding
 		for _, s := range tt.slow {
-			slow = append(slow, &finding{slowdownCandidate: &slowdownCandidate{span: s}})
+			slow = append(slow, &finding{slowdownCandidate: &slowdownCandidate{Span: s}})
 		}
 		r.compact(slow)
 		wantSame(t, tt.name+": removed", r.removedIntervals, tt.removed)
@@ -232,16 +233,16 @@ func TestShiftedTimesAreConvertedBackToOriginalTimes(t *testing.T) {
 func TestRemovedIntervalIsSubtractedFromCounter(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		removed span
+		removed run.Span
 		times   []int64
 		values  []float64
 	}{
-		{"in the middle", span{10, 20}, []int64{10, 20, 30}, []float64{5, 6, 7}},
-		{"after the last sample", span{40, 50}, []int64{10, 20, 30, 40}, []float64{0, 1, 6, 7}},
+		{"in the middle", run.Span{Start: 10, End: 20}, []int64{10, 20, 30}, []float64{5, 6, 7}},
+		{"after the last sample", run.Span{Start: 40, End: 50}, []int64{10, 20, 30, 40}, []float64{0, 1, 6, 7}},
 	} {
 		line := seriesEvery(10, 0, 1, 6, 7)
 		line.isCounter = true
-		line.removeInterval(tt.removed.from, tt.removed.to)
+		line.removeInterval(tt.removed.Start, tt.removed.End)
 		wantSame(t, tt.name, line, &series{isCounter: true, times: tt.times, values: tt.values})
 	}
 }

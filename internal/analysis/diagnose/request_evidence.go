@@ -16,8 +16,8 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 	waits := f.now.addedWaits(f.before)
 	for _, c := range f.requests.mainDelays() {
 		s := f.requests.buildSuspect(c)
-		s.Onset = f.from
-		s.End = f.to
+		s.Onset = f.Start
+		s.End = f.End
 		var signals []run.Signal
 		for _, w := range waits {
 			if w.state != c.state || (w.node != c.node && w.node != c.peer) || w.rawWait < minAddedWait {

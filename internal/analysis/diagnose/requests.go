@@ -32,7 +32,7 @@ func (l *LiveBuffer) AddRequests(samples []run.RequestSample) {
 
 // A clusterTraffic holds the traced requests and calls of all nodes in one span.
 type clusterTraffic struct {
-	span
+	run.Span
 	codecShare map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
 	nodes      map[string]*nodeTraffic
 	links      map[linkEnds]linkStats
@@ -51,11 +51,11 @@ type nodeTraffic struct {
 }
 
 // collectTraffic collects the requests and calls that began in s.
-func collectTraffic(samples []run.RequestSample, s span) *clusterTraffic {
-	t := &clusterTraffic{span: s, nodes: map[string]*nodeTraffic{}}
+func collectTraffic(samples []run.RequestSample, s run.Span) *clusterTraffic {
+	t := &clusterTraffic{Span: s, nodes: map[string]*nodeTraffic{}}
 	for i := range samples {
 		sample := &samples[i]
-		if sample.T < s.from {
+		if sample.T < s.Start {
 			continue
 		}
 		n := t.nodes[sample.Node]
@@ -74,10 +74,10 @@ func collectTraffic(samples []run.RequestSample, s span) *clusterTraffic {
 
 // add adds the requests and calls of a sample that began in s. Requests are counted at their start, like the clients'
 // operations, because requests that are delayed by a stall end after the stall.
-func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
+func (n *nodeTraffic) add(sample *run.RequestSample, s run.Span) {
 	began := func(ns, count int64) bool {
 		at := sample.T - sample.IntervalNS/2 - ns/max(count, 1)
-		return s.from <= at && at < s.to
+		return s.Start <= at && at < s.End
 	}
 	for _, g := range sample.Served {
 		switch {

@@ -52,7 +52,7 @@ func TestRequestSamplesAreSummedPerNode(t *testing.T) {
 		Slow: []run.SlowRequest{{NS: 1e6}}, CPU: map[string]int64{"worker": 3},
 	}
 	untraced := run.RequestSample{T: 1e9, IntervalNS: 1e9, Node: "n2"}
-	got := collectTraffic([]run.RequestSample{sample, untraced, sample}, span{0, 2e9})
+	got := collectTraffic([]run.RequestSample{sample, untraced, sample}, run.Span{Start: 0, End: 2e9})
 	assertAlike(t, "nodes", got.nodes, map[string]*nodeTraffic{"n1": {
 		tracedNS: 1e9, served: []run.RequestTotals{done, done}, unfinished: []run.RequestTotals{open, open},
 		streamMessages: map[string]float64{clientEnd: 10},
@@ -83,7 +83,7 @@ func TestRequestsAndCallsAreCountedByStartTime(t *testing.T) {
 				Calls:  []run.CallTotals{{Peer: endpoint("db"), Count: 2, NS: 2 * tt.ms * 1e6}},
 				Slow:   []run.SlowRequest{{NS: tt.ms * 1e6}},
 			},
-		}, span{1e9, 2e9}).node("n1")
+		}, run.Span{Start: 1e9, End: 2e9}).node("n1")
 		assertAlike(t, tt.name, []int{len(n.served), len(n.calls), len(n.slowRequests)},
 			[]int{tt.want, tt.want, tt.want})
 		assertAlike(t, tt.name+": traced time", n.tracedNS, 1e9)
@@ -150,7 +150,8 @@ func TestLongPollsAreIgnoredIfCallerUsuallyPolls(t *testing.T) {
 		{"another caller usually polls", []run.RequestTotals{requestsFromCaller("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
 	} {
 		now := oneSecondOfTraffic(requestsByNode{"n1": both})
-		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOfTraffic(requestsByNode{"n1": tt.usual})), tt.dropped)
+		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOfTraffic(requestsByNode{"n1": tt.usual})),
+			tt.dropped)
 		assertAlike(t, tt.name, now.node("n1").served, tt.want)
 	}
 }

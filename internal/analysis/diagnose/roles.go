@@ -16,11 +16,11 @@ const (
 
 // role returns a node's role in s. It uses the node's own role metric, then the leader events, and then the traffic: a
 // leader sends more to its peers than it receives. The role of a node that is not a replica is its group.
-func (o *Observations) role(node string, s span) string {
+func (o *Observations) role(node string, s run.Span) string {
 	if group := o.nonReplicaGroups[node]; group != "" {
 		return group
 	}
-	if r := o.nodes[node]["runtime.raft_role"].valuesIn(s.from, s.to); len(r) > 0 && !o.blackbox {
+	if r := o.nodes[node]["runtime.raft_role"].valuesIn(s.Start, s.End); len(r) > 0 && !o.blackbox {
 		if stats.UpperQuantile(r, 0.5) == 2 {
 			return roleLeader
 		}
@@ -37,11 +37,11 @@ func (o *Observations) role(node string, s span) string {
 
 // isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or
 // replica sets.
-func (o *Observations) isOneOfSeveralLeaders(node string, s span) bool {
+func (o *Observations) isOneOfSeveralLeaders(node string, s run.Span) bool {
 	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
 	for _, e := range o.leaderEvents {
 		d, err := run.Unpack[run.LeaderData](e)
-		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || (d.Set == "" && d.Shard == nil && e.Nodes == nil) {
+		if err != nil || o.blackbox || e.T > (s.Start+s.End)/2 || (d.Set == "" && d.Shard == nil && e.Nodes == nil) {
 			continue
 		}
 		shard := *cmp.Or(d.Shard, new(0))
@@ -52,15 +52,15 @@ func (o *Observations) isOneOfSeveralLeaders(node string, s span) bool {
 }
 
 // leaderIn returns the leader during s, or "" if none is known.
-func (o *Observations) leaderIn(s span) (node string) {
+func (o *Observations) leaderIn(s run.Span) (node string) {
 	for _, name := range o.storeNodes() {
-		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].valuesIn(s.from, s.to)) == 2 {
+		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].valuesIn(s.Start, s.End)) == 2 {
 			return name
 		}
 	}
 	if !o.blackbox {
 		for _, e := range o.leaderEvents {
-			if e.T <= (s.from+s.to)/2 {
+			if e.T <= (s.Start+s.End)/2 {
 				node = e.Node
 			}
 		}
@@ -70,8 +70,8 @@ func (o *Observations) leaderIn(s span) (node string) {
 	}
 	maxNetSent := 0.0
 	for _, name := range o.storeNodes() {
-		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].growth(s.from, s.to)
-		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].growth(s.from, s.to)
+		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].growth(s.Start, s.End)
+		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].growth(s.Start, s.End)
 		if ok && ok2 && sent-received > maxNetSent && o.nonReplicaGroups[name] == "" && len(o.storeNodes()) > 1 {
 			maxNetSent = sent - received
 			node = name

@@ -34,7 +34,7 @@ func TestLeaderIsInferredFromBestAvailableSource(t *testing.T) {
 		{"received bytes are unknown", Observations{nodes: onlySent}, ""},
 		{"a proxy never leads", Observations{nodes: all, blackbox: true, nonReplicaGroups: proxy}, ""},
 	} {
-		wantSame(t, tt.name, tt.o.leaderIn(span{0, 10}), tt.want)
+		wantSame(t, tt.name, tt.o.leaderIn(run.Span{Start: 0, End: 10}), tt.want)
 	}
 }
 
@@ -47,7 +47,7 @@ func TestRoleMetricIsIgnoredInBlackBoxMode(t *testing.T) {
 	}}
 	roles := func(names ...string) (out []string) {
 		for _, name := range names {
-			out = append(out, o.role(name, span{0, 10}))
+			out = append(out, o.role(name, run.Span{Start: 0, End: 10}))
 		}
 		return out
 	}
@@ -80,6 +80,6 @@ func TestSeveralLeadersAreRecognizedFromEvents(t *testing.T) {
 		{"left the list", []run.Event{event(0, "n2", plain, "n2", "n1"), event(1, "n2", plain, "n2")}, false, true},
 	} {
 		o := &Observations{leaderEvents: tt.events, blackbox: tt.blackbox}
-		wantSame(t, tt.name, o.isOneOfSeveralLeaders("n1", span{0, 10}), tt.want)
+		wantSame(t, tt.name, o.isOneOfSeveralLeaders("n1", run.Span{Start: 0, End: 10}), tt.want)
 	}
 }

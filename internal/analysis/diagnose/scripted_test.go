@@ -31,7 +31,7 @@ func wantSame[T any](t *testing.T, name string, got, want T) {
 }
 
 // secs returns the span between two times in seconds.
-func secs(from, to float64) span { return span{int64(from * 1e9), int64(to * 1e9)} }
+func secs(from, to float64) run.Span { return run.Span{Start: int64(from * 1e9), End: int64(to * 1e9)} }
 
 // seriesEvery returns a series with a sample every step ns, from time 0.
 func seriesEvery(step int64, values ...float64) *series {
@@ -73,22 +73,22 @@ type scriptedRun struct {
 	latency             int64 // usual latency of a write, in ns; 1 ms if 0
 	delays              []scriptedDelay
 	calls               []scriptedCalls
-	failureSpan         span   // the writes that are due in this span fail
-	failure             string // the error message of the failing writes
-	successesPerFailure int64  // number of writes that succeed after each one that fails
-	clientQueueTime     int64  // the part of each latency that is spent waiting for a free client, in ns
-	hotKeySpans         []span // the writes that are due in these spans all have the same key
+	failureSpan         run.Span   // the writes that are due in this span fail
+	failure             string     // the error message of the failing writes
+	successesPerFailure int64      // number of writes that succeed after each one that fails
+	clientQueueTime     int64      // the part of each latency that is spent waiting for a free client, in ns
+	hotKeySpans         []run.Span // the writes that are due in these spans all have the same key
 }
 
 // A scriptedDelay adds ns to the latency of the writes that are due in its span.
 type scriptedDelay struct {
-	span
+	run.Span
 	ns int64
 }
 
 // A scriptedCalls adds ns to the duration of one kind of call on a node during its span.
 type scriptedCalls struct {
-	span
+	run.Span
 	node, kind string
 	ns         float64
 }
@@ -106,7 +106,7 @@ var (
 )
 
 // onEveryNode returns the same calls for all three nodes.
-func onEveryNode(s span, kind string, ns float64) (out []scriptedCalls) {
+func onEveryNode(s run.Span, kind string, ns float64) (out []scriptedCalls) {
 	for _, node := range scriptedNodes {
 		out = append(out, scriptedCalls{s, node, kind, ns})
 	}
@@ -114,7 +114,7 @@ func onEveryNode(s span, kind string, ns float64) (out []scriptedCalls) {
 }
 
 // slowLeaderDisk returns a run in which n1's fsyncs, and so the writes, take 8 ms longer in each of the spans.
-func slowLeaderDisk(seconds int64, spans ...span) scriptedRun {
+func slowLeaderDisk(seconds int64, spans ...run.Span) scriptedRun {
 	r := scriptedRun{seconds: seconds}
 	for _, s := range spans {
 		r.delays = append(r.delays, scriptedDelay{s, 8e6})
@@ -130,22 +130,20 @@ func (r scriptedRun) end() int64 {
 	return r.seconds * 1e9
 }
 
-func (s span) includes(at int64) bool { return s.from <= at && at < s.to }
-
 func (r scriptedRun) ops() (ops []history.Op) {
 	for at := int64(0); at < r.end(); at += 20e6 {
 		op := history.Op{ID: at/20e6 + 1, Kind: history.Put, Outcome: history.OK, Due: at, Call: at + r.clientQueueTime}
 		op.Return = at + max(r.latency, 1e6)
 		for _, d := range r.delays {
-			if d.includes(at) {
+			if d.Contains(at) {
 				op.Return += d.ns
 			}
 		}
 		op.Key = fmt.Sprint("k", op.ID)
-		if slices.ContainsFunc(r.hotKeySpans, func(s span) bool { return s.includes(at) }) {
+		if slices.ContainsFunc(r.hotKeySpans, func(s run.Span) bool { return s.Contains(at) }) {
 			op.Key = "hot"
 		}
-		if r.failureSpan.includes(at) && (op.ID-1)%(r.successesPerFailure+1) == 0 {
+		if r.failureSpan.Contains(at) && (op.ID-1)%(r.successesPerFailure+1) == 0 {
 			op.Outcome = history.Fail
 			op.Error = r.failure
 		}
@@ -171,7 +169,7 @@ func (r scriptedRun) samples() (out []run.Sample) {
 				run.Sample{T: at, Node: node, Source: run.RuntimeSource, Values: runtime})
 		}
 		for _, c := range r.calls {
-			if c.includes(at) {
+			if c.Contains(at) {
 				totals[[2]string{c.node, c.kind}] += c.ns * callsPerSample
 			}
 		}
@@ -197,8 +195,8 @@ func (r scriptedRun) observationsWithCauses(t *testing.T, events ...run.Event) *
 }
 
 // gcStackSamples returns a stack sample for each second of s, in which n1's garbage collector uses the given CPUs.
-func gcStackSamples(s span, cpus float64) (out []run.StackSample) {
-	for at := s.from + 1e9; at <= s.to; at += 1e9 {
+func gcStackSamples(s run.Span, cpus float64) (out []run.StackSample) {
+	for at := s.Start + 1e9; at <= s.End; at += 1e9 {
 		on := []run.Stack{{Frames: "runtime.gcBgMarkWorker", NS: int64(cpus * 1e9)}}
 		out = append(out, run.StackSample{T: at, IntervalNS: 1e9, Node: "n1", OnCPU: on})
 	}

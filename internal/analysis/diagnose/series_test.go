@@ -3,6 +3,8 @@ package diagnose
 import (
 	"math"
 	"testing"
+
+	"brownout/internal/run"
 )
 
 func TestSeriesStoresSamplesAccordingToItsKind(t *testing.T) {
@@ -94,7 +96,7 @@ func TestCounterGrowthIsNotExtrapolatedBeyondSamples(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		line         *series
-		span         span
+		span         run.Span
 		growth, rate float64
 	}{
 		{"no series", nil, secs(1, 2), unknown, unknown},
@@ -108,8 +110,8 @@ func TestCounterGrowthIsNotExtrapolatedBeyondSamples(t *testing.T) {
 		{"ends in a long gap", counterWithGap, secs(2, 6), unknown, unknown},
 		{"empty span", counterWithGap, secs(2, 2), unknown, unknown},
 	} {
-		wantSame(t, tt.name+": growth", valueOrNaN(tt.line.growth(tt.span.from, tt.span.to)), tt.growth)
-		wantSame(t, tt.name+": rate", valueOrNaN(tt.line.rate(tt.span.from, tt.span.to)), tt.rate)
+		wantSame(t, tt.name+": growth", valueOrNaN(tt.line.growth(tt.span.Start, tt.span.End)), tt.growth)
+		wantSame(t, tt.name+": rate", valueOrNaN(tt.line.rate(tt.span.Start, tt.span.End)), tt.rate)
 	}
 }
 
@@ -118,17 +120,17 @@ func TestTypicalStallLengthWeightsEachStallByItsLength(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		line *series
-		span span
+		span run.Span
 		want float64
 	}{
-		{"no series", nil, span{0, 50}, 0},
-		{"both stalls", twoStalls, span{0, 99}, (25*25 + 5*5) / 30.0},
-		{"the span starts in the first stall", twoStalls, span{10, 50}, (15*15 + 5*5) / 20.0},
-		{"the span ends in the first stall", twoStalls, span{0, 20}, 20},
-		{"a stall of 90 % of an interval continues", seriesEvery(10, 0, 9, 10), span{0, 20}, 10},
-		{"a stall of 80 % of an interval has ended", seriesEvery(10, 0, 8, 10), span{0, 20}, (8*8 + 2*2) / 10.0},
+		{"no series", nil, run.Span{Start: 0, End: 50}, 0},
+		{"both stalls", twoStalls, run.Span{Start: 0, End: 99}, (25*25 + 5*5) / 30.0},
+		{"the span starts in the first stall", twoStalls, run.Span{Start: 10, End: 50}, (15*15 + 5*5) / 20.0},
+		{"the span ends in the first stall", twoStalls, run.Span{Start: 0, End: 20}, 20},
+		{"a stall of 90 % of an interval continues", seriesEvery(10, 0, 9, 10), run.Span{Start: 0, End: 20}, 10},
+		{"a stall of 80 % of an interval has ended", seriesEvery(10, 0, 8, 10), run.Span{Start: 0, End: 20}, (8*8 + 2*2) / 10.0},
 	} {
-		wantSame(t, tt.name, tt.line.typicalStallLength(tt.span.from, tt.span.to), tt.want)
+		wantSame(t, tt.name, tt.line.typicalStallLength(tt.span.Start, tt.span.End), tt.want)
 	}
 }
 

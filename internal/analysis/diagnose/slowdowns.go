@@ -4,13 +4,14 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
 // slowPeriods returns the periods in which client latency was higher than usual, regardless of node metrics. In severe
 // periods the mean latency was much higher, or most requests failed. In moderate periods the median was somewhat
 // higher, or unusually many requests were very late.
-func (o *Observations) slowPeriods() (severe, moderate []span) {
+func (o *Observations) slowPeriods() (severe, moderate []run.Span) {
 	numWindows := int((o.end-o.start-scanWindow)/scanStep) + 1
 	if numWindows < 1 {
 		return nil, nil
@@ -21,7 +22,7 @@ func (o *Observations) slowPeriods() (severe, moderate []span) {
 	limit := o.lateThresholds()
 	for i := range mean {
 		from := o.start + int64(i)*scanStep
-		ops := o.opsDue(span{from, from + scanWindow})
+		ops := o.opsDue(run.Span{Start: from, End: from + scanWindow})
 		failed[i] = mostlyFailed(ops)
 		for j := range ops {
 			took := float64(ops[j].latency())
@@ -68,10 +69,10 @@ const typicalLatencyRadius = 80
 
 // extendWhileMildlySlow extends each span for as long as the following scan windows are mildly slow, and joins spans
 // that then overlap.
-func (o *Observations) extendWhileMildlySlow(times []span, mild []bool) []span {
+func (o *Observations) extendWhileMildlySlow(times []run.Span, mild []bool) []run.Span {
 	for k := range times {
-		for i := int((times[k].to - o.start) / scanStep); i < len(mild) && mild[i]; i++ {
-			times[k].to += scanStep
+		for i := int((times[k].End - o.start) / scanStep); i < len(mild) && mild[i]; i++ {
+			times[k].End += scanStep
 		}
 	}
 	return unionSpans(times)
@@ -91,25 +92,25 @@ func mostlyFailed(ops []packedOp) bool {
 }
 
 // spansWhere returns the union of the scan windows whose index satisfies match.
-func (o *Observations) spansWhere(numWindows int, match func(int) bool) (out []span) {
+func (o *Observations) spansWhere(numWindows int, match func(int) bool) (out []run.Span) {
 	for i := range numWindows {
 		if from := o.start + int64(i)*scanStep; match(i) {
-			out = append(out, span{from, from + scanWindow})
+			out = append(out, run.Span{Start: from, End: from + scanWindow})
 		}
 	}
 	return unionSpans(out)
 }
 
 // mergeAndDropShort merges sorted spans that are less than gap apart, and then drops the short ones.
-func mergeAndDropShort(all []span, gap int64) (out []span) {
+func mergeAndDropShort(all []run.Span, gap int64) (out []run.Span) {
 	for _, s := range all {
-		if n := len(out); n > 0 && s.from-out[n-1].to < gap {
-			out[n-1].to = s.to
+		if n := len(out); n > 0 && s.Start-out[n-1].End < gap {
+			out[n-1].End = s.End
 		} else {
 			out = append(out, s)
 		}
 	}
-	return slices.DeleteFunc(out, func(s span) bool { return s.length() < minEpisodeLength+2*scanStep })
+	return slices.DeleteFunc(out, func(s run.Span) bool { return s.Length() < minEpisodeLength+2*scanStep })
 }
 
 // lateCountRadius is the number of scan windows on each side of a window over which very slow requests are counted.
@@ -121,7 +122,7 @@ const lateCountRadius = 4
 func (o *Observations) lateThresholds() (out [2]float64) {
 	var p95s [2][]float64
 	for at := o.start; at+2*scanWindow <= o.end; at += 2 * scanWindow {
-		for c, v := range o.latencies(o.opsDue(span{at, at + 2*scanWindow})) {
+		for c, v := range o.latencies(o.opsDue(run.Span{Start: at, End: at + 2*scanWindow})) {
 			if len(v) >= minQuantileOps {
 				p95s[c] = append(p95s[c], nthSmallest(v, int(0.95*float64(len(v)))))
 			}
@@ -143,7 +144,7 @@ func (o *Observations) mildlySlowWindows(numWindows int) []bool {
 	var logs [2][]float64
 	for i := range numWindows {
 		from := o.start + int64(i)*scanStep
-		for c, p50 := range o.medianLatencies(span{from - scanWindow, from + 2*scanWindow}) {
+		for c, p50 := range o.medianLatencies(run.Span{Start: from - scanWindow, End: from + 2*scanWindow}) {
 			logs[c] = append(logs[c], math.Log(p50))
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"brownout/internal/run"
 )
 
-func slowSpansFromLatency(o *Observations) (out []span) {
+func slowSpansFromLatency(o *Observations) (out []run.Span) {
 	severe, moderate := o.slowPeriods()
 	for _, g := range groupIntoCandidates(nil, severe, moderate) {
-		out = append(out, g.span)
+		out = append(out, g.Span)
 	}
 	return out
 }
@@ -44,8 +44,8 @@ func TestSlowPeriodsAreFoundFromClientLatencyAlone(t *testing.T) {
 			}
 			continue
 		}
-		if len(got) != 1 || math.Abs(float64(got[0].from-faultStart)) > 1e9 ||
-			math.Abs(float64(got[0].to-faultEnd)) > 1e9 {
+		if len(got) != 1 || math.Abs(float64(got[0].Start-faultStart)) > 1e9 ||
+			math.Abs(float64(got[0].End-faultEnd)) > 1e9 {
 			t.Errorf("%s: %v, want one from %v to %v", tt.name, got, faultStart, faultEnd)
 		}
 	}
@@ -61,8 +61,8 @@ func TestPeriodOfFailedWritesIsNeverUsedAsBaseline(t *testing.T) {
 		}
 	}
 	much := slowSpansFromLatency(o)
-	if len(much) != 1 || math.Abs(float64(much[0].from-faultStart)) > 1e9 ||
-		math.Abs(float64(much[0].to-runEnd)) > 1e9 {
+	if len(much) != 1 || math.Abs(float64(much[0].Start-faultStart)) > 1e9 ||
+		math.Abs(float64(much[0].End-runEnd)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, faultStart, runEnd)
 	}
 	if d := o.Diagnose(Options{}); d.Answer != run.AnswerUnexplained {
@@ -81,7 +81,7 @@ func TestIdleRunHasNoSlowPeriods(t *testing.T) {
 
 // Writes usually take 1 ms. Medians are taken over 1.5 s, so a moderately slow period starts 250 ms (scanStep) early.
 func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
-	delayed := func(ns int64, spans ...span) (r scriptedRun) {
+	delayed := func(ns int64, spans ...run.Span) (r scriptedRun) {
 		for _, s := range spans {
 			r.delays = append(r.delays, scriptedDelay{s, ns})
 		}
@@ -91,20 +91,20 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
 		run              scriptedRun
-		severe, moderate []span
+		severe, moderate []run.Span
 	}{
-		{"three times the latency", delayed(2e6, fault), []span{fault}, []span{secs(7.75, 12)}},
-		{"a little less", delayed(19e5, fault), nil, []span{secs(7.75, 12)}},
-		{"31 % more latency", delayed(31e4, fault), nil, []span{secs(7.75, 12)}},
+		{"three times the latency", delayed(2e6, fault), []run.Span{fault}, []run.Span{secs(7.75, 12)}},
+		{"a little less", delayed(19e5, fault), nil, []run.Span{secs(7.75, 12)}},
+		{"31 % more latency", delayed(31e4, fault), nil, []run.Span{secs(7.75, 12)}},
 		{"29 % more latency", delayed(29e4, fault), nil, nil},
-		{"failures", scriptedRun{failureSpan: fault}, []span{secs(7.75, 12)}, nil},
-		{"six very late writes", delayed(21e5, secs(10, 10.11)), nil, []span{secs(9.75, 10.5)}},
+		{"failures", scriptedRun{failureSpan: fault}, []run.Span{secs(7.75, 12)}, nil},
+		{"six very late writes", delayed(21e5, secs(10, 10.11)), nil, []run.Span{secs(9.75, 10.5)}},
 		{"five very late writes", delayed(21e5, secs(10, 10.09)), nil, nil},
 		{"six writes that are not quite late", delayed(2e6, secs(10, 10.11)), nil, nil},
 		{
 			"six very late writes within 1.5 s", delayed(21e5, secs(10, 10.01), secs(11.29, 11.39)),
 			nil,
-			[]span{secs(10, 10.5), secs(11, 11.5)},
+			[]run.Span{secs(10, 10.5), secs(11, 11.5)},
 		},
 	} {
 		for _, class := range []string{"writes", "reads"} {
@@ -123,7 +123,7 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 
 // A run must be at least scanWindow long to have a slow period.
 func TestEmptyRunHasNoSlowPeriods(t *testing.T) {
-	for end, want := range map[int64][]span{0: nil, scanWindow: {{0, scanWindow}}} {
+	for end, want := range map[int64][]run.Span{0: nil, scanWindow: {{Start: 0, End: scanWindow}}} {
 		o := scriptedRun{seconds: 1, failureSpan: entireRun}.observations()
 		o.end = end
 		severe, _ := o.slowPeriods()
@@ -138,8 +138,8 @@ func TestLowestSustainedLatencyIgnoresIdlePeriods(t *testing.T) {
 
 func TestSevereSlowdownExtendsWhileLatencyStaysRaised(t *testing.T) {
 	mild := []bool{false, false, true, true, false, false, false, true}
-	got := (&Observations{}).extendWhileMildlySlow([]span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
-	wantSame(t, "periods", got, []span{secs(0, 1), secs(1.25, 2)})
+	got := (&Observations{}).extendWhileMildlySlow([]run.Span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
+	wantSame(t, "periods", got, []run.Span{secs(0, 1), secs(1.25, 2)})
 }
 
 // Reads and writes are judged separately, and at least five operations are needed.
@@ -159,8 +159,8 @@ func TestPeriodCountsAsFailingIfMostWritesFail(t *testing.T) {
 }
 
 func TestNearbySpansAreMergedAndThoseUnderOneSecondDropped(t *testing.T) {
-	got := mergeAndDropShort([]span{secs(0, 0.5), secs(2, 2.5), secs(4.5, 5.5), secs(9, 9.75)}, 2e9)
-	wantSame(t, "spans", got, []span{secs(0, 2.5), secs(4.5, 5.5)})
+	got := mergeAndDropShort([]run.Span{secs(0, 0.5), secs(2, 2.5), secs(4.5, 5.5), secs(9, 9.75)}, 2e9)
+	wantSame(t, "spans", got, []run.Span{secs(0, 2.5), secs(4.5, 5.5)})
 }
 
 // The operations must be in the same second.

@@ -72,13 +72,13 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 	slow = slices.Clone(slow)
 	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.severity(), a.severity()) })
 	accounts := []*timeBreakdown{whole.now}
-	spans := []trace.Span{{Start: whole.from, End: whole.to}}
+	spans := []run.Span{{Start: whole.Start, End: whole.End}}
 	for _, f := range slow[:min(len(slow), maxTracedSlowdowns)] {
 		accounts = append(accounts, f.now)
-		spans = append(spans, trace.Span{Start: f.now.from, End: f.now.to})
+		spans = append(spans, run.Span{Start: f.now.Start, End: f.now.End})
 		if f.before != nil {
 			accounts = append(accounts, f.before)
-			spans = append(spans, trace.Span{Start: f.baselineSpan.from, End: f.baselineSpan.to})
+			spans = append(spans, run.Span{Start: f.baselineSpan.Start, End: f.baselineSpan.End})
 		}
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)

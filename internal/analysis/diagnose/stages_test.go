@@ -64,7 +64,7 @@ func runWithStageRecords(t *testing.T) (*Observations, fstest.MapFS) {
 // findingInMilliseconds returns a finding about writes with client impact and no baseline.
 func findingInMilliseconds(from, to int64) *finding {
 	a := clusterBreakdown(1e6, nil)
-	a.span = span{from * 1e6, to * 1e6}
+	a.Span = run.Span{Start: from * 1e6, End: to * 1e6}
 	return findingBetween(nil, a)
 }
 
@@ -78,7 +78,7 @@ func tracedWrites(a *timeBreakdown) int {
 func TestEachPeriodUsesItsOwnTraceRecords(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	whole, compared := findingInMilliseconds(0, 100), findingInMilliseconds(70, 100)
-	compared.before, compared.baselineSpan = clusterBreakdown(1e6, nil), span{0, 40e6}
+	compared.before, compared.baselineSpan = clusterBreakdown(1e6, nil), run.Span{Start: 0, End: 40e6}
 	enough, tooFew := findingInMilliseconds(40, 60), findingInMilliseconds(40, 59)
 	o.addStages([]*finding{compared, enough, tooFew}, whole)
 	var got []int

@@ -61,13 +61,13 @@ func TestMeasuredRoundTripsReplaceLoadToolSummaries(t *testing.T) {
 		name      string
 		kind      history.Kind
 		summaries int // number of summary operations, of which the first failed
-		load      span
+		load      run.Span
 		want      int // number of timed requests; 0 if the summaries are kept
 	}{
-		{"just enough requests", history.IntervalMean, 21, span{5, 24}, 20},
-		{"too few requests", history.IntervalMean, 21, span{5, 23}, 0},
-		{"5 % of the summaries failed", history.IntervalMean, 20, span{5, 24}, 0},
-		{"the history has single operations", history.Get, 21, span{5, 24}, 0},
+		{"just enough requests", history.IntervalMean, 21, run.Span{Start: 5, End: 24}, 20},
+		{"too few requests", history.IntervalMean, 21, run.Span{Start: 5, End: 23}, 0},
+		{"5 % of the summaries failed", history.IntervalMean, 20, run.Span{Start: 5, End: 24}, 0},
+		{"the history has single operations", history.Get, 21, run.Span{Start: 5, End: 24}, 0},
 	} {
 		ops := slices.Repeat([]history.Op{{Kind: tt.kind, Outcome: history.OK}}, tt.summaries)
 		ops[0].Outcome = history.Fail

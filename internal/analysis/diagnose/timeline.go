@@ -25,7 +25,7 @@ func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 		clear(o.locations)
 	}
 	var out []run.Account
-	for s := (span{0, step}); s.to <= o.loadEndTime; s = (span{s.to, s.to + step}) {
+	for s := (run.Span{Start: 0, End: step}); s.End <= o.loadEndTime; s = (run.Span{Start: s.End, End: s.End + step}) {
 		out = append(out, o.measureBreakdown(s, 0, o.leaderIn(s)).export())
 	}
 	return out, nil

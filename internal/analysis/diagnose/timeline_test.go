@@ -16,10 +16,10 @@ func TestTimelineIncludesStackSamplesAndIgnoresFaultEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var windows []span
+	var windows []run.Span
 	for _, a := range accounts {
-		windows = append(windows, span{a.Start, a.End})
+		windows = append(windows, run.Span{Start: a.Start, End: a.End})
 		wantSame(t, "time in GC", a.Nodes[0].Time[run.InGC], 0.5)
 	}
-	wantSame(t, "windows", windows, []span{secs(0, 2), secs(2, 4)})
+	wantSame(t, "windows", windows, []run.Span{secs(0, 2), secs(2, 4)})
 }

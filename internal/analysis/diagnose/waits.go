@@ -21,8 +21,8 @@ type stateWait struct {
 	fromTraceRecords bool    // whether ns comes from trace records
 	baseline         float64 // the wait in the baseline, in ns
 	rawWait          float64 // the wait as measured at the node, in ns
-	// ns is the part of rawWait that delays requests. [timeBreakdown.divideLatency] adds an estimate of the queueing that
-	// the utilization implies.
+	// ns is the part of rawWait that delays requests. [timeBreakdown.divideLatency] adds an estimate of the queueing
+	// that the utilization implies.
 	ns float64
 	// reportedNS is the part of the latency that the report attributes to this wait. It is set by
 	// [timeBreakdown.divideLatency]. The ns field only ranks the waits.

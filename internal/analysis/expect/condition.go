@@ -93,7 +93,7 @@ func (e *evaluation) measureReference() metric.Measurement {
 	}
 	lenient := samplePolicy
 	lenient.MinDueOps = 0 // The reference may be a fault phase, in which few operations may have been scheduled.
-	m := e.expr.MeasureOver(e.source, lenient, []metric.Span{span}, "in "+phase)
+	m := e.expr.MeasureOver(e.source, lenient, []run.Span{span}, "in "+phase)
 	switch {
 	case e.expr.Metric.Name == metric.Throughput && phase == "baseline" && m.N < minOpsPerMeasurement:
 		m.Problem = "only " + e.expr.FormatOpCount(m.N) + " in baseline"

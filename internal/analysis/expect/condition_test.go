@@ -41,7 +41,7 @@ func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T)
 		{"p99(fsync) during f1 > 3x baseline", bucket(0, 0), run.Inconclusive},
 	} {
 		source := newFakeSource()
-		source.Series = func(_ metric.Series, spans []metric.Span) metric.SeriesValue {
+		source.Series = func(_ metric.Series, spans []run.Span) metric.SeriesValue {
 			if spans[0].Start < 10*sec {
 				return tt.baseline
 			}
@@ -57,7 +57,7 @@ func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T)
 // operations.
 func TestOutcomeMetricsCountTheirOwnOperations(t *testing.T) {
 	source := newFakeSource()
-	source.Count = func(metric.Ops, []metric.Span) metric.Counts {
+	source.Count = func(metric.Ops, []run.Span) metric.Counts {
 		return metric.Counts{OK: 1000, Fail: 1, Unknown: 2, Late: 4, Aborts: 8}
 	}
 	for name, want := range map[string]float64{"fails": 1, "unknown": 2, "errors": 7, "aborts": 8} {
@@ -93,7 +93,7 @@ func checkOutcome(t *testing.T, text string, source metric.Source, want outcome)
 func sourceWithReading(value, low, high float64) metric.Source {
 	r := metric.SeriesValue{Value: value, Low: low, High: high, N: 9, Of: "n1", What: "samples"}
 	source := newFakeSource()
-	source.Series = func(metric.Series, []metric.Span) metric.SeriesValue { return r }
+	source.Series = func(metric.Series, []run.Span) metric.SeriesValue { return r }
 	source.CatchUp = func(metric.Series, []metric.Fault) metric.SeriesValue { return r }
 	return source
 }
@@ -141,12 +141,12 @@ func TestExplanationShowsTheLimitInTheUnitOfTheMetric(t *testing.T) {
 func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
 	completing := func(n int64) metric.Source {
 		source := newFakeSource()
-		source.Completed = func(metric.Ops, []metric.Span) int64 { return n }
+		source.Completed = func(metric.Ops, []run.Span) int64 { return n }
 		return source
 	}
 	// No operation is due in the fault phase of this run.
 	nothingDue := newFakeSource()
-	nothingDue.Count = func(_ metric.Ops, spans []metric.Span) metric.Counts {
+	nothingDue.Count = func(_ metric.Ops, spans []run.Span) metric.Counts {
 		if spans[0].Start == 10*sec {
 			return metric.Counts{}
 		}
@@ -195,7 +195,8 @@ func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
 func TestExpectationsOnARunWithoutAFaultPhase(t *testing.T) {
 	source := sourceWithReading(4, 4, 4)
 	source.Phases = source.Phases[:2]
-	checkOutcome(t, "time_to_recover(f1) < 2s", source, passOutcome("f1: back to baseline 1.5s after the heal, limit < 2s"))
+	checkOutcome(t, "time_to_recover(f1) < 2s", source,
+		passOutcome("f1: back to baseline 1.5s after the heal, limit < 2s"))
 	unverified := outcome{run.Inconclusive, run.FaultHadNoEffect, "f1 disk.delay had no verified effect"}
 	source.Faults[0].Bit = run.EffectAbsent
 	checkOutcome(t, "p50 < 1s", source, unverified)

@@ -22,7 +22,7 @@ func (e *evaluation) evalDiagnosis() {
 	spans, periodText := e.expr.Spans(e.source)
 	if len(spans) == 0 {
 		all, _ := e.source.Phase("run")
-		spans = []metric.Span{all}
+		spans = []run.Span{all}
 	}
 	t, ok := findMostOverlappingSlowdown(e.source.Diagnosis.Slow, spans)
 	if !ok {
@@ -61,7 +61,7 @@ func formatSuspect(s run.Suspect) string {
 
 // findMostOverlappingSlowdown returns the period of slowdown that overlaps spans the most. The overlap must exceed half
 // of that period or a quarter of spans, so that the end of an earlier slowdown does not count.
-func findMostOverlappingSlowdown(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
+func findMostOverlappingSlowdown(slow []run.SlowTime, spans []run.Span) (best run.SlowTime, ok bool) {
 	maxOverlap := int64(0)
 	for _, t := range slow {
 		overlap := int64(0)

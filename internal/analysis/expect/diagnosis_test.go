@@ -3,7 +3,6 @@ package expect
 import (
 	"testing"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
@@ -46,7 +45,8 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 		{"unclear with all data", "diagnosis is disk", slowdown(run.AnswerUnexplained, nil), failOutcome("diagnosis: slow")},
 		{
 			"unclear with missing data",
-			"diagnosis is disk", slowdown(run.AnswerUnexplained, traces), inconclusiveOutcome("the diagnosis lacked traces"),
+			"diagnosis is disk", slowdown(run.AnswerUnexplained,
+				traces), inconclusiveOutcome("the diagnosis lacked traces"),
 		},
 		{"a period that the run lacks", "diagnosis in warmup is disk", slowdown(run.AnswerSingleCause, nil, disk), named},
 		{"only a bottleneck", "diagnosis is disk", bottleneck(false), failOutcome(noImpact)},
@@ -67,7 +67,7 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 
 // The overlap must exceed half of the slowdown or a quarter of the period.
 func TestFindMostOverlappingSlowdown(t *testing.T) {
-	period := []metric.Span{{Start: 100, End: 120}, {Start: 130, End: 150}}
+	period := []run.Span{{Start: 100, End: 120}, {Start: 130, End: 150}}
 	for _, tt := range []struct {
 		name string
 		slow []run.SlowTime

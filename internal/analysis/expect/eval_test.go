@@ -26,7 +26,7 @@ func newFakeSource() metric.Source {
 		{Name: "fault", Start: 10 * sec, End: 30 * sec},
 		{Name: "recovery", Start: 30 * sec, End: 36 * sec},
 	}
-	length := func(spans []metric.Span) (ns int64) {
+	length := func(spans []run.Span) (ns int64) {
 		for _, s := range spans {
 			ns += s.End - s.Start
 		}
@@ -35,7 +35,7 @@ func newFakeSource() metric.Source {
 	return metric.Source{
 		Phases: phases,
 		Load:   plan.Load{}.Source(),
-		Latencies: func(op metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+		Latencies: func(op metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
 			v := int64(2e6)
 			if op.Shard != "" {
 				return repeatValue(v, length(spans)/1e8)
@@ -52,20 +52,20 @@ func newFakeSource() metric.Source {
 			}
 			return repeatValue(v, n)
 		},
-		Count: func(op metric.Ops, spans []metric.Span) metric.Counts {
+		Count: func(op metric.Ops, spans []run.Span) metric.Counts {
 			if op.Kind == "delete" {
 				return metric.Counts{}
 			}
 			return metric.Counts{OK: length(spans)/1e7 - 3, Fail: 1, Unknown: 2}
 		},
-		Completed: func(op metric.Ops, spans []metric.Span) int64 {
+		Completed: func(op metric.Ops, spans []run.Span) int64 {
 			n := length(spans) / 1e7
 			if spans[0].Start >= 10*sec && spans[0].Start < 30*sec {
 				n = n * 9 / 10
 			}
 			return n
 		},
-		LeaderChanges: func(shard string, spans []metric.Span) int { return len(spans) + len(shard) },
+		LeaderChanges: func(shard string, spans []run.Span) int { return len(spans) + len(shard) },
 		Faults: []metric.Fault{
 			{Fault: run.Fault{ID: "f1", Kind: "disk.delay", Bit: run.EffectVerified, Healed: run.HealedYes, Start: 10 * sec, End: 20 * sec, Recovery: 15e8}, Fired: true},
 			{Fault: run.Fault{ID: "f2", Kind: "net.delay", Bit: run.EffectVerified, Healed: run.HealedYes, Start: 15 * sec, End: 25 * sec, Recovery: 5e8, RoleMoved: "n1 no longer leads"}, Fired: true},
@@ -298,7 +298,7 @@ func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
 }
 
 func TestUnionMergesOverlappingAndAdjacentSpans(t *testing.T) {
-	got := metric.Union([]metric.Span{
+	got := metric.Union([]run.Span{
 		{Start: 5, End: 7},
 		{Start: 1, End: 3},
 		{Start: 2, End: 4},
@@ -306,7 +306,7 @@ func TestUnionMergesOverlappingAndAdjacentSpans(t *testing.T) {
 		{Start: 20, End: 30},
 		{Start: 21, End: 22},
 	})
-	if diff := cmp.Diff([]metric.Span{{Start: 1, End: 4}, {Start: 5, End: 9}, {Start: 20, End: 30}}, got); diff != "" {
+	if diff := cmp.Diff([]run.Span{{Start: 1, End: 4}, {Start: 5, End: 9}, {Start: 20, End: 30}}, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -1,6 +1,9 @@
 package expect
 
-import "brownout/internal/analysis/metric"
+import (
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
 
 // recoveryWindowNanos is how long a system must perform as in the baseline to count as recovered.
 const recoveryWindowNanos = int64(1e9)
@@ -8,18 +11,18 @@ const recoveryWindowNanos = int64(1e9)
 // MeasuredPeriods returns the time spans that an expectation's verdict depends on. own is the period that the
 // expectation measures, and reference is the phase that a relative limit refers to. Both are empty for a check of the
 // history, and for a period that the run does not have.
-func MeasuredPeriods(s Expression, source metric.Source) (own, reference []metric.Span) {
+func MeasuredPeriods(s Expression, source metric.Source) (own, reference []run.Span) {
 	if s.Kind != Comparison && s.Kind != Telemetry {
 		return nil, nil
 	}
 	e := evaluation{expr: s, source: source}
 	if sp, ok := e.source.Phase(e.referencePhase()); ok && (s.NeedsBaseline() || s.Reference() != "") {
-		reference = []metric.Span{sp}
+		reference = []run.Span{sp}
 	}
 	if s.Series.Stat == metric.TimeToCatchUp {
 		all, _ := e.source.Phase("run")
 		for _, f := range e.expr.Faults(e.source) {
-			own = append(own, metric.Span{Start: f.End, End: max(f.End, all.End)})
+			own = append(own, run.Span{Start: f.End, End: max(f.End, all.End)})
 		}
 		return metric.Union(own), nil
 	}
@@ -34,7 +37,7 @@ func MeasuredPeriods(s Expression, source metric.Source) (own, reference []metri
 			until = min(until, f.End+f.Recovery+recoveryWindowNanos)
 		}
 		if until > f.End {
-			own = append(own, metric.Span{Start: f.End, End: until})
+			own = append(own, run.Span{Start: f.End, End: until})
 		}
 	}
 	return metric.Union(own), reference

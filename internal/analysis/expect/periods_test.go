@@ -5,10 +5,11 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
 )
 
 func TestMeasuredPeriodsOfEachKindOfExpectation(t *testing.T) {
-	seconds := func(from, to int64) []metric.Span { return []metric.Span{{Start: from * sec, End: to * sec}} }
+	seconds := func(from, to int64) []run.Span { return []run.Span{{Start: from * sec, End: to * sec}} }
 	baseline := seconds(2, 10)
 	unchanged := func(*metric.Source) {}
 	recovery := func(ns int64) func(*metric.Source) {
@@ -17,7 +18,7 @@ func TestMeasuredPeriodsOfEachKindOfExpectation(t *testing.T) {
 	for _, tt := range []struct {
 		name, text     string
 		change         func(*metric.Source) // f1 lasts from 10s to 20s, and the run ends at 36s
-		own, reference []metric.Span
+		own, reference []run.Span
 	}{
 		{"a check of the history", "linearizable", unchanged, nil, nil},
 		{"a fixed limit", "p99 during f1 < 1s", unchanged, seconds(10, 20), nil},

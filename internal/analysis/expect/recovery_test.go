@@ -40,7 +40,8 @@ func TestRecoveryExpectationPassesOnlyIfRunRecoveredAsStated(t *testing.T) {
 func TestRecoveryExpectationIsInconclusiveWithoutEvidence(t *testing.T) {
 	const beforeFix = "recovery before the fix is metastable"
 	source := newFakeSource()
-	checkOutcome(t, beforeFix, source, inconclusiveOutcome("the run has no recovery phase after a fault, load entry or action"))
+	checkOutcome(t, beforeFix, source,
+		inconclusiveOutcome("the run has no recovery phase after a fault, load entry or action"))
 	source.Recovery = &run.Recovery{Class: run.Recovered}
 	checkOutcome(t, beforeFix, source,
 		outcome{run.Inconclusive, run.FixUnverified, "no fix was applied after the last trigger had ended"})

@@ -81,7 +81,7 @@ func findUnverifiedAction(all []run.Action) finding {
 
 // unavailablePeriods returns the periods up to end in which the store may stall without a fault: a node is down, an
 // action is running, or the membership is unknown. A removed node counts as down only until its removal.
-func (rec *record) unavailablePeriods(end int64) (busy []span) {
+func (rec *record) unavailablePeriods(end int64) (busy []run.Span) {
 	since := map[string]int64{}
 	removed := map[string]bool{}
 	begin := func(key string, t int64) {
@@ -91,7 +91,7 @@ func (rec *record) unavailablePeriods(end int64) (busy []span) {
 	}
 	finish := func(key string, t int64) {
 		if from, ok := since[key]; ok {
-			busy = append(busy, span{from, t})
+			busy = append(busy, run.Span{Start: from, End: t})
 			delete(since, key)
 		}
 	}
@@ -118,9 +118,9 @@ func (rec *record) unavailablePeriods(end int64) (busy []span) {
 		}
 	}
 	for _, t := range since {
-		busy = append(busy, span{t, end})
+		busy = append(busy, run.Span{Start: t, End: end})
 	}
-	return slices.DeleteFunc(busy, func(s span) bool { return s.start >= end })
+	return slices.DeleteFunc(busy, func(s run.Span) bool { return s.Start >= end })
 }
 
 // performanceIn returns the latency and throughput in [start, end), or nil if that period is empty.

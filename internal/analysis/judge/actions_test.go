@@ -63,7 +63,7 @@ func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
 	} {
 		var got [][2]int64
 		for _, s := range (&record{events: tt.events}).unavailablePeriods(100) {
-			got = append(got, [2]int64{s.start, s.end})
+			got = append(got, [2]int64{s.Start, s.End})
 		}
 		if diff := cmp.Diff(tt.want, got); diff != "" {
 			t.Errorf("%s: %s", tt.name, diff)
@@ -144,28 +144,28 @@ func TestPeriodsInWhichTheStoreMayBeUnavailable(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		events []run.Event
-		want   []span
+		want   []run.Span
 	}{
-		{"a restart", []run.Event{node(1, run.NodeExited), node(3, run.NodeReady)}, []span{{1, 3}}},
-		{"two exits", []run.Event{node(1, run.NodeExited), node(3, run.NodeExited)}, []span{{1, end}}},
-		{"an exit at the end", []run.Event{node(end, run.NodeExited)}, []span{}},
+		{"a restart", []run.Event{node(1, run.NodeExited), node(3, run.NodeReady)}, []run.Span{{Start: 1, End: 3}}},
+		{"two exits", []run.Event{node(1, run.NodeExited), node(3, run.NodeExited)}, []run.Span{{Start: 1, End: end}}},
+		{"an exit at the end", []run.Event{node(end, run.NodeExited)}, []run.Span{}},
 		{"a first start", []run.Event{node(1, run.NodeStarted), node(2, run.NodeReady)}, nil},
-		{"an action", []run.Event{action(1, run.ActionStarted), action(3, run.ActionEnded)}, []span{{1, 3}}},
-		{"a join", []run.Event{member(1, run.MemberJoining), member(3, run.MemberJoined)}, []span{{1, 3}}},
+		{"an action", []run.Event{action(1, run.ActionStarted), action(3, run.ActionEnded)}, []run.Span{{Start: 1, End: 3}}},
+		{"a join", []run.Event{member(1, run.MemberJoining), member(3, run.MemberJoined)}, []run.Span{{Start: 1, End: 3}}},
 		{
 			"an exit after a removal",
 			[]run.Event{member(1, run.MemberLeaving), member(3, run.MemberRemoved), node(4, run.NodeExited)},
-			[]span{{1, 3}},
+			[]run.Span{{Start: 1, End: 3}},
 		},
-		{"a removal after an exit", []run.Event{node(1, run.NodeExited), member(3, run.MemberRemoved)}, []span{{1, 3}}},
-		{"a node stays down", []run.Event{node(1, run.NodeExited), member(3, run.MemberDown)}, []span{{1, end}}},
+		{"a removal after an exit", []run.Event{node(1, run.NodeExited), member(3, run.MemberRemoved)}, []run.Span{{Start: 1, End: 3}}},
+		{"a node stays down", []run.Event{node(1, run.NodeExited), member(3, run.MemberDown)}, []run.Span{{Start: 1, End: end}}},
 		{
 			"a removed node exits while it joins again",
 			[]run.Event{
 				member(1, run.MemberRemoved), member(2, run.MemberJoining), node(3, run.NodeExited),
 				member(4, run.MemberJoined),
 			},
-			[]span{{2, 4}, {3, end}},
+			[]run.Span{{Start: 2, End: 4}, {Start: 3, End: end}},
 		},
 	} {
 		rec := &record{events: tt.events}

@@ -123,7 +123,7 @@ func withClientCrashAtOp(op int) func(*fakeRun) {
 // for the given fraction of the time.
 func withCPUThrottlingFrom(start int64, share float64) func(*fakeRun) {
 	return func(st *fakeRun) {
-		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
+		part := run.HostCPUInterval{Span: run.Span{Start: start, End: start + 3*s}, Throttled: share, Quota: "the quota"}
 		st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{part}})
 	}
 }
@@ -216,7 +216,7 @@ func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 		st.plan.Expect[0].Text = tt.expect
 		st.setOutcomes(5*s, 7*s, history.Fail, 100*ms, "refused")
 		st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{{
-			TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4,
+			Span: run.Span{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4,
 			Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
 		}}})
 		if res := mustJudge(t, st.files(t)); res.Verdict != tt.want {

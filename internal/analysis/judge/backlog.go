@@ -11,9 +11,9 @@ import (
 
 // countTimedOutRequests returns the number of requests that were sent in s and timed out. The store may still have them
 // queued.
-func (rec *record) countTimedOutRequests(s span) (n int) {
-	for o := range rec.opsDuring(s.start, s.end) {
-		if s.contains(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
+func (rec *record) countTimedOutRequests(s run.Span) (n int) {
+	for o := range rec.opsDuring(s.Start, s.End) {
+		if s.Contains(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
 			n++
 		}
 	}
@@ -37,15 +37,15 @@ func (rec *record) wasDrainingBacklog(p run.Progress) bool {
 		return false
 	}
 	var service stats.Hist
-	for ns := range rec.latencies(metric.Ops{Kind: allKinds}, true, []metric.Span{{End: disruptedAt}}) {
+	for ns := range rec.latencies(metric.Ops{Kind: allKinds}, true, []run.Span{{End: disruptedAt}}) {
 		service.Record(ns)
 	}
 	medianService := service.Quantile(0.5)
 	minQueueTime := min(max(timeout/10, 3*medianService), timeout/2)
 	var replies []int64
-	around := span{p.End - timeout, p.End + 2*timeout}
-	for o := range rec.opsDuring(around.start, around.end) {
-		if o.Outcome == history.OK && around.contains(o.Return) && o.Return-o.Call >= minQueueTime {
+	around := run.Span{Start: p.End - timeout, End: p.End + 2*timeout}
+	for o := range rec.opsDuring(around.Start, around.End) {
+		if o.Outcome == history.OK && around.Contains(o.Return) && o.Return-o.Call >= minQueueTime {
 			replies = append(replies, o.Return)
 		}
 	}
@@ -55,12 +55,15 @@ func (rec *record) wasDrainingBacklog(p run.Progress) bool {
 	slices.Sort(replies)
 	middle := replies[len(replies)/4 : len(replies)-len(replies)/4]
 	timePerReply := (middle[len(middle)-1] - middle[0]) / int64(len(middle)-1)
-	return 2*timePerReply*int64(rec.countTimedOutRequests(span{lastAck - timeout, p.End})) >= p.End-p.Start
+	return 2*timePerReply*int64(rec.countTimedOutRequests(run.Span{
+		Start: lastAck - timeout,
+		End:   p.End,
+	})) >= p.End-p.Start
 }
 
 // firstDisruptionTime returns the start of the first fault, action or load entry, or math.MaxInt64 if there is none.
 func (rec *record) firstDisruptionTime() int64 {
-	first := allTime.end
+	first := allTime.End
 	for _, e := range rec.events {
 		if e.Type == run.FaultFired || e.Type == run.ActionStarted {
 			first = min(first, e.T)

@@ -25,7 +25,7 @@ func TestCountTimedOutRequests(t *testing.T) {
 	} {
 		rec := newBareRecord(t, tt.op)
 		rec.plan.Load.Timeout = time.Second
-		checkSame(t, tt.name, rec.countTimedOutRequests(span{s, 2 * s}), tt.want)
+		checkSame(t, tt.name, rec.countTimedOutRequests(run.Span{Start: s, End: 2 * s}), tt.want)
 	}
 }
 

@@ -69,7 +69,7 @@ func isUnexpectedExit(e run.Event) bool {
 // convertLegacyFailure converts the event that older runs record for a store that did not recover. Those runs did not
 // measure the host during the wait, so the measurements from the end of the load are used instead.
 func (rec *record) convertLegacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
-	d := &run.FailureData{TimeRange: run.TimeRange{Start: rec.loadEnd(), End: e.T}, Stage: run.StageReady}
+	d := &run.FailureData{Span: run.Span{Start: rec.loadEnd(), End: e.T}, Stage: run.StageReady}
 	d.CPUWait = maxCPUWaitShare(fsys, rec.loadEnd()-int64(hangThreshold))
 	if hosts := rec.testbed.hostPhases; len(hosts) > 0 {
 		h := hosts[len(hosts)-1]
@@ -152,7 +152,7 @@ func (rec *record) isRecoveryFailure(stage run.Stage, faults []run.Fault) bool {
 		last := lastFault(faults, nil)
 		later := func(o *history.Op) bool { return isAcknowledgedWrite(o) && o.Call > last.End }
 		return last != nil && rec.findOp(allTime, isAcknowledgedWrite) != nil &&
-			rec.findOp(span{last.End, allTime.end}, later) == nil
+			rec.findOp(run.Span{Start: last.End, End: allTime.End}, later) == nil
 	}
 	return true
 }

@@ -38,9 +38,9 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 // are used.
 func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
-	wait := run.TimeRange{Start: 12 * s, End: 27 * s}
+	wait := run.Span{Start: 12 * s, End: 27 * s}
 	checkSame(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
-		&run.FailureData{TimeRange: wait, Stage: run.StageReady})
+		&run.FailureData{Span: wait, Stage: run.StageReady})
 
 	rec.testbed.hostPhases = []hostPhaseData{
 		{"fault", run.HostData{ForeignCPU: new(0.9)}},
@@ -49,7 +49,7 @@ func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
 	files := telemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
 	checkSame(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
 		&run.FailureData{
-			TimeRange: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3,
+			Span: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3,
 			CPUWait: new(0.25),
 			Nodes:   []run.FailedNode{{Node: "n1", State: "is down"}},
 		})
@@ -179,7 +179,7 @@ func TestFailureMessageNamesLastFaultAndWait(t *testing.T) {
 		}},
 	} {
 		j := &judgement{res: &run.Result{Faults: tt.faults}}
-		got := j.describeFailure(&run.FailureData{TimeRange: run.TimeRange{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
+		got := j.describeFailure(&run.FailureData{Span: run.Span{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
 		checkSame(t, string(tt.stage), got, tt.want)
 	}
 }

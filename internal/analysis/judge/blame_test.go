@@ -14,7 +14,7 @@ import (
 // not nil, edits the failure's data.
 func addUnreadyFollower(st *fakeRun, change func(*run.FailureData)) {
 	d := run.FailureData{
-		TimeRange: run.TimeRange{Start: 12 * s, End: 27 * s}, Stage: run.StageReady, CPUWait: new(0.01),
+		Span: run.Span{Start: 12 * s, End: 27 * s}, Stage: run.StageReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{
 			Node: "n1", State: "is not ready", FirstError: "ERROR disk",
 			Log: "nodes/n1/stderr.log",

@@ -107,9 +107,9 @@ func (rec *record) undisturbedTime(from, to int64) int64 {
 // healTimesOf returns the sorted times at which the faults on a node were healed, or those of all faults if none was on
 // the node. Overlapping faults count as one.
 func healTimesOf(node string, faults []metric.Fault) (heals []int64) {
-	var all, own []metric.Span
+	var all, own []run.Span
 	for _, f := range faults {
-		all = append(all, metric.Span{Start: f.Start, End: f.End})
+		all = append(all, run.Span{Start: f.Start, End: f.End})
 		if slices.Contains(f.Nodes, node) {
 			own = append(own, all[len(all)-1])
 		}

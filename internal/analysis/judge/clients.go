@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -27,22 +26,22 @@ const (
 
 // findQueuedSpans returns the sorted, disjoint spans in which a request of an open loop waited in brownout's queue. A
 // stall of the load generator itself does not count.
-func (rec *record) findQueuedSpans() (out []span) {
+func (rec *record) findQueuedSpans() (out []run.Span) {
 	if rec.plan.Load.Closed || rec.plan.Load.Clients < 1 || !rec.testbed.hasStallTimes() {
 		return nil
 	}
-	var stalls []metric.Span
+	var stalls []run.Span
 	for _, s := range rec.testbed.load.Stalls {
-		stalls = append(stalls, metric.Span{Start: s.Start, End: s.End})
+		stalls = append(stalls, run.Span{Start: s.Start, End: s.End})
 	}
 	stalled := mergeSpans(stalls)
 	for o := range rec.opsByCallTime() {
 		if o.ID >= history.RetryIDStep || o.Call-o.Due-overlapWith(stalled, o.Due, o.Call) <= clientTurnaroundNanos {
 			continue
 		}
-		wait := span{o.Due, o.Call}
-		for n := len(out); n > 0 && wait.start <= out[n-1].end+clientTurnaroundNanos; n-- {
-			wait.start = min(wait.start, out[n-1].start)
+		wait := run.Span{Start: o.Due, End: o.Call}
+		for n := len(out); n > 0 && wait.Start <= out[n-1].End+clientTurnaroundNanos; n-- {
+			wait.Start = min(wait.Start, out[n-1].Start)
 			out = out[:n-1]
 		}
 		out = append(out, wait)
@@ -52,9 +51,9 @@ func (rec *record) findQueuedSpans() (out []span) {
 
 // mostlyQueuedPeriods returns the periods in which requests were queued for most of the time, and the largest such
 // fraction of time.
-func mostlyQueuedPeriods(waiting []span, periods []span) (out []span, share float64) {
+func mostlyQueuedPeriods(waiting []run.Span, periods []run.Span) (out []run.Span, share float64) {
 	for _, p := range periods {
-		if s := float64(overlapWith(waiting, p.start, p.end)) / float64(max(p.end-p.start, 1)); s > maxQueuedShare {
+		if s := float64(overlapWith(waiting, p.Start, p.End)) / float64(max(p.End-p.Start, 1)); s > maxQueuedShare {
 			out = append(out, p)
 			share = max(share, s)
 		}
@@ -79,7 +78,7 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 		}
 		due := 0
 		sent := 0
-		for o := range rec.withUnsentMode(unsentAsSlowest).opsWithDropped(span{p.Start, p.End}) {
+		for o := range rec.withUnsentMode(unsentAsSlowest).opsWithDropped(run.Span{Start: p.Start, End: p.End}) {
 			if o.Due >= p.Start && o.Due < p.End {
 				due++
 				if isUnsent(o) {
@@ -104,10 +103,10 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 // the metrics, and what to change.
 func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) string {
 	var where []string
-	var spans []span
+	var spans []run.Span
 	for _, w := range all {
 		p, _ := findPhase(phases, w.Phase)
-		spans = append(spans, span{p.Start, p.End})
+		spans = append(spans, run.Span{Start: p.Start, End: p.End})
 		awaited := fmt.Sprintf("one of the %d clients", rec.plan.Load.PoolSize())
 		if rec.poolWasNeverFull(spans[len(spans)-1:]) {
 			awaited = internalWaitsText + ","
@@ -131,18 +130,18 @@ func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) stri
 // requests were queued, it replaces each service time with the response time, which is an upper bound, and it
 // multiplies the number of replies by replyFactor.
 type moreClientsModel struct {
-	spans       []span
+	spans       []run.Span
 	replyFactor float64 // ratio of due to sent operations; at least 1
 }
 
 func (c *moreClientsModel) covers(t int64) bool { return c != nil && overlapWith(c.spans, t, t+1) > 0 }
 
 // newMoreClientsModel builds the model for the parts of periods in which requests were queued.
-func (rec *record) newMoreClientsModel(waiting, periods []span) *moreClientsModel {
+func (rec *record) newMoreClientsModel(waiting, periods []run.Span) *moreClientsModel {
 	c := &moreClientsModel{spans: periods}
 	due := 0
 	sent := 0
-	for o := range rec.opsDuring(periods[0].start, periods[len(periods)-1].end) {
+	for o := range rec.opsDuring(periods[0].Start, periods[len(periods)-1].End) {
 		if c.covers(o.Due) && overlapWith(waiting, o.Due, o.Due+1) > 0 {
 			due++
 		}
@@ -156,8 +155,8 @@ func (rec *record) newMoreClientsModel(waiting, periods []span) *moreClientsMode
 	for _, w := range waiting {
 		for _, p := range periods {
 			// Adding 1 ns includes the reply that ends the wait.
-			if from, to := max(w.start, p.start), min(w.end+1, p.end); from < to {
-				c.spans = append(c.spans, span{from, to})
+			if from, to := max(w.Start, p.Start), min(w.End+1, p.End); from < to {
+				c.spans = append(c.spans, run.Span{Start: from, End: to})
 			}
 		}
 	}
@@ -180,7 +179,7 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 	}
 	waiting := j.rec.index().queuedSpans()
 	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	for _, side := range [][]metric.Span{own, base, slices.Concat(own, base)} {
+	for _, side := range [][]run.Span{own, base, slices.Concat(own, base)} {
 		periods, share := mostlyQueuedPeriods(waiting, mergeSpans(side))
 		if share == 0 {
 			continue
@@ -192,8 +191,8 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 				what = "service times were measured at a lower concurrency than requested"
 			}
 			return fmt.Sprintf("all %d clients were busy for %.0f %% of the time from %s to %s: %s; %s",
-				j.rec.plan.Load.PoolSize(), share*100, quantity.TimeOffset(periods[0].start),
-				quantity.TimeOffset(periods[len(periods)-1].end), what, j.rec.clientWaitAdvice(periods))
+				j.rec.plan.Load.PoolSize(), share*100, quantity.TimeOffset(periods[0].Start),
+				quantity.TimeOffset(periods[len(periods)-1].End), what, j.rec.clientWaitAdvice(periods))
 		}
 	}
 	return ""
@@ -209,7 +208,7 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	periods := mergeSpans(own)
 	waiting := j.rec.index().queuedSpans()
-	if !slices.ContainsFunc(periods, func(s span) bool { return overlapWith(waiting, s.start, s.end) > 0 }) {
+	if !slices.ContainsFunc(periods, func(s run.Span) bool { return overlapWith(waiting, s.Start, s.End) > 0 }) {
 		return ""
 	}
 	var why string
@@ -238,10 +237,10 @@ const internalWaitsText = "brownout's audit read of their key, or for a new clie
 
 // poolWasNeverFull reports whether the client pool had spare capacity throughout periods. It returns false if there are
 // several shards, because a shard may have used up its own part of the pool.
-func (rec *record) poolWasNeverFull(periods []span) bool {
+func (rec *record) poolWasNeverFull(periods []run.Span) bool {
 	if rec.testbed.load == nil || rec.testbed.load.Pool == nil || rec.plan.Target.Shards() > 1 {
 		return false
 	}
 	return !slices.ContainsFunc(periods,
-		func(s span) bool { return rec.testbed.load.Pool.AllBusyFraction(s.start, s.end) > 0 })
+		func(s run.Span) bool { return rec.testbed.load.Pool.AllBusyFraction(s.Start, s.End) > 0 })
 }

@@ -16,23 +16,23 @@ func TestNearbyWaitsForAClientAreMerged(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
-		want []span
+		want []run.Span
 	}{
 		{"a wait of one turnaround", []history.Op{wait(10, 12)}, nil},
-		{"a longer wait", []history.Op{wait(10, 13)}, []span{{10 * ms, 13 * ms}}},
+		{"a longer wait", []history.Op{wait(10, 13)}, []run.Span{{Start: 10 * ms, End: 13 * ms}}},
 		{"a retry", []history.Op{retry}, nil},
 		{"a wait during a generator stall", []history.Op{wait(100, 200)}, nil},
-		{"waits one turnaround apart", []history.Op{wait(10, 20), wait(22, 30)}, []span{{10 * ms, 30 * ms}}},
+		{"waits one turnaround apart", []history.Op{wait(10, 20), wait(22, 30)}, []run.Span{{Start: 10 * ms, End: 30 * ms}}},
 		{
 			"waits further apart",
 			[]history.Op{wait(10, 20), wait(23, 30)},
-			[]span{{10 * ms, 20 * ms}, {23 * ms, 30 * ms}},
+			[]run.Span{{Start: 10 * ms, End: 20 * ms}, {Start: 23 * ms, End: 30 * ms}},
 		},
-		{"a wait spans two others", []history.Op{wait(10, 20), wait(30, 40), wait(15, 50)}, []span{{10 * ms, 50 * ms}}},
+		{"a wait spans two others", []history.Op{wait(10, 20), wait(30, 40), wait(15, 50)}, []run.Span{{Start: 10 * ms, End: 50 * ms}}},
 	} {
 		rec := newBareRecord(t, tt.ops...)
 		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.TimeRange{{Start: 100 * ms, End: 200 * ms}}}
+		rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.Span{{Start: 100 * ms, End: 200 * ms}}}
 		checkSame(t, tt.name, rec.findQueuedSpans(), tt.want)
 	}
 }
@@ -54,8 +54,9 @@ func TestQueueingIsTrackedOnlyForAnOpenLoop(t *testing.T) {
 
 // A period counts if requests were queued for more than half of it.
 func TestThresholdForMostlyQueuedPeriods(t *testing.T) {
-	periods, share := mostlyQueuedPeriods([]span{{0, 7}, {10, 14}, {20, 25}}, []span{{0, 8}, {10, 18}, {20, 28}})
-	checkSame(t, "periods", periods, []span{{0, 8}, {20, 28}})
+	periods, share := mostlyQueuedPeriods([]run.Span{{Start: 0, End: 7}, {Start: 10, End: 14}, {Start: 20, End: 25}},
+		[]run.Span{{Start: 0, End: 8}, {Start: 10, End: 18}, {Start: 20, End: 28}})
+	checkSame(t, "periods", periods, []run.Span{{Start: 0, End: 8}, {Start: 20, End: 28}})
 	checkSame(t, "largest share", share, 0.875)
 }
 
@@ -162,7 +163,7 @@ func TestPoolWasNeverFullNeedsMeasurements(t *testing.T) {
 	} {
 		rec := &record{testbed: testbedEvents{load: tt.load}}
 		rec.plan.Target.Config = map[string]string{"shards": tt.shards}
-		checkSame(t, tt.name, rec.poolWasNeverFull([]span{{0, tt.until}}), tt.want)
+		checkSame(t, tt.name, rec.poolWasNeverFull([]run.Span{{Start: 0, End: tt.until}}), tt.want)
 	}
 }
 
@@ -177,13 +178,14 @@ func TestThroughputIsEstimatedForMoreClients(t *testing.T) {
 		ackedPut(5*s, 5*s, 6*s),  // after the queue has drained
 	)
 	// The second wait begins as the period ends.
-	got := rec.newMoreClientsModel([]span{{0, 4 * s}, {6 * s, 8 * s}}, []span{{s, 6 * s}})
-	checkSame(t, "model", got, &moreClientsModel{spans: []span{{s, 4*s + 1}}, replyFactor: 4})
+	got := rec.newMoreClientsModel([]run.Span{{Start: 0, End: 4 * s}, {Start: 6 * s, End: 8 * s}},
+		[]run.Span{{Start: s, End: 6 * s}})
+	checkSame(t, "model", got, &moreClientsModel{spans: []run.Span{{Start: s, End: 4*s + 1}}, replyFactor: 4})
 }
 
 // While requests were queued, the model counts an operation's service time from its due time.
 func TestServiceTimeIsEstimatedForMoreClients(t *testing.T) {
-	model := &moreClientsModel{spans: []span{{10, 20}}}
+	model := &moreClientsModel{spans: []run.Span{{Start: 10, End: 20}}}
 	for _, tt := range []struct {
 		name            string
 		model           *moreClientsModel
@@ -247,10 +249,10 @@ func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 		{"a full pool", limit, func(rec *record) { rec.testbed.load.Pool.AllBusyNSPerInterval[0] = s }, ""},
 		{"a load with retries", limit, func(rec *record) { rec.plan.Load.Retries = 1 }, ""},
 		{"the generator stalled instead", limit, func(rec *record) {
-			rec.testbed.load.Stalls = []run.TimeRange{{Start: 10 * s, End: 30 * s}}
+			rec.testbed.load.Stalls = []run.Span{{Start: 10 * s, End: 30 * s}}
 		}, ""},
 		{"requests queued only in another phase", limit, func(rec *record) {
-			rec.index().queuedSpans = func() []span { return []span{{0, 10 * s}} }
+			rec.index().queuedSpans = func() []run.Span { return []run.Span{{Start: 0, End: 10 * s}} }
 		}, ""},
 		{"the limit is met", "max in recovery < 50s", unchanged, ""},
 		{"the service times miss the limit too", "max in recovery < 500us", unchanged, ""},

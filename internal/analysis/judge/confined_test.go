@@ -47,7 +47,7 @@ func TestMissedExpectationIsInconclusiveIfTestbedCPUsAreSaturated(t *testing.T) 
 			st.enableStallRecording()
 			st.plan.Load.Timeout = 200 * time.Millisecond
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
-			part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: 1 * s, End: 5 * s}, Use: &tt.all, ConfinedCPUUse: tt.confined}
+			part := run.HostCPUInterval{Span: run.Span{Start: 1 * s, End: 5 * s}, Use: &tt.all, ConfinedCPUUse: tt.confined}
 			st.addHostData("baseline", run.HostData{CPUIntervals: []run.HostCPUInterval{part}})
 			tt.modify(st)
 			res := mustJudge(t, st.files(t))

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // A Deadline decides which operations count as errors from the point of view of an application that sends each
@@ -28,7 +29,7 @@ type shardReadsOrWrites struct {
 // An outage is a period in which operations did not succeed, together with the outcome that they had instead. Slices of
 // outages are sorted and disjoint.
 type outage struct {
-	span
+	run.Span
 	outcome history.Outcome
 }
 
@@ -68,8 +69,8 @@ func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 		if !sent || (o.Kind != "" && o.Kind.IsRead() != reads) {
 			continue
 		}
-		i := sort.Search(len(all), func(i int) bool { return all[i].end > o.Due })
-		if i == len(all) || !all[i].contains(o.Due) {
+		i := sort.Search(len(all), func(i int) bool { return all[i].End > o.Due })
+		if i == len(all) || !all[i].Contains(o.Due) {
 			return history.OK
 		}
 		outcome = all[i].outcome
@@ -85,9 +86,9 @@ func (d Deadline) findOutages(ops *history.Table) map[shardReadsOrWrites][]outag
 	open := map[shardReadsOrWrites]outage{} // the outage that starts at the latest sample, if that sample failed
 	addOutage := func(service shardReadsOrWrites, o outage) {
 		all := out[service]
-		if n := len(all) - 1; n >= 0 && all[n].end == o.start && all[n].outcome == o.outcome {
-			all[n].end = o.end
-		} else if o.outcome != "" && o.start < o.end {
+		if n := len(all) - 1; n >= 0 && all[n].End == o.Start && all[n].outcome == o.outcome {
+			all[n].End = o.End
+		} else if o.outcome != "" && o.Start < o.End {
 			all = append(all, o)
 		}
 		out[service] = all
@@ -98,13 +99,13 @@ func (d Deadline) findOutages(ops *history.Table) map[shardReadsOrWrites][]outag
 		}
 		service := shardReadsOrWrites{d.shardOf(o.Key), o.Kind.IsRead()}
 		before := open[service]
-		before.end = o.Call
+		before.End = o.Call
 		if o.Outcome == history.OK {
-			before.start = max(before.start, o.Call-d.timeout)
-			before.end = max(before.start, min(o.Call, o.Return-d.timeout))
+			before.Start = max(before.Start, o.Call-d.timeout)
+			before.End = max(before.Start, min(o.Call, o.Return-d.timeout))
 			delete(open, service)
 		} else {
-			open[service] = outage{span{o.Call, math.MaxInt64}, o.Outcome}
+			open[service] = outage{run.Span{Start: o.Call, End: math.MaxInt64}, o.Outcome}
 		}
 		addOutage(service, before)
 	}

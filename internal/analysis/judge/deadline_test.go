@@ -6,6 +6,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // An operation is late if it succeeds more than one timeout after it was due.
@@ -43,7 +44,7 @@ func TestUnsentOperationWouldHaveFailedDuringAnOutage(t *testing.T) {
 	type outages = map[shardReadsOrWrites][]outage
 	reads := shardReadsOrWrites{reads: true}
 	writes := shardReadsOrWrites{}
-	down := []outage{{span{0, 10}, history.Unknown}, {span{10, 20}, history.Fail}, {span{30, 40}, history.Fail}}
+	down := []outage{{run.Span{Start: 0, End: 10}, history.Unknown}, {run.Span{Start: 10, End: 20}, history.Fail}, {run.Span{Start: 30, End: 40}, history.Fail}}
 	const dropped = history.Kind("")
 	for _, tt := range []struct {
 		name    string
@@ -74,7 +75,7 @@ func TestUnsentOperationWouldHaveFailedDuringAnOutage(t *testing.T) {
 func TestOutagesAreDerivedFromFailedOperations(t *testing.T) {
 	failed := func(call int64) history.Op { return opSentWhenDue(history.Put, history.Fail, call, call+1) }
 	served := func(call, ret int64) history.Op { return ackedPut(call, call, ret) }
-	refusing := func(start, end int64) outage { return outage{span{start, end}, history.Fail} }
+	refusing := func(start, end int64) outage { return outage{run.Span{Start: start, End: end}, history.Fail} }
 	unsent := history.Op{Key: "k", Kind: history.Put, Outcome: history.Fail, Error: "not sent", Call: 200, Return: 200}
 	const forever = math.MaxInt64
 	for _, tt := range []struct {
@@ -88,7 +89,7 @@ func TestOutagesAreDerivedFromFailedOperations(t *testing.T) {
 		{
 			"two different outcomes",
 			[]history.Op{failed(100), opSentWhenDue(history.Put, history.Unknown, 200, 210)},
-			[]outage{refusing(100, 200), {span{200, forever}, history.Unknown}},
+			[]outage{refusing(100, 200), {run.Span{Start: 200, End: forever}, history.Unknown}},
 		},
 		{"a quick success follows", []history.Op{failed(100), served(105, 106)}, nil},
 		{"a slow success follows", []history.Op{failed(100), served(105, 130)}, []outage{refusing(100, 105)}},

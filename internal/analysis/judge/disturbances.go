@@ -31,7 +31,7 @@ const (
 
 // A disturbance is a period in which something other than the plan's faults may have affected the clients.
 type disturbance struct {
-	span
+	run.Span
 	source       disturbanceSource
 	why          string         // message that names what stalled, when and for how long
 	lostCPUShare float64        // fraction of the CPU time that was lost; 0 for a complete stall
@@ -40,8 +40,8 @@ type disturbance struct {
 	electionTime int64 // how long the cluster took to elect a leader after nodes had stalled
 }
 
-func newStallDisturbance(source disturbanceSource, s run.TimeRange, why string) disturbance {
-	return disturbance{span: span{s.Start, s.End}, source: source, why: why}
+func newStallDisturbance(source disturbanceSource, s run.Span, why string) disturbance {
+	return disturbance{Span: run.Span{Start: s.Start, End: s.End}, source: source, why: why}
 }
 
 // faultTimeSlackNanos is how long, in ns, a fault may act before its start event or after its end event.
@@ -76,12 +76,12 @@ func (rec *record) findDisturbances() []disturbance {
 		for _, s := range h.DiskStalls {
 			if !rec.isFaultActive("", s, diskStallingFaultFamilies) {
 				d := newStallDisturbance(sourceHostDisk, s, "the host's disk stalled "+durationAndStartText(s))
-				d.cause = newNoiseMeasurement(diskStalledMetric, spanText(d.span), d.span, 1, 0).NoiseCause
+				d.cause = newNoiseMeasurement(diskStalledMetric, spanText(d.Span), d.Span, 1, 0).NoiseCause
 				out = append(out, d)
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b disturbance) int { return cmp.Compare(a.start, b.start) })
+	slices.SortStableFunc(out, func(a, b disturbance) int { return cmp.Compare(a.Start, b.Start) })
 	return out
 }
 
@@ -97,29 +97,29 @@ func (rec *record) cpuDisturbances() (out []disturbance) {
 	var parts []disturbance
 	for _, h := range rec.testbed.hostPhases {
 		for _, p := range h.CPUIntervals {
-			s := span{p.Start, p.End}
+			s := run.Span{Start: p.Start, End: p.End}
 			var n noiseMeasurement
 			switch {
 			case p.ForeignCPU > maxOtherProgramsCPUShare:
 				n = newNoiseMeasurement(otherProgramsCPUMetric, spanText(s), s, p.ForeignCPU, maxOtherProgramsCPUShare)
-			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.TimeRange, cpuHeavyFaultFamilies):
+			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.Span, cpuHeavyFaultFamilies):
 				n = newNoiseMeasurement(stolenCPUMetric, spanText(s), s, p.StolenCPU, maxStolenCPUShare)
 			default:
 				continue
 			}
-			why := n.withLimitMessage(durationAndStartText(p.TimeRange), "limit").why
+			why := n.withLimitMessage(durationAndStartText(p.Span), "limit").why
 			parts = append(parts, disturbance{
-				span: s, source: sourceHostCPU, why: why, lostCPUShare: n.Share,
+				Span: s, source: sourceHostCPU, why: why, lostCPUShare: n.Share,
 				cause: n.NoiseCause,
 			})
 		}
 	}
 	for len(parts) > 0 {
 		n := 1
-		for n < len(parts) && parts[n].start-parts[n-1].end < maxCPUBurstNanos/10 {
+		for n < len(parts) && parts[n].Start-parts[n-1].End < maxCPUBurstNanos/10 {
 			n++
 		}
-		if parts[n-1].end-parts[0].start <= maxCPUBurstNanos+maxCPUBurstNanos/10 {
+		if parts[n-1].End-parts[0].Start <= maxCPUBurstNanos+maxCPUBurstNanos/10 {
 			for i := range n {
 				parts[i].lostCPUShare = 0
 			}
@@ -147,12 +147,12 @@ func (rec *record) nodeStalls() (out []disturbance) {
 			run.NodeThrottled:   throttlingFaultFamilies,
 			run.NodeUnreachable: partitioningFaultFamilies, run.SupervisorStalled: cpuHeavyFaultFamilies,
 		}[n.Kind]
-		if rec.isFaultActive(n.node, n.TimeRange, families) {
+		if rec.isFaultActive(n.node, n.Span, families) {
 			continue
 		}
 		if n.Kind == run.SupervisorStalled {
-			why := "brownout itself stalled " + durationAndStartText(n.TimeRange) + " and could not monitor the nodes"
-			out = append(out, newStallDisturbance(sourceSupervisor, n.TimeRange, why))
+			why := "brownout itself stalled " + durationAndStartText(n.Span) + " and could not monitor the nodes"
+			out = append(out, newStallDisturbance(sourceSupervisor, n.Span, why))
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g group) bool {
@@ -170,8 +170,8 @@ func (rec *record) nodeStalls() (out []disturbance) {
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
-		d := newStallDisturbance(sourceNodes, g.TimeRange, fmt.Sprintf("%s %s %s, not by a planned fault",
-			joinWithAnd(g.nodes), describeStall(g.Kind, len(g.nodes) > 1), durationAndStartText(g.TimeRange)))
+		d := newStallDisturbance(sourceNodes, g.Span, fmt.Sprintf("%s %s %s, not by a planned fault",
+			joinWithAnd(g.nodes), describeStall(g.Kind, len(g.nodes) > 1), durationAndStartText(g.Span)))
 		d.electionTime = rec.electionTimeAfter(g.End)
 		out = append(out, d)
 	}
@@ -210,7 +210,7 @@ func joinWithAnd(words []string) string {
 	return strings.Join(words, "")
 }
 
-func durationAndStartText(s run.TimeRange) string {
+func durationAndStartText(s run.Span) string {
 	return fmt.Sprintf("for %s at %s", quantity.Time(s.End-s.Start), quantity.TimeOffset(s.Start))
 }
 
@@ -219,17 +219,17 @@ func durationAndStartText(s run.TimeRange) string {
 // lies between the corrected and the measured value, so a verdict is certain if both values lead to it.
 type correction struct {
 	// stalls holds the complete stalls, sorted and disjoint. Their whole length is subtracted from latencies.
-	stalls []span
+	stalls []run.Span
 	// slowdowns holds the periods of partial CPU loss, sorted and disjoint. Only the lost fraction of their length is
 	// subtracted from latencies.
 	slowdowns []disturbance
-	// throttledPeriods holds the periods in which a CPU quota throttled brownout. Throttling comes in bursts, so one operation
-	// may have been delayed by all the time that such a period lost.
+	// throttledPeriods holds the periods in which a CPU quota throttled brownout. Throttling comes in bursts, so one
+	// operation may have been delayed by all the time that such a period lost.
 	throttledPeriods []disturbance
 	// afterNodeStalls holds the periods in which a node stall may have caused a leader change.
-	afterNodeStalls []span
+	afterNodeStalls []run.Span
 	// afterOtherDisturbances holds the periods in which any other disturbance may have caused a leader change.
-	afterOtherDisturbances []span
+	afterOtherDisturbances []run.Span
 	closedLoop             bool // whether the load was a closed loop, which sends nothing while it is stalled
 
 	// excusesFailure reports whether a failed operation counts as successful. If it is nil, every failed operation that
@@ -241,16 +241,16 @@ type correction struct {
 // stall itself. A partial loss of CPU time only slows operations down and leaves no backlog.
 func (d *disturbance) backlogEnd() int64 {
 	if d.lostCPUShare > 0 {
-		return d.end
+		return d.End
 	}
-	resumed := d.end + d.electionTime
-	return resumed + (resumed - d.start)
+	resumed := d.End + d.electionTime
+	return resumed + (resumed - d.Start)
 }
 
 // newCorrection returns the correction for ds, which must be sorted by start.
 func newCorrection(ds []disturbance, closedLoop bool) *correction {
 	c := &correction{closedLoop: closedLoop}
-	var stalls, afterNodeStalls, afterOthers []metric.Span
+	var stalls, afterNodeStalls, afterOthers []run.Span
 	for _, d := range ds {
 		switch {
 		case d.source == sourceQuota:
@@ -258,9 +258,9 @@ func newCorrection(ds []disturbance, closedLoop bool) *correction {
 		case d.lostCPUShare > 0:
 			c.slowdowns = append(c.slowdowns, d)
 		default:
-			stalls = append(stalls, metric.Span{Start: d.start, End: d.backlogEnd()})
+			stalls = append(stalls, run.Span{Start: d.Start, End: d.backlogEnd()})
 		}
-		election := metric.Span{Start: d.start, End: d.end + int64(hangThreshold)}
+		election := run.Span{Start: d.Start, End: d.End + int64(hangThreshold)}
 		switch d.source {
 		case sourceLoadGenerator:
 		case sourceNodes:
@@ -276,18 +276,18 @@ func newCorrection(ds []disturbance, closedLoop bool) *correction {
 }
 
 // mergeSpans returns sorted, disjoint spans that cover the same time as spans.
-func mergeSpans(spans []metric.Span) (out []span) {
+func mergeSpans(spans []run.Span) (out []run.Span) {
 	for _, s := range metric.Union(spans) {
-		out = append(out, span{s.Start, s.End})
+		out = append(out, run.Span{Start: s.Start, End: s.End})
 	}
 	return out
 }
 
 // overlapWith returns how much of [start, end) lies in spans, which must be sorted and disjoint.
-func overlapWith(spans []span, start, end int64) (sum int64) {
-	i, _ := slices.BinarySearchFunc(spans, start, func(s span, t int64) int { return cmp.Compare(s.end, t) })
-	for ; i < len(spans) && spans[i].start < end; i++ {
-		sum += max(0, min(spans[i].end, end)-max(spans[i].start, start))
+func overlapWith(spans []run.Span, start, end int64) (sum int64) {
+	i, _ := slices.BinarySearchFunc(spans, start, func(s run.Span, t int64) int { return cmp.Compare(s.End, t) })
+	for ; i < len(spans) && spans[i].Start < end; i++ {
+		sum += max(0, min(spans[i].End, end)-max(spans[i].Start, start))
 	}
 	return sum
 }
@@ -296,16 +296,16 @@ func overlapWith(spans []span, start, end int64) (sum int64) {
 func (c *correction) lostTime(start, end int64) int64 {
 	sum := float64(overlapWith(c.stalls, start, end))
 	i, _ := slices.BinarySearchFunc(c.slowdowns, start,
-		func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
-	for ; i < len(c.slowdowns) && c.slowdowns[i].start < end; i++ {
+		func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
+	for ; i < len(c.slowdowns) && c.slowdowns[i].Start < end; i++ {
 		sum += c.slowdowns[i].lostCPUShare * float64(max(0,
-			min(c.slowdowns[i].end, end)-max(c.slowdowns[i].start, start)))
+			min(c.slowdowns[i].End, end)-max(c.slowdowns[i].Start, start)))
 	}
 	i, _ = slices.BinarySearchFunc(c.throttledPeriods, start,
-		func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
-	for ; i < len(c.throttledPeriods) && c.throttledPeriods[i].start < end; i++ {
+		func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
+	for ; i < len(c.throttledPeriods) && c.throttledPeriods[i].Start < end; i++ {
 		d := &c.throttledPeriods[i]
-		sum += min(d.lostCPUShare*float64(d.end-d.start), float64(min(d.end, end)-max(d.start, start)))
+		sum += min(d.lostCPUShare*float64(d.End-d.Start), float64(min(d.End, end)-max(d.Start, start)))
 	}
 	return min(int64(sum), end-start)
 }
@@ -346,7 +346,7 @@ func (c *correction) explainsLeaderChange(t int64, explainedByFault func() bool)
 
 // measurableTime returns the time by which a count in spans is divided to give a rate. For a closed loop, it excludes
 // the time that was lost to disturbances.
-func (c *correction) measurableTime(spans []metric.Span) (ns int64) {
+func (c *correction) measurableTime(spans []run.Span) (ns int64) {
 	for _, s := range spans {
 		ns += s.End - s.Start
 		if c != nil && c.closedLoop {
@@ -365,10 +365,10 @@ func (j *judgement) findDecisiveDisturbance(p expectation, v run.Verdict) distur
 		return disturbance{}
 	}
 	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	overlapping := func(spans []metric.Span) []disturbance {
+	overlapping := func(spans []run.Span) []disturbance {
 		merged := mergeSpans(spans)
 		return slices.DeleteFunc(slices.Clone(all),
-			func(d disturbance) bool { return overlapWith(merged, d.start, d.backlogEnd()) == 0 })
+			func(d disturbance) bool { return overlapWith(merged, d.Start, d.backlogEnd()) == 0 })
 	}
 	changesVerdict := func(ds []disturbance) bool {
 		return len(ds) > 0 && j.verdictWithCorrection(p, newCorrection(ds, j.rec.plan.Load.Closed)) != v
@@ -391,7 +391,7 @@ func (j *judgement) findDecisiveDisturbance(p expectation, v run.Verdict) distur
 }
 
 func longestDisturbance(ds []disturbance) disturbance {
-	return slices.MaxFunc(ds, func(a, b disturbance) int { return cmp.Compare(a.end-a.start, b.end-b.start) })
+	return slices.MaxFunc(ds, func(a, b disturbance) int { return cmp.Compare(a.End-a.Start, b.End-b.Start) })
 }
 
 // summarizeDisturbances returns the longest disturbance in ds. Its message also states how many others there were, and
@@ -403,7 +403,7 @@ func summarizeDisturbances(ds []disturbance) disturbance {
 	}
 	sum := int64(0)
 	for _, d := range ds {
-		sum += d.end - d.start
+		sum += d.End - d.Start
 	}
 	d.why += fmt.Sprintf(" (and %d shorter disturbances, %s in total)", len(ds)-1, quantity.Time(sum))
 	return d
@@ -437,8 +437,8 @@ func reasonForDisturbance(source disturbanceSource) run.Reason {
 	return run.TestbedLate
 }
 
-// markInconclusiveIfDisturbed makes an expectation inconclusive if the host or the testbed may have changed its verdict during
-// its periods, and reports whether it did so.
+// markInconclusiveIfDisturbed makes an expectation inconclusive if the host or the testbed may have changed its verdict
+// during its periods, and reports whether it did so.
 func (j *judgement) markInconclusiveIfDisturbed(p expectation, e *run.Expectation) bool {
 	markHost := func(n noiseMeasurement) {
 		n.Expectation = e.Text

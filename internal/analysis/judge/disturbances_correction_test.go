@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -12,32 +11,34 @@ import (
 
 func TestCorrectionGroupsDisturbancesByKind(t *testing.T) {
 	const election = int64(hangThreshold)
-	slowdown := disturbance{span: span{40 * s, 41 * s}, source: sourceHostCPU, lostCPUShare: 0.5}
-	throttle := disturbance{span: span{50 * s, 51 * s}, source: sourceQuota, lostCPUShare: 0.25}
+	slowdown := disturbance{Span: run.Span{Start: 40 * s, End: 41 * s}, source: sourceHostCPU, lostCPUShare: 0.5}
+	throttle := disturbance{Span: run.Span{Start: 50 * s, End: 51 * s}, source: sourceQuota, lostCPUShare: 0.25}
 	got := newCorrection([]disturbance{
-		{span: span{10 * s, 11 * s}, source: sourceLoadGenerator},
-		{span: span{20 * s, 21 * s}, source: sourceNodes, electionTime: s},
-		{span: span{30 * s, 31 * s}, source: sourceHostDisk},
+		{Span: run.Span{Start: 10 * s, End: 11 * s}, source: sourceLoadGenerator},
+		{Span: run.Span{Start: 20 * s, End: 21 * s}, source: sourceNodes, electionTime: s},
+		{Span: run.Span{Start: 30 * s, End: 31 * s}, source: sourceHostDisk},
 		slowdown,
 		throttle,
 	}, true)
 	checkSame(t, "correction", got, &correction{
 		closedLoop: true,
 		// The backlog of a stall takes as long to drain as the stall and its election.
-		stalls:           []span{{10 * s, 12 * s}, {20 * s, 24 * s}, {30 * s, 32 * s}},
+		stalls:           []run.Span{{Start: 10 * s, End: 12 * s}, {Start: 20 * s, End: 24 * s}, {Start: 30 * s, End: 32 * s}},
 		slowdowns:        []disturbance{slowdown},
 		throttledPeriods: []disturbance{throttle},
-		afterNodeStalls:  []span{{20 * s, 21*s + election}},
-		afterOtherDisturbances: []span{
-			{30 * s, 31*s + election}, {40 * s, 41*s + election}, {50 * s, 51*s + election},
+		afterNodeStalls:  []run.Span{{Start: 20 * s, End: 21*s + election}},
+		afterOtherDisturbances: []run.Span{
+			{Start: 30 * s, End: 31*s + election},
+			{Start: 40 * s, End: 41*s + election},
+			{Start: 50 * s, End: 51*s + election},
 		},
 	})
-	checkSame(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.end)
+	checkSame(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.End)
 }
 
 func TestTimeLostToStallsSlowdownsAndThrottling(t *testing.T) {
-	quarters := []disturbance{{span: span{100, 200}, lostCPUShare: 0.25}, {span: span{300, 400}, lostCPUShare: 0.25}}
-	stalls := []span{{100, 200}, {300, 400}}
+	quarters := []disturbance{{Span: run.Span{Start: 100, End: 200}, lostCPUShare: 0.25}, {Span: run.Span{Start: 300, End: 400}, lostCPUShare: 0.25}}
+	stalls := []run.Span{{Start: 100, End: 200}, {Start: 300, End: 400}}
 	for _, tt := range []struct {
 		name             string
 		c                correction
@@ -60,11 +61,11 @@ func TestStallTimeIsSubtractedFromLatency(t *testing.T) {
 	o := ackedPut(100, 150, 300)
 	times := func(c *correction) []int64 { return []int64{c.callTime(&o), c.returnTime(&o)} }
 	checkSame(t, "no correction", times(nil), []int64{150, 300})
-	checkSame(t, "a stall", times(&correction{stalls: []span{{120, 200}}}), []int64{120, 220})
+	checkSame(t, "a stall", times(&correction{stalls: []run.Span{{Start: 120, End: 200}}}), []int64{120, 220})
 }
 
 func TestFailureDuringAStallIsCorrectedToASuccess(t *testing.T) {
-	stall := []span{{100, 200}}
+	stall := []run.Span{{Start: 100, End: 200}}
 	always := func(*history.Op) bool { return true }
 	never := func(*history.Op) bool { return false }
 	for _, tt := range []struct {
@@ -87,7 +88,7 @@ func TestFailureDuringAStallIsCorrectedToASuccess(t *testing.T) {
 
 // The host is not blamed if a fault explains the change.
 func TestLeaderChangeMayBeBlamedOnASlowHost(t *testing.T) {
-	c := &correction{afterNodeStalls: []span{{10, 20}}, afterOtherDisturbances: []span{{30, 40}}}
+	c := &correction{afterNodeStalls: []run.Span{{Start: 10, End: 20}}, afterOtherDisturbances: []run.Span{{Start: 30, End: 40}}}
 	for _, tt := range []struct {
 		name          string
 		c             *correction
@@ -106,8 +107,8 @@ func TestLeaderChangeMayBeBlamedOnASlowHost(t *testing.T) {
 
 // An open loop keeps scheduling operations during a stall, so all of its time counts.
 func TestClosedLoopRateExcludesStallTime(t *testing.T) {
-	spans := []metric.Span{{Start: 0, End: 100}, {Start: 200, End: 300}}
-	stall := []span{{90, 220}}
+	spans := []run.Span{{Start: 0, End: 100}, {Start: 200, End: 300}}
+	stall := []run.Span{{Start: 90, End: 220}}
 	checkSame(t, "no correction", (*correction)(nil).measurableTime(spans), 200)
 	checkSame(t, "an open loop", (&correction{stalls: stall}).measurableTime(spans), 200)
 	checkSame(t, "a closed loop", (&correction{stalls: stall, closedLoop: true}).measurableTime(spans), 170)
@@ -126,7 +127,7 @@ func slowPutAt(due int64) func(*history.Op) {
 // reported.
 func TestFindDisturbanceThatChangesTheVerdict(t *testing.T) {
 	stall := func(source disturbanceSource, why string, start, length int64) disturbance {
-		return disturbance{span: span{start, start + length}, source: source, why: why}
+		return disturbance{Span: run.Span{Start: start, End: start + length}, source: source, why: why}
 	}
 	disk := stall(sourceHostDisk, "disk", 12*s, 100*ms)
 	const limit = "max in recovery < 50ms"
@@ -163,19 +164,19 @@ func TestDisturbedExpectationNamesItsCause(t *testing.T) {
 		Load       string
 	}
 	host := func(part run.HostCPUInterval) func(*record) {
-		part.TimeRange = run.TimeRange{Start: 10 * s, End: 20 * s}
+		part.Span = run.Span{Start: 10 * s, End: 20 * s}
 		return func(rec *record) {
 			rec.manifest.Host.CPUs = 2
 			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
 		}
 	}
-	stall := run.TimeRange{Start: 12 * s, End: 12100 * ms}
-	stallGenerator := func(rec *record) { rec.testbed.load.Stalls = []run.TimeRange{stall} }
+	stall := run.Span{Start: 12 * s, End: 12100 * ms}
+	stallGenerator := func(rec *record) { rec.testbed.load.Stalls = []run.Span{stall} }
 	stallDisk := func(rec *record) {
-		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{DiskStalls: []run.TimeRange{stall}}}}
+		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{DiskStalls: []run.Span{stall}}}}
 	}
 	stopNode := func(rec *record) {
-		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{TimeRange: stall, Kind: run.NodeStopped}}}
+		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{Span: stall, Kind: run.NodeStopped}}}
 	}
 	saturated := &run.CPUUse{Testbed: 0.9}
 	idle := &run.CPUUse{Idle: 0.75}
@@ -268,5 +269,6 @@ func TestStallTimeIsSubtractedFromRecoveryTime(t *testing.T) {
 	}
 	j.res.Faults = j.rec.faultResults(j.res.Phases)
 	checkSame(t, "as measured", j.verdictWithCorrection(p, nil), run.Fail)
-	checkSame(t, "without a stall", j.verdictWithCorrection(p, &correction{stalls: []span{{11 * s, 14 * s}}}), run.Pass)
+	checkSame(t, "without a stall",
+		j.verdictWithCorrection(p, &correction{stalls: []run.Span{{Start: 11 * s, End: 14 * s}}}), run.Pass)
 }

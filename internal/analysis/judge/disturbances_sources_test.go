@@ -9,31 +9,31 @@ import (
 )
 
 func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
-	second := func(n int64) run.TimeRange { return run.TimeRange{Start: n * s, End: (n + 1) * s} }
+	second := func(n int64) run.Span { return run.Span{Start: n * s, End: (n + 1) * s} }
 	rec := &record{events: []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
 		{T: 11 * s, Type: run.FaultHealed, Fault: "f1"},
 	}}
 	rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "disk.delay"}}
-	rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.TimeRange{second(3)}}
-	rec.testbed.linkEmulator = &run.WireData{Stalls: []run.TimeRange{second(2)}}
-	rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{DiskStalls: []run.TimeRange{second(1), second(10)}}}}
-	rec.testbed.nodeStalls = []nodeStall{{"", run.StallData{TimeRange: second(4), Kind: run.SupervisorStalled}}}
+	rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.Span{second(3)}}
+	rec.testbed.linkEmulator = &run.WireData{Stalls: []run.Span{second(2)}}
+	rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{DiskStalls: []run.Span{second(1), second(10)}}}}
+	rec.testbed.nodeStalls = []nodeStall{{"", run.StallData{Span: second(4), Kind: run.SupervisorStalled}}}
 	checkSame(t, "disturbances", rec.findDisturbances(), []disturbance{
 		{
-			span: span{s, 2 * s}, source: sourceHostDisk, why: "the host's disk stalled for 1s at 1s",
+			Span: run.Span{Start: s, End: 2 * s}, source: sourceHostDisk, why: "the host's disk stalled for 1s at 1s",
 			cause: run.NoiseCause{Metric: diskStalledMetric, Period: "from 1s to 2s", Start: s, End: 2 * s, Share: 1},
 		},
-		{span: span{2 * s, 3 * s}, source: sourceLinkEmulator, why: "the link emulator stalled for 1s at 2s"},
-		{span: span{3 * s, 4 * s}, source: sourceLoadGenerator, why: "the load generator stalled for 1s at 3s"},
+		{Span: run.Span{Start: 2 * s, End: 3 * s}, source: sourceLinkEmulator, why: "the link emulator stalled for 1s at 2s"},
+		{Span: run.Span{Start: 3 * s, End: 4 * s}, source: sourceLoadGenerator, why: "the load generator stalled for 1s at 3s"},
 		{
-			span: span{4 * s, 5 * s}, source: sourceSupervisor,
+			Span: run.Span{Start: 4 * s, End: 5 * s}, source: sourceSupervisor,
 			why: "brownout itself stalled for 1s at 4s and could not monitor the nodes",
 		},
 	})
 	rec.testbed.hostPhases[0].CPUIntervals = []run.HostCPUInterval{
-		{TimeRange: second(6), ForeignCPU: 0.5},
-		{TimeRange: second(5), Throttled: 0.5},
+		{Span: second(6), ForeignCPU: 0.5},
+		{Span: second(5), Throttled: 0.5},
 	}
 	var added []disturbanceSource
 	for _, d := range rec.findDisturbances()[4:] {
@@ -65,7 +65,7 @@ func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
 	} {
 		rec := &record{events: []run.Event{{Type: run.FaultFired, Fault: "f1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.fault}}
-		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: s, End: 3 * s}, ForeignCPU: tt.foreign, StolenCPU: tt.stolen}
+		part := run.HostCPUInterval{Span: run.Span{Start: s, End: 3 * s}, ForeignCPU: tt.foreign, StolenCPU: tt.stolen}
 		rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
 		var got []string
 		for _, d := range rec.cpuDisturbances() {
@@ -79,19 +79,19 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 	const stall = 0
 	for _, tt := range []struct {
 		name    string
-		periods []span
+		periods []run.Span
 		want    []float64 // the lost share of CPU time in each period
 	}{
-		{"the longest burst", []span{{0, 1100 * ms}}, []float64{stall}},
-		{"just longer", []span{{0, 1100*ms + 1}}, []float64{0.5}},
-		{"adjacent periods that are short together", []span{{0, 500 * ms}, {500 * ms, s}}, []float64{stall, stall}},
-		{"a gap just below 100 ms", []span{{0, s}, {1100*ms - 1, 2 * s}}, []float64{0.5, 0.5}},
-		{"a gap of 100 ms", []span{{0, s}, {1100 * ms, 2 * s}}, []float64{stall, stall}},
+		{"the longest burst", []run.Span{{Start: 0, End: 1100 * ms}}, []float64{stall}},
+		{"just longer", []run.Span{{Start: 0, End: 1100*ms + 1}}, []float64{0.5}},
+		{"adjacent periods that are short together", []run.Span{{Start: 0, End: 500 * ms}, {Start: 500 * ms, End: s}}, []float64{stall, stall}},
+		{"a gap just below 100 ms", []run.Span{{Start: 0, End: s}, {Start: 1100*ms - 1, End: 2 * s}}, []float64{0.5, 0.5}},
+		{"a gap of 100 ms", []run.Span{{Start: 0, End: s}, {Start: 1100 * ms, End: 2 * s}}, []float64{stall, stall}},
 	} {
 		var host run.HostData
 		for _, p := range tt.periods {
 			host.CPUIntervals = append(host.CPUIntervals,
-				run.HostCPUInterval{TimeRange: run.TimeRange{Start: p.start, End: p.end}, ForeignCPU: 0.5})
+				run.HostCPUInterval{Span: run.Span{Start: p.Start, End: p.End}, ForeignCPU: 0.5})
 		}
 		rec := &record{testbed: testbedEvents{hostPhases: []hostPhaseData{{"fault", host}}}}
 		var got []float64
@@ -105,7 +105,7 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 // The stalls must be of the same kind, and must overlap for most of their time.
 func TestSimultaneousNodeStallsAreMerged(t *testing.T) {
 	stall := func(node string, how run.StallKind, from, to int64) nodeStall {
-		return nodeStall{node, run.StallData{TimeRange: run.TimeRange{Start: from * s, End: to * s}, Kind: how}}
+		return nodeStall{node, run.StallData{Span: run.Span{Start: from * s, End: to * s}, Kind: how}}
 	}
 	const first = "n2 was stopped for 4s at 2s"
 	for _, tt := range []struct {
@@ -147,9 +147,9 @@ func TestNodeStallIncludesTheFollowingElection(t *testing.T) {
 		{"another event", run.Event{T: end + s, Type: run.NodeReady, Node: "n2"}, 0},
 	} {
 		rec := &record{events: []run.Event{tt.event}}
-		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{TimeRange: run.TimeRange{End: end}, Kind: run.NodeFrozen}}}
+		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{Span: run.Span{End: end}, Kind: run.NodeFrozen}}}
 		checkSame(t, tt.name, rec.nodeStalls(), []disturbance{{
-			span: span{0, end}, source: sourceNodes, electionTime: tt.want,
+			Span: run.Span{Start: 0, End: end}, source: sourceNodes, electionTime: tt.want,
 			why: "n1 was frozen for 2s at 0s, not by a planned fault",
 		}})
 	}

@@ -42,13 +42,13 @@ func (r *fakeRun) delayReplies(from, to int64) {
 func (r *fakeRun) stallLoadGenerator(from, to int64) {
 	r.delayReplies(from, to)
 	d := r.event(run.LoadEnded).Data
-	d["still"] = append(d["still"].([]any), run.Pack(run.TimeRange{Start: from, End: to}))
+	d["still"] = append(d["still"].([]any), run.Pack(run.Span{Start: from, End: to}))
 }
 
 func (r *fakeRun) stallNodes(how run.StallKind, from, to int64, nodes ...string) {
 	r.delayReplies(from, to)
 	for _, n := range nodes {
-		r.addEvent(run.Event{T: to, Type: run.NodeStalled, Node: n, Data: run.Pack(run.StallData{TimeRange: run.TimeRange{Start: from, End: to}, Kind: how})})
+		r.addEvent(run.Event{T: to, Type: run.NodeStalled, Node: n, Data: run.Pack(run.StallData{Span: run.Span{Start: from, End: to}, Kind: how})})
 	}
 }
 
@@ -58,7 +58,7 @@ func (r *fakeRun) addHostData(phase string, d run.HostData) {
 
 // addForeignCPU records that other programs used a share of the host's CPU time in [from, to).
 func (r *fakeRun) addForeignCPU(from, to int64, share float64) {
-	r.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: from, End: to}, ForeignCPU: share}}})
+	r.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{{Span: run.Span{Start: from, End: to}, ForeignCPU: share}}})
 }
 
 // limitClients replays the load with a fixed number of clients, so that an operation is sent only when a client is
@@ -116,7 +116,7 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 		{"the link emulator stalled", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.delayReplies(6*s, 6300*ms)
-			st.event(run.WireReport).Data = run.Pack(run.WireData{MinStallNS: 5 * ms, Stalls: []run.TimeRange{{Start: 6 * s, End: 6300 * ms}}})
+			st.event(run.WireReport).Data = run.Pack(run.WireData{MinStallNS: 5 * ms, Stalls: []run.Span{{Start: 6 * s, End: 6300 * ms}}})
 		}, run.Inconclusive, "but the link emulator stalled for 300ms at 6s"},
 		{"all nodes were stopped", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
@@ -147,9 +147,9 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			st.removeFaultEffect()
 			st.delayReplies(6*s, 6300*ms)
 			st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{
-				{TimeRange: run.TimeRange{Start: 5 * s, End: 6 * s}},
-				{TimeRange: run.TimeRange{Start: 6 * s, End: 6500 * ms}, ForeignCPU: 0.8},
-				{TimeRange: run.TimeRange{Start: 6500 * ms, End: 8 * s}},
+				{Span: run.Span{Start: 5 * s, End: 6 * s}},
+				{Span: run.Span{Start: 6 * s, End: 6500 * ms}, ForeignCPU: 0.8},
+				{Span: run.Span{Start: 6500 * ms, End: 8 * s}},
 			}})
 		}, run.Inconclusive, "but other programs used 80 % of the host's CPU time for 500ms at 6s"},
 		{"an expectation is met despite a busy host", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Pass, ""},
@@ -172,19 +172,19 @@ func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) 
 			func(st *fakeRun) {
 				share := 0.4
 				st.addHostData("recovery",
-					run.HostData{ForeignCPU: &share, CPUIntervals: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
+					run.HostData{ForeignCPU: &share, CPUIntervals: []run.HostCPUInterval{{Span: run.Span{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
 			}, run.Pass, "",
 		},
 		{"the host's disk stalled", "p99(put) in recovery < 10ms", func(st *fakeRun) {
 			st.delayReplies(9*s, 9100*ms)
-			st.addHostData("recovery", run.HostData{DiskStalls: []run.TimeRange{{Start: 9 * s, End: 9100 * ms}}})
+			st.addHostData("recovery", run.HostData{DiskStalls: []run.Span{{Start: 9 * s, End: 9100 * ms}}})
 		}, run.Inconclusive, "but the host's disk stalled for 100ms at 9s"},
 		{
 			"a disk that stands still under a fault of disks", "p99(put) during disk.delay > 5x baseline",
 			func(st *fakeRun) {
 				st.removeFaultEffect()
 				st.delayReplies(6*s, 6300*ms)
-				st.addHostData("fault", run.HostData{DiskStalls: []run.TimeRange{{Start: 6 * s, End: 6300 * ms}}})
+				st.addHostData("fault", run.HostData{DiskStalls: []run.Span{{Start: 6 * s, End: 6300 * ms}}})
 			}, run.Pass, "",
 		},
 		{

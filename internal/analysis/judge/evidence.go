@@ -21,12 +21,12 @@ func (rec *record) unexercisedReplicaWarnings(faults []run.Fault) (warnings []st
 	for _, n := range rec.nodes.Replicas() {
 		last := lastFault(faults, []run.FailedNode{{Node: n.Name}})
 		served := func(o *history.Op) bool { return o.Node == n.Name && o.Outcome == history.OK }
-		if last == nil || rec.findOp(span{0, last.Start}, served) == nil {
+		if last == nil || rec.findOp(run.Span{Start: 0, End: last.Start}, served) == nil {
 			continue
 		}
 		after := func(o *history.Op) bool { return served(o) && o.Call >= last.End }
-		servedAfter := rec.findOp(span{last.End, allTime.end}, after) != nil
-		for o := range rec.backgroundOps.During(last.End, allTime.end) {
+		servedAfter := rec.findOp(run.Span{Start: last.End, End: allTime.End}, after) != nil
+		for o := range rec.backgroundOps.During(last.End, allTime.End) {
 			servedAfter = servedAfter || after(o)
 		}
 		if !servedAfter {

@@ -126,7 +126,7 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 // end of the fix to the time until, and records the outcome in f.
 func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 	share := float64(0)
-	first := allTime.end // planned time of the first load reduction
+	first := allTime.End // planned time of the first load reduction
 	for _, p := range rec.plan.Fixes {
 		if p.Kind == f.Kind {
 			first = min(first, int64(p.At))

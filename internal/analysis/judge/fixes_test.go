@@ -152,31 +152,31 @@ func TestPeriodsBeforeAndAfterAFix(t *testing.T) {
 	for _, tt := range []struct {
 		name, missingPhase string
 		fixes              []run.Fix // the first is measured
-		slow, fixed        span      // in seconds
+		slow, fixed        run.Span  // in seconds
 	}{
-		{"the only fix", "", []run.Fix{fix("a", 8, 9)}, span{2, 8}, span{9, 14}},
-		{"an instant fix", "", []run.Fix{fix("a", 8, 8)}, span{2, 8}, span{8, 14}},
-		{"after another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 4, 5)}, span{5, 8}, span{9, 14}},
-		{"before another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 12, 13)}, span{2, 8}, span{9, 12}},
-		{"another fix follows at once", "", []run.Fix{fix("a", 8, 9), fix("b", 9, 10)}, span{2, 8}, span{9, 9}},
-		{"together with another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 8, 10)}, span{2, 8}, span{9, 14}},
-		{"during the recovery", "fixed", []run.Fix{fix("a", 16, 17)}, span{14, 16}, span{17, 20}},
-		{"as the recovery starts", "fixed", []run.Fix{fix("a", 14, 15)}, span{14, 14}, span{15, 20}},
-		{"a run without a recovery", "recovery", []run.Fix{fix("a", 8, 9)}, span{2, 8}, span{9, 14}},
-		{"a run without a fault", "fault", []run.Fix{fix("a", 16, 17)}, span{}, span{}},
-		{"a run without a fixed phase", "fixed", []run.Fix{fix("a", 8, 9)}, span{}, span{}},
-		{"never applied", "", []run.Fix{fix("a", 8, 0)}, span{}, span{}},
+		{"the only fix", "", []run.Fix{fix("a", 8, 9)}, run.Span{Start: 2, End: 8}, run.Span{Start: 9, End: 14}},
+		{"an instant fix", "", []run.Fix{fix("a", 8, 8)}, run.Span{Start: 2, End: 8}, run.Span{Start: 8, End: 14}},
+		{"after another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 4, 5)}, run.Span{Start: 5, End: 8}, run.Span{Start: 9, End: 14}},
+		{"before another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 12, 13)}, run.Span{Start: 2, End: 8}, run.Span{Start: 9, End: 12}},
+		{"another fix follows at once", "", []run.Fix{fix("a", 8, 9), fix("b", 9, 10)}, run.Span{Start: 2, End: 8}, run.Span{Start: 9, End: 9}},
+		{"together with another fix", "", []run.Fix{fix("a", 8, 9), fix("b", 8, 10)}, run.Span{Start: 2, End: 8}, run.Span{Start: 9, End: 14}},
+		{"during the recovery", "fixed", []run.Fix{fix("a", 16, 17)}, run.Span{Start: 14, End: 16}, run.Span{Start: 17, End: 20}},
+		{"as the recovery starts", "fixed", []run.Fix{fix("a", 14, 15)}, run.Span{Start: 14, End: 14}, run.Span{Start: 15, End: 20}},
+		{"a run without a recovery", "recovery", []run.Fix{fix("a", 8, 9)}, run.Span{Start: 2, End: 8}, run.Span{Start: 9, End: 14}},
+		{"a run without a fault", "fault", []run.Fix{fix("a", 16, 17)}, run.Span{}, run.Span{}},
+		{"a run without a fixed phase", "fixed", []run.Fix{fix("a", 8, 9)}, run.Span{}, run.Span{}},
+		{"never applied", "", []run.Fix{fix("a", 8, 0)}, run.Span{}, run.Span{}},
 	} {
 		want := tt.fixes[0]
 		want.Before = rec.performanceIn(0, 2*s)
-		want.Slow = rec.performanceIn(tt.slow.start*s, tt.slow.end*s)
-		want.Fixed = rec.performanceIn(tt.fixed.start*s, tt.fixed.end*s)
+		want.Slow = rec.performanceIn(tt.slow.Start*s, tt.slow.End*s)
+		want.Fixed = rec.performanceIn(tt.fixed.Start*s, tt.fixed.End*s)
 		want.Lost, want.Regained = regainedFraction(want.Before, want.Slow, want.Fixed)
 		present := slices.DeleteFunc(slices.Clone(phases), func(p run.Phase) bool { return p.Name == tt.missingPhase })
 		got := tt.fixes[0]
 		until := rec.measureFixEffect(&got, tt.fixes, present)
 		checkSame(t, tt.name, got, want)
-		checkSame(t, tt.name+": end", until, tt.fixed.end*s)
+		checkSame(t, tt.name+": end", until, tt.fixed.End*s)
 	}
 }
 

@@ -55,7 +55,7 @@ func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 	return run.Progress{Verdict: verdictOK}
 }
 
-func (rec *record) tallyRequests(faultFree []span) map[history.Kind]*requestTally {
+func (rec *record) tallyRequests(faultFree []run.Span) map[history.Kind]*requestTally {
 	tallies := map[history.Kind]*requestTally{}
 	for _, name := range rec.plan.Load.Kinds() {
 		tallies[history.Kind(name)] = &requestTally{}

@@ -72,7 +72,7 @@ func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
 			requestTally{ok: 1, failed: 1, lastOK: 5 * s, streakEnd: s, lastError: status},
 		},
 	} {
-		got := newShopRecord(t, tt.ops...).tallyRequests([]span{{0, 5 * s}, {8 * s, 20 * s}})
+		got := newShopRecord(t, tt.ops...).tallyRequests([]run.Span{{Start: 0, End: 5 * s}, {Start: 8 * s, End: 20 * s}})
 		checkSame(t, tt.name, got, map[history.Kind]*requestTally{"browse": {}, "pay": &tt.want})
 	}
 }

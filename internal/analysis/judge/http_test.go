@@ -31,7 +31,7 @@ func newHTTPRun(from, to int64) *fakeRun {
 func TestHTTPRunDoesNotPassIfOneRequestKindKeepsFailing(t *testing.T) {
 	down := newHTTPRun(6*s, 12*s)
 	down.addEvent(run.Event{T: 28 * s, Type: run.StoreFailed, Data: run.Pack(run.FailureData{
-		Stage: run.StageWrites, TimeRange: run.TimeRange{Start: 12 * s, End: 28 * s},
+		Stage: run.StageWrites, Span: run.Span{Start: 12 * s, End: 28 * s},
 		Nodes: []run.FailedNode{{Node: "n1", State: "serves no checkout"}},
 	})})
 	for _, tt := range []struct {

@@ -19,15 +19,15 @@ type recordIndex struct {
 	byFault       map[string][]run.Event // events of each fault id, by time
 	lastByType    map[run.EventType]int  // position in record.events of the last event of each type
 	deadline      Deadline
-	baselineBands map[span]stats.BaselineBand // cached results of baselineBand, by baseline span
+	baselineBands map[run.Span]stats.BaselineBand // cached results of baselineBand, by baseline span
 
 	// Each of these functions computes its result on the first call and caches it.
 	loadEnd          func() int64
 	activeFaults     func() []activeFault
-	queuedSpans      func() []span
+	queuedSpans      func() []run.Span
 	disturbances     func() []disturbance
 	starvedIntervals func() []cpuUsage
-	summaryIntervals func() map[int]span
+	summaryIntervals func() map[int]run.Span
 }
 
 // index returns the record's index, and builds it on the first call. Copies of the record that are made after that call
@@ -38,7 +38,7 @@ func (rec *record) index() *recordIndex {
 	}
 	x := &recordIndex{
 		sortedEvents: slices.Clone(rec.events), byFault: map[string][]run.Event{}, lastByType: map[run.EventType]int{},
-		baselineBands: map[span]stats.BaselineBand{},
+		baselineBands: map[run.Span]stats.BaselineBand{},
 		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
 		queuedSpans: sync.OnceValue(rec.findQueuedSpans), disturbances: sync.OnceValue(rec.findDisturbances),
 		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals),
@@ -73,7 +73,7 @@ func (rec *record) hasEvent(fault string, t run.EventType) bool {
 
 // An activeFault is the period in which a fault may have had an effect.
 type activeFault struct {
-	span
+	run.Span
 	family      string
 	nodes       []string
 	maxEndSoFar int64 // the latest end among this fault and all that start before it
@@ -89,18 +89,18 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 		}
 		if family, _, _ := strings.Cut(p.Kind, "."); fired {
 			out = append(out, activeFault{
-				span{f.Start - faultTimeSlackNanos, f.End + faultTimeSlackNanos},
+				run.Span{Start: f.Start - faultTimeSlackNanos, End: f.End + faultTimeSlackNanos},
 				family, f.Nodes,
 				f.End + faultTimeSlackNanos,
 			})
 		}
 		// A trigger that fired may keep its node stopped until the fault has been injected.
 		if t := f.Trigger; t != nil && t.At != 0 {
-			held := span{t.At - faultTimeSlackNanos, f.Start + faultTimeSlackNanos}
-			out = append(out, activeFault{held, "process", []string{t.Node}, held.end})
+			held := run.Span{Start: t.At - faultTimeSlackNanos, End: f.Start + faultTimeSlackNanos}
+			out = append(out, activeFault{held, "process", []string{t.Node}, held.End})
 		}
 	}
-	slices.SortFunc(out, func(a, b activeFault) int { return cmp.Compare(a.start, b.start) })
+	slices.SortFunc(out, func(a, b activeFault) int { return cmp.Compare(a.Start, b.Start) })
 	for i := 1; i < len(out); i++ {
 		out[i].maxEndSoFar = max(out[i].maxEndSoFar, out[i-1].maxEndSoFar)
 	}
@@ -109,15 +109,15 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 
 // isFaultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some
 // time in s.
-func (rec *record) isFaultActive(node string, s run.TimeRange, families []string) bool {
+func (rec *record) isFaultActive(node string, s run.Span, families []string) bool {
 	all := rec.index().activeFaults()
 	// at is a node, or a link such as "n1>n2".
 	isOnNode := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) }
-	for i := sort.Search(len(all), func(i int) bool { return all[i].start > s.End }) - 1; i >= 0; i-- {
+	for i := sort.Search(len(all), func(i int) bool { return all[i].Start > s.End }) - 1; i >= 0; i-- {
 		switch f := &all[i]; {
 		case f.maxEndSoFar < s.Start:
 			return false
-		case f.end < s.Start || !slices.Contains(families, f.family):
+		case f.End < s.Start || !slices.Contains(families, f.family):
 		case node == "" || slices.ContainsFunc(f.nodes, isOnNode):
 			return true
 		}

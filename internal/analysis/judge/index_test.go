@@ -57,7 +57,7 @@ func TestFaultActivityByNodeAndTime(t *testing.T) {
 		{"a fault that was never injected", "", "memory", 15 * s, false},
 		{"a trigger that never fired", "", "process", 0, false},
 	} {
-		got := rec.isFaultActive(tt.node, run.TimeRange{Start: tt.at, End: tt.at}, []string{tt.family})
+		got := rec.isFaultActive(tt.node, run.Span{Start: tt.at, End: tt.at}, []string{tt.family})
 		checkSame(t, tt.name, got, tt.want)
 	}
 }

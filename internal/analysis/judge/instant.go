@@ -15,7 +15,8 @@ func (rec *record) countInstantFaultOverlaps(faults []run.Fault) {
 		if kind, _ := plan.LookupKind(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {
 			continue
 		}
-		next := rec.findOp(span{f.End, allTime.end}, func(o *history.Op) bool { return o.Call >= f.End })
+		next := rec.findOp(run.Span{Start: f.End, End: allTime.End},
+			func(o *history.Op) bool { return o.Call >= f.End })
 		if next == nil {
 			continue
 		}

@@ -66,7 +66,7 @@ type record struct {
 	// dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
 	// They have only estimated times and a failed outcome.
 	dropped            *history.Table
-	assumeSuccessSpans []span     // periods whose operations count as having succeeded instantly
+	assumeSuccessSpans []run.Span // periods whose operations count as having succeeded instantly
 	unsentMode         unsentMode // how operations that were never sent are counted
 }
 

@@ -139,13 +139,13 @@ func (t *loadEntryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops 
 // add counts o if it is the first attempt of an operation. stalls are the load generator's stalls, sorted by time. An
 // operation that was due during a stall counts as offered at the end of the stall. A wait for a free client is ignored,
 // because it is part of the target's latency.
-func (t *loadEntryTally) add(o *history.Op, stalls []run.TimeRange) {
+func (t *loadEntryTally) add(o *history.Op, stalls []run.Span) {
 	if o.ID >= history.RetryIDStep {
 		return
 	}
 	offered := o.Due
 	i, _ := slices.BinarySearchFunc(stalls, o.Due,
-		func(s run.TimeRange, at int64) int { return cmp.Compare(s.End, at) })
+		func(s run.Span, at int64) int { return cmp.Compare(s.End, at) })
 	if i < len(stalls) && stalls[i].Start <= o.Due {
 		offered = min(stalls[i].End, o.Call)
 	}
@@ -174,7 +174,7 @@ func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.Load
 	} else {
 		t.addRequestedClosedLoop(load, rec.opsDuring(e.Start, e.End))
 	}
-	var stalls []run.TimeRange
+	var stalls []run.Span
 	if rec.testbed.load != nil {
 		stalls = rec.testbed.load.Stalls
 	}

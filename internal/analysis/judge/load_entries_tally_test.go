@@ -109,7 +109,7 @@ func TestLoadChangeIsVerifiedByItsRate(t *testing.T) {
 			"a stall of the generator delays the operations",
 			[]int64{0, 100},
 			func(rec *record) {
-				rec.testbed.load = &run.LoadData{Stalls: []run.TimeRange{{Start: s, End: 2 * s}}}
+				rec.testbed.load = &run.LoadData{Stalls: []run.Span{{Start: s, End: 2 * s}}}
 				for range 100 {
 					rec.measuredOps.Add(&history.Op{Kind: history.Put, Due: s, Call: 2 * s, Return: 3 * s})
 				}
@@ -213,7 +213,7 @@ func TestOverlappingLoadChangesShareTheOperations(t *testing.T) {
 
 // Without a stall of the load generator, an operation counts as offered when it is due.
 func TestGeneratorStallDelaysOfferedOperations(t *testing.T) {
-	stall := []run.TimeRange{{Start: 1500 * ms, End: 2500 * ms}}
+	stall := []run.Span{{Start: 1500 * ms, End: 2500 * ms}}
 	put := func(due, call int64) history.Op {
 		return history.Op{Kind: history.Put, Outcome: history.OK, Due: due, Call: call, Return: call + ms}
 	}

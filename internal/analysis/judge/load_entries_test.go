@@ -13,7 +13,7 @@ func TestPlannedLoadChangeIsVerifiedAgainstRecordedOperations(t *testing.T) {
 	// The healthy run offers 50 operations per second, of which two thirds are puts.
 	for name, c := range map[string]struct {
 		change plan.LoadChange
-		stall  []run.TimeRange
+		stall  []run.Span
 		want   run.Bit
 		why    string
 	}{
@@ -22,7 +22,7 @@ func TestPlannedLoadChangeIsVerifiedAgainstRecordedOperations(t *testing.T) {
 		"fewer operations than requested":      {plan.LoadChange{Factor: 10}, nil, run.EffectAbsent, "offered 50/s (requested 250/s)"},
 		"another operation mix than requested": {plan.LoadChange{Rate: 50, Mix: []plan.Share{{Kind: "put", P: 1}}}, nil, run.EffectAbsent, "put was 6"},
 		"no hot key":                           {plan.LoadChange{Rate: 50, Dist: plan.HotDist, Hot: 0.9}, nil, run.EffectAbsent, "hot key was 20"},
-		"late":                                 {plan.LoadChange{Rate: 50}, []run.TimeRange{{Start: 6500 * ms, End: 7 * s}}, run.EffectAbsent, "from 6s"},
+		"late":                                 {plan.LoadChange{Rate: 50}, []run.Span{{Start: 6500 * ms, End: 7 * s}}, run.EffectAbsent, "from 6s"},
 	} {
 		st := newHealthyRun()
 		st.plan.Load.Rate = 25

@@ -57,7 +57,7 @@ func (rec *record) opFilter(ops metric.Ops) func(o *history.Op) bool {
 
 // latencies yields the latency, or the service time, of the selected operations that were due in spans. math.MaxInt64
 // stands for an operation that was never sent.
-func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+func (rec *record) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		selected := rec.opFilter(ops)
 		for o := range rec.dueOpsOfKind(ops, spans) {
@@ -84,7 +84,7 @@ func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) 
 	}
 }
 
-func (rec *record) countOutcomes(ops metric.Ops, spans []metric.Span) metric.Counts {
+func (rec *record) countOutcomes(ops metric.Ops, spans []run.Span) metric.Counts {
 	var c metric.Counts
 	deadline := rec.index().deadline
 	scheduled := !rec.isBackgroundKind(ops.Kind)
@@ -122,7 +122,7 @@ func (rec *record) countOutcomes(ops metric.Ops, spans []metric.Span) metric.Cou
 	return c
 }
 
-func (rec *record) countCompleted(ops metric.Ops, spans []metric.Span) int64 {
+func (rec *record) countCompleted(ops metric.Ops, spans []run.Span) int64 {
 	n := int64(0)
 	clientLimited := int64(0)
 	selected := rec.opFilter(ops)
@@ -131,7 +131,7 @@ func (rec *record) countCompleted(ops metric.Ops, spans []metric.Span) int64 {
 		during = rec.backgroundOps.During
 	}
 	for s, has := range groupNearbySpans(spans) {
-		for o := range during(s.start, s.end) {
+		for o := range during(s.Start, s.End) {
 			switch at := rec.correction.returnTime(o); {
 			case rec.correction.outcome(o) != history.OK || o.Aborted() || !selected(o) || !has(at):
 			case rec.moreClients.covers(at):
@@ -178,12 +178,12 @@ type leaderChange struct {
 	shard string
 }
 
-func (rec *record) countLeaderChanges(shard string, spans []metric.Span) int {
+func (rec *record) countLeaderChanges(shard string, spans []run.Span) int {
 	n := 0
 	periods := mergeSpans(spans)
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
-			return rec.isFaultActive("", run.TimeRange{Start: c.at - int64(hangThreshold), End: c.at},
+			return rec.isFaultActive("", run.Span{Start: c.at - int64(hangThreshold), End: c.at},
 				slices.Concat(stoppingFaultFamilies, partitioningFaultFamilies))
 		}
 		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) &&

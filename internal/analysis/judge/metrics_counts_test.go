@@ -45,7 +45,7 @@ func TestLatencyAndServiceTimeHaveDifferentStarts(t *testing.T) {
 		Kind: history.Put, Outcome: history.OK, Due: 10, Call: 30, Return: 100,
 		Resent: &history.Resent{Sends: 2, FirstAnswer: 35},
 	}
-	all := []metric.Span{{End: s}}
+	all := []run.Span{{End: s}}
 	puts := metric.Ops{Kind: "put"}
 	firstReply := metric.Ops{Kind: "put", FirstReply: true}
 	rec := recordEndingAt(s, resent)
@@ -53,7 +53,7 @@ func TestLatencyAndServiceTimeHaveDifferentStarts(t *testing.T) {
 	checkWholeValue(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
 	checkWholeValue(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
 
-	rec.moreClients = &moreClientsModel{spans: []span{{0, s}}}
+	rec.moreClients = &moreClientsModel{spans: []run.Span{{Start: 0, End: s}}}
 	checkWholeValue(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
 	checkWholeValue(t, "first reply with more clients",
 		slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
@@ -72,7 +72,7 @@ func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
 	// The timeout is 1 s.
 	queued := ackedPutOp(0, 2*s)
 	queued.Call = 2*s - ms
-	stalledFor := func(ns int64) *correction { return &correction{stalls: []span{{0, ns}}} }
+	stalledFor := func(ns int64) *correction { return &correction{stalls: []run.Span{{Start: 0, End: ns}}} }
 	for _, tt := range []struct {
 		name       string
 		op         history.Op
@@ -111,7 +111,7 @@ func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
 		rec.plan.Load.Timeout = time.Second
 		rec.unsentMode = tt.mode
 		rec.correction = tt.correction
-		got := rec.countOutcomes(metric.Ops{Kind: string(tt.op.Kind)}, []metric.Span{{End: s}})
+		got := rec.countOutcomes(metric.Ops{Kind: string(tt.op.Kind)}, []run.Span{{End: s}})
 		checkWholeValue(t, tt.name, got, tt.want)
 	}
 }
@@ -120,7 +120,7 @@ func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
 func TestDroppedOperationsCountOnlyInTheTotal(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
 	rec.dropped.Add(&history.Op{Outcome: history.Fail})
-	period := []metric.Span{{End: s}}
+	period := []run.Span{{End: s}}
 	checkWholeValue(t, "all", rec.countOutcomes(metric.Ops{Kind: allKinds}, period),
 		metric.Counts{OK: 1, Fail: 1, Queued: 1})
 	checkWholeValue(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
@@ -131,7 +131,7 @@ func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
 	rec.plan.Load.Timeout = time.Second
 	rec.backgroundOps.Add(&history.Op{Kind: history.Watch, Outcome: history.OK, Call: 2 * s, Return: 2*s + ms})
 	watches := metric.Ops{Kind: string(history.Watch)}
-	period := []metric.Span{{End: 3 * s}}
+	period := []run.Span{{End: 3 * s}}
 	checkWholeValue(t, "outcomes", rec.countOutcomes(watches, period), metric.Counts{OK: 1})
 	checkWholeValue(t, "completed", rec.countCompleted(watches, period), 1)
 }
@@ -146,9 +146,9 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 		abortedTxnOp(history.OK, s, 2*s),
 	)
 	ops := metric.Ops{Kind: string(history.Transact)}
-	period := []metric.Span{{Start: s, End: 3 * s}}
+	period := []run.Span{{Start: s, End: 3 * s}}
 	checkWholeValue(t, "as measured", rec.countCompleted(ops, period), 2)
-	rec.moreClients = &moreClientsModel{spans: []span{{2 * s, 3 * s}}, replyFactor: 3}
+	rec.moreClients = &moreClientsModel{spans: []run.Span{{Start: 2 * s, End: 3 * s}}, replyFactor: 3}
 	checkWholeValue(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
 }
 
@@ -189,11 +189,11 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 		{at: 2 * s, node: "n2", shard: 1},
 		{at: 3 * s, node: "n3"},
 	}}}
-	period := []metric.Span{{Start: s, End: 3 * s}}
+	period := []run.Span{{Start: s, End: 3 * s}}
 	checkWholeValue(t, "all shards", rec.countLeaderChanges("", period), 2)
 	checkWholeValue(t, "one shard", rec.countLeaderChanges("1", period), 1)
 	checkWholeValue(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
-	rec.correction = &correction{afterNodeStalls: []span{{s, 2 * s}}}
+	rec.correction = &correction{afterNodeStalls: []run.Span{{Start: s, End: 2 * s}}}
 	checkWholeValue(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
 }
 
@@ -224,7 +224,7 @@ func TestMetricsDependOnTheLoadToolsOutput(t *testing.T) {
 		rec.testbed.tool = &tt.tool
 		src := (&judgement{rec: rec, res: &run.Result{Load: run.Load{Tool: &tt.tool}}}).metricSource()
 		all := metric.Ops{Kind: allKinds}
-		period := []metric.Span{{End: s}}
+		period := []run.Span{{End: s}}
 		latencies := slices.Collect(src.Latencies(all, false, period))
 		got := outcome{src.SummaryInterval, src.Completed(all, period), latencies, src.Load}
 		checkWholeValue(t, tt.name, got, tt.want)

@@ -6,6 +6,7 @@ import (
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 func TestMeanLatencyCoversOnlySelectedOperationsInPeriod(t *testing.T) {
@@ -32,7 +33,7 @@ func TestMeanLatencyCoversOnlySelectedOperationsInPeriod(t *testing.T) {
 	} {
 		q := metric.Query{Metric: metric.Metric{Name: metric.Mean, Op: tt.kind, Service: tt.service}}
 		src := metric.Source{Latencies: rec.withUnsentMode(tt.never).latencies}
-		if m := q.MeasureOver(src, metric.SamplePolicy{}, []metric.Span{{End: 100}}, ""); m.Value != float64(tt.ns) ||
+		if m := q.MeasureOver(src, metric.SamplePolicy{}, []run.Span{{End: 100}}, ""); m.Value != float64(tt.ns) ||
 			m.N != tt.n {
 			t.Errorf("%+v: mean %v of %d operations", tt, m.Value, m.N)
 		}

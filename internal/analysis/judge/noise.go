@@ -25,9 +25,9 @@ type noiseMeasurement struct {
 	why string
 }
 
-func newNoiseMeasurement(metric, period string, s span, share, limit float64) noiseMeasurement {
+func newNoiseMeasurement(metric, period string, s run.Span, share, limit float64) noiseMeasurement {
 	return noiseMeasurement{NoiseCause: run.NoiseCause{
-		Metric: metric, Period: period, Start: s.start, End: s.end, Share: share, Limit: limit,
+		Metric: metric, Period: period, Start: s.Start, End: s.End, Share: share, Limit: limit,
 	}}
 }
 
@@ -66,8 +66,8 @@ func (n noiseMeasurement) markNoisy(h *run.Noise) {
 	}
 }
 
-func spanText(s span) string {
-	return fmt.Sprintf("from %s to %s", quantity.TimeOffset(s.start), quantity.TimeOffset(s.end))
+func spanText(s run.Span) string {
+	return fmt.Sprintf("from %s to %s", quantity.TimeOffset(s.Start), quantity.TimeOffset(s.End))
 }
 
 // assessHost judges the host's noise by the worst phase of each host measurement.
@@ -88,7 +88,7 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 		p, _ := findPhase(phases, h.phase)
 		keepWorst := func(worst *noiseMeasurement, metric string, share, limit float64) {
 			if share > worst.Share {
-				*worst = newNoiseMeasurement(metric, h.phase, span{p.Start, p.End}, share, limit)
+				*worst = newNoiseMeasurement(metric, h.phase, run.Span{Start: p.Start, End: p.End}, share, limit)
 			}
 		}
 		out.CPUPressure = max(out.CPUPressure, valueOrZero(h.CPUPressure))
@@ -110,7 +110,7 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 	out.ForeignCPU = foreign.Share
 	out.StolenCPU = stolen.Share
 	out.TestbedCPU = testbed.Share
-	quota, exceeded := rec.measureQuotaThrottling([]span{{0, rec.loadEnd()}}, maxThrottledShare)
+	quota, exceeded := rec.measureQuotaThrottling([]run.Span{{Start: 0, End: rec.loadEnd()}}, maxThrottledShare)
 	out.Throttled = quota.Share
 	if exceeded {
 		quota.markNoisy(&out)
@@ -156,10 +156,10 @@ func (rec *record) busyHostExcuse() finding {
 	for _, h := range rec.testbed.hostPhases {
 		var n noiseMeasurement
 		if f := valueOrZero(h.ForeignCPU); f > busyOtherProgramsCPUShare && isJudgedPhase(h.phase) {
-			n = newNoiseMeasurement(otherProgramsCPUMetric, h.phase, span{}, f, busyOtherProgramsCPUShare)
+			n = newNoiseMeasurement(otherProgramsCPUMetric, h.phase, run.Span{}, f, busyOtherProgramsCPUShare)
 		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPUShare &&
 			rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
-			n = newNoiseMeasurement(stolenCPUMetric, h.phase, span{}, f, busyStolenCPUShare)
+			n = newNoiseMeasurement(stolenCPUMetric, h.phase, run.Span{}, f, busyStolenCPUShare)
 		} else {
 			continue
 		}
@@ -172,7 +172,7 @@ func (rec *record) busyHostExcuse() finding {
 // and reports whether it is enough to explain a missed expectation. It finds nothing in runs that did not record when
 // contention occurred. It is not used for met expectations: [judgement.findDecisiveDisturbance] finds those that were
 // met only because of contention.
-func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
+func (rec *record) measureCPUContention(spans []run.Span) (noiseMeasurement, bool) {
 	if n, ok := rec.measureQuotaThrottling(spans, heavyThrottlingShare); ok {
 		return n, true
 	}
@@ -185,7 +185,7 @@ func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
 			}
 			all += d
 			foreign += d * p.ForeignCPU
-			if !rec.isFaultActive("", p.TimeRange, cpuHeavyFaultFamilies) {
+			if !rec.isFaultActive("", p.Span, cpuHeavyFaultFamilies) {
 				stolen += d * p.StolenCPU
 			}
 		}
@@ -193,7 +193,7 @@ func (rec *record) measureCPUContention(spans []span) (noiseMeasurement, bool) {
 	if all == 0 {
 		return noiseMeasurement{}, false
 	}
-	s := span{spans[0].start, spans[len(spans)-1].end}
+	s := run.Span{Start: spans[0].Start, End: spans[len(spans)-1].End}
 	n := newNoiseMeasurement(otherProgramsCPUMetric, spanText(s), s, foreign/all, busyOtherProgramsCPUShare)
 	if n.Share <= n.Limit {
 		n = newNoiseMeasurement(stolenCPUMetric, spanText(s), s, stolen/all, busyStolenCPUShare)

@@ -20,7 +20,7 @@ func TestHostNoiseComesFromTheWorstPhase(t *testing.T) {
 	}
 	testbedUses := func(share float64) host {
 		use := run.CPUUse{Testbed: share, Idle: 0.5}
-		return hostPhaseWithIntervals("fault", run.HostCPUInterval{TimeRange: run.TimeRange{End: s}, Use: &use})
+		return hostPhaseWithIntervals("fault", run.HostCPUInterval{Span: run.Span{End: s}, Use: &use})
 	}
 	disk := func(phase string, p50, slowest int64, stalled, pressure float64) hostPhaseData {
 		return hostPhaseData{phase, run.HostData{
@@ -204,7 +204,7 @@ func TestCPUContentionIsMeanOverPeriod(t *testing.T) {
 		rec := &record{events: []run.Event{{T: 3 * s, Type: run.FaultFired, Fault: "f1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.limit"}}
 		rec.testbed.hostPhases = hostPhaseWithIntervals("fault", tt.parts...)
-		n, contended := rec.measureCPUContention([]span{{0, 4 * s}})
+		n, contended := rec.measureCPUContention([]run.Span{{Start: 0, End: 4 * s}})
 		if contended != tt.contended || (contended && n.why != tt.why) {
 			t.Errorf("%s: contended = %v: %s; want %v: %s", tt.name, contended, n.why, tt.contended, tt.why)
 		}

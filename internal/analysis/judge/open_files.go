@@ -13,8 +13,8 @@ import (
 // assumed to leak file descriptors.
 const ampleOpenFileLimit = 65535
 
-// markInconclusiveIfOutOfFiles makes a run inconclusive if a process ran out of open files under a low limit that it inherited from
-// brownout's caller. It does not change a violation, or a failure under a limit that the scenario sets.
+// markInconclusiveIfOutOfFiles makes a run inconclusive if a process ran out of open files under a low limit that it
+// inherited from brownout's caller. It does not change a violation, or a failure under a limit that the scenario sets.
 func (j *judgement) markInconclusiveIfOutOfFiles() {
 	res := j.res
 	limit := j.rec.manifest.Host.FileLimit

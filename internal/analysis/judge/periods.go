@@ -3,7 +3,6 @@ package judge
 import (
 	"cmp"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -11,7 +10,7 @@ import (
 
 // timelineEntryMetrics returns the operation metrics during each fault, load entry and action that started.
 func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
-	spans := map[string][]metric.Span{}
+	spans := map[string][]run.Span{}
 	add := func(id, kind string, start, end int64) {
 		if end <= start {
 			return
@@ -20,7 +19,7 @@ func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
 		if spans[id] == nil {
 			out = append(out, run.Period{ID: id, Kind: kind})
 		}
-		spans[id] = append(spans[id], metric.Span{Start: start, End: end})
+		spans[id] = append(spans[id], run.Span{Start: start, End: end})
 	}
 	for _, f := range res.Faults {
 		add(f.ID, f.Kind, f.Start, f.End)
@@ -38,11 +37,11 @@ func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
 }
 
 // opMetricsIn returns the counts and latencies of the operations of all kinds in several spans. See also [OpMetrics].
-func (rec *record) opMetricsIn(spans []metric.Span) run.Ops {
+func (rec *record) opMetricsIn(spans []run.Span) run.Ops {
 	var t opTally
 	deadline := rec.index().deadline
 	for s, has := range groupNearbySpans(spans) {
-		for o := range rec.measuredOps.During(s.start, s.end) {
+		for o := range rec.measuredOps.During(s.Start, s.End) {
 			if has(o.Due) {
 				t.add(o, deadline)
 			}

@@ -6,8 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// markInconclusiveIfAccessDenied makes a run inconclusive if an access that the host's security policy denied may explain why it did
-// not pass. Otherwise the first denial is a warning.
+// markInconclusiveIfAccessDenied makes a run inconclusive if an access that the host's security policy denied may
+// explain why it did not pass. Otherwise the first denial is a warning.
 func (j *judgement) markInconclusiveIfAccessDenied() {
 	var denials []run.Event
 	for _, e := range j.rec.events {

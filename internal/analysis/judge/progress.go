@@ -41,13 +41,13 @@ func (rec *record) assessProgress(faults []run.Fault) run.Progress {
 	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	severity := []string{verdictOK, progressStalled, verdictUnknown, progressHang}
 	found := false
-	wholeRun := rec.writeGapsByShard(span{allTime.start, rec.loadEnd()})
+	wholeRun := rec.writeGapsByShard(run.Span{Start: allTime.Start, End: rec.loadEnd()})
 	faultFreeGaps := make([][]writeGapTracker, len(wholeRun)) // the write gaps in each fault-free period, by shard
 	hasLongGap := slices.ContainsFunc(wholeRun, func(s writeGapTracker) bool {
 		return s.longest.End-s.longest.Start >= int64(hangThreshold)
 	})
 	for _, period := range rec.faultFreeSpans(faults) {
-		if period.end-period.start < int64(hangThreshold) || !hasLongGap {
+		if period.End-period.Start < int64(hangThreshold) || !hasLongGap {
 			continue // this period cannot contain a hang
 		}
 		for shard, s := range rec.writeGapsByShard(period) {
@@ -82,7 +82,7 @@ func isAttemptedWrite(o *history.Op) bool {
 
 // findWriteAtLoadEnd returns the first matching write to a shard that was still unfinished when the load ended.
 func (rec *record) findWriteAtLoadEnd(shard int, match func(*history.Op) bool) *history.Op {
-	return rec.findOp(span{rec.loadEnd(), allTime.end}, func(o *history.Op) bool {
+	return rec.findOp(run.Span{Start: rec.loadEnd(), End: allTime.End}, func(o *history.Op) bool {
 		return match(o) && shardOf(&rec.plan.Target, o.Key) == shard
 	})
 }
@@ -106,12 +106,12 @@ func (rec *record) shardProgress(
 		if rec.clientFailedMostWrites(p) {
 			excused = p
 			excused.Verdict = verdictUnknown
-			excused.Why = "the client failed on most writes " + spanText(span{p.Start, p.End})
+			excused.Why = "the client failed on most writes " + spanText(run.Span{Start: p.Start, End: p.End})
 			continue
 		}
-		stallTime := rec.generatorStallTime(span{p.Start, p.End})
-		starved := rec.timeWritesWereStarved(span{p.Start, p.End})
-		quota, _ := rec.measureQuotaThrottling([]span{{p.Start, p.End}}, 0)
+		stallTime := rec.generatorStallTime(run.Span{Start: p.Start, End: p.End})
+		starved := rec.timeWritesWereStarved(run.Span{Start: p.Start, End: p.End})
+		quota, _ := rec.measureQuotaThrottling([]run.Span{{Start: p.Start, End: p.End}}, 0)
 		starved = max(starved, int64(quota.Share*float64(gapLength)))
 		if gapLength-stallTime-starved < int64(hangThreshold) {
 			excuse := "the load generator itself stalled"
@@ -141,7 +141,7 @@ func (rec *record) shardProgress(
 		return excused
 	case drained.End > drained.Start && drained.End == wholeRun.longest.End:
 		drained.Verdict = progressStalled
-		drained.Why = noWrite + " was acknowledged " + spanText(span{drained.Start, drained.End}) +
+		drained.Why = noWrite + " was acknowledged " + spanText(run.Span{Start: drained.Start, End: drained.End}) +
 			", while a backlog drained"
 		return drained
 	}
@@ -157,22 +157,19 @@ func (rec *record) shardProgress(
 
 // generatorStallTime returns how long the load generator stalled during s, according to its own records. Older runs
 // lack those records, so for them it assumes that the generator's maximum lateness fell within s.
-func (rec *record) generatorStallTime(s span) (sum int64) {
+func (rec *record) generatorStallTime(s run.Span) (sum int64) {
 	l := rec.testbed.load
 	switch {
 	case l == nil:
 		return 0
 	case l.Stalls == nil:
-		return min(l.Max, s.end-s.start)
+		return min(l.Max, s.End-s.Start)
 	}
 	for _, x := range l.Stalls {
-		sum += max(min(x.End, s.end)-max(x.Start, s.start), 0)
+		sum += max(min(x.End, s.End)-max(x.Start, s.Start), 0)
 	}
 	return sum
 }
-
-// A span is the half-open interval [start, end), in ns since the start of the run.
-type span struct{ start, end int64 }
 
 // A writeGapTracker tracks the longest time without an acknowledged write on one shard in a period.
 type writeGapTracker struct {
@@ -219,17 +216,17 @@ func (t *writeGapTracker) addCallsAndAcks(calls, acks []int64) {
 }
 
 // writeGapsByShard returns the write gaps of each shard in a period.
-func (rec *record) writeGapsByShard(period span) []writeGapTracker {
+func (rec *record) writeGapsByShard(period run.Span) []writeGapTracker {
 	out := make([]writeGapTracker, rec.plan.Target.Shards())
 	calls := make([][]int64, len(out))
 	acks := make([][]int64, len(out))
 	for part := range rec.splitForSorting(period) {
-		for o := range rec.opsDuring(part.start, part.end) {
+		for o := range rec.opsDuring(part.Start, part.End) {
 			shard := shardOf(&rec.plan.Target, o.Key)
-			if part.contains(o.Return) && isAcknowledgedWrite(o) {
+			if part.Contains(o.Return) && isAcknowledgedWrite(o) {
 				acks[shard] = append(acks[shard], o.Return)
 			}
-			if part.contains(o.Call) && isAttemptedWrite(o) {
+			if part.Contains(o.Call) && isAttemptedWrite(o) {
 				calls[shard] = append(calls[shard], o.Call)
 			}
 		}
@@ -242,15 +239,15 @@ func (rec *record) writeGapsByShard(period span) []writeGapTracker {
 		}
 	}
 	for i := range out {
-		out[i].endGap(period.end)
+		out[i].endGap(period.End)
 	}
 	return out
 }
 
 // faultFreeSpans returns the periods of the load in which no fault was active, and every node was up and not stalled.
-func (rec *record) faultFreeSpans(faults []run.Fault) []span {
+func (rec *record) faultFreeSpans(faults []run.Fault) []run.Span {
 	end := rec.loadEnd()
-	busy := []span{}
+	busy := []run.Span{}
 	for _, f := range faults {
 		if f.End > 0 {
 			until := f.End
@@ -259,26 +256,26 @@ func (rec *record) faultFreeSpans(faults []run.Fault) []span {
 			if f.Healed != run.HealedYes && !restarts {
 				until = end // the fault may have lasted until the end
 			}
-			busy = append(busy, span{f.Start, until})
+			busy = append(busy, run.Span{Start: f.Start, End: until})
 		}
 	}
 	for _, d := range rec.nodeStalls() {
 		if d.source == sourceNodes {
-			busy = append(busy, d.span)
+			busy = append(busy, d.Span)
 		}
 	}
 	busy = append(busy, rec.unavailablePeriods(end)...)
-	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.start, b.start) })
-	var out []span
+	slices.SortFunc(busy, func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })
+	var out []run.Span
 	at := int64(0)
 	for _, b := range busy {
-		if until := min(b.start, end); until > at {
-			out = append(out, span{at, until})
+		if until := min(b.Start, end); until > at {
+			out = append(out, run.Span{Start: at, End: until})
 		}
-		at = max(at, b.end)
+		at = max(at, b.End)
 	}
 	if at < end {
-		out = append(out, span{at, end})
+		out = append(out, run.Span{Start: at, End: end})
 	}
 	return out
 }

@@ -78,7 +78,7 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 		return ops
 	}
 	stallUntil := func(end int64) *run.LoadData {
-		return &run.LoadData{Stalls: []run.TimeRange{{Start: 10 * s, End: end}}}
+		return &run.LoadData{Stalls: []run.Span{{Start: 10 * s, End: end}}}
 	}
 	hang := progressWithVerdict(gap, progressHang, hangMessage("no write", "6s", "10s", 6))
 	excused := func(excuse string) run.Progress {
@@ -129,7 +129,7 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 // A hang takes precedence. Among the outages that the testbed explains, the first of the longest is reported.
 func TestWhichWriteOutageIsReported(t *testing.T) {
 	rec := recordEndingAt(60 * s)
-	rec.testbed.load = &run.LoadData{Stalls: []run.TimeRange{{Start: 0, End: 40 * s}}}
+	rec.testbed.load = &run.LoadData{Stalls: []run.Span{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
 	checkWholeValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
 		progressWithVerdict(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
@@ -180,7 +180,8 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 		},
 		{
 			"a write times out after the load ended", 5 * s, timedOutPutsAt(4 * s),
-			progressWithVerdict(writeGapOf(4*s, 5*s, 1), progressStalled, "no write was acknowledged for 1s starting at 4s"),
+			progressWithVerdict(writeGapOf(4*s, 5*s, 1), progressStalled,
+				"no write was acknowledged for 1s starting at 4s"),
 		},
 		{
 			"a run of exactly 5 s hangs throughout", 5 * s, timedOutPutsAt(0, s, 2*s),
@@ -255,7 +256,7 @@ func TestStartAndEndOfAWriteOutage(t *testing.T) {
 		{"called before the period", ops{ackedPutOp(50, 150)}, writeGapTracker{anyAck: true, firstAck: 150}},
 		{"a read", ops{onTimeOp(history.Get, history.OK, 110, 120)}, writeGapTracker{}},
 	} {
-		got := recordEndingAt(s, tt.ops...).writeGapsByShard(span{100, 200})
+		got := recordEndingAt(s, tt.ops...).writeGapsByShard(run.Span{Start: 100, End: 200})
 		checkWholeValue(t, tt.name, got, []writeGapTracker{tt.want})
 	}
 }
@@ -272,15 +273,15 @@ func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
 func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 	healed := func(start, end int64) run.Fault { return run.Fault{Start: start, End: end, Healed: run.HealedYes} }
 	stall := func(how run.StallKind) []nodeStall {
-		return []nodeStall{{"n1", run.StallData{TimeRange: run.TimeRange{Start: 2 * s, End: 4 * s}, Kind: how}}}
+		return []nodeStall{{"n1", run.StallData{Span: run.Span{Start: 2 * s, End: 4 * s}, Kind: how}}}
 	}
-	whole := []span{{0, 10 * s}}
-	around := []span{{0, 2 * s}, {4 * s, 10 * s}}
+	whole := []run.Span{{Start: 0, End: 10 * s}}
+	around := []run.Span{{Start: 0, End: 2 * s}, {Start: 4 * s, End: 10 * s}}
 	for _, tt := range []struct {
 		name   string
 		faults []run.Fault
 		stalls []nodeStall
-		want   []span
+		want   []run.Span
 	}{
 		{"a fault that was never injected", []run.Fault{{}}, nil, whole},
 		{"a healed fault", []run.Fault{healed(2*s, 4*s)}, nil, around},
@@ -386,7 +387,8 @@ func TestFaultFreeTimeExcludesNodeDowntime(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.events = append(rec.events,
 		run.Event{T: 2 * s, Type: run.NodeExited, Node: "n1"}, run.Event{T: 4 * s, Type: run.NodeReady, Node: "n1"})
-	checkWholeValue(t, "periods", rec.faultFreeSpans(nil), []span{{0, 2 * s}, {4 * s, 10 * s}})
+	checkWholeValue(t, "periods", rec.faultFreeSpans(nil),
+		[]run.Span{{Start: 0, End: 2 * s}, {Start: 4 * s, End: 10 * s}})
 }
 
 // The history is so long that it is processed in several parts.
@@ -405,7 +407,7 @@ func TestWriteOutageIsMeasuredInALongHistory(t *testing.T) {
 	if len(rec.measuredOps.SplitTimes(0, 30*s)) == 0 {
 		t.Fatal("the history is too short to be split")
 	}
-	checkWholeValue(t, "longest gap", rec.writeGapsByShard(span{0, 30 * s})[0].longest,
+	checkWholeValue(t, "longest gap", rec.writeGapsByShard(run.Span{Start: 0, End: 30 * s})[0].longest,
 		run.Progress{Start: s, End: 30 * s, Tried: 29000})
 }
 

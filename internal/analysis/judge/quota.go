@@ -17,7 +17,7 @@ const (
 
 // measureQuotaThrottling measures for which fraction of spans a CPU quota on brownout throttled it, and reports whether
 // that fraction exceeds limit. spans must be sorted and disjoint.
-func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMeasurement, bool) {
+func (rec *record) measureQuotaThrottling(spans []run.Span, limit float64) (noiseMeasurement, bool) {
 	var all, lost float64
 	quota := ""
 	for _, h := range rec.testbed.hostPhases {
@@ -33,12 +33,12 @@ func (rec *record) measureQuotaThrottling(spans []span, limit float64) (noiseMea
 	if lost == 0 {
 		return noiseMeasurement{}, false
 	}
-	n := newThrottlingMeasurement(quota, span{spans[0].start, spans[len(spans)-1].end}, lost, all)
+	n := newThrottlingMeasurement(quota, run.Span{Start: spans[0].Start, End: spans[len(spans)-1].End}, lost, all)
 	n.Limit = limit
 	return n, n.Share > limit
 }
 
-func newThrottlingMeasurement(quota string, s span, lost, all float64) noiseMeasurement {
+func newThrottlingMeasurement(quota string, s run.Span, lost, all float64) noiseMeasurement {
 	n := newNoiseMeasurement(run.BrownoutCPUQuota, spanText(s), s, lost/all, maxThrottledShare)
 	n.why = fmt.Sprintf("%s throttled brownout for %s %s (%.0f %% of the time)",
 		quota, quantity.Time(int64(lost)), n.Period, 100*n.Share)
@@ -50,11 +50,11 @@ func (rec *record) quotaStalls() (out []disturbance) {
 	for _, h := range rec.testbed.hostPhases {
 		for _, p := range h.CPUIntervals {
 			if p.Throttled > maxThrottledShare {
-				s := span{p.Start, p.End}
+				s := run.Span{Start: p.Start, End: p.End}
 				length := float64(p.End - p.Start)
 				n := newThrottlingMeasurement(p.Quota, s, p.Throttled*length, length)
 				out = append(out, disturbance{
-					span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled,
+					Span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled,
 					cause: n.NoiseCause,
 				})
 			}

@@ -20,23 +20,25 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 		{"at the limit", 0.25, false},
 		{"above the limit", 0.125, true},
 	} {
-		got, exceeded := rec.measureQuotaThrottling([]span{{0, 4 * s}}, tt.limit)
+		got, exceeded := rec.measureQuotaThrottling([]run.Span{{Start: 0, End: 4 * s}}, tt.limit)
 		checkWholeValue(t, tt.name, exceeded, tt.exceeded)
 		checkWholeValue(t, tt.name, got, noiseMeasurement{
 			run.NoiseCause{Metric: run.BrownoutCPUQuota, Period: "from 0s to 4s", End: 4 * s, Share: 0.25, Limit: tt.limit},
 			"a quota of 1 CPU throttled brownout for 1s from 0s to 4s (25 % of the time)",
 		})
 	}
-	if got, exceeded := rec.measureQuotaThrottling([]span{{2 * s, 4 * s}}, 0); exceeded || got != (noiseMeasurement{}) {
+	if got, exceeded := rec.measureQuotaThrottling([]run.Span{{Start: 2 * s, End: 4 * s}}, 0); exceeded ||
+		got != (noiseMeasurement{}) {
 		t.Errorf("a period without throttling: exceeded = %v: %+v", exceeded, got)
 	}
 }
 
 func TestCPUThrottlingAboveTheLimitIsADisturbance(t *testing.T) {
 	rec := &record{}
-	rec.testbed.hostPhases = hostPhaseWithIntervals("fault", throttledCPUInterval(0, s, 0.01), throttledCPUInterval(s, 3*s, 0.5))
+	rec.testbed.hostPhases = hostPhaseWithIntervals("fault", throttledCPUInterval(0, s, 0.01),
+		throttledCPUInterval(s, 3*s, 0.5))
 	checkWholeValue(t, "disturbances", rec.quotaStalls(), []disturbance{{
-		span: span{s, 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
+		Span: run.Span{Start: s, End: 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
 		why: "a quota of 1 CPU throttled brownout for 1s from 1s to 3s (50 % of the time)",
 		cause: run.NoiseCause{
 			Metric: run.BrownoutCPUQuota, Period: "from 1s to 3s", Start: s, End: 3 * s, Share: 0.5, Limit: 0.01,

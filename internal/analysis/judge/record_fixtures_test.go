@@ -75,13 +75,13 @@ func hostPhaseWithIntervals(phase string, parts ...run.HostCPUInterval) []hostPh
 
 // saturatedCPUInterval returns an interval in which brownout used three quarters of the CPU time, and none was idle.
 func saturatedCPUInterval(start, end int64) run.HostCPUInterval {
-	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, Use: &run.CPUUse{Testbed: 0.75}}
+	return run.HostCPUInterval{Span: run.Span{Start: start, End: end}, Use: &run.CPUUse{Testbed: 0.75}}
 }
 
 func throttledCPUInterval(start, end int64, share float64) run.HostCPUInterval {
-	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, Throttled: share, Quota: "a quota of 1 CPU"}
+	return run.HostCPUInterval{Span: run.Span{Start: start, End: end}, Throttled: share, Quota: "a quota of 1 CPU"}
 }
 
 func contendedCPUInterval(start, end int64, otherPrograms, stolen float64) run.HostCPUInterval {
-	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: start, End: end}, ForeignCPU: otherPrograms, StolenCPU: stolen}
+	return run.HostCPUInterval{Span: run.Span{Start: start, End: end}, ForeignCPU: otherPrograms, StolenCPU: stolen}
 }

@@ -51,11 +51,11 @@ func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...m
 	r.Latencies = r.latencies
 	r.Means = r.latencies
 	rec.useCapturedLatencies(&r.Source)
-	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts {
+	r.Count = func(ops metric.Ops, s []run.Span) metric.Counts {
 		return rec.countOutcomes(ops, rec.ownTimeSlices(s))
 	}
-	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, rec.ownTimeSlices(s)) }
-	r.MeasurableTime = func(s []metric.Span) int64 { return metric.TotalLength(rec.ownTimeSlices(s)) }
+	r.Completed = func(ops metric.Ops, s []run.Span) int64 { return rec.countCompleted(ops, rec.ownTimeSlices(s)) }
+	r.MeasurableTime = func(s []run.Span) int64 { return metric.TotalLength(rec.ownTimeSlices(s)) }
 	return r, nil
 }
 
@@ -105,7 +105,7 @@ func (rec *record) readForQueries(ctx context.Context, queries []metric.Query) (
 
 // Operations yields the operations that ops selects and that were due or in flight during s. It covers both scheduled
 // and background operations.
-func (r *Recording) Operations(ops metric.Ops, s metric.Span) iter.Seq[*history.Op] {
+func (r *Recording) Operations(ops metric.Ops, s run.Span) iter.Seq[*history.Op] {
 	table := r.rec.measuredOps
 	if r.rec.isBackgroundKind(ops.Kind) {
 		table = r.rec.backgroundOps
@@ -134,7 +134,7 @@ func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
 	return start, max(end-start, 0)
 }
 
-func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+func (r *Recording) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		selected := r.rec.opFilter(ops)
 		for o := range r.rec.dueOpsOfKind(ops, r.rec.ownTimeSlices(spans)) {
@@ -151,7 +151,7 @@ const timeSliceHandoverNanos = int64(50 * time.Millisecond)
 
 // ownTimeSlices returns the parts of spans that lie in this load's time slices, when no other cluster was under load.
 // It returns spans unchanged if the load did not alternate with another load.
-func (rec *record) ownTimeSlices(spans []metric.Span) (own []metric.Span) {
+func (rec *record) ownTimeSlices(spans []run.Span) (own []run.Span) {
 	turns := rec.plan.Load.Turns
 	if turns == nil {
 		return spans
@@ -159,7 +159,7 @@ func (rec *record) ownTimeSlices(spans []metric.Span) (own []metric.Span) {
 	slice := int64(turns.Slice)
 	for _, s := range spans {
 		for at := s.Start / slice * slice; at < s.End; at += slice {
-			part := metric.Span{Start: max(at+timeSliceHandoverNanos, s.Start), End: min(at+slice, s.End)}
+			part := run.Span{Start: max(at+timeSliceHandoverNanos, s.Start), End: min(at+slice, s.End)}
 			if turns.Has(time.Duration(at)) && part.Start < part.End {
 				own = append(own, part)
 			}

@@ -46,7 +46,7 @@ func TestRecordingExcludesTheOtherLoadsTimeSlices(t *testing.T) {
 		st.plan.Load.Turns = tt.turns
 		r := mustOpenRecording(t, st, run.Result{})
 		all := metric.Ops{Kind: allKinds}
-		period := []metric.Span{{End: 4 * s}}
+		period := []run.Span{{End: 4 * s}}
 		checkWholeValue(t, tt.name, outcome{
 			r.Count(all, period).OK, r.Completed(all, period),
 			int64(len(slices.Collect(r.Latencies(all, false, period)))),
@@ -65,7 +65,7 @@ func TestRecordingIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
 		LoadEntries: []run.LoadEntry{{ID: "l1", Start: 8 * s, End: 9 * s, Recovery: 7}},
 	}
 	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.TimeToRecover}})
-	checkWholeValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []metric.Span{{End: s}}).Fail, 1)
+	checkWholeValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []run.Span{{End: s}}).Fail, 1)
 	if len(r.Faults) != 1 || r.Faults[0].ID != "l1" || r.Faults[0].Recovery != 0 {
 		t.Errorf("entries %+v, want l1 with a recomputed recovery time of 0", r.Faults)
 	}
@@ -81,7 +81,7 @@ func TestRecordingAcceptsPartialSummaryIntervals(t *testing.T) {
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
 	checkWholeValue(t, "interval", r.SummaryInterval, 0)
 	checkWholeValue(t, "latencies",
-		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []metric.Span{{End: s}})), []int64{7 * ms})
+		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{End: s}})), []int64{7 * ms})
 }
 
 // The workload's checker derives some metrics, such as delivery latency, and the checker needs the manifest.
@@ -115,7 +115,7 @@ func TestRecordingFiltersOperationsByKind(t *testing.T) {
 	rec := recordEndingAt(s, ackedPutOp(1, 2), onTimeOp(history.Get, history.OK, 2, 9), ackedPutOp(3, 6))
 	rec.backgroundOps.Add(new(onTimeOp(history.Watch, history.OK, 4, 5)))
 	r := &Recording{rec: rec}
-	period := metric.Span{End: s}
+	period := run.Span{End: s}
 	calls := func(kind history.Kind, limit int) (out []int64) {
 		for o := range r.Operations(metric.Ops{Kind: string(kind)}, period) {
 			out = append(out, o.Call)
@@ -129,7 +129,7 @@ func TestRecordingFiltersOperationsByKind(t *testing.T) {
 	checkWholeValue(t, "the first put", calls(history.Put, 1), []int64{1})
 	checkWholeValue(t, "watches", calls(history.Watch, 9), []int64{4})
 
-	latencies := r.latencies(metric.Ops{Kind: "put"}, false, []metric.Span{period})
+	latencies := r.latencies(metric.Ops{Kind: "put"}, false, []run.Span{period})
 	checkWholeValue(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
 	for ns := range latencies {
 		checkWholeValue(t, "latency of the first put", ns, 1)
@@ -159,21 +159,21 @@ func TestStartOfEachTimeSliceIsNotMeasured(t *testing.T) {
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: &plan.Turns{Slice: time.Second, Second: true}}}}
 	for _, tt := range []struct {
 		name   string
-		period metric.Span
-		want   []metric.Span
+		period run.Span
+		want   []run.Span
 	}{
 		{
 			"a whole cycle",
-			metric.Span{End: 4 * s},
-			[]metric.Span{{Start: 1050 * ms, End: 2 * s}, {Start: 2050 * ms, End: 3 * s}},
+			run.Span{End: 4 * s},
+			[]run.Span{{Start: 1050 * ms, End: 2 * s}, {Start: 2050 * ms, End: 3 * s}},
 		},
 		{
 			"within a slice",
-			metric.Span{Start: 1200 * ms, End: 1300 * ms},
-			[]metric.Span{{Start: 1200 * ms, End: 1300 * ms}},
+			run.Span{Start: 1200 * ms, End: 1300 * ms},
+			[]run.Span{{Start: 1200 * ms, End: 1300 * ms}},
 		},
-		{"up to the end of the handover", metric.Span{End: 1050 * ms}, nil},
+		{"up to the end of the handover", run.Span{End: 1050 * ms}, nil},
 	} {
-		checkWholeValue(t, tt.name, rec.ownTimeSlices([]metric.Span{tt.period}), tt.want)
+		checkWholeValue(t, tt.name, rec.ownTimeSlices([]run.Span{tt.period}), tt.want)
 	}
 }

@@ -53,7 +53,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		rec.failedNodes != nil {
 		r.StuckReason = "it was not serving when the run ended"
 	}
-	_, r.Leaderless = rec.leaderlessSince(span{(r.Start + r.End) / 2, r.End})
+	_, r.Leaderless = rec.leaderlessSince(run.Span{Start: (r.Start + r.End) / 2, End: r.End})
 	res.Recovery = rec.markUnknownIfHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
 	if res.Recovery.Class == run.Unavailable {
@@ -64,7 +64,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		res.Recovery.Why += ", but " + run.DescribeCompetingLeaders(run.CompetingLeaders(f.Nodes))
 	}
 	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }
-	if res.Recovery.Class != run.Recovered && rec.findOp(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
+	if res.Recovery.Class != run.Recovered &&
+		rec.findOp(run.Span{Start: (r.Start + r.End) / 2, End: r.End}, crashed) != nil {
 		res.Recovery = &run.Recovery{
 			Class: run.RecoveryUnknown, Why: "the client kept failing", Start: r.Start, End: r.End,
 		}
@@ -73,7 +74,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		r.Start, r.End = after.Start, p.End
 		if meter.Classify(r).Class == run.Draining {
 			p.Verdict = progressStalled
-			p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End}) +
+			p.Why = "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End}) +
 				", while a backlog drained"
 		}
 	}
@@ -83,9 +84,9 @@ func (rec *record) classifyRecovery(res *run.Result) {
 // explainOutage returns a message suffix for an outage that lasted at least to the time until. It gives the clients'
 // most common error, and the time at which the outage ended.
 func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
-	secondHalf := span{(r.Start + until) / 2, until}
+	secondHalf := run.Span{Start: (r.Start + until) / 2, End: until}
 	var tally errorTally
-	for o := range rec.opsDuring(secondHalf.start, secondHalf.end) {
+	for o := range rec.opsDuring(secondHalf.Start, secondHalf.End) {
 		if !isUnsent(o) {
 			tally.add(o)
 		}
@@ -93,19 +94,19 @@ func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
 	if common := tally.mostCommon(); len(common) > 0 {
 		why += fmt.Sprintf(" (commonest error: %.200s)", run.FirstLine(common[0].Text))
 	}
-	if since, leaderless := rec.leaderlessSince(span{secondHalf.start, secondHalf.start}); leaderless {
+	if since, leaderless := rec.leaderlessSince(run.Span{Start: secondHalf.Start, End: secondHalf.Start}); leaderless {
 		why += "; it had no leader since " + quantity.TimeOffset(since)
 	}
-	servedAt := allTime.end
+	servedAt := allTime.End
 	if r.Busy > 0 {
 		servedAt = r.End + r.Busy
 	}
-	for o := range rec.opsDuring(until, allTime.end) {
+	for o := range rec.opsDuring(until, allTime.End) {
 		if o.Outcome == history.OK && o.Return >= until {
 			servedAt = min(servedAt, o.Return)
 		}
 	}
-	if servedAt == allTime.end {
+	if servedAt == allTime.End {
 		return why + "; lengthen timeline.recovery"
 	}
 	return why + fmt.Sprintf("; it served again %s after the trigger ended: lengthen timeline.recovery",
@@ -114,17 +115,18 @@ func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
 
 // leaderlessSince reports whether a store with one shard had no leader during all of s, and returns the time at which
 // it lost its leader.
-func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
+func (rec *record) leaderlessSince(s run.Span) (since int64, leaderless bool) {
 	for _, l := range rec.testbed.leaders {
-		if l.at <= s.end {
+		if l.at <= s.End {
 			since = l.at
 			leaderless = l.node == "" && l.allLeaders == nil && l.at > 0
 		}
 	}
-	return since, leaderless && since <= s.start && rec.testbed.numShards == 1
+	return since, leaderless && since <= s.Start && rec.testbed.numShards == 1
 }
 
-// firstTimelineEntryStart returns the start of the first fault, load entry or action, but no later than the time latest.
+// firstTimelineEntryStart returns the start of the first fault, load entry or action, but no later than the time
+// latest.
 func firstTimelineEntryStart(res *run.Result, latest int64) int64 {
 	for _, f := range res.Faults {
 		latest = min(latest, f.Start)
@@ -144,8 +146,8 @@ func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Re
 	if r.SustainedBy != run.SustainedByLostCapacity {
 		return &r
 	}
-	now, contended := rec.measureCPUContention([]span{{(r.Start + r.End) / 2, r.End}})
-	before, contendedBefore := rec.measureCPUContention([]span{{base.Start, base.End}})
+	now, contended := rec.measureCPUContention([]run.Span{{Start: (r.Start + r.End) / 2, End: r.End}})
+	before, contendedBefore := rec.measureCPUContention([]run.Span{{Start: base.Start, End: base.End}})
 	if contended && (!contendedBefore || now.Share > before.Share+busyOtherProgramsCPUShare) {
 		r.Class = run.RecoveryUnknown
 		r.SustainedBy = ""
@@ -168,9 +170,9 @@ func (rec *record) reclassifyHang(res *run.Result) {
 		p.Why += "; " + r.Why
 	}
 	if p.Verdict == progressHang && r.Abandoned > 0 && p.End >= r.End &&
-		2*rec.countTimedOutRequests(span{p.Start, p.End}) > p.Tried {
+		2*rec.countTimedOutRequests(run.Span{Start: p.Start, End: p.End}) > p.Tried {
 		p.Verdict = verdictUnknown
-		p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": " + r.Why
+		p.Why = "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End}) + ": " + r.Why
 		if fixed {
 			p.Verdict = progressStalled
 		} else {
@@ -184,7 +186,8 @@ func (rec *record) reclassifyHang(res *run.Result) {
 	expected := slices.ContainsFunc(rec.expectations, func(e expectation) bool {
 		return e.Kind == expect.Recovery && e.Class == run.Metastable
 	})
-	why := "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
+	why := "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End}) + ": the recovery is " +
+		string(r.Class)
 	switch {
 	case fixed || expected || r.Class == run.Draining:
 		p.Verdict = progressStalled

@@ -52,7 +52,7 @@ func summarizeRecovery(r *run.Recovery) string {
 	if r == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%s %s", r.Class, spanText(span{r.Start, r.End}))
+	text := fmt.Sprintf("%s %s", r.Class, spanText(run.Span{Start: r.Start, End: r.End}))
 	if r.BeforeFix != nil {
 		return summarizeRecovery(r.BeforeFix) + ", " + text
 	}
@@ -276,7 +276,8 @@ func TestStoreIsLeaderlessOnlyIfItHadNoLeaderThroughout(t *testing.T) {
 		{"one of several shards", []leaderEvent{lost}, 2, false},
 	} {
 		rec := &record{testbed: testbedEvents{leaders: tt.leaders, numShards: tt.shards}}
-		if since, got := rec.leaderlessSince(span{4 * s, 6 * s}); got != tt.want || (got && since != tt.leaders[0].at) {
+		if since, got := rec.leaderlessSince(run.Span{Start: 4 * s, End: 6 * s}); got != tt.want ||
+			(got && since != tt.leaders[0].at) {
 			t.Errorf("%s: leaderless = %v since %d, want %v", tt.name, got, since, tt.want)
 		}
 	}

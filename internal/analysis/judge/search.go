@@ -72,13 +72,13 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 	}
 	if p.Verdict == progressHang && time.Duration(p.End-p.Start) < limits.Recover {
 		p.Verdict = progressStalled
-		p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End})
+		p.Why = "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End})
 	}
 	if p.Verdict != progressHang && !rec.stalledTooLong(*p) {
 		return
 	}
 	from := p.Start + rec.timeUntilLastNodeStart(*p)
-	if n, _ := rec.measureCPUContention([]span{{from, from + int64(limits.Recover)}}); n.Share > maxOtherCPUShareInSearch {
+	if n, _ := rec.measureCPUContention([]run.Span{{Start: from, End: from + int64(limits.Recover)}}); n.Share > maxOtherCPUShareInSearch {
 		p.Verdict = verdictUnknown
 		p.Reason = run.HostBusy
 		p.Why = run.WithCaveat(p.Why, n.why)

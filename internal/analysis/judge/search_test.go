@@ -30,7 +30,7 @@ func TestStallFailsBugSearchRunOnlyIfItExceedsTimeLimits(t *testing.T) {
 	ready := run.Event{T: 15 * s, Type: run.NodeReady, Node: "n2"}
 	laterTrial := run.Event{T: 14 * s, Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	busyHost := run.Event{T: 16 * s, Type: run.HostNoise, Phase: "recovery", Data: run.Pack(run.HostData{
-		CPUIntervals: []run.HostCPUInterval{{TimeRange: run.TimeRange{Start: 8 * s, End: 16 * s}, ForeignCPU: 0.9}},
+		CPUIntervals: []run.HostCPUInterval{{Span: run.Span{Start: 8 * s, End: 16 * s}, ForeignCPU: 0.9}},
 	})}
 	const short, long = 5 * time.Second, time.Minute
 	for _, tt := range []struct {
@@ -168,7 +168,7 @@ func TestBugSearchToleratesShortHangs(t *testing.T) {
 	} {
 		rec := newSmallRecord(t)
 		rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
-		part := run.HostCPUInterval{TimeRange: run.TimeRange{End: 30 * s}, ForeignCPU: tt.otherPrograms}
+		part := run.HostCPUInterval{Span: run.Span{End: 30 * s}, ForeignCPU: tt.otherPrograms}
 		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
 		rec.applySearchLimits(&tt.in)
 		checkWholeValue(t, tt.name, tt.in, tt.want)

@@ -25,7 +25,7 @@ type seriesScan struct {
 	metric.Series
 	rec        *record
 	nodes      selector.Selector
-	spans      []span
+	spans      []run.Span
 	correction *correction // nil for a series that a slow host does not affect
 
 	gauges       map[string]*gauge     // keyed by node and labels
@@ -53,7 +53,7 @@ type seriesIncrease struct {
 }
 
 // measureSeries computes a statistic of a telemetry series over spans.
-func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.SeriesValue {
+func (rec *record) measureSeries(s metric.Series, spans []run.Span) metric.SeriesValue {
 	scan := &seriesScan{
 		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: mergeSpans(spans),
 		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seenNodes: map[string]bool{},
@@ -322,8 +322,8 @@ func (s *seriesScan) newPrometheusSink(
 	return nil, false
 }
 
-// combineNodeStatistics returns the statistic over all selected nodes. It sums their rates and increases, takes the lowest
-// value for min, and takes the highest value for all other statistics.
+// combineNodeStatistics returns the statistic over all selected nodes. It sums their rates and increases, takes the
+// lowest value for min, and takes the highest value for all other statistics.
 func (s *seriesScan) combineNodeStatistics() metric.SeriesValue {
 	out := metric.SeriesValue{What: "samples"}
 	var all int64
@@ -452,8 +452,8 @@ type histogram struct {
 	lastSampleAt, minInterval int64
 }
 
-// computeStatistic computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does. The
-// result's Low and High are the bounds of that bucket.
+// computeStatistic computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does.
+// The result's Low and High are the bounds of that bucket.
 func (h *histogram) computeStatistic(s metric.Series) metric.SeriesValue {
 	r := metric.SeriesValue{What: "observations of a histogram"}
 	if s.Name == metric.Fsync {

@@ -118,7 +118,7 @@ func TestStatisticOfAGaugeComesFromTheMostExtremeNode(t *testing.T) {
 		{"no last value in the period", metric.Last, "", 5 * s, 6 * s, noData},
 	} {
 		series := metric.Series{Stat: tt.stat, Source: run.RuntimeSource, Name: "queue", Nodes: tt.nodes, Scale: 1}
-		checkWholeValue(t, tt.name, rec.measureSeries(series, []metric.Span{{Start: tt.from, End: tt.to}}), tt.want)
+		checkWholeValue(t, tt.name, rec.measureSeries(series, []run.Span{{Start: tt.from, End: tt.to}}), tt.want)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 	} {
 		tt.series.Source = run.RuntimeSource
 		tt.series.Name = "commands"
-		checkWholeValue(t, tt.name, rec.measureSeries(tt.series, []metric.Span{{End: 6 * s}}), tt.want)
+		checkWholeValue(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
 	}
 }
 
@@ -170,10 +170,10 @@ func TestCorrectionDropsOnlyTimingSamples(t *testing.T) {
 		},
 	} {
 		rec := recordWithSamples(t, runtimeSamplesOf("n1", tt.series.Name, 1, 2, 9)...)
-		rec.correction = &correction{stalls: []span{{2500 * ms, 3 * s}}}
+		rec.correction = &correction{stalls: []run.Span{{Start: 2500 * ms, End: 3 * s}}}
 		tt.series.Source = run.RuntimeSource
 		tt.series.Scale = 1
-		checkWholeValue(t, tt.name, rec.measureSeries(tt.series, []metric.Span{{End: 6 * s}}), tt.want)
+		checkWholeValue(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
 	}
 }
 
@@ -200,7 +200,7 @@ func TestFsyncIsAttributedToItsStartTime(t *testing.T) {
 		{"frequent samples with a pause", []run.Sample{sample(600*ms, ms), sample(700*ms, ms), sample(1200*ms, ms)}, 1},
 	} {
 		series := metric.Series{Stat: metric.Max, Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
-		got := recordWithSamples(t, tt.samples...).measureSeries(series, []metric.Span{{Start: s, End: 2 * s}})
+		got := recordWithSamples(t, tt.samples...).measureSeries(series, []run.Span{{Start: s, End: 2 * s}})
 		checkWholeValue(t, tt.name, got.N, tt.want)
 	}
 }
@@ -232,7 +232,7 @@ func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
 	} {
 		rec := recordWithSamples(t, append([]run.Sample{totals(s, 5, 0)}, tt.samples...)...)
 		series := metric.Series{Stat: metric.Max, Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
-		checkWholeValue(t, tt.name, rec.measureSeries(series, []metric.Span{{End: 6 * s}}), tt.want)
+		checkWholeValue(t, tt.name, rec.measureSeries(series, []run.Span{{End: 6 * s}}), tt.want)
 	}
 }
 
@@ -243,7 +243,7 @@ func TestPercentileBoundsCoverAllNodes(t *testing.T) {
 	}
 	rec := recordWithSamples(t, fsync("n1", 0, 8), fsync("n2", 4, 6))
 	series := metric.Series{Stat: "p50", Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
-	checkWholeValue(t, "median", rec.measureSeries(series, []metric.Span{{End: 2 * s}}),
+	checkWholeValue(t, "median", rec.measureSeries(series, []run.Span{{End: 2 * s}}),
 		metric.SeriesValue{Value: 5, Low: 4, High: 8, N: 2, Of: "n2", What: "fsyncs"})
 }
 
@@ -352,7 +352,7 @@ func TestPrometheusSeriesIsReadAccordingToItsType(t *testing.T) {
 	} {
 		series := metric.Series{Stat: tt.stat, Source: run.PrometheusSource, Name: tt.series, Scale: 1}
 		series.Counter = tt.stat == metric.Increase || tt.stat == metric.SeriesRate
-		checkWholeValue(t, tt.name, rec.measureSeries(series, []metric.Span{{Start: tt.from, End: 4 * s}}), tt.want)
+		checkWholeValue(t, tt.name, rec.measureSeries(series, []run.Span{{Start: tt.from, End: 4 * s}}), tt.want)
 	}
 }
 
@@ -360,13 +360,13 @@ func TestPrometheusSeriesHasNoValueIfEveryScrapeFailed(t *testing.T) {
 	rec := recordWithSamples(t,
 		run.Sample{T: s, Node: "n1", Source: run.PrometheusSource, Values: map[string]float64{run.ScrapeUp: 0}})
 	series := metric.Series{Stat: metric.Max, Source: run.PrometheusSource, Name: "conns", Scale: 1}
-	got := rec.measureSeries(series, []metric.Span{{End: 4 * s}})
+	got := rec.measureSeries(series, []run.Span{{End: 4 * s}})
 	checkWholeValue(t, "problem", got.Problem, "no scrape of target.metrics succeeded")
 }
 
 func TestPrometheusHistogramOfAnUnselectedNodeIsIgnored(t *testing.T) {
 	series := metric.Series{Stat: "p75", Source: run.PrometheusSource, Name: "wal", Nodes: "n2", Scale: 1}
-	got := recordWithScrapes(t).measureSeries(series, []metric.Span{{End: 4 * s}})
+	got := recordWithScrapes(t).measureSeries(series, []run.Span{{End: 4 * s}})
 	checkWholeValue(t, "observations", got.N, 0)
 }
 
@@ -377,5 +377,5 @@ func TestCounterThatAppearsLateStartsAtZero(t *testing.T) {
 	rec := recordWithSamples(t,
 		scrape(s, map[string]float64{run.ScrapeUp: 1}), scrape(2*s, map[string]float64{run.ScrapeUp: 1, "drops": 3}))
 	series := metric.Series{Stat: metric.Increase, Source: run.PrometheusSource, Name: "drops", Counter: true, Scale: 1}
-	checkWholeValue(t, "increase", rec.measureSeries(series, []metric.Span{{End: 4 * s}}), exactReadingOf(3, 1, ""))
+	checkWholeValue(t, "increase", rec.measureSeries(series, []run.Span{{End: 4 * s}}), exactReadingOf(3, 1, ""))
 }

@@ -34,8 +34,8 @@ func (rec *record) findDiskShortage() (s diskSpaceShortage, ok bool) {
 	return s, ok
 }
 
-// markInconclusiveIfDiskFull makes a run inconclusive if it ended or failed after the host's disk had run out of space. It does not
-// change a violation, or a crash or hang that happened earlier.
+// markInconclusiveIfDiskFull makes a run inconclusive if it ended or failed after the host's disk had run out of space.
+// It does not change a violation, or a crash or hang that happened earlier.
 func (j *judgement) markInconclusiveIfDiskFull() {
 	s, ok := j.rec.findDiskShortage()
 	if !ok {

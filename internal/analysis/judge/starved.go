@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -38,7 +37,7 @@ const (
 
 // A cpuUsage is the breakdown of the CPU time in a period.
 type cpuUsage struct {
-	span
+	run.Span
 	run.CPUUse               // fractions of the CPU time that is available to the testbed
 	confined      bool       // the testbed can use only a part of the host's CPU time
 	host          run.CPUUse // fractions of the time of all CPUs of the run
@@ -70,10 +69,11 @@ func (rec *record) cpuUsages(h hostPhaseData) (out []cpuUsage) {
 			continue
 		}
 		u := cpuUsage{
-			span: span{p.Start, p.End}, CPUUse: *cmp.Or(p.ConfinedCPUUse, p.Use), confined: p.ConfinedCPUUse != nil,
+			Span: run.Span{Start: p.Start, End: p.End}, CPUUse: *cmp.Or(p.ConfinedCPUUse,
+				p.Use), confined: p.ConfinedCPUUse != nil,
 			host: *p.Use, otherPrograms: p.ForeignCPU,
 		}
-		if u.Stolen > 0 && rec.isFaultActive("", p.TimeRange, cpuHeavyFaultFamilies) {
+		if u.Stolen > 0 && rec.isFaultActive("", p.Span, cpuHeavyFaultFamilies) {
 			u.Stolen = 0 // the fault may have caused the steal
 		}
 		out = append(out, u)
@@ -85,7 +85,7 @@ func (rec *record) cpuUsages(h hostPhaseData) (out []cpuUsage) {
 func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 	var sum float64
 	for _, u := range all {
-		d := float64(u.end - u.start)
+		d := float64(u.End - u.Start)
 		sum += d
 		m.Testbed += d * u.Testbed
 		m.Stolen += d * u.Stolen
@@ -98,7 +98,7 @@ func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 	if sum == 0 {
 		return cpuUsage{}
 	}
-	m.span = span{all[0].start, all[len(all)-1].end}
+	m.Span = run.Span{Start: all[0].Start, End: all[len(all)-1].End}
 	m.Testbed = m.Testbed / sum
 	m.Stolen = m.Stolen / sum
 	m.Idle = m.Idle / sum
@@ -110,11 +110,11 @@ func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 
 // fitsOnOneCPU reports whether all work on the host in spans, steal included, would have left idle time on a single
 // CPU. In that case no thread can have been short of CPU time. It returns false for a run that did not measure this.
-func (rec *record) fitsOnOneCPU(spans []span) bool {
+func (rec *record) fitsOnOneCPU(spans []run.Span) bool {
 	var parts []cpuUsage
 	for _, h := range rec.testbed.hostPhases {
 		for _, u := range rec.cpuUsages(h) {
-			if overlapWith(spans, u.start, u.end) > 0 {
+			if overlapWith(spans, u.Start, u.End) > 0 {
 				parts = append(parts, u)
 			}
 		}
@@ -125,9 +125,9 @@ func (rec *record) fitsOnOneCPU(spans []span) bool {
 
 // starvedIntervalsIn returns the intervals in which the testbed was starved of CPU time and that substantially overlap
 // spans, sorted by start.
-func (rec *record) starvedIntervalsIn(spans []span) (out []cpuUsage) {
+func (rec *record) starvedIntervalsIn(spans []run.Span) (out []cpuUsage) {
 	for _, u := range rec.index().starvedIntervals() {
-		if 2*overlapWith(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
+		if 2*overlapWith(spans, u.Start, u.End) >= min(u.End-u.Start, spans[len(spans)-1].End-spans[0].Start) {
 			out = append(out, u)
 		}
 	}
@@ -149,14 +149,14 @@ func (rec *record) findStarvedIntervals() (out []cpuUsage) {
 			out = append(out, u)
 		}
 	}
-	slices.SortFunc(out, func(a, b cpuUsage) int { return cmp.Compare(a.start, b.start) })
+	slices.SortFunc(out, func(a, b cpuUsage) int { return cmp.Compare(a.Start, b.Start) })
 	return out
 }
 
-func spansOf(parts []cpuUsage) []span {
-	var all []metric.Span
+func spansOf(parts []cpuUsage) []run.Span {
+	var all []run.Span
 	for _, u := range parts {
-		all = append(all, metric.Span{Start: u.start, End: u.end})
+		all = append(all, run.Span{Start: u.Start, End: u.End})
 	}
 	return mergeSpans(all)
 }
@@ -166,7 +166,7 @@ var overloadErrors = []string{"timeout", "timed out", "deadline", "no answer", "
 
 // failedByStarvation reports whether an operation may have failed because of starvation in spans. A store that refuses
 // an operation for a reason of its own is not excused.
-func (rec *record) failedByStarvation(o *history.Op, spans []span) bool {
+func (rec *record) failedByStarvation(o *history.Op, spans []run.Span) bool {
 	if o.Outcome == history.OK {
 		return false
 	}
@@ -182,11 +182,11 @@ func (rec *record) failedByStarvation(o *history.Op, spans []span) bool {
 
 // starvationFailureShare returns the fraction of the selected operations in s that may have failed because of
 // starvation.
-func (rec *record) starvationFailureShare(s span, starved []span, selected func(*history.Op) bool) float64 {
+func (rec *record) starvationFailureShare(s run.Span, starved []run.Span, selected func(*history.Op) bool) float64 {
 	all := 0
 	failed := 0
-	for o := range rec.opsDuring(s.start, s.end) {
-		if selected(o) && s.contains(o.Call) {
+	for o := range rec.opsDuring(s.Start, s.End) {
+		if selected(o) && s.Contains(o.Call) {
 			all++
 			if rec.failedByStarvation(o, starved) {
 				failed++
@@ -196,13 +196,14 @@ func (rec *record) starvationFailureShare(s span, starved []span, selected func(
 	return float64(failed) / float64(max(all, 1))
 }
 
-// timeWritesWereStarved returns the time in s in which most writes timed out because the testbed was starved of CPU time.
-func (rec *record) timeWritesWereStarved(s span) (sum int64) {
-	starved := spansOf(rec.starvedIntervalsIn([]span{s}))
+// timeWritesWereStarved returns the time in s in which most writes timed out because the testbed was starved of CPU
+// time.
+func (rec *record) timeWritesWereStarved(s run.Span) (sum int64) {
+	starved := spansOf(rec.starvedIntervalsIn([]run.Span{s}))
 	for _, part := range starved {
-		part = span{max(part.start, s.start), min(part.end, s.end)}
+		part = run.Span{Start: max(part.Start, s.Start), End: min(part.End, s.End)}
 		if rec.starvationFailureShare(part, starved, func(o *history.Op) bool { return !o.Kind.IsRead() }) > 0.5 {
-			sum += part.end - part.start
+			sum += part.End - part.Start
 		}
 	}
 	return sum
@@ -215,7 +216,7 @@ func (rec *record) findStarvationInBaseline(phases []run.Phase) (noiseMeasuremen
 	if !ok {
 		return noiseMeasurement{}, false
 	}
-	return rec.findStarvationIn(span{b.Start, b.End}, "the baseline's operations")
+	return rec.findStarvationIn(run.Span{Start: b.Start, End: b.End}, "the baseline's operations")
 }
 
 // findStarvationAtUnverifiedFault reports whether the nodes were starved of CPU time around a fault that could not be
@@ -226,7 +227,7 @@ func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMea
 			continue
 		}
 		// Widen the period, because a probe also measures before the fault and waits for its effect to end.
-		if n, ok := rec.findStarvationIn(span{f.Start - maxCPUBurstNanos, f.End + maxCPUBurstNanos},
+		if n, ok := rec.findStarvationIn(run.Span{Start: f.Start - maxCPUBurstNanos, End: f.End + maxCPUBurstNanos},
 			"the operations around "+f.ID); ok {
 			return n, true
 		}
@@ -236,8 +237,8 @@ func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (noiseMea
 
 // findStarvationIn reports whether more than maxStarvedOpsShare of the operations in s timed out because of starvation.
 // opsText describes those operations in the message.
-func (rec *record) findStarvationIn(s span, opsText string) (noiseMeasurement, bool) {
-	parts := rec.starvedIntervalsIn([]span{s})
+func (rec *record) findStarvationIn(s run.Span, opsText string) (noiseMeasurement, bool) {
+	parts := rec.starvedIntervalsIn([]run.Span{s})
 	if parts == nil {
 		return noiseMeasurement{}, false
 	}
@@ -279,7 +280,7 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasure
 	if closed {
 		c.stalls = nil
 		for _, u := range parts {
-			c.slowdowns = append(c.slowdowns, disturbance{span: u.span, lostCPUShare: u.lostShare()})
+			c.slowdowns = append(c.slowdowns, disturbance{Span: u.Span, lostCPUShare: u.lostShare()})
 		}
 	}
 	if j.verdictWithCorrection(p, c) != v {
@@ -291,10 +292,10 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasure
 }
 
 // extendByBacklogDrainTime extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
-func extendByBacklogDrainTime(spans []span) []span {
-	var all []metric.Span
+func extendByBacklogDrainTime(spans []run.Span) []run.Span {
+	var all []run.Span
 	for _, s := range spans {
-		all = append(all, metric.Span{Start: s.start, End: (&disturbance{span: s}).backlogEnd()})
+		all = append(all, run.Span{Start: s.Start, End: (&disturbance{Span: s}).backlogEnd()})
 	}
 	return mergeSpans(all)
 }
@@ -331,17 +332,17 @@ func (u cpuUsage) cpuLabel() string {
 
 func newStarvationMeasurement(parts []cpuUsage) noiseMeasurement {
 	m := meanCPUUsage(parts)
-	n := newNoiseMeasurement(testbedCPUMetric, spanText(m.span), m.span, m.testbedAndStealShare(), maxTestbedCPUShare)
+	n := newNoiseMeasurement(testbedCPUMetric, spanText(m.Span), m.Span, m.testbedAndStealShare(), maxTestbedCPUShare)
 	n.why = fmt.Sprintf("%s were saturated for %s %s: brownout itself used %.0f %% of their time "+
 		"and CPU steal was %.0f %% (limit %.0f %% together)", m.cpuLabel(),
-		quantity.Time(overlapWith(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100,
+		quantity.Time(overlapWith(spansOf(parts), m.Start, m.End)), n.Period, m.Testbed*100, m.Stolen*100,
 		maxTestbedCPUShare*100)
 	return n
 }
 
 // clientWaitAdvice returns the remedy for operations that waited for a client in spans. More clients help only if there
 // is CPU time for them.
-func (rec *record) clientWaitAdvice(spans []span) string {
+func (rec *record) clientWaitAdvice(spans []run.Span) string {
 	if m, spare := rec.cpuHeadroom(spans); !spare {
 		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpuLabel(), (1-m.Idle)*100)
 	}
@@ -360,11 +361,11 @@ func (rec *record) moreClientsWouldHelp() bool {
 
 // cpuHeadroom returns the CPU usage in spans, either of the testbed's CPUs or of all CPUs, whichever are busier. spare
 // reports whether enough CPU time was idle to serve more clients.
-func (rec *record) cpuHeadroom(spans []span) (_ cpuUsage, spare bool) {
+func (rec *record) cpuHeadroom(spans []run.Span) (_ cpuUsage, spare bool) {
 	var parts []cpuUsage
 	for _, h := range rec.testbed.hostPhases {
 		for _, u := range rec.cpuUsages(h) {
-			if overlapWith(spans, u.start, u.end) > 0 {
+			if overlapWith(spans, u.Start, u.End) > 0 {
 				parts = append(parts, u)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 var saturatedByTestbed = run.CPUUse{Testbed: 0.375, Stolen: 0.125}
 
 func cpuIntervalWithUse(from, to int64, use run.CPUUse) run.HostCPUInterval {
-	return run.HostCPUInterval{TimeRange: run.TimeRange{Start: from, End: to}, Use: &use}
+	return run.HostCPUInterval{Span: run.Span{Start: from, End: to}, Use: &use}
 }
 
 // addHostPhase adds the host's measurements of one phase to rec, and returns rec.
@@ -70,25 +70,25 @@ func TestCPUUsageDescribesTheTestbedsCPUs(t *testing.T) {
 		{}, cpuIntervalWithUse(0, s, saturatedByTestbed), confined, cpuIntervalWithUse(5*s, 6*s, saturatedByTestbed),
 	}}})
 	checkWholeValue(t, "usages", got, []cpuUsage{
-		{span: span{0, s}, CPUUse: saturatedByTestbed, host: saturatedByTestbed},
-		{span: span{s, 2 * s}, CPUUse: own, confined: true, host: saturatedByTestbed, otherPrograms: 0.25},
-		{span: span{5 * s, 6 * s}, CPUUse: run.CPUUse{Testbed: 0.375}, host: saturatedByTestbed},
+		{Span: run.Span{Start: 0, End: s}, CPUUse: saturatedByTestbed, host: saturatedByTestbed},
+		{Span: run.Span{Start: s, End: 2 * s}, CPUUse: own, confined: true, host: saturatedByTestbed, otherPrograms: 0.25},
+		{Span: run.Span{Start: 5 * s, End: 6 * s}, CPUUse: run.CPUUse{Testbed: 0.375}, host: saturatedByTestbed},
 	})
 }
 
 func TestMeanCPUUsageIsWeightedByTime(t *testing.T) {
 	got := meanCPUUsage([]cpuUsage{
 		{
-			span{1, 2},
+			run.Span{Start: 1, End: 2},
 			run.CPUUse{Testbed: 0.5, Stolen: 0.25, Idle: 0.125},
 			true,
 			run.CPUUse{Testbed: 0.25, Idle: 0.5},
 			1,
 		},
-		{span: span{2, 5}},
+		{Span: run.Span{Start: 2, End: 5}},
 	})
 	checkWholeValue(t, "a busy quarter", got, cpuUsage{
-		span{1, 5},
+		run.Span{Start: 1, End: 5},
 		run.CPUUse{Testbed: 0.125, Stolen: 0.0625, Idle: 0.03125},
 		true,
 		run.CPUUse{Testbed: 0.0625, Idle: 0.125},
@@ -112,7 +112,7 @@ func TestFitsOnOneCPUThresholds(t *testing.T) {
 		rec := addHostPhase(newSmallRecord(t),
 			cpuIntervalWithUse(0, s, run.CPUUse{Idle: tt.idle}), cpuIntervalWithUse(s, 2*s, saturatedByTestbed))
 		rec.manifest.Host.CPUs = tt.cpus
-		checkWholeValue(t, tt.name, rec.fitsOnOneCPU([]span{{0, s}}), tt.want)
+		checkWholeValue(t, tt.name, rec.fitsOnOneCPU([]run.Span{{Start: 0, End: s}}), tt.want)
 	}
 }
 
@@ -125,22 +125,22 @@ func TestSaturatedPhaseMarksAllItsIntervals(t *testing.T) {
 	addHostPhase(rec, cpuIntervalWithUse(2*s, 3*s, full), cpuIntervalWithUse(3*s, 4*s, almostFull))
 	addHostPhase(rec, cpuIntervalWithUse(0, s, full), cpuIntervalWithUse(s, 2*s, idle))
 	checkWholeValue(t, "intervals", rec.findStarvedIntervals(), []cpuUsage{
-		{span: span{0, s}, CPUUse: full, host: full},
-		{span: span{2 * s, 3 * s}, CPUUse: full, host: full},
-		{span: span{3 * s, 4 * s}, CPUUse: run.CPUUse{Testbed: 0.5, Idle: 0.125}, host: almostFull},
+		{Span: run.Span{Start: 0, End: s}, CPUUse: full, host: full},
+		{Span: run.Span{Start: 2 * s, End: 3 * s}, CPUUse: full, host: full},
+		{Span: run.Span{Start: 3 * s, End: 4 * s}, CPUUse: run.CPUUse{Testbed: 0.5, Idle: 0.125}, host: almostFull},
 	})
 }
 
 // The overlap must be at least half of the starved interval, or half of the period.
 func TestMinimumOverlapWithCPUStarvation(t *testing.T) {
 	rec := addHostPhase(newSmallRecord(t), cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
-	for period, want := range map[span]int{
-		{3 * s, 9 * s}:         1,
-		{3*s + 1, 9 * s}:       0,
-		{3900 * ms, 4100 * ms}: 1,
-		{3900 * ms, 4101 * ms}: 0,
+	for period, want := range map[run.Span]int{
+		{Start: 3 * s, End: 9 * s}:         1,
+		{Start: 3*s + 1, End: 9 * s}:       0,
+		{Start: 3900 * ms, End: 4100 * ms}: 1,
+		{Start: 3900 * ms, End: 4101 * ms}: 0,
 	} {
-		checkWholeValue(t, spanText(period), len(rec.starvedIntervalsIn([]span{period})), want)
+		checkWholeValue(t, spanText(period), len(rec.starvedIntervalsIn([]run.Span{period})), want)
 	}
 }
 
@@ -164,7 +164,8 @@ func TestWhichFailuresCPUStarvationExplains(t *testing.T) {
 		o := okPutAt(tt.call, tt.finish-tt.call)
 		o.Outcome = tt.outcome
 		o.Error = tt.message
-		checkWholeValue(t, tt.name, newSmallRecord(t).failedByStarvation(&o, []span{{0, 2 * s}}), tt.want)
+		checkWholeValue(t, tt.name, newSmallRecord(t).failedByStarvation(&o, []run.Span{{Start: 0, End: 2 * s}}),
+			tt.want)
 	}
 }
 
@@ -174,14 +175,14 @@ func TestStarvedIntervalsCountIfMostWritesTimedOut(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		ops    []history.Op
-		period span // The testbed is starved from 2 s to 4 s.
+		period run.Span // The testbed is starved from 2 s to 4 s.
 		want   int64
 	}{
-		{"most writes time out", putsWithTimeouts(3*s, 3, 2), span{0, 8 * s}, 2 * s},
-		{"half of the writes time out", putsWithTimeouts(3*s, 4, 2), span{0, 8 * s}, 0},
-		{"reads do not count", append(putsWithTimeouts(3*s, 3, 2), read), span{0, 8 * s}, 2 * s},
-		{"earlier writes do not count", append(putsWithTimeouts(3*s, 3, 2), okPutAt(s, 2*s)), span{0, 8 * s}, 2 * s},
-		{"the period starts during the starvation", putsWithTimeouts(3*s, 3, 2), span{3 * s, 8 * s}, s},
+		{"most writes time out", putsWithTimeouts(3*s, 3, 2), run.Span{Start: 0, End: 8 * s}, 2 * s},
+		{"half of the writes time out", putsWithTimeouts(3*s, 4, 2), run.Span{Start: 0, End: 8 * s}, 0},
+		{"reads do not count", append(putsWithTimeouts(3*s, 3, 2), read), run.Span{Start: 0, End: 8 * s}, 2 * s},
+		{"earlier writes do not count", append(putsWithTimeouts(3*s, 3, 2), okPutAt(s, 2*s)), run.Span{Start: 0, End: 8 * s}, 2 * s},
+		{"the period starts during the starvation", putsWithTimeouts(3*s, 3, 2), run.Span{Start: 3 * s, End: 8 * s}, s},
 	} {
 		rec := addHostPhase(newSmallRecord(t, tt.ops...), cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
 		checkWholeValue(t, tt.name, rec.timeWritesWereStarved(tt.period), tt.want)
@@ -237,18 +238,18 @@ func TestWhichMissedLimitsCPUStarvationExplains(t *testing.T) {
 	slow := okPutsEvery10ms(4*s, 8*s, 10*ms)
 	stuck := okPutsEvery10ms(4*s, 8*s, 20*s)
 	lateTimeouts := putsWithTimeouts(6*s, 30, 2)
-	inBaseline, inRecovery, briefly := span{0, 4 * s}, span{4 * s, 8 * s}, span{4 * s, 5500 * ms}
+	inBaseline, inRecovery, briefly := run.Span{Start: 0, End: 4 * s}, run.Span{Start: 4 * s, End: 8 * s}, run.Span{Start: 4 * s, End: 5500 * ms}
 	for _, tt := range []struct {
 		name, expect string
 		closedLoop   bool
 		recovery     []history.Op
-		starved      span
+		starved      run.Span
 		want         bool
 	}{
 		{"an open loop loses all of the time", "p50 in recovery < 1ms", open, slow, inRecovery, true},
 		{"the backlog of an open loop drains", "p50 in recovery < 1ms", open, slow, briefly, true},
 		{"starved in another period", "p50 in recovery < 5x baseline", open, slow, inBaseline, false},
-		{"a lower limit and a starved reference", "p50 in recovery > 15x baseline", open, slow, span{0, 2 * s}, true},
+		{"a lower limit and a starved reference", "p50 in recovery > 15x baseline", open, slow, run.Span{Start: 0, End: 2 * s}, true},
 		{"a lower limit without a reference", "p50 in recovery > 15ms", open, slow, inRecovery, false},
 		{"latencies far beyond the starvation", "p50 in recovery < 1s", open, stuck, inRecovery, false},
 		{"timeouts while the backlog drains", "errors in recovery = 0", open, lateTimeouts, briefly, true},
@@ -262,7 +263,7 @@ func TestWhichMissedLimitsCPUStarvationExplains(t *testing.T) {
 	} {
 		rec := newSmallRecord(t, slices.Concat(baseline, tt.recovery)...)
 		rec.plan.Load.Closed = tt.closedLoop
-		addHostPhase(rec, cpuIntervalWithUse(tt.starved.start, tt.starved.end, saturatedByTestbed))
+		addHostPhase(rec, cpuIntervalWithUse(tt.starved.Start, tt.starved.End, saturatedByTestbed))
 		j := newSmallJudgement(rec)
 		p := parsedExpectationOf(t, tt.expect)
 		if e, _ := j.evaluate(p); e.Verdict != run.Fail {
@@ -293,7 +294,7 @@ func TestStarvedOperationsAreAssumedToSucceed(t *testing.T) {
 	dropped := history.Op{Outcome: history.Fail, Due: 40, Call: 40, Return: 40}
 	rec := newSmallRecord(t, ok, timeout, refused, later)
 	rec.dropped.Add(&dropped)
-	rec.assumeSuccessSpans = []span{{0, 100}}
+	rec.assumeSuccessSpans = []run.Span{{Start: 0, End: 100}}
 	var got []history.Op
 	for o := range rec.opsDuring(0, 200) {
 		got = append(got, *o)
@@ -318,8 +319,9 @@ func TestAdviceOnClientsDependsOnIdleCPUTime(t *testing.T) {
 		part := cpuIntervalWithUse(0, 1, run.CPUUse{Idle: tt.host})
 		part.ConfinedCPUUse = &run.CPUUse{Idle: tt.testbed}
 		rec := addHostPhase(newSmallRecord(t), part, cpuIntervalWithUse(1, 2, saturatedByTestbed))
-		checkWholeValue(t, tt.name, rec.clientWaitAdvice([]span{{0, 1}}), tt.want)
-		checkWholeValue(t, tt.name+", in an unmeasured period", rec.clientWaitAdvice([]span{{5, 6}}), more)
+		checkWholeValue(t, tt.name, rec.clientWaitAdvice([]run.Span{{Start: 0, End: 1}}), tt.want)
+		checkWholeValue(t, tt.name+", in an unmeasured period", rec.clientWaitAdvice([]run.Span{{Start: 5, End: 6}}),
+			more)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 func (r *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
 	var parts []run.HostCPUInterval
 	for at := from; at < to; at += 500 * ms {
-		parts = append(parts, run.HostCPUInterval{TimeRange: run.TimeRange{Start: at, End: at + 500*ms}, Use: &use})
+		parts = append(parts, run.HostCPUInterval{Span: run.Span{Start: at, End: at + 500*ms}, Use: &use})
 	}
 	r.addHostData(phase, run.HostData{CPUIntervals: parts})
 }
@@ -131,7 +131,7 @@ func TestBusyHostReportNamesPeriodAndCPUThreshold(t *testing.T) {
 		st := newHealthyRun()
 		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
-		part := run.HostCPUInterval{TimeRange: run.TimeRange{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
+		part := run.HostCPUInterval{Span: run.Span{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
 		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, CPUIntervals: []run.HostCPUInterval{part}})
 		h := mustJudge(t, st.files(t)).Host
 		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) ||
@@ -162,7 +162,7 @@ func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 
 func TestOnlyTimeoutsAndOverloadErrorsAreAttributedToCPUStarvation(t *testing.T) {
 	rec := &record{plan: plan.Plan{Load: plan.Load{Timeout: time.Second}}}
-	starved := []span{{0, 2 * s}}
+	starved := []run.Span{{Start: 0, End: 2 * s}}
 	for _, tt := range []struct {
 		name string
 		op   history.Op

@@ -17,7 +17,7 @@ import (
 // operations. Each metric is then computed by scanning one period of the table.
 
 // allTime is the span that contains every operation.
-var allTime = span{math.MinInt64, math.MaxInt64}
+var allTime = run.Span{Start: math.MinInt64, End: math.MaxInt64}
 
 // A historySummary holds facts about the whole history, collected while it is read.
 type historySummary struct {
@@ -71,13 +71,13 @@ func (rec *record) isBackgroundKind(kind string) bool {
 
 // dueOpsOfKind yields the operations that were due in spans. It reads the table of measured operations or that of
 // background operations, whichever holds the kind that ops selects. It does not filter by kind.
-func (rec *record) dueOpsOfKind(ops metric.Ops, spans []metric.Span) iter.Seq[*history.Op] {
+func (rec *record) dueOpsOfKind(ops metric.Ops, spans []run.Span) iter.Seq[*history.Op] {
 	if !rec.isBackgroundKind(ops.Kind) {
 		return rec.opsDueIn(spans)
 	}
 	return func(yield func(*history.Op) bool) {
 		for s, has := range groupNearbySpans(spans) {
-			for o := range rec.backgroundOps.During(s.start, s.end) {
+			for o := range rec.backgroundOps.During(s.Start, s.End) {
 				if has(o.Due) && !yield(o) {
 					return
 				}
@@ -95,8 +95,8 @@ func (rec *record) opsDuring(from, to int64) iter.Seq[*history.Op] {
 }
 
 // findOp returns the first measured operation in s for which match is true, or nil.
-func (rec *record) findOp(s span, match func(*history.Op) bool) *history.Op {
-	for o := range rec.opsDuring(s.start, s.end) {
+func (rec *record) findOp(s run.Span, match func(*history.Op) bool) *history.Op {
+	for o := range rec.opsDuring(s.Start, s.End) {
 		if match(o) {
 			return o
 		}
@@ -109,21 +109,19 @@ func (rec *record) firstMeasuredOp() *history.Op {
 	return rec.findOp(allTime, func(*history.Op) bool { return true })
 }
 
-func (s span) contains(t int64) bool { return t >= s.start && t < s.end }
-
 // groupNearbySpans groups spans that are close enough to be read in one pass, such as those of a repeated fault. It
 // yields the period of each group, and a function that reports whether a time is in one of the group's spans.
-func groupNearbySpans(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
+func groupNearbySpans(spans []run.Span) iter.Seq2[run.Span, func(int64) bool] {
 	const gap = int64(time.Second)
-	return func(yield func(span, func(int64) bool) bool) {
+	return func(yield func(run.Span, func(int64) bool) bool) {
 		for rest := mergeSpans(spans); len(rest) > 0; {
 			n := 1
-			for n < len(rest) && rest[n].start-rest[n-1].end < gap {
+			for n < len(rest) && rest[n].Start-rest[n-1].End < gap {
 				n++
 			}
 			group := rest[:n]
-			period := span{rest[0].start, rest[n-1].end}
-			has := func(t int64) bool { return period.contains(t) && (len(group) == 1 || overlapWith(group, t, t+1) > 0) }
+			period := run.Span{Start: rest[0].Start, End: rest[n-1].End}
+			has := func(t int64) bool { return period.Contains(t) && (len(group) == 1 || overlapWith(group, t, t+1) > 0) }
 			rest = rest[n:]
 			if !yield(period, has) {
 				return
@@ -133,13 +131,13 @@ func groupNearbySpans(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 }
 
 // splitForSorting divides a period into parts whose operations are few enough to sort in memory.
-func (rec *record) splitForSorting(s span) iter.Seq[span] {
-	return func(yield func(span) bool) {
-		for _, cut := range rec.measuredOps.SplitTimes(s.start, s.end) {
-			if !yield(span{s.start, cut}) {
+func (rec *record) splitForSorting(s run.Span) iter.Seq[run.Span] {
+	return func(yield func(run.Span) bool) {
+		for _, cut := range rec.measuredOps.SplitTimes(s.Start, s.End) {
+			if !yield(run.Span{Start: s.Start, End: cut}) {
 				return
 			}
-			s.start = cut
+			s.Start = cut
 		}
 		yield(s)
 	}
@@ -154,8 +152,8 @@ func (rec *record) opsByCallTime() iter.Seq[*history.Op] {
 		var ops []history.Op
 		for part := range rec.splitForSorting(allTime) {
 			ops = ops[:0]
-			for o := range rec.opsDuring(part.start, part.end) {
-				if part.contains(o.Call) {
+			for o := range rec.opsDuring(part.Start, part.End) {
+				if part.Contains(o.Call) {
 					ops = append(ops, *o)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 func TestHistorySummaryDescribesTheOperationsThatWereRead(t *testing.T) {
@@ -73,7 +74,7 @@ func TestBackgroundOperationsAreReadFromTheirOwnTable(t *testing.T) {
 		capturedRequestsKind:       {13, 14},
 		string(history.Redelivery): {13, 14},
 	} {
-		ops := rec.dueOpsOfKind(metric.Ops{Kind: kind}, []metric.Span{{Start: 10, End: 20}})
+		ops := rec.dueOpsOfKind(metric.Ops{Kind: kind}, []run.Span{{Start: 10, End: 20}})
 		checkWholeValue(t, kind, collectDueTimes(ops), want)
 		checkStopsAfterFirst(t, ops)
 	}
@@ -81,10 +82,10 @@ func TestBackgroundOperationsAreReadFromTheirOwnTable(t *testing.T) {
 
 // Spans are grouped if they are less than one second apart.
 func TestNearbySpansAreReadInOnePass(t *testing.T) {
-	groups := groupNearbySpans([]metric.Span{
+	groups := groupNearbySpans([]run.Span{
 		{Start: s, End: 2 * s}, {Start: 3*s - 1, End: 4 * s}, {Start: 5 * s, End: 6 * s},
 	})
-	got := map[span][]int64{}
+	got := map[run.Span][]int64{}
 	for period, has := range groups {
 		for _, at := range []int64{s - 1, s, 2*s - 1, 2 * s, 3 * s, 4 * s, 5 * s, 6 * s} {
 			if has(at) {
@@ -92,16 +93,16 @@ func TestNearbySpansAreReadInOnePass(t *testing.T) {
 			}
 		}
 	}
-	want := map[span][]int64{{s, 4 * s}: {s, 2*s - 1, 3 * s}, {5 * s, 6 * s}: {5 * s}}
+	want := map[run.Span][]int64{{Start: s, End: 4 * s}: {s, 2*s - 1, 3 * s}, {Start: 5 * s, End: 6 * s}: {5 * s}}
 	checkWholeValue(t, "times in each group", got, want)
-	checkStopsAfterFirst(t, func(yield func(span) bool) {
-		groups(func(period span, _ func(int64) bool) bool { return yield(period) })
+	checkStopsAfterFirst(t, func(yield func(run.Span) bool) {
+		groups(func(period run.Span, _ func(int64) bool) bool { return yield(period) })
 	})
 }
 
 func TestLargeHistoryIsSplitIntoAdjacentParts(t *testing.T) {
-	parts := newSmallRecord(t, longKeyPutsEvery10ms(ms)...).splitForSorting(span{0, s})
-	checkWholeValue(t, "parts", slices.Collect(parts), []span{{0, 650 * ms}, {650 * ms, s}})
+	parts := newSmallRecord(t, longKeyPutsEvery10ms(ms)...).splitForSorting(run.Span{Start: 0, End: s})
+	checkWholeValue(t, "parts", slices.Collect(parts), []run.Span{{Start: 0, End: 650 * ms}, {Start: 650 * ms, End: s}})
 	checkStopsAfterFirst(t, parts)
 }
 

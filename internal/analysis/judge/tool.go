@@ -110,15 +110,15 @@ func (rec *record) hasIntervalSummaries() bool {
 // lies wholly within the measured period. Any other summary mixes two periods. Errors are always counted.
 func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 	intervals := rec.index().summaryIntervals()
-	trimToIntervals := func(spans []metric.Span) (out []metric.Span) {
+	trimToIntervals := func(spans []run.Span) (out []run.Span) {
 		for _, s := range spans {
 			cut := s
 			for _, i := range intervals {
-				if i.start < s.Start && s.Start <= i.end {
-					cut.Start = max(cut.Start, i.end+1)
+				if i.Start < s.Start && s.Start <= i.End {
+					cut.Start = max(cut.Start, i.End+1)
 				}
-				if i.start < s.End && s.End <= i.end {
-					cut.End = min(cut.End, i.start)
+				if i.Start < s.End && s.End <= i.End {
+					cut.End = min(cut.End, i.Start)
 				}
 			}
 			if cut.Start < cut.End {
@@ -127,11 +127,11 @@ func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
 		}
 		return out
 	}
-	source.Means = func(ops metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
+	source.Means = func(ops metric.Ops, service bool, s []run.Span) iter.Seq[int64] {
 		return rec.latencies(ops, service, trimToIntervals(s))
 	}
-	source.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
-	source.MeasurableTime = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
+	source.Completed = func(ops metric.Ops, s []run.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
+	source.MeasurableTime = func(s []run.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
 }
 
 // capturedRequestsKind is a pseudo kind of operation. It selects the requests that were timed by a packet capture on
@@ -146,7 +146,7 @@ func (rec *record) useCapturedLatencies(source *metric.Source) {
 		return
 	}
 	latencies := source.Latencies
-	source.Latencies = func(_ metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
+	source.Latencies = func(_ metric.Ops, service bool, s []run.Span) iter.Seq[int64] {
 		return latencies(metric.Ops{Kind: capturedRequestsKind}, service, s)
 	}
 	if t.LinkMean {
@@ -156,7 +156,7 @@ func (rec *record) useCapturedLatencies(source *metric.Source) {
 
 // withCapturedLatencies replaces the latencies in all with those that the packet capture on the clients' link measured
 // in period. It returns all unchanged if the run has no captured latencies. See also [record.useCapturedLatencies].
-func (rec *record) withCapturedLatencies(all run.Ops, period []metric.Span) run.Ops {
+func (rec *record) withCapturedLatencies(all run.Ops, period []run.Span) run.Ops {
 	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
 		return all
@@ -176,14 +176,14 @@ func (rec *record) withCapturedLatencies(all run.Ops, period []metric.Span) run.
 }
 
 // findSummaryIntervals returns the span that each interval summary covers, keyed by the summary's number.
-func (rec *record) findSummaryIntervals() map[int]span {
-	all := map[int]span{}
+func (rec *record) findSummaryIntervals() map[int]run.Span {
+	all := map[int]run.Span{}
 	for o := range rec.measuredOps.All() {
 		s, seen := all[o.Client]
 		if !seen {
-			s = span{o.Return, o.Return}
+			s = run.Span{Start: o.Return, End: o.Return}
 		}
-		all[o.Client] = span{min(s.start, o.Return), max(s.end, o.Return)}
+		all[o.Client] = run.Span{Start: min(s.Start, o.Return), End: max(s.End, o.Return)}
 	}
 	return all
 }
@@ -274,7 +274,7 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 			continue
 		}
 		resumedAt := j.rec.loadEnd()
-		if o := j.rec.findOp(span{e.at, resumedAt},
+		if o := j.rec.findOp(run.Span{Start: e.at, End: resumedAt},
 			func(o *history.Op) bool { return o.Served() && o.Call > e.at }); o != nil {
 			resumedAt = o.Call
 		}
@@ -302,8 +302,8 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	var acks []int64
 	for part := range rec.splitForSorting(allTime) {
 		acks = acks[:0]
-		for o := range rec.opsDuring(part.start, part.end) {
-			if o.Outcome == history.OK && part.contains(o.Return) {
+		for o := range rec.opsDuring(part.Start, part.End) {
+			if o.Outcome == history.OK && part.Contains(o.Return) {
 				acks = append(acks, o.Return)
 			}
 		}
@@ -315,7 +315,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 			last = at
 		}
 	}
-	if len(faultFree) == 0 || faultFree[len(faultFree)-1].end != end {
+	if len(faultFree) == 0 || faultFree[len(faultFree)-1].End != end {
 		recovery := rec.plan.Phases[len(rec.plan.Phases)-1].Name == "recovery"
 		if recovery && end-last >= max(int64(time.Second), 3*normalGap) {
 			return run.Progress{
@@ -327,12 +327,12 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 		}
 		return run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	}
-	since := max(last, faultFree[len(faultFree)-1].start)
+	since := max(last, faultFree[len(faultFree)-1].Start)
 	silent := end-since >= max(int64(loadResumeTimeout), 3*normalGap)
 	// Also look at the tool's exits, because a tool that keeps failing still completes some requests each time it
 	// connects.
 	failing := slices.DeleteFunc(slices.Clone(rec.testbed.toolExits), func(e toolExit) bool {
-		return e.at < max(faultFree[len(faultFree)-1].start, end-int64(hangThreshold))
+		return e.at < max(faultFree[len(faultFree)-1].Start, end-int64(hangThreshold))
 	})
 	p := run.Progress{Verdict: progressStalled, Start: last, End: end}
 	switch n := len(failing); {
@@ -369,6 +369,6 @@ func (rec *record) wasToolActiveJustBefore(f *run.Fault) bool {
 	if t == nil {
 		return false
 	}
-	before := span{f.Start - t.Interval - int64(100*time.Millisecond), f.Start + 1}
-	return rec.findOp(before, func(o *history.Op) bool { return before.contains(o.Return) }) != nil
+	before := run.Span{Start: f.Start - t.Interval - int64(100*time.Millisecond), End: f.Start + 1}
+	return rec.findOp(before, func(o *history.Op) bool { return before.Contains(o.Return) }) != nil
 }

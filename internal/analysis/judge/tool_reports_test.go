@@ -80,7 +80,7 @@ func TestPartlyCoveredToolSummariesAreIgnored(t *testing.T) {
 		{"until the last request of a summary", 0, 400, 300, 2},
 		{"within one summary", 320, 380, 0, 0},
 	} {
-		period := []metric.Span{{Start: tt.start, End: tt.end}}
+		period := []run.Span{{Start: tt.start, End: tt.end}}
 		means := slices.Collect(source.Means(all, false, period))
 		got := []int64{source.MeasurableTime(period), source.Completed(all, period), int64(len(means))}
 		checkWholeValue(t, tt.name, got, []int64{tt.length, tt.ops, tt.ops})
@@ -114,7 +114,7 @@ func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
 		source := metric.Source{Latencies: rec.latencies, Means: rec.latencies}
 		rec.useCapturedLatencies(&source)
 		all := metric.Ops{Kind: allKinds}
-		period := []metric.Span{{End: s}}
+		period := []run.Span{{End: s}}
 		ops := rec.withCapturedLatencies(run.Ops{Mean: 900}, period)
 		checkWholeValue(t, tt.name, latencies{
 			slices.Collect(source.Latencies(all, false, period)), slices.Collect(source.Means(all, false, period)),

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -25,7 +24,7 @@ func (rec *record) offeredTime(t int64) int64 {
 // opMetrics is like [OpMetrics] for this run, with rates relative to the time in which its load was offered.
 func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	kinds, shards = opMetricsForTarget(rec.measuredOps, rec.index().deadline, &rec.plan.Target, start, end)
-	kinds[allKinds] = rec.withCapturedLatencies(kinds[allKinds], []metric.Span{{Start: start, End: end}})
+	kinds[allKinds] = rec.withCapturedLatencies(kinds[allKinds], []run.Span{{Start: start, End: end}})
 	offered := rec.offeredTime(end) - rec.offeredTime(start)
 	if offered == end-start || offered == 0 {
 		return kinds, shards
@@ -43,7 +42,7 @@ func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards
 
 // measurableTime returns the time by which a count in spans is divided to give a rate. It excludes the time slices of
 // another load, and the time that rec.correction attributes to disturbances.
-func (rec *record) measurableTime(spans []metric.Span) int64 {
+func (rec *record) measurableTime(spans []run.Span) int64 {
 	var all, offered int64
 	for _, s := range spans {
 		all += s.End - s.Start
@@ -56,15 +55,15 @@ func (rec *record) measurableTime(spans []metric.Span) int64 {
 	return int64(float64(length) * float64(offered) / float64(all))
 }
 
-// latencySamples yields the measured operations in [from, to], as a [stats.Samples] function. Its arguments and the times that
-// it yields count only the time in which the load was offered; see [record.offeredTime].
+// latencySamples yields the measured operations in [from, to], as a [stats.Samples] function. Its arguments and the
+// times that it yields count only the time in which the load was offered; see [record.offeredTime].
 func (rec *record) latencySamples(from, to int64) iter.Seq[stats.Sample] {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		to = int64(turns.When(time.Duration(max(to, 0))))
 		if from > 0 {
 			from = int64(turns.When(time.Duration(from - 1)))
 		} else {
-			from = allTime.start
+			from = allTime.Start
 		}
 	}
 	return func(yield func(stats.Sample) bool) {
@@ -83,11 +82,11 @@ func (rec *record) latencySamples(from, to int64) iter.Seq[stats.Sample] {
 
 // baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
 // result is cached, unless the record has been modified to correct for disturbances.
-func (rec *record) baselineBand(base span) stats.BaselineBand {
+func (rec *record) baselineBand(base run.Span) stats.BaselineBand {
 	measured := rec.correction == nil && rec.assumeSuccessSpans == nil
 	band, known := rec.index().baselineBands[base]
 	if !known || !measured {
-		band = stats.NewBaselineBand(rec.latencySamples, rec.offeredTime(base.start), rec.offeredTime(base.end))
+		band = stats.NewBaselineBand(rec.latencySamples, rec.offeredTime(base.Start), rec.offeredTime(base.End))
 	}
 	if measured {
 		rec.index().baselineBands[base] = band
@@ -114,7 +113,7 @@ func (rec *record) setRecoveryTimes(all []pendingRecoveryTime, phases []run.Phas
 	if !ok || all == nil {
 		return
 	}
-	band := rec.baselineBand(span{base.Start, base.End})
+	band := rec.baselineBand(run.Span{Start: base.Start, End: base.End})
 	slices.SortStableFunc(all, func(a, b pendingRecoveryTime) int { return cmp.Compare(b.end, a.end) })
 	for i, r := range all {
 		from := rec.offeredTime(r.end)

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -30,7 +29,7 @@ func TestGapsBetweenLoadTimeSlicesDoNotAffectBaselineOrThroughput(t *testing.T) 
 	if ops, _ := rec.opMetrics(0, 8e9); ops["put"].Rate < 99 || ops["put"].Rate > 101 {
 		t.Errorf("%v/s, want 100/s", ops["put"].Rate)
 	}
-	if got := rec.measurableTime([]metric.Span{{Start: 0, End: 1e9}, {Start: 2e9, End: 3e9}}); got != 1e9 {
+	if got := rec.measurableTime([]run.Span{{Start: 0, End: 1e9}, {Start: 2e9, End: 3e9}}); got != 1e9 {
 		t.Errorf("%v of two seconds count, want one", time.Duration(got))
 	}
 	got := int64(-1)
@@ -82,25 +81,25 @@ func TestSampleTimesSkipTheOtherLoadsTimeSlices(t *testing.T) {
 }
 
 func TestCorrectedBaselineBypassesTheCache(t *testing.T) {
-	base := span{0, 2 * s}
+	base := run.Span{Start: 0, End: 2 * s}
 	for name, correct := range map[string]func(*record){
-		"a stall is subtracted":      func(rec *record) { rec.correction = &correction{stalls: []span{{0, 3 * s}}} },
-		"operations count as served": func(rec *record) { rec.assumeSuccessSpans = []span{{0, 3 * s}} },
+		"a stall is subtracted":      func(rec *record) { rec.correction = &correction{stalls: []run.Span{{Start: 0, End: 3 * s}}} },
+		"operations count as served": func(rec *record) { rec.assumeSuccessSpans = []run.Span{{Start: 0, End: 3 * s}} },
 	} {
 		rec := newSmallRecord(t, okPutsEvery10ms(0, 2*s, 5*ms)...)
 		measured := rec.baselineBand(base)
-		checkWholeValue(t, name+": measured", measured, stats.NewBaselineBand(rec.latencySamples, base.start, base.end))
+		checkWholeValue(t, name+": measured", measured, stats.NewBaselineBand(rec.latencySamples, base.Start, base.End))
 		corrected := *rec
 		correct(&corrected)
 		if corrected.baselineBand(base) == measured {
 			t.Errorf("%s: the band did not change", name)
 		}
-		checkWholeValue(t, name+": cached", rec.index().baselineBands, map[span]stats.BaselineBand{base: measured})
+		checkWholeValue(t, name+": cached", rec.index().baselineBands, map[run.Span]stats.BaselineBand{base: measured})
 	}
 }
 
 // putsSlowIn returns 100 puts a second for 12 s. They take 50 ms in the given periods, and 1 ms otherwise.
-func putsSlowIn(slow ...span) []history.Op {
+func putsSlowIn(slow ...run.Span) []history.Op {
 	ops := okPutsEvery10ms(0, 12*s, ms)
 	for i := range ops {
 		if overlapWith(slow, ops[i].Due, ops[i].Due+1) > 0 {
@@ -115,14 +114,14 @@ func TestRecoverySearchIsBoundedForRepeatedFaults(t *testing.T) {
 	// The search from the first heal, at 4.05 s, ends soon after the last, at 7.2 s. It moves in steps of 100 ms.
 	for _, tt := range []struct {
 		name        string
-		slow        []span
+		slow        []run.Span
 		first, last int64
 	}{
-		{"recovered at once", []span{{6 * s, 10 * s}}, 0, 2800 * ms},
-		{"recovered at the last heal", []span{{4 * s, 7200 * ms}}, 3200 * ms, 0},
-		{"recovered for just one second", []span{{4 * s, 7200 * ms}, {8200 * ms, 12 * s}}, 3150 * ms, 0},
-		{"recovered long after the last heal", []span{{4 * s, 10 * s}}, 5950 * ms, 2800 * ms},
-		{"never recovered", []span{{4 * s, 12 * s}}, -1, -1},
+		{"recovered at once", []run.Span{{Start: 6 * s, End: 10 * s}}, 0, 2800 * ms},
+		{"recovered at the last heal", []run.Span{{Start: 4 * s, End: 7200 * ms}}, 3200 * ms, 0},
+		{"recovered for just one second", []run.Span{{Start: 4 * s, End: 7200 * ms}, {Start: 8200 * ms, End: 12 * s}}, 3150 * ms, 0},
+		{"recovered long after the last heal", []run.Span{{Start: 4 * s, End: 10 * s}}, 5950 * ms, 2800 * ms},
+		{"never recovered", []run.Span{{Start: 4 * s, End: 12 * s}}, -1, -1},
 	} {
 		rec := newSmallRecord(t, putsSlowIn(tt.slow...)...)
 		rec.plan.Phases[0].End = 12 * time.Second
@@ -138,7 +137,7 @@ func TestRecoverySearchIsBoundedForRepeatedFaults(t *testing.T) {
 
 // If two loads take turns, the recovery time includes the time slices of the other load.
 func TestRecoveryTimeIsElapsedTime(t *testing.T) {
-	ops := putsSlowIn(span{4 * s, 5500 * ms}) // from 8 s to 11.5 s on the run's clock
+	ops := putsSlowIn(run.Span{Start: 4 * s, End: 5500 * ms}) // from 8 s to 11.5 s on the run's clock
 	for i, o := range ops {
 		ops[i] = okPutAt(int64(plan.Turns{Slice: time.Second}.When(time.Duration(o.Due))), o.Return-o.Due)
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -35,21 +34,21 @@ func isUnsent(o *history.Op) bool {
 
 // opsWithDropped yields the operations that were due or in flight in s. It includes the dropped operations if
 // rec.unsentMode is unsentAsSlowest.
-func (rec *record) opsWithDropped(s span) iter.Seq[*history.Op] {
+func (rec *record) opsWithDropped(s run.Span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
-		for o := range rec.opsDuring(s.start, s.end) {
+		for o := range rec.opsDuring(s.Start, s.End) {
 			if !yield(o) {
 				return
 			}
 		}
 		if rec.unsentMode == unsentAsSlowest && rec.dropped != nil {
-			rec.dropped.During(s.start, s.end)(yield)
+			rec.dropped.During(s.Start, s.End)(yield)
 		}
 	}
 }
 
 // opsDueIn is like opsWithDropped, but yields only the operations that were due in spans.
-func (rec *record) opsDueIn(spans []metric.Span) iter.Seq[*history.Op] {
+func (rec *record) opsDueIn(spans []run.Span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		for s, has := range groupNearbySpans(spans) {
 			for o := range rec.opsWithDropped(s) {
@@ -82,8 +81,8 @@ func (rec *record) estimateDroppedOps() {
 	var marks []mark
 	for part := range rec.splitForSorting(allTime) { // ids increase with due times
 		marks = marks[:0]
-		for o := range rec.opsDuring(part.start, part.end) {
-			if o.ID < history.RetryIDStep && part.contains(o.Due) {
+		for o := range rec.opsDuring(part.Start, part.End) {
+			if o.ID < history.RetryIDStep && part.Contains(o.Due) {
 				marks = append(marks, mark{o.ID, o.Due})
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -30,7 +29,7 @@ func TestUnsentOperationsAreRecognized(t *testing.T) {
 func TestDroppedOperationsAreHiddenByDefault(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
 	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
-	period := []metric.Span{{Start: 10, End: 20}}
+	period := []run.Span{{Start: 10, End: 20}}
 	slowest := rec.withUnsentMode(unsentAsSlowest)
 	checkWholeValue(t, "as recorded", collectDueTimes(rec.opsDueIn(period)), []int64{11, 12})
 	checkWholeValue(t, "as slowest", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12, 13})
@@ -96,7 +95,7 @@ func TestUnsentOperationsAreReportedOnlyIfTheyMatter(t *testing.T) {
 	allSent := run.LoadData{MinStallNS: ms}
 	oneUnsent := run.LoadData{MinStallNS: ms, Unsent: 1}
 	stalled := func(l run.LoadData) run.LoadData {
-		l.Stalls = []run.TimeRange{{Start: 5 * s, End: 6500 * ms}}
+		l.Stalls = []run.Span{{Start: 5 * s, End: 6500 * ms}}
 		return l
 	}
 	for _, tt := range []struct {

@@ -40,7 +40,7 @@ func withUnknownOutcomesFrom(at int64, why string) runEdit {
 
 func withNodeNotReady(node, state string) runEdit {
 	d := run.FailureData{
-		TimeRange: run.TimeRange{Start: 12 * s, End: 27 * s}, Stage: run.StageReady, CPUWait: new(0.01),
+		Span: run.Span{Start: 12 * s, End: 27 * s}, Stage: run.StageReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{Node: node, State: state}},
 	}
 	return withEvent(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
@@ -93,7 +93,7 @@ func TestVerdictReasonChangesWhenOneDetailOfRunChanges(t *testing.T) {
 		clientGone = string(history.ClientExited) + ": KeyError"
 		unreadable = history.ErrUnreadable.Error() + ": entry id"
 	)
-	stall := run.StallData{TimeRange: run.TimeRange{Start: 5500 * ms, End: 5700 * ms}, Kind: run.NodeStopped}
+	stall := run.StallData{Span: run.Span{Start: 5500 * ms, End: 5700 * ms}, Kind: run.NodeStopped}
 	stopped := withEvent(run.Event{T: stall.End, Type: run.NodeStalled, Node: "n2", Data: run.Pack(stall)})
 	elected := withEvent(run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 	outage := func(st *fakeRun) {

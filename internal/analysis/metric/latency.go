@@ -6,10 +6,11 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
-func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
+func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span, periodText string) Measurement {
 	latencies := src.Latencies(m.Ops(), m.Service, spans)
 	need := max(policy.MinLatencies, 1)
 	var v float64

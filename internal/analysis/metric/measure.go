@@ -101,7 +101,7 @@ func (q Query) Measure(src Source, policy SamplePolicy) Measurement {
 
 // MeasureOver computes the statistic over spans instead of the query's period. periodText describes the spans in
 // messages. It does not apply to a query that counts from a heal; see [Query.CountsFromHeal].
-func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
+func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []run.Span, periodText string) Measurement {
 	switch {
 	case TotalLength(spans) == 0:
 		return newMeasurementWithoutValue(run.TooLittleData, "the run has no such period (%s)", periodText)
@@ -127,7 +127,7 @@ func (m Metric) tooFewOpsMeasurement(n, need int64, periodText string) Measureme
 }
 
 // measureThroughput returns the rate per second of the operations that succeeded within spans.
-func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
+func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.Span, periodText string) Measurement {
 	length := TotalLength(spans)
 	if src.MeasurableTime != nil {
 		length = src.MeasurableTime(spans)
@@ -150,7 +150,7 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []Span,
 }
 
 // countOutcomes counts errors, unknown outcomes, fails, aborts or redeliveries.
-func (m Metric) countOutcomes(src Source, policy SamplePolicy, spans []Span, periodText string) Measurement {
+func (m Metric) countOutcomes(src Source, policy SamplePolicy, spans []run.Span, periodText string) Measurement {
 	c := src.Count(m.Ops(), spans)
 	if c.All() < policy.MinOutcomes {
 		return m.tooFewOpsMeasurement(c.All(), policy.MinOutcomes, periodText)
@@ -235,7 +235,7 @@ func (q Query) measureCatchUp(src Source) Measurement {
 	return out
 }
 
-func (q Query) measureSeries(src Source, spans []Span, periodText string) Measurement {
+func (q Query) measureSeries(src Source, spans []run.Span, periodText string) Measurement {
 	r := src.Series(q.Series, spans)
 	if sum := r.Value + r.Low; math.IsNaN(sum) || math.IsInf(sum, 0) {
 		r.Problem = cmp.Or(r.Problem, "its value is not finite")

@@ -19,11 +19,13 @@ func verifiedFault(id, kind string, start, end int64) Fault {
 }
 
 // latenciesOf returns a function for [Source.Latencies] that yields the same values for any operations and spans.
-func latenciesOf(values ...int64) func(Ops, bool, []Span) iter.Seq[int64] {
-	return func(Ops, bool, []Span) iter.Seq[int64] { return slices.Values(values) }
+func latenciesOf(values ...int64) func(Ops, bool, []run.Span) iter.Seq[int64] {
+	return func(Ops, bool, []run.Span) iter.Seq[int64] { return slices.Values(values) }
 }
 
-func countsOf(c Counts) func(Ops, []Span) Counts { return func(Ops, []Span) Counts { return c } }
+func countsOf(c Counts) func(Ops, []run.Span) Counts {
+	return func(Ops, []run.Span) Counts { return c }
+}
 
 // newRunWithOneFault returns a run of 10 s with the fault f1 from 3 s to 5 s. In any period, 100 operations are due.
 func newRunWithOneFault() Source {
@@ -37,14 +39,14 @@ func newRunWithOneFault() Source {
 		},
 		Faults:    []Fault{verifiedFault("f1", "disk.delay", 3e9, 5e9)},
 		Latencies: latenciesOf(1e6, 2e6, 6e6),
-		Count: func(ops Ops, _ []Span) Counts {
+		Count: func(ops Ops, _ []run.Span) Counts {
 			if ops.Kind == string(history.Redelivery) {
 				return Counts{OK: 9 + int64(len(ops.Shard))}
 			}
 			return Counts{OK: 85, Fail: 3, Unknown: 5, Aborts: 7, Late: 2, Queued: 4}
 		},
-		Completed:     func(Ops, []Span) int64 { return 85 },
-		LeaderChanges: func(shard string, _ []Span) int { return 2 - len(shard) },
+		Completed:     func(Ops, []run.Span) int64 { return 85 },
+		LeaderChanges: func(shard string, _ []run.Span) int { return 2 - len(shard) },
 	}
 }
 
@@ -142,7 +144,7 @@ func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
 func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 	usual := Measurement{Value: 42.5, N: 85, Text: "42.5/s during faults (n=85)"}
 	length := func(ns int64) func(*Source) {
-		return func(s *Source) { s.MeasurableTime = func([]Span) int64 { return ns } }
+		return func(s *Source) { s.MeasurableTime = func([]run.Span) int64 { return ns } }
 	}
 	checkMeasurements(t, []measureCase{
 		{name: "the whole period counts", query: "throughput", want: usual},
@@ -336,7 +338,7 @@ func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
 	reads := func(r SeriesValue) func(*Source) {
 		r.N = 4
 		r.What = "samples"
-		return func(s *Source) { s.Series = func(Series, []Span) SeriesValue { return r } }
+		return func(s *Source) { s.Series = func(Series, []run.Span) SeriesValue { return r } }
 	}
 	const share, samples = "max(hit_ratio)", " during faults (4 samples)"
 	noData := func(why string) Measurement {
@@ -345,8 +347,9 @@ func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
 	checkMeasurements(t, []measureCase{
 		{name: "no telemetry", query: share, want: missingDataMeasurement("the run's telemetry was not read")},
 		{
-			name: "exact", query: "max(memory)", change: reads(SeriesValue{Value: 2048, Low: 2048, High: 2048, Of: "n2"}),
-			want: Measurement{Value: 2048, N: 4, Text: "2KiB on n2" + samples},
+			name: "exact", query: "max(memory)",
+			change: reads(SeriesValue{Value: 2048, Low: 2048, High: 2048, Of: "n2"}),
+			want:   Measurement{Value: 2048, N: 4, Text: "2KiB on n2" + samples},
 		},
 		{
 			name: "estimated", query: share, change: reads(SeriesValue{Value: 0.5, Low: 0.25, High: 0.75}),
@@ -367,8 +370,9 @@ func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
 			want: noData("its value is not finite"),
 		},
 		{
-			name: "NaN with a reason", query: share, change: reads(SeriesValue{Value: math.NaN(), Problem: "no samples"}),
-			want: noData("no samples"),
+			name: "NaN with a reason", query: share,
+			change: reads(SeriesValue{Value: math.NaN(), Problem: "no samples"}),
+			want:   noData("no samples"),
 		},
 	})
 }
@@ -378,7 +382,7 @@ func TestTimeToCatchUpIgnoresUnhealedFaults(t *testing.T) {
 		return func(s *Source) {
 			s.Faults = append(s.Faults, verifiedFault("f2", "process.kill", 4e9, 0))
 			s.Faults = append(s.Faults, verifiedFault("f3", "process.kill", 5e9, 0))
-			s.Series = func(Series, []Span) SeriesValue { return SeriesValue{} }
+			s.Series = func(Series, []run.Span) SeriesValue { return SeriesValue{} }
 			s.CatchUp = func(_ Series, faults []Fault) SeriesValue {
 				r.N = int64(len(faults))
 				return r

@@ -134,7 +134,7 @@ func TestLatencyStatisticsAreComputedOnlyWithEnoughOperations(t *testing.T) {
 	src := Source{
 		Load:      plan.Load{}.Source(),
 		Phases:    []run.Phase{{Name: "baseline", End: 1e9}},
-		Latencies: func(Ops, bool, []Span) iter.Seq[int64] { return slices.Values(latencies) },
+		Latencies: func(Ops, bool, []run.Span) iter.Seq[int64] { return slices.Values(latencies) },
 	}
 	for _, tt := range []struct {
 		name   string

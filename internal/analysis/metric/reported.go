@@ -23,7 +23,8 @@ var reportedMetricsByStore = map[string]reportedMetrics{
 	"nats":     {},
 	"redis":    {[]string{"Redis"}, []string{run.KVClients, run.KVCommands, run.KVFailures}},
 	"etcd": {[]string{"etcd"}, []string{
-		run.KVTotalAllocBytes, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory, run.KVLogBytesWritten,
+		run.KVTotalAllocBytes, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory,
+		run.KVLogBytesWritten,
 		run.KVRaftAppliedIndex, run.KVRaftCommitIndex, run.KVRaftRole, run.KVRaftTerm,
 		run.LogFsyncs, run.LogFsyncTime,
 	}},

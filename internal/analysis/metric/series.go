@@ -275,8 +275,8 @@ func (p *Parser) parsePrometheusName(s *Series, w Word) error {
 	return nil
 }
 
-// scaleAndUnit returns the factor that converts a [SeriesValue] to the unit of the series' limit, and the name of that unit
-// in a result.
+// scaleAndUnit returns the factor that converts a [SeriesValue] to the unit of the series' limit, and the name of that
+// unit in a result.
 func (s Series) scaleAndUnit() (scale float64, unit string) {
 	switch form, _ := s.limitForm(); {
 	case form == Percent && s.Unit == run.Nanoseconds:

@@ -22,27 +22,27 @@ type Ops struct {
 type Source struct {
 	// Latencies yields the latencies in spans, from the send time if service is set, else from the due time.
 	// math.MaxInt64 stands for an operation that was never sent.
-	Latencies func(ops Ops, service bool, spans []Span) iter.Seq[int64]
+	Latencies func(ops Ops, service bool, spans []run.Span) iter.Seq[int64]
 
 	// Means, if set, replaces Latencies for computing the mean. It is needed because a load tool's summaries give a
 	// mean latency, but no latencies of single requests.
-	Means func(ops Ops, service bool, spans []Span) iter.Seq[int64]
+	Means func(ops Ops, service bool, spans []run.Span) iter.Seq[int64]
 
 	// Count returns the outcomes of the operations that were due in spans.
-	Count func(ops Ops, spans []Span) Counts
+	Count func(ops Ops, spans []run.Span) Counts
 
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
-	Completed func(ops Ops, spans []Span) int64
+	Completed func(ops Ops, spans []run.Span) int64
 
 	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time
 	// counts.
-	MeasurableTime func(spans []Span) int64
+	MeasurableTime func(spans []run.Span) int64
 
 	// LeaderChanges returns how often the leader of a shard changed within spans. If shard is "", it counts all shards.
-	LeaderChanges func(shard string, spans []Span) int
+	LeaderChanges func(shard string, spans []run.Span) int
 
 	// Series returns a statistic of a telemetry series over spans.
-	Series func(s Series, spans []Span) SeriesValue
+	Series func(s Series, spans []run.Span) SeriesValue
 
 	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
 	CatchUp func(s Series, faults []Fault) SeriesValue
@@ -65,9 +65,6 @@ type Source struct {
 	Recovery    *run.Recovery
 	Diagnosis   run.Diagnosis // its Answer is "" or not_checked if no diagnosis was made
 }
-
-// A Span is the half-open time interval [Start, End).
-type Span struct{ Start, End int64 }
 
 // Counts holds the numbers of operations by outcome.
 type Counts struct {
@@ -101,9 +98,9 @@ func LoadEntriesAsFaults(entries []run.LoadEntry) (out []Fault) {
 }
 
 // Union returns spans that cover the same time in order and without overlap.
-func Union(spans []Span) []Span {
-	sorted := slices.SortedFunc(slices.Values(spans), func(a, b Span) int { return cmp.Compare(a.Start, b.Start) })
-	var out []Span
+func Union(spans []run.Span) []run.Span {
+	sorted := slices.SortedFunc(slices.Values(spans), func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })
+	var out []run.Span
 	for _, s := range sorted {
 		if n := len(out); n > 0 && s.Start <= out[n-1].End {
 			out[n-1].End = max(out[n-1].End, s.End)
@@ -125,7 +122,7 @@ type SeriesValue struct {
 }
 
 // TotalLength returns the sum of the lengths of spans.
-func TotalLength(spans []Span) (sum int64) {
+func TotalLength(spans []run.Span) (sum int64) {
 	for _, s := range spans {
 		sum += s.End - s.Start
 	}

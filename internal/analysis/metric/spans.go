@@ -65,11 +65,11 @@ func (q Query) UnverifiedReason(src Source) (r run.Reason, why string) {
 
 // Phase returns the span of the named phase, and whether the run has it. The name "run" covers all phases except the
 // warm-up.
-func (src Source) Phase(name string) (Span, bool) {
-	var all Span
+func (src Source) Phase(name string) (run.Span, bool) {
+	var all run.Span
 	for _, p := range src.Phases {
 		if p.Name == name {
-			return Span{p.Start, p.End}, p.End > p.Start
+			return run.Span{Start: p.Start, End: p.End}, p.End > p.Start
 		}
 		if p.Name != "warmup" {
 			if all.End == 0 {
@@ -82,11 +82,11 @@ func (src Source) Phase(name string) (Span, bool) {
 }
 
 // Spans returns the time spans that the query measures, and their description for messages.
-func (q Query) Spans(src Source) (spans []Span, periodText string) {
+func (q Query) Spans(src Source) (spans []run.Span, periodText string) {
 	if q.Period.Place == DuringFault {
 		for _, f := range q.Faults(src) {
 			if end := src.faultEnd(f); end > f.Start {
-				spans = append(spans, Span{f.Start, end})
+				spans = append(spans, run.Span{Start: f.Start, End: end})
 			}
 		}
 		return Union(spans), q.Period.String()
@@ -100,7 +100,7 @@ func (q Query) Spans(src Source) (spans []Span, periodText string) {
 		periodText = "during faults"
 	}
 	if sp, ok := src.Phase(name); ok {
-		spans = []Span{sp}
+		spans = []run.Span{sp}
 	}
 	return spans, periodText
 }

@@ -75,35 +75,35 @@ func TestQueryPeriodResolvesToTimeSpans(t *testing.T) {
 	for _, tt := range []struct {
 		name, query string
 		change      func(*Source)
-		want        []Span
+		want        []run.Span
 		text        string
 	}{
-		{"the default period", "p99", asIs, []Span{{3e9, 5e9}}, "during faults"},
-		{"a phase", "p99 in recovery", asIs, []Span{{5e9, 10e9}}, "in recovery"},
-		{"the run excludes the warm-up", "p99 in run", asIs, []Span{{1e9, 10e9}}, "in run"},
+		{"the default period", "p99", asIs, []run.Span{{Start: 3e9, End: 5e9}}, "during faults"},
+		{"a phase", "p99 in recovery", asIs, []run.Span{{Start: 5e9, End: 10e9}}, "in recovery"},
+		{"the run excludes the warm-up", "p99 in run", asIs, []run.Span{{Start: 1e9, End: 10e9}}, "in run"},
 		{"a missing phase", "p99 in fixed", asIs, nil, "in fixed"},
 		{"an empty phase", "p99 in warmup", func(s *Source) { s.Phases[0].End = 0 }, nil, "in warmup"},
 		{"only a warm-up", "p99 in run", func(s *Source) { s.Phases = s.Phases[:1] }, nil, "in run"},
 		{"faults without their phase", "p99", noFaultPhase, nil, "during faults"},
 		{
 			"a fault phase without faults", "p99", func(s *Source) { s.Faults = nil },
-			[]Span{{3e9, 5e9}},
+			[]run.Span{{Start: 3e9, End: 5e9}},
 			"during faults",
 		},
-		{"no faults", "p99", func(s *Source) { *s = Source{Phases: s.Phases[:2]} }, []Span{{1e9, 3e9}}, "in run"},
+		{"no faults", "p99", func(s *Source) { *s = Source{Phases: s.Phases[:2]} }, []run.Span{{Start: 1e9, End: 3e9}}, "in run"},
 		{
 			"no faults, but a phase", "p99 in warmup", func(s *Source) { *s = Source{Phases: s.Phases[:2]} },
-			[]Span{{0, 1e9}},
+			[]run.Span{{Start: 0, End: 1e9}},
 			"in warmup",
 		},
 		{
 			"overlapping faults", "p99 during disk.delay", moreFaults,
-			[]Span{{3e9, 6e9}, {7e9, 8e9}},
+			[]run.Span{{Start: 3e9, End: 6e9}, {Start: 7e9, End: 8e9}},
 			"during disk.delay",
 		},
-		{"a repeated fault", "p99 during f2", moreFaults, []Span{{4e9, 6e9}, {7e9, 8e9}}, "during f2"},
-		{"a named entry", "p99 during burst", moreFaults, []Span{{2e9, 3e9}}, "during burst"},
-		{"a fault that never ends", "p99 during f3", moreFaults, []Span{{9e9, 10e9}}, "during f3"},
+		{"a repeated fault", "p99 during f2", moreFaults, []run.Span{{Start: 4e9, End: 6e9}, {Start: 7e9, End: 8e9}}, "during f2"},
+		{"a named entry", "p99 during burst", moreFaults, []run.Span{{Start: 2e9, End: 3e9}}, "during burst"},
+		{"a fault that never ends", "p99 during f3", moreFaults, []run.Span{{Start: 9e9, End: 10e9}}, "during f3"},
 		{"a fault at the end of the run", "p99 during f4", moreFaults, nil, "during f4"},
 	} {
 		src := newRunWithOneFault()
@@ -115,8 +115,8 @@ func TestQueryPeriodResolvesToTimeSpans(t *testing.T) {
 }
 
 func TestUnionSortsAndMergesSpansThatTouch(t *testing.T) {
-	got := Union([]Span{{20, 30}, {1, 5}, {5, 10}, {2, 3}, {11, 12}, {22, 25}})
-	if want := []Span{{1, 10}, {11, 12}, {20, 30}}; !slices.Equal(got, want) {
+	got := Union([]run.Span{{Start: 20, End: 30}, {Start: 1, End: 5}, {Start: 5, End: 10}, {Start: 2, End: 3}, {Start: 11, End: 12}, {Start: 22, End: 25}})
+	if want := []run.Span{{Start: 1, End: 10}, {Start: 11, End: 12}, {Start: 20, End: 30}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 	if total := TotalLength(got); total != 20 {

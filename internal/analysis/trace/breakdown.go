@@ -7,13 +7,9 @@ import (
 	"strings"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
 )
-
-// A Span is the time interval [Start, End), in ns since the run's time zero.
-type Span struct{ Start, End int64 }
-
-func (s Span) contains(t int64) bool { return s.Start <= t && t < s.End }
 
 // A Breakdown shows in which stages the successful operations of one time span spent their time.
 type Breakdown struct {
@@ -55,7 +51,7 @@ const (
 
 // Breakdowns returns the breakdown of each span; ops are the run's measured operations. It reads the history and the
 // trace records once for all spans. The error is [ErrNoRecords] if the run has no trace records.
-func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, error) {
+func Breakdowns(fsys fs.FS, ops *history.Table, spans ...run.Span) ([]Breakdown, error) {
 	n, zero, err := openRun(fsys)
 	if err != nil {
 		return nil, err
@@ -86,7 +82,7 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 
 // sampleSpans reads a random sample of the operations of each span and class into n.Ops. It returns the indexes into
 // n.Ops for each group.
-func (n *Records) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[summaryGroup][]int, error) {
+func (n *Records) sampleSpans(fsys fs.FS, table *history.Table, spans []run.Span) (map[summaryGroup][]int, error) {
 	size := min(max(totalPathSamples/max(len(allClasses)*len(spans), 1), minPathSamples), maxPathSamples)
 	samples := map[summaryGroup]*opSample{}
 	for i, s := range spans {
@@ -94,7 +90,7 @@ func (n *Records) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (m
 			samples[summaryGroup{c, i}] = newOpSample(size)
 		}
 		for op := range table.During(s.Start, s.End) {
-			if s.contains(op.Due) && isSummarized(op) {
+			if s.Contains(op.Due) && isSummarized(op) {
 				samples[summaryGroup{ClassOf(op.Kind), i}].add(sampleCandidate{
 					op:   history.Op{ID: op.ID},
 					rank: sampleRank(op),

@@ -115,7 +115,7 @@ func delayRecord(r *stagefile.Record, from int, us int64) {
 // The test slows n2's disk by 300 µs from 200 ms on. The quorum then waits for n3 instead, so clients see only that n3
 // is slightly slower than n2 was, unless n3's disk is slowed too.
 func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
-	before, slow := Span{0, 200e6}, Span{200e6, 400e6}
+	before, slow := run.Span{Start: 0, End: 200e6}, run.Span{Start: 200e6, End: 400e6}
 	for _, tt := range []struct {
 		name            string
 		both            bool // whether both followers are slow
@@ -128,7 +128,7 @@ func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
 		{"all followers slow", true, 300e3, "follower: fsync", "n2", "n2", 480e3},
 	} {
 		files := syntheticRun(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
-			if !slow.contains(due) {
+			if !slow.Contains(due) {
 				return
 			}
 			delayRecord(&n2[0], stagefile.ReceiveAnswered, 300)
@@ -173,9 +173,9 @@ func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
 // BenchmarkBreakdowns analyzes a one-minute run with 1000 writes per second and 50 slowdowns.
 func BenchmarkBreakdowns(b *testing.B) {
 	files := syntheticRun(60_000, nil)
-	spans := []Span{{0, 10e9}}
+	spans := []run.Span{{Start: 0, End: 10e9}}
 	for i := range int64(50) {
-		spans = append(spans, Span{(10 + i) * 1e9, (11 + i) * 1e9})
+		spans = append(spans, run.Span{Start: (10 + i) * 1e9, End: (11 + i) * 1e9})
 	}
 	b.ReportAllocs()
 	for b.Loop() {

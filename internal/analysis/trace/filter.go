@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
 )
 
@@ -40,7 +41,7 @@ func (n *Records) newRequestFilter() (needed func(*stagefile.Record) bool, near 
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(n.Ops[a].Call, n.Ops[b].Call) })
 	for _, i := range order {
 		op := &n.Ops[i]
-		near = near.withSpan(Span{op.Call - margin, op.Return + margin})
+		near = near.withSpan(run.Span{Start: op.Call - margin, End: op.Return + margin})
 		h := n.requestHash(op)
 		s := byHash[h]
 		if s == nil {

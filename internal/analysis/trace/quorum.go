@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/kvserver/stages/stagefile"
 )
@@ -15,7 +16,7 @@ const entriesPerSpan = 20_000
 // A quorumTracker finds the node that completed the quorum of each sampled log entry. It uses the leaders' records of
 // their own log writes and of their followers' acknowledgements.
 type quorumTracker struct {
-	spans      []Span
+	spans      []run.Span
 	entries    map[leaderEntry]*ackTimes
 	sampleMask uint64 // an entry is sampled if its hashed index has none of these bits set
 	maxEntries int
@@ -27,7 +28,7 @@ type ackTimes struct {
 	times   []int64 // indexed like members; 0 if no acknowledgement was recorded
 }
 
-func newQuorumTracker(spans []Span) *quorumTracker {
+func newQuorumTracker(spans []run.Span) *quorumTracker {
 	return &quorumTracker{
 		spans: spans, entries: map[leaderEntry]*ackTimes{},
 		maxEntries: entriesPerSpan * max(1, min(len(spans), 4)),
@@ -49,7 +50,7 @@ func (q *quorumTracker) addRecord(nd *nodeRecords, r *stagefile.Record) {
 		at = r.T[stagefile.StoreDone]
 	}
 	if at == 0 || member < 0 || member >= len(nd.members) ||
-		!slices.ContainsFunc(q.spans, func(s Span) bool { return s.contains(at) }) {
+		!slices.ContainsFunc(q.spans, func(s run.Span) bool { return s.Contains(at) }) {
 		return
 	}
 	for i := r.A; i <= r.B; i++ {
@@ -116,7 +117,7 @@ func (q *quorumTracker) completions() []map[string]QuorumCompletions {
 		slices.SortFunc(acked, func(x, y ack) int { return cmp.Compare(x.at, y.at) })
 		last := acked[quorum-1]
 		for i, s := range q.spans {
-			if s.contains(last.at) {
+			if s.Contains(last.at) {
 				name := a.members[last.member]
 				waited[i][name] = append(waited[i][name], last.at-acked[quorum-2].at)
 				totals[i]++

@@ -172,7 +172,7 @@ func (n *Records) setPeriods(last int64) {
 	n.spansByName = map[string]spanSet{}
 	for _, p := range out {
 		name := withoutRepetition(p.Name)
-		s := Span{p.Start, max(p.End, p.Start)}
+		s := run.Span{Start: p.Start, End: max(p.End, p.Start)}
 		i := slices.IndexFunc(n.summaryRows, func(r summaryRow) bool { return r.name == name })
 		if i < 0 {
 			i = len(n.summaryRows)

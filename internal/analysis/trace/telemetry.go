@@ -43,7 +43,7 @@ func (n *Records) readTelemetry(fsys fs.FS) error {
 		count := -1.0
 		return func(t int64, v float64) {
 			if count >= 0 && v > count {
-				n.throttledSpans[id.Node] = n.throttledSpans[id.Node].withSpan(Span{at, t})
+				n.throttledSpans[id.Node] = n.throttledSpans[id.Node].withSpan(run.Span{Start: at, End: t})
 			}
 			at = t
 			count = v
@@ -72,10 +72,10 @@ func (n *Records) markThrottled() {
 }
 
 // A spanSet is a list of non-overlapping spans in ascending order.
-type spanSet []Span
+type spanSet []run.Span
 
 // withSpan returns the set with s added. s must not start before any span in the set.
-func (ss spanSet) withSpan(s Span) spanSet {
+func (ss spanSet) withSpan(s run.Span) spanSet {
 	if k := len(ss) - 1; k >= 0 && s.Start <= ss[k].End {
 		ss[k].End = max(ss[k].End, s.End)
 		return ss
@@ -85,7 +85,7 @@ func (ss spanSet) withSpan(s Span) spanSet {
 
 // overlaps reports whether any span in the set intersects [from, to].
 func (ss spanSet) overlaps(from, to int64) bool {
-	i, found := slices.BinarySearchFunc(ss, from, func(s Span, t int64) int { return cmp.Compare(s.End, t) })
+	i, found := slices.BinarySearchFunc(ss, from, func(s run.Span, t int64) int { return cmp.Compare(s.End, t) })
 	if found {
 		i++
 	}

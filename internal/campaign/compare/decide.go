@@ -53,8 +53,8 @@ const (
 	Inconclusive Finding = "unclear" // the measurements support no conclusion
 )
 
-// MetricResult is the current result of comparing one metric between targets a and b. Changes are from a to b, in percent of
-// a, or in percentage points for error rates.
+// MetricResult is the current result of comparing one metric between targets a and b. Changes are from a to b, in
+// percent of a, or in percentage points for error rates.
 type MetricResult struct {
 	MetricName string   `json:"question"`
 	Finding    Finding  `json:"finding"`

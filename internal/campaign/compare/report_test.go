@@ -196,7 +196,8 @@ func TestReadsComparisonStoredByAnOlderVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(slices.Concat(e.Results, e.SecondaryResults), slices.Concat(old.Results, old.SecondaryResults)); diff != "" {
+	if diff := cmp.Diff(slices.Concat(e.Results, e.SecondaryResults),
+		slices.Concat(old.Results, old.SecondaryResults)); diff != "" {
 		t.Errorf("(-written +read):\n%s", diff)
 	}
 }

@@ -52,8 +52,8 @@ func (a MetricResult) metricFormat() metricFormat { return metricFormat{a.Unit, 
 // usesDifferences reports whether changes are differences and not ratios.
 func (f metricFormat) usesDifferences() bool { return f.absolute || f.Unit == Percent }
 
-// A Summary describes one target's values of a metric over the usable pairs of runs. [MetricResult.Change] is the change
-// between the means of the two targets' summaries.
+// A Summary describes one target's values of a metric over the usable pairs of runs. [MetricResult.Change] is the
+// change between the means of the two targets' summaries.
 type Summary struct {
 	Mean float64 `json:"mean"`   // geometric mean; arithmetic mean for error rates
 	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in percentage points for error rates

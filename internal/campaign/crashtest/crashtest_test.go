@@ -183,7 +183,8 @@ func TestParallelRunsShareTheCrashPoints(t *testing.T) {
 				three.Coverage)
 		}
 		m := fakeTestbed{jobs: 3, losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
-		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Violations) != 1 || r.Violations[0].Failed != 3 {
+		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Violations) != 1 ||
+			r.Violations[0].Failed != 3 {
 			t.Errorf("%+v", r.Violations)
 		}
 	})

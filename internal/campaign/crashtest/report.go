@@ -138,7 +138,8 @@ func (r Report) WriteText(w io.Writer) {
 		}
 	}
 	printList(line, "Not fired", never)
-	if failed := r.failedPoints(); len(failed) > len(r.Violations)+len(r.FailedRecoveries)+len(r.UnconfirmedOrPending()) {
+	if failed := r.failedPoints(); len(failed) > len(r.Violations)+len(r.FailedRecoveries)+
+		len(r.UnconfirmedOrPending()) {
 		printList(line, "Failed", failed)
 	}
 	r.Print(line, "crash point")

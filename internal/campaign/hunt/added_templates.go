@@ -37,10 +37,14 @@ func (d *Generator) UseExtraFaults(r *Report) {
 		return
 	}
 	example := sampler{seed.Stream(d.Seed, "hunt added examples")}
-	d.extraTemplates = slices.DeleteFunc(slices.Concat(extraTemplates, d.dnsAndAddressTemplates), func(w faultTemplate) bool {
-		return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
-			!d.supports(Fault{For: maxFaultLength, Kind: w.kind, Params: example.fillPlaceholders(w.params, d.replicas[0])})
-	})
+	d.extraTemplates = slices.DeleteFunc(slices.Concat(extraTemplates, d.dnsAndAddressTemplates),
+		func(w faultTemplate) bool {
+			return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
+				!d.supports(Fault{
+					For: maxFaultLength, Kind: w.kind,
+					Params: example.fillPlaceholders(w.params, d.replicas[0]),
+				})
+		})
 }
 
 // extraCells returns the combinations of fault family and node role that the extra fault templates can cover. They omit

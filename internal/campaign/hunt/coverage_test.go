@@ -87,7 +87,8 @@ func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 		tally.writeTo(&r, []Cell{cell})
 		var text strings.Builder
 		r.WriteText(&text)
-		if (len(r.UncoveredCells) == 0) != covered || strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {
+		if (len(r.UncoveredCells) == 0) != covered ||
+			strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {
 			t.Errorf("verified %s:\n%s", bit, &text)
 		}
 	}

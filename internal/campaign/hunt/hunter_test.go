@@ -223,7 +223,8 @@ func TestViolationIsReproducedWhileTheSearchContinues(t *testing.T) {
 		h.ContinueAfterFinding, h.Jobs, h.ShrinkTimeout = true, 2, 0
 		began := time.Now()
 		r, err := h.Run(t.Context())
-		if paused := time.Since(began) - time.Duration(r.SearchTime); err != nil || len(r.Violations) != 1 || paused > 0 {
+		if paused := time.Since(began) - time.Duration(r.SearchTime); err != nil || len(r.Violations) != 1 ||
+			paused > 0 {
 			t.Errorf("%v; paused for %v: %+v", err, paused, r.Findings)
 		}
 	})

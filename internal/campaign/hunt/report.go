@@ -83,7 +83,8 @@ func (f Findings) HasRunsOrFailures() bool {
 // encodes as [].
 func (f *Findings) Resume() {
 	*f = Findings{
-		Violations: append([]Finding{}, f.Violations...), FailedRecoveries: append([]FailedRecovery{}, f.FailedRecoveries...),
+		Violations: append([]Finding{}, f.Violations...), FailedRecoveries: append([]FailedRecovery{},
+			f.FailedRecoveries...),
 		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), UncheckedNote: f.UncheckedNote,
 		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started,
 	}
@@ -222,7 +223,8 @@ func (r Report) WriteText(w io.Writer) {
 	if r.PlansWithEqualReplicas > 0 {
 		line("", "replicas were compared after %d of them", r.PlansWithEqualReplicas)
 	}
-	line("Coverage", "%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.UncoveredCells), r.Cells)
+	line("Coverage", "%d of %d combinations of fault, node role and cluster state",
+		r.Cells-len(r.UncoveredCells), r.Cells)
 	for _, m := range r.ClusterStates {
 		switch {
 		case m.Plans == 0:
@@ -253,7 +255,8 @@ func (r Report) WriteText(w io.Writer) {
 		line("Missed", "%d combinations, listed in %s", len(r.UncoveredCells), ReportFile)
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.UnverifiedReasons)) {
-		line(HeadingForLine(i, "Scope"), "%s was never verified, and covers nothing: %s", kind, r.UnverifiedReasons[kind])
+		line(HeadingForLine(i, "Scope"), "%s was never verified, and covers nothing: %s", kind,
+			r.UnverifiedReasons[kind])
 	}
 	r.Print(line, "plan")
 }

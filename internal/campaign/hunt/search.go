@@ -114,7 +114,8 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 			}
 		}
 		l.draining.Store(d.stopErr != nil || l.mustPauseToReproduce(all))
-		if d.numRunning < limit && (d.numRunning == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.numRunning+1))) &&
+		if d.numRunning < limit &&
+			(d.numRunning == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.numRunning+1))) &&
 			d.startNextJob(ctx) {
 			waited = false
 			continue

@@ -383,7 +383,7 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Ex
 		}
 		v.Excluded = cmp.Or(why, j.checkHostLoad(v, others))
 		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
-		v.LeaderChanges = rec.LeaderChanges("", []metric.Span{{Start: start, End: end}})
+		v.LeaderChanges = rec.LeaderChanges("", []run.Span{{Start: start, End: end}})
 		v.measure(j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
 	}
 	median := stats.Median(baseline)

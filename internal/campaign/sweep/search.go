@@ -103,12 +103,14 @@ func (d *Design) settingsAroundThreshold(c Crossing, points []Point) (out []Sett
 		}
 	}
 	straight := c.bracket[1].Dose/c.bracket[0].Dose <= c.linearRange*reuseRatio
-	if straight && ((c.WithinTestedRange && c.High/c.Low <= targetPrecision*targetPrecision) || spent >= 3*d.Sweep.Repeats.Most) {
+	if straight && ((c.WithinTestedRange && c.High/c.Low <= targetPrecision*targetPrecision) ||
+		spent >= 3*d.Sweep.Repeats.Most) {
 		return nil
 	}
 	for _, want := range []float64{max(c.Dose/flank, points[0].Dose), min(c.Dose*flank, points[len(points)-1].Dose)} {
 		s, rounded := d.withSweptValue(points[0].Setting, want)
-		if i := slices.IndexFunc(points, func(p Point) bool { return maxRatio(p.Dose, rounded) <= reuseRatio }); i >= 0 {
+		if i := slices.IndexFunc(points,
+			func(p Point) bool { return maxRatio(p.Dose, rounded) <= reuseRatio }); i >= 0 {
 			s = points[i].Setting
 		}
 		if rounded > 0 {

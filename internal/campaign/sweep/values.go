@@ -71,7 +71,7 @@ func (t *Trial) resolvePeriod(q metric.Query) metric.Query {
 }
 
 // allClientsHung reports whether every client of a closed-loop load waited for the whole of spans.
-func allClientsHung(src metric.Source, spans []metric.Span) bool {
+func allClientsHung(src metric.Source, spans []run.Span) bool {
 	all := metric.Ops{Kind: metric.AllOps}
 	return !src.Load.Scheduled && src.Count(all, spans).All() == 0 && src.Completed(all, spans) == 0
 }

@@ -45,7 +45,8 @@ func (r *recordedRun) resourceCost(subject plan.Subject, timeSlices []*recordedS
 func (r *recordedRun) linkLatency(from, to string, timeSlices []*recordedSlice) (float64, bool) {
 	var all []float64
 	for _, s := range timeSlices {
-		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkProbeLatency, to)}, s.from, s.to) {
+		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkProbeLatency, to)},
+			s.from, s.to) {
 			// A sample holds the latency of a probe packet that was sent one tick earlier. Skip it if that may have
 			// been in the previous time slice.
 			if p.t-int64(p.v) >= s.from+int64(settleTime)/2 {

@@ -95,7 +95,8 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 func (r *recordedRun) readTelemetry(fsys fs.FS) error {
 	r.series = map[seriesKey][]seriesPoint{}
 	names := []string{
-		run.KernelFsyncCount, run.KernelFsyncTime, run.DeviceFsyncCount, run.DeviceFsyncTime, run.CgroupCPU, run.CgroupThrottledTime,
+		run.KernelFsyncCount, run.KernelFsyncTime, run.DeviceFsyncCount, run.DeviceFsyncTime, run.CgroupCPU,
+		run.CgroupThrottledTime,
 	}
 	for _, s := range r.plan.WhatIf.Resources {
 		// The clients' links reach every endpoint, so they yield the names of all link metrics.
@@ -123,7 +124,7 @@ func (r *recordedRun) samples(key seriesKey, from, to int64) []seriesPoint {
 
 // countCompleted returns the number of scheduled operations that succeeded between two times.
 func (r *recordedRun) countCompleted(from, to int64) int64 {
-	return r.ops.Completed(metric.Ops{Kind: metric.AllOps}, []metric.Span{{Start: from, End: to}})
+	return r.ops.Completed(metric.Ops{Kind: metric.AllOps}, []run.Span{{Start: from, End: to}})
 }
 
 // measureSlice returns the metric's value in a time slice, in nanoseconds. For throughput, that is the time per
@@ -131,7 +132,7 @@ func (r *recordedRun) countCompleted(from, to int64) int64 {
 func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64, ok bool) {
 	src := r.ops.Source
 	src.Latencies = r.latencies
-	spans := func(until int64) []metric.Span { return []metric.Span{{Start: s.from, End: until}} }
+	spans := func(until int64) []run.Span { return []run.Span{{Start: s.from, End: until}} }
 	over := func(until int64) metric.Measurement {
 		return metric.Query{Metric: m.Metric}.MeasureOver(src, metric.SamplePolicy{Exact: true}, spans(until), "")
 	}
@@ -153,7 +154,7 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 
 // latencies returns the latencies of the operations that start within spans. For service times, an operation starts
 // when it is sent, because with a backlog it may have been due in an earlier time slice.
-func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, s := range spans {
 			for o := range r.ops.Operations(ops, s) {

@@ -19,15 +19,13 @@ const maxPeriods = 40
 // spans in which one fault, load change or action and its repetitions were active.
 type period struct {
 	name  string
-	spans []span // sorted by time
+	spans []run.Span // sorted by time
 }
-
-type span struct{ start, end int64 }
 
 // contains reports whether op was due during the period.
 func (p period) contains(op *history.Op) bool {
-	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].end > op.Due })
-	return i < len(p.spans) && p.spans[i].start <= op.Due
+	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].End > op.Due })
+	return i < len(p.spans) && p.spans[i].Start <= op.Due
 }
 
 // periodsOf returns the periods of the baseline, the injected faults, the scheduled load changes and the operator
@@ -35,31 +33,31 @@ func (p period) contains(op *history.Op) bool {
 func periodsOf(r run.Result) (out []period, omitted int) {
 	for _, p := range r.Phases {
 		if p.Name == "baseline" {
-			out = append(out, period{p.Name, []span{{p.Start, p.End}}})
+			out = append(out, period{p.Name, []run.Span{{Start: p.Start, End: p.End}}})
 		}
 	}
 	limit := len(out) + maxPeriods
 	indexByEntry := map[string]int{}
-	add := func(id, name, repeated string, s span) {
+	add := func(id, name, repeated string, s run.Span) {
 		entry := plan.EntryID(id)
 		switch i, known := indexByEntry[entry]; {
-		case s.end <= s.start:
+		case s.End <= s.Start:
 		case known:
 			out[i].spans = append(out[i].spans, s)
 			out[i].name = fmt.Sprintf("%s %s, %d times", entry, repeated, len(out[i].spans))
 		default:
 			indexByEntry[entry] = len(out)
-			out = append(out, period{name, []span{s}})
+			out = append(out, period{name, []run.Span{s}})
 		}
 	}
 	for _, f := range r.Faults {
-		add(f.ID, faultLabel(f), f.Kind, span{f.Start, f.End})
+		add(f.ID, faultLabel(f), f.Kind, run.Span{Start: f.Start, End: f.End})
 	}
 	for _, e := range r.LoadEntries {
-		add(e.ID, e.Label(), cmp.Or(e.Name, plan.LoadKind), span{e.Start, e.End})
+		add(e.ID, e.Label(), cmp.Or(e.Name, plan.LoadKind), run.Span{Start: e.Start, End: e.End})
 	}
 	for _, a := range r.Actions {
-		add(a.ID, actionLabel(a), a.Kind, span{a.Start, a.End})
+		add(a.ID, actionLabel(a), a.Kind, run.Span{Start: a.Start, End: a.End})
 	}
 	return out[:min(len(out), limit)], max(len(out)-limit, 0)
 }

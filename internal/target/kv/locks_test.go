@@ -17,8 +17,8 @@ import (
 	"brownout/kvserver"
 )
 
-// TestServerIsLinearizableInEveryLockingMode runs concurrent clients against three nodes in each lock mode, with frequent
-// snapshots, and checks the history.
+// TestServerIsLinearizableInEveryLockingMode runs concurrent clients against three nodes in each lock mode, with
+// frequent snapshots, and checks the history.
 func TestServerIsLinearizableInEveryLockingMode(t *testing.T) {
 	t.Parallel()
 	for i, mode := range []string{"global", "rw", "sharded", "lockfree-read"} {

@@ -22,7 +22,8 @@ const (
 // waitNames maps each kind of sleep to the name of its system call in samples.
 var waitNames = [tracepoint.InStoppedState + 1]string{
 	tracepoint.InFutex: "futex", tracepoint.InLock: "lock", tracepoint.InEpoll: "epoll", tracepoint.InPoll: "poll",
-	tracepoint.InSleep: "sleep", tracepoint.InChildWait: "child", tracepoint.InPipe: "pipe", tracepoint.InReceive: "socket",
+	tracepoint.InSleep: "sleep", tracepoint.InChildWait: "child", tracepoint.InPipe: "pipe",
+	tracepoint.InReceive: "socket",
 }
 
 // splitIntoSteps divides the time of a request between from and to into steps of one state each. The result is valid
@@ -67,7 +68,7 @@ func (q *stateQuery) isBefore(t int64) bool {
 	return q.at < t
 }
 
-func (q *stateQuery) isWithin(w timeRange) bool { return !q.isBefore(w.from) && q.isBefore(w.to) }
+func (q *stateQuery) isWithin(w run.Span) bool { return !q.isBefore(w.Start) && q.isBefore(w.End) }
 
 // findState sets the query's result to the state of r at the query's time.
 func (q *stateQuery) findState(r *request) {
@@ -83,10 +84,10 @@ func (q *stateQuery) findState(r *request) {
 		return
 	}
 	unsent := q.isWithin(r.unsent)
-	next := sort.Search(len(r.workIntervals), func(i int) bool { return r.workIntervals[i].to > q.at })
+	next := sort.Search(len(r.workIntervals), func(i int) bool { return r.workIntervals[i].End > q.at })
 	var holder *thread
 	own := &span{}
-	if next < len(r.workIntervals) && q.isWithin(r.workIntervals[next].timeRange) && (r.end == 0 || q.isBefore(r.end)) {
+	if next < len(r.workIntervals) && q.isWithin(r.workIntervals[next].Span) && (r.end == 0 || q.isBefore(r.end)) {
 		holder = r.workIntervals[next].thread
 		own = q.currentSpanOf(holder)
 	}
@@ -102,10 +103,10 @@ func (q *stateQuery) findState(r *request) {
 		q.Why = r.unsentReason
 	case holder != nil:
 		q.explainInProgress(r, holder, own)
-	case following != nil && (next == len(r.workIntervals) || following.start < r.workIntervals[next].from):
+	case following != nil && (next == len(r.workIntervals) || following.start < r.workIntervals[next].Start):
 		q.explainQueued(following.caller, following.start)
 	case next < len(r.workIntervals):
-		q.explainQueued(r.workIntervals[next].thread, r.workIntervals[next].from)
+		q.explainQueued(r.workIntervals[next].thread, r.workIntervals[next].Start)
 	default:
 		q.explainQueued(r.reader, never)
 	}

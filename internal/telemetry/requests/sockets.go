@@ -51,7 +51,7 @@ type exchange struct {
 	// order.
 	lost bool
 	// unsent is the interval in which written data waited in the socket's send queue.
-	unsent       timeRange
+	unsent       run.Span
 	unsentReason string
 }
 
@@ -75,7 +75,7 @@ type request struct {
 // A workInterval is an interval in which a thread worked on a request, or slept while it was responsible for the
 // request.
 type workInterval struct {
-	timeRange
+	run.Span
 	thread *thread
 }
 
@@ -114,9 +114,9 @@ func (e *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 		return
 	}
 	if e.unsentReason == "" {
-		e.unsent.from = now
+		e.unsent.Start = now
 	}
-	e.unsent.to = never
+	e.unsent.End = never
 	if e.unsentReason != run.WhyWindow { // keep WhyWindow, because a slow reader's window opens briefly after each read
 		e.unsentReason = why
 	}
@@ -124,13 +124,13 @@ func (e *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 
 // markDrained records that the send queue became empty at the given time.
 func (e *exchange) markDrained(at int64) {
-	if e.unsent.to == never {
-		e.unsent.to = max(at, e.unsent.from)
+	if e.unsent.End == never {
+		e.unsent.End = max(at, e.unsent.Start)
 	}
 }
 
 // finishTime returns when the last byte of the reply was sent, or never.
-func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent.to) }
+func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent.End) }
 
 // isStream reports whether the socket carries a stream instead of requests and replies. That is the case if more than
 // about a quarter of its recent messages broke the request-reply order.
@@ -226,7 +226,8 @@ func (tracker *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.
 // identifySocket fills in a socket's addresses and peer from an event, and returns the socket. If a UDP socket has
 // switched to another peer, it returns a new socket that replaces the old one.
 func (tracker *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
-	if s.node != nil && e.LocalPort == s.key.local.Port() && (e.Protocol != tracepoint.ProtocolUDP || e.RemotePort == 0) {
+	if s.node != nil && e.LocalPort == s.key.local.Port() &&
+		(e.Protocol != tracepoint.ProtocolUDP || e.RemotePort == 0) {
 		return s
 	}
 	s.node = tracker.nodes[e.Group]
@@ -351,7 +352,7 @@ func (tracker *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags)
 // of a busy server nearly always begins while tracing is paused.
 func (tracker *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	s.missedEvents = false
-	from := tracker.lastTracingWindow().from
+	from := tracker.lastTracingWindow().Start
 	if !tracker.isTracing() || tracker.now-from < int64(FlushDelay) {
 		return nil
 	}
@@ -465,7 +466,7 @@ func (tracker *Tracker) closeSocket(s *socket) {
 
 // resetSocket discards a socket's current exchange, because further events of the socket will be missed.
 func (tracker *Tracker) resetSocket(s *socket) {
-	if x := s.latestExchange(); x != nil && (x.awaitsReply() || x.unsent.to == never) {
+	if x := s.latestExchange(); x != nil && (x.awaitsReply() || x.unsent.End == never) {
 		x.lost = true
 	}
 	// Do not set the flag on a socket with few exchanges. Such a socket may belong to a subscriber, and messages to a

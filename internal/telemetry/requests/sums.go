@@ -209,7 +209,7 @@ func (tracker *Tracker) sumCalls(end int64) {
 			sum.ConnectNS += ns
 			return true
 		}
-		unsent := max(min(c.unsent.to, c.end)-c.unsent.from, 0)
+		unsent := max(min(c.unsent.End, c.end)-c.unsent.Start, 0)
 		sum.Count++
 		sum.NS += ns
 		sum.Max = max(sum.Max, ns)

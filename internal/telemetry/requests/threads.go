@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"brownout/internal/run"
 	"brownout/internal/sys/tracepoint"
 )
 
@@ -178,7 +179,10 @@ func (tracker *Tracker) handleThreadEvent(e *tracepoint.Event) {
 		// A thread whose state is unknown has been asleep since tracing was last resumed.
 		if last := t.lastSpan(); last.state == threadUnknown && tracker.isTracing() {
 			t.spans = append(t.spans,
-				span{from: max(last.from, tracker.lastTracingWindow().from), state: threadAsleep, waitKind: e.WaitKind})
+				span{
+					from: max(last.from, tracker.lastTracingWindow().Start), state: threadAsleep,
+					waitKind: e.WaitKind,
+				})
 		}
 		was := t.lastSpan().state
 		t.wokenOnCPU = was == threadRunning
@@ -339,14 +343,14 @@ func (t *thread) switchToRequest(r *request, now int64) {
 		}
 	}
 	t.currentRequest = r
-	r.workIntervals = append(r.workIntervals, workInterval{timeRange{now, never}, t})
+	r.workIntervals = append(r.workIntervals, workInterval{run.Span{Start: now, End: never}, t})
 }
 
 // leaveRequest ends t's work on its current request, because t has turned to other work. If the request is unanswered,
 // the work is taken to have ended when t first waited for new work.
 func (t *thread) leaveRequest(now int64) {
 	if r := t.currentRequest; r != nil && r.awaitsReply() && !r.addedToSample {
-		for i := max(t.spanIndexAt(r.workIntervals[len(r.workIntervals)-1].from), 0); i < len(t.spans); i++ {
+		for i := max(t.spanIndexAt(r.workIntervals[len(r.workIntervals)-1].Start), 0); i < len(t.spans); i++ {
 			if t.mayBeIdle(&t.spans[i]) {
 				now = t.spans[i].from
 				t.isEventLoop = true
@@ -361,7 +365,7 @@ func (t *thread) leaveRequest(now int64) {
 // request, so the request's last work interval belongs to this thread.
 func (t *thread) releaseRequest(at int64) {
 	if r := t.currentRequest; r != nil && !r.addedToSample {
-		r.workIntervals[len(r.workIntervals)-1].to = at
+		r.workIntervals[len(r.workIntervals)-1].End = at
 	}
 	t.currentRequest = nil
 }

@@ -51,19 +51,16 @@ type Tracker struct {
 	now            int64 // time of the latest event; never decreases
 	lastDrop       int64 // events before this time may be missing
 	lastFlush      int64
-	tracingWindows []timeRange // intervals since the last flush in which tracing was on; never empty
-	steps          []step      // a buffer that splitIntoSteps reuses
+	tracingWindows []run.Span // intervals since the last flush in which tracing was on; never empty
+	steps          []step     // a buffer that splitIntoSteps reuses
 }
-
-// A timeRange is an interval of the raw monotonic clock, in ns.
-type timeRange struct{ from, to int64 }
 
 // NewTracker returns a tracker whose first interval begins at start. names maps each known address to its node's name.
 // Times in samples are relative to zero.
 func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) *Tracker {
 	k := &Tracker{
 		nodeNamesByAddr: names, runZero: zero, now: start, lastFlush: start,
-		tracingWindows: []timeRange{{start, start}},
+		tracingWindows: []run.Span{{Start: start, End: start}},
 		threads:        map[uint32]*thread{}, sockets: map[uint64]*socket{}, socketsByAddr: map[connKey]*socket{},
 	}
 	for _, name := range nodes {
@@ -78,7 +75,7 @@ func (tracker *Tracker) Add(e *tracepoint.Event) {
 	switch {
 	case e.Kind == tracepoint.Resumed:
 		tracker.markTracingPaused()
-		tracker.tracingWindows = append(tracker.tracingWindows, timeRange{tracker.now, never})
+		tracker.tracingWindows = append(tracker.tracingWindows, run.Span{Start: tracker.now, End: never})
 	case e.Kind == tracepoint.Paused:
 		tracker.markTracingPaused()
 	case e.Kind == tracepoint.Dropped:
@@ -97,21 +94,21 @@ func (tracker *Tracker) Add(e *tracepoint.Event) {
 	}
 }
 
-func (tracker *Tracker) lastTracingWindow() *timeRange {
+func (tracker *Tracker) lastTracingWindow() *run.Span {
 	return &tracker.tracingWindows[len(tracker.tracingWindows)-1]
 }
 
 func (tracker *Tracker) markTracingPaused() {
 	w := tracker.lastTracingWindow()
-	w.to = min(w.to, tracker.now)
+	w.End = min(w.End, tracker.now)
 }
 
-func (tracker *Tracker) isTracing() bool { return tracker.lastTracingWindow().to == never }
+func (tracker *Tracker) isTracing() bool { return tracker.lastTracingWindow().End == never }
 
 // tracedTime returns the time between from and to in which tracing was on.
 func (tracker *Tracker) tracedTime(from, to int64) (ns int64) {
 	for _, w := range tracker.tracingWindows {
-		ns += max(min(w.to, to)-max(w.from, from), 0)
+		ns += max(min(w.End, to)-max(w.Start, from), 0)
 	}
 	return ns
 }
@@ -119,13 +116,13 @@ func (tracker *Tracker) tracedTime(from, to int64) (ns int64) {
 // isTracingWindowShort reports whether the latest period of tracing has been so short that the nodes must be very busy.
 func (tracker *Tracker) isTracingWindowShort(now int64) bool {
 	w := tracker.lastTracingWindow()
-	return min(w.to, now)-w.from < int64(100*time.Millisecond)
+	return min(w.End, now)-w.Start < int64(100*time.Millisecond)
 }
 
 // hasPendingExchange reports whether a recent request or call is unfinished, so that further events are needed.
 func (tracker *Tracker) hasPendingExchange(now int64) bool {
 	open := func(x *exchange) bool {
-		unfinished := !x.lost && (x.end == 0 || x.unsent.to == never)
+		unfinished := !x.lost && (x.end == 0 || x.unsent.End == never)
 		return unfinished && x.countsInSamples && !x.socket.isStream() && now-x.start < timelineRetention
 	}
 	for _, s := range tracker.sockets {
@@ -179,7 +176,7 @@ func (tracker *Tracker) Flush(end int64) []run.RequestSample {
 		samples[i] = tracker.buildSample(n, end)
 		n.intervalSums = newIntervalSums()
 	}
-	for len(tracker.tracingWindows) > 1 && tracker.tracingWindows[0].to <= end {
+	for len(tracker.tracingWindows) > 1 && tracker.tracingWindows[0].End <= end {
 		tracker.tracingWindows = tracker.tracingWindows[1:]
 	}
 	tracker.lastFlush = end

@@ -44,16 +44,16 @@ type Workload struct {
 	// Actors returns the clients that run concurrently with the scheduled operations; it may be nil.
 	Actors func(l plan.Load, seed uint64) []Actor
 
-	// BuildRequest returns the request for operation number id. The generator chooses the kind, the key and the time. The
-	// function must be pure, and the value that it writes must be unique to id, because retries and crash recovery call
-	// it too.
+	// BuildRequest returns the request for operation number id. The generator chooses the kind, the key and the time.
+	// The function must be pure, and the value that it writes must be unique to id, because retries and crash recovery
+	// call it too.
 	BuildRequest func(id int64, kind history.Kind, key string) history.Request
-	// NewMultiKeyBuilder is set only for a workload whose requests have several keys. It returns a function that builds the load's
-	// requests, and that is called once for each operation, in order. [Workload.BuildRequest] then builds only probe
-	// requests.
+	// NewMultiKeyBuilder is set only for a workload whose requests have several keys. It returns a function that builds
+	// the load's requests, and that is called once for each operation, in order. [Workload.BuildRequest] then builds
+	// only probe requests.
 	NewMultiKeyBuilder func(l plan.Load, random *rand.Rand) func(ChosenOp) history.Request
-	// RetryRequest returns a copy of a multi-key request that writes the values of operation id instead. It must be a pure
-	// function.
+	// RetryRequest returns a copy of a multi-key request that writes the values of operation id instead. It must be a
+	// pure function.
 	RetryRequest func(req history.Request, id int64) history.Request
 	// WrittenKeys returns the keys that a multi-key request writes, so that the final reads can include them.
 	WrittenKeys func(req history.Request) []string
@@ -68,8 +68,8 @@ type Workload struct {
 	// MarkerWrite returns the marker: one more write after the final reads, which tells the Actors to stop reading when
 	// they receive it. try counts the attempts to write it. MarkerWrite may be nil.
 	MarkerWrite func(l plan.Load, try int) history.Request
-	// TryOperations sends a sequence of operations that depend on each other, such as a write and its read. [Workload.Try]
-	// calls it to test whether a store supports the workload. It may be nil.
+	// TryOperations sends a sequence of operations that depend on each other, such as a write and its read.
+	// [Workload.Try] calls it to test whether a store supports the workload. It may be nil.
 	TryOperations func(l plan.Load, send SendFunc)
 	// NewOnlineChecker returns a checker that runs during the load; it may be nil.
 	NewOnlineChecker func() OnlineChecker

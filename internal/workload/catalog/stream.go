@@ -123,7 +123,8 @@ func (c *streamConsumer) finalTimeout() time.Duration { return max(c.load.Timeou
 func (c *streamConsumer) publishMarker(ctx context.Context, readIndex int, until time.Duration) endMarker {
 	key := readIndex % c.load.Keys
 	for try := 0; try < maxMarkerAttempts && ctx.Err() == nil; try++ {
-		req := publishRequest(history.PreloadIDBase+int64(readIndex*maxMarkerAttempts+try), Publish, "k"+strconv.Itoa(key))
+		req := publishRequest(history.PreloadIDBase+int64(readIndex*maxMarkerAttempts+try), Publish,
+			"k"+strconv.Itoa(key))
 		if op, rep := c.do(ctx, req, history.Final, c.finalTimeout()); op.Outcome == history.OK {
 			return endMarker{key, req.Value, payload.Raw(rep.Data).Field("offset").Number(math.MaxInt64)}
 		}

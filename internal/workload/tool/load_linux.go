@@ -90,7 +90,7 @@ type Load struct {
 	requestRecorder // the recorder's mutex also guards the fields below
 	failure         error
 	report          run.Tool
-	restartGaps     []run.TimeRange
+	restartGaps     []run.Span
 	progress        workload.Progress
 	process         *process // nil between an exit and the restart
 	usedCPU         time.Duration
@@ -307,9 +307,10 @@ func (l *Load) markWorking() {
 	if !l.working {
 		close(l.ready)
 	}
-	if l.gapStart > l.timelineStart && l.firstSuccessCall-l.gapStart >= minRestartGap && len(l.restartGaps) < maxRestartGaps {
+	if l.gapStart > l.timelineStart && l.firstSuccessCall-l.gapStart >= minRestartGap &&
+		len(l.restartGaps) < maxRestartGaps {
 		l.restartGaps = append(l.restartGaps,
-			run.TimeRange{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstSuccessCall - l.timelineStart)})
+			run.Span{Start: int64(l.gapStart - l.timelineStart), End: int64(l.firstSuccessCall - l.timelineStart)})
 	}
 	l.working = true
 	l.backoff = 0
@@ -400,7 +401,7 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.completeReport(l.report))})
 	r := l.counts
 	r.Offered = r.Sent
-	r.Stalls = append([]run.TimeRange{}, l.restartGaps...)
+	r.Stalls = append([]run.Span{}, l.restartGaps...)
 	r.MinStallNS = int64(minRestartGap)
 	return r, cmp.Or(l.failure, l.flush())
 }
