@@ -60,7 +60,7 @@ func TestNodeRequestShareDependsOnRoleAndTraffic(t *testing.T) {
 		for _, name := range a.nodeNames {
 			got = append(got, node{a.nodes[name].role, a.nodes[name].requestShare, a.nodes[name].isStandby})
 		}
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -80,18 +80,18 @@ func TestTimeBreakdownIncludesRequestsHostAndLinks(t *testing.T) {
 		},
 	}
 	a := o.measureBreakdown(run.Span{Start: 0, End: 50e6}, 1, "n1")
-	assertAlike(t, "period", a.period, period{
+	assertEqual(t, "period", a.period, period{
 		Span: run.Span{Start: 0, End: 50e6}, leader: "n1", requestClass: 1, latency: 3e6, serviceTime: 3e6,
 		requestRate: 60e-9, classRequestRate: 40e-9, hostBusyCPUs: 2, otherProcessCPUs: 1.25,
 		links: statsByLink{{clientEnd, "n1"}: {baseRTT: 5e4}},
 	})
-	assertAlike(t, "mean latency", a.meanLatency, 3e6)
-	assertAlike(t, "mean service time", a.meanServiceTime, 3e6)
-	assertAlike(t, "fsync probe", a.hostFsyncLatency, 7e6)
-	assertAlike(t, "CPUs", a.nodes["n1"].allowedCPUs, 4)
-	assertAlike(t, "run-queue wait", a.nodes["n1"].runQueueWait, 0.1)
-	assertAlike(t, "RTT", a.measurementAt("n1", meterIndexByName(clientRTTName)), waitMeasurement(5e4))
-	assertAlike(t, "an unknown node", a.measurementAt("n9", 0), measurement{})
+	assertEqual(t, "mean latency", a.meanLatency, 3e6)
+	assertEqual(t, "mean service time", a.meanServiceTime, 3e6)
+	assertEqual(t, "fsync probe", a.hostFsyncLatency, 7e6)
+	assertEqual(t, "CPUs", a.nodes["n1"].allowedCPUs, 4)
+	assertEqual(t, "run-queue wait", a.nodes["n1"].runQueueWait, 0.1)
+	assertEqual(t, "RTT", a.measurementAt("n1", meterIndexByName(clientRTTName)), waitMeasurement(5e4))
+	assertEqual(t, "an unknown node", a.measurementAt("n9", 0), measurement{})
 }
 
 // Without a history, the rate is estimated from the TCP segments that the nodes send to clients.
@@ -108,7 +108,7 @@ func TestRequestRateFallsBackToBusiestNode(t *testing.T) {
 			"n2": {"tcp.client_segments": constantRateCounter(tt.n2)},
 		}, nil)
 		p.readRequests()
-		assertAlike(t, tt.name, []float64{1e9 * p.requestRate, 1e9 * p.classRequestRate}, []float64{tt.want, tt.want})
+		assertEqual(t, tt.name, []float64{1e9 * p.requestRate, 1e9 * p.classRequestRate}, []float64{tt.want, tt.want})
 	}
 }
 
@@ -118,8 +118,8 @@ func TestPerSecondBreakdownWeighsSecondsEqually(t *testing.T) {
 		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
 	}}
 	a := o.breakdownPerSecond(run.Span{Start: 0, End: 3e9}, 1, "", average)
-	assertAlike(t, "per second", []float64{a.latency, a.serviceTime}, []float64{4e6, 4e6})
-	assertAlike(t, "per request", []float64{a.meanLatency, a.meanServiceTime}, []float64{3e6, 3e6})
+	assertEqual(t, "per second", []float64{a.latency, a.serviceTime}, []float64{4e6, 4e6})
+	assertEqual(t, "per request", []float64{a.meanLatency, a.meanServiceTime}, []float64{3e6, 3e6})
 }
 
 func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
@@ -152,7 +152,7 @@ func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
 	} {
 		o := &Observations{nodes: metricsByNode{"n1": {"device.fsync_ns": tt.ns, "device.fsync_count": tt.calls}}}
 		a := o.breakdownPerSecond(run.Span{Start: 0, End: tt.seconds * 1e9}, 1, "n1", average)
-		assertAlike(t, tt.name, a.measurementAt("n1", meterIndexByName(fsyncCallMeter)), tt.want)
+		assertEqual(t, tt.name, a.measurementAt("n1", meterIndexByName(fsyncCallMeter)), tt.want)
 	}
 }
 
@@ -170,11 +170,11 @@ func TestSparseMetricsAreNotSplitIntoSeconds(t *testing.T) {
 	whole := o.measureBreakdown(run.Span{Start: 0, End: 3e9}, 1, "n1")
 	split := o.breakdownPerSecond(run.Span{Start: 0, End: 3e9}, 1, "n1", median)
 	for _, meter := range []string{fsyncCallMeter, linkDownMeter} {
-		assertAlike(t, meter, split.measurementAt("n1", meterIndexByName(meter)),
+		assertEqual(t, meter, split.measurementAt("n1", meterIndexByName(meter)),
 			whole.measurementAt("n1", meterIndexByName(meter)))
 	}
-	assertAlike(t, "the median second's RTT", split.measurementAt("n1", meterIndexByName(clientRTTName)).wait, 2e6)
-	assertAlike(t, "the median second has no stop", split.measurementAt("n1", meterIndexByName(stopMeter)),
+	assertEqual(t, "the median second's RTT", split.measurementAt("n1", meterIndexByName(clientRTTName)).wait, 2e6)
+	assertEqual(t, "the median second has no stop", split.measurementAt("n1", meterIndexByName(stopMeter)),
 		measurement{known: true, value: 1.0 / 3, threadTime: 1.0 / 3, utilization: 1.0 / 3})
 }
 
@@ -185,7 +185,7 @@ func TestUnknownMeasurementFallsBackToMiddleSecond(t *testing.T) {
 		stalls: downDuring("n1", run.Span{Start: 0, End: 0.1e9}),
 	}
 	a := o.breakdownPerSecond(run.Span{Start: 0, End: 3e9}, 1, "n1", median)
-	assertAlike(t, "reconnects", a.measurementAt("n1", meterIndexByName(reconnectMeter)),
+	assertEqual(t, "reconnects", a.measurementAt("n1", meterIndexByName(reconnectMeter)),
 		measurement{known: true, sampled: true, value: 2, utilization: 0.5, wait: 5e6})
 }
 
@@ -198,7 +198,7 @@ func TestLeaderSwapExchangesNodeMeasurements(t *testing.T) {
 	want.nodes["n2"].role, want.nodes["n2"].requestShare = roleLeader, 1
 	want.beforeLeaderSwap = original()
 	a := original()
-	assertAlike(t, "another leader", a.withLeader("n2"), want)
+	assertEqual(t, "another leader", a.withLeader("n2"), want)
 
 	if a.withLeader("n1") != a || a.withLeader("n9") != a {
 		t.Error("the same leader or an unknown node changed the account")

@@ -33,7 +33,7 @@ func TestChainOfWaitingThreadsIsAttributedToLastThread(t *testing.T) {
 		"blocked/request blocked/memory": run.OnMemory,
 		"unattributed":                   run.Unexplained,
 	} {
-		assertAlike(t, wait, rootState(parseWait(wait)), want)
+		assertEqual(t, wait, rootState(parseWait(wait)), want)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestQueueingIsDistinguishedFromSlowerWork(t *testing.T) {
 		{"not accepted by a sleeping thread", server{}, "unread/accept blocked/timer in=sleep", run.AsleepInProgram},
 		{"not accepted during a call", server{}, "unread/accept peer in=epoll", run.OnDownstream},
 	} {
-		assertAlike(t, tt.name, tt.server.stateOf(parseWait(tt.wait)), tt.want)
+		assertEqual(t, tt.name, tt.server.stateOf(parseWait(tt.wait)), tt.want)
 	}
 }
 
@@ -122,6 +122,6 @@ func TestLockWaitIsAttributedToLockOrItsHolder(t *testing.T) {
 		{collecting, "blocked/thread disk in=futex", run.InDisk},
 		{collecting, "blocked/thread cpu in=lock", run.OnLocks},
 	} {
-		assertAlike(t, tt.wait, tt.server.stateOf(parseWait(tt.wait)), tt.want)
+		assertEqual(t, tt.wait, tt.server.stateOf(parseWait(tt.wait)), tt.want)
 	}
 }

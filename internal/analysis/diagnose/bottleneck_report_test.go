@@ -22,9 +22,9 @@ func TestDisplayedBreakdownUsesOriginalMeasurements(t *testing.T) {
 	want.serviceTime, want.meanServiceTime = 11, 11
 	want.stages = swapped.stages
 	want.isForDisplay = true
-	assertAlike(t, "an account is not its own reference", swapped.forDisplay(swapped), want)
+	assertEqual(t, "an account is not its own reference", swapped.forDisplay(swapped), want)
 	want.reference = reference
-	assertAlike(t, "with a reference", swapped.forDisplay(reference), want)
+	assertEqual(t, "with a reference", swapped.forDisplay(reference), want)
 }
 
 // diskAndQuota returns a time breakdown in which the leader waits for its disk and for its CPU quota. Times are in ms.
@@ -65,8 +65,8 @@ func TestBottlenecksAreRankedByTotalWait(t *testing.T) {
 		for _, w := range waits {
 			got = append(got, rank{w.state, w.ns / 1e6, w.reportedNS / 1e6})
 		}
-		assertAlike(t, tt.name, got, tt.want)
-		assertAlike(t, tt.name+": totals", []float64{unexplained / 1e6, total / 1e6},
+		assertEqual(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name+": totals", []float64{unexplained / 1e6, total / 1e6},
 			[]float64{tt.unexplained, tt.total})
 	}
 }
@@ -75,7 +75,7 @@ func TestBottleneckReportsCauseAndPeriod(t *testing.T) {
 	remedy := run.RemedyFor(run.CulpritDisk)
 	const why = "; mean duration of one fsync call, without queueing"
 	o := &Observations{}
-	assertAlike(t, "a slowdown", o.bottleneck(findingBetween(diskAndQuota(4, 2, 0), diskAndQuota(10, 8, 0)), false),
+	assertEqual(t, "a slowdown", o.bottleneck(findingBetween(diskAndQuota(4, 2, 0), diskAndQuota(10, 8, 0)), false),
 		&run.Bottleneck{
 			Culprit: run.CulpritDisk, Node: "n1", Role: roleLeader, Share: 0.8, Remedy: remedy.Action,
 			Command: remedy.Command,
@@ -83,7 +83,7 @@ func TestBottleneckReportsCauseAndPeriod(t *testing.T) {
 			Text: "disk on n1 (leader): fsync latency 2ms → 8ms; 80 % of the 10ms that writes took " +
 				"in the slowdown from 2s to 4s",
 		})
-	assertAlike(t, "nothing explains the run", o.bottleneck(findingBetween(nil, diskAndQuota(10, 1, 0.5)), true),
+	assertEqual(t, "nothing explains the run", o.bottleneck(findingBetween(nil, diskAndQuota(10, 1, 0.5)), true),
 		&run.Bottleneck{
 			Culprit: run.CulpritUnknown, Share: 0.85, Window: run.WholeRun, Start: 2e9, End: 4e9, NoBaseline: true,
 			Evidence: []string{"n1: disk explains only 10 %", "n1: throttled explains only 5 %"},
@@ -95,11 +95,11 @@ func TestBottleneckReportsCauseAndPeriod(t *testing.T) {
 	}
 
 	link := clusterBreakdown(10e6, measurementsByMeter{{"n2", peerRTTMeter}: waitMeasurement(8e6)})
-	assertAlike(t, "the peer of a follower's link", o.bottleneck(findingBetween(nil, link), true).Peer, "n1")
+	assertEqual(t, "the peer of a follower's link", o.bottleneck(findingBetween(nil, link), true).Peer, "n1")
 	allDisks := diskAndQuota(10, 8, 0)
 	allDisks.nodes["n2"].measurements = allDisks.nodes["n1"].measurements
 	allDisks.nodes["n3"].measurements = allDisks.nodes["n1"].measurements
-	assertAlike(t, "a shared disk", o.bottleneck(findingBetween(nil, allDisks), true).Shared, true)
+	assertEqual(t, "a shared disk", o.bottleneck(findingBetween(nil, allDisks), true).Shared, true)
 }
 
 func TestBottleneckTextStatesShareOfLatency(t *testing.T) {
@@ -148,11 +148,11 @@ func TestBottleneckTextStatesShareOfLatency(t *testing.T) {
 				"75 % of the 8ms that a round trip took" + alone,
 		},
 	} {
-		assertAlike(t, tt.name, (&Observations{}).bottleneck(tt.finding, true).Text, tt.want)
+		assertEqual(t, tt.name, (&Observations{}).bottleneck(tt.finding, true).Text, tt.want)
 	}
 	b := (&Observations{}).bottleneck(throttled, true)
-	assertAlike(t, "the culprit is not the largest part", b.Culprit, run.CulpritThrottling)
-	assertAlike(t, "the culprit's own part", b.Share, 0.4)
+	assertEqual(t, "the culprit is not the largest part", b.Culprit, run.CulpritThrottling)
+	assertEqual(t, "the culprit's own part", b.Share, 0.4)
 }
 
 // observedOOMKill returns the observations of a run in which the OOM killer ended n1 at the given time.
@@ -169,7 +169,7 @@ func TestLateOOMKillIsBlamedOnlyForLongDowntime(t *testing.T) {
 			{"n1", fsyncCallMeter}: waitMeasurement(6e6), {"n1", exitMeter}: waitMeasurement(outage),
 		})
 		b := observedOOMKill(3.5e9).bottleneck(findingBetween(nil, now), false)
-		assertAlike(t, formatNS(outage), b.Culprit, want)
+		assertEqual(t, formatNS(outage), b.Culprit, want)
 	}
 }
 
@@ -196,7 +196,7 @@ func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 	f.before.stages = &stageTimes{Path: trace.Path{Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 2e6}}}
 	f.offeredRate, f.servedRate = [2]float64{100, 50}, [2]float64{90, 49}
 	nodes := f.now.export().Nodes
-	assertAlike(t, "a slowdown", (&Observations{}).exportBreakdowns(f, false), []run.Account{
+	assertEqual(t, "a slowdown", (&Observations{}).exportBreakdowns(f, false), []run.Account{
 		{
 			Window: run.SlowdownWindow, Start: 2e9, End: 4e9, Of: "writes", Latency: 8e6, Offered: 100, Served: 90,
 			Source: run.FromKernel, Nodes: nodes,
@@ -210,7 +210,7 @@ func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 			Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 2e6, Share: 1}},
 		},
 	})
-	assertAlike(t, "a whole run without a history",
+	assertEqual(t, "a whole run without a history",
 		(&Observations{}).exportBreakdowns(findingBetween(nil, diskAndQuota(0, 6, 0)), true), []run.Account{{
 			Window: run.WholeRun, Start: 2e9, End: 4e9, Source: run.FromKernel, Nodes: nodes,
 			Parts: []run.Part{{State: run.InDisk, Node: "n1", NS: 6e6, Share: 1}},
@@ -222,7 +222,7 @@ func TestUnexplainedTimeIsSplitIntoClientQueueingAndTheRest(t *testing.T) {
 	waits := []stateWait{
 		{state: run.OnLink, node: "n2", peer: "n1", reportedNS: 1999}, {state: run.InGC, reportedNS: 1},
 	}
-	assertAlike(t, "parts of over 0.01 %", a.exportParts(waits, 8000, 1e4), []run.Part{
+	assertEqual(t, "parts of over 0.01 %", a.exportParts(waits, 8000, 1e4), []run.Part{
 		{State: run.Queued, NS: 6000, Share: 0.6},
 		{State: run.Unexplained, NS: 2000, Share: 0.2},
 		{State: run.OnLink, Node: "n2", Peer: "n1", NS: 1999, Share: 0.1999},
@@ -243,7 +243,7 @@ func TestExportedBreakdownListsNodesAndLinks(t *testing.T) {
 	a.links = statsByLink{
 		{"n1", "n2"}: {baseRTT: 3, queueDelay: 4, probesSent: 8, probesLost: 2}, {clientEnd, "n3"}: {baseRTT: 5},
 	}
-	assertAlike(t, "account", a.export(), run.Account{
+	assertEqual(t, "account", a.export(), run.Account{
 		Start: 2e9, End: 4e9,
 		Nodes: []run.NodeAccount{
 			{

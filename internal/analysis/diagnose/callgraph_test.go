@@ -21,7 +21,7 @@ func webAndDatabase(diskMS, linkMS float64) *clusterTraffic {
 }
 
 func TestCallGraphShowsWhatEachNodeAndLinkAdded(t *testing.T) {
-	assertAlike(t, "with a baseline", analysisOf(webAndDatabase(1, 1), webAndDatabase(12, 4)).callGraph(isFromClient),
+	assertEqual(t, "with a baseline", analysisOf(webAndDatabase(1, 1), webAndDatabase(12, 4)).callGraph(isFromClient),
 		&run.CallGraph{
 			End: 1e9,
 			Nodes: []run.CallNode{
@@ -34,7 +34,7 @@ func TestCallGraphShowsWhatEachNodeAndLinkAdded(t *testing.T) {
 				{From: "web", To: "db", PerS: 10, Latency: 16e6, Before: 2e6, Added: 3e6},
 			},
 		})
-	assertAlike(t, "without a baseline", analysisOf(nil, webAndDatabase(12, 4)).callGraph(isFromClient),
+	assertEqual(t, "without a baseline", analysisOf(nil, webAndDatabase(12, 4)).callGraph(isFromClient),
 		&run.CallGraph{
 			End: 1e9, NoBaseline: true,
 			Nodes: []run.CallNode{
@@ -57,13 +57,13 @@ func TestCallGraphListsPeersThatRequestsWaitedForFirst(t *testing.T) {
 	)}})
 	traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{endpoint("b:1"): {Count: 2, NS: 6e6}}
 	g := analysisOf(nil, traffic).callGraph(isFromClient)
-	assertAlike(t, "edges", g.Edges, []run.CallEdge{
+	assertEqual(t, "edges", g.Edges, []run.CallEdge{
 		{From: clientEnd, To: "web", PerS: 1, Latency: 15e6},
 		{From: "web", To: "z:1"},
 		{From: "web", To: "a:1"},
 		{From: "web", To: "b:1", PerS: 2, Latency: 3e6},
 	})
-	assertAlike(t, "peers", g.Nodes[2:], []run.CallNode{
+	assertEqual(t, "peers", g.Nodes[2:], []run.CallNode{
 		{Name: "z:1", Depth: 2, Added: 2e6, State: run.OnDownstream},
 		{Name: "a:1", Depth: 2, Added: 1e6, State: run.OnDownstream},
 		{Name: "b:1", Depth: 2},

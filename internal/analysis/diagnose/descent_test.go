@@ -51,14 +51,14 @@ func TestNodeLoadReportsRateChangeAndHeavyGC(t *testing.T) {
 	totals := func(n float64) requestTotals {
 		return requestTotals{count: n, ns: n * 1e6, parts: []run.RequestPart{parsePart(n, "cpu")}}
 	}
-	assertAlike(t, "servers", nodeLoads(now, before), map[string]server{
+	assertEqual(t, "servers", nodeLoads(now, before), map[string]server{
 		"n1": {now: totals(30), before: totals(5), requestRateRatio: 3, gcHeavy: true},
 		"n2": {now: totals(30)},
 	})
 }
 
 func TestSerializationShareIsIgnoredAtLowCPUUse(t *testing.T) {
-	assertAlike(t, "shares", codecShares(run.Account{Nodes: []run.NodeAccount{
+	assertEqual(t, "shares", codecShares(run.Account{Nodes: []run.NodeAccount{
 		{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.1, run.OnCPU: 0.3}},
 		{Node: "n2", Time: map[run.State]float64{run.InCodec: 0.09}},
 	}}), map[string]float64{"n1": 0.25})
@@ -73,16 +73,16 @@ func TestCallGraphWalkAveragesOverAllClientRequests(t *testing.T) {
 	traffic.codecShare = map[string]float64{"n1": 0.25}
 	traffic.links = statsByLink{{clientEnd, "n2"}: {baseRTT: 4e6}, {clientEnd, "n3"}: {baseRTT: 4e6}}
 	d := traffic.walkCallGraph(nil, isFromClient)
-	assertAlike(t, "costs", timeBySiteOf(d), timeBySite{
+	assertEqual(t, "costs", timeBySiteOf(d), timeBySite{
 		{run.OnCPU, "n1", ""}: 2.25e6, {run.InCodec, "n1", ""}: 0.75e6,
 		{run.OnLink, "n1", clientEnd}: 6e6, {run.OnLink, "n1", "n3"}: 9e6,
 		{run.InDisk, "n2", ""}: 2e6, {run.OnLink, "n2", clientEnd}: 1e6,
 	})
-	assertAlike(t, "count, rate and latency", []float64{d.requestCount, d.requestRate, d.latency},
+	assertEqual(t, "count, rate and latency", []float64{d.requestCount, d.requestRate, d.latency},
 		[]float64{4, 4e-9, 21e6})
 
 	nothing := traffic.walkCallGraph(nil, func(string, run.RequestTotals) bool { return false })
-	assertAlike(t, "costs without requests", timeBySiteOf(nothing), nil)
+	assertEqual(t, "costs without requests", timeBySiteOf(nothing), nil)
 }
 
 func TestCallGraphWalkContinuesAtTracedPeer(t *testing.T) {
@@ -123,7 +123,7 @@ func TestCallGraphWalkContinuesAtTracedPeer(t *testing.T) {
 		traffic := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(1, 10, tt.wait+" peer=db")}, "db": tt.atPeer})
 		traffic.nodes["n1"].calls = map[run.Endpoint]run.CallTotals{endpoint("db"): tt.calls}
 		traffic.links = statsByLink{{"db", "n1"}: {baseRTT: tt.rtt}}
-		assertAlike(t, tt.name, timeBySiteOf(traffic.walkCallGraph(nil, isFromClient)), tt.want)
+		assertEqual(t, tt.name, timeBySiteOf(traffic.walkCallGraph(nil, isFromClient)), tt.want)
 	}
 }
 
@@ -159,7 +159,7 @@ func TestCallGraphWalkIsBounded(t *testing.T) {
 		{"a call of 1 µs", chain(0.001, "n1", "n2"), timeBySite{{run.OnCPU, "n2", ""}: 1e3}},
 		{"a shorter call", chain(0.0005, "n1", "n2"), timeBySite{{run.OnDownstream, "n1", "n2"}: 500}},
 	} {
-		assertAlike(t, tt.name, timeBySiteOf(oneSecondOfTraffic(tt.served).walkCallGraph(nil, isFromClient)), tt.want)
+		assertEqual(t, tt.name, timeBySiteOf(oneSecondOfTraffic(tt.served).walkCallGraph(nil, isFromClient)), tt.want)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestEachWaitForPeerIncludesOneRoundTrip(t *testing.T) {
 		parsePart(100, "peer peer=cache"),
 		parsePart(100, "peer disk peer=db"),
 	)}})}
-	assertAlike(t, "share", d.roundTripShare("n1", parseWait(wait), linkStats{baseRTT: 2e6}), (2.0+1)/(9+1))
+	assertEqual(t, "share", d.roundTripShare("n1", parseWait(wait), linkStats{baseRTT: 2e6}), (2.0+1)/(9+1))
 }
 
 func TestDelayIsMarkedAsGuessIfThreadIsUnknown(t *testing.T) {
@@ -192,7 +192,7 @@ func TestDelayIsMarkedAsGuessIfThreadIsUnknown(t *testing.T) {
 		g := requestsFromClients(10, 1, tt.wait)
 		g.HandedOff = tt.handedOff
 		costs := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": {g}})).delays
-		assertAlike(t, fmt.Sprintf("%s, %d handed off", tt.wait, tt.handedOff), costs[0].inferredNS, tt.want)
+		assertEqual(t, fmt.Sprintf("%s, %d handed off", tt.wait, tt.handedOff), costs[0].inferredNS, tt.want)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestDelaysAreSortedByIncrease(t *testing.T) {
 	now.addDelay(path, run.InDisk, "", wait("disk", 2))
 	before := &callGraphWalk{delays: map[delaySite]*siteDelay{}}
 	before.addDelay(path, run.OnCPU, "", wait("cpu", 19))
-	assertAlike(t, "costs", now.delaysComparedWith(before), []siteDelay{
+	assertEqual(t, "costs", now.delaysComparedWith(before), []siteDelay{
 		{
 			delaySite: delaySite{run.InDisk, "n1", ""}, ns: 8, callPath: path,
 			waits: []measuredWait{wait("disk/sync", 5), wait("disk", 3)},
@@ -224,12 +224,12 @@ func TestUntracedLatencyIsReportedAsUnexplained(t *testing.T) {
 		g := requestsFromCaller(clientEnd, 1, parsePart(cpu, "cpu"), parsePart(disk, "disk"))
 		return oneSecondOfTraffic(requestsByNode{"n1": {g}}).walkCallGraph(nil, isFromClient)
 	}
-	assertAlike(t, "half is covered", walk(1, 3).exportParts(8e6, 0.5), []run.Part{
+	assertEqual(t, "half is covered", walk(1, 3).exportParts(8e6, 0.5), []run.Part{
 		{State: run.Unexplained, NS: 4e6, Share: 0.5},
 		{State: run.InDisk, Node: "n1", NS: 3e6, Share: 0.375},
 		{State: run.OnCPU, Node: "n1", NS: 1e6, Share: 0.125},
 	})
-	assertAlike(t, "a part of 0.01 % is left out", walk(1, 9999).exportParts(1e10, 1), []run.Part{
+	assertEqual(t, "a part of 0.01 % is left out", walk(1, 9999).exportParts(1e10, 1), []run.Part{
 		{State: run.InDisk, Node: "n1", NS: 9999e6, Share: 0.9999},
 	})
 }
@@ -259,6 +259,6 @@ func TestSlowestRequestsGetSeparateBreakdown(t *testing.T) {
 		}}).walkCallGraph(nil, isFromClient)
 		var got run.Account
 		d.addSlowRequestBreakdown(&got, isFromClient)
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }

@@ -13,9 +13,9 @@ import (
 
 func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
 	d := RunWithTable(fstest.MapFS{}, tableWithOps(t), Options{})
-	wantSame(t, "answer", d.Answer, run.AnswerNoSlowdown)
-	wantSame(t, "text", d.Text, "no operations to diagnose")
-	wantSame(t, "bottleneck", d.Bottleneck, nil)
+	assertEqual(t, "answer", d.Answer, run.AnswerNoSlowdown)
+	assertEqual(t, "text", d.Text, "no operations to diagnose")
+	assertEqual(t, "bottleneck", d.Bottleneck, nil)
 }
 
 func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
@@ -23,8 +23,8 @@ func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
 		last := history.Op{Kind: history.Get, Due: length, Call: length}
 		table := tableWithOps(t, history.Op{Kind: history.Get}, last)
 		b := RunWithTable(fstest.MapFS{}, table, Options{}).Bottleneck
-		wantSame(t, "the bottleneck covers only the last step", b.Start > warmUpTime, stepped)
-		wantSame(t, "end", b.End, length)
+		assertEqual(t, "the bottleneck covers only the last step", b.Start > warmUpTime, stepped)
+		assertEqual(t, "end", b.End, length)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
 		},
 		{"a longer wait does not", afterFollower(11e5), outlines{{secs(16, 20), secs(0, 9.5), true, false}}},
 	} {
-		wantSame(t, tt.name, summarizeSlowdowns(tt.run.observationsWithCauses(t).findSlowdowns()), tt.want)
+		assertEqual(t, tt.name, summarizeSlowdowns(tt.run.observationsWithCauses(t).findSlowdowns()), tt.want)
 	}
 }
 
@@ -124,13 +124,13 @@ func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
 			outlines{{span: secs(0, 20), failing: true}},
 		},
 	} {
-		wantSame(t, tt.name, summarizeSlowdowns(tt.run.observationsWithCauses(t).findSlowdowns()), tt.want)
+		assertEqual(t, tt.name, summarizeSlowdowns(tt.run.observationsWithCauses(t).findSlowdowns()), tt.want)
 	}
 }
 
 func TestRunInWhichAllWritesFailIsOneSlowdown(t *testing.T) {
 	got := scriptedRun{failureSpan: entireRun}.observations().findSlowdowns()
-	wantSame(t, "slowdowns", summarizeSlowdowns(got), []slowdownSummary{{span: secs(0, 20), failing: true}})
+	assertEqual(t, "slowdowns", summarizeSlowdowns(got), []slowdownSummary{{span: secs(0, 20), failing: true}})
 }
 
 // The warm-up is used only if no other baseline is long enough.
@@ -141,7 +141,7 @@ func TestWarmUpIsUsedAsBaselineOfLastResort(t *testing.T) {
 		r.delays[0].ns = 20e6
 		o := r.observations()
 		o.start = warmUpTime
-		wantSame(t, "slowdowns", summarizeSlowdowns(o.findSlowdowns()), []slowdownSummary{{fault, want, true, false}})
+		assertEqual(t, "slowdowns", summarizeSlowdowns(o.findSlowdowns()), []slowdownSummary{{fault, want, true, false}})
 	}
 }
 
@@ -152,16 +152,16 @@ func TestTracedSlowdownEndsWhenClientsRecover(t *testing.T) {
 	slow := clientFlow(parsePart(8, "disk"))
 	fast.count, slow.count = 12, 12 // about as many as there are writes
 	o := r.observations()
-	wantSame(t, "from node metrics", o.findSlowdowns()[0].now.Span, secs(8, 12.25))
+	assertEqual(t, "from node metrics", o.findSlowdowns()[0].now.Span, secs(8, 12.25))
 	o.requests = slices.Concat(requestSamplesOf(secs(0, 8), fast), requestSamplesOf(secs(8, 14), slow),
 		requestSamplesOf(secs(14, 20), fast))
-	wantSame(t, "from traced requests", o.findSlowdowns()[0].now.Span, secs(8, 14))
+	assertEqual(t, "from traced requests", o.findSlowdowns()[0].now.Span, secs(8, 14))
 }
 
 func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
 	o := &Observations{fsys: fstest.MapFS{}, table: tableWithOps(t)}
 	d := o.report([]*finding{findingSpec{before: 1e6, now: 9e6}.build()}, findingSpec{now: 1e6}.build())
-	wantSame(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
+	assertEqual(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
 }
 
 // It is not extended if the slow period also overlaps another slowdown.
@@ -176,8 +176,8 @@ func TestSlowdownIsExtendedOverOverlappingSlowPeriod(t *testing.T) {
 	} {
 		g := &slowdownCandidate{Span: secs(4, 6)}
 		grew := g.widen([]run.Span{tt.slow}, []*slowdownCandidate{g, {Span: secs(10, 12)}})
-		wantSame(t, tt.name, g.Span, tt.want)
-		wantSame(t, tt.name+": grew", grew, tt.want != secs(4, 6))
+		assertEqual(t, tt.name, g.Span, tt.want)
+		assertEqual(t, tt.name+": grew", grew, tt.want != secs(4, 6))
 	}
 }
 
@@ -202,7 +202,7 @@ func TestMildSlowdownIsKeptIfStoreBehaviorExplainsIt(t *testing.T) {
 		{"a slow resource", &Observations{}, sketch{before: 1e6, now: 2e6, waits: waitAt("n1", fsyncMeter, 1e6)}, false},
 		{"a traced wait", &Observations{}, sketch{before: 1e6, now: 2e6, tracedState: run.AsleepInProgram}, false},
 	} {
-		wantSame(t, tt.name, tt.o.explainedByLoadOrWork(tt.finding.build()), tt.want)
+		assertEqual(t, tt.name, tt.o.explainedByLoadOrWork(tt.finding.build()), tt.want)
 	}
 }
 
@@ -219,11 +219,11 @@ func TestSeverityGrowsWithSlowdownFactorAndLength(t *testing.T) {
 		{"failures count as 100", sketch{before: 1, now: 1, noImpact: true, failing: true}, math.Log(100) * 4e9},
 		{"no impact", sketch{before: 1, now: 8, noImpact: true}, -1 / (4e9 + 1)},
 	} {
-		wantSame(t, tt.name, tt.finding.build().severity(), tt.want)
+		assertEqual(t, tt.name, tt.finding.build().severity(), tt.want)
 	}
 	f := sketch{before: 1, now: 8}.build()
 	f.impact = nil
-	wantSame(t, "no client metrics", f.severity(), 0)
+	assertEqual(t, "no client metrics", f.severity(), 0)
 }
 
 // The whole run is chosen if the worst slowdown is minor and resembles host noise. The whole run lasts 32 s at a mean
@@ -246,10 +246,10 @@ func TestBottleneckPeriodIsWorstSlowdownOrWholeRun(t *testing.T) {
 		{"adds less, because of one disk", sketch{before: 1e6, now: 4e6, waits: waitAt("n1", fsyncMeter, 3e6)}, false},
 		{"adds less, because of all disks", sketch{before: 1e6, now: 4e6, waits: waitAt("", fsyncMeter, 3e6)}, true},
 	} {
-		wantSame(t, tt.name, chooseBottleneckPeriod(tt.worst.build(), whole) == whole, tt.wantWhole)
+		assertEqual(t, tt.name, chooseBottleneckPeriod(tt.worst.build(), whole) == whole, tt.wantWhole)
 	}
 	minor := sketch{before: 1e6, now: 4e6}.build()
-	wantSame(t, "no analysis of the whole run", chooseBottleneckPeriod(minor, nil) == minor, true)
+	assertEqual(t, "no analysis of the whole run", chooseBottleneckPeriod(minor, nil) == minor, true)
 }
 
 // A slowdown is unreliable if brownout itself was throttled during it.
@@ -311,7 +311,7 @@ func TestReportDescribesWorstReliableSlowdown(t *testing.T) {
 		if d.Bottleneck != nil {
 			got.window = d.Bottleneck.Window
 		}
-		wantSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -321,9 +321,9 @@ func TestReportStatesItsMethod(t *testing.T) {
 		f.fallbackReason = reasonFewRequests
 		d := (&Observations{}).report([]*finding{f}, nil)
 		byRequests := want == run.MethodRequestTracing
-		wantSame(t, "method", d.Method, want)
-		wantSame(t, "gives a reason", d.MethodWhy == reasonFewRequests, !byRequests)
-		wantSame(t, "has a call graph", d.Graph != nil, byRequests)
-		wantSame(t, "has measured parts", d.Accounts[0].Source == run.FromSockets, byRequests)
+		assertEqual(t, "method", d.Method, want)
+		assertEqual(t, "gives a reason", d.MethodWhy == reasonFewRequests, !byRequests)
+		assertEqual(t, "has a call graph", d.Graph != nil, byRequests)
+		assertEqual(t, "has measured parts", d.Accounts[0].Source == run.FromSockets, byRequests)
 	}
 }

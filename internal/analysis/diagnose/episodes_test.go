@@ -67,13 +67,13 @@ func TestWaitsThatHostNoiseCanExplain(t *testing.T) {
 		{"CPU time rose a little", stateWait{state: run.OnCPU, rawWait: 3, baseline: 2}, true},
 		{"CPU time tripled", stateWait{state: run.OnCPU, rawWait: 4, baseline: 2}, false},
 	} {
-		wantSame(t, tt.name, tt.wait.mayBeNoise(), tt.want)
+		assertEqual(t, tt.name, tt.wait.mayBeNoise(), tt.want)
 	}
 }
 
 func TestRaisedLinkWaitIsNotAssignedToOneNode(t *testing.T) {
-	wantSame(t, "link", stateWait{state: run.OnLink, node: "n1"}.episodeCause(), cause{state: run.OnLink})
-	wantSame(t, "disk", stateWait{state: run.InDisk, node: "n1"}.episodeCause(), cause{run.InDisk, "n1"})
+	assertEqual(t, "link", stateWait{state: run.OnLink, node: "n1"}.episodeCause(), cause{state: run.OnLink})
+	assertEqual(t, "disk", stateWait{state: run.InDisk, node: "n1"}.episodeCause(), cause{run.InDisk, "n1"})
 }
 
 func spansOfEpisodes(all []waitEpisode) (out []run.Span) {
@@ -120,7 +120,7 @@ func TestWaitIncreaseDetectionThresholds(t *testing.T) {
 		for _, s := range tt.faults {
 			r.calls = append(r.calls, onEveryNode(s, fsyncCalls, tt.rise)[:1+2*btoi(tt.allNodes)]...)
 		}
-		wantSame(t, tt.name, spansOfEpisodes(r.observations().findEpisodes(nil)), tt.want)
+		assertEqual(t, tt.name, spansOfEpisodes(r.observations().findEpisodes(nil)), tt.want)
 	}
 }
 
@@ -133,28 +133,28 @@ func TestSmallRiseInLinkDelayIsDetected(t *testing.T) {
 			rtts[i] += rise
 		}
 		o.nodes["n1"]["link.to_client_ns"] = seriesEvery(scanStep, rtts...)
-		wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), want)
+		assertEqual(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), want)
 	}
 }
 
 func TestBriefProcessPauseIsDetected(t *testing.T) {
 	o := scriptedRun{seconds: 10}.observations()
 	o.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeStopped, secs(4, 4.25))}}
-	wantSame(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []run.Span{secs(4, 4.5)})
+	assertEqual(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []run.Span{secs(4, 4.5)})
 }
 
 func TestUsualWaitIsTakenFromOutsideSlowPeriods(t *testing.T) {
 	o := slowLeaderDisk(10, secs(1, 10)).observations()
-	wantSame(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]run.Span{secs(1, 10)})),
+	assertEqual(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]run.Span{secs(1, 10)})),
 		[]run.Span{secs(1, 10)})
-	wantSame(t, "the fault counts as usual", o.findEpisodes(nil), nil)
-	wantSame(t, "all time was slow", o.findEpisodes([]run.Span{entireRun}), nil)
+	assertEqual(t, "the fault counts as usual", o.findEpisodes(nil), nil)
+	assertEqual(t, "all time was slow", o.findEpisodes([]run.Span{entireRun}), nil)
 }
 
 func TestRaisedWaitsAreSortedLargestFirst(t *testing.T) {
 	r := slowLeaderDisk(20, secs(2, 4), secs(12, 14))
 	r.calls = append(r.calls, scriptedCalls{secs(12, 14), "n1", fsyncCalls, 1e6})
-	wantSame(t, "episodes", spansOfEpisodes(r.observations().findEpisodes(nil)),
+	assertEqual(t, "episodes", spansOfEpisodes(r.observations().findEpisodes(nil)),
 		[]run.Span{secs(12, 14.25), secs(2, 4.25)})
 }
 
@@ -168,8 +168,8 @@ func TestMergingWindowsDropsSmallWaitsAtBothEnds(t *testing.T) {
 		}
 		return mergeWindows(windows)
 	}
-	wantSame(t, "weak edges", merged(1, 30, 50, 1), waitEpisode{Span: secs(0.5, 1), rawWait: 40, ns: 20})
-	wantSame(t, "an eighth of the mean", merged(1, 15), waitEpisode{Span: secs(0.25, 0.75), rawWait: 8, ns: 4})
+	assertEqual(t, "weak edges", merged(1, 30, 50, 1), waitEpisode{Span: secs(0.5, 1), rawWait: 40, ns: 20})
+	assertEqual(t, "an eighth of the mean", merged(1, 15), waitEpisode{Span: secs(0.25, 0.75), rawWait: 8, ns: 4})
 }
 
 // The old leader's measurements must also move to the new leader.
@@ -181,19 +181,19 @@ func TestTypicalBreakdownIgnoresUnknownValues(t *testing.T) {
 		a.otherProcessCPUs = v
 		accounts = append(accounts, a)
 	}
-	accounts[0].nodes["n1"].measurements[indexOfMeter(fsyncMeter)].known = false
+	accounts[0].nodes["n1"].measurements[meterIndexByName(fsyncMeter)].known = false
 	base := typicalBreakdown(accounts, "n2")
-	wantSame(t, "latency", base.latency, 2)
-	wantSame(t, "fsync latency of the host", base.hostFsyncLatency, 3)
-	wantSame(t, "CPUs of other processes", base.otherProcessCPUs, 2)
-	wantSame(t, "allowed CPUs", base.nodes["n1"].allowedCPUs, 4)
-	wantSame(t, "the new leader", base.measurementAt("n2", indexOfMeter(fsyncMeter)), measurement{known: true, wait: 1})
-	wantSame(t, "the old leader", base.measurementAt("n1", indexOfMeter(fsyncMeter)), measurement{})
+	assertEqual(t, "latency", base.latency, 2)
+	assertEqual(t, "fsync latency of the host", base.hostFsyncLatency, 3)
+	assertEqual(t, "CPUs of other processes", base.otherProcessCPUs, 2)
+	assertEqual(t, "allowed CPUs", base.nodes["n1"].allowedCPUs, 4)
+	assertEqual(t, "the new leader", base.measurementAt("n2", meterIndexByName(fsyncMeter)), measurement{known: true, wait: 1})
+	assertEqual(t, "the old leader", base.measurementAt("n1", meterIndexByName(fsyncMeter)), measurement{})
 }
 
 func TestSlowdownOfMinimumLengthHasWeakEvidence(t *testing.T) {
 	g := slowdownCandidate{Span: run.Span{Start: 0, End: minSlowdownLength}, episodes: []waitEpisode{{}}}
-	wantSame(t, "weak", g.hasWeakEvidence(), true)
+	assertEqual(t, "weak", g.hasWeakEvidence(), true)
 }
 
 // A candidateSummary describes a [slowdownCandidate] by the waits of its episodes.
@@ -260,7 +260,7 @@ func TestRaisedWaitsAndSlowPeriodsAreGroupedIntoSlowdowns(t *testing.T) {
 		{"moderate periods 1.5 s apart", nil, nil, twice, outlines{mildCandidate(0, 1), mildCandidate(2.5, 3.5)}},
 		{"an episode between severe periods", episodes{wait(1, 2.5, 1)}, twice, nil, outlines{mildCandidate(1, 2.5, 1)}},
 	} {
-		wantSame(t, tt.name, summarizeCandidates(groupIntoCandidates(tt.episodes, tt.severe, tt.moderate)), tt.want)
+		assertEqual(t, tt.name, summarizeCandidates(groupIntoCandidates(tt.episodes, tt.severe, tt.moderate)), tt.want)
 	}
 }
 
@@ -290,6 +290,6 @@ func TestFragmentsOfOneSevereSlowdownAreMerged(t *testing.T) {
 		if tt.merged {
 			want = []candidateSummary{{run.Span{Start: 0, End: tt.second.End}, true, slices.Concat(tt.first.waits, tt.second.waits)}}
 		}
-		wantSame(t, tt.name, summarizeCandidates(mergeFragments(all)), want)
+		assertEqual(t, tt.name, summarizeCandidates(mergeFragments(all)), want)
 	}
 }

@@ -12,7 +12,7 @@ func TestConfidenceGrowsWithShareOfLatency(t *testing.T) {
 	for share, want := range map[float64]float64{
 		0.6: confidenceLikely, 0.59: confidencePossible, 0.25: confidencePossible, 0.24: confidenceDoubtful,
 	} {
-		wantSame(t, "confidence", confidenceOf(share), want)
+		assertEqual(t, "confidence", confidenceOf(share), want)
 	}
 }
 
@@ -64,19 +64,19 @@ func TestSlowdownReportHasVerdictMethodAndSummary(t *testing.T) {
 		},
 	} {
 		got := (&Observations{}).explainFinding(tt.finding.build())
-		wantSame(t, tt.name+": answer", got.Answer, tt.answer)
-		wantSame(t, tt.name+": method", got.Method, tt.method)
-		wantSame(t, tt.name+": text", got.Text, tt.text)
+		assertEqual(t, tt.name+": answer", got.Answer, tt.answer)
+		assertEqual(t, tt.name+": method", got.Method, tt.method)
+		assertEqual(t, tt.name+": text", got.Text, tt.text)
 		for _, s := range got.Suspects {
-			wantSame(t, tt.name+": has a share", s.Share != nil, tt.answer != run.AnswerNoClientImpact)
+			assertEqual(t, tt.name+": has a share", s.Share != nil, tt.answer != run.AnswerNoClientImpact)
 		}
 	}
 }
 
 func TestCauseFromTracedRequestsIncludesNodeRole(t *testing.T) {
 	got := (&Observations{}).explainFinding(findingSpec{before: 1e6, now: 9e6, tracedState: run.OnLocks}.build())
-	wantSame(t, "method", got.Method, run.MethodRequestTracing)
-	wantSame(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
+	assertEqual(t, "method", got.Method, run.MethodRequestTracing)
+	assertEqual(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
 }
 
 func TestSuspectedCauseHasEvidenceAndRemedy(t *testing.T) {
@@ -87,14 +87,14 @@ func TestSuspectedCauseHasEvidenceAndRemedy(t *testing.T) {
 	function := run.Signal{Name: "threads blocked in save", Node: "n1", Now: 2, Unit: "count", Why: "stacks"}
 	f.functionEvidence = map[cause]run.Signal{{run.InDisk, "n1"}: function}
 	w := stateWait{state: run.InDisk, node: "n1", reportedNS: 6e6}
-	why := stateMeters[indexOfMeter(fsyncMeter)].explanation
-	wantSame(t, "suspect", f.buildSuspect(w, f.before, 8e6, false), run.Suspect{
+	why := stateMeters[meterIndexByName(fsyncMeter)].explanation
+	assertEqual(t, "suspect", f.buildSuspect(w, f.before, 8e6, false), run.Suspect{
 		Culprit: run.CulpritDisk, Node: "n1", Role: roleLeader, Confidence: confidenceLikely, Onset: 11e9, End: 13e9,
 		Share:    new(0.75),
 		Signals:  []run.Signal{{Name: fsyncMeter, Node: "n1", Before: 1e6, Now: 7e6, Unit: "ns", Why: why}, function},
 		Evidence: []string{"n1: fsync latency 1ms → 7ms; " + why, "n1: threads blocked in save 0 → 2; stacks"},
 	}.WithRemedy())
-	wantSame(t, "signals without a baseline", len(f.buildSuspect(w, nil, 8e6, false).Signals), 1)
+	assertEqual(t, "signals without a baseline", len(f.buildSuspect(w, nil, 8e6, false).Signals), 1)
 }
 
 func TestConfidenceAndEvidenceDependOnKindOfWait(t *testing.T) {
@@ -134,14 +134,14 @@ func TestConfidenceAndEvidenceDependOnKindOfWait(t *testing.T) {
 			tt.wait.node = "n1"
 		}
 		s := f.buildSuspect(tt.wait, f.before, 8e6, false)
-		wantSame(t, tt.name, qualities{s.Confidence, s.Shared, s.Evidence}, tt.want)
+		assertEqual(t, tt.name, qualities{s.Confidence, s.Shared, s.Evidence}, tt.want)
 	}
 }
 
 func TestSmallShareOfLatencyGivesLowConfidence(t *testing.T) {
 	f := findingSpec{before: 1e6, now: 9e6}.build()
 	s := f.buildSuspect(stateWait{state: run.InDisk, node: "n1", reportedNS: 1e6}, f.before, 8e6, false)
-	wantSame(t, "confidence", s.Confidence, confidenceDoubtful)
+	assertEqual(t, "confidence", s.Confidence, confidenceDoubtful)
 }
 
 func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
@@ -152,7 +152,7 @@ func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
 		peer  string
 	}{{toClients, clientEnd}, {toPeers, ""}, {slices.Concat(toClients, toPeers), ""}} {
 		f := findingSpec{now: 9e6, waits: tt.waits}.build()
-		wantSame(t, "peer", f.buildSuspect(stateWait{state: run.OnLink, node: "n1"}, nil, 9e6, false).Peer, tt.peer)
+		assertEqual(t, "peer", f.buildSuspect(stateWait{state: run.OnLink, node: "n1"}, nil, 9e6, false).Peer, tt.peer)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestEvidenceCitesSlowStageFromTraceRecords(t *testing.T) {
 	f := findingSpec{now: 9e6}.build()
 	f.now.stages = &stageTimes{Path: trace.Path{Latency: 9e6, Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 5e6}}}
 	w := stateWait{state: run.InDisk, node: "n1"}
-	wantSame(t, "evidence", f.buildSuspect(w, nil, 9e6, false).Evidence, []string{
+	assertEqual(t, "evidence", f.buildSuspect(w, nil, 9e6, false).Evidence, []string{
 		`traced requests spent 5ms of 9ms in "` + trace.StageLabel("fsync") + `", queueing included`,
 	})
 }
@@ -175,16 +175,16 @@ func TestEvidenceListsMetricsThatRoseMost(t *testing.T) {
 		}
 		return out
 	}
-	wantSame(t, "with a baseline", names(buildBreakdown(1), minShare, 0.16, 1), []string{writes, blocked})
-	wantSame(t, "without a baseline", names(nil, minShare, 0.16, 1), []string{blocked, fsyncMeter})
-	wantSame(t, "nothing rose", names(nil, 0, 0, 0), []string{fsyncMeter})
+	assertEqual(t, "with a baseline", names(buildBreakdown(1), minShare, 0.16, 1), []string{writes, blocked})
+	assertEqual(t, "without a baseline", names(nil, minShare, 0.16, 1), []string{blocked, fsyncMeter})
+	assertEqual(t, "nothing rose", names(nil, 0, 0, 0), []string{fsyncMeter})
 }
 
 func TestSharedDiskEvidenceCitesHostFsyncLatency(t *testing.T) {
 	const text = "all nodes waited for their disks alike; a probe beside them on the host's disk had fsync latency "
 	now := &timeBreakdown{hostFsyncLatency: 5e6}
-	wantSame(t, "no baseline", now.sharedDiskEvidence(nil), text+"5ms")
-	wantSame(t, "a baseline", now.sharedDiskEvidence(&timeBreakdown{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
+	assertEqual(t, "no baseline", now.sharedDiskEvidence(nil), text+"5ms")
+	assertEqual(t, "a baseline", now.sharedDiskEvidence(&timeBreakdown{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
 }
 
 func TestSuspectIsDescribedWithNodeRoleAndPeer(t *testing.T) {
@@ -197,9 +197,9 @@ func TestSuspectIsDescribedWithNodeRoleAndPeer(t *testing.T) {
 		"downstream on n1, calling db":        {Culprit: run.CulpritDownstream, Node: "n1", Peer: "db"},
 		"network on n1, on its link to proxy": {Culprit: run.CulpritNetwork, Node: "n1", Peer: "proxy"},
 	} {
-		wantSame(t, "text", describeSuspect(s), want)
+		assertEqual(t, "text", describeSuspect(s), want)
 	}
-	wantSame(t, "no evidence", firstEvidence(run.Suspect{}), "")
+	assertEqual(t, "no evidence", firstEvidence(run.Suspect{}), "")
 }
 
 func TestClientImpactIsSummarizedByWorstMetric(t *testing.T) {
@@ -209,9 +209,9 @@ func TestClientImpactIsSummarizedByWorstMetric(t *testing.T) {
 		{What: "p50(put)", Before: 2e6, Now: 3e6, Unit: "ns"},
 		{What: "throughput", Before: 16e6, Now: 4e6, Unit: "per_s"},
 	}
-	wantSame(t, "strongest", formatStrongestImpact(metrics), "throughput 16000000/s → 4000000/s")
-	wantSame(t, "strongest of none", formatStrongestImpact(nil), "too few operations")
-	wantSame(t, "highest median", formatHighestMedian(metrics), "p50(get) 3ms")
+	assertEqual(t, "strongest", formatStrongestImpact(metrics), "throughput 16000000/s → 4000000/s")
+	assertEqual(t, "strongest of none", formatStrongestImpact(nil), "too few operations")
+	assertEqual(t, "highest median", formatHighestMedian(metrics), "p50(get) 3ms")
 }
 
 func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
@@ -237,8 +237,8 @@ func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
 		{"only a meter that can miss it", waitAt("n1", "time in file writes", 0), "", false, nil},
 	} {
 		f := findingSpec{before: 1e6, now: 9e6, baselineWaits: disk(5e5), waits: tt.waits}.build()
-		f.now.nodes["n1"].measurements[indexOfMeter(fsyncMeter)].sampled = tt.sampled
-		wantSame(t, tt.name, f.ruledOutCauses([]run.Suspect{{Culprit: tt.suspect}}), tt.want)
+		f.now.nodes["n1"].measurements[meterIndexByName(fsyncMeter)].sampled = tt.sampled
+		assertEqual(t, tt.name, f.ruledOutCauses([]run.Suspect{{Culprit: tt.suspect}}), tt.want)
 	}
 }
 
@@ -266,6 +266,6 @@ func TestSlowDiskIsBlamedDespiteStoreErrors(t *testing.T) {
 	} {
 		tt.finding.now = 9e6
 		got := o.withStoreCauses(tt.finding.build(), []run.Suspect{{Culprit: run.CulpritDisk, Share: new(0.1)}})
-		wantSame(t, tt.name, got[0].Culprit, tt.want)
+		assertEqual(t, tt.name, got[0].Culprit, tt.want)
 	}
 }

@@ -32,30 +32,30 @@ func TestSlowdownIsAnalyzedWithAndWithoutBaseline(t *testing.T) {
 	o.nodes[hostNode] = nodeMetrics{"host.outer_throttled_ns": rampDuring(secs(8, 9), 1)}
 	g := &slowdownCandidate{Span: secs(8, 12)}
 	f := o.analyzePeriod(g, []run.Span{secs(0, 7)})
-	wantSame(t, "baseline", f.baselineSpan, secs(0, 7))
-	wantSame(t, "latencies", []float64{f.before.latency, f.now.latency}, []float64{1e6, 9e6})
-	wantSame(t, "offered and served", [][2]float64{f.offeredRate, f.servedRate}, [][2]float64{{50, 50}, {50, 50}})
-	wantSame(t, "metrics", f.impact, writeMetrics(1e6, 9e6))
-	wantSame(t, "factor", f.impactFactor, 9)
-	wantSame(t, "share of outer throttling", f.outerThrottledShare, 0.25)
-	wantSame(t, "reason for node metrics", f.fallbackReason, reasonNotTraced)
+	assertEqual(t, "baseline", f.baselineSpan, secs(0, 7))
+	assertEqual(t, "latencies", []float64{f.before.latency, f.now.latency}, []float64{1e6, 9e6})
+	assertEqual(t, "offered and served", [][2]float64{f.offeredRate, f.servedRate}, [][2]float64{{50, 50}, {50, 50}})
+	assertEqual(t, "metrics", f.impact, writeMetrics(1e6, 9e6))
+	assertEqual(t, "factor", f.impactFactor, 9)
+	assertEqual(t, "share of outer throttling", f.outerThrottledShare, 0.25)
+	assertEqual(t, "reason for node metrics", f.fallbackReason, reasonNotTraced)
 
 	f = o.analyzePeriod(g, nil)
-	wantSame(t, "no baseline", f.before, nil)
-	wantSame(t, "metrics without a baseline", f.impact, writeMetrics(0, 9e6))
-	wantSame(t, "reason without a baseline", f.fallbackReason, reasonNotTraced)
+	assertEqual(t, "no baseline", f.before, nil)
+	assertEqual(t, "metrics without a baseline", f.impact, writeMetrics(0, 9e6))
+	assertEqual(t, "reason without a baseline", f.fallbackReason, reasonNotTraced)
 }
 
 func TestLockMetricsMarkTargetAsInstrumented(t *testing.T) {
 	o := scriptedRun{seconds: 4}.observations()
 	instrumented := func() bool { return o.analyzeWithoutBaseline(secs(2, 4)).targetIsInstrumented }
-	wantSame(t, "no lock metric", instrumented(), false)
+	assertEqual(t, "no lock metric", instrumented(), false)
 	o.nodes["n1"]["runtime.lock_apply_wait_ns"] = &series{}
-	wantSame(t, "a lock metric", instrumented(), true)
+	assertEqual(t, "a lock metric", instrumented(), true)
 	o.blackbox = true
 	o.nodes["n1"]["tcp.peer_sent_bytes"] = rampDuring(entireRun, 1)
 	o.nodes["n1"]["tcp.peer_received_bytes"] = rampDuring(entireRun, 0)
-	wantSame(t, "a black box", instrumented(), false)
+	assertEqual(t, "a black box", instrumented(), false)
 }
 
 func TestTracedDelayIsAttributedToSampledFunction(t *testing.T) {
@@ -68,7 +68,7 @@ func TestTracedDelayIsAttributedToSampledFunction(t *testing.T) {
 		o.addStacks(s, map[stackKey]codeLocation{})
 	}
 	signals := o.analyzeWithoutBaseline(secs(0, 4)).functionEvidence
-	wantSame(t, "signal", signals[cause{run.OnCPU, "n1"}].Name, "CPU time in main.hash")
+	assertEqual(t, "signal", signals[cause{run.OnCPU, "n1"}].Name, "CPU time in main.hash")
 }
 
 func TestKnownCauseLowersClientImpactThreshold(t *testing.T) {
@@ -91,15 +91,15 @@ func TestKnownCauseLowersClientImpactThreshold(t *testing.T) {
 	} {
 		o := scriptedRun{delays: tt.delays, calls: []scriptedCalls{{fault, "n1", fsyncCalls, tt.fsync}}}.observations()
 		f := o.analyzePeriod(&slowdownCandidate{Span: fault, severe: true}, []run.Span{secs(0, 7), secs(13, 20)})
-		wantSame(t, tt.name+": metrics", f.impact, tt.impact)
-		wantSame(t, tt.name+": factor", f.impactFactor, tt.factor)
+		assertEqual(t, tt.name+": metrics", f.impact, tt.impact)
+		assertEqual(t, tt.name+": factor", f.impactFactor, tt.factor)
 	}
 }
 
 func TestLatencyRatioIsOneIfBaselineHadNoRequests(t *testing.T) {
 	f := findingSpec{before: 1, now: 5}.build()
 	f.before.latency = 0
-	wantSame(t, "ratio", f.latencyRatio(), 1)
+	assertEqual(t, "ratio", f.latencyRatio(), 1)
 }
 
 func TestNodeMetricsLowerSignificanceThreshold(t *testing.T) {
@@ -122,7 +122,7 @@ func TestNodeMetricsLowerSignificanceThreshold(t *testing.T) {
 		{"all disks in a severe period", sketch{before: 1e6, now: 3e6, waits: disk("", 1e6), severe: true}, 2},
 		{"a follower's disk", sketch{before: 1e6, now: 3e6, waits: disk("n2", 1e6), severe: true}, 2},
 	} {
-		wantSame(t, tt.name, tt.finding.build().requiredSigmas(), tt.want)
+		assertEqual(t, tt.name, tt.finding.build().requiredSigmas(), tt.want)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestLastingWaitThresholds(t *testing.T) {
 	} {
 		episodes := raisedDuring(run.InDisk, tt.node, secs(10, tt.until))
 		f := findingSpec{seconds: tt.seconds, episodes: episodes}.build()
-		wantSame(t, tt.name, f.hasLastingEpisode(stateWait{state: run.InDisk, node: "n1"}), tt.want)
+		assertEqual(t, tt.name, f.hasLastingEpisode(stateWait{state: run.InDisk, node: "n1"}), tt.want)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestSecondCauseIsReportedIfItAloneSlowsClients(t *testing.T) {
 		if tt.want {
 			want = []cause{second[0].cause}
 		}
-		wantSame(t, tt.name, got, want)
+		assertEqual(t, tt.name, got, want)
 	}
 }
 
@@ -229,9 +229,9 @@ func TestAddedLatencyIsDividedAmongWaits(t *testing.T) {
 		{"another wait rose", busyDisk("n1", 0.8, 10e6, waitAt("n1", linkMeter, 2e6)...), "network 2/2; ", 6e6, 8e6},
 	} {
 		waits, unexplained, total := tt.finding.build().divideAddedLatency()
-		wantSame(t, tt.name, describeWaitParts(waits), tt.waits)
-		wantSame(t, tt.name+": unexplained", unexplained, tt.unexplained)
-		wantSame(t, tt.name+": total", total, tt.total)
+		assertEqual(t, tt.name, describeWaitParts(waits), tt.waits)
+		assertEqual(t, tt.name+": unexplained", unexplained, tt.unexplained)
+		assertEqual(t, tt.name+": total", total, tt.total)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestLargestWaitExplainsSlowdownIfLargeEnough(t *testing.T) {
 		{"a link with a queue", 8, stateWait{state: run.OnLink, node: "n1", rawWait: 8, utilization: 0.5}, true},
 	} {
 		f := findingSpec{before: tt.before}.build()
-		wantSame(t, tt.name, f.topWaitExplains([]stateWait{tt.wait}, 1), tt.want)
+		assertEqual(t, tt.name, f.topWaitExplains([]stateWait{tt.wait}, 1), tt.want)
 	}
 }
 
@@ -294,7 +294,7 @@ func TestMainCausesIncludeLargestAndLastingWaits(t *testing.T) {
 			f.secondaryCauses = append(f.secondaryCauses, stateWait{state: state, node: "n1", ns: 9e6, reportedNS: 9e6})
 		}
 		waits, _ := f.mainWaits()
-		wantSame(t, tt.name, describeWaitParts(waits), tt.want)
+		assertEqual(t, tt.name, describeWaitParts(waits), tt.want)
 	}
 }
 
@@ -324,9 +324,9 @@ func TestSlowFollowerIsDetected(t *testing.T) {
 			baselineWaits: waitAt(tt.node, tt.meter, tt.usual), waits: waitAt(tt.node, tt.meter, tt.usual+tt.rise),
 		}
 		if tt.lasting {
-			k.episodes = raisedForEntireRun(stateMeters[indexOfMeter(tt.meter)].state, tt.node)
+			k.episodes = raisedForEntireRun(stateMeters[meterIndexByName(tt.meter)].state, tt.node)
 		}
-		wantSame(t, tt.name, k.build().slowFollowerWait() != nil, tt.want)
+		assertEqual(t, tt.name, k.build().slowFollowerWait() != nil, tt.want)
 	}
 }
 
@@ -367,7 +367,7 @@ func TestNoiseLikeSlowdownNeedsStrongerEvidence(t *testing.T) {
 		{"a brief episode of another disk", sketch{now: 2e6, waits: disk, episodes: brief("n2")}, false},
 	} {
 		tt.finding.before = 1e6
-		wantSame(t, tt.name, tt.finding.build().isReportable(), tt.want)
+		assertEqual(t, tt.name, tt.finding.build().isReportable(), tt.want)
 	}
 }
 
@@ -388,7 +388,7 @@ func TestEarlierBaselineIsPreferred(t *testing.T) {
 	} {
 		o := scriptedRun{delays: []scriptedDelay{{secs(0, 12), 19e6}, {secs(12, 20), tt.laterLatency - 1e6}}}.observations()
 		baselines := []run.Span{tt.earlier, tt.later}
-		wantSame(t, tt.name, o.fasterBaseline(baselines, secs(8, 12)), baselines[btoi(tt.wantLater)])
+		assertEqual(t, tt.name, o.fasterBaseline(baselines, secs(8, 12)), baselines[btoi(tt.wantLater)])
 	}
 }
 
@@ -406,6 +406,6 @@ func TestNearestLongEnoughBaselineIsChosen(t *testing.T) {
 		{"half a second suffices", []run.Span{secs(29, 29.5)}, secs(29, 29.5)},
 		{"less does not", []run.Span{secs(29, 29.25)}, run.Span{}},
 	} {
-		wantSame(t, tt.name, nearestBaseline(tt.baselines, secs(30, 40)), tt.want)
+		assertEqual(t, tt.name, nearestBaseline(tt.baselines, secs(30, 40)), tt.want)
 	}
 }

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"slices"
 
 	"brownout/internal/run"
 )
@@ -25,10 +24,6 @@ func waitAt(node, meter string, ns float64) []waitSpec {
 	return []waitSpec{{node, meter, ns, 0}}
 }
 
-func indexOfMeter(name string) int {
-	return slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == name })
-}
-
 // buildBreakdown returns a time breakdown of the leader n1, which serves all requests, and the followers n2 and n3.
 // Only the given waits are known.
 func buildBreakdown(latency float64, waits ...waitSpec) *timeBreakdown {
@@ -40,7 +35,7 @@ func buildBreakdown(latency float64, waits ...waitSpec) *timeBreakdown {
 		n := &nodeBreakdown{role: roleFollower, allowedCPUs: 4, measurements: make([]measurement, len(stateMeters))}
 		for _, w := range waits {
 			if w.node == name || w.node == "" {
-				n.measurements[indexOfMeter(w.meter)] = measurement{
+				n.measurements[meterIndexByName(w.meter)] = measurement{
 					known: true, value: w.ns, wait: w.ns, utilization: w.utilization,
 				}
 			}

@@ -10,15 +10,15 @@ import (
 )
 
 func TestOnlyLongSpanIsTrimmedAtBothEnds(t *testing.T) {
-	assertAlike(t, "3 s", withoutEdges(run.Span{Start: 0, End: 3e9}), run.Span{Start: 0.5e9, End: 2.5e9})
-	assertAlike(t, "less", withoutEdges(run.Span{Start: 1, End: 3e9}), run.Span{Start: 1, End: 3e9})
+	assertEqual(t, "3 s", withoutEdges(run.Span{Start: 0, End: 3e9}), run.Span{Start: 0.5e9, End: 2.5e9})
+	assertEqual(t, "less", withoutEdges(run.Span{Start: 1, End: 3e9}), run.Span{Start: 1, End: 3e9})
 }
 
 func TestResourceWaitsExcludeSleeps(t *testing.T) {
 	for wait, want := range map[string]bool{
 		"unread": true, "disk": true, "peer": true, "blocked in=lock": true, "blocked in=futex": false, "queued": false,
 	} {
-		assertAlike(t, wait, isResourceWait(parseWait(wait)), want)
+		assertEqual(t, wait, isResourceWait(parseWait(wait)), want)
 	}
 }
 
@@ -28,12 +28,12 @@ func TestOperationsInFlightAreCountedBySendTime(t *testing.T) {
 		timedOp(history.Put, 1e9, 1e9, 1.25e9),
 		timedOp(history.Put, 1.9e9, 2.2e9, 2.5e9), // due in the span, but sent after it
 	}}
-	assertAlike(t, "operations", o.meanOpsInFlight(run.Span{Start: 1e9, End: 2e9}), 0.25)
+	assertEqual(t, "operations", o.meanOpsInFlight(run.Span{Start: 1e9, End: 2e9}), 0.25)
 
 	// A packedOp stores its send time only approximately, so compute that time and end the span there.
 	o.ops = []packedOp{timedOp(history.Put, 0, 204e6, 510e6)}
 	sent := 510e6 - int64(o.ops[0].serviceTime())
-	assertAlike(t, "sent at the end", o.meanOpsInFlight(run.Span{Start: 0, End: sent}), 0)
+	assertEqual(t, "sent at the end", o.meanOpsInFlight(run.Span{Start: 0, End: sent}), 0)
 }
 
 // flowOf returns the clients' requests to n1: count in each sample, each with ms milliseconds in one wait.
@@ -117,8 +117,8 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 		if r != nil {
 			got = [3]float64{r.now.latency, r.latency[0], r.latency[1]}
 		}
-		assertAlike(t, tt.name, got, tt.want)
-		assertAlike(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
+		assertEqual(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
 	}
 }
 
@@ -130,7 +130,7 @@ func TestRequestAnalysisIncludesLinksAndSerialization(t *testing.T) {
 		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6)}},
 	}
 	r, _ := o.analyzeRequests(f)
-	assertAlike(t, "costs", timeBySiteOf(r.now),
+	assertEqual(t, "costs", timeBySiteOf(r.now),
 		timeBySite{{run.InCodec, "n1", ""}: 4e6, {run.OnLink, "n1", clientEnd}: 1e6})
 }
 
@@ -153,8 +153,8 @@ func tenMillisecondsAdded(costs ...siteDelay) *requestAnalysis {
 // A delay that fell must not offset the delays that rose.
 func TestAddedLatencyCoversAllIncreasedDelays(t *testing.T) {
 	fallen := siteDelay{baselineNS: 5e6}
-	assertAlike(t, "costs explain a part", tenMillisecondsAdded(siteDelay{ns: 4e6}).addedLatency(), 10e6)
-	assertAlike(t, "another cost fell", tenMillisecondsAdded(siteDelay{ns: 15e6}, fallen).addedLatency(), 15e6)
+	assertEqual(t, "costs explain a part", tenMillisecondsAdded(siteDelay{ns: 4e6}).addedLatency(), 10e6)
+	assertEqual(t, "another cost fell", tenMillisecondsAdded(siteDelay{ns: 15e6}, fallen).addedLatency(), 15e6)
 }
 
 func TestMainDelayMustExplainQuarterOfAddedLatency(t *testing.T) {
@@ -182,7 +182,7 @@ func TestMainDelayMustExplainQuarterOfAddedLatency(t *testing.T) {
 		{"they add up only with another state", costs{disk("n1", 2e6), disk("n2", 2e6), lock}, nil},
 		{"run queues do not add up", costs{runnable("n1", 2e6), runnable("n2", 2e6), runnable("n3", 2e6)}, nil},
 	} {
-		assertAlike(t, tt.name, tenMillisecondsAdded(tt.all...).mainDelays(), tt.want)
+		assertEqual(t, tt.name, tenMillisecondsAdded(tt.all...).mainDelays(), tt.want)
 	}
 }
 
@@ -192,8 +192,8 @@ func TestMainDelaysWithSameCauseAreMerged(t *testing.T) {
 	runnable := delayAt(run.Runnable, "n1", "", 2.5e6)
 	runnable.baselineNS, runnable.inferredNS = 0.5e6, 2e6
 	merged := siteDelay{delaySite: cpu.delaySite, ns: 6.5e6, baselineNS: 1.5e6, inferredNS: 3e6, waits: runnable.waits}
-	assertAlike(t, "costs", tenMillisecondsAdded(disk, cpu, runnable).mainDelays(), []siteDelay{merged, disk})
-	assertAlike(t, "the only cause", tenMillisecondsAdded(cpu, runnable).mainDelays(), []siteDelay{merged})
+	assertEqual(t, "costs", tenMillisecondsAdded(disk, cpu, runnable).mainDelays(), []siteDelay{merged, disk})
+	assertEqual(t, "the only cause", tenMillisecondsAdded(cpu, runnable).mainDelays(), []siteDelay{merged})
 }
 
 // The latency must rise by at least 15 %.
@@ -289,7 +289,7 @@ func TestChoiceBetweenNodeMetricsAndTracedRequests(t *testing.T) {
 		{"a guess against a possible side effect", meter(lockThreadMeter), guessed, requests},
 		{"a guess against a slow cache", meter(cacheCallMeter), guessed, metrics},
 	} {
-		assertAlike(t, tt.name, tracedSlowdown(tt.readings, tt.lead).usesTracedRequests(), tt.want)
+		assertEqual(t, tt.name, tracedSlowdown(tt.readings, tt.lead).usesTracedRequests(), tt.want)
 	}
 }
 
@@ -305,7 +305,7 @@ func TestKernelTracingIsIgnoredIfBetterEvidenceExists(t *testing.T) {
 	} {
 		f := tracedSlowdown(leaderWait(exitMeter, 8e6), delayAt(run.AsleepInProgram, "n2", "", 10e6))
 		tt.change(f)
-		assertAlike(t, tt.name, f.usesTracedRequests(), false)
+		assertEqual(t, tt.name, f.usesTracedRequests(), false)
 	}
 }
 
@@ -344,11 +344,11 @@ func TestTracedSlowdownMustExceedHostNoise(t *testing.T) {
 		f.requests.latency[0] = 1e6 + tt.added
 		f.now.latency = 1e6 * tt.ratio
 		f.Span = run.Span{Start: 0, End: int64(tt.seconds * 1e9)}
-		assertAlike(t, tt.name, f.requestsProveSlowdown(), tt.want)
+		assertEqual(t, tt.name, f.requestsProveSlowdown(), tt.want)
 	}
 	f := tracedSlowdown(nil, sleep(10e6))
 	f.before = nil
-	assertAlike(t, "no baseline", f.requestsProveSlowdown(), false)
+	assertEqual(t, "no baseline", f.requestsProveSlowdown(), false)
 }
 
 func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
@@ -375,7 +375,7 @@ func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 		for _, x := range tt.requests.filterRuledOut([]run.RuledOut{{Culprit: network}, {Culprit: disk}}, tt.suspects) {
 			got = append(got, x.Culprit)
 		}
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -385,7 +385,7 @@ func TestTracedBreakdownReplacesEstimatedBreakdown(t *testing.T) {
 	r.latency[0] = 4e6
 	got := []run.Account{{Source: run.FromKernel, Of: "writes"}, {}}
 	r.replaceEstimatedBreakdowns(got, isFromClient)
-	assertAlike(t, "accounts", got, []run.Account{
+	assertEqual(t, "accounts", got, []run.Account{
 		{
 			Source: run.FromSockets, Of: "round trips", Latency: 4e6,
 			Parts: []run.Part{

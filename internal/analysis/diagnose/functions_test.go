@@ -118,7 +118,7 @@ func TestStackIsAttributedToFunctionOfProgram(t *testing.T) {
 		{true, "asm_interrupt;helper", codeLocation{kind: "on.other"}},
 		{true, "[libjson_dump.so];json_dump", codeLocation{kind: "on.serialization", function: "json_dump"}},
 	} {
-		assertAlike(t, tt.frames, classifyStack(tt.frames, tt.on), tt.want)
+		assertEqual(t, tt.frames, classifyStack(tt.frames, tt.on), tt.want)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestFunctionIsBlamedOnlyForSignificantIncrease(t *testing.T) {
 	} {
 		o := stackSeries(map[codeLocation]*series{tt.at: gaugeFrom(0, tt.before, tt.now)})
 		_, ok := o.functionEvidence(cause{run.OnLocks, "n1"}, tt.period, []run.Span{tt.baseline})
-		assertAlike(t, tt.name, ok, tt.want)
+		assertEqual(t, tt.name, ok, tt.want)
 	}
 }
 
@@ -166,13 +166,13 @@ func TestEvidenceNamesFunctionWithLargestIncrease(t *testing.T) {
 	// Repeat, so that a result that depends on the order of the map is noticed.
 	for i := 0; i < 20 && !t.Failed(); i++ {
 		got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, []run.Span{{Start: 0, End: 0.1e9}})
-		assertAlike(t, "with a baseline", got, run.Signal{
+		assertEqual(t, "with a baseline", got, run.Signal{
 			Name: "threads blocked in b", Node: "n1", Before: 1, Now: 9, Unit: "count",
 			Why: "the function with the largest increase in stack samples",
 		})
 	}
 	got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, nil)
-	assertAlike(t, "without a baseline", got, run.Signal{
+	assertEqual(t, "without a baseline", got, run.Signal{
 		Name: "CPU time in d", Node: "n1", Now: 10, Unit: "share", Why: "the function with the most stack samples",
 	})
 }

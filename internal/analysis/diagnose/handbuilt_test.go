@@ -14,10 +14,12 @@ import (
 	"brownout/internal/run"
 )
 
-// assertAlike compares all fields of two values. It ignores rounding errors, and treats nil and empty as equal.
-func assertAlike[T any](t *testing.T, name string, got, want T) {
+// assertEqual compares all fields of two values. It ignores rounding errors, and treats nil and empty as equal.
+func assertEqual[T any](t *testing.T, name string, got, want T) {
 	t.Helper()
-	options := cmp.Options{cmp.Exporter(exportAnyType), cmpopts.EquateEmpty(), cmpopts.EquateApprox(1e-9, 1e-15)}
+	options := cmp.Options{
+		cmp.Exporter(exportAnyType), cmpopts.EquateEmpty(), cmpopts.EquateApprox(1e-12, 1e-15), cmpopts.EquateNaNs(),
+	}
 	if diff := cmp.Diff(want, got, options); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", name, diff)
 	}

@@ -40,16 +40,16 @@ func TestWritesAreAnalyzedUnlessReadsAreClearlyWorse(t *testing.T) {
 		{"only reads, unchanged", observedOps(reads(0, 10), reads(1, 10)), 0, 0},
 		{"only writes, faster", observedOps(writes(0, 10), writes(1, 5)), 1, 1},
 	} {
-		wantSame(t, tt.name+": dominant", tt.o.dominantRequestClass(run.Span{Start: 1, End: 2}), tt.dominant)
-		wantSame(t, tt.name+": most slowed",
+		assertEqual(t, tt.name+": dominant", tt.o.dominantRequestClass(run.Span{Start: 1, End: 2}), tt.dominant)
+		assertEqual(t, tt.name+": most slowed",
 			tt.o.mostSlowedRequestClass(run.Span{Start: 1, End: 2}, run.Span{Start: 0, End: 1}), tt.slowed)
 	}
 }
 
 func TestLoadToolRequestsAreNeitherReadsNorWrites(t *testing.T) {
-	wantSame(t, "no operations", observedOps().className(0), "reads")
-	wantSame(t, "puts", observedOps(opsTaking(history.Put, 1, 0, 1)).className(1), "writes")
-	wantSame(t, "a load tool", observedOps(opsTaking(history.ToolRequest, 1, 0, 1)).className(1), "requests")
+	assertEqual(t, "no operations", observedOps().className(0), "reads")
+	assertEqual(t, "puts", observedOps(opsTaking(history.Put, 1, 0, 1)).className(1), "writes")
+	assertEqual(t, "a load tool", observedOps(opsTaking(history.ToolRequest, 1, 0, 1)).className(1), "requests")
 }
 
 // An operation counts as offered when it is due, and as served when it succeeds.
@@ -59,17 +59,17 @@ func TestOfferedAndServedRates(t *testing.T) {
 	failed[0].bits &^= flagOK
 	o := observedOps(put(5e8, 1), put(5e8, 5e8), put(1e9, 1), failed, put(15e8, 5e8), put(2e9, 1))
 	offered, served := o.offeredAndServedRates(secs(1, 2))
-	wantSame(t, "offered", offered, 3)
-	wantSame(t, "served", served, 2)
+	assertEqual(t, "offered", offered, 3)
+	assertEqual(t, "served", served, 2)
 }
 
 func TestClientStatsAreComputedOnceForEachSpan(t *testing.T) {
 	o := observedOps(opsTaking(history.Put, 99, 0, 5), opsTaking(history.Put, 1, 0, 8))
 	want := clientStats{p50: [2]float64{math.NaN(), 5}, p99: [2]float64{math.NaN(), 8}, throughput: 100}
-	wantSame(t, "first call", o.clientStatsIn(secs(0, 1)), want)
+	assertEqual(t, "first call", o.clientStatsIn(secs(0, 1)), want)
 	o.ops = nil
-	wantSame(t, "another span", o.clientStatsIn(secs(0, 2)).throughput, 0)
-	wantSame(t, "second call", o.clientStatsIn(secs(0, 1)), want)
+	assertEqual(t, "another span", o.clientStatsIn(secs(0, 2)).throughput, 0)
+	assertEqual(t, "second call", o.clientStatsIn(secs(0, 1)), want)
 }
 
 func TestClientMetricsDependOnWorkload(t *testing.T) {
@@ -82,7 +82,7 @@ func TestClientMetricsDependOnWorkload(t *testing.T) {
 		for _, m := range clientMetricsFor(nil, opsTaking(kind, 1, 0, 1)) {
 			names = append(names, m.name)
 		}
-		wantSame(t, string(kind), names, want)
+		assertEqual(t, string(kind), names, want)
 	}
 }
 
@@ -122,8 +122,8 @@ func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
 		}
 		last := float64(len(tt.seconds) - 1)
 		impact, factor := o.clientImpact(secs(last, last+1), []run.Span{secs(0, last)}, tt.sigmas)
-		wantSame(t, tt.name+": metrics", impact, tt.impact)
-		wantSame(t, tt.name+": factor", factor, tt.factor)
+		assertEqual(t, tt.name+": metrics", impact, tt.impact)
+		assertEqual(t, tt.name+": factor", factor, tt.factor)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestTypicalValueComesFromNearbyBaselineWindows(t *testing.T) {
 			windows = append(windows, run.Span{Start: int64(i), End: int64(i + 1)})
 		}
 		m := clientMetric{value: func(s clientStats) float64 { return s.throughput }, sign: tt.sign}
-		wantSame(t, tt.name, m.typicalNear(stats, windows, run.Span{Start: 4, End: 5}, tt.skip), tt.want)
+		assertEqual(t, tt.name, m.typicalNear(stats, windows, run.Span{Start: 4, End: 5}, tt.skip), tt.want)
 	}
 }
 
@@ -164,19 +164,19 @@ func TestShortBaselineIsSplitIntoShorterWindows(t *testing.T) {
 		secs(0, 2.5):  {secs(0.5, 1.5), secs(1.5, 2.5)},
 		secs(0, 0.75): {secs(0.25, 0.75)},
 	} {
-		wantSame(t, "windows", comparisonWindows([]run.Span{baseline}, 9e9), want)
+		assertEqual(t, "windows", comparisonWindows([]run.Span{baseline}, 9e9), want)
 	}
 }
 
 func TestSubtractSpansLeavesHalfSecondMargin(t *testing.T) {
 	all := secs(0, 10)
-	wantSame(t, "unsorted", subtractSpans(all, []run.Span{secs(6, 7), secs(2, 3)}),
+	assertEqual(t, "unsorted", subtractSpans(all, []run.Span{secs(6, 7), secs(2, 3)}),
 		[]run.Span{secs(0, 1.5), secs(3.5, 5.5), secs(7.5, 10)})
-	wantSame(t, "only margins remain", subtractSpans(all, []run.Span{secs(0.5, 9.5)}), nil)
-	wantSame(t, "from two spans", excludeSpan([]run.Span{secs(0, 3), secs(4, 9)}, secs(2, 5)),
+	assertEqual(t, "only margins remain", subtractSpans(all, []run.Span{secs(0.5, 9.5)}), nil)
+	assertEqual(t, "from two spans", excludeSpan([]run.Span{secs(0, 3), secs(4, 9)}, secs(2, 5)),
 		[]run.Span{secs(0, 1.5), secs(5.5, 9)})
 }
 
 func TestUnionSpansJoinsSpansThatTouch(t *testing.T) {
-	wantSame(t, "union", unionSpans([]run.Span{{Start: 7, End: 8}, {Start: 3, End: 6}, {Start: 0, End: 3}, {Start: 4, End: 5}}), []run.Span{{Start: 0, End: 6}, {Start: 7, End: 8}})
+	assertEqual(t, "union", unionSpans([]run.Span{{Start: 7, End: 8}, {Start: 3, End: 6}, {Start: 0, End: 3}, {Start: 4, End: 5}}), []run.Span{{Start: 0, End: 6}, {Start: 7, End: 8}})
 }

@@ -32,9 +32,9 @@ func TestProbeDestinationIsParsedFromMetricName(t *testing.T) {
 func TestPacketIsMissingIfItHasNotArrivedThreeSamplesLater(t *testing.T) {
 	sent := gaugeFrom(0, 10, 10, 10, 10, 10)
 	arrived := gaugeFrom(0, 6, 7, 8, 9, 10)
-	assertAlike(t, "late packets", probePath{sent: sent, arrived: arrived}.missingPackets(0), 1)
-	assertAlike(t, "unknown arrivals", probePath{sent: sent, arrived: &series{}}.missingPackets(0), math.Inf(1))
-	assertAlike(t, "unknown departures", probePath{sent: &series{}, arrived: arrived}.missingPackets(0), math.Inf(1))
+	assertEqual(t, "late packets", probePath{sent: sent, arrived: arrived}.missingPackets(0), 1)
+	assertEqual(t, "unknown arrivals", probePath{sent: sent, arrived: &series{}}.missingPackets(0), math.Inf(1))
+	assertEqual(t, "unknown departures", probePath{sent: &series{}, arrived: arrived}.missingPackets(0), math.Inf(1))
 }
 
 func TestLinkDelayIsSplitIntoBaseAndQueueing(t *testing.T) {
@@ -58,7 +58,7 @@ func TestLinkDelayIsSplitIntoBaseAndQueueing(t *testing.T) {
 	} {
 		p := linkedPeriod(metricsByNode{"n1": {"link.to_n2_ns": tt.there}, "n2": {"link.to_n1_ns": tt.back}}, nil)
 		p.Span = tt.span
-		assertAlike(t, tt.name, p.readLinks(), tt.want)
+		assertEqual(t, tt.name, p.readLinks(), tt.want)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 		maps.Copy(n1, tt.change)
 		p := linkedPeriod(metricsByNode{"n1": n1}, nil)
 		p.observed.stalls = downDuring(tt.down, p.Span)
-		assertAlike(t, tt.name, p.readLinks(), statsByLink{{"n1", "n2"}: tt.want})
+		assertEqual(t, tt.name, p.readLinks(), statsByLink{{"n1", "n2"}: tt.want})
 	}
 }
 
@@ -113,7 +113,7 @@ func TestClientLinkIsMeasuredFromClientSockets(t *testing.T) {
 		"tcp.client_segments": constantRateCounter(100), "tcp.client_retrans": constantRateCounter(5),
 		"tcp.client_lost": gaugeFrom(1e9, 1, 1, 0, 0),
 	}}, nil)
-	assertAlike(t, "links", p.readLinks(), statsByLink{
+	assertEqual(t, "links", p.readLinks(), statsByLink{
 		{clientEnd, "n1"}: {probesSent: 20, segments: 200, retransmits: 10, lostSegmentTimeShare: 0.25},
 	})
 }
@@ -131,7 +131,7 @@ func TestNodeCountsAsDownShortlyAfterItsDowntime(t *testing.T) {
 	} {
 		p := linkedPeriod(nil, nil)
 		p.observed.stalls = map[string][]run.StallData{"n1": {{Span: run.Span{End: tt.end}, Kind: tt.how}}}
-		assertAlike(t, tt.name, p.wasDown("n1"), tt.want)
+		assertEqual(t, tt.name, p.wasDown("n1"), tt.want)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestLostSegmentsAreAttributedToAffectedPeer(t *testing.T) {
 			"n1": {"tcp.peer_lost": tt.lost, "tcp.to_n2_retrans": tt.resent},
 			"n2": {"tcp.peer_lost": tt.lostAtPeer},
 		}, nil)
-		assertAlike(t, tt.name, p.lostSegmentTimeShare("n1", "n2"), tt.want)
+		assertEqual(t, tt.name, p.lostSegmentTimeShare("n1", "n2"), tt.want)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestPeerRTTIsIgnoredIfLeaderRepliesFaster(t *testing.T) {
 			statsByLink{{"n1", "n2"}: {baseRTT: 4e6, queueDelay: 5e6}})
 		p.latency = tt.latency
 		want := measurement{known: true, value: 9e6, wait: tt.wantWait, utilization: 0.5}
-		assertAlike(t, tt.name, readPeerRTT(nodePeriod{p, tt.node}), want)
+		assertEqual(t, tt.name, readPeerRTT(nodePeriod{p, tt.node}), want)
 	}
 }
 
@@ -224,7 +224,7 @@ func TestBlackholeIsBlamedOnTheLeaderBeforeItsFollowers(t *testing.T) {
 		{"probes are lost too", "n2", statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {probesLost: 1}}, measurement{}},
 		{"no links were measured", "n1", nil, measurement{}},
 	} {
-		assertAlike(t, tt.name, readBlackholed(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
+		assertEqual(t, tt.name, readBlackholed(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
 	}
 }
 
@@ -234,9 +234,9 @@ func TestStalledCacheDelaysOnlyLeader(t *testing.T) {
 	// The cache is stopped half of the time. A request that arrives while it is stopped waits for a quarter of a sample
 	// interval.
 	want := measurement{known: true, value: 14.5e6, wait: 14.5e6, utilization: 0.5}
-	assertAlike(t, "the leader", readCacheLink(nodePeriod{p, "n1"}), want)
-	assertAlike(t, "a follower", readCacheLink(nodePeriod{p, "n2"}), measurement{})
-	assertAlike(t, "no cache", readCacheLink(nodePeriod{linkedPeriod(nil, links), "n1"}), measurement{})
+	assertEqual(t, "the leader", readCacheLink(nodePeriod{p, "n1"}), want)
+	assertEqual(t, "a follower", readCacheLink(nodePeriod{p, "n2"}), measurement{})
+	assertEqual(t, "no cache", readCacheLink(nodePeriod{linkedPeriod(nil, links), "n1"}), measurement{})
 }
 
 func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
@@ -257,7 +257,7 @@ func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 		{"a tie between followers", "n2", statsByLink{{"n2", "n3"}: lost(20)}, blamed},
 		{"no probes", "n3", toLeader, measurement{utilization: 0.5}},
 	} {
-		assertAlike(t, tt.name, readPacketLoss(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
+		assertEqual(t, tt.name, readPacketLoss(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
 	}
 }
 
@@ -265,8 +265,8 @@ func TestRetransmissionWaitUsesALowerConfidenceBound(t *testing.T) {
 	p := linkedPeriod(nil, statsByLink{{"n1", "n2"}: {segments: 100, retransmits: 25}})
 	// The bound is 0.25 - 2*sqrt(0.25/100) = 0.15, and a retransmission takes 100 ms.
 	want := measurement{known: true, sampled: true, value: 0.25, threadTime: 0.25, utilization: 0.5, wait: 15e6}
-	assertAlike(t, "a quarter of the segments", readRetransmissions(nodePeriod{p, "n1"}), want)
-	assertAlike(t, "no segments", readRetransmissions(nodePeriod{p, "n3"}), measurement{})
+	assertEqual(t, "a quarter of the segments", readRetransmissions(nodePeriod{p, "n1"}), want)
+	assertEqual(t, "no segments", readRetransmissions(nodePeriod{p, "n3"}), measurement{})
 }
 
 // Time without any connection is ignored too.
@@ -274,19 +274,19 @@ func TestReconnectsAreIgnoredWhileNodeIsDown(t *testing.T) {
 	n1 := nodeMetrics{"tcp.peer_opened": constantRateCounter(3), "tcp.peer_conns": gaugeFrom(1e9, 4, 4, 4, 0)}
 	p := linkedPeriod(metricsByNode{"n1": n1}, nil)
 	// Each of three connections is reopened once a second, and stalls for 100 ms.
-	assertAlike(t, "reconnects", readReconnects(nodePeriod{p, "n1"}),
+	assertEqual(t, "reconnects", readReconnects(nodePeriod{p, "n1"}),
 		measurement{known: true, sampled: true, value: 3, utilization: 0.5, wait: 2.5e6})
-	assertAlike(t, "time without connections", readDisconnected(nodePeriod{p, "n1"}),
+	assertEqual(t, "time without connections", readDisconnected(nodePeriod{p, "n1"}),
 		measurement{known: true, value: 0.25, utilization: 0.25, wait: 6.25e6})
-	assertAlike(t, "reconnects without metrics", readReconnects(nodePeriod{p, "n2"}), measurement{})
-	assertAlike(t, "connections without metrics", readDisconnected(nodePeriod{p, "n2"}), measurement{})
+	assertEqual(t, "reconnects without metrics", readReconnects(nodePeriod{p, "n2"}), measurement{})
+	assertEqual(t, "connections without metrics", readDisconnected(nodePeriod{p, "n2"}), measurement{})
 
 	p.observed.stalls = downDuring("n3", p.Span)
-	assertAlike(t, "reconnects while a peer is down", readReconnects(nodePeriod{p, "n1"}), measurement{})
-	assertAlike(t, "connections while a peer is down", readDisconnected(nodePeriod{p, "n1"}), measurement{})
+	assertEqual(t, "reconnects while a peer is down", readReconnects(nodePeriod{p, "n1"}), measurement{})
+	assertEqual(t, "connections while a peer is down", readDisconnected(nodePeriod{p, "n1"}), measurement{})
 
 	p.observed = &Observations{nodes: metricsByNode{"n1": n1}}
-	assertAlike(t, "connections of the only node", readDisconnected(nodePeriod{p, "n1"}), measurement{})
+	assertEqual(t, "connections of the only node", readDisconnected(nodePeriod{p, "n1"}), measurement{})
 }
 
 func TestUnrelatedTrafficIsBlamedOnNodeThatHasMost(t *testing.T) {
@@ -315,6 +315,6 @@ func TestUnrelatedTrafficIsBlamedOnNodeThatHasMost(t *testing.T) {
 		if tt.probed {
 			p.observed.nodes["n1"]["link.to_n2_ns"] = gaugeFrom(1e9, 1)
 		}
-		assertAlike(t, tt.name, readOtherTraffic(nodePeriod{p, "n1"}), tt.want)
+		assertEqual(t, tt.name, readOtherTraffic(nodePeriod{p, "n1"}), tt.want)
 	}
 }

@@ -76,7 +76,7 @@ func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
 			if s.lastChunk != nil {
 				got.lastChunk = s.lastChunk.Span
 			}
-			wantSame(t, "state", got, tt.want)
+			assertEqual(t, "state", got, tt.want)
 		})
 	}
 }
@@ -95,29 +95,29 @@ func TestLongRunIsReadOneChunkAtATime(t *testing.T) {
 
 	s.nextChunkEnd = 1e9
 	s.readNextChunk()
-	wantSame(t, "operations", dueTimesOf(o.ops), []int64{0})
-	wantSame(t, "stack samples", len(o.nodes["n1"]["on.gc"].times), 3)
-	wantSame(t, "request samples", o.requests, requests[:3])
-	wantSame(t, "leaders", o.leaderEvents, leaders[:1])
+	assertEqual(t, "operations", dueTimesOf(o.ops), []int64{0})
+	assertEqual(t, "stack samples", len(o.nodes["n1"]["on.gc"].times), 3)
+	assertEqual(t, "request samples", o.requests, requests[:3])
+	assertEqual(t, "leaders", o.leaderEvents, leaders[:1])
 
 	s.nextChunkEnd = 2e9
 	s.readNextChunk()
-	wantSame(t, "operations after the last step", dueTimesOf(o.ops), []int64{0, 1e9, 2e9})
-	wantSame(t, "leaders after the last step", o.leaderEvents, leaders)
+	assertEqual(t, "operations after the last step", dueTimesOf(o.ops), []int64{0, 1e9, 2e9})
+	assertEqual(t, "leaders after the last step", o.leaderEvents, leaders)
 }
 
 func TestChunkOmitsStallsThatWereAlreadyDiagnosed(t *testing.T) {
 	s := &chunkedDiagnosis{LiveBuffer: NewLiveBuffer(), diagnosedUntil: 10e9, wholeRun: &Observations{}}
 	s.opt.BlackBox = true
 	s.observed.end = 20e9
-	wantSame(t, "stalls are unknown", s.chunkObservations().stalls == nil, true)
+	assertEqual(t, "stalls are unknown", s.chunkObservations().stalls == nil, true)
 	down := func(from, to float64) run.StallData { return stallOf(run.NodeDown, secs(from, to)) }
 	s.wholeRun.stalls = map[string][]run.StallData{"n1": {down(5, 10), down(8, 12), down(22, 25), down(23, 25)}}
 	s.wholeRun.nonReplicaGroups = map[string]string{"n3": "proxy"}
 	o := s.chunkObservations()
-	wantSame(t, "stalls", o.stalls, map[string][]run.StallData{"n1": {down(10, 12), down(22, 25)}})
-	wantSame(t, "groups", o.nonReplicaGroups, s.wholeRun.nonReplicaGroups)
-	wantSame(t, "black box", o.blackbox, true)
+	assertEqual(t, "stalls", o.stalls, map[string][]run.StallData{"n1": {down(10, 12), down(22, 25)}})
+	assertEqual(t, "groups", o.nonReplicaGroups, s.wholeRun.nonReplicaGroups)
+	assertEqual(t, "black box", o.blackbox, true)
 }
 
 // findingWithEpisodes returns a finding that has only a span and episodes.
@@ -147,7 +147,7 @@ func TestSlowdownIsJoinedAcrossChunks(t *testing.T) {
 			next.episodes = raisedDuring(tt.state, "n1", tt.next)
 		}
 		s.recordSlowdown(next)
-		wantSame(t, tt.name, spansOfFindings(s.slowdowns), tt.want)
+		assertEqual(t, tt.name, spansOfFindings(s.slowdowns), tt.want)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestContinuedSlowdownExtendsOnlyOngoingWaits(t *testing.T) {
 	was := findingWithEpisodes(secs(10, 25), waitEpisode{Span: secs(10, 25)}, waitEpisode{Span: secs(10, 20)})
 	s := &chunkedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
 	s.recordSlowdown(findingWithEpisodes(secs(20, 40)))
-	wantSame(t, "episodes", spansOfEpisodes(was.episodes), []run.Span{secs(10, 40), secs(10, 20)})
+	assertEqual(t, "episodes", spansOfEpisodes(was.episodes), []run.Span{secs(10, 40), secs(10, 20)})
 }
 
 func TestOnlyLatestBaselineIsKeptForNextChunk(t *testing.T) {
@@ -174,8 +174,8 @@ func TestOnlyLatestBaselineIsKeptForNextChunk(t *testing.T) {
 		s := &chunkedDiagnosis{LiveBuffer: NewLiveBuffer()}
 		s.observed.start = 0
 		s.keepBaseline(tt.baselines, tt.until)
-		wantSame(t, tt.name+": removed", s.removedIntervals, tt.removed)
-		wantSame(t, tt.name+": start", s.observed.start, tt.start)
+		assertEqual(t, tt.name+": removed", s.removedIntervals, tt.removed)
+		assertEqual(t, tt.name+": start", s.observed.start, tt.start)
 	}
 }
 
@@ -194,9 +194,9 @@ func TestLongRunReportsOriginalTimesOfSlowdown(t *testing.T) {
 	if len(d.Slow) != 1 {
 		t.Fatalf("%d slowdowns, want 1: %s", len(d.Slow), d.Text)
 	}
-	wantSame(t, "start and end in whole seconds", []int64{d.Slow[0].Start / 1e9, d.Slow[0].End / 1e9}, []int64{24, 44})
-	wantSame(t, "culprit", d.Suspects[0].Culprit, run.CulpritRefused)
-	wantSame(t, "black box", d.BlackBox, true)
+	assertEqual(t, "start and end in whole seconds", []int64{d.Slow[0].Start / 1e9, d.Slow[0].End / 1e9}, []int64{24, 44})
+	assertEqual(t, "culprit", d.Suspects[0].Culprit, run.CulpritRefused)
+	assertEqual(t, "black box", d.BlackBox, true)
 }
 
 func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
@@ -205,10 +205,10 @@ func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
 		ops[i].Kind = history.ToolRequest
 	}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), secs(100, 130), Options{})
-	wantSame(t, "answer", d.Answer, run.AnswerNoSlowdown)
+	assertEqual(t, "answer", d.Answer, run.AnswerNoSlowdown)
 	// The first chunk ends after 20 s, and its last 5 s are left to the second chunk.
-	wantSame(t, "last step", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(115, 130))
-	wantSame(t, "name of the requests", d.Accounts[0].Of, "requests")
+	assertEqual(t, "last step", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(115, 130))
+	assertEqual(t, "name of the requests", d.Accounts[0].Of, "requests")
 }
 
 // The baseline of the second slowdown has been shifted to the time of the first slowdown, in which the key was also
@@ -217,7 +217,7 @@ func TestLongRunComparesLoadWithTrueBaseline(t *testing.T) {
 	hot := []run.Span{secs(8, 30), secs(37, 50)}
 	r := scriptedRun{seconds: 50, hotKeySpans: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
-	wantSame(t, "suspects", len(d.Suspects), 2)
+	assertEqual(t, "suspects", len(d.Suspects), 2)
 	for _, s := range d.Suspects {
 		if s.Culprit != run.CulpritHotKey || s.Signals[0].Before > 0.01 {
 			t.Errorf("%s: %q, want a key that was not hot in the baseline", s.Culprit, s.Evidence)
@@ -228,5 +228,5 @@ func TestLongRunComparesLoadWithTrueBaseline(t *testing.T) {
 func TestLongRunIsNotDiagnosedIfClientFailed(t *testing.T) {
 	r := scriptedRun{seconds: 30, failureSpan: secs(8, 12), failure: string(history.ClientExited)}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 30), Options{})
-	wantSame(t, "answer", d.Answer, run.NotChecked)
+	assertEqual(t, "answer", d.Answer, run.NotChecked)
 }

@@ -9,10 +9,10 @@ import (
 func TestHigherCallRateAloneDoesNotIncreaseWait(t *testing.T) {
 	before := measurement{value: 4, wait: 1}
 	now := measurement{value: 5, wait: 4}
-	wantSame(t, "timed calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 1)
-	wantSame(t, "a share", (&stateMeter{unit: "share"}).waitIncrease(now, before), 3)
+	assertEqual(t, "timed calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 1)
+	assertEqual(t, "a share", (&stateMeter{unit: "share"}).waitIncrease(now, before), 3)
 	now.sampled = true
-	wantSame(t, "sampled calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 3)
+	assertEqual(t, "sampled calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 3)
 }
 
 // If a node is stalled for a fraction x of each 100 ms interval, a request waits x²·50 ms on average. If the node works
@@ -94,7 +94,7 @@ func TestWaitIsDerivedFromBestAvailableMetric(t *testing.T) {
 			measurement{},
 		},
 	} {
-		wantSame(t, tt.name, tt.read(nodeWithConstantMetrics(tt.rates)), tt.want)
+		assertEqual(t, tt.name, tt.read(nodeWithConstantMetrics(tt.rates)), tt.want)
 	}
 }
 
@@ -103,11 +103,11 @@ func TestRunQueueWaitIsEstimatedWithoutTracepoints(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"sched.wait_ns": 8e8})
 	w.hostBusyCPUs = 4
 	w.otherProcessCPUs = 1
-	wantSame(t, "reading", readRunQueueWait(w), timeShareMeasurement(0.2, 2e6))
+	assertEqual(t, "reading", readRunQueueWait(w), timeShareMeasurement(0.2, 2e6))
 }
 
 func TestRecordedFreezeCountsAsStopped(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"sched.stopped": 1})
 	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
-	wantSame(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6))
+	assertEqual(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6))
 }

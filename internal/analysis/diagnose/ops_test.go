@@ -25,16 +25,16 @@ func TestPackedOpKeepsLatencyOutcomeAndKind(t *testing.T) {
 	} {
 		op := packer.pack(&history.Op{Kind: tt.kind, Outcome: tt.outcome, Due: 100, Call: 100, Return: 130})
 		got := []int64{op.due, op.latency(), op.bits & (1<<queueShift - 1)}
-		wantSame(t, string(tt.kind), got, []int64{100, 30, tt.flags})
+		assertEqual(t, string(tt.kind), got, []int64{100, 30, tt.flags})
 	}
-	wantSame(t, "cached kinds", len(packer.kinds), 4)
+	assertEqual(t, "cached kinds", len(packer.kinds), 4)
 }
 
 func TestOpPackerCachesAtMostSixteenKinds(t *testing.T) {
 	var packer opPacker
 	for i := range 40 {
 		packer.pack(&history.Op{Kind: history.Kind(fmt.Sprint("GET /", i))})
-		wantSame(t, "cached kinds", len(packer.kinds), i%16+1)
+		assertEqual(t, "cached kinds", len(packer.kinds), i%16+1)
 	}
 }
 
@@ -44,7 +44,7 @@ func TestReadAndWriteLabelsDependOnWorkload(t *testing.T) {
 		history.Range: {"get", "put"}, history.Query: {"query", "transact"}, history.Inspect: {"inspect", ""},
 		history.Publish: {"", "publish"},
 	} {
-		wantSame(t, string(kind), opsTaking(kind, 1, 0, 1)[0].classNames(), want)
+		assertEqual(t, string(kind), opsTaking(kind, 1, 0, 1)[0].classNames(), want)
 	}
 }
 
@@ -56,26 +56,26 @@ func TestSortByDueIsStable(t *testing.T) {
 			want = append(want, packedOp{i + 1, 1}, packedOp{i + 1, 2})
 		}
 		sortByDue(ops)
-		wantSame(t, fmt.Sprint(n, " pairs"), ops, want)
+		assertEqual(t, fmt.Sprint(n, " pairs"), ops, want)
 	}
 }
 
 func TestMedianLatencyNeedsTwentyOperationsOfItsClass(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 10, 0, 9),
 		opsTaking(history.Put, 10, 0, 7))
-	wantSame(t, "medians", o.medianLatencies(run.Span{Start: 0, End: 99}), [2]float64{math.NaN(), 9})
+	assertEqual(t, "medians", o.medianLatencies(run.Span{Start: 0, End: 99}), [2]float64{math.NaN(), 9})
 }
 
 func TestNthSmallestFindsEveryRankAmongRepeatedValues(t *testing.T) {
 	sorted := slices.Concat(slices.Repeat([]int64{1}, 25), slices.Repeat([]int64{2}, 15), []int64{3, 4, 5})
 	for k, want := range sorted {
-		wantSame(t, fmt.Sprint("rank ", k), nthSmallest(slices.Clone(sorted), k), float64(want))
+		assertEqual(t, fmt.Sprint("rank ", k), nthSmallest(slices.Clone(sorted), k), float64(want))
 	}
 }
 
 func TestPartitionMovesOnlySmallerValuesToFront(t *testing.T) {
 	v := []int64{7, 5, 1, 9, 2}
 	n := partition(v, 5)
-	wantSame(t, "front", slices.Sorted(slices.Values(v[:n])), []int64{1, 2})
-	wantSame(t, "back", slices.Sorted(slices.Values(v[n:])), []int64{5, 7, 9})
+	assertEqual(t, "front", slices.Sorted(slices.Values(v[:n])), []int64{1, 2})
+	assertEqual(t, "back", slices.Sorted(slices.Values(v[n:])), []int64{5, 7, 9})
 }

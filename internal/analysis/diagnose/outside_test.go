@@ -28,7 +28,7 @@ func TestThrottlingOfBrownoutInvalidatesDiagnosis(t *testing.T) {
 		{"throttled only a tenth of the time", 0.1, nil, ""},
 	} {
 		got := (&Observations{}).externalDistortion(&finding{outerThrottledShare: tt.throttled}, tt.suspects)
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -50,6 +50,6 @@ func TestClientCrashInvalidatesDiagnosis(t *testing.T) {
 			{ID: 2, Kind: history.Put, Outcome: history.OK, Return: tt.otherTime},
 		})}
 		f := &finding{slowdownCandidate: &slowdownCandidate{Span: run.Span{Start: 0, End: 10e9}}}
-		assertAlike(t, tt.name, o.externalDistortion(f, nil), tt.want)
+		assertEqual(t, tt.name, o.externalDistortion(f, nil), tt.want)
 	}
 }

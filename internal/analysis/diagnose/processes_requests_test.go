@@ -57,10 +57,10 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 		in := &Inspection{Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: tt.served, Unfinished: tt.open}}}
 		d := &run.Diagnosis{Accounts: []run.Account{{}}}
 		r, reason := in.analyzeRequests(d)
-		assertAlike(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
+		assertEqual(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
 		r = cmp.Or(r, &requestAnalysis{})
-		assertAlike(t, tt.name+": latency", r.latency[0], tt.wantLatency)
-		assertAlike(t, tt.name+": dropped", r.droppedLongPolls, tt.wantDropped)
+		assertEqual(t, tt.name+": latency", r.latency[0], tt.wantLatency)
+		assertEqual(t, tt.name+": dropped", r.droppedLongPolls, tt.wantDropped)
 		if len(d.Missing) != btoi(tt.wantMissing != "") ||
 			!strings.HasPrefix(strings.Join(d.Missing, ""), tt.wantMissing) {
 			t.Errorf("%s: missing %q, want %q", tt.name, d.Missing, tt.wantMissing)
@@ -84,8 +84,8 @@ func TestInspectionMatchesPeerAddressIgnoringPort(t *testing.T) {
 	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{
 		Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{{Node: "n1", Time: map[run.State]float64{run.InCodec: 1}}},
 	}}})
-	assertAlike(t, "span", r.now.Span, run.Span{Start: 1e9, End: 2e9})
-	assertAlike(t, "costs", timeBySiteOf(r.now), timeBySite{
+	assertEqual(t, "span", r.now.Span, run.Span{Start: 1e9, End: 2e9})
+	assertEqual(t, "costs", timeBySiteOf(r.now), timeBySite{
 		{run.InCodec, "n1", ""}:               8e6,
 		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDownstream, "n1", "udp:10.0.0.2:53"}: 7e6,
 		{run.OnLink, "n1", "db"}: 2e6, {run.OnDownstream, "n1", "db"}: 6e6,
@@ -104,7 +104,7 @@ func TestWaitForEventIsRecognized(t *testing.T) {
 		"blocked/thread blocked in=epoll":          false,
 		"blocked/thread cpu in=futex":              false,
 	} {
-		assertAlike(t, wait, awaitsEvent(parseWait(wait)), want)
+		assertEqual(t, wait, awaitsEvent(parseWait(wait)), want)
 	}
 }
 
@@ -121,8 +121,8 @@ func TestRequestsWaitingForEventsAreIgnoredIfCommon(t *testing.T) {
 		{"a wait for the disk", requestsFromClients(46, 10, "disk"), 0},
 	} {
 		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.waiters, {Count: 100 - tt.waiters.Count}}})
-		assertAlike(t, tt.name, traffic.dropEventWaiters(), tt.want)
-		assertAlike(t, tt.name+": left", sumRequests(traffic.node("n1").served, anyRequest).count, float64(100-tt.want))
+		assertEqual(t, tt.name, traffic.dropEventWaiters(), tt.want)
+		assertEqual(t, tt.name+": left", sumRequests(traffic.node("n1").served, anyRequest).count, float64(100-tt.want))
 	}
 }
 
@@ -140,7 +140,7 @@ func TestLongBlockedRequestsCountAsUnanswered(t *testing.T) {
 			{Count: 32, BucketLimitNS: 4e9, Parts: []run.RequestPart{parsePart(1, "disk")}},
 		}},
 	}}
-	assertAlike(t, "requests", in.countUnanswered(), 1+2)
+	assertEqual(t, "requests", in.countUnanswered(), 1+2)
 }
 
 func TestInspectionBlamesOnlyWaitsAboveFixedLimits(t *testing.T) {
@@ -193,7 +193,7 @@ func TestInspectionBlamesOnlyWaitsAboveFixedLimits(t *testing.T) {
 		for _, s := range r.suspectsBeyondLimits(&Observations{}, tt.stolen) {
 			got += formatSuspect(s)
 		}
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -207,7 +207,7 @@ func TestConditionVariableWaitGetsLowerConfidence(t *testing.T) {
 	want.Confidence = confidencePossible
 	want.Evidence = append(want.Evidence,
 		"long polls that wait on a condition variable look the same", "threads blocked in take 4")
-	assertAlike(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
+	assertEqual(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
 }
 
 // A resource comes first if request tracing cannot detect it.
@@ -249,14 +249,14 @@ func TestResourcesAndTracedCausesAreOrdered(t *testing.T) {
 			slices.Reverse(want)
 		}
 		got := mergeSuspects([]run.Suspect{tt.lead}, []resourceDelay{{rootCause: tt.culprit, node: tt.node}})
-		assertAlike(t, tt.name, got, want)
+		assertEqual(t, tt.name, got, want)
 	}
 }
 
 func TestCauseFoundTwiceIsReportedOnceWithAllEvidence(t *testing.T) {
 	got := mergeSuspects([]run.Suspect{{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"traced"}}},
 		[]resourceDelay{{rootCause: run.CulpritDisk, node: "n1", evidence: []string{"counted"}}})
-	assertAlike(t, "suspects", got, []run.Suspect{
+	assertEqual(t, "suspects", got, []run.Suspect{
 		{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"traced", "counted"}},
 	})
 }
@@ -264,7 +264,7 @@ func TestCauseFoundTwiceIsReportedOnceWithAllEvidence(t *testing.T) {
 func TestLockCountersAreIgnoredIfRequestsShowAnotherCause(t *testing.T) {
 	traced := []run.Suspect{{Culprit: run.CulpritDisk, Node: "n1"}}
 	locks := []resourceDelay{{rootCause: run.CulpritLocks, node: "n1"}}
-	assertAlike(t, "with a traced cause", mergeSuspects(traced, locks), traced)
-	assertAlike(t, "without one", mergeSuspects(nil, locks),
+	assertEqual(t, "with a traced cause", mergeSuspects(traced, locks), traced)
+	assertEqual(t, "without one", mergeSuspects(nil, locks),
 		[]run.Suspect{run.Suspect{Culprit: run.CulpritLocks, Node: "n1"}.WithRemedy()})
 }

@@ -35,8 +35,8 @@ func checkResourceDelays(t *testing.T, cost func(*processUsage) resourceDelay, c
 	t.Helper()
 	for _, tt := range cases {
 		got := cost(usageOverSecond(tt.values))
-		wantSame(t, tt.name+": delay", got.delayNS, tt.delayNS)
-		wantSame(t, tt.name+": exceeds its limit", got.exceedsLimit, tt.exceeds)
+		assertEqual(t, tt.name+": delay", got.delayNS, tt.delayNS)
+		assertEqual(t, tt.name+": exceeds its limit", got.exceedsLimit, tt.exceeds)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestLocksAreSuspectedOnlyIfNoOtherResourceIs(t *testing.T) {
 		for _, w := range u.resourceDelays() {
 			got += w.rootCause + "@" + w.node + " "
 		}
-		wantSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -119,9 +119,9 @@ func TestGarbageCollectorIsBlamedIfItUsesHalfOfCPUTime(t *testing.T) {
 		u.gcCPUs = tt.gc
 		got := u.cpuDelay()
 		isGC := tt.culprit == run.CulpritGC
-		wantSame(t, tt.name, got.rootCause, tt.culprit)
-		wantSame(t, tt.name+": exceeds its limit", got.exceedsLimit, isGC)
-		wantSame(t, tt.name+": evidence", got.evidence[0] == "the garbage collector uses 10 % of a CPU", isGC)
+		assertEqual(t, tt.name, got.rootCause, tt.culprit)
+		assertEqual(t, tt.name+": exceeds its limit", got.exceedsLimit, isGC)
+		assertEqual(t, tt.name+": evidence", got.evidence[0] == "the garbage collector uses 10 % of a CPU", isGC)
 	}
 }
 
@@ -130,9 +130,9 @@ func TestTopThreeCPUCompetitorsAreListed(t *testing.T) {
 	const ms = time.Millisecond
 	u := usageOverSecond(nil)
 	u.Neighbours = map[string]time.Duration{"a": 100 * ms, "b": 99 * ms}
-	wantSame(t, "two tasks", u.formatCPUCompetitors(1), "a (10 % of the wait)")
+	assertEqual(t, "two tasks", u.formatCPUCompetitors(1), "a (10 % of the wait)")
 	u.Neighbours = map[string]time.Duration{"a": 200 * ms, "b": 200 * ms, "c": 200 * ms, "d": 400 * ms}
-	wantSame(t, "four tasks", u.formatCPUCompetitors(1),
+	assertEqual(t, "four tasks", u.formatCPUCompetitors(1),
 		"d (40 % of the wait), a (20 % of the wait), b (20 % of the wait)")
 }
 
@@ -261,7 +261,7 @@ func TestResourceEvidenceStatesOnlyWhatWasMeasured(t *testing.T) {
 			"blocked on files 50 % of the time (in calls: fsync 50 %, read 60 %, write 0 %, other 0 %)",
 		}},
 	} {
-		wantSame(t, tt.name, tt.cost.evidence, tt.want)
+		assertEqual(t, tt.name, tt.cost.evidence, tt.want)
 	}
 }
 
@@ -318,7 +318,7 @@ func TestNetworkDelayIsEstimatedFromTCPPaths(t *testing.T) {
 	} {
 		u := usageOverSecond(nil)
 		u.Paths = tt.paths
-		wantSame(t, tt.name, u.networkDelay(), tt.want)
+		assertEqual(t, tt.name, u.networkDelay(), tt.want)
 	}
 }
 
@@ -328,7 +328,7 @@ func TestAmbiguousRTTIsNoted(t *testing.T) {
 	local.Local = true
 	u := usageOverSecond(nil)
 	u.Paths = []TCPPath{local, pathWithRTT("slow", 2e6, 4e6), pathWithRTT("fast", 1e5, 39e5), pathWithRTT("x", 1e5, 4e6)}
-	wantSame(t, "notes", u.ambiguousRTTNotes(), []string{
+	assertEqual(t, "notes", u.ambiguousRTTNotes(), []string{
 		"RTT from p to x: the peer acknowledges after 4ms, which may be the network or its own delay. " +
 			"Compare with ping",
 	})

@@ -154,18 +154,18 @@ func TestInspectionRanksResourcesByDelay(t *testing.T) {
 	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []UnansweredRequest{{Port: 80, Age: time.Second}}},
 		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1, "link.to_n2_ns": 5e4})
 	d := mustDiagnoseInspection(t, in)
-	wantSame(t, "text", d.Text, "pause on n1, then cpu on n1 (observed for 5s, no baseline)")
+	assertEqual(t, "text", d.Text, "pause on n1, then cpu on n1 (observed for 5s, no baseline)")
 	for _, s := range d.Suspects {
-		wantSame(t, "end of "+s.Culprit, s.End, 5e9)
+		assertEqual(t, "end of "+s.Culprit, s.End, 5e9)
 	}
-	wantSame(t, "method", d.Method, run.MethodNodeMetrics)
-	wantSame(t, "reason for the method", d.MethodWhy, reasonNotTraced)
-	wantSame(t, "notes on the RTT and on the unanswered request", len(d.Missing), 2)
+	assertEqual(t, "method", d.Method, run.MethodNodeMetrics)
+	assertEqual(t, "reason for the method", d.MethodWhy, reasonNotTraced)
+	assertEqual(t, "notes on the RTT and on the unanswered request", len(d.Missing), 2)
 	a := d.Accounts[0]
-	wantSame(t, "saturated", a.Nodes[0].Saturated, []string{run.CulpritCPU, run.CulpritPause})
-	wantSame(t, "links", a.Links, []run.LinkAccount{{Node: "n1", Peer: "a", Delay: 1e5}})
-	wantSame(t, "source of the parts", a.Source, "")
-	wantSame(t, "parts", a.Parts, nil)
+	assertEqual(t, "saturated", a.Nodes[0].Saturated, []string{run.CulpritCPU, run.CulpritPause})
+	assertEqual(t, "links", a.Links, []run.LinkAccount{{Node: "n1", Peer: "a", Delay: 1e5}})
+	assertEqual(t, "source of the parts", a.Source, "")
+	assertEqual(t, "parts", a.Parts, nil)
 }
 
 func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
@@ -188,7 +188,7 @@ func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 		if !errors.Is(err, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, err, tt.want)
 		} else if err == nil {
-			wantSame(t, "time of the suspect", run.Span{Start: d.Suspects[0].Onset, End: d.Suspects[0].End},
+			assertEqual(t, "time of the suspect", run.Span{Start: d.Suspects[0].Onset, End: d.Suspects[0].End},
 				run.Span{Start: 1e9, End: 13e8})
 		}
 	}
@@ -197,7 +197,7 @@ func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 func TestInspectionBlamesGarbageCollectorSeenInStacks(t *testing.T) {
 	in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 6e8})
 	in.Stacks = gcStackSamples(secs(0, 5), 0.5)
-	wantSame(t, "culprit", mustDiagnoseInspection(t, in).Bottleneck.Culprit, run.CulpritGC)
+	assertEqual(t, "culprit", mustDiagnoseInspection(t, in).Bottleneck.Culprit, run.CulpritGC)
 }
 
 // The traced CPU time is used only if polling missed much of it.
@@ -207,7 +207,7 @@ func TestInspectionFallsBackToTracedCPUTime(t *testing.T) {
 		cpu := map[string]int64{"sh": int64(traced * 5e9)}
 		in.Requests = []run.RequestSample{{T: 5e9, IntervalNS: 5e9, TracedNS: 5e9, Node: "n1", CPU: cpu}}
 		d := mustDiagnoseInspection(t, in)
-		wantSame(t, "time on a CPU", d.Accounts[0].Nodes[0].Time[run.OnCPU], want)
+		assertEqual(t, "time on a CPU", d.Accounts[0].Nodes[0].Time[run.OnCPU], want)
 	}
 }
 
@@ -230,11 +230,11 @@ func TestInspectionReportsItsMethodAndCPUSteal(t *testing.T) {
 		in := newInspection(Process{Name: "n1"}, tt.change)
 		in.Requests = tt.requests
 		d := mustDiagnoseInspection(t, in)
-		wantSame(t, tt.name+": method", d.Method, tt.method)
+		assertEqual(t, tt.name+": method", d.Method, tt.method)
 		notes := strings.Join(d.Missing, "\n")
-		wantSame(t, tt.name+": steal", strings.Contains(notes, "CPU steal took"), tt.mentionsSteal)
-		wantSame(t, tt.name+": call graph", d.Graph != nil, tt.requests != nil)
-		wantSame(t, tt.name+": measured parts", d.Accounts[0].Source == run.FromSockets, tt.requests != nil)
+		assertEqual(t, tt.name+": steal", strings.Contains(notes, "CPU steal took"), tt.mentionsSteal)
+		assertEqual(t, tt.name+": call graph", d.Graph != nil, tt.requests != nil)
+		assertEqual(t, tt.name+": measured parts", d.Accounts[0].Source == run.FromSockets, tt.requests != nil)
 	}
 }
 
@@ -245,8 +245,8 @@ func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
 	}
 	d := run.Diagnosis{Suspects: []run.Suspect{first}, Bottleneck: &run.Bottleneck{End: 2e9}}
 	concludeInspection(&d, nil)
-	wantSame(t, "answer", d.Answer, run.AnswerSingleCause)
-	wantSame(t, "bottleneck", *d.Bottleneck, run.Bottleneck{
+	assertEqual(t, "answer", d.Answer, run.AnswerSingleCause)
+	assertEqual(t, "bottleneck", *d.Bottleneck, run.Bottleneck{
 		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: 0.5, Evidence: []string{"slow RTT"},
 		Remedy: "move it", Command: "ping", End: 2e9, Text: "network on a: slow RTT; 50 % of a request's time",
 	})
@@ -255,7 +255,7 @@ func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
 func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}}
 	concludeInspection(&d, []resourceDelay{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
-	wantSame(t, "diagnosis", d, run.Diagnosis{
+	assertEqual(t, "diagnosis", d, run.Diagnosis{
 		Answer: run.AnswerNoSlowdown, Text: "no bottleneck found (observed for 2s, no baseline)",
 		Bottleneck: &run.Bottleneck{
 			Culprit: run.CulpritUnknown, End: 2e9, Evidence: []string{"b: idle"},
@@ -263,7 +263,7 @@ func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 		},
 	})
 	concludeInspection(&d, nil)
-	wantSame(t, "no evidence is an empty list", d.Bottleneck.Evidence != nil && len(d.Bottleneck.Evidence) == 0, true)
+	assertEqual(t, "no evidence is an empty list", d.Bottleneck.Evidence != nil && len(d.Bottleneck.Evidence) == 0, true)
 }
 
 // The usage includes the host's metrics, but not those of other processes.
@@ -282,7 +282,7 @@ func TestProcessUsageIsMeasuredUntilExit(t *testing.T) {
 		sample(50, "p", "sched", usageValues{"run_ns": 99, "cpus": 9}),
 	}}
 	p := Process{Name: "p", Exited: 50}
-	wantSame(t, "usage", in.usageOf(p), &processUsage{
+	assertEqual(t, "usage", in.usageOf(p), &processUsage{
 		Process: p, observedNS: 40, values: usageValues{"sched.run_ns": 0.25, "sched.cpus": 2, "host.steal_ns": 0.2},
 	})
 }

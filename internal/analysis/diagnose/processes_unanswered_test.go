@@ -39,8 +39,8 @@ func TestUnansweredRequestsAreListedFirstIfNoCauseIsFound(t *testing.T) {
 			Answer: tt.answer, Text: "a", Bottleneck: &run.Bottleneck{Text: "b", Evidence: []string{"other"}},
 		}
 		in.reportUnanswered(d)
-		assertAlike(t, "text", d.Text, "a"+tt.wantSuffix)
-		assertAlike(t, "bottleneck", d.Bottleneck,
+		assertEqual(t, "text", d.Text, "a"+tt.wantSuffix)
+		assertEqual(t, "bottleneck", d.Bottleneck,
 			&run.Bottleneck{Text: "b" + tt.wantSuffix, Evidence: tt.wantEvidence})
 		if len(d.Missing) != 1 || !strings.HasPrefix(d.Missing[0], "what the requests without a reply wait for") {
 			t.Errorf("%s: missing %q, want the reason for the waits", tt.answer, d.Missing)
@@ -50,7 +50,7 @@ func TestUnansweredRequestsAreListedFirstIfNoCauseIsFound(t *testing.T) {
 
 func TestUnansweredRequestsAreGroupedByPortWithTheLargestGroupFirst(t *testing.T) {
 	p := Process{Name: "db", Unanswered: []UnansweredRequest{{Port: 81, Age: 9e9}, {Port: 80, Age: 3e9}, {Port: 80, Age: 2e9}}}
-	assertAlike(t, "lines", p.unansweredLines(), []string{
+	assertEqual(t, "lines", p.unansweredLines(), []string{
 		"db: on port 80, 2 requests have had no reply for up to 3s",
 		"db: on port 81, 1 request has had no reply for 9s",
 	})
@@ -59,5 +59,5 @@ func TestUnansweredRequestsAreGroupedByPortWithTheLargestGroupFirst(t *testing.T
 func TestDiagnosisIsUnchangedIfAllRequestsWereAnswered(t *testing.T) {
 	d := &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}}
 	(&Inspection{Processes: []Process{{Name: "db"}}}).reportUnanswered(d)
-	assertAlike(t, "diagnosis", d, &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}})
+	assertEqual(t, "diagnosis", d, &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}})
 }

@@ -26,17 +26,17 @@ func TestUnusedAndInternalMetricsAreDropped(t *testing.T) {
 		source, name, _ := strings.Cut(key, ".")
 		id := run.Series{Node: "n1", Source: source, Name: name}
 		got := o.seriesOf(id)
-		wantSame(t, key, got, want)
-		wantSame(t, key+" is created once", o.seriesOf(id) == got, true)
+		assertEqual(t, key, got, want)
+		assertEqual(t, key+" is created once", o.seriesOf(id) == got, true)
 		if key == "host.own_ns" {
-			wantSame(t, "nodes that only the testbed's metrics name", o.storeNodes(), nil)
+			assertEqual(t, "nodes that only the testbed's metrics name", o.storeNodes(), nil)
 		}
 	}
 }
 
 func TestStoreNodesExcludeHostClientAndCache(t *testing.T) {
 	o := &Observations{nodes: map[string]nodeMetrics{"n2": {}, "n1": {}, hostNode: {}, clientEnd: {}, cacheNode: {}}}
-	wantSame(t, "nodes", o.storeNodes(), []string{"n1", "n2"})
+	assertEqual(t, "nodes", o.storeNodes(), []string{"n1", "n2"})
 }
 
 func TestReadRunLoadsEverySource(t *testing.T) {
@@ -48,19 +48,19 @@ func TestReadRunLoadsEverySource(t *testing.T) {
 		run.EventsFile:    asJSONLines(t, leaderEventAt(3, "n2")),
 	}
 	o := readRun(files, tableWithOps(t, r.ops()...), secs(0, 2))
-	wantSame(t, "missing", o.missingData, nil)
-	wantSame(t, "operations", len(o.ops), 100)
-	wantSame(t, "nodes", o.storeNodes(), scriptedNodes)
-	wantSame(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
-	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
-	wantSame(t, "leader events", len(o.leaderEvents), 1)
+	assertEqual(t, "missing", o.missingData, nil)
+	assertEqual(t, "operations", len(o.ops), 100)
+	assertEqual(t, "nodes", o.storeNodes(), scriptedNodes)
+	assertEqual(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
+	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
+	assertEqual(t, "leader events", len(o.leaderEvents), 1)
 	offered, _ := o.causes.Rates(secs(0, 2))
-	wantSame(t, "rate that package causes sees", offered, 50)
+	assertEqual(t, "rate that package causes sees", offered, 50)
 }
 
 func TestWarmUpIsSkippedOnlyInRunsOverEightSeconds(t *testing.T) {
 	for load, want := range map[run.Span]int64{secs(1, 9): 1e9, secs(1, 9.5): 2e9} {
-		wantSame(t, "start", readRun(fstest.MapFS{}, tableWithOps(t), load).start, want)
+		assertEqual(t, "start", readRun(fstest.MapFS{}, tableWithOps(t), load).start, want)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestMissingDataIsDescribed(t *testing.T) {
 	var o Observations
 	o.recordMissingData("events", fs.ErrNotExist)
 	o.recordMissingData("stacks", fs.ErrPermission)
-	wantSame(t, "notes", o.missingData, []string{"events: not recorded in this run", "stacks: permission denied"})
+	assertEqual(t, "notes", o.missingData, []string{"events: not recorded in this run", "stacks: permission denied"})
 }
 
 func TestAddedOperationsAreFilteredAndSortedByDueTime(t *testing.T) {
@@ -78,7 +78,7 @@ func TestAddedOperationsAreFilteredAndSortedByDueTime(t *testing.T) {
 	}
 	var o Observations
 	o.addOps(tableWithOps(t, ops...), run.Span{Start: 10, End: 20})
-	wantSame(t, "due times", dueTimesOf(o.ops), []int64{10, 15, 19})
+	assertEqual(t, "due times", dueTimesOf(o.ops), []int64{10, 15, 19})
 }
 
 func leaderEventAt(at int64, node string) run.Event {
@@ -107,12 +107,12 @@ func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
 	ready := run.Event{T: 9, Type: run.NodeReady, Node: "n2", Group: "db"}
 	o := observedEvents(t, leader, leaderEventAt(2, ""),
 		run.Event{T: 3, Type: run.NonReplica, Node: "n3", Group: "proxy"}, loadEndedAt(5), ready)
-	wantSame(t, "end of the load", o.loadEndTime, 5)
-	wantSame(t, "leader events", len(o.leaderEvents), 1)
-	wantSame(t, "leader", o.leaderIn(run.Span{Start: 3, End: 9}), "n1")
-	wantSame(t, "groups", o.nonReplicaGroups, map[string]string{"n3": "proxy"})
-	wantSame(t, "end of the last of two loads", observedEvents(t, loadEndedAt(5), loadEndedAt(7), ready).loadEndTime, 7)
-	wantSame(t, "end of an interrupted load", observedEvents(t, leader, ready).loadEndTime, 9)
+	assertEqual(t, "end of the load", o.loadEndTime, 5)
+	assertEqual(t, "leader events", len(o.leaderEvents), 1)
+	assertEqual(t, "leader", o.leaderIn(run.Span{Start: 3, End: 9}), "n1")
+	assertEqual(t, "groups", o.nonReplicaGroups, map[string]string{"n3": "proxy"})
+	assertEqual(t, "end of the last of two loads", observedEvents(t, loadEndedAt(5), loadEndedAt(7), ready).loadEndTime, 7)
+	assertEqual(t, "end of an interrupted load", observedEvents(t, leader, ready).loadEndTime, 9)
 }
 
 // Other kinds of stall are kept even for a node that is not a member.
@@ -148,7 +148,7 @@ func TestDowntimeIsIgnoredWhileNodeIsNotMember(t *testing.T) {
 			stalls{"": {stallOf(run.NodeDown, run.Span{Start: 5, End: 20})}},
 		},
 	} {
-		wantSame(t, tt.name, observedEvents(t, tt.events...).stalls, tt.want)
+		assertEqual(t, tt.name, observedEvents(t, tt.events...).stalls, tt.want)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestRestartedNodeIsDownUntilReady(t *testing.T) {
 		events = append(events, run.Event{T: int64(at), Type: kind, Node: "n1"})
 	}
 	want := []run.StallData{stallOf(run.NodeDown, run.Span{Start: 3, End: 6}), stallOf(run.NodeDown, run.Span{Start: 8, End: 9})}
-	wantSame(t, "periods", restartPeriods(events), map[string][]run.StallData{"n1": want})
+	assertEqual(t, "periods", restartPeriods(events), map[string][]run.StallData{"n1": want})
 }
 
 func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {
@@ -184,6 +184,6 @@ func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {
 		events[at].T = int64(at)
 		events[at].Node = "n1"
 	}
-	wantSame(t, "memberships", memberships(events),
+	assertEqual(t, "memberships", memberships(events),
 		map[string][]run.Span{"n1": {{Start: 2, End: 6}, {Start: 8, End: 10}}})
 }

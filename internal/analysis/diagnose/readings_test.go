@@ -45,9 +45,9 @@ func stallOf(how run.StallKind, s run.Span) run.StallData {
 func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"runtime.gc_cpu_ns": 1, "cgroup.cpu_ns": 1})
 	visible := func() [2]bool { return [2]bool{w.series("runtime.gc_cpu_ns") != nil, w.series("cgroup.cpu_ns") != nil} }
-	wantSame(t, "white box", visible(), [2]bool{true, true})
+	assertEqual(t, "white box", visible(), [2]bool{true, true})
 	w.observed.blackbox = true
-	wantSame(t, "black box", visible(), [2]bool{false, true})
+	assertEqual(t, "black box", visible(), [2]bool{false, true})
 }
 
 // A request waits for a whole call, unless calls are rare.
@@ -75,7 +75,7 @@ func TestFsyncWaitDependsOnCallRate(t *testing.T) {
 			measurement{known: true, value: 1e9, threadTime: 1, utilization: 1, wait: 1e9},
 		},
 	} {
-		wantSame(t, tt.name, nodeWithConstantMetrics(tt.rates).readTimedCalls("device.fsync"), tt.want)
+		assertEqual(t, tt.name, nodeWithConstantMetrics(tt.rates).readTimedCalls("device.fsync"), tt.want)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
 	} {
 		w := nodeWithConstantMetrics(nil)
 		w.observed.stalls = tt.stalls
-		wantSame(t, tt.name, w.readRecordedStalls(run.NodeDown), tt.want)
+		assertEqual(t, tt.name, w.readRecordedStalls(run.NodeDown), tt.want)
 	}
 }
 
@@ -103,11 +103,11 @@ func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
 func TestSampledMetricsUseLowerConfidenceBound(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"threads.in_file": 0.9, "off.lock": 0.5, "on.lock": 0.4})
 	same := func(busy float64) float64 { return busy }
-	wantSame(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledMeasurement(0.9, 0.3, 7.5e6))
-	wantSame(t, "50 waiting stacks", w.readStacks("off.lock", same), sampledMeasurement(0.5, 0.3, 0.3))
-	wantSame(t, "490 running stacks", w.readStacks("on.lock", same), sampledMeasurement(0.4, 0.4-4.0/70, 0.4-4.0/70))
-	wantSame(t, "no thread states", w.readSampledThreads("threads.in_fsync"), measurement{})
-	wantSame(t, "no stacks", w.readStacks("on.gc", same), measurement{})
+	assertEqual(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledMeasurement(0.9, 0.3, 7.5e6))
+	assertEqual(t, "50 waiting stacks", w.readStacks("off.lock", same), sampledMeasurement(0.5, 0.3, 0.3))
+	assertEqual(t, "490 running stacks", w.readStacks("on.lock", same), sampledMeasurement(0.4, 0.4-4.0/70, 0.4-4.0/70))
+	assertEqual(t, "no thread states", w.readSampledThreads("threads.in_fsync"), measurement{})
+	assertEqual(t, "no stacks", w.readStacks("on.gc", same), measurement{})
 }
 
 func TestMeasurementsAreSelectedAndSummed(t *testing.T) {
@@ -116,12 +116,12 @@ func TestMeasurementsAreSelectedAndSummed(t *testing.T) {
 	short := timeShareMeasurement(0.25, 1)
 	long := sampledMeasurement(0.5, 0.125, 2)
 	sum := measurement{known: true, sampled: true, value: 0.75, threadTime: 0.75, utilization: 0.25, wait: 3}
-	wantSame(t, "first known", firstKnown(unknown, short, long), short)
-	wantSame(t, "largest", largestWait(short, long, unknown, short), long)
-	wantSame(t, "largest of equals", largestWait(short, timeShareMeasurement(1, 1)), short)
-	wantSame(t, "largest without a wait", largestWait(unknown, idle), idle)
-	wantSame(t, "sum", addMeasurements(short, long), sum)
-	wantSame(t, "sum in the other order", addMeasurements(long, short), sum)
-	wantSame(t, "unknown plus known", addMeasurements(measurement{}, short), short)
-	wantSame(t, "known plus unknown", addMeasurements(short, measurement{}), short)
+	assertEqual(t, "first known", firstKnown(unknown, short, long), short)
+	assertEqual(t, "largest", largestWait(short, long, unknown, short), long)
+	assertEqual(t, "largest of equals", largestWait(short, timeShareMeasurement(1, 1)), short)
+	assertEqual(t, "largest without a wait", largestWait(unknown, idle), idle)
+	assertEqual(t, "sum", addMeasurements(short, long), sum)
+	assertEqual(t, "sum in the other order", addMeasurements(long, short), sum)
+	assertEqual(t, "unknown plus known", addMeasurements(measurement{}, short), short)
+	assertEqual(t, "known plus unknown", addMeasurements(short, measurement{}), short)
 }

@@ -83,12 +83,12 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 func TestLiveBufferSortsOperationsAndTracksTimeRange(t *testing.T) {
 	r := NewLiveBuffer()
 	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
-	wantSame(t, "series of an unused metric", r.allSeries(), nil)
+	assertEqual(t, "series of an unused metric", r.allSeries(), nil)
 	r.Add(nil, []history.Op{{Due: 7}, {Due: 0}})
-	wantSame(t, "range", run.Span{Start: r.observed.start, End: r.observed.end}, run.Span{Start: 0, End: 7})
+	assertEqual(t, "range", run.Span{Start: r.observed.start, End: r.observed.end}, run.Span{Start: 0, End: 7})
 	r.Add(nil, []history.Op{{Due: 9}, {Due: -1}})
-	wantSame(t, "due times", dueTimesOf(r.observed.ops), []int64{-1, 0, 7, 9})
-	wantSame(t, "range after a late operation", run.Span{Start: r.observed.start, End: r.observed.end},
+	assertEqual(t, "due times", dueTimesOf(r.observed.ops), []int64{-1, 0, 7, 9})
+	assertEqual(t, "range after a late operation", run.Span{Start: r.observed.start, End: r.observed.end},
 		run.Span{Start: 0, End: 9})
 }
 
@@ -97,14 +97,14 @@ func TestLiveBufferRecordsOnlyLeaderChanges(t *testing.T) {
 	for at, node := range []string{"", "n1", "n1", "", "n2"} {
 		r.RecordLeader(node, int64(at))
 	}
-	wantSame(t, "events", r.observed.leaderEvents, []run.Event{{T: 1, Node: "n1"}, {T: 4, Node: "n2"}})
+	assertEqual(t, "events", r.observed.leaderEvents, []run.Event{{T: 1, Node: "n1"}, {T: 4, Node: "n2"}})
 }
 
 func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 	for seconds, want := range map[int64]bool{4: false, 5: true} {
 		d, ok := scriptedRun{seconds: seconds}.liveBuffer().Now(Options{BlackBox: true})
-		wantSame(t, "known", ok, want)
-		wantSame(t, "black box", d.BlackBox, want)
+		assertEqual(t, "known", ok, want)
+		assertEqual(t, "black box", d.BlackBox, want)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 		r := slowLeaderDisk(15, secs(8, 12)).liveBuffer()
 		r.observed.end = now
 		d, _ := r.Now(Options{})
-		wantSame(t, "answer", d.Answer, want)
+		assertEqual(t, "answer", d.Answer, want)
 	}
 }
 
@@ -123,10 +123,10 @@ func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
 	for range 2 {
 		d, _ := r.Now(Options{})
 		starts := []int64{d.Slow[0].Start, d.Slow[0].Suspects[0].Onset, d.Suspects[0].Onset, d.Bottleneck.Start}
-		wantSame(t, "starts", starts, []int64{16e9, 16e9, 16e9, 16e9})
+		assertEqual(t, "starts", starts, []int64{16e9, 16e9, 16e9, 16e9})
 		// The buffer keeps 8 s of the slowdown, which is half the length of the baseline: the first 2 s and the last 6
 		// s.
-		wantSame(t, "removed", r.removedIntervals, []removedInterval{{24e9, 6e9}})
+		assertEqual(t, "removed", r.removedIntervals, []removedInterval{{24e9, 6e9}})
 	}
 }
 
@@ -136,8 +136,8 @@ func TestSummaryCoversTimeOfAllSamples(t *testing.T) {
 	r.dropBefore(1e9)
 	r.observed.nodes["n1"]["sched.cpus"] = &series{}
 	d := r.Summary(Options{BlackBox: true})
-	wantSame(t, "window", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(1, 3))
-	wantSame(t, "black box", d.BlackBox, true)
+	assertEqual(t, "window", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(1, 3))
+	assertEqual(t, "black box", d.BlackBox, true)
 }
 
 func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
@@ -169,8 +169,8 @@ func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
 			slow = append(slow, &finding{slowdownCandidate: &slowdownCandidate{Span: s}})
 		}
 		r.compact(slow)
-		wantSame(t, tt.name+": removed", r.removedIntervals, tt.removed)
-		wantSame(t, tt.name+": start", r.observed.start, tt.start)
+		assertEqual(t, tt.name+": removed", r.removedIntervals, tt.removed)
+		assertEqual(t, tt.name+": start", r.observed.start, tt.start)
 	}
 }
 
@@ -197,16 +197,16 @@ func TestDroppingOldDataKeepsCurrentLeader(t *testing.T) {
 	o.locations[codeLocation{function: "new"}] = seriesEvery(30, 1, 2)
 	r.removedIntervals = []removedInterval{{31, 5}, {30, 5}}
 	r.dropBefore(30)
-	wantSame(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{30, 40}, values: []float64{4, 5}})
-	wantSame(t, "locations", o.locations, map[codeLocation]*series{
+	assertEqual(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{30, 40}, values: []float64{4, 5}})
+	assertEqual(t, "locations", o.locations, map[codeLocation]*series{
 		{function: "new"}: {times: []int64{30}, values: []float64{2}},
 	})
-	wantSame(t, "operations", dueTimesOf(o.ops), []int64{30, 40})
-	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 30}, {T: 40}})
-	wantSame(t, "leaders", o.leaderEvents, []run.Event{{T: 30, Node: "d"}, {T: 40, Node: "e"}})
-	wantSame(t, "removed intervals", r.removedIntervals, []removedInterval{{31, 5}})
+	assertEqual(t, "operations", dueTimesOf(o.ops), []int64{30, 40})
+	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 30}, {T: 40}})
+	assertEqual(t, "leaders", o.leaderEvents, []run.Event{{T: 30, Node: "d"}, {T: 40, Node: "e"}})
+	assertEqual(t, "removed intervals", r.removedIntervals, []removedInterval{{31, 5}})
 	r.dropBefore(99)
-	wantSame(t, "last leader", o.leaderEvents, []run.Event{{T: 40, Node: "e"}})
+	assertEqual(t, "last leader", o.leaderEvents, []run.Event{{T: 40, Node: "e"}})
 }
 
 func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
@@ -214,20 +214,20 @@ func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
 	o := r.observed
 	r.removedIntervals = []removedInterval{{35, 1}, {5, 2}}
 	r.removeInterval(10, 30)
-	wantSame(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{20, 30, 40}, values: []float64{1, 4, 5}})
-	wantSame(t, "operations", dueTimesOf(o.ops), []int64{20, 30, 40})
-	wantSame(t, "requests", o.requests, []run.RequestSample{{T: 20}, {T: 30}, {T: 40}})
-	wantSame(t, "leaders", o.leaderEvents, []run.Event{
+	assertEqual(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{20, 30, 40}, values: []float64{1, 4, 5}})
+	assertEqual(t, "operations", dueTimesOf(o.ops), []int64{20, 30, 40})
+	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 20}, {T: 30}, {T: 40}})
+	assertEqual(t, "leaders", o.leaderEvents, []run.Event{
 		{T: 20, Node: "a"}, {T: 30, Node: "b"}, {T: 30, Node: "c"}, {T: 30, Node: "d"}, {T: 40, Node: "e"},
 	})
-	wantSame(t, "removed intervals", r.removedIntervals, []removedInterval{{30, 20}, {35, 1}, {25, 2}})
-	wantSame(t, "start", o.start, 20)
+	assertEqual(t, "removed intervals", r.removedIntervals, []removedInterval{{30, 20}, {35, 1}, {25, 2}})
+	assertEqual(t, "start", o.start, 20)
 }
 
 func TestShiftedTimesAreConvertedBackToOriginalTimes(t *testing.T) {
 	r := bufferWithFiveSamples()
 	r.removeInterval(10, 30)
-	wantSame(t, "times", []int64{r.originalTime(29), r.originalTime(30)}, []int64{9, 30})
+	assertEqual(t, "times", []int64{r.originalTime(29), r.originalTime(30)}, []int64{9, 30})
 }
 
 func TestRemovedIntervalIsSubtractedFromCounter(t *testing.T) {
@@ -243,6 +243,6 @@ func TestRemovedIntervalIsSubtractedFromCounter(t *testing.T) {
 		line := seriesEvery(10, 0, 1, 6, 7)
 		line.isCounter = true
 		line.removeInterval(tt.removed.Start, tt.removed.End)
-		wantSame(t, tt.name, line, &series{isCounter: true, times: tt.times, values: tt.values})
+		assertEqual(t, tt.name, line, &series{isCounter: true, times: tt.times, values: tt.values})
 	}
 }

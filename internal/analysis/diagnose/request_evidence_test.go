@@ -18,7 +18,7 @@ func topSuspect(r *requestAnalysis) run.Suspect { return r.buildSuspect(r.mainDe
 func TestTracedCauseHasEvidenceAndRemedy(t *testing.T) {
 	const timed = "the kernel timed each request"
 	slowDisk := analysisOf(webAndDatabase(1, 1), webAndDatabase(10, 2))
-	assertAlike(t, "a slow disk behind a web server", topSuspect(slowDisk),
+	assertEqual(t, "a slow disk behind a web server", topSuspect(slowDisk),
 		run.Suspect{
 			Culprit: run.CulpritDisk, Node: "db", Share: new(0.9), Confidence: confidenceLikely,
 			Signals: []run.Signal{
@@ -37,7 +37,7 @@ func TestTracedCauseHasEvidenceAndRemedy(t *testing.T) {
 		})
 
 	s := topSuspect(analysisOf(nil, eightRequests(parsePart(9, "unsent/nagle"))))
-	assertAlike(t, "a specific remedy keeps the general command", []string{s.Remedy, s.Command}, []string{
+	assertEqual(t, "a specific remedy keeps the general command", []string{s.Remedy, s.Command}, []string{
 		"set TCP_NODELAY on the socket, or send each message with one write", run.RemedyFor(run.CulpritNetwork).Command,
 	})
 }
@@ -53,7 +53,7 @@ func TestUncertainTracedCauseGetsLowerConfidence(t *testing.T) {
 		{"most is a guess", eightRequests(parsePart(4, "disk"), parsePart(5, "queued disk")), confidencePossible},
 		{"the run queue", eightRequests(parsePart(4, "runnable")), confidencePossible},
 	} {
-		assertAlike(t, tt.name, topSuspect(analysisOf(nil, tt.traffic)).Confidence, tt.want)
+		assertEqual(t, tt.name, topSuspect(analysisOf(nil, tt.traffic)).Confidence, tt.want)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestTracedEvidenceOmitsMinorDetails(t *testing.T) {
 	} {
 		r := analysisOf(nil, tt.traffic)
 		r.now.loads["n1"] = server{requestRateRatio: tt.demand}
-		assertAlike(t, tt.name, topSuspect(r).Evidence[1:], tt.want)
+		assertEqual(t, tt.name, topSuspect(r).Evidence[1:], tt.want)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestCallEvidenceReportsFailedAndMoreFrequentCalls(t *testing.T) {
 		{"as many calls as before", calling(20, 0), calling(20, 0), []string{took + " → 2ms"}},
 	} {
 		link := siteDelay{delaySite: delaySite{run.OnLink, "web", "db"}, callPath: []string{clientEnd, "web"}}
-		assertAlike(t, tt.name, analysisOf(tt.before, tt.now).callEvidence(link), tt.want)
+		assertEqual(t, tt.name, analysisOf(tt.before, tt.now).callEvidence(link), tt.want)
 	}
 }
 
@@ -164,8 +164,8 @@ func TestEvidenceNamesCPUHeavyRequests(t *testing.T) {
 		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.usual}})
 		traffic.nodes["n1"].slowRequests = tt.slow
 		r := analysisOf(nil, traffic)
-		assertAlike(t, tt.name, r.expensiveRequestEvidence(r.delays[0]), tt.want)
-		assertAlike(t, tt.name+": for a disk", r.expensiveRequestEvidence(delayAt(run.InDisk, "n1", "", 1)), "")
+		assertEqual(t, tt.name, r.expensiveRequestEvidence(r.delays[0]), tt.want)
+		assertEqual(t, tt.name+": for a disk", r.expensiveRequestEvidence(delayAt(run.InDisk, "n1", "", 1)), "")
 		if s := topSuspect(r); tt.want != "" && (s.Evidence[0] != tt.want || !strings.Contains(s.Remedy, "slow log")) {
 			t.Errorf("%s: got %+v, want this evidence first, and a remedy with the slow log", tt.name, s)
 		}
@@ -179,7 +179,7 @@ func TestDelayDescriptionNamesPeer(t *testing.T) {
 		{run.OnDownstream, "n1", ""}:                "waiting for a peer",
 		{run.OnDownstream, "n1", "udp:10.0.0.2:53"}: "waiting for the DNS server udp:10.0.0.2:53",
 	} {
-		assertAlike(t, want, siteText(site), want)
+		assertEqual(t, want, siteText(site), want)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestWaitDescriptionNamesBlockingThreadAndPeer(t *testing.T) {
 			"behind a thread that was on a CPU in a child process (child awk)",
 		"unattributed": "unattributed",
 	} {
-		assertAlike(t, wait, measuredWait{RequestWait: parseWait(wait), pid: 7}.String(), want)
+		assertEqual(t, wait, measuredWait{RequestWait: parseWait(wait), pid: 7}.String(), want)
 	}
 }
 
@@ -277,7 +277,7 @@ func TestTracedCauseCitesMatchingNodeMetrics(t *testing.T) {
 		if len(s.Signals) > 1 {
 			got.support = s.Signals[0].Name
 		}
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -285,7 +285,7 @@ func TestSlowLinkToProxyIsBlamedOnLeader(t *testing.T) {
 	f := findingBetween(nil, clusterBreakdown(10e6, measurementsByMeter{{"n2", peerRTTMeter}: waitMeasurement(8e6)}))
 	f.now.nodes["n2"].role = "proxy"
 	f.requests = analysisOf(nil, eightRequests(parsePart(10, "unsent peer=n2")))
-	assertAlike(t, "suspect", formatSuspect(f.suspectsFromRequests()[0]), "network n1 n2")
+	assertEqual(t, "suspect", formatSuspect(f.suspectsFromRequests()[0]), "network n1 n2")
 }
 
 func TestTracedCauseIncludesPeriodAndFunction(t *testing.T) {
@@ -297,5 +297,5 @@ func TestTracedCauseIncludesPeriodAndFunction(t *testing.T) {
 	want.Onset, want.End = 2e9, 4e9
 	want.Signals = []run.Signal{sig, want.Signals[0]}
 	want.Evidence = append(want.Evidence, "n1: threads blocked in flush 2; most samples")
-	assertAlike(t, "suspects", f.suspectsFromRequests(), []run.Suspect{want})
+	assertEqual(t, "suspects", f.suspectsFromRequests(), []run.Suspect{want})
 }

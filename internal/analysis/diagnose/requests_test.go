@@ -33,7 +33,7 @@ func TestLiveBufferKeepsAllRequestSamples(t *testing.T) {
 	r := NewLiveBuffer()
 	r.AddRequests([]run.RequestSample{{T: 1}})
 	r.AddRequests([]run.RequestSample{{T: 2}})
-	assertAlike(t, "samples", r.observed.requests, []run.RequestSample{{T: 1}, {T: 2}})
+	assertEqual(t, "samples", r.observed.requests, []run.RequestSample{{T: 1}, {T: 2}})
 }
 
 // Streams are counted separately from requests.
@@ -53,7 +53,7 @@ func TestRequestSamplesAreSummedPerNode(t *testing.T) {
 	}
 	untraced := run.RequestSample{T: 1e9, IntervalNS: 1e9, Node: "n2"}
 	got := collectTraffic([]run.RequestSample{sample, untraced, sample}, run.Span{Start: 0, End: 2e9})
-	assertAlike(t, "nodes", got.nodes, map[string]*nodeTraffic{"n1": {
+	assertEqual(t, "nodes", got.nodes, map[string]*nodeTraffic{"n1": {
 		tracedNS: 1e9, served: []run.RequestTotals{done, done}, unfinished: []run.RequestTotals{open, open},
 		streamMessages: map[string]float64{clientEnd: 10},
 		calls: map[run.Endpoint]run.CallTotals{
@@ -84,9 +84,9 @@ func TestRequestsAndCallsAreCountedByStartTime(t *testing.T) {
 				Slow:   []run.SlowRequest{{NS: tt.ms * 1e6}},
 			},
 		}, run.Span{Start: 1e9, End: 2e9}).node("n1")
-		assertAlike(t, tt.name, []int{len(n.served), len(n.calls), len(n.slowRequests)},
+		assertEqual(t, tt.name, []int{len(n.served), len(n.calls), len(n.slowRequests)},
 			[]int{tt.want, tt.want, tt.want})
-		assertAlike(t, tt.name+": traced time", n.tracedNS, 1e9)
+		assertEqual(t, tt.name+": traced time", n.tracedNS, 1e9)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestCallsToAllPortsOfAPeerAreSummed(t *testing.T) {
 	n := &nodeTraffic{calls: map[run.Endpoint]run.CallTotals{
 		{Node: "db", Addr: "db:1"}: {Count: 1}, {Node: "db", Addr: "db:2"}: {Count: 2}, endpoint("cache"): {Count: 4},
 	}}
-	assertAlike(t, "calls", n.callsTo("db"), run.CallTotals{Count: 3})
+	assertEqual(t, "calls", n.callsTo("db"), run.CallTotals{Count: 3})
 }
 
 func TestLongPollWaitsForAnEventAndNotForAResource(t *testing.T) {
@@ -150,9 +150,9 @@ func TestLongPollsAreIgnoredIfCallerUsuallyPolls(t *testing.T) {
 		{"another caller usually polls", []run.RequestTotals{requestsFromCaller("n2", 1, parsePart(50, "blocked/message"))}, both, 0},
 	} {
 		now := oneSecondOfTraffic(requestsByNode{"n1": both})
-		assertAlike(t, tt.name+": dropped", now.dropLongPolls(oneSecondOfTraffic(requestsByNode{"n1": tt.usual})),
+		assertEqual(t, tt.name+": dropped", now.dropLongPolls(oneSecondOfTraffic(requestsByNode{"n1": tt.usual})),
 			tt.dropped)
-		assertAlike(t, tt.name, now.node("n1").served, tt.want)
+		assertEqual(t, tt.name, now.node("n1").served, tt.want)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestHangingRequestsAreCountedIfTheyDominate(t *testing.T) {
 		traffic.nodes["n1"].unfinished = tt.unfinished
 		traffic.addHangingRequests(isResourceWait)
 		got := sumRequests(traffic.node("n1").served, anyRequest)
-		assertAlike(t, tt.name, []float64{got.count, got.ns / 1e9}, []float64{tt.count, tt.seconds})
+		assertEqual(t, tt.name, []float64{got.count, got.ns / 1e9}, []float64{tt.count, tt.seconds})
 	}
 }
 
@@ -187,7 +187,7 @@ func TestRequestTotalsMergeEqualWaits(t *testing.T) {
 	pooled.HandedOff = 1
 	all := []run.RequestTotals{pooled, requestsFromCaller("n2", 9, parsePart(9, "cpu")), requestsFromClients(1, 3, "disk")}
 	got := sumRequests(all, func(g run.RequestTotals) bool { return g.Caller.Node == clientEnd })
-	assertAlike(t, "totals", got, requestTotals{
+	assertEqual(t, "totals", got, requestTotals{
 		count: 3, ns: 9e6, handedOff: 1, parts: []run.RequestPart{parsePart(2, "cpu"), parsePart(7, "disk")},
 	})
 }
@@ -201,7 +201,7 @@ func TestTimeOfWorkAheadInQueueIsEstimated(t *testing.T) {
 	for wait, want := range map[string]float64{
 		"unread disk": 3e6, "unread peer peer=n2": 4e6, "unread blocked/client peer=n9": 16e6, "unread cpu": 0,
 	} {
-		assertAlike(t, wait, totals.meanBlockingWorkTime(parseWait(wait)), want)
+		assertEqual(t, wait, totals.meanBlockingWorkTime(parseWait(wait)), want)
 	}
 }
 

@@ -34,7 +34,7 @@ func TestLeaderIsInferredFromBestAvailableSource(t *testing.T) {
 		{"received bytes are unknown", Observations{nodes: onlySent}, ""},
 		{"a proxy never leads", Observations{nodes: all, blackbox: true, nonReplicaGroups: proxy}, ""},
 	} {
-		wantSame(t, tt.name, tt.o.leaderIn(run.Span{Start: 0, End: 10}), tt.want)
+		assertEqual(t, tt.name, tt.o.leaderIn(run.Span{Start: 0, End: 10}), tt.want)
 	}
 }
 
@@ -51,10 +51,10 @@ func TestRoleMetricIsIgnoredInBlackBoxMode(t *testing.T) {
 		}
 		return out
 	}
-	wantSame(t, "nodes", roles("n1", "n2", "n3", "n4"), []string{roleLeader, roleLeader, roleFollower, roleFollower})
-	wantSame(t, "not nodes", roles("", hostNode, clientEnd, cacheNode), []string{"", "", "", ""})
+	assertEqual(t, "nodes", roles("n1", "n2", "n3", "n4"), []string{roleLeader, roleLeader, roleFollower, roleFollower})
+	assertEqual(t, "not nodes", roles("", hostNode, clientEnd, cacheNode), []string{"", "", "", ""})
 	o.blackbox = true
-	wantSame(t, "black box", roles("n1", "n3"), []string{"", ""})
+	assertEqual(t, "black box", roles("n1", "n3"), []string{"", ""})
 }
 
 func TestSeveralLeadersAreRecognizedFromEvents(t *testing.T) {
@@ -80,6 +80,6 @@ func TestSeveralLeadersAreRecognizedFromEvents(t *testing.T) {
 		{"left the list", []run.Event{event(0, "n2", plain, "n2", "n1"), event(1, "n2", plain, "n2")}, false, true},
 	} {
 		o := &Observations{leaderEvents: tt.events, blackbox: tt.blackbox}
-		wantSame(t, tt.name, o.isOneOfSeveralLeaders("n1", run.Span{Start: 0, End: 10}), tt.want)
+		assertEqual(t, tt.name, o.isOneOfSeveralLeaders("n1", run.Span{Start: 0, End: 10}), tt.want)
 	}
 }

@@ -3,32 +3,14 @@ package diagnose
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 	"testing"
 	"testing/fstest"
-
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"brownout/internal/analysis/causes"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
-
-// wantSame fails the test if got and want differ by more than rounding. It treats nil and empty collections as equal.
-func wantSame[T any](t *testing.T, name string, got, want T) {
-	t.Helper()
-	if reflect.DeepEqual(got, want) {
-		return
-	}
-	unexported := cmp.Exporter(func(reflect.Type) bool { return true })
-	diff := cmp.Diff(want, got, unexported, cmpopts.EquateApprox(1e-12, 1e-15), cmpopts.EquateNaNs(),
-		cmpopts.EquateEmpty())
-	if diff != "" {
-		t.Errorf("%s (-want +got):\n%s", name, diff)
-	}
-}
 
 // secs returns the span between two times in seconds.
 func secs(from, to float64) run.Span { return run.Span{Start: int64(from * 1e9), End: int64(to * 1e9)} }

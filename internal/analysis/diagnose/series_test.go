@@ -57,7 +57,7 @@ func TestSeriesStoresSamplesAccordingToItsKind(t *testing.T) {
 		for i, at := range tt.in.times {
 			tt.line.add(at, tt.in.values[i])
 		}
-		wantSame(t, tt.name, samples{tt.line.times, tt.line.values}, tt.want)
+		assertEqual(t, tt.name, samples{tt.line.times, tt.line.values}, tt.want)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestCounterIsInterpolatedOnlyAcrossShortGaps(t *testing.T) {
 		{"at the sample after that gap", 9e9, 50},
 		{"after the last sample", 11e9, unknown},
 	} {
-		wantSame(t, tt.name, valueOrNaN(counterWithGap.valueAt(tt.at)), tt.want)
+		assertEqual(t, tt.name, valueOrNaN(counterWithGap.valueAt(tt.at)), tt.want)
 	}
 }
 
@@ -110,8 +110,8 @@ func TestCounterGrowthIsNotExtrapolatedBeyondSamples(t *testing.T) {
 		{"ends in a long gap", counterWithGap, secs(2, 6), unknown, unknown},
 		{"empty span", counterWithGap, secs(2, 2), unknown, unknown},
 	} {
-		wantSame(t, tt.name+": growth", valueOrNaN(tt.line.growth(tt.span.Start, tt.span.End)), tt.growth)
-		wantSame(t, tt.name+": rate", valueOrNaN(tt.line.rate(tt.span.Start, tt.span.End)), tt.rate)
+		assertEqual(t, tt.name+": growth", valueOrNaN(tt.line.growth(tt.span.Start, tt.span.End)), tt.growth)
+		assertEqual(t, tt.name+": rate", valueOrNaN(tt.line.rate(tt.span.Start, tt.span.End)), tt.rate)
 	}
 }
 
@@ -130,15 +130,15 @@ func TestTypicalStallLengthWeightsEachStallByItsLength(t *testing.T) {
 		{"a stall of 90 % of an interval continues", seriesEvery(10, 0, 9, 10), run.Span{Start: 0, End: 20}, 10},
 		{"a stall of 80 % of an interval has ended", seriesEvery(10, 0, 8, 10), run.Span{Start: 0, End: 20}, (8*8 + 2*2) / 10.0},
 	} {
-		wantSame(t, tt.name, tt.line.typicalStallLength(tt.span.Start, tt.span.End), tt.want)
+		assertEqual(t, tt.name, tt.line.typicalStallLength(tt.span.Start, tt.span.End), tt.want)
 	}
 }
 
 func TestGaugeMeanIncludesStartAndExcludesEnd(t *testing.T) {
 	line := seriesEvery(10, 1, 2, 4, 8)
-	wantSame(t, "two samples", valueOrNaN(line.mean(10, 30)), 3)
-	wantSame(t, "no samples", valueOrNaN(line.mean(11, 19)), math.NaN())
+	assertEqual(t, "two samples", valueOrNaN(line.mean(10, 30)), 3)
+	assertEqual(t, "no samples", valueOrNaN(line.mean(11, 19)), math.NaN())
 	_, known := line.mean(11, 19)
-	wantSame(t, "known without samples", known, false)
-	wantSame(t, "median of nothing", median(nil), 0)
+	assertEqual(t, "known without samples", known, false)
+	assertEqual(t, "median of nothing", median(nil), 0)
 }

@@ -115,8 +115,8 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 				o.ops[i].bits &^= int64(flagWrite * btoi(class == "reads"))
 			}
 			severe, moderate := o.slowPeriods()
-			wantSame(t, tt.name+": severe for "+class, severe, tt.severe)
-			wantSame(t, tt.name+": moderate for "+class, moderate, tt.moderate)
+			assertEqual(t, tt.name+": severe for "+class, severe, tt.severe)
+			assertEqual(t, tt.name+": moderate for "+class, moderate, tt.moderate)
 		}
 	}
 }
@@ -127,19 +127,19 @@ func TestEmptyRunHasNoSlowPeriods(t *testing.T) {
 		o := scriptedRun{seconds: 1, failureSpan: entireRun}.observations()
 		o.end = end
 		severe, _ := o.slowPeriods()
-		wantSame(t, "severe", severe, want)
+		assertEqual(t, "severe", severe, want)
 	}
 }
 
 func TestLowestSustainedLatencyIgnoresIdlePeriods(t *testing.T) {
-	wantSame(t, "eight windows", lowestSustainedLatency([]float64{0, 1, 2, 3, 4, 5, 6, 7, 8}), 5)
-	wantSame(t, "an idle window", lowestSustainedLatency([]float64{1, 2, 3, 0, 5, 6, 7, 8}), math.Inf(1))
+	assertEqual(t, "eight windows", lowestSustainedLatency([]float64{0, 1, 2, 3, 4, 5, 6, 7, 8}), 5)
+	assertEqual(t, "an idle window", lowestSustainedLatency([]float64{1, 2, 3, 0, 5, 6, 7, 8}), math.Inf(1))
 }
 
 func TestSevereSlowdownExtendsWhileLatencyStaysRaised(t *testing.T) {
 	mild := []bool{false, false, true, true, false, false, false, true}
 	got := (&Observations{}).extendWhileMildlySlow([]run.Span{secs(0, 0.5), secs(1.25, 1.75)}, mild)
-	wantSame(t, "periods", got, []run.Span{secs(0, 1), secs(1.25, 2)})
+	assertEqual(t, "periods", got, []run.Span{secs(0, 1), secs(1.25, 2)})
 }
 
 // Reads and writes are judged separately, and at least five operations are needed.
@@ -160,12 +160,12 @@ func TestPeriodCountsAsFailingIfMostWritesFail(t *testing.T) {
 
 func TestNearbySpansAreMergedAndThoseUnderOneSecondDropped(t *testing.T) {
 	got := mergeAndDropShort([]run.Span{secs(0, 0.5), secs(2, 2.5), secs(4.5, 5.5), secs(9, 9.75)}, 2e9)
-	wantSame(t, "spans", got, []run.Span{secs(0, 2.5), secs(4.5, 5.5)})
+	assertEqual(t, "spans", got, []run.Span{secs(0, 2.5), secs(4.5, 5.5)})
 }
 
 // The operations must be in the same second.
 func TestTailLatencyThresholdNeedsTwentyOperations(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 20, 0, 7))
 	o.end = 1e9
-	wantSame(t, "thresholds", o.lateThresholds(), [2]float64{math.Inf(1), 21})
+	assertEqual(t, "thresholds", o.lateThresholds(), [2]float64{math.Inf(1), 21})
 }

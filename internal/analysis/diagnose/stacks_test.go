@@ -54,11 +54,11 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 		o.addStacks(s, known)
 	}
 	twice := func(v float64) *series { return &series{times: []int64{1e9, 3e9}, values: []float64{v, v}} }
-	assertAlike(t, "kinds", o.nodes, metricsByNode{"n1": {
+	assertEqual(t, "kinds", o.nodes, metricsByNode{"n1": {
 		"on.gc": twice(0.5), "off.lock": twice(2), "on.serialization": twice(0), "on.lock": twice(0),
 		"off.gc": twice(0),
 	}})
-	assertAlike(t, "functions", o.locations, map[codeLocation]*series{
+	assertEqual(t, "functions", o.locations, map[codeLocation]*series{
 		{"n1", "on.other", "serve"}: twice(0.75), {"n1", "off.lock", "put"}: twice(2),
 	})
 }
@@ -71,6 +71,6 @@ func TestCacheOfStackLocationsIsBounded(t *testing.T) {
 	}
 	for _, want := range []int{maxCachedStacks + 1, 1} {
 		o.addStacks(run.StackSample{IntervalNS: 1e9, Node: "n1", OnCPU: []run.Stack{{Frames: "main"}}}, known)
-		assertAlike(t, "cached stacks", len(known), want)
+		assertEqual(t, "cached stacks", len(known), want)
 	}
 }

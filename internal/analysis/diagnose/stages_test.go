@@ -85,8 +85,8 @@ func TestEachPeriodUsesItsOwnTraceRecords(t *testing.T) {
 	for _, a := range []*timeBreakdown{whole.now, compared.now, compared.before, enough.now, tooFew.now} {
 		got = append(got, tracedWrites(a))
 	}
-	assertAlike(t, "traced writes", got, []int{100, 30, 40, 20, 0})
-	assertAlike(t, "missing data", o.missingData, nil)
+	assertEqual(t, "traced writes", got, []int{100, 30, 40, 20, 0})
+	assertEqual(t, "missing data", o.missingData, nil)
 }
 
 func TestOnlyWorstSlowdownsUseTraceRecords(t *testing.T) {
@@ -99,7 +99,7 @@ func TestOnlyWorstSlowdownsUseTraceRecords(t *testing.T) {
 	}
 	mildest := slow[0]
 	o.addStages(slow, findingInMilliseconds(0, 20))
-	assertAlike(t, "traced writes", []int{tracedWrites(mildest.now), tracedWrites(slow[maxTracedSlowdowns].now)},
+	assertEqual(t, "traced writes", []int{tracedWrites(mildest.now), tracedWrites(slow[maxTracedSlowdowns].now)},
 		[]int{0, 20})
 	if slow[0] != mildest {
 		t.Error("the caller's slowdowns were reordered")
@@ -113,7 +113,7 @@ func TestTraceRecordsAreNotReadInBlackBoxMode(t *testing.T) {
 	o.addStages([]*finding{f}, nil)
 	o.blackbox = true
 	o.addStages(nil, f)
-	assertAlike(t, "traced writes", tracedWrites(f.now), 0)
+	assertEqual(t, "traced writes", tracedWrites(f.now), 0)
 }
 
 func TestMissingTraceRecordsAreReportedOnlyIfNeeded(t *testing.T) {
@@ -134,7 +134,7 @@ func TestMissingTraceRecordsAreReportedOnlyIfNeeded(t *testing.T) {
 		o, files := runWithStageRecords(t)
 		delete(files, stageRecordsFile)
 		o.addStages(tt.slow, findingInMilliseconds(0, 100))
-		assertAlike(t, tt.name, o.missingData, tt.want)
+		assertEqual(t, tt.name, o.missingData, tt.want)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestTraceStageIsMappedToWaitState(t *testing.T) {
 		"follower: fsync": run.InDisk, trace.StageGCPause: run.InGC, "apply": run.OnLocks,
 		"apply queue": "", "wake": "",
 	} {
-		assertAlike(t, stage, stateOfStage(stage), want)
+		assertEqual(t, stage, stateOfStage(stage), want)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestSlowerTraceStagesAreSummed(t *testing.T) {
 	} {
 		var got increase
 		got.sum, got.stage, got.largest, got.ok = tt.now.stageIncrease(run.InDisk, tt.base)
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestTraceRecordsReplaceEstimatedWaits(t *testing.T) {
 	} {
 		want := tt.wait
 		want.ns, want.fromTraceRecords = tt.want, tt.fromTraces
-		assertAlike(t, tt.name, a.withStages([]stateWait{tt.wait}, nil), []stateWait{want})
+		assertEqual(t, tt.name, a.withStages([]stateWait{tt.wait}, nil), []stateWait{want})
 	}
 }
 
@@ -247,6 +247,6 @@ func TestEvidenceFromTraceRecords(t *testing.T) {
 		{"too few quorums", breakdown(2, 0.25, 19), base, 10e6, nil},
 	} {
 		w := stateWait{state: run.InDisk, node: "n2", rawWait: tt.rawWait, ns: 10e6}
-		assertAlike(t, tt.name, tt.now.stageEvidence(w, tt.base), tt.want)
+		assertEqual(t, tt.name, tt.now.stageEvidence(w, tt.base), tt.want)
 	}
 }

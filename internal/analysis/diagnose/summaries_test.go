@@ -79,6 +79,6 @@ func TestMeasuredRoundTripsReplaceLoadToolSummaries(t *testing.T) {
 			}
 			timed.Close()
 		}
-		wantSame(t, tt.name, measured, tt.want)
+		assertEqual(t, tt.name, measured, tt.want)
 	}
 }

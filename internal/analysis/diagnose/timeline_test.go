@@ -19,7 +19,7 @@ func TestTimelineIncludesStackSamplesAndIgnoresFaultEvents(t *testing.T) {
 	var windows []run.Span
 	for _, a := range accounts {
 		windows = append(windows, run.Span{Start: a.Start, End: a.End})
-		wantSame(t, "time in GC", a.Nodes[0].Time[run.InGC], 0.5)
+		assertEqual(t, "time in GC", a.Nodes[0].Time[run.InGC], 0.5)
 	}
-	wantSame(t, "windows", windows, []run.Span{secs(0, 2), secs(2, 4)})
+	assertEqual(t, "windows", windows, []run.Span{secs(0, 2), secs(2, 4)})
 }

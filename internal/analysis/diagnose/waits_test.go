@@ -16,14 +16,14 @@ func TestMinorMemoryStallDoesNotCountAsReclaim(t *testing.T) {
 		{"stalled at the limit", stateWait{state: run.OnMemory, utilization: minStallShare}, false},
 		{"a busy disk", stateWait{state: run.InDisk, utilization: 1}, false},
 	} {
-		assertAlike(t, tt.name, tt.wait.isReclaim(), tt.want)
+		assertEqual(t, tt.name, tt.wait.isReclaim(), tt.want)
 	}
 }
 
 func TestDirectlyMeasuredWaitIsNotSideEffect(t *testing.T) {
-	assertAlike(t, "seen indirectly", stateWait{seenIndirectly: true}.mayBeSideEffect(), true)
-	assertAlike(t, "seen both ways", stateWait{seenIndirectly: true, seenDirectly: true}.mayBeSideEffect(), false)
-	assertAlike(t, "too small to be seen", stateWait{}.mayBeSideEffect(), false)
+	assertEqual(t, "seen indirectly", stateWait{seenIndirectly: true}.mayBeSideEffect(), true)
+	assertEqual(t, "seen both ways", stateWait{seenIndirectly: true, seenDirectly: true}.mayBeSideEffect(), false)
+	assertEqual(t, "too small to be seen", stateWait{}.mayBeSideEffect(), false)
 }
 
 // Throttling also lengthens the measured fsyncs. That overlap is subtracted only if there is a baseline.
@@ -36,14 +36,14 @@ func TestOverlappingWaitsAreNotCountedTwice(t *testing.T) {
 	throttled := stateWait{
 		state: run.Throttled, node: "n1", rawWait: 8e6, ns: 8e6, seenDirectly: true, cannotBeNoise: true,
 	}
-	assertAlike(t, "without a baseline", a.addedWaits(nil), []stateWait{
+	assertEqual(t, "without a baseline", a.addedWaits(nil), []stateWait{
 		{state: run.InDisk, node: "n1", rawWait: 10e6, ns: 10e6, seenDirectly: true},
 		throttled,
 		{state: run.OnCPU, node: "n1", rawWait: 3e6, ns: 3e6, seenDirectly: true},
 	})
 	// Half of the throttled time is subtracted from the disk wait. Half of the disk wait is subtracted from the CPU
 	// time, which leaves none.
-	assertAlike(t, "with a baseline", a.addedWaits(clusterBreakdown(1e6, nil)), []stateWait{
+	assertEqual(t, "with a baseline", a.addedWaits(clusterBreakdown(1e6, nil)), []stateWait{
 		throttled,
 		{state: run.InDisk, node: "n1", rawWait: 6e6, ns: 6e6, seenDirectly: true},
 	})
@@ -57,7 +57,7 @@ func TestResourcesWithoutWaitAreNotBlamed(t *testing.T) {
 		{"n3", fsyncCallMeter}: waitMeasurement(4e6),
 	})
 	allowCPUs(a, 4, 4, 1)
-	assertAlike(t, "a shared disk", a.addedWaits(clusterBreakdown(1e6, nil)), []stateWait{
+	assertEqual(t, "a shared disk", a.addedWaits(clusterBreakdown(1e6, nil)), []stateWait{
 		{
 			state: run.InDisk, node: "n1", rawWait: 4e6, ns: 4e6, seenDirectly: true, onAllNodes: true,
 			causedByHost: true,
@@ -167,7 +167,7 @@ func TestWaitIncreasesAreSummedPerResource(t *testing.T) {
 	} {
 		a := clusterBreakdown(10e6, tt.now)
 		a.reference = tt.reference
-		assertAlike(t, tt.name, a.nodeWaits("n1", tt.base), tt.want)
+		assertEqual(t, tt.name, a.nodeWaits("n1", tt.base), tt.want)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestRunQueueWaitIsIgnoredWithoutExternalCause(t *testing.T) {
 		a.otherProcessCPUs = tt.competitor
 		base := allowCPUs(clusterBreakdown(5e6, leaderWait(tt.meter, 4e6)), 4, 4, 4)
 		got := a.nodeWaits("n1", base)[stateMeters[meterIndexByName(tt.meter)].state]
-		assertAlike(t, tt.name, got.rawWait, tt.wantRise)
+		assertEqual(t, tt.name, got.rawWait, tt.wantRise)
 	}
 }
 
@@ -216,7 +216,7 @@ func TestCriticalPathWaitDependsOnWhetherRequestsNeedTheNode(t *testing.T) {
 		a := clusterBreakdown(tt.latency, nil)
 		a.nodes["n2"].requestShare = tt.share
 		got := a.criticalPathWait(stateWait{state: run.InDisk, node: "n2", rawWait: tt.wait}, tt.base)
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -246,7 +246,7 @@ func TestReportOmitsWaitsThatDidNotDelayRequests(t *testing.T) {
 		a.requestClass = tt.class
 		a.nodes["n1"].isStandby = tt.standby
 		got := a.criticalPathWait(stateWait{state: tt.state, node: "n1", rawWait: tt.wait}, nil)
-		assertAlike(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -296,7 +296,7 @@ func TestWaitOnSeveralNodesIsBlamedOnOneNode(t *testing.T) {
 			a.nodes[name].requestShare = tt.shares[i]
 			all[i].ns = tt.delays[i]
 		}
-		assertAlike(t, tt.name, a.mergeAtOrigin(all, tt.base).node, tt.want)
+		assertEqual(t, tt.name, a.mergeAtOrigin(all, tt.base).node, tt.want)
 	}
 }
 
@@ -342,7 +342,7 @@ func TestWaitOnAllNodesCanBeBlamedOnHost(t *testing.T) {
 		base := allowCPUs(clusterBreakdown(1, nil), 4, 4, 4)
 		base.hostFsyncLatency = tt.probeBefore
 		w := a.mergeAtOrigin(tt.waits, base)
-		assertAlike(t, tt.name, verdict{w.node, w.onAllNodes, w.causedByHost, w.cannotBeNoise}, tt.want)
+		assertEqual(t, tt.name, verdict{w.node, w.onAllNodes, w.causedByHost, w.cannotBeNoise}, tt.want)
 	}
 }
 
@@ -363,7 +363,7 @@ func TestSlowFollowerLinkNamesLeaderAsPeer(t *testing.T) {
 		a := clusterBreakdown(10, nil)
 		a.nodes[tt.node].requestShare = tt.share
 		got := a.mergeAtOrigin([]stateWait{{state: tt.state, node: tt.node, rawWait: 8}}, nil)
-		assertAlike(t, tt.name, got.peer, tt.want)
+		assertEqual(t, tt.name, got.peer, tt.want)
 	}
 }
 
@@ -388,7 +388,7 @@ func TestNodeWithFewerCPUsIsDetected(t *testing.T) {
 		{"the baseline lacks the nodes", []float64{4, 1, 4}, &timeBreakdown{}, "n2"},
 	} {
 		a := allowCPUs(clusterBreakdown(1, nil), tt.cpus...)
-		assertAlike(t, tt.name, a.cpuLimitedNode(tt.base), tt.want)
+		assertEqual(t, tt.name, a.cpuLimitedNode(tt.base), tt.want)
 	}
 }
 
@@ -431,7 +431,7 @@ func TestHostWideSideEffectsAreMergedIntoTheirCause(t *testing.T) {
 			want = want[:1]
 			want[0].ns, want[0].utilization = 8, 0.5
 		}
-		assertAlike(t, tt.name, probed(5).mergeHostEffects([]stateWait{tt.cause, tt.second}, tt.base), want)
+		assertEqual(t, tt.name, probed(5).mergeHostEffects([]stateWait{tt.cause, tt.second}, tt.base), want)
 	}
 }
 
@@ -459,7 +459,7 @@ func TestSecondaryWaitIsMergedIntoItsLikelyCause(t *testing.T) {
 			waits{wait(run.InDisk, 12), wait(run.InGC, 3)},
 		},
 	} {
-		assertAlike(t, tt.name, mergeSideEffects(tt.all), tt.want)
+		assertEqual(t, tt.name, mergeSideEffects(tt.all), tt.want)
 	}
 }
 
@@ -494,8 +494,8 @@ func TestClientQueueingIsAttributedToPlausibleCause(t *testing.T) {
 		want := tt.wait
 		want.reportedNS, want.ns = tt.wantReported, tt.wantNS
 		got, unexplained := a.divideLatency([]stateWait{tt.wait}, 20, tt.base)
-		assertAlike(t, tt.name, got, []stateWait{want})
-		assertAlike(t, tt.name+": unexplained", unexplained, 20-tt.wantReported)
+		assertEqual(t, tt.name, got, []stateWait{want})
+		assertEqual(t, tt.name+": unexplained", unexplained, 20-tt.wantReported)
 	}
 }
 
@@ -505,9 +505,9 @@ func TestWaitsThatExceedTheLatencyAreScaledDown(t *testing.T) {
 		{state: run.OnLink, rawWait: 5}, // no request waits for it
 		{state: run.InDisk, rawWait: 30, ns: 30},
 	}, 20, nil)
-	assertAlike(t, "waits", got, []stateWait{
+	assertEqual(t, "waits", got, []stateWait{
 		{state: run.InDisk, rawWait: 30, ns: 15, reportedNS: 15},
 		{state: run.InGC, rawWait: 10, ns: 5, reportedNS: 5},
 	})
-	assertAlike(t, "unexplained", unexplained, 0)
+	assertEqual(t, "unexplained", unexplained, 0)
 }

@@ -95,7 +95,7 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 		{T: 5 * s, Type: run.Note, Fix: "a1"},
 	}
 	baseline := rec.performanceIn(0, s)
-	checkSame(t, "actions", rec.actionResults([]run.Phase{{Name: "baseline", End: s}}), []run.Action{
+	assertEqual(t, "actions", rec.actionResults([]run.Phase{{Name: "baseline", End: s}}), []run.Action{
 		{
 			ID: "a1", Kind: plan.Exec, Start: 2 * s, Done: 3 * s, End: 4 * s, Nodes: []string{"n2"},
 			Requested: map[string]any{}, Measured: map[string]any{"code": 1}, Verified: run.EffectAbsent, Why: "exit 1",
@@ -110,8 +110,8 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 
 func TestPerformanceIgnoresOperationsOutsideThePeriod(t *testing.T) {
 	rec := newBareRecord(t, ackedPut(0, 0, 5), ackedPut(s, s, s+5), ackedPut(2*s, 2*s, 3*s))
-	checkSame(t, "two seconds", rec.performanceIn(0, 2*s), &run.Pace{P50: 5, P99: 5, Throughput: 1, N: 2})
-	checkSame(t, "an empty period", rec.performanceIn(s, s), nil)
+	assertEqual(t, "two seconds", rec.performanceIn(0, 2*s), &run.Pace{P50: 5, P99: 5, Throughput: 1, N: 2})
+	assertEqual(t, "an empty period", rec.performanceIn(s, s), nil)
 }
 
 func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
@@ -129,7 +129,7 @@ func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
 			{ID: "a1", Verified: run.EffectVerified},
 			{ID: "a2", Kind: plan.Exec, Verified: tt.verified, Rejected: tt.rejected, Why: "exit 1"},
 		})
-		checkSame(t, string(tt.verified), got, tt.want)
+		assertEqual(t, string(tt.verified), got, tt.want)
 	}
 }
 
@@ -169,6 +169,6 @@ func TestPeriodsInWhichTheStoreMayBeUnavailable(t *testing.T) {
 		},
 	} {
 		rec := &record{events: tt.events}
-		checkSame(t, tt.name, rec.unavailablePeriods(end), tt.want)
+		assertEqual(t, tt.name, rec.unavailablePeriods(end), tt.want)
 	}
 }

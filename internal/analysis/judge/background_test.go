@@ -26,7 +26,7 @@ func TestBackgroundOperationsIncludeEventDeliveries(t *testing.T) {
 			func(o *history.Op) { got = append(got, o.Kind) }); err != nil {
 			t.Fatal(err)
 		}
-		checkSame(t, text, got, []history.Kind{history.Watch, history.Poll, history.Delivery})
+		assertEqual(t, text, got, []history.Kind{history.Watch, history.Poll, history.Delivery})
 	}
 }
 

@@ -25,7 +25,7 @@ func TestCountTimedOutRequests(t *testing.T) {
 	} {
 		rec := newBareRecord(t, tt.op)
 		rec.plan.Load.Timeout = time.Second
-		checkSame(t, tt.name, rec.countTimedOutRequests(run.Span{Start: s, End: 2 * s}), tt.want)
+		assertEqual(t, tt.name, rec.countTimedOutRequests(run.Span{Start: s, End: 2 * s}), tt.want)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestBacklogIsDetectedFromTheReplyRate(t *testing.T) {
 		rec := newBareRecord(t, append(ops, g.replies...)...)
 		rec.plan.Load.Timeout = time.Second
 		rec.events = []run.Event{{T: g.faultAt, Type: run.FaultFired}, {T: g.loadEnd, Type: run.LoadEnded}}
-		checkSame(t, tt.name, rec.wasDrainingBacklog(run.Progress{Start: 3 * s, End: 7 * s}), tt.want)
+		assertEqual(t, tt.name, rec.wasDrainingBacklog(run.Progress{Start: 3 * s, End: 7 * s}), tt.want)
 	}
 }
 
@@ -99,14 +99,14 @@ func TestFirstDisruptionIsEarliestFaultActionOrLoadEntry(t *testing.T) {
 	} {
 		rec := &record{events: tt.events}
 		rec.plan.Load.Entries = tt.entries
-		checkSame(t, tt.name, rec.firstDisruptionTime(), tt.want)
+		assertEqual(t, tt.name, rec.firstDisruptionTime(), tt.want)
 	}
 }
 
 func TestTimeToFirstFinalReadCountsFromEndOfLoad(t *testing.T) {
 	read := historySummary{firstFinalReadAt: 5 * s}
 	ended := []run.Event{{T: 3 * s, Type: run.LoadEnded}}
-	checkSame(t, "a final read", (&record{history: read, events: ended}).timeToFirstFinalRead(), 2*s)
-	checkSame(t, "no final read", (&record{events: ended}).timeToFirstFinalRead(), 0)
-	checkSame(t, "the load has no end", (&record{history: read}).timeToFirstFinalRead(), 0)
+	assertEqual(t, "a final read", (&record{history: read, events: ended}).timeToFirstFinalRead(), 2*s)
+	assertEqual(t, "no final read", (&record{events: ended}).timeToFirstFinalRead(), 0)
+	assertEqual(t, "the load has no end", (&record{history: read}).timeToFirstFinalRead(), 0)
 }

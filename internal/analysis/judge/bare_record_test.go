@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"reflect"
 	"testing"
 	"testing/fstest"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -82,12 +79,4 @@ func telemetryOf(t *testing.T, samples ...run.Sample) fstest.MapFS {
 		}
 	}
 	return fstest.MapFS{run.TelemetryFile: {Data: file.Bytes()}}
-}
-
-// checkSame reports an error for the named case if got and want differ in any field, exported or not.
-func checkSame[T any](t *testing.T, name string, got, want T) {
-	t.Helper()
-	if diff := cmp.Diff(want, got, cmp.Exporter(func(reflect.Type) bool { return true })); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", name, diff)
-	}
 }

@@ -22,11 +22,11 @@ func TestCrashedNodeIsListedOnce(t *testing.T) {
 		{T: 6, Type: run.Note, Kind: run.LegacyUnsettledKind},
 	}}
 	rec.readStoreAndNodeFailures(fstest.MapFS{})
-	checkSame(t, "nodes", rec.failedNodes, []run.FailedNode{
+	assertEqual(t, "nodes", rec.failedNodes, []run.FailedNode{
 		{Node: "n2", State: "exited unexpectedly: exit code 2", FirstError: "panic", Exited: 2},
 		{Node: "n3", State: "exited unexpectedly: exit code 2", FirstError: "panic", Exited: 4},
 	})
-	checkSame(t, "store failure", rec.testbed.storeFailure, nil)
+	assertEqual(t, "store failure", rec.testbed.storeFailure, nil)
 }
 
 func schedWaitSample(node string, at, waited int64) run.Sample {
@@ -39,7 +39,7 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
 	wait := run.Span{Start: 12 * s, End: 27 * s}
-	checkSame(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
+	assertEqual(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
 		&run.FailureData{Span: wait, Stage: run.StageReady})
 
 	rec.testbed.hostPhases = []hostPhaseData{
@@ -47,7 +47,7 @@ func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
 		{"recovery", run.HostData{ForeignCPU: new(0.1), StolenCPU: new(0.2), DiskStalled: new(0.3)}},
 	}
 	files := telemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
-	checkSame(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
+	assertEqual(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
 		&run.FailureData{
 			Span: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3,
 			CPUWait: new(0.25),
@@ -77,7 +77,7 @@ func TestCPUWaitComesFromTheWorstNode(t *testing.T) {
 		},
 	} {
 		files := telemetryOf(t, append([]run.Sample{first}, tt.more...)...)
-		checkSame(t, tt.name, maxCPUWaitShare(files, s), tt.want)
+		assertEqual(t, tt.name, maxCPUWaitShare(files, s), tt.want)
 	}
 }
 
@@ -87,14 +87,14 @@ func TestFailedNodesAreNotListedTwice(t *testing.T) {
 	failure := &run.FailureData{Stage: run.StageReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
 	rec := &record{failedNodes: []run.FailedNode{exited}, testbed: testbedEvents{storeFailure: failure}}
 	rec.confirmStoreFailure(nil)
-	checkSame(t, "confirmed failure", rec.testbed.storeFailure, failure)
-	checkSame(t, "nodes of a confirmed failure", rec.failedNodes, []run.FailedNode{exited, {Node: "n2"}})
+	assertEqual(t, "confirmed failure", rec.testbed.storeFailure, failure)
+	assertEqual(t, "nodes of a confirmed failure", rec.failedNodes, []run.FailedNode{exited, {Node: "n2"}})
 
 	failure.Stage = run.StageReads // no read ever succeeded
 	rec = &record{testbed: testbedEvents{storeFailure: failure}}
 	rec.confirmStoreFailure(nil)
-	checkSame(t, "discarded failure", rec.testbed.storeFailure, nil)
-	checkSame(t, "nodes of a discarded failure", rec.failedNodes, nil)
+	assertEqual(t, "discarded failure", rec.testbed.storeFailure, nil)
+	assertEqual(t, "nodes of a discarded failure", rec.failedNodes, nil)
 }
 
 // A store with keys must have acknowledged a write earlier, and none since the last fault.
@@ -117,7 +117,7 @@ func TestWhenFailingWritesCountAsAFailedRecovery(t *testing.T) {
 	} {
 		rec := newBareRecord(t, tt.ops...)
 		rec.plan.Load.Kind = tt.workload
-		checkSame(t, tt.name, rec.isRecoveryFailure(run.StageWrites, tt.faults), tt.want)
+		assertEqual(t, tt.name, rec.isRecoveryFailure(run.StageWrites, tt.faults), tt.want)
 	}
 }
 
@@ -156,8 +156,8 @@ func TestStoreFailureIsInconclusiveIfRunOrClientBroke(t *testing.T) {
 		j.rec.testbed.storeFailure = tt.failure
 		j.rec.history = historySummary{numOps: 9, clientCrashes: tt.crashes}
 		gotFailed, gotInconclusive := j.judgeStoreFailure(tt.runProblem)
-		checkSame(t, tt.name, []finding{gotFailed, gotInconclusive}, []finding{tt.wantFailed, tt.wantInconclusive})
-		checkSame(t, tt.name+": failed nodes", len(j.res.FailedNodes), tt.wantNodes)
+		assertEqual(t, tt.name, []finding{gotFailed, gotInconclusive}, []finding{tt.wantFailed, tt.wantInconclusive})
+		assertEqual(t, tt.name+": failed nodes", len(j.res.FailedNodes), tt.wantNodes)
 	}
 }
 
@@ -180,7 +180,7 @@ func TestFailureMessageNamesLastFaultAndWait(t *testing.T) {
 	} {
 		j := &judgement{res: &run.Result{Faults: tt.faults}}
 		got := j.describeFailure(&run.FailureData{Span: run.Span{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
-		checkSame(t, string(tt.stage), got, tt.want)
+		assertEqual(t, string(tt.stage), got, tt.want)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestFailureMessageNamesFailedNodesAndFirstError(t *testing.T) {
 	} {
 		j := &judgement{res: &run.Result{}}
 		got := j.describeFailure(&run.FailureData{Stage: run.StageStart, Nodes: tt.nodes, MultipleLeadersSince: tt.contested})
-		checkSame(t, "message", got, finding{run.NeverReady, tt.want})
+		assertEqual(t, "message", got, finding{run.NeverReady, tt.want})
 	}
 }
 
@@ -227,7 +227,7 @@ func TestNodeMayRefuseToStartOnDamagedFiles(t *testing.T) {
 	} {
 		j := &judgement{res: &run.Result{Faults: []run.Fault{{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}}}}}
 		got := j.damagedFilesExcuse(&run.FailureData{Stage: tt.stage, Nodes: []run.FailedNode{{Node: tt.node}}})
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -261,7 +261,7 @@ func TestThresholdsForBlamingAFailedRecoveryOnTheHost(t *testing.T) {
 		},
 		{"the disk", run.FailureData{DiskStalled: 0.51}, finding{run.HostBusy, "the host's disk stalled" + overHalf}},
 	} {
-		checkSame(t, tt.name, hostExcuse(&tt.failure), tt.want)
+		assertEqual(t, tt.name, hostExcuse(&tt.failure), tt.want)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestRestartCanProveThatAFaultWasHealed(t *testing.T) {
 		if tt.wantUnhealed {
 			want = finding{run.FaultNotHealed, "fault f1 " + tt.kind + " was not verified as healed: no reply"}
 		}
-		checkSame(t, tt.name, j.findUnhealedFault(), want)
+		assertEqual(t, tt.name, j.findUnhealedFault(), want)
 	}
 }
 
@@ -309,9 +309,9 @@ func TestLastFaultIsTheLatestToEndOnGivenNodes(t *testing.T) {
 		{ID: "f3", Nodes: []string{"n1"}, End: 5},
 		{ID: "never injected", Nodes: []string{"n4"}},
 	}
-	checkSame(t, "a tie among all nodes", lastFault(faults, nil), &faults[1])
+	assertEqual(t, "a tie among all nodes", lastFault(faults, nil), &faults[1])
 	for node, want := range map[string]*run.Fault{"n1": &faults[0], "n3": &faults[1], "n4": nil} {
-		checkSame(t, node, lastFault(faults, []run.FailedNode{{Node: node}}), want)
+		assertEqual(t, node, lastFault(faults, []run.FailedNode{{Node: node}}), want)
 	}
 }
 
@@ -355,13 +355,13 @@ func TestFaultsAreMarkedIfANodeDidNotRecover(t *testing.T) {
 		}
 		rec := &record{failedNodes: tt.nodes, testbed: tt.testbed}
 		rec.markNotRecovered(faults)
-		checkSame(t, tt.name, faults, want)
+		assertEqual(t, tt.name, faults, want)
 	}
 }
 
 func TestAbortedTransactionIsNoAcknowledgedWrite(t *testing.T) {
 	o := history.Op{Kind: history.Transact, Outcome: history.OK}
-	checkSame(t, "committed", isAcknowledgedWrite(&o), true)
+	assertEqual(t, "committed", isAcknowledgedWrite(&o), true)
 	o.Error = history.ErrAborted.Error()
-	checkSame(t, "aborted", isAcknowledgedWrite(&o), false)
+	assertEqual(t, "aborted", isAcknowledgedWrite(&o), false)
 }

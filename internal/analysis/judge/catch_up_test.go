@@ -57,7 +57,7 @@ func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 		},
 	} {
 		rec := &record{fsys: telemetryOf(t, tt.samples...)}
-		checkSame(t, tt.name, rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), tt.want)
+		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), tt.want)
 	}
 }
 
@@ -86,14 +86,14 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 		},
 	} {
 		rec := &record{fsys: telemetryOf(t, tt.samples...)}
-		checkSame(t, tt.name, rec.measureCatchUp(metric.Series{Nodes: tt.nodes}, faultOnN1HealedAt2s), tt.want)
+		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{Nodes: tt.nodes}, faultOnN1HealedAt2s), tt.want)
 	}
 }
 
 func TestCorrectedCatchUpTimeExcludesStalls(t *testing.T) {
 	rec := &record{fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
 	rec.correction = &correction{stalls: []run.Span{{Start: 3 * s, End: 4 * s}}}
-	checkSame(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", 2*s))
+	assertEqual(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", 2*s))
 }
 
 // A node that had no fault of its own uses the heal times of all faults.
@@ -104,6 +104,6 @@ func TestHealTimesOfANode(t *testing.T) {
 		{Fault: run.Fault{Nodes: []string{"n1"}, Start: 6, End: 7}},
 	}
 	for node, want := range map[string][]int64{"n1": {3, 7}, "n2": {4}, "n3": {4, 7}} {
-		checkSame(t, node, healTimesOf(node, faults), want)
+		assertEqual(t, node, healTimesOf(node, faults), want)
 	}
 }

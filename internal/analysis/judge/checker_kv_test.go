@@ -37,7 +37,7 @@ func TestExitsAndFailoversCountAsCrashes(t *testing.T) {
 		{"an exit after the load", single, []run.Event{{Type: run.LoadEnded}, exit}, nil},
 		{"an exit after a wipe that failed", single, []run.Event{failedWipe, exit}, instant},
 	} {
-		checkSame(t, tt.name, crashesDuringLoad(CheckerInput{Plan: &plan.Plan{Target: tt.target}, Events: tt.events}),
+		assertEqual(t, tt.name, crashesDuringLoad(CheckerInput{Plan: &plan.Plan{Target: tt.target}, Events: tt.events}),
 			tt.want)
 	}
 }
@@ -48,6 +48,6 @@ func TestKeyValueCheckerAllowsStaleReadsOnlyIfLoadDeclaresThem(t *testing.T) {
 	for allowed, want := range map[bool][]string{false: {checker.Linearizable}, true: nil} {
 		started := run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{StaleReads: allowed})}
 		got := violatedChecks(t, "kv", CheckerInput{Plan: &plan.Plan{}, Events: []run.Event{started}}, file)
-		checkSame(t, fmt.Sprint("stale reads allowed: ", allowed), got, want)
+		assertEqual(t, fmt.Sprint("stale reads allowed: ", allowed), got, want)
 	}
 }

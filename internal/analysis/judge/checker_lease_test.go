@@ -30,6 +30,6 @@ func TestLeaseCheckerKnowsPeriodsOfFaultsAndActions(t *testing.T) {
 		},
 	} {
 		want := lease.New(lease.Options{Monitored: true, Disturbed: tt.disturbed, ClockFaults: tt.clockFaults})
-		checkSame(t, tt.name, newLeaseChecker(CheckerInput{Events: tt.events}), want)
+		assertEqual(t, tt.name, newLeaseChecker(CheckerInput{Events: tt.events}), want)
 	}
 }

@@ -67,5 +67,5 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 func TestIsolationLevelDefaultsToTheRequestedLevel(t *testing.T) {
 	r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}
-	checkSame(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)
+	assertEqual(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)
 }

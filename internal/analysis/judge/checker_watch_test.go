@@ -63,7 +63,7 @@ func TestLightPacketLossDisconnectsClientsOnlyIfItComesInBursts(t *testing.T) {
 		{plan.Params{}, true},
 	} {
 		_, got := silentlyDisconnectedNode(run.Event{Kind: "net.loss", Requested: tt.requested}, "client>n2")
-		checkSame(t, fmt.Sprint(tt.requested), got, tt.want)
+		assertEqual(t, fmt.Sprint(tt.requested), got, tt.want)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestMovedFaultDisconnectsClientsOfItsNewNode(t *testing.T) {
 	for _, cut := range findSilentDisconnects(CheckerInput{Plan: &plan.Plan{}, Events: events}) {
 		got = append(got, fmt.Sprintf("%s from %d to %d", cut.Node, cut.Start, cut.End))
 	}
-	checkSame(t, "cuts", got, []string{"n1 from 1 to 3", "n2 from 2 to 3"})
+	assertEqual(t, "cuts", got, []string{"n1 from 1 to 3", "n2 from 2 to 3"})
 }
 
 func TestWatchOptionsFollowPlanAndGuarantees(t *testing.T) {
@@ -133,6 +133,6 @@ func TestWatchOptionsFollowPlanAndGuarantees(t *testing.T) {
 		tt.edit(&r)
 		want := options{Consecutive: true, SoleCompactor: true, AllCuts: true, Unwatched: true}
 		tt.editWant(&want)
-		checkSame(t, tt.name, watchOptions(r), want)
+		assertEqual(t, tt.name, watchOptions(r), want)
 	}
 }

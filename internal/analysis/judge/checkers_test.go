@@ -193,7 +193,7 @@ func TestWorkloadHasOnlyItsOwnOperationKinds(t *testing.T) {
 		rec := &record{plan: plan.Plan{Load: tt.load}}
 		all := []history.Kind{history.Put, history.Acquire, history.ToolRequest, history.IntervalMean, "pay"}
 		got := slices.DeleteFunc(all, func(kind history.Kind) bool { return !rec.workloadHasOpKind(kind) })
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -231,7 +231,7 @@ func TestWatchWorkloadChecksOnlyReadKeysAsRegisters(t *testing.T) {
 			got = append(got, o.Kind)
 		}
 		k.Close()
-		checkSame(t, workload, got, want)
+		assertEqual(t, workload, got, want)
 	}
 }
 
@@ -251,8 +251,8 @@ func TestCheckerFindingIsConvertedToAVerdict(t *testing.T) {
 		{"a loss", checker.Finding{Name: checker.Durable, Verdict: checker.Illegal}, run.Violation, run.WriteLost},
 	} {
 		got := checkFromFinding(tt.finding)
-		checkSame(t, tt.name, got.Verdict, tt.want)
-		checkSame(t, tt.name, got.Reason, tt.wantReason)
+		assertEqual(t, tt.name, got.Verdict, tt.want)
+		assertEqual(t, tt.name, got.Reason, tt.wantReason)
 	}
 }
 
@@ -265,7 +265,7 @@ func TestViolatedCheckListsItsConflictsStepByStep(t *testing.T) {
 		{Label: "lost update", Text: "second", Ops: []int64{3}},
 	}}
 	for timed, step := range map[bool]string{true: "        1s  T1 read x (op 1)", false: "  T1 read x (op 1)"} {
-		checkSame(t, fmt.Sprint("timed: ", timed), convertFinding(found, timed), run.Check{
+		assertEqual(t, fmt.Sprint("timed: ", timed), convertFinding(found, timed), run.Check{
 			Name: "serializable", Verdict: run.Violation, Reason: run.CheckFailed, Ops: []int64{1, 2},
 			Output: []string{step, "lost update: second"},
 			Violations: []run.Conflict{

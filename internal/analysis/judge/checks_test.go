@@ -54,21 +54,21 @@ func TestDurabilityResultSaysWhatFinalReadsShowed(t *testing.T) {
 			"writes read back after a crash or failover", "1 read back (1 across a crash or failover)", "",
 		},
 	} {
-		checkSame(t, tt.name, checkKeyValueHistory(t, kept, tt.events...).Durability, run.Durability{
+		assertEqual(t, tt.name, checkKeyValueHistory(t, kept, tt.events...).Durability, run.Durability{
 			Verdict: string(checker.OK), Acknowledged: 1, Kept: 1, Lost: []run.LostWrite{}, Brief: "1 read back",
 			Evidence: run.Evidence{N: 1, Unit: tt.unit}, Why: tt.why, Caveat: tt.caveat,
 		})
 	}
 	lost := checkKeyValueHistory(t, put+opLine(5, "get", `"phase":"final","result":null`)).Durability
-	checkSame(t, "losses", lost.Losses, []run.Loss{{Node: "n1", Writes: 1, First: ms + 1, Last: ms + 1}})
-	checkSame(t, "summary of a loss", lost.Brief, "")
+	assertEqual(t, "losses", lost.Losses, []run.Loss{{Node: "n1", Writes: 1, First: ms + 1, Last: ms + 1}})
+	assertEqual(t, "summary of a loss", lost.Brief, "")
 }
 
 func TestEmptyHistoryIsNotChecked(t *testing.T) {
 	res := checkKeyValueHistory(t, "")
-	checkSame(t, "verdicts", []string{res.Consistency.Verdict, res.Durability.Verdict},
+	assertEqual(t, "verdicts", []string{res.Consistency.Verdict, res.Durability.Verdict},
 		[]string{run.NotChecked, run.NotChecked})
-	checkSame(t, "reason for durability", res.Durability.Why, "no write was acknowledged")
+	assertEqual(t, "reason for durability", res.Durability.Why, "no write was acknowledged")
 	if why := res.Consistency.Why; !strings.HasPrefix(why, "nothing observed: ") {
 		t.Errorf("reason for consistency %q, want that nothing was observed", why)
 	}
@@ -77,13 +77,13 @@ func TestEmptyHistoryIsNotChecked(t *testing.T) {
 func TestRevisionCheckIsListedBesideKeyValueChecks(t *testing.T) {
 	res := checkKeyValueHistory(t, opLine(1, "put", `"value":"v1","data":{"reply":{"revision":2}}`)+
 		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":1}}`))
-	checkSame(t, "a decreasing revision", worstCheck(res.Checks).Verdict, run.Violation)
+	assertEqual(t, "a decreasing revision", worstCheck(res.Checks).Verdict, run.Violation)
 }
 
 func TestOperationOfAnotherWorkloadIsAnError(t *testing.T) {
 	rec := newBareRecord(t, opSentWhenDue(history.Acquire, history.OK, 1, 2))
 	_, err := rec.runChecks(t.Context(), Options{})
-	checkSame(t, "error", fmt.Sprint(err), `line 1: workload kv has no operation "acquire"`)
+	assertEqual(t, "error", fmt.Sprint(err), `line 1: workload kv has no operation "acquire"`)
 }
 
 func TestResultSaysWhyKeyValueChecksDoNotApply(t *testing.T) {
@@ -96,7 +96,7 @@ func TestResultSaysWhyKeyValueChecksDoNotApply(t *testing.T) {
 		rec := &record{plan: plan.Plan{Load: load}, history: historySummary{numOps: 3}}
 		var res run.Result
 		rec.addChecks(t.Context(), &res, checks)
-		checkSame(t, why, res, run.Result{
+		assertEqual(t, why, res, run.Result{
 			Checks:      checks,
 			Consistency: run.Consistency{Verdict: run.NotChecked, Why: why, Ops: 3, Violations: []run.Conflict{}},
 			Durability:  run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}},
@@ -105,17 +105,17 @@ func TestResultSaysWhyKeyValueChecksDoNotApply(t *testing.T) {
 }
 
 func TestConsistencyRatiosAreZeroWithoutOperations(t *testing.T) {
-	checkSame(t, "no operations", convertConsistency(checker.Result{}).Counts, run.Counts{})
+	assertEqual(t, "no operations", convertConsistency(checker.Result{}).Counts, run.Counts{})
 	got := convertConsistency(checker.Result{Ops: 8, Counts: checker.Counts{Reads: 4, Writes: 2, Unknown: 2}})
 	want := run.Counts{Reads: 4, Writes: 2, Unknown: 2, ReadsPerWrite: 2, UnknownShare: 0.25}
-	checkSame(t, "counts", got.Counts, want)
+	assertEqual(t, "counts", got.Counts, want)
 }
 
 // A conflict in a history from another tool keeps that tool's wording, so its Overtaken field is not set.
 func TestImportedHistoryOmitsTheMissedWrite(t *testing.T) {
 	conflict := checker.Conflict{Text: "process 1's read is stale", Overtaken: &checker.Overtaken{Op: 2, Write: 1}}
 	got := convertConsistency(checker.Result{Conflicts: []checker.Conflict{conflict}})
-	checkSame(t, "conflicts", got.Violations, []run.Conflict{{Text: conflict.Text}})
+	assertEqual(t, "conflicts", got.Violations, []run.Conflict{{Text: conflict.Text}})
 }
 
 func TestSessionGuaranteeIsUnknownUnlessChecked(t *testing.T) {
@@ -123,7 +123,7 @@ func TestSessionGuaranteeIsUnknownUnlessChecked(t *testing.T) {
 		ReadYourWrites: checker.Guarantee{Checked: 2, Broken: 1, First: 7},
 		MonotonicReads: checker.Guarantee{Checked: 1},
 	}}, nil)
-	checkSame(t, "levels", got, []run.Level{{
+	assertEqual(t, "levels", got, []run.Level{{
 		ReadYourWrites:    run.Guarantee{Verdict: "no", Checked: 2, Broken: 1, First: 7},
 		MonotonicReads:    run.Guarantee{Verdict: "ok", Checked: 1},
 		MonotonicWrites:   run.Guarantee{Verdict: verdictUnknown},
@@ -148,14 +148,14 @@ func TestReadIsLabelledWithReadModeAndRoleOfItsNode(t *testing.T) {
 	} {
 		rec := &record{testbed: testbedEvents{leaders: tt.leaders}}
 		rec.plan.Target = plan.Target{Kind: tt.target, Config: map[string]string{"reads": tt.mode}}
-		checkSame(t, tt.name, rec.newReadModeLabeler()(&history.Op{Node: "n1", Return: tt.returned}), tt.want)
+		assertEqual(t, tt.name, rec.newReadModeLabeler()(&history.Op{Node: "n1", Return: tt.returned}), tt.want)
 	}
 }
 
 func TestReadIsLabelledByRoleIfAnyShardHasLeader(t *testing.T) {
 	rec := &record{testbed: testbedEvents{leaders: []leaderEvent{{node: "n2"}}}}
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
-	checkSame(t, "label", rec.newReadModeLabeler()(&history.Op{Node: "n1"}), "by others")
+	assertEqual(t, "label", rec.newReadModeLabeler()(&history.Op{Node: "n1"}), "by others")
 }
 
 func TestOnlyTheFirstLostWriteHasAShortDescription(t *testing.T) {
@@ -163,7 +163,7 @@ func TestOnlyTheFirstLostWriteHasAShortDescription(t *testing.T) {
 		Verdict: checker.Lost, Acknowledged: 9, Kept: 4, Unlisted: 3,
 		Lost: []checker.LostWrite{{Op: 1, Key: "a", Text: "long", Brief: "short"}, {Op: 2, Brief: "short"}},
 	})
-	checkSame(t, "durability", got, run.Durability{
+	assertEqual(t, "durability", got, run.Durability{
 		Verdict: string(checker.Lost), Acknowledged: 9, Kept: 4, Unlisted: 3,
 		Lost: []run.LostWrite{{Op: 1, Key: "a", Text: "long", Brief: "short"}, {Op: 2}},
 	})
@@ -173,9 +173,9 @@ func TestStaleReadIsReportedWithItsOperationsAndTheWriteItMissed(t *testing.T) {
 	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "put", `"value":"v2"`) + opLine(3, "get", `"result":"v1"`)
 	c := checkKeyValueHistory(t, file).Consistency
 	got := run.Consistency{Conflicts: c.Conflicts, IllegalKeys: c.IllegalKeys, Why: c.Why}
-	checkSame(t, "summary", got, run.Consistency{
+	assertEqual(t, "summary", got, run.Consistency{
 		Conflicts: 1, IllegalKeys: 1, Why: "1 of 1 keys are not linearizable, 1 conflicts",
 	})
-	checkSame(t, "missed write", c.Violations[0].Overtaken, &run.Overtaken{Op: 3, Write: 2})
-	checkSame(t, "operations of the counterexample", len(c.Violations[0].Core), 3)
+	assertEqual(t, "missed write", c.Violations[0].Overtaken, &run.Overtaken{Op: 3, Write: 2})
+	assertEqual(t, "operations of the counterexample", len(c.Violations[0].Core), 3)
 }

@@ -41,7 +41,7 @@ func TestNumbersInErrorTextBecomePlaceholders(t *testing.T) {
 		"code 5.":       "code #.",
 		"1-2":           "#-#",
 	} {
-		checkSame(t, text, string(appendWithoutNumbers(nil, text)), want)
+		assertEqual(t, text, string(appendWithoutNumbers(nil, text)), want)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestErrorTallyIgnoresEmptyErrorsAndAbortsAndRanksByCount(t *testing.T) {
 		all.add(&history.Op{Outcome: history.Fail, Error: text})
 	}
 	all.add(&history.Op{Outcome: history.Fail, Error: history.ErrAborted.Error()})
-	checkSame(t, "errors", all.mostCommon(), []run.ClientError{
+	assertEqual(t, "errors", all.mostCommon(), []run.ClientError{
 		{Outcome: "fail", Text: "no leader", Count: 2},
 		{Outcome: "fail", Text: "busy", Count: 1},
 	})
@@ -63,5 +63,5 @@ func TestErrorTallyStopsGrowingAtItsLimit(t *testing.T) {
 		// The texts differ in a letter, because numbers are ignored.
 		all.add(&history.Op{Outcome: history.Fail, Error: string('a' + rune(i))})
 	}
-	checkSame(t, "distinct errors", len(all.byText), maxErrorTexts)
+	assertEqual(t, "distinct errors", len(all.byText), maxErrorTexts)
 }

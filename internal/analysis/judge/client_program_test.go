@@ -22,7 +22,7 @@ func TestEarliestClientCrashIsRecorded(t *testing.T) {
 		opWithClientFailure(history.Put, history.ClientBadReply, 3*s),
 		opWithClientFailure(history.Put, history.ClientBadReply, 4*s),
 	)
-	checkSame(t, "crashes", rec.history.clientCrashes, clientCrashes{
+	assertEqual(t, "crashes", rec.history.clientCrashes, clientCrashes{
 		count: 4, firstAt: 3 * s, firstKind: history.ReplyUnreadable,
 		firstText: "brownout cannot represent the reply; the request was get k at 1s",
 	})
@@ -36,8 +36,8 @@ func TestClientCrashInvalidatesRunOnlyBeforeFirstFault(t *testing.T) {
 		rec := newBareRecord(t, ackedPut(0, 0, 1), opWithClientFailure(history.Put, history.ClientExited, 2*s))
 		rec.events = []run.Event{{T: faultAt, Type: run.FaultFired}}
 		got, invalid := rec.findClientCrash()
-		checkSame(t, "finding", got, want)
-		checkSame(t, fmt.Sprint("a fault at ", faultAt), invalid, wantInvalid)
+		assertEqual(t, "finding", got, want)
+		assertEqual(t, fmt.Sprint("a fault at ", faultAt), invalid, wantInvalid)
 	}
 }
 
@@ -50,8 +50,8 @@ func TestClientFailureThatEndedRunInvalidatesIt(t *testing.T) {
 		"load: the client program did not reply": {},
 	} {
 		got, invalid := (&record{events: []run.Event{{Type: run.RunEnded, Text: text}}}).findClientCrash()
-		checkSame(t, text, got, want)
-		checkSame(t, text+": invalid", invalid, want != finding{})
+		assertEqual(t, text, got, want)
+		assertEqual(t, text+": invalid", invalid, want != finding{})
 	}
 }
 
@@ -61,6 +61,6 @@ func TestClientIsBlamedIfItCrashedOnHalfOfTheWrites(t *testing.T) {
 		opWithClientFailure(history.Get, history.ClientExited, 2*s),
 		opWithClientFailure(history.Put, history.ClientNoReply, 2*s),
 	)
-	checkSame(t, "one of two", rec.clientFailedMostWrites(run.Progress{End: 3 * s, Tried: 2}), true)
-	checkSame(t, "one of three", rec.clientFailedMostWrites(run.Progress{End: 3 * s, Tried: 3}), false)
+	assertEqual(t, "one of two", rec.clientFailedMostWrites(run.Progress{End: 3 * s, Tried: 2}), true)
+	assertEqual(t, "one of three", rec.clientFailedMostWrites(run.Progress{End: 3 * s, Tried: 3}), false)
 }

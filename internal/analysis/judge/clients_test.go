@@ -33,7 +33,7 @@ func TestNearbyWaitsForAClientAreMerged(t *testing.T) {
 		rec := newBareRecord(t, tt.ops...)
 		rec.plan.Load.Clients = 1
 		rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.Span{{Start: 100 * ms, End: 200 * ms}}}
-		checkSame(t, tt.name, rec.findQueuedSpans(), tt.want)
+		assertEqual(t, tt.name, rec.findQueuedSpans(), tt.want)
 	}
 }
 
@@ -48,7 +48,7 @@ func TestQueueingIsTrackedOnlyForAnOpenLoop(t *testing.T) {
 		rec.plan.Load.Clients = 1
 		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		edit(rec)
-		checkSame(t, name, rec.findQueuedSpans(), nil)
+		assertEqual(t, name, rec.findQueuedSpans(), nil)
 	}
 }
 
@@ -56,8 +56,8 @@ func TestQueueingIsTrackedOnlyForAnOpenLoop(t *testing.T) {
 func TestThresholdForMostlyQueuedPeriods(t *testing.T) {
 	periods, share := mostlyQueuedPeriods([]run.Span{{Start: 0, End: 7}, {Start: 10, End: 14}, {Start: 20, End: 25}},
 		[]run.Span{{Start: 0, End: 8}, {Start: 10, End: 18}, {Start: 20, End: 28}})
-	checkSame(t, "periods", periods, []run.Span{{Start: 0, End: 8}, {Start: 20, End: 28}})
-	checkSame(t, "largest share", share, 0.875)
+	assertEqual(t, "periods", periods, []run.Span{{Start: 0, End: 8}, {Start: 20, End: 28}})
+	assertEqual(t, "largest share", share, 0.875)
 }
 
 // A phase counts if requests were queued for most of it, or if too many operations were never sent.
@@ -113,7 +113,7 @@ func TestPhasesWithTooFewClientsAreDetected(t *testing.T) {
 		if tt.edit != nil {
 			tt.edit(rec, &p)
 		}
-		checkSame(t, tt.name, rec.clientLimitedPhases([]run.Phase{p}), tt.want)
+		assertEqual(t, tt.name, rec.clientLimitedPhases([]run.Phase{p}), tt.want)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
 		rec.plan.Load.Clients = 4
 		rec.testbed.load = &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{tt.fullFor}}}
 		waited := []run.Waited{{Phase: "fault", DuePerS: 50, SentPerS: 20, Share: 0.75, NeverSent: tt.neverSent}}
-		checkSame(t, tt.name, rec.explainClientLimit(waited, []run.Phase{{Name: "fault", End: s}}), tt.want)
+		assertEqual(t, tt.name, rec.explainClientLimit(waited, []run.Phase{{Name: "fault", End: s}}), tt.want)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestPoolWasNeverFullNeedsMeasurements(t *testing.T) {
 	} {
 		rec := &record{testbed: testbedEvents{load: tt.load}}
 		rec.plan.Target.Config = map[string]string{"shards": tt.shards}
-		checkSame(t, tt.name, rec.poolWasNeverFull([]run.Span{{Start: 0, End: tt.until}}), tt.want)
+		assertEqual(t, tt.name, rec.poolWasNeverFull([]run.Span{{Start: 0, End: tt.until}}), tt.want)
 	}
 }
 
@@ -180,7 +180,7 @@ func TestThroughputIsEstimatedForMoreClients(t *testing.T) {
 	// The second wait begins as the period ends.
 	got := rec.newMoreClientsModel([]run.Span{{Start: 0, End: 4 * s}, {Start: 6 * s, End: 8 * s}},
 		[]run.Span{{Start: s, End: 6 * s}})
-	checkSame(t, "model", got, &moreClientsModel{spans: []run.Span{{Start: s, End: 4*s + 1}}, replyFactor: 4})
+	assertEqual(t, "model", got, &moreClientsModel{spans: []run.Span{{Start: s, End: 4*s + 1}}, replyFactor: 4})
 }
 
 // While requests were queued, the model counts an operation's service time from its due time.
@@ -197,7 +197,7 @@ func TestServiceTimeIsEstimatedForMoreClients(t *testing.T) {
 		{"no model", nil, 10, 15, 15},
 	} {
 		o := ackedPut(tt.due, tt.call, 30)
-		checkSame(t, tt.name, tt.model.serviceStart(&o, o.Call), tt.want)
+		assertEqual(t, tt.name, tt.model.serviceStart(&o, o.Call), tt.want)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestTooFewClientsMakeThroughputInconclusive(t *testing.T) {
 	} {
 		j, p := newTwoPhaseJudgement(t, text, sendAtHalfRateFrom10s)
 		e, _ := j.evaluate(p)
-		checkSame(t, text, j.tooFewClientsExcuse(p, e.Verdict), want)
+		assertEqual(t, text, j.tooFewClientsExcuse(p, e.Verdict), want)
 	}
 }
 
@@ -263,6 +263,6 @@ func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 		j.rec.testbed.load.Pool = &run.PoolData{IntervalNS: 20 * s, AllBusyNSPerInterval: []int64{0}}
 		tt.edit(j.rec)
 		e, _ := j.evaluate(p)
-		checkSame(t, tt.name, j.clientQueueExcuse(p, e.Verdict), tt.want)
+		assertEqual(t, tt.name, j.clientQueueExcuse(p, e.Verdict), tt.want)
 	}
 }

@@ -34,8 +34,8 @@ func TestTimeoutCountsFromTheDueTime(t *testing.T) {
 		{"an instant failure of a load tool", timeout, unsent(history.ToolRequest), false, false},
 	} {
 		d := Deadline{timeout: tt.timeout}
-		checkSame(t, tt.name+": late", d.Late(&tt.op), tt.wantLate)
-		checkSame(t, tt.name+": sent late or never", d.wasSentLateOrNever(&tt.op), tt.wantSentLate)
+		assertEqual(t, tt.name+": late", d.Late(&tt.op), tt.wantLate)
+		assertEqual(t, tt.name+": sent late or never", d.wasSentLateOrNever(&tt.op), tt.wantSentLate)
 	}
 }
 
@@ -65,8 +65,8 @@ func TestUnsentOperationWouldHaveFailedDuringAnOutage(t *testing.T) {
 	} {
 		d := Deadline{shardOf: func(string) int { return 0 }, outages: func() outages { return tt.outages }}
 		o := history.Op{Kind: tt.kind, Outcome: history.Fail, Error: "not sent", Due: tt.due}
-		checkSame(t, tt.name, d.outcomeIfSentOnTime(&o), tt.want)
-		checkSame(t, tt.name+": queued", d.FailedOnlyByClientWait(&o), tt.want == history.OK)
+		assertEqual(t, tt.name, d.outcomeIfSentOnTime(&o), tt.want)
+		assertEqual(t, tt.name+": queued", d.FailedOnlyByClientWait(&o), tt.want == history.OK)
 	}
 }
 
@@ -104,6 +104,6 @@ func TestOutagesAreDerivedFromFailedOperations(t *testing.T) {
 	} {
 		rec := newBareRecord(t, tt.ops...)
 		d := NewDeadline(rec.measuredOps, &plan.Plan{Load: plan.Load{Timeout: 10}})
-		checkSame(t, tt.name, d.outages(), map[shardReadsOrWrites][]outage{{reads: false}: tt.want})
+		assertEqual(t, tt.name, d.outages(), map[shardReadsOrWrites][]outage{{reads: false}: tt.want})
 	}
 }

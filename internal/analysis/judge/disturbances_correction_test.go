@@ -20,7 +20,7 @@ func TestCorrectionGroupsDisturbancesByKind(t *testing.T) {
 		slowdown,
 		throttle,
 	}, true)
-	checkSame(t, "correction", got, &correction{
+	assertEqual(t, "correction", got, &correction{
 		closedLoop: true,
 		// The backlog of a stall takes as long to drain as the stall and its election.
 		stalls:           []run.Span{{Start: 10 * s, End: 12 * s}, {Start: 20 * s, End: 24 * s}, {Start: 30 * s, End: 32 * s}},
@@ -33,7 +33,7 @@ func TestCorrectionGroupsDisturbancesByKind(t *testing.T) {
 			{Start: 50 * s, End: 51*s + election},
 		},
 	})
-	checkSame(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.End)
+	assertEqual(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.End)
 }
 
 func TestTimeLostToStallsSlowdownsAndThrottling(t *testing.T) {
@@ -53,15 +53,15 @@ func TestTimeLostToStallsSlowdownsAndThrottling(t *testing.T) {
 		{"only the second throttled period", correction{throttledPeriods: quarters}, 250, 500, 25},
 		{"a stall during a slowdown", correction{stalls: stalls, slowdowns: quarters}, 100, 200, 100},
 	} {
-		checkSame(t, tt.name, tt.c.lostTime(tt.start, tt.end), tt.want)
+		assertEqual(t, tt.name, tt.c.lostTime(tt.start, tt.end), tt.want)
 	}
 }
 
 func TestStallTimeIsSubtractedFromLatency(t *testing.T) {
 	o := ackedPut(100, 150, 300)
 	times := func(c *correction) []int64 { return []int64{c.callTime(&o), c.returnTime(&o)} }
-	checkSame(t, "no correction", times(nil), []int64{150, 300})
-	checkSame(t, "a stall", times(&correction{stalls: []run.Span{{Start: 120, End: 200}}}), []int64{120, 220})
+	assertEqual(t, "no correction", times(nil), []int64{150, 300})
+	assertEqual(t, "a stall", times(&correction{stalls: []run.Span{{Start: 120, End: 200}}}), []int64{120, 220})
 }
 
 func TestFailureDuringAStallIsCorrectedToASuccess(t *testing.T) {
@@ -82,7 +82,7 @@ func TestFailureDuringAStallIsCorrectedToASuccess(t *testing.T) {
 		{"a custom rule does not", &correction{stalls: stall, excusesFailure: never}, 150, 160, history.Fail},
 	} {
 		o := opSentWhenDue(history.Put, history.Fail, tt.call, tt.ret)
-		checkSame(t, tt.name, tt.c.outcome(&o), tt.want)
+		assertEqual(t, tt.name, tt.c.outcome(&o), tt.want)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestLeaderChangeMayBeBlamedOnASlowHost(t *testing.T) {
 		{"on a slow host", c, 30, false, true},
 		{"on a slow host after a fault", c, 30, true, false},
 	} {
-		checkSame(t, tt.name, tt.c.explainsLeaderChange(tt.at, func() bool { return tt.byFault }), tt.want)
+		assertEqual(t, tt.name, tt.c.explainsLeaderChange(tt.at, func() bool { return tt.byFault }), tt.want)
 	}
 }
 
@@ -109,9 +109,9 @@ func TestLeaderChangeMayBeBlamedOnASlowHost(t *testing.T) {
 func TestClosedLoopRateExcludesStallTime(t *testing.T) {
 	spans := []run.Span{{Start: 0, End: 100}, {Start: 200, End: 300}}
 	stall := []run.Span{{Start: 90, End: 220}}
-	checkSame(t, "no correction", (*correction)(nil).measurableTime(spans), 200)
-	checkSame(t, "an open loop", (&correction{stalls: stall}).measurableTime(spans), 200)
-	checkSame(t, "a closed loop", (&correction{stalls: stall, closedLoop: true}).measurableTime(spans), 170)
+	assertEqual(t, "no correction", (*correction)(nil).measurableTime(spans), 200)
+	assertEqual(t, "an open loop", (&correction{stalls: stall}).measurableTime(spans), 200)
+	assertEqual(t, "a closed loop", (&correction{stalls: stall, closedLoop: true}).measurableTime(spans), 170)
 }
 
 // slowPutAt returns an edit that makes the put that is due at the given time take 100 ms.
@@ -151,7 +151,7 @@ func TestFindDisturbanceThatChangesTheVerdict(t *testing.T) {
 	} {
 		j, p := newTwoPhaseJudgement(t, tt.text, slowPutAt(12*s))
 		j.rec.index().disturbances = func() []disturbance { return tt.all }
-		checkSame(t, tt.name, j.findDecisiveDisturbance(p, run.Fail).why, tt.want)
+		assertEqual(t, tt.name, j.findDecisiveDisturbance(p, run.Fail).why, tt.want)
 	}
 }
 
@@ -245,9 +245,9 @@ func TestDisturbedExpectationNamesItsCause(t *testing.T) {
 		}
 		if cause := j.res.Host.Cause; cause != nil {
 			got.HostMetric = cause.Metric
-			checkSame(t, tt.name+": expectation of the cause", cause.Expectation, tt.text)
+			assertEqual(t, tt.name+": expectation of the cause", cause.Expectation, tt.text)
 		}
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 		if why := j.res.Load.Why; got.Load != "" && (why == "" || !strings.HasSuffix(e.Why, why)) {
 			t.Errorf("%s: the load's reason %q is not that of the expectation, %q", tt.name, why, e.Why)
 		}
@@ -268,7 +268,7 @@ func TestStallTimeIsSubtractedFromRecoveryTime(t *testing.T) {
 		{T: 11 * s, Type: run.FaultHealVerified, Fault: "f1", Healed: run.HealedYes},
 	}
 	j.res.Faults = j.rec.faultResults(j.res.Phases)
-	checkSame(t, "as measured", j.verdictWithCorrection(p, nil), run.Fail)
-	checkSame(t, "without a stall",
+	assertEqual(t, "as measured", j.verdictWithCorrection(p, nil), run.Fail)
+	assertEqual(t, "without a stall",
 		j.verdictWithCorrection(p, &correction{stalls: []run.Span{{Start: 11 * s, End: 14 * s}}}), run.Pass)
 }

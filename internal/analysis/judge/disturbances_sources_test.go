@@ -19,7 +19,7 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 	rec.testbed.linkEmulator = &run.WireData{Stalls: []run.Span{second(2)}}
 	rec.testbed.hostPhases = []hostPhaseData{{"fault", run.HostData{DiskStalls: []run.Span{second(1), second(10)}}}}
 	rec.testbed.nodeStalls = []nodeStall{{"", run.StallData{Span: second(4), Kind: run.SupervisorStalled}}}
-	checkSame(t, "disturbances", rec.findDisturbances(), []disturbance{
+	assertEqual(t, "disturbances", rec.findDisturbances(), []disturbance{
 		{
 			Span: run.Span{Start: s, End: 2 * s}, source: sourceHostDisk, why: "the host's disk stalled for 1s at 1s",
 			cause: run.NoiseCause{Metric: diskStalledMetric, Period: "from 1s to 2s", Start: s, End: 2 * s, Share: 1},
@@ -39,10 +39,10 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 	for _, d := range rec.findDisturbances()[4:] {
 		added = append(added, d.source)
 	}
-	checkSame(t, "a quota and busy CPUs", added, []disturbanceSource{sourceQuota, sourceHostCPU})
+	assertEqual(t, "a quota and busy CPUs", added, []disturbanceSource{sourceQuota, sourceHostCPU})
 
 	rec.testbed.load.MinStallNS = 0
-	checkSame(t, "an older run without stall times", rec.findDisturbances(), nil)
+	assertEqual(t, "an older run without stall times", rec.findDisturbances(), nil)
 }
 
 func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
@@ -71,7 +71,7 @@ func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
 		for _, d := range rec.cpuDisturbances() {
 			got = append(got, d.why)
 		}
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestShortBurstOfCPUContentionCountsAsCompleteStall(t *testing.T) {
 		for _, d := range rec.cpuDisturbances() {
 			got = append(got, d.lostCPUShare)
 		}
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestSimultaneousNodeStallsAreMerged(t *testing.T) {
 		for _, d := range rec.nodeStalls() {
 			got = append(got, strings.TrimSuffix(d.why, ", not by a planned fault"))
 		}
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestNodeStallIncludesTheFollowingElection(t *testing.T) {
 	} {
 		rec := &record{events: []run.Event{tt.event}}
 		rec.testbed.nodeStalls = []nodeStall{{"n1", run.StallData{Span: run.Span{End: end}, Kind: run.NodeFrozen}}}
-		checkSame(t, tt.name, rec.nodeStalls(), []disturbance{{
+		assertEqual(t, tt.name, rec.nodeStalls(), []disturbance{{
 			Span: run.Span{Start: 0, End: end}, source: sourceNodes, electionTime: tt.want,
 			why: "n1 was frozen for 2s at 0s, not by a planned fault",
 		}})

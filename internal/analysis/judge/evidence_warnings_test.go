@@ -46,7 +46,7 @@ func TestWarnsAboutReplicaThatStoppedServing(t *testing.T) {
 				"state; lengthen timeline.recovery"}
 		}
 		faults := []run.Fault{{ID: "f1", Kind: "net.loss", Nodes: []string{"n1"}, Start: 5, End: 7}}
-		checkSame(t, tt.name, rec.unexercisedReplicaWarnings(faults), want)
+		assertEqual(t, tt.name, rec.unexercisedReplicaWarnings(faults), want)
 	}
 }
 
@@ -70,6 +70,6 @@ func TestViolationWithoutFaultsPointsToTheClientProgram(t *testing.T) {
 	} {
 		rec := &record{events: []run.Event{{Type: tt.event}}}
 		rec.plan.Target.Program = tt.program
-		checkSame(t, tt.name, rec.clientProgramWarning(), tt.want)
+		assertEqual(t, tt.name, rec.clientProgramWarning(), tt.want)
 	}
 }

@@ -23,8 +23,8 @@ func TestEvaluateReturnsLocationAndCategory(t *testing.T) {
 		j, p := newTwoPhaseJudgement(t, text, nil)
 		j.rec.checker = registerChecker{}
 		e, category := j.evaluate(p)
-		checkSame(t, text, category, want)
-		checkSame(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
+		assertEqual(t, text, category, want)
+		assertEqual(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
 	}
 }
 
@@ -50,8 +50,8 @@ func TestConsistencyExpectationUsesTheWorkloadsCheck(t *testing.T) {
 			want = run.Expectation{Text: tt.wantText, File: "scenario.yaml", Line: 7, Verdict: run.Fail, Why: "why"}
 		}
 		got, ok := j.evaluateNamedCheck(p)
-		checkSame(t, tt.workload+": "+tt.text, got, want)
-		checkSame(t, tt.workload+": "+tt.text, ok, tt.wantText != "")
+		assertEqual(t, tt.workload+": "+tt.text, got, want)
+		assertEqual(t, tt.workload+": "+tt.text, ok, tt.wantText != "")
 	}
 }
 
@@ -74,8 +74,8 @@ func TestInterruptMakesAFailedCheckCommandInconclusive(t *testing.T) {
 		j.rec.events = []run.Event{{Type: tt.lastEvent}}
 		j.res.Checks = []run.Check{{Name: "audit", Verdict: tt.check, Reason: run.CheckFailed}}
 		e, _ := j.evaluate(expectation{Expression: expect.Expression{Kind: expect.NamedCheck, Name: "audit"}})
-		checkSame(t, tt.name, e.Verdict, tt.want)
-		checkSame(t, tt.name, e.Reason, tt.wantReason)
+		assertEqual(t, tt.name, e.Verdict, tt.want)
+		assertEqual(t, tt.name, e.Reason, tt.wantReason)
 	}
 }
 
@@ -97,7 +97,7 @@ func TestTelemetryIsCorrectedOnlyAboveItsLimit(t *testing.T) {
 		j, p := newTwoPhaseJudgement(t, text, nil)
 		j.rec.fsys = telemetryOf(t, samples...)
 		j.rec.correction = &correction{}
-		checkSame(t, text, j.adjustedForTelemetry(p).rec.correction != nil, wantCorrected)
+		assertEqual(t, text, j.adjustedForTelemetry(p).rec.correction != nil, wantCorrected)
 	}
 }
 
@@ -114,9 +114,9 @@ func TestExpectationCanReferToAnAction(t *testing.T) {
 		}
 		var source metric.Source
 		j.addTelemetryAndEntries(&source)
-		checkSame(t, text, source.Faults[0].Recovery > 0, wantComputed)
+		assertEqual(t, text, source.Faults[0].Recovery > 0, wantComputed)
 		source.Faults[0].Recovery = 0
-		checkSame(t, text, source.Faults, []metric.Fault{{Fired: true, Fault: run.Fault{
+		assertEqual(t, text, source.Faults, []metric.Fault{{Fired: true, Fault: run.Fault{
 			ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Bit: run.EffectVerified,
 			Healed: run.HealedYes,
 		}}})
@@ -127,5 +127,5 @@ func TestCatchUpTimeIsMeasuredFromTelemetry(t *testing.T) {
 	j := &judgement{rec: &record{fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10))}, res: &run.Result{}}
 	var source metric.Source
 	j.addTelemetryAndEntries(&source)
-	checkSame(t, "reading", source.CatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", s))
+	assertEqual(t, "reading", source.CatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", s))
 }

@@ -36,7 +36,7 @@ func TestConflictContextListsFaultsAndLeadersDuringItsOperations(t *testing.T) {
 	}
 	var got run.Conflict
 	rec.explainConflict(&got, &conflict, faults)
-	checkSame(t, "conflict", got, run.Conflict{Again: rec.rerunCommand(), Context: []string{
+	assertEqual(t, "conflict", got, run.Conflict{Again: rec.rerunCommand(), Context: []string{
 		"f2 net.loss on n1, n2 was active from 0s to 3s",
 		"f3 net.loss on n1, n2 was active from 6s to 7s",
 		"n2 led in term 2, as reported from 1s",
@@ -59,7 +59,7 @@ func TestConflictContextOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testin
 	} {
 		var got run.Conflict
 		rec.explainConflict(&got, &conflict, []run.Fault{{ID: "never injected"}})
-		checkSame(t, "context", got.Context, []string{want})
+		assertEqual(t, "context", got.Context, []string{want})
 	}
 }
 
@@ -114,7 +114,7 @@ func TestSplitBrainDetection(t *testing.T) {
 		tt.edit(rec, c)
 		var out run.Conflict
 		rec.explainConflict(&out, c, nil)
-		checkSame(t, tt.name, out.Label == "split brain", tt.want)
+		assertEqual(t, tt.name, out.Label == "split brain", tt.want)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestSplitBrainAppearsInLongAndShortMessages(t *testing.T) {
 		rec, c := newSplitBrain()
 		out := run.Conflict{Text: "k: long", Brief: brief}
 		rec.explainConflict(&out, c, nil)
-		checkSame(t, "texts", []string{out.Text, out.Brief}, []string{prefix + "long", want})
+		assertEqual(t, "texts", []string{out.Text, out.Brief}, []string{prefix + "long", want})
 	}
 }
 
@@ -140,6 +140,6 @@ func TestRerunCommandKeepsOnlyFlagsThatChangeScenario(t *testing.T) {
 		{"a.yaml", []string{"--set"}, "a.yaml"},
 	} {
 		rec := &record{plan: plan.Plan{File: tt.file, Seed: 7}, manifest: run.Manifest{Argv: tt.argv}}
-		checkSame(t, tt.file, rec.rerunCommand(), "brownout run "+tt.want+" --seed 7")
+		assertEqual(t, tt.file, rec.rerunCommand(), "brownout run "+tt.want+" --seed 7")
 	}
 }

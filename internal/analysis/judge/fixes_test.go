@@ -104,7 +104,7 @@ func TestThresholdsForADegradedMetric(t *testing.T) {
 		{"no time before the fix", healthy, nil, ""},
 	} {
 		lost, _ := regainedFraction(tt.before, tt.slow, healthy)
-		checkSame(t, tt.name, lost, tt.want)
+		assertEqual(t, tt.name, lost, tt.want)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
 			Measured: map[string]any{"term": 3},
 		},
 	}
-	checkSame(t, "fixes", rec.fixResults(nil), []run.Fix{
+	assertEqual(t, "fixes", rec.fixResults(nil), []run.Fix{
 		{
 			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"},
 			TookHold: run.EffectVerified,
@@ -175,8 +175,8 @@ func TestPeriodsBeforeAndAfterAFix(t *testing.T) {
 		present := slices.DeleteFunc(slices.Clone(phases), func(p run.Phase) bool { return p.Name == tt.missingPhase })
 		got := tt.fixes[0]
 		until := rec.measureFixEffect(&got, tt.fixes, present)
-		checkSame(t, tt.name, got, want)
-		checkSame(t, tt.name+": end", until, tt.fixed.End*s)
+		assertEqual(t, tt.name, got, want)
+		assertEqual(t, tt.name+": end", until, tt.fixed.End*s)
 	}
 }
 
@@ -237,15 +237,15 @@ func TestLoadReductionIsVerifiedFromTheHistory(t *testing.T) {
 		rec.plan.Load.Entries = tt.entries
 		got := run.Fix{ID: "fix1", Kind: "load.thin", Done: 10 * s}
 		rec.verifyLoadReduction(&got, 20*s)
-		checkSame(t, tt.name, run.Fix{TookHold: got.TookHold, Why: got.Why, Measured: got.Measured}, tt.want)
+		assertEqual(t, tt.name, run.Fix{TookHold: got.TookHold, Why: got.Why, Measured: got.Measured}, tt.want)
 	}
 }
 
 func TestOperationsAreCountedInHalfOpenPeriods(t *testing.T) {
 	for call, want := range map[int64]int{9: 0, 10: 1, 19: 1, 20: 0} {
 		rec := newBareRecord(t, ackedPut(call, call, 30))
-		checkSame(t, fmt.Sprint("operations due at ", call), rec.countDue(10, 20), want)
-		checkSame(t, fmt.Sprint("clients that call at ", call), rec.countActiveClients(10, 20), want)
+		assertEqual(t, fmt.Sprint("operations due at ", call), rec.countDue(10, 20), want)
+		assertEqual(t, fmt.Sprint("clients that call at ", call), rec.countActiveClients(10, 20), want)
 	}
 }
 
@@ -254,17 +254,17 @@ func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
 		next := ackedPut(3, 3, 4)
 		next.Client = 1
 		rec := newBareRecord(t, opSentWhenDue(history.Put, outcome, 1, 2), next)
-		checkSame(t, string(outcome), rec.countActiveClients(0, 10), want)
+		assertEqual(t, string(outcome), rec.countActiveClients(0, 10), want)
 	}
 }
 
 func TestUnverifiedFixIsReportedWithItsCause(t *testing.T) {
 	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.EffectUnmeasured}
-	checkSame(t, "unmeasured", unverifiedFixFinding(&fix),
+	assertEqual(t, "unmeasured", unverifiedFixFinding(&fix),
 		finding{run.FixUnverified, "a fix could not be verified: fix1 leader.move"})
 	fix.TookHold = run.EffectAbsent
 	fix.Why = "n2 still leads"
-	checkSame(t, "without effect", unverifiedFixFinding(&fix),
+	assertEqual(t, "without effect", unverifiedFixFinding(&fix),
 		finding{run.FixUnverified, "a fix had no effect: fix1 leader.move: n2 still leads"})
 }
 
@@ -280,6 +280,6 @@ func TestLoadReductionIsVerifiedEvenIfRunFilesAreIncomplete(t *testing.T) {
 		edit(rec)
 		fix := run.Fix{ID: "fix1", Kind: "load.thin", Done: 10 * s}
 		rec.verifyLoadReduction(&fix, 20*s)
-		checkSame(t, name, fix.Why, "50 % of the full load was scheduled")
+		assertEqual(t, name, fix.Why, "50 % of the full load was scheduled")
 	}
 }

@@ -57,7 +57,7 @@ func TestWhichGuaranteeAnAnomalyBreaks(t *testing.T) {
 		j := &judgement{rec: &record{}, res: &run.Result{Consistency: c}}
 		j.rec.manifest.Target.Guarantees = guaranteesOf(tt.reads, tt.writes)
 		name := fmt.Sprintf("%s, reads %s, writes %s", tt.label, tt.reads, tt.writes)
-		checkSame(t, name, j.assessGuarantees(), &tt.want)
+		assertEqual(t, name, j.assessGuarantees(), &tt.want)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestBrokenGuaranteeTakesPrecedence(t *testing.T) {
 		j.rec.plan.Load.Kind = tt.workload
 		j.rec.manifest.Target.Guarantees = guaranteesOf(run.PromisedNo, run.PromisedYes)
 		j.rec.manifest.Target.Guarantees.Lease = &run.Claim{Promised: run.PromisedYes, Text: "leases"}
-		checkSame(t, tt.name, j.assessGuarantees(), tt.want)
+		assertEqual(t, tt.name, j.assessGuarantees(), tt.want)
 	}
 }
 
@@ -97,9 +97,9 @@ func TestViolationBeforeDiskCorruptionBreaksTheGuarantee(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1", Kind: "disk.corrupt"}}}
 	rec.manifest.Target.Guarantees = guaranteesOf(run.PromisedYes, run.PromisedYes)
 	j := &judgement{rec: rec, res: &run.Result{Checks: []run.Check{check}}}
-	checkSame(t, "before the fault", j.assessGuarantees(), new(brokenBreach("writes")))
+	assertEqual(t, "before the fault", j.assessGuarantees(), new(brokenBreach("writes")))
 	check.Violations[0].At = 6 * s
-	checkSame(t, "after the fault", j.assessGuarantees().Verdict, run.GuaranteeNotPromised)
+	assertEqual(t, "after the fault", j.assessGuarantees().Verdict, run.GuaranteeNotPromised)
 }
 
 // The store allows stale reads here, so the final reads are proof only if the nodes have caught up.
@@ -122,7 +122,7 @@ func TestLostWriteIsProvenByTheFinalReads(t *testing.T) {
 		j := &judgement{rec: &record{testbed: testbedEvents{storeFailure: tt.failure}}, res: &run.Result{}}
 		j.res.Durability.Lost = []run.LostWrite{{Key: tt.lostKey}}
 		got := j.assessMissingWrite(guaranteesOf(run.PromisedNo, run.PromisedYes), run.Conflict{Key: "k"})
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -168,7 +168,7 @@ func TestEventsThatVoidAGuarantee(t *testing.T) {
 		rec := newBareRecord(t)
 		rec.events = []run.Event{tt.event}
 		claim := run.Claim{Text: "claim", Except: []string{tt.except}}
-		checkSame(t, tt.name, rec.describeGuaranteeVoidingEvent(claim, anomalyAt), tt.want)
+		assertEqual(t, tt.name, rec.describeGuaranteeVoidingEvent(claim, anomalyAt), tt.want)
 	}
 }
 
@@ -204,10 +204,10 @@ func TestGuaranteesApplyToAFreshlyWipedCluster(t *testing.T) {
 			{T: 3 * s, Type: run.FaultFired, Fault: "f3", Kind: "disk.corrupt"},
 		}
 		tt.edit(rec)
-		checkSame(t, tt.name, rec.isWipeBeforeLoad(s), tt.want)
-		checkSame(t, tt.name+": a wipe at the first request", rec.isWipeBeforeLoad(firstDue), false)
+		assertEqual(t, tt.name, rec.isWipeBeforeLoad(s), tt.want)
+		assertEqual(t, tt.name+": a wipe at the first request", rec.isWipeBeforeLoad(firstDue), false)
 		// Corruption voids the guarantees even before the first request.
 		voidedBy := rec.describeGuaranteeVoidingEvent(run.Claim{}, 9*s)
-		checkSame(t, tt.name+": only the corruption voids them", strings.HasPrefix(voidedBy, "f3 "), tt.want)
+		assertEqual(t, tt.name+": only the corruption voids them", strings.HasPrefix(voidedBy, "f3 "), tt.want)
 	}
 }

@@ -38,8 +38,8 @@ func TestDataModelIsInferredFromTheOperations(t *testing.T) {
 			f.add(&history.Op{Kind: kind, Outcome: history.Fail, Value: new("v")})
 		}
 		f.kv.Close()
-		checkSame(t, tt.name, f.model, tt.want)
-		checkSame(t, tt.name+": has watches", f.hasWatches, tt.wantWatches)
+		assertEqual(t, tt.name, f.model, tt.want)
+		assertEqual(t, tt.name+": has watches", f.hasWatches, tt.wantWatches)
 	}
 }
 
@@ -51,7 +51,7 @@ func TestRevisionsAreCheckedInAnUnsortedFile(t *testing.T) {
 	last := opLine(9, "get", `"result":"v2"`) // in order, and without data
 	for second, want := range map[int]run.Verdict{6: run.Pass, 4: run.Violation} {
 		c := mustCheckHistory(t, put(2, second)+put(1, 5)+last, historyformat.Options{}, Assumptions{})
-		checkSame(t, fmt.Sprintf("revision %d after 5", second), ConsistencyVerdict(c), want)
+		assertEqual(t, fmt.Sprintf("revision %d after 5", second), ConsistencyVerdict(c), want)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestStaleRangeReadIsFoundInAnUnsortedFile(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1","data":{"reply":{"revision":5}}`)
 	stale := opLine(2, "range", `"data":{"request":{"end":"l"},"reply":{"revision":4}}`)
 	c := mustCheckHistory(t, stale+put, historyformat.Options{}, Assumptions{})
-	checkSame(t, "verdict", ConsistencyVerdict(c), run.Violation)
+	assertEqual(t, "verdict", ConsistencyVerdict(c), run.Violation)
 }
 
 // Range reads are stored apart from the other operations, but their lines must still be counted.
@@ -80,9 +80,9 @@ func TestSelectedWatchModelIsInconclusiveWithoutEvents(t *testing.T) {
 		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":2}}`) + failedRangeLine(3)
 	for model, want := range map[historyformat.Model]run.Verdict{"": run.Pass, historyformat.Watch: run.Inconclusive} {
 		c := mustCheckHistory(t, file, historyformat.Options{Model: model}, Assumptions{})
-		checkSame(t, "model "+string(model), ConsistencyVerdict(c), want)
+		assertEqual(t, "model "+string(model), ConsistencyVerdict(c), want)
 		got := run.Consistency{Format: c.Format, Model: c.Model, Ops: c.Ops, Keys: c.Keys}
-		checkSame(t, "summary", got, run.Consistency{Format: "brownout", Model: "watch", Ops: 3, Keys: 1})
+		assertEqual(t, "summary", got, run.Consistency{Format: "brownout", Model: "watch", Ops: 3, Keys: 1})
 	}
 }
 
@@ -106,7 +106,7 @@ func TestWorstCheckDecidesTheConsistencyVerdict(t *testing.T) {
 	} {
 		tt.check.Why = "why"
 		checks := []run.Check{tt.check, {Verdict: run.Pass}}
-		checkSame(t, tt.name, consistencyOfChecks(checks), run.Consistency{
+		assertEqual(t, tt.name, consistencyOfChecks(checks), run.Consistency{
 			Verdict: string(tt.want), Why: tt.wantWhy, Violations: []run.Conflict{}, Checks: checks,
 		})
 	}
@@ -117,5 +117,5 @@ func TestCheckFailsIfTheTemporaryFileLostOperations(t *testing.T) {
 	defer f.kv.Close()
 	f.numOps = 1 // an operation was read, but the checker does not hold it
 	_, err := f.checkWorkload(t.Context(), &historyformat.History{})
-	checkSame(t, "error", fmt.Sprint(err), "cannot keep the history in a temporary file: check the space in $TMPDIR")
+	assertEqual(t, "error", fmt.Sprint(err), "cannot keep the history in a temporary file: check the space in $TMPDIR")
 }

@@ -110,7 +110,7 @@ func TestWeakerConsistencyLevelsNeedTimestamps(t *testing.T) {
 		for _, level := range c.Levels {
 			got.StaleReads = append(got.StaleReads, level.Stale)
 		}
-		checkSame(t, file, got, want)
+		assertEqual(t, file, got, want)
 	}
 }
 
@@ -118,11 +118,11 @@ func TestWeakerConsistencyLevelsNeedTimestamps(t *testing.T) {
 func TestResultOfALinearizableHistory(t *testing.T) {
 	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "get", `"result":"v1"`) + failedRangeLine(3)
 	c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
-	checkSame(t, "operations", c.Ops, 3)
-	checkSame(t, "levels", c.Levels, nil)
+	assertEqual(t, "operations", c.Ops, 3)
+	assertEqual(t, "levels", c.Levels, nil)
 
 	file = ednOp(0, "read", "nil", "nil") + ednOp(0, "write", "1", "1")
-	checkSame(t, "reads of nil", mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).NilReads, 1)
+	assertEqual(t, "reads of nil", mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).NilReads, 1)
 }
 
 // The hint applies only to a register history from another tool, and only if its initial value is unknown.
@@ -144,7 +144,7 @@ func TestUnwrittenValueSuggestsTheInitFlag(t *testing.T) {
 		{"a list", list, historyformat.Options{}, nil},
 		{"brownout's format", own, historyformat.Options{Model: historyformat.CASRegister}, nil},
 	} {
-		checkSame(t, tt.name, mustCheckHistory(t, tt.file, tt.format, Assumptions{}).Violations[0].Context, tt.want)
+		assertEqual(t, tt.name, mustCheckHistory(t, tt.file, tt.format, Assumptions{}).Violations[0].Context, tt.want)
 	}
 }
 
@@ -159,12 +159,12 @@ func TestMutexViolationMentionsTheLock(t *testing.T) {
 func TestNegativeBalanceIsAViolationByDefault(t *testing.T) {
 	file := ednOp(0, "read", "nil", "{0 5 1 5}") + ednOp(0, "read", "nil", "{0 -1 1 11}")
 	format := historyformat.Options{Model: historyformat.Bank}
-	checkSame(t, "by default", ConsistencyVerdict(mustCheckHistory(t, file, format, Assumptions{})), run.Violation)
+	assertEqual(t, "by default", ConsistencyVerdict(mustCheckHistory(t, file, format, Assumptions{})), run.Violation)
 	assume, err := ParseAssumptions([]string{"negative-balances"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkSame(t, "assumed", ConsistencyVerdict(mustCheckHistory(t, file, format, assume)), run.Pass)
+	assertEqual(t, "assumed", ConsistencyVerdict(mustCheckHistory(t, file, format, assume)), run.Pass)
 }
 
 func TestHistoryPassesOnlyIfAllOfItsChecksDo(t *testing.T) {
@@ -182,7 +182,7 @@ func TestHistoryPassesOnlyIfAllOfItsChecksDo(t *testing.T) {
 		{"another check is violated", run.Consistency{Checks: other(run.Violation)}, run.Violation},
 		{"not linearizable", run.Consistency{Verdict: string(checker.Illegal)}, run.Violation},
 	} {
-		checkSame(t, tt.name, ConsistencyVerdict(tt.c), tt.want)
+		assertEqual(t, tt.name, ConsistencyVerdict(tt.c), tt.want)
 	}
 }
 
@@ -190,5 +190,5 @@ func TestReadsOfOldEtcdRevisionsAreCounted(t *testing.T) {
 	const file = `{"ClientId":1,"Input":{"Type":"range","Range":{"Start":"a","Revision":1}},"Call":1,` +
 		`"Output":{"Range":{"KVs":[],"Count":0},"Revision":9},"Return":2}`
 	c := mustCheckHistory(t, file, historyformat.Options{Format: historyformat.Etcd}, Assumptions{})
-	checkSame(t, "old reads", c.OldReads, 1)
+	assertEqual(t, "old reads", c.OldReads, 1)
 }

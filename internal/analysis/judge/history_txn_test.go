@@ -64,7 +64,7 @@ func TestTransactionsCannotBeMixedWithOtherOperations(t *testing.T) {
 	} {
 		_, err := CheckHistory(t.Context(), strings.NewReader(tt.file),
 			historyformat.Options{Model: tt.model}, Options{})
-		checkSame(t, tt.name, fmt.Sprint(err), tt.want)
+		assertEqual(t, tt.name, fmt.Sprint(err), tt.want)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestIsolationFlagRequiresTransactions(t *testing.T) {
 		{"foreign transactions", 0, historyformat.History{Model: historyformat.ListAppend, DedicatedCheck: own}, false},
 	} {
 		f := &txnHistoryFile{format: historyformat.Options{Isolation: txn.Serializable}, numOps: tt.numOps}
-		checkSame(t, tt.name, f.finish(&tt.history) != nil, tt.wantError)
+		assertEqual(t, tt.name, f.finish(&tt.history) != nil, tt.wantError)
 	}
 }
 
@@ -114,8 +114,8 @@ func TestBankCheckSuggestsHelpfulFlags(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkSame(t, tt.name, c.Checks[0].Output, tt.wantOutput)
-		checkSame(t, tt.name, c, run.Consistency{
+		assertEqual(t, tt.name, c.Checks[0].Output, tt.wantOutput)
+		assertEqual(t, tt.name, c, run.Consistency{
 			Format: "edn", Model: string(tt.model), Untimed: true, Ops: 5, Keys: 2, Verdict: string(tt.finding.Verdict),
 			Why: tt.wantWhy, Violations: []run.Conflict{}, Checks: c.Checks,
 		})
@@ -129,5 +129,5 @@ func TestInvalidOperationIsReportedWithItsLine(t *testing.T) {
 	}
 	h := historyformat.History{Lines: []int{3, 7}, DedicatedCheck: &historyformat.DedicatedCheck{Findings: findings}}
 	_, err := checkWithOwnChecker(t.Context(), &h)
-	checkSame(t, "error", fmt.Sprint(err), "line 7: no steps")
+	assertEqual(t, "error", fmt.Sprint(err), "line 7: no steps")
 }

@@ -23,7 +23,7 @@ func TestThresholdsForARequestThatKeepsFailing(t *testing.T) {
 		{"too short", minHangAttempts, 0, long - 1, false},
 	} {
 		tally := requestTally{failureStreak: tt.streak, maxStreakBeforeFault: tt.before, streakEnd: tt.lasted}
-		checkSame(t, tt.name, tally.keptFailing(), tt.want)
+		assertEqual(t, tt.name, tally.keptFailing(), tt.want)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
 		},
 	} {
 		got := newShopRecord(t, tt.ops...).tallyRequests([]run.Span{{Start: 0, End: 5 * s}, {Start: 8 * s, End: 20 * s}})
-		checkSame(t, tt.name, got, map[history.Kind]*requestTally{"browse": {}, "pay": &tt.want})
+		assertEqual(t, tt.name, got, map[history.Kind]*requestTally{"browse": {}, "pay": &tt.want})
 	}
 }
 
@@ -102,6 +102,6 @@ func TestFailingRequestStallsAnHTTPLoad(t *testing.T) {
 				"(HTTP 500)"),
 		},
 	} {
-		checkSame(t, tt.name, newShopRecord(t, tt.ops...).httpProgress(nil), tt.want)
+		assertEqual(t, tt.name, newShopRecord(t, tt.ops...).httpProgress(nil), tt.want)
 	}
 }

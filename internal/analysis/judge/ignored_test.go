@@ -53,6 +53,6 @@ func TestIgnoredComposeKeysAreListedOnlyForFailureAtStart(t *testing.T) {
 			{Name: "app", Program: &plan.Program{Container: &plan.Container{Service: "app", Ignored: tt.app}}},
 			{Name: "db", Program: &plan.Program{Container: &plan.Container{Service: "db", Ignored: tt.db}}},
 		}
-		checkSame(t, tt.name, rec.withIgnoredComposeKeys(finding{run.HostBusy, "failed"}).why, tt.want)
+		assertEqual(t, tt.name, rec.withIgnoredComposeKeys(finding{run.HostBusy, "failed"}).why, tt.want)
 	}
 }

@@ -13,8 +13,8 @@ func TestIndexOrdersEventsByTimeAndIsBuiltOnce(t *testing.T) {
 	fired := run.Event{T: 1, Type: run.FaultFired, Fault: "f1"}
 	rec := &record{events: []run.Event{healed, note, fired}}
 	first := rec.index()
-	checkSame(t, "all events", first.sortedEvents, []run.Event{fired, note, healed})
-	checkSame(t, "events by fault", first.byFault, map[string][]run.Event{"f1": {fired, healed}})
+	assertEqual(t, "all events", first.sortedEvents, []run.Event{fired, note, healed})
+	assertEqual(t, "events by fault", first.byFault, map[string][]run.Event{"f1": {fired, healed}})
 	if rec.index() != first {
 		t.Error("the second call built another index")
 	}
@@ -58,6 +58,6 @@ func TestFaultActivityByNodeAndTime(t *testing.T) {
 		{"a trigger that never fired", "", "process", 0, false},
 	} {
 		got := rec.isFaultActive(tt.node, run.Span{Start: tt.at, End: tt.at}, []string{tt.family})
-		checkSame(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }

@@ -45,12 +45,12 @@ func TestInstantFaultOverlapsTheNextOperation(t *testing.T) {
 	} {
 		faults := []run.Fault{{Kind: "net.reset", Provider: tt.provider, End: 5, Overlap: tt.overlap}}
 		newBareRecord(t, tt.next).countInstantFaultOverlaps(faults)
-		checkSame(t, tt.name, []int{faults[0].Overlap, faults[0].Answered}, []int{tt.wantOverlap, tt.wantAnswered})
+		assertEqual(t, tt.name, []int{faults[0].Overlap, faults[0].Answered}, []int{tt.wantOverlap, tt.wantAnswered})
 	}
 }
 
 func TestFaultWithADurationDoesNotOverlapLaterOperations(t *testing.T) {
 	faults := []run.Fault{{Kind: "net.delay", Provider: "wire", End: 5}}
 	newBareRecord(t, ackedPut(6, 6, 7)).countInstantFaultOverlaps(faults)
-	checkSame(t, "overlap", faults[0].Overlap, 0)
+	assertEqual(t, "overlap", faults[0].Overlap, 0)
 }

@@ -22,7 +22,7 @@ func TestDiagnosisIsSkippedOnRequestUnlessExpectationNeedsIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkWholeValue(t, tt.name, res.Diagnosis.Answer != "", tt.diagnosed)
+		assertEqual(t, tt.name, res.Diagnosis.Answer != "", tt.diagnosed)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestIncompleteHistoryIsAcceptedOnlyFromAnAbortedRun(t *testing.T) {
 		{"the run ended with an error", []run.Event{{Type: run.RunEnded, Text: "disk full"}}, 9, true},
 	} {
 		rec := &record{events: tt.events, testbed: testbedEvents{load: &run.LoadData{Sent: 8, Unsent: 2}}}
-		checkWholeValue(t, tt.name, rec.checkHistoryComplete(tt.ops) == nil, tt.accepted)
+		assertEqual(t, tt.name, rec.checkHistoryComplete(tt.ops) == nil, tt.accepted)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestTargetSettingsComeFromTheManifest(t *testing.T) {
 	rec.plan.Target.Nodes = 3
 	rec.plan.Target.Config = map[string]string{"heartbeat": "50ms"}
 	rec.plan.Target.Downstream = map[string]string{"mode": "sync"}
-	checkWholeValue(t, "an older run", rec.effectiveTarget(),
+	assertEqual(t, "an older run", rec.effectiveTarget(),
 		run.Target{Kind: "etcd", Nodes: 3, Config: rec.plan.Target.Config, Downstream: rec.plan.Target.Downstream})
 
 	rec.manifest.Target = run.Target{
@@ -75,7 +75,7 @@ func TestTargetSettingsComeFromTheManifest(t *testing.T) {
 		Config:     map[string]string{"heartbeat": "50ms", "election": "1s"},
 		Downstream: map[string]string{"mode": "sync", "timeout": "1s"},
 	}
-	checkWholeValue(t, "recorded settings", rec.effectiveTarget(), rec.manifest.Target)
+	assertEqual(t, "recorded settings", rec.effectiveTarget(), rec.manifest.Target)
 }
 
 func TestCloneOfNilMapIsEmptyAndNotNil(t *testing.T) {

@@ -134,7 +134,7 @@ func TestLoadChangeIsVerifiedByItsRate(t *testing.T) {
 		rec := newBurstRecord(tt.counts...)
 		tt.modify(rec)
 		e := rec.verifyLoadEntries(nil)[0]
-		checkWholeValue(t, tt.name, outcome{e.Verified, e.Why}, tt.want)
+		assertEqual(t, tt.name, outcome{e.Verified, e.Why}, tt.want)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestLoadChangeReportsPerSecondRates(t *testing.T) {
 	rates := func(offered float64) run.LoadRates {
 		return run.LoadRates{RequestedPerS: 100, OfferedPerS: offered, SentPerS: 100}
 	}
-	checkWholeValue(t, "entries", rec.verifyLoadEntries(nil), []run.LoadEntry{{
+	assertEqual(t, "entries", rec.verifyLoadEntries(nil), []run.LoadEntry{{
 		ID: "l1", Name: "burst", Requested: "rate 2x", Start: s, End: 3500 * ms, Verified: run.EffectVerified,
 		Why:       "offered 102/s (requested 100/s), within 5.0 % in each second",
 		LoadRates: rates(102), Deviation: 0.05, Recovery: -1,
@@ -160,9 +160,9 @@ func TestOnlyLoadEntryThatRanHasRecoveryTime(t *testing.T) {
 	rec := newBurstRecord(20, 20, 20, 20, 20)
 	entries := []run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 7}, {Start: 3 * s, End: 3 * s, Recovery: 7}}
 	original := slices.Clone(entries)
-	checkWholeValue(t, "result", rec.withRecoveryTimes(entries, []run.Phase{phaseBetween("baseline", s, 2*s)}),
+	assertEqual(t, "result", rec.withRecoveryTimes(entries, []run.Phase{phaseBetween("baseline", s, 2*s)}),
 		[]run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 0}, {Start: 3 * s, End: 3 * s, Recovery: -1}})
-	checkWholeValue(t, "argument", entries, original)
+	assertEqual(t, "argument", entries, original)
 }
 
 func TestRequestedOperationsAreSplitAtSecondBoundaries(t *testing.T) {
@@ -170,7 +170,7 @@ func TestRequestedOperationsAreSplitAtSecondBoundaries(t *testing.T) {
 	tally := newLoadEntryTally(10*ms, 2010*ms)
 	tally.addRequested(plan.Load{Rate: 100, Mix: []plan.Share{{Kind: "put", P: 1}}})
 	got := []float64{tally.seconds[0].requested, tally.seconds[1].requested, tally.requested["put"]}
-	checkWholeValue(t, "each second and all puts", got, []float64{100, 100, 200})
+	assertEqual(t, "each second and all puts", got, []float64{100, 100, 200})
 }
 
 // Each operation is divided among the kinds of the mix that was active at its due time.
@@ -190,7 +190,7 @@ func TestClosedLoopCountsFirstAttemptsAsRequested(t *testing.T) {
 	want.seconds[0].requested = 1
 	want.seconds[1].requested = 1
 	want.requested = map[string]float64{"put": 1, "get": 1, hotKeyShareName: 0}
-	checkWholeValue(t, "tally", got, want)
+	assertEqual(t, "tally", got, want)
 }
 
 // The latest entry takes its fraction of the operations first, and each earlier entry takes its fraction of the rest.
@@ -207,7 +207,7 @@ func TestOverlappingLoadChangesShareTheOperations(t *testing.T) {
 	tally := newLoadEntryTally(0, s)
 	tally.addRequestedShares(plan.Load{Mix: only("put"), Hot: 0.25}, slot, 64)
 	// The hot key gets half of the first entry's 32 operations, and a quarter of the other 32.
-	checkWholeValue(t, "requested", tally.requested,
+	assertEqual(t, "requested", tally.requested,
 		map[string]float64{"get": 32, "cas": 16, "put": 16, hotKeyShareName: 24})
 }
 
@@ -249,7 +249,7 @@ func TestGeneratorStallDelaysOfferedOperations(t *testing.T) {
 			want.due = 1
 			want.observed["put"] = 1
 		}
-		checkWholeValue(t, tt.name, got, want)
+		assertEqual(t, tt.name, got, want)
 	}
 }
 
@@ -276,8 +276,8 @@ func TestOperationMixToleratesSamplingError(t *testing.T) {
 			observed: map[string]float64{tt.share: tt.observed},
 		}
 		var e run.LoadEntry
-		checkWholeValue(t, tt.name, tally.verifyShares(&e, plan.LoadEntry{LoadChange: change}, 100), tt.mismatch)
-		checkWholeValue(t, tt.name, e.Shares,
+		assertEqual(t, tt.name, tally.verifyShares(&e, plan.LoadEntry{LoadChange: change}, 100), tt.mismatch)
+		assertEqual(t, tt.name, e.Shares,
 			[]run.LoadShare{{Name: tt.share, Requested: tt.requested / 100, Offered: tt.observed / 100}})
 	}
 }

@@ -64,7 +64,7 @@ func TestLateOrDroppedOperationsMarkTheLoadAsStarved(t *testing.T) {
 		if tt.why != "" {
 			want.Verdict = loadStarved
 		}
-		checkWholeValue(t, tt.name, rec.assessLoad([]run.Phase{{Name: "baseline", End: 4 * s, Ops: tt.baseline}}), want)
+		assertEqual(t, tt.name, rec.assessLoad([]run.Phase{{Name: "baseline", End: 4 * s, Ops: tt.baseline}}), want)
 	}
 }
 
@@ -72,7 +72,7 @@ func TestLoadResultIncludesRatesAndRetries(t *testing.T) {
 	rec := recordEndingAt(4 * s)
 	rec.testbed.loadStart = &run.LoadStartData{RatePerS: 50, MaxPerS: 100}
 	rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Retries: 7, RetriesDenied: 3}}
-	checkWholeValue(t, "load", rec.assessLoad(nil),
+	assertEqual(t, "load", rec.assessLoad(nil),
 		run.Load{Verdict: loadOK, OfferedPerS: 50, MaxPerS: 100, Retries: 7, RetriesDenied: 3})
 }
 
@@ -83,11 +83,11 @@ func TestLatenessIsEstimatedFromBaselineIfGeneratorDidNotReport(t *testing.T) {
 		return o
 	}
 	rec := recordEndingAt(4*s, sentLate(0, s), sentLate(s, 2*ms), sentLate(3*s, s))
-	checkWholeValue(t, "with a baseline", rec.assessLoad([]run.Phase{phaseBetween("baseline", s, 3*s)}), run.Load{
+	assertEqual(t, "with a baseline", rec.assessLoad([]run.Phase{phaseBetween("baseline", s, 3*s)}), run.Load{
 		Verdict:  loadOK,
 		Lateness: run.Quantiles{P50: 2 * ms, P90: 2 * ms, P99: 2 * ms, P999: 2 * ms, Max: 2 * ms, N: 1},
 	})
-	checkWholeValue(t, "without a baseline", rec.assessLoad(nil), run.Load{Verdict: loadOK})
+	assertEqual(t, "without a baseline", rec.assessLoad(nil), run.Load{Verdict: loadOK})
 }
 
 func TestLoadResultReportsWaitingForClients(t *testing.T) {
@@ -98,7 +98,7 @@ func TestLoadResultReportsWaitingForClients(t *testing.T) {
 	rec.testbed.load = &run.LoadData{MinStallNS: ms}
 	phases := []run.Phase{phaseBetween("fault", 0, 4*s)}
 	waited := []run.Waited{{Phase: "fault", DuePerS: 0.25, SentPerS: 0.25, Share: 0.75}}
-	checkWholeValue(t, "load", rec.assessLoad(phases),
+	assertEqual(t, "load", rec.assessLoad(phases),
 		run.Load{Verdict: loadWaitedForClients, Waited: waited, Why: rec.explainClientLimit(waited, phases)})
 }
 
@@ -106,9 +106,9 @@ func TestLoadResultReportsWaitingForClients(t *testing.T) {
 func TestCPUSaturationInTheBaselineIsReported(t *testing.T) {
 	const why = starvationMessage + "the baseline's operations timed out"
 	phases := []run.Phase{phaseBetween("baseline", 0, 4*s)}
-	checkWholeValue(t, "load", newStarvedRecord().assessLoad(phases),
+	assertEqual(t, "load", newStarvedRecord().assessLoad(phases),
 		run.Load{Verdict: loadStarved, Why: why, Lateness: run.Quantiles{N: 1}})
-	checkWholeValue(t, "host", newStarvedRecord().assessHost(phases), run.Noise{
+	assertEqual(t, "host", newStarvedRecord().assessHost(phases), run.Noise{
 		Noise: hostNoisy, Why: why, TestbedCPU: 0.75,
 		Cause: &run.NoiseCause{Metric: testbedCPUMetric, Period: "from 0s to 4s", End: 4 * s, Share: 0.75, Limit: 0.3},
 	})
@@ -156,7 +156,7 @@ func TestHostDiskStallMayExplainAMissedLimit(t *testing.T) {
 		}
 		p := parseExpectations(&rec.plan)[0]
 		tt.modify(rec, &p)
-		checkWholeValue(t, tt.name, rec.diskStallExcuse(p), tt.want)
+		assertEqual(t, tt.name, rec.diskStallExcuse(p), tt.want)
 	}
 }
 
@@ -177,7 +177,7 @@ func TestSlowPhaseIsIrrelevantToUnrelatedLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkWholeValue(t, tt.text+", slow in "+tt.phase, isHarderIfPhaseIsSlow(sentence, tt.phase), tt.harder)
+		assertEqual(t, tt.text+", slow in "+tt.phase, isHarderIfPhaseIsSlow(sentence, tt.phase), tt.harder)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestPhasesInWhichTheHostCanBeBlamed(t *testing.T) {
 		{"fault", "cpu.limit", false},
 	} {
 		rec := &record{plan: plan.Plan{Faults: []plan.Fault{{Kind: tt.fault}}}}
-		checkWholeValue(t, tt.phase+" with "+tt.fault,
+		assertEqual(t, tt.phase+" with "+tt.fault,
 			rec.isJudgedPhaseWithoutFaults(tt.phase, cpuHeavyFaultFamilies), tt.want)
 	}
 }
@@ -210,7 +210,7 @@ func TestLinkEmulatorOfOlderRunReportsFIFOScheduling(t *testing.T) {
 		{"a recorded policy", run.WireData{FIFO: true, Scheduling: "nice"}, "nice"},
 	} {
 		rec := &record{testbed: testbedEvents{linkEmulator: &tt.data}}
-		checkWholeValue(t, tt.name, rec.linkEmulatorMetrics(), run.Wire{Scheduling: tt.want})
+		assertEqual(t, tt.name, rec.linkEmulatorMetrics(), run.Wire{Scheduling: tt.want})
 	}
 }
 
@@ -242,7 +242,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 		if tt.stallTimes {
 			rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		}
-		checkWholeValue(t, tt.name, rec.findTimingProblem(&tt.res), tt.want)
+		assertEqual(t, tt.name, rec.findTimingProblem(&tt.res), tt.want)
 	}
 }
 
@@ -250,11 +250,11 @@ func TestCPUSaturationExplainsAnUnverifiedFault(t *testing.T) {
 	const why = starvationMessage + "the operations around f1 timed out"
 	faults := []run.Fault{{ID: "f1", Start: s, End: 3 * s, Bit: run.EffectAbsent}}
 	res := run.Result{Faults: faults, Load: run.Load{Verdict: loadOK}}
-	checkWholeValue(t, "finding", newStarvedRecord().findTimingProblem(&res),
+	assertEqual(t, "finding", newStarvedRecord().findTimingProblem(&res),
 		finding{run.TestbedLate, "testbed starved: " + why})
-	checkWholeValue(t, "host", res.Host.Noise, hostNoisy)
+	assertEqual(t, "host", res.Host.Noise, hostNoisy)
 
 	res = run.Result{Faults: faults, Load: run.Load{Verdict: loadStarved, Why: "late"}}
-	checkWholeValue(t, "an earlier reason is kept", newStarvedRecord().findTimingProblem(&res),
+	assertEqual(t, "an earlier reason is kept", newStarvedRecord().findTimingProblem(&res),
 		finding{run.TestbedLate, "testbed starved: late"})
 }

@@ -28,6 +28,6 @@ func TestOnlyAcknowledgedWritesCountAsLost(t *testing.T) {
 		history.Op{ID: 2, Kind: history.Put, Node: "n1", Outcome: history.OK, Return: 20},
 		history.Op{ID: 3, Kind: history.Put, Node: "n2", Outcome: history.Unknown, Return: 40},
 	)
-	checkWholeValue(t, "losses", rec.lossesByNode([]run.LostWrite{{Op: 1}, {Op: 2}, {Op: 3}}),
+	assertEqual(t, "losses", rec.lossesByNode([]run.LostWrite{{Op: 1}, {Op: 2}, {Op: 3}}),
 		[]run.Loss{{Node: "n1", Writes: 2, First: 20, Last: 30}})
 }

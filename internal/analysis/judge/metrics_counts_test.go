@@ -35,7 +35,7 @@ func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
 		{"another shard", metric.Ops{Kind: "put", Shard: "0"}, put, false},
 		{"a dropped operation", metric.Ops{Kind: "get", Shard: "1"}, history.Op{}, true},
 	} {
-		checkWholeValue(t, tt.name, rec.opFilter(tt.ops)(&tt.op), tt.want)
+		assertEqual(t, tt.name, rec.opFilter(tt.ops)(&tt.op), tt.want)
 	}
 }
 
@@ -49,21 +49,21 @@ func TestLatencyAndServiceTimeHaveDifferentStarts(t *testing.T) {
 	puts := metric.Ops{Kind: "put"}
 	firstReply := metric.Ops{Kind: "put", FirstReply: true}
 	rec := recordEndingAt(s, resent)
-	checkWholeValue(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
-	checkWholeValue(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
-	checkWholeValue(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+	assertEqual(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
+	assertEqual(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
+	assertEqual(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
 
 	rec.moreClients = &moreClientsModel{spans: []run.Span{{Start: 0, End: s}}}
-	checkWholeValue(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
-	checkWholeValue(t, "first reply with more clients",
+	assertEqual(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
+	assertEqual(t, "first reply with more clients",
 		slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
 
 	rec = recordEndingAt(s, resent, unsentPutOp(20, 50))
-	checkWholeValue(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
-	checkWholeValue(t, "unsent as slowest",
+	assertEqual(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
+	assertEqual(t, "unsent as slowest",
 		slices.Collect(rec.withUnsentMode(unsentAsSlowest).latencies(puts, false, all)), []int64{90, math.MaxInt64})
 	for ns := range rec.latencies(puts, false, all) {
-		checkWholeValue(t, "stopping after the first", ns, 90)
+		assertEqual(t, "stopping after the first", ns, 90)
 		break
 	}
 }
@@ -112,7 +112,7 @@ func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
 		rec.unsentMode = tt.mode
 		rec.correction = tt.correction
 		got := rec.countOutcomes(metric.Ops{Kind: string(tt.op.Kind)}, []run.Span{{End: s}})
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -121,9 +121,9 @@ func TestDroppedOperationsCountOnlyInTheTotal(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
 	rec.dropped.Add(&history.Op{Outcome: history.Fail})
 	period := []run.Span{{End: s}}
-	checkWholeValue(t, "all", rec.countOutcomes(metric.Ops{Kind: allKinds}, period),
+	assertEqual(t, "all", rec.countOutcomes(metric.Ops{Kind: allKinds}, period),
 		metric.Counts{OK: 1, Fail: 1, Queued: 1})
-	checkWholeValue(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
+	assertEqual(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
 }
 
 func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
@@ -132,8 +132,8 @@ func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
 	rec.backgroundOps.Add(&history.Op{Kind: history.Watch, Outcome: history.OK, Call: 2 * s, Return: 2*s + ms})
 	watches := metric.Ops{Kind: string(history.Watch)}
 	period := []run.Span{{End: 3 * s}}
-	checkWholeValue(t, "outcomes", rec.countOutcomes(watches, period), metric.Counts{OK: 1})
-	checkWholeValue(t, "completed", rec.countCompleted(watches, period), 1)
+	assertEqual(t, "outcomes", rec.countOutcomes(watches, period), metric.Counts{OK: 1})
+	assertEqual(t, "completed", rec.countCompleted(watches, period), 1)
 }
 
 func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
@@ -147,9 +147,9 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 	)
 	ops := metric.Ops{Kind: string(history.Transact)}
 	period := []run.Span{{Start: s, End: 3 * s}}
-	checkWholeValue(t, "as measured", rec.countCompleted(ops, period), 2)
+	assertEqual(t, "as measured", rec.countCompleted(ops, period), 2)
 	rec.moreClients = &moreClientsModel{spans: []run.Span{{Start: 2 * s, End: 3 * s}}, replyFactor: 3}
-	checkWholeValue(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
+	assertEqual(t, "with three times the replies in the last second", rec.countCompleted(ops, period), 4)
 }
 
 // A new leader or a new term counts, once the load has started. The first election does not.
@@ -177,7 +177,7 @@ func TestWhichEventsCountAsLeaderChanges(t *testing.T) {
 		},
 	} {
 		rec := &record{testbed: testbedEvents{leaders: tt.leaders}}
-		checkWholeValue(t, tt.name, rec.leaderChanges(), tt.want)
+		assertEqual(t, tt.name, rec.leaderChanges(), tt.want)
 	}
 }
 
@@ -190,11 +190,11 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 		{at: 3 * s, node: "n3"},
 	}}}
 	period := []run.Span{{Start: s, End: 3 * s}}
-	checkWholeValue(t, "all shards", rec.countLeaderChanges("", period), 2)
-	checkWholeValue(t, "one shard", rec.countLeaderChanges("1", period), 1)
-	checkWholeValue(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
+	assertEqual(t, "all shards", rec.countLeaderChanges("", period), 2)
+	assertEqual(t, "one shard", rec.countLeaderChanges("1", period), 1)
+	assertEqual(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
 	rec.correction = &correction{afterNodeStalls: []run.Span{{Start: s, End: 2 * s}}}
-	checkWholeValue(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
+	assertEqual(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
 }
 
 // If the tool prints interval summaries, only those that lie wholly within the period count.
@@ -227,7 +227,7 @@ func TestMetricsDependOnTheLoadToolsOutput(t *testing.T) {
 		period := []run.Span{{End: s}}
 		latencies := slices.Collect(src.Latencies(all, false, period))
 		got := outcome{src.SummaryInterval, src.Completed(all, period), latencies, src.Load}
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -237,8 +237,8 @@ func TestMetricSourceReportsAFailedRecovery(t *testing.T) {
 	rec.testbed.storeFailure = &run.FailureData{}
 	res := &run.Result{Faults: []run.Fault{{ID: "f1", Start: s, End: 2 * s}}, Recovery: &run.Recovery{Class: run.Stuck}}
 	src := (&judgement{rec: rec, res: res}).metricSource()
-	checkWholeValue(t, "faults", src.Faults,
+	assertEqual(t, "faults", src.Faults,
 		[]metric.Fault{{Fault: run.Fault{ID: "f1", Start: s, End: 2 * s, NotBack: true, Recovery: -1}, Fired: true}})
-	checkWholeValue(t, "recovery", src.Recovery, res.Recovery)
-	checkWholeValue(t, "load", src.Load, plan.Source{Scheduled: true, Keyed: true, Adjustable: true, PerRequest: true})
+	assertEqual(t, "recovery", src.Recovery, res.Recovery)
+	assertEqual(t, "load", src.Load, plan.Source{Scheduled: true, Keyed: true, Adjustable: true, PerRequest: true})
 }

@@ -104,7 +104,7 @@ func TestHostNoiseComesFromTheWorstPhase(t *testing.T) {
 		rec := recordEndingAt(8 * s)
 		rec.testbed.hostPhases = tt.host
 		rec.plan.Faults = []plan.Fault{{Kind: tt.fault}}
-		checkWholeValue(t, tt.name, rec.assessHost(phases), tt.want)
+		assertEqual(t, tt.name, rec.assessHost(phases), tt.want)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestHostNoiseIsUnknownIfNotMeasured(t *testing.T) {
 		rec := recordEndingAt(8 * s)
 		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		rec.testbed.hostPhases = []hostPhaseData{tt.host}
-		checkWholeValue(t, tt.name, rec.assessHost([]run.Phase{tt.phase}), tt.want)
+		assertEqual(t, tt.name, rec.assessHost([]run.Phase{tt.phase}), tt.want)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestNoisyHostNamesExpectationThatNoiseMayHaveChanged(t *testing.T) {
 	n := noiseMeasurement{run.NoiseCause{Expectation: "errors = 0"}, "busy"}
 	var got run.Noise
 	n.markNoisy(&got)
-	checkWholeValue(t, "host", got, run.Noise{
+	assertEqual(t, "host", got, run.Noise{
 		Noise: hostNoisy, Why: `busy, which may have changed the result of "errors = 0"`, Cause: &n.NoiseCause,
 	})
 }
@@ -169,7 +169,7 @@ func TestThresholdsForBlamingAMissedLimitOnTheHost(t *testing.T) {
 		if tt.why != "" {
 			want = finding{run.HostBusy, tt.why}
 		}
-		checkWholeValue(t, tt.name, rec.busyHostExcuse(), want)
+		assertEqual(t, tt.name, rec.busyHostExcuse(), want)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestOOMKillAtDeclaredLimitFailsRun(t *testing.T) {
 			want = finding{run.MemoryExceeded, tt.why}
 		}
 		declared, outside := j.findOOMKills()
-		checkWholeValue(t, tt.name, []finding{declared, outside}, []finding{want, {}})
+		assertEqual(t, tt.name, []finding{declared, outside}, []finding{want, {}})
 	}
 }
 
@@ -94,6 +94,6 @@ func TestOOMKillBelowNodesLimitIsBlamedOnHost(t *testing.T) {
 		declared, outside := (&judgement{rec: &record{events: tt.events}, res: &run.Result{}}).findOOMKills()
 		why := "a process of n1 was OOM-killed " + tt.when + " because the host, or a cgroup around brownout, " +
 			"ran out of memory"
-		checkWholeValue(t, tt.name, []finding{declared, outside}, []finding{{}, {run.NodeEnded, why}})
+		assertEqual(t, tt.name, []finding{declared, outside}, []finding{{}, {run.NodeEnded, why}})
 	}
 }

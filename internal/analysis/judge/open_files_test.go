@@ -91,7 +91,7 @@ func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
 		rec := &record{plan: plan.Plan{Target: tt.target}}
 		rec.manifest.Host.FileLimit = tt.limit
 		(&judgement{rec: rec, res: &tt.res}).markInconclusiveIfOutOfFiles()
-		checkWholeValue(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
+		assertEqual(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestOpenFileLimitTurnsAHangIntoUnknown(t *testing.T) {
 			Progress: run.Progress{Verdict: verdict, Why: "no writes"},
 		}
 		(&judgement{rec: rec, res: &res}).markInconclusiveIfOutOfFiles()
-		checkWholeValue(t, verdict, res, run.Result{
+		assertEqual(t, verdict, res, run.Result{
 			Verdict: run.Inconclusive, ExitCode: run.Inconclusive.ExitCode(), Reason: run.FileLimit,
 			Why: why + ", which may explain this: too many open files", Progress: want,
 		})

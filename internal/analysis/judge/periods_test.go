@@ -31,7 +31,7 @@ func TestEachTimelineEntryThatStartedHasOnePeriod(t *testing.T) {
 		Actions: []run.Action{{ID: "a1", Kind: plan.MemberAdd, Start: 8 * s, End: 9 * s}},
 	}
 	oneMilli := func(n int64) run.Quantiles { return run.Quantiles{P50: ms, P90: ms, P99: ms, P999: ms, Max: ms, N: n} }
-	checkWholeValue(t, "periods", rec.timelineEntryMetrics(res), []run.Period{
+	assertEqual(t, "periods", rec.timelineEntryMetrics(res), []run.Period{
 		{
 			ID: "f1", Kind: "net.delay",
 			Ops: run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: oneMilli(3), Service: oneMilli(3)},
@@ -72,6 +72,6 @@ func TestFaultResultHasItsSelectorAndPlannedTime(t *testing.T) {
 		rec := &record{plan: plan.Plan{Phases: tt.phases, Faults: []plan.Fault{tt.fault}}}
 		got := make([]run.Fault, 1)
 		rec.addPlannedDetails(got)
-		checkWholeValue(t, tt.name, got[0], tt.want)
+		assertEqual(t, tt.name, got[0], tt.want)
 	}
 }

@@ -66,7 +66,7 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 		for i := range got {
 			got[i].Ops = nil
 		}
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -97,7 +97,7 @@ func TestMissingFaultPhaseIsInserted(t *testing.T) {
 		{"a planned fault phase", withFault, fired(5 * s), withFault},
 		{"no earlier phase", planned[2:], fired(5 * s), faultFrom(5 * s)[2:]},
 	} {
-		checkWholeValue(t, tt.name, withFaultPhase(slices.Clone(tt.phases), []run.Event{tt.event}), tt.want)
+		assertEqual(t, tt.name, withFaultPhase(slices.Clone(tt.phases), []run.Event{tt.event}), tt.want)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestBaselineLastsUntilTheTriggerFires(t *testing.T) {
 	} {
 		rec := &record{events: tt.events}
 		rec.plan.Load.Entries = tt.entries
-		checkWholeValue(t, tt.name, rec.extendBaselineToTrigger(slices.Clone(tt.phases)), tt.want)
+		assertEqual(t, tt.name, rec.extendBaselineToTrigger(slices.Clone(tt.phases)), tt.want)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestLoadEndTimeFollowsEvents(t *testing.T) {
 		rec := recordEndingAt(0, ackedPutOp(s, 4*s), ackedPutOp(2*s, 3*s))
 		rec.events = tt.events
 		rec.plan.Phases = tt.phases
-		checkWholeValue(t, tt.name, rec.loadEnd(), tt.want)
+		assertEqual(t, tt.name, rec.loadEnd(), tt.want)
 	}
 }
 
@@ -213,8 +213,8 @@ func TestWhichOperationsCountInAPeriod(t *testing.T) {
 			want[string(tt.op.Kind)] = tt.want
 		}
 		kinds, shards := OpMetrics(rec.measuredOps, rec.index().deadline, 1, s, 3*s)
-		checkWholeValue(t, tt.name, kinds, want)
-		checkWholeValue(t, tt.name+": shards", shards, nil)
+		assertEqual(t, tt.name, kinds, want)
+		assertEqual(t, tt.name+": shards", shards, nil)
 	}
 }
 
@@ -223,7 +223,7 @@ func TestLoadToolSummariesGiveOnlyAMeanLatency(t *testing.T) {
 	for _, latency := range []int64{2 * ms, 6 * ms} {
 		tally.add(new(onTimeOp(history.IntervalMean, history.OK, s, s+latency)), Deadline{})
 	}
-	checkWholeValue(t, "metrics of an empty interval", tally.metrics(0), run.Ops{OK: 2, Mean: 4 * ms})
+	assertEqual(t, "metrics of an empty interval", tally.metrics(0), run.Ops{OK: 2, Mean: 4 * ms})
 }
 
 func TestMetricsAreSplitByShard(t *testing.T) {
@@ -235,7 +235,7 @@ func TestMetricsAreSplitByShard(t *testing.T) {
 	for _, shard := range shards {
 		rates = append(rates, shard.Rate)
 	}
-	checkWholeValue(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
+	assertEqual(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
 }
 
 func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
@@ -337,7 +337,7 @@ func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
 			Requested: map[string]any{"op": "fsync"}, Bit: run.EffectUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
 		tt.want(&want)
-		checkWholeValue(t, tt.name, rec.faultResults(nil), []run.Fault{want})
+		assertEqual(t, tt.name, rec.faultResults(nil), []run.Fault{want})
 	}
 }
 
@@ -374,7 +374,7 @@ func TestOnlyInjectedAndHealedFaultHasRecoveryTime(t *testing.T) {
 			run.Event{T: 10 * s, Type: run.LoadEnded})
 		rec.plan.Phases = []plan.Phase{{End: 10 * time.Second}}
 		f := rec.faultResults([]run.Phase{phaseBetween("baseline", 0, 2*s)})[0]
-		checkWholeValue(t, tt.name, outcome{f.Why, f.End, f.Restart, f.Recovery}, tt.want)
+		assertEqual(t, tt.name, outcome{f.Why, f.End, f.Restart, f.Recovery}, tt.want)
 	}
 }
 
@@ -406,6 +406,6 @@ func TestRestartTimeComesFromTheSlowestNode(t *testing.T) {
 	} {
 		rec := &record{events: tt.events}
 		f := run.Fault{Kind: tt.kind, Nodes: []string{"n1", "n2"}, Start: 2 * s, End: 6 * s}
-		checkWholeValue(t, tt.name, rec.restartTime(&f), tt.want)
+		assertEqual(t, tt.name, rec.restartTime(&f), tt.want)
 	}
 }

@@ -93,7 +93,7 @@ func TestWhichFailuresADeniedAccessExplains(t *testing.T) {
 		rec := recordEndingAt(10 * s)
 		rec.events = append(rec.events, tt.events...)
 		denial := run.Event{T: tt.at, Type: run.PolicyDenied, Data: run.Pack(run.DenialData{Nodes: true})}
-		checkWholeValue(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
+		assertEqual(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
 	}
 }
 
@@ -107,6 +107,6 @@ func TestDeniedAccessTurnsAHangIntoUnknown(t *testing.T) {
 		res := &run.Result{Verdict: run.Fail, Reason: run.NodeEnded}
 		res.Progress = run.Progress{Verdict: verdict, Why: "no writes"}
 		(&judgement{rec: &record{events: []run.Event{denial}}, res: res}).markInconclusiveIfAccessDenied()
-		checkWholeValue(t, verdict, res.Progress, want)
+		assertEqual(t, verdict, res.Progress, want)
 	}
 }

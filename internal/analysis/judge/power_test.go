@@ -104,13 +104,13 @@ func TestEarliestViolationOfAnyCheckSelectsTheFaults(t *testing.T) {
 		Consistency: run.Consistency{Violations: []run.Conflict{{}}},
 		Checks:      []run.Check{{Violations: []run.Conflict{{}, {At: 6}}}},
 	}
-	checkWholeValue(t, "faults", faultsBeforeViolation(res), faults[:2])
+	assertEqual(t, "faults", faultsBeforeViolation(res), faults[:2])
 }
 
 func TestPOSIXCaveatNeedsABrokenGuarantee(t *testing.T) {
 	breach := run.Breach{Verdict: "not_promised", Text: "the store does not guarantee this"}
 	faults := []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": 2.0}}}
-	checkWholeValue(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
+	assertEqual(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
 }
 
 func TestPowerLossesAreDescribedTogether(t *testing.T) {
@@ -161,6 +161,6 @@ func TestPowerLossesAreDescribedTogether(t *testing.T) {
 			"this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap,
 		},
 	} {
-		checkWholeValue(t, tt.name, describePowerLossModel(tt.faults), tt.want)
+		assertEqual(t, tt.name, describePowerLossModel(tt.faults), tt.want)
 	}
 }

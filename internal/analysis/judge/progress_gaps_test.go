@@ -63,7 +63,7 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 			progressWithVerdict(neverAcked, progressStalled, "no write was acknowledged for 1s starting at 1s"),
 		},
 	} {
-		checkWholeValue(t, tt.name, recordEndingAt(60*s).shardProgress(tt.wholeRun, tt.faultFree, "no write"), tt.want)
+		assertEqual(t, tt.name, recordEndingAt(60*s).shardProgress(tt.wholeRun, tt.faultFree, "no write"), tt.want)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 		rec := recordEndingAt(60*s, tt.ops...)
 		rec.testbed.load = tt.load
 		rec.testbed.hostPhases = hostPhaseWithIntervals("recovery", tt.host)
-		checkWholeValue(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write"), tt.want)
+		assertEqual(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write"), tt.want)
 	}
 }
 
@@ -131,12 +131,12 @@ func TestWhichWriteOutageIsReported(t *testing.T) {
 	rec := recordEndingAt(60 * s)
 	rec.testbed.load = &run.LoadData{Stalls: []run.Span{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
-	checkWholeValue(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
+	assertEqual(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
 		progressWithVerdict(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
 			"but the load generator itself stalled for 6s of that time"))
 
 	hang := writeGapOf(50*s, 55*s, 3)
-	checkWholeValue(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
+	assertEqual(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
 		progressWithVerdict(hang, progressHang, hangMessage("no write", "5s", "50s", 3)))
 }
 
@@ -150,11 +150,11 @@ func TestDrainingABacklogIsNotAHang(t *testing.T) {
 	rec.plan.Load.Timeout = time.Second
 	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired})
 	gap := writeGapOf(10*s, 16*s, 6)
-	checkWholeValue(t, "the longest gap", rec.shardProgress(gap, []writeGapTracker{gap}, "no write"),
+	assertEqual(t, "the longest gap", rec.shardProgress(gap, []writeGapTracker{gap}, "no write"),
 		progressWithVerdict(gap, progressStalled, "no write was acknowledged from 10s to 16s, while a backlog drained"))
 
 	longer := writeGapOf(30*s, 40*s, 9)
-	checkWholeValue(t, "a longer gap during a fault", rec.shardProgress(longer, []writeGapTracker{gap}, "no write"),
+	assertEqual(t, "a longer gap during a fault", rec.shardProgress(longer, []writeGapTracker{gap}, "no write"),
 		progressWithVerdict(longer, progressStalled, "no write was acknowledged for 10s starting at 30s"))
 }
 
@@ -188,14 +188,14 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 			progressWithVerdict(writeGapOf(0, 5*s, 3), progressHang, hangMessage("no write", "5s", "0s", 3)),
 		},
 	} {
-		checkWholeValue(t, tt.name, recordEndingAt(tt.loadEnd, tt.ops...).assessProgress(nil), tt.want)
+		assertEqual(t, tt.name, recordEndingAt(tt.loadEnd, tt.ops...).assessProgress(nil), tt.want)
 	}
 }
 
 // A fault that starts after the load must not extend the outage so that it counts as a hang.
 func TestWriteOutageEndsWithTheLoad(t *testing.T) {
 	rec := recordEndingAt(10*s, append([]history.Op{ackedPutOp(s, 2*s)}, timedOutPutsAt(7*s, 8*s, 9*s)...)...)
-	checkWholeValue(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
+	assertEqual(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
 		progressWithVerdict(writeGapOf(7*s, 10*s, 3), verdictOK, ""))
 }
 
@@ -229,7 +229,7 @@ func TestProgressReportsTheWorstShard(t *testing.T) {
 		rec := recordEndingAt(10*s, all...)
 		rec.plan.Target.Config = map[string]string{"shards": "2"}
 		p := rec.assessProgress(nil)
-		checkWholeValue(t, tt.name, outcome{p.Shard, p.Verdict}, tt.want)
+		assertEqual(t, tt.name, outcome{p.Shard, p.Verdict}, tt.want)
 	}
 }
 
@@ -257,7 +257,7 @@ func TestStartAndEndOfAWriteOutage(t *testing.T) {
 		{"a read", ops{onTimeOp(history.Get, history.OK, 110, 120)}, writeGapTracker{}},
 	} {
 		got := recordEndingAt(s, tt.ops...).writeGapsByShard(run.Span{Start: 100, End: 200})
-		checkWholeValue(t, tt.name, got, []writeGapTracker{tt.want})
+		assertEqual(t, tt.name, got, []writeGapTracker{tt.want})
 	}
 }
 
@@ -265,7 +265,7 @@ func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
 	var got writeGapTracker
 	got.addCallsAndAcks([]int64{1, 5}, []int64{2})
 	got.addCallsAndAcks([]int64{7}, []int64{9})
-	checkWholeValue(t, "tracker", got, writeGapTracker{
+	assertEqual(t, "tracker", got, writeGapTracker{
 		longest: run.Progress{Start: 5, End: 9, Tried: 2}, anyAttempt: true, anyAck: true, firstAck: 2,
 	})
 }
@@ -294,7 +294,7 @@ func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 	} {
 		rec := recordEndingAt(10 * s)
 		rec.testbed.nodeStalls = tt.stalls
-		checkWholeValue(t, tt.name, rec.faultFreeSpans(tt.faults), tt.want)
+		assertEqual(t, tt.name, rec.faultFreeSpans(tt.faults), tt.want)
 	}
 }
 
@@ -336,7 +336,7 @@ func TestWhichReplicasAreCompared(t *testing.T) {
 		rec.testbed.replicas = tt.states
 		got := rec.compareReplicas()
 		got.States = nil
-		checkWholeValue(t, tt.name, got, run.Replicas{Verdict: tt.verdict, Why: tt.why})
+		assertEqual(t, tt.name, got, run.Replicas{Verdict: tt.verdict, Why: tt.why})
 	}
 }
 
@@ -373,21 +373,21 @@ func TestOperationOverlapsFaultIfInFlightWhileFaultIsActive(t *testing.T) {
 		want := tt.fault
 		want.Overlap = tt.overlap
 		want.Answered = tt.answered
-		checkWholeValue(t, tt.name, got[0], want)
+		assertEqual(t, tt.name, got[0], want)
 	}
 }
 
 func TestHangNamesItsShardIfThereAreSeveral(t *testing.T) {
 	rec := recordEndingAt(5*s, opsOnKey(keyOfSecondShard, timedOutPutsAt(0, s, 2*s)...)...)
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
-	checkWholeValue(t, "message", rec.assessProgress(nil).Why, hangMessage("no write to shard 1", "5s", "0s", 3))
+	assertEqual(t, "message", rec.assessProgress(nil).Why, hangMessage("no write to shard 1", "5s", "0s", 3))
 }
 
 func TestFaultFreeTimeExcludesNodeDowntime(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.events = append(rec.events,
 		run.Event{T: 2 * s, Type: run.NodeExited, Node: "n1"}, run.Event{T: 4 * s, Type: run.NodeReady, Node: "n1"})
-	checkWholeValue(t, "periods", rec.faultFreeSpans(nil),
+	assertEqual(t, "periods", rec.faultFreeSpans(nil),
 		[]run.Span{{Start: 0, End: 2 * s}, {Start: 4 * s, End: 10 * s}})
 }
 
@@ -407,7 +407,7 @@ func TestWriteOutageIsMeasuredInALongHistory(t *testing.T) {
 	if len(rec.measuredOps.SplitTimes(0, 30*s)) == 0 {
 		t.Fatal("the history is too short to be split")
 	}
-	checkWholeValue(t, "longest gap", rec.writeGapsByShard(run.Span{Start: 0, End: 30 * s})[0].longest,
+	assertEqual(t, "longest gap", rec.writeGapsByShard(run.Span{Start: 0, End: 30 * s})[0].longest,
 		run.Progress{Start: s, End: 30 * s, Tried: 29000})
 }
 

@@ -21,8 +21,8 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 		{"above the limit", 0.125, true},
 	} {
 		got, exceeded := rec.measureQuotaThrottling([]run.Span{{Start: 0, End: 4 * s}}, tt.limit)
-		checkWholeValue(t, tt.name, exceeded, tt.exceeded)
-		checkWholeValue(t, tt.name, got, noiseMeasurement{
+		assertEqual(t, tt.name, exceeded, tt.exceeded)
+		assertEqual(t, tt.name, got, noiseMeasurement{
 			run.NoiseCause{Metric: run.BrownoutCPUQuota, Period: "from 0s to 4s", End: 4 * s, Share: 0.25, Limit: tt.limit},
 			"a quota of 1 CPU throttled brownout for 1s from 0s to 4s (25 % of the time)",
 		})
@@ -37,7 +37,7 @@ func TestCPUThrottlingAboveTheLimitIsADisturbance(t *testing.T) {
 	rec := &record{}
 	rec.testbed.hostPhases = hostPhaseWithIntervals("fault", throttledCPUInterval(0, s, 0.01),
 		throttledCPUInterval(s, 3*s, 0.5))
-	checkWholeValue(t, "disturbances", rec.quotaStalls(), []disturbance{{
+	assertEqual(t, "disturbances", rec.quotaStalls(), []disturbance{{
 		Span: run.Span{Start: s, End: 3 * s}, source: sourceQuota, lostCPUShare: 0.5,
 		why: "a quota of 1 CPU throttled brownout for 1s from 1s to 3s (50 % of the time)",
 		cause: run.NoiseCause{

@@ -47,7 +47,7 @@ func TestRecordingExcludesTheOtherLoadsTimeSlices(t *testing.T) {
 		r := mustOpenRecording(t, st, run.Result{})
 		all := metric.Ops{Kind: allKinds}
 		period := []run.Span{{End: 4 * s}}
-		checkWholeValue(t, tt.name, outcome{
+		assertEqual(t, tt.name, outcome{
 			r.Count(all, period).OK, r.Completed(all, period),
 			int64(len(slices.Collect(r.Latencies(all, false, period)))),
 			int64(len(slices.Collect(r.Means(all, false, period)))),
@@ -65,7 +65,7 @@ func TestRecordingIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
 		LoadEntries: []run.LoadEntry{{ID: "l1", Start: 8 * s, End: 9 * s, Recovery: 7}},
 	}
 	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.TimeToRecover}})
-	checkWholeValue(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []run.Span{{End: s}}).Fail, 1)
+	assertEqual(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []run.Span{{End: s}}).Fail, 1)
 	if len(r.Faults) != 1 || r.Faults[0].ID != "l1" || r.Faults[0].Recovery != 0 {
 		t.Errorf("entries %+v, want l1 with a recomputed recovery time of 0", r.Faults)
 	}
@@ -79,8 +79,8 @@ func TestRecordingAcceptsPartialSummaryIntervals(t *testing.T) {
 		ID: 9000, Kind: history.ToolRequest, Outcome: history.OK, Return: 7 * ms, Phase: history.Background, Data: "{}",
 	})
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
-	checkWholeValue(t, "interval", r.SummaryInterval, 0)
-	checkWholeValue(t, "latencies",
+	assertEqual(t, "interval", r.SummaryInterval, 0)
+	assertEqual(t, "latencies",
 		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{End: s}})), []int64{7 * ms})
 }
 
@@ -97,7 +97,7 @@ func TestOnlyDerivedMetricsNeedTheManifest(t *testing.T) {
 	} {
 		st := newHealthyRun()
 		query := metric.Query{Metric: tt.metric}
-		checkWholeValue(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).ScheduledOps().Len(), 600)
+		assertEqual(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).ScheduledOps().Len(), 600)
 
 		files := st.files(t)
 		delete(files, run.ManifestFile)
@@ -125,14 +125,14 @@ func TestRecordingFiltersOperationsByKind(t *testing.T) {
 		}
 		return out
 	}
-	checkWholeValue(t, "puts", calls(history.Put, 9), []int64{1, 3})
-	checkWholeValue(t, "the first put", calls(history.Put, 1), []int64{1})
-	checkWholeValue(t, "watches", calls(history.Watch, 9), []int64{4})
+	assertEqual(t, "puts", calls(history.Put, 9), []int64{1, 3})
+	assertEqual(t, "the first put", calls(history.Put, 1), []int64{1})
+	assertEqual(t, "watches", calls(history.Watch, 9), []int64{4})
 
 	latencies := r.latencies(metric.Ops{Kind: "put"}, false, []run.Span{period})
-	checkWholeValue(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
+	assertEqual(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
 	for ns := range latencies {
-		checkWholeValue(t, "latency of the first put", ns, 1)
+		assertEqual(t, "latency of the first put", ns, 1)
 		break
 	}
 }
@@ -151,7 +151,7 @@ func TestFailureCountsAsTakingAtLeastTheTimeout(t *testing.T) {
 		{"the service time of an unknown outcome", history.Unknown, true, [2]int64{25, 100}},
 	} {
 		start, ns := r.Latency(&history.Op{Outcome: tt.outcome, Due: 10, Call: 25, Return: 30}, tt.service)
-		checkWholeValue(t, tt.name, [2]int64{start, ns}, tt.want)
+		assertEqual(t, tt.name, [2]int64{start, ns}, tt.want)
 	}
 }
 
@@ -174,6 +174,6 @@ func TestStartOfEachTimeSliceIsNotMeasured(t *testing.T) {
 		},
 		{"up to the end of the handover", run.Span{End: 1050 * ms}, nil},
 	} {
-		checkWholeValue(t, tt.name, rec.ownTimeSlices([]run.Span{tt.period}), tt.want)
+		assertEqual(t, tt.name, rec.ownTimeSlices([]run.Span{tt.period}), tt.want)
 	}
 }

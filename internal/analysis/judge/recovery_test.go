@@ -82,7 +82,7 @@ func TestRecoveryIsClassifiedOnlyAfterFaultPhase(t *testing.T) {
 		res.Phases = tt.phases
 		res.Faults = []run.Fault{{Start: 4 * s}}
 		rec.classifyRecovery(res)
-		checkWholeValue(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
+		assertEqual(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestRecoveryIsClassifiedBeforeAndAfterAFix(t *testing.T) {
 		rec, res := newOutageRun(11*s, refusedAttempt)
 		res.Fixes = tt.fixes
 		rec.classifyRecovery(res)
-		checkWholeValue(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
+		assertEqual(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
 	}
 }
 
@@ -111,15 +111,15 @@ func TestSlowFinalReadIndicatesARetryStorm(t *testing.T) {
 	rec.history.firstFinalReadAt = 60 * s
 	res.Progress = run.Progress{Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400}
 	rec.classifyRecovery(res)
-	checkWholeValue(t, "without a fix", summarizeRecovery(res.Recovery), "metastable from 6s to 16s")
-	checkWholeValue(t, "the hang", res.Progress, run.Progress{
+	assertEqual(t, "without a fix", summarizeRecovery(res.Recovery), "metastable from 6s to 16s")
+	assertEqual(t, "the hang", res.Progress, run.Progress{
 		Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400,
 		Why: "no write was acknowledged from 6s to 16s: the recovery is metastable: " + res.Recovery.Why,
 	})
 
 	res.Fixes = []run.Fix{{At: 11 * s}}
 	rec.classifyRecovery(res)
-	checkWholeValue(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
+	assertEqual(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
 }
 
 func TestRecoveryClassDependsOnStoreAndClientFailures(t *testing.T) {
@@ -220,7 +220,7 @@ func TestShrinkingStoreQueueRulesOutAHang(t *testing.T) {
 		rec.fsys = fstest.MapFS{run.TelemetryFile: tt.telemetry}
 		res.Progress = tt.progress
 		rec.classifyRecovery(res)
-		checkWholeValue(t, tt.name, res.Progress, tt.want)
+		assertEqual(t, tt.name, res.Progress, tt.want)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestOutageMessageGivesCommonestErrorAndEndTime(t *testing.T) {
 	} {
 		observed := recovery.RunInfo{Start: 6 * s, End: 12 * s, Busy: tt.busy}
 		got := recordEndingAt(12*s, tt.ops...).explainOutage(observed, 10*s)
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -297,7 +297,7 @@ func TestEarliestTimelineEntryIsFound(t *testing.T) {
 			Faults: []run.Fault{{Start: tt.fault}}, LoadEntries: []run.LoadEntry{{Start: tt.load}},
 			Actions: []run.Action{{Start: tt.action}},
 		}
-		checkWholeValue(t, tt.name, firstTimelineEntryStart(res, 6), tt.want)
+		assertEqual(t, tt.name, firstTimelineEntryStart(res, 6), tt.want)
 	}
 }
 
@@ -327,7 +327,7 @@ func TestBusyHostMakesACapacityLossInconclusive(t *testing.T) {
 			want.Why = fmt.Sprintf("slow; but other programs used %.0f %% of the host's CPU time from 8s to 12s "+
 				"(more than 15 %%)", tt.now*100)
 		}
-		checkWholeValue(t, tt.name, *rec.markUnknownIfHostBusy(r, phaseBetween("baseline", 0, 4*s)), want)
+		assertEqual(t, tt.name, *rec.markUnknownIfHostBusy(r, phaseBetween("baseline", 0, 4*s)), want)
 	}
 }
 
@@ -408,7 +408,7 @@ func TestHangVerdictDependsOnHowTheStoreRecovered(t *testing.T) {
 		rec.expectations = tt.expectations
 		res := &run.Result{Progress: tt.progress, Recovery: &tt.recovery}
 		rec.reclassifyHang(res)
-		checkWholeValue(t, tt.name, res.Progress, tt.want)
+		assertEqual(t, tt.name, res.Progress, tt.want)
 	}
 }
 

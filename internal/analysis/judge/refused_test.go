@@ -57,7 +57,7 @@ func TestWarnsIfMostWritesFailedOverallOrUntilTheEnd(t *testing.T) {
 			"the store refused 16 of the 20 writes (80 %) from 20s to the end of the load: read-only",
 		},
 	} {
-		checkWholeValue(t, tt.name, recordEndingAt(60*s, opsFromPattern(tt.pattern)...).refusedWritesWarning(), tt.want)
+		assertEqual(t, tt.name, recordEndingAt(60*s, opsFromPattern(tt.pattern)...).refusedWritesWarning(), tt.want)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestRefusedWritesAreReportedWithoutAnErrorText(t *testing.T) {
 	for i := range ops {
 		ops[i].Error = ""
 	}
-	checkWholeValue(t, "warning", recordEndingAt(60*s, ops...).refusedWritesWarning(),
+	assertEqual(t, "warning", recordEndingAt(60*s, ops...).refusedWritesWarning(),
 		"the store refused 10 of the 10 writes (100 %) of the run")
 }
 
@@ -93,6 +93,6 @@ func TestFullStoreIsDetectedFromRefusedWrites(t *testing.T) {
 		gap := writeGapOf(s, 5*s, 4)
 		gap.anyAck = tt.anyAck
 		gap.firstAck = tt.firstAck
-		checkWholeValue(t, tt.name, recordEndingAt(60*s, ops...).storeRanOutOfSpace(gap), tt.want)
+		assertEqual(t, tt.name, recordEndingAt(60*s, ops...).storeRanOutOfSpace(gap), tt.want)
 	}
 }

@@ -41,20 +41,20 @@ func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
 		measured("cpu", "n1", run.EffectAbsent), measured("cpu", "n2", ""), measured("memory", "n1", run.EffectAbsent),
 		measured("cpu", "n1", run.EffectVerified),
 	}}
-	checkWholeValue(t, "resources", rec.resourceResults(), []run.Resource{
+	assertEqual(t, "resources", rec.resourceResults(), []run.Resource{
 		{Name: "cpu", Nodes: []string{"n1"}, Verified: run.EffectVerified, Why: "details"},
 		{Name: "cpu", Nodes: []string{"n2"}, Verified: run.EffectUnmeasured, Why: "details"},
 		{Name: "memory", Nodes: []string{"n1"}, Verified: run.EffectAbsent, Why: "details"},
 	})
-	checkWholeValue(t, "finding", rec.findUnverifiedResource(),
+	assertEqual(t, "finding", rec.findUnverifiedResource(),
 		finding{run.ResourceUnverified, "resource cpu of n2 was not verified: details"})
 }
 
 func TestUnmeasuredLinkDelayIsReported(t *testing.T) {
 	rec := &record{}
 	rec.plan.Network.Topology = &plan.Topology{}
-	checkWholeValue(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
+	assertEqual(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
 	rec.plan.Network.Topology.Delays = []plan.LinkDelay{{Between: []string{"all"}}}
-	checkWholeValue(t, "a delay", rec.findUnverifiedResource(),
+	assertEqual(t, "a delay", rec.findUnverifiedResource(),
 		finding{run.ResourceUnverified, "the scenario's resources and link delays were never measured"})
 }

@@ -78,7 +78,7 @@ func TestRestartPolicyIsSuggestedForExitUnderDiskOrMemoryFault(t *testing.T) {
 		if tt.suggested {
 			want = "; if a supervisor would restart it under disk.full, write target.restart: on-failure"
 		}
-		checkWholeValue(t, tt.name, j.restartHint(exit), want)
+		assertEqual(t, tt.name, j.restartHint(exit), want)
 	}
 }
 
@@ -91,7 +91,7 @@ func TestRestartsDuringLoadAreCountedForEachNode(t *testing.T) {
 	}}
 	var got run.Result
 	rec.countRestarts(&got)
-	checkWholeValue(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
+	assertEqual(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
 		"n1 exited once, and its restart policy started it again",
 		"n2 exited 2 times, and its restart policy started it again",
 	}})
@@ -121,6 +121,6 @@ func TestStoreWithFailoverMustSurviveOneNodeDown(t *testing.T) {
 		{"groups of programs", plan.Target{Kind: "exec", Nodes: 3, Groups: []plan.Group{{Count: 3}}}, excuse},
 	} {
 		rec := &record{plan: plan.Plan{Target: tt.target}, events: events}
-		checkWholeValue(t, tt.name, rec.nodesLeftDownExcuse(), tt.want)
+		assertEqual(t, tt.name, rec.nodesLeftDownExcuse(), tt.want)
 	}
 }

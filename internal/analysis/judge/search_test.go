@@ -138,7 +138,7 @@ func TestWhichExitsADiskErrorExplains(t *testing.T) {
 			false,
 		},
 	} {
-		checkWholeValue(t, tt.name, exitedDuringDiskError(tt.events, node2ExitEvent(6*s, false)), tt.want)
+		assertEqual(t, tt.name, exitedDuringDiskError(tt.events, node2ExitEvent(6*s, false)), tt.want)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestBugSearchToleratesShortHangs(t *testing.T) {
 		part := run.HostCPUInterval{Span: run.Span{End: 30 * s}, ForeignCPU: tt.otherPrograms}
 		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
 		rec.applySearchLimits(&tt.in)
-		checkWholeValue(t, tt.name, tt.in, tt.want)
+		assertEqual(t, tt.name, tt.in, tt.want)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestStallTimeExcludesTheWaitForANodeStart(t *testing.T) {
 		{"a trial that begins later", []run.Event{trial(15*s + 1), start(17 * s)}, 0},
 	} {
 		got := (&record{events: tt.events}).timeUntilLastNodeStart(run.Progress{Start: 10 * s, End: 20 * s})
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -214,7 +214,7 @@ func TestLongStallFailsABugSearch(t *testing.T) {
 		j.rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
 		j.res.Progress = run.Progress{Verdict: tt.progress, End: 11 * s, Why: "gap"}
 		verdict, got := j.longStallVerdict()
-		checkWholeValue(t, tt.name, verdict, tt.verdict)
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, verdict, tt.verdict)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }

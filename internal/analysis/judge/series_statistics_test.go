@@ -81,7 +81,7 @@ func TestRolesAreResolvedAtTheTimeOfEachSample(t *testing.T) {
 				got = append(got, n.Name)
 			}
 		}
-		checkWholeValue(t, tt.nodes, got, tt.want)
+		assertEqual(t, tt.nodes, got, tt.want)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestStatisticOfAGaugeComesFromTheMostExtremeNode(t *testing.T) {
 		{"no last value in the period", metric.Last, "", 5 * s, 6 * s, noData},
 	} {
 		series := metric.Series{Stat: tt.stat, Source: run.RuntimeSource, Name: "queue", Nodes: tt.nodes, Scale: 1}
-		checkWholeValue(t, tt.name, rec.measureSeries(series, []run.Span{{Start: tt.from, End: tt.to}}), tt.want)
+		assertEqual(t, tt.name, rec.measureSeries(series, []run.Span{{Start: tt.from, End: tt.to}}), tt.want)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 	} {
 		tt.series.Source = run.RuntimeSource
 		tt.series.Name = "commands"
-		checkWholeValue(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
+		assertEqual(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestCorrectionDropsOnlyTimingSamples(t *testing.T) {
 		rec.correction = &correction{stalls: []run.Span{{Start: 2500 * ms, End: 3 * s}}}
 		tt.series.Source = run.RuntimeSource
 		tt.series.Scale = 1
-		checkWholeValue(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
+		assertEqual(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestFsyncIsAttributedToItsStartTime(t *testing.T) {
 	} {
 		series := metric.Series{Stat: metric.Max, Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
 		got := recordWithSamples(t, tt.samples...).measureSeries(series, []run.Span{{Start: s, End: 2 * s}})
-		checkWholeValue(t, tt.name, got.N, tt.want)
+		assertEqual(t, tt.name, got.N, tt.want)
 	}
 }
 
@@ -232,7 +232,7 @@ func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
 	} {
 		rec := recordWithSamples(t, append([]run.Sample{totals(s, 5, 0)}, tt.samples...)...)
 		series := metric.Series{Stat: metric.Max, Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
-		checkWholeValue(t, tt.name, rec.measureSeries(series, []run.Span{{End: 6 * s}}), tt.want)
+		assertEqual(t, tt.name, rec.measureSeries(series, []run.Span{{End: 6 * s}}), tt.want)
 	}
 }
 
@@ -243,7 +243,7 @@ func TestPercentileBoundsCoverAllNodes(t *testing.T) {
 	}
 	rec := recordWithSamples(t, fsync("n1", 0, 8), fsync("n2", 4, 6))
 	series := metric.Series{Stat: "p50", Source: run.DeviceSource, Name: metric.Fsync, Scale: 1}
-	checkWholeValue(t, "median", rec.measureSeries(series, []run.Span{{End: 2 * s}}),
+	assertEqual(t, "median", rec.measureSeries(series, []run.Span{{End: 2 * s}}),
 		metric.SeriesValue{Value: 5, Low: 4, High: 8, N: 2, Of: "n2", What: "fsyncs"})
 }
 
@@ -261,7 +261,7 @@ func TestHistogramInterpolatesWithinTheBucketOfAPercentile(t *testing.T) {
 			counts:     map[bucket]float64{},
 			cumulative: map[float64]float64{2: 0, 4: 4, 8: 4, 16: 8, math.Inf(1): 8},
 		}
-		checkWholeValue(t, stat, h.computeStatistic(metric.Series{Stat: stat}),
+		assertEqual(t, stat, h.computeStatistic(metric.Series{Stat: stat}),
 			metric.SeriesValue{Value: want[0], Low: want[1], High: want[2], N: 8, What: "observations of a histogram"})
 	}
 }
@@ -352,7 +352,7 @@ func TestPrometheusSeriesIsReadAccordingToItsType(t *testing.T) {
 	} {
 		series := metric.Series{Stat: tt.stat, Source: run.PrometheusSource, Name: tt.series, Scale: 1}
 		series.Counter = tt.stat == metric.Increase || tt.stat == metric.SeriesRate
-		checkWholeValue(t, tt.name, rec.measureSeries(series, []run.Span{{Start: tt.from, End: 4 * s}}), tt.want)
+		assertEqual(t, tt.name, rec.measureSeries(series, []run.Span{{Start: tt.from, End: 4 * s}}), tt.want)
 	}
 }
 
@@ -361,13 +361,13 @@ func TestPrometheusSeriesHasNoValueIfEveryScrapeFailed(t *testing.T) {
 		run.Sample{T: s, Node: "n1", Source: run.PrometheusSource, Values: map[string]float64{run.ScrapeUp: 0}})
 	series := metric.Series{Stat: metric.Max, Source: run.PrometheusSource, Name: "conns", Scale: 1}
 	got := rec.measureSeries(series, []run.Span{{End: 4 * s}})
-	checkWholeValue(t, "problem", got.Problem, "no scrape of target.metrics succeeded")
+	assertEqual(t, "problem", got.Problem, "no scrape of target.metrics succeeded")
 }
 
 func TestPrometheusHistogramOfAnUnselectedNodeIsIgnored(t *testing.T) {
 	series := metric.Series{Stat: "p75", Source: run.PrometheusSource, Name: "wal", Nodes: "n2", Scale: 1}
 	got := recordWithScrapes(t).measureSeries(series, []run.Span{{End: 4 * s}})
-	checkWholeValue(t, "observations", got.N, 0)
+	assertEqual(t, "observations", got.N, 0)
 }
 
 func TestCounterThatAppearsLateStartsAtZero(t *testing.T) {
@@ -377,5 +377,5 @@ func TestCounterThatAppearsLateStartsAtZero(t *testing.T) {
 	rec := recordWithSamples(t,
 		scrape(s, map[string]float64{run.ScrapeUp: 1}), scrape(2*s, map[string]float64{run.ScrapeUp: 1, "drops": 3}))
 	series := metric.Series{Stat: metric.Increase, Source: run.PrometheusSource, Name: "drops", Counter: true, Scale: 1}
-	checkWholeValue(t, "increase", rec.measureSeries(series, []run.Span{{End: 4 * s}}), exactReadingOf(3, 1, ""))
+	assertEqual(t, "increase", rec.measureSeries(series, []run.Span{{End: 4 * s}}), exactReadingOf(3, 1, ""))
 }

@@ -18,6 +18,6 @@ func TestShardOfAKeyFollowsTheTargetsSlotRanges(t *testing.T) {
 		{"the second range starts at the key's slot", plan.Target{Slots: plan.Slots{0, slot}}, 1},
 		{"the second range starts after the key's slot", plan.Target{Slots: plan.Slots{0, slot + 1}}, 0},
 	} {
-		checkWholeValue(t, tt.name, shardOf(&tt.target, key), tt.want)
+		assertEqual(t, tt.name, shardOf(&tt.target, key), tt.want)
 	}
 }

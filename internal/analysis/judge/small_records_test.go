@@ -91,9 +91,9 @@ func parsedExpectationOf(t *testing.T, text string) expectation {
 	return expectation{Expectation: plan.Expectation{Text: text}, Expression: sentence}
 }
 
-// checkWholeValue compares two values, including their unexported fields. It ignores rounding errors, and the
+// assertEqual compares two values, including their unexported fields. It ignores rounding errors, and the
 // difference between nil and empty.
-func checkWholeValue[T any](t *testing.T, name string, got, want T) {
+func assertEqual[T any](t *testing.T, name string, got, want T) {
 	t.Helper()
 	allFields := cmp.Exporter(func(reflect.Type) bool { return true })
 	if diff := cmp.Diff(want, got, allFields, cmpopts.EquateEmpty(), cmpopts.EquateApprox(1e-12, 0)); diff != "" {

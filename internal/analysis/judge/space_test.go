@@ -65,8 +65,8 @@ func TestDiskShortageLastsFromTheFirstReportUntilTheRunIsStopped(t *testing.T) {
 		},
 	} {
 		got, ok := (&record{events: tt.events}).findDiskShortage()
-		checkWholeValue(t, tt.name, got, tt.want)
-		checkWholeValue(t, tt.name+": found", ok, tt.want.why != "")
+		assertEqual(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name+": found", ok, tt.want.why != "")
 	}
 }
 
@@ -129,7 +129,7 @@ func TestFullDiskExcusesOnlyFailuresThatItCanExplain(t *testing.T) {
 		rec := &record{events: []run.Event{{T: 10 * s, Type: run.DiskSpaceLow, Text: "full", Data: data}}}
 		rec.testbed.firstFailure = tt.crash
 		(&judgement{rec: rec, res: &tt.res}).markInconclusiveIfDiskFull()
-		checkWholeValue(t, tt.name, tt.res, tt.want)
+		assertEqual(t, tt.name, tt.res, tt.want)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestHostProblemMakesOnlyFailedExpectationsAndChecksInconclusive(t *testing.
 		},
 	}
 	(&judgement{res: &res}).makeRunInconclusive(finding{run.DiskFull, "full"})
-	checkWholeValue(t, "result", res, run.Result{
+	assertEqual(t, "result", res, run.Result{
 		Verdict: run.Inconclusive, ExitCode: run.Inconclusive.ExitCode(), Reason: run.DiskFull,
 		Why: "full, which may explain this: x",
 		Expectations: []run.Expectation{

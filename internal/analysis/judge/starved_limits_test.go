@@ -47,14 +47,14 @@ func TestThresholdsForCPUStarvation(t *testing.T) {
 		{"other programs use more", 0, 0.4, 0.41, false},
 	} {
 		u := cpuUsage{CPUUse: run.CPUUse{Idle: tt.idle, Testbed: tt.testbed}, otherPrograms: tt.otherPrograms}
-		checkWholeValue(t, tt.name, u.isStarved(), tt.want)
+		assertEqual(t, tt.name, u.isStarved(), tt.want)
 	}
 }
 
 func TestLostTimeIsCappedIfTheTestbedHasFewerCPUs(t *testing.T) {
 	all := run.CPUUse{Testbed: 0.75, Stolen: 0.25}
-	checkWholeValue(t, "not confined", cpuUsage{CPUUse: all}.lostShare(), 1)
-	checkWholeValue(t, "confined", cpuUsage{CPUUse: all, confined: true}.lostShare(), 0.9)
+	assertEqual(t, "not confined", cpuUsage{CPUUse: all}.lostShare(), 1)
+	assertEqual(t, "confined", cpuUsage{CPUUse: all, confined: true}.lostShare(), 0.9)
 }
 
 // CPU steal is ignored while a CPU fault is active.
@@ -69,7 +69,7 @@ func TestCPUUsageDescribesTheTestbedsCPUs(t *testing.T) {
 	got := rec.cpuUsages(hostPhaseData{HostData: run.HostData{CPUIntervals: []run.HostCPUInterval{
 		{}, cpuIntervalWithUse(0, s, saturatedByTestbed), confined, cpuIntervalWithUse(5*s, 6*s, saturatedByTestbed),
 	}}})
-	checkWholeValue(t, "usages", got, []cpuUsage{
+	assertEqual(t, "usages", got, []cpuUsage{
 		{Span: run.Span{Start: 0, End: s}, CPUUse: saturatedByTestbed, host: saturatedByTestbed},
 		{Span: run.Span{Start: s, End: 2 * s}, CPUUse: own, confined: true, host: saturatedByTestbed, otherPrograms: 0.25},
 		{Span: run.Span{Start: 5 * s, End: 6 * s}, CPUUse: run.CPUUse{Testbed: 0.375}, host: saturatedByTestbed},
@@ -87,14 +87,14 @@ func TestMeanCPUUsageIsWeightedByTime(t *testing.T) {
 		},
 		{Span: run.Span{Start: 2, End: 5}},
 	})
-	checkWholeValue(t, "a busy quarter", got, cpuUsage{
+	assertEqual(t, "a busy quarter", got, cpuUsage{
 		run.Span{Start: 1, End: 5},
 		run.CPUUse{Testbed: 0.125, Stolen: 0.0625, Idle: 0.03125},
 		true,
 		run.CPUUse{Testbed: 0.0625, Idle: 0.125},
 		0.25,
 	})
-	checkWholeValue(t, "no intervals", meanCPUUsage(nil), cpuUsage{})
+	assertEqual(t, "no intervals", meanCPUUsage(nil), cpuUsage{})
 }
 
 func TestFitsOnOneCPUThresholds(t *testing.T) {
@@ -112,7 +112,7 @@ func TestFitsOnOneCPUThresholds(t *testing.T) {
 		rec := addHostPhase(newSmallRecord(t),
 			cpuIntervalWithUse(0, s, run.CPUUse{Idle: tt.idle}), cpuIntervalWithUse(s, 2*s, saturatedByTestbed))
 		rec.manifest.Host.CPUs = tt.cpus
-		checkWholeValue(t, tt.name, rec.fitsOnOneCPU([]run.Span{{Start: 0, End: s}}), tt.want)
+		assertEqual(t, tt.name, rec.fitsOnOneCPU([]run.Span{{Start: 0, End: s}}), tt.want)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestSaturatedPhaseMarksAllItsIntervals(t *testing.T) {
 	rec := newSmallRecord(t)
 	addHostPhase(rec, cpuIntervalWithUse(2*s, 3*s, full), cpuIntervalWithUse(3*s, 4*s, almostFull))
 	addHostPhase(rec, cpuIntervalWithUse(0, s, full), cpuIntervalWithUse(s, 2*s, idle))
-	checkWholeValue(t, "intervals", rec.findStarvedIntervals(), []cpuUsage{
+	assertEqual(t, "intervals", rec.findStarvedIntervals(), []cpuUsage{
 		{Span: run.Span{Start: 0, End: s}, CPUUse: full, host: full},
 		{Span: run.Span{Start: 2 * s, End: 3 * s}, CPUUse: full, host: full},
 		{Span: run.Span{Start: 3 * s, End: 4 * s}, CPUUse: run.CPUUse{Testbed: 0.5, Idle: 0.125}, host: almostFull},
@@ -140,7 +140,7 @@ func TestMinimumOverlapWithCPUStarvation(t *testing.T) {
 		{Start: 3900 * ms, End: 4100 * ms}: 1,
 		{Start: 3900 * ms, End: 4101 * ms}: 0,
 	} {
-		checkWholeValue(t, spanText(period), len(rec.starvedIntervalsIn([]run.Span{period})), want)
+		assertEqual(t, spanText(period), len(rec.starvedIntervalsIn([]run.Span{period})), want)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestWhichFailuresCPUStarvationExplains(t *testing.T) {
 		o := okPutAt(tt.call, tt.finish-tt.call)
 		o.Outcome = tt.outcome
 		o.Error = tt.message
-		checkWholeValue(t, tt.name, newSmallRecord(t).failedByStarvation(&o, []run.Span{{Start: 0, End: 2 * s}}),
+		assertEqual(t, tt.name, newSmallRecord(t).failedByStarvation(&o, []run.Span{{Start: 0, End: 2 * s}}),
 			tt.want)
 	}
 }
@@ -185,7 +185,7 @@ func TestStarvedIntervalsCountIfMostWritesTimedOut(t *testing.T) {
 		{"the period starts during the starvation", putsWithTimeouts(3*s, 3, 2), run.Span{Start: 3 * s, End: 8 * s}, s},
 	} {
 		rec := addHostPhase(newSmallRecord(t, tt.ops...), cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
-		checkWholeValue(t, tt.name, rec.timeWritesWereStarved(tt.period), tt.want)
+		assertEqual(t, tt.name, rec.timeWritesWereStarved(tt.period), tt.want)
 	}
 }
 
@@ -196,8 +196,8 @@ func TestBaselineIsStarvedIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
 		return rec.findStarvationInBaseline([]run.Phase{{Name: phase, End: 4 * s}})
 	}
 	got, ok := find(2, "baseline")
-	checkWholeValue(t, "two timeouts", ok, true)
-	checkWholeValue(t, "measurement", got, noiseMeasurement{
+	assertEqual(t, "two timeouts", ok, true)
+	assertEqual(t, "measurement", got, noiseMeasurement{
 		run.NoiseCause{
 			Metric: testbedCPUMetric, Period: "from 2s to 4s", Start: 2 * s, End: 4 * s, Share: 0.75,
 			Limit: 0.3,
@@ -206,11 +206,11 @@ func TestBaselineIsStarvedIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
 			"and CPU steal was 25 % (limit 30 % together), and 20 % of the baseline's operations timed out",
 	})
 	_, ok = find(1, "baseline")
-	checkWholeValue(t, "one timeout", ok, false)
+	assertEqual(t, "one timeout", ok, false)
 	got, _ = find(2, "warmup")
-	checkWholeValue(t, "no baseline", got, noiseMeasurement{})
+	assertEqual(t, "no baseline", got, noiseMeasurement{})
 	got, _ = newSmallRecord(t).findStarvationInBaseline([]run.Phase{{Name: "baseline", End: 4 * s}})
-	checkWholeValue(t, "no starvation", got, noiseMeasurement{})
+	assertEqual(t, "no starvation", got, noiseMeasurement{})
 }
 
 func TestCPUStarvationIsDetectedNearUnverifiedFaults(t *testing.T) {
@@ -227,7 +227,7 @@ func TestCPUStarvationIsDetectedNearUnverifiedFaults(t *testing.T) {
 		rec := newSmallRecord(t, putsWithTimeouts(3*s, 2, 2)...)
 		addHostPhase(rec, cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
 		_, got := rec.findStarvationAtUnverifiedFault([]run.Fault{tt.fault})
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -270,9 +270,9 @@ func TestWhichMissedLimitsCPUStarvationExplains(t *testing.T) {
 			t.Errorf("%s: %s as measured (%s), want a failure", tt.name, e.Verdict, e.Why)
 		}
 		_, got := j.starvationExcuse(p, run.Fail)
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 		_, got = j.starvationExcuse(p, run.Pass)
-		checkWholeValue(t, tt.name+": a pass is excused", got, false)
+		assertEqual(t, tt.name+": a pass is excused", got, false)
 	}
 }
 
@@ -299,7 +299,7 @@ func TestStarvedOperationsAreAssumedToSucceed(t *testing.T) {
 	for o := range rec.opsDuring(0, 200) {
 		got = append(got, *o)
 	}
-	checkWholeValue(t, "operations", got, []history.Op{served(ok), served(timeout), refused, later, served(dropped)})
+	assertEqual(t, "operations", got, []history.Op{served(ok), served(timeout), refused, later, served(dropped)})
 	checkStopsAfterFirst(t, rec.opsDuring(0, 200))
 }
 
@@ -319,8 +319,8 @@ func TestAdviceOnClientsDependsOnIdleCPUTime(t *testing.T) {
 		part := cpuIntervalWithUse(0, 1, run.CPUUse{Idle: tt.host})
 		part.ConfinedCPUUse = &run.CPUUse{Idle: tt.testbed}
 		rec := addHostPhase(newSmallRecord(t), part, cpuIntervalWithUse(1, 2, saturatedByTestbed))
-		checkWholeValue(t, tt.name, rec.clientWaitAdvice([]run.Span{{Start: 0, End: 1}}), tt.want)
-		checkWholeValue(t, tt.name+", in an unmeasured period", rec.clientWaitAdvice([]run.Span{{Start: 5, End: 6}}),
+		assertEqual(t, tt.name, rec.clientWaitAdvice([]run.Span{{Start: 0, End: 1}}), tt.want)
+		assertEqual(t, tt.name+", in an unmeasured period", rec.clientWaitAdvice([]run.Span{{Start: 5, End: 6}}),
 			more)
 	}
 }
@@ -344,6 +344,6 @@ func TestMoreClientsHelpOnlyIfOperationsWaitedAndCPUsWereIdle(t *testing.T) {
 		rec.plan.Load.Clients = 1
 		rec.testbed.load = &run.LoadData{MinStallNS: ms}
 		tt.change(rec)
-		checkWholeValue(t, tt.name, rec.moreClientsWouldHelp(), tt.want)
+		assertEqual(t, tt.name, rec.moreClientsWouldHelp(), tt.want)
 	}
 }

@@ -47,7 +47,7 @@ func TestHistorySummaryDescribesTheOperationsThatWereRead(t *testing.T) {
 			rec.addOp(&tt.ops[i])
 		}
 		h := rec.history
-		checkWholeValue(t, tt.name, summary{
+		assertEqual(t, tt.name, summary{
 			rec.measuredOps.Len(), rec.backgroundOps.Len(), len(h.errors.mostCommon()),
 			h.anyReadOK, h.unsorted, h.anyUnsent, h.firstFinalReadAt,
 		}, tt.want)
@@ -75,7 +75,7 @@ func TestBackgroundOperationsAreReadFromTheirOwnTable(t *testing.T) {
 		string(history.Redelivery): {13, 14},
 	} {
 		ops := rec.dueOpsOfKind(metric.Ops{Kind: kind}, []run.Span{{Start: 10, End: 20}})
-		checkWholeValue(t, kind, collectDueTimes(ops), want)
+		assertEqual(t, kind, collectDueTimes(ops), want)
 		checkStopsAfterFirst(t, ops)
 	}
 }
@@ -94,7 +94,7 @@ func TestNearbySpansAreReadInOnePass(t *testing.T) {
 		}
 	}
 	want := map[run.Span][]int64{{Start: s, End: 4 * s}: {s, 2*s - 1, 3 * s}, {Start: 5 * s, End: 6 * s}: {5 * s}}
-	checkWholeValue(t, "times in each group", got, want)
+	assertEqual(t, "times in each group", got, want)
 	checkStopsAfterFirst(t, func(yield func(run.Span) bool) {
 		groups(func(period run.Span, _ func(int64) bool) bool { return yield(period) })
 	})
@@ -102,7 +102,7 @@ func TestNearbySpansAreReadInOnePass(t *testing.T) {
 
 func TestLargeHistoryIsSplitIntoAdjacentParts(t *testing.T) {
 	parts := newSmallRecord(t, longKeyPutsEvery10ms(ms)...).splitForSorting(run.Span{Start: 0, End: s})
-	checkWholeValue(t, "parts", slices.Collect(parts), []run.Span{{Start: 0, End: 650 * ms}, {Start: 650 * ms, End: s}})
+	assertEqual(t, "parts", slices.Collect(parts), []run.Span{{Start: 0, End: 650 * ms}, {Start: 650 * ms, End: s}})
 	checkStopsAfterFirst(t, parts)
 }
 
@@ -112,6 +112,6 @@ func TestUnsortedHistoryYieldsEachOperationOnceInCallOrder(t *testing.T) {
 	ops[3], ops[68] = ops[68], ops[3]
 	rec := newSmallRecord(t, ops...)
 	rec.history.unsorted = true
-	checkWholeValue(t, "due times", collectDueTimes(rec.opsByCallTime()), want)
+	assertEqual(t, "due times", collectDueTimes(rec.opsByCallTime()), want)
 	checkStopsAfterFirst(t, rec.opsByCallTime())
 }

@@ -50,7 +50,7 @@ func TestTestbedEventsAreDecodedByType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkWholeValue(t, "events", got, want)
+	assertEqual(t, "events", got, want)
 }
 
 func TestFirstFailureIgnoresPlannedExits(t *testing.T) {
@@ -71,6 +71,6 @@ func TestFirstFailureIgnoresPlannedExits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkWholeValue(t, tt.name, got.firstFailure, tt.want)
+		assertEqual(t, tt.name, got.firstFailure, tt.want)
 	}
 }

@@ -39,7 +39,7 @@ func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
 		notRun     = "did not run: the run did not reach a recovered cluster"
 	)
 	once := run.Evidence{N: 1, Unit: "execution"}
-	checkWholeValue(t, "checks", rec.commandChecks(), []run.Check{
+	assertEqual(t, "checks", rec.commandChecks(), []run.Check{
 		{Name: "sum on n1", Verdict: run.Pass, Why: "exit code 0 after 1s", Evidence: once},
 		{
 			Name: "sum on n2", Verdict: run.Fail, Reason: run.CheckFailed, Evidence: once, Output: []string{
@@ -83,7 +83,7 @@ func TestPartlyCoveredToolSummariesAreIgnored(t *testing.T) {
 		period := []run.Span{{Start: tt.start, End: tt.end}}
 		means := slices.Collect(source.Means(all, false, period))
 		got := []int64{source.MeasurableTime(period), source.Completed(all, period), int64(len(means))}
-		checkWholeValue(t, tt.name, got, []int64{tt.length, tt.ops, tt.ops})
+		assertEqual(t, tt.name, got, []int64{tt.length, tt.ops, tt.ops})
 	}
 }
 
@@ -116,12 +116,12 @@ func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
 		all := metric.Ops{Kind: allKinds}
 		period := []run.Span{{End: s}}
 		ops := rec.withCapturedLatencies(run.Ops{Mean: 900}, period)
-		checkWholeValue(t, tt.name, latencies{
+		assertEqual(t, tt.name, latencies{
 			slices.Collect(source.Latencies(all, false, period)), slices.Collect(source.Means(all, false, period)),
 			ops.Response.Max, ops.Service.Max, ops.Mean,
 		}, tt.want)
 		kinds, _ := rec.opMetrics(0, s)
-		checkWholeValue(t, tt.name+": slowest in the period",
+		assertEqual(t, tt.name+": slowest in the period",
 			kinds[allKinds].Response.Max, slices.Max(tt.want.single))
 	}
 }
@@ -151,8 +151,8 @@ func TestMissingLoadToolReportIsInferredFromTheHistory(t *testing.T) {
 		j.rec.plan.Load.Tool.Output.Format = "pgbench"
 		j.res.Load.Lateness.N = 5 // A tool has no schedule, so it cannot be late.
 		j.assessTool()
-		checkWholeValue(t, tt.name, j.res.Load, run.Load{Tool: &run.Tool{Command: "bench -c", Source: tt.want}})
-		checkWholeValue(t, tt.name+": warnings", j.res.Warnings, nil)
+		assertEqual(t, tt.name, j.res.Load, run.Load{Tool: &run.Tool{Command: "bench -c", Source: tt.want}})
+		assertEqual(t, tt.name+": warnings", j.res.Warnings, nil)
 	}
 }
 
@@ -230,7 +230,7 @@ func TestLoadToolErrorsAndWarnings(t *testing.T) {
 		tt.change(j.rec)
 		j.assessTool()
 		j.res.Load.Tool = nil
-		checkWholeValue(t, tt.name, report{j.res.Load, j.toolProblem, j.res.Warnings}, tt.want)
+		assertEqual(t, tt.name, report{j.res.Load, j.toolProblem, j.res.Warnings}, tt.want)
 	}
 }
 
@@ -262,7 +262,7 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 		j := newToolJudgement(t, nil, ops...)
 		j.res.Load.Tool = &run.Tool{Source: tt.source}
 		j.rec.testbed.toolExits = toolExitsAt(tt.exit)
-		checkWholeValue(t, tt.name, j.toolDownExcuse(parsedExpectationOf(t, tt.expect), tt.verdict), tt.want)
+		assertEqual(t, tt.name, j.toolDownExcuse(parsedExpectationOf(t, tt.expect), tt.verdict), tt.want)
 	}
 }
 
@@ -315,7 +315,7 @@ func TestStalledLoadToolIsDetected(t *testing.T) {
 		rec.plan.Phases[0].End = time.Duration(end)
 		rec.testbed.toolExits = toolExitsAt(tt.exits...)
 		got := rec.toolProgress([]run.Fault{{Start: 4 * s, End: 8 * s, Healed: run.HealedYes}})
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -342,7 +342,7 @@ func TestLoadToolProgressIfAFaultLastsToTheEnd(t *testing.T) {
 	} {
 		rec := newToolJudgement(t, &run.Tool{}, toolRequestsReturning(100*ms, tt.lastSuccess)...).rec
 		tt.change(rec)
-		checkWholeValue(t, tt.name, rec.toolProgress([]run.Fault{{Start: tt.faultStart, End: 8 * s}}), tt.want)
+		assertEqual(t, tt.name, rec.toolProgress([]run.Fault{{Start: tt.faultStart, End: 8 * s}}), tt.want)
 	}
 }
 
@@ -359,7 +359,7 @@ func TestStalledHTTPLoadOrToolIsNotBlamedOnTheStore(t *testing.T) {
 	} {
 		j := newSmallJudgement(&record{plan: plan.Plan{Load: tt.load}})
 		j.res.Progress = run.Progress{Verdict: tt.progress, Why: "gap"}
-		checkWholeValue(t, tt.name, j.stalledLoadFinding(), tt.want)
+		assertEqual(t, tt.name, j.stalledLoadFinding(), tt.want)
 	}
 }
 
@@ -379,6 +379,6 @@ func TestLoadToolActivityJustBeforeAFault(t *testing.T) {
 		{"no tool", nil, 4 * s, false},
 	} {
 		rec := newToolJudgement(t, tt.tool, okPutAt(0, tt.returned)).rec
-		checkWholeValue(t, tt.name, rec.wasToolActiveJustBefore(&run.Fault{Start: 4 * s}), tt.want)
+		assertEqual(t, tt.name, rec.wasToolActiveJustBefore(&run.Fault{Start: 4 * s}), tt.want)
 	}
 }

@@ -60,9 +60,9 @@ func TestRatesExcludeTheOtherLoadsTimeSlices(t *testing.T) {
 	} {
 		kinds, shards := rec.opMetrics(tt.start, tt.end)
 		got := []float64{kinds[allKinds].Rate, kinds["put"].Rate, shards[0].Rate + shards[1].Rate}
-		checkWholeValue(t, tt.name, got, []float64{tt.want, tt.want, tt.want})
+		assertEqual(t, tt.name, got, []float64{tt.want, tt.want, tt.want})
 	}
-	checkWholeValue(t, "measurable time of no period", rec.measurableTime(nil), 0)
+	assertEqual(t, "measurable time of no period", rec.measurableTime(nil), 0)
 }
 
 func TestSampleTimesSkipTheOtherLoadsTimeSlices(t *testing.T) {
@@ -74,9 +74,9 @@ func TestSampleTimesSkipTheOtherLoadsTimeSlices(t *testing.T) {
 		{Due: 900 * ms, Done: s, Latency: s, OK: true},
 		{Due: 1500 * ms, Done: 1501 * ms, Latency: ms},
 	}
-	checkWholeValue(t, "from the start", slices.Collect(rec.latencySamples(0, 2*s)), all)
-	checkWholeValue(t, "from the end of a slice", slices.Collect(rec.latencySamples(s, 2*s)), all[1:])
-	checkWholeValue(t, "from within a slice", slices.Collect(rec.latencySamples(1200*ms, 2*s)), all[2:])
+	assertEqual(t, "from the start", slices.Collect(rec.latencySamples(0, 2*s)), all)
+	assertEqual(t, "from the end of a slice", slices.Collect(rec.latencySamples(s, 2*s)), all[1:])
+	assertEqual(t, "from within a slice", slices.Collect(rec.latencySamples(1200*ms, 2*s)), all[2:])
 	checkStopsAfterFirst(t, rec.latencySamples(0, 2*s))
 }
 
@@ -88,13 +88,13 @@ func TestCorrectedBaselineBypassesTheCache(t *testing.T) {
 	} {
 		rec := newSmallRecord(t, okPutsEvery10ms(0, 2*s, 5*ms)...)
 		measured := rec.baselineBand(base)
-		checkWholeValue(t, name+": measured", measured, stats.NewBaselineBand(rec.latencySamples, base.Start, base.End))
+		assertEqual(t, name+": measured", measured, stats.NewBaselineBand(rec.latencySamples, base.Start, base.End))
 		corrected := *rec
 		correct(&corrected)
 		if corrected.baselineBand(base) == measured {
 			t.Errorf("%s: the band did not change", name)
 		}
-		checkWholeValue(t, name+": cached", rec.index().baselineBands, map[run.Span]stats.BaselineBand{base: measured})
+		assertEqual(t, name+": cached", rec.index().baselineBands, map[run.Span]stats.BaselineBand{base: measured})
 	}
 }
 
@@ -131,7 +131,7 @@ func TestRecoverySearchIsBoundedForRepeatedFaults(t *testing.T) {
 			heals = append(heals, pendingRecoveryTime{4*s + i*100*ms, &results[i]})
 		}
 		rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 4 * s}})
-		checkWholeValue(t, tt.name, []int64{results[0], results[maxHealsSearched]}, []int64{tt.first, tt.last})
+		assertEqual(t, tt.name, []int64{results[0], results[maxHealsSearched]}, []int64{tt.first, tt.last})
 	}
 }
 
@@ -146,5 +146,5 @@ func TestRecoveryTimeIsElapsedTime(t *testing.T) {
 	got := []int64{-1, -1, -1}
 	heals := []pendingRecoveryTime{{8 * s, &got[0]}, {13500 * ms, &got[1]}, {23900 * ms, &got[2]}}
 	rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 8 * s}})
-	checkWholeValue(t, "recovery times", got, []int64{3500 * ms, 0, -1})
+	assertEqual(t, "recovery times", got, []int64{3500 * ms, 0, -1})
 }

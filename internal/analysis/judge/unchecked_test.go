@@ -42,6 +42,6 @@ func TestPartsOfAResultWithoutDataAreMarkedAsNotChecked(t *testing.T) {
 		rec.testbed.hostPhases = make([]hostPhaseData, tt.hostPhases)
 		res := run.Result{Replicas: tt.replicas}
 		rec.markUnchecked(&res)
-		checkWholeValue(t, tt.name, res, tt.want)
+		assertEqual(t, tt.name, res, tt.want)
 	}
 }

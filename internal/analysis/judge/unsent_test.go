@@ -21,7 +21,7 @@ func TestUnsentOperationsAreRecognized(t *testing.T) {
 		{"a failure without a message", history.Op{Kind: history.Put, Outcome: history.Fail}, false},
 		{"an unknown outcome", history.Op{Kind: history.Put, Outcome: history.Unknown, Error: "busy"}, false},
 	} {
-		checkWholeValue(t, tt.name, isUnsent(&tt.op), tt.want)
+		assertEqual(t, tt.name, isUnsent(&tt.op), tt.want)
 	}
 }
 
@@ -31,11 +31,11 @@ func TestDroppedOperationsAreHiddenByDefault(t *testing.T) {
 	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
 	period := []run.Span{{Start: 10, End: 20}}
 	slowest := rec.withUnsentMode(unsentAsSlowest)
-	checkWholeValue(t, "as recorded", collectDueTimes(rec.opsDueIn(period)), []int64{11, 12})
-	checkWholeValue(t, "as slowest", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12, 13})
+	assertEqual(t, "as recorded", collectDueTimes(rec.opsDueIn(period)), []int64{11, 12})
+	assertEqual(t, "as slowest", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12, 13})
 	checkStopsAfterFirst(t, slowest.opsDueIn(period))
 	slowest.dropped = nil
-	checkWholeValue(t, "no table", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12})
+	assertEqual(t, "no table", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12})
 }
 
 func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {
@@ -61,7 +61,7 @@ func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {
 		rec := newSmallRecord(t, ops...)
 		rec.testbed.load = tt.load
 		rec.estimateDroppedOps()
-		checkWholeValue(t, tt.name, collectDueTimes(rec.dropped.All()), tt.want)
+		assertEqual(t, tt.name, collectDueTimes(rec.dropped.All()), tt.want)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestMissingIDsCountOnceInALargeHistory(t *testing.T) {
 	rec := newSmallRecord(t, ops...)
 	rec.testbed.load = &run.LoadData{Dropped: int64(len(ops)), MinStallNS: ms}
 	rec.estimateDroppedOps()
-	checkWholeValue(t, "due times", collectDueTimes(rec.dropped.All()), want)
+	assertEqual(t, "due times", collectDueTimes(rec.dropped.All()), want)
 }
 
 // They matter if they could have changed the expectation's verdict.
@@ -119,6 +119,6 @@ func TestUnsentOperationsAreReportedOnlyIfTheyMatter(t *testing.T) {
 		rec := newSmallRecord(t, slices.Concat(okPutsEvery10ms(0, 8*s, ms), tt.extra)...)
 		rec.testbed.load = &tt.load
 		got := newSmallJudgement(rec).unsentOpsExcuse(parsedExpectationOf(t, tt.expect), tt.verdict)
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }

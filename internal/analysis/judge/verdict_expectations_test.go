@@ -85,7 +85,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 func TestMetricExpectationRequiresReliableTiming(t *testing.T) {
 	j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 1s"), withParsedExpectation(t, "linearizable"))
 	j.evaluateExpectations(finding{})
-	checkWholeValue(t, "needs timing", j.needsTiming, true)
+	assertEqual(t, "needs timing", j.needsTiming, true)
 }
 
 func TestRunWithoutExpectationsHasAnEmptyListOfThem(t *testing.T) {
@@ -113,14 +113,14 @@ func TestUnsteadyBaselineCanChangeTheRecoveryTime(t *testing.T) {
 		j.res.Phases[0].End = 3 * s
 		j.res.Faults = j.rec.faultResults(j.res.Phases)
 		got := j.sameVerdictForBaselineThirds(parsedExpectationOf(t, "time_to_recover(f1) < 1s"), run.Pass)
-		checkWholeValue(t, "first third at "+time.Duration(firstThird).String(), got, want)
+		assertEqual(t, "first third at "+time.Duration(firstThird).String(), got, want)
 	}
 }
 
 func TestMissingBaselineCountsAsUnsteady(t *testing.T) {
 	j := newPassingJudgement(t)
 	j.res.Phases = j.res.Phases[1:]
-	checkWholeValue(t, "reason", j.unsteadyBaselineReason(), "the run has no baseline phase")
+	assertEqual(t, "reason", j.unsteadyBaselineReason(), "the run has no baseline phase")
 	same := j.sameVerdictForBaselineThirds(parsedExpectationOf(t, "p50 in recovery < 1s"), run.Pass)
-	checkWholeValue(t, "same verdict for each third", same, false)
+	assertEqual(t, "same verdict for each third", same, false)
 }

@@ -269,7 +269,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 	} {
 		j := newPassingJudgement(t, tt.edits...)
 		j.decideVerdict()
-		checkWholeValue(t, tt.name, []any{j.res.Verdict, j.res.ExitCode, j.res.Reason, j.res.Why},
+		assertEqual(t, tt.name, []any{j.res.Verdict, j.res.ExitCode, j.res.Reason, j.res.Why},
 			[]any{tt.verdict, tt.verdict.ExitCode(), tt.reason, tt.why})
 	}
 }
@@ -374,7 +374,7 @@ func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
 		j.decideVerdict()
 		res := j.res
 		got := details{res.Warnings, res.HiddenReason, res.FailedStep, res.Load.MoreClients, res.Guarantee != nil}
-		checkWholeValue(t, tt.name, got, tt.want)
+		assertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -426,7 +426,7 @@ func TestAbnormalRunReportsItsRootCause(t *testing.T) {
 			finding{run.TestbedLate, "testbed starved: the link emulator was overloaded and dropped 1 packets"},
 		},
 	} {
-		checkWholeValue(t, tt.name, newPassingJudgement(t, tt.edits...).findRunProblem(), tt.want)
+		assertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findRunProblem(), tt.want)
 	}
 }
 
@@ -459,7 +459,7 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 			"n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s and was OOM-killed",
 		}},
 	} {
-		checkWholeValue(t, tt.name, newPassingJudgement(t, addNodeCrash, tt.edit).findNodeCrash(), tt.want)
+		assertEqual(t, tt.name, newPassingJudgement(t, addNodeCrash, tt.edit).findNodeCrash(), tt.want)
 	}
 }
 
@@ -489,7 +489,7 @@ func TestWriteOutageMayBeBlamedOnAClientCrash(t *testing.T) {
 			finding{run.ClientBroken, clientCrashMessage},
 		},
 	} {
-		checkWholeValue(t, tt.name, newPassingJudgement(t, tt.edits...).writeGapExcuse(), tt.want)
+		assertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).writeGapExcuse(), tt.want)
 	}
 }
 
@@ -525,7 +525,7 @@ func TestUndecidedCheckOutranksACheckWithoutData(t *testing.T) {
 		},
 	} {
 		j := judgement{rec: &record{testbed: testbedEvents{finalReads: tt.finalReads}}, checks: tt.checks}
-		checkWholeValue(t, tt.name, j.findInconclusiveCheck(), tt.want)
+		assertEqual(t, tt.name, j.findInconclusiveCheck(), tt.want)
 	}
 }
 
@@ -550,7 +550,7 @@ func TestLinearizabilityNeedsACompletedRead(t *testing.T) {
 		j := newSmallJudgement(newSmallRecord(t, history.Op{Kind: tt.kind, Outcome: tt.outcome}))
 		j.rec.plan.Load.Kind = tt.workload
 		withParsedExpectation(t, tt.expect)(j)
-		checkWholeValue(t, tt.name, j.noReadsReason(), tt.want)
+		assertEqual(t, tt.name, j.noReadsReason(), tt.want)
 	}
 }
 
@@ -563,12 +563,12 @@ func TestInconclusiveReasonMentionsAnUnverifiedFault(t *testing.T) {
 		run.TestbedLate: appended, run.SetupFailed: "x", run.ToolBroken: "x",
 		run.LoginRefused: "x", run.FaultNotHealed: "x",
 	} {
-		checkWholeValue(t, string(reason), j.withUnverifiedFault(finding{reason, "x"}), finding{reason, want})
+		assertEqual(t, string(reason), j.withUnverifiedFault(finding{reason, "x"}), finding{reason, want})
 	}
-	checkWholeValue(t, "no reason", j.withUnverifiedFault(finding{}), finding{})
+	assertEqual(t, "no reason", j.withUnverifiedFault(finding{}), finding{})
 	interrupt := finding{run.WasInterrupted, "interrupted"}
 	j = newPassingJudgement(t, append(faults, addInterrupt)...)
-	checkWholeValue(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
+	assertEqual(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
 }
 
 func TestInjectedFaultIsRecognizedByProviderOrTimes(t *testing.T) {
@@ -585,6 +585,6 @@ func TestInjectedFaultIsRecognizedByProviderOrTimes(t *testing.T) {
 	} {
 		tt.fault.ID = "f1"
 		tt.fault.Kind = "net.delay"
-		checkWholeValue(t, tt.name, unverifiedFaultFinding(&tt.fault), tt.want)
+		assertEqual(t, tt.name, unverifiedFaultFinding(&tt.fault), tt.want)
 	}
 }
