@@ -29,7 +29,7 @@ func describeActivities(all []storeActivity) string {
 	return strings.Join(texts, ", ")
 }
 
-func TestLogLinesArePairedIntoActivities(t *testing.T) {
+func TestStartAndEndLogLinesArePairedIntoOneBackgroundTask(t *testing.T) {
 	const begin, end, ready = "starting snapshot", "snapshot done", "ready to serve"
 	type log = map[int64]string // lines by their time in ms
 	for _, tt := range []struct {
@@ -91,7 +91,7 @@ func TestLogLinesArePairedIntoActivities(t *testing.T) {
 }
 
 // The activities are sorted, and an end that was logged only to the second is rounded up.
-func TestActivitiesAreReadFromAllNodeLogs(t *testing.T) {
+func TestSnapshotsAndOtherBackgroundWorkAreReadFromEveryNodeLog(t *testing.T) {
 	file := func(lines ...string) *fstest.MapFile {
 		return &fstest.MapFile{Data: []byte(strings.Join(lines, "\n") + "\n")}
 	}
@@ -130,7 +130,7 @@ func TestQuotedLogMessageHasNoPrefixAndAtMost120Bytes(t *testing.T) {
 	}
 }
 
-func TestDurationAndErrorsAreFoundInTheDetailsOfAJSONLine(t *testing.T) {
+func TestTaskDurationAndIOErrorAreParsedFromJSONLogFields(t *testing.T) {
 	padding := strings.Repeat(" ", maxMatchBytes)
 	snapshotEnds := func(d time.Duration) classifiedLogLine {
 		return classifiedLogLine{activity("snapshot", "", 0, 0).workKind, workEnds, int64(d)}

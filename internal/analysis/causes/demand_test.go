@@ -11,7 +11,7 @@ import (
 func inClosedLoop(q *windowAnalysis) { q.events().closedLoop = true }
 
 // The onset is the first half of the slowdown, but at least its first second.
-func TestOnsetPeriodCoversStartOfSlowdown(t *testing.T) {
+func TestSlowdownOnsetIsItsFirstHalfButAtLeastOneSecond(t *testing.T) {
 	for end, want := range map[int64]int64{1500: 1500, 2500: 2000, 7000: 4000} {
 		q := windowAnalysis{Window: Window{Span: msSpan(1000, end)}}
 		if got := q.onsetPeriod(); got != msSpan(1000, want) {
@@ -126,7 +126,7 @@ func TestSteadyBacklogIsOverloadUnlessASlowResourceExplainsIt(t *testing.T) {
 }
 
 // The estimate is the time spent waiting for a free client, or the share of the suspected resources if that is larger.
-func TestLatencyDueToLoadIsEstimatedWithoutBaseline(t *testing.T) {
+func TestShareOfLatencyCausedByOverloadIsEstimatedWithoutABaseline(t *testing.T) {
 	for want, suspects := range map[float64][]run.Suspect{
 		0.75:  {{Share: new(0.5)}},
 		0.875: {{Share: new(0.5)}, {Share: new(0.375)}},
@@ -345,7 +345,7 @@ func TestGrowthOfValueSizeIsDetected(t *testing.T) {
 }
 
 // Values of 64 KiB count as the cause, unless a link delay or a resource that slowed down explains the latency.
-func TestLargeValuesAreDetected(t *testing.T) {
+func TestWritesOfLargeValuesAreBlamedForHighLatency(t *testing.T) {
 	detect := (*windowAnalysis).detectLargeValues
 	// Each write takes 8 ms. The node receives 128 KiB for each of ten writes.
 	values := func(reportedSize int, writes int64, linkDelay float64, changes ...windowChange) *windowAnalysis {

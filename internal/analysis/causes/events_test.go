@@ -36,7 +36,7 @@ func TestLoadIsAClosedLoopIfItHasClientsAndNoRate(t *testing.T) {
 }
 
 // Leader changes are tracked separately for each shard.
-func TestReadEventsFindsStallsAndLeaderChanges(t *testing.T) {
+func TestNodeStallsAndLeaderChangesAreReadFromTheEventLog(t *testing.T) {
 	stall := func(how run.StallKind, start int64) run.Event {
 		data := run.StallData{Span: run.Span{Start: start, End: start + 1}, Kind: how}
 		return run.Event{T: start + 1, Type: run.NodeStalled, Node: "n1", Data: run.Pack(data)}

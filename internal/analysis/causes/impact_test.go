@@ -9,7 +9,7 @@ import (
 )
 
 // Reads and writes each have their own typical latency.
-func TestClientImpactSumsLatencyAboveTypical(t *testing.T) {
+func TestClientImpactIsTheTotalLatencyInExcessOfTheMedian(t *testing.T) {
 	// A typical read takes 25 ms. The baseline has no writes, so a typical write takes the window's median of 2 ms.
 	q := newAnalysis(slices.Concat(
 		evenlySpacedOps(history.Get, 10, baselineSpan, 25*millisecond),
@@ -71,7 +71,7 @@ func TestQueueDrainTimeIsEstimatedFromLatency(t *testing.T) {
 }
 
 // The work also affects operations within a margin around it, which is a fifth of its length.
-func TestBackgroundWorkAffectsNearbyOperations(t *testing.T) {
+func TestOperationsDuringOrJustAroundBackgroundWorkCountAsAffected(t *testing.T) {
 	// One operation is due in each time bucket of 5 ms, and both ends of a period count.
 	window := msSpan(1000, 11_000)
 	m := newEvidenceOf(evenlySpacedOps(history.Get, 2000, window, 0)).analyzeWindow(Window{Span: window}).impact
@@ -98,7 +98,7 @@ func TestBackgroundWorkAffectsNearbyOperations(t *testing.T) {
 }
 
 // The operations must have at least half of the added latency, and the other operations must be few or fast.
-func TestSlowdownIsConfinedToSomeOperations(t *testing.T) {
+func TestDetectsWhetherOnlyASubsetOfOperationsSlowedDown(t *testing.T) {
 	q := &windowAnalysis{
 		baselineLoad: &loadStats{},
 		impact:       &clientImpact{total: impactSum{ops: 100, latency: 400, excessLatency: 100, logSlowdown: 70}},
@@ -137,7 +137,7 @@ func writesWithStalls(intervalMS int64, stalls ...run.Span) []history.Op {
 }
 
 // An outage is a period in which no operation succeeded.
-func TestLongestNearbyOutageIsFound(t *testing.T) {
+func TestLongestOutageAroundAGivenTimeIsFound(t *testing.T) {
 	e := newEvidenceOf(
 		writesWithStalls(10, msSpan(1000, 2000), msSpan(2050, 2550), msSpan(2560, 3060)),
 		opAt(history.Put, 1500, 1500, 1502, failedWith("no")),

@@ -19,7 +19,7 @@ func withID(id int64) func(*history.Op) { return func(op *history.Op) { op.ID = 
 func withKey(key string) func(*history.Op) { return func(op *history.Op) { op.Key = key } }
 
 // Depending on the statistic, an operation counts at the time it was due, was sent or was answered.
-func TestLoadStatisticsCountOperationsInPeriod(t *testing.T) {
+func TestLoadStatisticsCountOnlyOperationsInTheGivenTimeRange(t *testing.T) {
 	l := newEvidenceOf(
 		opAt(history.Put, 900, 900, 1200),                                // only its reply is in the period
 		opAt(history.Get, 1000, 1000, 1001, withKey("a")),                // due at the start
@@ -54,7 +54,7 @@ func TestLoadStatisticsCountOperationsInPeriod(t *testing.T) {
 	}
 }
 
-func TestBacklogLastsOnlyWhileTheStoreServesRequests(t *testing.T) {
+func TestBacklogDurationExcludesPeriodsInWhichAllRequestsFail(t *testing.T) {
 	queued := func(op *history.Op) { op.Call += 30 * millisecond }
 	e := newEvidenceOf(
 		evenlySpacedOps(history.Get, 10, msSpan(1000, 1100), 40*millisecond, queued),
@@ -81,7 +81,7 @@ func TestBacklogLastsOnlyWhileTheStoreServesRequests(t *testing.T) {
 }
 
 // A store has a backlog if it serves too few of the offered operations, or if most of them wait for a free client.
-func TestBacklogDetectionThresholds(t *testing.T) {
+func TestBacklogIsDetectedIfManyRequestsAreUnservedOrQueued(t *testing.T) {
 	for counts, want := range map[opCounts]bool{
 		{offered: 9, queued: 9}:                 false,
 		{offered: 10, served: 2}:                true,
@@ -96,7 +96,7 @@ func TestBacklogDetectionThresholds(t *testing.T) {
 	}
 }
 
-func TestFrequencyCounterKeepsTheFrequentStringWhenItIsFull(t *testing.T) {
+func TestMostFrequentStringIsStillKnownAfterTooManyDistinctStrings(t *testing.T) {
 	var c frequencyCounter
 	for _, text := range []string{"", "", "", "", "hot", "hot", "hot"} {
 		c.add(text)
@@ -113,7 +113,7 @@ func TestFrequencyCounterKeepsTheFrequentStringWhenItIsFull(t *testing.T) {
 	}
 }
 
-func TestFrequencyCounterBreaksTiesAlphabetically(t *testing.T) {
+func TestTieForMostFrequentStringIsBrokenAlphabetically(t *testing.T) {
 	var c frequencyCounter
 	for i := range 50 {
 		c.add(fmt.Sprint(10 + i))

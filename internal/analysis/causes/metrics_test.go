@@ -26,7 +26,7 @@ func TestCounterIsInterpolatedDownsampledAndCorrectedForResets(t *testing.T) {
 }
 
 // Counters are summed over the nodes. The link delay is the idle delay of the slowest link.
-func TestReadMetricsCollectsCountersAndLinkDelay(t *testing.T) {
+func TestCounterTotalsAndNetworkDelayAreReadFromNodeTelemetry(t *testing.T) {
 	var samples []run.Sample
 	add := func(node, source, name string, values ...float64) {
 		for i, v := range values {

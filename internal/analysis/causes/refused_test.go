@@ -10,7 +10,7 @@ import (
 )
 
 // The error of a successful operation is ignored.
-func TestRefusalClassifierReadsOnlyStartOfError(t *testing.T) {
+func TestRejectedRequestIsClassifiedByTheStartOfItsErrorMessage(t *testing.T) {
 	var c refusalClassifier
 	for _, tt := range []struct {
 		outcome history.Outcome
@@ -29,7 +29,7 @@ func TestRefusalClassifierReadsOnlyStartOfError(t *testing.T) {
 	}
 }
 
-func TestRefusalsWithinASecondOfEachOtherFormOnePeriod(t *testing.T) {
+func TestWritesRejectedWithinASecondOfEachOtherAreGroupedTogether(t *testing.T) {
 	// refused returns writes that are refused after 10 ms, one after the other.
 	refused := func(n, from int64) []history.Op {
 		return evenlySpacedOps(history.Put, n, msSpan(from, from+10*n), 10*millisecond, failedWith("no"))
@@ -98,7 +98,7 @@ func newRefusalWindow(refusedBefore, refused, accepted, latency int64) *windowAn
 	))
 }
 
-func TestRefusalsAreBlamedIfTheirRateDoubles(t *testing.T) {
+func TestRejectedWritesAreReportedIfTwiceAsFrequentAsInTheBaseline(t *testing.T) {
 	detect := (*windowAnalysis).detectRefusalsAtLimit
 	const likely = "refused n1 likely"
 	checkDetections(t, detect, []detectionCase{
@@ -120,7 +120,7 @@ func TestRefusalsAreBlamedIfTheirRateDoubles(t *testing.T) {
 func servedByNode(node string) func(*history.Op) { return func(op *history.Op) { op.Node = node } }
 
 // The reported period is that of the refusals, clipped to the slowdown.
-func TestRefusalReportQuotesStoreError(t *testing.T) {
+func TestDiagnosisOfRejectedWritesQuotesTheStoresErrorMessage(t *testing.T) {
 	refusal := failedWith("n2: rpc error: code = Unknown desc = quota\ndetails")
 	refused := func(s run.Span, latency int64) *run.Suspect {
 		return newAnalysis(slices.Concat(
@@ -141,7 +141,7 @@ func TestRefusalReportQuotesStoreError(t *testing.T) {
 }
 
 // This applies to refusals without a known limit, and only if the writes became slow.
-func TestSlowResourceTakesPrecedenceOverRefusals(t *testing.T) {
+func TestSlowResourceRatherThanRejectedWritesIsBlamedForSlowdown(t *testing.T) {
 	detect := (*windowAnalysis).detectOtherRefusals
 	checkDetections(t, detect, []detectionCase{{"refusals", newRefusalWindow(0, 10, 0, 1), "refused n1 possible", ""}})
 	onlyOutages := overridingCauses{0.3: {outageCauses}}

@@ -151,7 +151,7 @@ func checkPrecedence(t *testing.T, detect detector, q *windowAnalysis, overrides
 }
 
 // A span contains its start but not its end. It touches another span at either end.
-func TestSpanBoundaries(t *testing.T) {
+func TestTimeSpanIncludesItsStartButNotItsEnd(t *testing.T) {
 	s := run.Span{Start: 10, End: 20}
 	if s.Contains(9) || !s.Contains(10) || s.Contains(20) {
 		t.Errorf("%v is not half-open", s)
@@ -174,7 +174,7 @@ func TestSpanBoundaries(t *testing.T) {
 }
 
 // At most 30 s are taken from either side of the slowdown.
-func TestNearestBaselinePrefersEarlierPeriods(t *testing.T) {
+func TestBaselineIsTakenFromBeforeTheSlowdownRatherThanAfter(t *testing.T) {
 	window := msSpan(100_000, 110_000)
 	later := msSpan(110_000, 200_000)
 	for _, tt := range []struct {
@@ -221,7 +221,7 @@ func TestBaselineNeedsTenOperationsAndNoBacklog(t *testing.T) {
 }
 
 // The suspect must explain half of the slowdown, or half of all measured waiting time.
-func TestTopSuspectOnOtherNodeIsRecognized(t *testing.T) {
+func TestDetectsWhetherMainCauseOfSlowdownIsOutsideAGivenNode(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		suspect run.Suspect
@@ -244,7 +244,7 @@ func TestTopSuspectOnOtherNodeIsRecognized(t *testing.T) {
 }
 
 // If no request was served, the suspect names the leader. Its share is clamped between 0 and 1.
-func TestNewSuspectNamesNodeThatServedRequests(t *testing.T) {
+func TestRootCauseIsAttributedToTheNodeThatServedTheRequests(t *testing.T) {
 	want := &run.Suspect{Culprit: "a", Node: "n1", Confidence: 0.5, Onset: 4e9, End: 6e9, Share: new(0.0)}
 	checkSuspects(t, "nothing was served", newAnalysis(nil).newSuspect("a", 0.5, -1), want)
 	want.Node = "n2"
@@ -253,7 +253,7 @@ func TestNewSuspectNamesNodeThatServedRequests(t *testing.T) {
 	checkSuspects(t, "n2 served", q.newSuspect("a", 0.5, 2), want)
 }
 
-func TestDetectedCauseReplacesAllSuspectsExceptOutages(t *testing.T) {
+func TestRootCauseReplacesCPUAndDiskInDiagnosisButNodePauseRemains(t *testing.T) {
 	suspects := []run.Suspect{{Culprit: run.CulpritCPU}, {Culprit: run.CulpritPause}, {Culprit: run.CulpritDisk}}
 	w := Window{Span: slowWindow, Suspects: suspects}
 	explain := func(operations int64) []run.Suspect {
@@ -268,7 +268,7 @@ func TestDetectedCauseReplacesAllSuspectsExceptOutages(t *testing.T) {
 	checkSuspects(t, "too few operations", explain(9), suspects)
 }
 
-func TestNilEvidenceFindsNothing(t *testing.T) {
+func TestNoRootCauseIsAddedWithoutRecordedRunData(t *testing.T) {
 	var e *Evidence
 	suspects := []run.Suspect{{Culprit: run.CulpritCPU}}
 	checkSuspects(t, "Explain", e.Explain(Window{Span: slowWindow, Suspects: suspects}), suspects)

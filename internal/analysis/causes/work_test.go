@@ -124,7 +124,7 @@ func TestImpreciselyTimedBackgroundWorkGetsLowerConfidence(t *testing.T) {
 }
 
 // A slow resource can prolong routine work until that work covers the whole slowdown.
-func TestRoutineWorkIsNotBlamedIfResourceIsSlow(t *testing.T) {
+func TestSlowResourceRatherThanRoutineSnapshotsIsBlamedForSlowdown(t *testing.T) {
 	detect := (*windowAnalysis).detectBackgroundWork
 	once := withLoggedSnapshot(1000, 1100)
 	again := withLoggedSnapshot(2000, 2100)
@@ -153,7 +153,7 @@ func TestRoutineWorkIsNotBlamedIfResourceIsSlow(t *testing.T) {
 }
 
 // Work on the node that serves the clients weighs three times as much as work on another node.
-func TestBackgroundWorkOnServingNodeIsBlamedFirst(t *testing.T) {
+func TestBackgroundWorkIsBlamedMoreReadilyOnTheNodeThatServesClients(t *testing.T) {
 	work := []storeActivity{activity("snapshot", "n1", 4500, 4510), activity("snapshot", "n2", 5500, 5510)}
 	for latency, want := range map[int64]string{29: "n1", 31: "n2"} {
 		q := newStalledWindow(oneStall)
@@ -256,7 +256,7 @@ func TestSlowLogReplayIsBlamedForOutage(t *testing.T) {
 	})
 }
 
-func TestRecoveryIsNotTheCauseIfAFailoverEndedTheOutage(t *testing.T) {
+func TestLogReplayIsNotBlamedForAnOutageEndedByFailover(t *testing.T) {
 	// From the end of the stall, the given node replies. From 5.75 s, n1 replies again.
 	servedBy := func(node string, changes ...windowChange) *windowAnalysis {
 		ops := writesWithStalls(10, oneStall)
@@ -349,7 +349,7 @@ func TestElectionIsBlamedForStalledWrites(t *testing.T) {
 }
 
 // This does not apply if the old leader handed over its leadership.
-func TestSlowDeviceTakesPrecedenceOverElection(t *testing.T) {
+func TestSlowDeviceRatherThanElectionIsBlamedForStalledWrites(t *testing.T) {
 	detect := (*windowAnalysis).detectElection
 	elected := withElections("n2", 5500)
 	overrides := overridingCauses{0: {outageCauses}, 0.3: {externalCauses, internalCauses}}
@@ -358,7 +358,7 @@ func TestSlowDeviceTakesPrecedenceOverElection(t *testing.T) {
 	checkPrecedence(t, detect, newStalledWindow(oneStall, elected), overrides)
 }
 
-func TestElectionThatIsBothLoggedAndReportedCountsOnce(t *testing.T) {
+func TestElectionSeenInBothNodeLogAndRunEventsCountsOnce(t *testing.T) {
 	lost := activity("election", "n3", 4100, 4100)
 	lost.ended = false
 	q := newAnalysis(nil, withLoggedWork(lost, activity("election", "n2", 4500, 4600)),
@@ -369,7 +369,7 @@ func TestElectionThatIsBothLoggedAndReportedCountsOnce(t *testing.T) {
 	}
 }
 
-func TestFailoverIsAddedToEvidenceOfOutage(t *testing.T) {
+func TestDiagnosisOfNodeOutageMentionsTheElectionOfANewLeader(t *testing.T) {
 	down := withSuspect(run.CulpritDown, 0)
 	stalled := withNodeStall(4500, 5000)
 	for _, tt := range []struct {
@@ -393,7 +393,7 @@ func TestFailoverIsAddedToEvidenceOfOutage(t *testing.T) {
 }
 
 // A handover is a short period in which several writes wait for a new leader.
-func TestLeaderHandoverDetectionThresholds(t *testing.T) {
+func TestOnlyABriefWriteStallAtALeaderChangeCountsAsAHandover(t *testing.T) {
 	// oneWriteWaits returns writes that pause for 300 ms. During the pause, a single write fails after the given
 	// latency.
 	oneWriteWaits := func(latency int64) []history.Op {
