@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestRepeatedFaultIsListedOnce(t *testing.T) {
+func TestRepeatedFaultAppearsOnceAmongTheFaultsAQueryCanName(t *testing.T) {
 	p := newTestPlan()
 	p.Faults = append(p.Faults, plan.Fault{ID: "f2.1", Kind: "net.loss"}, plan.Fault{ID: "f2.2", Kind: "net.loss"})
 	p.Actions = []plan.Action{{ID: "a1", Kind: plan.LeaderMove}}
@@ -52,7 +52,7 @@ func withoutPhase(name string) func(*plan.Plan) {
 }
 
 // This also applies to the phase that a relative limit refers to.
-func TestConditionOnAMissingPeriodIsRejected(t *testing.T) {
+func TestConditionOnAFaultOrPhaseNotInTheScenarioIsRejected(t *testing.T) {
 	const (
 		fields     = " | timeline.faults timeline.load timeline.actions"
 		entries    = "; the timeline has f1 disk.delay, l1 burst" + fields
@@ -137,7 +137,7 @@ func TestConditionWithAConstantOutcomeIsRejected(t *testing.T) {
 	}
 }
 
-func TestOperationsAndShardsMustExistInTheWorkload(t *testing.T) {
+func TestQueryOnAnOperationOrShardNotInTheWorkloadIsRejected(t *testing.T) {
 	tool := func(p *plan.Plan) { p.Load = plan.Load{Tool: &plan.Tool{}} }
 	http := func(p *plan.Plan) { p.Load.Kind = plan.HTTPKind }
 	checkProblems(t, []checkCase{
@@ -156,7 +156,7 @@ func TestOperationsAndShardsMustExistInTheWorkload(t *testing.T) {
 	})
 }
 
-func TestSeriesMustBeReportedByTheSelectedNodes(t *testing.T) {
+func TestQueryOnAMetricThatTheNodesDoNotExportIsRejected(t *testing.T) {
 	const cannotSelect = " cannot select telemetry; write nodes, a group, leader or followers | "
 	scrapes := func(p *plan.Plan) { p.Target.Metrics = &plan.Scrape{} }
 	program := func(nodes int, client string) func(*plan.Plan) {
@@ -203,7 +203,7 @@ func TestSeriesMustBeReportedByTheSelectedNodes(t *testing.T) {
 	})
 }
 
-func TestCommandsRejectUnsuitableQueries(t *testing.T) {
+func TestQueryIsRejectedByASubcommandThatCannotMeasureIt(t *testing.T) {
 	const (
 		oneCluster  = "trials on one cluster have only a baseline and a fault phase"
 		notARequest = "whatif divides the time of a request among resources, and "

@@ -14,7 +14,7 @@ func mustParseCondition(t *testing.T, text string) Condition {
 	return c
 }
 
-func TestLimitOfAConditionIsConvertedToTheUnitOfTheQuery(t *testing.T) {
+func TestThresholdInAConditionIsConvertedToTheUnitOfItsMetric(t *testing.T) {
 	for _, tt := range []struct {
 		text      string
 		form      LimitForm
@@ -68,7 +68,7 @@ func TestOtherSpellingsOfAConditionArePrintedInCanonicalForm(t *testing.T) {
 	}
 }
 
-func TestConditionConsumesTheWholeText(t *testing.T) {
+func TestParsingAConditionLeavesNoUnreadInput(t *testing.T) {
 	for _, text := range []string{"p99 < 3x baseline", "max(lag) < 3x baseline"} {
 		p := mustScan(t, text)
 		if _, err := p.ParseCondition(); err != nil || p.End() != nil {
@@ -77,7 +77,7 @@ func TestConditionConsumesTheWholeText(t *testing.T) {
 	}
 }
 
-func TestInvalidLimitIsReportedWithAnExample(t *testing.T) {
+func TestErrorForInvalidThresholdInAConditionShowsAValidExample(t *testing.T) {
 	const (
 		incomplete = "the limit is incomplete; expected "
 		orMultiple = ", or a multiple of the baseline"
@@ -126,7 +126,7 @@ func TestInvalidLimitIsReportedWithAnExample(t *testing.T) {
 }
 
 // The test covers whether a condition needs the baseline, and whether its limit is a percentage of the operations.
-func TestConditionProperties(t *testing.T) {
+func TestDetectsWhetherAConditionNeedsABaselineOrLimitsAShareOfOperations(t *testing.T) {
 	for _, tt := range []struct {
 		text                   string
 		needsBaseline, isShare bool
@@ -146,7 +146,7 @@ func TestConditionProperties(t *testing.T) {
 	}
 }
 
-func TestComparisonOperators(t *testing.T) {
+func TestComparisonOperatorsOrderNumbersAndAreFalseForNaN(t *testing.T) {
 	for comparison, want := range map[string][4]bool{
 		"<":  {true, false, false, false},
 		"<=": {true, true, false, false},

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseGateRoundTripsValidLimitsAndRejectsInvalidOnes(t *testing.T) {
+func TestValidRegressionLimitsRoundTripAndInvalidOnesAreRejected(t *testing.T) {
 	for _, text := range []string{
 		"p50(put) during f1 < +10%", "service p99 in baseline < +50%", "throughput > -5%",
 		"trimmed_mean(get) during disk.delay < +0.5%", "errors in recovery < +1%",
@@ -35,7 +35,7 @@ func TestParseGateRoundTripsValidLimitsAndRejectsInvalidOnes(t *testing.T) {
 	}
 }
 
-func TestParseGateKeepsSignAndMagnitudeOfLimit(t *testing.T) {
+func TestParsedRegressionLimitKeepsItsSignAndMagnitude(t *testing.T) {
 	for text, want := range map[string]float64{
 		"p50 < +10%":                   10,
 		"throughput > -5%":             -5,
@@ -49,7 +49,7 @@ func TestParseGateKeepsSignAndMagnitudeOfLimit(t *testing.T) {
 	}
 }
 
-func TestGateAcceptsAnAbsoluteDifferenceInTheUnitOfTheQuery(t *testing.T) {
+func TestRegressionLimitCanBeAnAbsoluteAmountOrAPercentage(t *testing.T) {
 	for _, tt := range []struct {
 		query, cmp, limit, amount string
 		want                      float64

@@ -88,7 +88,7 @@ func checkMeasurements(t *testing.T, cases []measureCase) {
 	}
 }
 
-func TestEachOutcomeStatisticCountsItsOwnOperations(t *testing.T) {
+func TestErrorsAbortsAndUnknownOutcomesEachHaveTheirOwnCount(t *testing.T) {
 	const ofAll = " of 100 operations during faults"
 	count := func(v float64, text string) Measurement { return Measurement{Value: v, N: 100, Text: text} }
 	noOperations := func(s *Source) { s.Count = countsOf(Counts{}) }
@@ -175,7 +175,7 @@ func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 }
 
 // [SamplePolicy.AllowUnverifiedRun] exempts a query over the whole run.
-func TestUnverifiedFaultGivesNoMeasurement(t *testing.T) {
+func TestMetricHasNoValueIfTheInjectedFaultHadNoEffect(t *testing.T) {
 	noEffect := func(s *Source) { s.Faults[0].Bit = run.EffectAbsent }
 	unproven := Measurement{Reason: run.FaultHadNoEffect, Problem: "f1 disk.delay had no verified effect"}
 	exempt := SamplePolicy{AllowUnverifiedRun: true}
@@ -190,7 +190,7 @@ func TestUnverifiedFaultGivesNoMeasurement(t *testing.T) {
 }
 
 // Summaries give only means and counts, and only over a period that is long compared with their interval.
-func TestLoadToolSummariesLimitWhatCanBeMeasured(t *testing.T) {
+func TestPercentilesAreUnavailableIfLoadToolPrintsOnlyPeriodicMeans(t *testing.T) {
 	summaries := func(interval int64) func(*Source) {
 		return func(s *Source) {
 			s.Load.PerRequest = false
@@ -226,7 +226,7 @@ func TestLoadToolSummariesLimitWhatCanBeMeasured(t *testing.T) {
 	})
 }
 
-func TestMeasureLatencyStatistics(t *testing.T) {
+func TestMeanAndPercentileLatenciesAreComputedFromEnoughOperations(t *testing.T) {
 	latencies := func(values ...int64) func(*Source) {
 		return func(s *Source) { s.Latencies = latenciesOf(values...) }
 	}
@@ -267,7 +267,7 @@ func TestMeasureLatencyStatistics(t *testing.T) {
 	})
 }
 
-func TestExactQuantileOfManyLatenciesIsNotEstimated(t *testing.T) {
+func TestLatencyQuantileHasNoHistogramRoundingInExactMode(t *testing.T) {
 	// A histogram would round these values to three digits.
 	latencies := slices.Values(append(slices.Repeat([]int64{1_234_567}, 5000), 9e6))
 	if v, n := quantile(latencies, 0.5, true); v != 1_234_567 || n != 5001 {
@@ -278,7 +278,7 @@ func TestExactQuantileOfManyLatenciesIsNotEstimated(t *testing.T) {
 	}
 }
 
-func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
+func TestRecoveryTimeOfSeveralFaultsIsThatOfTheSlowest(t *testing.T) {
 	// recoveries returns an edit that gives the run one fault for each of the recovery times. All faults are healed 5 s
 	// before the run ends. confirmTime becomes [Source.RecoveryConfirmTime].
 	recoveries := func(confirmTime int64, times ...int64) func(*Source) {
@@ -334,7 +334,7 @@ func TestTimeToRecoverIsTheLongestRecoveryOfTheNamedFaults(t *testing.T) {
 	})
 }
 
-func TestTelemetryValueAndBoundsAreScaled(t *testing.T) {
+func TestTelemetryRatioAndItsErrorBoundsAreConvertedToPercent(t *testing.T) {
 	reads := func(r SeriesValue) func(*Source) {
 		r.N = 4
 		r.What = "samples"
@@ -412,7 +412,7 @@ func TestTimeToCatchUpIgnoresUnhealedFaults(t *testing.T) {
 	})
 }
 
-func TestBoundsOfAMeasurementContainTheTrueValue(t *testing.T) {
+func TestExactAndEstimatedMetricValuesHaveLowerAndUpperBounds(t *testing.T) {
 	for m, want := range map[Measurement][2]float64{
 		{Value: 5}:                             {5, 5},
 		{Value: 5, Low: 4, High: 7}:            {4, 7},
@@ -425,7 +425,7 @@ func TestBoundsOfAMeasurementContainTheTrueValue(t *testing.T) {
 	}
 }
 
-func TestErrorCountIsConvertedToPercent(t *testing.T) {
+func TestErrorCountIsConvertedToAPercentageOfAllOperations(t *testing.T) {
 	for m, want := range map[Measurement]Measurement{
 		{Value: 2, Queued: 1, N: 8}: {Value: 25, Queued: 12.5, N: 8},
 		{Value: 1, N: 1}:            {Value: 100, N: 1},
@@ -437,7 +437,7 @@ func TestErrorCountIsConvertedToPercent(t *testing.T) {
 	}
 }
 
-func TestFormatValueUsesTheUnit(t *testing.T) {
+func TestMetricValueIsPrintedWithAReadableUnit(t *testing.T) {
 	for _, tt := range []struct {
 		v          float64
 		unit, want string

@@ -131,7 +131,7 @@ func TestMisspelledOperationGetsASuggestion(t *testing.T) {
 	}
 }
 
-func TestOperationNamesIncludeBackgroundOperations(t *testing.T) {
+func TestStreamWorkloadListsDeliveryAndConsumeOperationsBesidesPublish(t *testing.T) {
 	got := OpNames(plan.Load{Kind: "stream", Mix: []plan.Share{{Kind: "publish"}}})
 	if want := []string{"publish", "delivery", "consume"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -139,7 +139,7 @@ func TestOperationNamesIncludeBackgroundOperations(t *testing.T) {
 }
 
 // Reserved words and malformed words are not valid names.
-func TestValidNamesOfTimelineEntries(t *testing.T) {
+func TestReservedOrMalformedWordsCannotNameAScenarioStep(t *testing.T) {
 	for _, word := range []string{"f1", "l9999", "a2", "baseline", "disk.delay", "is", "load"} {
 		if !IsReservedWord(word) || isEntryName(word) {
 			t.Errorf("%q is not reserved", word)
@@ -157,7 +157,7 @@ func TestValidNamesOfTimelineEntries(t *testing.T) {
 	}
 }
 
-func TestQueryUnitAndMayBeZero(t *testing.T) {
+func TestEachMetricReportsItsUnitAndWhetherItCanBeZero(t *testing.T) {
 	for _, tt := range []struct {
 		query, unit string
 		mayBeZero   bool
@@ -181,7 +181,7 @@ func TestQueryUnitAndMayBeZero(t *testing.T) {
 	}
 }
 
-func TestChangingThePhaseKeepsTheOperationFilter(t *testing.T) {
+func TestQueryMovedToTheBaselineStillSelectsTheSameOperations(t *testing.T) {
 	q := mustParse(t, "first_answer p99(put) of shard 1 during f1").In("baseline")
 	if want := (Ops{Kind: "put", Shard: "1", FirstReply: true}); q.Ops() != want || q.Period != Phase("baseline") {
 		t.Errorf("%+v %s, want %+v in baseline", q.Ops(), q.Period, want)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParsePrecisionReturnsAllItsParts(t *testing.T) {
+func TestPrecisionGoalIsParsedIntoMetricReferencePhaseAndMarginOfError(t *testing.T) {
 	for _, tt := range []struct {
 		text, query, reference string
 		within                 float64
@@ -23,7 +23,7 @@ func TestParsePrecisionReturnsAllItsParts(t *testing.T) {
 	}
 }
 
-func TestInvalidPrecisionIsRejected(t *testing.T) {
+func TestInvalidTargetWidthOfConfidenceIntervalIsRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"p50":                             "until needs the width of the confidence interval",
 		"p50 ±5ms":                        `"5ms" is not a percentage`,

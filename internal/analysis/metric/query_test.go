@@ -45,7 +45,7 @@ func TestExampleOfEveryStatisticParses(t *testing.T) {
 	}
 }
 
-func TestQueryIsRejectedIfPlanOrCommandCannotMeasureIt(t *testing.T) {
+func TestQueryIsRejectedIfScenarioOrSubcommandCannotProvideItsData(t *testing.T) {
 	asIs := func(*plan.Plan) {}
 	redis := func(p *plan.Plan) { p.Target.Kind = "redis" }
 	exec := func(p *plan.Plan) { p.Target = plan.Target{Kind: plan.ExecKind, Nodes: 3, Program: &plan.Program{}} }
@@ -99,7 +99,7 @@ func TestQueryIsRejectedIfPlanOrCommandCannotMeasureIt(t *testing.T) {
 	}
 }
 
-func TestEveryRuntimeMetricIsReportedBySomeBuiltinStore(t *testing.T) {
+func TestEveryRuntimeMetricIsExportedByAtLeastOneSupportedStore(t *testing.T) {
 	stores := slices.Collect(maps.Keys(reportedMetricsByStore))
 	for _, m := range run.AllMetrics() {
 		has := func(store string) bool { return mayReportSeries(store, strings.ReplaceAll(m.Names()[0], "#", "1")) }

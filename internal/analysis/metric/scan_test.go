@@ -69,7 +69,7 @@ func TestTextIsSplitIntoLowerCaseWordsWithTheirPositions(t *testing.T) {
 	}
 }
 
-func TestTextThatCannotBeScannedIsRejectedByEveryParser(t *testing.T) {
+func TestQueryThatIsTooLongOrHasInvalidCharactersIsRejected(t *testing.T) {
 	longest := "p99" + strings.Repeat(" ", MaxTextBytes-3)
 	if _, err := Parse(longest); err != nil {
 		t.Errorf("a text of the maximum length: %v", err)
@@ -101,7 +101,7 @@ func TestSyntaxErrorPutsCaretsUnderTheWord(t *testing.T) {
 	}
 }
 
-func TestExpectPhraseSuggestsTheExpectedWord(t *testing.T) {
+func TestMisspelledKeywordGetsADidYouMeanHint(t *testing.T) {
 	p := mustScan(t, "no lost Writes  At all ")
 	if err := p.ExpectPhrase("no", "lost"); err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func TestExpectPhraseSuggestsTheExpectedWord(t *testing.T) {
 	}
 }
 
-func TestJoinWithOr(t *testing.T) {
+func TestAlternativesAreJoinedWithCommasAndAFinalOr(t *testing.T) {
 	for n, want := range []string{"", "a", "a or b", "a, b or c"} {
 		if got := JoinWithOr([]string{"a", "b", "c"}[:n]); got != want {
 			t.Errorf("%q, want %q", got, want)

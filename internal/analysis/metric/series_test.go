@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSeriesNameGivesItsSourceUnitAndScale(t *testing.T) {
+func TestSourceAndUnitOfATelemetryMetricAreInferredFromItsName(t *testing.T) {
 	const prometheus = run.PrometheusSource
 	for _, tt := range []struct {
 		stat, text, source, name string
@@ -44,7 +44,7 @@ func TestSeriesNameGivesItsSourceUnitAndScale(t *testing.T) {
 	}
 }
 
-func TestTelemetryQueryCanNameNodesAndAFault(t *testing.T) {
+func TestTelemetryQueryCanBeRestrictedToGivenNodesAndAFault(t *testing.T) {
 	for _, tt := range []struct{ text, nodes, entry, printed string }{
 		{"max(lag)", "", "", "max(lag)"},
 		{"max(lag of n1, n2)", "n1,n2", "", "max(lag) of n1,n2"},
@@ -67,7 +67,7 @@ func TestTelemetryQueryCanNameNodesAndAFault(t *testing.T) {
 }
 
 // A name that is only similar does not shadow the series.
-func TestOperationNameShadowsASeriesName(t *testing.T) {
+func TestNameSharedByAnOperationAndATelemetryMetricMeansTheOperation(t *testing.T) {
 	for _, tt := range []struct {
 		text, op string
 		isSeries bool
@@ -83,7 +83,7 @@ func TestOperationNameShadowsASeriesName(t *testing.T) {
 	}
 }
 
-func TestInvalidQueryOnASeriesIsReportedAtTheOffendingWord(t *testing.T) {
+func TestErrorInATelemetryQueryPointsAtTheOffendingWord(t *testing.T) {
 	const (
 		aSeries    = "; expected a telemetry series, such as fsync, lag or memory_bytes"
 		nodes      = "; expected nodes, as in n3, leader or followers"
@@ -125,7 +125,7 @@ func TestInvalidQueryOnASeriesIsReportedAtTheOffendingWord(t *testing.T) {
 	})
 }
 
-func TestEveryListedSeriesNameRefersToABuiltinSeries(t *testing.T) {
+func TestListOfTelemetryMetricNamesIsSortedAndHasNoPlaceholders(t *testing.T) {
 	names := SeriesNames()
 	for _, name := range []string{Fsync, "lag", "replication.lag"} {
 		if !slices.Contains(names, name) {
@@ -152,7 +152,7 @@ func TestEveryListedSeriesNameRefersToABuiltinSeries(t *testing.T) {
 	}
 }
 
-func TestQuantileOfASeriesStatistic(t *testing.T) {
+func TestMinMaxAndPercentilesAreQuantilesButMeanIsNot(t *testing.T) {
 	for stat, want := range map[string]float64{Min: 0, "p25": 0.25, Max: 1} {
 		if got, ok := (Series{Stat: stat}).Quantile(); !ok || got != want {
 			t.Errorf("%s: %v, %v; want %v", stat, got, ok, want)

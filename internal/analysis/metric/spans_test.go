@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestQueryNeedsItsFaultsToBeVerified(t *testing.T) {
+func TestMetricDuringAFaultIsValidOnlyIfTheFaultTookEffect(t *testing.T) {
 	asIs := func(*Fault) {}
 	notFired := func(f *Fault) { f.Fired = false }
 	notHealed := func(f *Fault) { f.Healed = run.HealedNo }
@@ -47,7 +47,7 @@ func TestQueryNeedsItsFaultsToBeVerified(t *testing.T) {
 	}
 }
 
-func TestQueryAfterAFixNeedsAllFixesToBeVerified(t *testing.T) {
+func TestMetricAfterRemediationIsValidOnlyIfEveryRemedyTookEffect(t *testing.T) {
 	fix := func(bit run.Bit) run.Fix { return run.Fix{ID: "x1", Kind: "heal", TookHold: bit, Why: "why"} }
 	for want, fixes := range map[string][]run.Fix{
 		"":                                 {fix(run.EffectVerified)},
@@ -62,7 +62,7 @@ func TestQueryAfterAFixNeedsAllFixesToBeVerified(t *testing.T) {
 	}
 }
 
-func TestQueryPeriodResolvesToTimeSpans(t *testing.T) {
+func TestPhaseOrFaultNamedInAQueryIsConvertedToTimeRanges(t *testing.T) {
 	asIs := func(*Source) {}
 	noFaultPhase := func(s *Source) { s.Phases = s.Phases[:2] }
 	moreFaults := func(s *Source) {
@@ -114,7 +114,7 @@ func TestQueryPeriodResolvesToTimeSpans(t *testing.T) {
 	}
 }
 
-func TestUnionSortsAndMergesSpansThatTouch(t *testing.T) {
+func TestOverlappingOrAdjacentTimeRangesAreSortedAndMerged(t *testing.T) {
 	got := Union([]run.Span{{Start: 20, End: 30}, {Start: 1, End: 5}, {Start: 5, End: 10}, {Start: 2, End: 3}, {Start: 11, End: 12}, {Start: 22, End: 25}})
 	if want := []run.Span{{Start: 1, End: 10}, {Start: 11, End: 12}, {Start: 20, End: 30}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -124,7 +124,7 @@ func TestUnionSortsAndMergesSpansThatTouch(t *testing.T) {
 	}
 }
 
-func TestZeroLengthLoadChangeCountsAsNotStarted(t *testing.T) {
+func TestLoadBurstOfZeroDurationCountsAsNeverStarted(t *testing.T) {
 	got := LoadEntriesAsFaults([]run.LoadEntry{
 		{ID: "l1", Name: "burst", Start: 1, End: 2, Verified: run.EffectVerified, Why: "why", Recovery: 3},
 		{ID: "l2", Start: 5, End: 5, Verified: run.EffectAbsent},
