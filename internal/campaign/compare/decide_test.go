@@ -20,7 +20,7 @@ func pairsWithRatios(ratios ...float64) (a, b []metric.Measurement) {
 	return a, b
 }
 
-func TestInterimAnalysesSplitTheTotalErrorProbability(t *testing.T) {
+func TestSignificanceLevelsOfInterimAnalysesSumToTheOverallLevel(t *testing.T) {
 	for _, tt := range []struct {
 		pairs int
 		at    []int
@@ -108,7 +108,7 @@ func TestErrorRatesAreComparedInPercentagePoints(t *testing.T) {
 	}
 }
 
-func TestComparisonSkipsRunsThatLackAMeasurement(t *testing.T) {
+func TestComparisonSkipsRunsWithoutAValueForTheMetric(t *testing.T) {
 	a, b := pairsWithRatios(1.2, 1.22, 1.18, 1.21, 9)
 	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
 	if got := compareMetric(putMedianMetric, a, b, 0.01, 10); got.Finding != Increased || got.Pairs != 4 ||

@@ -17,7 +17,7 @@ import (
 // The two targets take turns in time slices, and the test issues one operation every 10 ms. Operations in the run's own
 // slices take 1 ms. Operations in the first 50 ms of a slice, and in the other target's slices, take a second and must
 // not count.
-func TestMeasurementIgnoresTheOtherTargetsTimeSlices(t *testing.T) {
+func TestMetricsOfOneStoreExcludeTimeWhenTheOtherStoreIsUnderLoad(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op
 	for at := time.Duration(0); at < 4*time.Second; at += 10 * time.Millisecond {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-func TestRegressionLimitsHandleZeroAndImpreciseMeasurements(t *testing.T) {
+func TestRegressionLimitsAreCheckedForZeroAndApproximateMetricValues(t *testing.T) {
 	type value = metric.Measurement
 	never := value{Value: 2e9, Low: 2e9, IsLowerBound: true}
 	bucket := value{Value: 3e6, Low: 2e6, High: 4e6}
