@@ -12,7 +12,7 @@ import (
 )
 
 // Some candidate must have the nodes down at the time when the disk error ended in the failed run.
-func TestDiskErrorIsReproducedWithAnImmediateCrash(t *testing.T) {
+func TestReproductionTriesCrashingNodesJustBeforeTheDiskErrorEnds(t *testing.T) {
 	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
 	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
 	k := &Kind{Key: Key{PhaseLoad, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
@@ -57,7 +57,7 @@ func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
 }
 
 // A batch runs its slots in sequence. Faults get consecutive IDs, and operator actions get none.
-func TestBatchSchedulesCrashPointsInSequence(t *testing.T) {
+func TestCrashPointsInOneRunAreScheduledOneAfterAnother(t *testing.T) {
 	const s = time.Second
 	afterAction := triggeredSlot("disk.error", PhaseAction)
 	afterAction.entries = []hunt.Fault{
@@ -120,7 +120,7 @@ func TestLongerBaselineDelaysAllCrashPoints(t *testing.T) {
 }
 
 // withStartedSlots must drop the slots that the run skipped, and give the others their actual start times.
-func TestCrashPointsGetTheirActualStartTimes(t *testing.T) {
+func TestPlannedTimesOfCrashPointsAreReplacedByObservedTimes(t *testing.T) {
 	b := batchOfThree()
 	got := b.withStartedSlots([]run.Event{
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 0, Start: 11})},
@@ -133,7 +133,7 @@ func TestCrashPointsGetTheirActualStartTimes(t *testing.T) {
 	}
 }
 
-func TestFindsTheEventThatVerifiesAFault(t *testing.T) {
+func TestFindsTheEventShowingThatAFaultTookEffect(t *testing.T) {
 	events := []run.Event{
 		{T: 1, Type: run.FaultMeasured, Fault: "f2", Bit: run.EffectVerified},
 		{T: 2, Type: run.FaultMeasured, Fault: "f3", Bit: run.EffectAbsent},
@@ -218,7 +218,7 @@ func TestFailureIsBlamedOnTheMostRecentFault(t *testing.T) {
 }
 
 // The file operations of a recovery become new crash points only if the preceding crash can be repeated.
-func TestOnlyRepeatableCrashesYieldNewCrashPoints(t *testing.T) {
+func TestCrashesDuringRecoveryAreTestedOnlyIfTheFirstCrashIsRepeatable(t *testing.T) {
 	addsMember := triggeredSlot("power.loss", PhaseAction)
 	addsMember.entries = append(addsMember.entries, hunt.Fault{Kind: plan.MemberAdd})
 	slots := []slot{
@@ -238,7 +238,7 @@ func TestOnlyRepeatableCrashesYieldNewCrashPoints(t *testing.T) {
 }
 
 // In a reproduction, the final crash is moved to just before the time at which the triggered fault ended.
-func TestReproductionUsesObservedFaultTiming(t *testing.T) {
+func TestReproductionTimesItsCrashByWhenTheFaultEndedInTheFailedRun(t *testing.T) {
 	planned := hunt.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}
 	// The slot starts at 1 s, and its fault ends 723 ms later.
 	moved := hunt.Fault{Kind: "power.loss", At: 620 * time.Millisecond, For: 500 * time.Millisecond}
@@ -269,7 +269,7 @@ func TestReproductionUsesObservedFaultTiming(t *testing.T) {
 }
 
 // The candidates for reproducing a failure range from the load alone to the whole run.
-func TestListsCandidatesForReproducingAFailure(t *testing.T) {
+func TestFaultSequencesForReproducingAFailureRangeFromNoFaultsToAll(t *testing.T) {
 	a, b, c := untriggeredSlot("process.kill"), untriggeredSlot("disk.torn"), untriggeredSlot("disk.hang")
 	restart := slot{entries: []hunt.Fault{powerLoss}}
 	addsMember := untriggeredSlot(plan.MemberAdd)

@@ -146,7 +146,7 @@ func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duratio
 // the write, 6 for the fsync, 1 for the read, and 5 for the rename, whose triggers never fire.
 var fullCoverage = Coverage{KindsSeen: 5, KindsTried: 4, KindsNeverFired: 1, Points: 21, PointsTried: 16}
 
-func TestCoverageStringCountsFileOperationsAndCrashPoints(t *testing.T) {
+func TestCoverageSummaryCountsFileOperationsAndCrashPoints(t *testing.T) {
 	for c, want := range map[Coverage]string{
 		fullCoverage:   "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
 		{KindsSeen: 1}: "1 kind of file operation, no crash points",
@@ -190,7 +190,7 @@ func TestParallelRunsShareTheCrashPoints(t *testing.T) {
 	})
 }
 
-func TestCrashTestingStartsBeforeRecordingFinishes(t *testing.T) {
+func TestCrashTestingStartsBeforeAllFileOperationsAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		actions := []hunt.Fault{{Kind: plan.StoreCompact, For: time.Second}}

@@ -11,7 +11,7 @@ import (
 
 // A file operation from the first start that occurs again later is also attributed to an operator action or to the
 // load.
-func TestClassifiesRecurringFileOperations(t *testing.T) {
+func TestRecurringFileOperationIsAttributedToWorkloadOrOperatorAction(t *testing.T) {
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}, {T: 5000 * ms, Type: run.LoadEnded}}
 	causes := []opCause{{PhaseAction, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
 	for _, tt := range []struct {
@@ -38,7 +38,7 @@ func TestClassifiesRecurringFileOperations(t *testing.T) {
 }
 
 // A file operation that occurs only once after a restart is attributed to the recovery.
-func TestClassifiesFileOperationsAfterARestart(t *testing.T) {
+func TestOneOffFileOperationAfterARestartIsAttributedToRecovery(t *testing.T) {
 	events := []run.Event{
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n1"},
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n2"},
