@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestEnablingExtraFaultTemplatesDoesNotChangeOtherPlans(t *testing.T) {
+func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
 	want := NewGenerator(7, NumberedLayout(3), supportsAll).Draw(1, plansPerRun, Coverage{})
 	for _, tt := range []struct {
 		name   string

@@ -80,7 +80,7 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 }
 
 // An invalid fault must be generated again, because a scenario that rejects it would end the hunt.
-func TestGeneratorRetriesInvalidFaultValues(t *testing.T) {
+func TestInvalidRandomFaultIsGeneratedAgain(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
 	for _, p := range NewGenerator(1, NumberedLayout(3), long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
@@ -149,7 +149,7 @@ func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
 }
 
 // The candidates for reproducing a failure range from the load alone to all fault plans.
-func TestListsCandidatesForReproducingAFailure(t *testing.T) {
+func TestFaultSequencesForReproducingAFailureRangeFromNoFaultsToAll(t *testing.T) {
 	plans := NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)
 	// Count the faults that restart a node. The power loss of the last plan is one of them.

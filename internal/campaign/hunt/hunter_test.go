@@ -249,7 +249,7 @@ func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 }
 
 // The reproduction must include the faults of the plan that came after the outage began.
-func TestFailedRecoveryIsReproducedWithTheWholePlan(t *testing.T) {
+func TestReproductionOfAnOutageIncludesFaultsInjectedAfterItBegan(t *testing.T) {
 	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
 	kill := Fault{Kind: "process.kill"}
 	terminate := Fault{At: time.Second, Kind: "process.stop"}

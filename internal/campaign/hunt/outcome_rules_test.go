@@ -43,7 +43,7 @@ func storeFailureAtStage(stage run.Stage) run.Event {
 	return run.Event{T: 50 * second, Type: run.StoreFailed, Data: run.Pack(run.FailureData{Stage: stage})}
 }
 
-func TestOutcomeReportsVerdictAndFailedRecovery(t *testing.T) {
+func TestOutcomeShowsWhetherRunWasConclusiveAndStoreFailedToRecover(t *testing.T) {
 	for _, tt := range []struct {
 		o                  Outcome
 		known, unrecovered bool
@@ -138,7 +138,7 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 }
 
 // A run with the verdict Fail must be classified as a crash, a liveness violation or a store that stays down.
-func TestClassifiesFailedRuns(t *testing.T) {
+func TestFailedRunIsClassifiedAsCrashLivenessViolationOrNodeStayingDown(t *testing.T) {
 	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
 	unrecovered := failed(run.NotRecovered)
 	overHTTP := unrecovered
@@ -176,7 +176,7 @@ func TestClassifiesFailedRuns(t *testing.T) {
 }
 
 // An inconclusive run counts as upholding all guarantees only if its checks had complete evidence.
-func TestClassifiesInconclusiveRuns(t *testing.T) {
+func TestInconclusiveRunUpholdsGuaranteesOnlyIfItsChecksHadCompleteData(t *testing.T) {
 	stalled := func(reason run.Reason, http bool) run.Result {
 		res := cleanInconclusiveResult(reason)
 		res.Progress = run.Progress{Verdict: "stalled", Start: 1, End: 2}
@@ -211,7 +211,7 @@ func TestClassifiesInconclusiveRuns(t *testing.T) {
 
 // A failed recovery is attributed to a busy host only if a fault plan had begun, and the run was not interrupted and
 // had not run out of disk space or files.
-func TestFailedRecoveryMayBeBlamedOnABusyHost(t *testing.T) {
+func TestFailureToRecoverOnAnOverloadedHostIsNotAViolation(t *testing.T) {
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	failure := storeFailureAtStage(run.StageReady)
 	both := []run.Event{trial, failure}
@@ -263,7 +263,7 @@ func TestOutcomeRecordsWhenAndWhyARunEndedEarly(t *testing.T) {
 }
 
 // A case that must begin on empty disks has an unknown outcome if the disks were emptied after the load began.
-func TestLateDiskWipeMakesRunInconclusive(t *testing.T) {
+func TestRunIsInconclusiveIfInitialDiskWipeHappensAfterLoadStarts(t *testing.T) {
 	c := Case{
 		Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(1),
 		Faults: []Fault{{Kind: "process.restart", Params: "on: n1, data: lost"}},
@@ -281,7 +281,7 @@ func TestLateDiskWipeMakesRunInconclusive(t *testing.T) {
 }
 
 // The evidence that a run needs in order to pass depends on the kind of its load.
-func TestPassCriteriaDependOnTheWorkload(t *testing.T) {
+func TestChecksRequiredForARunToPassDependOnTheWorkload(t *testing.T) {
 	checks := func(verdicts ...run.Verdict) (res run.Result) {
 		for _, v := range verdicts {
 			res.Checks = append(res.Checks, run.Check{Verdict: v})

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFailureIsRetriedWithDefaultPowerLossModel(t *testing.T) {
+func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testing.T) {
 	lossOnAllNodes := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
 	for _, tt := range []struct {
 		name     string

@@ -147,7 +147,7 @@ func TestMergeCombinesShardReports(t *testing.T) {
 	})
 }
 
-func TestResumedSearchReproducesPendingFailure(t *testing.T) {
+func TestResumedSearchReproducesFailureFoundBeforeTheInterruption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()

@@ -30,7 +30,7 @@ func TestCapacityEstimatorAllowsMoreRunsWhileCPUsAreIdle(t *testing.T) {
 	}
 }
 
-func TestCapacityEstimatorShedsRunsOnSaturatedHost(t *testing.T) {
+func TestFewerRunsExecuteInParallelWhenHostCPUsAreSaturated(t *testing.T) {
 	for idle, want := range map[float64]int{0: 3, 0.5: 8} {
 		var r capacityEstimator
 		running := 8

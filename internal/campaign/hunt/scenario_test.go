@@ -45,7 +45,7 @@ func TestProxyNodesGetTheirOwnFaultPlans(t *testing.T) {
 	}
 }
 
-func TestShortenedRunKeepsItsFinalPowerLoss(t *testing.T) {
+func TestRunShortenedToFitTheTimeLimitStillEndsWithAPowerLoss(t *testing.T) {
 	h := Hunter{Generator: NewGenerator(1, serviceTarget.Layout(), supportsAll)}
 	h.Like = NewBaseCase(&plan.Plan{Target: serviceTarget}, 0)
 	s := h.generateSession(0, 40*time.Second, Coverage{})
@@ -73,7 +73,7 @@ func TestScenarioOverridesOmitSettingsThatDoNotApplyToTheTarget(t *testing.T) {
 }
 
 // With an external load tool, the outcome depends on whether requests succeeded and on the scenario's checks.
-func TestClassifiesRunsOfAnExternalLoadTool(t *testing.T) {
+func TestRunWithExternalLoadToolPassesOnlyIfRequestsAndChecksSucceed(t *testing.T) {
 	served := []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}
 	check := func(v run.Verdict) []run.Check { return []run.Check{{Name: "sum", Verdict: v}} }
 	for name, tt := range map[string]struct {
@@ -110,7 +110,7 @@ func TestStalledHTTPLoadIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestRebasePathsRewritesBareFileNames(t *testing.T) {
+func TestBareFileNamesAreAdjustedWhenScenarioIsSavedInAnotherDirectory(t *testing.T) {
 	dir := t.TempDir()
 	files := []string{"compose.yaml", "redis", "db.tar", "load.sql"}
 	for _, name := range files {

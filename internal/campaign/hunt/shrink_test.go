@@ -100,7 +100,7 @@ func TestShrinkingFallsBackToLargerCaseIfSmallestDoesNotFail(t *testing.T) {
 	}
 }
 
-func TestReproduceReturnsFirstFailingCaseAndItsFailureRate(t *testing.T) {
+func TestReproductionReturnsFirstScenarioThatFailsAndItsFailureRate(t *testing.T) {
 	cases := []Case{{Nodes: NumberedLayout(1)}, {Nodes: NumberedLayout(2)}, {Nodes: NumberedLayout(3)}}
 	for _, tt := range []struct {
 		name string
@@ -170,7 +170,7 @@ func TestShrinkingStepsShortenGapsBetweenFaults(t *testing.T) {
 	}
 }
 
-func TestRebasePathsRewritesOnlyExistingRelativePaths(t *testing.T) {
+func TestSavingAScenarioAdjustsOnlyRelativePathsOfExistingFiles(t *testing.T) {
 	got := rebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`),
 		".", "hunts/1")
 	if want := `{command: ../../replay.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {

@@ -11,7 +11,7 @@ import (
 )
 
 // This test also checks that faultSimplifications undo the changes to the main fault.
-func TestEnablingTriggersChangesOnlyOneFaultPerPlan(t *testing.T) {
+func TestEnablingEventTriggeredFaultsChangesOnlyOneFaultPerPlan(t *testing.T) {
 	plain, with := NewGenerator(1, NumberedLayout(3), supportsAll), NewGenerator(1, NumberedLayout(3), supportsAll)
 	with.UseTriggers()
 	with.FileOps = mergeFrequentOps(nil, []run.FileOp{
@@ -51,7 +51,7 @@ func TestEnablingTriggersChangesOnlyOneFaultPerPlan(t *testing.T) {
 	}
 }
 
-func TestOverriddenWorkloadIsJudgedByItsOwnChecks(t *testing.T) {
+func TestNonDefaultWorkloadGetsItsVerdictFromItsOwnChecks(t *testing.T) {
 	for verdict, want := range map[run.Verdict]Outcome{
 		run.Pass:         {Kept: true, At: atEnd},
 		run.Inconclusive: {At: atEnd},
