@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestMatchExpandsPathsGlobsAndBuiltInNames(t *testing.T) {
+func TestScenariosAreSelectedByPathGlobOrBuiltInName(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const scenario = "version: 1\nname: a\ntimeline: {}\n"
 	for file, text := range map[string]string{

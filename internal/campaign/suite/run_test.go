@@ -70,7 +70,7 @@ func TestExitCodeDecidesWhetherSuiteRetriesOrStops(t *testing.T) {
 	}
 }
 
-func TestRunDirCleansTheOutputPath(t *testing.T) {
+func TestOutputDirectoryPathIsNormalized(t *testing.T) {
 	for out, want := range map[string]string{"x/../y": "y", "./y/": "y", "/a/../b": "/b"} {
 		if dir := RunDir(out, "id"); dir != want {
 			t.Errorf("--out %s is %s, want %s", out, dir, want)
@@ -99,7 +99,7 @@ func TestMostSevereExitCodeWins(t *testing.T) {
 	}
 }
 
-func TestExitCodeCombinesTheOutcomes(t *testing.T) {
+func TestSuiteExitCodeAccountsForRetriedAndUnstartedRuns(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		done    []text.Outcome
