@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRelativeThroughputCorrectsForRandomArrivals(t *testing.T) {
+func TestThroughputRatioToBaselineIgnoresRandomVariationInOfferedLoad(t *testing.T) {
 	oneSecondPhase := func(name string, due int64, done float64) run.Phase {
 		return run.Phase{Name: name, End: 1e9, Ops: map[string]run.Ops{"put": {OK: due, Rate: done}}}
 	}

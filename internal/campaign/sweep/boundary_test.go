@@ -57,7 +57,7 @@ func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
 	}
 }
 
-func TestReportsSafeLoadOutsideTheTestedRange(t *testing.T) {
+func TestReportSaysIfHighestSafeLoadIsOutsideTheTestedRange(t *testing.T) {
 	d := mustDesign(t, varyLoadAndDelay)
 	for _, tt := range []struct {
 		edge float64

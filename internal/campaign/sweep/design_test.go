@@ -104,7 +104,7 @@ const varyThreeDelays = `vary:
 `
 
 // Each repetition must run every setting once, in an order of its own.
-func TestEachRepetitionShufflesTheSettings(t *testing.T) {
+func TestEachRepetitionRunsAllConfigurationsInADifferentOrder(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"  target.nodes: [3, 5]\nrepeats: 4\n")
 	done := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
 	if len(done) != 4*(3*2+2) { // There are 3 delays × 2 cluster sizes, and a fault-free control for each cluster size.

@@ -32,7 +32,7 @@ func TestFaultFreeControlRunUsesSameDiskTypeAsFaultyRuns(t *testing.T) {
 }
 
 // In a sweep over several stores, one store has configuration fields that another lacks.
-func TestSweepSettingsCanOverrideDifferentFields(t *testing.T) {
+func TestEachSweptConfigurationCanSetDifferentScenarioFields(t *testing.T) {
 	d := mustDesign(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {
 		j, err := d.Job([]Trial{v}, "test")

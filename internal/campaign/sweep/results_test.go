@@ -157,7 +157,7 @@ func TestOversizedSweepIsRejectedWithItsEstimatedDuration(t *testing.T) {
 	}
 }
 
-func TestRunDirsListsOnlyMeasuredRuns(t *testing.T) {
+func TestListOfRunDirectoriesOmitsRunsWithoutResults(t *testing.T) {
 	folder := t.TempDir()
 	dir := filepath.Join(folder, "s")
 	measured := []Trial{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}

@@ -88,7 +88,7 @@ func TestSearchFindsDelaysAtWhichThroughputDropsBelowLimits(t *testing.T) {
 	}
 }
 
-func TestSearchContinuesWhenOneValueIsAlwaysInconclusive(t *testing.T) {
+func TestThresholdSearchContinuesIfTrialsAtOneDelayAreAlwaysInconclusive(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+
 		throughputLimits)
 	w := fakeStore{isInvalid: func(v Trial) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
@@ -100,7 +100,7 @@ func TestSearchContinuesWhenOneValueIsAlwaysInconclusive(t *testing.T) {
 
 // The metric at the lowest delay is so close to the limit that a few noisy trials can fall on the wrong side. The
 // search must run more trials at that delay.
-func TestSearchRepeatsBorderlineMeasurement(t *testing.T) {
+func TestThresholdSearchRunsMoreTrialsWhenMetricIsNearTheLimit(t *testing.T) {
 	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
 	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t,
 		d)
@@ -155,7 +155,7 @@ func TestProgressLineShowsEachMetricOnce(t *testing.T) {
 
 // A store keeps up with an open-loop load up to some added delay. The flat part of the curve below that delay must not
 // lower the estimated threshold.
-func TestLineFitExcludesFlatPartOfCurve(t *testing.T) {
+func TestThresholdEstimateIgnoresDelaysTooSmallToAffectThroughput(t *testing.T) {
 	l := mustDesign(t, varyThreeDelays+throughputLimits).Limits[0]
 	var points []Point
 	for _, p := range [][2]float64{{1, 1}, {10, 0.971}, {21.5, 0.564}, {100, 0.117}} {

@@ -121,7 +121,7 @@ func sweepSlowly(t *testing.T, dir string) {
 	}
 }
 
-func TestOpenRejectsLockedDirectoryOrDifferentSweep(t *testing.T) {
+func TestResultsDirectoryIsRejectedIfLockedOrFromADifferentSweep(t *testing.T) {
 	dir := t.TempDir()
 	state := State{Name: "a", Hash: "1", Version: "v1"}
 	s, err := Open(dir, state, nil)

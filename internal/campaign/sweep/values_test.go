@@ -54,7 +54,7 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 	}
 }
 
-func TestTrialOnSharedClusterSeesOnlyItsOwnFaults(t *testing.T) {
+func TestTrialOnReusedClusterIgnoresFaultsOfOtherTrials(t *testing.T) {
 	src := metric.Source{Faults: []metric.Fault{{Fault: run.Fault{ID: "f1"}}, {Fault: run.Fault{ID: "f2", Start: 7}}}}
 	if got := (timeSlice{faults: []string{"f2"}}).withOwnFaults(src).Faults; len(got) != 1 || got[0].ID != "f1" ||
 		got[0].Start != 7 {
@@ -62,7 +62,7 @@ func TestTrialOnSharedClusterSeesOnlyItsOwnFaults(t *testing.T) {
 	}
 }
 
-func TestNotesExplainMissingOrInexactMeasurements(t *testing.T) {
+func TestReportExplainsMissingOrInexactMetricValues(t *testing.T) {
 	c, err := metric.ParseCondition("time_to_recover(f1) > 5s")
 	if err != nil {
 		t.Fatal(err)
