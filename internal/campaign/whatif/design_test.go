@@ -46,7 +46,7 @@ func TestSeedDeterminesTheOrderInWhichResourcesAreMeasured(t *testing.T) {
 }
 
 // The experiment must measure the scenario's disks, CPUs, resource limits and network links.
-func TestExperimentMeasuresEveryResource(t *testing.T) {
+func TestExperimentCoversDisksCPUsResourceLimitsAndNetworkLinks(t *testing.T) {
 	for _, tt := range []struct{ name, scenario, want string }{
 		{"one node", "target: {nodes: 1}", "disk@n1 cpu@n1 network@client"},
 		{
@@ -73,7 +73,7 @@ func TestExperimentMeasuresEveryResource(t *testing.T) {
 	}
 }
 
-func TestExperimentKeepsOnlyConstantFaults(t *testing.T) {
+func TestExperimentKeepsDelaysActiveThroughoutButDropsProcessKills(t *testing.T) {
 	const scenario = `
 timeline:
   baseline: 2s
@@ -100,7 +100,7 @@ timeline:
 	}
 }
 
-func TestExperimentSelectsAndValidatesItsMetric(t *testing.T) {
+func TestDefaultMetricDependsOnWorkloadAndUnusableMetricsAreRejected(t *testing.T) {
 	const reads = "{kind: http, requests: [{name: list, path: /, weight: 9}"
 	const app = "]}\ntarget: {kind: exec, command: ./app, port: 8080}"
 	for _, tt := range []struct{ workload, metric, want string }{

@@ -198,7 +198,7 @@ func TestRunThatEndedEarlyIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestFsyncLatencyPrefersKernelTracepoints(t *testing.T) {
+func TestFsyncLatencyComesFromKernelTracepointsRatherThanDeviceCounters(t *testing.T) {
 	for traced, want := range map[float64]float64{0: 200, 1: 300} {
 		counter := func(by float64) []seriesPoint { return []seriesPoint{{1e9, 0}, {2e9, by}} }
 		r := recordedRun{series: map[seriesKey][]seriesPoint{
