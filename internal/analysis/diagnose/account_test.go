@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestNodeRequestShareDependsOnRoleAndTraffic(t *testing.T) {
+func TestShareOfRequestsNeedingANodeDependsOnRoleAndTraffic(t *testing.T) {
 	type node struct {
 		role    string
 		share   float64
@@ -64,7 +64,7 @@ func TestNodeRequestShareDependsOnRoleAndTraffic(t *testing.T) {
 	}
 }
 
-func TestTimeBreakdownIncludesRequestsHostAndLinks(t *testing.T) {
+func TestPeriodStatisticsCoverRequestLatencyHostLoadAndLinkDelay(t *testing.T) {
 	o := &Observations{
 		ops: []packedOp{
 			timedOp(history.Put, 0, 0, 2e6), timedOp(history.Get, 1e6, 1e6, 90e6), timedOp(history.Put, 2e6, 2e6, 6e6),
@@ -95,7 +95,7 @@ func TestTimeBreakdownIncludesRequestsHostAndLinks(t *testing.T) {
 }
 
 // Without a history, the rate is estimated from the TCP segments that the nodes send to clients.
-func TestRequestRateFallsBackToBusiestNode(t *testing.T) {
+func TestRequestRateIsEstimatedFromBusiestNodeWithoutAHistory(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		n1, n2, want float64 // per second
@@ -113,7 +113,7 @@ func TestRequestRateFallsBackToBusiestNode(t *testing.T) {
 }
 
 // Seconds without requests are left out.
-func TestPerSecondBreakdownWeighsSecondsEqually(t *testing.T) {
+func TestAverageLatencyWeighsBusyAndQuietSecondsEqually(t *testing.T) {
 	o := &Observations{ops: []packedOp{
 		timedOp(history.Put, 0, 0, 1e6), timedOp(history.Put, 1e6, 1e6, 2e6), timedOp(history.Put, 2e9, 2e9, 2007e6),
 	}}
@@ -122,7 +122,7 @@ func TestPerSecondBreakdownWeighsSecondsEqually(t *testing.T) {
 	assertEqual(t, "per request", []float64{a.meanLatency, a.meanServiceTime}, []float64{3e6, 3e6})
 }
 
-func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
+func TestOneSecondOfSlowFsyncsIsNotHiddenByFastOnes(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		seconds   int64
@@ -156,7 +156,7 @@ func TestSlowCallsOfOneSecondAreNotHiddenByManyFastCalls(t *testing.T) {
 	}
 }
 
-func TestSparseMetricsAreNotSplitIntoSeconds(t *testing.T) {
+func TestRarelySampledMetricsAreAveragedOverWholePeriodNotPerSecond(t *testing.T) {
 	firstSecond := run.Span{End: 1e9}
 	o := &Observations{
 		nodes: metricsByNode{"n1": {
@@ -179,7 +179,7 @@ func TestSparseMetricsAreNotSplitIntoSeconds(t *testing.T) {
 }
 
 // The node is down at the start of the period, so its reconnect rate over the whole period is unknown.
-func TestUnknownMeasurementFallsBackToMiddleSecond(t *testing.T) {
+func TestMetricUnknownForWholePeriodIsTakenFromItsMiddleSecond(t *testing.T) {
 	o := &Observations{
 		nodes:  metricsByNode{"n1": {"tcp.peer_opened": counterBySecond(9, 2, 9)}},
 		stalls: downDuring("n1", run.Span{Start: 0, End: 0.1e9}),
@@ -190,7 +190,7 @@ func TestUnknownMeasurementFallsBackToMiddleSecond(t *testing.T) {
 }
 
 // Each node keeps its own number of CPUs.
-func TestLeaderSwapExchangesNodeMeasurements(t *testing.T) {
+func TestMetricsOfOldLeaderAreMovedToNewLeaderForComparison(t *testing.T) {
 	original := func() *timeBreakdown { return allowCPUs(clusterBreakdown(10, leaderWait(fsyncCallMeter, 4)), 1, 2, 3) }
 	want := allowCPUs(clusterBreakdown(10, measurementsByMeter{{"n2", fsyncCallMeter}: waitMeasurement(4)}), 1, 2, 3)
 	want.leader = "n2"

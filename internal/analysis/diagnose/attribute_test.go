@@ -13,7 +13,7 @@ func workTotals(ms float64) requestTotals {
 	return sumRequests([]run.RequestTotals{g}, anyRequest)
 }
 
-func TestChainOfWaitingThreadsIsAttributedToLastThread(t *testing.T) {
+func TestBlockedRequestIsBlamedOnWhateverDelaysTheBlockingThread(t *testing.T) {
 	for wait, want := range map[string]run.State{
 		"cpu":                            run.OnCPU,
 		"disk/sync":                      run.InDisk,
@@ -38,7 +38,7 @@ func TestChainOfWaitingThreadsIsAttributedToLastThread(t *testing.T) {
 }
 
 // The queue itself is blamed only if the work ahead in it did not slow down.
-func TestQueueingIsDistinguishedFromSlowerWork(t *testing.T) {
+func TestOverloadIsBlamedForQueueingOnlyIfProcessingDidNotSlow(t *testing.T) {
 	// 3 ms is within growthThreshold of 2 ms
 	steady := server{before: workTotals(2), now: workTotals(3), requestRateRatio: 1}
 	slowed := server{before: workTotals(2), now: workTotals(4), requestRateRatio: 1}
@@ -80,7 +80,7 @@ func TestQueueingIsDistinguishedFromSlowerWork(t *testing.T) {
 }
 
 // The lock is blamed unless a resource delays the thread that holds it.
-func TestLockWaitIsAttributedToLockOrItsHolder(t *testing.T) {
+func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 	noBaseline := server{now: workTotals(4)}
 	slowed := server{before: workTotals(2), now: workTotals(4)}
 	collecting := server{gcHeavy: true}

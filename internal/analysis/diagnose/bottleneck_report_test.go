@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestDisplayedBreakdownUsesOriginalMeasurements(t *testing.T) {
+func TestReportShowsMeanLatencyAndTheLeaderOfThatTime(t *testing.T) {
 	original := clusterBreakdown(10, leaderWait(fsyncCallMeter, 4))
 	original.meanLatency, original.meanServiceTime = 12, 11
 	swapped := original.withLeader("n2")
@@ -71,7 +71,7 @@ func TestBottlenecksAreRankedByTotalWait(t *testing.T) {
 	}
 }
 
-func TestBottleneckReportsCauseAndPeriod(t *testing.T) {
+func TestBottleneckReportNamesCauseNodeAndTimeRange(t *testing.T) {
 	remedy := run.RemedyFor(run.CulpritDisk)
 	const why = "; mean duration of one fsync call, without queueing"
 	o := &Observations{}
@@ -102,7 +102,7 @@ func TestBottleneckReportsCauseAndPeriod(t *testing.T) {
 	assertEqual(t, "a shared disk", o.bottleneck(findingBetween(nil, allDisks), true).Shared, true)
 }
 
-func TestBottleneckTextStatesShareOfLatency(t *testing.T) {
+func TestBottleneckReportStatesWhatShareOfLatencyItCauses(t *testing.T) {
 	const alone = " over 2s (no faster period to compare)"
 	slowerMean := diskAndQuota(10, 6, 0)
 	slowerMean.meanLatency, slowerMean.meanServiceTime = 12e6, 12e6
@@ -162,7 +162,7 @@ func observedOOMKill(at int64) *Observations {
 	return &Observations{causes: causes.NewEvidence(files, history.NewTable(nil))}
 }
 
-func TestLateOOMKillIsBlamedOnlyForLongDowntime(t *testing.T) {
+func TestOOMKillLateInSlowdownIsBlamedOnlyIfDowntimeIsLong(t *testing.T) {
 	// Requests take 10 ms, so the node's downtime becomes a suspected cause once it adds 1.5 ms to each request.
 	for outage, want := range map[float64]string{1.5e6: run.CulpritMemory, 1.4e6: run.CulpritDisk} {
 		now := clusterBreakdown(10e6, measurementsByMeter{
@@ -174,7 +174,7 @@ func TestLateOOMKillIsBlamedOnlyForLongDowntime(t *testing.T) {
 }
 
 // The OOM kill replaces the largest wait as the cause, and must not inherit that wait's share of the latency.
-func TestOOMKillIsReportedWithoutLatencyShare(t *testing.T) {
+func TestOOMKillIsBlamedWithoutClaimingAPercentageOfLatency(t *testing.T) {
 	traced := findingBetween(nil, diskAndQuota(10, 6, 0))
 	traced.requests = analysisOf(nil, eightRequests(parsePart(6, "disk")))
 	for name, f := range map[string]*finding{
@@ -189,7 +189,7 @@ func TestOOMKillIsReportedWithoutLatencyShare(t *testing.T) {
 	}
 }
 
-func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
+func TestReportShowsWhereRequestsSpentTimeInSlowdownAndBaseline(t *testing.T) {
 	f := findingBetween(diskAndQuota(2, 2, 0), diskAndQuota(10, 6, 0))
 	f.now.meanLatency, f.now.meanServiceTime = 8e6, 8e6
 	f.before.Span = run.Span{Start: 0, End: 2e9}
@@ -217,7 +217,7 @@ func TestReportHasBreakdownsOfSlowdownAndBaseline(t *testing.T) {
 		}})
 }
 
-func TestUnexplainedTimeIsSplitIntoClientQueueingAndTheRest(t *testing.T) {
+func TestQueueingInTheClientIsReportedApartFromUnexplainedLatency(t *testing.T) {
 	a := &timeBreakdown{period: period{latency: 1e4, serviceTime: 2500}}
 	waits := []stateWait{
 		{state: run.OnLink, node: "n2", peer: "n1", reportedNS: 1999}, {state: run.InGC, reportedNS: 1},
@@ -229,7 +229,7 @@ func TestUnexplainedTimeIsSplitIntoClientQueueingAndTheRest(t *testing.T) {
 	})
 }
 
-func TestExportedBreakdownListsNodesAndLinks(t *testing.T) {
+func TestReportListsResourceUsePerNodeAndDelayPerLink(t *testing.T) {
 	busy := func(threads, utilization float64) measurement {
 		return measurement{known: true, threadTime: threads, utilization: utilization}
 	}

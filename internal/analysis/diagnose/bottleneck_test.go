@@ -63,7 +63,7 @@ func TestBottleneckDescribesWorstSlowdown(t *testing.T) {
 	}
 }
 
-func TestSlowdownAndBaselineLatencyAreBrokenDownSeparately(t *testing.T) {
+func TestLatencyComponentsAreComputedSeparatelyForSlowdownAndBaseline(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations()
 	d := o.Diagnose(Options{})
 	for _, a := range d.Accounts {
@@ -88,7 +88,7 @@ func TestSlowdownAndBaselineLatencyAreBrokenDownSeparately(t *testing.T) {
 	}
 }
 
-func TestSummaryFindsBottleneckFromNodeMetricsAlone(t *testing.T) {
+func TestBottleneckIsFoundFromNodeMetricsWithoutClientOperations(t *testing.T) {
 	for culprit, perSecond := range map[string]map[run.Series]float64{
 		run.CulpritThrottling: {{Source: run.CgroupSource, Name: run.CgroupThrottledTime}: 8e8},
 		run.CulpritDisk: {

@@ -20,7 +20,7 @@ func webAndDatabase(diskMS, linkMS float64) *clusterTraffic {
 	return t
 }
 
-func TestCallGraphShowsWhatEachNodeAndLinkAdded(t *testing.T) {
+func TestCallGraphShowsLatencyAddedByEachNodeAndLink(t *testing.T) {
 	assertEqual(t, "with a baseline", analysisOf(webAndDatabase(1, 1), webAndDatabase(12, 4)).callGraph(isFromClient),
 		&run.CallGraph{
 			End: 1e9,
@@ -49,7 +49,7 @@ func TestCallGraphShowsWhatEachNodeAndLinkAdded(t *testing.T) {
 		})
 }
 
-func TestCallGraphListsPeersThatRequestsWaitedForFirst(t *testing.T) {
+func TestCallGraphSortsPeersByHowLongRequestsWaitedForThem(t *testing.T) {
 	traffic := oneSecondOfTraffic(requestsByNode{"web": {requestsFromCaller(clientEnd, 1,
 		parsePart(1, "peer peer=a:1"), parsePart(2, "peer peer=z:1"),
 		parsePart(4, "peer"),            // the peer is unknown

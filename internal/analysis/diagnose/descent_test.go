@@ -42,7 +42,7 @@ func TestWaitForAPeerIsDividedBetweenLinkAndPeer(t *testing.T) {
 	}
 }
 
-func TestNodeLoadReportsRateChangeAndHeavyGC(t *testing.T) {
+func TestRequestRateIncreaseAndHeavyGCAreDetectedPerNode(t *testing.T) {
 	now := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(30, 1, "cpu")}, "n2": {requestsFromClients(30, 1, "cpu")}})
 	now.nodes["n1"].cpuByThread = map[string]float64{"GC Thread#0": 2, "main": 3}
 	now.nodes["n2"].cpuByThread = map[string]float64{"GC Thread#0": 1, "main": 2}
@@ -57,14 +57,14 @@ func TestNodeLoadReportsRateChangeAndHeavyGC(t *testing.T) {
 	})
 }
 
-func TestSerializationShareIsIgnoredAtLowCPUUse(t *testing.T) {
+func TestCPUTimeInSerializationIsIgnoredOnNearlyIdleNode(t *testing.T) {
 	assertEqual(t, "shares", codecShares(run.Account{Nodes: []run.NodeAccount{
 		{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.1, run.OnCPU: 0.3}},
 		{Node: "n2", Time: map[run.State]float64{run.InCodec: 0.09}},
 	}}), map[string]float64{"n1": 0.25})
 }
 
-func TestCallGraphWalkAveragesOverAllClientRequests(t *testing.T) {
+func TestDelayAtEachNodeIsAveragedOverAllClientRequests(t *testing.T) {
 	traffic := oneSecondOfTraffic(requestsByNode{
 		"n1": {requestsFromCaller(clientEnd, 3, parsePart(4, "cpu"), parsePart(8, "unsent"), parsePart(12, "unsent peer=n3"))},
 		"n2": {requestsFromClients(1, 8, "disk")},
@@ -85,7 +85,7 @@ func TestCallGraphWalkAveragesOverAllClientRequests(t *testing.T) {
 	assertEqual(t, "costs without requests", timeBySiteOf(nothing), nil)
 }
 
-func TestCallGraphWalkContinuesAtTracedPeer(t *testing.T) {
+func TestWaitForTracedPeerIsAttributedToCauseInsideThatPeer(t *testing.T) {
 	link, peer := delaySite{run.OnLink, "n1", "db"}, delaySite{run.OnDownstream, "n1", "db"}
 	disk, unknown := delaySite{run.InDisk, "db", ""}, delaySite{run.Unexplained, "n1", ""}
 	traced := []run.RequestTotals{requestsFromCaller("n1", 1, parsePart(3, "disk"))}
@@ -128,7 +128,7 @@ func TestCallGraphWalkContinuesAtTracedPeer(t *testing.T) {
 }
 
 // The walk stops at a cycle, at the maximum depth, and at a call that adds almost no time.
-func TestCallGraphWalkIsBounded(t *testing.T) {
+func TestCallGraphTraversalStopsAtCyclesMaxDepthAndTinyCalls(t *testing.T) {
 	// chain returns one request that passes through the nodes in turn, and spends ms milliseconds on the last CPU.
 	chain := func(ms float64, nodes ...string) requestsByNode {
 		served := requestsByNode{}
@@ -175,7 +175,7 @@ func TestEachWaitForPeerIncludesOneRoundTrip(t *testing.T) {
 	assertEqual(t, "share", d.roundTripShare("n1", parseWait(wait), linkStats{baseRTT: 2e6}), (2.0+1)/(9+1))
 }
 
-func TestDelayIsMarkedAsGuessIfThreadIsUnknown(t *testing.T) {
+func TestCauseOfDelayIsAGuessIfServingThreadIsUnknown(t *testing.T) {
 	for _, tt := range []struct {
 		wait      string
 		handedOff int64 // of 10 requests
@@ -197,7 +197,7 @@ func TestDelayIsMarkedAsGuessIfThreadIsUnknown(t *testing.T) {
 }
 
 // The waits that make up each delay are sorted by their time.
-func TestDelaysAreSortedByIncrease(t *testing.T) {
+func TestCausesOfDelayAreSortedByIncreaseOverBaseline(t *testing.T) {
 	path := []string{clientEnd, "n1"}
 	wait := func(text string, ns float64) measuredWait { return measuredWait{RequestWait: parseWait(text), ns: ns} }
 	now := &callGraphWalk{delays: map[delaySite]*siteDelay{}}
@@ -235,7 +235,7 @@ func TestUntracedLatencyIsReportedAsUnexplained(t *testing.T) {
 }
 
 // The breakdown covers at least 1 % of the requests, and is omitted if it would cover more than half.
-func TestSlowestRequestsGetSeparateBreakdown(t *testing.T) {
+func TestLatencyOfSlowestRequestsIsExplainedSeparatelyFromTheRest(t *testing.T) {
 	onDisk := []run.Part{{State: run.InDisk, Node: "n1", NS: 100e6, Share: 1}}
 	for _, tt := range []struct {
 		name                string

@@ -18,7 +18,7 @@ func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
 	assertEqual(t, "bottleneck", d.Bottleneck, nil)
 }
 
-func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
+func TestOnlyRunsOverFiveMinutesAreDiagnosedIncrementally(t *testing.T) {
 	for length, stepped := range map[int64]bool{longRunThreshold: false, longRunThreshold + 1: true} {
 		last := history.Op{Kind: history.Get, Due: length, Call: length}
 		table := tableWithOps(t, history.Op{Kind: history.Get}, last)
@@ -28,7 +28,7 @@ func TestOnlyRunOverFiveMinutesIsDiagnosedInSteps(t *testing.T) {
 	}
 }
 
-func TestDiagnosisOfRunIgnoresFaultEvents(t *testing.T) {
+func TestDiagnosisDoesNotReadWhichFaultsWereInjected(t *testing.T) {
 	files := fstest.MapFS{run.EventsFile: {Data: []byte(`{"t_ns":1,"type":"fault.that.cannot.be.read"}` + "\n")}}
 	for _, note := range RunWithTable(files, tableWithOps(t), Options{}).Missing {
 		if strings.HasPrefix(note, "events") {
@@ -51,7 +51,7 @@ func summarizeSlowdowns(all []*finding) (out []slowdownSummary) {
 }
 
 // A detected slow period extends 250 ms (scanStep) beyond its fault, and the baseline ends another 500 ms away.
-func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
+func TestSlowdownsAreFoundAndPairedWithAFaultFreeBaseline(t *testing.T) {
 	type outlines = []slowdownSummary
 	fault := secs(8, 12)
 	quiet := secs(0, 7.25)
@@ -91,7 +91,7 @@ func TestSlowdownsAreFoundAndComparedWithQuietTime(t *testing.T) {
 }
 
 // A period of refusals lasts from the first refused call to the last response.
-func TestFailuresRefusalsAndBacklogsAreSlowdowns(t *testing.T) {
+func TestTimeoutsRejectedWritesAndClientQueueingCountAsSlowdowns(t *testing.T) {
 	type outlines = []slowdownSummary
 	fault := secs(8, 12)
 	quiet := secs(0, 7.25)
@@ -145,7 +145,7 @@ func TestWarmUpIsUsedAsBaselineOfLastResort(t *testing.T) {
 	}
 }
 
-func TestTracedSlowdownEndsWhenClientsRecover(t *testing.T) {
+func TestSlowdownEndsWhenClientLatencyRecoversIfRequestsWereTraced(t *testing.T) {
 	r := slowLeaderDisk(20, secs(8, 12))
 	r.delays = []scriptedDelay{{secs(8, 14), 8e6}}
 	fast := clientFlow()
@@ -158,14 +158,14 @@ func TestTracedSlowdownEndsWhenClientsRecover(t *testing.T) {
 	assertEqual(t, "from traced requests", o.findSlowdowns()[0].now.Span, secs(8, 14))
 }
 
-func TestReportNotesThatUnexplainedSlowdownHasNoTraceRecords(t *testing.T) {
+func TestReportOfUnexplainedSlowdownNotesMissingRequestTraces(t *testing.T) {
 	o := &Observations{fsys: fstest.MapFS{}, table: tableWithOps(t)}
 	d := o.report([]*finding{findingSpec{before: 1e6, now: 9e6}.build()}, findingSpec{now: 1e6}.build())
 	assertEqual(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
 }
 
 // It is not extended if the slow period also overlaps another slowdown.
-func TestSlowdownIsExtendedOverOverlappingSlowPeriod(t *testing.T) {
+func TestSlowdownIsWidenedToCoverOverlappingPeriodOfHighLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		slow, want run.Span
@@ -182,7 +182,7 @@ func TestSlowdownIsExtendedOverOverlappingSlowPeriod(t *testing.T) {
 }
 
 // The explanation must be the load or the store's own work, and not a slow resource.
-func TestMildSlowdownIsKeptIfStoreBehaviorExplainsIt(t *testing.T) {
+func TestMildSlowdownIsReportedIfRejectedWritesExplainIt(t *testing.T) {
 	type sketch = findingSpec
 	refusing := scriptedRun{failureSpan: secs(10, 14), failure: "quota exceeded"}.observationsWithCauses(t)
 	for _, tt := range []struct {
@@ -207,7 +207,7 @@ func TestMildSlowdownIsKeptIfStoreBehaviorExplainsIt(t *testing.T) {
 }
 
 // The severity is the logarithm of the worst slowdown factor, multiplied by the slowdown's length.
-func TestSeverityGrowsWithSlowdownFactorAndLength(t *testing.T) {
+func TestSlowdownSeverityGrowsWithLatencyIncreaseAndDuration(t *testing.T) {
 	type sketch = findingSpec
 	for _, tt := range []struct {
 		name    string
@@ -229,7 +229,7 @@ func TestSeverityGrowsWithSlowdownFactorAndLength(t *testing.T) {
 // The whole run is chosen if the worst slowdown is minor and resembles host noise. The whole run lasts 32 s at a mean
 // latency of 2 ms. A slowdown of 4 s that adds 4 ms to each request therefore makes up a quarter of the run's total
 // latency.
-func TestBottleneckPeriodIsWorstSlowdownOrWholeRun(t *testing.T) {
+func TestBottleneckDescribesWholeRunIfWorstSlowdownIsMinor(t *testing.T) {
 	type sketch = findingSpec
 	whole := sketch{seconds: 32, now: 2e6}.build()
 	for _, tt := range []struct {
@@ -253,7 +253,7 @@ func TestBottleneckPeriodIsWorstSlowdownOrWholeRun(t *testing.T) {
 }
 
 // A slowdown is unreliable if brownout itself was throttled during it.
-func TestReportDescribesWorstReliableSlowdown(t *testing.T) {
+func TestReportDescribesWorstSlowdownWhileBrownoutItselfWasNotThrottled(t *testing.T) {
 	const distortion = "an outer CPU quota throttled brownout for 50 % of the time"
 	slowdown := func(now float64, meter string) *finding {
 		return findingSpec{before: 1e6, now: now, waits: waitAt("n1", meter, now-1e6)}.build()
@@ -315,7 +315,7 @@ func TestReportDescribesWorstReliableSlowdown(t *testing.T) {
 	}
 }
 
-func TestReportStatesItsMethod(t *testing.T) {
+func TestReportStatesWhetherItUsedNodeMetricsOrRequestTracing(t *testing.T) {
 	for traced, want := range map[run.State]run.Method{"": run.MethodNodeMetrics, run.OnLocks: run.MethodRequestTracing} {
 		f := findingSpec{before: 1e6, now: 9e6, tracedState: traced}.build()
 		f.fallbackReason = reasonFewRequests

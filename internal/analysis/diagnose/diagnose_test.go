@@ -150,9 +150,9 @@ func TestSlowdownThatNoMetricShowsIsReportedAsUnexplained(t *testing.T) {
 	}
 }
 
-// TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling checks that a slow disk counts as an effect of throttling while the
+// TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds checks that a slow disk counts as an effect of throttling while the
 // node is throttled, and as a cause of its own if it stays slow afterwards.
-func TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling(t *testing.T) {
+func TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds(t *testing.T) {
 	quota := map[string]float64{"n1 cgroup.throttled_ns": 8e8, "n1 cgroup.throttled": 4}
 	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 100}
 	one := map[string]float64{}

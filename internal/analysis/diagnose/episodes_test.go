@@ -8,7 +8,7 @@ import (
 )
 
 // The wait in this test is too small a part of the latency to be detected by its size alone.
-func TestTenfoldIncreaseOfSmallWaitIsDetected(t *testing.T) {
+func TestTenfoldIncreaseOfSmallLatencyComponentIsDetected(t *testing.T) {
 	o := syntheticRun{faultRates: map[string]float64{"n1 runtime.codec_encode_ns": 8e7}}.observations()
 	for i := range o.ops {
 		o.ops[i].bits += 10e6 << latencyShift
@@ -37,7 +37,7 @@ func TestBaselineReconnectRateStaysValidIfNodeCrashesLater(t *testing.T) {
 }
 
 // The evidence is also weak if no wait rose at any node.
-func TestBriefMildSlowdownHasWeakEvidence(t *testing.T) {
+func TestBriefMildSlowdownCountsAsPossibleNoise(t *testing.T) {
 	one := []waitEpisode{{}}
 	for _, tt := range []struct {
 		name  string
@@ -56,7 +56,7 @@ func TestBriefMildSlowdownHasWeakEvidence(t *testing.T) {
 }
 
 // Host noise can explain a wait on all nodes, or a small rise in CPU time.
-func TestWaitsThatHostNoiseCanExplain(t *testing.T) {
+func TestSlowDisksOnAllNodesOrSlightCPURiseMayBeNoise(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		wait stateWait
@@ -71,7 +71,7 @@ func TestWaitsThatHostNoiseCanExplain(t *testing.T) {
 	}
 }
 
-func TestRaisedLinkWaitIsNotAssignedToOneNode(t *testing.T) {
+func TestIncreasedLinkDelayIsNotAttributedToASingleNode(t *testing.T) {
 	assertEqual(t, "link", stateWait{state: run.OnLink, node: "n1"}.episodeCause(), cause{state: run.OnLink})
 	assertEqual(t, "disk", stateWait{state: run.InDisk, node: "n1"}.episodeCause(), cause{run.InDisk, "n1"})
 }
@@ -85,7 +85,7 @@ func spansOfEpisodes(all []waitEpisode) (out []run.Span) {
 
 // In each case the rise is at a threshold or just below it. A window that straddles the start of the fault sees only
 // half of the rise, so an episode starts 250 ms (scanStep) after its fault.
-func TestWaitIncreaseDetectionThresholds(t *testing.T) {
+func TestRiseInFsyncLatencyIsDetectedOnlyIfLargeAndLasting(t *testing.T) {
 	fault := []run.Span{secs(4, 6)}
 	found := []run.Span{secs(4.25, 6)}
 	for _, tt := range []struct {
@@ -143,7 +143,7 @@ func TestBriefProcessPauseIsDetected(t *testing.T) {
 	assertEqual(t, "episodes", spansOfEpisodes(o.findEpisodes(nil)), []run.Span{secs(4, 4.5)})
 }
 
-func TestUsualWaitIsTakenFromOutsideSlowPeriods(t *testing.T) {
+func TestBaselineDiskLatencyIsMeasuredOutsideSlowdowns(t *testing.T) {
 	o := slowLeaderDisk(10, secs(1, 10)).observations()
 	assertEqual(t, "the slow period is known", spansOfEpisodes(o.findEpisodes([]run.Span{secs(1, 10)})),
 		[]run.Span{secs(1, 10)})
@@ -151,14 +151,14 @@ func TestUsualWaitIsTakenFromOutsideSlowPeriods(t *testing.T) {
 	assertEqual(t, "all time was slow", o.findEpisodes([]run.Span{entireRun}), nil)
 }
 
-func TestRaisedWaitsAreSortedLargestFirst(t *testing.T) {
+func TestPeriodsOfHighDiskLatencyAreSortedWorstFirst(t *testing.T) {
 	r := slowLeaderDisk(20, secs(2, 4), secs(12, 14))
 	r.calls = append(r.calls, scriptedCalls{secs(12, 14), "n1", fsyncCalls, 1e6})
 	assertEqual(t, "episodes", spansOfEpisodes(r.observations().findEpisodes(nil)),
 		[]run.Span{secs(12, 14.25), secs(2, 4.25)})
 }
 
-func TestMergingWindowsDropsSmallWaitsAtBothEnds(t *testing.T) {
+func TestPeriodOfHighLatencyExcludesItsMildStartAndEnd(t *testing.T) {
 	merged := func(waits ...float64) waitEpisode {
 		var windows []waitEpisode
 		for i, ns := range waits {
@@ -173,7 +173,7 @@ func TestMergingWindowsDropsSmallWaitsAtBothEnds(t *testing.T) {
 }
 
 // The old leader's measurements must also move to the new leader.
-func TestTypicalBreakdownIgnoresUnknownValues(t *testing.T) {
+func TestTypicalBaselineMetricsAreComputedWithoutUnknownValues(t *testing.T) {
 	var accounts []*timeBreakdown
 	for _, v := range []float64{0, 0, 1, 2, 3, 4} {
 		a := buildBreakdown(v, waitAt("n1", fsyncMeter, v)...)
@@ -191,7 +191,7 @@ func TestTypicalBreakdownIgnoresUnknownValues(t *testing.T) {
 	assertEqual(t, "the old leader", base.measurementAt("n1", meterIndexByName(fsyncMeter)), measurement{})
 }
 
-func TestSlowdownOfMinimumLengthHasWeakEvidence(t *testing.T) {
+func TestShortestDetectableSlowdownCountsAsPossibleNoise(t *testing.T) {
 	g := slowdownCandidate{Span: run.Span{Start: 0, End: minSlowdownLength}, episodes: []waitEpisode{{}}}
 	assertEqual(t, "weak", g.hasWeakEvidence(), true)
 }
@@ -222,7 +222,7 @@ func summarizeCandidates(all []*slowdownCandidate) (out []candidateSummary) {
 	return out
 }
 
-func TestRaisedWaitsAndSlowPeriodsAreGroupedIntoSlowdowns(t *testing.T) {
+func TestOverlappingRisesInNodeAndClientLatencyFormOneSlowdown(t *testing.T) {
 	type episodes = []waitEpisode
 	type outlines = []candidateSummary
 	wait := func(from, to, ns float64) waitEpisode { return waitEpisode{Span: secs(from, to), ns: ns} }
@@ -265,7 +265,7 @@ func TestRaisedWaitsAndSlowPeriodsAreGroupedIntoSlowdowns(t *testing.T) {
 }
 
 // The backlog that follows a slowdown counts as one of its fragments.
-func TestFragmentsOfOneSevereSlowdownAreMerged(t *testing.T) {
+func TestSevereSlowdownsUnderASecondApartCanBeMerged(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		first, second candidateSummary

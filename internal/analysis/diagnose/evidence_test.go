@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestConfidenceGrowsWithShareOfLatency(t *testing.T) {
+func TestConfidenceInACauseGrowsWithTheLatencyItExplains(t *testing.T) {
 	for share, want := range map[float64]float64{
 		0.6: confidenceLikely, 0.59: confidencePossible, 0.25: confidencePossible, 0.24: confidenceDoubtful,
 	} {
@@ -16,7 +16,7 @@ func TestConfidenceGrowsWithShareOfLatency(t *testing.T) {
 	}
 }
 
-func TestSlowdownReportHasVerdictMethodAndSummary(t *testing.T) {
+func TestSlowdownReportHasVerdictDiagnosisMethodAndSummary(t *testing.T) {
 	type sketch = findingSpec
 	disk := waitAt("n1", fsyncMeter, 4e6)
 	for _, tt := range []struct {
@@ -73,7 +73,7 @@ func TestSlowdownReportHasVerdictMethodAndSummary(t *testing.T) {
 	}
 }
 
-func TestCauseFromTracedRequestsIncludesNodeRole(t *testing.T) {
+func TestCauseFoundByRequestTracingNamesTheNodesRaftRole(t *testing.T) {
 	got := (&Observations{}).explainFinding(findingSpec{before: 1e6, now: 9e6, tracedState: run.OnLocks}.build())
 	assertEqual(t, "method", got.Method, run.MethodRequestTracing)
 	assertEqual(t, "suspect", describeSuspect(got.Suspects[0]), "locks on n1 (leader)")
@@ -97,7 +97,7 @@ func TestSuspectedCauseHasEvidenceAndRemedy(t *testing.T) {
 	assertEqual(t, "signals without a baseline", len(f.buildSuspect(w, nil, 8e6, false).Signals), 1)
 }
 
-func TestConfidenceAndEvidenceDependOnKindOfWait(t *testing.T) {
+func TestConfidenceAndEvidenceDependOnWhichResourceIsBlamed(t *testing.T) {
 	type qualities struct {
 		confidence float64
 		shared     bool
@@ -138,7 +138,7 @@ func TestConfidenceAndEvidenceDependOnKindOfWait(t *testing.T) {
 	}
 }
 
-func TestSmallShareOfLatencyGivesLowConfidence(t *testing.T) {
+func TestCauseThatExplainsLittleLatencyGetsLowConfidence(t *testing.T) {
 	f := findingSpec{before: 1e6, now: 9e6}.build()
 	s := f.buildSuspect(stateWait{state: run.InDisk, node: "n1", reportedNS: 1e6}, f.before, 8e6, false)
 	assertEqual(t, "confidence", s.Confidence, confidenceDoubtful)
@@ -156,7 +156,7 @@ func TestLinkToClientsIsBlamedOnlyIfNoOtherLinkIsSlow(t *testing.T) {
 	}
 }
 
-func TestEvidenceCitesSlowStageFromTraceRecords(t *testing.T) {
+func TestSlowDiskEvidenceCitesFsyncTimeFromRequestTraces(t *testing.T) {
 	f := findingSpec{now: 9e6}.build()
 	f.now.stages = &stageTimes{Path: trace.Path{Latency: 9e6, Stages: map[trace.NodeStage]float64{{Stage: "fsync"}: 5e6}}}
 	w := stateWait{state: run.InDisk, node: "n1"}
@@ -165,7 +165,7 @@ func TestEvidenceCitesSlowStageFromTraceRecords(t *testing.T) {
 	})
 }
 
-func TestEvidenceListsMetricsThatRoseMost(t *testing.T) {
+func TestEvidenceForACauseListsTheMetricsThatRoseMost(t *testing.T) {
 	const blocked, writes = "threads blocked in file I/O", "time in file writes" // the second needs a baseline
 	names := func(base *timeBreakdown, fsync, inFiles, inWrites float64) (out []string) {
 		a := buildBreakdown(1, slices.Concat(waitAt("n1", fsyncMeter, fsync), waitAt("n1", blocked, inFiles),
@@ -187,7 +187,7 @@ func TestSharedDiskEvidenceCitesHostFsyncLatency(t *testing.T) {
 	assertEqual(t, "a baseline", now.sharedDiskEvidence(&timeBreakdown{hostFsyncLatency: 1e6}), text+"1ms → 5ms")
 }
 
-func TestSuspectIsDescribedWithNodeRoleAndPeer(t *testing.T) {
+func TestDescriptionOfACauseNamesItsNodeAndPeer(t *testing.T) {
 	for want, s := range map[string]run.Suspect{
 		"overload":                            {Culprit: run.CulpritOverload},
 		"cpu on n1":                           {Culprit: run.CulpritCPU, Node: "n1"},
@@ -214,7 +214,7 @@ func TestClientImpactIsSummarizedByWorstMetric(t *testing.T) {
 	assertEqual(t, "highest median", formatHighestMedian(metrics), "p50(get) 3ms")
 }
 
-func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
+func TestDiskIsRuledOutOnlyIfMeasuredFsyncLatencyBarelyRose(t *testing.T) {
 	disk := func(ns float64) []waitSpec { return waitAt("n1", fsyncMeter, ns) }
 	because := func(text string) []run.RuledOut { return []run.RuledOut{{Culprit: run.CulpritDisk, Because: text}} }
 	for _, tt := range []struct {
@@ -244,7 +244,7 @@ func TestCauseIsRuledOutOnlyIfDirectMeasurementsDidNotRise(t *testing.T) {
 
 // The store is slow and also returns errors. Package causes blames the errors unless the suspected disk has a share of
 // 30 %, or accounts for that much of all measured waiting.
-func TestSlowDiskIsBlamedDespiteStoreErrors(t *testing.T) {
+func TestSlowDiskIsBlamedOverErrorRepliesIfItDominatesLatency(t *testing.T) {
 	type sketch = findingSpec
 	r := slowLeaderDisk(20, secs(10, 14))
 	r.failureSpan = secs(10, 14)

@@ -46,7 +46,7 @@ func TestSlowdownIsAnalyzedWithAndWithoutBaseline(t *testing.T) {
 	assertEqual(t, "reason without a baseline", f.fallbackReason, reasonNotTraced)
 }
 
-func TestLockMetricsMarkTargetAsInstrumented(t *testing.T) {
+func TestStoreThatExportsLockMetricsCountsAsInstrumented(t *testing.T) {
 	o := scriptedRun{seconds: 4}.observations()
 	instrumented := func() bool { return o.analyzeWithoutBaseline(secs(2, 4)).targetIsInstrumented }
 	assertEqual(t, "no lock metric", instrumented(), false)
@@ -58,7 +58,7 @@ func TestLockMetricsMarkTargetAsInstrumented(t *testing.T) {
 	assertEqual(t, "a black box", instrumented(), false)
 }
 
-func TestTracedDelayIsAttributedToSampledFunction(t *testing.T) {
+func TestRequestCPUTimeIsAttributedToFunctionInStackSamples(t *testing.T) {
 	o := scriptedRun{seconds: 4}.observations()
 	computing := clientFlow()
 	computing.count = 12 // about as many as there are writes
@@ -71,7 +71,7 @@ func TestTracedDelayIsAttributedToSampledFunction(t *testing.T) {
 	assertEqual(t, "signal", signals[cause{run.OnCPU, "n1"}].Name, "CPU time in main.hash")
 }
 
-func TestKnownCauseLowersClientImpactThreshold(t *testing.T) {
+func TestSmallerLatencyRiseCountsAsSlowdownIfItsCauseIsKnown(t *testing.T) {
 	fault := secs(8, 12)
 	staysSlow := []scriptedDelay{{fault, 8e6}, {secs(12, 20), 7e6}}
 	oneWrite := func(ns int64) []scriptedDelay { return []scriptedDelay{{secs(9, 9.01), ns}} }
@@ -96,13 +96,13 @@ func TestKnownCauseLowersClientImpactThreshold(t *testing.T) {
 	}
 }
 
-func TestLatencyRatioIsOneIfBaselineHadNoRequests(t *testing.T) {
+func TestLatencyCountsAsUnchangedIfBaselineHadNoRequests(t *testing.T) {
 	f := findingSpec{before: 1, now: 5}.build()
 	f.before.latency = 0
 	assertEqual(t, "ratio", f.latencyRatio(), 1)
 }
 
-func TestNodeMetricsLowerSignificanceThreshold(t *testing.T) {
+func TestSlowdownNeedsLessStatisticalSignificanceIfNodeMetricsConfirmIt(t *testing.T) {
 	type sketch = findingSpec
 	disk := func(node string, ns float64) []waitSpec { return waitAt(node, fsyncMeter, ns) }
 	lasting := raisedForEntireRun(run.InDisk, "n1")
@@ -127,7 +127,7 @@ func TestNodeMetricsLowerSignificanceThreshold(t *testing.T) {
 }
 
 // A raised wait is lasting if it covers over half of the period, or lasts longer than host noise does.
-func TestLastingWaitThresholds(t *testing.T) {
+func TestResourceDelayIsSustainedIfItOutlastsNoiseOrHalfTheSlowdown(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		seconds float64
@@ -148,7 +148,7 @@ func TestLastingWaitThresholds(t *testing.T) {
 
 // The strongest cause is slow serialization, from 8 s to 12 s. The second cause is therefore evaluated only from 12.5 s
 // on.
-func TestSecondCauseIsReportedIfItAloneSlowsClients(t *testing.T) {
+func TestSecondCauseIsReportedIfItSlowsClientsAfterFirstEnds(t *testing.T) {
 	late := secs(12, 16)
 	lock := func(ns float64) []scriptedCalls { return []scriptedCalls{{late, "n1", lockCalls, ns}} }
 	for _, tt := range []struct {
@@ -203,7 +203,7 @@ func describeWaitParts(waits []stateWait) (text string) {
 }
 
 // If no wait rose enough, the latency is attributed to a resource that was already saturated.
-func TestAddedLatencyIsDividedAmongWaits(t *testing.T) {
+func TestLatencyIncreaseIsDividedAmongTheResourcesThatCausedIt(t *testing.T) {
 	type sketch = findingSpec
 	disk := waitAt("n1", fsyncMeter, 1e6)
 	// busyDisk has a wait of 1 ms that did not rise. Queueing multiplies it by 1/(1-utilization).
@@ -236,7 +236,7 @@ func TestAddedLatencyIsDividedAmongWaits(t *testing.T) {
 }
 
 // The wait must be a large enough share of the added latency, or must double the latency of every request.
-func TestLargestWaitExplainsSlowdownIfLargeEnough(t *testing.T) {
+func TestSlowestResourceIsBlamedOnlyIfItAddsEnoughLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		before float64
@@ -331,7 +331,7 @@ func TestSlowFollowerIsDetected(t *testing.T) {
 }
 
 // The latency in the baseline is 1 ms.
-func TestNoiseLikeSlowdownNeedsStrongerEvidence(t *testing.T) {
+func TestBriefOrMildSlowdownIsReportedOnlyWithStrongEvidence(t *testing.T) {
 	type sketch = findingSpec
 	disk := waitAt("n1", fsyncMeter, 2e6)
 	lock := waitAt("n1", lockMeter, 2e6)
@@ -372,7 +372,7 @@ func TestNoiseLikeSlowdownNeedsStrongerEvidence(t *testing.T) {
 }
 
 // The later baseline is chosen only if it is clearly faster, or if the earlier one is short.
-func TestEarlierBaselineIsPreferred(t *testing.T) {
+func TestBaselineBeforeSlowdownIsPreferredToOneAfterIt(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		earlier, later run.Span
@@ -392,7 +392,7 @@ func TestEarlierBaselineIsPreferred(t *testing.T) {
 	}
 }
 
-func TestNearestLongEnoughBaselineIsChosen(t *testing.T) {
+func TestBaselineNearestToSlowdownIsChosenIfLongEnough(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		baselines []run.Span

@@ -9,12 +9,12 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlyLongSpanIsTrimmedAtBothEnds(t *testing.T) {
+func TestPeriodOfThreeSecondsOrMoreIsTrimmedAtBothEnds(t *testing.T) {
 	assertEqual(t, "3 s", withoutEdges(run.Span{Start: 0, End: 3e9}), run.Span{Start: 0.5e9, End: 2.5e9})
 	assertEqual(t, "less", withoutEdges(run.Span{Start: 1, End: 3e9}), run.Span{Start: 1, End: 3e9})
 }
 
-func TestResourceWaitsExcludeSleeps(t *testing.T) {
+func TestSleepingThreadDoesNotCountAsWaitingForAResource(t *testing.T) {
 	for wait, want := range map[string]bool{
 		"unread": true, "disk": true, "peer": true, "blocked in=lock": true, "blocked in=futex": false, "queued": false,
 	} {
@@ -45,7 +45,7 @@ func streamOf(caller string, count int64) requestFlow {
 	return requestFlow{caller: caller, node: "n1", count: count, stream: true}
 }
 
-func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
+func TestTracedRequestsAreUsedOnlyIfConsistentWithClientLatency(t *testing.T) {
 	baseline, slowdown := run.Span{Start: 0, End: 2e9}, run.Span{Start: 2e9, End: 4e9}
 	// Each period has 32 operations, and 32 requests in 8 samples. The baseline's requests take 1 ms.
 	during := func(flows ...requestFlow) []run.RequestSample { return requestSamplesOf(slowdown, flows...) }
@@ -122,7 +122,7 @@ func TestTracedRequestsAreUsedOnlyIfTheyMatchTheClients(t *testing.T) {
 	}
 }
 
-func TestRequestAnalysisIncludesLinksAndSerialization(t *testing.T) {
+func TestTracedRequestLatencyIncludesLinkDelayAndSerializationTime(t *testing.T) {
 	f := findingBetween(nil,
 		clusterBreakdown(1, measurementsByMeter{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
 	o := &Observations{
@@ -151,7 +151,7 @@ func tenMillisecondsAdded(costs ...siteDelay) *requestAnalysis {
 }
 
 // A delay that fell must not offset the delays that rose.
-func TestAddedLatencyCoversAllIncreasedDelays(t *testing.T) {
+func TestResourceThatGotFasterDoesNotOffsetThoseThatGotSlower(t *testing.T) {
 	fallen := siteDelay{baselineNS: 5e6}
 	assertEqual(t, "costs explain a part", tenMillisecondsAdded(siteDelay{ns: 4e6}).addedLatency(), 10e6)
 	assertEqual(t, "another cost fell", tenMillisecondsAdded(siteDelay{ns: 15e6}, fallen).addedLatency(), 15e6)
@@ -215,7 +215,7 @@ func tracedSlowdown(measured measurementsByMeter, lead siteDelay) *finding {
 }
 
 // Node metrics are used if they show a cause that the traced requests cannot show.
-func TestChoiceBetweenNodeMetricsAndTracedRequests(t *testing.T) {
+func TestNodeMetricsAreUsedIfRequestTracingCannotShowTheCause(t *testing.T) {
 	at := func(state run.State, node string) siteDelay { return delayAt(state, node, "", 10e6) }
 	meter := func(name string) measurementsByMeter { return leaderWait(name, 8e6) }
 	busy := func(name string) measurementsByMeter {
@@ -294,7 +294,7 @@ func TestChoiceBetweenNodeMetricsAndTracedRequests(t *testing.T) {
 }
 
 // The store's own timings are better evidence, and so is a node that is down while requests fail.
-func TestKernelTracingIsIgnoredIfBetterEvidenceExists(t *testing.T) {
+func TestKernelTracingIsIgnoredGivenStoresOwnTimingsOrAnOutage(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*finding)
@@ -309,7 +309,7 @@ func TestKernelTracingIsIgnoredIfBetterEvidenceExists(t *testing.T) {
 	}
 }
 
-func TestTracedSlowdownMustExceedHostNoise(t *testing.T) {
+func TestRequestTracingConfirmsSlowdownOnlyIfItExceedsHostNoise(t *testing.T) {
 	sleep := func(ns float64) siteDelay { return delayAt(run.AsleepInProgram, "n1", "", ns) }
 	disk := func(before, now float64) siteDelay {
 		return siteDelay{delaySite: delaySite{run.InDisk, "n1", ""}, ns: now, baselineNS: before}
@@ -379,7 +379,7 @@ func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 	}
 }
 
-func TestTracedBreakdownReplacesEstimatedBreakdown(t *testing.T) {
+func TestLatencyComponentsFromRequestTracingReplaceEstimatedOnes(t *testing.T) {
 	r := analysisOf(oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(4, 1, "cpu")}}),
 		oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(3, 1, "disk"), requestsFromClients(1, 9, "disk")}}))
 	r.latency[0] = 4e6

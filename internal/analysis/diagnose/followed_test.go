@@ -193,7 +193,7 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 	}
 }
 
-func TestReportedShareOfLatencyMatchesMeasuredLinkDelay(t *testing.T) {
+func TestLatencyBlamedOnNetworkMatchesMeasuredLinkDelay(t *testing.T) {
 	for _, tt := range []struct {
 		delay      float64
 		answer     run.Answer
@@ -267,7 +267,7 @@ func TestProcessDiagnosisBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 	}
 }
 
-func TestProcessDiagnosisDoesNotBlamePeerForCPUSteal(t *testing.T) {
+func TestPeerIsNotBlamedForDelayThatCPUStealExplains(t *testing.T) {
 	for _, tt := range []struct {
 		steal, ms float64
 		suspects  int
@@ -308,7 +308,7 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 	}
 }
 
-func TestStackSamplesSplitRequestCPUIntoCodecAndOther(t *testing.T) {
+func TestRequestCPUTimeIsSplitIntoSerializationAndOtherWork(t *testing.T) {
 	all := run.Span{Start: 0, End: 2e9}
 	seen := collectTraffic(requestSamplesOf(all, clientFlow(parsePart(39, "unread cpu"))), all)
 	node := run.NodeAccount{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.6, run.OnCPU: 0.2}}

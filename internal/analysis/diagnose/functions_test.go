@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestClassifyStackReturnsKindAndResponsibleFunction(t *testing.T) {
+func TestStackTraceIsClassifiedByActivityAndResponsibleFunction(t *testing.T) {
 	const futex = ";__x64_sys_futex;do_futex;futex_wait"
 	for _, tt := range []struct {
 		on     bool
@@ -51,7 +51,7 @@ func addSyntheticStacks(o *Observations, onCPU bool, frames string, threads floa
 }
 
 // The diagnosed program exports no metrics of its own.
-func TestEvidenceNamesSlowFunctionFromStackSamples(t *testing.T) {
+func TestDiagnosisNamesTheSlowFunctionSeenInStackSamples(t *testing.T) {
 	const lock = "main;put;pthread_mutex_lock;__x64_sys_futex;futex_wait;[mutex]"
 	works := map[string]float64{"n1 cgroup.cpu_ns": 9e8}
 	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
@@ -100,7 +100,7 @@ func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
 }
 
 // Kernel frames and marker frames are skipped.
-func TestStackIsAttributedToFunctionOfProgram(t *testing.T) {
+func TestStackTraceIsAttributedToApplicationFunctionNotKernelFrame(t *testing.T) {
 	const condition = ";__x64_sys_futex;futex_wait;[condition]"
 	for _, tt := range []struct {
 		on     bool
@@ -128,7 +128,7 @@ func stackSeries(locations map[codeLocation]*series) *Observations {
 }
 
 // The function's thread time must double, and must rise by more than the sampling noise.
-func TestFunctionIsBlamedOnlyForSignificantIncrease(t *testing.T) {
+func TestFunctionIsBlamedOnlyIfTimeInItRoseSignificantly(t *testing.T) {
 	first, second, unsampled := run.Span{Start: 0, End: 0.1e9}, run.Span{Start: 0.1e9, End: 0.2e9}, run.Span{Start: 1e9, End: 2e9}
 	// Each stack sample polls the threads five times, so the sampling noise of a mean of 1.25 blocked threads is
 	// 2*sqrt(1.25/5) = 1.
@@ -155,7 +155,7 @@ func TestFunctionIsBlamedOnlyForSignificantIncrease(t *testing.T) {
 	}
 }
 
-func TestEvidenceNamesFunctionWithLargestIncrease(t *testing.T) {
+func TestDiagnosisNamesFunctionWhoseStackSamplesIncreasedMost(t *testing.T) {
 	o := stackSeries(map[codeLocation]*series{
 		{"n1", "off.lock", "a"}: gaugeFrom(0, 0, 4),
 		{"n1", "off.lock", "b"}: gaugeFrom(0, 1, 9),

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestNonReplicaNodeHasItsGroupNameAsRole(t *testing.T) {
+func TestRoleOfNonReplicaNodeIsNameOfItsNodeGroup(t *testing.T) {
 	o := &Observations{nodes: map[string]nodeMetrics{"db-1": {}, "db-2": {}, "n3": {}}}
 	events := `{"t_ns":0,"type":"leader","node":"db-1","data":{"term":1}}
 {"t_ns":0,"type":"node.non_replica","node":"n3","group":"pool"}

@@ -26,7 +26,7 @@ func TestLatencyMetricsAreNamedAfterWorkloadOperations(t *testing.T) {
 	}
 }
 
-func TestWritesAreAnalyzedUnlessReadsAreClearlyWorse(t *testing.T) {
+func TestWriteLatencyIsDiagnosedUnlessReadsSlowedDownFarMore(t *testing.T) {
 	reads := func(at, latency int64) []packedOp { return opsTaking(history.Get, 1, at, latency) }
 	writes := func(at, latency int64) []packedOp { return opsTaking(history.Put, 1, at, latency) }
 	for _, tt := range []struct {
@@ -46,14 +46,14 @@ func TestWritesAreAnalyzedUnlessReadsAreClearlyWorse(t *testing.T) {
 	}
 }
 
-func TestLoadToolRequestsAreNeitherReadsNorWrites(t *testing.T) {
+func TestRequestsFromThirdPartyLoadGeneratorAreNotLabelledReadsOrWrites(t *testing.T) {
 	assertEqual(t, "no operations", observedOps().className(0), "reads")
 	assertEqual(t, "puts", observedOps(opsTaking(history.Put, 1, 0, 1)).className(1), "writes")
 	assertEqual(t, "a load tool", observedOps(opsTaking(history.ToolRequest, 1, 0, 1)).className(1), "requests")
 }
 
 // An operation counts as offered when it is due, and as served when it succeeds.
-func TestOfferedAndServedRates(t *testing.T) {
+func TestOfferedLoadCountsScheduledOperationsAndThroughputSuccessfulOnes(t *testing.T) {
 	put := func(due, latency int64) []packedOp { return opsTaking(history.Put, 1, due, latency) }
 	failed := put(12e8, 1)
 	failed[0].bits &^= flagOK
@@ -63,7 +63,7 @@ func TestOfferedAndServedRates(t *testing.T) {
 	assertEqual(t, "served", served, 2)
 }
 
-func TestClientStatsAreComputedOnceForEachSpan(t *testing.T) {
+func TestClientLatencyStatisticsAreCachedPerTimeRange(t *testing.T) {
 	o := observedOps(opsTaking(history.Put, 99, 0, 5), opsTaking(history.Put, 1, 0, 8))
 	want := clientStats{p50: [2]float64{math.NaN(), 5}, p99: [2]float64{math.NaN(), 8}, throughput: 100}
 	assertEqual(t, "first call", o.clientStatsIn(secs(0, 1)), want)
@@ -72,7 +72,7 @@ func TestClientStatsAreComputedOnceForEachSpan(t *testing.T) {
 	assertEqual(t, "second call", o.clientStatsIn(secs(0, 1)), want)
 }
 
-func TestClientMetricsDependOnWorkload(t *testing.T) {
+func TestWorkloadDeterminesWhichLatencyPercentilesAreReported(t *testing.T) {
 	for kind, want := range map[history.Kind][]string{
 		history.ToolRequest:  {"p50", "p99", "throughput"},
 		history.IntervalMean: {"mean", "throughput"},
@@ -86,7 +86,7 @@ func TestClientMetricsDependOnWorkload(t *testing.T) {
 	}
 }
 
-func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
+func TestLatencyRiseMustExceedThirtyPercentAndBaselineVariation(t *testing.T) {
 	type second struct {
 		writes  int
 		latency int64
@@ -128,7 +128,7 @@ func TestClientImpactMustExceedMinimumAndBaselineVariation(t *testing.T) {
 }
 
 // The result is the median of the three nearest windows before the period or after it, whichever is worse.
-func TestTypicalValueComesFromNearbyBaselineWindows(t *testing.T) {
+func TestBaselineValueIsMedianOfPeriodsNearestTheSlowdown(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		values []float64 // the fifth window is the period itself; 0 is an unknown value
@@ -157,7 +157,7 @@ func TestTypicalValueComesFromNearbyBaselineWindows(t *testing.T) {
 }
 
 // The windows are shortened until three fit, down to a minimum length.
-func TestShortBaselineIsSplitIntoShorterWindows(t *testing.T) {
+func TestShortBaselineIsSplitMoreFinelyToMeasureItsVariation(t *testing.T) {
 	for baseline, want := range map[run.Span][]run.Span{
 		secs(0, 12):   {secs(0, 4), secs(4, 8), secs(8, 12)},
 		secs(0, 7):    {secs(1, 3), secs(3, 5), secs(5, 7)},
@@ -168,7 +168,7 @@ func TestShortBaselineIsSplitIntoShorterWindows(t *testing.T) {
 	}
 }
 
-func TestSubtractSpansLeavesHalfSecondMargin(t *testing.T) {
+func TestExcludingATimeRangeAlsoExcludesHalfASecondAroundIt(t *testing.T) {
 	all := secs(0, 10)
 	assertEqual(t, "unsorted", subtractSpans(all, []run.Span{secs(6, 7), secs(2, 3)}),
 		[]run.Span{secs(0, 1.5), secs(3.5, 5.5), secs(7.5, 10)})
@@ -177,6 +177,6 @@ func TestSubtractSpansLeavesHalfSecondMargin(t *testing.T) {
 		[]run.Span{secs(0, 1.5), secs(5.5, 9)})
 }
 
-func TestUnionSpansJoinsSpansThatTouch(t *testing.T) {
+func TestAdjacentOrOverlappingTimeRangesAreMerged(t *testing.T) {
 	assertEqual(t, "union", unionSpans([]run.Span{{Start: 7, End: 8}, {Start: 3, End: 6}, {Start: 0, End: 3}, {Start: 4, End: 5}}), []run.Span{{Start: 0, End: 6}, {Start: 7, End: 8}})
 }

@@ -37,7 +37,7 @@ func TestPacketIsMissingIfItHasNotArrivedThreeSamplesLater(t *testing.T) {
 	assertEqual(t, "unknown departures", probePath{sent: &series{}, arrived: arrived}.missingPackets(0), math.Inf(1))
 }
 
-func TestLinkDelayIsSplitIntoBaseAndQueueing(t *testing.T) {
+func TestLinkDelayIsSplitIntoMinimumRTTAndQueueingDelay(t *testing.T) {
 	short, long := run.Span{Start: 1e9, End: 3e9}, run.Span{Start: 1e9, End: 5e9}
 	for _, tt := range []struct {
 		name        string
@@ -62,7 +62,7 @@ func TestLinkDelayIsSplitIntoBaseAndQueueing(t *testing.T) {
 	}
 }
 
-func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
+func TestPacketLossIsMeasuredFromProbesAndTCPRetransmissions(t *testing.T) {
 	lossy := linkStats{probesSent: 20, probesLost: 4, segments: 200, retransmits: 10, lostSegmentTimeShare: 0.5}
 	noProbeLost := lossy
 	noProbeLost.probesLost = 0
@@ -107,7 +107,7 @@ func TestLinkLossComesFromProbesAndFromTheStoresSockets(t *testing.T) {
 	}
 }
 
-func TestClientLinkIsMeasuredFromClientSockets(t *testing.T) {
+func TestPacketLossToClientsIsMeasuredOnClientConnections(t *testing.T) {
 	p := linkedPeriod(metricsByNode{"n1": {
 		"link.to_client_sent": constantRateCounter(10), "link.to_client_arrived": constantRateCounter(10),
 		"tcp.client_segments": constantRateCounter(100), "tcp.client_retrans": constantRateCounter(5),
@@ -118,7 +118,7 @@ func TestClientLinkIsMeasuredFromClientSockets(t *testing.T) {
 	})
 }
 
-func TestNodeCountsAsDownShortlyAfterItsDowntime(t *testing.T) {
+func TestNodeStillCountsAsDownJustAfterItRestarts(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		how  run.StallKind
@@ -135,7 +135,7 @@ func TestNodeCountsAsDownShortlyAfterItsDowntime(t *testing.T) {
 	}
 }
 
-func TestLostSegmentsAreAttributedToAffectedPeer(t *testing.T) {
+func TestTCPLossIsAttributedToPeerThatNeededRetransmissions(t *testing.T) {
 	lasting := gaugeFrom(1e9, 1, 1, 1, 0)
 	for _, tt := range []struct {
 		name                     string
@@ -157,7 +157,7 @@ func TestLostSegmentsAreAttributedToAffectedPeer(t *testing.T) {
 	}
 }
 
-func TestSlowestLinkNeededForQuorumIsChosen(t *testing.T) {
+func TestNetworkDelayOfLeaderIsThatOfSlowestLinkInQuorum(t *testing.T) {
 	links := statsByLink{
 		{"n1", "n2"}: {baseRTT: 40}, {"n1", "n3"}: {baseRTT: 10}, {"n1", "n4"}: {baseRTT: 30},
 		{"n1", "n5"}: {baseRTT: 20}, {"n2", "n3"}: {baseRTT: 1},
@@ -186,7 +186,7 @@ func TestSlowestLinkNeededForQuorumIsChosen(t *testing.T) {
 	}
 }
 
-func TestPeerRTTIsIgnoredIfLeaderRepliesFaster(t *testing.T) {
+func TestFollowerRTTIsIgnoredIfItExceedsClientLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name, node, leaderDuring string
 		latency, wantWait        float64
@@ -205,7 +205,7 @@ func TestPeerRTTIsIgnoredIfLeaderRepliesFaster(t *testing.T) {
 	}
 }
 
-func TestBlackholeIsBlamedOnTheLeaderBeforeItsFollowers(t *testing.T) {
+func TestBlackholedLinksAreBlamedOnLeaderIfItLosesItsMajority(t *testing.T) {
 	stuck := linkStats{lostSegmentTimeShare: 0.5}
 	oneFollower := statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {}}
 	majority := statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: stuck}
@@ -228,7 +228,7 @@ func TestBlackholeIsBlamedOnTheLeaderBeforeItsFollowers(t *testing.T) {
 	}
 }
 
-func TestStalledCacheDelaysOnlyLeader(t *testing.T) {
+func TestStalledCacheServerDelaysLeaderButNotFollowers(t *testing.T) {
 	links := statsByLink{{cacheNode, "n1"}: {baseRTT: 2e6}, {cacheNode, "n2"}: {baseRTT: 2e6}}
 	p := linkedPeriod(metricsByNode{cacheNode: {"sched.stopped": gaugeFrom(1e9, 1, 0)}}, links)
 	// The cache is stopped half of the time. A request that arrives while it is stopped waits for a quarter of a sample
@@ -261,7 +261,7 @@ func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 	}
 }
 
-func TestRetransmissionWaitUsesALowerConfidenceBound(t *testing.T) {
+func TestRetransmissionDelayIsEstimatedFromLowerConfidenceBound(t *testing.T) {
 	p := linkedPeriod(nil, statsByLink{{"n1", "n2"}: {segments: 100, retransmits: 25}})
 	// The bound is 0.25 - 2*sqrt(0.25/100) = 0.15, and a retransmission takes 100 ms.
 	want := measurement{known: true, sampled: true, value: 0.25, threadTime: 0.25, utilization: 0.5, wait: 15e6}
@@ -270,7 +270,7 @@ func TestRetransmissionWaitUsesALowerConfidenceBound(t *testing.T) {
 }
 
 // Time without any connection is ignored too.
-func TestReconnectsAreIgnoredWhileNodeIsDown(t *testing.T) {
+func TestReconnectsAreNotBlamedOnNetworkWhileAPeerIsDown(t *testing.T) {
 	n1 := nodeMetrics{"tcp.peer_opened": constantRateCounter(3), "tcp.peer_conns": gaugeFrom(1e9, 4, 4, 4, 0)}
 	p := linkedPeriod(metricsByNode{"n1": n1}, nil)
 	// Each of three connections is reopened once a second, and stalls for 100 ms.
@@ -289,7 +289,7 @@ func TestReconnectsAreIgnoredWhileNodeIsDown(t *testing.T) {
 	assertEqual(t, "connections of the only node", readDisconnected(nodePeriod{p, "n1"}), measurement{})
 }
 
-func TestUnrelatedTrafficIsBlamedOnNodeThatHasMost(t *testing.T) {
+func TestNonStoreNetworkTrafficIsBlamedOnNodeCarryingTheMost(t *testing.T) {
 	// Rates are in bytes per ns. n1's own traffic of 0.25 is multiplied by 4 to allow for headers, so it explains 1
 	// byte per ns on the interface.
 	blamed := measurement{known: true, value: 5e9, utilization: 5 / (5 + 2.5 + 1e-3), wait: 4e6}

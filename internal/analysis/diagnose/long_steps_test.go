@@ -39,7 +39,7 @@ func spansOfFindings(all []*finding) (out []run.Span) {
 
 // The chunk ends at 30 s, and is normally diagnosed up to 25 s. A slowdown ends 250 ms (scanStep) after its fault. The
 // next chunk ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
-func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
+func TestIncrementalDiagnosisPostponesSlowdownThatHasJustBegun(t *testing.T) {
 	type state struct {
 		slowdowns                           []run.Span
 		start, diagnosedUntil, nextChunkEnd int64
@@ -82,7 +82,7 @@ func TestSlowdownAtEndOfChunkIsDeferred(t *testing.T) {
 }
 
 // Reading stops at the first sample beyond sampleLookahead.
-func TestLongRunIsReadOneChunkAtATime(t *testing.T) {
+func TestDataOfLongRunIsLoadedIncrementally(t *testing.T) {
 	s := chunkedDiagnosisOf(t, scriptedRun{seconds: 2})
 	s.table = tableWithOps(t, history.Op{Kind: history.Get}, history.Op{Kind: history.Get, Due: 1e9, Call: 1e9},
 		history.Op{Kind: history.Get, Due: 2e9, Call: 2e9})
@@ -106,7 +106,7 @@ func TestLongRunIsReadOneChunkAtATime(t *testing.T) {
 	assertEqual(t, "leaders after the last step", o.leaderEvents, leaders)
 }
 
-func TestChunkOmitsStallsThatWereAlreadyDiagnosed(t *testing.T) {
+func TestIncrementalDiagnosisSkipsDowntimeItAlreadyAnalyzed(t *testing.T) {
 	s := &chunkedDiagnosis{LiveBuffer: NewLiveBuffer(), diagnosedUntil: 10e9, wholeRun: &Observations{}}
 	s.opt.BlackBox = true
 	s.observed.end = 20e9
@@ -126,7 +126,7 @@ func findingWithEpisodes(s run.Span, episodes ...waitEpisode) *finding {
 }
 
 // The previous chunk was diagnosed up to 20 s, and had a slow disk.
-func TestSlowdownIsJoinedAcrossChunks(t *testing.T) {
+func TestIncrementalDiagnosisMergesConsecutiveSlowdownsWithSameCause(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		was, next run.Span
@@ -151,14 +151,14 @@ func TestSlowdownIsJoinedAcrossChunks(t *testing.T) {
 	}
 }
 
-func TestContinuedSlowdownExtendsOnlyOngoingWaits(t *testing.T) {
+func TestContinuingSlowdownExtendsOnlyCausesThatAreStillActive(t *testing.T) {
 	was := findingWithEpisodes(secs(10, 25), waitEpisode{Span: secs(10, 25)}, waitEpisode{Span: secs(10, 20)})
 	s := &chunkedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
 	s.recordSlowdown(findingWithEpisodes(secs(20, 40)))
 	assertEqual(t, "episodes", spansOfEpisodes(was.episodes), []run.Span{secs(10, 40), secs(10, 20)})
 }
 
-func TestOnlyLatestBaselineIsKeptForNextChunk(t *testing.T) {
+func TestIncrementalDiagnosisKeepsOnlyTheMostRecentBaseline(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		baselines []run.Span
@@ -179,7 +179,7 @@ func TestOnlyLatestBaselineIsKeptForNextChunk(t *testing.T) {
 	}
 }
 
-func TestLongRunReportsOriginalTimesOfSlowdown(t *testing.T) {
+func TestSlowdownInLongRunIsReportedWithCorrectStartAndEnd(t *testing.T) {
 	r := slowLeaderDisk(50, secs(24, 44))
 	r.failureSpan = secs(30, 40)
 	r.failure = "quota exceeded"
@@ -213,7 +213,7 @@ func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
 
 // The baseline of the second slowdown has been shifted to the time of the first slowdown, in which the key was also
 // hot. The comparison must use the baseline's original time.
-func TestLongRunComparesLoadWithTrueBaseline(t *testing.T) {
+func TestHotKeyIsBlamedForBothSlowdownsOfALongRun(t *testing.T) {
 	hot := []run.Span{secs(8, 30), secs(37, 50)}
 	r := scriptedRun{seconds: 50, hotKeySpans: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
@@ -225,7 +225,7 @@ func TestLongRunComparesLoadWithTrueBaseline(t *testing.T) {
 	}
 }
 
-func TestLongRunIsNotDiagnosedIfClientFailed(t *testing.T) {
+func TestLongRunIsNotDiagnosedIfClientProcessCrashed(t *testing.T) {
 	r := scriptedRun{seconds: 30, failureSpan: secs(8, 12), failure: string(history.ClientExited)}
 	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 30), Options{})
 	assertEqual(t, "answer", d.Answer, run.NotChecked)

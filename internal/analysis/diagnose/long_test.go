@@ -78,7 +78,7 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 	}
 }
 
-func TestUsedMetricsListsEveryMetricMentionedInSource(t *testing.T) {
+func TestMetricAllowlistContainsEveryMetricNamedInSourceCode(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
 	for _, name := range files {
@@ -112,7 +112,7 @@ func TestNthSmallestAgreesWithSorting(t *testing.T) {
 	}
 }
 
-func TestNonMemberNodeDoesNotCountAsDown(t *testing.T) {
+func TestNodeOutsideClusterMembershipDoesNotCountAsDown(t *testing.T) {
 	down := func(node string, from, to int) string {
 		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,
 			to, node, run.NodeDown, from)

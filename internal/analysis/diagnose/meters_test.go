@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHigherCallRateAloneDoesNotIncreaseWait(t *testing.T) {
+func TestMoreFrequentCallsToAResourceAreNotMistakenForSlowerCalls(t *testing.T) {
 	before := measurement{value: 4, wait: 1}
 	now := measurement{value: 5, wait: 4}
 	assertEqual(t, "timed calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 1)
@@ -17,7 +17,7 @@ func TestHigherCallRateAloneDoesNotIncreaseWait(t *testing.T) {
 
 // If a node is stalled for a fraction x of each 100 ms interval, a request waits x²·50 ms on average. If the node works
 // for a fraction x of the second, each of the 100 requests takes x·10 ms of that work.
-func TestWaitIsDerivedFromBestAvailableMetric(t *testing.T) {
+func TestDelayPerResourceIsEstimatedFromMostPreciseAvailableMetric(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		read  func(nodePeriod) measurement
@@ -106,7 +106,7 @@ func TestRunQueueWaitIsEstimatedWithoutTracepoints(t *testing.T) {
 	assertEqual(t, "reading", readRunQueueWait(w), timeShareMeasurement(0.2, 2e6))
 }
 
-func TestRecordedFreezeCountsAsStopped(t *testing.T) {
+func TestFrozenNodeCountsAsStoppedForDurationOfTheFreeze(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"sched.stopped": 1})
 	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
 	assertEqual(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6))

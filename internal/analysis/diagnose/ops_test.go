@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestPackedOpKeepsLatencyOutcomeAndKind(t *testing.T) {
+func TestBitPackedOperationKeepsItsLatencyOutcomeAndKind(t *testing.T) {
 	var packer opPacker
 	for _, tt := range []struct {
 		kind    history.Kind
@@ -30,7 +30,7 @@ func TestPackedOpKeepsLatencyOutcomeAndKind(t *testing.T) {
 	assertEqual(t, "cached kinds", len(packer.kinds), 4)
 }
 
-func TestOpPackerCachesAtMostSixteenKinds(t *testing.T) {
+func TestCacheOfOperationKindsHoldsAtMostSixteenEntries(t *testing.T) {
 	var packer opPacker
 	for i := range 40 {
 		packer.pack(&history.Op{Kind: history.Kind(fmt.Sprint("GET /", i))})
@@ -39,7 +39,7 @@ func TestOpPackerCachesAtMostSixteenKinds(t *testing.T) {
 }
 
 // Background kinds of operation are never used as labels.
-func TestReadAndWriteLabelsDependOnWorkload(t *testing.T) {
+func TestReadsAndWritesAreNamedAfterTheWorkloadsOperations(t *testing.T) {
 	for kind, want := range map[history.Kind][2]string{
 		history.Range: {"get", "put"}, history.Query: {"query", "transact"}, history.Inspect: {"inspect", ""},
 		history.Publish: {"", "publish"},
@@ -48,7 +48,7 @@ func TestReadAndWriteLabelsDependOnWorkload(t *testing.T) {
 	}
 }
 
-func TestSortByDueIsStable(t *testing.T) {
+func TestSortingOperationsByScheduledTimeIsStable(t *testing.T) {
 	for _, n := range []int64{1, 3, 200} { // 200 pairs in reverse order are too many for insertion sort
 		var ops, want []packedOp
 		for i := range n {
@@ -60,7 +60,7 @@ func TestSortByDueIsStable(t *testing.T) {
 	}
 }
 
-func TestMedianLatencyNeedsTwentyOperationsOfItsClass(t *testing.T) {
+func TestMedianReadLatencyIsUnknownWithUnderTwentyReads(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 10, 0, 9),
 		opsTaking(history.Put, 10, 0, 7))
 	assertEqual(t, "medians", o.medianLatencies(run.Span{Start: 0, End: 99}), [2]float64{math.NaN(), 9})
@@ -73,7 +73,7 @@ func TestNthSmallestFindsEveryRankAmongRepeatedValues(t *testing.T) {
 	}
 }
 
-func TestPartitionMovesOnlySmallerValuesToFront(t *testing.T) {
+func TestQuickselectPartitionMovesValuesBelowPivotToFront(t *testing.T) {
 	v := []int64{7, 5, 1, 9, 2}
 	n := partition(v, 5)
 	assertEqual(t, "front", slices.Sorted(slices.Values(v[:n])), []int64{1, 2})

@@ -8,7 +8,7 @@ import (
 )
 
 // A crash, a pause or a memory shortage is still reported, because throttling cannot cause it.
-func TestThrottlingOfBrownoutInvalidatesDiagnosis(t *testing.T) {
+func TestDiagnosisIsInconclusiveIfBrownoutItselfWasCPUThrottled(t *testing.T) {
 	const distorted = "an outer CPU quota throttled brownout for 25 % of the time"
 	for _, tt := range []struct {
 		name      string

@@ -12,7 +12,7 @@ import (
 // conditionWait describes a thread that waits on a condition variable until another thread, which was idle, wakes it.
 const conditionWait = "blocked/thread blocked in=futex"
 
-func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
+func TestProcessDiagnosisExcludesLongPollsFromRequestLatency(t *testing.T) {
 	work := requestsFromClients(3, 4, "disk")
 	stream := func(caller string, count int64) run.RequestTotals {
 		return run.RequestTotals{Caller: run.Endpoint{Node: caller}, Count: count, Stream: true}
@@ -71,7 +71,7 @@ func TestInspectionUsesTracedRequestsWithoutLongPolls(t *testing.T) {
 	}
 }
 
-func TestInspectionMatchesPeerAddressIgnoringPort(t *testing.T) {
+func TestRTTToPeerIsLookedUpByAddressIgnoringThePort(t *testing.T) {
 	in := &Inspection{
 		Processes: []Process{{Name: "n1", Paths: []TCPPath{
 			{Peer: "10.0.0.2", Least: []float64{1e6}}, {Peer: "db", Least: []float64{9e6, 2e6, 1e6}},
@@ -94,7 +94,7 @@ func TestInspectionMatchesPeerAddressIgnoringPort(t *testing.T) {
 }
 
 // A thread counts as waiting for an event if a thread that was idle wakes it.
-func TestWaitForEventIsRecognized(t *testing.T) {
+func TestThreadWokenByAnIdleThreadCountsAsAwaitingAnEvent(t *testing.T) {
 	for wait, want := range map[string]bool{
 		conditionWait: true,
 		"blocked/request blocked/client in=futex":  true,
@@ -109,7 +109,7 @@ func TestWaitForEventIsRecognized(t *testing.T) {
 }
 
 // They must be about half of the node's requests or more.
-func TestRequestsWaitingForEventsAreIgnoredIfCommon(t *testing.T) {
+func TestRequestsWaitingOnConditionVariablesAreIgnoredIfCommon(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		waiters run.RequestTotals
@@ -143,7 +143,7 @@ func TestLongBlockedRequestsCountAsUnanswered(t *testing.T) {
 	assertEqual(t, "requests", in.countUnanswered(), 1+2)
 }
 
-func TestInspectionBlamesOnlyWaitsAboveFixedLimits(t *testing.T) {
+func TestProcessDiagnosisBlamesOnlyRequestDelaysAboveFixedThresholds(t *testing.T) {
 	const lock = "blocked/request"
 	type groups = []run.RequestTotals
 	// All requests are served in one second, so 4 requests of 12.5 ms mean that 0.05 wait at a time.
@@ -197,7 +197,7 @@ func TestInspectionBlamesOnlyWaitsAboveFixedLimits(t *testing.T) {
 	}
 }
 
-func TestConditionVariableWaitGetsLowerConfidence(t *testing.T) {
+func TestWaitOnConditionVariableIsBlamedWithReducedConfidence(t *testing.T) {
 	o := &Observations{
 		nodes:     metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0)}},
 		locations: map[codeLocation]*series{{"n1", "off.lock", "take"}: gaugeFrom(0, 4)},
@@ -211,7 +211,7 @@ func TestConditionVariableWaitGetsLowerConfidence(t *testing.T) {
 }
 
 // A resource comes first if request tracing cannot detect it.
-func TestResourcesAndTracedCausesAreOrdered(t *testing.T) {
+func TestCauseInvisibleToRequestTracingIsListedBeforeTracedCause(t *testing.T) {
 	sure := func(culprit string) run.Suspect {
 		return run.Suspect{Culprit: culprit, Node: "n1", Confidence: confidenceLikely}
 	}
@@ -261,7 +261,7 @@ func TestCauseFoundTwiceIsReportedOnceWithAllEvidence(t *testing.T) {
 	})
 }
 
-func TestLockCountersAreIgnoredIfRequestsShowAnotherCause(t *testing.T) {
+func TestLockMetricsAreIgnoredIfRequestTracingFindsAnotherCause(t *testing.T) {
 	traced := []run.Suspect{{Culprit: run.CulpritDisk, Node: "n1"}}
 	locks := []resourceDelay{{rootCause: run.CulpritLocks, node: "n1"}}
 	assertEqual(t, "with a traced cause", mergeSuspects(traced, locks), traced)

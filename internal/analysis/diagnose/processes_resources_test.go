@@ -64,7 +64,7 @@ func TestLocksAreSuspectedOnlyIfNoOtherResourceIs(t *testing.T) {
 	}
 }
 
-func TestThrottlingIsSuspectedOnlyIfThreadsWait(t *testing.T) {
+func TestCPUThrottlingIsBlamedOnlyIfThreadsWaitForCPU(t *testing.T) {
 	checkResourceDelays(t, (*processUsage).throttlingDelay, []resourceDelayCase{
 		{"threads wait without a quota", usageValues{"sched.wait_ns": 0.5}, 0, false},
 		{"at the limit", usageValues{"sched.wait_ns": 0.5, "cgroup.throttled_ns": 0.05}, 2.5e6, true},
@@ -126,7 +126,7 @@ func TestGarbageCollectorIsBlamedIfItUsesHalfOfCPUTime(t *testing.T) {
 }
 
 // A task is listed only if it caused at least a tenth of the run-queue wait.
-func TestTopThreeCPUCompetitorsAreListed(t *testing.T) {
+func TestTopThreeProcessesCompetingForTheCPUAreListed(t *testing.T) {
 	const ms = time.Millisecond
 	u := usageOverSecond(nil)
 	u.Neighbours = map[string]time.Duration{"a": 100 * ms, "b": 99 * ms}
@@ -169,7 +169,7 @@ func TestDiskIsSuspectedIfSlowOrBusy(t *testing.T) {
 	})
 }
 
-func TestMemoryIsSuspectedIfProcessStalls(t *testing.T) {
+func TestMemoryIsBlamedIfProcessStallsOnPageFaults(t *testing.T) {
 	checkResourceDelays(t, (*processUsage).memoryDelay, []resourceDelayCase{
 		{"stalls at the limit", withTracepoints(usageValues{"kernel.fault_ns": 0.05}), 2.5e6, true},
 		{"stalls below the limit", withTracepoints(usageValues{"kernel.fault_ns": 0.04}), 2e6, false},
@@ -191,7 +191,7 @@ func TestMemoryIsSuspectedIfProcessStalls(t *testing.T) {
 	})
 }
 
-func TestPauseAndLockContentionThresholds(t *testing.T) {
+func TestPausesAndLockContentionAreBlamedOnlyAboveThresholds(t *testing.T) {
 	checkResourceDelays(t, (*processUsage).pauseDelay, []resourceDelayCase{
 		{"frozen at the limit", usageValues{"cgroup.frozen": 0.05}, 25e6, true},
 		{"one of 25 processes is stopped", usageValues{"sched.stopped": 1, "io.processes": 25}, 20e6, false},
@@ -273,7 +273,7 @@ func pathWithRTT(peer string, least, most float64) TCPPath {
 // The evidence describes the slow links or, if there are none, the slowest link. The delay of a slow link is raised by
 // 10 % for each path with a long RTT and by 20 % for each further slow link. It is lowered by 5 % for each path with a
 // short RTT.
-func TestNetworkDelayIsEstimatedFromTCPPaths(t *testing.T) {
+func TestNetworkDelayIsEstimatedFromTCPConnectionStatistics(t *testing.T) {
 	fast := pathWithRTT("a", 1e5, 2e5)
 	queued := fast
 	queued.Unsent = []float64{1000}
@@ -323,7 +323,7 @@ func TestNetworkDelayIsEstimatedFromTCPPaths(t *testing.T) {
 }
 
 // The RTT to a remote peer is ambiguous if its upper bound is long and its lower bound is short.
-func TestAmbiguousRTTIsNoted(t *testing.T) {
+func TestReportWarnsThatLongRTTMayBeDelayedAcknowledgement(t *testing.T) {
 	local := pathWithRTT("local", 1e5, 4e6)
 	local.Local = true
 	u := usageOverSecond(nil)

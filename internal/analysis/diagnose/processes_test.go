@@ -39,7 +39,7 @@ func newInspection(p Process, change metricRates) *Inspection {
 	return in
 }
 
-func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
+func TestProcessDiagnosisBlamesOnlySlowOrSaturatedResources(t *testing.T) {
 	link := func(least, most, segments, lost float64) TCPPath {
 		return TCPPath{Peer: "10.0.0.2", Least: []float64{least}, Most: []float64{most}, Segments: segments, Lost: lost}
 	}
@@ -121,7 +121,7 @@ func TestProcessDiagnosisBlamesOnlyResourcesOverTheirLimit(t *testing.T) {
 	}
 }
 
-func TestSlowLinkIsBlamedOnEndWithOnlySlowLinks(t *testing.T) {
+func TestSlowLinkIsBlamedOnEndpointThatHasNoFastLink(t *testing.T) {
 	link := func(peer string, rtt float64) TCPPath {
 		return TCPPath{Peer: peer, Least: []float64{rtt}, Most: []float64{rtt}, Segments: 100}
 	}
@@ -133,7 +133,7 @@ func TestSlowLinkIsBlamedOnEndWithOnlySlowLinks(t *testing.T) {
 	}
 }
 
-func TestProcessDiagnosisFailsWithoutSamples(t *testing.T) {
+func TestProcessDiagnosisFailsWithoutMetricSamples(t *testing.T) {
 	in := Inspection{Processes: []Process{{Name: "server[1]"}}}
 	if _, err := in.Diagnose(); !errors.Is(err, ErrTooShort) {
 		t.Errorf("got %v, want %v", err, ErrTooShort)
@@ -149,7 +149,7 @@ func mustDiagnoseInspection(t *testing.T, in *Inspection) run.Diagnosis {
 	return d
 }
 
-func TestInspectionRanksResourcesByDelay(t *testing.T) {
+func TestProcessDiagnosisRanksResourcesByTheDelayTheyCause(t *testing.T) {
 	paths := []TCPPath{pathWithRTT("a", 1e5, 4e6), {Peer: "idle"}}
 	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []UnansweredRequest{{Port: 80, Age: time.Second}}},
 		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1, "link.to_n2_ns": 5e4})
@@ -168,7 +168,7 @@ func TestInspectionRanksResourcesByDelay(t *testing.T) {
 	assertEqual(t, "parts", a.Parts, nil)
 }
 
-func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
+func TestDiagnosisFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		length int64
@@ -194,14 +194,14 @@ func TestInspectionFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 	}
 }
 
-func TestInspectionBlamesGarbageCollectorSeenInStacks(t *testing.T) {
+func TestProcessDiagnosisBlamesGarbageCollectorSeenInStackSamples(t *testing.T) {
 	in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 6e8})
 	in.Stacks = gcStackSamples(secs(0, 5), 0.5)
 	assertEqual(t, "culprit", mustDiagnoseInspection(t, in).Bottleneck.Culprit, run.CulpritGC)
 }
 
 // The traced CPU time is used only if polling missed much of it.
-func TestInspectionFallsBackToTracedCPUTime(t *testing.T) {
+func TestCPUTimeComesFromKernelTracingIfPollingMissedMuchOfIt(t *testing.T) {
 	for traced, want := range map[float64]float64{0.1: 0, 0.2: 0.2} {
 		in := newInspection(Process{Name: "n1"}, metricRates{"sched.run_ns": 0})
 		cpu := map[string]int64{"sh": int64(traced * 5e9)}
@@ -211,7 +211,7 @@ func TestInspectionFallsBackToTracedCPUTime(t *testing.T) {
 	}
 }
 
-func TestInspectionReportsItsMethodAndCPUSteal(t *testing.T) {
+func TestProcessDiagnosisStatesItsDataSourceAndWarnsOfCPUSteal(t *testing.T) {
 	fast := requestSamplesOf(secs(0, 5), clientFlow())
 	slow := requestSamplesOf(secs(0, 5), clientFlow(parsePart(30, "disk")))
 	for _, tt := range []struct {
@@ -238,7 +238,7 @@ func TestInspectionReportsItsMethodAndCPUSteal(t *testing.T) {
 	}
 }
 
-func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
+func TestProcessDiagnosisReportsTopRankedCauseAsBottleneck(t *testing.T) {
 	first := run.Suspect{
 		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: new(0.5), Evidence: []string{"slow RTT"},
 		Remedy: "move it", Command: "ping",
@@ -252,7 +252,7 @@ func TestInspectionConclusionDescribesFirstSuspect(t *testing.T) {
 	})
 }
 
-func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
+func TestProcessDiagnosisThatFindsNoCauseListsWhatWasMeasured(t *testing.T) {
 	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}}
 	concludeInspection(&d, []resourceDelay{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
 	assertEqual(t, "diagnosis", d, run.Diagnosis{
@@ -267,7 +267,7 @@ func TestInspectionWithoutSuspectsListsWhatWasMeasured(t *testing.T) {
 }
 
 // The usage includes the host's metrics, but not those of other processes.
-func TestProcessUsageIsMeasuredUntilExit(t *testing.T) {
+func TestResourceUsageOfAProcessIsMeasuredUntilItExits(t *testing.T) {
 	sample := func(at int64, node, source string, values usageValues) run.Sample {
 		return run.Sample{T: at, Node: node, Source: source, Values: values}
 	}

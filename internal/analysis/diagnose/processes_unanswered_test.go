@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestUnansweredRequestsAreReportedButNotBlamed(t *testing.T) {
+func TestUnansweredRequestsAreReportedButDoNotCountAsSlowdown(t *testing.T) {
 	d, err := newInspection(Process{Name: "nginx[1]", Unanswered: []UnansweredRequest{
 		{Port: 81, Age: 40e9}, {Port: 80, Age: 30e9, Peer: "10.0.0.2:90"}, {Port: 80, Age: 20e9, Peer: "10.0.0.2:90"},
 	}}, nil).Diagnose()
@@ -56,7 +56,7 @@ func TestUnansweredRequestsAreGroupedByPortWithTheLargestGroupFirst(t *testing.T
 	})
 }
 
-func TestDiagnosisIsUnchangedIfAllRequestsWereAnswered(t *testing.T) {
+func TestReportOmitsNoteOnUnansweredRequestsIfThereAreNone(t *testing.T) {
 	d := &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}}
 	(&Inspection{Processes: []Process{{Name: "db"}}}).reportUnanswered(d)
 	assertEqual(t, "diagnosis", d, &run.Diagnosis{Answer: run.AnswerNoSlowdown, Bottleneck: &run.Bottleneck{}})

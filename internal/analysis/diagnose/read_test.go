@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestUnusedAndInternalMetricsAreDropped(t *testing.T) {
+func TestMetricsThatDiagnosisDoesNotNeedAreNotLoaded(t *testing.T) {
 	for key, want := range map[string]*series{
 		"cgroup.cpu_ns":       {isCounter: true, resolution: 7},
 		"sched.cpus":          {resolution: 7},
@@ -34,12 +34,12 @@ func TestUnusedAndInternalMetricsAreDropped(t *testing.T) {
 	}
 }
 
-func TestStoreNodesExcludeHostClientAndCache(t *testing.T) {
+func TestHostClientAndCacheServerDoNotCountAsStoreNodes(t *testing.T) {
 	o := &Observations{nodes: map[string]nodeMetrics{"n2": {}, "n1": {}, hostNode: {}, clientEnd: {}, cacheNode: {}}}
 	assertEqual(t, "nodes", o.storeNodes(), []string{"n1", "n2"})
 }
 
-func TestReadRunLoadsEverySource(t *testing.T) {
+func TestLoadingARunReadsOperationsMetricsStacksRequestsAndEvents(t *testing.T) {
 	r := scriptedRun{seconds: 2}
 	files := fstest.MapFS{
 		run.TelemetryFile: asJSONLines(t, r.samples()...),
@@ -64,14 +64,14 @@ func TestWarmUpIsSkippedOnlyInRunsOverEightSeconds(t *testing.T) {
 	}
 }
 
-func TestMissingDataIsDescribed(t *testing.T) {
+func TestNoteOnMissingDataDistinguishesAbsentFromUnreadableFile(t *testing.T) {
 	var o Observations
 	o.recordMissingData("events", fs.ErrNotExist)
 	o.recordMissingData("stacks", fs.ErrPermission)
 	assertEqual(t, "notes", o.missingData, []string{"events: not recorded in this run", "stacks: permission denied"})
 }
 
-func TestAddedOperationsAreFilteredAndSortedByDueTime(t *testing.T) {
+func TestOnlyOperationsInTimeRangeAreLoadedInScheduledOrder(t *testing.T) {
 	var ops []history.Op
 	for _, due := range []int64{9, 15, 10, 20, 19} {
 		ops = append(ops, history.Op{Kind: history.Get, Due: due, Call: due, Return: due + 5})
@@ -102,7 +102,7 @@ func observedEvents(t *testing.T, events ...run.Event) *Observations {
 	return o
 }
 
-func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
+func TestEventLogYieldsWorkloadEndLeaderAndNonReplicaNodes(t *testing.T) {
 	leader := leaderEventAt(1, "n1")
 	ready := run.Event{T: 9, Type: run.NodeReady, Node: "n2", Group: "db"}
 	o := observedEvents(t, leader, leaderEventAt(2, ""),
@@ -116,7 +116,7 @@ func TestReadEventsFindsEndOfLoadLeadersAndGroups(t *testing.T) {
 }
 
 // Other kinds of stall are kept even for a node that is not a member.
-func TestDowntimeIsIgnoredWhileNodeIsNotMember(t *testing.T) {
+func TestDowntimeIsIgnoredWhileNodeIsNotAClusterMember(t *testing.T) {
 	type stalls = map[string][]run.StallData
 	started := run.Event{T: 10, Type: run.NodeStarted, Node: "n1"}
 	for _, tt := range []struct {

@@ -42,7 +42,7 @@ func stallOf(how run.StallKind, s run.Span) run.StallData {
 	return run.StallData{Kind: how, Span: s}
 }
 
-func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
+func TestBlackBoxModeHidesOnlyMetricsThatTheStoreExports(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"runtime.gc_cpu_ns": 1, "cgroup.cpu_ns": 1})
 	visible := func() [2]bool { return [2]bool{w.series("runtime.gc_cpu_ns") != nil, w.series("cgroup.cpu_ns") != nil} }
 	assertEqual(t, "white box", visible(), [2]bool{true, true})
@@ -51,7 +51,7 @@ func TestBlackBoxHidesOnlyRuntimeMetrics(t *testing.T) {
 }
 
 // A request waits for a whole call, unless calls are rare.
-func TestFsyncWaitDependsOnCallRate(t *testing.T) {
+func TestFsyncDelayPerRequestIsSmallerIfFsyncsAreRare(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		rates metricRates
@@ -79,7 +79,7 @@ func TestFsyncWaitDependsOnCallRate(t *testing.T) {
 	}
 }
 
-func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
+func TestRequestDuringOutageIsAssumedToWaitHalfItsDuration(t *testing.T) {
 	type stalls = map[string][]run.StallData
 	half := stallOf(run.NodeDown, secs(0.5, 2.5))
 	whole := stallOf(run.NodeDown, secs(0, 1))
@@ -100,7 +100,7 @@ func TestRecordedStallDelaysRequestByHalfItsLength(t *testing.T) {
 }
 
 // The lower bound of a mean of n samples is mean - 2·√(mean/n).
-func TestSampledMetricsUseLowerConfidenceBound(t *testing.T) {
+func TestDelayEstimatedFromThreadSamplesUsesLowerConfidenceBound(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"threads.in_file": 0.9, "off.lock": 0.5, "on.lock": 0.4})
 	same := func(busy float64) float64 { return busy }
 	assertEqual(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledMeasurement(0.9, 0.3, 7.5e6))
@@ -110,7 +110,7 @@ func TestSampledMetricsUseLowerConfidenceBound(t *testing.T) {
 	assertEqual(t, "no stacks", w.readStacks("on.gc", same), measurement{})
 }
 
-func TestMeasurementsAreSelectedAndSummed(t *testing.T) {
+func TestCombiningDelayEstimatesSkipsTheUnknownOnes(t *testing.T) {
 	unknown := measurement{wait: 9}
 	idle := timeShareMeasurement(0, 0)
 	short := timeShareMeasurement(0.25, 1)

@@ -80,7 +80,7 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	}
 }
 
-func TestLiveBufferSortsOperationsAndTracksTimeRange(t *testing.T) {
+func TestLiveDiagnosisSortsIncomingOperationsAndTracksTheirTimeRange(t *testing.T) {
 	r := NewLiveBuffer()
 	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
 	assertEqual(t, "series of an unused metric", r.allSeries(), nil)
@@ -92,7 +92,7 @@ func TestLiveBufferSortsOperationsAndTracksTimeRange(t *testing.T) {
 		run.Span{Start: 0, End: 9})
 }
 
-func TestLiveBufferRecordsOnlyLeaderChanges(t *testing.T) {
+func TestLiveDiagnosisRecordsTheLeaderOnlyWhenItChanges(t *testing.T) {
 	r := NewLiveBuffer()
 	for at, node := range []string{"", "n1", "n1", "", "n2"} {
 		r.RecordLeader(node, int64(at))
@@ -118,7 +118,7 @@ func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 	}
 }
 
-func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
+func TestLiveDiagnosisKeepsSlowdownStartTimeAfterDiscardingSamples(t *testing.T) {
 	r := slowLeaderDisk(30, secs(16, 30)).liveBuffer()
 	for range 2 {
 		d, _ := r.Now(Options{})
@@ -130,7 +130,7 @@ func TestLiveDiagnosisReportsRealTimesAfterCompaction(t *testing.T) {
 	}
 }
 
-func TestSummaryCoversTimeOfAllSamples(t *testing.T) {
+func TestLiveDiagnosisSummaryCoversTimeRangeOfAllRetainedSamples(t *testing.T) {
 	r := NewLiveBuffer()
 	r.Add(scriptedRun{seconds: 3}.samples(), nil)
 	r.dropBefore(1e9)
@@ -140,7 +140,7 @@ func TestSummaryCoversTimeOfAllSamples(t *testing.T) {
 	assertEqual(t, "black box", d.BlackBox, true)
 }
 
-func TestCompactionShortensSlowdownsAndBoundsBuffer(t *testing.T) {
+func TestLiveDiagnosisDiscardsOldestDataAndMiddleOfLongSlowdowns(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		end     int64
@@ -190,7 +190,7 @@ func bufferWithFiveSamples() *LiveBuffer {
 	return r
 }
 
-func TestDroppingOldDataKeepsCurrentLeader(t *testing.T) {
+func TestCurrentLeaderIsRememberedAfterOldSamplesAreDiscarded(t *testing.T) {
 	r := bufferWithFiveSamples()
 	o := r.observed
 	o.locations[codeLocation{function: "old"}] = seriesEvery(10, 1)
@@ -209,7 +209,7 @@ func TestDroppingOldDataKeepsCurrentLeader(t *testing.T) {
 	assertEqual(t, "last leader", o.leaderEvents, []run.Event{{T: 40, Node: "e"}})
 }
 
-func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
+func TestDiscardingATimeRangeShiftsEarlierSamplesToCloseTheGap(t *testing.T) {
 	r := bufferWithFiveSamples()
 	o := r.observed
 	r.removedIntervals = []removedInterval{{35, 1}, {5, 2}}
@@ -224,13 +224,13 @@ func TestRemovingIntervalShiftsEarlierDataForward(t *testing.T) {
 	assertEqual(t, "start", o.start, 20)
 }
 
-func TestShiftedTimesAreConvertedBackToOriginalTimes(t *testing.T) {
+func TestTrueTimestampsAreRecoverableAfterATimeRangeIsCutOut(t *testing.T) {
 	r := bufferWithFiveSamples()
 	r.removeInterval(10, 30)
 	assertEqual(t, "times", []int64{r.originalTime(29), r.originalTime(30)}, []int64{9, 30})
 }
 
-func TestRemovedIntervalIsSubtractedFromCounter(t *testing.T) {
+func TestCounterExcludesItsGrowthDuringADiscardedTimeRange(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		removed run.Span

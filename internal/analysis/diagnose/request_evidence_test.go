@@ -15,7 +15,7 @@ func eightRequests(parts ...run.RequestPart) *clusterTraffic {
 
 func topSuspect(r *requestAnalysis) run.Suspect { return r.buildSuspect(r.mainDelays()[0]) }
 
-func TestTracedCauseHasEvidenceAndRemedy(t *testing.T) {
+func TestCauseFoundByRequestTracingHasEvidenceAndRemedy(t *testing.T) {
 	const timed = "the kernel timed each request"
 	slowDisk := analysisOf(webAndDatabase(1, 1), webAndDatabase(10, 2))
 	assertEqual(t, "a slow disk behind a web server", topSuspect(slowDisk),
@@ -43,7 +43,7 @@ func TestTracedCauseHasEvidenceAndRemedy(t *testing.T) {
 }
 
 // A cause is uncertain if most of its time is a guess, or if it is run-queue wait.
-func TestUncertainTracedCauseGetsLowerConfidence(t *testing.T) {
+func TestGuessedCauseOrRunQueueWaitIsBlamedWithReducedConfidence(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		traffic *clusterTraffic
@@ -57,7 +57,7 @@ func TestUncertainTracedCauseGetsLowerConfidence(t *testing.T) {
 	}
 }
 
-func TestTracedEvidenceOmitsMinorDetails(t *testing.T) {
+func TestEvidenceFromRequestTracingOmitsSmallDelaysAndLoadChanges(t *testing.T) {
 	withThreads := func(wait string) *clusterTraffic {
 		traffic := eightRequests(parsePart(4, wait))
 		traffic.nodes["n1"].cpuByThread = map[string]float64{"worker": 0.5e9, "main": 0.1e9}
@@ -107,7 +107,7 @@ func TestTracedEvidenceOmitsMinorDetails(t *testing.T) {
 	}
 }
 
-func TestCallEvidenceReportsFailedAndMoreFrequentCalls(t *testing.T) {
+func TestReportMentionsFailedOrMoreFrequentCallsToAPeer(t *testing.T) {
 	// calling returns ten requests to web that make the given calls of 2 ms each.
 	calling := func(count, failed int64) *clusterTraffic {
 		traffic := webAndDatabase(1, 1)
@@ -131,7 +131,7 @@ func TestCallEvidenceReportsFailedAndMoreFrequentCalls(t *testing.T) {
 	}
 }
 
-func TestEvidenceNamesCPUHeavyRequests(t *testing.T) {
+func TestReportPointsOutUnusuallyCPUHeavyRequests(t *testing.T) {
 	slow := func(caller string, ms float64) run.SlowRequest {
 		return run.SlowRequest{Caller: endpoint(caller), Steps: []run.RequestStep{
 			{RequestPart: parsePart(ms, "cpu")}, {RequestPart: parsePart(500, "disk")},
@@ -172,7 +172,7 @@ func TestEvidenceNamesCPUHeavyRequests(t *testing.T) {
 	}
 }
 
-func TestDelayDescriptionNamesPeer(t *testing.T) {
+func TestDescriptionOfNetworkOrDownstreamDelayNamesThePeer(t *testing.T) {
 	for site, want := range map[delaySite]string{
 		{run.OnLink, "n1", "n2"}:                    "between n1 and n2",
 		{run.OnDownstream, "n1", "db"}:              "waiting for db",
@@ -183,7 +183,7 @@ func TestDelayDescriptionNamesPeer(t *testing.T) {
 	}
 }
 
-func TestWaitDescriptionNamesBlockingThreadAndPeer(t *testing.T) {
+func TestDescriptionOfBlockedRequestNamesBlockingThreadOrPeer(t *testing.T) {
 	for wait, want := range map[string]string{
 		"peer/connect peer=db": "in a TCP handshake (peer db)",
 		"blocked/request disk/sync in=futex by=writer": "blocked by another request, " +
@@ -196,7 +196,7 @@ func TestWaitDescriptionNamesBlockingThreadAndPeer(t *testing.T) {
 	}
 }
 
-func TestRemedyDependsOnLargestWait(t *testing.T) {
+func TestSuggestedRemedyDependsOnWhatRequestsWaitedForLongest(t *testing.T) {
 	for _, tt := range []struct {
 		state     run.State
 		wait      string
@@ -229,7 +229,7 @@ func TestRemedyDependsOnLargestWait(t *testing.T) {
 	}
 }
 
-func TestTracedCauseCitesMatchingNodeMetrics(t *testing.T) {
+func TestCauseFoundByRequestTracingCitesNodeMetricsThatConfirmIt(t *testing.T) {
 	on := func(node, meter string) measurementsByMeter {
 		return measurementsByMeter{{node, meter}: waitMeasurement(8e6)}
 	}
@@ -288,7 +288,7 @@ func TestSlowLinkToProxyIsBlamedOnLeader(t *testing.T) {
 	assertEqual(t, "suspect", formatSuspect(f.suspectsFromRequests()[0]), "network n1 n2")
 }
 
-func TestTracedCauseIncludesPeriodAndFunction(t *testing.T) {
+func TestCauseFoundByRequestTracingNamesTimeRangeAndSlowFunction(t *testing.T) {
 	f := findingBetween(nil, clusterBreakdown(10e6, nil))
 	f.requests = analysisOf(nil, eightRequests(parsePart(10, "disk")))
 	sig := run.Signal{Name: "threads blocked in flush", Node: "n1", Now: 2, Unit: "count", Why: "most samples"}

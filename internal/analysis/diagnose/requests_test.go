@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlyADamagedRequestFileIsReportedAsMissingData(t *testing.T) {
+func TestCorruptRequestTraceFileIsReportedButAbsentOneIsNot(t *testing.T) {
 	const line = `{"t_ns":1,"node":"n1"}` + "\n"
 	for _, tt := range []struct {
 		name             string
@@ -29,7 +29,7 @@ func TestOnlyADamagedRequestFileIsReportedAsMissingData(t *testing.T) {
 	}
 }
 
-func TestLiveBufferKeepsAllRequestSamples(t *testing.T) {
+func TestLiveDiagnosisAccumulatesTracedRequestsAcrossUpdates(t *testing.T) {
 	r := NewLiveBuffer()
 	r.AddRequests([]run.RequestSample{{T: 1}})
 	r.AddRequests([]run.RequestSample{{T: 2}})
@@ -37,7 +37,7 @@ func TestLiveBufferKeepsAllRequestSamples(t *testing.T) {
 }
 
 // Streams are counted separately from requests.
-func TestRequestSamplesAreSummedPerNode(t *testing.T) {
+func TestStatisticsOfTracedRequestsAreSummedPerNode(t *testing.T) {
 	done, open := requestsFromClients(2, 1, "cpu"), requestsFromClients(1, 100, "disk")
 	stream := requestsFromClients(5, 1, "unread")
 	stream.Stream = true
@@ -63,7 +63,7 @@ func TestRequestSamplesAreSummedPerNode(t *testing.T) {
 	}})
 }
 
-func TestRequestsAndCallsAreCountedByStartTime(t *testing.T) {
+func TestRequestsAreCountedInThePeriodInWhichTheyBegan(t *testing.T) {
 	// The middle of the sample is at 2.5 s, and the span is from 1 s to 2 s.
 	for _, tt := range []struct {
 		name string
@@ -97,7 +97,7 @@ func TestCallsToAllPortsOfAPeerAreSummed(t *testing.T) {
 	assertEqual(t, "calls", n.callsTo("db"), run.CallTotals{Count: 3})
 }
 
-func TestLongPollWaitsForAnEventAndNotForAResource(t *testing.T) {
+func TestRequestCountsAsLongPollIfAwaitingAnEventNotAResource(t *testing.T) {
 	for _, tt := range []struct {
 		ms   float64
 		wait string
@@ -157,7 +157,7 @@ func TestLongPollsAreIgnoredIfCallerUsuallyPolls(t *testing.T) {
 }
 
 // Their total time must be more than twice that of the finished requests.
-func TestHangingRequestsAreCountedIfTheyDominate(t *testing.T) {
+func TestHangingRequestsCountTowardLatencyIfTheyFarOutweighFinishedOnes(t *testing.T) {
 	hanging := requestsFromClients(2, 1000, "disk")
 	young := hanging
 	young.BucketLimitNS = longPollTime
@@ -182,7 +182,7 @@ func TestHangingRequestsAreCountedIfTheyDominate(t *testing.T) {
 	}
 }
 
-func TestRequestTotalsMergeEqualWaits(t *testing.T) {
+func TestSummingRequestsAddsUpTimeSpentOnTheSameResource(t *testing.T) {
 	pooled := requestsFromCaller(clientEnd, 2, parsePart(1, "cpu"), parsePart(2, "disk"))
 	pooled.HandedOff = 1
 	all := []run.RequestTotals{pooled, requestsFromCaller("n2", 9, parsePart(9, "cpu")), requestsFromClients(1, 3, "disk")}
@@ -193,7 +193,7 @@ func TestRequestTotalsMergeEqualWaits(t *testing.T) {
 }
 
 // The estimate is the time that the requests themselves spend on the same kind of work.
-func TestTimeOfWorkAheadInQueueIsEstimated(t *testing.T) {
+func TestServiceTimeAheadInQueueIsEstimatedFromSimilarRequests(t *testing.T) {
 	totals := sumRequests([]run.RequestTotals{requestsFromCaller(clientEnd, 2,
 		parsePart(1, "disk"), parsePart(2, "disk/sync"), parsePart(4, "peer peer=n2"), parsePart(8, "peer peer=n3"),
 		parsePart(16, "blocked/timer"), parsePart(32, "blocked/request disk"),
@@ -205,7 +205,7 @@ func TestTimeOfWorkAheadInQueueIsEstimated(t *testing.T) {
 	}
 }
 
-func TestMaxEntryBreaksATieByTheSmallestKey(t *testing.T) {
+func TestTieForLargestMapValueGoesToTheSmallestKey(t *testing.T) {
 	// Repeat, so that a result that depends on the order of the map is noticed.
 	for range 100 {
 		if key, v := maxEntry(map[string]float64{"a": 1, "b": 3, "c": 3, "d": 3, "e": 2}); key != "b" || v != 3 {

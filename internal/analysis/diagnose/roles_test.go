@@ -7,7 +7,7 @@ import (
 )
 
 // The sources are, best first: the role metric, the leader events and the traffic.
-func TestLeaderIsInferredFromBestAvailableSource(t *testing.T) {
+func TestLeaderIsInferredFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 	role := func(v float64) nodeMetrics { return nodeMetrics{"runtime.raft_role": seriesEvery(10, v)} }
 	traffic := func(sent, received float64) nodeMetrics {
 		return nodeMetrics{
@@ -57,7 +57,7 @@ func TestRoleMetricIsIgnoredInBlackBoxMode(t *testing.T) {
 	assertEqual(t, "black box", roles("n1", "n3"), []string{"", ""})
 }
 
-func TestSeveralLeadersAreRecognizedFromEvents(t *testing.T) {
+func TestLeadersOfMultiLeaderClusterAreRecognizedFromEventLog(t *testing.T) {
 	event := func(at int64, node string, d run.LeaderData, nodes ...string) run.Event {
 		return run.Event{T: at, Type: run.LeaderChanged, Node: node, Nodes: nodes, Data: run.Pack(d)}
 	}

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSeriesStoresSamplesAccordingToItsKind(t *testing.T) {
+func TestTimeSeriesHandlesLateSamplesCounterResetsAndDelayedProbes(t *testing.T) {
 	type samples struct {
 		times  []int64
 		values []float64

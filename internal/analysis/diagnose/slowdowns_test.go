@@ -70,7 +70,7 @@ func TestPeriodOfFailedWritesIsNeverUsedAsBaseline(t *testing.T) {
 	}
 }
 
-func TestIdleRunHasNoSlowPeriods(t *testing.T) {
+func TestRunWithAtMostOneOperationHasNoSlowdown(t *testing.T) {
 	for _, ops := range [][]packedOp{nil, {{1e9, 1e9 << latencyShift}}} {
 		o := &Observations{ops: ops, nodes: map[string]nodeMetrics{}, end: runEnd}
 		if got := slowSpansFromLatency(o); len(got) > 0 {
@@ -80,7 +80,7 @@ func TestIdleRunHasNoSlowPeriods(t *testing.T) {
 }
 
 // Writes usually take 1 ms. Medians are taken over 1.5 s, so a moderately slow period starts 250 ms (scanStep) early.
-func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
+func TestSlowdownIsSevereIfLatencyTriplesAndModerateIfLess(t *testing.T) {
 	delayed := func(ns int64, spans ...run.Span) (r scriptedRun) {
 		for _, s := range spans {
 			r.delays = append(r.delays, scriptedDelay{s, ns})
@@ -122,7 +122,7 @@ func TestSlowPeriodsAreSevereOrModerate(t *testing.T) {
 }
 
 // A run must be at least scanWindow long to have a slow period.
-func TestEmptyRunHasNoSlowPeriods(t *testing.T) {
+func TestRunOfZeroDurationHasNoSlowdown(t *testing.T) {
 	for end, want := range map[int64][]run.Span{0: nil, scanWindow: {{Start: 0, End: scanWindow}}} {
 		o := scriptedRun{seconds: 1, failureSpan: entireRun}.observations()
 		o.end = end
@@ -158,13 +158,13 @@ func TestPeriodCountsAsFailingIfMostWritesFail(t *testing.T) {
 	}
 }
 
-func TestNearbySpansAreMergedAndThoseUnderOneSecondDropped(t *testing.T) {
+func TestNearbyTimeRangesAreMergedAndSubsecondOnesDropped(t *testing.T) {
 	got := mergeAndDropShort([]run.Span{secs(0, 0.5), secs(2, 2.5), secs(4.5, 5.5), secs(9, 9.75)}, 2e9)
 	assertEqual(t, "spans", got, []run.Span{secs(0, 2.5), secs(4.5, 5.5)})
 }
 
 // The operations must be in the same second.
-func TestTailLatencyThresholdNeedsTwentyOperations(t *testing.T) {
+func TestTailLatencyIsJudgedOnlyWithTwentyOperationsPerSecond(t *testing.T) {
 	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 20, 0, 7))
 	o.end = 1e9
 	assertEqual(t, "thresholds", o.lateThresholds(), [2]float64{math.Inf(1), 21})

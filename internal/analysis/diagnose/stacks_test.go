@@ -63,7 +63,7 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 	})
 }
 
-func TestCacheOfStackLocationsIsBounded(t *testing.T) {
+func TestCacheOfClassifiedStackTracesHasBoundedSize(t *testing.T) {
 	o := &Observations{nodes: metricsByNode{"n1": {}}}
 	known := map[stackKey]codeLocation{}
 	for i := range maxCachedStacks {

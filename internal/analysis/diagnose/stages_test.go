@@ -75,7 +75,7 @@ func tracedWrites(a *timeBreakdown) int {
 	return a.stages.N
 }
 
-func TestEachPeriodUsesItsOwnTraceRecords(t *testing.T) {
+func TestSlowdownAndBaselineUseOnlyRequestsTracedDuringThem(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	whole, compared := findingInMilliseconds(0, 100), findingInMilliseconds(70, 100)
 	compared.before, compared.baselineSpan = clusterBreakdown(1e6, nil), run.Span{Start: 0, End: 40e6}
@@ -89,7 +89,7 @@ func TestEachPeriodUsesItsOwnTraceRecords(t *testing.T) {
 	assertEqual(t, "missing data", o.missingData, nil)
 }
 
-func TestOnlyWorstSlowdownsUseTraceRecords(t *testing.T) {
+func TestRequestTracesAreAnalyzedOnlyForTheWorstSlowdowns(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	var slow []*finding
 	for range maxTracedSlowdowns + 1 {
@@ -107,7 +107,7 @@ func TestOnlyWorstSlowdownsUseTraceRecords(t *testing.T) {
 }
 
 // They are not read for an empty run either.
-func TestTraceRecordsAreNotReadInBlackBoxMode(t *testing.T) {
+func TestTracesRecordedByTheStoreAreNotReadInBlackBoxMode(t *testing.T) {
 	o, _ := runWithStageRecords(t)
 	f := findingInMilliseconds(0, 100)
 	o.addStages([]*finding{f}, nil)
@@ -116,7 +116,7 @@ func TestTraceRecordsAreNotReadInBlackBoxMode(t *testing.T) {
 	assertEqual(t, "traced writes", tracedWrites(f.now), 0)
 }
 
-func TestMissingTraceRecordsAreReportedOnlyIfNeeded(t *testing.T) {
+func TestMissingStoreTracesAreReportedOnlyForSlowdownsWithoutKernelTraces(t *testing.T) {
 	traced := tracedSlowdown(nil, delayAt(run.AsleepInProgram, "n1", "", 10e6))
 	for _, tt := range []struct {
 		name string
@@ -138,7 +138,7 @@ func TestMissingTraceRecordsAreReportedOnlyIfNeeded(t *testing.T) {
 	}
 }
 
-func TestTraceStageIsMappedToWaitState(t *testing.T) {
+func TestRequestProcessingStepIsMappedToTheResourceItUses(t *testing.T) {
 	for stage, want := range map[string]run.State{
 		"follower: fsync": run.InDisk, trace.StageGCPause: run.InGC, "apply": run.OnLocks,
 		"apply queue": "", "wake": "",
@@ -160,7 +160,7 @@ func breakdownWithStages(stages map[string]float64) *timeBreakdown {
 }
 
 // The result also names the stage that slowed down most.
-func TestSlowerTraceStagesAreSummed(t *testing.T) {
+func TestLatencyIncreasesOfAllDiskStepsOfARequestAreSummed(t *testing.T) {
 	type increase struct {
 		sum     float64
 		stage   string
@@ -188,7 +188,7 @@ func TestSlowerTraceStagesAreSummed(t *testing.T) {
 }
 
 // If the trace stages cover a state only in part, they can raise its estimate but not lower it.
-func TestTraceRecordsReplaceEstimatedWaits(t *testing.T) {
+func TestDelaysMeasuredByRequestTracesReplaceEstimatesFromMetrics(t *testing.T) {
 	a := breakdownWithStages(map[string]float64{"fsync": 3, "network": 3, "lock wait": 3})
 	for _, tt := range []struct {
 		name       string
@@ -213,7 +213,7 @@ func TestTraceRecordsReplaceEstimatedWaits(t *testing.T) {
 }
 
 // The evidence names the slow stage, or states that most quorums did not wait for the slow node.
-func TestEvidenceFromTraceRecords(t *testing.T) {
+func TestRequestTracesRevealSlowFsyncOrThatQuorumsBypassedSlowNode(t *testing.T) {
 	// breakdown returns the time breakdown of requests that spend 1 ms on a link. Of the given number of quorums, n2
 	// sent the last acknowledgement for the given share.
 	breakdown := func(fsyncMS, share float64, quorums int) *timeBreakdown {

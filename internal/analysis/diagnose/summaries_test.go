@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSlowdownIsFoundDespiteLoadToolAveraging(t *testing.T) {
+func TestSlowdownIsFoundEvenIfLoadGeneratorsAveragesHideIt(t *testing.T) {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
 	log := rec.Log()
@@ -36,7 +36,7 @@ func TestSlowdownIsFoundDespiteLoadToolAveraging(t *testing.T) {
 }
 
 // The summaries are kept if they have many errors, or if too few round trips were measured.
-func TestMeasuredRoundTripsReplaceLoadToolSummaries(t *testing.T) {
+func TestMeasuredRequestLatenciesReplaceLoadGeneratorsAverages(t *testing.T) {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
 	log := rec.Log()

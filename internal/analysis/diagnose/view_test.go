@@ -61,7 +61,7 @@ func TestDiagnosisCanReadOnlyFilesAndEventsVisibleToOperator(t *testing.T) {
 }
 
 // The lines are kept so that the code that reads them can report the damage.
-func TestOperatorViewKeepsUnparsableEvents(t *testing.T) {
+func TestFilteringOutFaultEventsKeepsUnparsableLogLines(t *testing.T) {
 	const damaged = "{\"t_ns\":2,\"ty\n"
 	files := fstest.MapFS{run.EventsFile: {Data: []byte(`{"t_ns":1,"type":"fault.fired"}` + "\n" + damaged)}}
 	if got, err := fs.ReadFile(OperatorView(files), run.EventsFile); err != nil || string(got) != damaged {

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestMinorMemoryStallDoesNotCountAsReclaim(t *testing.T) {
+func TestTinyMemoryStallDoesNotCountAsKernelMemoryReclaim(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		wait stateWait
@@ -20,14 +20,14 @@ func TestMinorMemoryStallDoesNotCountAsReclaim(t *testing.T) {
 	}
 }
 
-func TestDirectlyMeasuredWaitIsNotSideEffect(t *testing.T) {
+func TestDirectlyMeasuredDelayIsNotDismissedAsASideEffect(t *testing.T) {
 	assertEqual(t, "seen indirectly", stateWait{seenIndirectly: true}.mayBeSideEffect(), true)
 	assertEqual(t, "seen both ways", stateWait{seenIndirectly: true, seenDirectly: true}.mayBeSideEffect(), false)
 	assertEqual(t, "too small to be seen", stateWait{}.mayBeSideEffect(), false)
 }
 
 // Throttling also lengthens the measured fsyncs. That overlap is subtracted only if there is a baseline.
-func TestOverlappingWaitsAreNotCountedTwice(t *testing.T) {
+func TestThrottlingDuringFsyncIsNotAlsoCountedAsDiskDelay(t *testing.T) {
 	a := clusterBreakdown(100e6, measurementsByMeter{
 		{"n1", quotaMeter}:     waitMeasurement(8e6),
 		{"n1", fsyncCallMeter}: waitMeasurement(10e6),
@@ -49,7 +49,7 @@ func TestOverlappingWaitsAreNotCountedTwice(t *testing.T) {
 	})
 }
 
-func TestResourcesWithoutWaitAreNotBlamed(t *testing.T) {
+func TestResourceThatNoRequestWaitedForIsNotBlamed(t *testing.T) {
 	// If the run queue, which has no wait, were kept, the node with fewer CPUs would be blamed for the shared disk.
 	a := clusterBreakdown(10e6, measurementsByMeter{
 		{"n1", fsyncCallMeter}: waitMeasurement(4e6),
@@ -73,7 +73,7 @@ func allowCPUs(a *timeBreakdown, cpus ...float64) *timeBreakdown {
 	return a
 }
 
-func TestWaitIncreasesAreSummedPerResource(t *testing.T) {
+func TestDelayIncreasesOverBaselineAreSummedPerResource(t *testing.T) {
 	type waits = map[run.State]stateWait
 	baseline := func(meter string, ns float64) *timeBreakdown { return clusterBreakdown(1e6, leaderWait(meter, ns)) }
 	// blocked returns a baseline of 1 ms requests in which a meter counted the given number of waiting threads.
@@ -172,7 +172,7 @@ func TestWaitIncreasesAreSummedPerResource(t *testing.T) {
 }
 
 // The external cause is a competing process, or a node that may use fewer CPUs.
-func TestRunQueueWaitIsIgnoredWithoutExternalCause(t *testing.T) {
+func TestRunQueueWaitIsBlamedOnlyGivenCompetingProcessOrFewerCPUs(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		meter      string
@@ -196,7 +196,7 @@ func TestRunQueueWaitIsIgnoredWithoutExternalCause(t *testing.T) {
 	}
 }
 
-func TestCriticalPathWaitDependsOnWhetherRequestsNeedTheNode(t *testing.T) {
+func TestSlowNodeAddsLatencyOnlyIfRequestsWaitForIt(t *testing.T) {
 	for _, tt := range []struct {
 		name                 string
 		share, wait, latency float64
@@ -220,7 +220,7 @@ func TestCriticalPathWaitDependsOnWhetherRequestsNeedTheNode(t *testing.T) {
 	}
 }
 
-func TestReportOmitsWaitsThatDidNotDelayRequests(t *testing.T) {
+func TestReportOmitsSlowResourcesThatDidNotDelayRequests(t *testing.T) {
 	const reads, writes = 0, 1
 	for _, tt := range []struct {
 		name             string
@@ -261,7 +261,7 @@ func waitsOnNodes(template stateWait, rawWaits ...float64) (out []stateWait) {
 }
 
 // Among the nodes with similarly long waits, the node that most requests need is blamed.
-func TestWaitOnSeveralNodesIsBlamedOnOneNode(t *testing.T) {
+func TestAmongSimilarlySlowNodesTheOneServingMostRequestsIsBlamed(t *testing.T) {
 	type perNode = [3]float64
 	for _, tt := range []struct {
 		name                  string
@@ -300,7 +300,7 @@ func TestWaitOnSeveralNodesIsBlamedOnOneNode(t *testing.T) {
 	}
 }
 
-func TestWaitOnAllNodesCanBeBlamedOnHost(t *testing.T) {
+func TestSlowDiskOrCPUOnAllNodesCanBeBlamedOnHost(t *testing.T) {
 	everywhere := func(state run.State) []stateWait { return waitsOnNodes(stateWait{state: state}, 8, 8, 8) }
 	type verdict struct {
 		node                              string
@@ -347,7 +347,7 @@ func TestWaitOnAllNodesCanBeBlamedOnHost(t *testing.T) {
 }
 
 // This applies only to a follower that serves no clients.
-func TestSlowFollowerLinkNamesLeaderAsPeer(t *testing.T) {
+func TestNetworkDelayOfFollowerIsAttributedToItsLinkToLeader(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		state run.State
@@ -368,7 +368,7 @@ func TestSlowFollowerLinkNamesLeaderAsPeer(t *testing.T) {
 }
 
 // A node is compared with the other nodes, and with its own baseline.
-func TestNodeWithFewerCPUsIsDetected(t *testing.T) {
+func TestNodeWithFewerCPUsThanPeersOrBaselineIsDetected(t *testing.T) {
 	before := func(cpus ...float64) *timeBreakdown { return allowCPUs(clusterBreakdown(1, nil), cpus...) }
 	for _, tt := range []struct {
 		name string
@@ -392,7 +392,7 @@ func TestNodeWithFewerCPUsIsDetected(t *testing.T) {
 	}
 }
 
-func TestHostWideSideEffectsAreMergedIntoTheirCause(t *testing.T) {
+func TestHostWideDelayIsBlamedOnMemoryReclaimOrPacketFlood(t *testing.T) {
 	reclaim := stateWait{state: run.OnMemory, node: "n1", utilization: 0.25}
 	flood := stateWait{state: run.OnLink, node: "n1", loadsHost: true}
 	confined := stateWait{state: run.Runnable, node: "n1", cannotBeNoise: true}
@@ -436,7 +436,7 @@ func TestHostWideSideEffectsAreMergedIntoTheirCause(t *testing.T) {
 }
 
 // The likely cause is the largest other wait.
-func TestSecondaryWaitIsMergedIntoItsLikelyCause(t *testing.T) {
+func TestIndirectlyObservedLockWaitIsBlamedOnSlowestOtherResource(t *testing.T) {
 	wait := func(state run.State, ns float64) stateWait { return stateWait{state: state, rawWait: 1, ns: ns} }
 	lock := stateWait{state: run.OnLocks, rawWait: 1, ns: 8, seenIndirectly: true}
 	type waits = []stateWait
@@ -463,7 +463,7 @@ func TestSecondaryWaitIsMergedIntoItsLikelyCause(t *testing.T) {
 	}
 }
 
-func TestClientQueueingIsAttributedToPlausibleCause(t *testing.T) {
+func TestQueueingInClientIsBlamedOnSlowLinkOrBusyDisk(t *testing.T) {
 	disk := func(utilization float64) stateWait {
 		return stateWait{state: run.InDisk, rawWait: 4, ns: 4, utilization: utilization}
 	}
@@ -499,7 +499,7 @@ func TestClientQueueingIsAttributedToPlausibleCause(t *testing.T) {
 	}
 }
 
-func TestWaitsThatExceedTheLatencyAreScaledDown(t *testing.T) {
+func TestEstimatedDelaysAreScaledDownIfTheirSumExceedsLatency(t *testing.T) {
 	got, unexplained := clusterBreakdown(20, nil).divideLatency([]stateWait{
 		{state: run.InGC, rawWait: 10, ns: 10},
 		{state: run.OnLink, rawWait: 5}, // no request waits for it
