@@ -46,7 +46,7 @@ func TestRunPassesOnlyIfPlannedActionTookEffect(t *testing.T) {
 	}
 }
 
-func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
+func TestNodeNoLongerCountsAsDownOnceRemovedFromTheCluster(t *testing.T) {
 	member := func(at int64, kind string) run.Event {
 		return run.Event{T: at, Type: run.MemberChanged, Node: "n2", Kind: kind}
 	}
@@ -71,7 +71,7 @@ func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
 	}
 }
 
-func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
+func TestPlannedActionIsReportedWithItsTimesOutcomeAndClientErrors(t *testing.T) {
 	rec := newBareRecord(t,
 		ackedPut(0, 0, ms),
 		opSentWhenDue(history.Put, history.Fail, 2*s-1, 2*s+ms), // due before the action
@@ -108,13 +108,13 @@ func TestActionResultCombinesPlanEventsAndClientErrors(t *testing.T) {
 	})
 }
 
-func TestPerformanceIgnoresOperationsOutsideThePeriod(t *testing.T) {
+func TestLatencyAndThroughputOfAPeriodIgnoreOperationsOutsideIt(t *testing.T) {
 	rec := newBareRecord(t, ackedPut(0, 0, 5), ackedPut(s, s, s+5), ackedPut(2*s, 2*s, 3*s))
 	assertEqual(t, "two seconds", rec.performanceIn(0, 2*s), &run.Pace{P50: 5, P99: 5, Throughput: 1, N: 2})
 	assertEqual(t, "an empty period", rec.performanceIn(s, s), nil)
 }
 
-func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
+func TestRejectedOrIneffectivePlannedActionIsReportedWithItsCause(t *testing.T) {
 	for _, tt := range []struct {
 		verified run.Bit
 		rejected string
@@ -134,7 +134,7 @@ func TestUnverifiedActionIsReportedWithItsCause(t *testing.T) {
 }
 
 // The store may stall while a node is down, an action is running, or the membership is changing.
-func TestPeriodsInWhichTheStoreMayBeUnavailable(t *testing.T) {
+func TestStoreMayBeUnavailableDuringNodeDowntimeActionsAndMembershipChanges(t *testing.T) {
 	node := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Node: "n1"} }
 	action := func(at int64, what run.EventType) run.Event { return run.Event{T: at, Type: what, Fix: "a1"} }
 	member := func(at int64, kind string) run.Event {

@@ -9,7 +9,7 @@ import (
 )
 
 // The deliveries are not in the history file. The checker derives them from the watcher's polls.
-func TestBackgroundOperationsIncludeEventDeliveries(t *testing.T) {
+func TestWatchEventDeliveriesAreListedAsBackgroundOperations(t *testing.T) {
 	file := opLine(1, "watch", `"phase":"background","data":{"request":{"from":1,"watcher":"live"}}`) +
 		opLine(2, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(3, "poll", `"phase":"background","data":{"reply":{"events":[{"key":"k1","value":"v1","revision":1}]}}`)

@@ -12,7 +12,7 @@ import (
 )
 
 // A request counts as timed out if its outcome is unknown and it took at least half of the timeout.
-func TestCountTimedOutRequests(t *testing.T) {
+func TestRequestUnansweredForHalfTheTimeoutCountsAsTimedOut(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		op   history.Op
@@ -34,7 +34,7 @@ func TestCountTimedOutRequests(t *testing.T) {
 //
 // No write is acknowledged from 3 s to 7 s. In the base case 20 requests time out, and then a reply arrives every 100
 // ms. At that rate the 20 requests take 2 s, which is exactly half of the gap.
-func TestBacklogIsDetectedFromTheReplyRate(t *testing.T) {
+func TestWriteOutageIsBlamedOnBacklogIfTimedOutRequestsExplainHalfOfIt(t *testing.T) {
 	type gap struct {
 		faultAt, loadEnd, baselineService int64
 		lastAck                           history.Op
@@ -85,7 +85,7 @@ func TestBacklogIsDetectedFromTheReplyRate(t *testing.T) {
 	}
 }
 
-func TestFirstDisruptionIsEarliestFaultActionOrLoadEntry(t *testing.T) {
+func TestRunIsUndisturbedUntilTheFirstFaultActionOrLoadChange(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		events  []run.Event

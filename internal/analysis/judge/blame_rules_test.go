@@ -36,7 +36,7 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 
 // Older runs did not measure the host while they waited for a recovery, so the measurements from the end of the load
 // are used.
-func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
+func TestOldFormatFailureEventIsCompletedWithHostCPUAndDiskMetrics(t *testing.T) {
 	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
 	wait := run.Span{Start: 12 * s, End: 27 * s}
 	assertEqual(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
@@ -56,7 +56,7 @@ func TestOldFailureEventGetsHostMeasurements(t *testing.T) {
 }
 
 // A node counts only if it has two samples of its run-queue wait.
-func TestCPUWaitComesFromTheWorstNode(t *testing.T) {
+func TestReportedCPUWaitIsTheHighestOfAnyNode(t *testing.T) {
 	first := schedWaitSample("n1", s, s)
 	otherSource := schedWaitSample("n1", 2*s, 2*s)
 	otherSource.Source = run.RuntimeSource
@@ -98,7 +98,7 @@ func TestFailedNodesAreNotListedTwice(t *testing.T) {
 }
 
 // A store with keys must have acknowledged a write earlier, and none since the last fault.
-func TestWhenFailingWritesCountAsAFailedRecovery(t *testing.T) {
+func TestRecoveryFailsIfWritesSucceededBeforeTheLastFaultButNotAfter(t *testing.T) {
 	faults := []run.Fault{{Start: 2, End: 5}}
 	before := ackedPut(0, 0, 1)
 	for _, tt := range []struct {
@@ -121,7 +121,7 @@ func TestWhenFailingWritesCountAsAFailedRecovery(t *testing.T) {
 	}
 }
 
-func TestStoreFailureIsInconclusiveIfRunOrClientBroke(t *testing.T) {
+func TestStoreFailureIsInconclusiveAfterAnInterruptOrClientCrash(t *testing.T) {
 	failed := finding{run.NeverReady, "the store did not start"}
 	exited := string(history.ClientExited)
 	crashed := clientCrashes{count: 1, firstText: "first crash", firstKind: history.ClientExited}
@@ -161,7 +161,7 @@ func TestStoreFailureIsInconclusiveIfRunOrClientBroke(t *testing.T) {
 	}
 }
 
-func TestFailureMessageNamesLastFaultAndWait(t *testing.T) {
+func TestFailedRecoveryMessageNamesTheLastFaultAndTheTimeWaited(t *testing.T) {
 	faults := []run.Fault{{ID: "f1", Kind: "net.loss", End: 8 * s}}
 	for _, tt := range []struct {
 		stage  run.Stage
@@ -231,7 +231,7 @@ func TestNodeMayRefuseToStartOnDamagedFiles(t *testing.T) {
 	}
 }
 
-func TestThresholdsForBlamingAFailedRecoveryOnTheHost(t *testing.T) {
+func TestFailedRecoveryIsBlamedOnHostOnlyUnderHeavyCPUOrDiskContention(t *testing.T) {
 	const overHalf = " for 51 % of that time (limit 50 %)"
 	for _, tt := range []struct {
 		name    string
@@ -302,7 +302,7 @@ func TestRestartCanProveThatAFaultWasHealed(t *testing.T) {
 	}
 }
 
-func TestLastFaultIsTheLatestToEndOnGivenNodes(t *testing.T) {
+func TestLastFaultOnAFailedNodeIsChosenByEndTime(t *testing.T) {
 	faults := []run.Fault{
 		{ID: "f1", Nodes: []string{"n1"}, End: 9},
 		{ID: "f2", Nodes: []string{"n2>n3"}, End: 9},
@@ -316,7 +316,7 @@ func TestLastFaultIsTheLatestToEndOnGivenNodes(t *testing.T) {
 }
 
 // The last fault on a failed node is marked, and so is every fault that was active after that fault started.
-func TestFaultsAreMarkedIfANodeDidNotRecover(t *testing.T) {
+func TestFailedRecoveryIsAttributedToTheNodesLastFaultAndLaterFaults(t *testing.T) {
 	n1 := []run.FailedNode{{Node: "n1"}}
 	for _, tt := range []struct {
 		name    string

@@ -90,14 +90,14 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 	}
 }
 
-func TestCorrectedCatchUpTimeExcludesStalls(t *testing.T) {
+func TestStallTimeIsSubtractedFromReplicaCatchUpTime(t *testing.T) {
 	rec := &record{fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
 	rec.correction = &correction{stalls: []run.Span{{Start: 3 * s, End: 4 * s}}}
 	assertEqual(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", 2*s))
 }
 
 // A node that had no fault of its own uses the heal times of all faults.
-func TestHealTimesOfANode(t *testing.T) {
+func TestNodeCatchUpIsTimedFromTheEndOfItsOwnFaultsIfAny(t *testing.T) {
 	faults := []metric.Fault{
 		{Fault: run.Fault{Nodes: []string{"n1"}, Start: 1, End: 3}},
 		{Fault: run.Fault{Nodes: []string{"n2"}, Start: 2, End: 4}},

@@ -10,7 +10,7 @@ import (
 )
 
 // Only the events during the load count.
-func TestExitsAndFailoversCountAsCrashes(t *testing.T) {
+func TestCheckerTreatsNodeExitsAndFailoversDuringLoadAsCrashes(t *testing.T) {
 	single := plan.Target{Nodes: 1}
 	replicated := plan.Target{Nodes: 3}
 	exit := run.Event{T: s, Type: run.NodeExited, Node: "n1"}

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLeaseCheckerKnowsPeriodsOfFaultsAndActions(t *testing.T) {
+func TestLeaseCheckerIsToldWhenFaultsAndPlannedActionsWereActive(t *testing.T) {
 	fired := func(at int64, kind string) run.Event {
 		return run.Event{T: at, Type: run.FaultFired, Fault: "f1", Kind: kind}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // The checker uses the levels that the expectations name, or else the default level.
-func TestTxnCheckerSelectsItsIsolationLevels(t *testing.T) {
+func TestIsolationLevelsNamedInExpectationsAreCheckedInsteadOfTheDefault(t *testing.T) {
 	for _, tt := range []struct {
 		requested, documented string
 		expect                []string
@@ -64,7 +64,7 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 }
 
 // This applies if the run recorded no guarantees of the store.
-func TestIsolationLevelDefaultsToTheRequestedLevel(t *testing.T) {
+func TestWorkloadsIsolationLevelIsCheckedIfStoreDocumentsNone(t *testing.T) {
 	r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
 	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}
 	assertEqual(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlySomeFaultKindsDisconnectClientsSilently(t *testing.T) {
+func TestClientPartitionOrPowerLossDisconnectsClientsSilentlyButKillDoesNot(t *testing.T) {
 	for _, tt := range []struct {
 		kind, site string
 		percent    float64
@@ -68,7 +68,7 @@ func TestLightPacketLossDisconnectsClientsOnlyIfItComesInBursts(t *testing.T) {
 }
 
 // The clients of both nodes count as disconnected until the fault's first heal event.
-func TestMovedFaultDisconnectsClientsOfItsNewNode(t *testing.T) {
+func TestFaultMovedToAnotherNodeDisconnectsClientsOfBothNodes(t *testing.T) {
 	events := []run.Event{
 		{T: 1, Type: run.FaultFired, Fault: "f1", Kind: "net.loss", Nodes: []string{"client>n1"}},
 		{T: 2, Type: run.FaultChanged, Fault: "f1", Nodes: []string{"client>n2"}},
@@ -82,7 +82,7 @@ func TestMovedFaultDisconnectsClientsOfItsNewNode(t *testing.T) {
 	assertEqual(t, "cuts", got, []string{"n1 from 1 to 3", "n2 from 2 to 3"})
 }
 
-func TestWatchOptionsFollowPlanAndGuarantees(t *testing.T) {
+func TestWatchCheckerAssumptionsDependOnTheScenarioAndStoreGuarantees(t *testing.T) {
 	type options = watch.Options
 	for _, tt := range []struct {
 		name     string

@@ -44,7 +44,7 @@ func violatedChecks(t *testing.T, workload string, r CheckerInput, file string) 
 }
 
 // At other times, and under a skewed wall clock, an early or late expiry is a violation.
-func TestFaultsAndElectionsMayShiftLeaseExpiry(t *testing.T) {
+func TestMistimedLeaseExpiryIsAllowedOnlyIfAFaultOrElectionExplainsIt(t *testing.T) {
 	acquired := opLine(1, "acquire", `"data":{"request":{"holder":"a","ttl_ms":500},"reply":{"acquired":true}}`)
 	early := acquired + opLine(100, "inspect", `"data":{"reply":{"holder":null}}`)
 	late := acquired
@@ -101,7 +101,7 @@ func TestWatchWorkloadChecksLinearizabilityOnlyIfPlanExpectsIt(t *testing.T) {
 }
 
 // Actions and other services may write to the store or compact it without appearing in the history.
-func TestWatchCheckerAllowsForUnrecordedChanges(t *testing.T) {
+func TestWatchCheckerAllowsForWritesAndCompactionsOutsideTheHistory(t *testing.T) {
 	var m run.Manifest
 	m.Target.Guarantees = &run.Guarantees{Consecutive: true}
 	for _, tt := range []struct {
@@ -141,7 +141,7 @@ func TestNodeRestartWithDataLossIsNotCountedAsCrash(t *testing.T) {
 	}
 }
 
-func TestParseAssumptionsAcceptsOnlyKnownNames(t *testing.T) {
+func TestUnknownNameOfACheckerAssumptionIsRejected(t *testing.T) {
 	for name, want := range map[string]Assumptions{
 		"consecutive-revisions": {Consecutive: true},
 		"all-compactions":       {SoleCompactor: true},
@@ -178,7 +178,7 @@ func TestMalformedHistoryFileReturnsError(t *testing.T) {
 	}
 }
 
-func TestWorkloadHasOnlyItsOwnOperationKinds(t *testing.T) {
+func TestWorkloadDoesNotAcceptOperationKindsOfOtherWorkloads(t *testing.T) {
 	tool := plan.Load{Tool: &plan.Tool{}}
 	web := plan.Load{Kind: plan.HTTPKind, HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Name: "pay"}}}}
 	for _, tt := range []struct {
@@ -205,7 +205,7 @@ func TestUnknownWorkloadHasNoChecker(t *testing.T) {
 }
 
 // Operations on keys that no get reads are not passed to the linearizability checker.
-func TestWatchWorkloadChecksOnlyReadKeysAsRegisters(t *testing.T) {
+func TestWatchWorkloadChecksLinearizabilityOnlyOfKeysThatClientsRead(t *testing.T) {
 	ops := []history.Op{
 		{Kind: history.Put},
 		{Kind: history.Txn},
@@ -236,7 +236,7 @@ func TestWatchWorkloadChecksOnlyReadKeysAsRegisters(t *testing.T) {
 }
 
 // A finding without evidence does not pass.
-func TestCheckerFindingIsConvertedToAVerdict(t *testing.T) {
+func TestCheckerResultMapsToPassViolationInconclusiveOrNotChecked(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		finding    checker.Finding
@@ -256,7 +256,7 @@ func TestCheckerFindingIsConvertedToAVerdict(t *testing.T) {
 	}
 }
 
-func TestViolatedCheckListsItsConflictsStepByStep(t *testing.T) {
+func TestFirstAnomalyOfAFailedCheckIsExplainedStepByStep(t *testing.T) {
 	found := checker.Finding{Name: "serializable", Verdict: checker.Illegal, Conflicts: []checker.Conflict{
 		{
 			Label: "write skew", Text: "first", Ops: []int64{1, 2}, At: 2 * s, Anomaly: "G2-item",

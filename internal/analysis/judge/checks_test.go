@@ -64,7 +64,7 @@ func TestDurabilityResultSaysWhatFinalReadsShowed(t *testing.T) {
 	assertEqual(t, "summary of a loss", lost.Brief, "")
 }
 
-func TestEmptyHistoryIsNotChecked(t *testing.T) {
+func TestEmptyHistoryIsReportedAsNotChecked(t *testing.T) {
 	res := checkKeyValueHistory(t, "")
 	assertEqual(t, "verdicts", []string{res.Consistency.Verdict, res.Durability.Verdict},
 		[]string{run.NotChecked, run.NotChecked})
@@ -74,7 +74,7 @@ func TestEmptyHistoryIsNotChecked(t *testing.T) {
 	}
 }
 
-func TestRevisionCheckIsListedBesideKeyValueChecks(t *testing.T) {
+func TestDecreasingRevisionInAKeyValueHistoryIsAViolation(t *testing.T) {
 	res := checkKeyValueHistory(t, opLine(1, "put", `"value":"v1","data":{"reply":{"revision":2}}`)+
 		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":1}}`))
 	assertEqual(t, "a decreasing revision", worstCheck(res.Checks).Verdict, run.Violation)
@@ -104,7 +104,7 @@ func TestResultSaysWhyKeyValueChecksDoNotApply(t *testing.T) {
 	}
 }
 
-func TestConsistencyRatiosAreZeroWithoutOperations(t *testing.T) {
+func TestReadWriteRatioIsZeroForAnEmptyHistory(t *testing.T) {
 	assertEqual(t, "no operations", convertConsistency(checker.Result{}).Counts, run.Counts{})
 	got := convertConsistency(checker.Result{Ops: 8, Counts: checker.Counts{Reads: 4, Writes: 2, Unknown: 2}})
 	want := run.Counts{Reads: 4, Writes: 2, Unknown: 2, ReadsPerWrite: 2, UnknownShare: 0.25}
@@ -112,7 +112,7 @@ func TestConsistencyRatiosAreZeroWithoutOperations(t *testing.T) {
 }
 
 // A conflict in a history from another tool keeps that tool's wording, so its Overtaken field is not set.
-func TestImportedHistoryOmitsTheMissedWrite(t *testing.T) {
+func TestStaleReadReportForImportedHistoryOmitsTheWriteItMissed(t *testing.T) {
 	conflict := checker.Conflict{Text: "process 1's read is stale", Overtaken: &checker.Overtaken{Op: 2, Write: 1}}
 	got := convertConsistency(checker.Result{Conflicts: []checker.Conflict{conflict}})
 	assertEqual(t, "conflicts", got.Violations, []run.Conflict{{Text: conflict.Text}})
@@ -152,7 +152,7 @@ func TestReadIsLabelledWithReadModeAndRoleOfItsNode(t *testing.T) {
 	}
 }
 
-func TestReadIsLabelledByRoleIfAnyShardHasLeader(t *testing.T) {
+func TestReadsAreLabelledByNodeRoleEvenIfOnlyOneShardHasALeader(t *testing.T) {
 	rec := &record{testbed: testbedEvents{leaders: []leaderEvent{{node: "n2"}}}}
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
 	assertEqual(t, "label", rec.newReadModeLabeler()(&history.Op{Node: "n1"}), "by others")

@@ -57,7 +57,7 @@ func TestErrorTallyIgnoresEmptyErrorsAndAbortsAndRanksByCount(t *testing.T) {
 	})
 }
 
-func TestErrorTallyStopsGrowingAtItsLimit(t *testing.T) {
+func TestNumberOfDistinctClientErrorMessagesKeptIsBounded(t *testing.T) {
 	var all errorTally
 	for i := range maxErrorTexts + 1 {
 		// The texts differ in a letter, because numbers are ignored.

@@ -41,7 +41,7 @@ func TestClientCrashInvalidatesRunOnlyBeforeFirstFault(t *testing.T) {
 	}
 }
 
-func TestClientFailureThatEndedRunInvalidatesIt(t *testing.T) {
+func TestRunEndedByAClientProgramFailureIsInvalid(t *testing.T) {
 	for text, want := range map[string]finding{
 		"load: the client program exited\nstack": {run.ClientBroken, "the client program exited; the run ended early"},
 		"load: brownout cannot represent the reply": {

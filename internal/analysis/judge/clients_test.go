@@ -9,7 +9,7 @@ import (
 )
 
 // Two waits are merged if they are at most clientTurnaroundNanos apart.
-func TestNearbyWaitsForAClientAreMerged(t *testing.T) {
+func TestNearlyAdjacentWaitsForAFreeClientMergeIntoOnePeriod(t *testing.T) {
 	wait := func(due, call int64) history.Op { return ackedPut(due*ms, call*ms, (call+1)*ms) }
 	retry := wait(10, 20)
 	retry.ID = history.RetryIDStep
@@ -38,7 +38,7 @@ func TestNearbyWaitsForAClientAreMerged(t *testing.T) {
 }
 
 // The load must also have a pool of clients, and must have recorded when the load generator stalled.
-func TestQueueingIsTrackedOnlyForAnOpenLoop(t *testing.T) {
+func TestWaitsForAFreeClientAreTrackedOnlyUnderOpenLoopLoad(t *testing.T) {
 	for name, edit := range map[string]func(*record){
 		"a closed loop":  func(rec *record) { rec.plan.Load.Closed = true },
 		"no clients":     func(rec *record) { rec.plan.Load.Clients = 0 },
@@ -53,7 +53,7 @@ func TestQueueingIsTrackedOnlyForAnOpenLoop(t *testing.T) {
 }
 
 // A period counts if requests were queued for more than half of it.
-func TestThresholdForMostlyQueuedPeriods(t *testing.T) {
+func TestPeriodHasTooFewClientsIfRequestsWaitedForOverHalfOfIt(t *testing.T) {
 	periods, share := mostlyQueuedPeriods([]run.Span{{Start: 0, End: 7}, {Start: 10, End: 14}, {Start: 20, End: 25}},
 		[]run.Span{{Start: 0, End: 8}, {Start: 10, End: 18}, {Start: 20, End: 28}})
 	assertEqual(t, "periods", periods, []run.Span{{Start: 0, End: 8}, {Start: 20, End: 28}})
@@ -117,7 +117,7 @@ func TestPhasesWithTooFewClientsAreDetected(t *testing.T) {
 	}
 }
 
-func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
+func TestQueueingMessageSaysWhetherRequestsWaitedForAFreeClient(t *testing.T) {
 	const (
 		rates    = "in fault, 50/s were scheduled and 20/s were sent: requests waited for "
 		fullPool = ". Latency counts from the scheduled time and stays valid; throughput and service times are those " +
@@ -147,7 +147,7 @@ func TestClientLimitMessageSaysWhatRequestsWaitedFor(t *testing.T) {
 }
 
 // With several shards the result is false, because one shard may have used up its part of the pool.
-func TestPoolWasNeverFullNeedsMeasurements(t *testing.T) {
+func TestClientPoolIsNotAssumedToHaveFreeClientsUnlessMeasured(t *testing.T) {
 	measured := &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{0, 1}}}
 	for _, tt := range []struct {
 		name, shards string
@@ -168,7 +168,7 @@ func TestPoolWasNeverFullNeedsMeasurements(t *testing.T) {
 }
 
 // While requests were queued, the model multiplies the replies by the ratio of due to sent operations.
-func TestThroughputIsEstimatedForMoreClients(t *testing.T) {
+func TestEstimatedThroughputWithMoreClientsScalesByRatioOfScheduledToSentRequests(t *testing.T) {
 	rec := newBareRecord(t,
 		ackedPut(s, 3*s, 3*s+ms), // due and sent while requests were queued
 		ackedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
@@ -184,7 +184,7 @@ func TestThroughputIsEstimatedForMoreClients(t *testing.T) {
 }
 
 // While requests were queued, the model counts an operation's service time from its due time.
-func TestServiceTimeIsEstimatedForMoreClients(t *testing.T) {
+func TestEstimatedServiceTimeWithMoreClientsIncludesTimeSpentQueued(t *testing.T) {
 	model := &moreClientsModel{spans: []run.Span{{Start: 10, End: 20}}}
 	for _, tt := range []struct {
 		name            string

@@ -10,7 +10,7 @@ import (
 )
 
 // An operation is late if it succeeds more than one timeout after it was due.
-func TestTimeoutCountsFromTheDueTime(t *testing.T) {
+func TestRequestTimeoutRunsFromScheduledTimeNotSendTime(t *testing.T) {
 	const timeout = 10
 	retry := ackedPut(0, 15, 20)
 	retry.ID = history.RetryIDStep
@@ -40,7 +40,7 @@ func TestTimeoutCountsFromTheDueTime(t *testing.T) {
 }
 
 // An outage of writes does not affect reads, and vice versa.
-func TestUnsentOperationWouldHaveFailedDuringAnOutage(t *testing.T) {
+func TestUnsentOperationIsAssumedToFailOnlyDuringAStoreOutage(t *testing.T) {
 	type outages = map[shardReadsOrWrites][]outage
 	reads := shardReadsOrWrites{reads: true}
 	writes := shardReadsOrWrites{}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestCorrectionGroupsDisturbancesByKind(t *testing.T) {
+func TestTimingCorrectionSeparatesStallsSlowdownsAndCPUThrottling(t *testing.T) {
 	const election = int64(hangThreshold)
 	slowdown := disturbance{Span: run.Span{Start: 40 * s, End: 41 * s}, source: sourceHostCPU, lostCPUShare: 0.5}
 	throttle := disturbance{Span: run.Span{Start: 50 * s, End: 51 * s}, source: sourceQuota, lostCPUShare: 0.25}
@@ -36,7 +36,7 @@ func TestCorrectionGroupsDisturbancesByKind(t *testing.T) {
 	assertEqual(t, "a slowdown leaves no backlog", slowdown.backlogEnd(), slowdown.End)
 }
 
-func TestTimeLostToStallsSlowdownsAndThrottling(t *testing.T) {
+func TestOperationLosesAllOfAStallButOnlyPartOfASlowdown(t *testing.T) {
 	quarters := []disturbance{{Span: run.Span{Start: 100, End: 200}, lostCPUShare: 0.25}, {Span: run.Span{Start: 300, End: 400}, lostCPUShare: 0.25}}
 	stalls := []run.Span{{Start: 100, End: 200}, {Start: 300, End: 400}}
 	for _, tt := range []struct {
@@ -64,7 +64,7 @@ func TestStallTimeIsSubtractedFromLatency(t *testing.T) {
 	assertEqual(t, "a stall", times(&correction{stalls: []run.Span{{Start: 120, End: 200}}}), []int64{120, 220})
 }
 
-func TestFailureDuringAStallIsCorrectedToASuccess(t *testing.T) {
+func TestCorrectingForAStallCountsFailuresDuringItAsSuccesses(t *testing.T) {
 	stall := []run.Span{{Start: 100, End: 200}}
 	always := func(*history.Op) bool { return true }
 	never := func(*history.Op) bool { return false }
@@ -125,7 +125,7 @@ func slowPutAt(due int64) func(*history.Op) {
 
 // If several sources of disturbances could change the verdict, the first in the order of [disturbanceSource] is
 // reported.
-func TestFindDisturbanceThatChangesTheVerdict(t *testing.T) {
+func TestUnplannedStallIsBlamedOnlyIfItCouldChangeTheVerdict(t *testing.T) {
 	stall := func(source disturbanceSource, why string, start, length int64) disturbance {
 		return disturbance{Span: run.Span{Start: start, End: start + length}, source: source, why: why}
 	}
@@ -156,7 +156,7 @@ func TestFindDisturbanceThatChangesTheVerdict(t *testing.T) {
 }
 
 // If a disturbance makes an expectation inconclusive, the result marks the host as noisy or the load as starved.
-func TestDisturbedExpectationNamesItsCause(t *testing.T) {
+func TestInconclusiveExpectationNamesTheStallOrHostNoiseThatCausedIt(t *testing.T) {
 	type outcome struct {
 		Verdict    run.Verdict
 		Reason     run.Reason

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
+func TestHostAndTestbedStallsAreListedTogetherInTimeOrder(t *testing.T) {
 	second := func(n int64) run.Span { return run.Span{Start: n * s, End: (n + 1) * s} }
 	rec := &record{events: []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
@@ -45,7 +45,7 @@ func TestDisturbancesOfAllSourcesAreSortedByStart(t *testing.T) {
 	assertEqual(t, "an older run without stall times", rec.findDisturbances(), nil)
 }
 
-func TestCPUContentionIsDisturbanceOnlyAboveLimit(t *testing.T) {
+func TestHostCPUContentionCountsAsInterferenceOnlyAboveAThreshold(t *testing.T) {
 	for _, tt := range []struct {
 		name            string
 		foreign, stolen float64
@@ -133,7 +133,7 @@ func TestSimultaneousNodeStallsAreMerged(t *testing.T) {
 }
 
 // The election must end within hangThreshold of the end of the stall.
-func TestNodeStallIncludesTheFollowingElection(t *testing.T) {
+func TestElectionSoonAfterANodeStallCountsAsPartOfTheStall(t *testing.T) {
 	const end = 2 * s
 	for _, tt := range []struct {
 		name  string

@@ -88,7 +88,7 @@ func (r *fakeRun) limitClients(clients int, latency, from, to int64) {
 
 // This test checks that a disturbance of the testbed, the host or the nodes makes an expectation inconclusive only if
 // it may have changed the verdict during the expectation's periods.
-func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) {
+func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *testing.T) {
 	const late = "; but the load generator stalled for 300ms at 6s"
 	for _, tt := range []struct {
 		name   string

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestEvaluateReturnsLocationAndCategory(t *testing.T) {
+func TestEvaluatedExpectationKeepsItsFileAndLine(t *testing.T) {
 	for text, want := range map[string]expectationCategory{
 		"linearizable":                  categoryHistory,
 		"no acknowledged write is lost": categoryHistory,
@@ -28,7 +28,7 @@ func TestEvaluateReturnsLocationAndCategory(t *testing.T) {
 	}
 }
 
-func TestConsistencyExpectationUsesTheWorkloadsCheck(t *testing.T) {
+func TestConsistencyExpectationIsDecidedByTheWorkloadsEquivalentCheck(t *testing.T) {
 	const durable = "no acknowledged write is lost"
 	for _, tt := range []struct {
 		workload, text string
@@ -80,7 +80,7 @@ func TestInterruptMakesAFailedCheckCommandInconclusive(t *testing.T) {
 }
 
 // A slow host can only raise the value, so a value below the limit needs no correction for disturbances.
-func TestTelemetryIsCorrectedOnlyAboveItsLimit(t *testing.T) {
+func TestReplicationLagBelowTheExpectedLimitIsNotCorrectedForHostNoise(t *testing.T) {
 	var samples []run.Sample
 	for at := s / 2; at < 20*s; at += s {
 		values := map[string]float64{run.ReplicationLag: 5}
@@ -102,7 +102,7 @@ func TestTelemetryIsCorrectedOnlyAboveItsLimit(t *testing.T) {
 }
 
 // An action's recovery time is computed only if an expectation needs it.
-func TestExpectationCanReferToAnAction(t *testing.T) {
+func TestRecoveryTimeAfterAnActionIsComputedOnlyIfAnExpectationUsesIt(t *testing.T) {
 	for text, wantComputed := range map[string]bool{"time_to_recover(a1) < 1s": true, "errors = 0": false} {
 		j, _ := newTwoPhaseJudgement(t, text, func(o *history.Op) {
 			if o.Due >= 11*s && o.Due < 14*s {

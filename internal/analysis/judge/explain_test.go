@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestConflictContextListsFaultsAndLeadersDuringItsOperations(t *testing.T) {
+func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 	op := func(id int64, outcome history.Outcome, call, ret int64) history.Op {
 		o := opSentWhenDue(history.Put, outcome, call, ret)
 		o.ID = id
@@ -45,7 +45,7 @@ func TestConflictContextListsFaultsAndLeadersDuringItsOperations(t *testing.T) {
 	}})
 }
 
-func TestConflictContextOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testing.T) {
+func TestViolationReportOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testing.T) {
 	rec := &record{}
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
 	rec.testbed.leaders = []leaderEvent{{node: "n1", term: 1}, {node: "n2", term: 1, shard: 1}}
@@ -75,7 +75,7 @@ func newSplitBrain() (*record, *checker.Conflict) {
 }
 
 // A conflict is a split brain only if the old leader acknowledges a write after the new leader has acknowledged one.
-func TestSplitBrainDetection(t *testing.T) {
+func TestSplitBrainIsReportedOnlyIfOldLeaderAcknowledgesAWriteAfterNewLeader(t *testing.T) {
 	type conflict = checker.Conflict
 	for _, tt := range []struct {
 		name string

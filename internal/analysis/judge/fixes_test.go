@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRegainedFractionMeasuresHowMuchSlowdownAFixUndid(t *testing.T) {
+func TestRemedyIsScoredByTheFractionOfTheSlowdownItUndid(t *testing.T) {
 	pace := func(p50, p99 int64, rate float64) *run.Pace {
 		return &run.Pace{P50: p50, P99: p99, Throughput: rate, N: 500}
 	}
@@ -55,7 +55,7 @@ func newHealthyRunWithFix() *fakeRun {
 	return st
 }
 
-func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
+func TestIneffectiveOrUnmeasuredRemedyMakesRunInconclusive(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		edit       func(*fakeRun)
@@ -85,7 +85,7 @@ func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 	}
 }
 
-func TestThresholdsForADegradedMetric(t *testing.T) {
+func TestMetricCountsAsDegradedOnlyIfClearlyWorseThanBaseline(t *testing.T) {
 	pace := func(p50, p99 int64, throughput float64, n int64) *run.Pace {
 		return &run.Pace{P50: p50, P99: p99, Throughput: throughput, N: n}
 	}
@@ -108,7 +108,7 @@ func TestThresholdsForADegradedMetric(t *testing.T) {
 	}
 }
 
-func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
+func TestEachRemedyIsReportedWithItsOwnTimesAndOutcome(t *testing.T) {
 	rec := newBareRecord(t)
 	rec.plan.Fixes = []plan.Fix{
 		{ID: "fix1", Kind: plan.LeaderMove, At: time.Second},
@@ -136,7 +136,7 @@ func TestFixResultComesFromEventsOfThatFix(t *testing.T) {
 }
 
 // With several fixes, the neighbouring fixes limit the periods.
-func TestPeriodsBeforeAndAfterAFix(t *testing.T) {
+func TestRemedyIsMeasuredBeforeAndAfterWithoutOverlappingOtherRemedies(t *testing.T) {
 	var ops []history.Op
 	for due := int64(0); due < 20*s; due += 40 * ms {
 		ops = append(ops, ackedPut(due, due, due+ms+due/1000)) // latency grows, so that no two periods are alike
@@ -205,7 +205,7 @@ func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
 }
 
 // The load must fall by at least half of the requested reduction.
-func TestLoadReductionIsVerifiedFromTheHistory(t *testing.T) {
+func TestLoadReductionMustReachHalfOfTheRequestedAmountToBeVerified(t *testing.T) {
 	scheduled := func(percent float64, bit run.Bit) run.Fix {
 		why := fmt.Sprintf("%.0f %% of the full load was scheduled", percent)
 		return run.Fix{TookHold: bit, Why: why, Measured: map[string]any{"percent": percent}}
@@ -249,7 +249,7 @@ func TestOperationsAreCountedInHalfOpenPeriods(t *testing.T) {
 	}
 }
 
-func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
+func TestClientGivenANewIDAfterATimeoutCountsAsOneClient(t *testing.T) {
 	for outcome, want := range map[history.Outcome]int{history.OK: 2, history.Fail: 2, history.Unknown: 1} {
 		next := ackedPut(3, 3, 4)
 		next.Client = 1
@@ -258,7 +258,7 @@ func TestClientThatContinuesUnderNewIDCountsOnce(t *testing.T) {
 	}
 }
 
-func TestUnverifiedFixIsReportedWithItsCause(t *testing.T) {
+func TestUnverifiedRemedyIsReportedAsUnmeasuredOrIneffective(t *testing.T) {
 	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.EffectUnmeasured}
 	assertEqual(t, "unmeasured", unverifiedFixFinding(&fix),
 		finding{run.FixUnverified, "a fix could not be verified: fix1 leader.move"})

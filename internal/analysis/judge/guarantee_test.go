@@ -30,7 +30,7 @@ func undeclaredBreach(text string) run.Breach {
 	return run.Breach{Verdict: run.GuaranteeUndeclared, Text: "no guarantee declared: " + text}
 }
 
-func TestWhichGuaranteeAnAnomalyBreaks(t *testing.T) {
+func TestAnomalyIsJudgedAgainstTheStoresReadAndWriteGuarantees(t *testing.T) {
 	const yes, no, undeclared = run.PromisedYes, run.PromisedNo, run.Undeclared
 	unwritten := brokenBreach("a read returns only values that were written")
 	for _, tt := range []struct {
@@ -61,7 +61,7 @@ func TestWhichGuaranteeAnAnomalyBreaks(t *testing.T) {
 	}
 }
 
-func TestBrokenGuaranteeTakesPrecedence(t *testing.T) {
+func TestBrokenGuaranteeIsReportedInPreferenceToAnAnomalyTheStoreAllows(t *testing.T) {
 	illegal := run.Consistency{Verdict: string(checker.Illegal)}
 	violated := run.Result{Checks: []run.Check{{Verdict: run.Violation}}}
 	lost := run.Durability{Lost: []run.LostWrite{{Key: "k"}}}
@@ -92,7 +92,7 @@ func TestBrokenGuaranteeTakesPrecedence(t *testing.T) {
 }
 
 // The store's guarantees do not apply after the corruption.
-func TestViolationBeforeDiskCorruptionBreaksTheGuarantee(t *testing.T) {
+func TestViolationBreaksStoreGuaranteeBeforeDiskCorruptionButNotAfter(t *testing.T) {
 	check := run.Check{Verdict: run.Violation, Violations: []run.Conflict{{At: s}}}
 	rec := &record{events: []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1", Kind: "disk.corrupt"}}}
 	rec.manifest.Target.Guarantees = guaranteesOf(run.PromisedYes, run.PromisedYes)
@@ -103,7 +103,7 @@ func TestViolationBeforeDiskCorruptionBreaksTheGuarantee(t *testing.T) {
 }
 
 // The store allows stale reads here, so the final reads are proof only if the nodes have caught up.
-func TestLostWriteIsProvenByTheFinalReads(t *testing.T) {
+func TestFinalReadsProveAWriteLostOnlyIfNodesHaveCaughtUp(t *testing.T) {
 	unknown := run.Breach{
 		Verdict: run.GuaranteeUnknown,
 		Text: "this may violate a guarantee: writes, but the nodes had not caught up, " +
@@ -127,7 +127,7 @@ func TestLostWriteIsProvenByTheFinalReads(t *testing.T) {
 }
 
 // These are the events that the guarantee lists as exceptions, and the events that destroy data.
-func TestEventsThatVoidAGuarantee(t *testing.T) {
+func TestGuaranteeDoesNotApplyAfterDiskDamageOrADocumentedException(t *testing.T) {
 	const (
 		anomalyAt = 5 * s
 		disk      = ": its guarantees assume that a disk returns what was synced to it"
@@ -173,7 +173,7 @@ func TestEventsThatVoidAGuarantee(t *testing.T) {
 }
 
 // All nodes must have lost their data before the first request.
-func TestGuaranteesApplyToAFreshlyWipedCluster(t *testing.T) {
+func TestWipingAllNodesBeforeTheLoadDoesNotVoidStoreGuarantees(t *testing.T) {
 	const firstDue = 5 * s
 	// These are positions in the events below.
 	const wipeOfN2, exitOfN2 = 2, 3

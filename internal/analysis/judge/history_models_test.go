@@ -63,7 +63,7 @@ func TestStaleRangeReadIsFoundInAnUnsortedFile(t *testing.T) {
 }
 
 // Range reads are stored apart from the other operations, but their lines must still be counted.
-func TestErrorLineNumberAccountsForRangeReads(t *testing.T) {
+func TestLineNumberInHistoryErrorIsCorrectAfterRangeReads(t *testing.T) {
 	put := opLine(1, "put", `"value":"v1"`)
 	file := put + failedRangeLine(2) + put + failedRangeLine(4) + failedRangeLine(5)
 	for _, model := range []historyformat.Model{historyformat.KV, historyformat.Watch} {
@@ -75,7 +75,7 @@ func TestErrorLineNumberAccountsForRangeReads(t *testing.T) {
 }
 
 // The same history passes if the model is inferred instead of selected by the user.
-func TestSelectedWatchModelIsInconclusiveWithoutEvents(t *testing.T) {
+func TestExplicitlyRequestedWatchCheckIsInconclusiveWithoutWatchEvents(t *testing.T) {
 	file := opLine(1, "txn", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(2, "put", `"value":"v2","data":{"reply":{"revision":2}}`) + failedRangeLine(3)
 	for model, want := range map[historyformat.Model]run.Verdict{"": run.Pass, historyformat.Watch: run.Inconclusive} {
@@ -86,7 +86,7 @@ func TestSelectedWatchModelIsInconclusiveWithoutEvents(t *testing.T) {
 	}
 }
 
-func TestWorstCheckDecidesTheConsistencyVerdict(t *testing.T) {
+func TestConsistencyVerdictIsTheWorstResultOfAllChecks(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		check   run.Check
@@ -112,7 +112,7 @@ func TestWorstCheckDecidesTheConsistencyVerdict(t *testing.T) {
 	}
 }
 
-func TestCheckFailsIfTheTemporaryFileLostOperations(t *testing.T) {
+func TestHistoryCheckReturnsErrorIfItsTemporaryFileLostOperations(t *testing.T) {
 	f := newHistoryFile(checker.NewKeyValue(), historyformat.Lease, Assumptions{})
 	defer f.kv.Close()
 	f.numOps = 1 // an operation was read, but the checker does not hold it

@@ -115,7 +115,7 @@ func TestWeakerConsistencyLevelsNeedTimestamps(t *testing.T) {
 }
 
 // The result counts range reads and reads of nil, and does not report weaker consistency levels.
-func TestResultOfALinearizableHistory(t *testing.T) {
+func TestLinearizableHistoryReportsOperationCountsButNoWeakerConsistencyLevels(t *testing.T) {
 	file := opLine(1, "put", `"value":"v1"`) + opLine(2, "get", `"result":"v1"`) + failedRangeLine(3)
 	c := mustCheckHistory(t, file, historyformat.Options{}, Assumptions{})
 	assertEqual(t, "operations", c.Ops, 3)
@@ -126,7 +126,7 @@ func TestResultOfALinearizableHistory(t *testing.T) {
 }
 
 // The hint applies only to a register history from another tool, and only if its initial value is unknown.
-func TestUnwrittenValueSuggestsTheInitFlag(t *testing.T) {
+func TestReadOfANeverWrittenValueSuggestsSettingTheInitialValue(t *testing.T) {
 	unwritten := ednOp(0, "write", "1", "1") + ednOp(0, "read", "nil", "7")
 	stale := ednOp(0, "write", "1", "1") + ednOp(0, "write", "2", "2") + ednOp(0, "read", "nil", "1")
 	list := ednOp(0, "append", "1", "1") + ednOp(0, "read", "nil", "[1 7]")

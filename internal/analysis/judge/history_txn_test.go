@@ -87,7 +87,7 @@ func TestIsolationFlagRequiresTransactions(t *testing.T) {
 	}
 }
 
-func TestBankCheckSuggestsHelpfulFlags(t *testing.T) {
+func TestBankCheckSuggestsAFlagForOverdraftOrUnknownTotalBalance(t *testing.T) {
 	violated := func(label string) checker.Finding {
 		return checker.Finding{Verdict: checker.Illegal, Why: "why", Conflicts: []checker.Conflict{{Label: label}}}
 	}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestThresholdsForARequestThatKeepsFailing(t *testing.T) {
+func TestHTTPFailuresCountAsPersistentOnlyIfNumerousAndLongLasting(t *testing.T) {
 	const long = int64(loadResumeTimeout) / 2
 	for _, tt := range []struct {
 		name           string
@@ -46,7 +46,7 @@ func failedPayment(at int64) history.Op {
 	return o
 }
 
-func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
+func TestConsecutiveHTTPFailuresAreCountedOnlyWhileNoFaultIsActive(t *testing.T) {
 	const status = "HTTP 500"
 	unsent := failedPayment(s)
 	unsent.Return = unsent.Call
@@ -78,7 +78,7 @@ func TestFailureStreakCountsOnlyFailuresOutsideFaults(t *testing.T) {
 }
 
 // It is enough that one kind of request never succeeds, or keeps failing until the end.
-func TestFailingRequestStallsAnHTTPLoad(t *testing.T) {
+func TestHTTPLoadCountsAsStalledIfOneRequestKindKeepsFailing(t *testing.T) {
 	stalled := func(start int64, why string) run.Progress {
 		return run.Progress{Verdict: progressStalled, Start: start, End: 20 * s, Why: why}
 	}

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestIndexOrdersEventsByTimeAndIsBuiltOnce(t *testing.T) {
+func TestEventIndexIsSortedByTimeAndBuiltOnlyOnce(t *testing.T) {
 	healed := run.Event{T: 3, Type: run.FaultHealed, Fault: "f1"}
 	note := run.Event{T: 2, Type: run.Note}
 	fired := run.Event{T: 1, Type: run.FaultFired, Fault: "f1"}
@@ -21,7 +21,7 @@ func TestIndexOrdersEventsByTimeAndIsBuiltOnce(t *testing.T) {
 }
 
 // A fault counts as active from faultTimeSlackNanos before its start event until the same time after its end event.
-func TestFaultActivityByNodeAndTime(t *testing.T) {
+func TestFaultCountsAsActiveOnItsNodesFromInjectionUntilHealed(t *testing.T) {
 	const slack = faultTimeSlackNanos
 	rec := &record{events: []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "long", Nodes: []string{"n1>n2"}},

@@ -49,7 +49,7 @@ func TestInstantFaultOverlapsTheNextOperation(t *testing.T) {
 	}
 }
 
-func TestFaultWithADurationDoesNotOverlapLaterOperations(t *testing.T) {
+func TestOperationAfterANonInstantFaultIsNotCountedAsOverlappingIt(t *testing.T) {
 	faults := []run.Fault{{Kind: "net.delay", Provider: "wire", End: 5}}
 	newBareRecord(t, ackedPut(6, 6, 7)).countInstantFaultOverlaps(faults)
 	assertEqual(t, "overlap", faults[0].Overlap, 0)

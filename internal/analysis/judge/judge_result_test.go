@@ -61,7 +61,7 @@ func TestIncompleteHistoryIsAcceptedOnlyFromAnAbortedRun(t *testing.T) {
 }
 
 // The manifest of an older run has no settings, so those of the scenario are used.
-func TestTargetSettingsComeFromTheManifest(t *testing.T) {
+func TestRecordedStoreSettingsArePreferredToThoseInTheScenario(t *testing.T) {
 	rec := &record{}
 	rec.plan.Target.Kind = "etcd"
 	rec.plan.Target.Nodes = 3

@@ -767,7 +767,7 @@ func TestResultIncludesDownstreamCacheMetrics(t *testing.T) {
 	}
 }
 
-func TestWhichSlowPhaseWorksAgainstAnExpectation(t *testing.T) {
+func TestExpectationDeterminesInWhichPhaseASlowdownMakesItHarderToMeet(t *testing.T) {
 	for _, tt := range []struct {
 		text, phase string
 		want        bool

@@ -35,7 +35,7 @@ func newLoadEntryTally(start, end int64) *loadEntryTally {
 	}
 }
 
-func TestLoadChangeIsVerifiedByItsRate(t *testing.T) {
+func TestLoadChangeIsVerifiedOnlyIfOfferedRateMatchesRequestedRate(t *testing.T) {
 	const (
 		asRequested = "offered 100/s (requested 100/s), within "
 		behind      = ": the load generator fell behind, or its queue was full; use a lower rate"
@@ -156,7 +156,7 @@ func TestLoadChangeReportsPerSecondRates(t *testing.T) {
 	}})
 }
 
-func TestOnlyLoadEntryThatRanHasRecoveryTime(t *testing.T) {
+func TestLoadChangeThatNeverRanHasNoRecoveryTime(t *testing.T) {
 	rec := newBurstRecord(20, 20, 20, 20, 20)
 	entries := []run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 7}, {Start: 3 * s, End: 3 * s, Recovery: 7}}
 	original := slices.Clone(entries)
@@ -165,7 +165,7 @@ func TestOnlyLoadEntryThatRanHasRecoveryTime(t *testing.T) {
 	assertEqual(t, "argument", entries, original)
 }
 
-func TestRequestedOperationsAreSplitAtSecondBoundaries(t *testing.T) {
+func TestRequestedRatePerSecondIsExactIfLoadChangeStartsMidSecond(t *testing.T) {
 	// The slots of the schedule end at multiples of 20 ms, so one of them lies in both seconds.
 	tally := newLoadEntryTally(10*ms, 2010*ms)
 	tally.addRequested(plan.Load{Rate: 100, Mix: []plan.Share{{Kind: "put", P: 1}}})
@@ -174,7 +174,7 @@ func TestRequestedOperationsAreSplitAtSecondBoundaries(t *testing.T) {
 }
 
 // Each operation is divided among the kinds of the mix that was active at its due time.
-func TestClosedLoopCountsFirstAttemptsAsRequested(t *testing.T) {
+func TestRequestedRateOfClosedLoopLoadExcludesRetries(t *testing.T) {
 	load := plan.Load{Mix: []plan.Share{{Kind: "put", P: 1}}, Entries: []plan.LoadEntry{
 		{
 			Start: 2 * time.Second, End: 3 * time.Second,
@@ -194,7 +194,7 @@ func TestClosedLoopCountsFirstAttemptsAsRequested(t *testing.T) {
 }
 
 // The latest entry takes its fraction of the operations first, and each earlier entry takes its fraction of the rest.
-func TestOverlappingLoadChangesShareTheOperations(t *testing.T) {
+func TestOverlappingLoadChangesEachApplyToAFractionOfTheOperations(t *testing.T) {
 	half := func(c plan.LoadChange) plan.Layer {
 		return plan.Layer{LoadEntry: &plan.LoadEntry{LoadChange: c}, Severity: 0.5}
 	}
@@ -212,7 +212,7 @@ func TestOverlappingLoadChangesShareTheOperations(t *testing.T) {
 }
 
 // Without a stall of the load generator, an operation counts as offered when it is due.
-func TestGeneratorStallDelaysOfferedOperations(t *testing.T) {
+func TestOperationsScheduledDuringALoadGeneratorStallCountAsOfferedAfterIt(t *testing.T) {
 	stall := []run.Span{{Start: 1500 * ms, End: 2500 * ms}}
 	put := func(due, call int64) history.Op {
 		return history.Op{Kind: history.Put, Outcome: history.OK, Due: due, Call: call, Return: call + ms}
@@ -253,7 +253,7 @@ func TestGeneratorStallDelaysOfferedOperations(t *testing.T) {
 	}
 }
 
-func TestOperationMixToleratesSamplingError(t *testing.T) {
+func TestObservedOperationMixMayDifferFromRequestedBySamplingError(t *testing.T) {
 	// Of 100 operations, a share may be off by five standard deviations, 1 % and one operation.
 	for _, tt := range []struct {
 		name                string
@@ -282,7 +282,7 @@ func TestOperationMixToleratesSamplingError(t *testing.T) {
 	}
 }
 
-func TestMixIsNotReportedWithoutOperations(t *testing.T) {
+func TestOperationMixIsNotReportedForALoadChangeWithoutOperations(t *testing.T) {
 	for _, tt := range []struct{ due, requested float64 }{{0, 1}, {1, 0}} {
 		var e run.LoadEntry
 		tally := loadEntryTally{due: tt.due}

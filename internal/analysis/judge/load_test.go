@@ -22,7 +22,7 @@ func newStarvedRecord() *record {
 	return rec
 }
 
-func TestLateOrDroppedOperationsMarkTheLoadAsStarved(t *testing.T) {
+func TestLoadGeneratorCountsAsStarvedIfItDelaysOrDropsTooManyOperations(t *testing.T) {
 	late := func(p99 int64) run.LoadData { return run.LoadData{Lateness: run.Lateness{P99: p99, N: 1}} }
 	withStallTimes := func(l run.LoadData) run.LoadData {
 		l.MinStallNS = ms
@@ -76,7 +76,7 @@ func TestLoadResultIncludesRatesAndRetries(t *testing.T) {
 		run.Load{Verdict: loadOK, OfferedPerS: 50, MaxPerS: 100, Retries: 7, RetriesDenied: 3})
 }
 
-func TestLatenessIsEstimatedFromBaselineIfGeneratorDidNotReport(t *testing.T) {
+func TestUnreportedLoadGeneratorLagIsEstimatedFromBaselineOperations(t *testing.T) {
 	sentLate := func(due, lateness int64) history.Op {
 		o := ackedPutOp(due, 5*s)
 		o.Call += lateness
@@ -90,7 +90,7 @@ func TestLatenessIsEstimatedFromBaselineIfGeneratorDidNotReport(t *testing.T) {
 	assertEqual(t, "without a baseline", rec.assessLoad(nil), run.Load{Verdict: loadOK})
 }
 
-func TestLoadResultReportsWaitingForClients(t *testing.T) {
+func TestLoadSummaryListsPhasesInWhichRequestsWaitedForAFreeClient(t *testing.T) {
 	queued := ackedPutOp(0, 4*s)
 	queued.Call = 3 * s
 	rec := recordEndingAt(4*s, queued)
@@ -115,7 +115,7 @@ func TestCPUSaturationInTheBaselineIsReported(t *testing.T) {
 }
 
 // A stall counts only if it made the limit harder to meet.
-func TestHostDiskStallMayExplainAMissedLimit(t *testing.T) {
+func TestHostDiskStallInTheSamePhaseMayExplainAMissedLatencyLimit(t *testing.T) {
 	const slowRecovery = "p99(put) in recovery < 20ms"
 	excuse := finding{
 		run.HostBusy,
@@ -160,7 +160,7 @@ func TestHostDiskStallMayExplainAMissedLimit(t *testing.T) {
 	}
 }
 
-func TestSlowPhaseIsIrrelevantToUnrelatedLimits(t *testing.T) {
+func TestSlowdownInOnePhaseDoesNotHurtExpectationsAboutOtherPhases(t *testing.T) {
 	for _, tt := range []struct {
 		text, phase string
 		harder      bool
@@ -182,7 +182,7 @@ func TestSlowPhaseIsIrrelevantToUnrelatedLimits(t *testing.T) {
 }
 
 // The phase must affect the verdict, and no planned fault may be able to slow the host in it.
-func TestPhasesInWhichTheHostCanBeBlamed(t *testing.T) {
+func TestHostIsNotBlamedForNoiseDuringWarmupOrCPUFaults(t *testing.T) {
 	for _, tt := range []struct {
 		phase, fault string
 		want         bool
@@ -199,7 +199,7 @@ func TestPhasesInWhichTheHostCanBeBlamed(t *testing.T) {
 	}
 }
 
-func TestLinkEmulatorOfOlderRunReportsFIFOScheduling(t *testing.T) {
+func TestLinkEmulatorSchedulingPolicyIsReadFromOldFormatRuns(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		data run.WireData
@@ -246,7 +246,7 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 	}
 }
 
-func TestCPUSaturationExplainsAnUnverifiedFault(t *testing.T) {
+func TestFaultWithoutVisibleEffectIsBlamedOnSaturatedTestbedCPUs(t *testing.T) {
 	const why = starvationMessage + "the operations around f1 timed out"
 	faults := []run.Fault{{ID: "f1", Start: s, End: 3 * s, Bit: run.EffectAbsent}}
 	res := run.Result{Faults: faults, Load: run.Load{Verdict: loadOK}}

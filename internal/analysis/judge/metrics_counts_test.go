@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
+func TestMetricsFilterOperationsByKindAndShard(t *testing.T) {
 	rec := &record{plan: plan.Plan{Target: plan.Target{Config: map[string]string{"shards": "2"}}}}
 	put := history.Op{Kind: history.Put, Key: keyOfSecondShard}
 	for _, tt := range []struct {
@@ -40,7 +40,7 @@ func TestOperationsAreSelectedByKindAndShard(t *testing.T) {
 }
 
 // Latency counts from the due time, and service time from the call.
-func TestLatencyAndServiceTimeHaveDifferentStarts(t *testing.T) {
+func TestLatencyStartsWhenScheduledAndServiceTimeStartsWhenSent(t *testing.T) {
 	resent := history.Op{
 		Kind: history.Put, Outcome: history.OK, Due: 10, Call: 30, Return: 100,
 		Resent: &history.Resent{Sends: 2, FirstAnswer: 35},
@@ -68,7 +68,7 @@ func TestLatencyAndServiceTimeHaveDifferentStarts(t *testing.T) {
 	}
 }
 
-func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
+func TestOperationsAreCountedAsSucceededFailedUnknownAbortedOrLate(t *testing.T) {
 	// The timeout is 1 s.
 	queued := ackedPutOp(0, 2*s)
 	queued.Call = 2*s - ms
@@ -117,7 +117,7 @@ func TestCountOutcomesClassifiesEachOperation(t *testing.T) {
 }
 
 // A dropped operation has no kind, so it does not count as an error of puts.
-func TestDroppedOperationsCountOnlyInTheTotal(t *testing.T) {
+func TestDroppedOperationsCountAsErrorsOverallButNotPerOperationKind(t *testing.T) {
 	rec := recordEndingAt(10*s, ackedPutOp(0, ms))
 	rec.dropped.Add(&history.Op{Outcome: history.Fail})
 	period := []run.Span{{End: s}}
@@ -126,7 +126,7 @@ func TestDroppedOperationsCountOnlyInTheTotal(t *testing.T) {
 	assertEqual(t, "put", rec.countOutcomes(metric.Ops{Kind: "put"}, period), metric.Counts{OK: 1})
 }
 
-func TestBackgroundOperationsAreNeverLateOrQueued(t *testing.T) {
+func TestBackgroundOperationsNeverCountAsLateOrWaitingForAClient(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.plan.Load.Timeout = time.Second
 	rec.backgroundOps.Add(&history.Op{Kind: history.Watch, Outcome: history.OK, Call: 2 * s, Return: 2*s + ms})
@@ -153,7 +153,7 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 }
 
 // A new leader or a new term counts, once the load has started. The first election does not.
-func TestWhichEventsCountAsLeaderChanges(t *testing.T) {
+func TestNewLeaderOrTermCountsAsLeaderChangeButFirstElectionDoesNot(t *testing.T) {
 	type events = []leaderEvent
 	first := leaderEvent{at: -s, node: "n1", term: 1}
 	several := func(at int64, nodes ...string) leaderEvent {
@@ -198,7 +198,7 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 }
 
 // If the tool prints interval summaries, only those that lie wholly within the period count.
-func TestMetricsDependOnTheLoadToolsOutput(t *testing.T) {
+func TestPerRequestMetricsAreUnavailableFromLoadToolSummariesAlone(t *testing.T) {
 	type outcome struct {
 		interval, completed int64
 		latencies           []int64
@@ -231,7 +231,7 @@ func TestMetricsDependOnTheLoadToolsOutput(t *testing.T) {
 	}
 }
 
-func TestMetricSourceReportsAFailedRecovery(t *testing.T) {
+func TestFailedRecoveryIsPassedOnToMetricEvaluation(t *testing.T) {
 	rec := recordEndingAt(10 * s)
 	rec.events = append(rec.events, run.Event{T: s, Type: run.FaultFired, Fault: "f1"})
 	rec.testbed.storeFailure = &run.FailureData{}

@@ -12,7 +12,7 @@ func hostCPUInPhase(phase string, otherPrograms, stolen float64) hostPhaseData {
 	return hostPhaseData{phase, run.HostData{ForeignCPU: &otherPrograms, StolenCPU: &stolen}}
 }
 
-func TestHostNoiseComesFromTheWorstPhase(t *testing.T) {
+func TestReportedHostNoiseIsThatOfTheNoisiestPhase(t *testing.T) {
 	type host = []hostPhaseData
 	phases := []run.Phase{phaseBetween("baseline", 0, 4*s), phaseBetween("fault", 4*s, 8*s)}
 	inFault := func(metric string, share, limit float64) *run.NoiseCause {
@@ -135,7 +135,7 @@ func TestHostNoiseIsUnknownIfNotMeasured(t *testing.T) {
 	}
 }
 
-func TestNoisyHostNamesExpectationThatNoiseMayHaveChanged(t *testing.T) {
+func TestHostNoiseMessageNamesTheExpectationItMayHaveAffected(t *testing.T) {
 	n := noiseMeasurement{run.NoiseCause{Expectation: "errors = 0"}, "busy"}
 	var got run.Noise
 	n.markNoisy(&got)
@@ -144,7 +144,7 @@ func TestNoisyHostNamesExpectationThatNoiseMayHaveChanged(t *testing.T) {
 	})
 }
 
-func TestThresholdsForBlamingAMissedLimitOnTheHost(t *testing.T) {
+func TestMissedExpectationIsBlamedOnHostOnlyAboveACPUContentionThreshold(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		host  hostPhaseData
@@ -173,7 +173,7 @@ func TestThresholdsForBlamingAMissedLimitOnTheHost(t *testing.T) {
 	}
 }
 
-func TestCPUContentionIsMeanOverPeriod(t *testing.T) {
+func TestHostCPUContentionIsAveragedOverTheMeasuredPeriod(t *testing.T) {
 	type parts = []run.HostCPUInterval
 	// The period is from 0 to 4 s. A CPU fault is active from 3 s on.
 	for _, tt := range []struct {

@@ -10,7 +10,7 @@ func oomKillOfN1(at, limit int64) run.Event {
 	return run.Event{T: at, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{Limit: limit})}
 }
 
-func TestOOMKillAtDeclaredLimitFailsRun(t *testing.T) {
+func TestOOMKillAtTheNodesConfiguredMemoryLimitFailsTheRun(t *testing.T) {
 	const (
 		byResources = "n1 exceeded its memory limit of 64 MiB (target.resources.memory) at 5s and "
 		oneProcess  = "one of its processes was OOM-killed"

@@ -47,7 +47,7 @@ func TestStoreFailureCausedByHostOpenFileLimitIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
+func TestOpenFileLimitIsBlamedOnlyIfAnErrorSaysFileDescriptorsRanOut(t *testing.T) {
 	const emfile = "Too many open files"
 	ownLimit := plan.Target{Resources: plan.ResourceMap{"n1": {Files: 99}}}
 	otherLimits := plan.Target{
@@ -96,7 +96,7 @@ func TestOpenFileLimitExcusesOnlyFailureThatMentionsIt(t *testing.T) {
 }
 
 // The progress verdict "stalled" stays as it is.
-func TestOpenFileLimitTurnsAHangIntoUnknown(t *testing.T) {
+func TestHangIsInconclusiveIfHostOpenFileLimitWasReached(t *testing.T) {
 	const why = "a process ran out of open files under the host's limit of 1024"
 	for verdict, want := range map[string]run.Progress{
 		progressHang:    {Verdict: verdictUnknown, Why: "no writes; but " + why},

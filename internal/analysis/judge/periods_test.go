@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestEachTimelineEntryThatStartedHasOnePeriod(t *testing.T) {
+func TestMetricsAreReportedOncePerFaultLoadChangeOrActionThatRan(t *testing.T) {
 	rec := recordEndingAt(10*s,
 		ackedPutOp(s, s+ms),
 		ackedPutOp(1600*ms, 1601*ms), // between the repetitions of f1
@@ -43,7 +43,7 @@ func TestEachTimelineEntryThatStartedHasOnePeriod(t *testing.T) {
 }
 
 // The planned time counts from the end of the baseline.
-func TestFaultResultHasItsSelectorAndPlannedTime(t *testing.T) {
+func TestFaultIsReportedWithItsPlannedNodesAndStartTime(t *testing.T) {
 	const start = 7 * time.Second
 	warmup := plan.Phase{Name: "warmup", End: time.Second}
 	all := []plan.Phase{warmup, {Name: "baseline", End: 5 * time.Second}, {Name: "fault", End: 9 * time.Second}}

@@ -71,7 +71,7 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 }
 
 // The phase covers the time in which the recovery phase waited for a fault or an action.
-func TestMissingFaultPhaseIsInserted(t *testing.T) {
+func TestFaultPhaseIsAddedIfAFaultRanButNoSuchPhaseWasPlanned(t *testing.T) {
 	warmup := phaseBetween("warmup", 0, s)
 	baseline := phaseBetween("baseline", s, 8*s)
 	recovery := phaseBetween("recovery", 8*s, 12*s)
@@ -102,7 +102,7 @@ func TestMissingFaultPhaseIsInserted(t *testing.T) {
 }
 
 // It ends earlier if another fault, action or load entry starts first.
-func TestBaselineLastsUntilTheTriggerFires(t *testing.T) {
+func TestBaselinePhaseIsExtendedUntilAFaultsTriggerFires(t *testing.T) {
 	splitAt := func(at int64) []run.Phase {
 		return []run.Phase{phaseBetween("baseline", s, at), phaseBetween("fault", at, 8*s)}
 	}
@@ -147,7 +147,7 @@ func TestBaselineLastsUntilTheTriggerFires(t *testing.T) {
 }
 
 // Without an event that ends or delays the load, the planned end applies.
-func TestLoadEndTimeFollowsEvents(t *testing.T) {
+func TestLoadEndsAtPlannedTimeUnlessStoppedEarlyOrDelayed(t *testing.T) {
 	planned := []plan.Phase{{Name: "recovery", Start: 8 * time.Second, End: 12 * time.Second}}
 	for _, tt := range []struct {
 		name   string
@@ -174,7 +174,7 @@ func TestLoadEndTimeFollowsEvents(t *testing.T) {
 }
 
 // Counts and latencies use an operation's due time, and the rate uses its completion time.
-func TestWhichOperationsCountInAPeriod(t *testing.T) {
+func TestPeriodLatencyUsesScheduledTimeAndThroughputUsesCompletionTime(t *testing.T) {
 	took := func(ns int64) run.Quantiles { return run.Quantiles{P50: ns, P90: ns, P99: ns, P999: ns, Max: ns, N: 1} }
 	timed := func(ns int64, ops run.Ops) run.Ops {
 		ops.Response = took(ns)
@@ -238,7 +238,7 @@ func TestMetricsAreSplitByShard(t *testing.T) {
 	assertEqual(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
 }
 
-func TestFaultResultSummarizesEventsOfFault(t *testing.T) {
+func TestFaultReportSaysWhetherTheFaultTookEffectAndWasHealed(t *testing.T) {
 	fired := run.Event{T: 2 * s, Type: run.FaultFired, Nodes: []string{"n1"}, Provider: "fuse"}
 	healed := run.Event{T: 4 * s, Type: run.FaultHealed}
 	measured := func(bit run.Bit) run.Event {

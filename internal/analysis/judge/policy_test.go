@@ -65,7 +65,7 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 	}
 }
 
-func TestWhichFailuresADeniedAccessExplains(t *testing.T) {
+func TestSecurityPolicyDenialMayExplainAHangButNotALostWrite(t *testing.T) {
 	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
 	missed := run.Result{Verdict: run.Fail, Reason: run.ExpectationMissed, ClientErrors: []run.ClientError{{Count: 1}}}
 	loadStart := []run.Event{{T: 0, Type: run.LoadStarted}}
@@ -98,7 +98,7 @@ func TestWhichFailuresADeniedAccessExplains(t *testing.T) {
 }
 
 // The progress verdict "stalled" stays as it is.
-func TestDeniedAccessTurnsAHangIntoUnknown(t *testing.T) {
+func TestHangIsInconclusiveIfHostSecurityPolicyDeniedAccess(t *testing.T) {
 	denial := run.Event{T: s, Type: run.PolicyDenied, Text: "denied", Data: run.Pack(run.DenialData{Nodes: true})}
 	for verdict, want := range map[string]run.Progress{
 		progressHang:    {Verdict: verdictUnknown, Why: "no writes; but denied"},

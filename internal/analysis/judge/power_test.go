@@ -8,7 +8,7 @@ import (
 )
 
 // The verdict states whether the loss occurs only under the strict model, which reverts unsynced directory entries.
-func TestDataLossNamesThePowerLossModel(t *testing.T) {
+func TestDataLossReportSaysWhetherItNeedsTheStrictPowerLossModel(t *testing.T) {
 	unmeasured := func(names string) run.Fault {
 		return run.Fault{Kind: "power.loss", Provider: "fuse", Requested: map[string]any{"names": names}}
 	}
@@ -74,7 +74,7 @@ func TestDataLossNamesThePowerLossModel(t *testing.T) {
 	}
 }
 
-func TestStrictPowerLossAddsAPOSIXCaveat(t *testing.T) {
+func TestBrokenGuaranteeMentionsPOSIXIfPowerLossRevertedUnsyncedDirectoryEntries(t *testing.T) {
 	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee"}
 	for names, want := range map[float64]bool{0: false, 2: true} {
 		got := withStrictPowerLossCaveat(broken,
@@ -85,7 +85,7 @@ func TestStrictPowerLossAddsAPOSIXCaveat(t *testing.T) {
 	}
 }
 
-func TestFaultsAfterTheViolationAreIgnored(t *testing.T) {
+func TestFaultInjectedAfterAViolationIsNotBlamedForIt(t *testing.T) {
 	res := &run.Result{Faults: []run.Fault{{ID: "f1", Start: 2}, {ID: "f2", Start: 9}}}
 	if got := faultsBeforeViolation(res); len(got) != 2 {
 		t.Errorf("without a time: %+v", got)
@@ -97,7 +97,7 @@ func TestFaultsAfterTheViolationAreIgnored(t *testing.T) {
 }
 
 // A violation without a time is ignored.
-func TestEarliestViolationOfAnyCheckSelectsTheFaults(t *testing.T) {
+func TestOnlyFaultsUpToTheEarliestViolationOfAnyCheckAreBlamed(t *testing.T) {
 	faults := []run.Fault{{ID: "f1", Start: 2}, {ID: "f2", Start: 6}, {ID: "f3", Start: 9}}
 	res := &run.Result{
 		Faults:      faults,
@@ -107,7 +107,7 @@ func TestEarliestViolationOfAnyCheckSelectsTheFaults(t *testing.T) {
 	assertEqual(t, "faults", faultsBeforeViolation(res), faults[:2])
 }
 
-func TestPOSIXCaveatNeedsABrokenGuarantee(t *testing.T) {
+func TestNoteOnStrictPOSIXPowerLossIsOmittedIfNoGuaranteeWasBroken(t *testing.T) {
 	breach := run.Breach{Verdict: "not_promised", Text: "the store does not guarantee this"}
 	faults := []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": 2.0}}}
 	assertEqual(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)

@@ -127,7 +127,7 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 }
 
 // A hang takes precedence. Among the outages that the testbed explains, the first of the longest is reported.
-func TestWhichWriteOutageIsReported(t *testing.T) {
+func TestHangIsReportedInPreferenceToALongerOutageCausedByTestbed(t *testing.T) {
 	rec := recordEndingAt(60 * s)
 	rec.testbed.load = &run.LoadData{Stalls: []run.Span{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
@@ -158,7 +158,7 @@ func TestDrainingABacklogIsNotAHang(t *testing.T) {
 		progressWithVerdict(longer, progressStalled, "no write was acknowledged for 10s starting at 30s"))
 }
 
-func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
+func TestHangDetectionIgnoresReadsAndUnsentWrites(t *testing.T) {
 	notChecked := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	for _, tt := range []struct {
 		name    string
@@ -193,14 +193,14 @@ func TestProgressIsJudgedByWritesThatWereSent(t *testing.T) {
 }
 
 // A fault that starts after the load must not extend the outage so that it counts as a hang.
-func TestWriteOutageEndsWithTheLoad(t *testing.T) {
+func TestWriteOutageIsNotCountedPastTheEndOfTheLoad(t *testing.T) {
 	rec := recordEndingAt(10*s, append([]history.Op{ackedPutOp(s, 2*s)}, timedOutPutsAt(7*s, 8*s, 9*s)...)...)
 	assertEqual(t, "progress", rec.assessProgress([]run.Fault{{Start: 13 * s, End: 14 * s, Healed: run.HealedYes}}),
 		progressWithVerdict(writeGapOf(7*s, 10*s, 3), verdictOK, ""))
 }
 
 // Among shards with the same verdict, the longest time without an acknowledged write decides.
-func TestProgressReportsTheWorstShard(t *testing.T) {
+func TestHangDetectionReportsTheShardWithTheWorstWriteOutage(t *testing.T) {
 	type ops = []history.Op
 	type outcome struct {
 		shard   int
@@ -234,7 +234,7 @@ func TestProgressReportsTheWorstShard(t *testing.T) {
 }
 
 // An outage lasts from the first unanswered write to the next acknowledgement.
-func TestStartAndEndOfAWriteOutage(t *testing.T) {
+func TestWriteOutageLastsFromFirstUnansweredWriteToNextAcknowledgement(t *testing.T) {
 	type ops = []history.Op
 	gap := func(start, end int64, tried int, firstAck int64) writeGapTracker {
 		return writeGapTracker{
@@ -261,7 +261,7 @@ func TestStartAndEndOfAWriteOutage(t *testing.T) {
 	}
 }
 
-func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
+func TestTimeOfFirstAcknowledgedWriteIsKeptWhenMoreWritesAreAdded(t *testing.T) {
 	var got writeGapTracker
 	got.addCallsAndAcks([]int64{1, 5}, []int64{2})
 	got.addCallsAndAcks([]int64{7}, []int64{9})
@@ -270,7 +270,7 @@ func TestWriteGapTrackerKeepsFirstAcknowledgementAcrossBatches(t *testing.T) {
 	})
 }
 
-func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
+func TestFaultFreeTimeExcludesInjectedFaultsAndUnplannedNodeStalls(t *testing.T) {
 	healed := func(start, end int64) run.Fault { return run.Fault{Start: start, End: end, Healed: run.HealedYes} }
 	stall := func(how run.StallKind) []nodeStall {
 		return []nodeStall{{"n1", run.StallData{Span: run.Span{Start: 2 * s, End: 4 * s}, Kind: how}}}
@@ -299,7 +299,7 @@ func TestFaultFreeSpansExcludeFaultsAndStalledNodes(t *testing.T) {
 }
 
 // Two replicas are compared only if they belong to the same replica set and are at the same log index.
-func TestWhichReplicasAreCompared(t *testing.T) {
+func TestReplicaStatesAreComparedOnlyAtTheSameAppliedLogIndex(t *testing.T) {
 	state := func(node string, applied uint64, sum string) replicaState {
 		return replicaState{node: node, ReplicaData: run.ReplicaData{Applied: applied, SHA256: sum}}
 	}

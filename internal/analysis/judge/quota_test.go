@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
+func TestCPUQuotaThrottlingIsAveragedOverTheMeasuredPeriod(t *testing.T) {
 	later := throttledCPUInterval(4*s, 8*s, 1)
 	later.Quota = "another quota"
 	rec := &record{}
@@ -33,7 +33,7 @@ func TestQuotaThrottlingIsMeanOverPeriod(t *testing.T) {
 	}
 }
 
-func TestCPUThrottlingAboveTheLimitIsADisturbance(t *testing.T) {
+func TestCPUQuotaThrottlingCountsAsInterferenceOnlyAboveAThreshold(t *testing.T) {
 	rec := &record{}
 	rec.testbed.hostPhases = hostPhaseWithIntervals("fault", throttledCPUInterval(0, s, 0.01),
 		throttledCPUInterval(s, 3*s, 0.5))

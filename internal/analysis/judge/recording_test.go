@@ -26,7 +26,7 @@ func mustOpenRecording(t *testing.T, st *fakeRun, res run.Result, queries ...met
 	return r
 }
 
-func TestRecordingExcludesTheOtherLoadsTimeSlices(t *testing.T) {
+func TestMetricsOfInterleavedRunsExcludeEachOthersTimeSlices(t *testing.T) {
 	type outcome struct{ ok, completed, latencies, means, length, recoveryShown int64 }
 	// The run has 50 operations per second and ends at 12 s.
 	for _, tt := range []struct {
@@ -56,7 +56,7 @@ func TestRecordingExcludesTheOtherLoadsTimeSlices(t *testing.T) {
 	}
 }
 
-func TestRecordingIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
+func TestReopenedRunIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
 	st := newHealthyRun()
 	st.ops = slices.Delete(st.ops, 3, 4)
 	st.event(run.LoadEnded).Data = run.Pack(run.LoadData{Dropped: 1, MinStallNS: ms})
@@ -72,7 +72,7 @@ func TestRecordingIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
 }
 
 // The latencies of the load tool come from the packet capture.
-func TestRecordingAcceptsPartialSummaryIntervals(t *testing.T) {
+func TestCapturedLatenciesAreNotRestrictedToWholeLoadToolReportingIntervals(t *testing.T) {
 	tool := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true}
 	st := newLoadToolRun(tool)
 	st.ops = append(st.ops, history.Op{
@@ -85,7 +85,7 @@ func TestRecordingAcceptsPartialSummaryIntervals(t *testing.T) {
 }
 
 // The workload's checker derives some metrics, such as delivery latency, and the checker needs the manifest.
-func TestOnlyDerivedMetricsNeedTheManifest(t *testing.T) {
+func TestOnlyMetricsComputedByTheCheckerRequireTheRunManifest(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		metric  metric.Metric
@@ -111,7 +111,7 @@ func TestOnlyDerivedMetricsNeedTheManifest(t *testing.T) {
 	}
 }
 
-func TestRecordingFiltersOperationsByKind(t *testing.T) {
+func TestOperationsOfARecordedRunCanBeFilteredByKind(t *testing.T) {
 	rec := recordEndingAt(s, ackedPutOp(1, 2), onTimeOp(history.Get, history.OK, 2, 9), ackedPutOp(3, 6))
 	rec.backgroundOps.Add(new(onTimeOp(history.Watch, history.OK, 4, 5)))
 	r := &Recording{rec: rec}
@@ -137,7 +137,7 @@ func TestRecordingFiltersOperationsByKind(t *testing.T) {
 	}
 }
 
-func TestFailureCountsAsTakingAtLeastTheTimeout(t *testing.T) {
+func TestLatencyOfAFailedOperationCountsAsAtLeastTheTimeout(t *testing.T) {
 	r := &Recording{rec: &record{plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
 	for _, tt := range []struct {
 		name    string
@@ -155,7 +155,7 @@ func TestFailureCountsAsTakingAtLeastTheTimeout(t *testing.T) {
 	}
 }
 
-func TestStartOfEachTimeSliceIsNotMeasured(t *testing.T) {
+func TestInterleavedRunIsNotMeasuredAtTheStartOfEachTimeSlice(t *testing.T) {
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: &plan.Turns{Slice: time.Second, Second: true}}}}
 	for _, tt := range []struct {
 		name   string

@@ -59,7 +59,7 @@ func summarizeRecovery(r *run.Recovery) string {
 	return text
 }
 
-func TestRecoveryIsClassifiedOnlyAfterFaultPhase(t *testing.T) {
+func TestRecoveryIsJudgedOnlyIfRunHasFaultAndRecoveryPhases(t *testing.T) {
 	baseline := phaseBetween("baseline", 0, 4*s)
 	fault := phaseBetween("fault", 4*s, 6*s)
 	after := phaseBetween("recovery", 6*s, 16*s)
@@ -86,7 +86,7 @@ func TestRecoveryIsClassifiedOnlyAfterFaultPhase(t *testing.T) {
 	}
 }
 
-func TestRecoveryIsClassifiedBeforeAndAfterAFix(t *testing.T) {
+func TestRecoveryIsJudgedSeparatelyBeforeAndAfterARemedy(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		fixes []run.Fix
@@ -106,7 +106,7 @@ func TestRecoveryIsClassifiedBeforeAndAfterAFix(t *testing.T) {
 
 // A store that stays busy long after the load has ended proves that its queue did not shrink. That says nothing about
 // the time before a fix.
-func TestSlowFinalReadIndicatesARetryStorm(t *testing.T) {
+func TestStoreStillBusyLongAfterTheLoadEndsIndicatesARetryStorm(t *testing.T) {
 	rec, res := newOutageRun(16*s, retriedTimedOutAttempt)
 	rec.history.firstFinalReadAt = 60 * s
 	res.Progress = run.Progress{Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400}
@@ -122,7 +122,7 @@ func TestSlowFinalReadIndicatesARetryStorm(t *testing.T) {
 	assertEqual(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
 }
 
-func TestRecoveryClassDependsOnStoreAndClientFailures(t *testing.T) {
+func TestStoreIsClassifiedAsRecoveredUnavailableOrStuckAfterAnOutage(t *testing.T) {
 	const (
 		servedNothing = "the store served nothing from 6s to 16s"
 		stuck         = "did not recover without load either: it was not serving when the run ended"
@@ -283,7 +283,7 @@ func TestStoreIsLeaderlessOnlyIfItHadNoLeaderThroughout(t *testing.T) {
 	}
 }
 
-func TestEarliestTimelineEntryIsFound(t *testing.T) {
+func TestStartOfTheEarliestFaultLoadChangeOrActionIsFound(t *testing.T) {
 	for _, tt := range []struct {
 		name                      string
 		fault, load, action, want int64
@@ -301,7 +301,7 @@ func TestEarliestTimelineEntryIsFound(t *testing.T) {
 	}
 }
 
-func TestBusyHostMakesACapacityLossInconclusive(t *testing.T) {
+func TestLostStoreCapacityAfterAFaultIsInconclusiveIfHostBecameBusy(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		sustainedBy string
@@ -331,7 +331,7 @@ func TestBusyHostMakesACapacityLossInconclusive(t *testing.T) {
 	}
 }
 
-func TestHangVerdictDependsOnHowTheStoreRecovered(t *testing.T) {
+func TestWriteOutageIsNotAHangIfStoreWasDrainingOrARemedyEndedIt(t *testing.T) {
 	const gap = "no write was acknowledged from 6s to 12s: "
 	classified := func(class run.RecoveryClass) run.Recovery {
 		return run.Recovery{Class: class, Why: "details", Start: 6 * s, End: 12 * s}
@@ -412,7 +412,7 @@ func TestHangVerdictDependsOnHowTheStoreRecovered(t *testing.T) {
 	}
 }
 
-func TestStoreQueueLengthComesFromTheLongestQueue(t *testing.T) {
+func TestStoreQueueLengthIsThatOfTheNodeWithTheLongestQueue(t *testing.T) {
 	sample := func(at int64, node, source, name string, v int) string {
 		return fmt.Sprintf(`{"t_ns":%d,"node":%q,"source":%q,"values":{%q:%d}}`+"\n", at, node, source, name, v)
 	}

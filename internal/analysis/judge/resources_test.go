@@ -33,7 +33,7 @@ func TestUnverifiedResourceLimitMakesRunInconclusive(t *testing.T) {
 	}
 }
 
-func TestEachResourceKeepsItsLastMeasurement(t *testing.T) {
+func TestResourceLimitIsReportedWithItsLatestVerificationResult(t *testing.T) {
 	measured := func(kind, node string, bit run.Bit) run.Event {
 		return run.Event{Type: run.ResourceMeasured, Kind: kind, Nodes: []string{node}, Bit: bit, Text: "details"}
 	}

@@ -105,7 +105,7 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 }
 
 // The fault must have affected the very process that exited.
-func TestWhichExitsADiskErrorExplains(t *testing.T) {
+func TestInjectedDiskErrorExplainsOnlyTheExitOfTheProcessItHit(t *testing.T) {
 	diskError := func(at int64, kind run.EventType) run.Event {
 		return run.Event{T: at, Type: kind, Fault: "f1", Kind: diskErrorFaultKind, Nodes: []string{"n2"}}
 	}
@@ -175,7 +175,7 @@ func TestBugSearchToleratesShortHangs(t *testing.T) {
 	}
 }
 
-func TestStallTimeExcludesTheWaitForANodeStart(t *testing.T) {
+func TestWriteOutageInBugSearchExcludesTimeBeforeTheNodeIsRestarted(t *testing.T) {
 	start := func(at int64) run.Event { return run.Event{T: at, Type: run.NodeStarted} }
 	trial := func(at int64) run.Event { return run.Event{T: at, Type: run.TrialStarted} }
 	for _, tt := range []struct {

@@ -42,7 +42,7 @@ func exactReadingOf(value float64, n int64, of string) metric.SeriesValue {
 	return metric.SeriesValue{Value: value, Low: value, High: value, N: n, Of: of, What: "samples"}
 }
 
-func TestRolesAreResolvedAtTheTimeOfEachSample(t *testing.T) {
+func TestLeaderAndFollowerMetricsUseEachNodesRoleAtSampleTime(t *testing.T) {
 	rec := &record{nodes: plan.Layout{
 		{Name: "n1", Serves: true},
 		{Name: "n2", Serves: true},
@@ -85,7 +85,7 @@ func TestRolesAreResolvedAtTheTimeOfEachSample(t *testing.T) {
 	}
 }
 
-func TestStatisticOfAGaugeComesFromTheMostExtremeNode(t *testing.T) {
+func TestGaugeStatisticIsComputedPerNodeAndTheMostExtremeIsReported(t *testing.T) {
 	rec := recordWithSamples(t, slices.Concat(
 		runtimeSamplesOf("n1", "queue", 4, 9, 1, 3),
 		runtimeSamplesOf("n2", "queue", 4, 5, 6, 2),
@@ -154,7 +154,7 @@ func TestIncreasesOfACounterAreSummedOverNodes(t *testing.T) {
 
 // Samples of durations and of replication lag are dropped if they were taken during a disturbance. Counts and totals
 // keep them.
-func TestCorrectionDropsOnlyTimingSamples(t *testing.T) {
+func TestCorrectingForAStallDropsDurationAndLagSamplesButKeepsCounts(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		series metric.Series
@@ -178,7 +178,7 @@ func TestCorrectionDropsOnlyTimingSamples(t *testing.T) {
 }
 
 // An fsync that may have started before the period does not count.
-func TestFsyncIsAttributedToItsStartTime(t *testing.T) {
+func TestFsyncCountsInThePeriodInWhichItStarted(t *testing.T) {
 	// sample returns a sample with one fsync in each of the buckets that start at the given lower bounds.
 	sample := func(at int64, lows ...int64) run.Sample {
 		values := map[string]float64{}
@@ -205,7 +205,7 @@ func TestFsyncIsAttributedToItsStartTime(t *testing.T) {
 	}
 }
 
-func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
+func TestLatencyOfAnUnfinishedFsyncIsReportedAsALowerBound(t *testing.T) {
 	// totals returns a sample of the number of completed fsyncs and the total time spent in fsyncs.
 	totals := func(at int64, completed float64, spent int64) run.Sample {
 		values := map[string]float64{run.DeviceFsyncCount: completed, run.DeviceFsyncTime: float64(spent), "other": 1}
@@ -236,7 +236,7 @@ func TestFsyncThatNeverCompletesHasOnlyALowerBound(t *testing.T) {
 	}
 }
 
-func TestPercentileBoundsCoverAllNodes(t *testing.T) {
+func TestErrorBoundsOfAnFsyncPercentileUseEveryNodesHistogram(t *testing.T) {
 	fsync := func(node string, low, high int64) run.Sample {
 		values := map[string]float64{run.FsyncBucketName(low, high): 2}
 		return run.Sample{T: s, Node: node, Source: run.DeviceSource, Values: values}

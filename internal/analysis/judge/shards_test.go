@@ -6,7 +6,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestShardOfAKeyFollowsTheTargetsSlotRanges(t *testing.T) {
+func TestKeyIsMappedToItsShardByRedisClusterHashSlot(t *testing.T) {
 	const key, slot = "foo", 12182 // as in Redis Cluster, which has 16384 slots
 	for _, tt := range []struct {
 		name   string

@@ -70,7 +70,7 @@ func TestDiskShortageLastsFromTheFirstReportUntilTheRunIsStopped(t *testing.T) {
 	}
 }
 
-func TestFullDiskExcusesOnlyFailuresThatItCanExplain(t *testing.T) {
+func TestFullHostDiskMakesLaterCrashesInconclusiveButNotViolations(t *testing.T) {
 	const full = "full at 10s"
 	result := func(v run.Verdict, r run.Reason) run.Result { return run.Result{Verdict: v, Reason: r, Why: "x"} }
 	with := func(res run.Result, p run.Progress, hidden run.Reason) run.Result {

@@ -34,7 +34,7 @@ func putsWithTimeouts(from, n int64, timeouts int) []history.Op {
 }
 
 // The CPUs must be saturated, mostly by the testbed and not by other programs.
-func TestThresholdsForCPUStarvation(t *testing.T) {
+func TestTestbedIsCPUStarvedIfMainlyItsOwnWorkSaturatesTheCPUs(t *testing.T) {
 	for _, tt := range []struct {
 		name                         string
 		idle, testbed, otherPrograms float64
@@ -51,14 +51,14 @@ func TestThresholdsForCPUStarvation(t *testing.T) {
 	}
 }
 
-func TestLostTimeIsCappedIfTheTestbedHasFewerCPUs(t *testing.T) {
+func TestTimeLostToCPUStarvationIsCappedIfTestbedIsPinnedToSomeCPUs(t *testing.T) {
 	all := run.CPUUse{Testbed: 0.75, Stolen: 0.25}
 	assertEqual(t, "not confined", cpuUsage{CPUUse: all}.lostShare(), 1)
 	assertEqual(t, "confined", cpuUsage{CPUUse: all, confined: true}.lostShare(), 0.9)
 }
 
 // CPU steal is ignored while a CPU fault is active.
-func TestCPUUsageDescribesTheTestbedsCPUs(t *testing.T) {
+func TestCPUUsageCoversOnlyTheCPUsThatTheTestbedMayUse(t *testing.T) {
 	own := run.CPUUse{Testbed: 1}
 	confined := cpuIntervalWithUse(s, 2*s, saturatedByTestbed)
 	confined.ConfinedCPUUse = &own
@@ -97,7 +97,7 @@ func TestMeanCPUUsageIsWeightedByTime(t *testing.T) {
 	assertEqual(t, "no intervals", meanCPUUsage(nil), cpuUsage{})
 }
 
-func TestFitsOnOneCPUThresholds(t *testing.T) {
+func TestHostCountsAsLightlyLoadedIfAllWorkFitsOnOneCPU(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		cpus int
@@ -117,7 +117,7 @@ func TestFitsOnOneCPUThresholds(t *testing.T) {
 }
 
 // It is enough that the phase was starved of CPU time on average.
-func TestSaturatedPhaseMarksAllItsIntervals(t *testing.T) {
+func TestAllIntervalsOfAPhaseCountAsCPUStarvedIfItsAverageIs(t *testing.T) {
 	full := run.CPUUse{Testbed: 1}
 	idle := run.CPUUse{Idle: 1}
 	almostFull := run.CPUUse{Idle: 0.25}
@@ -132,7 +132,7 @@ func TestSaturatedPhaseMarksAllItsIntervals(t *testing.T) {
 }
 
 // The overlap must be at least half of the starved interval, or half of the period.
-func TestMinimumOverlapWithCPUStarvation(t *testing.T) {
+func TestCPUStarvationAffectsAPeriodOnlyIfTheyOverlapByHalf(t *testing.T) {
 	rec := addHostPhase(newSmallRecord(t), cpuIntervalWithUse(2*s, 4*s, saturatedByTestbed))
 	for period, want := range map[run.Span]int{
 		{Start: 3 * s, End: 9 * s}:         1,
@@ -145,7 +145,7 @@ func TestMinimumOverlapWithCPUStarvation(t *testing.T) {
 }
 
 // More than half of the operation's time must lie within the starvation.
-func TestWhichFailuresCPUStarvationExplains(t *testing.T) {
+func TestCPUStarvationExplainsOnlyFailedOperationsThatMostlyOverlapIt(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		outcome      history.Outcome
@@ -169,7 +169,7 @@ func TestWhichFailuresCPUStarvationExplains(t *testing.T) {
 	}
 }
 
-func TestStarvedIntervalsCountIfMostWritesTimedOut(t *testing.T) {
+func TestCPUStarvedIntervalsExplainAnOutageOnlyIfMostWritesTimedOut(t *testing.T) {
 	read := okPutAt(3*s, ms)
 	read.Kind = history.Get
 	for _, tt := range []struct {
@@ -189,7 +189,7 @@ func TestStarvedIntervalsCountIfMostWritesTimedOut(t *testing.T) {
 	}
 }
 
-func TestBaselineIsStarvedIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
+func TestBaselineIsCPUStarvedOnlyIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
 	find := func(timeouts int, phase string) (noiseMeasurement, bool) {
 		rec := newSmallRecord(t, putsWithTimeouts(3*s, 10, timeouts)...)
 		addHostPhase(rec, cpuIntervalWithUse(2*s, 4*s, run.CPUUse{Testbed: 0.5, Stolen: 0.25}))
@@ -213,7 +213,7 @@ func TestBaselineIsStarvedIfOverATenthOfItsOperationsTimedOut(t *testing.T) {
 	assertEqual(t, "no starvation", got, noiseMeasurement{})
 }
 
-func TestCPUStarvationIsDetectedNearUnverifiedFaults(t *testing.T) {
+func TestCPUStarvationExplainsAnUnverifiedFaultOnlyIfCloseInTime(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		fault run.Fault
@@ -232,7 +232,7 @@ func TestCPUStarvationIsDetectedNearUnverifiedFaults(t *testing.T) {
 }
 
 // The limit must be met once the time lost to the starvation has been subtracted.
-func TestWhichMissedLimitsCPUStarvationExplains(t *testing.T) {
+func TestCPUStarvationExplainsAMissedExpectationOnlyIfItWouldOtherwiseBeMet(t *testing.T) {
 	const open, closed = false, true
 	baseline := okPutsEvery10ms(0, 4*s, ms)
 	slow := okPutsEvery10ms(4*s, 8*s, 10*ms)
@@ -277,7 +277,7 @@ func TestWhichMissedLimitsCPUStarvationExplains(t *testing.T) {
 }
 
 // An operation that the store refused keeps its outcome.
-func TestStarvedOperationsAreAssumedToSucceed(t *testing.T) {
+func TestCorrectingForCPUStarvationCountsTimeoutsButNotRefusalsAsSuccesses(t *testing.T) {
 	op := func(due int64, outcome history.Outcome, message string) history.Op {
 		return history.Op{Kind: history.Put, Outcome: outcome, Error: message, Due: due, Call: due + 1, Return: due + 9}
 	}
@@ -304,7 +304,7 @@ func TestStarvedOperationsAreAssumedToSucceed(t *testing.T) {
 }
 
 // The busier of the host's CPUs and the testbed's CPUs decide.
-func TestAdviceOnClientsDependsOnIdleCPUTime(t *testing.T) {
+func TestLowerRateIsAdvisedInsteadOfMoreClientsIfCPUsAreBusy(t *testing.T) {
 	const more = "use more clients or a lower rate"
 	for _, tt := range []struct {
 		name          string

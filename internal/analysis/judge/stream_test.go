@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHistorySummaryDescribesTheOperationsThatWereRead(t *testing.T) {
+func TestLoadingAHistoryRecordsCountsErrorsAndWhetherItIsSorted(t *testing.T) {
 	type summary struct {
 		measured, background, errors   int
 		anyReadOK, unsorted, anyUnsent bool
@@ -54,7 +54,7 @@ func TestHistorySummaryDescribesTheOperationsThatWereRead(t *testing.T) {
 	}
 }
 
-func TestErrorNamesTheFirstOperationThatTheWorkloadLacks(t *testing.T) {
+func TestHistoryErrorNamesTheFirstOperationOfAnUnknownKind(t *testing.T) {
 	rec := newSmallRecord(t)
 	rec.checker = noopChecker{}
 	for _, kind := range []history.Kind{history.Put, "fly", "swim"} {
@@ -66,7 +66,7 @@ func TestErrorNamesTheFirstOperationThatTheWorkloadLacks(t *testing.T) {
 	}
 }
 
-func TestBackgroundOperationsAreReadFromTheirOwnTable(t *testing.T) {
+func TestBackgroundOperationsAreKeptSeparateFromScheduledOperations(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
 	rec.backgroundOps = history.NewTable([]history.Op{okPutAt(6, 10), okPutAt(13, 1), okPutAt(14, 1)})
 	for kind, want := range map[string][]int64{
@@ -81,7 +81,7 @@ func TestBackgroundOperationsAreReadFromTheirOwnTable(t *testing.T) {
 }
 
 // Spans are grouped if they are less than one second apart.
-func TestNearbySpansAreReadInOnePass(t *testing.T) {
+func TestTimeRangesUnderASecondApartShareOneScanOfTheHistory(t *testing.T) {
 	groups := groupNearbySpans([]run.Span{
 		{Start: s, End: 2 * s}, {Start: 3*s - 1, End: 4 * s}, {Start: 5 * s, End: 6 * s},
 	})
@@ -100,7 +100,7 @@ func TestNearbySpansAreReadInOnePass(t *testing.T) {
 	})
 }
 
-func TestLargeHistoryIsSplitIntoAdjacentParts(t *testing.T) {
+func TestLargeHistoryIsSplitIntoAdjacentTimeRangesForSorting(t *testing.T) {
 	parts := newSmallRecord(t, longKeyPutsEvery10ms(ms)...).splitForSorting(run.Span{Start: 0, End: s})
 	assertEqual(t, "parts", slices.Collect(parts), []run.Span{{Start: 0, End: 650 * ms}, {Start: 650 * ms, End: s}})
 	checkStopsAfterFirst(t, parts)

@@ -53,7 +53,7 @@ func TestTestbedEventsAreDecodedByType(t *testing.T) {
 	assertEqual(t, "events", got, want)
 }
 
-func TestFirstFailureIgnoresPlannedExits(t *testing.T) {
+func TestPlannedNodeExitIsNotReportedAsTheRunsFirstFailure(t *testing.T) {
 	failure := run.Event{Type: run.TestbedFailed, Text: "the link emulator exited"}
 	crash := run.Event{Type: run.NodeExited, Data: run.Pack(run.ExitData{ExitCode: 1})}
 	planned := run.Event{Type: run.NodeExited, Data: run.Pack(run.ExitData{Expected: true})}

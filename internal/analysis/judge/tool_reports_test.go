@@ -59,7 +59,7 @@ func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
 	})
 }
 
-func TestPartlyCoveredToolSummariesAreIgnored(t *testing.T) {
+func TestLoadToolSummaryPartlyOutsideTheMeasuredPeriodIsIgnored(t *testing.T) {
 	var ops []history.Op
 	// Summary 0 covers 100 to 200, summary 1 covers 300 to 400, and summary 2 covers 500 to 600.
 	for i, at := range []int64{200, 100, 300, 400, 500, 600} {
@@ -136,7 +136,7 @@ func newToolJudgement(t *testing.T, report *run.Tool, ops ...history.Op) *judgem
 	return newSmallJudgement(rec)
 }
 
-func TestMissingLoadToolReportIsInferredFromTheHistory(t *testing.T) {
+func TestSourceOfLoadToolLatenciesIsInferredFromHistoryIfNotRecorded(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -156,7 +156,7 @@ func TestMissingLoadToolReportIsInferredFromTheHistory(t *testing.T) {
 	}
 }
 
-func TestLoadToolErrorsAndWarnings(t *testing.T) {
+func TestLoadToolExitsAndUnparsedOutputAreReportedAsErrorsOrWarnings(t *testing.T) {
 	type report struct {
 		load     run.Load // the load's result, with its Tool field cleared
 		problem  finding
@@ -319,7 +319,7 @@ func TestStalledLoadToolIsDetected(t *testing.T) {
 	}
 }
 
-func TestLoadToolProgressIfAFaultLastsToTheEnd(t *testing.T) {
+func TestLoadToolSilentDuringAFaultThatOutlastsTheLoadIsReportedAsStalled(t *testing.T) {
 	unfinished := run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	faulty := run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	stalled := run.Progress{
@@ -364,7 +364,7 @@ func TestStalledHTTPLoadOrToolIsNotBlamedOnTheStore(t *testing.T) {
 }
 
 // The tool counts as active if it completed a request at most one summary interval and 100 ms before the fault.
-func TestLoadToolActivityJustBeforeAFault(t *testing.T) {
+func TestLoadToolCountsAsActiveIfARequestCompletedJustBeforeTheFault(t *testing.T) {
 	summaries := &run.Tool{Interval: s}
 	for _, tt := range []struct {
 		name     string

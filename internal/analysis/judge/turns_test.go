@@ -13,7 +13,7 @@ import (
 
 // If a load is constant within its own time slices, the gaps between the slices must count neither as variation nor as
 // lost throughput.
-func TestGapsBetweenLoadTimeSlicesDoNotAffectBaselineOrThroughput(t *testing.T) {
+func TestPausesOfAnInterleavedRunDoNotAffectItsBaselineOrThroughput(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond}
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: turns}, Phases: []plan.Phase{{Name: "baseline", End: 8 * time.Second}}}}
 	rec.measuredOps = &history.Table{}
@@ -45,7 +45,7 @@ func newTimeSlicedRecord(t *testing.T, ops ...history.Op) *record {
 	return rec
 }
 
-func TestRatesExcludeTheOtherLoadsTimeSlices(t *testing.T) {
+func TestThroughputOfInterleavedRunsExcludesEachOthersTimeSlices(t *testing.T) {
 	ops := slices.Concat(okPutsEvery10ms(0, s, 10*ms), okPutsEvery10ms(3*s, 4*s, ms))
 	rec := newTimeSlicedRecord(t, ops...)
 	rec.plan.Target.Config = map[string]string{"shards": "2"}
@@ -65,7 +65,7 @@ func TestRatesExcludeTheOtherLoadsTimeSlices(t *testing.T) {
 	assertEqual(t, "measurable time of no period", rec.measurableTime(nil), 0)
 }
 
-func TestSampleTimesSkipTheOtherLoadsTimeSlices(t *testing.T) {
+func TestSampleTimestampsOfInterleavedRunsSkipEachOthersTimeSlices(t *testing.T) {
 	failed := okPutAt(3500*ms, ms)
 	failed.Outcome = history.Fail
 	rec := newTimeSlicedRecord(t, okPutAt(-5*ms, ms), okPutAt(900*ms, s), failed, okPutAt(7*s, ms))
@@ -80,7 +80,7 @@ func TestSampleTimesSkipTheOtherLoadsTimeSlices(t *testing.T) {
 	checkStopsAfterFirst(t, rec.latencySamples(0, 2*s))
 }
 
-func TestCorrectedBaselineBypassesTheCache(t *testing.T) {
+func TestBaselineCorrectedForStallsIsRecomputedInsteadOfReadFromCache(t *testing.T) {
 	base := run.Span{Start: 0, End: 2 * s}
 	for name, correct := range map[string]func(*record){
 		"a stall is subtracted":      func(rec *record) { rec.correction = &correction{stalls: []run.Span{{Start: 0, End: 3 * s}}} },
@@ -110,7 +110,7 @@ func putsSlowIn(slow ...run.Span) []history.Op {
 }
 
 // If the clients have not recovered within maxHealsSearched later heals, their recovery from the later heal is used.
-func TestRecoverySearchIsBoundedForRepeatedFaults(t *testing.T) {
+func TestRecoveryTimeAfterManyRepeatedFaultsIsComputedWithBoundedLookahead(t *testing.T) {
 	// The search from the first heal, at 4.05 s, ends soon after the last, at 7.2 s. It moves in steps of 100 ms.
 	for _, tt := range []struct {
 		name        string
@@ -136,7 +136,7 @@ func TestRecoverySearchIsBoundedForRepeatedFaults(t *testing.T) {
 }
 
 // If two loads take turns, the recovery time includes the time slices of the other load.
-func TestRecoveryTimeIsElapsedTime(t *testing.T) {
+func TestRecoveryTimeOfInterleavedRunsIncludesEachOthersTimeSlices(t *testing.T) {
 	ops := putsSlowIn(run.Span{Start: 4 * s, End: 5500 * ms}) // from 8 s to 11.5 s on the run's clock
 	for i, o := range ops {
 		ops[i] = okPutAt(int64(plan.Turns{Slice: time.Second}.When(time.Duration(o.Due))), o.Return-o.Due)

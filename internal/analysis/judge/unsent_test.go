@@ -9,7 +9,7 @@ import (
 )
 
 // An operation was never sent if it was dropped, or if it failed with a message and took no time.
-func TestUnsentOperationsAreRecognized(t *testing.T) {
+func TestDroppedOrInstantlyFailedOperationCountsAsNeverSent(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		op   history.Op
@@ -26,7 +26,7 @@ func TestUnsentOperationsAreRecognized(t *testing.T) {
 }
 
 // They are included only in the mode unsentAsSlowest.
-func TestDroppedOperationsAreHiddenByDefault(t *testing.T) {
+func TestOperationsDroppedByLoadGeneratorAreExcludedFromLatencyByDefault(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
 	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
 	period := []run.Span{{Start: 10, End: 20}}
@@ -65,7 +65,7 @@ func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {
 	}
 }
 
-func TestMissingIDsCountOnceInALargeHistory(t *testing.T) {
+func TestEachMissingIDInALargeHistoryCountsAsOneDroppedOperation(t *testing.T) {
 	ops := longKeyPutsEvery10ms(50 * ms)
 	var want []int64
 	for i := range ops { // Every second operation was dropped.
@@ -79,7 +79,7 @@ func TestMissingIDsCountOnceInALargeHistory(t *testing.T) {
 }
 
 // They matter if they could have changed the expectation's verdict.
-func TestUnsentOperationsAreReportedOnlyIfTheyMatter(t *testing.T) {
+func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T) {
 	const (
 		noErrors = "errors in recovery = 0"
 		fastest  = "max in recovery < 2s"

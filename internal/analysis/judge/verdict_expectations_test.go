@@ -82,7 +82,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 	}
 }
 
-func TestMetricExpectationRequiresReliableTiming(t *testing.T) {
+func TestLatencyExpectationMakesTheVerdictDependOnAccurateTestbedTiming(t *testing.T) {
 	j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 1s"), withParsedExpectation(t, "linearizable"))
 	j.evaluateExpectations(finding{})
 	assertEqual(t, "needs timing", j.needsTiming, true)
@@ -97,7 +97,7 @@ func TestRunWithoutExpectationsHasAnEmptyListOfThem(t *testing.T) {
 }
 
 // The recovery time is measured again with each third of the baseline as the reference.
-func TestUnsteadyBaselineCanChangeTheRecoveryTime(t *testing.T) {
+func TestRecoveryTimeVerdictIsRecheckedAgainstEachThirdOfTheBaseline(t *testing.T) {
 	// After the heal at 4 s, puts take 4 ms. That is normal only if the first third of the baseline was as slow.
 	for firstThird, want := range map[int64]bool{4 * ms: true, ms: false} {
 		j := newPassingJudgement(t)
@@ -117,7 +117,7 @@ func TestUnsteadyBaselineCanChangeTheRecoveryTime(t *testing.T) {
 	}
 }
 
-func TestMissingBaselineCountsAsUnsteady(t *testing.T) {
+func TestMissingBaselinePhaseIsTreatedLikeAnUnstableBaseline(t *testing.T) {
 	j := newPassingJudgement(t)
 	j.res.Phases = j.res.Phases[1:]
 	assertEqual(t, "reason", j.unsteadyBaselineReason(), "the run has no baseline phase")

@@ -88,7 +88,7 @@ var (
 	addFaultEvent = withRecordedEvent(run.Event{T: s, Type: run.FaultFired})
 )
 
-func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
+func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 	const (
 		passed  = "no expectations, linearizable"
 		oneMet  = "1 of 1 expectations met, linearizable"
@@ -274,7 +274,7 @@ func TestMostSevereFindingDecidesTheVerdict(t *testing.T) {
 	}
 }
 
-func TestVerdictComesWithWarningsAndDetails(t *testing.T) {
+func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 	type details struct {
 		warnings               []string
 		hidden                 run.Reason
@@ -493,7 +493,7 @@ func TestWriteOutageMayBeBlamedOnAClientCrash(t *testing.T) {
 	}
 }
 
-func TestUndecidedCheckOutranksACheckWithoutData(t *testing.T) {
+func TestUndecidedCheckIsReportedInPreferenceToACheckWithoutData(t *testing.T) {
 	check := func(name string, reason run.Reason) run.Check {
 		return run.Check{Name: name, Verdict: run.Inconclusive, Reason: reason, Why: name}
 	}
@@ -571,7 +571,7 @@ func TestInconclusiveReasonMentionsAnUnverifiedFault(t *testing.T) {
 	assertEqual(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
 }
 
-func TestInjectedFaultIsRecognizedByProviderOrTimes(t *testing.T) {
+func TestFaultCountsAsInjectedIfItsMechanismStartOrEndWasRecorded(t *testing.T) {
 	unmeasured := finding{run.FaultUnmeasured, "fault f1 net.delay could not be verified"}
 	for _, tt := range []struct {
 		name  string

@@ -180,7 +180,7 @@ func TestMetastableFailureCountsAsAHang(t *testing.T) {
 }
 
 // A limit above the offered rate would be missed on an idle host too.
-func TestUnreachableThroughputIsNotBlamedOnCPUStarvation(t *testing.T) {
+func TestMissedThroughputGoalAboveTheOfferedRateIsNotBlamedOnCPUStarvation(t *testing.T) {
 	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.ExpectationMissed} {
 		st := newHealthyRun()
 		st.enableStallRecording()
@@ -252,7 +252,7 @@ func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 	}
 }
 
-func TestCPUWaitShareIgnoresSamplesBeforeStartTime(t *testing.T) {
+func TestNodeCPUWaitIgnoresSamplesBeforeTheMeasuredPeriod(t *testing.T) {
 	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.SchedSource, 12*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.SchedRunQueueWait: float64(max(at-8*s, 0) / 2)}
 	})}
@@ -305,7 +305,7 @@ func TestEachKindOfViolationIsComparedWithMatchingStoreGuarantee(t *testing.T) {
 }
 
 // A fault must be injected, take effect, overlap an operation and be healed.
-func TestConditionsForAVerifiedFault(t *testing.T) {
+func TestFaultIsVerifiedOnlyIfItTookEffectOverlappedOperationsAndHealed(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*run.Fault)
