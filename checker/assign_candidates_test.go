@@ -38,20 +38,20 @@ func compareMatcherWithBruteForce(t *testing.T, c generatorConfig, n int) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestMatcherAgreesWithBruteForceOnRegisters(t *testing.T) {
+func TestMatchingReadsToWritesAgreesWithBruteForceOnRegisters(t *testing.T) {
 	compareMatcherWithBruteForce(t, generatorConfig{
 		ops: 12, unknownRate: 0.15, withDeletes: true, deletesToAbsent: true, alphabet: []string{"a", "b", ""},
 	}, 800)
 }
 
-func TestMatcherAgreesWithBruteForceOnAppends(t *testing.T) {
+func TestMatchingReadsToWritesAgreesWithBruteForceOnAppends(t *testing.T) {
 	compareMatcherWithBruteForce(t, generatorConfig{
 		ops: 9, unknownRate: 0.2, withAppends: true, withDeletes: true, deletesToAbsent: true,
 		alphabet: []string{"a", "b", "ab"},
 	}, 800)
 }
 
-func TestMatcherIsNeverWrongAboutRejectedCASWithoutResult(t *testing.T) {
+func TestRejectedCASThatReturnedNoValueNeverCausesAWrongVerdict(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	counts := map[Verdict]int{}
 	c := generatorConfig{ops: 8, unknownRate: 0.1, withAppends: true, alphabet: []string{"a", "b"}}
@@ -73,7 +73,7 @@ func TestMatcherIsNeverWrongAboutRejectedCASWithoutResult(t *testing.T) {
 
 // A rejected cas without a result is accepted only if it overlaps a time at which the key did not have the expected
 // value. Otherwise the matcher cannot decide.
-func TestMatcherVerdictOnRejectedCAS(t *testing.T) {
+func TestRejectedCASIsAcceptedOnlyIfTheKeyCouldHoldAnotherValue(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name    string
@@ -108,7 +108,7 @@ func TestMatcherVerdictOnRejectedCAS(t *testing.T) {
 	}
 }
 
-func TestMatcherListsTheCandidateWritesOfAReadMostLikelyFirst(t *testing.T) {
+func TestWritesThatAReadMayHaveSeenAreListedMostLikelyFirst(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -155,7 +155,7 @@ func TestMatcherListsTheCandidateWritesOfAReadMostLikelyFirst(t *testing.T) {
 }
 
 // The matcher does not apply if more than maxWriteSequencesPerRead sequences of writes could explain one read.
-func TestMatcherGivesUpOnTooManyCandidateWrites(t *testing.T) {
+func TestMatchingReadsToWritesGivesUpIfTooManyAppendsFitARead(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name    string
@@ -180,14 +180,14 @@ func TestMatcherGivesUpOnTooManyCandidateWrites(t *testing.T) {
 	}
 }
 
-func TestMatcherGivesUpOnAnEmptyAppend(t *testing.T) {
+func TestMatchingReadsToWritesGivesUpIfAnEmptyStringIsAppended(t *testing.T) {
 	k := newTestHistory().append("", 0, 1).unscaledKey()
 	if _, applicable := newReadWriteMatcher(segment{ops: k.ops}); applicable {
 		t.Error("applicable = true, want false")
 	}
 }
 
-func TestMatcherGivesUpIfItsClausesGrowTooLarge(t *testing.T) {
+func TestMatchingReadsToWritesGivesUpIfSATFormulaIsTooLarge(t *testing.T) {
 	for literals, want := range map[int]Verdict{maxClauseLiterals: OK, maxClauseLiterals + 1: Unknown} {
 		a, _ := newReadWriteMatcher(segment{ops: newTestHistory().put("a", 0, 1).get("a", 2, 3).unscaledKey().ops})
 		a.solver.literalCount = literals
@@ -197,7 +197,7 @@ func TestMatcherGivesUpIfItsClausesGrowTooLarge(t *testing.T) {
 	}
 }
 
-func TestStoppedMatcherCanContinue(t *testing.T) {
+func TestMatchingReadsToWritesCanResumeAfterAnInterruption(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5).unscaledKey()
 	a, _ := newReadWriteMatcher(segment{ops: k.ops})
 	for _, want := range []Verdict{Unknown, OK} {
@@ -209,7 +209,7 @@ func TestStoppedMatcherCanContinue(t *testing.T) {
 
 // chosenAlternatives sorts its result, and leaves out writes, ignored operations and reads with only one candidate
 // write.
-func TestSolverChoicesAreListedInOrder(t *testing.T) {
+func TestWritesMatchedToAmbiguousReadsAreListedInSortedOrder(t *testing.T) {
 	hist := newTestHistory().put("a", 0, 1).put("a", 0, 1).put("b", 0, 1).get("b", 0, 1)
 	for range 10 {
 		hist.get("a", 0, 1)
@@ -230,7 +230,7 @@ func TestSolverChoicesAreListedInOrder(t *testing.T) {
 }
 
 // A cas with an unknown outcome counts as a read only if some operation wrote the value that it expects.
-func TestMatcherCreatesOneSolverQueryPerRead(t *testing.T) {
+func TestSATSolverIsAskedWhichWriteEachReadObserved(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("a", 4, 5).get("a", 6, 7).put("c", 8, 9).asUnknown().
 		cas("c", "d", "c", 8, 9).asUnknown().cas("x", "y", "x", 8, 9).asUnknown().unscaledKey()
 	a, _ := newReadWriteMatcher(segment{ops: k.ops})
@@ -241,7 +241,7 @@ func TestMatcherCreatesOneSolverQueryPerRead(t *testing.T) {
 }
 
 // The verdict must not depend on the time limit, which has already expired in this test.
-func TestMatcherRejectsAReadOfAnUnwrittenValueImmediately(t *testing.T) {
+func TestReadOfAnUnwrittenValueIsAViolationEvenAfterTheDeadline(t *testing.T) {
 	a, _ := newReadWriteMatcher(segment{ops: newTestHistory().put("a", 0, 1).get("b", 2, 3).unscaledKey().ops})
 	if got, _ := a.decide(func() bool { return true }); got != Illegal {
 		t.Errorf("verdict = %s, want illegal", got)
@@ -249,7 +249,7 @@ func TestMatcherRejectsAReadOfAnUnwrittenValueImmediately(t *testing.T) {
 }
 
 // The limit maxWriteSequencesPerRead does not apply to a key without appends.
-func TestMatcherHandlesManyPutsOfOneValue(t *testing.T) {
+func TestReadIsMatchedToAWriteDespiteManyPutsOfItsValue(t *testing.T) {
 	hist := newTestHistory().get("a", 2, 3)
 	for range maxWriteSequencesPerRead + 1 {
 		hist.put("a", 0, 1)
@@ -259,7 +259,7 @@ func TestMatcherHandlesManyPutsOfOneValue(t *testing.T) {
 	}
 }
 
-func TestMatcherGivesEachWriteAUniqueValue(t *testing.T) {
+func TestMatchingReadsToWritesReplacesRepeatedValuesWithUniqueOnes(t *testing.T) {
 	// The matcher renames the put's value to "0000000", which is also what the rejected cas expects. That cas must
 	// still be a mismatch afterwards.
 	hist := newTestHistory().put("a", 0, 1).cas("0000000", "b", "a", 2, 3).cas("a", "a", "a", 4, 5).get("a", 6, 7)

@@ -22,7 +22,7 @@ const (
 	reasonCollision     = "two versions would each have to precede the other"
 )
 
-func TestBlockEngineNamesTheOperationsOfAContradiction(t *testing.T) {
+func TestUniqueValueCheckNamesTheOperationsThatProveAViolation(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name    string
@@ -237,7 +237,7 @@ func TestBlockEngineNamesTheOperationsOfAContradiction(t *testing.T) {
 }
 
 // A successful cas becomes a put if the counterexample leaves out the write of the value that the cas replaced.
-func TestCounterexampleSimplifiesCASToPut(t *testing.T) {
+func TestCASBecomesAPutIfTheCounterexampleOmitsThePrecedingWrite(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).cas("a", "b", "a", 4, 5).get("b", 2, 3).unscaledKey()
 	put := history.Op{
 		ID: 2, Client: 2, Key: "k7", Node: "n2", Kind: history.Put, Value: ptr("b"), Outcome: history.OK,
@@ -249,7 +249,7 @@ func TestCounterexampleSimplifiesCASToPut(t *testing.T) {
 	}
 }
 
-func TestFullValueConcatenatesAppendedElements(t *testing.T) {
+func TestValueAfterAnAppendIncludesTheEarlierAppends(t *testing.T) {
 	k := newTestHistory().append("a", 0, 1).append("b", 2, 3).get("ab", 4, 5).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -280,7 +280,7 @@ func TestCounterexampleSizeIsLimited(t *testing.T) {
 }
 
 // Each read returns before its value is written. The violations beyond maxCollisions are counted but not listed.
-func TestBlockEngineCountsUnlistedViolations(t *testing.T) {
+func TestReadsFromTheFutureBeyondTheReportLimitAreStillCounted(t *testing.T) {
 	hist := newTestHistory()
 	for i := range int64(maxCollisions + 3) {
 		hist.get(fmt.Sprint(i), 4*i, 4*i+1).put(fmt.Sprint(i), 4*i+2, 4*i+3)
@@ -293,7 +293,7 @@ func TestBlockEngineCountsUnlistedViolations(t *testing.T) {
 }
 
 // A block (a write with its reads and derived versions) is reported in at most one contradiction.
-func TestBlockEngineReportsNoWriteTwice(t *testing.T) {
+func TestWriteIsReportedInAtMostOneViolation(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -323,7 +323,7 @@ func TestBlockEngineReportsNoWriteTwice(t *testing.T) {
 	}
 }
 
-func TestBlockEngineCollectsEveryContradictionOnRequest(t *testing.T) {
+func TestUniqueValueCheckCanListEveryViolationWithItsOperations(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name                      string
@@ -382,7 +382,7 @@ func TestBlockEngineCollectsEveryContradictionOnRequest(t *testing.T) {
 }
 
 // lacksPredecessor must be true only for an operation that modified a value whose write is not in the given set.
-func TestCounterexampleDetectsAMissingPrecedingWrite(t *testing.T) {
+func TestCounterexampleIsIncompleteIfItLacksTheWriteThatACASReplaced(t *testing.T) {
 	k := newTestHistory().cas("-", "a", "-", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -439,7 +439,7 @@ func TestTimedOutCASDependsOnTheWritesOfItsExpectedValue(t *testing.T) {
 }
 
 // Pairs of contradicting blocks count as one contradiction if they have a block in common.
-func TestOverlappingContradictionsAreCountedOnce(t *testing.T) {
+func TestViolationsThatShareAWriteAreCountedAsOne(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).put("d", 6, 7).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)

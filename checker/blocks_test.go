@@ -162,7 +162,7 @@ func corruptHistory(rng *rand.Rand, ops []history.Op) {
 	}
 }
 
-func TestUniqueValueCheckReturnsUnknownForAmbiguousHistories(t *testing.T) {
+func TestUniqueValueCheckIsUndecidedIfValuesDoNotIdentifyTheirWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -203,7 +203,7 @@ func TestUniqueValueCheckReturnsUnknownForAmbiguousHistories(t *testing.T) {
 	}
 }
 
-func TestUniqueValueCheckCountsObservedAndUnobservedIndeterminateWrites(t *testing.T) {
+func TestWritesWithUnknownOutcomeAreCountedAsObservedOrUnobserved(t *testing.T) {
 	put := func(id int64, v string, outcome history.Outcome, at int64) history.Op {
 		return history.Op{ID: id, Client: int(id), Key: "k", Kind: history.Put, Value: &v, Outcome: outcome, Call: at, Return: at + 1}
 	}
@@ -221,7 +221,7 @@ func TestUniqueValueCheckCountsObservedAndUnobservedIndeterminateWrites(t *testi
 }
 
 // Each stale read counts as one contradiction, no matter how many writes it missed.
-func TestUniqueValueCheckCountsContradictionsBeyondTheReportLimit(t *testing.T) {
+func TestStaleReadsBeyondTheReportLimitAreCountedOnceEach(t *testing.T) {
 	const n = maxCollisions + 8
 	var ops []history.Op
 	at := int64(0)

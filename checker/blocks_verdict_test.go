@@ -39,7 +39,7 @@ func verifyBlockProof(t *testing.T, ops []history.Op, k *keyHistory, r blockResu
 	}
 }
 
-func TestBlockEngineAgreesWithBruteForce(t *testing.T) {
+func TestUniqueValueCheckAgreesWithBruteForce(t *testing.T) {
 	counts := map[Verdict]int{}
 	for _, c := range []generatorConfig{
 		{ops: 8, unknownRate: 0.2},
@@ -60,7 +60,7 @@ func TestBlockEngineAgreesWithBruteForce(t *testing.T) {
 }
 
 // These histories are too long for brute force and span several lookup batches. They are not in time order.
-func TestBlockEngineProvesItsVerdictOnLongShuffledHistories(t *testing.T) {
+func TestLongShuffledHistoryGetsAValidLinearizationOrCounterexample(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	counts := map[Verdict]int{}
 	for _, withAppends := range []bool{false, true} {
@@ -75,7 +75,7 @@ func TestBlockEngineProvesItsVerdictOnLongShuffledHistories(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestBlockEngineOrdersOperationsAtExtremeTimes(t *testing.T) {
+func TestLinearizationIsCorrectForTimestampsNearTheInt64Limits(t *testing.T) {
 	for _, start := range []int64{math.MinInt64 + 1, math.MinInt64/2 - 4, -4, math.MaxInt64/2 - 4, math.MaxInt64 - 20} {
 		ops := newTestHistory().put("c", 8, 9).put("a", 2, 3).get("-", 0, 1).put("b", 4, 5).get("b", 6, 7).unscaledOps()
 		for i := range ops {
@@ -96,7 +96,7 @@ func TestLinearizationLeavesOutUnobservedWritesWithAnUnknownOutcome(t *testing.T
 	}
 }
 
-func TestBlockEngineIgnoresTheResultOfAnOperationWithAnUnknownOutcome(t *testing.T) {
+func TestUniqueValueCheckIgnoresTheResultOfATimedOutCAS(t *testing.T) {
 	hist := newTestHistory().cas("x", "y", "x", 0, 1).asUnknown().put("a", 0, 1).append("b", 2, 3).get("ab", 4, 5)
 	hist.ops[0].Result = ptr("b")
 	if r := decideByBlocks(hist.unscaledKey(), false); r.verdict != OK {
@@ -105,7 +105,7 @@ func TestBlockEngineIgnoresTheResultOfAnOperationWithAnUnknownOutcome(t *testing
 }
 
 // The cas expects "ab", which may come from one put or from a put and an append.
-func TestUnwrittenValueIsDetectedDespiteAnAmbiguousCAS(t *testing.T) {
+func TestReadOfAnUnwrittenValueIsDetectedEvenIfAnotherValueIsAmbiguous(t *testing.T) {
 	k := newTestHistory().put("ab", 0, 1).put("a", 0, 1).append("b", 0, 1).cas("ab", "c", "ab", 2, 3).asUnknown().
 		get("c", 4, 5).get("x", 6, 7).unscaledKey()
 	if r := decideByBlocks(k, false); r.verdict != Illegal || r.reason != reasonUnwritten {
@@ -113,7 +113,7 @@ func TestUnwrittenValueIsDetectedDespiteAnAmbiguousCAS(t *testing.T) {
 	}
 }
 
-func TestVersionChainTraversalStopsAtTheFirstVersion(t *testing.T) {
+func TestTracingAValueBackThroughCASOperationsStopsAtAPut(t *testing.T) {
 	k := newTestHistory().cas("-", "z", "-", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 5).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)
@@ -125,7 +125,7 @@ func TestVersionChainTraversalStopsAtTheFirstVersion(t *testing.T) {
 	}
 }
 
-func TestBlockEngineAvoidsRepeatedAllocations(t *testing.T) {
+func TestUniqueValueCheckDoesNotAllocateForEachOperation(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).append("d", 6, 7).get("cd", 8, 9).unscaledKey()
 	e := &blockEngine{ops: k.ops}
 	e.decide(k, false)

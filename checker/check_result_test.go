@@ -29,7 +29,7 @@ func canceledCheckContext(t *testing.T) context.Context {
 	return ctx
 }
 
-func TestOptionsThatAreNotPositiveGetTheirDefaults(t *testing.T) {
+func TestZeroOrNegativeCheckOptionsGetTheirDefaults(t *testing.T) {
 	defaults := Options{Budget: 2 * time.Minute, Workers: runtime.GOMAXPROCS(0), Keys: 20, Explain: 5 * time.Second}
 	smallest := Options{Budget: 1, Memory: 1, Workers: 1, Keys: 1, Explain: 1}
 	for given, want := range map[Options]Options{
@@ -43,7 +43,7 @@ func TestOptionsThatAreNotPositiveGetTheirDefaults(t *testing.T) {
 	}
 }
 
-func TestValidateNamesTheOperationThatBreaksARule(t *testing.T) {
+func TestHistoryValidationNamesTheMalformedOperation(t *testing.T) {
 	// pair returns two consecutive puts of client 1, after a change to the second.
 	pair := func(change func(*history.Op)) []history.Op {
 		ops := newTestHistory().put("a", 0, 2).put("b", 3, 4).byClient(1, "").ops
@@ -91,7 +91,7 @@ func TestValidateNamesTheOperationThatBreaksARule(t *testing.T) {
 	}
 }
 
-func TestFastValidatorAcceptsEachIDExactlyOnce(t *testing.T) {
+func TestFastHistoryValidationRejectsARepeatedOperationID(t *testing.T) {
 	const idsPerPage = 64 * bitmapWordsPerPage
 	ids := []int64{0, 1, 2, 63, 64, 65, 128, idsPerPage, idsPerPage + 1, idsPerPage - 1, 2 * idsPerPage, 3}
 	r := newFastValidator(nil)
@@ -105,7 +105,7 @@ func TestFastValidatorAcceptsEachIDExactlyOnce(t *testing.T) {
 }
 
 // The validator's bitmap of operation IDs may have 17 pages, and one more page for each 4096 operations.
-func TestFastValidatorLimitsTheSizeOfItsIDBitmap(t *testing.T) {
+func TestHistoryValidationLimitsTheMemoryForTrackingOperationIDs(t *testing.T) {
 	for ops, want := range map[int]int64{0: 17, 4095: 17, 4096: 18} {
 		r := newFastValidator(nil)
 		r.opCount = ops
@@ -121,7 +121,7 @@ func TestFastValidatorLimitsTheSizeOfItsIDBitmap(t *testing.T) {
 
 // Validation lists the clients that call an operation at the timestamp at which their previous one returned. If the
 // history is out of order, it must assume that all clients do.
-func TestValidationDetectsBackToBackOperations(t *testing.T) {
+func TestValidationListsClientsThatLeaveNoGapBetweenOperations(t *testing.T) {
 	h := newTestHistory().get("-", 0, 1).get("-", 0, 1).get("-", 1, 2).byClient(1, "").get("-", 2, 3).byClient(2, "")
 	_, got, err := new(Result).validateAndSplit(h.ops)
 	if err != nil || got.allClients || !cmp.Equal(got.clients, map[int]bool{1: true}) {
@@ -160,7 +160,7 @@ func TestOperationsSortByCallThenReturnThenID(t *testing.T) {
 }
 
 // The combined result has the worst verdict of any key, and keeps the clearest conflicts.
-func TestPerKeyResultsAreCombined(t *testing.T) {
+func TestOverallResultHasTheWorstVerdictOfAnyKey(t *testing.T) {
 	b := resultBuilder{res: Result{Verdict: OK, Engine: "blocks"}, maxConflicts: 3}
 	b.add("ok", &keyResult{
 		verdict: OK, withoutSearch: true, busyTime: 1, prunedWrites: 2, boundedWrites: 3, numSegments: 4,
@@ -351,7 +351,7 @@ func TestMaxConcurrencyCountsOverlappingOperations(t *testing.T) {
 	}
 }
 
-func TestFastValidatorStoresLargeClientNumbersInAMap(t *testing.T) {
+func TestHistoryValidationKeepsLargeClientIDsInAMapInsteadOfASlice(t *testing.T) {
 	r := newFastValidator(nil)
 	r.accept(&history.Op{ID: 1, Client: 2})
 	r.accept(&history.Op{ID: 2, Client: minSparseClient})
@@ -389,7 +389,7 @@ func (n *keyOrderRecorder) Name(o *Operation) string {
 }
 
 // The result's CPU time must be the sum of the times that the keys took.
-func TestSmallestKeysAreCheckedFirst(t *testing.T) {
+func TestKeysWithTheFewestOperationsAreCheckedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().get("-", 0, 1).get("z", 2, 3).get("z", 0, 1).onKeyNamed("small")
 		names := &keyOrderRecorder{}
@@ -400,7 +400,7 @@ func TestSmallestKeysAreCheckedFirst(t *testing.T) {
 	})
 }
 
-func TestLinearizableKeyDoesNotUseTheExplanationBudget(t *testing.T) {
+func TestLinearizableKeyUsesNoneOfTheTimeForExplainingViolations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newCheckBudget(slowContext{t.Context()}, Options{Budget: time.Hour, Explain: time.Minute})
 		got := checkKeyByTimes(keyInCallOrder(twoSegments()), l)
@@ -411,7 +411,7 @@ func TestLinearizableKeyDoesNotUseTheExplanationBudget(t *testing.T) {
 }
 
 // Each stale read contradicts another pair of versions, and there are more of them than the block engine keeps.
-func TestAllConflictsOfALongHistoryAreCounted(t *testing.T) {
+func TestEveryStaleReadInALongHistoryIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stale = maxCollisions + 3
 		h := newTestHistory()

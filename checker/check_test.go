@@ -282,7 +282,7 @@ func TestCheckRejectsMalformedHistories(t *testing.T) {
 
 // The single-pass validator must never accept a history that findInvalidOp rejects. findInvalidOp decides whenever the
 // validator rejects a history.
-func TestFastValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
+func TestFastValidationNeverAcceptsAHistoryThatFullValidationRejects(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testSeed(t), 21))
 	ids := []int64{-1, 0, 1, 63, 64, 64*bitmapWordsPerPage - 1, 64 * bitmapWordsPerPage, 64*bitmapWordsPerPage + 1, 1 << 40}
 	sure, wrong := 0, 0
@@ -327,7 +327,7 @@ func TestFastValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
 
 // The validator must accept histories in the order that generators and recorders produce, without the slow path. It
 // must also use little memory for IDs that are far apart.
-func TestFastValidatorHandlesDenseAndSparseIDs(t *testing.T) {
+func TestHistoryValidationAcceptsConsecutiveAndWidelySpacedOperationIDs(t *testing.T) {
 	ops, _ := generateHistory(rand.New(rand.NewPCG(1, 1)),
 		generatorConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknownRate: 0.05}, noBug)
 	r := newFastValidator(ops)

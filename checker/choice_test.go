@@ -52,7 +52,7 @@ func allChoices(queries, alternatives int) [][]int32 {
 }
 
 // Each round forbids a few more random combinations, until no choice is left.
-func TestSolverFindsAnAllowedChoiceAsLongAsOneExists(t *testing.T) {
+func TestSATSolverFindsASolutionWheneverOneExists(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	for round := range 80 {
 		queries, alternatives := 5, 3
@@ -97,7 +97,7 @@ func newPigeonholeSolver(pigeons, holes int32) *choiceSolver {
 	return c
 }
 
-func TestSolverDecidesThePigeonholeProblem(t *testing.T) {
+func TestSATSolverDecidesThePigeonholeProblem(t *testing.T) {
 	if got := solveForAlternatives(newPigeonholeSolver(5, 5)); len(got) != 5 {
 		t.Errorf("5 pigeons in 5 holes: choice = %v, want a hole for each", got)
 	}
@@ -107,7 +107,7 @@ func TestSolverDecidesThePigeonholeProblem(t *testing.T) {
 }
 
 // The solver calls its stop function once every 64 decisions.
-func TestSolverChecksForCancellationPeriodically(t *testing.T) {
+func TestSATSolverChecksForCancellationEvery64Decisions(t *testing.T) {
 	for queries, wantStopped := range map[int]bool{63: false, 64: true} {
 		polls := 0
 		ok, stopped := newUniformSolver(queries, 2).solve(func() bool {
@@ -120,7 +120,7 @@ func TestSolverChecksForCancellationPeriodically(t *testing.T) {
 	}
 }
 
-func TestSolverPrefersTheFirstAllowedAlternative(t *testing.T) {
+func TestSATSolverMatchesEachReadToItsFirstAllowedWrite(t *testing.T) {
 	c := newUniformSolver(3, 4, []int32{4}, []int32{0, 8}, []int32{0, 9})
 	if got, want := solveForAlternatives(c), []int32{0, 5, 10}; !slices.Equal(got, want) {
 		t.Errorf("choice = %v, want %v", got, want)
@@ -130,7 +130,7 @@ func TestSolverPrefersTheFirstAllowedAlternative(t *testing.T) {
 	}
 }
 
-func TestSolverKeepsAnEarlierChoiceThatIsStillAllowed(t *testing.T) {
+func TestSATSolverKeepsTheStillValidPartOfItsPreviousSolution(t *testing.T) {
 	c := newUniformSolver(2, 3, []int32{0, 3})
 	if got, want := solveForAlternatives(c), []int32{0, 4}; !slices.Equal(got, want) {
 		t.Fatalf("choice = %v, want %v", got, want)
@@ -142,7 +142,7 @@ func TestSolverKeepsAnEarlierChoiceThatIsStillAllowed(t *testing.T) {
 }
 
 // The next solve must also decide the queries of that conflict first.
-func TestSolverLearnsAClauseFromAConflict(t *testing.T) {
+func TestSATSolverLearnsAClauseFromADeadEnd(t *testing.T) {
 	// Forbidding alternative 11 forces alternative 10. Together with 0, 4 and 6, that rules out both alternatives of
 	// the fifth query.
 	c := newUniformSolver(6, 2, []int32{11}, []int32{0, 4, 6, 8, 10}, []int32{0, 4, 6, 9, 10})
@@ -160,7 +160,7 @@ func TestSolverLearnsAClauseFromAConflict(t *testing.T) {
 	}
 }
 
-func TestSolverPrefersTheFirstPreviouslyChosenAlternative(t *testing.T) {
+func TestSATSolverFirstTriesTheWritePreviouslyMatchedToARead(t *testing.T) {
 	c := newUniformSolver(1, 3)
 	c.savedPhase = []bool{false, true, true}
 	if got := solveForAlternatives(c); !slices.Equal(got, []int32{1}) {
@@ -168,7 +168,7 @@ func TestSolverPrefersTheFirstPreviouslyChosenAlternative(t *testing.T) {
 	}
 }
 
-func TestAddingAConstraintResetsTheSolversChoices(t *testing.T) {
+func TestAddingAClauseUnassignsAllVariablesOfTheSATSolver(t *testing.T) {
 	c := newUniformSolver(2, 2)
 	solveForAlternatives(c)
 	c.forbid([]int32{1, 3})
@@ -177,7 +177,7 @@ func TestAddingAConstraintResetsTheSolversChoices(t *testing.T) {
 	}
 }
 
-func TestSolverRemembersThatAProblemIsUnsatisfiable(t *testing.T) {
+func TestSATSolverRemembersThatAFormulaIsUnsatisfiable(t *testing.T) {
 	c := newPigeonholeSolver(3, 2)
 	solveForAlternatives(c)
 	if ok, stopped := c.solve(func() bool { return true }); ok || stopped {

@@ -91,7 +91,7 @@ func TestCounterexampleIncludesTheWritesThatWereRead(t *testing.T) {
 	}
 }
 
-func TestCounterexampleTruncatesTheWritesOfALongList(t *testing.T) {
+func TestCounterexampleIncludesOnlySomeAppendsOfALongList(t *testing.T) {
 	const elements = maxCoreOps + 10
 	hist := newTestHistory()
 	var list strings.Builder

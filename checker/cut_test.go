@@ -11,7 +11,7 @@ import (
 
 // This test splits short histories at every allowed point. A history must be linearizable if and only if each of its
 // segments is, starting from the segment's initial state.
-func TestSplittingAHistoryIntoSegmentsPreservesTheVerdict(t *testing.T) {
+func TestCheckingAHistoryInSeparatePartsPreservesTheVerdict(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testSeed(t), 11))
 	n, cuts, illegal, ties := scaledRounds(t, 6000), 0, 0, 0
 	for i := range n {
@@ -92,7 +92,7 @@ func isSegmentLinearizable(p segment) bool {
 	return referenceCheck(ops)
 }
 
-func TestSplittingAHistoryRespectsTheMinimumSegmentSize(t *testing.T) {
+func TestHistoryIsNotSplitIntoPartsBelowTheMinimumSize(t *testing.T) {
 	var ops []op
 	for i := range int64(10) {
 		v := fmt.Sprint("v", i)

@@ -122,7 +122,7 @@ func auditsWithOneLoss(n, bad int64) *testHistory {
 }
 
 // Only the first and the last maxAuditReads of a key's audit reads (reads after a crash) are compared with its writes.
-func TestDurabilityCheckLimitsTheReadsThatItExamines(t *testing.T) {
+func TestDurabilityCheckExaminesOnlyTheEarliestAndLatestReadsAfterCrashes(t *testing.T) {
 	const rounds = 2*maxAuditReads + 2
 	for bad, want := range map[int64]Verdict{
 		maxAuditReads: Lost, maxAuditReads + 1: OK, maxAuditReads + 2: OK, maxAuditReads + 3: Lost,
@@ -178,7 +178,7 @@ func TestLostWriteHasALongAndAShortDescription(t *testing.T) {
 }
 
 // A loss on a key that does not sort before the last listed key is only counted.
-func TestFullListOfLostWritesAcceptsOnlyKeysThatSortEarlier(t *testing.T) {
+func TestTruncatedListOfLostWritesPrefersAlphabeticallyEarlierKeys(t *testing.T) {
 	d := durabilityCheck{res: DurabilityResult{Lost: make([]LostWrite, maxListedLostWrites), Unlisted: 1}}
 	d.res.Lost[maxListedLostWrites-1].Key = "m"
 	for _, tt := range []struct {
@@ -193,7 +193,7 @@ func TestFullListOfLostWritesAcceptsOnlyKeysThatSortEarlier(t *testing.T) {
 	}
 }
 
-func TestKeyListPrintsTheFirstKeysInSortedOrder(t *testing.T) {
+func TestLongListOfKeysIsPrintedSortedAndTruncated(t *testing.T) {
 	var l keyList
 	for _, key := range []string{"g", "c", "a", "f", "e", "b", "d"} {
 		l.add(key)
@@ -223,7 +223,7 @@ func TestLostWritesAreSortedByKey(t *testing.T) {
 }
 
 // The limit applies to the IDs in lostAfterCrash. Further losses must still be reported.
-func TestNumberOfTrackedLostWritesIsLimited(t *testing.T) {
+func TestLostWritesAreStillReportedWhenTooManyToRemember(t *testing.T) {
 	d := durabilityCheck{lostAfterCrash: make(map[int64]bool, maxListedLostWrites), lostKeys: map[string]bool{}}
 	for id := range int64(maxListedLostWrites - 1) {
 		d.lostAfterCrash[-id] = true

@@ -7,7 +7,7 @@ import (
 )
 
 // A write counts as evidence only if the history could have shown its loss.
-func TestDurabilityFindingReportsItsEvidence(t *testing.T) {
+func TestDurabilityVerdictSaysHowManyWritesWereReadBack(t *testing.T) {
 	const (
 		afterCrash  = "writes read back after a crash or failover"
 		caveat      = "a loss that was overwritten is not visible"

@@ -31,7 +31,7 @@ var ruleViolations = []struct {
 	{"conflicting pairs", (*conflictFinder).findConflictingPairs, newTestHistory().put("a", 0, 1).get("-", 2, 3)},
 }
 
-func TestConflictsBeyondTheLimitAreCountedButNotDescribed(t *testing.T) {
+func TestViolationsBeyondTheReportLimitAreCountedButNotDescribed(t *testing.T) {
 	for _, tt := range ruleViolations {
 		for omitted, before := range []int{maxDescribedConflicts - 1, maxDescribedConflicts} {
 			f := finderWithVersions(tt.hist)
@@ -45,7 +45,7 @@ func TestConflictsBeyondTheLimitAreCountedButNotDescribed(t *testing.T) {
 	}
 }
 
-func TestConflictFinderStopsAtItsDeadline(t *testing.T) {
+func TestSearchForViolationsStopsAtItsDeadline(t *testing.T) {
 	check := func(name string, rule func(*conflictFinder), h *testHistory) {
 		f := finderWithVersions(h)
 		f.timedOut = true
@@ -68,7 +68,7 @@ func TestConflictFinderStopsAtItsDeadline(t *testing.T) {
 }
 
 // The finder checks the deadline once every 64 calls, and stays timed out afterwards.
-func TestConflictFinderChecksItsDeadlinePeriodically(t *testing.T) {
+func TestSearchForViolationsChecksItsDeadlinePeriodically(t *testing.T) {
 	polls := 0
 	f := conflictFinder{shouldStop: func() bool {
 		polls++
@@ -81,7 +81,7 @@ func TestConflictFinderChecksItsDeadlinePeriodically(t *testing.T) {
 	}
 }
 
-func TestBestConflictIsTheMostSevereThenTheEarliestThenTheSmallest(t *testing.T) {
+func TestViolationsAreRankedBySeverityThenTimeThenOperationCount(t *testing.T) {
 	h := newTestHistory
 	stale := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7) }
 	manyFutureReads := h().put("a", 900, 901)
@@ -131,7 +131,7 @@ func TestBestConflictIsTheMostSevereThenTheEarliestThenTheSmallest(t *testing.T)
 	}
 }
 
-func TestConflictTextStartsWithTheKeyIfItHasAName(t *testing.T) {
+func TestViolationMessageStartsWithTheKeyUnlessTheKeyIsEmpty(t *testing.T) {
 	for key, want := range map[string]string{"k": "k: get#1 found", "": "get#1 found"} {
 		h := newTestHistory().get("z", 0, 1)
 		h.ops[0].Key = key
@@ -174,7 +174,7 @@ func TestReadProvesThatATimedOutWriteTookEffect(t *testing.T) {
 }
 
 // No read returns "a", but the read of "b" shows that a cas found "a" and replaced it.
-func TestReadOfADerivedValueProvesTheOriginalWrite(t *testing.T) {
+func TestReadingTheValueOfACASProvesTheWriteThatItReplaced(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).asUnknown().cas("a", "b", "a", 1, 2).asUnknown().get("b", 3, 4)
 	f := finderWithVersions(h)
 	if got := f.opProvingVersionBefore(f.versionByWriter[f.opWithID(1)], 9e6); got.ID != 3 {
@@ -203,7 +203,7 @@ func (h *testHistory) withStrayResult(v string) *testHistory {
 	return h
 }
 
-func TestRulesIgnoreTheResultOfAnOperationWithUnknownOutcome(t *testing.T) {
+func TestResultOfAnOperationWithUnknownOutcomeIsNeverAViolation(t *testing.T) {
 	h := newTestHistory
 	checkRuleHeadings(t, (*conflictFinder).findInconsistentCAS, []ruleCase{
 		{"cas", h().cas("a", "b", "a", 0, 1).withStrayResult("a").put("a", 0, 1).get("b", 2, 3), nil},

@@ -108,7 +108,7 @@ func checkRuleLines(t *testing.T, rule func(*conflictFinder), cases []ruleCase, 
 	}
 }
 
-func TestImpossibleValuesAreTracedToTheirCause(t *testing.T) {
+func TestReadOfAPhantomAbortedOrDuplicatedValueIsExplained(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findImpossibleValues, []ruleCase{
 		{"absent although the key had an initial value", startingFrom("s").get("-", 0, 1), []string{
@@ -222,7 +222,7 @@ func TestAppendSeenAtTwoPositionsIsAViolation(t *testing.T) {
 	})
 }
 
-func TestTwoWritesCannotDirectlyFollowTheSameVersion(t *testing.T) {
+func TestTwoUpdatesOfTheSameValueAreReportedAsALostUpdate(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findDoubleSuccessors, []ruleCase{
 		{"initial value", startingFrom("s").cas("s", "a", "s", 0, 5).cas("s", "b", "s", 1, 4), []string{
@@ -419,7 +419,7 @@ func TestReadOfAReplacedValueIsAViolation(t *testing.T) {
 }
 
 // A list must contain every write that was acknowledged between the write of its base value and the read.
-func TestListThatLacksAnAcknowledgedWriteIsAViolation(t *testing.T) {
+func TestReadOfAListWithoutAnAcknowledgedAppendIsAViolation(t *testing.T) {
 	h := newTestHistory
 	checkRuleMessages(t, (*conflictFinder).findMissingWrites, []ruleCase{
 		{"list without a base", h().append("a", 0, 1).append("b", 2, 3).append("c", 2, 3).get("a", 4, 5), []string{

@@ -438,7 +438,7 @@ var conflictCases = []struct {
 	},
 }
 
-func TestCheckLabelsAndExplainsEachKindOfViolation(t *testing.T) {
+func TestEachKindOfViolationIsNamedAndExplained(t *testing.T) {
 	for _, tt := range conflictCases {
 		runWithFrozenClock(t, tt.name, func(t *testing.T) {
 			res := mustCheck(t, tt.hist.ops, Options{})
@@ -535,7 +535,7 @@ func TestCheckIdentifiesReadOfARejectedWriteInALongHistory(t *testing.T) {
 	})
 }
 
-func TestKeysOptionLimitsTheNumberOfReportedViolations(t *testing.T) {
+func TestNumberOfKeysWhoseViolationsAreListedCanBeLimited(t *testing.T) {
 	var ops []history.Op
 	for i := range int64(30) {
 		ops = append(ops, history.Op{ID: i, Client: int(i), Key: fmt.Sprint("k", i), Kind: history.Get, Outcome: history.OK, Result: ptr("z"), Call: 100 - i, Return: 100 - i})

@@ -30,7 +30,7 @@ func sequentialPuts(n int64) *testHistory {
 }
 
 // Each history becomes illegal at 99 ms.
-func TestDiagnosisListsTheValuesThatWouldHaveBeenCorrect(t *testing.T) {
+func TestWrongReadIsReportedWithTheValuesThatItCouldHaveReturned(t *testing.T) {
 	h := newTestHistory
 	overwritten := func() *testHistory { return h().put("a", 0, 1).put("b", 2, 3) }
 	none := diagnosis{label: "not linearizable"}
@@ -88,7 +88,7 @@ func TestDiagnosisListsTheValuesThatWouldHaveBeenCorrect(t *testing.T) {
 	}
 }
 
-func TestDiagnosisIsSkippedAfterTheDeadline(t *testing.T) {
+func TestCauseOfAViolationIsNotSoughtAfterTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ops := keyInCallOrder(newTestHistory().put("a", 0, 1).get("-", 2, 3)).ops
 		l := defaultBudget(t)
@@ -127,7 +127,7 @@ func TestLostUpdateMessageNamesTheCompetingCASOperations(t *testing.T) {
 	}
 }
 
-func TestCandidateValuesAreTheInitialAndEachWrittenValueOnce(t *testing.T) {
+func TestValuesThatAReadCouldReturnAreListedWithoutDuplicates(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).cas("x", "y", "a", 2, 3).put("a", 4, 5).deleteToAbsent(6, 7).put("s", 8, 9)
 	var got []string
 	for _, v := range candidateValues(ptr("s"), keyInCallOrder(h).ops) {

@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestPassWithoutEvidenceBecomesNotChecked(t *testing.T) {
+func TestPassingCheckThatObservedNothingIsReportedAsNotChecked(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		finding     Finding
@@ -32,7 +32,7 @@ func TestPassWithoutEvidenceBecomesNotChecked(t *testing.T) {
 	}
 }
 
-func TestFindingNoteFollowsTheTextInParentheses(t *testing.T) {
+func TestNoteOnAVerdictIsAppendedInParentheses(t *testing.T) {
 	for note, want := range map[string]string{"": "kept", "barely": "kept (barely)"} {
 		if got := (Finding{Note: note}).WithNote("kept"); got != want {
 			t.Errorf("WithNote = %q, want %q", got, want)
@@ -40,7 +40,7 @@ func TestFindingNoteFollowsTheTextInParentheses(t *testing.T) {
 	}
 }
 
-func TestConflictSummaryCountsFurtherConflicts(t *testing.T) {
+func TestViolationSummarySaysHowManyMoreViolationsWereFound(t *testing.T) {
 	for want, c := range map[string]Conflict{
 		"bad":                                    {Key: "k", Text: "bad"},
 		"bad (and 1 more)":                       {Text: "bad", More: 1},

@@ -144,13 +144,13 @@ func TestDurabilityCheckCountsTheWritesThatSurvived(t *testing.T) {
 	}
 }
 
-func TestWriteCounterForgetsOverwrittenWrites(t *testing.T) {
+func TestDurabilityCheckDropsOverwrittenWritesFromMemory(t *testing.T) {
 	if c := new(durabilityCheck).countWrites(keyInCallOrder(sequentialPuts(100)).ops); len(c.live) > 3 {
 		t.Errorf("%d of 100 writes are remembered, want at most 3", len(c.live))
 	}
 }
 
-func TestConflictLabelsAgreeWithTheDurabilityCheck(t *testing.T) {
+func TestViolationIsCalledALostWriteOnlyIfTheDurabilityCheckConfirmsIt(t *testing.T) {
 	h := newTestHistory
 	final := func(hist *testHistory, v string) *testHistory { return hist.get(v, 8, 9).inFinalPhase() }
 	for _, tt := range []struct {
@@ -184,7 +184,7 @@ func TestConflictLabelsAgreeWithTheDurabilityCheck(t *testing.T) {
 }
 
 // Pruning after every write would take quadratic time, because appends are never overwritten.
-func TestWriteCounterPrunesOnlyAfterItsListHasDoubled(t *testing.T) {
+func TestDurabilityCheckPrunesStoredWritesOnlyWhenTheirNumberHasDoubled(t *testing.T) {
 	h := newTestHistory()
 	for i := range int64(8) {
 		h.append("a", 2*i, 2*i+1)

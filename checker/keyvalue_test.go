@@ -17,7 +17,7 @@ func newKeyValueWithOps(t *testing.T, h *testHistory) *KeyValue {
 	return k
 }
 
-func TestKeyValueSkipsRangeReads(t *testing.T) {
+func TestKeyValueCheckerIgnoresRangeReads(t *testing.T) {
 	k := newKeyValueWithOps(t, newTestHistory().put("a", 0, 1).add(history.Range, 2, 3, noValue).get("a", 4, 5))
 	found, err := k.Findings(t.Context(), Options{})
 	if err != nil || found[0].Why != "linearizable (2 operations, 1 keys)" || k.Consistency().Ops != 2 {
@@ -25,14 +25,14 @@ func TestKeyValueSkipsRangeReads(t *testing.T) {
 	}
 }
 
-func TestKeyValueGivesNoFindingsForAMalformedHistory(t *testing.T) {
+func TestKeyValueCheckerReturnsAnErrorForAMalformedHistory(t *testing.T) {
 	found, err := newKeyValueWithOps(t, newTestHistory().put("a", 5, 4)).Findings(t.Context(), Options{})
 	if _, invalid := errors.AsType[*InvalidError](err); !invalid || found != nil {
 		t.Errorf("Findings = %+v, %v; want an InvalidError", found, err)
 	}
 }
 
-func TestAllowStaleReadsStillReportsOtherViolations(t *testing.T) {
+func TestOtherViolationsAreStillReportedIfStaleReadsAreAllowed(t *testing.T) {
 	overwritten := func() *testHistory { return newTestHistory().put("a", 0, 1).put("b", 2, 3) }
 	for _, tt := range []struct {
 		name      string

@@ -12,7 +12,7 @@ func levelOfAllReads(h *testHistory) Level {
 	return Levels(h.ops, func(*history.Op) string { return "all" })[0]
 }
 
-func TestReportedViolationIsFromTheLowestKey(t *testing.T) {
+func TestSessionGuaranteeViolationIsReportedForTheAlphabeticallyFirstKey(t *testing.T) {
 	var g Guarantee
 	var firstKey string
 	for i, key := range []string{"m", "c", "c", "x", "a"} {
@@ -51,7 +51,7 @@ func TestOnlyTheLargestStalenessSamplesAreKept(t *testing.T) {
 	}
 }
 
-func TestSessionGuaranteesCompareWithTheNewestVersionSeen(t *testing.T) {
+func TestSessionGuaranteesCompareAReadWithTheNewestVersionItsClientSaw(t *testing.T) {
 	const reader = 50
 	// reads adds consecutive reads by one client, starting at 20 ms.
 	reads := func(h *testHistory, values ...string) *testHistory {
@@ -102,7 +102,7 @@ func TestSessionGuaranteesCompareWithTheNewestVersionSeen(t *testing.T) {
 }
 
 // The result must be correct for every index at which the search starts.
-func TestVersionsAreSearchedByCallTime(t *testing.T) {
+func TestFirstWriteCalledAfterAGivenTimeIsFound(t *testing.T) {
 	versions := make([]sessionVersion, 20) // two versions are called at each of the times 0 to 9
 	for i := range versions {
 		versions[i].call = int64(i / 2)
@@ -143,14 +143,14 @@ func TestEachReadIsMatchedToItsWrite(t *testing.T) {
 }
 
 // The first of the two reads is the more stale one.
-func TestMaxStalenessCoversAllReads(t *testing.T) {
+func TestMaxStalenessComesFromTheStalestReadNotTheLast(t *testing.T) {
 	h := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 7, 8).get("a", 9, 10).get("b", 11, 12)
 	if got := levelOfAllReads(h).StaleMax; got != 6e6 {
 		t.Errorf("the largest staleness is %d ns, want 6 ms", got)
 	}
 }
 
-func TestLevelsAreSortedByReadMode(t *testing.T) {
+func TestConsistencyResultsAreSortedByReadModeName(t *testing.T) {
 	h := newTestHistory().get("-", 0, 1).onNode("c").get("-", 2, 3).onNode("b").get("-", 4, 5).onNode("a")
 	got := Levels(h.ops, func(o *history.Op) string { return o.Node })
 	if want := []Level{{Mode: "a", Reads: 1}, {Mode: "b", Reads: 1}, {Mode: "c", Reads: 1}}; !slices.Equal(got, want) {

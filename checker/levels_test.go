@@ -16,7 +16,7 @@ func (h *testHistory) byClient(client int, node string) *testHistory {
 	return h
 }
 
-func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
+func TestStaleReadsAndSessionGuaranteeViolationsAreCounted(t *testing.T) {
 	none, held := Guarantee{}, func(n int) Guarantee { return Guarantee{Checked: n} }
 	broken := func(n, b int, first int64) Guarantee { return Guarantee{n, b, first} }
 	for _, tt := range []struct {
@@ -178,7 +178,7 @@ func TestLevelsMeasuresStaleReadsAndSessionGuaranteeViolations(t *testing.T) {
 
 // An empty value is a substring of every value, so a key that has one is skipped. The count of the writes that one read
 // missed is capped at maxMissedWrites.
-func TestConsistencyLevelsEdgeCases(t *testing.T) {
+func TestStalenessCheckSkipsKeysWithEmptyValuesAndCapsMissedWrites(t *testing.T) {
 	mode := func(o *history.Op) string { return o.Node }
 	if got := Levels(newTestHistory().put("", 0, 1).byClient(1, "n").get("-", 2, 3).byClient(2, "n").ops,
 		mode); len(got) != 0 {

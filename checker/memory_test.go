@@ -11,7 +11,7 @@ import (
 )
 
 // The available memory is the least of what the host, the ulimit and the cgroup leave.
-func TestSearchMemoryIsHalfOfTheAvailableMemory(t *testing.T) {
+func TestLinearizationSearchMayUseHalfOfTheAvailableMemory(t *testing.T) {
 	machine := map[string]string{
 		"proc/meminfo":     "MemTotal: 9000000 kB\nMemAvailable:    8388608 kB\n",
 		"proc/self/limits": "Limit                     Soft Limit           Hard Limit           Units     \nMax address space         unlimited            unlimited            bytes     \n",
@@ -71,7 +71,7 @@ func memoryFiles(files map[string]string) fstest.MapFS {
 	return root
 }
 
-func TestAvailableMemoryIsTheLowestLimit(t *testing.T) {
+func TestAvailableMemoryIsTheLowestOfHostProcessAndCgroupLimits(t *testing.T) {
 	const mount = "30 23 0:26 / /cg rw - cgroup2 cgroup2 rw\n"
 	for _, tt := range []struct {
 		name  string
@@ -118,7 +118,7 @@ func TestMemoryLimitMessageNamesItsCause(t *testing.T) {
 	}
 }
 
-func TestNumberIsParsedFromALabeledLine(t *testing.T) {
+func TestNumberIsParsedAfterItsFieldNameInAProcFile(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want int64
@@ -164,7 +164,7 @@ func TestMemoryCgroupsAreTheMountsWithAMemoryController(t *testing.T) {
 	}
 }
 
-func TestMemoryOptionReplacesTheDefaultLimit(t *testing.T) {
+func TestConfiguredMemoryLimitOverridesTheDefault(t *testing.T) {
 	if got := (Options{Memory: 1}).memoryLimit(); got != (memoryAllowance{bytes: 1}) {
 		t.Errorf("limit of 1 byte: got %#v", got)
 	}
@@ -173,7 +173,7 @@ func TestMemoryOptionReplacesTheDefaultLimit(t *testing.T) {
 	}
 }
 
-func TestLimitMemoryKeepsALimitFromTheEnvironment(t *testing.T) {
+func TestGoMemoryLimitIsLeftUnchangedIfGOMEMLIMITIsSet(t *testing.T) {
 	const before = 1 << 60
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(before))
 	t.Setenv("GOMEMLIMIT", "1TiB")

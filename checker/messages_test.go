@@ -72,7 +72,7 @@ func TestMessagesNameOperationsValuesAndTimes(t *testing.T) {
 	}
 }
 
-func TestBriefConflictTextUsesShortOperationNames(t *testing.T) {
+func TestBriefViolationMessageUsesShortOperationNames(t *testing.T) {
 	c := Conflict{
 		Text: "client 1's get (op 1, n1, 0.001000 to 0.002000 s) was wrong", More: 1,
 		Core: newTestHistory().get("a", 1, 2).ops,

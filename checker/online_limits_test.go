@@ -68,7 +68,7 @@ func TestOnlineCheckerReportsAViolationAsSoonAsItIsProven(t *testing.T) {
 	}
 }
 
-func TestOnlineCheckerEvictsOnlyTheOldestKeyBeyondTheLimit(t *testing.T) {
+func TestOnlineCheckerEvictsOnlyTheOldestKeyWhenFull(t *testing.T) {
 	c := NewOnline()
 	oldest := c.addKey("0")
 	oldest.buckets = []spanBucket{{}}
@@ -87,7 +87,7 @@ func TestOnlineCheckerEvictsOnlyTheOldestKeyBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestOnlineCheckerEvictsOnlyTheOldestVersionBeyondTheLimit(t *testing.T) {
+func TestOnlineCheckerEvictsOnlyTheOldestWrittenValueWhenFull(t *testing.T) {
 	c := NewOnline()
 	k := c.addKey("k")
 	record := func(i int) { c.recordVersion(k, &history.Op{}, fmt.Sprint(i), timeNever) }
@@ -103,7 +103,7 @@ func TestOnlineCheckerEvictsOnlyTheOldestVersionBeyondTheLimit(t *testing.T) {
 	}
 }
 
-func TestOnlineCheckerKeepsFewerBucketsPerKeyAsKeysAreAdded(t *testing.T) {
+func TestOnlineCheckerKeepsLessHistoryPerKeyAsKeysAreAdded(t *testing.T) {
 	for keys, want := range map[int]int{1: maxBucketsPerKey, 1000: maxTotalBuckets / 1000} {
 		c := NewOnline()
 		for i := 1; i < keys; i++ {

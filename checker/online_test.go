@@ -208,7 +208,7 @@ func TestOnlineCheckerAcceptsOperationsInAnyOrder(t *testing.T) {
 }
 
 // This test compares the buckets with a model that keeps every version that was added.
-func TestOnlineCheckerTimeBucketsMatchAReferenceImplementation(t *testing.T) {
+func TestOnlineCheckerGroupsWritesByTimeLikeAReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testSeed(t), 8))
 	for range scaledRounds(t, 400) {
 		k := &onlineKey{spans: map[string]*versionSpan{}}

@@ -37,14 +37,14 @@ func TestClientOrderVerdictAgreesWithBruteForce(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestClientOrderIsUndecidedIfValuesRepeat(t *testing.T) {
+func TestFastCheckOfPerClientOrderIsUndecidedIfValuesRepeat(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).put("a", 1, 2).unscaledKey()
 	if linearizable, ok := decideWithClientOrder(k, nil); linearizable || ok {
 		t.Errorf("linearizable = %t, ok = %t, want neither", linearizable, ok)
 	}
 }
 
-func TestBlocksCanBeOrderedUnlessTheirConstraintsFormACycle(t *testing.T) {
+func TestWritesCanBeOrderedUnlessTheirOrderingConstraintsFormACycle(t *testing.T) {
 	const n = 6
 	rng := rand.New(rand.NewPCG(8, 9))
 	counts := map[Verdict]int{}

@@ -29,7 +29,7 @@ func (h *testHistory) paddedTo(n int64) *testHistory {
 }
 
 // A tick outside the clock's range is returned unchanged.
-func TestSubdividedTimestampsConvertBackToRecordedTimes(t *testing.T) {
+func TestTieBreakingTimestampsAreConvertedBackToRecordedTimes(t *testing.T) {
 	c := &fineClock{times: []int64{50, 70}, ticksPerTimestamp: 3}
 	for tick, want := range map[int64]int64{-1: -1, 0: 50, 2: 50, 3: 70, 5: 70, 6: 6} {
 		if got := c.historyTime(tick); got != want {
@@ -39,7 +39,7 @@ func TestSubdividedTimestampsConvertBackToRecordedTimes(t *testing.T) {
 }
 
 // They are returned only if their order can affect the verdict.
-func TestBackToBackOperationsOfAClientAreDetected(t *testing.T) {
+func TestOperationCalledAtTheInstantItsPredecessorReturnsIsDetected(t *testing.T) {
 	h := newTestHistory
 	put := func() *testHistory { return h().put("a", 0, 5) }
 	for _, tt := range []struct {
@@ -81,7 +81,7 @@ func TestBackToBackOperationsOfAClientAreDetected(t *testing.T) {
 }
 
 // All other operations with the same timestamp must stay concurrent.
-func TestSubdividedTimestampsOrderBackToBackOperations(t *testing.T) {
+func TestTiesBetweenAClientsTimestampsAreBrokenInProgramOrder(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).put("b", 5, 5).put("c", 5, 9).put("u", 5, 5).asUnknown().
 		put("f", 7, 9).asFailed()
 	fine, clock := convertToFineClock(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1, 3}}})
@@ -175,7 +175,7 @@ func TestClientOrderCheckIsUndecidedAfterTheDeadline(t *testing.T) {
 }
 
 // The violation must disappear if the checked subset lacks the second of the client's two back-to-back operations.
-func TestClientOrderViolationNeedsBothOperations(t *testing.T) {
+func TestPerClientOrderViolationDisappearsWithoutTheClientsSecondOperation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory
 		for name, hist := range map[string]*testHistory{
@@ -209,7 +209,7 @@ func TestClientOrderViolationIsNotMinimizedAfterTheDeadline(t *testing.T) {
 }
 
 // The deadline is 200 ms from now, or the end of the time budget if that is earlier.
-func TestOptionalSearchHasAShortDeadline(t *testing.T) {
+func TestSearchForPerClientOrderViolationsIsLimitedTo200Milliseconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		for budget, want := range map[time.Duration]time.Duration{199 * ms: 199 * ms, 201 * ms: 200 * ms} {

@@ -49,7 +49,7 @@ func visualizeAndParse(t *testing.T, ops []history.Op, marks []Mark) (page drawn
 	return page
 }
 
-func TestVisualizationDrawsOperationsOutsideTheSearchAsAnnotations(t *testing.T) {
+func TestVisualizationDrawsFailedWritesAndTimedOutReadsAsAnnotations(t *testing.T) {
 	ops := newTestHistory().put("a", 100, 110).put("b", 120, 130).asUnknown().
 		put("c", 140, 150).asFailed().get("-", 160, 170).asUnknown().unscaledOps()
 	page := visualizeAndParse(t, ops, []Mark{{Row: "faults", Start: 200, End: 900, Text: "crash"}})
@@ -97,7 +97,7 @@ func TestVisualizationShowsTheStateAfterEachOperation(t *testing.T) {
 	}
 }
 
-func TestVisualizeReportsAWriteError(t *testing.T) {
+func TestVisualizationReturnsAnErrorIfItsOutputCannotBeWritten(t *testing.T) {
 	r, w := io.Pipe()
 	r.Close()
 	if err := Visualize(newTestHistory().put("a", 0, 1).ops, nil, w); !errors.Is(err, io.ErrClosedPipe) {

@@ -65,7 +65,7 @@ func TestSearchAgreesWithBruteForce(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestModelAcceptsOnlyConsistentCASResults(t *testing.T) {
+func TestRegisterModelAcceptsOnlyCASResultsThatFitTheCurrentValue(t *testing.T) {
 	const state, other, written = 1, 2, 3
 	for _, tt := range []struct {
 		name string
@@ -95,7 +95,7 @@ func TestModelAcceptsOnlyConsistentCASResults(t *testing.T) {
 	}
 }
 
-func TestOrderedSearchAgreesWithBruteForce(t *testing.T) {
+func TestSearchWithOrderingConstraintsAgreesWithBruteForce(t *testing.T) {
 	rng := rand.New(rand.NewPCG(14, 15))
 	budget := newHourBudget(t.Context())
 	counts := map[Verdict]int{}
@@ -117,7 +117,7 @@ func TestOrderedSearchAgreesWithBruteForce(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestSearchRespectsOrderingConstraints(t *testing.T) {
+func TestLinearizationSearchRespectsARequiredOrderOfConcurrentOperations(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 1).get("-", 0, 1).unscaledKey().ops
 	budget := newHourBudget(t.Context())
 	for _, tt := range []struct {
@@ -161,7 +161,7 @@ func TestSearchVisitsEachStateOnce(t *testing.T) {
 	}
 }
 
-func TestValueInternerCachesConcatenations(t *testing.T) {
+func TestResultOfAppendingTheSameTwoValuesIsCached(t *testing.T) {
 	values := newValueInterner()
 	a, b := values.id(ptr("a")), values.id(ptr("b"))
 	if got, want := values.append(a, b), values.id(ptr("ab")); got != want {
@@ -191,7 +191,7 @@ func TestSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
 	}
 }
 
-func TestOrderedSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
+func TestSearchWithOrderingConstraintsIsUndecidedWhenOutOfMemory(t *testing.T) {
 	budget := newZeroMemoryBudget(t.Context())
 	p := hardIllegalSegment(12)
 	unordered := slices.Repeat([]int32{-1}, len(p.ops))
@@ -200,7 +200,7 @@ func TestOrderedSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
 	}
 }
 
-func TestSearchMonitorChecksItsLimitsEvery1024Steps(t *testing.T) {
+func TestLinearizationSearchChecksTimeAndMemoryEvery1024Steps(t *testing.T) {
 	const kibibyteEntries = heapCheckThresholdBytes >> 10
 	cancelled := &countdownContext{t.Context(), 0}
 	later := time.Now().Add(time.Hour)
@@ -231,7 +231,7 @@ func TestSearchMonitorChecksItsLimitsEvery1024Steps(t *testing.T) {
 	}
 }
 
-func TestSearchMonitorCollectsGarbageOnceBeforeItReportsTheMemoryLimit(t *testing.T) {
+func TestLinearizationSearchRunsGCOnceBeforeReportingOutOfMemory(t *testing.T) {
 	const limit = 8 << 20
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	runtime.GC()
@@ -247,7 +247,7 @@ func TestSearchMonitorCollectsGarbageOnceBeforeItReportsTheMemoryLimit(t *testin
 	}
 }
 
-func TestBudgetIsExhaustedByItsContextOrItsDeadline(t *testing.T) {
+func TestTimeBudgetEndsOnCancellationOrAtItsDeadline(t *testing.T) {
 	for name, tt := range map[string]struct {
 		budget *checkBudget
 		want   bool
@@ -278,7 +278,7 @@ func (c *slowPollContext) Err() error {
 }
 
 // The time that the rules take is deducted from the budget for explanations only if the key is not linearizable.
-func TestConflictFinderRespectsItsTimeBudgets(t *testing.T) {
+func TestSearchForViolationsStaysWithinTheCheckAndExplanationTimeLimits(t *testing.T) {
 	const spent, plenty = time.Second, time.Hour
 	for _, tt := range []struct {
 		name, read          string
@@ -313,7 +313,7 @@ func TestConflictFinderRespectsItsTimeBudgets(t *testing.T) {
 
 // decideSegment gives time slices in turn to a readWriteMatcher and to porcupine's search. The first time slice lasts
 // 50 ms, and the second 200 ms. Both algorithms poll the context as they start.
-func TestCheckAlternatesBetweenItsTwoAlgorithms(t *testing.T) {
+func TestCheckAlternatesBetweenTheSATSolverAndPorcupine(t *testing.T) {
 	p := segment{ops: newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5).unscaledKey().ops}
 	for _, tt := range []struct {
 		name      string

@@ -9,7 +9,7 @@ import (
 // A write with an unknown outcome is dropped if no read observed it, and otherwise gets the return time of such a read.
 // This test checks which operations are dropped, and which return time the others get. The comparisons with plain
 // porcupine check that pruning changes no verdict.
-func TestPruningDropsOrBoundsTimedOutWrites(t *testing.T) {
+func TestTimedOutWriteIsDroppedUnlessAReadObservedIt(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		hist    *testHistory
@@ -56,7 +56,7 @@ func TestPruningDropsOrBoundsTimedOutWrites(t *testing.T) {
 	}
 }
 
-func TestPruningUnknownWritesPreservesTheVerdict(t *testing.T) {
+func TestPruningWritesWithUnknownOutcomePreservesTheVerdict(t *testing.T) {
 	counts := map[Verdict]int{}
 	for _, alphabet := range [][]string{nil, {"a", "b", "c", "ab"}} {
 		c := generatorConfig{
@@ -76,7 +76,7 @@ func TestPruningUnknownWritesPreservesTheVerdict(t *testing.T) {
 }
 
 // The bound of a value is the earliest return of a read that its write certainly precedes.
-func TestReadsBoundWhenAValueWasWritten(t *testing.T) {
+func TestReadLimitsHowLateItsValueCanHaveBeenWritten(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -106,7 +106,7 @@ func TestReadsBoundWhenAValueWasWritten(t *testing.T) {
 	}
 }
 
-func TestPruningReturnsTheValueIndexOfTheRemainingOperations(t *testing.T) {
+func TestDroppedTimedOutWriteIsRemovedFromTheIndexOfWrittenValues(t *testing.T) {
 	ops := newTestHistory().put("u", 0, 1).asUnknown().put("a", 2, 3).unscaledKey().ops
 	_, w, _, _ := pruneUnknownWrites(ops)
 	if want := map[string][]int{"a": {0}}; !maps.EqualFunc(w.writers, want, slices.Equal) {

@@ -49,7 +49,7 @@ func TestOnlyReadsThatCouldShowAViolationCountAsEvidence(t *testing.T) {
 	}
 }
 
-func TestLinearizableFindingNamesTheMissingEvidence(t *testing.T) {
+func TestLinearizabilityResultSaysWhyNothingCouldBeChecked(t *testing.T) {
 	h := newTestHistory
 	const noWrite = " operations was an acknowledged write, and no read found the value of another write"
 	for _, tt := range []struct {
@@ -75,7 +75,7 @@ func TestLinearizableFindingNamesTheMissingEvidence(t *testing.T) {
 	}
 }
 
-func TestLinearizabilityFindingStatesTheVerdictAndItsReason(t *testing.T) {
+func TestLinearizabilityResultStatesTheVerdictAndItsReason(t *testing.T) {
 	conflicts := []Conflict{{Label: "stale read", Text: "too old", More: 1}}
 	lost := func(n int) DurabilityResult {
 		return DurabilityResult{Lost: make([]LostWrite, n), Unlisted: 3, Acknowledged: 9}

@@ -25,7 +25,7 @@ func newRepeatedValueFinder(ops []history.Op) *conflictFinder {
 func putTwiceHistory() *testHistory    { return newTestHistory().put("a", 0, 1).put("a", 2, 3) }
 func appendTwiceHistory() *testHistory { return newTestHistory().append("a", 0, 1).append("a", 2, 3) }
 
-func TestRepeatedValueRulesReportOnlyRealViolations(t *testing.T) {
+func TestRepeatedValuesNeverCauseAFalseViolation(t *testing.T) {
 	found := 0
 	configs := []generatorConfig{
 		{ops: 12, unknownRate: 0.1, withDeletes: true, deletesToAbsent: true, alphabet: []string{"a", "b"}},
@@ -46,7 +46,7 @@ func TestRepeatedValueRulesReportOnlyRealViolations(t *testing.T) {
 	}
 }
 
-func TestRepeatedValueRulesFindReadsThatNoWriteExplains(t *testing.T) {
+func TestImpossibleReadsAreDetectedEvenIfWrittenValuesRepeat(t *testing.T) {
 	h := newTestHistory
 	puts := putTwiceHistory
 	appends := appendTwiceHistory
@@ -148,7 +148,7 @@ func TestRepeatedValueRulesFindReadsThatNoWriteExplains(t *testing.T) {
 	}
 }
 
-func TestRepeatedValueConflictsAreExplained(t *testing.T) {
+func TestViolationsAreExplainedEvenIfWrittenValuesRepeat(t *testing.T) {
 	h := newTestHistory
 	const bothReturned = `the 2 operations that had written "a" by then all returned before that operation was ` +
 		`called, the last, op 2, at line 3`
@@ -230,7 +230,7 @@ func TestRepeatedValueConflictsAreExplained(t *testing.T) {
 	}
 }
 
-func TestRepeatedValueRulesStopWhenTheTimeHasRunOut(t *testing.T) {
+func TestSearchForViolationsAmongRepeatedValuesStopsAtItsDeadline(t *testing.T) {
 	for _, hist := range []*testHistory{putTwiceHistory().put("b", 4, 5), appendTwiceHistory()} {
 		f := newRepeatedValueFinder(hist.get("a", 6, 7).unscaledOps())
 		f.timedOut = true
@@ -241,7 +241,7 @@ func TestRepeatedValueRulesStopWhenTheTimeHasRunOut(t *testing.T) {
 	}
 }
 
-func TestLatestOperationWithADifferentValueIsTracked(t *testing.T) {
+func TestLatestOperationThatLeftAValueOtherThanAGivenOneIsFound(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name string
@@ -278,7 +278,7 @@ func TestLatestOperationWithADifferentValueIsTracked(t *testing.T) {
 }
 
 // The histories have repeated values, and three more conflicts than maxDescribedConflicts.
-func TestUndescribedConflictsAreCountedOnce(t *testing.T) {
+func TestViolationsOmittedFromTheReportAreCountedOnceEach(t *testing.T) {
 	for name, hist := range map[string]*testHistory{
 		"missed put":           putTwiceHistory().put("b", 4, 5),
 		"read from the future": newTestHistory().put("a", 8, 9).put("a", 8, 9),

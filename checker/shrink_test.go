@@ -52,7 +52,7 @@ func TestRemovingAWriteAlsoRemovesTheOperationsThatDependOnIt(t *testing.T) {
 }
 
 // This test runs minimize with fake predicates that require specific operation IDs.
-func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
+func TestShrinkingKeepsOnlyTheOperationsNeededForTheViolation(t *testing.T) {
 	all := func(ids ...int64) func([]int64) bool {
 		return func(have []int64) bool {
 			return !slices.ContainsFunc(ids, func(id int64) bool { return !slices.Contains(have, id) })
@@ -110,7 +110,7 @@ func TestShrinkingDropsRedundantWritesOfTheSameValue(t *testing.T) {
 
 // A write that is in flight at the end of the prefix gets an unknown outcome, and a read in flight is dropped. The
 // times in this test are in ms.
-func TestHistoryPrefixHandlesOperationsInFlight(t *testing.T) {
+func TestTruncatingAHistoryDropsPendingReadsAndMarksPendingWritesUnknown(t *testing.T) {
 	ops := splitByKey(newTestHistory().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
 		put("e", 4, 6).asUnknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5,
 		7).asUnknown().ops)[0].ops
@@ -141,7 +141,7 @@ func TestHistoryPrefixHandlesOperationsInFlight(t *testing.T) {
 	}
 }
 
-func TestShortestIllegalPrefixEndsAtTheFirstViolation(t *testing.T) {
+func TestShortestNonLinearizablePrefixEndsAtTheFirstViolation(t *testing.T) {
 	ops := splitByKey(newTestHistory().put("a", 0, 1).put("b", 2, 3).get("b", 4, 5).get("a", 6, 7).get("b", 8, 9).put("u", 8, 9).asUnknown().ops)[0].ops
 	from := func(n int64) func([]op) bool {
 		return func(some []op) bool { return slices.Contains(opIDs(some), n) }
@@ -181,7 +181,7 @@ func TestCheckReturnsAVerdictEvenIfTheExplanationTimesOut(t *testing.T) {
 	}
 }
 
-func TestDescribeOpPrintsWrittenExpectedAndFoundValues(t *testing.T) {
+func TestOperationIsPrintedWithItsWrittenExpectedAndReturnedValues(t *testing.T) {
 	for _, tt := range []struct {
 		hist *testHistory
 		want string
@@ -257,7 +257,7 @@ func TestCounterexampleReportsTheInitialState(t *testing.T) {
 	}
 }
 
-func TestUnshrunkConflictListsTheRecordedOperations(t *testing.T) {
+func TestCounterexampleThatWasNotShrunkListsItsOperationsAsRecorded(t *testing.T) {
 	h := newTestHistory().cas("-", "a", "-", 0, 5).get("-", 2, 3).put("u", 4, 9).asUnknown()
 	k := keyInCallOrder(h)
 	relaxed := slices.Clone(k.ops)
@@ -279,7 +279,7 @@ func (slowNames) Name(*Operation) string {
 	return "operation"
 }
 
-func TestShrinkingConsumesTheExplanationBudget(t *testing.T) {
+func TestShrinkingCountsTowardTheTimeLimitForExplainingViolations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := keyInCallOrder(newTestHistory().append("a", 0, 1).get("-", 2, 3))
 		l := newCheckBudget(t.Context(), Options{Names: slowNames{}, Explain: time.Minute}.withDefaults())
@@ -300,14 +300,14 @@ func TestCounterexampleIsNotShrunkAfterTheDeadline(t *testing.T) {
 }
 
 // The dependent operations come before the write in call order.
-func TestRemovingAWriteRemovesIndirectDependents(t *testing.T) {
+func TestRemovingAWriteAlsoRemovesOperationsThatDependOnItIndirectly(t *testing.T) {
 	ops := keyInCallOrder(newTestHistory().get("b", 0, 9).cas("a", "b", "a", 1, 9).put("a", 2, 3).put("c", 4, 5)).ops
 	if got := opIDs(removeWithDependents(ops, 2, 3, newValueIndex(ops))); !slices.Equal(got, []int64{4}) {
 		t.Errorf("%v are left, want only the unrelated put", got)
 	}
 }
 
-func TestHistoryPrefixesAreOrderedByReturnTime(t *testing.T) {
+func TestHistoryIsTruncatedByReturnTimeNotByCallTime(t *testing.T) {
 	ops := keyInCallOrder(newTestHistory().get("-", 0, 9).get("-", 1, 2)).ops
 	if got, at := shortestIllegalPrefix(ops, func([]op) bool { return true }); at != 2e6 || len(got) != 1 {
 		t.Errorf("%v until %d ns, want the second read until 2 ms", opIDs(got), at)
@@ -315,7 +315,7 @@ func TestHistoryPrefixesAreOrderedByReturnTime(t *testing.T) {
 }
 
 // The read bounds the return time of the put, but lies outside the prefix, so the put must become unbounded again.
-func TestHistoryPrefixIgnoresEvidenceFromLaterReads(t *testing.T) {
+func TestTruncatedHistoryForgetsThatALaterReadConfirmedAWrite(t *testing.T) {
 	ops := finderWithVersions(newTestHistory().put("a", 0, 1).asUnknown().get("a", 5, 6)).ops
 	if got := historyPrefixAt(ops, 3e6); len(got) != 1 || got[0].ret != timeNever {
 		t.Errorf("%+v, want only the put, without a bound", got)

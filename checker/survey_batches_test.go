@@ -13,7 +13,7 @@ import (
 	"brownout/internal/history"
 )
 
-func TestSurveyReturnsItsOperationsInTheOrderOfAdding(t *testing.T) {
+func TestStreamingCheckReturnsItsOperationsInInsertionOrder(t *testing.T) {
 	h := newTestHistory().put("a", 2, 3).put("b", 0, 1).onKeyNamed("other").get("a", 4, 5)
 	if diff := cmp.Diff(h.ops, newKeyValueWithOps(t, h).All()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -68,7 +68,7 @@ func TestStoredOperationsAreReadInChunks(t *testing.T) {
 
 // A key with a violation is loaded whole to explain it only if it has at most maxWholeKeyOps operations. The final read
 // finds the first of 20 writes, which has long left the sliding window.
-func TestStreamingCheckLoadsOnlySmallKeysIntoMemory(t *testing.T) {
+func TestStreamingCheckLoadsAKeysWholeHistoryOnlyIfItIsShort(t *testing.T) {
 	h := sequentialPuts(20).get("v0", 50, 51).inFinalPhase()
 	// If the key has more operations than the limit, Levels compares the read only with the writes in the same chunk of
 	// 12 operations.
@@ -105,7 +105,7 @@ func TestStalenessInALongHistoryCountsEachWriteOnce(t *testing.T) {
 }
 
 // A linearizable key can still have a final value that does not identify its writes.
-func TestSurveyChecksDurabilityOfKeysWithAmbiguousValues(t *testing.T) {
+func TestDurabilityIsUndecidedIfTheFinalValueDoesNotIdentifyItsWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().append("a", 0, 1).append("a", 2, 3).append("aa", 4, 5).get("aaaa", 6, 7).inFinalPhase()
 		for _, batch := range []int{2, 10} {
@@ -117,7 +117,7 @@ func TestSurveyChecksDurabilityOfKeysWithAmbiguousValues(t *testing.T) {
 	})
 }
 
-func TestStreamingCheckLabelsLostWritesWhenLoadedInMemory(t *testing.T) {
+func TestStreamingCheckReportsLostWritesInAHistoryThatFitsInMemory(t *testing.T) {
 	h := startingFrom("s").put("a", 0, 1).get("s", 2, 3).inAuditPhase().put("b", 4, 5).get("b", 6, 7).inFinalPhase()
 	s, res := checkStreamed(t, h.ops, 10, 10)
 	if got := lossSummary(s.Durability()); got != "lost [2]" || res.Conflicts[0].Label != labelLostWrite {
@@ -127,7 +127,7 @@ func TestStreamingCheckLabelsLostWritesWhenLoadedInMemory(t *testing.T) {
 
 // The sliding window cannot decide a key with repeated values, so the whole key must be checked, and both conflicts
 // must be found.
-func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
+func TestLongHistoryWithRepeatedValuesIsCheckedAllAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHistory().get("x", 0, 1).withRepeatedValue().paddedTo(20).get("y", 90, 91)
 		if _, res := checkStreamed(t, h.ops, 5, 0); res.Verdict != Illegal || res.Found != 2 {
@@ -138,7 +138,7 @@ func TestLongKeyWithRepeatedValuesIsCheckedWhole(t *testing.T) {
 
 // Only searches and explanations may use up the budget. The clock advances by a second whenever the check polls its
 // context. The keys are checked from the shortest to the longest, and the longest needs a search.
-func TestStreamingCheckExemptsLinearWorkFromItsTimeBudget(t *testing.T) {
+func TestStreamingCheckDoesNotCountLinearTimeWorkTowardItsTimeLimit(t *testing.T) {
 	// addKeys adds n keys with the given number of puts. If repeat is set, all puts write the same value.
 	addKeys := func(h *testHistory, n, puts int, repeat bool) *testHistory {
 		for range n {
@@ -177,7 +177,7 @@ func TestStreamingCheckExemptsLinearWorkFromItsTimeBudget(t *testing.T) {
 	}
 }
 
-func TestSurveyReportsTheTimeSpentOnALongKey(t *testing.T) {
+func TestStreamingCheckReportsTheTimeSpentOnAKeyWithManyOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newKeyValueWithOps(t, sequentialPuts(3)).Survey
 		s.batchSize = 2
@@ -187,7 +187,7 @@ func TestSurveyReportsTheTimeSpentOnALongKey(t *testing.T) {
 	})
 }
 
-func TestStreamingCheckAllowsSparserIDsInLongerHistories(t *testing.T) {
+func TestStreamingCheckToleratesMoreGapsInOperationIDsInLongerHistories(t *testing.T) {
 	h := newTestHistory().paddedTo(5000)
 	// Each of these IDs needs its own page in the validator's bitmap. With the page of the small IDs, that is one page
 	// more than a short history may use.
@@ -199,7 +199,7 @@ func TestStreamingCheckAllowsSparserIDsInLongerHistories(t *testing.T) {
 	}
 }
 
-func TestSurveyGivesNoVerdictIfItsTemporaryFileCannotBeRead(t *testing.T) {
+func TestStreamingCheckFailsIfItsTemporaryFileCannotBeRead(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	h := newTestHistory()
 	for i := range int64(4) { // the store keeps the first 2 MB in memory

@@ -6,7 +6,7 @@ import (
 )
 
 // The table must distinguish values by their content, even if their hashes or slots collide.
-func TestVersionTableHandlesHashCollisions(t *testing.T) {
+func TestHashTableOfWrittenValuesHandlesCollisions(t *testing.T) {
 	const n = 50
 	for name, hash := range map[string]func(i int) uint64{
 		"real hashes":                       nil,
@@ -43,7 +43,7 @@ func TestVersionTableHandlesHashCollisions(t *testing.T) {
 	}
 }
 
-func TestVersionTableIsAtMostThreeQuartersFull(t *testing.T) {
+func TestHashTableOfWrittenValuesIsAtMostThreeQuartersFull(t *testing.T) {
 	for versions, want := range map[int]int{1: 16, 12: 16, 13: 32, 24: 32, 25: 64} {
 		if got := len(newVersionTable(versions).slots); got != want {
 			t.Errorf("%d versions: %d slots, want %d", versions, got, want)
@@ -52,7 +52,7 @@ func TestVersionTableIsAtMostThreeQuartersFull(t *testing.T) {
 }
 
 // Each prefetched word must be stored in prefetchSink, or else the compiler would optimize the load away.
-func TestVersionTablePrefetchReadsAllItsInputs(t *testing.T) {
+func TestHashTablePrefetchLoadsEveryRequestedValueAndEntry(t *testing.T) {
 	tb := newVersionTable(1)
 	tb.prefetchValues([]*string{ptr("\x01"), nil, ptr(""), ptr("\x04")})
 	if tb.prefetchSink != 1|4 {

@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestValueIndexSplitsAValueIntoItsWrites(t *testing.T) {
+func TestValueIsSplitIntoThePutAndAppendsThatProducedIt(t *testing.T) {
 	h := newTestHistory
 	register := h().put("a", 0, 1).put("bb", 0, 1).cas("x", "rejected", "a", 0, 1)
 	list := h().put("B", 0, 1).put("Ba", 0, 1).put("long", 0, 1).append("a", 0, 1).append("cd", 0, 1).append("c", 0, 1)
@@ -48,7 +48,7 @@ func TestValueIndexSplitsAValueIntoItsWrites(t *testing.T) {
 	}
 }
 
-func TestValueIndexListsTheWritesOfAKey(t *testing.T) {
+func TestEachWrittenValueIsMappedToTheOperationsThatWroteIt(t *testing.T) {
 	k := newTestHistory().put("a", 0, 1).get("a", 0, 1).put("b", 0, 1).append("xy", 0, 1).put("a", 0, 1).
 		deleteLeavingAbsent(0, 1).unscaledKey()
 	want := &valueIndex{
@@ -73,7 +73,7 @@ func TestValueIndexListsTheWritesOfAKey(t *testing.T) {
 }
 
 // allowingEmptyValue removes the ambiguity only if the key has no appends.
-func TestEmptyValueMakesParsingAmbiguous(t *testing.T) {
+func TestWriteOfAnEmptyValueMakesTheOriginOfOtherValuesAmbiguous(t *testing.T) {
 	h := newTestHistory
 	for _, tt := range []struct {
 		name                    string
@@ -93,7 +93,7 @@ func TestEmptyValueMakesParsingAmbiguous(t *testing.T) {
 	}
 }
 
-func TestValueIndexParsesEachValueOnce(t *testing.T) {
+func TestSplittingAValueIntoItsWritesIsCached(t *testing.T) {
 	w := newValueIndex(newTestHistory().put("a", 0, 1).append("b", 2, 3).unscaledKey().ops)
 	value := ptr("ab")
 	if first, second := w.parse(value), w.parse(value); &first.parts[0] != &second.parts[0] {

@@ -25,7 +25,7 @@ func summarizeVersion(b *keyVersion) string {
 
 // Each version records its operation with the earliest return, its operation with the latest call, and the writes that
 // directly follow it.
-func TestVersionsRecordTheirOperationsAndSuccessors(t *testing.T) {
+func TestEachWriteIsLinkedToItsReadsAndToTheWritesThatFollowIt(t *testing.T) {
 	h := newTestHistory
 	const unreadAbsent = "write 0: first 0, last 0"
 	for _, tt := range []struct {
@@ -93,7 +93,7 @@ func TestVersionsRecordTheirOperationsAndSuccessors(t *testing.T) {
 	}
 }
 
-func TestOperationsOfAVersionAreSearchedByCallTime(t *testing.T) {
+func TestFirstOperationOnAValueAfterAGivenTimeIsFound(t *testing.T) {
 	f := finderWithVersions(newTestHistory().put("a", 1, 2).get("a", 3, 4).get("a", 3, 5).get("a", 6, 7))
 	b := f.versionByWriter[f.opWithID(1)]
 	for _, tt := range []struct{ afterMs, except, want int64 }{{0, 0, 1}, {1, 0, 2}, {1, 2, 3}, {3, 0, 4}, {6, 0, 0}} {

@@ -54,7 +54,7 @@ func compareWindowWithWholeKey(t *testing.T, ops []history.Op, step int) Verdict
 	return OK
 }
 
-func TestSlidingWindowAgreesWithFullCheckOnMixedOperations(t *testing.T) {
+func TestIncrementalCheckAgreesWithFullCheckOnMixedOperations(t *testing.T) {
 	counts := map[Verdict]int{}
 	c := generatorConfig{ops: 30, unknownRate: 0.1, failRate: 0.05, withAppends: true, withDeletes: true}
 	for ops := range smallHistories(c, 300) {
@@ -63,7 +63,7 @@ func TestSlidingWindowAgreesWithFullCheckOnMixedOperations(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestSlidingWindowAgreesWithFullCheckOnCASChains(t *testing.T) {
+func TestIncrementalCheckAgreesWithFullCheckOnCASChains(t *testing.T) {
 	rng := rand.New(rand.NewPCG(10, 11))
 	counts := map[Verdict]int{}
 	for range 200 {
@@ -72,7 +72,7 @@ func TestSlidingWindowAgreesWithFullCheckOnCASChains(t *testing.T) {
 	requireBothVerdicts(t, counts)
 }
 
-func TestSlidingWindowReturnsUnknownIfItCannotDecide(t *testing.T) {
+func TestIncrementalCheckIsUndecidedIfCancelledOrIfValuesRepeat(t *testing.T) {
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	repeated := newTestHistory().put("a", 0, 1).put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).put("d", 6, 7)
@@ -86,7 +86,7 @@ func TestSlidingWindowReturnsUnknownIfItCannotDecide(t *testing.T) {
 	}
 }
 
-func TestWindowKeepsTheOrderOfAClientsBackToBackOperations(t *testing.T) {
+func TestIncrementalCheckEnforcesPerClientOrderAtEqualTimestamps(t *testing.T) {
 	for found, want := range map[string]Verdict{"-": Illegal, "b": OK} {
 		ops := newTestHistory().put("a", 0, 1).get(found, 1, 2).put("b", 0, 2).unscaledOps()
 		ops[1].Client = ops[0].Client
@@ -99,7 +99,7 @@ func TestWindowKeepsTheOrderOfAClientsBackToBackOperations(t *testing.T) {
 
 // Unobserved writes with an unknown outcome stay in the window. It grows by 2 operations or by half, whichever is more,
 // so it is checked at 2, 4, 6, 9, 13 and 19 operations.
-func TestSlidingWindowStopsSoonAfterAViolation(t *testing.T) {
+func TestIncrementalCheckStopsSoonAfterAViolation(t *testing.T) {
 	for wrongRead, want := range map[int64]int{1: 4, 5: 9, 10: 19} {
 		hist := newTestHistory()
 		for i := int64(1); i <= 30; i++ {
@@ -117,7 +117,7 @@ func TestSlidingWindowStopsSoonAfterAViolation(t *testing.T) {
 	}
 }
 
-func TestSlidingWindowDefersReadsThatMayOverlapUnloadedWrites(t *testing.T) {
+func TestIncrementalCheckDefersReadsThatMayOverlapWritesNotYetLoaded(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 20).get("a", 1, 9).cas("a", "b", "a", 3, 10).get("a", 2, 10).
 		append("c", 4, 5).unscaledOps()
 	w := slidingWindow{ops: slices.Clone(ops), horizon: 10}
@@ -135,7 +135,7 @@ func TestSlidingWindowDefersReadsThatMayOverlapUnloadedWrites(t *testing.T) {
 	}
 }
 
-func TestSlidingWindowChecksEveryReadAtTheEnd(t *testing.T) {
+func TestIncrementalCheckExaminesDeferredReadsWhenTheHistoryEnds(t *testing.T) {
 	ops := newTestHistory().get("unwritten", 0, 1).unscaledOps()
 	ops[0].Return = timeNever
 	w := slidingWindow{minStepOps: 2}
@@ -144,7 +144,7 @@ func TestSlidingWindowChecksEveryReadAtTheEnd(t *testing.T) {
 	}
 }
 
-func TestSlidingWindowDropsOverwrittenVersions(t *testing.T) {
+func TestIncrementalCheckDropsOverwrittenValuesFromMemory(t *testing.T) {
 	// Operations that are not loaded yet are called at time 20 or later. The put of "anchor", which overwrites the
 	// earlier versions, is called at 10.
 	h := newTestHistory
@@ -227,7 +227,7 @@ func TestSlidingWindowDropsOverwrittenVersions(t *testing.T) {
 	}
 }
 
-func TestSlidingWindowStaysSmallOnALongCASChain(t *testing.T) {
+func TestIncrementalCheckKeepsFewOperationsOfALongCASChainInMemory(t *testing.T) {
 	hist := newTestHistory().put("0", 0, 1)
 	for i := range int64(50) {
 		old := fmt.Sprint(i)
@@ -245,7 +245,7 @@ func TestSlidingWindowStaysSmallOnALongCASChain(t *testing.T) {
 }
 
 // The excerpt includes such a write only if an operation in the sliding window read its value.
-func TestViolationExcerptIncludesWritesOutsideTheWindow(t *testing.T) {
+func TestCounterexampleIncludesWritesThatWereAlreadyDroppedFromMemory(t *testing.T) {
 	const lastRemoval = 10
 	h := newTestHistory
 	for _, tt := range []struct {
@@ -338,7 +338,7 @@ func TestViolationExcerptIncludesWritesOutsideTheWindow(t *testing.T) {
 	}
 }
 
-func TestViolationExcerptLimitsLookupsOutsideTheWindow(t *testing.T) {
+func TestCounterexampleReloadsOnlyALimitedNumberOfOldWrites(t *testing.T) {
 	const n = maxValuesOutsideWindow
 	hist := newTestHistory()
 	for i := range int64(n) {
@@ -361,7 +361,7 @@ func TestViolationExcerptLimitsLookupsOutsideTheWindow(t *testing.T) {
 }
 
 // A cas that was converted to a put for the check must be reported as the recorded cas.
-func TestViolationExcerptReportsTheOriginalOperations(t *testing.T) {
+func TestCASThatWasCheckedAsAPutIsStillReportedAsACAS(t *testing.T) {
 	h := newTestHistory
 	for _, hist := range []*testHistory{
 		h().cas("-", "a", "-", 0, 1).put("b", 12, 13).get("a", 14, 15),
@@ -386,7 +386,7 @@ func TestViolationExcerptReportsTheOriginalOperations(t *testing.T) {
 
 // The two puts are back-to-back operations of one client, which must not be reported as a violation of the client's
 // order.
-func TestSlidingWindowReturnsUnknownForRepeatedValues(t *testing.T) {
+func TestIncrementalCheckIsUndecidedIfAClientWritesAValueTwice(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 1).put("a", 1, 2).unscaledOps()
 	ops[1].Client = ops[0].Client
 	w := slidingWindow{minStepOps: 10, backToBack: backToBackClients{allClients: true}}
@@ -396,7 +396,7 @@ func TestSlidingWindowReturnsUnknownForRepeatedValues(t *testing.T) {
 }
 
 // The window has converted the cas to a put, so the write of its expected value is not needed.
-func TestViolationExcerptOmitsTheDroppedStartOfACASChain(t *testing.T) {
+func TestCounterexampleDoesNotReloadTheStartOfAnAlreadyCheckedCASChain(t *testing.T) {
 	ops := newTestHistory().put("a", 0, 1).cas("a", "b", "a", 2, 3).unscaledOps()
 	w := slidingWindow{ops: slices.Clone(ops[1:]), horizon: timeNever}
 	relaxToPut(&w.ops[0])
@@ -407,7 +407,7 @@ func TestViolationExcerptOmitsTheDroppedStartOfACASChain(t *testing.T) {
 	}
 }
 
-func TestSlidingWindowRecordsWhenItLastDroppedVersions(t *testing.T) {
+func TestIncrementalCheckRecordsWhenItLastDroppedOverwrittenValues(t *testing.T) {
 	// Versions are last removed after the third put is loaded. The second put, called at 2, is then the latest write
 	// that is known to overwrite earlier versions.
 	ops := newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).put("d", 6, 7).unscaledOps()
