@@ -13,7 +13,7 @@ func explainWith(text string, steps ...checker.Step) func() (string, []checker.S
 }
 
 // A set explains the first anomaly of each of its first three labels, and only counts the repeats.
-func TestAnomalySetLimitsItsExplanations(t *testing.T) {
+func TestOnlyTheFirstAnomalyOfUpToThreeKindsIsExplained(t *testing.T) {
 	var s Set
 	s.Add("lost", explainWith("v1 is gone", checker.Step{Op: 7, At: 30}, checker.Step{Op: 9, At: 10},
 		checker.Step{Op: 7, At: 20}))
@@ -45,7 +45,7 @@ func TestAnomalySetLimitsItsExplanations(t *testing.T) {
 }
 
 // A check without anomalies passes only if it has evidence and no reason to be undecided.
-func TestVerdictWhenThereAreNoAnomalies(t *testing.T) {
+func TestCheckWithoutAnomaliesPassesOnlyIfItObservedEnough(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		n         int

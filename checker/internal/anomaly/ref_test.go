@@ -9,7 +9,7 @@ import (
 )
 
 // If the node is unknown, the text starts with "the store".
-func TestStepTextStartsWithTheNodeName(t *testing.T) {
+func TestDescriptionOfAnOperationStartsWithItsNodeName(t *testing.T) {
 	for node, text := range map[string]string{"n1": "n1: read 5", "": "the store: read 5"} {
 		got := NewOpRef(&history.Op{ID: 3, Node: node}).Step(20, "read %d", 5)
 		if want := (checker.Step{Op: 3, At: 20, Text: text}); got != want {
@@ -18,7 +18,7 @@ func TestStepTextStartsWithTheNodeName(t *testing.T) {
 	}
 }
 
-func TestLastErrorSuffixTruncatesLongErrors(t *testing.T) {
+func TestQuotedErrorIsCutToItsFirstLineAnd200Characters(t *testing.T) {
 	const prefix = "; the last one failed with: "
 	for _, tt := range []struct{ name, text, want string }{
 		{"no error", "", ""},
@@ -31,7 +31,7 @@ func TestLastErrorSuffixTruncatesLongErrors(t *testing.T) {
 	}
 }
 
-func TestGetOrCreateReusesAnExistingEntry(t *testing.T) {
+func TestExistingMapEntryIsReusedInsteadOfCreatedAgain(t *testing.T) {
 	all := map[string]*int{}
 	first := GetOrCreate(all, "k")
 	if again := GetOrCreate(all, "k"); first == nil || again != first || all["k"] != first {

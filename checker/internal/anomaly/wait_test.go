@@ -29,7 +29,7 @@ func TestStallIsProvenOnlyAfterTheStallTimeout(t *testing.T) {
 	}
 }
 
-func TestWaitLengthIsRoundedAndNeverNegative(t *testing.T) {
+func TestReportedStallDurationIsRoundedAndNeverNegative(t *testing.T) {
 	w := NewLatestRequest(&history.Op{Return: int64(2260 * time.Millisecond)})
 	for since, want := range map[time.Duration]time.Duration{time.Second: 1300 * time.Millisecond, time.Minute: 0} {
 		if got := w.Length(int64(since)); got != want {
