@@ -7,7 +7,7 @@ import (
 )
 
 // The bounds come from the adds that certainly preceded the read, and from those that may have.
-func TestCounterReadMustBeWithinItsBounds(t *testing.T) {
+func TestCounterValueMustLieBetweenTheLowestAndHighestPossibleSums(t *testing.T) {
 	read := okOp(50, 60)
 	for _, tt := range []struct {
 		name         string

@@ -22,7 +22,7 @@ func assertFinding(t *testing.T, name string, f checker.Finding, want string) {
 }
 
 // A fraction of the writes may follow the last read, unless the store then stopped replying to reads.
-func TestTooManyUnreadWritesLeaveTheCheckUndecided(t *testing.T) {
+func TestCheckIsUndecidedIfTooManyWritesFollowTheLastRead(t *testing.T) {
 	const oneOfTwo = "the history has no final read: 1 of 2 acknowledged adds were not read back"
 	writes := []Op{okOp(0, 1), okOp(20, 21), failedOp(30, 31), unknownOp(30, 31)}
 	for _, tt := range []struct {
