@@ -24,7 +24,7 @@ func TestMergedSpansAreDisjointAndInOrder(t *testing.T) {
 	}
 }
 
-func TestOverlapAndLongestGapOfAnInterval(t *testing.T) {
+func TestOverlapWithTimeSpansAndLongestGapBetweenThemAreFound(t *testing.T) {
 	spans := timeSpans{{10, 20}, {50, 60}}
 	for _, tt := range []struct {
 		name         string
@@ -49,7 +49,7 @@ func TestOverlapAndLongestGapOfAnInterval(t *testing.T) {
 	}
 }
 
-func TestFindDisturbancesCollectsFaultsAndPeriodsWithoutReplies(t *testing.T) {
+func TestPeriodsWithFaultsLeaderChangesOrNoRepliesAreIdentified(t *testing.T) {
 	unordered := []checker.Span{{Start: 100, End: 110}, {Start: 10, End: 20}, {Start: 15, End: 25}}
 	for _, tt := range []struct {
 		name                                       string

@@ -44,7 +44,7 @@ func TestRepliesDuringALeaseAreEvidenceOfMutualExclusion(t *testing.T) {
 }
 
 // A lease counts only for the guarantees that its operations could have violated.
-func TestLeaseEvidenceIsCountedPerGuarantee(t *testing.T) {
+func TestLeaseCountsOnlyTowardTheGuaranteesThatItCouldHaveViolated(t *testing.T) {
 	type counts struct{ exclusion, expiry, availability, renewals, lateRenewals, lateReleases, races int }
 	for _, tt := range []struct {
 		name   string
@@ -94,7 +94,7 @@ func TestLeaseEvidenceIsCountedPerGuarantee(t *testing.T) {
 	}
 }
 
-func TestFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
+func TestLeaseVerdictsSayWhatWasCheckedOrWhyNothingWas(t *testing.T) {
 	const noExpiry = "expires not_checked: nothing observed: no lease was seen to expire"
 	for _, tt := range []struct {
 		name   string

@@ -43,7 +43,7 @@ func TestAcquireProvesOwnershipUntilItsReplyArrives(t *testing.T) {
 }
 
 // Among several observations, the one that returned first counts.
-func TestLeaseRecordsWhenItWasFirstSeenHeldAndEnded(t *testing.T) {
+func TestFirstRepliesThatShowALeaseAsHeldAndAsEndedAreRecorded(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		// addOps adds the operations after op 1, an acquire of "a" that timed out.
@@ -103,7 +103,7 @@ func observationID(s *lockObservation) int64 {
 	return s.ID
 }
 
-func TestFirstSentReturnsTheEarlierOperation(t *testing.T) {
+func TestEarlierOfTwoOperationsIsChosenBySendTime(t *testing.T) {
 	known := &anomaly.OpRef{ID: 1, Sent: 10}
 	for call, wantID := range map[int64]int64{9: 2, 10: 1, 11: 1} {
 		if got := firstSent(known, &history.Op{ID: 2, Call: call}); got.ID != wantID {
@@ -112,7 +112,7 @@ func TestFirstSentReturnsTheEarlierOperation(t *testing.T) {
 	}
 }
 
-func TestLatestLockObservationIsFoundByReturnTime(t *testing.T) {
+func TestLastReadOfALockBeforeAGivenTimeIsFound(t *testing.T) {
 	var s leaseHistory
 	s.inspect(100, 200, "") // ops 1 and 2, which return at 101 ms and 201 ms
 	_, lock := checkedLock(t, s, Options{})

@@ -10,7 +10,7 @@ import (
 )
 
 // No unobserved lease can explain a refusal if the lock was observed shortly before and shortly after it.
-func TestCloselySpacedLockReadsRuleOutAHiddenLease(t *testing.T) {
+func TestUnobservedLeaseCannotFitBetweenTwoCloseReadsOfTheLock(t *testing.T) {
 	refusal := anomaly.OpRef{Sent: 50, Returned: 55}
 	const leaseLength = 30
 	for _, tt := range []struct {
@@ -63,7 +63,7 @@ func TestAcquiresRaceIfTheyAreInFlightTogether(t *testing.T) {
 }
 
 // A lease may hold the lock from the call of its acquire until the lease has certainly ended.
-func TestPeriodsInWhichALockMayHaveBeenHeld(t *testing.T) {
+func TestLockMayBeHeldFromAnAcquireUntilItsLeaseHasCertainlyEnded(t *testing.T) {
 	const never = math.MaxInt64
 	for _, tt := range []struct {
 		name            string
@@ -177,7 +177,7 @@ func TestRefusingAFreeLockIsAViolation(t *testing.T) {
 }
 
 // The last holder never released the lock, so there is no release to cite.
-func TestRefusalOfAnExpiredLockCitesTheLastInspect(t *testing.T) {
+func TestReportOfARefusedExpiredLockCitesTheLastReadOfTheLock(t *testing.T) {
 	var s leaseHistory
 	s.acquire(0, "a", 5)
 	s.findHolder(100, "a")

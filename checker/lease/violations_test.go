@@ -230,7 +230,7 @@ func TestTimelyRenewalExtendsTheLease(t *testing.T) {
 }
 
 // The verdict is undecided only if a deposed leader may have acknowledged the renewal.
-func TestLostRenewalIsUndecidedIfElectionsAreUnknown(t *testing.T) {
+func TestLostLeaseRenewalIsUndecidedIfALeaderChangeCouldExplainIt(t *testing.T) {
 	runLeaseCases(t, []leaseCase{
 		{"lease ends with its first TTL", &Options{}, func(s *leaseHistory) {
 			s.renew(700, "a", true)
@@ -480,7 +480,7 @@ func TestMalformedLeaseHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) {
 }
 
 // The code NeedsMonitoring is set only if the times of faults and elections would decide the finding.
-func TestUndecidedFindingReportsWhetherFaultTimesAreNeeded(t *testing.T) {
+func TestUndecidedCheckSaysWhetherKnowingTheFaultTimesWouldDecideIt(t *testing.T) {
 	var g guaranteeCheck
 	g.markUnmonitored("late expiry")
 	if f := g.finding(anomaly.Check{}); f.Verdict != checker.Unknown || f.Code != checker.NeedsMonitoring {
