@@ -49,7 +49,7 @@ func TestConsumerThatNeverReceivesTheLastMessageIsReportedAsStalled(t *testing.T
 }
 
 // The history has no final read, so the verdict rests on what the consumer received.
-func TestStreamWithArbitraryValuesIsChecked(t *testing.T) {
+func TestSkippedMessageIsDetectedWhateverTheFormatOfItsValue(t *testing.T) {
 	all := []Message{{Offset: 0, Value: `<"a">`}, {Offset: 1, Value: "v1"}, {Offset: 2, Value: "v01"}}
 	for want, received := range map[string][]Message{"": all, "skipped message": all[1:], "undecided": all[:2]} {
 		var s streamHistory

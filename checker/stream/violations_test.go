@@ -419,7 +419,7 @@ func TestMalformedStreamHistoryIsUndecidedAndNamesItsFirstProblem(t *testing.T) 
 	})
 }
 
-func TestStreamFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
+func TestStreamVerdictsSayWhatWasCheckedOrWhyNothingWas(t *testing.T) {
 	const noConsumer = "delivered not_checked: nothing observed: " +
 		"no consumer followed its stream to a marker after the load"
 	twoDeliveries := func(complete string) []string {
@@ -470,7 +470,7 @@ func TestStreamFindingsSummarizeTheEvidenceOrNameWhatIsMissing(t *testing.T) {
 }
 
 // A value such as "v17" gets its own number, and any other value gets a negative ID.
-func TestMessageValuesGetNumericIDs(t *testing.T) {
+func TestEachDistinctMessageValueGetsItsOwnNumericID(t *testing.T) {
 	c := newChecker().(*streamChecker)
 	var got []int64
 	for _, value := range []string{"v0", "v17", "v017", "17", "v", "v017"} {
