@@ -255,7 +255,7 @@ func TestLengthLimitedCycleSearchSkipsRealTimeEdges(t *testing.T) {
 	}
 }
 
-func TestRealTimeOrderRequiresAnEarlierAcknowledgedCommit(t *testing.T) {
+func TestTransactionPrecedesAnotherInRealTimeOnlyIfAcknowledgedBeforeItBegins(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
 		first            transaction
@@ -276,7 +276,7 @@ func TestRealTimeOrderRequiresAnEarlierAcknowledgedCommit(t *testing.T) {
 }
 
 // The cycle splits in two at the repeated transaction. The part without two consecutive rw edges must be kept.
-func TestRepeatedTransactionIsRemovedFromACycle(t *testing.T) {
+func TestCycleThatVisitsATransactionTwiceIsShortened(t *testing.T) {
 	for _, tt := range []struct{ name, cycle, want string }{
 		{"no repetition", "0 rw 1 wr 0", "0 rw 1 wr 0"},
 		{"inner cycle starts with rw", "0 wr 1 rw 2 wr 1 wr 0", "1 rw 2 wr 1"},
@@ -352,7 +352,7 @@ func searchRings(lengths ...int32) *cycleSearch {
 }
 
 // A further cycle is recorded only if it has at most four transactions, or is no longer than the best so far.
-func TestCycleSearchSkipsLongerCyclesAfterTheFirst(t *testing.T) {
+func TestCycleSearchSkipsLongCyclesOnceItHasAShorterOne(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		lengths []int32

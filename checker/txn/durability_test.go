@@ -75,7 +75,7 @@ func TestFinalReadsMustContainEveryCommit(t *testing.T) {
 	}
 }
 
-func TestOnlyALaterFinalReadProvesALostCommit(t *testing.T) {
+func TestCommitIsLostOnlyIfMissingFromAFinalReadThatBeganAfterIt(t *testing.T) {
 	// The commit returns at 5. The first final read is called at 5 or 6, and the second one is concurrent with the
 	// commit.
 	for call, want := range map[int64]checker.Verdict{5: checker.Unknown, 6: checker.Illegal} {
@@ -119,7 +119,7 @@ func TestReadProvesThatATimedOutTransactionCommitted(t *testing.T) {
 	}
 }
 
-func TestLossIsExplainedWithItsAppendAndReads(t *testing.T) {
+func TestLostCommitIsReportedWithItsAppendAndTheReadThatMissedIt(t *testing.T) {
 	appended := checker.Step{Op: 1, At: 5, Text: "T1 appended 1 to x"}
 	seen := checker.Step{Op: 2, At: 15, Text: "T2 read x = [1]"}
 	missing := checker.Step{Op: 3, At: 25, Text: "T3 read x = []"}
@@ -176,7 +176,7 @@ func TestLostCommitReportsWhenItWasLost(t *testing.T) {
 }
 
 // The second commit begins at the timestamp at which the lost one returns, so the two count as concurrent.
-func TestConcurrentCommitDoesNotAffectTheTimeOfALoss(t *testing.T) {
+func TestConcurrentCommitDoesNotChangeWhenACommitIsReportedLost(t *testing.T) {
 	all := parseScript("x+1; x+2; x=2 final")
 	all[1].Call = all[0].Return
 	if got := durabilityOf(t, all).Conflicts[0].At; got != all[2].Return {

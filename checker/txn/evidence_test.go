@@ -24,7 +24,7 @@ func conflictConcurrently(a, b Transaction) bool {
 	return false
 }
 
-func TestOverlapsAgreeWithAComparisonOfAllPairs(t *testing.T) {
+func TestDetectionOfConcurrentConflictingTransactionsAgreesWithBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
 		all := parseScript("x+1 | x= y+1 | x= x+2 | x= | y= | y+2 | x+3 unknown | x= final")

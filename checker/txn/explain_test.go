@@ -9,7 +9,7 @@ import (
 	"brownout/checker"
 )
 
-func TestNumericKeyIsPrintedWithAPrefix(t *testing.T) {
+func TestNumericKeyIsPrintedAfterTheWordKey(t *testing.T) {
 	for name, want := range map[string]string{"17": "key 17", "-3": "key -3", "k17": "k17"} {
 		if got := (&keyHistory{name: name}).String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -36,7 +36,7 @@ func TestLongListIsAbbreviatedToItsEndAndTheRelevantValues(t *testing.T) {
 	}
 }
 
-func TestExplanationShowsNodesAndTheValuesThatMatter(t *testing.T) {
+func TestAnomalyExplanationNamesTheNodeAndOmitsUnrelatedListElements(t *testing.T) {
 	all := parseScript("x+1 x=0,1,3,4,5,6")
 	all[0].Node = "n2"
 	a := analyzeTransactions(t, all)

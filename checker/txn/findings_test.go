@@ -22,7 +22,7 @@ func checkScript(t *testing.T, script string, opt Options) []checker.Finding {
 	return found
 }
 
-func TestViolationIsReportedWithItsStepsAndCycle(t *testing.T) {
+func TestViolationIsReportedWithItsOperationsAndDependencyCycle(t *testing.T) {
 	const text = "T1 and T2 each precede the other (G-single)"
 	want := []checker.Finding{{
 		Name: "serializable", Main: true, Verdict: checker.Illegal, Strongest: "read committed",
@@ -49,7 +49,7 @@ func TestViolationIsReportedWithItsStepsAndCycle(t *testing.T) {
 }
 
 // A finding has the verdict for its level, and the strongest level that held.
-func TestEachRequestedIsolationLevelGetsAFinding(t *testing.T) {
+func TestEachRequestedIsolationLevelGetsItsOwnVerdict(t *testing.T) {
 	const staleRead = "x+1; x=; x=1"
 	both := []Level{StrictSerializable, Serializable}
 	for _, tt := range []struct {
@@ -145,14 +145,14 @@ func TestSmallestExampleOfAnAnomalyIsKept(t *testing.T) {
 	}
 }
 
-func TestUnknownLevelIsAnError(t *testing.T) {
+func TestUnknownIsolationLevelIsAnError(t *testing.T) {
 	found, err := Check(t.Context(), nil, Options{Levels: []Level{ReadUncommitted, "causal"}})
 	if found != nil || err == nil || !strings.HasPrefix(err.Error(), `unknown isolation level "causal"`) {
 		t.Errorf("got %+v, %v", found, err)
 	}
 }
 
-func TestCancelledCheckReturnsNoFindings(t *testing.T) {
+func TestCancelledIsolationCheckReturnsNoVerdicts(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, script := range []string{"", "x+1; x+1"} {

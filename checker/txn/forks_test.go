@@ -7,7 +7,7 @@ import (
 
 // Two lists that differ after a common prefix are a lost update if a store that buffers appends until the commit could
 // have returned them. Otherwise they are incompatible reads.
-func TestDivergentReadsAreClassified(t *testing.T) {
+func TestReadsOfDivergingListsAreReportedAsLostUpdateOrIncompatibleReads(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         []string

@@ -36,7 +36,7 @@ func dependentTransactions(a *analysis) (ids []int64) {
 	return ids
 }
 
-func TestGraphKeepsMoreEdgesThanFitInOneChunk(t *testing.T) {
+func TestDependencyGraphKeepsAllEdgesWhenItsStorageGrows(t *testing.T) {
 	g := dependencyGraph{head: make([]int32, 2)}
 	var want []edge
 	for i := range int32(2*edgesPerChunk + 1) {
@@ -123,7 +123,7 @@ func TestFailedTransactionGetsNoDependency(t *testing.T) {
 }
 
 // Commits share an auxiliary node (a junction) if no transaction began between their returns.
-func TestConcurrentCommitsShareAnAuxiliaryGraphNode(t *testing.T) {
+func TestRealTimeEdgesOfConcurrentCommitsPassThroughOneSharedVertex(t *testing.T) {
 	a := analyzeScript(t, "x+1 | x+2; x+3 | x+4 unknown | x+5 fail; x+6")
 	a.addRealTimeEdges()
 	const want = "J1 onward J2, J1 onward T3, J1 onward T4, J2 onward T6, " +

@@ -23,7 +23,7 @@ func TestIdenticalListsAreStoredOnce(t *testing.T) {
 	}
 }
 
-func TestWalkVisitsEveryVersionDepthFirst(t *testing.T) {
+func TestTreeOfListVersionsIsTraversedDepthFirst(t *testing.T) {
 	k := analyzeScript(t, "x=1,2 | x=3 | x=4 | x=1,5").keys[0]
 	var got []int64 // a negative value stands for leaving the version
 	enter := func(v *listVersion) { got = append(got, v.value) }
@@ -34,7 +34,7 @@ func TestWalkVisitsEveryVersionDepthFirst(t *testing.T) {
 	}
 }
 
-func TestAccessesAreGroupedByTransaction(t *testing.T) {
+func TestReadsAndAppendsOfAKeyAreGroupedByTransaction(t *testing.T) {
 	k := analyzeScript(t, "x+1 x=1 x+2 | y+1 | x= | x+3 x+4 | x= | x=").keys[0]
 	var sizes []int
 	for own := range k.accessesByTransaction {
@@ -51,7 +51,7 @@ func TestAccessesAreGroupedByTransaction(t *testing.T) {
 	}
 }
 
-func TestNeighboringAppendsAreFoundWithinATransaction(t *testing.T) {
+func TestPreviousAndNextAppendOfTheSameTransactionAreFound(t *testing.T) {
 	k := analyzeScript(t, "x+1 x=1 x+2 | x+3 x+4").keys[0]
 	for _, tt := range []struct{ access, previous, next int32 }{
 		{0, noIndex, 2},
@@ -67,7 +67,7 @@ func TestNeighboringAppendsAreFoundWithinATransaction(t *testing.T) {
 	}
 }
 
-func TestAppendGrowAtLeastDoublesAFullSlice(t *testing.T) {
+func TestAppendingToAFullSliceAtLeastDoublesItsCapacity(t *testing.T) {
 	var all []int
 	for i := range 5000 {
 		before := cap(all)

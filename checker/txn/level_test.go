@@ -31,7 +31,7 @@ func TestParseLevelRejectsAmbiguousAndUnknownNames(t *testing.T) {
 	}
 }
 
-func TestLevelImpliesItselfAndWeakerLevels(t *testing.T) {
+func TestIsolationLevelImpliesItselfAndWeakerLevels(t *testing.T) {
 	for _, tt := range []struct {
 		a, b Level
 		want bool

@@ -121,7 +121,7 @@ func findingsOfOperations(t *testing.T, opt Options, ops ...checker.Operation) [
 	return found
 }
 
-func TestEncodedAndDecodedTransactionsGiveTheSameFindings(t *testing.T) {
+func TestTransactionsGetTheSameVerdictsAfterEncodingAndDecoding(t *testing.T) {
 	// The negative value needs the slow path.
 	all := parseScript("x+1 y+-2 | x+2 fail | z+1 unknown; x= y=-2; x= y=-2 z=1 final")
 	var ops []checker.Operation
@@ -169,7 +169,7 @@ func TestHistoryWithoutACommitReportsTheLastError(t *testing.T) {
 	}
 }
 
-func TestUncommittedReadsAddNoKeys(t *testing.T) {
+func TestKeyReadOnlyByUncommittedTransactionsIsNotCounted(t *testing.T) {
 	transactions, keys := analyzeScript(t, "x= y+1 fail | z= unknown | y=").Size()
 	if transactions != 3 || keys != 1 {
 		t.Errorf("got %d transactions and %d keys, want 3 and 1", transactions, keys)
