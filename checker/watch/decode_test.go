@@ -60,7 +60,7 @@ func TestFastJSONScannerRejectsNonCanonicalPayloads(t *testing.T) {
 	}
 }
 
-func TestDecodingAFrequentPayloadAllocatesOnlyItsEvents(t *testing.T) {
+func TestDecodingATypicalReplyAllocatesOnlyItsListOfEvents(t *testing.T) {
 	for data, want := range map[history.Data]float64{
 		"":                          0,
 		`{"reply":{"revision":19}}`: 0,

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestChangeLogContainsOnlyProvenWrites(t *testing.T) {
+func TestWatchEventsAreExpectedOnlyForAcknowledgedOrObservedWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         []string // each change with the IDs of its write and of its proof
@@ -73,7 +73,7 @@ func TestChangeLogContainsOnlyProvenWrites(t *testing.T) {
 	}
 }
 
-func TestChangeLogLinksEachWriteToTheNextOnItsKey(t *testing.T) {
+func TestEachWriteIsLinkedToTheNextWriteOfItsKey(t *testing.T) {
 	// The write of revision 4 is called at 10, before the write of revision 3.
 	ops := parseScript("put k1 v1 =1; put k1 v4 =4; &put k1 v3 =3; put k2 v5 =5")
 	var got [][2]int64

@@ -48,7 +48,7 @@ func TestGetMustReturnTheKeysLastWriteUpToItsRevision(t *testing.T) {
 	}
 }
 
-func TestWrongReadIsShownWithTheLastWrite(t *testing.T) {
+func TestWrongReadIsReportedWithTheLastWriteOfItsKey(t *testing.T) {
 	got := stepTexts(revisionFinding(Options{}, parseScript("put k1 v1 =5; get k1 =6")))
 	if want := []string{"put k1 v1 on n1: revision 5", "get k1 on n1: revision 6, no k1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -103,14 +103,14 @@ func TestRangeReadCheckLimitsTheKeysThatItExamines(t *testing.T) {
 	}
 }
 
-func TestWriteIsNotCheckedAsARead(t *testing.T) {
+func TestValueReturnedByACASIsNotCheckedAsARead(t *testing.T) {
 	op := history.Op{Kind: history.CAS, Key: "k1", Result: new("v1")}
 	if got := newReadResult(&op, Query{}, Answer{Revision: 5, ModRevision: 4}); got != nil {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestOldVersionsOfAKeyAreDropped(t *testing.T) {
+func TestRevisionCheckForgetsVersionsBeyondItsAgeAndCountLimits(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		writes         int64 // the writes have the revisions from 1 on, and all but the last one return at 0
@@ -138,7 +138,7 @@ func TestOldVersionsOfAKeyAreDropped(t *testing.T) {
 }
 
 // A slow write can be recorded after the versions that followed it were dropped.
-func TestReadIsNotCheckedAgainstIncompleteKeyHistory(t *testing.T) {
+func TestReadIsNotCheckedIfVersionsOfItsKeyWereForgotten(t *testing.T) {
 	for _, read := range []string{"get k1 =6", "get k1 =6 k1:v2@6"} {
 		for completeFrom, want := range map[int64]checker.Verdict{5: checker.Illegal, 6: checker.OK} {
 			c := newCheckerWithOps(Options{}, parseScript("put k1 v1 =5;"+read))

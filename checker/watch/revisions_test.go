@@ -14,7 +14,7 @@ func revisionFinding(opt Options, ops []history.Op) checker.Finding {
 	return newCheckerWithOps(opt, ops).finding()
 }
 
-func TestRevisionFindingStatesItsEvidenceOrItsViolation(t *testing.T) {
+func TestRevisionCheckSaysWhatItCheckedOrWhatWasViolated(t *testing.T) {
 	const jumps = "put k1 v1 =5; put k1 v2 =7; put k1 v3 =9"
 	for _, tt := range []struct {
 		name, script string
@@ -81,7 +81,7 @@ func TestRevisionOrderIsNotEnforcedBetweenConcurrentOperations(t *testing.T) {
 	}
 }
 
-func TestRevisionCheckReleasesFinishedOperations(t *testing.T) {
+func TestRevisionCheckDropsFinishedOperationsFromMemory(t *testing.T) {
 	c := newCheckerWithOps(Options{}, parseScript("put k1 v1 =1; get k2 =2"))
 	c.finding()
 	if len(c.inFlight) != 0 || len(c.writesByRevision) != 0 || c.highestReturned.read != nil {
@@ -99,7 +99,7 @@ func TestFirstMalformedPayloadIsReported(t *testing.T) {
 	}
 }
 
-func TestKeyChangesAreDerivedFromEachKindOfWrite(t *testing.T) {
+func TestExpectedWatchEventsAreDerivedFromEachKindOfWrite(t *testing.T) {
 	put := Entry{Key: "k1", Value: "v1"}
 	for _, tt := range []struct {
 		name   string

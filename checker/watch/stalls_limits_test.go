@@ -44,7 +44,7 @@ func requestAt(at int64) anomaly.LatestRequest {
 }
 
 // This applies only to a history without a marker, which is a write after the end of the workload.
-func TestSilentWatchThatWasReplacedLeavesTheCheckUndecided(t *testing.T) {
+func TestCheckIsUndecidedIfAClientReopenedAWatchThatStoppedDelivering(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		edit func(laggingWatch)
@@ -74,7 +74,7 @@ func TestSilentWatchThatWasReplacedLeavesTheCheckUndecided(t *testing.T) {
 }
 
 // The fault must affect the watch's node, and must not end before the connection was last known to work.
-func TestNetworkFaultExcusesASilentWatch(t *testing.T) {
+func TestWatchMayDeliverNothingAfterANetworkFaultOnItsNode(t *testing.T) {
 	for _, tt := range []struct {
 		name, cutNode, watchNode string
 		start, next, cutEnd      int64

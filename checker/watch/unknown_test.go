@@ -35,7 +35,7 @@ func TestRevisionRangesOfAllWatchesOnAKeyAreMerged(t *testing.T) {
 }
 
 // containsAllBetween excludes both bounds, and requires a single range to contain all revisions between them.
-func TestRevisionRangeContainment(t *testing.T) {
+func TestRevisionsCountAsCoveredOnlyIfOneRangeContainsThemAll(t *testing.T) {
 	all := revisionRanges{{1, 4}, {6, 9}}
 	for _, tt := range []struct {
 		low, high int64
@@ -59,7 +59,7 @@ func TestRevisionRangeContainment(t *testing.T) {
 }
 
 // A read that finds a key absent is ignored unless it has a revision, or is an up-to-date final read.
-func TestReadsAreRecordedAsKeyObservations(t *testing.T) {
+func TestValuesAndDeletionsSeenByReadsAreRecorded(t *testing.T) {
 	first := Entry{Key: "k1", Value: "v1", Revision: 2}
 	absent := []Entry{{Key: "k1", Deleted: true}}
 	for script, want := range map[string][]Entry{
@@ -207,7 +207,7 @@ func TestMissingEventOfATimedOutWriteIsDetected(t *testing.T) {
 }
 
 // A timed-out write explains a read only if no change with a known revision does.
-func TestReadIsAttributedToATimedOutWriteAsALastResort(t *testing.T) {
+func TestReadIsMatchedToATimedOutWriteOnlyIfNoOtherWriteFits(t *testing.T) {
 	value := func(v string) Entry { return Entry{Key: "k1", Value: v} }
 	absent := Entry{Key: "k1", Deleted: true}
 	logged := func(e Entry, outcome history.Outcome, end int64) []*keyChange {
@@ -252,7 +252,7 @@ func TestReadIsAttributedToATimedOutWriteAsALastResort(t *testing.T) {
 
 // The bounds come from the acknowledged writes before the write and after the read that observed it, and from that
 // read's revision.
-func TestRevisionBoundsOfATimedOutWrite(t *testing.T) {
+func TestRevisionOfATimedOutWriteIsBoundedByTheSurroundingOperations(t *testing.T) {
 	c := watchChecker{changeLog: []keyChange{
 		{write: &operation{revision: 2, outcome: history.OK, start: 0, end: 10}},
 		{write: &operation{revision: 4, outcome: history.Unknown, start: 1, end: 2}},

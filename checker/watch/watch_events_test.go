@@ -62,7 +62,7 @@ func conflictOps(f checker.Finding) (all []int64) {
 	return all
 }
 
-func TestFirstAnomalyOfAWatchIsExplainedWithItsSteps(t *testing.T) {
+func TestFirstAnomalyOfAWatchIsReportedWithTheWritesAndEventsInvolved(t *testing.T) {
 	const (
 		opened      = "client 0 opened a watch on n1 from revision 2"
 		firstWrite  = "put k1 v1 on n1: revision 2"
@@ -171,7 +171,7 @@ func TestCompactionMustHaveBeenRequestedBeforeAWatchReportsIt(t *testing.T) {
 	}
 }
 
-func TestEventsOfOtherProgramsAreNotCounted(t *testing.T) {
+func TestEventsOnKeysOutsideTheWorkloadAreNotCounted(t *testing.T) {
 	const marked = "put k1 v1 =1; final put k9 v2 =2;"
 	for _, tt := range []struct {
 		name, script string
@@ -216,7 +216,7 @@ func TestWorkloadWithoutWatchersGetsOnlyTheRevisionCheck(t *testing.T) {
 }
 
 // A final write that returned no revision does not count.
-func TestEndMarkerIsTheFirstAcknowledgedFinalWrite(t *testing.T) {
+func TestFirstAcknowledgedWriteAfterTheWorkloadMarksItsEnd(t *testing.T) {
 	ops := parseTimedScript("put k1 v1 =1; final put k9 v2 =2 =?; final put k9 v3;" +
 		"final put k9 v4 =4; final put k9 v5 =5")
 	if got := newCheckerWithOps(Options{}, ops).markerWrite; got == nil || got.id != 4 {
@@ -225,7 +225,7 @@ func TestEndMarkerIsTheFirstAcknowledgedFinalWrite(t *testing.T) {
 }
 
 // Watchers must reach the revision of the first write after the workload has ended, or else that of the last write.
-func TestRevisionThatWatchersMustReach(t *testing.T) {
+func TestWatchersMustReachTheRevisionAtWhichTheWorkloadEnded(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         int64
@@ -264,7 +264,7 @@ func TestPollsAfterTheEndOfAWatchAreIgnored(t *testing.T) {
 	}
 }
 
-func TestWatchTracksItsRevisionAndLongestPause(t *testing.T) {
+func TestLatestRevisionAndLongestPauseOfAWatchAreRecorded(t *testing.T) {
 	const load = "watch 1; put k1 v1 =1; later poll k1:v1@1; put k1 v2 =2; poll k1:v2@2;"
 	for _, tt := range []struct {
 		name, script      string
@@ -299,7 +299,7 @@ func TestEventThatSeveralWatchesReceiveIsMatchedWithItsWriteOnce(t *testing.T) {
 	}
 }
 
-func TestEventsSurviveTheReuseOfTheOperationsBuffer(t *testing.T) {
+func TestDecodedEventsStayIntactWhenTheInputBufferIsOverwritten(t *testing.T) {
 	ops := parseScript("watch 2; poll k1:v1@2")
 	buffer := []byte(ops[1].Data)
 	ops[1].Data = history.Data(unsafe.String(&buffer[0], len(buffer)))
@@ -311,7 +311,7 @@ func TestEventsSurviveTheReuseOfTheOperationsBuffer(t *testing.T) {
 	}
 }
 
-func TestAppendDoublingDoublesOnlyAFullSlice(t *testing.T) {
+func TestAppendingDoublesASlicesCapacityOnlyIfItIsFull(t *testing.T) {
 	const n = 4096
 	if got := cap(appendDoubling(make([]int, n), 1)); got < 2*n {
 		t.Errorf("a full slice grew to %d, want at least %d", got, 2*n)

@@ -393,7 +393,7 @@ func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 	}
 }
 
-func TestNextKeyNumberEnumeratesNumbersInLexicographicOrder(t *testing.T) {
+func TestNumberedKeysAreEnumeratedInLexicographicOrder(t *testing.T) {
 	for _, count := range []int{1, 2, 10, 11, 100, 101, 1234} {
 		var got, want []string
 		for n := range count {
