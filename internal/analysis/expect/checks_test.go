@@ -47,7 +47,7 @@ func TestCheckRunOnSeveralNodesTakesWorstVerdict(t *testing.T) {
 }
 
 // A workload without registers maps "linearizable" and "durable" to its most similar checks.
-func TestCheckNameDependsOnTheWorkload(t *testing.T) {
+func TestLinearizableAndDurableMapToEachWorkloadsClosestCheck(t *testing.T) {
 	for workload, want := range map[string][]string{ // want has the check names for the three expressions below
 		"kv":     {"linearizable", "durable", "sum"},
 		"lease":  {"exclusive", "exclusive", "sum"},
@@ -72,7 +72,7 @@ func TestCheckNamesAreSortedAndUnique(t *testing.T) {
 	}
 }
 
-func TestEvalCheckReportsTheFirstWorstResult(t *testing.T) {
+func TestCheckThatFailsOnSeveralNodesReportsTheFirstFailure(t *testing.T) {
 	const nothing = "nothing observed: the history has no data for the check sum"
 	for _, tt := range []struct {
 		name   string

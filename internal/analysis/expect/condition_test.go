@@ -55,7 +55,7 @@ func TestExpectationIsInconclusiveIfLimitLiesInsideHistogramBucket(t *testing.T)
 
 // The metrics "fails", "unknown" and "aborts" each count one outcome. "errors" counts failed, unknown and late
 // operations.
-func TestOutcomeMetricsCountTheirOwnOperations(t *testing.T) {
+func TestFailedUnknownAndAbortedOperationsAreCountedBySeparateMetrics(t *testing.T) {
 	source := newFakeSource()
 	source.Count = func(metric.Ops, []run.Span) metric.Counts {
 		return metric.Counts{OK: 1000, Fail: 1, Unknown: 2, Late: 4, Aborts: 8}
@@ -99,7 +99,7 @@ func sourceWithReading(value, low, high float64) metric.Source {
 }
 
 // If a value is only known to lie in a range, every value in that range must give the same verdict.
-func TestEstimateIsInconclusiveUnlessItsBoundsAgree(t *testing.T) {
+func TestExpectationIsInconclusiveIfTheMetricIsTooImpreciseToDecideIt(t *testing.T) {
 	const (
 		fsync = "max(fsync) 12ms on n1 during f1 (9 samples), limit "
 		lag   = "max(lag) 12 on n1 during f1 (9 samples), limit "
@@ -138,7 +138,7 @@ func TestExplanationShowsTheLimitInTheUnitOfTheMetric(t *testing.T) {
 		failOutcome("rate(io.write_bytes) 2KiB/s on n1 during f1 (9 samples), limit < 1KiB/s"))
 }
 
-func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
+func TestComparisonWithAMissingShortOrZeroBaselineIsInconclusive(t *testing.T) {
 	completing := func(n int64) metric.Source {
 		source := newFakeSource()
 		source.Completed = func(metric.Ops, []run.Span) int64 { return n }
@@ -192,7 +192,7 @@ func TestRelativeLimitNeedsAUsableReference(t *testing.T) {
 
 // A metric of operations defaults to the fault phase, so it is inconclusive in such a run unless it names another
 // period.
-func TestExpectationsOnARunWithoutAFaultPhase(t *testing.T) {
+func TestLatencyExpectationMustNameAPeriodIfTheRunHasNoFaults(t *testing.T) {
 	source := sourceWithReading(4, 4, 4)
 	source.Phases = source.Phases[:2]
 	checkOutcome(t, "time_to_recover(f1) < 2s", source,
@@ -206,7 +206,7 @@ func TestExpectationsOnARunWithoutAFaultPhase(t *testing.T) {
 	checkOutcome(t, "max(lag) < 5", source, passOutcome("max(lag) 4 on n1 in run (9 samples), limit < 5"))
 }
 
-func TestRoleChangeIsMentionedOnceAndOnlyForOperationMetrics(t *testing.T) {
+func TestLeaderChangeIsMentionedOnceAndOnlyForClientSideMetrics(t *testing.T) {
 	source := sourceWithReading(4, 4, 4)
 	repetition := source.Faults[1]
 	repetition.ID = "f2.2"
@@ -221,7 +221,7 @@ func TestRoleChangeIsMentionedOnceAndOnlyForOperationMetrics(t *testing.T) {
 }
 
 // The run lasts for as long after the heal as the limit allows, so the limit is certainly missed.
-func TestRecoveryLimitFailsIfTheStoreNeverRecovered(t *testing.T) {
+func TestExpectationOnRecoveryTimeFailsIfTheStoreNeverRecovered(t *testing.T) {
 	source := newFakeSource()
 	source.Faults[0].Recovery = -1
 	want := run.Expectation{

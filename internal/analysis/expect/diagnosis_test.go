@@ -66,7 +66,7 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 }
 
 // The overlap must exceed half of the slowdown or a quarter of the period.
-func TestFindMostOverlappingSlowdown(t *testing.T) {
+func TestSlowdownThatOverlapsTheExpectationsPeriodMostIsChosen(t *testing.T) {
 	period := []run.Span{{Start: 100, End: 120}, {Start: 130, End: 150}}
 	for _, tt := range []struct {
 		name string

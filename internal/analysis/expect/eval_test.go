@@ -134,7 +134,7 @@ func TestEvalReturnsVerdictAndExplanationForEachMetric(t *testing.T) {
 	}
 }
 
-func TestEvalSetsObservedValueAndLimit(t *testing.T) {
+func TestEvaluatedExpectationReportsObservedValueLimitAndUnit(t *testing.T) {
 	for _, tt := range []struct {
 		in              string
 		observed, limit float64
@@ -211,7 +211,7 @@ func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
 	}
 }
 
-func TestEvalHandlesMissingPhasesFailedChecksAndDiagnoses(t *testing.T) {
+func TestExpectationVerdictReflectsMissingPhasesCheckResultsAndDiagnoses(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*metric.Source)

@@ -28,7 +28,7 @@ func TestLinearizabilityPassesOnlyIfOperationsWereChecked(t *testing.T) {
 	}
 }
 
-func TestDurabilityExplainsWhichWritesWereChecked(t *testing.T) {
+func TestDurabilityExpectationSaysHowManyWritesWereLostOrPresent(t *testing.T) {
 	for _, tt := range []struct {
 		result run.Durability
 		want   outcome

@@ -9,7 +9,7 @@ import (
 )
 
 // Only the transaction workload has isolation levels.
-func TestIsolationLevelsAreListedOnce(t *testing.T) {
+func TestIsolationLevelsThatAPlanExpectsAreListedWithoutDuplicates(t *testing.T) {
 	var p plan.Plan
 	for _, text := range []string{"read committed", "durable", "nonsense", "linearizable", "strict serializable"} {
 		p.Expect = append(p.Expect, plan.Expectation{Text: text})

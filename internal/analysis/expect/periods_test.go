@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestMeasuredPeriodsOfEachKindOfExpectation(t *testing.T) {
+func TestExpectationReportsThePeriodsThatItMeasuresAndComparesWith(t *testing.T) {
 	seconds := func(from, to int64) []run.Span { return []run.Span{{Start: from * sec, End: to * sec}} }
 	baseline := seconds(2, 10)
 	unchanged := func(*metric.Source) {}

@@ -10,7 +10,7 @@ import (
 )
 
 // Expectations about the history or the baseline can be evaluated in a run without faults.
-func TestWhichExpectationsNeedAFault(t *testing.T) {
+func TestExpectationsOnTheHistoryOrTheBaselineNeedNoFault(t *testing.T) {
 	for text, want := range map[string]bool{
 		"p99 < 1s": true, "recovers": true, "p99 in baseline < 1s": false, "linearizable": false,
 	} {
@@ -27,7 +27,7 @@ func TestEmptyExpressionIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestParseFromResultAcceptsCustomOperationNames(t *testing.T) {
+func TestExpectationMayNameACustomOperationThatTheRunRecorded(t *testing.T) {
 	res := run.Result{Phases: []run.Phase{{Ops: map[string]run.Ops{"checkout": {}}}}}
 	if s, err := ParseFromResult(run.Expectation{Text: "p99(checkout) < 1s"},
 		res); err != nil || s.Op != "checkout" || s.IsSeries() {
