@@ -154,7 +154,7 @@ func BenchmarkListAppend(b *testing.B) {
 	}
 }
 
-func TestReadAcceptsTransactionsThatOmitProcessOrFunction(t *testing.T) {
+func TestJepsenTransactionsMayOmitTheProcessOrFunctionField(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
 		{
 			`{:type :invoke, :value [[:append 1 1] [:r 2 nil]]} {:type :ok, :value [[:append 1 1] [:r 2 [1]]]}

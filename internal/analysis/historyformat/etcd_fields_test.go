@@ -28,7 +28,7 @@ func txnRequest(conditions, steps string) string {
 	return `"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[` + steps + `]}`
 }
 
-func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
+func TestEtcdReportParserHandlesKnownFieldsAndRejectsUnknownOnes(t *testing.T) {
 	start := func() *etcdReportBuilder { return new(etcdReportBuilder) }
 	one := func() *etcdReportBuilder { return start().put("a", "1", 2) }
 	lease := func() *etcdReportBuilder { return start().putWithLease("a", "1", 7, 2) }

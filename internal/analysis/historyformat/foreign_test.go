@@ -296,7 +296,7 @@ func jepsenLogLines(lines ...string) string {
 	return b.String()
 }
 
-func TestReadReportsLineOfMalformedInput(t *testing.T) {
+func TestMalformedHistoryIsReportedWithItsLineNumber(t *testing.T) {
 	const invoke, done = "{:process 1 :type :invoke :f :write :value 1}\n", "{:process 1 :type :ok :f :write :value 1}\n"
 	for _, tt := range []struct {
 		name, in string
@@ -368,7 +368,7 @@ func TestReadReportsLineOfMalformedInput(t *testing.T) {
 	}
 }
 
-func TestReadRejectsIncompatibleOptions(t *testing.T) {
+func TestIncompatibleFormatModelAndInitialValueAreRejected(t *testing.T) {
 	x := "1"
 	for _, opt := range []Options{
 		{Format: KVLog, Model: Mutex},
@@ -412,7 +412,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-func TestIgnoredNilReadsAreCounted(t *testing.T) {
+func TestReadsOfNilAreDroppedFromTheHistoryAndCounted(t *testing.T) {
 	h, err := Read(strings.NewReader(writeThenRead("1", "nil")), Options{})
 	if err != nil || h.DroppedNilReads != 1 || h.DroppedOps != 1 {
 		t.Errorf("%d reads of nil of %d dropped, %v; want 1 of 1", h.DroppedNilReads, h.DroppedOps, err)
@@ -462,7 +462,7 @@ func TestBlankLinesAreSkippedButCountInLineNumbers(t *testing.T) {
 	}
 }
 
-func TestReadDetectsBinaryHistory(t *testing.T) {
+func TestBinaryHistoryFormatIsDetectedAutomatically(t *testing.T) {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
 	v := "v1"
@@ -479,7 +479,7 @@ func TestReadDetectsBinaryHistory(t *testing.T) {
 	}
 }
 
-func TestReadHandlesEncodingsAndLineEndings(t *testing.T) {
+func TestHistoryFileMayUseUTF16GzipOrCRLF(t *testing.T) {
 	for _, in := range []string{writeThenRead(`"é😀"`, `"é😀"`), jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1")} {
 		for name, text := range map[string]string{
 			"a byte order mark": "\ufeff" + in,

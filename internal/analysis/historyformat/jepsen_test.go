@@ -105,7 +105,7 @@ func TestNonRegisterWorkloadsAreNotCheckedAsRegisters(t *testing.T) {
 	}
 }
 
-func TestReadSkipsTextAroundEvents(t *testing.T) {
+func TestUnrelatedTextInAJepsenHistoryIsSkipped(t *testing.T) {
 	stale := []testOp{{"write", "[7,1]", "[7,1]"}, {"write", "[7,2]", "[7,2]"}, {"read", "[7,null]", "[7,1]"}}
 	events := strings.Split(strings.TrimSpace(formatHistory("json", stale)), "\n")
 	const start = "INFO\t[main] jepsen.core: Running test:\n{:db #object[jepsen.util$db 0x1]\n :workload :register\n" +
