@@ -149,7 +149,7 @@ func TestFullClientPoolIsDetected(t *testing.T) {
 	}
 }
 
-func TestClassificationNeedsBaselineAndOneSecondOfData(t *testing.T) {
+func TestClassifyingRecoveryNeedsABaselineAndOneSecondAfterTheFault(t *testing.T) {
 	healthy := func(class run.RecoveryClass, why string) run.Recovery {
 		return run.Recovery{Class: class, Why: why, OfferedPerS: 1000, GoodputPerS: 1000, Amplification: 1}
 	}
@@ -268,7 +268,7 @@ func TestStoreThatServesNothingIsUnavailableOrStuck(t *testing.T) {
 }
 
 // This holds even if the store is down after the load has ended.
-func TestRisingGoodputIsClassifiedAsDraining(t *testing.T) {
+func TestStoreWithRisingGoodputIsClassifiedAsDrainingItsBacklog(t *testing.T) {
 	// Goodput gains 20 % every 3 s and is at 60 % 1.5 s before the end, so it reaches 90 % 3 s after the end.
 	observed := slices.Concat(repeatForSeconds(3, binWithRefusals(0, 100)), repeatForSeconds(3, binWithRefusals(20, 100)),
 		repeatForSeconds(3, binWithRefusals(40, 100)), repeatForSeconds(3, binWithRefusals(60, 100)))
@@ -360,7 +360,7 @@ func TestThreeDegradedSecondsAreEnoughForAMetastableFailure(t *testing.T) {
 }
 
 // A degradation is ambiguous if the load may explain it: a closed loop, a constant backlog or a full client pool.
-func TestAmbiguousDegradationIsClassifiedAsUnknown(t *testing.T) {
+func TestRecoveryIsUnknownIfTheLoadGeneratorMayExplainTheLowGoodput(t *testing.T) {
 	closed := func(r run.Recovery, why string) run.Recovery {
 		r.OfferedPerS = r.GoodputPerS
 		r.Why = "8s after the trigger ended, goodput is " + why
@@ -430,7 +430,7 @@ func TestAmbiguousDegradationIsClassifiedAsUnknown(t *testing.T) {
 // The store may still be working on requests that timed out between the end of the baseline and one timeout after the
 // degradation began. The time that it needs is their number divided by its spare capacity. The advised recovery time is
 // 10 % longer.
-func TestMetastableFailureMustOutlastTimedOutRequests(t *testing.T) {
+func TestFailureIsNotMetastableWhileTimedOutRequestsMayStillBeQueued(t *testing.T) {
 	undecided := func(goodput, amplification float64, abandoned int64, advice string) run.Recovery {
 		r := degradedResult(run.RecoveryUnknown, goodput, amplification, "; the store may still be working on "+
 			quantity.ThreeDigits(float64(abandoned))+" requests that timed out: lengthen timeline.recovery to "+advice)

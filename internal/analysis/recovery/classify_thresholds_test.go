@@ -61,7 +61,7 @@ func TestOverloadedBaselineIsDetected(t *testing.T) {
 	}
 }
 
-func TestHealthThresholdsScaleWithBaselineAndLoad(t *testing.T) {
+func TestHealthyGoodputAndBacklogAreRelativeToBaselineAndOfferedLoad(t *testing.T) {
 	lossy := rates{due: 1000, goodput: 800}
 	contended := rates{due: 1000, goodput: 600, aborted: 400}
 	queueing := rates{due: 1000, goodput: 1000, backlog: 30}
@@ -143,7 +143,7 @@ func TestRecoveryWithinHalfSecondCountsAsImmediate(t *testing.T) {
 }
 
 // In an outage no request succeeds, for a visible reason other than load.
-func TestOutageCriteria(t *testing.T) {
+func TestOutageMeansThatNoRequestSucceedsForAReasonOtherThanLoad(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		r          rates
@@ -213,7 +213,7 @@ func TestResumptionAfterLongOutageIsDetected(t *testing.T) {
 }
 
 // This holds even if the baseline completed no request either.
-func TestUnendingOutageDoesNotCountAsResumed(t *testing.T) {
+func TestServiceHasNotResumedIfEveryRequestStillTimesOut(t *testing.T) {
 	c := classifier{observed: windowOf(repeatForSeconds(3, binWithTimeouts(0, 100)))}
 	if c.resumedAfterOutage() {
 		t.Error("resumed = true, want false")
@@ -281,7 +281,7 @@ func TestSteadilyFallingBacklogIsExtrapolatedToTheBaseline(t *testing.T) {
 	}
 }
 
-func TestSteadilyRisingGoodputIsExtrapolatedToNinetyPercent(t *testing.T) {
+func TestRecoveryTimeIsExtrapolatedFromSteadilyRisingGoodput(t *testing.T) {
 	open := func(due, a, b, c int32) [3]binCounts {
 		return [3]binCounts{binWithRefusals(a, due), binWithRefusals(b, due), binWithRefusals(c, due)}
 	}
@@ -352,7 +352,7 @@ func TestShrinkingStoreQueuePredictsRecoveryTime(t *testing.T) {
 }
 
 // The store either reports the queue, or stays busy after the load has ended.
-func TestPersistentStoreQueueIsDetected(t *testing.T) {
+func TestQueueInsideTheStoreThatDoesNotDrainIsDetected(t *testing.T) {
 	down := windowOf(repeatForSeconds(4, stalledBin))
 	// reportedQueue returns a RunInfo.Queue function that knows the queue length only for the second half of down.
 	reportedQueue := func(length float64, known bool) func(start, end int64) (float64, bool) {

@@ -25,7 +25,7 @@ func nonEmptyBins(m *TrafficCounter) map[int]binCounts {
 	return bins
 }
 
-func TestAttemptIsCountedAtDueSendAndReturnTimes(t *testing.T) {
+func TestRequestIsCountedWhenScheduledWhenSentAndWhenItReturns(t *testing.T) {
 	// attempt returns a first attempt that is due at 150 ms. The other times are in ms.
 	attempt := func(outcome history.Outcome, call, ret int64) history.Op {
 		return history.Op{Outcome: outcome, Due: 150 * millisecond, Call: call * millisecond, Return: ret * millisecond}
@@ -115,7 +115,7 @@ func TestAttemptIsCountedAtDueSendAndReturnTimes(t *testing.T) {
 	}
 }
 
-func TestSlowSuccessCountsAsGoodputWithoutTimeout(t *testing.T) {
+func TestSlowSuccessCountsAsGoodputIfNoTimeoutIsConfigured(t *testing.T) {
 	m := NewTrafficCounter(0, 10*second)
 	m.Add(&history.Op{Outcome: history.OK, Return: 9 * second})
 	want := map[int]binCounts{0: {due: 1, succeededInTime: 1, sent: 1}, 90: {returned: 1, ok: 1}}
@@ -124,7 +124,7 @@ func TestSlowSuccessCountsAsGoodputWithoutTimeout(t *testing.T) {
 	}
 }
 
-func TestTrafficCounterIsLimitedToOneYear(t *testing.T) {
+func TestRequestCountsCoverAtMostOneYear(t *testing.T) {
 	const binsPerDay = 24 * 60 * 60 * 10
 	if got, want := NewTrafficCounter(time.Second, 1<<62).maxBins, 366*binsPerDay+1; got != want {
 		t.Errorf("maxBins = %d, want %d", got, want)
@@ -132,7 +132,7 @@ func TestTrafficCounterIsLimitedToOneYear(t *testing.T) {
 }
 
 // Counts are kept for each 100 ms. The backlog includes the requests from before the window.
-func TestWindowIsRoundedInwardToTenthsOfSecond(t *testing.T) {
+func TestRequestedPeriodIsNarrowedToWholeTenthsOfASecond(t *testing.T) {
 	counted := []binCounts{{due: 5, returned: 1}, {due: 2, retries: 3, returned: 1}, {returned: 6}}
 	for _, tt := range []struct {
 		name       string
@@ -160,7 +160,7 @@ func TestWindowIsRoundedInwardToTenthsOfSecond(t *testing.T) {
 	}
 }
 
-func TestCounterWithoutOperationsReturnsZeroCounts(t *testing.T) {
+func TestRequestCountsAreZeroIfNoOperationWasRecorded(t *testing.T) {
 	for n := range 3 {
 		m := NewTrafficCounter(time.Second, second)
 		want := binWindow{0, make([]binCounts, n), make([]float64, n)}
@@ -171,7 +171,7 @@ func TestCounterWithoutOperationsReturnsZeroCounts(t *testing.T) {
 	}
 }
 
-func TestSplittingWindowPreservesTimesAndBacklog(t *testing.T) {
+func TestSplittingAPeriodOfRequestCountsPreservesTimesAndBacklog(t *testing.T) {
 	w := binWindow{10, []binCounts{{due: 1}, {due: 2}, {due: 3}, {due: 4}, {due: 5}}, []float64{1, 3, 6, 10, 15}}
 	for _, tt := range []struct {
 		name      string
@@ -193,7 +193,7 @@ func TestSplittingWindowPreservesTimesAndBacklog(t *testing.T) {
 }
 
 // The backlog is averaged instead.
-func TestCountsAreConvertedToRatesPerSecond(t *testing.T) {
+func TestRequestCountsAreConvertedToRatesPerSecond(t *testing.T) {
 	c := binCounts{
 		due: 1, succeededInTime: 2, aborted: 3, queued: 4, sent: 5, retries: 6, returned: 7, ok: 8, timedOut: 9,
 		unanswered: 10,
@@ -211,7 +211,7 @@ func TestCountsAreConvertedToRatesPerSecond(t *testing.T) {
 	}
 }
 
-func TestServedRateCountsARetriedTransactionOnce(t *testing.T) {
+func TestAbortedAndRetriedTransactionCountsAsServedOnlyOnce(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		r    rates
@@ -227,7 +227,7 @@ func TestServedRateCountsARetriedTransactionOnce(t *testing.T) {
 	}
 }
 
-func TestAttemptsPerRequestIsOneWithoutFirstAttempts(t *testing.T) {
+func TestRetryAmplificationIsTotalAttemptsDividedByFirstAttempts(t *testing.T) {
 	for _, tt := range []struct{ sent, retries, want float64 }{
 		{sent: 100, retries: 0, want: 1},
 		{sent: 100, retries: 75, want: 4},
