@@ -114,7 +114,7 @@ func delayRecord(r *stagefile.Record, from int, us int64) {
 
 // The test slows n2's disk by 300 µs from 200 ms on. The quorum then waits for n3 instead, so clients see only that n3
 // is slightly slower than n2 was, unless n3's disk is slowed too.
-func TestLatencyBreakdownIdentifiesSlowedStageAndNode(t *testing.T) {
+func TestTracesIdentifyTheSlowedRequestStageAndItsNode(t *testing.T) {
 	before, slow := run.Span{Start: 0, End: 200e6}, run.Span{Start: 200e6, End: 400e6}
 	for _, tt := range []struct {
 		name            string

@@ -255,7 +255,7 @@ func TestSlowLeaderDiskIsOnCriticalPath(t *testing.T) {
 
 // Even with missing or contradictory records, the stages must cover the time from the scheduled start to the response
 // without gaps. Time that no record explains is named [StageNotRecorded].
-func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
+func TestTraceAccountsForTheWholeLatencyEvenWithCorruptRecords(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -325,7 +325,7 @@ func TestTraceStagesCoverLatencyEvenWithCorruptRecords(t *testing.T) {
 	}
 }
 
-func TestSummaryStagesSumToLatency(t *testing.T) {
+func TestStageDurationsInASummaryAddUpToTheRequestLatency(t *testing.T) {
 	n := readExampleRun(t, exampleRecords())
 	all := n.Summarize()
 	if len(all) != 3 { // the writes and the reads in the baseline, and the reads during the fault
@@ -349,7 +349,7 @@ func TestSummaryStagesSumToLatency(t *testing.T) {
 
 // The size in the event that starts the load takes precedence. Without the value size, no write can be matched to its
 // trace record.
-func TestPaddedValueSizeFallsBackToThePlanFile(t *testing.T) {
+func TestValueSizeIsReadFromThePlanIfTheEventLogLacksIt(t *testing.T) {
 	for _, tt := range []struct {
 		event int
 		plan  string
@@ -428,7 +428,7 @@ func TestPerfettoAndOTLPExportsContainExpectedFields(t *testing.T) {
 	}
 }
 
-func TestReadFailsWithoutTraceRecords(t *testing.T) {
+func TestLoadingARunWithoutTraceRecordsFails(t *testing.T) {
 	for name, files := range map[string]fstest.MapFS{
 		"load never started": {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"run.ended"}`)}},
 		"no trace records":   {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":5}}`)}},
