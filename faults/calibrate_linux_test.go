@@ -10,7 +10,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-func TestCalibrationRowComparesMeasuredWithRequestedValue(t *testing.T) {
+func TestCalibrationReportComparesMeasuredWithRequestedFaultIntensity(t *testing.T) {
 	print := func(kind string) func(*fault.Row, fault.Dose, fault.Dose) {
 		i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
 		return mechanismTable[i].Calibration.Print

@@ -269,7 +269,7 @@ func checkProviderConformance(t *testing.T, prefixes ...string) {
 }
 
 // This is a separate test so that vmtest can run it in virtual machines whose kernels have another cgroup setup.
-func TestExclusiveCPUFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
+func TestExclusiveCPUFaultsConformToTheInjectAndHealContract(t *testing.T) {
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	node := c.Nodes()[0]
@@ -377,7 +377,7 @@ func runFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (problems []st
 	return problems
 }
 
-func TestHostSurveyListsEveryKindOfFault(t *testing.T) {
+func TestHostSupportIsReportedForEveryKindOfFault(t *testing.T) {
 	needs.Host(t, needs.Root)
 	began := time.Now()
 	rows := faults.Survey(t.Context())

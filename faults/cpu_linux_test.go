@@ -255,7 +255,7 @@ func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 
 // For each node, a meter must count only the CPU time that was taken on that node's own CPU, even if some fault runs
 // busy loops on another CPU.
-func TestExclusiveCPUMeasurementIgnoresLoadOnOtherCPUs(t *testing.T) {
+func TestExclusiveCPUFaultVerificationIgnoresLoadOnOtherCPUs(t *testing.T) {
 	if faults.NumUsableCPUs() < 2 {
 		t.Skip("one CPU")
 	}

@@ -94,7 +94,7 @@ func subtestsOnSeparateLinks(
 
 // Each fault must be verified if it is injected, and not otherwise. The nodes listen on port 6379, so the probes of
 // faults that filter on that port have to share the port with the nodes.
-func TestFilteredNetworkFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
+func TestNetworkFaultsOnSelectedTrafficAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 4)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -127,7 +127,7 @@ func TestFilteredNetworkFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 
 // If the host is busy during a step of the trace, later samples cannot correct that step's measurement. No other test
 // may therefore run at the same time.
-func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
+func TestExclusiveTimeVaryingBandwidthLimitIsVerifiedOnlyIfInjected(t *testing.T) {
 	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
 	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}

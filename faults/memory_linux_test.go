@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-func TestMemoryFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
+func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -78,7 +78,7 @@ func TestMemoryFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 }
 
 // The meter must count a single stall, even though the stall has ended by the time the meter samples.
-func TestSingleMemoryStallIsMeasured(t *testing.T) {
+func TestMemoryStallIsCountedEvenIfItEndsBeforeSampling(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -48,7 +48,7 @@ func TestNetworkAndKillFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 
 // A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
 // GC pause.
-func TestOneFaultIsNotMistakenForASimilarFault(t *testing.T) {
+func TestFaultIsNotVerifiedIfASimilarFaultWasInjectedInstead(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -62,7 +62,7 @@ func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 
 // The measurement's context ends while the node is still paused. The meter must wait for the node to resume, and then
 // report the whole pause.
-func TestProcessPauseThatOutlastsTheMeasurementIsVerified(t *testing.T) {
+func TestProcessPauseIsVerifiedEvenIfItOutlastsTheProbesDeadline(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestImplementedFaultProvidersMatchTheDeclaredProviderNames(t *testing.T) {
+func TestFaultImplementationsMatchTheNamesDeclaredInThePlanPackage(t *testing.T) {
 	for _, r := range mechanismTable {
 		var names []string
 		for _, s := range r.Providers {
@@ -39,7 +39,7 @@ func TestEveryKindOfFaultHasAnImplementation(t *testing.T) {
 
 // This test also covers the providers that have calibration settings of their own, because they do not support the
 // default intensities.
-func TestEveryFaultProviderHasCalibrationSettings(t *testing.T) {
+func TestEveryFaultImplementationHasIntensitiesAndADurationForCalibration(t *testing.T) {
 	for _, m := range mechanismTable {
 		for _, s := range m.Providers {
 			trial := calibrationSettingsOf(m, s.Name)

@@ -140,7 +140,7 @@ func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[
 //
 // This test is not parallel. The kernel inserts a uprobe into every process that runs this test binary, and fails if
 // another test has stalled the memory of one of them.
-func TestTriggersKillANodeAtExactOperationsAcrossRestarts(t *testing.T) {
+func TestNodeIsKilledAtTheRequestedCallAfterEachRestart(t *testing.T) {
 	c, n := startStepCluster(t)
 	needs.Supported(t, uprobe.Probe())
 	const down = 300 * time.Millisecond
@@ -166,7 +166,7 @@ func TestTriggersKillANodeAtExactOperationsAcrossRestarts(t *testing.T) {
 }
 
 // A file trigger that never fires must list the observed calls that resemble the awaited call.
-func TestFileTriggerTimeoutReportsNearMatches(t *testing.T) {
+func TestFaultTriggerThatNeverFiresListsSimilarFileOperations(t *testing.T) {
 	t.Parallel()
 	c, _ := startStepCluster(t)
 	events := runTriggeredFaults(t, c, plan.Fault{
