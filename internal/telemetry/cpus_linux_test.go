@@ -121,7 +121,7 @@ func TestCPUUsageAccountsForPinningAndQuotas(t *testing.T) {
 	}
 }
 
-func TestOtherProgramsCPUShareCountsEveryOnlineCPU(t *testing.T) {
+func TestCPUUsageOfOtherProgramsIsAveragedOverAllOnlineCPUs(t *testing.T) {
 	first, last := readingsOneSecondApart(t, "0,2,4,6", map[string]int{"0,2": 0, "4,6": 100})
 	if got := last.noiseSince(first).ForeignCPU; got != 0.5 {
 		t.Errorf("with gaps in the numbers, other programs used %v, want 0.5", got)

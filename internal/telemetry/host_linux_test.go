@@ -50,7 +50,7 @@ func TestDiskStallMeasurementReturnsWhenContextEnds(t *testing.T) {
 	}
 }
 
-func TestFsyncTimeBeforeMeasurementStartIsNotCounted(t *testing.T) {
+func TestFsyncStallExcludesTimeBeforeMonitoringBegan(t *testing.T) {
 	began := time.Now()
 	after := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
 	for from, want := range map[int]time.Duration{0: 100, 50: 100, 90: 60} {

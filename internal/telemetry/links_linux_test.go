@@ -94,7 +94,7 @@ func TestLinksOfLargeClusterAreProbedInRotation(t *testing.T) {
 	}
 }
 
-func TestLinkMetricsPerRoundAreBoundedInLargeCluster(t *testing.T) {
+func TestNumberOfLinksProbedAtOnceIsBoundedInLargeCluster(t *testing.T) {
 	names := make([]string, 26)
 	for i := range names {
 		names[i] = "n" + strconv.Itoa(i+1)

@@ -104,7 +104,7 @@ func TestCgroupMetricsOmitUnavailableCounters(t *testing.T) {
 	}
 }
 
-func TestSourcesEmitTheDocumentedMetricNames(t *testing.T) {
+func TestNodeAndHostMetricsHaveTheDocumentedNames(t *testing.T) {
 	group, closeGroup, _ := NodeSources(Node{Group: fakeGroup{}})
 	defer closeGroup()
 	ofGroup, _ := group[0].Read(t.Context())
@@ -190,7 +190,7 @@ func selfAsNode(t testing.TB, name string) Node {
 	}
 }
 
-func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
+func TestCPUIOAndTCPMetricsAreCollectedFromARealProcess(t *testing.T) {
 	needs.Host(t, needs.Root)
 	sources, closing, err := NodeSources(selfAsNode(t, "n1"))
 	if err != nil {
@@ -225,7 +225,7 @@ func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
 	}
 }
 
-func TestHostNoiseMeasurementExcludesOwnCPUTime(t *testing.T) {
+func TestBackgroundCPULoadOfHostExcludesBrownoutsOwnCPUTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	dir := t.TempDir()

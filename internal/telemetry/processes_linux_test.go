@@ -148,7 +148,7 @@ func TestTotalCPUTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
 	}
 }
 
-func TestThreadsPolledPerRoundAreBounded(t *testing.T) {
+func TestNumberOfThreadsReadInOnePollIsBounded(t *testing.T) {
 	var waiting []chan struct{}
 	for range maxThreadsPerRound + 20 {
 		started, end := make(chan struct{}), make(chan struct{})

@@ -76,7 +76,7 @@ func TestSamplerDropsNaNAndInfinity(t *testing.T) {
 	})
 }
 
-func TestOneReadEmitsSamplesForSeveralMetricSources(t *testing.T) {
+func TestOnePollCanEmitSamplesForSeveralGroupsOfMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0.0
 		got := collectSamples(t, 150*time.Millisecond,
