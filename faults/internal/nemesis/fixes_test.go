@@ -42,7 +42,7 @@ func (m *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, 
 }
 
 // The fixes raise a limit, move the leader and heal a fault early.
-func TestFixesAreAppliedWhileAFaultIsActive(t *testing.T) {
+func TestMitigationsAreAppliedWhileAFaultIsActive(t *testing.T) {
 	synctest.Test(t, checkFixesOfAnActiveFault)
 }
 

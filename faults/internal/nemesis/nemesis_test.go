@@ -508,7 +508,7 @@ func (m *timingMeter) Healed(context.Context) (fault.Reading, fault.Answer, erro
 	return fault.Reading{}, fault.Answer{Yes: true, Why: "looked"}, nil
 }
 
-func TestFaultWithoutDurationEndsByItself(t *testing.T) {
+func TestOneShotFaultIsReportedHealedWhenItsEffectEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.endsAfter = 500 * time.Millisecond
@@ -519,7 +519,7 @@ func TestFaultWithoutDurationEndsByItself(t *testing.T) {
 	})
 }
 
-func TestPrepareReportsAllUnsupportedFaults(t *testing.T) {
+func TestAllUnsupportedFaultsAreReportedBeforeAnyIsInjected(t *testing.T) {
 	s := newFakeEnv()
 	s.probeErr = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}
 	n := New(t.Context(), s, clock.NewWithZero(clock.MonotonicNow()), 1, func(run.Event) {})
@@ -589,7 +589,7 @@ func TestFaultsCanBeAddedListedAndRemovedAtRunTime(t *testing.T) {
 	})
 }
 
-func TestCheckTimingReportsFaultsThatStartOrEndLate(t *testing.T) {
+func TestFaultsThatStartOrEndLaterThanPlannedAreReported(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		length, begun, ended time.Duration

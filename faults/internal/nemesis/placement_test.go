@@ -196,7 +196,7 @@ func TestPartitionSelectedByRoleTracksRoleChanges(t *testing.T) {
 	}
 }
 
-func TestDescribeRoleChangesReportsOnlyNewLeaders(t *testing.T) {
+func TestLeaderChangeIsReportedOnlyForALeaderOfALaterTerm(t *testing.T) {
 	was := []roleHolder{{"n2", "leader", 0, 7}, {"n3", "follower", 0, 7}}
 	for _, tt := range []struct {
 		name   string
@@ -225,7 +225,7 @@ func TestDescribeRoleChangesReportsOnlyNewLeaders(t *testing.T) {
 	}
 }
 
-func TestDescribeRoleChangesIgnoresOtherShards(t *testing.T) {
+func TestLeaderChangeIsReportedOnlyForTheShardThatTheFaultTargets(t *testing.T) {
 	shards := func() []cluster.Status {
 		st := fiveNodeStatuses() // n2 leads shard 0 in term 7
 		for i := range st {

@@ -18,7 +18,7 @@ func (p probeOnlyProvider) Inject(context.Context, fault.Site, fault.Dose) (faul
 }
 
 // The first provider that works is chosen, unless the scenario requests a provider by name.
-func TestChooseProviderPicksTheFirstThatWorks(t *testing.T) {
+func TestFirstWorkingFaultImplementationIsUsedUnlessOneIsRequested(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
 	unknown := errors.New("probe timed out")
 	for _, tt := range []struct {
@@ -58,7 +58,7 @@ func TestChooseProviderPicksTheFirstThatWorks(t *testing.T) {
 	}
 }
 
-func TestUnavailableFaultProvidersAreListedWithReasonsAndRemedies(t *testing.T) {
+func TestUnavailableFaultImplementationsAreListedWithReasonsAndRemedies(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
 	got := SurveyProviders(t.Context(), "k",
 		[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}, {Name: "c", Provider: probeOnlyProvider{}}})

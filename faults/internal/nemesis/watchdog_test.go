@@ -82,9 +82,9 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 	}
 }
 
-// TestRevertedFaultIsDetectedAfterALeaderChange uses a fault that follows the leader, and that was active for
+// TestFaultUndoneByAnotherProgramIsDetectedAfterALeaderChange uses a fault that follows the leader, and that was active for
 // longer on the first leader.
-func TestRevertedFaultIsDetectedAfterALeaderChange(t *testing.T) {
+func TestFaultUndoneByAnotherProgramIsDetectedAfterALeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.setLeader("n1", 3)
@@ -128,7 +128,7 @@ func (m *failsLaterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 }
 
 // A fault that was verified at first loses that verdict if its helper processes exit, or if its meter keeps failing.
-func TestFaultIsNotVerifiedIfItsHelperOrMeterFailsMidway(t *testing.T) {
+func TestFaultIsNotVerifiedIfItsHelperProcessOrProbeFailsMidway(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		helperLifetime time.Duration // how long the helper processes run
@@ -180,7 +180,7 @@ func (m *recurringFaultMeter) Relapse(ctx context.Context) string {
 	return ""
 }
 
-func TestFaultThatKeepsRecurringIsNotReportedAsHealed(t *testing.T) {
+func TestFaultIsNotReportedAsHealedWhileItsEffectKeepsRecurring(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
 		recurrenceDuration time.Duration // how long after the heal the fault keeps recurring
