@@ -15,7 +15,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestSlowdownRaisesCPUTimeOnlyInSelectedCgroup(t *testing.T) {
+func TestCPUSlowdownAffectsOnlyProcessesInTheSelectedCgroup(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("sh"))
 	host, err := cgroup.Discover()
 	needs.Supported(t, err)

@@ -20,8 +20,8 @@ func TestBPFSupportCheckSucceedsOrReportsUnsupported(t *testing.T) {
 	}
 }
 
-// TestLoadWithoutPrivilegesReturnsUnsupportedError loads the programs from a thread that has dropped its capabilities.
-func TestLoadWithoutPrivilegesReturnsUnsupportedError(t *testing.T) {
+// TestLoadingBPFProgramsWithoutPrivilegesReturnsUnsupportedError loads the programs from a thread that has dropped its capabilities.
+func TestLoadingBPFProgramsWithoutPrivilegesReturnsUnsupportedError(t *testing.T) {
 	needs.Host(t, needs.Root)
 	answer := make(chan error)
 	go func() {
@@ -40,9 +40,9 @@ func TestLoadWithoutPrivilegesReturnsUnsupportedError(t *testing.T) {
 	}
 }
 
-// TestSteeringProgramsPassOrDropFramesAndCountThem runs both programs on test frames, without attaching them to a
+// TestBPFProgramsPassOrDropFramesByLinkAndCountThem runs both programs on test frames, without attaching them to a
 // device.
-func TestSteeringProgramsPassOrDropFramesAndCountThem(t *testing.T) {
+func TestBPFProgramsPassOrDropFramesByLinkAndCountThem(t *testing.T) {
 	needs.Host(t, needs.Root)
 	s, err := Load()
 	if errors.Is(err, errors.ErrUnsupported) {
