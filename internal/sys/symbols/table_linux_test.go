@@ -36,7 +36,7 @@ func TestAddressInThisProgramResolvesToFunctionName(t *testing.T) {
 	}
 }
 
-func TestPreloadReadsTheProgramsSymbols(t *testing.T) {
+func TestSymbolsOfAProcessCanBeLoadedBeforeTheFirstLookup(t *testing.T) {
 	f := NewSymbolizer()
 	f.Preload(os.Getpid())
 	m := f.Process(os.Getpid()).mappingAt(uint64(reflect.ValueOf(somewhere).Pointer()))
@@ -71,7 +71,7 @@ func TestParseKallsymsPerfMapAndProcMaps(t *testing.T) {
 	}
 }
 
-func TestDemangleName(t *testing.T) {
+func TestCPlusPlusAndRustSymbolNamesAreDemangled(t *testing.T) {
 	for name, want := range map[string]string{
 		"_ZN13ObjectMonitor5enterEP10JavaThread":                       "ObjectMonitor::enter",
 		"_ZNK6google8protobuf11MessageLite16SerializeToArrayEPvi.cold": "google::protobuf::MessageLite::SerializeToArray",
