@@ -99,7 +99,7 @@ func (s *eventScript) wakeByTimer(tid uint32) *eventScript {
 	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Flags: tp.WokenByTimer}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
 }
 
-func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
+func TestRequestLatencyIsAttributedToCPUDiskOrLockWaits(t *testing.T) {
 	type parts = map[string]time.Duration
 	for _, tt := range []struct {
 		name string
@@ -187,7 +187,7 @@ func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 	}
 }
 
-func TestUnfinishedRequestIsReportedInEachInterval(t *testing.T) {
+func TestBlockedRequestIsReportedRepeatedlyWhileItWaits(t *testing.T) {
 	s := newEventScript().receive(1, 1).sleep(1, tp.InSync)
 	for range 3 {
 		open := s.Flush(s.advanceMS(250).time)[0].Unfinished
