@@ -369,7 +369,7 @@ func TestRateChangeAppliesToQueuedFrames(t *testing.T) {
 	}
 }
 
-func TestReorderedPacketSkipsOnlyTheDelayOfItsOwnFault(t *testing.T) {
+func TestReorderedPacketIsStillDelayedByOtherFaultsOnTheLink(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		imp        Impairment
@@ -471,7 +471,7 @@ func TestForwardingFramesDoesNotAllocateAfterWarmUp(t *testing.T) {
 	}
 }
 
-func TestComposeCombinesSeveralFaultsOfOneLink(t *testing.T) {
+func TestDelaysAndLossesOfSeveralFaultsOnOneLinkAreCombined(t *testing.T) {
 	burst, rare := GE{ToBad: 0.1, ToGood: 0.1, LossBad: 1}, GE{ToBad: 0.1, ToGood: 0.9, LossBad: 1}
 	for _, tt := range []struct {
 		name string

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestRecordStallMergesOverlappingStallsAndLimitsTheirNumber(t *testing.T) {
+func TestListOfLinkEmulatorStallsMergesOverlapsAndStaysBounded(t *testing.T) {
 	l := &forwardingLoop{stats: Stats{Still: make([]Still, 0, 2)}}
 	for _, s := range [][2]time.Duration{{10, 20}, {12, 21}, {30, 40}, {50, 60}} {
 		l.recordStall(s[0], s[1])

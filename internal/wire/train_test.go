@@ -53,7 +53,7 @@ func TestMergingSplitDatagramsRestoresTheGSOPacket(t *testing.T) {
 	}
 }
 
-func TestOnlyDueDatagramsOfOneFlowAreBatchedIntoOneWrite(t *testing.T) {
+func TestDatagramsAreBatchedOnlyWithinOneFlowAndAfterTheirDelay(t *testing.T) {
 	const ip4 = virtioHeaderLen + etherHeaderLen
 	at := func(i int, f func([]byte)) func(int, []byte) {
 		return func(j int, b []byte) {
