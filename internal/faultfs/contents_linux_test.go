@@ -9,7 +9,7 @@ import (
 )
 
 // The saved old contents must not include the file's holes.
-func TestRollbackRestoresATruncatedSparseFile(t *testing.T) {
+func TestUndoingUnsyncedChangesRestoresATruncatedSparseFile(t *testing.T) {
 	const size = 8 * maxDenseImageSize
 	f := createFile(t, filepath.Join(t.TempDir(), "log"))
 	defer f.Close()

@@ -152,7 +152,7 @@ func checkDurableCalls(t *testing.T, m *testMount) {
 
 // The strict durability model rolls back names in unsynced directories, and must list those that the default model
 // would keep. The table includes cases in which a rollback could leave a file without any name.
-func TestStrictDurabilityModelReportsTheExtraFilesItLoses(t *testing.T) {
+func TestStrictDurabilityModelListsLostFilesThatTheDefaultModelKeeps(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(serverRequest{Arm: true, Names: true})
 	for i, tt := range []struct {

@@ -72,7 +72,7 @@ func TestFsyncsFailAtTheRequestedRate(t *testing.T) {
 }
 
 // A fault keeps its counters when another fault is added or removed.
-func TestFaultKeepsItsCountersWhenRulesChange(t *testing.T) {
+func TestDiskFaultKeepsItsWriteCountWhenAnotherFaultIsAdded(t *testing.T) {
 	after := Error{ID: 7, Op: Write, Errno: syscall.ENOSPC, After: 3}
 	e := mustNewEngine(t, Rules{Error: []Error{after}, Full: []Full{{ID: 8, Free: 100}}}, nil)
 	for range 2 {
@@ -129,7 +129,7 @@ func TestFlipBitsWrapsAroundPastTheEndOfTheBuffer(t *testing.T) {
 	}
 }
 
-func TestDelayQuantileMatchesSampledDelays(t *testing.T) {
+func TestComputedDelayQuantilesMatchRandomlyGeneratedDelays(t *testing.T) {
 	const n = 20_000
 	for _, dist := range []Dist{Uniform, Normal, Pareto} {
 		d := Delay{Add: 20 * time.Millisecond, Jitter: 3 * time.Millisecond, Dist: dist}

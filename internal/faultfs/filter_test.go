@@ -59,7 +59,7 @@ func TestRulesWithAFilterApplyOnlyToMatchingCalls(t *testing.T) {
 	}
 }
 
-func TestFileCallsAreCountedSeparatelyAfterARestart(t *testing.T) {
+func TestFileOperationsAreCountedSeparatelyForEachProcessStart(t *testing.T) {
 	var w Watcher
 	w.Arm(1, Trigger{Filter: Filter{Name: "fsync"}, Previous: "rename", Nth: 2}, nil)
 	var selected []string
@@ -117,7 +117,7 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 }
 
 // If the kernel splits a write into several requests, the trigger blocks all of them but fires only once.
-func TestTriggerFiresOnceForASplitWrite(t *testing.T) {
+func TestFaultTriggerFiresOnceForAWriteThatTheKernelSplits(t *testing.T) {
 	var w Watcher
 	fired, held := 0, 0
 	w.Arm(1, Trigger{Nth: 1}, func(Call) { fired++ })

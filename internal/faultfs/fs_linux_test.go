@@ -479,7 +479,7 @@ func TestMountBehavesLikeAnOrdinaryFileSystem(t *testing.T) {
 	}
 }
 
-func TestNewFilesGetTheCallersMode(t *testing.T) {
+func TestNewFilesGetThePermissionsThatTheCallerRequested(t *testing.T) {
 	m := newTestMount(t, "")
 	old := unix.Umask(0)
 	defer unix.Umask(old)
@@ -733,7 +733,7 @@ func TestKillingAProcessEndsItsDelayedFsync(t *testing.T) {
 }
 
 // Clearing the rules does not end a delay that is in progress. Only [Rules.Release] does.
-func TestDelayedFsyncStaysBlockedUntilExplicitlyReleased(t *testing.T) {
+func TestClearingADelayRuleDoesNotUnblockAnFsyncInProgress(t *testing.T) {
 	m := newTestMount(t, "")
 	m.setDelay(Fsync, 30*time.Second)
 	f := createFile(t, m.path("f"))

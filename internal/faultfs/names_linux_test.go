@@ -14,7 +14,7 @@ import (
 
 // This test checks which names survive a power loss. The default durability model commits names in the order of their
 // creation. The strict model keeps a name only after an fsync of its directory.
-func TestDirectoryEntryDurabilityAfterPowerLoss(t *testing.T) {
+func TestFileNamesSurvivePowerLossAsEachDurabilityModelSpecifies(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(serverRequest{Arm: true, Names: true})
 	for i, tt := range []struct {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestStopwatchIncludesOperationsInProgress(t *testing.T) {
+func TestTotalOperationTimeIncludesOperationsStillInProgress(t *testing.T) {
 	const ms = time.Millisecond
 	var w stopwatch
 	want := func(at, total time.Duration) {
