@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestDryRunLimitsDetectStallsAndExcessCPUOrMemory(t *testing.T) {
+func TestDryRunIsStoppedIfItStallsOrUsesTooMuchCPUOrMemory(t *testing.T) {
 	for _, tt := range []struct {
 		cpu               time.Duration
 		memory, allocates uint64

@@ -37,7 +37,7 @@ func TestExitCodeMatchesKindOfError(t *testing.T) {
 	}
 }
 
-func TestCallInterruptiblyAbandonsBlockedCall(t *testing.T) {
+func TestInterruptDoesNotWaitForAFunctionThatIgnoresCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cause := errors.New("Ctrl-C")
 	forever := make(chan struct{})

@@ -13,7 +13,7 @@ import (
 
 // The test follows the first part of docs/targets/your-own-system.md in a copy of the example. The first run must find
 // lost writes, and the run after the fix must find none.
-func TestExternalCustomStoreGuideFindsMissingFsync(t *testing.T) {
+func TestExternalFollowingTheCustomStoreGuideRevealsAMissingFsync(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Python)
 	const doc = "docs/targets/your-own-system.md"

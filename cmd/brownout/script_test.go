@@ -34,7 +34,7 @@ func serveHTTP() {
 	log.Fatal(http.Serve(listener, http.NotFoundHandler()))
 }
 
-func TestCLIScripts(t *testing.T) {
+func TestCommandLineSessionsInTestdataGiveTheExpectedOutput(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, testscript.Params{Dir: "testdata/script", RequireUniqueNames: true})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestDuplicateSignalsAndHangupsDoNotAbort(t *testing.T) {
+func TestSecondInterruptAbortsTheProgramButDuplicateSignalsDoNot(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		after  time.Duration

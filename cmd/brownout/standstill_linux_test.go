@@ -53,7 +53,7 @@ func kvserverPIDs(t *testing.T, pid int) (found []int) {
 
 // The test briefly stops all nodes with SIGSTOP while a negligible fault is active. The resulting latency must not be
 // attributed to the fault.
-func TestLatencyFromStoppedNodesIsNotBlamedOnTheFault(t *testing.T) {
+func TestLatencyCausedByAnExternalSIGSTOPIsNotBlamedOnTheFault(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, mildFaultScenario)

@@ -66,7 +66,7 @@ func scenarioNames(all []loadedScenario) (names []string) {
 	return names
 }
 
-func TestShuffleOrderDependsOnlyOnSeed(t *testing.T) {
+func TestShuffledOrderOfScenariosDependsOnlyOnTheSeed(t *testing.T) {
 	order := func(seed uint64) []string {
 		var all []loadedScenario
 		for _, name := range strings.Fields("a b c d e f g h i j") {

@@ -137,7 +137,7 @@ func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 
 // The commands enter, probe and pcap must accept the name "cache", the cache server that the store writes through to,
 // in place of a node.
-func TestNodeCommandsAcceptTheCacheServer(t *testing.T) {
+func TestCommandsAcceptTheCacheServerInPlaceOfANodeName(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestLoadClusterPlanAppliesDefaultsAndOverrides(t *testing.T) {
+func TestUpCommandFlagsOverrideTheScenariosStoreAndNodeCount(t *testing.T) {
 	_, bare := writeScenario(t, "version: 1\nname: bare\ntarget: {nodes: 5}\n")
 	for _, tt := range []struct {
 		file string
