@@ -231,7 +231,7 @@ func TestSyncedDataInContainerVolumeSurvivesPowerLoss(t *testing.T) {
 
 // The writable layer falls back to an overlay in memory, and then to a copy of the image. The test relies on overlayfs
 // refusing an upper directory on overlayfs, and a lower directory that is already two overlays deep.
-func TestContainerWritableLayerFallbacks(t *testing.T) {
+func TestContainerWritableLayerFallsBackToTmpfsThenToACopy(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -313,7 +313,7 @@ func TestSymlinkResolutionStaysInsideTheRootDirectory(t *testing.T) {
 }
 
 // The copy of a bind mount must skip the contents of run directories, and must fail if the source is too large.
-func TestBindMountCopyLimits(t *testing.T) {
+func TestCopyOfBindMountSkipsRunDirectoriesAndRejectsOversizedSources(t *testing.T) {
 	needs.Host(t, needs.Root)
 	from := t.TempDir()
 	to := filepath.Join(from, "runs/1/nodes/copy")

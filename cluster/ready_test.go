@@ -4,7 +4,7 @@ import "testing"
 
 // Some followers report their role but cannot name their leader. They agree if exactly one node claims to be the
 // leader.
-func TestLeaderAgreementWhenFollowersReportOnlyTheirRole(t *testing.T) {
+func TestSingleLeaderIsAcceptedWhenFollowersCannotNameTheirLeader(t *testing.T) {
 	leader := func(n string) Status { return Status{Node: n, Ready: true, Role: RoleLeader, Leader: n} }
 	silent := Status{Node: "n3", Ready: true, Role: RoleFollower, RoleOnly: true}
 	for name, tt := range map[string]struct {

@@ -14,7 +14,7 @@ import (
 )
 
 // A trigger must pause the mkdir of the node's program, and not the earlier mkdir of its init command.
-func TestFileOperationTriggerIgnoresInitCommand(t *testing.T) {
+func TestFaultTriggerIgnoresFileOperationsOfTheNodesInitCommand(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	cfg, _ := testConfig(t, 1, shellTarget{

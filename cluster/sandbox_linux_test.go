@@ -8,7 +8,7 @@ import (
 
 // The test checks that other users can enter the directories that lead to a node's notes directory. It repeats, because
 // makeDirs creates the directories in a random order.
-func TestNodeDirectoryPermissions(t *testing.T) {
+func TestNodeDirectoriesAreWorldReadableExceptTheDataDirectory(t *testing.T) {
 	for range 20 {
 		run := t.TempDir()
 		n := &Node{dir: filepath.Join(run, "nodes", "n1")}

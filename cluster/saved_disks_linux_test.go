@@ -9,7 +9,7 @@ import (
 )
 
 // Saving must fail if the container keeps state outside its disk.
-func TestSavingAndRestoringContainerDisks(t *testing.T) {
+func TestContainerDiskCanBeSavedUnlessItsStateIsStoredElsewhere(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())

@@ -810,7 +810,7 @@ func TestLinkEmulatorSurvivesCancelledRequests(t *testing.T) {
 
 // The test configures a link to drop its first two packets, and partitions the link after the first. Once the partition
 // is healed, the link must drop exactly one more packet.
-func TestPartitionDoesNotResetPacketLossCounter(t *testing.T) {
+func TestDroppingTheFirstNPacketsResumesAfterAPartitionHeals(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	r.startEcho(t, 1)
 	c := r.listenUDP(t, 0, IP4(0), 0)
