@@ -138,7 +138,7 @@ func TestThreadTracerCountsIOLockAndRunQueueWaits(t *testing.T) {
 }
 
 // A lock wait that ends while the BPF programs are detached must stop adding to the wait time.
-func TestLockWaitCanEndWhileTracingIsPaused(t *testing.T) {
+func TestLockWaitTimeStopsGrowingIfTheWaitEndsWhileTracingIsPaused(t *testing.T) {
 	needs.Host(t, needs.Root)
 	threads, err := OpenThreads(1)
 	needs.Supported(t, err)
