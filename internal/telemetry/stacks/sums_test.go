@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFoldStacksKeepsTopStacksAndTotalTime(t *testing.T) {
+func TestRareStackTracesAreMergedWithoutChangingTheTotalTime(t *testing.T) {
 	got := foldStacks(map[string]int64{
 		"main;do_fsync": 50, "main;tcp_recvmsg": 20, "main;sk_wait_data": 10, "work;ep_poll": 300, "rest;ep_poll": 100,
 	}, false, 1)
@@ -24,7 +24,7 @@ func TestFoldStacksKeepsTopStacksAndTotalTime(t *testing.T) {
 }
 
 // A thread's wait time is attributed to another thread's stack only if none of the thread's own stacks matches.
-func TestWaitTimeIsSplitAmongMatchingStacks(t *testing.T) {
+func TestThreadWaitTimeIsSplitAmongStacksBlockedInTheSameFunction(t *testing.T) {
 	var th thread
 	for _, f := range []string{"lock;futex_do_wait", "read;vfs_read", "cond;futex_do_wait;schedule_timeout"} {
 		th.addRecentStack(&stack{frames: f})
