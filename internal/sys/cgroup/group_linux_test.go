@@ -169,7 +169,7 @@ func TestDiscoverFindsControllersOnThisHost(t *testing.T) {
 	}
 }
 
-func TestCreateAndOpenCgroup(t *testing.T) {
+func TestCreatedCgroupCanBeOpenedButNotCreatedAgain(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	if want := h.DirsFor(g.Name()); !slices.Equal(g.Paths(), want) {
