@@ -126,7 +126,7 @@ func TestTelemetryIsSampledForCgroupCreatedByAnotherProgram(t *testing.T) {
 	awaitCounterGrowth(t, Node{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedOnCPUTime)
 }
 
-func TestWatcherDiagnoseReturnsErrorThatStoppedObservation(t *testing.T) {
+func TestDiagnosisFailsWithTheErrorThatStoppedMonitoring(t *testing.T) {
 	broken := errors.New("no connection")
 	w := &Watcher{
 		Clock: clock.NewWithZero(clock.MonotonicNow()), OwnCPU: func() time.Duration { return 0 },

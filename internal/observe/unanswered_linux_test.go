@@ -36,7 +36,7 @@ func TestUnansweredRequestIsInferredFromTCPSegmentCountsAndTimes(t *testing.T) {
 	}
 }
 
-func TestUnansweredRequestIsPairedOnlyWithOutgoingCallOfSameAge(t *testing.T) {
+func TestUnansweredRequestIsBlamedOnAPeerCalledAtTheSameTime(t *testing.T) {
 	peer := netip.MustParseAddrPort("10.0.0.2:80")
 	got := pairWithCalls([]tcpdiag.Conn{{LastReceived: 5e9}, {LastReceived: 9e9}},
 		[]tcpdiag.Conn{{LastSent: 1e9}, {LastSent: 8.99e9, Remote: peer}, {LastSent: 60e9}})
@@ -45,7 +45,7 @@ func TestUnansweredRequestIsPairedOnlyWithOutgoingCallOfSameAge(t *testing.T) {
 	}
 }
 
-func TestRequestIsUnansweredUntilServerReplies(t *testing.T) {
+func TestTCPRequestIsListedAsUnansweredOnlyUntilTheServerReplies(t *testing.T) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	client := must(net.Dial("tcp", l.Addr().String()))
