@@ -15,7 +15,7 @@ func TestLowestOfSeveralCPUQuotasIsChosen(t *testing.T) {
 	}
 }
 
-func TestRoundToPeriodsRoundsDownToAtLeastOnePeriod(t *testing.T) {
+func TestDurationIsRoundedDownToWholeCPUQuotaPeriodsButNotToZero(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct{ d, period, want time.Duration }{
 		{1000 * ms, 300 * ms, 900 * ms}, {100 * ms, 300 * ms, 300 * ms}, {100 * ms, 0, 100 * ms},
