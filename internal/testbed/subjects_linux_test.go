@@ -20,7 +20,7 @@ func TestDiskMetricsMatchTheDeclaredMetricNames(t *testing.T) {
 }
 
 // Events name their node's group only if the cluster has several groups.
-func TestEventsIncludeTheNodeGroup(t *testing.T) {
+func TestEventsNameTheNodesGroupOnlyIfThereAreSeveralGroups(t *testing.T) {
 	store, proxy := cluster.Group{Name: "store", Count: 2, Serves: true}, cluster.Group{Name: "proxy", Count: 1}
 	for want, groups := range map[string][]cluster.Group{",,": {store}, "store,proxy,": {store, proxy}} {
 		var got []string
