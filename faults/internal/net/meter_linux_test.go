@@ -56,9 +56,9 @@ func TestOverlongDelayListIsRejectedAtParseTime(t *testing.T) {
 	}
 }
 
-// TestEmulatedDelaysFitOnlyTheRequestedDistribution checks that the link emulator's delays fit the distribution that a
+// TestEmulatedDelaysFitTheRequestedDistributionAndNoOther checks that the link emulator's delays fit the distribution that a
 // meter expects, and no other distribution.
-func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
+func TestEmulatedDelaysFitTheRequestedDistributionAndNoOther(t *testing.T) {
 	const add = 20 * testTick
 	for _, dist := range []wire.Dist{wire.Uniform, wire.Normal, wire.Pareto} {
 		// The larger jitter makes the normal distribution clip at zero.
@@ -116,7 +116,7 @@ func TestEmulatedDelaysFitOnlyTheRequestedDistribution(t *testing.T) {
 }
 
 // The fraction of probes that countReordered counts must match the prediction of visibleReorderRate.
-func TestMeasuredReorderRateMatchesThePrediction(t *testing.T) {
+func TestCountedFractionOfReorderedPacketsMatchesTheTheoreticalRate(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, p := range []float64{0.05, 0.25, 0.8} {
 		var all []probeRecord

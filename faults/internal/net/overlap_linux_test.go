@@ -134,9 +134,9 @@ func TestPacketLossVerdictCombinesSamplesFromAllLinks(t *testing.T) {
 	}
 }
 
-// TestPacketSpacingEstimateToleratesJitter checks that the mean slope of the arrival times of many
+// TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter checks that the mean slope of the arrival times of many
 // packet trains is right, although jitter makes each single train unreliable.
-func TestPacketSpacingEstimateToleratesJitter(t *testing.T) {
+func TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200
 	var mean float64
