@@ -56,7 +56,7 @@ func TestTickerDropsTicksForSlowReceiver(t *testing.T) {
 }
 
 // The test also checks that Late reports a delay only after the ticker has fired.
-func TestTickerFiresAtTheRequestedOffset(t *testing.T) {
+func TestTickerFiresAtTheRequestedOffsetWithinEachPeriod(t *testing.T) {
 	k := New(20*time.Millisecond, 25*time.Millisecond)
 	defer k.Stop()
 	idle := New(time.Hour, 0)
