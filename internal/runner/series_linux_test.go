@@ -49,7 +49,7 @@ target:
 workload: {keys: {count: 2}, load: {rate: 100/s, clients: 1}}
 `
 
-func TestRepeatedRunsReuseSavedDisks(t *testing.T) {
+func TestRepeatedRunsStartFromCopiesOfAlreadyInitializedDisks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, tt := range []struct {
@@ -116,7 +116,7 @@ func TestRepeatedRunsMeasureMaximumThroughputOnce(t *testing.T) {
 	}
 }
 
-func TestDiscardedRunGetsNoReports(t *testing.T) {
+func TestReportsAreSkippedForARunThatWillBeDiscarded(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, kept := range []bool{true, false} {
