@@ -46,7 +46,7 @@ func TestTimelineReportsTheFaultsActiveInEachTimeRange(t *testing.T) {
 }
 
 // The time that the discarded changes covered must not be reported as free of faults.
-func TestFullTimelineDiscardsOldestChanges(t *testing.T) {
+func TestRecordOfActiveFaultsDropsItsOldestEntriesWhenFull(t *testing.T) {
 	zero := time.Now()
 	var line Timeline[int]
 	for i := range maxTimelineChanges + 1 {
