@@ -7,7 +7,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestLikelyDataFilesExcludeTextLogsAndRuntimeFiles(t *testing.T) {
+func TestTextLogsAndPIDFilesAreNotMistakenForDataFiles(t *testing.T) {
 	began := time.Unix(100, 0)
 	for _, tt := range []struct {
 		path, head string

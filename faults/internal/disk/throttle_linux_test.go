@@ -12,7 +12,7 @@ import (
 
 // The kernel's counter of submitted I/O includes a megabyte of the node's I/O that is still queued. The completed
 // amount must therefore be derived from the probe's own position in the queue.
-func TestIOCounterExcludesQueuedIO(t *testing.T) {
+func TestCountOfCompletedIOExcludesRequestsThatAreStillQueued(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "account")
 	if err := os.WriteFile(file, []byte("7:0 Write 2000000\n"), 0o600); err != nil {
 		t.Fatal(err)
