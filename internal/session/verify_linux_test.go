@@ -10,7 +10,7 @@ import (
 )
 
 // A kind of operation has stopped working if it succeeded earlier and its last attempt did not.
-func TestOperationsThatStoppedWorkingAreFound(t *testing.T) {
+func TestOperationKindsThatSucceededEarlierButNotAtTheEndAreListed(t *testing.T) {
 	spool, err := os.Create(filepath.Join(t.TempDir(), "spool"))
 	if err != nil {
 		t.Fatal(err)
