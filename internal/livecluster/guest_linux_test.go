@@ -7,7 +7,7 @@ import (
 )
 
 // A long-running cluster is preferred to a run in progress, and an ambiguous ID is an error.
-func TestSelectClusterByID(t *testing.T) {
+func TestRunningClusterIsSelectedByIDUnlessTheIDIsAmbiguous(t *testing.T) {
 	for _, tt := range []struct{ clusters, runs, id, want string }{
 		{"", "", "", "no run is in progress"},
 		{"", "r1", "", "@bo-run-r1"},
