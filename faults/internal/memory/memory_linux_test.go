@@ -34,7 +34,7 @@ func TestCgroupV2MemoryStallMustBeAMultipleOfTwoSeconds(t *testing.T) {
 
 // Neither a gradual change of intensity nor "brownout fault" may change an active stall to a length that cgroup v2
 // cannot produce.
-func TestUpdatingAMemoryStallRejectsUnsupportedDurations(t *testing.T) {
+func TestActiveMemoryStallCannotBeChangedToAnUnsupportedDuration(t *testing.T) {
 	p := &process.PauseLoop{Validate: func(d fault.Dose) error { return checkStallLength(2, d.Duration("length")) }}
 	good := fault.Dose{"length_ns": int64(2 * memoryHighSleepTime)}
 	if err := p.Set(t.Context(), good); err != nil {
