@@ -80,7 +80,7 @@ func buildAndDescribeRoot(dir string) error {
 	return nil
 }
 
-func TestPivotRootIntoASandboxFileSystem(t *testing.T) {
+func TestProcessSeesOnlyTheSandboxMountsAfterPivotRoot(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	before, err := os.ReadFile("/proc/self/mounts")
