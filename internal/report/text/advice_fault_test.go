@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestAdviceForUnverifiedFault checks that the advice depends on what the fault's probe measured.
-func TestAdviceForUnverifiedFault(t *testing.T) {
+// TestAdviceForAnUnverifiedFaultDependsOnWhatItsProbeMeasured checks that the advice depends on what the fault's probe measured.
+func TestAdviceForAnUnverifiedFaultDependsOnWhatItsProbeMeasured(t *testing.T) {
 	type values = map[string]any
 	delay := values{"add_ns": 3e9}
 	for _, tt := range []struct {

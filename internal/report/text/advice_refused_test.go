@@ -7,9 +7,9 @@ import (
 	"brownout/internal/run"
 )
 
-// TestAdviceForFailedInjection checks that the advice repeats the remedy that was recorded for a fault that could not
+// TestReportSuggestsTheRemedyForAFaultThatCouldNotBeInjected checks that the advice repeats the remedy that was recorded for a fault that could not
 // be injected.
-func TestAdviceForFailedInjection(t *testing.T) {
+func TestReportSuggestsTheRemedyForAFaultThatCouldNotBeInjected(t *testing.T) {
 	const why = "not applied: n1 uses 10.5 MiB, so use 13 MiB or more; a lower limit would kill the node"
 	r := run.Result{
 		Verdict: run.Inconclusive, Reason: run.FaultNotFired, Why: "fault f1 was never injected: " + why,

@@ -14,9 +14,9 @@ func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	}
 }
 
-// TestOldResultFormatGetsAdvice covers results that have no Reason field, only the message in Why. After they are
+// TestInconclusiveResultInOldFileFormatStillSuggestsANextStep covers results that have no Reason field, only the message in Why. After they are
 // converted to the current format, they must get the same advice as new results.
-func TestOldResultFormatGetsAdvice(t *testing.T) {
+func TestInconclusiveResultInOldFileFormatStillSuggestsANextStep(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result
 		want run.Reason

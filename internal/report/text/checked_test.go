@@ -77,7 +77,7 @@ func TestReportListsSkippedChecks(t *testing.T) {
 	}
 }
 
-func TestVerdictIsPrintedWithWarningsAndGuarantee(t *testing.T) {
+func TestWarningsAndTheStoresConsistencyGuaranteeArePrintedNextToTheVerdict(t *testing.T) {
 	r := passingResult()
 	r.Warnings, r.Guarantee = []string{"the store refused most writes"}, &run.Breach{Text: "reads can be stale"}
 	for format, text := range renderAllFormats(t, r) {

@@ -78,8 +78,8 @@ func addLostWrites(r *run.Result) {
 	}
 }
 
-// TestShortResultFitsOnOneScreen tries every combination of the additions that make a result longer.
-func TestShortResultFitsOnOneScreen(t *testing.T) {
+// TestRunSummaryFitsOnOneTerminalScreen tries every combination of the additions that make a result longer.
+func TestRunSummaryFitsOnOneTerminalScreen(t *testing.T) {
 	long := strings.Repeat("many words ", 14)
 	additions := []func(*run.Result){
 		addLostWrites,
@@ -127,8 +127,8 @@ func TestShortResultFitsOnOneScreen(t *testing.T) {
 	}
 }
 
-// TestShortResultDoesNotRepeatItself counts how often each finding appears in the short form of a result.
-func TestShortResultDoesNotRepeatItself(t *testing.T) {
+// TestRunSummaryStatesEachFactOnlyOnce counts how often each finding appears in the short form of a result.
+func TestRunSummaryStatesEachFactOnlyOnce(t *testing.T) {
 	r := twoFaultResult()
 	addLostWrites(&r)
 	r.Upgrade()
@@ -183,9 +183,9 @@ func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 	}
 }
 
-// TestRoundingLeavesUsersLimitUnchanged checks that the verdict's reason has rounded measurements, but quotes the limit
+// TestVerdictRoundsMeasuredValuesButNotTheUsersThreshold checks that the verdict's reason has rounded measurements, but quotes the limit
 // of an expectation with all its digits.
-func TestRoundingLeavesUsersLimitUnchanged(t *testing.T) {
+func TestVerdictRoundsMeasuredValuesButNotTheUsersThreshold(t *testing.T) {
 	r := run.Result{
 		Verdict:      run.Inconclusive,
 		Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
@@ -196,8 +196,8 @@ func TestRoundingLeavesUsersLimitUnchanged(t *testing.T) {
 	}
 }
 
-// TestClusterDescriptionFormatting also checks that a shell is not named as the cluster's program.
-func TestClusterDescriptionFormatting(t *testing.T) {
+// TestClusterDescriptionGivesNodeCountProgramAndVersion also checks that a shell is not named as the cluster's program.
+func TestClusterDescriptionGivesNodeCountProgramAndVersion(t *testing.T) {
 	for want, target := range map[string]run.Target{
 		"3 nodes":             {Kind: "exec", Nodes: 3, Program: "sh"},
 		"2 nodes of postgres": {Kind: "exec", Nodes: 2, Program: "postgres"},

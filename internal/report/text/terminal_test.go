@@ -44,7 +44,7 @@ func TestOverallVerdictGivesReasonOfWorstRun(t *testing.T) {
 	}
 }
 
-func TestWorkloadChecksAppearInEveryFormat(t *testing.T) {
+func TestViolatedWorkloadInvariantIsShownInEachReportFormat(t *testing.T) {
 	r := passingResult()
 	r.Checks = []run.Check{{Name: "set", Verdict: run.Violation, Why: "element 7 is missing"}}
 	for format, text := range renderAllFormats(t, r) {

@@ -117,7 +117,7 @@ func TestViolationDiagramShowsClientsAndArrows(t *testing.T) {
 	}
 }
 
-func TestWritingDiagramsKeepsUsersFiles(t *testing.T) {
+func TestWritingViolationDiagramsDoesNotDeleteOrOverwriteUnrelatedFiles(t *testing.T) {
 	a := "a"
 	conflict := run.Conflict{Key: "k", Label: "stale read", Ops: []int64{1}, Core: []json.RawMessage{
 		hist.AppendJSON(nil, &hist.Op{ID: 1, Client: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2}),
