@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestParseSplitsSelectorIntoTerms(t *testing.T) {
+func TestNodeSelectorIsParsedIntoNodeNamesRolesAndShards(t *testing.T) {
 	for _, tt := range []struct {
 		in   string
 		want []Word
@@ -116,7 +116,7 @@ func TestCheckRejectsInvalidSelectorsWithHints(t *testing.T) {
 }
 
 // Two selectors always select the same single node if [Selector.Sole] returns equal terms for them.
-func TestSingleNodeSelectorHasCanonicalTerm(t *testing.T) {
+func TestSelectorsOfTheSameSingleNodeNormalizeToTheSameText(t *testing.T) {
 	for _, tt := range []struct {
 		in    string
 		nodes int
@@ -139,7 +139,7 @@ func TestSingleNodeSelectorHasCanonicalTerm(t *testing.T) {
 	}
 }
 
-func TestMinimumNumberOfNodesThatASelectorSelects(t *testing.T) {
+func TestMinimumNumberOfSelectedNodesIsComputedFromClusterSize(t *testing.T) {
 	for in, want := range map[string]int{
 		"n1,n2": 2, "leader": 1, "leader,n3": 1, "leader,followers": 5, "leader of shard 1,followers": 4,
 		"minority": 2, "majority": 3, "all": 5, "client": 0, "cache": 0,
