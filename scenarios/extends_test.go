@@ -35,10 +35,10 @@ func editedSmallScenario(pairs ...string) string {
 // smallScenarioFault is the only fault of smallScenario, as it is written there.
 const smallScenarioFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
 
-// TestScenarioFileExpansion covers YAML aliases, the extends field and environment variables. Each file must parse to
+// TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded covers YAML aliases, the extends field and environment variables. Each file must parse to
 // the same scenario as its expanded equivalent, and the JSON schema must accept it. The source that Load returns must
 // parse to the same scenario in another directory and with other environment variables.
-func TestScenarioFileExpansion(t *testing.T) {
+func TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded(t *testing.T) {
 	schema := decodedSchema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
 	for _, tt := range []struct {
@@ -121,8 +121,8 @@ func TestScenarioFileExpansion(t *testing.T) {
 	}
 }
 
-// TestErrorsPointAtSourceLineAfterExpansion covers errors in inherited files, YAML aliases and environment variables.
-func TestErrorsPointAtSourceLineAfterExpansion(t *testing.T) {
+// TestErrorsInInheritedFilesAndYAMLAliasesPointAtTheSourceLine covers errors in inherited files, YAML aliases and environment variables.
+func TestErrorsInInheritedFilesAndYAMLAliasesPointAtTheSourceLine(t *testing.T) {
 	bomb := "x-0: &a0 [x, x, x, x]\n"
 	for i := range 12 {
 		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
@@ -167,18 +167,18 @@ func TestErrorsPointAtSourceLineAfterExpansion(t *testing.T) {
 	}
 }
 
-// TestInheritedFaultsGetLineNumberOfExtends checks that a fault from a parent file has the line number of the "extends"
+// TestFaultsFromAParentScenarioGetTheLineOfTheExtendsField checks that a fault from a parent file has the line number of the "extends"
 // field.
-func TestInheritedFaultsGetLineNumberOfExtends(t *testing.T) {
+func TestFaultsFromAParentScenarioGetTheLineOfTheExtendsField(t *testing.T) {
 	s, err := Parse([]byte("name: mine\nextends: quickstart\nexpect: [linearizable]\ntags: [a]"), "x.yaml")
 	if err != nil || s.Timeline.Faults[1].Line != 2 || s.Expect[0].Line != 3 || s.Tags[0] != "a" {
 		t.Errorf("Parse = %+v, %v", s, err)
 	}
 }
 
-// TestSomeFieldsSkipVariableExpansion checks that ${X} is left unchanged in the store's own configuration and in the
+// TestEnvironmentVariablesAreNotExpandedInStoreConfigOrKeyNames checks that ${X} is left unchanged in the store's own configuration and in the
 // key name of a node selector.
-func TestSomeFieldsSkipVariableExpansion(t *testing.T) {
+func TestEnvironmentVariablesAreNotExpandedInStoreConfigOrKeyNames(t *testing.T) {
 	t.Setenv("X", "1")
 	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}",
 		"on: leader",
@@ -229,7 +229,7 @@ func TestSweepFileCanInheritFromAScenarioFile(t *testing.T) {
 	}
 }
 
-func TestLoadClusterAcceptsAFileWithoutATimeline(t *testing.T) {
+func TestScenarioNeedsNoTimelineIfItOnlyStartsACluster(t *testing.T) {
 	chdirWithFiles(t, "x.yaml", "target: {nodes: 5}")
 	if _, _, err := Load("x.yaml", nil); err == nil {
 		t.Error("Load accepts a file without a timeline")

@@ -88,8 +88,8 @@ func TestInvalidMitigationsAreRejectedWithLineAndColumn(t *testing.T) {
 	}
 }
 
-// TestExpectationOnMissingFixIsRejected uses an expectation about the time after a fix, in a timeline without fixes.
-func TestExpectationOnMissingFixIsRejected(t *testing.T) {
+// TestExpectationAboutAMitigationIsRejectedIfScenarioHasNone uses an expectation about the time after a fix, in a timeline without fixes.
+func TestExpectationAboutAMitigationIsRejectedIfScenarioHasNone(t *testing.T) {
 	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
 	if _, err := Parse([]byte(text), "x.yaml"); err == nil ||
 		!strings.Contains(err.Error(), "the timeline has no fixes") {

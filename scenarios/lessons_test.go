@@ -9,9 +9,9 @@ import (
 	"brownout/internal/report/lessons"
 )
 
-// TestTutorialScenariosHaveRequiredExpectations checks that each tutorial scenario of `brownout learn` has expectations
+// TestEveryTutorialScenarioChecksBaselineSlowdownDiagnosisAndMitigation checks that each tutorial scenario of `brownout learn` has expectations
 // for the baseline, the slowdown, the diagnosis and the fix.
-func TestTutorialScenariosHaveRequiredExpectations(t *testing.T) {
+func TestEveryTutorialScenarioChecksBaselineSlowdownDiagnosisAndMitigation(t *testing.T) {
 	all := ListLessons()
 	for _, e := range all {
 		s, _, err := Load(e.Name, nil)

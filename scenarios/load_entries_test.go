@@ -13,7 +13,7 @@ func TestOverridePathAcceptsAListIndexAfterADot(t *testing.T) {
 	}
 }
 
-func TestParseLoadChangesAndRepetitions(t *testing.T) {
+func TestScheduledLoadChangesAndRepeatedFaultsAreExpandedInThePlan(t *testing.T) {
 	const kill = "faults: [{at: 0s, process.kill: {on: leader, restart: 3s}}]"
 	for timeline, want := range map[string]string{
 		"load: [{at: 2s, for: 3s, rate: 10x, mix: {put: 100%}}]":             "l1 3s rate 10x, put 100%; 160 clients; ends 6s",

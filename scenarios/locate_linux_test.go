@@ -10,9 +10,9 @@ import (
 	"brownout/faults"
 )
 
-// TestLocateAddsLineAndColumnToUnsupportedFaultErrors checks that the positions refer to the user's file, even if --set
+// TestUnsupportedFaultErrorGivesLineAndColumnInTheScenarioFile checks that the positions refer to the user's file, even if --set
 // overrides add lines to the text.
-func TestLocateAddsLineAndColumnToUnsupportedFaultErrors(t *testing.T) {
+func TestUnsupportedFaultErrorGivesLineAndColumnInTheScenarioFile(t *testing.T) {
 	const src = `version: 1
 name: big
 timeline:
@@ -66,9 +66,9 @@ timeline:
 	}
 }
 
-// TestLocateReportsLineInExtendingFile checks that the line number refers to the user's file, and not to the text that
+// TestErrorLineRefersToTheUsersFileNotTheMergedScenario checks that the line number refers to the user's file, and not to the text that
 // results from merging it with its parent.
-func TestLocateReportsLineInExtendingFile(t *testing.T) {
+func TestErrorLineRefersToTheUsersFileNotTheMergedScenario(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +
 		"    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}\n"

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestAdvancedNetworkFaultValidation covers port filters, MTU sizes, idle times and bandwidth traces.
-func TestAdvancedNetworkFaultValidation(t *testing.T) {
+// TestInvalidPortsMTUsAndIdleTimesOfNetworkFaultsAreRejected covers port filters, MTU sizes, idle times and bandwidth traces.
+func TestInvalidPortsMTUsAndIdleTimesOfNetworkFaultsAreRejected(t *testing.T) {
 	for _, tt := range []struct{ fault, want string }{
 		{"for: 3s, net.partition: {from: n1, port: 2380}", "port:2380"},
 		{"for: 3s, net.delay: {from: n1, add: 1ms, port: [1, 7-9], protocol: UDP}", "port:1,7-9 protocol:udp"},

@@ -118,7 +118,7 @@ func TestParseFillsInDefaultsForOmittedFields(t *testing.T) {
 	}
 }
 
-func TestParseAcceptsBothFormsOfClosedLoopLoad(t *testing.T) {
+func TestClosedLoopLoadCanBeWrittenAsAWordOrAMapping(t *testing.T) {
 	for _, load := range []string{"closed", "{closed: true, clients: 8}"} {
 		s, err := Parse([]byte(strings.Replace(smallScenario, "{rate: 100/s}", load, 1)), "x.yaml")
 		if err != nil || !s.Workload.Load.Closed || s.Workload.Load.Rate != 0 {
@@ -468,8 +468,8 @@ func TestLoopDeviceFaultsConflictWithFUSEFaults(t *testing.T) {
 	}
 }
 
-// TestPlainDiskRejectsFUSEFaults checks which faults are accepted for each value of target.disk.
-func TestPlainDiskRejectsFUSEFaults(t *testing.T) {
+// TestFaultsThatNeedFUSEAreRejectedIfTheDiskDoesNotUseIt checks which faults are accepted for each value of target.disk.
+func TestFaultsThatNeedFUSEAreRejectedIfTheDiskDoesNotUseIt(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},
 		{"plain", "net.delay: {from: leader, add: 5ms}", ""},

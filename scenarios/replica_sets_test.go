@@ -11,7 +11,7 @@ import (
 	"brownout/internal/target"
 )
 
-func TestParseReplicaSetsAndTheirLeaders(t *testing.T) {
+func TestScenarioDeterminesEachNodesReplicaSetAndNumberOfLeaders(t *testing.T) {
 	for _, tt := range []struct{ target, want string }{
 		{`nodes: 2`, "n1//one n2//one"},
 		{`nodes: 2, leaders: none`, "n1//none n2//none"},

@@ -192,9 +192,9 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 	}
 }
 
-// TestPlanOmitsIrrelevantParameterDefaults checks that a plan omits the default value of a fault parameter that has no
+// TestPlanOmitsDefaultsOfFaultParametersThatWouldHaveNoEffect checks that a plan omits the default value of a fault parameter that has no
 // effect in combination with the given parameters.
-func TestPlanOmitsIrrelevantParameterDefaults(t *testing.T) {
+func TestPlanOmitsDefaultsOfFaultParametersThatWouldHaveNoEffect(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
 		given plan.Params

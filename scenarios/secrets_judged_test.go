@@ -11,9 +11,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestRequestNamesAreNotMasked checks that the stored plan keeps the name of a request even if a password has the same
+// TestRequestNameIsNotMaskedEvenIfItEqualsAPassword checks that the stored plan keeps the name of a request even if a password has the same
 // text.
-func TestRequestNamesAreNotMasked(t *testing.T) {
+func TestRequestNameIsNotMaskedEvenIfItEqualsAPassword(t *testing.T) {
 	const text = `version: 1
 name: shop
 target: {kind: exec, port: 80, command: serve, env: {DB_PASSWORD: baskets, API_TOKEN: invoicing}}

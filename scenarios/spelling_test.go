@@ -162,9 +162,9 @@ func TestCommandLineAcceptsAlternativeSpellingsOfValues(t *testing.T) {
 	}
 }
 
-// TestRaisedLimitAcceptsCPUUnits checks that a limit.raise fix accepts the same units as the cpu.quota fault whose
+// TestRaisingACPUQuotaAcceptsTheSameUnitsAsSettingIt checks that a limit.raise fix accepts the same units as the cpu.quota fault whose
 // limit it raises.
-func TestRaisedLimitAcceptsCPUUnits(t *testing.T) {
+func TestRaisingACPUQuotaAcceptsTheSameUnitsAsSettingIt(t *testing.T) {
 	src := strings.Replace(smallScenarioWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
 		"  fixes: [{at: 1s, limit.raise: {fault: F1, to: 2 CPUs}}]\n  recovery:", 1)
 	s, err := Parse([]byte(src), "x.yaml")

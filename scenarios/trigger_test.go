@@ -8,8 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestTriggeredFaultsGetDefaults checks the default trigger timeout and node downtime of faults that wait for an event.
-func TestTriggeredFaultsGetDefaults(t *testing.T) {
+// TestEventTriggeredFaultsGetADefaultTimeoutAndDuration checks the default trigger timeout and node downtime of faults that wait for an event.
+func TestEventTriggeredFaultsGetADefaultTimeoutAndDuration(t *testing.T) {
 	for entry, want := range map[string]struct {
 		when          string
 		start, length time.Duration

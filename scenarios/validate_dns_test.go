@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestDNSAndAddressChangeFaultValidation(t *testing.T) {
+func TestInvalidDNSAndAddressChangeFaultsAreRejected(t *testing.T) {
 	for fault, want := range map[string]string{
 		`dns.error: {on: n1, name: "*.DB_1.test."}`:            "",
 		`dns.error: {on: n1, name: "n2,n3"}`:                   "is not one host name",

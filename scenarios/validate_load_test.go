@@ -9,9 +9,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// TestCombinedLoadChangesAreLimited checks the limits on the request rate of overlapping load entries, and on the
+// TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected checks the limits on the request rate of overlapping load entries, and on the
 // number of different Zipf exponents.
-func TestCombinedLoadChangesAreLimited(t *testing.T) {
+func TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected(t *testing.T) {
 	const burst = "{at: 0s, for: 2s, rate: 1000x},"
 	var exponents string
 	for i := range 11 {
@@ -33,9 +33,9 @@ func TestCombinedLoadChangesAreLimited(t *testing.T) {
 	}
 }
 
-// TestLowRatePlanHashesFewerOperations checks that the plan's hash covers the operations of the run, but fewer than the
+// TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum checks that the plan's hash covers the operations of the run, but fewer than the
 // usual maximum.
-func TestLowRatePlanHashesFewerOperations(t *testing.T) {
+func TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum(t *testing.T) {
 	s, err := Parse([]byte("version: 1\nname: a\nworkload: {load: {rate: 1/min}}\n"+
 		"timeline: {baseline: 1s, load: [{at: 0s, for: 10s, rate: 100/s}]}"), "a")
 	if err != nil {
