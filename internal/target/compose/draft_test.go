@@ -10,7 +10,7 @@ import (
 )
 
 // NewDraft must choose the replicas, the services that get faults and the client protocol.
-func TestStarterScenarioInfersServiceRoles(t *testing.T) {
+func TestScenarioGeneratedFromComposeFileIdentifiesReplicasAndClientProtocol(t *testing.T) {
 	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
 	for _, c := range [][2]string{
 		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},
@@ -67,7 +67,7 @@ func formatDraft(d Draft) (text string) {
 	return strings.TrimSpace(text + d.Client)
 }
 
-func TestStarterScenarioFallsBackWhenEnvFilesAreMissing(t *testing.T) {
+func TestScenarioGeneratedFromComposeFileUsesEnvExampleIfEnvIsMissing(t *testing.T) {
 	resolveProject(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
 		".env.example", "VERSION_HERE=1")
 	d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
