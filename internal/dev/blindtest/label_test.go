@@ -58,7 +58,7 @@ func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
 	}
 }
 
-func TestStallIsDetectedWithOnlyOneBaselineInterval(t *testing.T) {
+func TestLatencySpikeIsDetectedWithOnlyOneFaultFreePeriod(t *testing.T) {
 	for factor, want := range map[float64]bool{1: false, 3: false, 100: true} {
 		c := newClientStats(generateOps(func(due int64, _ history.Kind) float64 {
 			return 1 + (factor-1)*float64(btoi(due >= 3*secondNanos && due < 3*secondNanos+secondNanos/2))

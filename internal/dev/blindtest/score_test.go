@@ -10,7 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
-func TestLinkFaultsAreBlamedOnTheirCommonNode(t *testing.T) {
+func TestFaultOnSeveralLinksIsBlamedOnTheNodeTheyShare(t *testing.T) {
 	for _, tt := range []struct{ places, want []string }{
 		{[]string{"n2"}, []string{"n2"}},
 		{[]string{"n1>n2", "n1>n3"}, []string{"n1"}},
