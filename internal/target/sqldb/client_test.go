@@ -195,7 +195,7 @@ func TestClientClassifiesMySQLErrors(t *testing.T) {
 	}
 }
 
-func TestIsolationGuaranteeOfEachSQLLevel(t *testing.T) {
+func TestGuaranteedIsolationDependsOnDatabaseSQLLevelAndReplicaReads(t *testing.T) {
 	pair := plan.Layout{{Leaders: selector.OneLeader}, {Leaders: selector.OneLeader}}
 	for _, tt := range []struct {
 		protocol, asked, endpoints string
