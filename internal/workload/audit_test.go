@@ -231,7 +231,7 @@ func TestDataLossCheckDoesNotBlockClients(t *testing.T) {
 	}
 }
 
-func TestReadBeforeWriteDoesNotUseUpTheWriteTimeout(t *testing.T) {
+func TestReadThatChecksForDataLossDoesNotShortenTheNextWritesTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := writeOnlyLoad
 		l.Closed = true

@@ -17,7 +17,7 @@ func (c fixedOutcomeClient) Do(context.Context, history.Request) history.Reply {
 
 func (fixedOutcomeClient) Close() error { return nil }
 
-func TestInitialWriteSwitchesToNextClientAfterFailure(t *testing.T) {
+func TestStartupCheckSwitchesToTheNextClientAfterAFailedWrite(t *testing.T) {
 	refused, served := fixedOutcomeClient(history.Fail), fixedOutcomeClient(history.OK)
 	w := firstWriter{clients: []Client{refused, served, refused}, timeout: time.Second}
 	for i, want := range []history.Outcome{history.Fail, history.OK, history.OK} {

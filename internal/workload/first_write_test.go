@@ -26,7 +26,7 @@ func (p proxiedStore) Dial(ctx context.Context, to Cluster) (Client, error) {
 }
 
 // The test write must report the most frequent error if it fails, and whether the replica behind a proxy has the data.
-func TestInitialWriteDetectsRejectedAndProxiedWrites(t *testing.T) {
+func TestStartupCheckReportsWhetherAWriteSucceedsAndReachesTheReplicas(t *testing.T) {
 	refusing := func(until int) *store {
 		return &store{intercept: func(n int, req history.Request) (history.Reply, bool) {
 			why := "read-only"
@@ -75,7 +75,7 @@ func TestInitialWriteDetectsRejectedAndProxiedWrites(t *testing.T) {
 
 // In the stream, queue and lease workloads, the test write must be retried, and its messages must be added to the
 // history.
-func TestInitialWriteIsRetriedInNonKeyValueWorkloads(t *testing.T) {
+func TestStartupCheckRetriesItsWriteInStreamQueueAndLeaseWorkloads(t *testing.T) {
 	for _, tt := range []struct {
 		kind     string
 		sent     []history.Kind

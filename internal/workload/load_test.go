@@ -275,7 +275,7 @@ func TestClosedLoopSendsNextOperationAfterEachReply(t *testing.T) {
 }
 
 // A load that takes turns with another load must send operations only during its own time slices.
-func TestLoadPausesOutsideItsTimeSlices(t *testing.T) {
+func TestAlternatingLoadsSendOperationsOnlyInTheirOwnTimeSlices(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := testLoad
@@ -489,7 +489,7 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 
 // A killed generator leaves some operations unrecorded, and Recover adds them from the plan. The history must contain
 // every write that may have been sent, and the recorded operations must be unchanged.
-func TestHistoryRecoveryAddsUnrecordedWrites(t *testing.T) {
+func TestHistoryOfKilledLoadGeneratorIncludesEveryWriteItMayHaveSent(t *testing.T) {
 	for _, closed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
@@ -708,7 +708,7 @@ func TestRunningLoadCanBeExtended(t *testing.T) {
 }
 
 // Even with a single client, some compare-and-swaps must expect a wrong value, to test that the store compares.
-func TestSomeCompareAndSwapsFailOnPurpose(t *testing.T) {
+func TestSomeCompareAndSwapsDeliberatelyExpectAWrongValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := plan.Load{
 			Keys: 1, Dist: "uniform", ValueSize: 16, Rate: 200, Clients: 1, Timeout: time.Second,

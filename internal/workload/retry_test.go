@@ -52,7 +52,7 @@ func TestRetryBudgetBoundsTheRetries(t *testing.T) {
 	})
 }
 
-func TestRetryBudgetIsCappedAtBucketSize(t *testing.T) {
+func TestUnusedRetryBudgetAccumulatesOnlyUpToALimit(t *testing.T) {
 	r := newRetryPolicy(plan.Load{RetryBudget: 0.5}, 1)
 	for range 10_000 {
 		r.depositForOp()

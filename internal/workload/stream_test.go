@@ -64,7 +64,7 @@ func TestOperationDigestIsHashOfJSONEncoding(t *testing.T) {
 }
 
 // An absolute rate and a fraction of the calibrated maximum must yield the same operations, with equivalent due times.
-func TestRateUnitDoesNotChangeGeneratedOperations(t *testing.T) {
+func TestAbsoluteAndRelativeRequestRatesGenerateTheSameOperations(t *testing.T) {
 	abs, rel := testLoad, testLoad
 	rel.Rate, rel.OfMax = 0, 0.5
 	a, r := NewStream(abs, 3), NewStream(rel, 3)

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestLoadSheddingOnlyLowersTheRate(t *testing.T) {
+func TestLoadSheddingLowersTheRateButKeepsTheSequenceOfOperations(t *testing.T) {
 	full := plan.Load{Keys: 10, Dist: "uniform", Mix: []plan.Share{{Kind: "put", P: 1}}, Rate: 1000}
 	thin := full
 	thin.Thin = []plan.Thin{{At: 2 * time.Second, To: 0.5}, {At: 4 * time.Second, To: 0.1}}
