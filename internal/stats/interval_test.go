@@ -17,7 +17,7 @@ func TestStudentTAgreesWithPublishedTables(t *testing.T) {
 	}
 }
 
-func TestGeometricIntervalIsUnboundedForOneValueAndZeroWidthForEqualValues(t *testing.T) {
+func TestConfidenceIntervalOfGeometricMeanHandlesSingleAndIdenticalValues(t *testing.T) {
 	if low, high := NewGeometricMean([]float64{3}).Interval(0.95); low != 0 || !math.IsInf(high, 1) {
 		t.Errorf("one value has the interval %v to %v", low, high)
 	}

@@ -185,7 +185,7 @@ func TestRecoveryTimeEndsWhenPerformanceReturnsToBaseline(t *testing.T) {
 	}
 }
 
-func TestRecoveryDoesNotDependOnSampleOrder(t *testing.T) {
+func TestRecoveryTimeDoesNotDependOnTheOrderOfLatencySamples(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	for range 20 {
 		bad := 6*s + rng.Int64N(5*s)
@@ -208,9 +208,9 @@ func samplesFromSlice(all []Sample) Samples {
 	return func(int64, int64) iter.Seq[Sample] { return slices.Values(all) }
 }
 
-// TestRoundDownMatchesHistogramRounding checks roundDown against a real Hist. Windows with more than maxExactValues
+// TestLimitIsRoundedDownToAHistogramBucketBoundary checks roundDown against a real Hist. Windows with more than maxExactValues
 // samples are judged by the histogram's rounded quantiles.
-func TestRoundDownMatchesHistogramRounding(t *testing.T) {
+func TestLimitIsRoundedDownToAHistogramBucketBoundary(t *testing.T) {
 	median := func(v int64) int64 {
 		var h Hist
 		for range maxExactValues {

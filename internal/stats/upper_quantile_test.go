@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestUpperQuantilePicksHigherValueAtRankBoundary(t *testing.T) {
+func TestQuantileBetweenTwoSamplesIsRoundedUpToTheLargerSample(t *testing.T) {
 	values := []int64{4, 1, 3, 2}
 	for q, want := range map[float64]float64{0: 1, 0.35: 2, 0.5: 3, 1: 4} {
 		if got := UpperQuantile(values, q); got != want || values[0] != 4 {
