@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestEventWithErrorSeparatesMessageFromQuotedOutput(t *testing.T) {
+func TestErrorEventStoresTheMessageSeparatelyFromQuotedLogLines(t *testing.T) {
 	quoting := func(source, tail string) error {
 		return &OutputError{Err: errors.New("n1 exited"), Quoted: Excerpt{Source: source, Tail: tail}}
 	}

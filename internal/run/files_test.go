@@ -69,7 +69,7 @@ func TestReadJSONErrorIncludesFileNameAndLineNumber(t *testing.T) {
 	}
 }
 
-func TestSamplesYieldsValidLinesBeforeTruncatedLine(t *testing.T) {
+func TestTruncatedTelemetryFileYieldsItsCompleteSamplesThenAnError(t *testing.T) {
 	in := `{"t_ns":1,"node":"n1","source":"io","values":{"a":1}}` + "\n" +
 		`{"t_ns":2,"node":"n1","source":"io","values":{"a":2}}` + "\n{"
 	n := 0

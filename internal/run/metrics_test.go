@@ -26,7 +26,7 @@ func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 	}
 }
 
-func TestInternalAndUnknownMetricsAreFilteredOut(t *testing.T) {
+func TestDiagnosisDoesNotSeeTestbedInternalOrUnknownMetrics(t *testing.T) {
 	for _, tt := range []struct {
 		source string
 		names  string

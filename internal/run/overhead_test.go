@@ -2,7 +2,7 @@ package run
 
 import "testing"
 
-func TestOverheadSubReturnsCPUTimeBetweenTwoReadings(t *testing.T) {
+func TestSubtractingTwoOverheadReadingsGivesTheCPUTimeBetweenThem(t *testing.T) {
 	earlier := Overhead{For: 1, Nodes: 100, Parts: OverheadParts{Load: 50, SlowFS: 5}}
 	got := Overhead{For: 11, Nodes: 300, Parts: OverheadParts{Load: 110, SlowFS: 35, Wire: 10}}.Sub(earlier)
 	want := Overhead{For: 10, Nodes: 200, Testbed: 100, Ratio: 0.5, Parts: OverheadParts{Load: 60, SlowFS: 30, Wire: 10}}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestFindResolvesRunReferenceToDirectory(t *testing.T) {
+func TestRunDirectoryIsFoundByRunIDOrTheWordLatest(t *testing.T) {
 	store := filepath.Join(t.TempDir(), StoreDir)
 	ids := []string{
 		NewID(time.Unix(1000, 0), "quickstart", "aa11"),

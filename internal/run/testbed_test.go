@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestPackAndUnpackRoundTripEventData(t *testing.T) {
+func TestEventPayloadIsUnchangedByEncodingAndDecoding(t *testing.T) {
 	foreign := 0.0
 	want := HostData{ForeignCPU: &foreign, CPUIntervals: []HostCPUInterval{{Span: Span{Start: 1, End: 2}, StolenCPU: 0.5}}}
 	got, err := Unpack[HostData](Event{Type: HostNoise, Data: Pack(want)})
