@@ -113,9 +113,9 @@ func TestLeastRecentlyUsedSessionIsEvicted(t *testing.T) {
 	}
 }
 
-// TestSessionStorageStaysWithinSizeLimit fills sessions with failed CAS commands, each of which has the whole
+// TestResultsCachedInClientSessionsStayWithinAByteLimit fills sessions with failed CAS commands, each of which has the whole
 // current value as its result.
-func TestSessionStorageStaysWithinSizeLimit(t *testing.T) {
+func TestResultsCachedInClientSessionsStayWithinAByteLimit(t *testing.T) {
 	f := newFSM(Config{})
 	key, value := []byte("k"), make([]byte, maxValueBytes)
 	f.apply(&op{kind: opSet, args: [][]byte{key, value}})

@@ -279,7 +279,7 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	check()
 }
 
-func TestCommandPaddingCountsTowardBatchSizeLimit(t *testing.T) {
+func TestPaddingAddedToCommandsCountsTowardTheBatchSizeLimit(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) {
 		c.Codec, c.CodecBloat, c.MaxBatchBytes = "json", 64<<10, 256<<10
@@ -437,8 +437,8 @@ func TestCodecFaultChangesLogEncodingOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestLogTailReturnsEveryLogEntryExactlyOnce follows a log that grows over several WAL segments.
-func TestLogTailReturnsEveryLogEntryExactlyOnce(t *testing.T) {
+// TestFollowingAGrowingRaftLogReturnsEveryEntryExactlyOnce follows a log that grows over several WAL segments.
+func TestFollowingAGrowingRaftLogReturnsEveryEntryExactlyOnce(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) { c.SegmentBytes = 1 << 20 }, nil)
 	c := k.dial(0)

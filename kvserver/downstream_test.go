@@ -137,9 +137,9 @@ func TestWritesReachDownstreamCacheBeforeClientGetsReply(t *testing.T) {
 	}
 }
 
-// TestSlowOrFailingCacheAffectsClientReplies checks how long a client waits and which reply it gets, for each behaviour
+// TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites checks how long a client waits and which reply it gets, for each behaviour
 // of the cache and each downstream setting.
-func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
+func TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }
 	never := func(int) string { return "…" }

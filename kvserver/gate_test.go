@@ -205,9 +205,9 @@ func TestLeaderRefusesReadsDuringShutdown(t *testing.T) {
 	}
 }
 
-// TestProposerTakesNoWritesAfterCancellation checks that a proposer whose context has ended takes no write from its
+// TestWritesStayQueuedOnceTheProposersContextIsCancelled checks that a proposer whose context has ended takes no write from its
 // queue, where the shutdown will refuse it.
-func TestProposerTakesNoWritesAfterCancellation(t *testing.T) {
+func TestWritesStayQueuedOnceTheProposersContextIsCancelled(t *testing.T) {
 	s := startCluster(t, 1, configureStableLeader, nil).nodes[0].srv
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -81,9 +81,9 @@ func TestLockHoldFaultAddsRequestedLatency(t *testing.T) {
 	}
 }
 
-// TestLockHoldFaultHonoursItsPercentage checks that the fault lengthens exactly the requested share of critical
+// TestLockFaultProlongsTheRequestedPercentageOfCriticalSections checks that the fault lengthens exactly the requested share of critical
 // sections.
-func TestLockHoldFaultHonoursItsPercentage(t *testing.T) {
+func TestLockFaultProlongsTheRequestedPercentageOfCriticalSections(t *testing.T) {
 	for _, share := range []float64{1, 10, 33, 50, 100} {
 		h := activeLockHold{LockHold: LockHold{Which: "read", Share: share}}
 		n := 0

@@ -57,8 +57,8 @@ func releaseReadLock(k *testCluster) bool {
 	return false
 }
 
-// TestLockWatchdogEnforcesItsLimits checks the limits on the number of dump files and on the number of tracked waiters.
-func TestLockWatchdogEnforcesItsLimits(t *testing.T) {
+// TestLockWatchdogLimitsTheNumberOfDumpFilesAndTrackedWaiters checks the limits on the number of dump files and on the number of tracked waiters.
+func TestLockWatchdogLimitsTheNumberOfDumpFilesAndTrackedWaiters(t *testing.T) {
 	w := &lockWatchdog{dumpDir: t.TempDir()}
 	for range maxDumps + 3 {
 		if err := w.dump("n1", time.Second); err != nil {

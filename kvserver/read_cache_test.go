@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestReadCacheWarmUpUnderLoad checks that an empty cache fills at a low read rate. At a high rate its misses time out,
+// TestColdCacheFillsUnderOverloadOnlyIfQueueWaitIsLimited checks that an empty cache fills at a low read rate. At a high rate its misses time out,
 // so it fills only if the queue wait is limited.
-func TestReadCacheWarmUpUnderLoad(t *testing.T) {
+func TestColdCacheFillsUnderOverloadOnlyIfQueueWaitIsLimited(t *testing.T) {
 	const keys, ms = 500, Duration(time.Millisecond)
 	for name, tt := range map[string]struct {
 		perS         int

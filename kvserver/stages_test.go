@@ -15,9 +15,9 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// TestTraceRecordsEveryStageInOrder follows one write and one read through the trace records of all nodes. Every stage
+// TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder follows one write and one read through the trace records of all nodes. Every stage
 // must be present, in order.
-func TestTraceRecordsEveryStageInOrder(t *testing.T) {
+func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }
 	k := startCluster(t, 3, func(c *Config) { c.Stages = file(c.ID) }, nil)

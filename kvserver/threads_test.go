@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestStartThreadsCreatesSpareThreads(t *testing.T) {
+func TestServerCreatesSpareOSThreadsInAdvance(t *testing.T) {
 	startThreads()
 	tasks, err := os.ReadDir("/proc/self/task")
 	if errors.Is(err, os.ErrNotExist) {
