@@ -2,7 +2,7 @@ package plan
 
 import "testing"
 
-func TestFixKindsAreUniqueAndDocumented(t *testing.T) {
+func TestEveryMitigationHasAUniqueNameAndDocumentation(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range FixKinds {
 		if _, fault := LookupKind(k.Name); fault || seen[k.Name] || k.Doc == "" || k.Mechanism == "" || k.Probe == "" ||

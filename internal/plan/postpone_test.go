@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestPostponingPlanShiftsOnlyTimesAtOrAfterCutoff(t *testing.T) {
+func TestInsertingADelayIntoAPlanShiftsOnlyLaterPhasesAndFaults(t *testing.T) {
 	p := &Plan{
 		Phases: []Phase{{"baseline", 0, 4}, {"fault", 4, 8}, {"recovery", 8, 9}},
 		Faults: []Fault{{ID: "f1", Start: 4, End: 6}, {ID: "f2", Start: 5, End: 8}, {ID: "f3", Start: 8, End: 8}},

@@ -48,7 +48,7 @@ func TestFaultSeverityFollowsStepFlapAndTraceProfiles(t *testing.T) {
 	}
 }
 
-func TestNextSeverityChangeSkipsStepsOfEqualSeverity(t *testing.T) {
+func TestConsecutiveStepsOfEqualFaultSeverityDoNotCountAsAChange(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		profile  *Profile

@@ -7,7 +7,7 @@ import (
 )
 
 // A new step begins after a fault that has a trigger, but only if [Trials.Hurry] is set.
-func TestTrialIsSplitIntoSteps(t *testing.T) {
+func TestFaultScheduleCanBeSplitAfterAFaultThatAwaitsATrigger(t *testing.T) {
 	const s = time.Second
 	p := &Plan{
 		Faults: []Fault{

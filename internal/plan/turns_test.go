@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTimeSlicedLoadConvertsBetweenActiveAndElapsedTime(t *testing.T) {
+func TestActiveTimeOfTwoAlternatingLoadsMapsToElapsedTimeAndBack(t *testing.T) {
 	const slice = 500 * time.Millisecond
 	for _, tt := range []struct {
 		second        bool
