@@ -53,7 +53,7 @@ func TestBinaryHistoryRoundTripKeepsEveryField(t *testing.T) {
 	}
 }
 
-func TestTruncatedBinaryHistoryIsValidUpToLastWholeBlock(t *testing.T) {
+func TestTruncatedBinaryHistoryIsReadableUpToTheLastCompleteFlush(t *testing.T) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	l := r.Log()

@@ -34,7 +34,7 @@ func manyOps() []Op {
 	return ops
 }
 
-func TestTableAndStoreReturnAllOperationsEvenWithAFullDisk(t *testing.T) {
+func TestNoOperationIsLostIfSpillingTheHistoryToDiskFails(t *testing.T) {
 	ops := manyOps()
 	for _, diskFull := range []bool{false, true} {
 		var table Table
@@ -86,7 +86,7 @@ func checkParts(t *testing.T, parts []*Part, maxOps int) {
 	}
 }
 
-func TestTableCloseReportsFailedReadOfItsTemporaryFile(t *testing.T) {
+func TestFailureToReadOperationsSpilledToDiskIsReportedOnClose(t *testing.T) {
 	var table Table
 	table.spill.memoryBytes = maxInMemoryBytes
 	for range 2000 {

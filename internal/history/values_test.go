@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPaddingIsStrippedOnlyFromIntactValues(t *testing.T) {
+func TestPaddingIsStrippedOnlyFromValuesThatAreNotCorrupted(t *testing.T) {
 	pad := strings.Repeat
 	for _, tt := range []struct {
 		name string
