@@ -8,9 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// TestMessageDeliveriesAreChartedSeparately checks that their latency gets a line of its own, and is not included in
+// TestMessageDeliveryLatencyIsChartedSeparatelyFromRequestLatency checks that their latency gets a line of its own, and is not included in
 // the totals.
-func TestMessageDeliveriesAreChartedSeparately(t *testing.T) {
+func TestMessageDeliveryLatencyIsChartedSeparatelyFromRequestLatency(t *testing.T) {
 	line := newTimeline()
 	line.background = backgroundKinds(run.Result{}, "watch")
 	line.add(&history.Op{Kind: history.Put, Outcome: history.OK, Return: 10})

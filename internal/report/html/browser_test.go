@@ -17,9 +17,9 @@ import (
 // hostileMarkup is user-supplied text that every part of the page must escape.
 const hostileMarkup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
 
-// TestExternalReportPagesPassChecksInABrowser opens generated pages in Chromium and runs the checks in
+// TestExternalReportPagesRenderAndRespondToInputInABrowser opens generated pages in Chromium and runs the checks in
 // web/test/browser.js.
-func TestExternalReportPagesPassChecksInABrowser(t *testing.T) {
+func TestExternalReportPagesRenderAndRespondToInputInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

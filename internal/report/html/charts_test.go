@@ -71,9 +71,9 @@ func TestChartNumbersMarshalWithFourSignificantDigits(t *testing.T) {
 	}
 }
 
-// TestOutageDetection checks that blocked writes are reported as an outage, and that the pauses between infrequent
+// TestBlockedWritesCountAsAnOutageButIdleGapsDoNot checks that blocked writes are reported as an outage, and that the pauses between infrequent
 // operations are not.
-func TestOutageDetection(t *testing.T) {
+func TestBlockedWritesCountAsAnOutageButIdleGapsDoNot(t *testing.T) {
 	s := outageDetector{opClass: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {
 		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}

@@ -67,7 +67,7 @@ func TestFlameGraphsCompareTheFaultWithTheBaseline(t *testing.T) {
 	}
 }
 
-func TestFlameGraphsKeepTheWidestFrames(t *testing.T) {
+func TestOversizedFlameGraphKeepsOnlyItsWidestFrames(t *testing.T) {
 	files := fstest.MapFS{}
 	var names []string
 	for i := range 300 {
@@ -125,7 +125,7 @@ func TestFlameGraphsCountSamplesPerPhase(t *testing.T) {
 	}
 }
 
-func TestSampleRatesDifferOnlyIfStatisticallySignificant(t *testing.T) {
+func TestFlameGraphComparisonIgnoresStatisticallyInsignificantDifferences(t *testing.T) {
 	for _, tt := range []struct {
 		a, timeA, b, timeB float64
 		want               bool
@@ -143,9 +143,9 @@ func TestSampleRatesDifferOnlyIfStatisticallySignificant(t *testing.T) {
 	}
 }
 
-// TestComparisonPeriodTitles checks that the period with which a slowdown is compared is titled "baseline" if it lies
+// TestReferencePeriodIsTitledBaselineOnlyInsideTheBaselinePhase checks that the period with which a slowdown is compared is titled "baseline" if it lies
 // in the baseline phase, and "reference" otherwise.
-func TestComparisonPeriodTitles(t *testing.T) {
+func TestReferencePeriodIsTitledBaselineOnlyInsideTheBaselinePhase(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
 	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {
 		a := run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}

@@ -52,7 +52,7 @@ func TestChartedStagesSumToRequestLatency(t *testing.T) {
 	}
 }
 
-func TestWaterfallMergesShortStages(t *testing.T) {
+func TestRequestWaterfallChartMergesShortStagesIntoOneBar(t *testing.T) {
 	j := newWaterfall("", sampleTraces()[0])
 	want := []string{
 		"network to n1, client", "2 short stages", "leader's log: fsync, n1",

@@ -25,9 +25,9 @@ func TestLatencyBucketsAreNarrowAndContiguous(t *testing.T) {
 	}
 }
 
-// TestMergingTimeSlicesKeepsOperationCountsAndQuantiles compares a timeline's counts and quantiles with the exact
+// TestDownsamplingAChartKeepsOperationCountsAndLatencyQuantiles compares a timeline's counts and quantiles with the exact
 // values, for runs that are shorter and longer than its initial slices cover.
-func TestMergingTimeSlicesKeepsOperationCountsAndQuantiles(t *testing.T) {
+func TestDownsamplingAChartKeepsOperationCountsAndLatencyQuantiles(t *testing.T) {
 	for _, length := range []int64{50e6, 20e9, 3600e9} {
 		line := newTimeline()
 		const n = 20_000

@@ -48,8 +48,8 @@ func TestTopologyDiagramShowsFaultyLinkDirectionsAndLeader(t *testing.T) {
 	}
 }
 
-// TestFaultLocationFormatting checks that a few nodes or links are listed by name, and that many are only counted.
-func TestFaultLocationFormatting(t *testing.T) {
+// TestFaultyNodesAreNamedIfFewAndCountedIfMany checks that a few nodes or links are listed by name, and that many are only counted.
+func TestFaultyNodesAreNamedIfFewAndCountedIfMany(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":                        "",
 		"n1 n2 n3":                "on n1, n2, n3",
