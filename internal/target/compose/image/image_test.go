@@ -273,7 +273,7 @@ func TestImageIsFoundByTagOrDigestAsInDocker(t *testing.T) {
 
 // The cache must reject a layer with a wrong digest, remove partly unpacked images, and reuse images that it has
 // already unpacked.
-func TestImageCacheLifecycle(t *testing.T) {
+func TestImageCacheRejectsDamagedLayersAndReusesUnpackedImages(t *testing.T) {
 	cache := Cache{Dir: t.TempDir(), Limit: 1 << 20}
 	saved := imagetest.Save(sampleImage)
 	id := imagetest.Digest(sampleImage.ConfigFile(runtime.GOARCH)).String()
