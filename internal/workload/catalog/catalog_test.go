@@ -8,7 +8,7 @@ import (
 )
 
 // Every operation of every workload must have a matching row in history.Kinds.
-func TestEveryWorkloadOperationIsRegistered(t *testing.T) {
+func TestEveryWorkloadOperationIsKnownToTheHistoryPackage(t *testing.T) {
 	for _, w := range Workloads {
 		for _, op := range slices.Concat(w.Ops, w.Background) {
 			kind := history.Kind(op)

@@ -96,7 +96,7 @@ func (s *simulation) Send(_ context.Context, req history.Request, _ time.Duratio
 }
 
 // A watcher or consumer must wait for a store that lags briefly. Deliveries that stall must be reported as a violation.
-func TestConsumersDistinguishLagFromStall(t *testing.T) {
+func TestStalledMessageDeliveryIsAViolationButBriefLagIsNot(t *testing.T) {
 	for _, setting := range []string{"watchers", "slow_watchers", "past_watchers", "future_watchers", "consumers"} {
 		for _, s := range []simulation{{}, {lag: 25 * time.Second}, {lag: time.Hour}, {stalls: true}} {
 			s.load = plan.Load{Keys: 1, Settings: map[string]string{

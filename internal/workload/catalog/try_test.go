@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestTrySendsEachKindOfOperationOnce(t *testing.T) {
+func TestWorkloadSmokeTestSendsEachKindOfOperationOnce(t *testing.T) {
 	for _, tt := range []struct{ workload, mix, want string }{
 		{"kv", "get put cas", "put get cas"},
 		{"kv", "get append", "append get"},
