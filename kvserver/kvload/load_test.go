@@ -55,9 +55,9 @@ func dialFakeServer(t *testing.T, reply func([]string) string) net.Conn {
 	return client
 }
 
-// TestLoadGeneratorStopConditions checks that the load stops after a number of commands, after a duration, or at an
+// TestLoadStopsAtCommandLimitTimeLimitOrUnexpectedReply checks that the load stops after a number of commands, after a duration, or at an
 // unexpected reply.
-func TestLoadGeneratorStopConditions(t *testing.T) {
+func TestLoadStopsAtCommandLimitTimeLimitOrUnexpectedReply(t *testing.T) {
 	get := func(b []byte, i int64) []byte { return Append(b, "GET", fmt.Sprint("k", i)) }
 	answer := func(words []string) string {
 		v := "value of " + words[1]
