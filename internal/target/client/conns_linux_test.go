@@ -11,7 +11,7 @@ import (
 )
 
 // A timeout keeps the connection open, unless part of a reply has arrived or the server has closed the connection.
-func TestConnectionStateAfterTimeout(t *testing.T) {
+func TestConnectionStaysOpenAfterTimeoutUnlessAReplyWasPartlyRead(t *testing.T) {
 	for _, tt := range []struct {
 		name, before string // before is the data that the server sends before the timeout
 		after        func(net.Conn)

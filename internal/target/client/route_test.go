@@ -260,7 +260,7 @@ func TestClientsKeepSendingToSlowLeader(t *testing.T) {
 
 // After a failover, some clients must still read from the partitioned old leader. After one more timeout, all clients
 // must use the new leader.
-func TestClientsLeaveOldLeaderGradually(t *testing.T) {
+func TestSomeClientsKeepReadingFromAPartitionedLeaderUntilASecondTimeout(t *testing.T) {
 	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
 		s := newFakeStore("n1")
 		clients := s.dial(t, leaderSource, "leader", 10)
@@ -291,7 +291,7 @@ func TestIdleClientDetectsLeaderChange(t *testing.T) {
 }
 
 // If the leader cannot be queried, reads must go to the leader that a redirected write has found.
-func TestReadsGoToLeaderThatWritesFound(t *testing.T) {
+func TestReadsGoToTheLeaderLearnedFromARedirectedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n2")
 		clients := s.dial(t, "none", "leader", 5)
@@ -394,7 +394,7 @@ func TestRoundRobinSkipsUnreachableNodes(t *testing.T) {
 }
 
 // The reply to a retried request must include how often it was sent, and the first error.
-func TestReplyReportsEarlierFailedAttempts(t *testing.T) {
+func TestResultOfARetriedRequestIncludesAttemptCountAndFirstError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeStore("n1")
 		c := s.dial(t, "program", "n1", 1)[0]
