@@ -96,7 +96,7 @@ type diskFullSink struct{ raft.SnapshotSink }
 
 func (diskFullSink) Cancel() error { return errInjectedIO }
 
-func TestFailedSnapshotCancelStillRemovesFiles(t *testing.T) {
+func TestCancellingASnapshotRemovesItsFilesDespiteAnIOError(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "1-2-3"+tmpSuffix)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
