@@ -88,9 +88,9 @@ func arrayOfHugeBulks(n int) string {
 	return fmt.Sprintf("*%d\r\n%s", n, strings.Repeat(one, n))
 }
 
-// TestPinKeepsCommandsValid checks that the commands returned before a call of Pin do not change when the read buffer
+// TestRetainedCommandsAreNotOverwrittenWhenTheReadBufferIsRefilled checks that the commands returned before a call of Pin do not change when the read buffer
 // is refilled.
-func TestPinKeepsCommandsValid(t *testing.T) {
+func TestRetainedCommandsAreNotOverwrittenWhenTheReadBufferIsRefilled(t *testing.T) {
 	var in, want []byte
 	for i := range 2000 {
 		in = appendCommand(in, "SET", fmt.Sprint("key", i), strings.Repeat("v", i%300))
