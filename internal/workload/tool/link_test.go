@@ -115,7 +115,7 @@ func truncatedFrame() []byte {
 	return append(b, "hi"...)
 }
 
-func TestTruncatedPacketKeepsItsOriginalSize(t *testing.T) {
+func TestPacketTruncatedByCaptureIsCountedAtItsFullSize(t *testing.T) {
 	s, ok := parseFrame(truncatedFrame())
 	if !ok || s.src != clientAddr || s.dst != nodeAddr || s.size != 1000 || string(s.head) != "hi" || s.flags != ack {
 		t.Errorf("%+v, %v", s, ok)

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestParserConvertsOutputLinesToRequests(t *testing.T) {
+func TestRequestTimesAndOutcomesAreParsedFromLoadToolOutput(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 10, 0, time.UTC)
 	progress := plan.Output{Regex: `(?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>[\d.]+) ms`}
 	for _, tt := range []struct {

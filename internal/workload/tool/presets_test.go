@@ -72,7 +72,7 @@ func TestParserDoesNotTreatPercentileAsMeanLatency(t *testing.T) {
 }
 
 // If the tool prints only summaries, the history must also hold the round trips from the captured traffic.
-func TestPacketCaptureSupplementsToolSummaries(t *testing.T) {
+func TestLatenciesComeFromPacketCaptureIfLoadToolPrintsOnlySummaries(t *testing.T) {
 	dir := t.TempDir()
 	m := &requestRecorder{spoolPath: filepath.Join(dir, "spool"), source: run.FromLink, timelineEnd: never}
 	if m.spool, m.err = createSpool(m.spoolPath); m.err != nil {
