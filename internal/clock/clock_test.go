@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestClocksWithTheSameZeroAgree(t *testing.T) {
+func TestClocksWithTheSameEpochShowTheSameTime(t *testing.T) {
 	zero := MonotonicNow()
 	a, b := NewWithZero(zero), NewWithZero(zero)
 	for range 100 {
