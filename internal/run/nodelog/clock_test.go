@@ -90,7 +90,7 @@ func TestScanReportsLineNumbersAndTruncatesLongLines(t *testing.T) {
 	}
 }
 
-func TestLogEntryMatchesErrorLineQuotedInResult(t *testing.T) {
+func TestErrorQuotedInARunResultIsMatchedToItsLogLine(t *testing.T) {
 	for _, tt := range []struct {
 		text, quote string
 		want        bool
