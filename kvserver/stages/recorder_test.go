@@ -101,7 +101,7 @@ func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
 	}
 }
 
-func TestLatencyHistogramBucketPrecision(t *testing.T) {
+func TestLatencyHistogramBucketsAreAccurateToOneEighthOfTheValue(t *testing.T) {
 	last := -1
 	for _, ns := range []int64{0, 1, 7, 8, 9, 15, 16, 17, 31, 32, 1000, 1e6, 1e9, math.MaxInt64} {
 		i := bucketIndex(uint64(ns))

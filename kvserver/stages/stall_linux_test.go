@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestStallsAreClassifiedByCause(t *testing.T) {
+func TestProcessStallIsAttributedToCPUWaitStopSignalOrGC(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	stall := func(code uint8, from, until int64) Record {
 		return Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: from * ms, StillUntil: until * ms}}
