@@ -81,7 +81,7 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 	}
 }
 
-func TestClientProgramReceivesAndReturnsData(t *testing.T) {
+func TestJSONPayloadIsPassedToAndFromTheClientProgram(t *testing.T) {
 	c := newShellScriptClient(t, `while read x; do echo '{"outcome":"ok","data": '"$x"'}'; done`)
 	got := c.Do(t.Context(), history.Request{Kind: "add", Key: "k", Data: `{"element":7}`})
 	if want := `{"op":"add","key":"k","data":{"element":7},`; !strings.HasPrefix(string(got.Data), want) {
