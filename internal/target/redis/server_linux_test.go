@@ -230,7 +230,7 @@ func expectRefused(t *testing.T, c workload.Client, req history.Request, word st
 	}
 }
 
-func TestExternalUnsetSettingsReportTheirDefaults(t *testing.T) {
+func TestExternalDefaultValuesAreReportedForOmittedRedisSettings(t *testing.T) {
 	needs.Host(t, needServerVariant(serverVariants[Kind.Name]))
 	target, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{"wait": "1"}}, "")
 	if err != nil {
