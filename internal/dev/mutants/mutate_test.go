@@ -46,7 +46,7 @@ func TestListsMutationsOfAFunction(t *testing.T) {
 	}
 }
 
-func TestInstrumentNestsOverlappingMutants(t *testing.T) {
+func TestOverlappingMutationsAreNestedInTheInstrumentedSource(t *testing.T) {
 	all, _ := mutantsOf("p.go", []byte(example))
 	got := string(instrument([]byte(example), map[int]mutant{1: all[0], 2: all[3], 3: all[6], 4: all[2], 5: all[4]}))
 	if _, err := parser.ParseFile(token.NewFileSet(), "p.go", got, 0); err != nil {
