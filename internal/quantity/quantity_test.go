@@ -191,7 +191,7 @@ func TestParseAndFormatEachQuantityType(t *testing.T) {
 	}
 }
 
-func TestUnitConversionsRewriteOnlyUnambiguousValues(t *testing.T) {
+func TestValueIsConvertedOnlyIfItsUnitIsUnambiguous(t *testing.T) {
 	for _, tt := range []struct {
 		respell  func(string) string
 		in, want string
