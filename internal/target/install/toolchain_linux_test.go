@@ -65,7 +65,7 @@ func TestPreferredGoVersionMatchesGoMod(t *testing.T) {
 }
 
 // The go command is searched for in PATH and then in the home directory. $GO overrides the search.
-func TestGoCommandSearchOrder(t *testing.T) {
+func TestGoCommandIsSearchedForInPATHBeforeTheHomeDirectory(t *testing.T) {
 	home := t.TempDir()
 	sdk := fakeGo(t, filepath.Join(home, "sdk/go1.26.0/bin"), "go1.26.0", "")
 	t.Setenv("HOME", home)
