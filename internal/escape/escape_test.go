@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestEscapingForEachOutputFormat(t *testing.T) {
+func TestSpecialCharactersAreEscapedForEachOutputFormat(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		escape   func(string) string
