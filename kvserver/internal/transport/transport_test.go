@@ -231,9 +231,9 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestEntriesSentEarlyAreNotSentTwice checks that entries that SendAhead sends are sent only once, and that
+// TestEntriesSentBeforeRaftRequestsThemAreNotSentAgain checks that entries that SendAhead sends are sent only once, and that
 // Raft gets their reply when it asks to send them.
-func TestEntriesSentEarlyAreNotSentTwice(t *testing.T) {
+func TestEntriesSentBeforeRaftRequestsThemAreNotSentAgain(t *testing.T) {
 	a, b := newTestPeer(t, 0), newTestPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
 	if err != nil {
