@@ -39,7 +39,7 @@ func (g guest) mustBlamePolicy(command, policy string) {
 	g.mustRun("rm -r out")
 }
 
-func TestGuestRunsWorkUnderAppArmor(t *testing.T) {
+func TestGuestBrownoutWorksUnderAppArmor(t *testing.T) {
 	needs.Host(t, inGuest)
 	t.Run("doctor", func(t *testing.T) {
 		if out := newGuest(t).mustRun("sudo ~/brownout doctor --measure=false"); !strings.Contains(out, "AppArmor") {
@@ -85,7 +85,7 @@ func TestGuestRunsWorkUnderAppArmor(t *testing.T) {
 	})
 }
 
-func TestGuestRunsWorkOnHardenedHosts(t *testing.T) {
+func TestGuestBrownoutWorksOnHardenedHosts(t *testing.T) {
 	needs.Host(t, inGuest)
 	t.Run("reports in a sticky directory", func(t *testing.T) {
 		g := newGuest(t)
