@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRunsTableCanBeWrittenWithExtraLeadingColumns(t *testing.T) {
+func TestExportedTableOfRunsCanStartWithCallerSuppliedColumns(t *testing.T) {
 	addedDelay := 20e6
 	runs := []RunWithExtraValues{
 		{run.Result{Run: "a", Phases: []run.Phase{{Name: "baseline"}, {Name: "fault"}}}, []any{&addedDelay, "leader", int64(3)}},
