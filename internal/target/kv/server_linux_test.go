@@ -34,7 +34,7 @@ var (
 	_ workload.Dialer = (*client.Dialer)(nil)
 )
 
-func TestCommandGeneratesValidConfigForEveryNode(t *testing.T) {
+func TestEveryNodeIsStartedWithAValidConfigFile(t *testing.T) {
 	target, err := New(map[string]string{"log": "bolt", "heartbeat": "500ms", "max_batch": "64"})
 	if err != nil {
 		t.Fatal(err)
