@@ -124,7 +124,7 @@ func perturbHistory(rng *rand.Rand, ops []history.Op) []history.Op {
 
 // Even a tiny sliding window must give the same verdict as checking the whole key, and its conflict must consist of
 // unchanged operations.
-func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
+func TestSlidingWindowGivesTheSameVerdictAsCheckingTheWholeHistory(t *testing.T) {
 	t.Parallel()
 	illegal, slid := 0, 0
 	for seed := range uint64(*windowTestSeeds) {
@@ -176,7 +176,7 @@ func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
 	}
 }
 
-var windowTestSeeds = flag.Int("window-seeds", 300, "number of histories in TestTheWindowIsExact")
+var windowTestSeeds = flag.Int("window-seeds", 300, "number of histories in the test of the sliding window")
 
 func TestDurabilityDoesNotRequireAFinalReadOfPreloadedKeys(t *testing.T) {
 	put := func(id int64, key, phase string, at int64) history.Op {

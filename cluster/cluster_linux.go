@@ -48,7 +48,7 @@ type Cluster struct {
 	placement   run.Placement
 	nameService nameService
 
-	plugMu          sync.Mutex     // held while a node is connected to the switch
+	plugMu          sync.Mutex     // held during the steps that connect a node to the switch
 	background      sync.WaitGroup // tracks the goroutines that Down waits for
 	emitMu          sync.Mutex     // held during Config.Emit
 	downStarted     chan struct{}  // closed when Down begins

@@ -74,7 +74,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		Kind: "codec.switch", Meter: newCodecMeter,
 		Providers: agentProviders("codec.switch", (*Bench).injectCodec, nil),
 		Calibration: fault.Calibration[Bench]{
-			Hold: time.Second, Leader: true, Print: printCodec,
+			Hold: time.Second, Leader: true, Print: fillCodecRow,
 			Doses: []fault.Dose{
 				{"codec": "protobuf"},
 				{"codec": "json"},
@@ -145,7 +145,7 @@ func printConvoy(r *fault.Row, _, v fault.Dose) {
 	r.ErrorNS = int64(v.Duration("p50") - v.Duration("asked"))
 }
 
-func printCodec(r *fault.Row, _, v fault.Dose) {
+func fillCodecRow(r *fault.Row, _, v fault.Dose) {
 	r.Requested = fmt.Sprintf("%.0fB/command", v.Float("asked_bytes"))
 	r.MeasuredP50 = fmt.Sprintf("%.0fB/command", v.Float("bytes"))
 	r.ErrorPct = fault.RelativeErrorPct(v.Float("bytes"), v.Float("asked_bytes"))

@@ -257,7 +257,7 @@ func TestSlowestResourceIsBlamedOnlyIfItAddsEnoughLatency(t *testing.T) {
 }
 
 // The latency rose by 10 ms.
-func TestMainCausesIncludeLargestAndLastingWaits(t *testing.T) {
+func TestLargestAndLastingWaitsAreReportedAsCauses(t *testing.T) {
 	diskAndLink := func(diskNode string, link float64) []waitSpec {
 		return slices.Concat(waitAt(diskNode, fsyncMeter, 5e6), waitAt("n1", linkMeter, link))
 	}

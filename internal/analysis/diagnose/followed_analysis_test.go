@@ -157,7 +157,7 @@ func TestResourceThatGotFasterDoesNotOffsetThoseThatGotSlower(t *testing.T) {
 	assertEqual(t, "another cost fell", tenMillisecondsAdded(siteDelay{ns: 15e6}, fallen).addedLatency(), 15e6)
 }
 
-func TestMainDelayMustExplainQuarterOfAddedLatency(t *testing.T) {
+func TestReportedDelayMustExplainAQuarterOfTheAddedLatency(t *testing.T) {
 	disk := func(node string, ns float64) siteDelay { return delayAt(run.InDisk, node, "", ns) }
 	runnable := func(node string, ns float64) siteDelay { return delayAt(run.Runnable, node, "", ns) }
 	link := func(peer string, ns float64) siteDelay { return delayAt(run.OnLink, "n1", peer, ns) }
@@ -186,7 +186,7 @@ func TestMainDelayMustExplainQuarterOfAddedLatency(t *testing.T) {
 	}
 }
 
-func TestMainDelaysWithSameCauseAreMerged(t *testing.T) {
+func TestDelaysWithTheSameCauseAreReportedAsOne(t *testing.T) {
 	disk := delayAt(run.InDisk, "n1", "", 4e6)
 	cpu := siteDelay{delaySite: delaySite{run.OnCPU, "n1", ""}, ns: 4e6, baselineNS: 1e6, inferredNS: 1e6}
 	runnable := delayAt(run.Runnable, "n1", "", 2.5e6)
@@ -197,7 +197,7 @@ func TestMainDelaysWithSameCauseAreMerged(t *testing.T) {
 }
 
 // The latency must rise by at least 15 %.
-func TestMainDelaysAreEmptyIfLatencyBarelyRose(t *testing.T) {
+func TestNoDelayIsReportedIfLatencyBarelyRose(t *testing.T) {
 	for latency, want := range map[float64]int{1.14: 0, 1.15: 1} {
 		r := &requestAnalysis{latency: [2]float64{latency, 1}, delays: []siteDelay{delayAt(run.InDisk, "n1", "", 1)}}
 		if got := len(r.mainDelays()); got != want {
